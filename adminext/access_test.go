@@ -48,7 +48,11 @@ func TestOrigin(t *testing.T) {
 		}, state.Origin{}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := &call{r: tt.change(httptest.NewRequestWithContext(t.Context(), http.MethodPut, "/dgate/api/v1/namespace", http.NoBody))}
+			c := &call{
+				r: tt.change(
+					httptest.NewRequestWithContext(t.Context(), http.MethodPut, "/dgate/api/v1/namespace", http.NoBody),
+				),
+			}
 			if err := c.identify(); err != nil {
 				t.Fatal(err)
 			}

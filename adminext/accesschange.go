@@ -18,7 +18,10 @@ func (c *call) admit(e endpoint) error {
 	dryRun, invalid := c.flag("dryRun")
 	readOnly := c.r.Method == http.MethodGet || c.r.Method == http.MethodHead || e.need == reads
 	if err == nil && e.dryRun == 0 && !readOnly && (dryRun || invalid != nil) {
-		return resource.Errorf(resource.BadRequest, "this endpoint does not support dryRun, so nothing was changed; preview changes with POST /dgate/api/v1/apply?dryRun=true")
+		return resource.Errorf(
+			resource.BadRequest,
+			"this endpoint does not support dryRun, so nothing was changed; preview changes with POST /dgate/api/v1/apply?dryRun=true",
+		)
 	}
 	if err == nil || e.dryRun == 0 || !dryRun {
 		return err
@@ -102,7 +105,11 @@ func (a *rights) checkTokenExpiry(obj resource.Object) error {
 		return nil
 	}
 	if end := a.token.ExpiresAt; made.ExpiresAt.IsZero() || made.ExpiresAt.After(end.Time) {
-		return forbidden("%s expires at %s, and cannot create or change a token that expires later", a.Author, end.Format(time.RFC3339))
+		return forbidden(
+			"%s expires at %s, and cannot create or change a token that expires later",
+			a.Author,
+			end.Format(time.RFC3339),
+		)
 	}
 	return nil
 }

@@ -13,8 +13,11 @@ import (
 func TestJudgedChanges(t *testing.T) {
 	s := serveSite(t, admintest.New(t), &adminext.Site{RequireToken: true})
 	local := s.local(t)
-	local.setUp(t, `PUT /dgate/api/v1/namespace/a {"tags":["x"]}`, `PUT /dgate/api/v1/domain/a/shop {"patterns":["shop.example"]}`,
-		`PUT /dgate/api/v1/token/passing {"role":"admin","value":"`+textOf("passing")+`","expiresAt":"2999-01-01"}`)
+	local.setUp(
+		t, `PUT /dgate/api/v1/namespace/a {"tags":["x"]}`,
+		`PUT /dgate/api/v1/domain/a/shop {"patterns":["shop.example"]}`,
+		`PUT /dgate/api/v1/token/passing {"role":"admin","value":"`+textOf("passing")+`","expiresAt":"2999-01-01"}`,
+	)
 	local.putTokens(t, "writer: write a", "writeall: write", "reader: read a")
 	const (
 		namespace = `{"kind":"namespace","put":{"name":"a","tags":["x"]}}`
@@ -22,29 +25,48 @@ func TestJudgedChanges(t *testing.T) {
 		service   = `{"kind":"service","put":{"name":"s","namespace":"a","urls":["http://s.example"]}}`
 	)
 	token := func(end string) string {
-		return `{"kind":"token","put":{"name":"more","role":"admin","value":"0123456789abcdef","expiresAt":"` + end + `"}}`
+		return `{"kind":"token","put":{"name":"more","role":"admin","value":"0123456789abcdef","expiresAt":"` + end +
+			`"}}`
 	}
 	for name, tt := range map[string]struct {
 		who, operations, want string // the error
 	}{
 		"a resource file that lists its namespace": {"writer", namespace + "," + domain + "," + service, ""},
-		"another tag of the namespace":             {"writer", strings.Replace(namespace, `"x"`, `"y"`, 1), "is limited to a"},
-		"another host":                             {"writer", strings.Replace(domain, "shop.example", "*", 1), "is limited to a"},
-		"a domain that goes":                       {"writer", `{"kind":"domain","delete":{"name":"shop","namespace":"a"}}`, "is limited to a"},
-		"the domain of another namespace":          {"writer", strings.Replace(domain, `"a"`, `"default"`, 1), "is limited to a"},
-		"one of two":                               {"writer", service + "," + strings.Replace(service, `"a"`, `"default"`, 1), `cannot access \"default\"`},
-		"a plan, by a reader":                      {"reader", namespace + "," + domain + "," + service, ""},
-		"another host, by a reader":                {"reader", strings.Replace(domain, "shop.example", "*", 1), "is limited to a"},
-		"another namespace, by a reader":           {"reader", strings.Replace(service, `"a"`, `"default"`, 1), `cannot access \"default\"`},
-		"a token, by a reader":                     {"reader", token(""), "has the role read"},
-		"a token, by a writer":                     {"writeall", token(""), "has the role write"},
-		"a token that lasts longer":                {"passing", token("3000-01-01"), "expires later"},
-		"a token without end":                      {"passing", token(""), "expires later"},
-		"a token that ends before":                 {"passing", token("2998-01-01"), ""},
+		"another tag of the namespace": {
+			"writer", strings.Replace(namespace, `"x"`, `"y"`, 1), "is limited to a",
+		},
+		"another host": {
+			"writer", strings.Replace(domain, "shop.example", "*", 1), "is limited to a",
+		},
+		"a domain that goes": {
+			"writer", `{"kind":"domain","delete":{"name":"shop","namespace":"a"}}`, "is limited to a",
+		},
+		"the domain of another namespace": {
+			"writer", strings.Replace(domain, `"a"`, `"default"`, 1), "is limited to a",
+		},
+		"one of two": {
+			"writer", service + "," + strings.Replace(service, `"a"`, `"default"`, 1), `cannot access \"default\"`,
+		},
+		"a plan, by a reader": {"reader", namespace + "," + domain + "," + service, ""},
+		"another host, by a reader": {
+			"reader", strings.Replace(domain, "shop.example", "*", 1), "is limited to a",
+		},
+		"another namespace, by a reader": {
+			"reader", strings.Replace(service, `"a"`, `"default"`, 1), `cannot access \"default\"`,
+		},
+		"a token, by a reader":      {"reader", token(""), "has the role read"},
+		"a token, by a writer":      {"writeall", token(""), "has the role write"},
+		"a token that lasts longer": {"passing", token("3000-01-01"), "expires later"},
+		"a token without end":       {"passing", token(""), "expires later"},
+		"a token that ends before":  {"passing", token("2998-01-01"), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := s.send(t, "POST", "/dgate/api/v1/apply?dryRun=true", `{"operations":[`+tt.operations+`]}`, "Authorization", "Bearer "+textOf(tt.who))
-			if tt.want == "" && got.status != http.StatusOK || tt.want != "" && (got.status != http.StatusForbidden || !strings.Contains(got.body, tt.want)) {
+			got := s.send(
+				t, "POST", "/dgate/api/v1/apply?dryRun=true", `{"operations":[`+tt.operations+`]}`, "Authorization",
+				"Bearer "+textOf(tt.who),
+			)
+			if tt.want == "" && got.status != http.StatusOK ||
+				tt.want != "" && (got.status != http.StatusForbidden || !strings.Contains(got.body, tt.want)) {
 				t.Errorf("%d %s, want %q", got.status, got.body, tt.want)
 			}
 		})

@@ -27,52 +27,80 @@ func TestReadTokenCannotGuess(t *testing.T) {
 	local.putTokens(t, "reader: read a", "readall: read", "writer: write a")
 	send := func(who, query, kind, fields, guess string) answer {
 		quoted, _ := json.Marshal(guess)
-		body := `{"operations":[{"kind":"` + kind + `","put":{` + strings.ReplaceAll(fields, "GUESS", string(quoted)) + `}}]}`
+		body := `{"operations":[{"kind":"` + kind + `","put":{` + strings.ReplaceAll(fields, "GUESS", string(quoted)) +
+			`}}]}`
 		return s.send(t, "POST", "/dgate/api/v1/apply"+query, body, "Authorization", "Bearer "+textOf(who))
 	}
 	version := regexp.MustCompile(`,"version":\d+`)
 	const secret, domain = `"name":"s","namespace":"a","data":GUESS`, `"name":"d","namespace":"a","patterns":["shop.example"],"key":GUESS,"cert":%q`
 	for name, tt := range map[string]struct{ kind, fields, want string }{
-		"secret":          {"secret", secret, `"action":"unchanged","uncompared":["data"]`},
-		"secret and tags": {"secret", secret + `,"tags":["x"]`, `"fields":[{"field":"tags","old":null,"new":["x"]}],"uncompared":["data"]`},
-		"new secret":      {"secret", `"name":"new","namespace":"a","data":GUESS`, `"action":"created"}`},
-		"key":             {"key", `"name":"k","namespace":"a","consumer":"c","value":GUESS`, `"action":"unchanged","uncompared":["hash"]`},
-		"new key":         {"key", `"name":"new","namespace":"a","consumer":"c","value":GUESS`, `"action":"created"`},
-		"invalid key":     {"key", `"name":"new","namespace":"a","consumer":"c","value":GUESS,"tags":[""]`, "tags[0]"},
-		"key of nobody":   {"key", `"name":"new","namespace":"a","consumer":"nobody","value":GUESS`, "consumer not found"},
-		"token":           {"token", `"name":"t","role":"admin","value":GUESS`, "needs the role admin"},
-		"private key":     {"domain", fmt.Sprintf(domain, cert), `"uncompared":["key"]`},
-		"new certificate": {"domain", fmt.Sprintf(domain, otherCert), `"fields":[{"field":"cert"}],"uncompared":["key"]`},
+		"secret": {"secret", secret, `"action":"unchanged","uncompared":["data"]`},
+		"secret and tags": {
+			"secret",
+			secret + `,"tags":["x"]`,
+			`"fields":[{"field":"tags","old":null,"new":["x"]}],"uncompared":["data"]`,
+		},
+		"new secret": {"secret", `"name":"new","namespace":"a","data":GUESS`, `"action":"created"}`},
+		"key": {
+			"key",
+			`"name":"k","namespace":"a","consumer":"c","value":GUESS`,
+			`"action":"unchanged","uncompared":["hash"]`,
+		},
+		"new key":     {"key", `"name":"new","namespace":"a","consumer":"c","value":GUESS`, `"action":"created"`},
+		"invalid key": {"key", `"name":"new","namespace":"a","consumer":"c","value":GUESS,"tags":[""]`, "tags[0]"},
+		"key of nobody": {
+			"key", `"name":"new","namespace":"a","consumer":"nobody","value":GUESS`, "consumer not found",
+		},
+		"token":       {"token", `"name":"t","role":"admin","value":GUESS`, "needs the role admin"},
+		"private key": {"domain", fmt.Sprintf(domain, cert), `"uncompared":["key"]`},
+		"new certificate": {
+			"domain", fmt.Sprintf(domain, otherCert), `"fields":[{"field":"cert"}],"uncompared":["key"]`,
+		},
 	} {
 		guesses := [2]string{right, wrong}
 		if tt.kind == "domain" {
 			guesses = [2]string{key, otherKey}
 		}
 		for _, who := range []string{"reader", "readall"} {
-			for _, query := range []string{"?dryRun=true", "?dryRun=true&strict=true", "", "?dryRun=false", "?dryRun=1"} {
-				a, b := send(who, query, tt.kind, tt.fields, guesses[0]), send(who, query, tt.kind, tt.fields, guesses[1])
+			for _, query := range []string{
+				"?dryRun=true", "?dryRun=true&strict=true", "", "?dryRun=false", "?dryRun=1",
+			} {
+				a, b := send(
+					who, query, tt.kind, tt.fields, guesses[0],
+				), send(who, query, tt.kind, tt.fields, guesses[1])
 				if a.status != b.status || a.body != b.body {
-					t.Errorf("%s, by %s with %q:\nright: %d %s\nwrong: %d %s", name, who, query, a.status, a.body, b.status, b.body)
+					t.Errorf(
+						"%s, by %s with %q:\nright: %d %s\nwrong: %d %s", name, who, query, a.status, a.body, b.status,
+						b.body,
+					)
 				}
 				if !strings.Contains(query, "dryRun=true") && a.status != http.StatusForbidden {
 					t.Errorf("%s, by %s with %q: %d %s", name, who, query, a.status, a.body)
 				}
 			}
 		}
-		if got := send("readall", "?dryRun=true", tt.kind, tt.fields, guesses[1]); !strings.Contains(version.ReplaceAllString(got.body, ""), tt.want) {
+		if got := send(
+			"readall", "?dryRun=true", tt.kind, tt.fields, guesses[1],
+		); !strings.Contains(version.ReplaceAllString(got.body, ""), tt.want) {
 			t.Errorf("%s: %s, want %s", name, got.body, tt.want)
 		}
 	}
 
 	// A write token compares, and may list its domain with the private key.
-	if got := send("writer", "?dryRun=true", "secret", secret, wrong); !strings.Contains(got.body, `"action":"changed"`) || strings.Contains(got.body, "readOnly") {
+	if got := send(
+		"writer", "?dryRun=true", "secret", secret, wrong,
+	); !strings.Contains(got.body, `"action":"changed"`) || strings.Contains(got.body, "readOnly") {
 		t.Error(got.body)
 	}
-	if got := send("writer", "", "domain", fmt.Sprintf(domain, cert), key); !strings.Contains(got.body, `"action":"unchanged"`) {
+	if got := send(
+		"writer", "", "domain", fmt.Sprintf(domain, cert), key,
+	); !strings.Contains(got.body, `"action":"unchanged"`) {
 		t.Error(got.body)
 	}
 	for _, cert := range []string{cert, otherCert} {
-		if got := send("writer", "", "domain", fmt.Sprintf(domain, cert), otherKey); got.status != http.StatusForbidden {
+		if got := send(
+			"writer", "", "domain", fmt.Sprintf(domain, cert), otherKey,
+		); got.status != http.StatusForbidden {
 			t.Error(got.status, got.body)
 		}
 	}

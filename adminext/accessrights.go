@@ -26,7 +26,8 @@ const (
 // needed maps each permission to its minimum role and scope.
 var needed = [...]Need{
 	free: {}, reads: {Role: resource.RoleRead}, readsAll: {resource.RoleRead, true},
-	writes: {Role: resource.RoleWrite}, writesAll: {resource.RoleWrite, true}, administrates: {resource.RoleAdmin, true},
+	writes: {Role: resource.RoleWrite}, writesAll: {resource.RoleWrite, true},
+	administrates: {resource.RoleAdmin, true},
 }
 
 // needOf returns the permission required to read or change resources of a kind.
@@ -100,7 +101,10 @@ func (a *rights) in(namespace string) error {
 	if a.within(namespace) {
 		return nil
 	}
-	return forbidden("%s is limited to the namespace %s and cannot access %q", a.Author, strings.Join(a.Namespaces, " or "), namespace)
+	return forbidden(
+		"%s is limited to the namespace %s and cannot access %q", a.Author, strings.Join(a.Namespaces, " or "),
+		namespace,
+	)
 }
 
 // see returns an error if the caller may not read a resource. The result does not reveal whether the resource exists.

@@ -24,27 +24,48 @@ func TestAccess(t *testing.T) {
 		site adminext.Site
 		want map[string]string // by token
 	}{
-		"open":          {adminext.Site{}, map[string]string{"": as(""), "reader": reader, "old": expired, "nobody": unknown}},
-		"with a token":  {adminext.Site{Tokens: []string{textOf("line")}}, map[string]string{"": "a bearer token is needed", "line": as("token"), "reader": reader, "old": expired, "nobody": unknown}},
-		"require_token": {adminext.Site{RequireToken: true}, map[string]string{"": first, "line": unknown, "reader": reader, "old": expired, "nobody": unknown}},
-		"both of them":  {adminext.Site{RequireToken: true, Tokens: []string{textOf("line")}}, map[string]string{"": first, "line": as("token"), "reader": reader}},
+		"open": {
+			adminext.Site{}, map[string]string{"": as(""), "reader": reader, "old": expired, "nobody": unknown},
+		},
+		"with a token": {
+			adminext.Site{Tokens: []string{textOf("line")}},
+			map[string]string{
+				"":       "a bearer token is needed",
+				"line":   as("token"),
+				"reader": reader,
+				"old":    expired,
+				"nobody": unknown,
+			},
+		},
+		"require_token": {
+			adminext.Site{RequireToken: true},
+			map[string]string{"": first, "line": unknown, "reader": reader, "old": expired, "nobody": unknown},
+		},
+		"both of them": {
+			adminext.Site{RequireToken: true, Tokens: []string{textOf("line")}},
+			map[string]string{"": first, "line": as("token"), "reader": reader},
+		},
 	}
 	for name, tt := range sites {
 		t.Run(name, func(t *testing.T) {
 			s := serveSite(t, admintest.New(t), &tt.site)
 			local := s.local(t)
 			local.putTokens(t, "reader: read default")
-			local.setUp(t, `PUT /dgate/api/v1/token/old {"role":"admin","value":"`+textOf("old")+`","expiresAt":"2020-01-01"}`)
+			local.setUp(
+				t, `PUT /dgate/api/v1/token/old {"role":"admin","value":"`+textOf("old")+`","expiresAt":"2020-01-01"}`,
+			)
 			for token, want := range tt.want {
 				var headers []string
 				if token != "" {
 					headers = []string{"Authorization", "Bearer " + textOf(token)}
 				}
 				got := s.send(t, "GET", "/dgate/access", "", headers...)
-				if refused := !strings.HasPrefix(want, `"`); !strings.Contains(got.body, want) || refused != (got.status == http.StatusUnauthorized) {
+				if refused := !strings.HasPrefix(want, `"`); !strings.Contains(got.body, want) ||
+					refused != (got.status == http.StatusUnauthorized) {
 					t.Errorf("with %q: %d %s, want %s", token, got.status, got.body, want)
 				}
-				if got.status == http.StatusUnauthorized && (got.header.Get("WWW-Authenticate") == "" || got.header.Get("X-DGate-Index") != "0") {
+				if got.status == http.StatusUnauthorized &&
+					(got.header.Get("WWW-Authenticate") == "" || got.header.Get("X-DGate-Index") != "0") {
 					t.Errorf("with %q: %v", token, got.header)
 				}
 			}

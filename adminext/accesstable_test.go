@@ -52,7 +52,11 @@ func (s *server) putTokens(t *testing.T, tokens ...string) {
 		if len(words) > 1 {
 			namespaces = `"` + strings.Join(words[1:], `","`) + `"`
 		}
-		s.setUp(t, "PUT /dgate/api/v1/token/"+name+` {"role":"`+words[0]+`","namespaces":[`+namespaces+`],"value":"`+textOf(name)+`"}`)
+		s.setUp(
+			t,
+			"PUT /dgate/api/v1/token/"+name+` {"role":"`+words[0]+`","namespaces":[`+namespaces+`],"value":"`+
+				textOf(name)+`"}`,
+		)
 	}
 }
 
@@ -83,16 +87,30 @@ func (s *server) status(t *testing.T, method, path, token string) (int, string) 
 // What is about all namespaces has a star.
 func needed(endpoint string) string {
 	method, path, _ := strings.Cut(endpoint, " /dgate")
-	shows := method == "GET" || slices.Contains([]string{"/api/v1/explain", "/raftadmin/VerifyLeader", "/raftadmin/Barrier"}, path)
+	shows := method == "GET" ||
+		slices.Contains([]string{"/api/v1/explain", "/raftadmin/VerifyLeader", "/raftadmin/Barrier"}, path)
 	command, raft := strings.CutPrefix(path, "/raftadmin/")
 	switch {
-	case slices.Contains([]string{"/healthz", "/health", "/readyz", "/readyz/traffic", "/readyz/startup"}, path), strings.HasPrefix(path, "/console/"):
+	case slices.Contains([]string{"/healthz", "/health", "/readyz", "/readyz/traffic", "/readyz/startup"}, path),
+		strings.HasPrefix(path, "/console/"):
 		return ""
-	case strings.HasPrefix(path, "/api/v1/token"), slices.Contains([]string{"/cluster/token", "/cluster/backup", "/cluster/restore", "/cluster/restore/preview"}, path):
+	case strings.HasPrefix(path, "/api/v1/token"),
+		slices.Contains(
+			[]string{"/cluster/token", "/cluster/backup", "/cluster/restore", "/cluster/restore/preview"}, path,
+		):
 		return "admin"
-	case raft && !slices.Contains([]string{"AddVoter", "AddNonvoter", "DemoteVoter", "RemoveServer", "LeadershipTransfer", "LeadershipTransferToServer", "Snapshot", "Shutdown"}, command):
+	case raft &&
+		!slices.Contains(
+			[]string{
+				"AddVoter", "AddNonvoter", "DemoteVoter", "RemoveServer", "LeadershipTransfer",
+				"LeadershipTransferToServer", "Snapshot", "Shutdown",
+			},
+			command,
+		):
 		return "read*"
-	case shows && (strings.HasPrefix(path, "/cluster/") || slices.Contains([]string{"/changelog", "/api/v1/domain/{namespace}/{name}/status"}, path)):
+	case shows &&
+		(strings.HasPrefix(path, "/cluster/") ||
+			slices.Contains([]string{"/changelog", "/api/v1/domain/{namespace}/{name}/status"}, path)):
 		return "read*"
 	case shows:
 		return "read"
@@ -129,7 +147,8 @@ func TestRoles(t *testing.T) {
 		}
 		for who, allowed := range may {
 			status, text := s.status(t, method, at+"?namespace=a&collection=c", who)
-			refused := status == http.StatusUnauthorized || status == http.StatusForbidden && !strings.Contains(text, "send POST")
+			refused := status == http.StatusUnauthorized ||
+				status == http.StatusForbidden && !strings.Contains(text, "send POST")
 			if want := !slices.Contains(allowed, need); refused != want {
 				t.Errorf("%s needs %q; with the token %q: %d %s", endpoint, need, who, status, text)
 			}

@@ -49,7 +49,10 @@ func (a *Admin) Routes() []caddy.AdminRoute {
 		a.handler.serveUntil(a.closing, false, w, r)
 		return nil
 	})
-	return append([]caddy.AdminRoute{{Pattern: "/dgate", Handler: serve}, {Pattern: "/dgate/", Handler: serve}}, upstreamsRoutes()...)
+	return append(
+		[]caddy.AdminRoute{{Pattern: "/dgate", Handler: serve}, {Pattern: "/dgate/", Handler: serve}},
+		upstreamsRoutes()...,
+	)
 }
 
 // ErrNoStore is returned for requests while no dgate app is configured.
@@ -65,7 +68,11 @@ func appLookup(own caddy.Context) func() (App, error) {
 		case active.Context != nil:
 			return appOf(active)
 		case !caddy.Exiting(): // the admin endpoint starts before the first config does
-			return nil, refuse(http.StatusServiceUnavailable, resource.NoLeader, "Caddy is still starting (joining a cluster takes a few seconds); try again")
+			return nil, refuse(
+				http.StatusServiceUnavailable,
+				resource.NoLeader,
+				"Caddy is still starting (joining a cluster takes a few seconds); try again",
+			)
 		case own.Err() == nil: // during shutdown_delay and grace_period, Caddy has no active config
 			return appOf(own)
 		}

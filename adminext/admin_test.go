@@ -39,7 +39,8 @@ func TestStarting(t *testing.T) {
 		w := httptest.NewRecorder()
 		mounted(t).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
 		got := readError(t, answer{status: w.Code, body: w.Body.String()})
-		if w.Code != 503 || got.Error != "Caddy is still starting (joining a cluster takes a few seconds); try again" || w.Header().Get("Retry-After") == "" {
+		if w.Code != 503 || got.Error != "Caddy is still starting (joining a cluster takes a few seconds); try again" ||
+			w.Header().Get("Retry-After") == "" {
 			t.Errorf("%s: %d %s %v", path, w.Code, w.Body, w.Header())
 		}
 	}
@@ -61,10 +62,17 @@ func TestMounted(t *testing.T) {
 		status       int
 		text         string
 	}{
-		"the app is missing":        {"GET", "/dgate/api/v1/service", 503, "put these lines at the top of the Caddyfile and reload: {\n\tdgate\n}"},
-		"without the slash":         {"GET", "/dgate", 503, "no dgate app is configured"},
-		"an unknown path":           {"GET", "/dgate/x", 404, "page not found"},
-		"a wrong method":            {"POST", "/dgate/healthz", 405, "method not allowed; this path supports GET, HEAD"},
+		"the app is missing": {
+			"GET",
+			"/dgate/api/v1/service",
+			503,
+			"put these lines at the top of the Caddyfile and reload: {\n\tdgate\n}",
+		},
+		"without the slash": {"GET", "/dgate", 503, "no dgate app is configured"},
+		"an unknown path":   {"GET", "/dgate/x", 404, "page not found"},
+		"a wrong method": {
+			"POST", "/dgate/healthz", 405, "method not allowed; this path supports GET, HEAD",
+		},
 		"a slash that stays a name": {"GET", "/dgate/api/v1/namespace/a%2F..%2Fb", 503, "no dgate app is configured"},
 	}
 	for name, tt := range tests {

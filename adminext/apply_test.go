@@ -41,7 +41,8 @@ func actions(t *testing.T, got answer) (all []string) {
 		t.Fatalf("%d %s", got.status, got.body)
 	}
 	for _, r := range body.Data.Results {
-		text := r.Action + " " + r.Kind + " " + r.Key["namespace"] + "/" + r.Key["collection"] + r.Key["id"] + r.Key["name"]
+		text := r.Action + " " + r.Kind + " " + r.Key["namespace"] + "/" + r.Key["collection"] + r.Key["id"] +
+			r.Key["name"]
 		for _, f := range r.Fields {
 			text += " " + f.Field
 		}
@@ -60,7 +61,10 @@ func TestApply(t *testing.T) {
 		`{"kind":"collection","put":{"name":"c"}}`,
 		`{"kind":"document","put":{"id":"d","collection":"c","data":{"b":1,"a":1.0}}}`,
 	)
-	created := []string{"created route n/r", "created namespace /n", "created service n/s", "created secret default/k", "created collection default/c", "created document default/cd"}
+	created := []string{
+		"created route n/r", "created namespace /n", "created service n/s", "created secret default/k",
+		"created collection default/c", "created document default/cd",
+	}
 	if diff := cmp.Diff(created, actions(t, s.send(t, "POST", planPath, all))); diff != "" {
 		t.Errorf("plan (-want +got):\n%s", diff)
 	}
@@ -85,7 +89,13 @@ func TestApply(t *testing.T) {
 		`{"kind":"document","delete":{"id":"d","collection":"c"}}`,
 		`{"kind":"collection","delete":{"name":"c"}}`,
 	)
-	want := []string{"deleted service n/s", "changed route n/r methods stripPath service", "changed secret default/k data tags", "deleted document default/cd", "deleted collection default/c"}
+	want := []string{
+		"deleted service n/s",
+		"changed route n/r methods stripPath service",
+		"changed secret default/k data tags",
+		"deleted document default/cd",
+		"deleted collection default/c",
+	}
 	got := s.send(t, "POST", planPath, next)
 	if diff := cmp.Diff(want, actions(t, got)); diff != "" || strings.Contains(got.body, "hunter") {
 		t.Errorf("plan (-want +got):\n%s\n%s", diff, got.body)
@@ -110,46 +120,113 @@ func TestApplyMistakes(t *testing.T) {
 		fields []string
 		text   string
 	}{
-		"nothing":            {body: ``, code: "bad_request", text: "unexpected end of input"},
-		"a list":             {body: `[]`, code: "bad_request", text: "a JSON object is expected"},
-		"no operations":      {body: `{}`, code: "validation_failed", fields: []string{"operations"}},
-		"an unknown member":  {body: `{"operation":[]}`, code: "bad_request", text: `unknown field "operation"`},
-		"more than one":      {body: operations(service) + "{}", code: "bad_request", text: "unexpected data after the object"},
-		"not UTF-8":          {body: "{\"\xff\":1}", code: "bad_request", text: "not valid UTF-8"},
-		"brackets":           {body: strings.Repeat("[", 1<<20), code: "bad_request", text: "exceeded max depth"},
-		"deep in a resource": {body: operations(`{"kind":"document","put":{"id":"a","collection":"c","data":` + strings.Repeat("[", 70) + strings.Repeat("]", 70) + `}}`), code: "validation_failed", fields: []string{"operations[0].put"}},
+		"nothing":           {body: ``, code: "bad_request", text: "unexpected end of input"},
+		"a list":            {body: `[]`, code: "bad_request", text: "a JSON object is expected"},
+		"no operations":     {body: `{}`, code: "validation_failed", fields: []string{"operations"}},
+		"an unknown member": {body: `{"operation":[]}`, code: "bad_request", text: `unknown field "operation"`},
+		"more than one": {
+			body: operations(service) + "{}", code: "bad_request", text: "unexpected data after the object",
+		},
+		"not UTF-8": {body: "{\"\xff\":1}", code: "bad_request", text: "not valid UTF-8"},
+		"brackets":  {body: strings.Repeat("[", 1<<20), code: "bad_request", text: "exceeded max depth"},
+		"deep in a resource": {
+			body: operations(
+				`{"kind":"document","put":{"id":"a","collection":"c","data":` + strings.Repeat("[", 70) +
+					strings.Repeat("]", 70) + `}}`,
+			),
+			code:   "validation_failed",
+			fields: []string{"operations[0].put"},
+		},
 		"of several kinds of mistakes": {
-			body: operations(`{"kind":"srvice","put":{}}`, `{"kind":"service","put":{"urls":[1],"retires":2}}`, `{"kind":"service"}`, `{"kind":"service","put":{},"delete":{}}`,
-				`{"kind":"service","delete":{"name":"a/b"}}`, `{"kind":"service","delete":{"id":"a"}}`, `{"ifVersion":"1"}`, `null`, service, service),
+			body: operations(
+				`{"kind":"srvice","put":{}}`, `{"kind":"service","put":{"urls":[1],"retires":2}}`, `{"kind":"service"}`,
+				`{"kind":"service","put":{},"delete":{}}`,
+				`{"kind":"service","delete":{"name":"a/b"}}`, `{"kind":"service","delete":{"id":"a"}}`,
+				`{"ifVersion":"1"}`, `null`, service, service,
+			),
 			code: "validation_failed",
 			fields: []string{
-				"operations[0].kind", "operations[1].put.urls", "operations[1].put.retires", "operations[2]", "operations[3]",
-				"operations[4].delete.name", "operations[5].delete", "operations[6].ifVersion", "operations[7].kind", "operations[9]",
+				"operations[0].kind", "operations[1].put.urls", "operations[1].put.retires", "operations[2]",
+				"operations[3]",
+				"operations[4].delete.name", "operations[5].delete", "operations[6].ifVersion", "operations[7].kind",
+				"operations[9]",
 			},
 		},
-		"a kind with a slip": {body: operations(`{"kind":"srvice","put":{}}`), code: "validation_failed", fields: []string{"operations[0].kind"}, text: "is not a kind of resource; did you mean service?"},
-		"the name of a list": {body: operations(`{"kind":"services","put":{}}`), code: "validation_failed", fields: []string{"operations[0].kind"}, text: "did you mean service?"},
-		"another word":       {body: operations(`{"kind":"upstream-pool","put":{}}`), code: "validation_failed", fields: []string{"operations[0].kind"}, text: "; the kinds are namespace, service, module, route, domain, collection, document, secret"},
+		"a kind with a slip": {
+			body:   operations(`{"kind":"srvice","put":{}}`),
+			code:   "validation_failed",
+			fields: []string{"operations[0].kind"},
+			text:   "is not a kind of resource; did you mean service?",
+		},
+		"the name of a list": {
+			body:   operations(`{"kind":"services","put":{}}`),
+			code:   "validation_failed",
+			fields: []string{"operations[0].kind"},
+			text:   "did you mean service?",
+		},
+		"another word": {
+			body:   operations(`{"kind":"upstream-pool","put":{}}`),
+			code:   "validation_failed",
+			fields: []string{"operations[0].kind"},
+			text:   "; the kinds are namespace, service, module, route, domain, collection, document, secret",
+		},
 		"of the resources themselves": {
-			body:   operations(`{"kind":"service","put":{"name":"s","urls":["ftp://a"]}}`, `{"kind":"route","put":{"name":"r","paths":["/"],"methods":["a b"]}}`),
+			body: operations(
+				`{"kind":"service","put":{"name":"s","urls":["ftp://a"]}}`,
+				`{"kind":"route","put":{"name":"r","paths":["/"],"methods":["a b"]}}`,
+			),
 			code:   "validation_failed",
 			fields: []string{"operations[0].put.urls[0]", "operations[1].put.methods[0]"},
 			text:   "service default/s: urls[0] must have the scheme",
 		},
 		"of what they refer to": {
-			body:   operations(service, `{"kind":"route","put":{"name":"r","paths":["/"],"methods":["GET"],"service":"none","modules":["none"]}}`),
+			body: operations(
+				service,
+				`{"kind":"route","put":{"name":"r","paths":["/"],"methods":["GET"],"service":"none","modules":["none"]}}`,
+			),
 			code:   "validation_failed",
 			fields: []string{"operations[1].put.service", "operations[1].put.modules[0]"},
 			text:   "route default/r: service not found: none",
 		},
-		"a secret without a value":  {body: operations(service, `{"kind":"secret","put":{"name":"k","data":"**redacted**"}}`), code: "validation_failed", fields: []string{"operations[1].put.data"}},
-		"a version that is past":    {body: operations(service, `{"kind":"namespace","put":{"name":"default"},"ifVersion":77}`), code: "precondition_failed", text: "namespace default: namespace default is at version"},
-		"what is there":             {body: operations(`{"kind":"namespace","put":{"name":"default"},"ifVersion":0}`), code: "precondition_failed", text: "already exists"},
-		"a delete of nothing":       {body: operations(service, `{"kind":"route","delete":{"name":"r"}}`), code: "not_found", text: "route not found: r"},
-		"a delete of what is used":  {body: operations(service, `{"kind":"namespace","delete":{"name":"default"}}`), code: "in_use", text: "cannot delete namespace: default"},
-		"more than one change has":  {body: operations(strings.Split(strings.TrimSuffix(strings.Repeat("{} ", state.MaxOps+1), " "), " ")...), code: "too_large", text: "at most 10000 operations can be applied at once; apply"},
-		"no list":                   {body: `{"operations":{}}`, code: "validation_failed", fields: []string{"operations"}, text: "operations must be a list"},
-		"more than a body may have": {body: strings.Repeat(" ", 33<<20), code: "too_large", text: "apply the resources in several batches"},
+		"a secret without a value": {
+			body:   operations(service, `{"kind":"secret","put":{"name":"k","data":"**redacted**"}}`),
+			code:   "validation_failed",
+			fields: []string{"operations[1].put.data"},
+		},
+		"a version that is past": {
+			body: operations(service, `{"kind":"namespace","put":{"name":"default"},"ifVersion":77}`),
+			code: "precondition_failed",
+			text: "namespace default: namespace default is at version",
+		},
+		"what is there": {
+			body: operations(`{"kind":"namespace","put":{"name":"default"},"ifVersion":0}`),
+			code: "precondition_failed",
+			text: "already exists",
+		},
+		"a delete of nothing": {
+			body: operations(service, `{"kind":"route","delete":{"name":"r"}}`),
+			code: "not_found",
+			text: "route not found: r",
+		},
+		"a delete of what is used": {
+			body: operations(service, `{"kind":"namespace","delete":{"name":"default"}}`),
+			code: "in_use",
+			text: "cannot delete namespace: default",
+		},
+		"more than one change has": {
+			body: operations(strings.Split(strings.TrimSuffix(strings.Repeat("{} ", state.MaxOps+1), " "), " ")...),
+			code: "too_large",
+			text: "at most 10000 operations can be applied at once; apply",
+		},
+		"no list": {
+			body:   `{"operations":{}}`,
+			code:   "validation_failed",
+			fields: []string{"operations"},
+			text:   "operations must be a list",
+		},
+		"more than a body may have": {
+			body: strings.Repeat(" ", 33<<20), code: "too_large", text: "apply the resources in several batches",
+		},
 	}
 	s := newServer(t)
 	for name, tt := range tests {
@@ -231,10 +308,18 @@ func TestLargeApply(t *testing.T) {
 // FuzzApply: whatever the body, the answer is JSON; what a dry run says will happen does.
 func FuzzApply(f *testing.F) {
 	for _, seed := range []string{
-		operations(), operations(`{"kind":"namespace","put":{"name":"n"}}`, `{"kind":"namespace","delete":{"name":"n"}}`),
-		operations(`{"kind":"route","put":{"name":"r","paths":["/r"],"methods":["GET"],"service":"s"}}`, `{"kind":"service","put":{"name":"s","urls":["http://a"]}}`),
-		operations(`{"kind":"document","delete":{"id":"d","collection":"c"},"ifVersion":3}`, `{"kind":"collection","put":{"name":"c","schema":{}}}`),
-		`{"operations":[{"kind":"service","put":null,"delete":null}]}`, `{"operations":{}}`, `{"operations":[[]]}`, `[`, "\xff",
+		operations(),
+		operations(`{"kind":"namespace","put":{"name":"n"}}`, `{"kind":"namespace","delete":{"name":"n"}}`),
+		operations(
+			`{"kind":"route","put":{"name":"r","paths":["/r"],"methods":["GET"],"service":"s"}}`,
+			`{"kind":"service","put":{"name":"s","urls":["http://a"]}}`,
+		),
+		operations(
+			`{"kind":"document","delete":{"id":"d","collection":"c"},"ifVersion":3}`,
+			`{"kind":"collection","put":{"name":"c","schema":{}}}`,
+		),
+		`{"operations":[{"kind":"service","put":null,"delete":null}]}`, `{"operations":{}}`, `{"operations":[[]]}`, `[`,
+		"\xff",
 	} {
 		f.Add(seed)
 	}
@@ -252,7 +337,9 @@ func FuzzApply(f *testing.F) {
 		plan := post(t, planPath, body)
 		done := post(t, applyPath, body)
 		if plan.Code != done.Code {
-			t.Errorf("%q: the dry run said %d %s, and it became %d %s", body, plan.Code, plan.Body, done.Code, done.Body)
+			t.Errorf(
+				"%q: the dry run said %d %s, and it became %d %s", body, plan.Code, plan.Body, done.Code, done.Body,
+			)
 		}
 		if done.Code >= http.StatusInternalServerError {
 			t.Errorf("%q: %d %s", body, done.Code, done.Body)

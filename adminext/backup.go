@@ -70,7 +70,9 @@ func (w *lazyHeaderWriter) begin() {
 	w.began = true
 	header := w.c.w.Header()
 	header.Set("Content-Type", "application/octet-stream")
-	header.Set("Content-Disposition", fmt.Sprintf(`attachment; filename="dgate-%s.backup"`, time.Now().UTC().Format("20060102-150405")))
+	header.Set("Content-Disposition", fmt.Sprintf(
+		`attachment; filename="dgate-%s.backup"`, time.Now().UTC().Format("20060102-150405"),
+	))
 	header.Set("Cache-Control", "no-store")
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("X-DGate-Index", strconv.FormatUint(w.c.shownIndex(), 10))
@@ -172,6 +174,7 @@ func (c *call) readBackup(read func(io.Reader) error) error {
 	deadline := http.NewResponseController(c.w)
 	body := http.MaxBytesReader(c.w, c.r.Body, maxBackup)
 	err := read(&deadlineReader{from: body, deadline: deadline.SetReadDeadline, start: time.Now()})
-	_ = deadline.SetReadDeadline(time.Now().Add(time.Hour)) // an expired deadline could cancel the request; see readUpTo
+	// an expired deadline could cancel the request; see readUpTo
+	_ = deadline.SetReadDeadline(time.Now().Add(time.Hour))
 	return err
 }

@@ -69,7 +69,9 @@ func TestBodyWithoutLength(t *testing.T) {
 		}
 	}()
 	defer endless.Close()
-	req, err := http.NewRequestWithContext(t.Context(), "PUT", s.url+"/dgate/api/v1/service", struct{ io.Reader }{endless})
+	req, err := http.NewRequestWithContext(
+		t.Context(), "PUT", s.url+"/dgate/api/v1/service", struct{ io.Reader }{endless},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +122,10 @@ func upload(t *testing.T, handler *adminext.Handler, pieces, size int, pause tim
 	head, tail, piece := `{"name":"slow"`, `}`, strings.Repeat(" ", size)
 	length := len(head) + pieces*len(piece) + len(tail)
 	go func() {
-		fmt.Fprintf(conn, "PUT /dgate/api/v1/namespace HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", length, head)
+		fmt.Fprintf(
+			conn, "PUT /dgate/api/v1/namespace HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", length,
+			head,
+		)
 		for range pieces {
 			time.Sleep(pause) // the bubble's time
 			if _, err := io.WriteString(conn, piece); err != nil {

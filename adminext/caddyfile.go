@@ -14,7 +14,9 @@ func init() {
 	// dgate_js script.
 	httpcaddyfile.RegisterDirectiveOrder("dgate_admin", httpcaddyfile.Before, "invoke")
 
-	httpcaddyfile.RegisterHandlerDirective("dgate_probes", func(h httpcaddyfile.Helper) (caddyhttp.MiddlewareHandler, error) {
+	httpcaddyfile.RegisterHandlerDirective("dgate_probes", func(
+		h httpcaddyfile.Helper,
+	) (caddyhttp.MiddlewareHandler, error) {
 		p := new(Probes)
 		return p, p.UnmarshalCaddyfile(h.Dispenser)
 	})

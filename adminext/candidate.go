@@ -42,7 +42,9 @@ func (a *rights) seesCandidate(namespace string) bool {
 // visibleCandidates returns the candidates that the caller may see, oldest first.
 func (c *call) visibleCandidates() ([]*change.Candidate, error) {
 	all, err := change.StoredCandidates(c.db)
-	return slices.DeleteFunc(all, func(one *change.Candidate) bool { return !c.rights.seesCandidate(one.Namespace) }), err
+	return slices.DeleteFunc(all, func(one *change.Candidate) bool {
+		return !c.rights.seesCandidate(one.Namespace)
+	}), err
 }
 
 // selectCandidate returns the candidate selected by the "id" or "namespace" query parameter. Without these parameters,
@@ -76,7 +78,9 @@ func (c *call) selectCandidate(preferRunning bool) (*candidate.Record, error) {
 	if running := keep(func(one *change.Candidate) bool { return !one.Over(now) }); preferRunning && len(running) > 0 {
 		all = running
 	}
-	if own := keep(func(one *change.Candidate) bool { return one.Namespace == query.Get("namespace") }); len(all) > 1 && query.Get("namespace") != "" {
+	if own := keep(func(one *change.Candidate) bool {
+		return one.Namespace == query.Get("namespace")
+	}); len(all) > 1 && query.Get("namespace") != "" {
 		all = own
 	}
 	switch len(all) {
@@ -89,7 +93,11 @@ func (c *call) selectCandidate(preferRunning bool) (*candidate.Record, error) {
 	for _, one := range all {
 		scopes = append(scopes, candidate.Scope(one.Namespace))
 	}
-	return nil, resource.Errorf(resource.Conflict, "there are candidates in %s: select one by its namespace (-n), or by * for that of all namespaces", strings.Join(scopes, ", "))
+	return nil, resource.Errorf(
+		resource.Conflict,
+		"there are candidates in %s: select one by its namespace (-n), or by * for that of all namespaces",
+		strings.Join(scopes, ", "),
+	)
 }
 
 // selectCurrent is like selectCandidate, but first waits for this node to catch up with the leader. Endpoints that
@@ -128,7 +136,16 @@ func candidateReport(c *call) (*reply, error) {
 	if end == nil || !c.rights.seesCandidate(end.Canary.Namespace) {
 		return nil, change.ErrNoCandidate()
 	}
-	report := candidate.NewReport(&candidate.Record{ID: id, Namespace: end.Canary.Namespace, Mode: candidate.Canary, Ends: end.Time, Changes: []candidate.Change{}}, end.Time)
+	report := candidate.NewReport(
+		&candidate.Record{
+			ID:        id,
+			Namespace: end.Canary.Namespace,
+			Mode:      candidate.Canary,
+			Ends:      end.Time,
+			Changes:   []candidate.Change{},
+		},
+		end.Time,
+	)
 	if report.State, report.Reason = end.Canary.Action, end.Canary.Detail; report.State == candidate.Promoted {
 		report.Index = end.Index
 	}
@@ -213,7 +230,8 @@ func (c *call) candidateSummaries() (lines []string, err error) {
 			if read++; err != nil || read > recentEndsLimit || time.Since(t.Time) > recentEnds {
 				return err
 			}
-			if e := t.Canary; e.ID != "" && !shown[e.Namespace] && (e.Action == candidate.Promoted || e.Action == candidate.Aborted) {
+			if e := t.Canary; e.ID != "" && !shown[e.Namespace] &&
+				(e.Action == candidate.Promoted || e.Action == candidate.Aborted) {
 				shown[e.Namespace] = true
 				lines = append(lines, canaryEventOf(t).String()+", at "+t.Time.Format(time.RFC3339))
 			}

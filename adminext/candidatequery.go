@@ -28,9 +28,13 @@ func readTrial(rawQuery string) (*candidate.Record, error) {
 	}
 	rehearse, canary := query.Get("rehearse"), query.Get("canary")
 	if (rehearse == "") == (canary == "") {
-		return nil, resource.Errorf(resource.BadRequest, "either rehearse, such as 60s, or canary, such as 5%%, is required")
+		return nil, resource.Errorf(
+			resource.BadRequest, "either rehearse, such as 60s, or canary, such as 5%%, is required",
+		)
 	}
-	for _, pair := range [...][2]string{{"step", "canary"}, {"max4xx", "canary"}, {"minRequests", "step"}, {"maxUndecided", "rehearse"}} {
+	for _, pair := range [...][2]string{
+		{"step", "canary"}, {"max4xx", "canary"}, {"minRequests", "step"}, {"maxUndecided", "rehearse"},
+	} {
 		if query.Get(pair[0]) != "" && query.Get(pair[1]) == "" {
 			return nil, resource.Errorf(resource.BadRequest, "%s has no effect without %s", pair[0], pair[1])
 		}
@@ -51,7 +55,8 @@ func readTrial(rawQuery string) (*candidate.Record, error) {
 func ignoredParameters(query url.Values) (warnings []string) {
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		switch name {
-		case "rehearse", "maxUndecided", "canary", "step", "minRequests", "max4xx", "id", "namespace", "strict", "consistency", "index", "dryRun":
+		case "rehearse", "maxUndecided", "canary", "step", "minRequests", "max4xx", "id", "namespace", "strict",
+			"consistency", "index", "dryRun":
 		case "maxErrors":
 			if query.Get("canary") == "" {
 				warnings = append(warnings, "maxErrors has no effect without canary")
@@ -69,26 +74,41 @@ func readCanary(query url.Values) (*candidate.Record, error) {
 		share, err := percentage(strings.TrimSpace(text))
 		switch {
 		case err != nil || share == 0:
-			return nil, resource.Errorf(resource.BadRequest, "canary must be a share of the clients such as 5%%, not %q", text)
+			return nil, resource.Errorf(
+				resource.BadRequest, "canary must be a share of the clients such as 5%%, not %q", text,
+			)
 		case len(shares) > 0 && share <= shares[len(shares)-1], len(shares) == maxShares:
-			return nil, resource.Errorf(resource.BadRequest, "canary must list up to %d shares in ascending order, such as 5%%,25%%,100%%", maxShares)
+			return nil, resource.Errorf(
+				resource.BadRequest,
+				"canary must list up to %d shares in ascending order, such as 5%%,25%%,100%%",
+				maxShares,
+			)
 		}
 		shares = append(shares, share)
 	}
-	r := &candidate.Record{Mode: candidate.Canary, Share: shares[0], MaxErrors: defaultMaxErrors, DefaultMaxErrors: query.Get("maxErrors") == ""}
+	r := &candidate.Record{
+		Mode:             candidate.Canary,
+		Share:            shares[0],
+		MaxErrors:        defaultMaxErrors,
+		DefaultMaxErrors: query.Get("maxErrors") == "",
+	}
 	if err := readPercentage(query, "maxErrors", &r.MaxErrors); err != nil {
 		return nil, err
 	}
 	if query.Has("max4xx") { // reject an empty value, so that an unset CI variable cannot disable the check
 		limit, err := percentage(query.Get("max4xx"))
 		if err != nil {
-			return nil, resource.Errorf(resource.BadRequest, "max4xx must be a percentage such as 5%%, not %q", query.Get("max4xx"))
+			return nil, resource.Errorf(
+				resource.BadRequest, "max4xx must be a percentage such as 5%%, not %q", query.Get("max4xx"),
+			)
 		}
 		r.Max4xx = &limit
 	}
 	if query.Get("step") == "" {
 		if len(shares) > 1 {
-			return nil, resource.Errorf(resource.BadRequest, "a canary with several shares needs step, the duration of each, such as 5m")
+			return nil, resource.Errorf(
+				resource.BadRequest, "a canary with several shares needs step, the duration of each, such as 5m",
+			)
 		}
 		return r, nil
 	}

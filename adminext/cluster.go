@@ -93,7 +93,10 @@ func clusterJoin(c *call) (*reply, error) {
 		return nil, err
 	}
 	if len(request.Addresses) == 0 {
-		return nil, resource.Errorf(resource.BadRequest, `addresses must name at least one member of the other cluster: {"addresses": ["10.0.0.1:7373"]}`)
+		return nil, resource.Errorf(
+			resource.BadRequest,
+			`addresses must name at least one member of the other cluster: {"addresses": ["10.0.0.1:7373"]}`,
+		)
 	}
 	c.audit("joining another cluster", zap.Strings("addresses", request.Addresses))
 	return c.done(c.app.Operations().Join(c.r.Context(), request.Addresses))
@@ -167,8 +170,10 @@ func clusterRecover(c *call) (*reply, error) {
 		return nil, err
 	}
 	if !request.Yes {
-		return nil, resource.Errorf(resource.BadRequest, "this makes the node a new single-node cluster, commits its entire log, "+
-			`and permanently excludes the other members. Make sure that they cannot start: a majority of them would form a second cluster. Send {"yes": true} to confirm`)
+		return nil, resource.Errorf(
+			resource.BadRequest, "this makes the node a new single-node cluster, commits its entire log, "+
+				`and permanently excludes the other members. Make sure that they cannot start: a majority of them would form a second cluster. Send {"yes": true} to confirm`,
+		)
 	}
 	c.audit("recovering as a single-node cluster")
 	return c.done(c.app.Operations().Recover(c.r.Context(), request.LastIndex))
@@ -176,7 +181,9 @@ func clusterRecover(c *call) (*reply, error) {
 
 // audit logs an operation with the caller's address and identity.
 func (c *call) audit(what string, fields ...zap.Field) {
-	c.log.Info("admin API: "+what, append(fields, zap.String("remote", c.r.RemoteAddr), zap.String("author", c.rights.Author))...)
+	c.log.Info("admin API: "+what, append(
+		fields, zap.String("remote", c.r.RemoteAddr), zap.String("author", c.rights.Author),
+	)...)
 }
 
 // done responds to a cluster operation with the node's resulting status.

@@ -45,7 +45,9 @@ func parseTags(h http.Header, name string) (tags, error) {
 		}
 		tag, rest, ok := cutQuoted(text)
 		if !ok {
-			return tags{}, resource.Errorf(resource.BadRequest, `%s must be * or a list of quoted ETags such as "12"`, name)
+			return tags{}, resource.Errorf(
+				resource.BadRequest, `%s must be * or a list of quoted ETags such as "12"`, name,
+			)
 		}
 		text = rest
 		if version, ok := versionOf(tag); ok {
@@ -90,7 +92,9 @@ func parsePreconditions(h http.Header) (preconditions, error) {
 	case err != nil:
 		return preconditions{}, err
 	case match.given && noneMatch.given:
-		return preconditions{}, resource.Errorf(resource.BadRequest, "If-Match and If-None-Match cannot be used together")
+		return preconditions{}, resource.Errorf(
+			resource.BadRequest, "If-Match and If-None-Match cannot be used together",
+		)
 	case match.given && !match.strong:
 		// A weak tag does not guarantee identical bytes, so it cannot guard a write.
 		return preconditions{}, resource.Errorf(resource.PreconditionFailed, `If-Match needs strong ETags, without W/`)

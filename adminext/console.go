@@ -34,5 +34,6 @@ func consoleFile(name string) methods {
 // forConsole reports whether r requests the web console's HTML page. The page can be served without authentication,
 // because it contains no stored data and prompts for a token itself.
 func forConsole(r *http.Request) bool {
-	return (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.URL.EscapedPath() == "/"+prefix+"/" && console.Wanted(r)
+	return (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.URL.EscapedPath() == "/"+prefix+"/" &&
+		console.Wanted(r)
 }

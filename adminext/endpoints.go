@@ -29,7 +29,13 @@ func Needs() map[string]Need {
 }
 
 func endpoints() map[string]endpoint {
-	paths := [][]string{{"cluster", "members", "{id}"}, {"history", "{index}"}, {"history", "{index}", "revert"}, {"schema", "resources"}, {"schema", "openapi"}}
+	paths := [][]string{
+		{"cluster", "members", "{id}"},
+		{"history", "{index}"},
+		{"history", "{index}", "revert"},
+		{"schema", "resources"},
+		{"schema", "openapi"},
+	}
 	for _, p := range nodePaths {
 		paths = append(paths, p.path)
 	}
@@ -43,7 +49,10 @@ func endpoints() map[string]endpoint {
 			path = append(path, "{"+field+"}")
 			paths = append(paths, slices.Clone(path))
 		}
-		paths = append(paths, append(slices.Clone(path), healthSegment), append(slices.Clone(path), usageSegment), append(path, "status"))
+		paths = append(
+			paths, append(slices.Clone(path), healthSegment), append(slices.Clone(path), usageSegment),
+			append(path, "status"),
+		)
 	}
 	all := map[string]endpoint{}
 	for _, path := range paths {

@@ -55,7 +55,9 @@ type errorBody struct {
 // internal is true, the response hides the error's message, so the caller must log err.
 func errorReply(err error) (rep *reply, internal bool) {
 	if errors.Is(err, state.ErrClosed) && resource.CodeOf(err) == resource.Internal {
-		err = resource.Errorf(resource.OutcomeUnknown, "the node is shutting down; ask another node whether a change has been applied")
+		err = resource.Errorf(
+			resource.OutcomeUnknown, "the node is shutting down; ask another node whether a change has been applied",
+		)
 	}
 	code := resource.CodeOf(err)
 	body := errorBody{Error: err.Error(), Status: statuses[code], Code: code, Fields: resource.FieldErrors(err)}

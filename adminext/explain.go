@@ -20,7 +20,11 @@ func explained(c *call) (*reply, error) {
 	}
 	var request explain.Request
 	if err := json.Unmarshal(data, &request); err != nil {
-		return nil, &resource.Error{Code: resource.BadRequest, Message: `the body must describe a request, as in {"method":"GET","url":"http://localhost/hello"}`, Err: err}
+		return nil, &resource.Error{
+			Code:    resource.BadRequest,
+			Message: `the body must describe a request, as in {"method":"GET","url":"http://localhost/hello"}`,
+			Err:     err,
+		}
 	}
 	warnings, err := c.checkUnknown(data, request)
 	if err != nil {
@@ -32,9 +36,15 @@ func explained(c *call) (*reply, error) {
 	}
 	if !c.rights.everywhere() {
 		if !c.rights.within(answer.Namespace) {
-			return nil, forbidden("no domain routes this request to a namespace of %s: specify one of %s", c.rights.Author, c.rights.names())
+			return nil, forbidden(
+				"no domain routes this request to a namespace of %s: specify one of %s",
+				c.rights.Author,
+				c.rights.names(),
+			)
 		}
-		answer.Others = slices.DeleteFunc(answer.Others, func(o explain.Other) bool { return !c.rights.within(o.Namespace) })
+		answer.Others = slices.DeleteFunc(answer.Others, func(o explain.Other) bool {
+			return !c.rights.within(o.Namespace)
+		})
 	}
 	return dataReply(http.StatusOK, answer, warnings), nil
 }

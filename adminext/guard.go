@@ -13,8 +13,8 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddytls"
 )
 
-// demandsCertificates reports whether only clients with a trusted certificate reach the route that is being provisioned.
-// The sites of a server have separate connection policies.
+// demandsCertificates reports whether only clients with a trusted certificate reach the route that is being
+// provisioned. The sites of a server have separate connection policies.
 func demandsCertificates(server *caddyhttp.Server) bool {
 	return len(server.TLSConnPolicies) > 0 && !slices.ContainsFunc(serverNames(server), func(name string) bool {
 		for _, policy := range server.TLSConnPolicies {
@@ -58,8 +58,10 @@ func verifies(client *caddytls.ClientAuthentication) bool {
 	if client == nil || !slices.Contains([]string{"", "require", "require_and_verify"}, client.Mode) {
 		return false
 	}
-	pool := len(client.CARaw)+len(client.TrustedCACerts)+len(client.TrustedCACertPEMFiles) > 0           //nolint:staticcheck // Caddy still accepts the deprecated fields
-	return pool && client.Mode != "require" || len(client.VerifiersRaw)+len(client.TrustedLeafCerts) > 0 //nolint:staticcheck // as above
+	//nolint:staticcheck // Caddy still accepts the deprecated fields
+	pool := len(client.CARaw)+len(client.TrustedCACerts)+len(client.TrustedCACertPEMFiles) > 0
+	//nolint:staticcheck // as above
+	return pool && client.Mode != "require" || len(client.VerifiersRaw)+len(client.TrustedLeafCerts) > 0
 }
 
 // guarded reports whether an authentication handler precedes the dgate_admin handler that is being provisioned. It
@@ -80,7 +82,8 @@ func guarded(ctx caddy.Context, server *caddyhttp.Server) bool {
 // has HandlersRaw.
 func authenticates(routes caddyhttp.RouteList) bool {
 	for _, route := range routes {
-		if slices.ContainsFunc(route.Handlers, authenticator) || slices.ContainsFunc(route.HandlersRaw, rawAuthenticator) {
+		if slices.ContainsFunc(route.Handlers, authenticator) ||
+			slices.ContainsFunc(route.HandlersRaw, rawAuthenticator) {
 			return true
 		}
 		if len(route.HandlersRaw) > 0 {

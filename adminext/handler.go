@@ -86,7 +86,9 @@ func (c *call) shownIndex() uint64 {
 
 // logInternal logs an error whose details are hidden from the client.
 func (c *call) logInternal(err error) {
-	c.log.Error("admin request failed", zap.String("method", c.r.Method), zap.String("path", c.r.URL.Path), zap.Error(err))
+	c.log.Error(
+		"admin request failed", zap.String("method", c.r.Method), zap.String("path", c.r.URL.Path), zap.Error(err),
+	)
 }
 
 // panicError is a panic recovered while serving a request.
@@ -97,7 +99,8 @@ type panicError struct {
 
 func (e *panicError) Error() string { return fmt.Sprintf("panic: %v\n%s", e.value, e.stack) }
 
-// dispatch authorizes a request and runs its endpoint. The caller writes the reply, unless the endpoint has streamed it.
+// dispatch authorizes a request and runs its endpoint. The caller writes the reply, unless the endpoint has streamed
+// it.
 func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -188,7 +191,9 @@ func (c *call) open() error {
 			return resource.Errorf(resource.BadRequest, "index must be a number, as in X-DGate-Index")
 		}
 		if err := c.db.WaitVersion(ctx, index); errors.Is(err, context.DeadlineExceeded) {
-			return resource.Errorf(resource.IndexTimeout, "this node has applied index %d, and not yet %d", c.shownIndex(), index)
+			return resource.Errorf(
+				resource.IndexTimeout, "this node has applied index %d, and not yet %d", c.shownIndex(), index,
+			)
 		} else if err != nil {
 			return err
 		}

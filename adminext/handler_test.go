@@ -26,34 +26,46 @@ func TestPaths(t *testing.T) {
 		status       int
 		allow        string
 	}{
-		"unknown":                      {method: "GET", path: "/dgate/nothing", status: 404},
-		"unknown kind":                 {method: "GET", path: "/dgate/api/v1/unicorn", status: 404},
-		"plural":                       {method: "GET", path: "/dgate/api/v1/namespaces", status: 404},
-		"trailing slash":               {method: "GET", path: "/dgate/api/v1/namespace/", status: 404},
-		"two slashes":                  {method: "GET", path: "/dgate/api/v1/service//svc1", status: 404},
-		"empty namespace":              {method: "DELETE", path: "/dgate/api/v1/service//svc1", status: 404},
-		"too deep":                     {method: "GET", path: "/dgate/api/v1/service/ns1/svc1/x", status: 404},
-		"too deep for a namespace":     {method: "GET", path: "/dgate/api/v1/namespace/ns1/x", status: 404},
-		"dots":                         {method: "GET", path: "/dgate/api/v1/service/ns1/../ns1/svc1", status: 404},
-		"dots as a name":               {method: "GET", path: "/dgate/api/v1/service/ns1/..", status: 404},
-		"encoded dots":                 {method: "DELETE", path: "/dgate/api/v1/route/ns1/%2e%2e", status: 404},
-		"encoded slash":                {method: "GET", path: "/dgate/api/v1/service%2Fns1%2Fsvc1", status: 404},
-		"encoded slash in a name":      {method: "GET", path: "/dgate/api/v1/service/ns1%2Fsvc1", status: 404},
-		"decoded once":                 {method: "GET", path: "/dgate/api/v1/service/ns1/svc%2531", status: 404},
-		"a letter encoded":             {method: "GET", path: "/dgate/api/v1/service/ns1/svc%31", status: 200},
-		"zero byte":                    {method: "GET", path: "/dgate/api/v1/service/ns1/%00", status: 404},
-		"zero byte joins nothing":      {method: "DELETE", path: "/dgate/api/v1/namespace/ns1%00svc1", status: 404},
-		"a semicolon":                  {method: "GET", path: "/dgate/api/v1/service/ns1/svc1;a=b", status: 404},
-		"upper case":                   {method: "GET", path: "/dgate/api/v1/Service/ns1/svc1", status: 404},
-		"encoded node path":            {method: "GET", path: "/dgate/cluster%2Fstatus", status: 404},
-		"wrong method":                 {method: "POST", path: "/dgate/api/v1/service", status: 405, allow: "DELETE, GET, HEAD, PUT"},
-		"wrong method of an item":      {method: "PATCH", path: "/dgate/api/v1/service/ns1/svc1", status: 405, allow: "DELETE, GET, HEAD, PUT"},
-		"wrong method of v1":           {method: "PUT", path: "/dgate/api/v1/service/svc1", status: 405, allow: "GET, HEAD"},
-		"delete without a namespace":   {method: "DELETE", path: "/dgate/api/v1/service/svc1", status: 405, allow: "GET, HEAD"},
-		"options":                      {method: "OPTIONS", path: "/dgate/api/v1/service", status: 405, allow: "DELETE, GET, HEAD, PUT"},
+		"unknown":                  {method: "GET", path: "/dgate/nothing", status: 404},
+		"unknown kind":             {method: "GET", path: "/dgate/api/v1/unicorn", status: 404},
+		"plural":                   {method: "GET", path: "/dgate/api/v1/namespaces", status: 404},
+		"trailing slash":           {method: "GET", path: "/dgate/api/v1/namespace/", status: 404},
+		"two slashes":              {method: "GET", path: "/dgate/api/v1/service//svc1", status: 404},
+		"empty namespace":          {method: "DELETE", path: "/dgate/api/v1/service//svc1", status: 404},
+		"too deep":                 {method: "GET", path: "/dgate/api/v1/service/ns1/svc1/x", status: 404},
+		"too deep for a namespace": {method: "GET", path: "/dgate/api/v1/namespace/ns1/x", status: 404},
+		"dots":                     {method: "GET", path: "/dgate/api/v1/service/ns1/../ns1/svc1", status: 404},
+		"dots as a name":           {method: "GET", path: "/dgate/api/v1/service/ns1/..", status: 404},
+		"encoded dots":             {method: "DELETE", path: "/dgate/api/v1/route/ns1/%2e%2e", status: 404},
+		"encoded slash":            {method: "GET", path: "/dgate/api/v1/service%2Fns1%2Fsvc1", status: 404},
+		"encoded slash in a name":  {method: "GET", path: "/dgate/api/v1/service/ns1%2Fsvc1", status: 404},
+		"decoded once":             {method: "GET", path: "/dgate/api/v1/service/ns1/svc%2531", status: 404},
+		"a letter encoded":         {method: "GET", path: "/dgate/api/v1/service/ns1/svc%31", status: 200},
+		"zero byte":                {method: "GET", path: "/dgate/api/v1/service/ns1/%00", status: 404},
+		"zero byte joins nothing":  {method: "DELETE", path: "/dgate/api/v1/namespace/ns1%00svc1", status: 404},
+		"a semicolon":              {method: "GET", path: "/dgate/api/v1/service/ns1/svc1;a=b", status: 404},
+		"upper case":               {method: "GET", path: "/dgate/api/v1/Service/ns1/svc1", status: 404},
+		"encoded node path":        {method: "GET", path: "/dgate/cluster%2Fstatus", status: 404},
+		"wrong method": {
+			method: "POST", path: "/dgate/api/v1/service", status: 405, allow: "DELETE, GET, HEAD, PUT",
+		},
+		"wrong method of an item": {
+			method: "PATCH", path: "/dgate/api/v1/service/ns1/svc1", status: 405, allow: "DELETE, GET, HEAD, PUT",
+		},
+		"wrong method of v1": {
+			method: "PUT", path: "/dgate/api/v1/service/svc1", status: 405, allow: "GET, HEAD",
+		},
+		"delete without a namespace": {
+			method: "DELETE", path: "/dgate/api/v1/service/svc1", status: 405, allow: "GET, HEAD",
+		},
+		"options": {
+			method: "OPTIONS", path: "/dgate/api/v1/service", status: 405, allow: "DELETE, GET, HEAD, PUT",
+		},
 		"wrong method of the banner":   {method: "PUT", path: "/dgate/", status: 405, allow: "GET, HEAD"},
 		"wrong method of the snapshot": {method: "GET", path: "/dgate/cluster/snapshot", status: 405, allow: "POST"},
-		"name too long":                {method: "GET", path: "/dgate/api/v1/service/ns1/" + strings.Repeat("a", 5000), status: 404},
+		"name too long": {
+			method: "GET", path: "/dgate/api/v1/service/ns1/" + strings.Repeat("a", 5000), status: 404,
+		},
 	}
 	s := newServer(t)
 	s.setUp(t, someOfEverything...)
@@ -62,7 +74,9 @@ func TestPaths(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got := s.send(t, tt.method, tt.path, "")
 			if got.status != tt.status || got.header.Get("Allow") != tt.allow {
-				t.Errorf("%d, Allow %q; want %d, %q\n%s", got.status, got.header.Get("Allow"), tt.status, tt.allow, got.body)
+				t.Errorf(
+					"%d, Allow %q; want %d, %q\n%s", got.status, got.header.Get("Allow"), tt.status, tt.allow, got.body,
+				)
 			}
 			if tt.status >= 400 {
 				readError(t, got)
@@ -81,7 +95,10 @@ func TestPaths(t *testing.T) {
 func TestHead(t *testing.T) {
 	s := newServer(t)
 	s.setUp(t, someOfEverything...)
-	for _, path := range []string{"/", "/healthz", "/readyz", "/changelog", "/api/v1/service", "/api/v1/namespace/ns1", "/api/v1/module/ns1/m1", "/api/v1/module/ns1/zz"} {
+	for _, path := range []string{
+		"/", "/healthz", "/readyz", "/changelog", "/api/v1/service", "/api/v1/namespace/ns1", "/api/v1/module/ns1/m1",
+		"/api/v1/module/ns1/zz",
+	} {
 		get, head := s.send(t, "GET", "/dgate"+path, ""), s.send(t, "HEAD", "/dgate"+path, "")
 		if head.body != "" || head.status != get.status {
 			t.Errorf("HEAD %s: %d %q", path, head.status, head.body)
@@ -101,7 +118,9 @@ func TestCrossOrigin(t *testing.T) {
 		header []string
 		status int
 	}{
-		"a page elsewhere":       {"PUT", []string{"Sec-Fetch-Site", "cross-site", "Origin", "https://evil.example"}, 403},
+		"a page elsewhere": {
+			"PUT", []string{"Sec-Fetch-Site", "cross-site", "Origin", "https://evil.example"}, 403,
+		},
 		"another port":           {"PUT", []string{"Sec-Fetch-Site", "same-site"}, 403},
 		"an older browser":       {"PUT", []string{"Origin", "https://evil.example"}, 403},
 		"an origin without name": {"DELETE", []string{"Origin", "null"}, 403},
@@ -164,7 +183,9 @@ func TestIndexIsWaitedFor(t *testing.T) {
 	app.Waiting = waiting
 	go func() {
 		w := httptest.NewRecorder()
-		r := httptest.NewRequest("GET", "/dgate/api/v1/namespace/late?index="+strconv.FormatUint(app.Index()+1, 10), nil)
+		r := httptest.NewRequest(
+			"GET", "/dgate/api/v1/namespace/late?index="+strconv.FormatUint(app.Index()+1, 10), nil,
+		)
 		handler.ServeHTTP(w, r.WithContext(t.Context()))
 		done <- w.Code
 	}()
@@ -198,7 +219,8 @@ func (closing) Check(context.Context, *state.DB, []change.Change) ([]string, err
 func TestRequestDuringShutdown(t *testing.T) {
 	s := newServer(t, func(a *admintest.App) { a.Code = closing{} })
 	got := s.send(t, "PUT", "/dgate/api/v1/namespace/a", `{}`)
-	if code := readError(t, got).Code; code != "outcome_unknown" || s.Logs.FilterMessage("admin request failed").Len() > 0 {
+	if code := readError(t, got).Code; code != "outcome_unknown" ||
+		s.Logs.FilterMessage("admin request failed").Len() > 0 {
 		t.Errorf("got %d %s, want outcome_unknown and no error in the log", got.status, got.body)
 	}
 }
@@ -209,7 +231,8 @@ func TestOurFaults(t *testing.T) {
 			s := newServer(t, func(a *admintest.App) { a.Code = code })
 			got := s.send(t, "PUT", "/dgate/api/v1/namespace/a", `{}`)
 			refused := readError(t, got)
-			if got.status != 500 || refused.Code != "internal" || strings.Contains(got.body, "secret") || strings.Contains(got.body, "boom") {
+			if got.status != 500 || refused.Code != "internal" || strings.Contains(got.body, "secret") ||
+				strings.Contains(got.body, "boom") {
 				t.Errorf("%d %s", got.status, got.body)
 			}
 			if n := s.Logs.FilterMessage("admin request failed").Len(); n != 1 {
@@ -247,7 +270,9 @@ func TestWarnings(t *testing.T) {
 func TestNoApp(t *testing.T) {
 	gone := resource.Errorf(resource.NoLeader, "no dgate app is configured")
 	h := adminext.New(func() (adminext.App, error) { return nil, gone }, zap.NewNop())
-	for path, status := range map[string]int{"/dgate/healthz": 503, "/dgate/api/v1/service": 503, "/dgate/nothing": 404} {
+	for path, status := range map[string]int{
+		"/dgate/healthz": 503, "/dgate/api/v1/service": 503, "/dgate/nothing": 404,
+	} {
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
 		if w.Code != status || w.Header().Get("Content-Type") != "application/json" {

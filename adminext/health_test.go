@@ -10,12 +10,29 @@ func TestServiceHealth(t *testing.T) {
 		status       int
 		body         string
 	}{
-		"a service":        {"GET", "service/ns1/svc1/health", 200, svc1},
-		"an absent one":    {"GET", "service/ns1/zz/health", 404, `{"error":"service not found","status":404,"code":"not_found"}` + "\n"},
-		"no name":          {"GET", "service/ns1/%2F/health", 404, `{"error":"service not found","status":404,"code":"not_found"}` + "\n"},
-		"what has none":    {"GET", "route/ns1/r1/health", 404, `{"error":"page not found","status":404,"code":"not_found"}` + "\n"},
-		"something else":   {"GET", "service/ns1/svc1/age", 404, `{"error":"page not found","status":404,"code":"not_found"}` + "\n"},
-		"it is only shown": {"PUT", "service/ns1/svc1/health", 405, `{"error":"method not allowed; this path supports GET, HEAD","status":405,"code":"method_not_allowed"}` + "\n"},
+		"a service": {"GET", "service/ns1/svc1/health", 200, svc1},
+		"an absent one": {
+			"GET", "service/ns1/zz/health", 404, `{"error":"service not found","status":404,"code":"not_found"}` + "\n",
+		},
+		"no name": {
+			"GET",
+			"service/ns1/%2F/health",
+			404,
+			`{"error":"service not found","status":404,"code":"not_found"}` + "\n",
+		},
+		"what has none": {
+			"GET", "route/ns1/r1/health", 404, `{"error":"page not found","status":404,"code":"not_found"}` + "\n",
+		},
+		"something else": {
+			"GET", "service/ns1/svc1/age", 404, `{"error":"page not found","status":404,"code":"not_found"}` + "\n",
+		},
+		"it is only shown": {
+			"PUT",
+			"service/ns1/svc1/health",
+			405,
+			`{"error":"method not allowed; this path supports GET, HEAD","status":405,"code":"method_not_allowed"}` +
+				"\n",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

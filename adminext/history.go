@@ -21,7 +21,8 @@ const (
 
 // historyPath reports whether a path is history/<index> or history/<index>/revert.
 func historyPath(segments []string) bool {
-	return len(segments) == 2 && segments[0] == "history" || len(segments) == 3 && segments[0] == "history" && segments[2] == "revert"
+	return len(segments) == 2 && segments[0] == "history" ||
+		len(segments) == 3 && segments[0] == "history" && segments[2] == "revert"
 }
 
 func historyMethods(segments []string) methods {
@@ -34,13 +35,22 @@ func historyMethods(segments []string) methods {
 func (c *call) transactionIndex() (uint64, error) {
 	index, err := strconv.ParseUint(c.key[0], 10, 64)
 	if err != nil {
-		return 0, resource.Errorf(resource.BadRequest, "the transaction must be a numeric index from GET /dgate/history, not %q", c.key[0])
+		return 0, resource.Errorf(
+			resource.BadRequest, "the transaction must be a numeric index from GET /dgate/history, not %q", c.key[0],
+		)
 	}
 	return index, nil
 }
 
 func shown(t *state.Transaction) resource.Transaction {
-	one := resource.Transaction{Index: t.Index, Time: t.Time, Author: t.Author, Source: t.Source, Reverts: t.Reverts, Changes: []resource.Revision{}}
+	one := resource.Transaction{
+		Index:   t.Index,
+		Time:    t.Time,
+		Author:  t.Author,
+		Source:  t.Source,
+		Reverts: t.Reverts,
+		Changes: []resource.Revision{},
+	}
 	for _, rev := range t.Changes {
 		r := resource.Revision{Kind: rev.Key.Kind, Key: rev.Key.Fields(), Action: "changed"}
 		switch {
@@ -212,7 +222,9 @@ func (c *call) undo(undo *history.Undo) (*reply, error) {
 	if len(changes) == 0 {
 		// Nothing was committed, so leave Index at 0. A client could mistake any other index for its own change.
 		body := adminapi.Applied{Results: []adminapi.Effect{}}
-		return dataReply(http.StatusOK, body, append(undo.Warnings, "there is nothing to undo: everything is as it was before")), nil
+		return dataReply(
+			http.StatusOK, body, append(undo.Warnings, "there is nothing to undo: everything is as it was before"),
+		), nil
 	}
 	origin := c.origin()
 	origin.Reverts = undo.Reverts

@@ -65,7 +65,8 @@ func TestHistory(t *testing.T) {
 	)
 	for _, body := range []string{
 		`{"kind":"service","put":{"name":"s","urls":["http://b"],"retries":1}},{"kind":"secret","put":{"name":"k","data":"hunter23"}}`,
-		`{"kind":"module","put":{"name":"m","payload":"` + base64Of("export const a = 2;\nexport const b = 1;\n") + `"}}`,
+		`{"kind":"module","put":{"name":"m","payload":"` + base64Of("export const a = 2;\nexport const b = 1;\n") +
+			`"}}`,
 		`{"kind":"document","put":{"id":"d","collection":"c","data":{"x":1}}}`,
 		`{"kind":"service","delete":{"name":"s"}}`,
 	} {
@@ -75,7 +76,8 @@ func TestHistory(t *testing.T) {
 	}
 	all := pasts(t, s.send(t, "GET", "/dgate/history", ""))
 	if diff := cmp.Diff([]string{
-		"command deleted service s", "command changed document ", "command changed module m", "command changed service s changed secret k",
+		"command deleted service s", "command changed document ", "command changed module m",
+		"command changed service s changed secret k",
 		" created collection c", " created secret k", " created module m", " created service s",
 	}, describe(all)); diff != "" {
 		t.Fatalf("(-want +got):\n%s", diff)
@@ -116,19 +118,25 @@ func TestHistory(t *testing.T) {
 	if got := actions(t, revert(0, "")); !cmp.Equal(got, []string{"created service default/s"}) {
 		t.Errorf("revert: %q", got)
 	}
-	if got := revert(0, ""); got.status != 200 || !strings.Contains(got.body, `"results":[]`) || !strings.Contains(got.body, "everything is as it was before") {
+	if got := revert(0, ""); got.status != 200 || !strings.Contains(got.body, `"results":[]`) ||
+		!strings.Contains(got.body, "everything is as it was before") {
 		t.Errorf("again: %d %s", got.status, got.body)
 	}
 	if got := pasts(t, s.send(t, "GET", "/dgate/history?limit=1", "")); got[0].Reverts != all[0].Index {
 		t.Errorf("the history does not tell what was reverted: %+v", got)
 	}
-	got := s.send(t, "POST", "/dgate/history/rollback", fmt.Sprintf(`{"kind":"service","key":{"name":"s"},"version":%d}`, all[7].Index))
+	got := s.send(
+		t, "POST", "/dgate/history/rollback",
+		fmt.Sprintf(`{"kind":"service","key":{"name":"s"},"version":%d}`, all[7].Index),
+	)
 	if got := actions(t, got); !cmp.Equal(got, []string{"changed service default/s"}) {
 		t.Errorf("rollback: %q", got)
 	}
 	for _, wrong := range []string{
-		`GET history/x 400`, `GET history/99999 404`, `POST history/99999/revert 404`, `GET history?limit=2000 400`, `GET history?kind=thing 400`,
-		`POST history/rollback 400 {}`, `POST history/rollback 400 {"kind":"service","key":{"id":"s"}}`, `POST history/rollback 404 {"kind":"service","key":{"name":"x"}}`,
+		`GET history/x 400`, `GET history/99999 404`, `POST history/99999/revert 404`, `GET history?limit=2000 400`,
+		`GET history?kind=thing 400`,
+		`POST history/rollback 400 {}`, `POST history/rollback 400 {"kind":"service","key":{"id":"s"}}`,
+		`POST history/rollback 404 {"kind":"service","key":{"name":"x"}}`,
 	} {
 		parts := strings.SplitN(wrong+" ", " ", 4)
 		if got := s.send(t, parts[0], "/dgate/"+parts[1], parts[3]); fmt.Sprint(got.status) != parts[2] {

@@ -77,12 +77,16 @@ func importFile(c *call) (*reply, error) {
 	}
 	body, more, err := c.applyOrPlan(changes, dryRun)
 	if resource.CodeOf(err) == resource.PreconditionFailed {
-		return nil, resource.Errorf(resource.PreconditionFailed, "%v; an upload only creates resources%s", err, uploadHint)
+		return nil, resource.Errorf(
+			resource.PreconditionFailed, "%v; an upload only creates resources%s", err, uploadHint,
+		)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return dataReply(http.StatusOK, importResult{body, found.format}, append(append(warnings, found.warnings...), more...)), nil
+	return dataReply(
+		http.StatusOK, importResult{body, found.format}, append(append(warnings, found.warnings...), more...),
+	), nil
 }
 
 func (c *call) readUpload() (file upload, warnings []string, err error) {
@@ -91,11 +95,17 @@ func (c *call) readUpload() (file upload, warnings []string, err error) {
 		return file, nil, err
 	}
 	if err := json.Unmarshal(data, &file); err != nil {
-		return file, nil, &resource.Error{Code: resource.BadRequest, Message: `the body must have a file in base64, as in {"name":"openapi.yaml","content":"…"}`, Err: err}
+		return file, nil, &resource.Error{
+			Code:    resource.BadRequest,
+			Message: `the body must have a file in base64, as in {"name":"openapi.yaml","content":"…"}`,
+			Err:     err,
+		}
 	}
 	file.Name, file.Namespace = cmp.Or(file.Name, "upload"), cmp.Or(file.Namespace, c.app.DefaultNamespace())
 	if len(file.Content) > maxUpload {
-		return file, nil, resource.Errorf(resource.TooLarge, "%s is larger than %d MiB%s", file.Name, maxUpload>>20, uploadHint)
+		return file, nil, resource.Errorf(
+			resource.TooLarge, "%s is larger than %d MiB%s", file.Name, maxUpload>>20, uploadHint,
+		)
 	}
 	if err := c.rights.in(file.Namespace); err != nil {
 		return file, nil, err
@@ -138,7 +148,9 @@ func (u upload) convert() (found converted, err error) {
 	case len(found.objects) == 0:
 		return found, resource.Errorf(resource.BadRequest, "%s has no resources", u.Name)
 	case len(found.objects) > state.MaxOps:
-		return found, resource.Errorf(resource.TooLarge, "%s has more than %d resources%s", u.Name, state.MaxOps, uploadHint)
+		return found, resource.Errorf(
+			resource.TooLarge, "%s has more than %d resources%s", u.Name, state.MaxOps, uploadHint,
+		)
 	case found.format != "resources":
 		// Mark the resources as imported. Their source is recorded as "upload" rather than the file name, because two
 		// uploads with the same name may be unrelated.

@@ -35,17 +35,24 @@ func TestImportFormats(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newServer(t)
-			stored := func() bool { return s.send(t, "GET", "/dgate/api/v1/route/default/tea", "").status == http.StatusOK }
-			if got := s.send(t, "POST", importPath+"?dryRun=true", tt.body); !strings.Contains(got.body, `"format":"`+tt.format+`"`) || stored() {
+			stored := func() bool {
+				return s.send(t, "GET", "/dgate/api/v1/route/default/tea", "").status == http.StatusOK
+			}
+			if got := s.send(
+				t, "POST", importPath+"?dryRun=true", tt.body,
+			); !strings.Contains(got.body, `"format":"`+tt.format+`"`) || stored() {
 				t.Fatalf("dry run: %s; stored: %t", got.body, stored())
 			}
 			if got := s.send(t, "POST", importPath, tt.body); !stored() {
 				t.Fatal(got.body)
 			}
-			if got := s.send(t, "GET", "/dgate/api/v1/service/default/shop", ""); !strings.Contains(got.body, `"http://shop`) {
+			if got := s.send(
+				t, "GET", "/dgate/api/v1/service/default/shop", "",
+			); !strings.Contains(got.body, `"http://shop`) {
 				t.Errorf("the service: %s", got.body)
 			}
-			if got := s.send(t, "POST", importPath, tt.body); got.status != http.StatusPreconditionFailed || !strings.Contains(got.body, "dgate-cli import") {
+			if got := s.send(t, "POST", importPath, tt.body); got.status != http.StatusPreconditionFailed ||
+				!strings.Contains(got.body, "dgate-cli import") {
 				t.Errorf("a second import: %d %s", got.status, got.body)
 			}
 		})
@@ -63,16 +70,28 @@ func TestImportErrors(t *testing.T) {
 	t.Setenv("UPLOAD_TEST", secret)
 	s := newServer(t)
 	for _, tt := range []struct{ content, more, want string }{
-		{fmt.Sprintf("modules: [{name: m, payloadFile: %q}]", file), "", "f.yaml:1: module: payloadFile: an uploaded file cannot refer"},
+		{
+			fmt.Sprintf("modules: [{name: m, payloadFile: %q}]", file),
+			"",
+			"f.yaml:1: module: payloadFile: an uploaded file cannot refer",
+		},
 		{"modules: [{name: m, payload_file: server.json}]", "", "an uploaded file cannot refer"},
 		{"secrets: [{name: s, data: '{file.server.json}'}]", "", "an uploaded file cannot refer"},
 		{"secrets: [{name: s, data: '{env.UPLOAD_TEST}'}]", "", "an uploaded file cannot refer"},
 		{"services: [{name: s, urls: ['http://{env.UPLOAD_TEST}']}]", "", "an uploaded file cannot refer"},
 		{"openapi: 3.0.3\npaths: {/a: {$ref: server.json}}\n" + uploadedServer, "", "cannot refer to other files"},
-		{strings.Replace(uploadedKong, "'http://shop'", "'http://${UPLOAD_TEST}'", 1), "", "has no environment variables"},
+		{
+			strings.Replace(uploadedKong, "'http://shop'", "'http://${UPLOAD_TEST}'", 1),
+			"",
+			"has no environment variables",
+		},
 		{uploadedAPI, "", "upstream is required"},
 		{uploadedFile, `,"upstream":"http://other"`, "only for OpenAPI"},
-		{"routes: [{name: r, paths: [/r], methods: [GET], service: none}]\nservices: [{name: s, urls: ['http://s']}]", "", "service not found"},
+		{
+			"routes: [{name: r, paths: [/r], methods: [GET], service: none}]\nservices: [{name: s, urls: ['http://s']}]",
+			"",
+			"service not found",
+		},
 		{"a: [", "", "f.yaml"},
 		{"", "", "has no resources"},
 		{strings.Repeat("#", 4<<20+1), "", "larger than 4 MiB"},
@@ -83,7 +102,9 @@ func TestImportErrors(t *testing.T) {
 		}
 	}
 	var services struct{ Count int }
-	if err := json.Unmarshal([]byte(s.send(t, "GET", "/dgate/api/v1/service", "").body), &services); err != nil || services.Count != 0 {
+	if err := json.Unmarshal(
+		[]byte(s.send(t, "GET", "/dgate/api/v1/service", "").body), &services,
+	); err != nil || services.Count != 0 {
 		t.Errorf("%d services were stored: %v", services.Count, err)
 	}
 }
@@ -94,10 +115,16 @@ func TestImportStaysInTheNamespacesOfTheToken(t *testing.T) {
 	local.setUp(t, `PUT /dgate/api/v1/namespace/a {}`)
 	local.putTokens(t, "writer: write a")
 	for body, want := range map[string]int{
-		uploadOf(uploadedFile, `,"namespace":"a"`):                                                    http.StatusOK,
-		uploadOf(uploadedKong, `,"namespace":"default"`):                                              http.StatusForbidden,
-		uploadOf("services: [{name: s, namespace: default, urls: ['http://s']}]", `,"namespace":"a"`): http.StatusForbidden,
-		uploadOf("tokens: [{name: t, role: admin, value: "+textOf("t")+"}]", `,"namespace":"a"`):      http.StatusForbidden,
+		uploadOf(uploadedFile, `,"namespace":"a"`): http.StatusOK,
+		uploadOf(
+			uploadedKong, `,"namespace":"default"`,
+		): http.StatusForbidden,
+		uploadOf(
+			"services: [{name: s, namespace: default, urls: ['http://s']}]", `,"namespace":"a"`,
+		): http.StatusForbidden,
+		uploadOf(
+			"tokens: [{name: t, role: admin, value: "+textOf("t")+"}]", `,"namespace":"a"`,
+		): http.StatusForbidden,
 	} {
 		if got := s.send(t, "POST", importPath, body, "Authorization", "Bearer "+textOf("writer")); got.status != want {
 			t.Errorf("%s: %d %s, want %d", body, got.status, got.body, want)

@@ -97,7 +97,11 @@ func (c *call) memberID(name string) (string, error) {
 	case 1:
 		return found[0], nil
 	case 0:
-		return "", resource.Errorf(resource.NotFound, "no member has the id, name or address %q; members: %s", name, strings.Join(all, ", "))
+		return "", resource.Errorf(
+			resource.NotFound, "no member has the id, name or address %q; members: %s", name, strings.Join(all, ", "),
+		)
 	}
-	return "", resource.Errorf(resource.BadRequest, "%q is the name of several members: specify one of %s", name, strings.Join(found, ", "))
+	return "", resource.Errorf(
+		resource.BadRequest, "%q is the name of several members: specify one of %s", name, strings.Join(found, ", "),
+	)
 }

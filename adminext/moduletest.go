@@ -76,7 +76,11 @@ func testModule(c *call) (*reply, error) {
 	}
 	var asked moduleTestRequest
 	if err := json.Unmarshal(data, &asked); err != nil || asked.Module == nil {
-		return nil, &resource.Error{Code: resource.BadRequest, Message: `the body must have a module and a request, as in {"module":{"name":"hello","payload":"…"},"request":{"method":"GET","url":"/hello"}}`, Err: err}
+		return nil, &resource.Error{
+			Code:    resource.BadRequest,
+			Message: `the body must have a module and a request, as in {"module":{"name":"hello","payload":"…"},"request":{"method":"GET","url":"/hello"}}`,
+			Err:     err,
+		}
 	}
 	warnings, err := c.checkUnknown(data, asked)
 	if err != nil {

@@ -22,16 +22,23 @@ func nextSteps(s Status) []string {
 	add := func(format string, args ...any) { todo = append(todo, fmt.Sprintf(format, args...)) }
 	switch {
 	case s.Superseded:
-		add("this node stopped participating because another node started with a copy of its data directory, or that directory is an outdated copy: stop Caddy here and restart it with an empty data_dir")
+		add(
+			"this node stopped participating because another node started with a copy of its data directory, or that directory is an outdated copy: stop Caddy here and restart it with an empty data_dir",
+		)
 	case s.Removed:
-		add("this node was removed from the cluster and serves its last known state: stop it; to rejoin, start it with an empty data_dir and with join")
+		add(
+			"this node was removed from the cluster and serves its last known state: stop it; to rejoin, start it with an empty data_dir and with join",
+		)
 	case s.Joining != "":
 		add("%s", s.Joining)
 	case moved(s) != "":
 		todo = append(todo, splitBrainSteps(s)...)
 	}
 	if s.Diverged != "" {
-		add("this node has diverged from the leader and is resynchronizing: %s; please report it as a bug, with the logs of both", s.Diverged)
+		add(
+			"this node has diverged from the leader and is resynchronizing: %s; please report it as a bug, with the logs of both",
+			s.Diverged,
+		)
 	}
 	if s.Halted != "" {
 		add("this node has stopped applying changes: %s", s.Halted)
@@ -99,12 +106,23 @@ func memberSteps(s Status) []string {
 		}
 	}
 	todo = append(todo, incompatibleSteps(s)...)
-	peerHasLeader := slices.ContainsFunc(s.Members, func(m Member) bool { return strings.HasPrefix(m.Problem, "it follows the leader ") })
+	peerHasLeader := slices.ContainsFunc(s.Members, func(m Member) bool {
+		return strings.HasPrefix(m.Problem, "it follows the leader ")
+	})
 	if s.Leader == "" && voters > 0 && moved(s) == "" && !anyApart(s) && !peerHasLeader {
 		if quorum := voters/2 + 1; reachable < quorum {
-			add("no quorum: %d of %d voters are reachable, and %d are required for writes: start the others or fix the network. If they are permanently lost, make sure that they cannot start, then run: dgate-cli cluster recover --yes", reachable, voters, quorum)
+			add(
+				"no quorum: %d of %d voters are reachable, and %d are required for writes: start the others or fix the network. If they are permanently lost, make sure that they cannot start, then run: dgate-cli cluster recover --yes",
+				reachable,
+				voters,
+				quorum,
+			)
 		} else {
-			add("there is no leader, though %d of %d voters are reachable: one should be elected within seconds; if not, check that the voters can reach each other", reachable, voters)
+			add(
+				"there is no leader, though %d of %d voters are reachable: one should be elected within seconds; if not, check that the voters can reach each other",
+				reachable,
+				voters,
+			)
 		}
 	}
 	for _, m := range s.Members {
@@ -119,7 +137,8 @@ func memberSteps(s Status) []string {
 			add("%s is unreachable: start it, or if it is lost: dgate-cli cluster remove %s", name, m.ID)
 			continue
 		case strings.HasPrefix(m.Problem, "spare: "): // a spare node needs no action from the operator
-		case m.Self && m.Problem == adminapi.SelfCheckFailed(m.FailedChecks): // nextSteps reports this node's faults in detail
+		// nextSteps reports this node's faults in detail
+		case m.Self && m.Problem == adminapi.SelfCheckFailed(m.FailedChecks):
 		case m.Problem != "":
 			add("%s: %s", name, m.Problem)
 		case m.Lag > lagWarning:

@@ -41,7 +41,14 @@ var nodePaths = []struct {
 	{[]string{"api", "v1", "module-test"}, methods{http.MethodPost: {run: testModule, need: writes}}},
 	{[]string{"api", "v1", "schedule"}, methods{http.MethodGet: {run: schedules, need: reads}}},
 	{[]string{"api", "v1", "schedule", "run"}, methods{http.MethodPost: {run: runScheduled, need: writes}}},
-	{[]string{"candidate"}, methods{http.MethodGet: {run: candidateReport, need: reads}, http.MethodPut: {run: tryCandidate, need: writes}, http.MethodDelete: {run: endCandidate, need: writes}}},
+	{
+		[]string{"candidate"},
+		methods{
+			http.MethodGet:    {run: candidateReport, need: reads},
+			http.MethodPut:    {run: tryCandidate, need: writes},
+			http.MethodDelete: {run: endCandidate, need: writes},
+		},
+	},
 	{[]string{"candidates"}, methods{http.MethodGet: {run: listCandidates, need: reads}}},
 	{[]string{"candidate", "diff"}, methods{http.MethodGet: {run: candidateDiff, need: reads}}},
 	{[]string{"candidate", "canary"}, methods{http.MethodPost: {run: continueAsCanary, need: writes}}},
@@ -54,7 +61,10 @@ var nodePaths = []struct {
 	{[]string{"stats", "services"}, statistics(statsServices, "since", "until", "sort", "limit")},
 	{[]string{"stats", "instances"}, statistics(statsInstances, "since", "until", "service", "sort", "limit")},
 	{[]string{"stats", "keys"}, statistics(statsKeys, "consumer", "key")},
-	{[]string{"stats", "failures"}, statistics(statsFailures, "since", "until", "route", "service", "status", "consumer", "limit")},
+	{
+		[]string{"stats", "failures"},
+		statistics(statsFailures, "since", "until", "route", "service", "status", "consumer", "limit"),
+	},
 	{[]string{"stats", "upstreams"}, statistics(statsUpstreams)},
 	{[]string{"stats", "certificates"}, statistics(statsCertificates)},
 	{[]string{"stats", "quotas"}, statistics(statsQuotas, "limit")},
@@ -70,8 +80,14 @@ var nodePaths = []struct {
 	{[]string{"cluster", "recover"}, methods{http.MethodPost: {run: clusterRecover, need: administrates}}},
 	{[]string{"cluster", "token"}, secretEndpoints(clusterToken, "the join token")},
 	{[]string{"cluster", "backup"}, secretEndpoints(clusterBackup, "a backup")},
-	{[]string{"cluster", "restore"}, methods{http.MethodPost: {run: clusterRestore, need: administrates, everything: "a restore"}}},
-	{[]string{"cluster", "restore", "preview"}, methods{http.MethodPost: {run: previewRestore, need: administrates, everything: "a restore"}}},
+	{
+		[]string{"cluster", "restore"},
+		methods{http.MethodPost: {run: clusterRestore, need: administrates, everything: "a restore"}},
+	},
+	{
+		[]string{"cluster", "restore", "preview"},
+		methods{http.MethodPost: {run: previewRestore, need: administrates, everything: "a restore"}},
+	},
 }
 
 // edge is the role of a node that never votes.
@@ -150,7 +166,11 @@ func readyz(c *call) (*reply, error) {
 	} else if len(status.SelfCheck) > 0 {
 		// The self-check found faults, but Ready succeeded, which means that no peer is healthier. Respond with 200,
 		// because repairing a fault may require a write through this node.
-		rep = jsonReply(http.StatusOK, health{Status: adminapi.Degraded, Error: adminapi.SelfCheckFailed(status.SelfCheck.Checks()), Version: c.app.Version()})
+		rep = jsonReply(http.StatusOK, health{
+			Status:  adminapi.Degraded,
+			Error:   adminapi.SelfCheckFailed(status.SelfCheck.Checks()),
+			Version: c.app.Version(),
+		})
 	}
 	rep.header.Set("X-Raft-State", title(status.Role))
 	rep.header.Set("X-Raft-Leader", status.leaderAddress())

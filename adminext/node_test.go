@@ -23,17 +23,51 @@ func TestHealth(t *testing.T) {
 		status int
 		body   string
 	}{
-		"alive":                 {"healthz", nil, 200, `{"status":"ok","version":"dev"}`},
-		"alive, as v2":          {"health", nil, 200, `{"status":"ok","version":"dev"}`},
-		"alive, whatever":       {"healthz", func(a *admintest.App) { a.OpenError, a.ReadyError = errors.New("x"), errors.New("y") }, 200, `{"status":"ok","version":"dev"}`},
-		"ready":                 {"readyz", nil, 200, `{"status":"ok","version":"dev"}`},
-		"not ready":             {"readyz", func(a *admintest.App) { a.ReadyError = errors.New("the disk has a secret name") }, 503, `{"status":"not ready"}`},
-		"not ready, and why":    {"readyz", func(a *admintest.App) { a.ReadyError = resource.Errorf(resource.Overloaded, "catching up") }, 503, `{"error":"catching up","status":"not ready"}`},
-		"no store":              {"readyz", func(a *admintest.App) { a.OpenError = errors.New("locked") }, 503, `{"status":"not ready"}`},
-		"no leader":             {"readyz", func(a *admintest.App) { a.ReadyError = resource.Errorf(resource.NoLeader, "no leader") }, 503, `{"status":"no leader"}`},
-		"no leader, and why":    {"readyz", func(a *admintest.App) { a.ReadyError = resource.Errorf(resource.NoLeader, "they are elsewhere") }, 503, `{"error":"they are elsewhere","status":"no leader"}`},
-		"storage fails":         {"readyz", func(a *admintest.App) { a.ReadyError = adminext.StorageError("no space left") }, 503, `{"error":"no space left","status":"storage failed"}`},
-		"nobody knows a leader": {"readyz", func(a *admintest.App) { a.Leaderless = true }, 503, `{"status":"no leader"}`},
+		"alive":        {"healthz", nil, 200, `{"status":"ok","version":"dev"}`},
+		"alive, as v2": {"health", nil, 200, `{"status":"ok","version":"dev"}`},
+		"alive, whatever": {
+			"healthz",
+			func(a *admintest.App) { a.OpenError, a.ReadyError = errors.New("x"), errors.New("y") },
+			200,
+			`{"status":"ok","version":"dev"}`,
+		},
+		"ready": {"readyz", nil, 200, `{"status":"ok","version":"dev"}`},
+		"not ready": {
+			"readyz",
+			func(a *admintest.App) { a.ReadyError = errors.New("the disk has a secret name") },
+			503,
+			`{"status":"not ready"}`,
+		},
+		"not ready, and why": {
+			"readyz",
+			func(a *admintest.App) { a.ReadyError = resource.Errorf(resource.Overloaded, "catching up") },
+			503,
+			`{"error":"catching up","status":"not ready"}`,
+		},
+		"no store": {
+			"readyz", func(a *admintest.App) { a.OpenError = errors.New("locked") }, 503, `{"status":"not ready"}`,
+		},
+		"no leader": {
+			"readyz",
+			func(a *admintest.App) { a.ReadyError = resource.Errorf(resource.NoLeader, "no leader") },
+			503,
+			`{"status":"no leader"}`,
+		},
+		"no leader, and why": {
+			"readyz",
+			func(a *admintest.App) { a.ReadyError = resource.Errorf(resource.NoLeader, "they are elsewhere") },
+			503,
+			`{"error":"they are elsewhere","status":"no leader"}`,
+		},
+		"storage fails": {
+			"readyz",
+			func(a *admintest.App) { a.ReadyError = adminext.StorageError("no space left") },
+			503,
+			`{"error":"no space left","status":"storage failed"}`,
+		},
+		"nobody knows a leader": {
+			"readyz", func(a *admintest.App) { a.Leaderless = true }, 503, `{"status":"no leader"}`,
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -53,7 +87,8 @@ func TestBanner(t *testing.T) {
 	s := newServer(t)
 	for _, path := range []string{"/dgate", "/dgate/"} {
 		got := s.send(t, "GET", path, "")
-		if got.status != 200 || got.body != "DGate Admin API" || got.header.Get("Content-Type") != "text/plain; charset=utf-8" {
+		if got.status != 200 || got.body != "DGate Admin API" ||
+			got.header.Get("Content-Type") != "text/plain; charset=utf-8" {
 			t.Errorf("%s: %d %q %q", path, got.status, got.body, got.header.Get("Content-Type"))
 		}
 		if got.header.Get("X-Dgate-Watchonly") != "false" || got.header.Get("X-Dgate-Raft-State") != "Leader" {
@@ -108,7 +143,8 @@ func TestHashOfIndex(t *testing.T) {
 			for !written.Load() {
 				for _, path := range []string{"/dgate/", "/dgate/changelog"} {
 					got := s.send(t, "GET", path, "")
-					at, hash := path+" at "+got.header.Get("X-DGate-Index"), got.header.Get("X-DGate-ChangeHash")+got.body
+					at, hash := path+" at "+got.header.Get("X-DGate-Index"), got.header.Get("X-DGate-ChangeHash")+
+						got.body
 					if before, _ := known.LoadOrStore(at, hash); before != hash {
 						t.Errorf("%s: %s, and %s before", at, hash, before)
 						return
@@ -118,7 +154,9 @@ func TestHashOfIndex(t *testing.T) {
 		})
 	}
 	for range 300 {
-		if _, err := s.Writer().Apply(t.Context(), change.Change{Object: &resource.Namespace{Name: "n", Tags: []string{rand.Text()}}}); err != nil {
+		if _, err := s.Writer().Apply(t.Context(), change.Change{
+			Object: &resource.Namespace{Name: "n", Tags: []string{rand.Text()}},
+		}); err != nil {
 			t.Error(err)
 		}
 	}
@@ -135,7 +173,8 @@ func TestCluster(t *testing.T) {
 	if err := json.Unmarshal([]byte(s.send(t, "GET", "/dgate/cluster/status", "").body), &status); err != nil {
 		t.Fatal(err)
 	}
-	if status.Code != 200 || status.Data.Role != "leader" || len(status.Data.Members) != 1 || status.Data.Applied != s.Index() {
+	if status.Code != 200 || status.Data.Role != "leader" || len(status.Data.Members) != 1 ||
+		status.Data.Applied != s.Index() {
 		t.Errorf("status: %+v", status)
 	}
 	got := s.send(t, "GET", "/dgate/cluster/members", "")

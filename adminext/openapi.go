@@ -101,15 +101,22 @@ func openAPI(c *call) (*reply, error) {
 		paths[full][strings.ToLower(method)] = op.describe(method, path, e)
 	}
 	return jsonReply(http.StatusOK, object{
-		"openapi":  "3.1.0",
-		"info":     object{"title": "DGate admin API", "version": c.app.Version()},
-		"paths":    paths,
-		"security": []object{{"token": []string{}}, {"basic": []string{}}, {}}, // Caddy's admin endpoint needs no credentials
+		"openapi": "3.1.0",
+		"info":    object{"title": "DGate admin API", "version": c.app.Version()},
+		"paths":   paths,
+		// Caddy's admin endpoint needs no credentials
+		"security": []object{{"token": []string{}}, {"basic": []string{}}, {}},
 		"components": object{
-			"schemas":         d.Named,
-			"responses":       object{"Error": object{"description": "Error", "content": inJSON(d.Output(errorBody{}))}},
-			"headers":         object{"Index": object{"description": "The index that the response reflects.", "schema": d.Output(0)}},
-			"securitySchemes": object{"token": object{"type": "http", "scheme": "bearer"}, "basic": object{"type": "http", "scheme": "basic"}},
+			"schemas": d.Named,
+			"responses": object{
+				"Error": object{"description": "Error", "content": inJSON(d.Output(errorBody{}))},
+			},
+			"headers": object{
+				"Index": object{"description": "The index that the response reflects.", "schema": d.Output(0)},
+			},
+			"securitySchemes": object{
+				"token": object{"type": "http", "scheme": "bearer"}, "basic": object{"type": "http", "scheme": "basic"},
+			},
 		},
 	}), nil
 }
@@ -119,7 +126,9 @@ func (op operation) describe(method, path string, e endpoint) object {
 	params := []object{}
 	for segment := range strings.SplitSeq(path, "/") {
 		if name := strings.Trim(segment, "{}"); name != segment {
-			params = append(params, object{"name": name, "in": "path", "required": true, "schema": object{"type": "string"}})
+			params = append(params, object{
+				"name": name, "in": "path", "required": true, "schema": object{"type": "string"},
+			})
 		}
 	}
 	if method == http.MethodGet && !e.alive {
@@ -131,7 +140,12 @@ func (op operation) describe(method, path string, e endpoint) object {
 		if name[0] <= 'Z' {
 			in, headers["ETag"] = "header", object{"schema": object{"type": "string"}}
 		}
-		params = append(params, object{"name": name, "in": in, "description": parameters[name].help, "schema": object{"type": parameters[name].typ}})
+		params = append(params, object{
+			"name":        name,
+			"in":          in,
+			"description": parameters[name].help,
+			"schema":      object{"type": parameters[name].typ},
+		})
 	}
 	all := object{"default": object{"$ref": "#/components/responses/Error"}}
 	for status, content := range op.responses {
@@ -141,7 +155,9 @@ func (op operation) describe(method, path string, e endpoint) object {
 		}
 	}
 	tag, _, _ := strings.Cut(cmp.Or(strings.TrimPrefix(path, "/api/v1"), "/console")[1:], "/")
-	result := object{"operationId": op.id, "summary": op.summary, "tags": []string{tag}, "parameters": params, "responses": all}
+	result := object{
+		"operationId": op.id, "summary": op.summary, "tags": []string{tag}, "parameters": params, "responses": all,
+	}
 	if op.request != nil {
 		result["requestBody"] = op.request
 	}

@@ -41,7 +41,12 @@ func (d describer) ok(data any) responses { return responses{200: d.envelope(d.O
 func (d describer) batch() object {
 	var each []object
 	for _, kind := range resource.All {
-		members := object{"kind": object{"const": kind.Name}, "put": d.Resource(kind), "delete": d.Output(map[string]string{}), "ifVersion": d.Output(0)}
+		members := object{
+			"kind":      object{"const": kind.Name},
+			"put":       d.Resource(kind),
+			"delete":    d.Output(map[string]string{}),
+			"ifVersion": d.Output(0),
+		}
 		if kind.Scope == resource.InCollection {
 			members["increment"] = d.Output(resource.Increment{})
 		}
@@ -55,7 +60,9 @@ func (d describer) nodeOperations() map[string]operation {
 	const canary, period = "canary step minRequests maxErrors max4xx strict", "namespace since until "
 	batch, applied := requiredBody(d.Define("Batch", d.batch)), d.ok(adminapi.Applied{})
 	status, report := d.ok(Status{}), d.ok(candidate.Report{})
-	probe := responses{200: inJSON(d.Output(health{})), 503: inJSON(schemas.AnyOf(d.Output(health{}), d.Output(errorBody{})))}
+	probe := responses{
+		200: inJSON(d.Output(health{})), 503: inJSON(schemas.AnyOf(d.Output(health{}), d.Output(errorBody{}))),
+	}
 	anyObject, binary := inJSON(schemas.AnyObject()), object{"application/octet-stream": object{}}
 	backup := object{"required": true, "content": binary}
 	quotas := responses{200: d.envelope(schemas.Array(schemas.AnyOf(d.Output(Quota{}), d.Output(modelRow{}))))}
@@ -63,79 +70,203 @@ func (d describer) nodeOperations() map[string]operation {
 	billing[200]["text/csv"] = object{}
 	test := d.Input(moduleTestRequest{}, object{"module": d.Resource(resource.MustKind("module"))}, "module", "request")
 	all := map[string]operation{
-		"GET /":                 {"getBanner", "Get a banner, or the console in a browser", "", nil, responses{200: {"text/plain": object{}}, 308: nil}},
-		"GET /console/app.js":   {"getConsoleScript", "Get the console's script", "", nil, responses{200: {"text/javascript": object{}}}},
-		"GET /console/app.css":  {"getConsoleStyles", "Get the console's stylesheet", "", nil, responses{200: {"text/css": object{}}}},
-		"GET /schema/resources": {"getResourceSchema", "Get the JSON Schema of resource files", "", nil, responses{200: anyObject}},
-		"GET /schema/openapi":   {"getOpenAPI", "Get this description", "", nil, responses{200: anyObject}},
-		"GET /healthz":          {"checkLiveness", "Check that the process runs", "", nil, probe},
-		"GET /health":           {"checkHealth", "Same as /healthz", "", nil, probe},
-		"GET /readyz":           {"checkReadiness", "Check that the node can accept changes", "", nil, probe},
-		"GET /readyz/traffic":   {"checkTraffic", "Check that the node can serve traffic", "", nil, probe},
-		"GET /readyz/startup":   {"checkStartup", "Check that the node has started", "", nil, probe},
-		"GET /access":           {"getAccess", "Get the caller's permissions", "", nil, d.ok(rights{})},
-		"GET /metrics":          {"getMetrics", "Get Prometheus metrics", "", nil, responses{200: {"text/plain": object{}}}},
-		"GET /changelog":        {"getChangelog", "Get the count and hash of all changes", "", nil, responses{200: inJSON(d.Output(changelogBody{}))}},
+		"GET /": {
+			"getBanner",
+			"Get a banner, or the console in a browser",
+			"",
+			nil,
+			responses{200: {"text/plain": object{}}, 308: nil},
+		},
+		"GET /console/app.js": {
+			"getConsoleScript", "Get the console's script", "", nil, responses{200: {"text/javascript": object{}}},
+		},
+		"GET /console/app.css": {
+			"getConsoleStyles", "Get the console's stylesheet", "", nil, responses{200: {"text/css": object{}}},
+		},
+		"GET /schema/resources": {
+			"getResourceSchema", "Get the JSON Schema of resource files", "", nil, responses{200: anyObject},
+		},
+		"GET /schema/openapi": {"getOpenAPI", "Get this description", "", nil, responses{200: anyObject}},
+		"GET /healthz":        {"checkLiveness", "Check that the process runs", "", nil, probe},
+		"GET /health":         {"checkHealth", "Same as /healthz", "", nil, probe},
+		"GET /readyz":         {"checkReadiness", "Check that the node can accept changes", "", nil, probe},
+		"GET /readyz/traffic": {"checkTraffic", "Check that the node can serve traffic", "", nil, probe},
+		"GET /readyz/startup": {"checkStartup", "Check that the node has started", "", nil, probe},
+		"GET /access":         {"getAccess", "Get the caller's permissions", "", nil, d.ok(rights{})},
+		"GET /metrics": {
+			"getMetrics", "Get Prometheus metrics", "", nil, responses{200: {"text/plain": object{}}},
+		},
+		"GET /changelog": {
+			"getChangelog",
+			"Get the count and hash of all changes",
+			"",
+			nil,
+			responses{200: inJSON(d.Output(changelogBody{}))},
+		},
 
-		"POST /api/v1/apply":        {"apply", "Commit several changes atomically", "dryRun strict", batch, applied},
-		"POST /api/v1/import":       {"importFile", "Import an OpenAPI, Kong or resource file", "dryRun strict", d.request(upload{}, "content"), d.ok(importResult{})},
-		"POST /api/v1/explain":      {"explain", "Explain how a request is routed", "", d.request(explain.Request{}, "method", "url"), d.ok(explain.Answer{})},
-		"POST /api/v1/module-test":  {"testModule", "Run an unsaved module", "", requiredBody(test), d.ok(ModuleTestResult{})},
-		"GET /api/v1/audit":         {"audit", "List routes and their guards", "namespace", nil, d.ok(audit.Report{})},
-		"GET /api/v1/usage":         {"listUsage", "List the usage of all consumers", "namespace period format", nil, billing},
-		"GET /api/v1/policy":        {"listPolicies", "List the policies and their options", "", nil, responses{200: d.list(d.Output(policyinfo.Policy{}))}},
-		"GET /api/v1/schedule":      {"listSchedules", "List scheduled jobs", "", nil, d.ok([]Schedule{})},
-		"POST /api/v1/schedule/run": {"runSchedule", "Run a scheduled job now", "", d.request(runRequest{}, "module"), d.ok(struct{}{})},
+		"POST /api/v1/apply": {"apply", "Commit several changes atomically", "dryRun strict", batch, applied},
+		"POST /api/v1/import": {
+			"importFile",
+			"Import an OpenAPI, Kong or resource file",
+			"dryRun strict",
+			d.request(upload{}, "content"),
+			d.ok(importResult{}),
+		},
+		"POST /api/v1/explain": {
+			"explain",
+			"Explain how a request is routed",
+			"",
+			d.request(explain.Request{}, "method", "url"),
+			d.ok(explain.Answer{}),
+		},
+		"POST /api/v1/module-test": {
+			"testModule", "Run an unsaved module", "", requiredBody(test), d.ok(ModuleTestResult{}),
+		},
+		"GET /api/v1/audit": {"audit", "List routes and their guards", "namespace", nil, d.ok(audit.Report{})},
+		"GET /api/v1/usage": {
+			"listUsage", "List the usage of all consumers", "namespace period format", nil, billing,
+		},
+		"GET /api/v1/policy": {
+			"listPolicies",
+			"List the policies and their options",
+			"",
+			nil,
+			responses{200: d.list(d.Output(policyinfo.Policy{}))},
+		},
+		"GET /api/v1/schedule": {"listSchedules", "List scheduled jobs", "", nil, d.ok([]Schedule{})},
+		"POST /api/v1/schedule/run": {
+			"runSchedule", "Run a scheduled job now", "", d.request(runRequest{}, "module"), d.ok(struct{}{}),
+		},
 
-		"GET /api/v1/service/{namespace}/{name}/health":    {"getServiceHealth", "Get the health of the upstreams", "", nil, d.ok(ServiceHealth{})},
-		"GET /api/v1/domain/{namespace}/{name}/status":     {"getDomainStatus", "Get the certificates on this node", "", nil, d.ok(DomainStatus{})},
-		"GET /api/v1/consumer/{namespace}/{name}/usage":    {"getConsumerUsage", "Get a consumer's usage", "", nil, quotas},
-		"DELETE /api/v1/consumer/{namespace}/{name}/usage": {"resetConsumerUsage", "Clear a consumer's usage", "", nil, quotas},
+		"GET /api/v1/service/{namespace}/{name}/health": {
+			"getServiceHealth", "Get the health of the upstreams", "", nil, d.ok(ServiceHealth{}),
+		},
+		"GET /api/v1/domain/{namespace}/{name}/status": {
+			"getDomainStatus", "Get the certificates on this node", "", nil, d.ok(DomainStatus{}),
+		},
+		"GET /api/v1/consumer/{namespace}/{name}/usage": {
+			"getConsumerUsage", "Get a consumer's usage", "", nil, quotas,
+		},
+		"DELETE /api/v1/consumer/{namespace}/{name}/usage": {
+			"resetConsumerUsage", "Clear a consumer's usage", "", nil, quotas,
+		},
 
-		"GET /candidates":         {"listCandidates", "List the reports of all candidates", "", nil, d.ok([]candidate.Report{})},
-		"GET /candidate":          {"getCandidate", "Get a candidate's report", "id namespace", nil, report},
-		"PUT /candidate":          {"startCandidate", "Start a rehearsal or a canary", "rehearse maxUndecided " + canary, batch, report},
-		"DELETE /candidate":       {"abortCandidate", "Abort a candidate", "id namespace", nil, report},
-		"GET /candidate/diff":     {"diffCandidate", "List a candidate's changes", "id namespace", nil, d.ok([]resource.Revision{})},
-		"POST /candidate/canary":  {"continueCandidate", "Continue a candidate as a canary", "id namespace " + canary, nil, report},
+		"GET /candidates": {
+			"listCandidates", "List the reports of all candidates", "", nil, d.ok([]candidate.Report{}),
+		},
+		"GET /candidate": {"getCandidate", "Get a candidate's report", "id namespace", nil, report},
+		"PUT /candidate": {
+			"startCandidate", "Start a rehearsal or a canary", "rehearse maxUndecided " + canary, batch, report,
+		},
+		"DELETE /candidate": {"abortCandidate", "Abort a candidate", "id namespace", nil, report},
+		"GET /candidate/diff": {
+			"diffCandidate", "List a candidate's changes", "id namespace", nil, d.ok([]resource.Revision{}),
+		},
+		"POST /candidate/canary": {
+			"continueCandidate", "Continue a candidate as a canary", "id namespace " + canary, nil, report,
+		},
 		"POST /candidate/promote": {"promoteCandidate", "Promote a candidate", "id namespace strict", nil, applied},
 
-		"GET /history":                 {"listHistory", "List transactions, newest first", "before limit author kind namespace name", nil, d.ok([]resource.Transaction{})},
+		"GET /history": {
+			"listHistory",
+			"List transactions, newest first",
+			"before limit author kind namespace name",
+			nil,
+			d.ok([]resource.Transaction{}),
+		},
 		"GET /history/{index}":         {"getTransaction", "Get a transaction", "", nil, d.ok(resource.Transaction{})},
 		"POST /history/{index}/revert": {"revert", "Undo a transaction", "dryRun strict", nil, applied},
-		"POST /history/rollback":       {"rollback", "Restore an earlier version of a resource", "dryRun strict", d.request(rollbackBody{}, "kind", "key"), applied},
+		"POST /history/rollback": {
+			"rollback",
+			"Restore an earlier version of a resource",
+			"dryRun strict",
+			d.request(rollbackBody{}, "kind", "key"),
+			applied,
+		},
 
-		"GET /tail":               {"tail", "Stream requests, one batch per line", "namespace route errors since", nil, responses{200: {"application/x-ndjson": object{"schema": d.Output(tail.Batch{})}}}},
-		"GET /stats":              {"getStats", "Get traffic over time", period + "route service step", nil, d.ok(traffic.Series{})},
-		"GET /stats/routes":       {"rankRoutes", "Rank routes", period + "sort limit", nil, d.ok(traffic.Ranking{})},
-		"GET /stats/services":     {"rankServices", "Rank services", period + "sort limit", nil, d.ok(traffic.Ranking{})},
-		"GET /stats/instances":    {"rankInstances", "Rank the upstreams of services", period + "service sort limit", nil, d.ok(traffic.Ranking{})},
-		"GET /stats/keys":         {"listKeyUses", "List when keys were last used", "namespace consumer key", nil, d.ok(traffic.KeyUses{})},
-		"GET /stats/failures":     {"listFailures", "List failed requests", period + "route service status consumer limit", nil, d.ok(traffic.Failures{})},
-		"GET /stats/upstreams":    {"listUpstreamAlerts", "List unhealthy upstreams", "namespace", nil, d.ok(traffic.Upstreams{})},
-		"GET /stats/certificates": {"listCertificateAlerts", "List expiring certificates", "namespace", nil, d.ok(traffic.Certificates{})},
-		"GET /stats/quotas":       {"listQuotaAlerts", "List consumers near their quotas", "namespace limit", nil, d.ok(traffic.Quotas{})},
+		"GET /tail": {
+			"tail",
+			"Stream requests, one batch per line",
+			"namespace route errors since",
+			nil,
+			responses{200: {"application/x-ndjson": object{"schema": d.Output(tail.Batch{})}}},
+		},
+		"GET /stats": {
+			"getStats", "Get traffic over time", period + "route service step", nil, d.ok(traffic.Series{}),
+		},
+		"GET /stats/routes": {"rankRoutes", "Rank routes", period + "sort limit", nil, d.ok(traffic.Ranking{})},
+		"GET /stats/services": {
+			"rankServices", "Rank services", period + "sort limit", nil, d.ok(traffic.Ranking{}),
+		},
+		"GET /stats/instances": {
+			"rankInstances",
+			"Rank the upstreams of services",
+			period + "service sort limit",
+			nil,
+			d.ok(traffic.Ranking{}),
+		},
+		"GET /stats/keys": {
+			"listKeyUses", "List when keys were last used", "namespace consumer key", nil, d.ok(traffic.KeyUses{}),
+		},
+		"GET /stats/failures": {
+			"listFailures",
+			"List failed requests",
+			period + "route service status consumer limit",
+			nil,
+			d.ok(traffic.Failures{}),
+		},
+		"GET /stats/upstreams": {
+			"listUpstreamAlerts", "List unhealthy upstreams", "namespace", nil, d.ok(traffic.Upstreams{}),
+		},
+		"GET /stats/certificates": {
+			"listCertificateAlerts", "List expiring certificates", "namespace", nil, d.ok(traffic.Certificates{}),
+		},
+		"GET /stats/quotas": {
+			"listQuotaAlerts", "List consumers near their quotas", "namespace limit", nil, d.ok(traffic.Quotas{}),
+		},
 
-		"GET /cluster/status":           {"getStatus", "Get the status of the node and its cluster", "", nil, status},
-		"GET /cluster/members":          {"listMembers", "List the members", "", nil, responses{200: d.list(d.Output(Member{}))}},
-		"DELETE /cluster/members/{id}":  {"deleteMember", "Remove a member", "force", nil, status},
-		"POST /cluster/remove":          {"removeMember", "Remove a member", "", d.request(removeRequest{}, "id"), status},
-		"POST /cluster/join":            {"joinCluster", "Join another cluster", "", d.request(joinRequest{}, "addresses"), status},
-		"POST /cluster/leave":           {"leaveCluster", "Remove this node", "", nil, status},
-		"POST /cluster/transfer":        {"transferLeadership", "Transfer leadership", "", d.request(transferRequest{}), status},
-		"POST /cluster/recover":         {"recoverCluster", "Become a single-node cluster after quorum loss", "", d.request(recoverRequest{}, "yes"), status},
-		"POST /cluster/snapshot":        {"takeSnapshot", "Take a Raft snapshot", "", nil, d.ok(snapshotResult{})},
-		"POST /cluster/token":           {"getJoinToken", "Get a join token", "", nil, d.ok(joinToken{})},
-		"GET /cluster/token":            {"getJoinTokenLocally", "Get a join token on the node's machine", "", nil, d.ok(joinToken{})},
-		"POST /cluster/backup":          {"getBackup", "Download a backup", "", nil, responses{200: binary}},
-		"GET /cluster/backup":           {"getBackupLocally", "Download a backup on the node's machine", "", nil, responses{200: binary}},
-		"POST /cluster/restore":         {"restore", "Replace all data with a backup", "", backup, status},
-		"POST /cluster/restore/preview": {"previewRestore", "Get the warnings of a restore", "", backup, d.ok(struct{}{})},
+		"GET /cluster/status": {"getStatus", "Get the status of the node and its cluster", "", nil, status},
+		"GET /cluster/members": {
+			"listMembers", "List the members", "", nil, responses{200: d.list(d.Output(Member{}))},
+		},
+		"DELETE /cluster/members/{id}": {"deleteMember", "Remove a member", "force", nil, status},
+		"POST /cluster/remove": {
+			"removeMember", "Remove a member", "", d.request(removeRequest{}, "id"), status,
+		},
+		"POST /cluster/join": {
+			"joinCluster", "Join another cluster", "", d.request(joinRequest{}, "addresses"), status,
+		},
+		"POST /cluster/leave": {"leaveCluster", "Remove this node", "", nil, status},
+		"POST /cluster/transfer": {
+			"transferLeadership", "Transfer leadership", "", d.request(transferRequest{}), status,
+		},
+		"POST /cluster/recover": {
+			"recoverCluster",
+			"Become a single-node cluster after quorum loss",
+			"",
+			d.request(recoverRequest{}, "yes"),
+			status,
+		},
+		"POST /cluster/snapshot": {"takeSnapshot", "Take a Raft snapshot", "", nil, d.ok(snapshotResult{})},
+		"POST /cluster/token":    {"getJoinToken", "Get a join token", "", nil, d.ok(joinToken{})},
+		"GET /cluster/token": {
+			"getJoinTokenLocally", "Get a join token on the node's machine", "", nil, d.ok(joinToken{}),
+		},
+		"POST /cluster/backup": {"getBackup", "Download a backup", "", nil, responses{200: binary}},
+		"GET /cluster/backup": {
+			"getBackupLocally", "Download a backup on the node's machine", "", nil, responses{200: binary},
+		},
+		"POST /cluster/restore": {"restore", "Replace all data with a backup", "", backup, status},
+		"POST /cluster/restore/preview": {
+			"previewRestore", "Get the warnings of a restore", "", backup, d.ok(struct{}{}),
+		},
 	}
 	for name := range raftAdmin {
 		results := responses{200: anyObject, 202: anyObject, 503: anyObject}
 		all["GET /raftadmin/"+name] = operation{"getRaft" + name, name + original, "", nil, results}
-		all["POST /raftadmin/"+name] = operation{"postRaft" + name, name + original, "", d.request(raftRequest{}), results}
+		all["POST /raftadmin/"+name] = operation{
+			"postRaft" + name, name + original, "", d.request(raftRequest{}), results,
+		}
 	}
 	return all
 }
@@ -150,12 +281,22 @@ func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
 	full, short := base+"/{"+strings.Join(fields, "}/{")+"}", base+"/{"+fields[len(fields)-1]+"}"
 	scope, body := strings.Join(fields[:len(fields)-1], " "), requiredBody(d.Resource(kind))
 	one, list, deleted := d.envelope(d.Stored(kind)), d.list(d.Stored(kind)), responses{quirkOf(kind.Name).deleted: nil}
-	key := inJSON(object{"type": "object", "additionalProperties": true, "description": "The resource's " + strings.Join(fields, ", ") + "."})
+	key := inJSON(object{
+		"type":                 "object",
+		"additionalProperties": true,
+		"description":          "The resource's " + strings.Join(fields, ", ") + ".",
+	})
 
-	all["GET "+base] = operation{"list" + schemas.Name(kind.Plural), "List " + kind.Plural, scope, nil, responses{200: list}}
+	all["GET "+base] = operation{
+		"list" + schemas.Name(kind.Plural), "List " + kind.Plural, scope, nil, responses{200: list},
+	}
 	all["PUT "+base] = operation{"put" + name + "ByBody", "Store" + a + original, write, body, responses{201: list}}
-	all["DELETE "+base] = operation{"delete" + name + "ByBody", "Delete" + a + original, write, object{"required": true, "content": key}, deleted}
-	all["GET "+short] = operation{"get" + name + "ByQuery", "Get" + a + original, scope + read, nil, responses{200: one, 304: nil}}
+	all["DELETE "+base] = operation{
+		"delete" + name + "ByBody", "Delete" + a + original, write, object{"required": true, "content": key}, deleted,
+	}
+	all["GET "+short] = operation{
+		"get" + name + "ByQuery", "Get" + a + original, scope + read, nil, responses{200: one, 304: nil},
+	}
 	all["DELETE "+short] = operation{"delete" + name + "ByQuery", "Delete" + a + original, scope + write, nil, deleted}
 	// For a global kind, the full and short paths are the same, so these entries replace the two above.
 	all["GET "+full] = operation{"get" + name, "Get" + a, read, nil, responses{200: one, 304: nil}}
@@ -166,10 +307,28 @@ func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
 	}
 	data, items := requiredBody(object{"description": "The document's data."}), schemas.Array(d.Stored(kind))
 	page := inJSON(d.Struct(documentsBody{}, object{"data": items, "documents": items}))
-	all["GET "+base+"/{namespace}/{collection}"] = operation{"listDocuments", "List documents in id order", "limit offset after", nil, responses{200: list}}
-	all["GET "+base] = operation{"listDocumentsByQuery", "List public documents" + original, scope + " limit offset after", nil, responses{200: page}}
+	all["GET "+base+"/{namespace}/{collection}"] = operation{
+		"listDocuments", "List documents in id order", "limit offset after", nil, responses{200: list},
+	}
+	all["GET "+base] = operation{
+		"listDocumentsByQuery",
+		"List public documents" + original,
+		scope + " limit offset after",
+		nil,
+		responses{200: page},
+	}
 	all["PUT "+base] = operation{"putDocumentByBody", "Store" + a + original, write, body, responses{201: one}}
-	all["DELETE "+base] = operation{"deleteDocuments", "Delete the document in the body, or else all of the collection", scope + write, object{"content": key}, deleted}
-	all["PUT "+short] = operation{"putDocumentByQuery", "Store" + a + original, scope + " expiresAt" + write, data, responses{201: one}}
-	all["PUT "+full] = operation{"putDocument", "Create or replace" + a, "expiresAt" + write, data, responses{200: one, 201: one}}
+	all["DELETE "+base] = operation{
+		"deleteDocuments",
+		"Delete the document in the body, or else all of the collection",
+		scope + write,
+		object{"content": key},
+		deleted,
+	}
+	all["PUT "+short] = operation{
+		"putDocumentByQuery", "Store" + a + original, scope + " expiresAt" + write, data, responses{201: one},
+	}
+	all["PUT "+full] = operation{
+		"putDocument", "Create or replace" + a, "expiresAt" + write, data, responses{200: one, 201: one},
+	}
 }

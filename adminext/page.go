@@ -43,7 +43,9 @@ func (c *call) page(of resource.Key) (p page, err error) {
 			return err
 		}
 		if size += len(one); size > maxPageSize {
-			return resource.Errorf(resource.TooLarge, "these documents exceed %d MiB; use a smaller limit", maxPageSize>>20)
+			return resource.Errorf(
+				resource.TooLarge, "these documents exceed %d MiB; use a smaller limit", maxPageSize>>20,
+			)
 		}
 		p.data = append(p.data, one)
 		return nil

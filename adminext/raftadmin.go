@@ -40,7 +40,8 @@ var raftAdmin = map[string]func(*call, raftRequest) (*reply, error){
 
 // raftChanges are the commands with side effects. They require POST, so that a link or a crawler cannot trigger them.
 var raftChanges = []string{
-	"AddVoter", "AddNonvoter", "DemoteVoter", "RemoveServer", "LeadershipTransfer", "LeadershipTransferToServer", "Snapshot", "Shutdown",
+	"AddVoter", "AddNonvoter", "DemoteVoter", "RemoveServer", "LeadershipTransfer", "LeadershipTransferToServer",
+	"Snapshot", "Shutdown",
 }
 
 // raftRequest is the request body of a /raftadmin/ command.
@@ -62,7 +63,10 @@ func raftAdminMethods(command string) methods {
 func runRaftAdmin(c *call) (*reply, error) {
 	run, ok := raftAdmin[c.key[0]]
 	if !ok {
-		return nil, resource.Errorf(resource.BadRequest, "unknown command %q; available: %s", c.key[0], strings.Join(slices.Sorted(maps.Keys(raftAdmin)), ", "))
+		return nil, resource.Errorf(
+			resource.BadRequest, "unknown command %q; available: %s", c.key[0],
+			strings.Join(slices.Sorted(maps.Keys(raftAdmin)), ", "),
+		)
 	}
 	var request raftRequest
 	if c.r.Method == http.MethodPost {
@@ -72,7 +76,9 @@ func runRaftAdmin(c *call) (*reply, error) {
 		}
 		if len(data) > 0 {
 			if err := json.Unmarshal(data, &request); err != nil {
-				return nil, resource.Errorf(resource.BadRequest, `the body must be JSON such as {"id": "…", "address": "…"}`)
+				return nil, resource.Errorf(
+					resource.BadRequest, `the body must be JSON such as {"id": "…", "address": "…"}`,
+				)
 			}
 			ignored := unknownFields(data, reflect.TypeOf(request))
 			if request.PrevIndex != 0 {
@@ -112,12 +118,17 @@ func addServer(c *call, request raftRequest) (*reply, error) {
 			return c.raftDone(nil)
 		}
 	}
-	return nil, resource.Errorf(resource.BadRequest, "servers cannot be added through this API: set join to a member's address in the new node's "+
-		"cluster block; it is promoted to voter automatically unless it has role edge")
+	return nil, resource.Errorf(
+		resource.BadRequest,
+		"servers cannot be added through this API: set join to a member's address in the new node's "+
+			"cluster block; it is promoted to voter automatically unless it has role edge",
+	)
 }
 
 func demoteVoter(*call, raftRequest) (*reply, error) {
-	return nil, resource.Errorf(resource.BadRequest, "to demote a voter, set role edge in the cluster block of its Caddyfile and reload")
+	return nil, resource.Errorf(
+		resource.BadRequest, "to demote a voter, set role edge in the cluster block of its Caddyfile and reload",
+	)
 }
 
 func removeServer(c *call, request raftRequest) (*reply, error) {
@@ -142,7 +153,9 @@ func raftSnapshot(c *call, _ raftRequest) (*reply, error) {
 }
 
 func raftShutdown(*call, raftRequest) (*reply, error) {
-	return nil, resource.Errorf(resource.BadRequest, "Caddy is stopped with caddy stop, or POST /stop at its admin endpoint")
+	return nil, resource.Errorf(
+		resource.BadRequest, "Caddy is stopped with caddy stop, or POST /stop at its admin endpoint",
+	)
 }
 
 func raftConfiguration(c *call, _ raftRequest) (*reply, error) {

@@ -85,5 +85,6 @@ func (rep *reply) write(w http.ResponseWriter, index uint64) {
 		header.Set("Content-Length", strconv.Itoa(len(rep.body)))
 	}
 	w.WriteHeader(rep.status)
-	_, _ = w.Write(rep.body) //nolint:gosec // not HTML; an error means the client is gone; net/http drops the body of HEAD
+	//nolint:gosec // not HTML; an error means the client is gone; net/http drops the body of HEAD
+	_, _ = w.Write(rep.body)
 }

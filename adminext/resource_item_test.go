@@ -14,20 +14,76 @@ func TestItems(t *testing.T) {
 		status             int
 		want               string
 	}{
-		"create":                {"PUT", "/service/ns1/s", `{"urls":["http://a"]}`, 201, `{"data":` + s + `,"status_code":201}`},
-		"create, named twice":   {"PUT", "/service/ns1/s", `{"name":"s","namespace":"ns1","urls":["http://a"]}`, 201, `{"data":` + s + `,"status_code":201}`},
-		"create a namespace":    {"PUT", "/namespace/ns2", `{"tags":["x"]}`, 201, `{"data":{"name":"ns2","tags":["x"]},"status_code":201}`},
-		"replace":               {"PUT", "/namespace/ns1", `{"tags":["y"]}`, 200, `{"data":{"name":"ns1","tags":["y"]},"status_code":200}`},
-		"get":                   {"GET", "/module/ns1/m1", "", 200, `{"data":{"name":"m1","namespace":"ns1","payload":"ZXhwb3J0IHt9","moduleType":"typescript"},"status_code":200}`},
-		"absent":                {"GET", "/module/ns1/zz", "", 404, `{"error":"module not found","status":404,"code":"not_found"}` + "\n"},
-		"delete":                {"DELETE", "/route/ns1/r1", "", 204, ""},
-		"delete a namespace":    {"DELETE", "/namespace/default", "", 204, ""},
-		"delete what is absent": {"DELETE", "/route/ns1/zz", "", 404, `{"error":"route not found: zz","status":404,"code":"not_found"}` + "\n"},
-		"delete what is in use": {"DELETE", "/service/ns1/svc1", "", 400, `{"error":"cannot delete service: svc1: routes still linked","status":400,"code":"in_use"}` + "\n"},
-		"another name":          {"PUT", "/service/ns1/s", `{"name":"t","namespace":"ns2","urls":["http://a"]}`, 400, `{"error":"namespace does not match the path; name does not match the path","status":400,"code":"validation_failed","fields":[{"field":"namespace","problem":"does not match the path","value":"ns2"},{"field":"name","problem":"does not match the path","value":"t"}]}` + "\n"},
-		"unknown field":         {"PUT", "/service/ns1/s", `{"url":["http://a"],"color":"red"}`, 400, `{"error":"url is not a field of service; did you mean urls?; color is not a field of service; its fields are name, urls, namespace, retries, retryTimeout, connectTimeout, requestTimeout, totalTimeout, retryOn, discovery, credential, clientCertificate, tlsSkipVerify, http2Only, hideDGateHeaders, literalPaths, disableQueryParams, tags, proxy, use","status":400,"code":"validation_failed","fields":[{"field":"url","problem":"is not a field of service; did you mean urls?"},{"field":"color","problem":"is not a field of service; its fields are name, urls, namespace, retries, retryTimeout, connectTimeout, requestTimeout, totalTimeout, retryOn, discovery, credential, clientCertificate, tlsSkipVerify, http2Only, hideDGateHeaders, literalPaths, disableQueryParams, tags, proxy, use"}]}` + "\n"},
-		"unknown namespace":     {"PUT", "/service/zz/s", `{"urls":["http://a"]}`, 400, `{"error":"namespace not found: zz","status":400,"code":"validation_failed","fields":[{"field":"namespace","problem":"namespace not found: zz","value":"zz"}]}` + "\n"},
-		"quiet fields":          {"PUT", "/module/ns1/m", `{"payload":7}`, 400, `{"error":"payload must be base64 (standard alphabet, padded)","status":400,"code":"validation_failed","fields":[{"field":"payload","problem":"must be base64 (standard alphabet, padded)"}]}` + "\n"},
+		"create": {
+			"PUT", "/service/ns1/s", `{"urls":["http://a"]}`, 201, `{"data":` + s + `,"status_code":201}`,
+		},
+		"create, named twice": {
+			"PUT",
+			"/service/ns1/s",
+			`{"name":"s","namespace":"ns1","urls":["http://a"]}`,
+			201,
+			`{"data":` + s + `,"status_code":201}`,
+		},
+		"create a namespace": {
+			"PUT", "/namespace/ns2", `{"tags":["x"]}`, 201, `{"data":{"name":"ns2","tags":["x"]},"status_code":201}`,
+		},
+		"replace": {
+			"PUT", "/namespace/ns1", `{"tags":["y"]}`, 200, `{"data":{"name":"ns1","tags":["y"]},"status_code":200}`,
+		},
+		"get": {
+			"GET",
+			"/module/ns1/m1",
+			"",
+			200,
+			`{"data":{"name":"m1","namespace":"ns1","payload":"ZXhwb3J0IHt9","moduleType":"typescript"},"status_code":200}`,
+		},
+		"absent": {
+			"GET", "/module/ns1/zz", "", 404, `{"error":"module not found","status":404,"code":"not_found"}` + "\n",
+		},
+		"delete":             {"DELETE", "/route/ns1/r1", "", 204, ""},
+		"delete a namespace": {"DELETE", "/namespace/default", "", 204, ""},
+		"delete what is absent": {
+			"DELETE",
+			"/route/ns1/zz",
+			"",
+			404,
+			`{"error":"route not found: zz","status":404,"code":"not_found"}` + "\n",
+		},
+		"delete what is in use": {
+			"DELETE",
+			"/service/ns1/svc1",
+			"",
+			400,
+			`{"error":"cannot delete service: svc1: routes still linked","status":400,"code":"in_use"}` + "\n",
+		},
+		"another name": {
+			"PUT",
+			"/service/ns1/s",
+			`{"name":"t","namespace":"ns2","urls":["http://a"]}`,
+			400,
+			`{"error":"namespace does not match the path; name does not match the path","status":400,"code":"validation_failed","fields":[{"field":"namespace","problem":"does not match the path","value":"ns2"},{"field":"name","problem":"does not match the path","value":"t"}]}` + "\n",
+		},
+		"unknown field": {
+			"PUT",
+			"/service/ns1/s",
+			`{"url":["http://a"],"color":"red"}`,
+			400,
+			`{"error":"url is not a field of service; did you mean urls?; color is not a field of service; its fields are name, urls, namespace, retries, retryTimeout, connectTimeout, requestTimeout, totalTimeout, retryOn, discovery, credential, clientCertificate, tlsSkipVerify, http2Only, hideDGateHeaders, literalPaths, disableQueryParams, tags, proxy, use","status":400,"code":"validation_failed","fields":[{"field":"url","problem":"is not a field of service; did you mean urls?"},{"field":"color","problem":"is not a field of service; its fields are name, urls, namespace, retries, retryTimeout, connectTimeout, requestTimeout, totalTimeout, retryOn, discovery, credential, clientCertificate, tlsSkipVerify, http2Only, hideDGateHeaders, literalPaths, disableQueryParams, tags, proxy, use"}]}` + "\n",
+		},
+		"unknown namespace": {
+			"PUT",
+			"/service/zz/s",
+			`{"urls":["http://a"]}`,
+			400,
+			`{"error":"namespace not found: zz","status":400,"code":"validation_failed","fields":[{"field":"namespace","problem":"namespace not found: zz","value":"zz"}]}` + "\n",
+		},
+		"quiet fields": {
+			"PUT",
+			"/module/ns1/m",
+			`{"payload":7}`,
+			400,
+			`{"error":"payload must be base64 (standard alphabet, padded)","status":400,"code":"validation_failed","fields":[{"field":"payload","problem":"must be base64 (standard alphabet, padded)"}]}` + "\n",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -52,8 +108,14 @@ func TestItems(t *testing.T) {
 func TestRoundTrip(t *testing.T) {
 	s := newServer(t)
 	s.setUp(t, someOfEverything...)
-	s.setUp(t, `PUT /dgate/api/v1/collection/ns1/c {"schema":{"type":"object"}}`, `PUT /dgate/api/v1/secret/ns1/k {"data":"hunter2"}`)
-	for _, path := range []string{"/namespace/ns1", "/service/ns1/svc1", "/module/ns1/m1", "/route/ns1/r1", "/collection/ns1/c", "/secret/ns1/k"} {
+	s.setUp(
+		t,
+		`PUT /dgate/api/v1/collection/ns1/c {"schema":{"type":"object"}}`,
+		`PUT /dgate/api/v1/secret/ns1/k {"data":"hunter2"}`,
+	)
+	for _, path := range []string{
+		"/namespace/ns1", "/service/ns1/svc1", "/module/ns1/m1", "/route/ns1/r1", "/collection/ns1/c", "/secret/ns1/k",
+	} {
 		before := s.send(t, "GET", "/dgate/api/v1"+path, "")
 		object := strings.TrimSuffix(strings.TrimPrefix(before.body, `{"data":`), `,"status_code":200}`)
 		put := s.send(t, "PUT", "/dgate/api/v1"+path, object)
@@ -158,7 +220,9 @@ func TestV1Preconditions(t *testing.T) {
 		}
 	}
 	tag := s.send(t, "GET", "/dgate/api/v1/route/r1?namespace=ns1", "").header.Get("ETag")
-	if got := s.send(t, "GET", "/dgate/api/v1/route/r1?namespace=ns1", "", "If-None-Match", tag); tag == "" || got.status != 304 {
+	if got := s.send(
+		t, "GET", "/dgate/api/v1/route/r1?namespace=ns1", "", "If-None-Match", tag,
+	); tag == "" || got.status != 304 {
 		t.Errorf("v1 GET with its own tag %q: %d", tag, got.status)
 	}
 }

@@ -89,8 +89,9 @@ func TestRevertUndoesPrintedIndex(t *testing.T) {
 		defer m.stop(rt)
 		m.newCluster(rt)
 		rt.Repeat(map[string]func(*rapid.T){
-			"": m.check, "put": m.put, "delete": m.delete, "apply": m.apply, "revert": m.revert, "revert again": m.revert,
-			"backup": m.backup, "restore": m.restore, "restart": m.restart,
+			"": m.check, "put": m.put, "delete": m.delete, "apply": m.apply, "revert": m.revert,
+			"revert again": m.revert,
+			"backup":       m.backup, "restore": m.restore, "restart": m.restart,
 		})
 	})
 }
@@ -119,8 +120,15 @@ func (m *revertMachine) start(t *rapid.T) {
 	if err := node.Open(m.ctx); err != nil {
 		t.Fatal(err)
 	}
-	listed := []change.Listed{{File: "f.yaml", Object: &resource.Service{Name: "a", Namespace: "default", URLs: []string{"http://" + m.file}}}}
-	if _, err := m.app.Writer().Load(state.WithOrigin(m.ctx, state.Origin{Source: "file"}), node.Status().ID, listed, change.Edited); err != nil {
+	listed := []change.Listed{
+		{
+			File:   "f.yaml",
+			Object: &resource.Service{Name: "a", Namespace: "default", URLs: []string{"http://" + m.file}},
+		},
+	}
+	if _, err := m.app.Writer().Load(
+		state.WithOrigin(m.ctx, state.Origin{Source: "file"}), node.Status().ID, listed, change.Edited,
+	); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -136,7 +144,9 @@ func (m *revertMachine) restart(t *rapid.T) {
 }
 
 func (m *revertMachine) send(method, path, body string) *httptest.ResponseRecorder {
-	w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(m.ctx, method, "http://localhost/dgate/"+path, strings.NewReader(body))
+	w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(
+		m.ctx, method, "http://localhost/dgate/"+path, strings.NewReader(body),
+	)
 	r.RemoteAddr = "127.0.0.1:1"
 	adminext.New(func() (adminext.App, error) { return m.app, nil }, zap.NewNop()).ServeHTTP(w, r)
 	return w
@@ -247,7 +257,9 @@ func (m *revertMachine) restore(t *rapid.T) {
 		m.newCluster(t)
 	}
 	index := m.must(t, "POST", "cluster/restore", b.data).Header().Get("X-DGate-Index")
-	if w := m.send(http.MethodPost, "history/"+index+"/revert", ""); !strings.Contains(w.Body.String(), "restored a backup") {
+	if w := m.send(
+		http.MethodPost, "history/"+index+"/revert", "",
+	); !strings.Contains(w.Body.String(), "restored a backup") {
 		t.Fatalf("index %s is not that of the restore: %d %s", index, w.Code, w.Body)
 	}
 	m.model, m.history = b.model, b.history

@@ -35,7 +35,8 @@ func (h *Handler) serveUntil(closing context.Context, site bool, w http.Response
 	r, release := drain.Limit(closing, w, r, grace, due)
 	defer release()
 	h.ServeHTTP(w, r)
-	if tail && site && closing.Err() != nil && !caddy.Exiting() && w.Header().Get("Content-Type") == "application/x-ndjson" {
+	if tail && site && closing.Err() != nil && !caddy.Exiting() &&
+		w.Header().Get("Content-Type") == "application/x-ndjson" {
 		_, _ = io.WriteString(w, `{"reconnect":true}`+"\n") // the client may be gone
 	}
 }

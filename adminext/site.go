@@ -84,9 +84,13 @@ func (s *Site) Provision(ctx caddy.Context) error {
 	}
 	if ok && s.open {
 		if addresses := public(server.Listen); len(addresses) > 0 {
-			ctx.Logger().Warn("ANYBODY WHO REACHES THIS SERVER CAN CHANGE ITS RESOURCES: dgate_admin has no token, and no "+
-				"known authentication handler precedes it; add dgate_admin { require_token } or { token "+
-				"{env.DGATE_ADMIN_TOKEN} }, or basic_auth, or bind the site to 127.0.0.1", zap.Strings("listen", addresses))
+			ctx.Logger().Warn(
+				"ANYBODY WHO REACHES THIS SERVER CAN CHANGE ITS RESOURCES: dgate_admin has no token, and no "+
+					"known authentication handler precedes it; add dgate_admin { require_token } or { token "+
+					"{env.DGATE_ADMIN_TOKEN} }, or basic_auth, or bind the site to 127.0.0.1", zap.Strings(
+					"listen", addresses,
+				),
+			)
 		}
 	}
 	return nil
@@ -117,13 +121,19 @@ func (s *Site) admit(r *http.Request) (visit, error) {
 	// different path than the one served here.
 	for segment := range strings.SplitSeq(r.URL.Path, "/") {
 		if segment == "." || segment == ".." {
-			return visit{}, resource.Errorf(resource.BadRequest, "the path must not contain . or .. segments, even percent-encoded")
+			return visit{}, resource.Errorf(
+				resource.BadRequest, "the path must not contain . or .. segments, even percent-encoded",
+			)
 		}
 	}
 	token := bearer(r)
 	switch {
 	case s.open && token == "" && !certified(r) && fromBrowser(r) && !rebindingSafe(r.Host):
-		return visit{}, refuse(http.StatusForbidden, resource.Unauthorized, "browsers may only use localhost or an IP address here: dgate_admin has no token")
+		return visit{}, refuse(
+			http.StatusForbidden,
+			resource.Unauthorized,
+			"browsers may only use localhost or an IP address here: dgate_admin has no token",
+		)
 	case isFree(r):
 		return visit{}, nil
 	case s.isStaticToken(token):
@@ -131,8 +141,11 @@ func (s *Site) admit(r *http.Request) (visit, error) {
 	case token != "" || !s.closed():
 		return visit{bearer: token, foreign: s.foreign}, nil
 	case s.RequireToken:
-		return visit{}, resource.Errorf(resource.Unauthorized, "a bearer token is needed: Authorization: Bearer <token>. Create the first one locally on the node, "+
-			"where Caddy's admin endpoint needs none: dgate-cli token create <name> role=admin")
+		return visit{}, resource.Errorf(
+			resource.Unauthorized,
+			"a bearer token is needed: Authorization: Bearer <token>. Create the first one locally on the node, "+
+				"where Caddy's admin endpoint needs none: dgate-cli token create <name> role=admin",
+		)
 	}
 	return visit{}, resource.Errorf(resource.Unauthorized, "a bearer token is needed: Authorization: Bearer <token>")
 }

@@ -55,28 +55,40 @@ func TestWarning(t *testing.T) {
 		caddyfile string
 		warned    bool
 	}{
-		"nothing":                        {":8080 {\n dgate_admin\n}", true},
-		"a handler that does not count":  {":8080 {\n header x y\n dgate_admin\n}", true},
-		"one of several addresses":       {"http://a {\n bind 127.0.0.1 192.0.2.1\n dgate_admin\n}", true},
-		"authentication of another path": {"http://a {\n handle /x {\n " + account + "respond x\n }\n handle {\n dgate_admin\n }\n}", true},
+		"nothing":                       {":8080 {\n dgate_admin\n}", true},
+		"a handler that does not count": {":8080 {\n header x y\n dgate_admin\n}", true},
+		"one of several addresses":      {"http://a {\n bind 127.0.0.1 192.0.2.1\n dgate_admin\n}", true},
+		"authentication of another path": {
+			"http://a {\n handle /x {\n " + account + "respond x\n }\n handle {\n dgate_admin\n }\n}", true,
+		},
 		"authentication of another site": {"http://a {\n " + account + "}\nhttp://b {\n dgate_admin\n}", true},
-		"a reverse proxy":                {":8080 {\n route {\n reverse_proxy /x localhost:1\n dgate_admin\n }\n}", true},
-		"a token":                        {":8080 {\n dgate_admin {\n token {env.DGATE_TEST_TOKEN}\n }\n}", false},
-		"this machine":                   {"http://a {\n bind 127.0.0.1 [::1] localhost\n dgate_admin\n}", false},
-		"a socket":                       {"http://a {\n bind unix//run/x.sock\n dgate_admin\n}", false},
-		"authentication":                 {":8080 {\n dgate_admin\n " + account + "}", false},
-		"authentication with a matcher":  {":8080 {\n dgate_admin\n basic_auth /dgate/*" + strings.TrimPrefix(account, "basic_auth") + "}", false},
-		"authentication around it":       {"http://a {\n " + account + "handle_path /ops/* {\n dgate_admin\n }\n}", false},
-		"another server is asked":        {":8080 {\n forward_auth localhost:1 {\n uri /auth\n }\n dgate_admin\n}", false},
-		"client certificates":            {site("a", pool, "dgate_admin"), false},
-		"a wildcard site":                {site("*.a.test", pool, "dgate_admin"), false},
-		"any certificate":                {site("a", "mode require", "dgate_admin"), true},
-		"an ignored trust pool":          {site("a", "mode require\n"+pool, "dgate_admin"), true},
-		"certificates of public CAs":     {site("a", "mode require_and_verify", "dgate_admin"), true},
-		"empty client_auth":              {site("a", "", "dgate_admin"), true},
-		"certificates of another site":   {site("a", pool, "respond x") + "https://b {\n dgate_admin\n}", true},
-		"beside an open site":            {site("b", pool, "dgate_admin") + "https://a {\n respond x\n}", false},
-		"certificates, if there are any": {"https://a {\n tls internal {\n client_auth {\n mode request\n }\n }\n dgate_admin\n}", true},
+		"a reverse proxy": {
+			":8080 {\n route {\n reverse_proxy /x localhost:1\n dgate_admin\n }\n}", true,
+		},
+		"a token":        {":8080 {\n dgate_admin {\n token {env.DGATE_TEST_TOKEN}\n }\n}", false},
+		"this machine":   {"http://a {\n bind 127.0.0.1 [::1] localhost\n dgate_admin\n}", false},
+		"a socket":       {"http://a {\n bind unix//run/x.sock\n dgate_admin\n}", false},
+		"authentication": {":8080 {\n dgate_admin\n " + account + "}", false},
+		"authentication with a matcher": {
+			":8080 {\n dgate_admin\n basic_auth /dgate/*" + strings.TrimPrefix(account, "basic_auth") + "}", false,
+		},
+		"authentication around it": {
+			"http://a {\n " + account + "handle_path /ops/* {\n dgate_admin\n }\n}", false,
+		},
+		"another server is asked": {
+			":8080 {\n forward_auth localhost:1 {\n uri /auth\n }\n dgate_admin\n}", false,
+		},
+		"client certificates":          {site("a", pool, "dgate_admin"), false},
+		"a wildcard site":              {site("*.a.test", pool, "dgate_admin"), false},
+		"any certificate":              {site("a", "mode require", "dgate_admin"), true},
+		"an ignored trust pool":        {site("a", "mode require\n"+pool, "dgate_admin"), true},
+		"certificates of public CAs":   {site("a", "mode require_and_verify", "dgate_admin"), true},
+		"empty client_auth":            {site("a", "", "dgate_admin"), true},
+		"certificates of another site": {site("a", pool, "respond x") + "https://b {\n dgate_admin\n}", true},
+		"beside an open site":          {site("b", pool, "dgate_admin") + "https://a {\n respond x\n}", false},
+		"certificates, if there are any": {
+			"https://a {\n tls internal {\n client_auth {\n mode request\n }\n }\n dgate_admin\n}", true,
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -142,10 +154,13 @@ func TestSitePaths(t *testing.T) {
 	}
 	for path, want := range tests {
 		w := httptest.NewRecorder()
-		err := site.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil), caddyhttp.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) error {
-			w.WriteHeader(next)
-			return nil
-		}))
+		err := site.ServeHTTP(
+			w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil),
+			caddyhttp.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) error {
+				w.WriteHeader(next)
+				return nil
+			}),
+		)
 		if err != nil || w.Code != want {
 			t.Errorf("%s: %d, want %d, %v", path, w.Code, want, err)
 		}
@@ -164,10 +179,14 @@ func TestRebinding(t *testing.T) {
 		token        string
 		want         int
 	}{
-		"a write of a page":       {"PUT", "evil.example:8080", "Origin: http://evil.example:8080", "", refused},
-		"a read of a page":        {"GET", "evil.example", "Sec-Fetch-Site: same-origin", "", refused},
-		"a name like an address":  {"PUT", "127.0.0.1.evil.example", "Origin: http://127.0.0.1.evil.example", "", refused},
-		"a name like localhost":   {"PUT", "localhost.evil.example", "Origin: http://localhost.evil.example", "", refused},
+		"a write of a page": {"PUT", "evil.example:8080", "Origin: http://evil.example:8080", "", refused},
+		"a read of a page":  {"GET", "evil.example", "Sec-Fetch-Site: same-origin", "", refused},
+		"a name like an address": {
+			"PUT", "127.0.0.1.evil.example", "Origin: http://127.0.0.1.evil.example", "", refused,
+		},
+		"a name like localhost": {
+			"PUT", "localhost.evil.example", "Origin: http://localhost.evil.example", "", refused,
+		},
 		"no host":                 {"PUT", "", "Origin: http://evil.example", "", refused},
 		"a program":               {"PUT", "admin.example", "", "", through},
 		"our page on localhost":   {"PUT", "LocalHost:8080", "Origin: http://LocalHost:8080", "", through},
@@ -178,7 +197,9 @@ func TestRebinding(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			site := new(adminext.Site)
-			r := httptest.NewRequestWithContext(t.Context(), tt.method, "/dgate/api/v1/namespace", strings.NewReader(`{"name":"a"}`))
+			r := httptest.NewRequestWithContext(
+				t.Context(), tt.method, "/dgate/api/v1/namespace", strings.NewReader(`{"name":"a"}`),
+			)
 			r.Host = tt.host
 			if tt.token != "" {
 				site.Tokens = []string{tt.token}

@@ -17,12 +17,19 @@ func splitBrainSteps(s Status) []string {
 	}
 	todo := []string{why + ": decide which one to keep, and empty the data_dir of the other's members"}
 	if to := movedTo(s); to != "" {
-		todo = append(todo, fmt.Sprintf("to keep the OTHER cluster, empty THIS node's data_dir: stop Caddy here, delete the contents of data_dir, and restart with join %s; data that only this node has will be lost", to))
+		todo = append(todo, fmt.Sprintf(
+			"to keep the OTHER cluster, empty THIS node's data_dir: stop Caddy here, delete the contents of data_dir, and restart with join %s; data that only this node has will be lost",
+			to,
+		))
 	}
 	for _, m := range s.Members {
 		if m.ClusterID != "" && s.Leader != "" {
-			todo = append(todo, fmt.Sprintf("to keep THIS cluster: stop Caddy on %s, run dgate-cli cluster remove %s here, then restart that node with an empty data_dir and join %s; data that only it has will be lost",
-				displayName(m), m.ID, addressOf(s)))
+			todo = append(todo, fmt.Sprintf(
+				"to keep THIS cluster: stop Caddy on %s, run dgate-cli cluster remove %s here, then restart that node with an empty data_dir and join %s; data that only it has will be lost",
+				displayName(m),
+				m.ID,
+				addressOf(s),
+			))
 		}
 	}
 	return todo
@@ -52,8 +59,15 @@ func incompatibleSteps(s Status) []string {
 				reasons = append(reasons, text)
 			}
 		}
-		return []string{fmt.Sprintf("%d of the %d other nodes are running but incompatible with this one, which is probably misconfigured: %s; %s",
-			len(found), others, strings.Join(reasons, "; "), kept)}
+		return []string{
+			fmt.Sprintf(
+				"%d of the %d other nodes are running but incompatible with this one, which is probably misconfigured: %s; %s",
+				len(found),
+				others,
+				strings.Join(reasons, "; "),
+				kept,
+			),
+		}
 	}
 	todo := []string{}
 	for _, m := range found {
@@ -84,7 +98,9 @@ func sameNames(s Status) []string {
 	}
 	todo := []string{}
 	for _, name := range names {
-		todo = append(todo, fmt.Sprintf("%s are all named %s: give each a unique node_name", strings.Join(ids[name], ", "), name))
+		todo = append(todo, fmt.Sprintf(
+			"%s are all named %s: give each a unique node_name", strings.Join(ids[name], ", "), name,
+		))
 	}
 	return todo
 }

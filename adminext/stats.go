@@ -86,7 +86,9 @@ func badParam(format string, args ...any) error {
 }
 
 func parseStatsQuery(values url.Values, now time.Time) (q traffic.Query, err error) {
-	q.Route, q.Service, q.Consumer, q.APIKey = values.Get("route"), values.Get("service"), values.Get("consumer"), values.Get("key")
+	q.Route, q.Service, q.Consumer, q.APIKey = values.Get("route"), values.Get("service"), values.Get(
+		"consumer",
+	), values.Get("key")
 	if q.From, err = parseMoment("since", cmp.Or(values.Get("since"), "1h"), now); err != nil {
 		return q, err
 	}
@@ -132,7 +134,9 @@ func parseMoment(name, text string, now time.Time) (time.Time, error) {
 	}
 	t, err := time.Parse(time.RFC3339, text)
 	if err != nil || t.IsZero() {
-		return t, badParam("%s must be a duration before now, such as 15m or 24h, or a time such as 2026-01-02T15:04:05Z", name)
+		return t, badParam(
+			"%s must be a duration before now, such as 15m or 24h, or a time such as 2026-01-02T15:04:05Z", name,
+		)
 	}
 	return t, nil
 }

@@ -15,11 +15,17 @@ func (c *call) trusted(what string) error {
 	switch {
 	case c.rights.token == nil && !mayHaveSecrets(c.r):
 		c.audit("refusing " + what + ": the request is neither authenticated nor from this machine")
-		return refuse(http.StatusForbidden, resource.Unauthorized, "%s requires a local request to Caddy's admin endpoint (by localhost or an IP address) or an "+
-			"authenticated one: dgate_admin { token … }, basic_auth or client certificates", what)
+		return refuse(
+			http.StatusForbidden, resource.Unauthorized,
+			"%s requires a local request to Caddy's admin endpoint (by localhost or an IP address) or an "+
+				"authenticated one: dgate_admin { token … }, basic_auth or client certificates", what,
+		)
 	case c.r.Method != http.MethodPost && remote(c.r):
 		c.audit("refusing " + what + ": the request is not a POST")
-		return refuse(http.StatusForbidden, resource.Unauthorized, "%s exposes all secrets: send POST instead of %s, as the current dgate-cli does", what, c.r.Method)
+		return refuse(
+			http.StatusForbidden, resource.Unauthorized,
+			"%s exposes all secrets: send POST instead of %s, as the current dgate-cli does", what, c.r.Method,
+		)
 	}
 	return nil
 }

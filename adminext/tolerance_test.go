@@ -5,7 +5,9 @@ import "testing"
 // TestTolerance counts the voters that answer.
 func TestTolerance(t *testing.T) {
 	t.Parallel()
-	up, down, edge := Member{Role: "voter", Reachable: true}, Member{Role: "voter"}, Member{Role: "edge", Reachable: true}
+	up, down, edge := Member{
+		Role: "voter", Reachable: true,
+	}, Member{Role: "voter"}, Member{Role: "edge", Reachable: true}
 	for name, tt := range map[string]struct {
 		members []Member
 		want    int

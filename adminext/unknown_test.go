@@ -15,24 +15,39 @@ func TestUnknownFields(t *testing.T) {
 		{"PUT", "route", `{"name":"r","paths":["/r"],"methods":["GET"],"uses":[{"key-auth":{}}]}`, "did you mean use?"},
 		{"DELETE", "route", `{"name":"r","namspace":"other"}`, "did you mean namespace?"},
 		{"PUT", "namespace", `{"name":"n","strictPath":true}`, "did you mean strictPaths?"},
-		{"PUT", "namespace", `{"name":"n"` + strings.Repeat(`,"a\r\n`+strings.Repeat("b", 500)+`":1`, 100) + `}`, "further unknown fields: 90"},
+		{
+			"PUT",
+			"namespace",
+			`{"name":"n"` + strings.Repeat(`,"a\r\n`+strings.Repeat("b", 500)+`":1`, 100) + `}`,
+			"further unknown fields: 90",
+		},
 		{"PUT", "document", `{"id":"d","collection":"c","data":{},"expires":"2999-01-01"}`, "did you mean expiresAt?"},
 		{"DELETE", "document", `{"id":"d","collection":"c","namspace":"other"}`, "did you mean namespace?"},
 		{"POST", "explain", `{"method":"GET","url":"/","header":[]}`, "did you mean headers?"},
-		{"POST", "module-test", `{"module":{"name":"m","payload":"ZXhwb3J0IHt9"},"request":{"method":"GET","url":"/","header":[]}}`, "request: unknown field"},
+		{
+			"POST",
+			"module-test",
+			`{"module":{"name":"m","payload":"ZXhwb3J0IHt9"},"request":{"method":"GET","url":"/","header":[]}}`,
+			"request: unknown field",
+		},
 	} {
 		path := "/dgate/api/v1/" + tt.path
 		before := s.Index()
-		if got := s.send(t, tt.method, path+"?strict=true", tt.body); got.status != http.StatusBadRequest || !strings.Contains(got.body, tt.want) || s.Index() != before {
+		if got := s.send(t, tt.method, path+"?strict=true", tt.body); got.status != http.StatusBadRequest ||
+			!strings.Contains(got.body, tt.want) || s.Index() != before {
 			t.Errorf("strict %s %s: %d %s", tt.method, tt.path, got.status, got.body)
 		}
 		got := s.send(t, tt.method, path, tt.body)
 		header := strings.Join(got.header.Values("X-DGate-Warning"), "\n")
-		if got.status >= 300 || !strings.Contains(header, tt.want) || len(header) > 4096 || tt.method != "DELETE" && !strings.Contains(got.body, tt.want) {
+		if got.status >= 300 || !strings.Contains(header, tt.want) || len(header) > 4096 ||
+			tt.method != "DELETE" && !strings.Contains(got.body, tt.want) {
 			t.Errorf("%s %s: %d %q %s", tt.method, tt.path, got.status, header, got.body)
 		}
 	}
-	got := s.send(t, "PUT", "/dgate/api/v1/namespace?strict=true", `{"NAME":"n","strict_paths":true,"version":3,"createdAt":"2020-01-01T00:00:00Z"}`)
+	got := s.send(
+		t, "PUT", "/dgate/api/v1/namespace?strict=true",
+		`{"NAME":"n","strict_paths":true,"version":3,"createdAt":"2020-01-01T00:00:00Z"}`,
+	)
 	if got.status != http.StatusCreated {
 		t.Errorf("aliases and metadata: %d %s", got.status, got.body)
 	}

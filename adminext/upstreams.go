@@ -36,9 +36,12 @@ func upstreamsRoutes() []caddy.AdminRoute {
 	router, _ := info.New().(caddy.AdminRouter)
 	for _, route := range router.Routes() {
 		if route.Pattern == upstreamsPath {
-			return []caddy.AdminRoute{{Pattern: "GET " + upstreamsPath, Handler: caddy.AdminHandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
-				return serveUpstreams(w, r, route.Handler)
-			})}}
+			return []caddy.AdminRoute{{
+				Pattern: "GET " + upstreamsPath,
+				Handler: caddy.AdminHandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
+					return serveUpstreams(w, r, route.Handler)
+				}),
+			}}
 		}
 	}
 	return nil
@@ -46,7 +49,9 @@ func upstreamsRoutes() []caddy.AdminRoute {
 
 func serveUpstreams(w http.ResponseWriter, r *http.Request, caddys caddy.AdminHandler) error {
 	var body bytes.Buffer
-	if err := caddys.ServeHTTP(&httpwriter.Recorder{Discard: httpwriter.Discard(w.Header()), Body: &body}, r); err != nil {
+	if err := caddys.ServeHTTP(
+		&httpwriter.Recorder{Discard: httpwriter.Discard(w.Header()), Body: &body}, r,
+	); err != nil {
 		return err
 	}
 	var list []upstreamStatus

@@ -48,7 +48,9 @@ func usage(c *call) (*reply, error) {
 		return nil, withConflictStatus(err)
 	}
 	if reset {
-		c.audit("reset the usage of a consumer", zap.String("namespace", key.Namespace), zap.String("consumer", key.Name))
+		c.audit(
+			"reset the usage of a consumer", zap.String("namespace", key.Namespace), zap.String("consumer", key.Name),
+		)
 	}
 	rows := make([]any, 0, len(quotas))
 	for _, quota := range quotas {

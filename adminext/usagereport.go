@@ -93,7 +93,8 @@ func usageReport(c *call) (*reply, error) {
 				write(&row)
 			}
 		}
-		if page, err = c.consumersAfter(namespace, page[len(page)-1].Name); err != nil || out.Flush() != nil || c.r.Context().Err() != nil {
+		if page, err = c.consumersAfter(namespace, page[len(page)-1].Name); err != nil || out.Flush() != nil ||
+			c.r.Context().Err() != nil {
 			panic(http.ErrAbortHandler) // a partial report must not look complete
 		}
 	}
@@ -119,7 +120,8 @@ func (c *call) deletedConsumers(namespace string) (map[string]string, error) {
 			}
 			for _, change := range t.Changes {
 				key := change.Key
-				if _, known := plans[key.Name]; known || key.Kind != "consumer" || key.Namespace != namespace || change.After.Exists() {
+				if _, known := plans[key.Name]; known || key.Kind != "consumer" || key.Namespace != namespace ||
+					change.After.Exists() {
 					continue
 				}
 				record, _, err := r.Content(key, change.Before)

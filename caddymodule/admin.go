@@ -60,10 +60,12 @@ func (a *App) Status(ctx context.Context) (adminext.Status, error) {
 	s := a.node.Store.Status()
 	index, problem := a.node.Gateway.Progress()
 	status := adminext.Status{
-		ID: s.ID, Name: cmp.Or(s.Name, s.ID), ClusterID: s.ClusterID, Address: s.Address, Role: string(s.Role), Leader: s.Leader, LeaderAddress: s.LeaderAddress,
+		ID: s.ID, Name: cmp.Or(s.Name, s.ID), ClusterID: s.ClusterID, Address: s.Address, Role: string(s.Role),
+		Leader: s.Leader, LeaderAddress: s.LeaderAddress,
 		Term: s.Term, Index: s.LastIndex, Applied: s.Applied, Hash: s.Hash, FaultTolerance: s.FaultTolerance,
 		Table: adminext.TableStatus{Index: index}, Storage: cmp.Or(s.StorageFailed, "ok"),
-		Joining: s.Joining, Removed: s.Removed, Superseded: s.Superseded, Elsewhere: s.Elsewhere, Apart: s.Apart, Diverged: s.Diverged, Halted: s.Halted,
+		Joining: s.Joining, Removed: s.Removed, Superseded: s.Superseded, Elsewhere: s.Elsewhere, Apart: s.Apart,
+		Diverged: s.Diverged, Halted: s.Halted,
 		Secrets: a.node.Keys.Locked(), Rebuilt: s.Rebuilt, Backup: a.backupStatus(),
 		Clustered: a.cluster != nil && (a.cluster.Secret != nil || a.cluster.Files != nil),
 	}

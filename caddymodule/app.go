@@ -156,7 +156,10 @@ func (a *App) UnmarshalJSON(data []byte) error {
 // possibly while a running server has the store open.
 func (a *App) Provision(ctx caddy.Context) (err error) {
 	a.ctx, a.logger = ctx, ctx.Logger()
-	if err := errors.Join(private.Check(), a.Limits.check(), certs.Check(a.Certificates), checkEnv(a.Env), checkResolvers(a.Resolvers), handlers.Directives(a.Directives).Check()); err != nil {
+	if err := errors.Join(
+		private.Check(), a.Limits.check(), certs.Check(a.Certificates), checkEnv(a.Env), checkResolvers(a.Resolvers),
+		handlers.Directives(a.Directives).Check(),
+	); err != nil {
 		return err
 	}
 	if a.tags, err = expand("tags", a.Tags); err != nil {
@@ -228,10 +231,13 @@ func (a *App) storeKey() (node.Key, error) {
 // settings returns the node settings for this configuration.
 func (a *App) settings() node.Settings {
 	s := node.Settings{
-		Logger: a.logger, KEKs: a.keks, Certificates: a.Certificates, Cluster: a.cluster, Purge: a.policies.Purge, Files: a.currentFiles,
+		Logger: a.logger, KEKs: a.keks, Certificates: a.Certificates, Cluster: a.cluster, Purge: a.policies.Purge,
+		Files: a.currentFiles,
 		Gateway: gateway.Options{
-			Limits: a.Limits.js(), Tags: a.tags, Env: a.Env, Logger: a.logger, Discover: true, Precompile: true, Resolvers: a.Resolvers,
-			AllowedDomains: a.allowed, NoDefault: a.DefaultNamespace() == "", Proxies: a.proxy, Scripted: a.proxy.Scripted(), Policies: a.policies,
+			Limits: a.Limits.js(), Tags: a.tags, Env: a.Env, Logger: a.logger, Discover: true, Precompile: true,
+			Resolvers:      a.Resolvers,
+			AllowedDomains: a.allowed, NoDefault: a.DefaultNamespace() == "", Proxies: a.proxy,
+			Scripted: a.proxy.Scripted(), Policies: a.policies,
 		},
 	}
 	if a.Limits != nil {
@@ -330,7 +336,9 @@ func (a *App) Consumers() handlers.Consumers { return servingConsumers{a} }
 func (a *App) GlobalHeaderList() handlers.GlobalHeaders { return a.headers }
 
 // Site implements [handlers.App].
-func (a *App) Site(ctx context.Context, modules []*resource.Module, namespace string, limits *handlers.Limits) (*script.Site, error) {
+func (a *App) Site(
+	ctx context.Context, modules []*resource.Module, namespace string, limits *handlers.Limits,
+) (*script.Site, error) {
 	return a.node.Gateway.Scripts.NewSite(node.WithEnv(ctx, a.Env), script.SiteOptions{
 		Modules: modules, Namespace: namespace, Limits: limits.Over(a.Limits.js()),
 	})

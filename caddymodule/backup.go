@@ -43,7 +43,9 @@ func (a *App) backupOptions() (backup.Options, error) {
 	if b == nil {
 		return backup.Options{}, nil
 	}
-	options := backup.Options{Interval: cmp.Or(time.Duration(b.Interval), defaultBackupInterval), Keep: cmp.Or(b.Keep, defaultBackupKeep)}
+	options := backup.Options{
+		Interval: cmp.Or(time.Duration(b.Interval), defaultBackupInterval), Keep: cmp.Or(b.Keep, defaultBackupKeep),
+	}
 	var errs [4]error
 	if b.Dir == "" {
 		errs[0] = errors.New("backup: dir is required")
@@ -64,11 +66,18 @@ func (a *App) backupOptions() (backup.Options, error) {
 
 // checkBackupDir rejects URLs and words such as "off". They are valid directory names, but almost certainly mistakes.
 func checkBackupDir(dir string) error {
-	if scheme, _, isURL := strings.Cut(dir, "://"); isURL { // show only the scheme, because the URL may contain a password
-		return fmt.Errorf("backup takes a local directory, not a URL (%s://): mount the storage, or copy the files there", scheme)
+	// show only the scheme, because the URL may contain a password
+	if scheme, _, isURL := strings.Cut(dir, "://"); isURL {
+		return fmt.Errorf(
+			"backup takes a local directory, not a URL (%s://): mount the storage, or copy the files there", scheme,
+		)
 	}
 	if slices.Contains([]string{"off", "false", "no", "none", "on", "true", "yes"}, strings.ToLower(dir)) {
-		return fmt.Errorf("backup takes a directory, not %q: remove the option to disable backups, or write ./%s for a directory of that name", dir, dir)
+		return fmt.Errorf(
+			"backup takes a directory, not %q: remove the option to disable backups, or write ./%s for a directory of that name",
+			dir,
+			dir,
+		)
 	}
 	return nil
 }

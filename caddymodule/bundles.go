@@ -41,5 +41,6 @@ func (a *App) saveBundles() {
 // resources are valid.
 func (a *App) changesChecks() bool {
 	old := runningApp()
-	return old != nil && !reflect.DeepEqual([]any{old.Limits, old.Env, old.Directives}, []any{a.Limits, a.Env, a.Directives})
+	return old != nil &&
+		!reflect.DeepEqual([]any{old.Limits, old.Env, old.Directives}, []any{a.Limits, a.Env, a.Directives})
 }

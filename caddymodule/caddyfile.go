@@ -46,13 +46,16 @@ func replacedOptions(before, after []byte) []string {
 		return nil // there is no earlier block
 	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(was)), func(option string) bool {
-		merged := slices.Contains(repeatableOptions, option) || option == "encryption_key" || option == "resources_digest"
+		merged := slices.Contains(repeatableOptions, option) || option == "encryption_key" ||
+			option == "resources_digest"
 		return merged || slices.Equal(was[option], is[option])
 	})
 }
 
 // repeatableOptions lists the options that may be repeated in a block.
-var repeatableOptions = []string{"allowed_domains", "resources", "global_headers", "tags", "env", "resolvers", "directives"}
+var repeatableOptions = []string{
+	"allowed_domains", "resources", "global_headers", "tags", "env", "resolvers", "directives",
+}
 
 // UnmarshalCaddyfile sets up the app from Caddyfile tokens. Syntax:
 //
@@ -155,7 +158,10 @@ func (a *App) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		case "certificates":
 			a.Certificates, err = certs.Unmarshal(d)
 		default:
-			return d.Errf("unrecognized dgate option %q; available: data_dir, storage, default_namespace, allowed_domains, resources, global_headers, tags, env, resolvers, directives, encryption_key, cluster, backup, limits and certificates", option)
+			return d.Errf(
+				"unrecognized dgate option %q; available: data_dir, storage, default_namespace, allowed_domains, resources, global_headers, tags, env, resolvers, directives, encryption_key, cluster, backup, limits and certificates",
+				option,
+			)
 		}
 		if err != nil {
 			return err

@@ -25,8 +25,9 @@ func certificatesOfOwn(t *testing.T) *cluster.TLS {
 	}
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "node"}, DNSNames: []string{"node"},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), IsCA: true,
+		BasicConstraintsValid: true,
+		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
 	cert, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
@@ -44,5 +45,9 @@ func certificatesOfOwn(t *testing.T) *cluster.TLS {
 		}
 		return path
 	}
-	return &cluster.TLS{CA: write("ca.pem", "CERTIFICATE", cert), Cert: write("cert.pem", "CERTIFICATE", cert), Key: write("key.pem", "PRIVATE KEY", private)}
+	return &cluster.TLS{
+		CA:   write("ca.pem", "CERTIFICATE", cert),
+		Cert: write("cert.pem", "CERTIFICATE", cert),
+		Key:  write("key.pem", "PRIVATE KEY", private),
+	}
 }

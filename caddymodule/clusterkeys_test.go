@@ -22,10 +22,14 @@ func TestClusterKeys(t *testing.T) {
 		keys int
 		want string
 	}{
-		"the secrets' keys":           {app(func(*App) {}), 2, ""},
-		"after those of the option":   {app(func(a *App) { a.keks = []*keyring.KEK{keyring.NewKEK()} }), 3, ""},
-		"no secret, no key":           {app(func(a *App) { a.Cluster = &cluster.Cluster{} }), 0, ""},
-		"own certificates need a key": {app(func(a *App) { a.Cluster = &cluster.Cluster{TLS: certificatesOfOwn(t)} }), 0, "needs the option encryption_key"},
+		"the secrets' keys":         {app(func(*App) {}), 2, ""},
+		"after those of the option": {app(func(a *App) { a.keks = []*keyring.KEK{keyring.NewKEK()} }), 3, ""},
+		"no secret, no key":         {app(func(a *App) { a.Cluster = &cluster.Cluster{} }), 0, ""},
+		"own certificates need a key": {
+			app(func(a *App) { a.Cluster = &cluster.Cluster{TLS: certificatesOfOwn(t)} }),
+			0,
+			"needs the option encryption_key",
+		},
 		"own certificates with a key": {app(func(a *App) {
 			a.Cluster = &cluster.Cluster{TLS: certificatesOfOwn(t)}
 			a.keks = []*keyring.KEK{keyring.NewKEK()}

@@ -39,11 +39,15 @@ func (a *App) provisionCluster() (err error) {
 		return err
 	}
 	if a.cluster.Files != nil && a.cluster.Secret == nil && len(a.keks) == 0 {
-		return errors.New("cluster: tls without a secret needs the option encryption_key, the same on all nodes: otherwise " +
-			"each node would generate its own key and could not decrypt the others' secrets")
+		return errors.New(
+			"cluster: tls without a secret needs the option encryption_key, the same on all nodes: otherwise " +
+				"each node would generate its own key and could not decrypt the others' secrets",
+		)
 	}
 	if a.cluster.Secret != nil && text.Word(a.cluster.Secret.Text()) != a.cluster.Secret.Text() {
-		a.logger.Warn("the cluster secret includes surrounding quotes or a byte-order mark, so nodes whose secret lacks them cannot connect; docker run --env-file does not strip quotes")
+		a.logger.Warn(
+			"the cluster secret includes surrounding quotes or a byte-order mark, so nodes whose secret lacks them cannot connect; docker run --env-file does not strip quotes",
+		)
 	}
 	if a.cluster.Secret != nil && resource.Unexpanded(a.cluster.Secret.Text()) {
 		a.logger.Warn("the cluster secret " + resource.UnexpandedProblem + "; rotate it with secret_previous")

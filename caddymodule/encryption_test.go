@@ -13,11 +13,16 @@ func TestEncryptionKeys(t *testing.T) {
 		keys []string
 		want string // what the error has; "" is none
 	}{
-		"none":              {nil, ""},
-		"two":               {[]string{"{env.DGATE_TEST_KEY}", "another passphrase"}, ""},
-		"an empty variable": {[]string{"{env.DGATE_TEST_KEY}", "{env.DGATE_TEST_EMPTY}"}, "encryption_key: evaluated placeholder {env.DGATE_TEST_EMPTY} is empty"},
+		"none": {nil, ""},
+		"two":  {[]string{"{env.DGATE_TEST_KEY}", "another passphrase"}, ""},
+		"an empty variable": {
+			[]string{"{env.DGATE_TEST_KEY}", "{env.DGATE_TEST_EMPTY}"},
+			"encryption_key: evaluated placeholder {env.DGATE_TEST_EMPTY} is empty",
+		},
 		"an unset variable": {[]string{"{env.DGATE_TEST_NOT_SET}"}, "{env.DGATE_TEST_NOT_SET}"},
-		"too short":         {[]string{"{env.DGATE_TEST_SHORT}"}, "encryption_key must be 32 bytes as hex or base64, or a passphrase"},
+		"too short": {
+			[]string{"{env.DGATE_TEST_SHORT}"}, "encryption_key must be 32 bytes as hex or base64, or a passphrase",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

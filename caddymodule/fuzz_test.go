@@ -15,13 +15,21 @@ func FuzzCaddyfile(f *testing.F) {
 		"dgate", "dgate {\n\tstorage memory\n\tdata_dir /tmp/x\n\ttags a b\n}", "dgate ns", "dgate x y",
 		"dgate {\n\tlimits {\n\t\tcpu 100ms\n\t\theap 256MiB\n\t\tfetch public\n\t}\n\tresources ./dgate/*.yaml\n}",
 		"dgate {\n\tglobal_headers {\n\t\tX-A b\n\t}\n\tallowed_domains *.a /x/ b.*\n\tdefault_namespace off\n}",
-		"dgate_js a.ts b.ts {\n\tlimits {\n\t\tcpu 1ms\n\t}\n\tnamespace n\n\tenv A\n}", "dgate_admin {\n\ttoken {env.X}\n}",
-		"dgate ns/svc", "dgate {\n\tencryption_key {env.K} \"\"\n}", "dgate {\n\tlimits\n}", "dgate {\n\t{\n", "dgate {\n\tnamespace {http.request.host.labels.2}\n\tdebug\n}",
+		"dgate_js a.ts b.ts {\n\tlimits {\n\t\tcpu 1ms\n\t}\n\tnamespace n\n\tenv A\n}",
+		"dgate_admin {\n\ttoken {env.X}\n}",
+		"dgate ns/svc", "dgate {\n\tencryption_key {env.K} \"\"\n}", "dgate {\n\tlimits\n}", "dgate {\n\t{\n",
+		"dgate {\n\tnamespace {http.request.host.labels.2}\n\tdebug\n}",
 	} {
 		f.Add(seed)
 	}
 	var ours []caddy.ModuleInfo
-	for _, id := range []string{"dgate", "http.handlers.dgate", "http.handlers.dgate_js", "http.handlers.dgate_admin", "http.reverse_proxy.upstreams.dgate"} {
+	for _, id := range []string{
+		"dgate",
+		"http.handlers.dgate",
+		"http.handlers.dgate_js",
+		"http.handlers.dgate_admin",
+		"http.reverse_proxy.upstreams.dgate",
+	} {
 		info, err := caddy.GetModule(id)
 		if err != nil {
 			f.Fatal(err)

@@ -18,7 +18,9 @@ func (a *App) Health(namespace, service string) (adminext.ServiceHealth, error) 
 }
 
 func serviceHealth(found upstream.Health) adminext.ServiceHealth {
-	health := adminext.ServiceHealth{Checks: append([]string{}, found.Checks...), Upstreams: []adminext.UpstreamHealth{}}
+	health := adminext.ServiceHealth{
+		Checks: append([]string{}, found.Checks...), Upstreams: []adminext.UpstreamHealth{},
+	}
 	for _, up := range found.Upstreams {
 		health.Upstreams = append(health.Upstreams, adminext.UpstreamHealth{
 			URL: up.URL, Address: up.Address, Healthy: up.Healthy, Requests: up.Requests, Fails: up.Fails,
@@ -41,7 +43,9 @@ func (a *App) ClusterHealth(ctx context.Context, namespace, service string) (adm
 			continue
 		}
 		if n.Health.Discovery != "" {
-			health.Problems = append(health.Problems, adminext.HealthProblem{Node: n.Node, Error: "discovery: " + n.Health.Discovery})
+			health.Problems = append(health.Problems, adminext.HealthProblem{
+				Node: n.Node, Error: "discovery: " + n.Health.Discovery,
+			})
 		}
 		if n.Health.Secrets != "" {
 			health.Problems = append(health.Problems, adminext.HealthProblem{Node: n.Node, Error: n.Health.Secrets})
@@ -49,7 +53,9 @@ func (a *App) ClusterHealth(ctx context.Context, namespace, service string) (adm
 		for _, up := range n.Health.Upstreams {
 			if !up.Healthy {
 				since := up.Since.UTC().Truncate(time.Second)
-				health.Problems = append(health.Problems, adminext.HealthProblem{Node: n.Node, Address: up.Address, Since: since, Error: up.Error})
+				health.Problems = append(health.Problems, adminext.HealthProblem{
+					Node: n.Node, Address: up.Address, Since: since, Error: up.Error,
+				})
 			}
 		}
 	}

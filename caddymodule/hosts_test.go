@@ -21,8 +21,17 @@ func TestAllowedDomains(t *testing.T) {
 		"patterns of each kind": {texts: []string{"a.com", "*.A.com", "api.*", "*mid*", "*", `/^a[0-9]{2}\.com$/`}},
 		"from the environment":  {texts: []string{"{env.DGATE_TEST_DOMAIN}"}},
 		"a list in a variable":  {texts: []string{"{env.DGATE_TEST_LIST}", "b.com"}},
-		"an empty variable":     {[]string{"a.com", "{env.DGATE_TEST_EMPTY}"}, []string{"allowed_domains: ", "placeholder {env.DGATE_TEST_EMPTY} is empty"}},
-		"two mistakes":          {[]string{"a.com/x", "a.com", "/(/"}, []string{`allowed_domains: "a.com/x" must be a host name`, `allowed_domains: "/(/" must be a regular expression between slashes: missing closing )`}},
+		"an empty variable": {
+			[]string{"a.com", "{env.DGATE_TEST_EMPTY}"},
+			[]string{"allowed_domains: ", "placeholder {env.DGATE_TEST_EMPTY} is empty"},
+		},
+		"two mistakes": {
+			[]string{"a.com/x", "a.com", "/(/"},
+			[]string{
+				`allowed_domains: "a.com/x" must be a host name`,
+				`allowed_domains: "/(/" must be a regular expression between slashes: missing closing )`,
+			},
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -44,10 +53,13 @@ func TestAllowedDomains(t *testing.T) {
 
 func TestAllowedDomainsWarnsInList(t *testing.T) {
 	core, logs := observer.New(zap.WarnLevel)
-	if _, err := parseHosts([]string{"a.com,.b.com"}, zap.New(core)); err != nil || logs.FilterMessageSnippet(": .b.com matches nothing").Len() != 1 {
+	if _, err := parseHosts([]string{"a.com,.b.com"}, zap.New(core)); err != nil ||
+		logs.FilterMessageSnippet(": .b.com matches nothing").Len() != 1 {
 		t.Errorf("error %v, warnings %v", err, logs.All())
 	}
-	if err := caddy.Validate(&caddy.Config{AppsRaw: caddy.ModuleMap{"dgate": []byte(`{"storage": "memory", "allowed_domains": ["a.com,.b.com"]}`)}}); err != nil {
+	if err := caddy.Validate(&caddy.Config{
+		AppsRaw: caddy.ModuleMap{"dgate": []byte(`{"storage": "memory", "allowed_domains": ["a.com,.b.com"]}`)},
+	}); err != nil {
 		t.Error(err)
 	}
 }

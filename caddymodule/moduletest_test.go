@@ -83,7 +83,8 @@ test("awaited", async () => { expect((await gw.fetch("/")).status).toBe(404); })
 	if len(result.Tests) != 2 || result.Tests[1].Err != nil {
 		t.Fatalf("%+v", result)
 	}
-	if errs := js.Errors(result.Tests[0].Err); len(errs) != 1 || errs[0].Line != 2 || errs[0].Message != "the test ended before this assertion: await it" {
+	if errs := js.Errors(result.Tests[0].Err); len(errs) != 1 || errs[0].Line != 2 ||
+		errs[0].Message != "the test ended before this assertion: await it" {
 		t.Errorf("%+v", errs)
 	}
 }
@@ -98,8 +99,13 @@ test("nope", async () => {
 	await gateway({ namespaces: [{ name: "default", errors: "json" }] }).fetch("/json");
 });`)
 	result := moduletest.Runner{Timeout: time.Minute}.Run(t.Context(), path)
-	for _, want := range []string{"responded with 404: no route for /nope", "responded with 404: no route for /json", "responded with 401: the request has no key"} {
-		if len(result.Tests) != 1 || !slices.ContainsFunc(result.Tests[0].Lines, func(l moduletest.Line) bool { return l.Text == want }) {
+	for _, want := range []string{
+		"responded with 404: no route for /nope",
+		"responded with 404: no route for /json",
+		"responded with 401: the request has no key",
+	} {
+		if len(result.Tests) != 1 ||
+			!slices.ContainsFunc(result.Tests[0].Lines, func(l moduletest.Line) bool { return l.Text == want }) {
 			t.Errorf("%q is not in %+v", want, result)
 		}
 	}
@@ -107,7 +113,9 @@ test("nope", async () => {
 
 // TestEndless: a test that computes for ever fails alone.
 func TestEndless(t *testing.T) {
-	path := write(t, `import { test } from "dgate/test"; test("endless", () => { while (true); }); test("next", () => {});`)
+	path := write(
+		t, `import { test } from "dgate/test"; test("endless", () => { while (true); }); test("next", () => {});`,
+	)
 	result := moduletest.Runner{Timeout: 500 * time.Millisecond}.Run(t.Context(), path)
 	if len(result.Tests) != 2 || js.KindOf(result.Tests[0].Err) == 0 || result.Tests[1].Err != nil {
 		t.Errorf("%+v", result)
@@ -121,7 +129,8 @@ test("overflows", () => { clock.set(new Date("2150-01-01")); const f = () => f()
 test("next", () => {});
 `)
 	result := moduletest.Runner{Timeout: time.Minute}.Run(t.Context(), path)
-	if len(result.Tests) != 2 || result.Tests[1].Err == nil || !strings.HasPrefix(result.Tests[1].Err.Error(), "not run") {
+	if len(result.Tests) != 2 || result.Tests[1].Err == nil ||
+		!strings.HasPrefix(result.Tests[1].Err.Error(), "not run") {
 		t.Errorf("%+v", result)
 	}
 }
@@ -139,7 +148,8 @@ test("again", () => add({ version: 0 }));
 	for _, test := range result.Tests {
 		lines = append(lines, len(test.Lines))
 	}
-	if !slices.Equal(lines, []int{0, 1, 0}) || !strings.Contains(result.Tests[1].Lines[0].Text, "expected only ifVersion") {
+	if !slices.Equal(lines, []int{0, 1, 0}) ||
+		!strings.Contains(result.Tests[1].Lines[0].Text, "expected only ifVersion") {
 		t.Errorf("%+v", result)
 	}
 }

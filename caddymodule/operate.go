@@ -44,10 +44,14 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 	members := make([]adminext.Member, 0, len(found)+1)
 	for _, m := range found {
 		member := adminext.Member{
-			ID: m.ID, Name: m.Name, Address: m.Address, Role: string(m.Role), Leader: m.Leader, Self: m.Self, Reachable: m.Reachable,
-			Version: m.Version, Applied: m.Applied, Lag: m.Lag, Hash: m.Hash, LastContact: m.LastContact, Storage: m.Storage, Problem: m.Problem, Apart: m.Apart, ClusterID: m.Cluster,
+			ID: m.ID, Name: m.Name, Address: m.Address, Role: string(m.Role), Leader: m.Leader, Self: m.Self,
+			Reachable: m.Reachable,
+			Version:   m.Version, Applied: m.Applied, Lag: m.Lag, Hash: m.Hash, LastContact: m.LastContact,
+			Storage: m.Storage, Problem: m.Problem, Apart: m.Apart, ClusterID: m.Cluster,
 		}
-		member.FailedChecks = slices.DeleteFunc(checks[m.ID].Failed, func(check string) bool { return leaderless && check == adminapi.CheckLeader })
+		member.FailedChecks = slices.DeleteFunc(checks[m.ID].Failed, func(check string) bool {
+			return leaderless && check == adminapi.CheckLeader
+		})
 		if len(member.FailedChecks) > 0 && (m.Problem == "" || strings.HasPrefix(m.Problem, "spare: ")) {
 			member.Problem = adminapi.SelfCheckFailed(member.FailedChecks)
 		}
@@ -71,8 +75,10 @@ const noSecret = "this node has no cluster secret, so no node can join it; gener
 func (o operations) self(problem string) adminext.Member {
 	s := o.Status()
 	m := adminext.Member{
-		ID: s.ID, Name: cmp.Or(s.Name, s.ID), Address: s.Address, Role: string(raftstorage.Voter), Leader: s.Leader != "" && s.Leader == s.ID, Self: true, Reachable: true,
-		Version: o.app.Version(), Applied: s.Applied, Hash: s.Hash, Storage: cmp.Or(s.StorageFailed, "ok"), Problem: problem,
+		ID: s.ID, Name: cmp.Or(s.Name, s.ID), Address: s.Address, Role: string(raftstorage.Voter),
+		Leader: s.Leader != "" && s.Leader == s.ID, Self: true, Reachable: true,
+		Version: o.app.Version(), Applied: s.Applied, Hash: s.Hash, Storage: cmp.Or(s.StorageFailed, "ok"),
+		Problem: problem,
 	}
 	switch {
 	case s.Edge:
@@ -101,7 +107,9 @@ func (o operations) Restore(ctx context.Context, r io.Reader) error {
 	// Wait for the routing table to reflect the restore, and fail only if ctx ends first. Resources that do not compile
 	// are reported by the node status in the admin API's response.
 	if err := o.app.node.Gateway.Live(ctx, db.Changelog().LatestIndex); err != nil && ctx.Err() != nil {
-		return &resource.Error{Code: resource.IndexTimeout, Message: "the backup is restored, but not active on this node yet", Err: err}
+		return &resource.Error{
+			Code: resource.IndexTimeout, Message: "the backup is restored, but not active on this node yet", Err: err,
+		}
 	}
 	return nil
 }
@@ -116,8 +124,11 @@ func (o operations) Token(ctx context.Context) (string, error) {
 	conf := o.app.cluster
 	switch {
 	case conf != nil && conf.Secret == nil && conf.Files != nil:
-		return "", resource.Errorf(resource.Conflict, "this cluster uses mutual TLS with its own certificates instead of a secret, so there is no token: a new "+
-			"node needs a certificate from the same CA in tls, the same encryption_key, and join")
+		return "", resource.Errorf(
+			resource.Conflict,
+			"this cluster uses mutual TLS with its own certificates instead of a secret, so there is no token: a new "+
+				"node needs a certificate from the same CA in tls, the same encryption_key, and join",
+		)
 	case conf == nil || conf.Secret == nil:
 		return "", resource.Errorf(resource.Conflict, noSecret)
 	}

@@ -15,21 +15,35 @@ func (a *App) Ready(ctx context.Context) error {
 	status := a.node.Store.Status()
 	switch {
 	case status.Joining != "":
-		return resource.Errorf(resource.Overloaded, "joining: %s", strings.TrimPrefix(status.Joining, "this node is not part of a cluster yet: "))
+		return resource.Errorf(
+			resource.Overloaded,
+			"joining: %s",
+			strings.TrimPrefix(status.Joining, "this node is not part of a cluster yet: "),
+		)
 	case status.Removed:
 		return resource.Errorf(resource.Overloaded, "this node was removed from the cluster")
 	case status.Superseded:
-		return resource.Errorf(resource.Overloaded, "another process with a copy of this node's data directory has taken its place")
+		return resource.Errorf(
+			resource.Overloaded, "another process with a copy of this node's data directory has taken its place",
+		)
 	case status.Diverged != "":
-		return resource.Errorf(resource.Overloaded, "this node's data has diverged from the leader's and is being fetched again: %s", status.Diverged)
+		return resource.Errorf(
+			resource.Overloaded,
+			"this node's data has diverged from the leader's and is being fetched again: %s",
+			status.Diverged,
+		)
 	case status.Halted != "":
 		return resource.Errorf(resource.Internal, "%s", status.Halted)
 	case status.StorageFailed != "":
 		return adminext.StorageError(status.StorageFailed)
 	case status.Leader == "" && status.Elsewhere != "":
-		return resource.Errorf(resource.NoLeader, "another cluster was recovered: %s; see dgate-cli cluster status", status.Elsewhere)
+		return resource.Errorf(
+			resource.NoLeader, "another cluster was recovered: %s; see dgate-cli cluster status", status.Elsewhere,
+		)
 	case status.Leader == "" && status.Apart != "":
-		return resource.Errorf(resource.NoLeader, "no leader, but other nodes are running: %s; see dgate-cli cluster status", status.Apart)
+		return resource.Errorf(
+			resource.NoLeader, "no leader, but other nodes are running: %s; see dgate-cli cluster status", status.Apart,
+		)
 	case status.Leader == "":
 		return resource.Errorf(resource.NoLeader, "no leader")
 	case status.LeaderUnreachable != "":

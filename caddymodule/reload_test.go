@@ -71,11 +71,13 @@ func TestFailedReloads(t *testing.T) {
 		{app: `, "dgate_failing": {}`},
 		{loader: `, "config": {"load": {"module": "dgate_failing"}}`},
 	} {
-		if err := load("wrong", other, wrong.loader, wrong.app); err == nil || !strings.Contains(err.Error(), errFailing.Error()) {
+		if err := load("wrong", other, wrong.loader, wrong.app); err == nil ||
+			!strings.Contains(err.Error(), errFailing.Error()) {
 			t.Fatalf("the configuration does not fail as it must: %v", err)
 		}
 		put(t, a, &resource.Domain{
-			Name: fmt.Sprint("d", i), Namespace: "default", Patterns: []string{"node.test"}, Cert: cert, PrivateKey: private,
+			Name: fmt.Sprint("d", i), Namespace: "default", Patterns: []string{"node.test"}, Cert: cert,
+			PrivateKey: private,
 		})
 		await(t, "right: dgate.change_applied", "right: dgate.certificate_expiring")
 		if err := opens(a, secret.Key(), right); err != nil {
@@ -135,7 +137,9 @@ func opens(a *App, of resource.Key, key string) error {
 		if err != nil {
 			return err
 		}
-		_, err = keyring.New(a.node.Store, keyring.Source{Keys: func() []*keyring.KEK { return []*keyring.KEK{kek} }}).Open(of, "data", secret.(*resource.Secret).Data)
+		_, err = keyring.New(a.node.Store, keyring.Source{
+			Keys: func() []*keyring.KEK { return []*keyring.KEK{kek} },
+		}).Open(of, "data", secret.(*resource.Secret).Data)
 		return err
 	})
 }

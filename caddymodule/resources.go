@@ -31,11 +31,13 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Resources, error) {
 		return nil, err
 	}
 	unset := false
-	files, err := manifest.Reader{MaxSize: manifest.MaxExport, Bundles: bundles, Listed: a.Env, Env: func(name string) (string, bool) {
-		value, set := os.LookupEnv(name) //nolint:forbidigo // secrets may refer to environment variables
-		unset = unset || !set
-		return value, set
-	}}.Read(patterns)
+	files, err := manifest.Reader{
+		MaxSize: manifest.MaxExport, Bundles: bundles, Listed: a.Env, Env: func(name string) (string, bool) {
+			value, set := os.LookupEnv(name) //nolint:forbidigo // secrets may refer to environment variables
+			unset = unset || !set
+			return value, set
+		},
+	}.Read(patterns)
 	if err != nil && unset {
 		err = fmt.Errorf("%w\n(a reload does not update the environment variables of a running Caddy)", err)
 	}
@@ -158,7 +160,8 @@ func awaitSetting(ctx context.Context, sub *state.Subscription) error {
 	isSetting := func(key resource.Key) bool { return key.Kind == state.Setting }
 	for {
 		changes, missed, err := sub.Next(ctx)
-		if err != nil || missed || slices.ContainsFunc(changes, func(c state.Change) bool { return slices.ContainsFunc(c.Keys, isSetting) }) {
+		if err != nil || missed ||
+			slices.ContainsFunc(changes, func(c state.Change) bool { return slices.ContainsFunc(c.Keys, isSetting) }) {
 			return err
 		}
 	}
@@ -183,7 +186,9 @@ func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, er
 	}
 	writer := a.Writer()
 	writer.Divide, writer.Modules = cli.Divide, a.modules
-	loaded, err := writer.Load(state.WithOrigin(ctx, state.Origin{Source: "file"}), a.node.Store.Status().ID, listed, mode)
+	loaded, err := writer.Load(
+		state.WithOrigin(ctx, state.Origin{Source: "file"}), a.node.Store.Status().ID, listed, mode,
+	)
 	if !resource.Passes(err) {
 		a.logSkipped(loaded.Skipped)
 	}
@@ -191,7 +196,9 @@ func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, er
 		return false, a.refused(err)
 	}
 	// Load checks only what has changed, but a credential that could be guessed deserves a warning every time.
-	warnings := slices.DeleteFunc(loaded.Warnings, func(w string) bool { return strings.HasSuffix(w, resource.UnexpandedProblem) })
+	warnings := slices.DeleteFunc(loaded.Warnings, func(w string) bool {
+		return strings.HasSuffix(w, resource.UnexpandedProblem)
+	})
 	for _, r := range a.objects {
 		warnings = append(warnings, resource.UnexpandedWarnings(r.Object)...)
 	}
@@ -225,8 +232,12 @@ func (a *App) logSkipped(skipped []change.Listed) {
 		if len(a.Env) > 0 {
 			force += " --env " + strings.Join(a.Env, ",")
 		}
-		a.logger.Warn("skipping resources that were changed or deleted after this version of them was applied; to apply them, edit them in the file or run the command",
-			zap.String("file", file), zap.Strings("resources", byFile[file]), zap.String("command", force))
+		a.logger.Warn(
+			"skipping resources that were changed or deleted after this version of them was applied; to apply them, edit them in the file or run the command",
+			zap.String("file", file),
+			zap.Strings("resources", byFile[file]),
+			zap.String("command", force),
+		)
 	}
 }
 

@@ -33,7 +33,9 @@ func TestSecretEditAfterRestore(t *testing.T) {
 	load := func(value string) *App {
 		a := &App{
 			ctx: caddy.Context{Context: ctx}, logger: zap.NewNop(), node: n,
-			objects: manifest.Resources{{Object: &resource.Secret{Name: "s", Namespace: "default", Data: value}, Place: "f.yaml:1"}},
+			objects: manifest.Resources{
+				{Object: &resource.Secret{Name: "s", Namespace: "default", Data: value}, Place: "f.yaml:1"},
+			},
 		}
 		if err := a.store(ctx); err != nil {
 			t.Fatal(err)

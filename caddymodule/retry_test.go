@@ -42,7 +42,9 @@ func TestResourcesWaitForTheStore(t *testing.T) {
 		if err != nil {
 			t.Fatalf("the service is not stored: %v", err)
 		}
-		stored = slices.ContainsFunc(changes, func(c state.Change) bool { return slices.Contains(c.Keys, service.Key()) })
+		stored = slices.ContainsFunc(changes, func(c state.Change) bool {
+			return slices.Contains(c.Keys, service.Key())
+		})
 	}
 	if err := a.Stop(); err != nil {
 		t.Error(err)

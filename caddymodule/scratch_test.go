@@ -28,9 +28,20 @@ func store(t *testing.T) *admintest.App {
 		&resource.Module{Name: "price", Namespace: ns, Payload: []byte(`export const requestHandler = () => {}`)},
 		&resource.Module{Name: "tax", Namespace: ns, Payload: []byte(`export const tax = 1.2`)},
 		&resource.Module{Name: "other", Namespace: ns, Payload: []byte(`export const other = 1`)},
-		&resource.Route{Name: "price", Namespace: ns, Paths: []string{"/price/{id}"}, Methods: []string{"GET"}, Modules: []string{"price", "tax"}},
+		&resource.Route{
+			Name:      "price",
+			Namespace: ns,
+			Paths:     []string{"/price/{id}"},
+			Methods:   []string{"GET"},
+			Modules:   []string{"price", "tax"},
+		},
 		&resource.Module{Name: "step", Namespace: ns, Payload: []byte(`export const requestModifier = () => {}`)},
-		&resource.Service{Name: "test", Namespace: ns, URLs: []string{"http://stock.example"}, Use: []byte(`[{"module":"step","options":{"n":7}}]`)},
+		&resource.Service{
+			Name:      "test",
+			Namespace: ns,
+			URLs:      []string{"http://stock.example"},
+			Use:       []byte(`[{"module":"step","options":{"n":7}}]`),
+		},
 		&resource.Collection{Name: "articles", Namespace: ns},
 		&resource.Document{ID: "7", Collection: "articles", Namespace: ns, Data: []byte(`{"net":10}`)},
 		&resource.Secret{Name: "token", Namespace: ns, Data: "s3cret"},
@@ -62,9 +73,15 @@ export const requestHandler = async (ctx) => {
 }`,
 			lines: []string{"warn price tax 1.2"},
 		},
-		"another path": {module: "price", url: "/prices", status: http.StatusNotFound, code: `export const requestHandler = () => {}`},
+		"another path": {
+			module: "price",
+			url:    "/prices",
+			status: http.StatusNotFound,
+			code:   `export const requestHandler = () => {}`,
+		},
 		"without a route": {
-			module: "new", url: "https://shop.example/a?b=c", status: http.StatusOK, body: `"url": "http://upstream.test/a?b=c"`, own: true,
+			module: "new", url: "https://shop.example/a?b=c", status: http.StatusOK,
+			body: `"url": "http://upstream.test/a?b=c"`, own: true,
 			code: `import { other } from "other"; export const requestModifier = (ctx) => { console.log(other) }`,
 			sent: []string{"GET http://upstream.test/a?b=c"}, lines: []string{"info new 1"},
 		},
@@ -80,8 +97,10 @@ export const requestHandler = async (ctx) => {
 		},
 		"a failure": {
 			module: "price", url: "/price/7", status: http.StatusInternalServerError,
-			code:  "export const requestHandler = () => {\n\tnothing.at.all }",
-			lines: []string{"error price a hook failed: price.ts:2:2: requestHandler: ReferenceError: nothing is not defined"},
+			code: "export const requestHandler = () => {\n\tnothing.at.all }",
+			lines: []string{
+				"error price a hook failed: price.ts:2:2: requestHandler: ReferenceError: nothing is not defined",
+			},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -93,7 +112,8 @@ export const requestHandler = async (ctx) => {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if answer.Status != tt.status || !strings.Contains(answer.Body, tt.body) || answer.OwnRoute != tt.own || answer.Took == 0 {
+			if answer.Status != tt.status || !strings.Contains(answer.Body, tt.body) || answer.OwnRoute != tt.own ||
+				answer.Took == 0 {
 				t.Errorf("%+v", answer)
 			}
 			var lines []string
@@ -117,19 +137,25 @@ func TestRefused(t *testing.T) {
 	app := store(t)
 	run := func(code, url string) (*adminext.ModuleTestResult, error) {
 		return scratch.Run(t.Context(), app.Store.DB(), adminext.ModuleTest{
-			Module: &resource.Module{Name: "price", Namespace: "shop", Payload: []byte(code)}, Request: explain.Request{Method: "GET", URL: url},
+			Module:  &resource.Module{Name: "price", Namespace: "shop", Payload: []byte(code)},
+			Request: explain.Request{Method: "GET", URL: url},
 		})
 	}
-	if _, err := run("const a = ;", "/price/7"); err == nil || !strings.Contains(err.Error(), `price.ts:1:11: Unexpected ";"`) {
+	if _, err := run("const a = ;", "/price/7"); err == nil ||
+		!strings.Contains(err.Error(), `price.ts:1:11: Unexpected ";"`) {
 		t.Error(err)
 	}
 	if _, err := run("", "ftp://a"); resource.CodeOf(err) != resource.BadRequest {
 		t.Error(err)
 	}
-	if a, err := run("export const requestHandler = (ctx) => { ctx.response().send('a'); nothing() }", "/price/7"); err != nil || !a.Broken || !strings.Contains(a.Reason+a.Lines[0].Text, "price.ts:1:68: requestHandler: ReferenceError") {
+	if a, err := run(
+		"export const requestHandler = (ctx) => { ctx.response().send('a'); nothing() }", "/price/7",
+	); err != nil || !a.Broken ||
+		!strings.Contains(a.Reason+a.Lines[0].Text, "price.ts:1:68: requestHandler: ReferenceError") {
 		t.Errorf("%+v, %v", a, err)
 	}
-	if a, err := run("export const requestHandler = () => { for (;;); }", "/price/7"); err != nil || !strings.Contains(a.Reason, "exceeded the CPU limit") {
+	if a, err := run("export const requestHandler = () => { for (;;); }", "/price/7"); err != nil ||
+		!strings.Contains(a.Reason, "exceeded the CPU limit") {
 		t.Errorf("%+v, %v", a, err)
 	}
 }
@@ -138,13 +164,19 @@ func TestRefused(t *testing.T) {
 func TestRunBehindGuards(t *testing.T) {
 	const secret = "the real secret of the shop, which is long enough"
 	bearer := func(audience string) string {
-		token, err := jwt.Sign([]byte(`{"sub":"ada","iss":"https://id.example","exp":9999999999,"aud":"`+audience+`"}`), []byte(secret), jose.HS256)
+		token, err := jwt.Sign(
+			[]byte(`{"sub":"ada","iss":"https://id.example","exp":9999999999,"aud":"`+audience+`"}`),
+			[]byte(secret),
+			jose.HS256,
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return token
 	}
-	valid, withSecret := "Authorization: Bearer "+bearer("shop"), `{"jwt":{"secret":"sign","audience":"shop","headers":{"X-User":"sub"}}}`
+	valid, withSecret := "Authorization: Bearer "+bearer(
+		"shop",
+	), `{"jwt":{"secret":"sign","audience":"shop","headers":{"X-User":"sub"}}}`
 	const oidc = `{"oidc":{"issuer":"https://id.example","client_id":"shop","secret":"sign"}}`
 	for name, tt := range map[string]struct {
 		step, header string
@@ -152,27 +184,64 @@ func TestRunBehindGuards(t *testing.T) {
 		status       int
 		body         string
 	}{
-		"secret":         {step: withSecret, header: valid, status: http.StatusOK, body: `"X-User": "ada"`},
-		"no token":       {step: withSecret, header: "Accept: */*", status: http.StatusUnauthorized},
-		"other audience": {step: withSecret, header: "Authorization: Bearer " + bearer("bank"), status: http.StatusUnauthorized},
-		"issuer":         {step: `{"jwt":{"issuer":"https://id.example"}}`, header: valid, status: http.StatusOK},
-		"cookie":         {step: `{"jwt":{"jwks":"https://id.example/keys","cookie":"t"}}`, header: "Cookie: t=" + bearer("shop"), status: http.StatusOK},
-		"alternative":    {step: `{"auth":{"any":[{"key-auth":{}},` + withSecret + `]}}`, header: valid, status: http.StatusOK},
-		"skipped":        {step: oidc + `,{"ip":{"allow":"10.9.9.9"}},{"caddy":"request_header X-Kept yes"}`, header: "Accept: */*", skip: true, status: http.StatusOK, body: `"X-Kept": "yes"`},
+		"secret":   {step: withSecret, header: valid, status: http.StatusOK, body: `"X-User": "ada"`},
+		"no token": {step: withSecret, header: "Accept: */*", status: http.StatusUnauthorized},
+		"other audience": {
+			step: withSecret, header: "Authorization: Bearer " + bearer("bank"), status: http.StatusUnauthorized,
+		},
+		"issuer": {step: `{"jwt":{"issuer":"https://id.example"}}`, header: valid, status: http.StatusOK},
+		"cookie": {
+			step:   `{"jwt":{"jwks":"https://id.example/keys","cookie":"t"}}`,
+			header: "Cookie: t=" + bearer("shop"),
+			status: http.StatusOK,
+		},
+		"alternative": {
+			step: `{"auth":{"any":[{"key-auth":{}},` + withSecret + `]}}`, header: valid, status: http.StatusOK,
+		},
+		"skipped": {
+			step:   oidc + `,{"ip":{"allow":"10.9.9.9"}},{"caddy":"request_header X-Kept yes"}`,
+			header: "Accept: */*",
+			skip:   true,
+			status: http.StatusOK,
+			body:   `"X-Kept": "yes"`,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			app := store(t)
-			module := &resource.Module{Name: "guarded", Namespace: "shop", Payload: []byte(`import { getSecret } from "dgate/secret"; export const requestModifier = () => console.log(getSecret("sign"))`)}
+			module := &resource.Module{
+				Name:      "guarded",
+				Namespace: "shop",
+				Payload: []byte(
+					`import { getSecret } from "dgate/secret"; export const requestModifier = () => console.log(getSecret("sign"))`,
+				),
+			}
 			if _, err := app.Writer().Apply(t.Context(),
 				change.Change{Object: module},
 				change.Change{Object: &resource.Secret{Name: "sign", Namespace: "shop", Data: secret}},
-				change.Change{Object: &resource.Service{Name: "mtls", Namespace: "shop", URLs: []string{"https://stock.example"}, ClientCertificate: "sign"}},
-				change.Change{Object: &resource.Route{Name: "guarded", Namespace: "shop", Paths: []string{"/guarded"}, Service: "mtls", Modules: []string{"guarded"}, Use: []byte("[" + tt.step + "]")}},
+				change.Change{
+					Object: &resource.Service{
+						Name:              "mtls",
+						Namespace:         "shop",
+						URLs:              []string{"https://stock.example"},
+						ClientCertificate: "sign",
+					},
+				},
+				change.Change{
+					Object: &resource.Route{
+						Name:      "guarded",
+						Namespace: "shop",
+						Paths:     []string{"/guarded"},
+						Service:   "mtls",
+						Modules:   []string{"guarded"},
+						Use:       []byte("[" + tt.step + "]"),
+					},
+				},
 			); err != nil {
 				t.Fatal(err)
 			}
 			got, err := scratch.Run(t.Context(), app.Store.DB(), adminext.ModuleTest{
-				Module: module, SkipGuards: tt.skip, Request: explain.Request{Method: "GET", URL: "/guarded", Headers: []string{tt.header}},
+				Module: module, SkipGuards: tt.skip,
+				Request: explain.Request{Method: "GET", URL: "/guarded", Headers: []string{tt.header}},
 			})
 			if err != nil || got.Status != tt.status || !strings.Contains(got.Body, tt.body) {
 				t.Fatalf("%+v, %v", got, err)
@@ -186,7 +255,9 @@ func TestRunBehindGuards(t *testing.T) {
 
 func TestRunWithDenyByDefault(t *testing.T) {
 	app := store(t)
-	if _, err := app.Writer().Apply(t.Context(), change.Change{Object: &resource.Namespace{Name: "shop", DenyByDefault: true}}); err != nil {
+	if _, err := app.Writer().Apply(t.Context(), change.Change{
+		Object: &resource.Namespace{Name: "shop", DenyByDefault: true},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct {
@@ -195,7 +266,11 @@ func TestRunWithDenyByDefault(t *testing.T) {
 		want   int
 	}{{"new", false, http.StatusOK}, {"price", false, http.StatusForbidden}, {"price", true, http.StatusOK}} {
 		result, err := scratch.Run(t.Context(), app.Store.DB(), adminext.ModuleTest{
-			Module:  &resource.Module{Name: tt.module, Namespace: "shop", Payload: []byte(`export const requestHandler = () => new Response("ok")`)},
+			Module: &resource.Module{
+				Name:      tt.module,
+				Namespace: "shop",
+				Payload:   []byte(`export const requestHandler = () => new Response("ok")`),
+			},
 			Request: explain.Request{Method: "GET", URL: "/price/7"}, SkipGuards: tt.skip,
 		})
 		if err != nil || result.Status != tt.want {

@@ -68,7 +68,9 @@ func (a *App) TryResources(ctx context.Context, resources manifest.Resources) (w
 
 // offline opens an empty gateway in memory, with the settings of this configuration.
 func (a *App) offline(ctx context.Context) (*offline.Gateway, error) {
-	return offline.New(offline.Within(ctx, a.ctx), offline.Options{Settings: a.settings(), Directives: a.Directives, Logger: a.logger})
+	return offline.New(offline.Within(ctx, a.ctx), offline.Options{
+		Settings: a.settings(), Directives: a.Directives, Logger: a.logger,
+	})
 }
 
 // try validates changes against a temporary in-memory store. It does not open the node's own store, which a running
@@ -99,8 +101,12 @@ func (a *App) complete() []change.Change {
 		for _, ref := range res.References() {
 			if !known[ref.Target] {
 				delete(known, res.Key())
-				a.logger.Warn("not checked: it refers to a resource that is not in the files and must already be stored, or to one that was not checked",
-					zap.String("place", res.Place), zap.Stringer("resource", res.Key()), zap.Stringer("missing", ref.Target))
+				a.logger.Warn(
+					"not checked: it refers to a resource that is not in the files and must already be stored, or to one that was not checked",
+					zap.String("place", res.Place),
+					zap.Stringer("resource", res.Key()),
+					zap.Stringer("missing", ref.Target),
+				)
 				return true
 			}
 		}

@@ -20,7 +20,10 @@ func TestTryResourcesInBatches(t *testing.T) {
 	}
 	t.Setenv("XDG_DATA_HOME", t.TempDir())
 	t.Cleanup(func() { _ = caddy.Stop() })
-	if err := caddy.Load([]byte(`{"admin": {"disabled": true, "config": {"persist": false}}, "apps": {"dgate": {"storage": "memory"}}}`), true); err != nil {
+	if err := caddy.Load(
+		[]byte(`{"admin": {"disabled": true, "config": {"persist": false}}, "apps": {"dgate": {"storage": "memory"}}}`),
+		true,
+	); err != nil {
 		t.Fatal(err)
 	}
 	app, err := caddy.ActiveContext().App("dgate")
@@ -43,17 +46,20 @@ func TestTryResourcesInBatches(t *testing.T) {
 		t.Error(warnings, err)
 	}
 	add(key("again", 0))
-	if _, err := app.(*App).TryResources(t.Context(), all); err == nil || !strings.HasPrefix(err.Error(), "f.yaml:10003: key default/again: ") {
+	if _, err := app.(*App).TryResources(t.Context(), all); err == nil ||
+		!strings.HasPrefix(err.Error(), "f.yaml:10003: key default/again: ") {
 		t.Error(err)
 	}
 }
 
 func TestValidationSkipsDependents(t *testing.T) {
-	a := &App{logger: zap.NewNop(), cluster: &raftstorage.Cluster{Join: []string{"peer:7373"}}, objects: manifest.Resources{
-		{Object: &resource.Route{Name: "r", Namespace: "default", Service: "s"}},
-		{Object: &resource.Service{Name: "s", Namespace: "default", Use: []byte(`[{"module": "stored"}]`)}},
-		{Object: &resource.Consumer{Name: "c", Namespace: "default"}},
-	}}
+	a := &App{
+		logger: zap.NewNop(), cluster: &raftstorage.Cluster{Join: []string{"peer:7373"}}, objects: manifest.Resources{
+			{Object: &resource.Route{Name: "r", Namespace: "default", Service: "s"}},
+			{Object: &resource.Service{Name: "s", Namespace: "default", Use: []byte(`[{"module": "stored"}]`)}},
+			{Object: &resource.Consumer{Name: "c", Namespace: "default"}},
+		},
+	}
 	if got := a.complete(); len(got) != 1 || got[0].Object.Key().Name != "c" {
 		t.Errorf("checked %v, want only the consumer", got)
 	}

@@ -52,7 +52,10 @@ func checkEnv(names []string) error {
 	var errs []error
 	for _, name := range names {
 		if name == "" || strings.ContainsAny(name, "={}$ \x00") {
-			errs = append(errs, fmt.Errorf("env: %q must be the name of an environment variable, such as STAGE; its value comes from Caddy's environment", name))
+			errs = append(errs, fmt.Errorf(
+				"env: %q must be the name of an environment variable, such as STAGE; its value comes from Caddy's environment",
+				name,
+			))
 		}
 	}
 	return errors.Join(errs...)
@@ -86,7 +89,9 @@ func checkResolvers(addresses []string) error {
 	for _, address := range addresses {
 		_, bare := netip.ParseAddr(address)
 		if _, withPort := netip.ParseAddrPort(address); bare != nil && withPort != nil {
-			errs = append(errs, fmt.Errorf("resolvers: %q must be an IP address with an optional port, such as 127.0.0.1:8600", address))
+			errs = append(errs, fmt.Errorf(
+				"resolvers: %q must be an IP address with an optional port, such as 127.0.0.1:8600", address,
+			))
 		}
 	}
 	return errors.Join(errs...)

@@ -122,7 +122,11 @@ func (h *Script) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 				return d.ArgErr()
 			}
 			h.Limits = new(Limits)
-			if err := EachLimit(d, h.Limits.Set, "cpu, timeout, heap, vms and body; the fetch limit applies to all scripts and belongs in the global dgate block"); err != nil {
+			if err := EachLimit(
+				d,
+				h.Limits.Set,
+				"cpu, timeout, heap, vms and body; the fetch limit applies to all scripts and belongs in the global dgate block",
+			); err != nil {
 				return err
 			}
 		case "watch":

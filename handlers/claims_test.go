@@ -31,7 +31,9 @@ func TestClaimNames(t *testing.T) {
 		r := httptest.NewRequest("GET", "/", nil)
 		r.Header.Set("Authorization", "Bearer "+text)
 		r.Header.Set("X-Claim", "forged")
-		options := map[string]any{"key": inPEM(t, key.Public()), "claims": required, "headers": map[string]string{"X-Claim": claim}}
+		options := map[string]any{
+			"key": inPEM(t, key.Public()), "claims": required, "headers": map[string]string{"X-Claim": claim},
+		}
 		return through(t, r, "", append([]resource.Step{jwtStep(t, options)}, then...)...).Code, r.Header
 	}
 	tests := map[string]struct {
@@ -87,7 +89,9 @@ func TestClaimNames(t *testing.T) {
 		"{http.auth.user.missing} < 3":                                            400,
 		"{http.auth.user.missing} == null && {header.X-No} == null":               403,
 	} {
-		if status, _ := pass(t, "sub", nil, resource.Step{Policy: "caddy", Options: json.RawMessage(`"error 403"`), When: condition}); status != want {
+		if status, _ := pass(t, "sub", nil, resource.Step{
+			Policy: "caddy", Options: json.RawMessage(`"error 403"`), When: condition,
+		}); status != want {
 			t.Errorf("when %s: got %d", condition, status)
 		}
 	}

@@ -18,18 +18,29 @@ import (
 
 func TestDirectiveSteps(t *testing.T) {
 	tests := map[string]struct{ lines, want string }{
-		"header":          {"request_header X-A \"a b\"\nrequest_header X-B {method}", `"X-A":["a b"],"X-B":["GET"]`},
-		"matcher":         {"respond /other 404\nheader /a* X-C c", `{}`},
-		"block":           {"header {\n\t+X-A {http.request.host}\n\t-X-B\n}", `{}`},
-		"answer":          {"respond no 403", "no"},
-		"typo":            {"respnd no", "error: respnd is an unknown directive; did you mean respond?"},
-		"nothing":         {"", "error: there are no directives"},
-		"other":           {"file_server /etc", "error: file_server can be used only if the server's global option dgate has: directives file_server"},
-		"named matcher":   {"@a path /a\nheader @a X-A a", "error: line 1: named matchers cannot be used here; the field when of the step can"},
-		"option":          {"header X-A a\nrequest_body {\n\tbogus 1\n}", "error: line 3: unrecognized request_body subdirective 'bogus'"},
-		"variable":        {"respond {$HOME}", "error: environment variables"},
-		"environment":     {"respond {env.HOME}", "error: the placeholder {env.HOME} cannot be used here"},
-		"file":            {"respond \"a {file./etc/passwd}\"", "error: the placeholder {file./etc/passwd} cannot be used here"},
+		"header":  {"request_header X-A \"a b\"\nrequest_header X-B {method}", `"X-A":["a b"],"X-B":["GET"]`},
+		"matcher": {"respond /other 404\nheader /a* X-C c", `{}`},
+		"block":   {"header {\n\t+X-A {http.request.host}\n\t-X-B\n}", `{}`},
+		"answer":  {"respond no 403", "no"},
+		"typo":    {"respnd no", "error: respnd is an unknown directive; did you mean respond?"},
+		"nothing": {"", "error: there are no directives"},
+		"other": {
+			"file_server /etc",
+			"error: file_server can be used only if the server's global option dgate has: directives file_server",
+		},
+		"named matcher": {
+			"@a path /a\nheader @a X-A a",
+			"error: line 1: named matchers cannot be used here; the field when of the step can",
+		},
+		"option": {
+			"header X-A a\nrequest_body {\n\tbogus 1\n}",
+			"error: line 3: unrecognized request_body subdirective 'bogus'",
+		},
+		"variable":    {"respond {$HOME}", "error: environment variables"},
+		"environment": {"respond {env.HOME}", "error: the placeholder {env.HOME} cannot be used here"},
+		"file": {
+			"respond \"a {file./etc/passwd}\"", "error: the placeholder {file./etc/passwd} cannot be used here",
+		},
 		"import":          {"import /etc/passwd", "error: import cannot be used here"},
 		"import in block": {"header {\nimport /etc/passwd\n}", "error: line 2: import cannot be used here"},
 		"out":             {"respond a\n}\n}\nhttp://x {\nfile_server", "error: line 2: unexpected }"},
@@ -51,7 +62,8 @@ func TestDirectiveSteps(t *testing.T) {
 			} else {
 				got = through(t, httptest.NewRequest("GET", "/a", nil), "", step).Body.String()
 			}
-			if !strings.HasPrefix(got, tt.want) && (strings.HasPrefix(tt.want, "error") || !strings.Contains(got, tt.want)) {
+			if !strings.HasPrefix(got, tt.want) &&
+				(strings.HasPrefix(tt.want, "error") || !strings.Contains(got, tt.want)) {
 				t.Errorf("got %s\nwant %s", got, tt.want)
 			}
 		})
@@ -82,22 +94,29 @@ func TestDirectives(t *testing.T) {
 		"other":          {Directives{"forward_auth"}, "file_server", "has: directives file_server"},
 		"in a block":     {Directives{"forward_auth"}, hidden, "line 4: file_server can be used only if"},
 		"both":           {Directives{"forward_auth", "file_server"}, hidden, ""},
-		"in a route":     {Directives{"route"}, "route {\n\troute {\n\t\tfile_server\n\t}\n}", "line 3: file_server can be used only if"},
-		"all":            {Directives{"*"}, "@a path /a\nroute @a {\n\tfile_server\n}", ""},
-		"all, import":    {Directives{"*"}, "route {\n\timport a\n}", "line 2: import cannot be used here"},
-		"all, no route":  {Directives{"*"}, "log", "log"},
+		"in a route": {
+			Directives{"route"},
+			"route {\n\troute {\n\t\tfile_server\n\t}\n}",
+			"line 3: file_server can be used only if",
+		},
+		"all":           {Directives{"*"}, "@a path /a\nroute @a {\n\tfile_server\n}", ""},
+		"all, import":   {Directives{"*"}, "route {\n\timport a\n}", "line 2: import cannot be used here"},
+		"all, no route": {Directives{"*"}, "log", "log"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			p := NewPolicies(ctx, nil, nil, nil)
 			p.Directives = tt.allowed
-			err := errors.Join(tt.allowed.Check(), p.Try("use[0]", resource.Step{Policy: "caddy", Options: []byte(strconv.Quote(tt.lines))}))
+			err := errors.Join(tt.allowed.Check(), p.Try("use[0]", resource.Step{
+				Policy: "caddy", Options: []byte(strconv.Quote(tt.lines)),
+			}))
 			if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
 				t.Errorf("got %v\nwant %s", err, tt.want)
 			}
 		})
 	}
-	if err := (Directives{"encode", "forwardauth", "a b"}).Check(); err == nil || strings.Count(err.Error(), "an unknown directive") != 2 {
+	if err := (Directives{"encode", "forwardauth", "a b"}).Check(); err == nil ||
+		strings.Count(err.Error(), "an unknown directive") != 2 {
 		t.Error(err)
 	}
 }

@@ -30,7 +30,11 @@ func Explain(ctx context.Context, app App, q explain.Request) (*explain.Answer, 
 	m, a := check.Explain(app.Gateway(), q.Namespace, r)
 	a.Notes = append(a.Notes, canaries...)
 	if unserved(app.Policies().ctx, r) {
-		a.Notes = append(a.Notes, "no site with the directive dgate matches the host "+resource.CanonicalHost(r.Host)+", so this request would not reach the gateway; a site address such as http://:8080 matches all hosts")
+		a.Notes = append(
+			a.Notes,
+			"no site with the directive dgate matches the host "+resource.CanonicalHost(r.Host)+
+				", so this request would not reach the gateway; a site address such as http://:8080 matches all hosts",
+		)
 	}
 	if m == nil {
 		return a, nil

@@ -43,7 +43,10 @@ func readScript(files []string) ([]ScriptModule, error) {
 	modules := make([]ScriptModule, len(files))
 	for i, file := range files {
 		if !isScript(file) {
-			return nil, fmt.Errorf("%s is not a script: its name must end in .ts, .mts, .cts, .tsx, .js, .mjs, .cjs, .jsx or, for data, .json", file)
+			return nil, fmt.Errorf(
+				"%s is not a script: its name must end in .ts, .mts, .cts, .tsx, .js, .mjs, .cjs, .jsx or, for data, .json",
+				file,
+			)
 		}
 		source, err := readSource(file)
 		if err != nil {
@@ -53,8 +56,12 @@ func readScript(files []string) ([]ScriptModule, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
 		}
-		modules[i] = ScriptModule{Name: filepath.ToSlash(name), Type: types[strings.ToLower(filepath.Ext(file))], Source: source}
-		code, ok, err := npm.File{Path: file, Code: []byte(source), Module: importsSibling(file, files), Limit: resource.MaxModuleSize}.Bundle()
+		modules[i] = ScriptModule{
+			Name: filepath.ToSlash(name), Type: types[strings.ToLower(filepath.Ext(file))], Source: source,
+		}
+		code, ok, err := npm.File{
+			Path: file, Code: []byte(source), Module: importsSibling(file, files), Limit: resource.MaxModuleSize,
+		}.Bundle()
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
 		}
@@ -72,7 +79,9 @@ func importsSibling(file string, files []string) func(string) bool {
 		if isScript(path) {
 			path = strings.TrimSuffix(path, filepath.Ext(path))
 		}
-		return slices.ContainsFunc(files, func(other string) bool { return strings.TrimSuffix(other, filepath.Ext(other)) == path })
+		return slices.ContainsFunc(files, func(other string) bool {
+			return strings.TrimSuffix(other, filepath.Ext(other)) == path
+		})
 	}
 }
 

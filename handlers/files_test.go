@@ -14,7 +14,9 @@ func TestReadScript(t *testing.T) {
 	for name, tt := range map[string]struct{ content, want string }{
 		"marked.ts":  {"\xef\xbb\xbflet a", "let a"},
 		"windows.ts": {"\xff\xfel\x00e\x00t\x00 \x00a\x00", "let a"},
-		"old.ts":     {"\n// f\xfcr", "old.ts: line 2: this is not valid UTF-8 (it has the byte 0xfc); save the file as UTF-8"},
+		"old.ts": {
+			"\n// f\xfcr", "old.ts: line 2: this is not valid UTF-8 (it has the byte 0xfc); save the file as UTF-8",
+		},
 	} {
 		file := filepath.Join(dir, name)
 		if err := os.WriteFile(file, []byte(tt.content), 0o600); err != nil {

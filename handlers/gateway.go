@@ -42,9 +42,9 @@ type App interface {
 }
 
 // Gateway routes requests with the resources of the dgate app. The host's domain selects the namespace, and host,
-// method, path and conditions select a route in it. The route's policies and modules run, and the request is proxied to its service. The
-// status is 404 if no route matches, 405 if only the method does not, and 403 for a host outside allowed_domains.
-// Over TLS it is 421 for a host whose certificate belongs to a deleted domain.
+// method, path and conditions select a route in it. The route's policies and modules run, and the request is proxied to
+// its service. The status is 404 if no route matches, 405 if only the method does not, and 403 for a host outside
+// allowed_domains. Over TLS it is 421 for a host whose certificate belongs to a deleted domain.
 //
 // Placeholders that later handlers and logs can use:
 //
@@ -55,14 +55,14 @@ type App interface {
 // `{http.dgate.service}` | Name of its service
 // `{http.dgate.module}` | Name of its entry module
 // `{http.dgate.upstream}` | Address of the upstream that responded, or was tried last
-// `{http.dgate.policy}` | Name of the policy that responded instead of the service, such as one that rejected the request
-// `{http.dgate.cache}` | Cache status: `hit`, `stale`, `miss` or `bypass`
+// `{http.dgate.policy}` | Name of the policy that responded instead of the service, such as one that rejected the
+// request `{http.dgate.cache}` | Cache status: `hit`, `stale`, `miss` or `bypass`
 //
 // The access log has the same fields in its `dgate` object.
 type Gateway struct {
-	// Use the routes of this namespace for every host; allowed_domains then does not apply. Default: the namespace of the
-	// matching domain with the highest priority. Other hosts use `default`, if it has no domain and default_namespace is
-	// not off, or the only namespace, if there are no domains.
+	// Use the routes of this namespace for every host; allowed_domains then does not apply. Default: the namespace of
+	// the matching domain with the highest priority. Other hosts use `default`, if it has no domain and
+	// default_namespace is not off, or the only namespace, if there are no domains.
 	Namespace string `json:"namespace,omitempty"`
 
 	// Pass a request to the next handler if no namespace or route matches, or if its host is outside allowed_domains. A

@@ -23,9 +23,11 @@ func TestCacheBeforeGuards(t *testing.T) {
 		"ip":                {later: `{"ip":{"allow":"192.0.2.1"}}`},
 		"ip, other methods": {later: `{"ip":{"allow":"192.0.2.1"},"when":"method('POST')"}`},
 		"key-auth":          {later: `{"key-auth":{}}`},
-		"basic_auth":        {later: `{"caddy":"header X-A b\nbasic_auth {\n\tada $2a$14$Zkx19XLiW6VYouLHR5NmfOFU0z2GTNmpkT/5qqR7hx4IjWJPDhjvG\n}"}`},
-		"lines for some":    {later: `{"caddy":"error 403","when":"!header({'X-Pass': 'a'})"}`},
-		"behind another":    {later: `{"cache":{"ttl":"1m"}},{"ip":{"allow":"192.0.2.1"}}`},
+		"basic_auth": {
+			later: `{"caddy":"header X-A b\nbasic_auth {\n\tada $2a$14$Zkx19XLiW6VYouLHR5NmfOFU0z2GTNmpkT/5qqR7hx4IjWJPDhjvG\n}"}`,
+		},
+		"lines for some": {later: `{"caddy":"error 403","when":"!header({'X-Pass': 'a'})"}`},
+		"behind another": {later: `{"cache":{"ttl":"1m"}},{"ip":{"allow":"192.0.2.1"}}`},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

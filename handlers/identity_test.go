@@ -49,17 +49,26 @@ func TestIdentityHeaders(t *testing.T) {
 		inPlace = `{"key-auth": {"headers": {"X-Api-Key": "id"}}`
 	)
 	for name, tt := range map[string]struct{ use, key, want string }{
-		"no such step":        {`{"key-auth": {}}`, "k", `{"X-User":["eve"]}`},
-		"key-auth runs":       {key + "}", "k", `{"X-User":["ada"]}`},
-		"key-auth skipped":    {key + skipped, "", `{}`},
-		"jwt skipped":         {jwt + skipped, "", `{}`},
-		"oidc skipped":        {`{"oidc": {"issuer": "https://a.test", "client_id": "a", "secret": "a", "headers": {"X-User": "sub"}}` + skipped, "", `{}`},
-		"auth skipped":        {`{"auth": {"any": [` + jwt + `}]}` + skipped, "", `{}`},
-		"guest":               {`{"auth": {"any": [` + key + `}], "optional": true}}`, "", `{}`},
-		"another method":      {`{"auth": {"any": [` + jwt + `}, {"key-auth": {}}]}}`, "k", `{}`},
-		"later step skipped":  {key + "}, " + jwt + skipped, "k", `{"X-User":["ada"]}`},
-		"later guest":         {key + `}, {"auth": {"any": [` + jwt + `}], "optional": true}}`, "k", `{"X-User":["ada"]}`},
-		"before other steps":  {`{"caddy": "request_header X-Copy a{header.X-User}"}, ` + jwt + skipped, "", `{"X-Copy":["a"]}`},
+		"no such step":     {`{"key-auth": {}}`, "k", `{"X-User":["eve"]}`},
+		"key-auth runs":    {key + "}", "k", `{"X-User":["ada"]}`},
+		"key-auth skipped": {key + skipped, "", `{}`},
+		"jwt skipped":      {jwt + skipped, "", `{}`},
+		"oidc skipped": {
+			`{"oidc": {"issuer": "https://a.test", "client_id": "a", "secret": "a", "headers": {"X-User": "sub"}}` +
+				skipped,
+			"",
+			`{}`,
+		},
+		"auth skipped":       {`{"auth": {"any": [` + jwt + `}]}` + skipped, "", `{}`},
+		"guest":              {`{"auth": {"any": [` + key + `}], "optional": true}}`, "", `{}`},
+		"another method":     {`{"auth": {"any": [` + jwt + `}, {"key-auth": {}}]}}`, "k", `{}`},
+		"later step skipped": {key + "}, " + jwt + skipped, "k", `{"X-User":["ada"]}`},
+		"later guest": {
+			key + `}, {"auth": {"any": [` + jwt + `}], "optional": true}}`, "k", `{"X-User":["ada"]}`,
+		},
+		"before other steps": {
+			`{"caddy": "request_header X-Copy a{header.X-User}"}, ` + jwt + skipped, "", `{"X-Copy":["a"]}`,
+		},
 		"before conditions":   {key + `, "when": "{header.X-User} == ''"}`, "k", `{"X-User":["ada"]}`},
 		"replaces the key":    {inPlace + "}", "k", `{"X-Api-Key":["ada"],"X-User":["eve"]}`},
 		"directive skipped":   {`{"caddy": "request_header X-User: {http.auth.user.id}"` + skipped, "", `{}`},
@@ -83,7 +92,10 @@ func TestIdentityHeaders(t *testing.T) {
 // A key that the namespace's step has removed still counts for the route's.
 func TestKeyAuthTwice(t *testing.T) {
 	for plan, want := range map[string]int{"gold": 200, "silver": 403} {
-		w := sendThrough(t, `{"key-auth": {}}`, `{"auth": {"any": [{"key-auth": {"plans": "`+plan+`"}}], "optional": true}}`, "X-Api-Key: k")
+		w := sendThrough(
+			t, `{"key-auth": {}}`, `{"auth": {"any": [{"key-auth": {"plans": "`+plan+`"}}], "optional": true}}`,
+			"X-Api-Key: k",
+		)
 		if w.Code != want {
 			t.Errorf("%s: got %d, want %d", plan, w.Code, want)
 		}
@@ -114,7 +126,9 @@ func TestWhenUnset(t *testing.T) {
 		when, _ := json.Marshal(tt.when)
 		w := sendThrough(t, "", fmt.Sprintf(`{%s, "when": %s}`, tt.step, when), tt.header)
 		if w.Code != tt.want || w.Header().Get("Access-Control-Allow-Origin") == "*" {
-			t.Errorf("%s when %s, header %q: got %d %v, want %d", tt.step, tt.when, tt.header, w.Code, w.Header(), tt.want)
+			t.Errorf(
+				"%s when %s, header %q: got %d %v, want %d", tt.step, tt.when, tt.header, w.Code, w.Header(), tt.want,
+			)
 		}
 	}
 }
@@ -146,12 +160,17 @@ func TestTraitsOfDirectives(t *testing.T) {
 		rewrites bool
 	}{
 		{"forward_auth a.test {\nuri /check\ncopy_headers X-A X-User\n}", []string{"X-A", "X-User"}, false},
-		{"forward_auth a.test {\ncopy_headers {\nX-A\nRemote-User>X-User\n}\nuri /\n}\nrewrite * /a", []string{"X-A", "X-User"}, true},
+		{
+			"forward_auth a.test {\ncopy_headers {\nX-A\nRemote-User>X-User\n}\nuri /\n}\nrewrite * /a",
+			[]string{"X-A", "X-User"},
+			true,
+		},
 		{"uri strip_prefix /v1", nil, true},
 		{"header X-User {http.auth.user.id}", nil, false},
 	} {
 		options, _ := json.Marshal(tt.lines)
-		if got := policyinfo.TraitsOf("caddy", options); !slices.Equal(got.IdentityHeaders, tt.identity) || got.RewritesPath != tt.rewrites {
+		if got := policyinfo.TraitsOf("caddy", options); !slices.Equal(got.IdentityHeaders, tt.identity) ||
+			got.RewritesPath != tt.rewrites {
 			t.Errorf("%q: got %+v", tt.lines, got)
 		}
 	}

@@ -70,7 +70,14 @@ func TestJWT(t *testing.T) {
 	key, stranger := newKey(t), newKey(t)
 	in := func(d time.Duration) int64 { return time.Now().Add(d).Unix() }
 	good := func(change map[string]any) map[string]any {
-		claims := map[string]any{"iss": "https://id.test", "aud": []string{"shop", "x"}, "sub": "ada", "scope": "read write", "exp": in(time.Hour), "roles": []string{"a", "b"}}
+		claims := map[string]any{
+			"iss":   "https://id.test",
+			"aud":   []string{"shop", "x"},
+			"sub":   "ada",
+			"scope": "read write",
+			"exp":   in(time.Hour),
+			"roles": []string{"a", "b"},
+		}
 		for name, value := range change {
 			if claims[name] = value; value == nil {
 				delete(claims, name)
@@ -84,11 +91,13 @@ func TestJWT(t *testing.T) {
 		status int
 		want   string // in the challenge
 	}{
-		"good":           {es(nil), 200, ""},
-		"none":           {"", 401, "Bearer"},
-		"no token":       {"a.b.c", 401, "it is not a signed JSON Web Token"},
-		"by a stranger":  {sign(t, jose.ES256, stranger, "", good(nil)), 401, "not match any of the issuer's keys"},
-		"shared secret":  {sign(t, jose.HS256, []byte(inPEM(t, key.Public())), "", good(nil)), 401, "it is not a token signed with"},
+		"good":          {es(nil), 200, ""},
+		"none":          {"", 401, "Bearer"},
+		"no token":      {"a.b.c", 401, "it is not a signed JSON Web Token"},
+		"by a stranger": {sign(t, jose.ES256, stranger, "", good(nil)), 401, "not match any of the issuer's keys"},
+		"shared secret": {
+			sign(t, jose.HS256, []byte(inPEM(t, key.Public())), "", good(nil)), 401, "it is not a token signed with",
+		},
 		"over":           {es(map[string]any{"exp": in(-time.Hour)}), 401, "has expired"},
 		"over just now":  {es(map[string]any{"exp": in(-10 * time.Second)}), 200, ""},
 		"endless":        {es(map[string]any{"exp": nil}), 401, "the token has no expiry"},
@@ -101,7 +110,8 @@ func TestJWT(t *testing.T) {
 	}
 	step := jwtStep(t, map[string]any{
 		"issuer": "https://id.test", "audience": "shop", "key": inPEM(t, key.Public()),
-		"claims": map[string]string{"scope": "read", "roles": "a"}, "headers": map[string]string{"X-User": "sub", "X-Team": "team"},
+		"claims":  map[string]string{"scope": "read", "roles": "a"},
+		"headers": map[string]string{"X-User": "sub", "X-Team": "team"},
 	})
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -111,10 +121,13 @@ func TestJWT(t *testing.T) {
 				r.Header.Add("Authorization", "bearer "+token)
 			}
 			w := through(t, r, "", step)
-			if got := w.Result().Header.Get("WWW-Authenticate"); w.Code != tt.status || !strings.Contains(got, tt.want) {
+			if got := w.Result().Header.Get("WWW-Authenticate"); w.Code != tt.status ||
+				!strings.Contains(got, tt.want) {
 				t.Errorf("got %d, %s", w.Code, got)
 			}
-			if w.Code == 200 && (!strings.Contains(w.Body.String(), `"X-User":["ada"]`) || strings.Contains(w.Body.String(), "forged")) {
+			if w.Code == 200 &&
+				(!strings.Contains(w.Body.String(), `"X-User":["ada"]`) ||
+					strings.Contains(w.Body.String(), "forged")) {
 				t.Errorf("the upstream gets %s", w.Body)
 			}
 		})
@@ -131,9 +144,14 @@ func TestJWTSignatures(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for algorithm, key := range map[jose.SignatureAlgorithm]crypto.Signer{jose.RS256: rsaKey, jose.PS512: rsaKey, jose.EdDSA: edKey, jose.ES256: newKey(t)} {
+	for algorithm, key := range map[jose.SignatureAlgorithm]crypto.Signer{
+		jose.RS256: rsaKey, jose.PS512: rsaKey, jose.EdDSA: edKey, jose.ES256: newKey(t),
+	} {
 		r := httptest.NewRequest("GET", "/", nil)
-		r.AddCookie(&http.Cookie{Name: "session", Value: sign(t, algorithm, key, "", map[string]any{"exp": time.Now().Add(time.Hour).Unix()})})
+		r.AddCookie(&http.Cookie{
+			Name:  "session",
+			Value: sign(t, algorithm, key, "", map[string]any{"exp": time.Now().Add(time.Hour).Unix()}),
+		})
 		w := through(t, r, "", jwtStep(t, map[string]any{"key": inPEM(t, key.Public()), "cookie": "session"}))
 		if w.Code != 200 {
 			t.Errorf("%s: got %d, %s", algorithm, w.Code, w.Result().Header)
@@ -151,7 +169,9 @@ func TestJWTCookies(t *testing.T) {
 		status                 int
 		seen                   string // by the upstream, of the cookies
 	}{
-		"the first":             {"", "a=1; session=" + good + "; session=old; b=2", 200, "a=1; session=" + good + "; b=2"},
+		"the first": {
+			"", "a=1; session=" + good + "; session=old; b=2", 200, "a=1; session=" + good + "; b=2",
+		},
 		"others with spaces":    {"", "session = " + good + "; session =old", 200, "session = " + good},
 		"the second":            {"", "session=old; session=" + good, 401, ""},
 		"behind a malformed":    {"", `session=a\b; session=` + good, 401, ""},
@@ -208,7 +228,9 @@ func TestJWTSecret(t *testing.T) {
 			if needs := SecretNeeds(step, secrets[tt.secret]); (needs != "") != (tt.want == 503) {
 				t.Errorf("the secret must have %q", needs)
 			}
-			chain := &gateway.Chain{Key: sha256.Sum256([]byte(t.Name())), Steps: []resource.Step{step}, IDs: []string{"a"}}
+			chain := &gateway.Chain{
+				Key: sha256.Sum256([]byte(t.Name())), Steps: []resource.Step{step}, IDs: []string{"a"},
+			}
 			r := httptest.NewRequest("GET", "/", nil)
 			r.Header.Set("Authorization", "Bearer "+tt.token)
 			if w := serve(t, p, chain, r, ""); w.Code != tt.want {
@@ -216,7 +238,8 @@ func TestJWTSecret(t *testing.T) {
 			}
 		})
 	}
-	if err := p.Try("use[0]", jwtStep(t, map[string]any{"shared_secret": secret})); err == nil || !strings.Contains(err.Error(), "write its name as secret") {
+	if err := p.Try("use[0]", jwtStep(t, map[string]any{"shared_secret": secret})); err == nil ||
+		!strings.Contains(err.Error(), "write its name as secret") {
 		t.Errorf("a secret in a resource: got %v", err)
 	}
 }
@@ -239,7 +262,9 @@ func TestJWTKeyFile(t *testing.T) {
 }
 
 func TestJWTSiteSecrets(t *testing.T) {
-	for want, j := range map[string]*JWT{"secret is for resources": {Secret: "a"}, "32 bytes": {SharedSecret: "short"}} {
+	for want, j := range map[string]*JWT{
+		"secret is for resources": {Secret: "a"}, "32 bytes": {SharedSecret: "short"},
+	} {
 		if err := j.Provision(caddy.Context{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}

@@ -56,6 +56,8 @@ func isEventSource(r *http.Request) bool {
 }
 
 // limitEventSource ends a subscription when Caddy exits. It outlives reloads.
-func limitEventSource(closing context.Context, w http.ResponseWriter, r *http.Request) (limited *http.Request, release func()) {
+func limitEventSource(
+	closing context.Context, w http.ResponseWriter, r *http.Request,
+) (limited *http.Request, release func()) {
 	return drain.Limit(closing, w, r, eventSourceGrace, caddy.Exiting)
 }

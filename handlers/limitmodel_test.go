@@ -69,8 +69,10 @@ func randomConfig(random *rand.Rand) modelConfig {
 func (c modelConfig) use(owner string) []byte {
 	var steps []string
 	for _, l := range c[owner] {
-		step := fmt.Sprintf(`{"rate-limit": {"limit": %d, "burst": %d, "window": %q, "by": %q, "name": %q, "plans": {"gold": %d}`,
-			l.limit, l.burst, l.window, l.by, l.name, goldFactor*l.limit)
+		step := fmt.Sprintf(
+			`{"rate-limit": {"limit": %d, "burst": %d, "window": %q, "by": %q, "name": %q, "plans": {"gold": %d}`,
+			l.limit, l.burst, l.window, l.by, l.name, goldFactor*l.limit,
+		)
 		if l.tokens {
 			step += `, "count": "tokens"`
 		}

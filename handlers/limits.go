@@ -17,8 +17,8 @@ import (
 
 // Limits are the resource limits of modules.
 type Limits struct {
-	// Maximum time that a script may run without yielding. JSON parsing, hashing, ciphers and TextDecoder are not counted
-	// for inputs of 32 KiB or more (JSON: up to eight times `body` between waits). Default: 100ms.
+	// Maximum time that a script may run without yielding. JSON parsing, hashing, ciphers and TextDecoder are not
+	// counted for inputs of 32 KiB or more (JSON: up to eight times `body` between waits). Default: 100ms.
 	CPU caddy.Duration `json:"cpu,omitempty"`
 
 	// Maximum duration of one hook, including waits. It restarts with each chunk of the response that the script sends.

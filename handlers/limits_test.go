@@ -50,7 +50,9 @@ func TestLimitsAgainstModel(t *testing.T) {
 	store := changetest.New(t)
 	for range 40 {
 		config := randomConfig(random)
-		tables = append(tables, limitTable{config, compileLimits(t, store, config.use(""), config.use("a"), config.use("b"))})
+		tables = append(tables, limitTable{
+			config, compileLimits(t, store, config.use(""), config.use("a"), config.use("b")),
+		})
 	}
 	for seed := range *limitRuns {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
@@ -77,10 +79,14 @@ type limitTable struct {
 func compileLimits(t *testing.T, store *changetest.Store, namespace, a, b []byte) *gateway.Gateway {
 	t.Helper()
 	route := func(name string, use []byte) resource.Object {
-		return &resource.Route{Name: name, Namespace: "default", Paths: []string{"/" + name + "/{id}"}, Methods: []string{"*"}, Use: use}
+		return &resource.Route{
+			Name: name, Namespace: "default", Paths: []string{"/" + name + "/{id}"}, Methods: []string{"*"}, Use: use,
+		}
 	}
 	var ops []state.Op
-	for _, object := range []resource.Object{&resource.Namespace{Name: "default", Use: namespace}, route("a", a), route("b", b)} {
+	for _, object := range []resource.Object{
+		&resource.Namespace{Name: "default", Use: namespace}, route("a", a), route("b", b),
+	} {
 		invalid := object.Validate()
 		op, err := state.Put(object, state.Condition{})
 		if err := errors.Join(invalid, err); err != nil {
@@ -110,13 +116,15 @@ func sendLimited(t *testing.T, p *Policies, g *gateway.Gateway, in modelRequest,
 	}
 	m, err := g.MatchIn(g.Table(), "default", r)
 	if err == nil && m.Chain() != nil {
-		err = errors.Join(p.chains.Add(m.Chain()), p.Serve(m, w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) error {
-			for _, f := range admitted {
-				f()
-			}
-			_, err := fmt.Fprintf(w, `{"usage":{"prompt_tokens":%d}}`, in.cost)
-			return err
-		})))
+		err = errors.Join(p.chains.Add(m.Chain()), p.Serve(
+			m, w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) error {
+				for _, f := range admitted {
+					f()
+				}
+				_, err := fmt.Fprintf(w, `{"usage":{"prompt_tokens":%d}}`, in.cost)
+				return err
+			}),
+		))
 	}
 	if err == nil {
 		return 0
@@ -333,7 +341,8 @@ func (c *limitCluster) settle() {
 		before := a.known
 		for from := range c.nodes {
 			for to := range c.nodes {
-				a.known[to] = a.known[to] || before[from] && c.connected(from, to) && (from == a.origin || !c.nodes[from].greeted[to])
+				a.known[to] = a.known[to] ||
+					before[from] && c.connected(from, to) && (from == a.origin || !c.nodes[from].greeted[to])
 			}
 		}
 	}
@@ -374,7 +383,9 @@ func (c *limitCluster) restart(node int, kill bool) {
 func (c *limitCluster) crowd() {
 	c.note("crowd")
 	for i := range 300_000 {
-		c.nodes[0].limiter.Load().Take(ratelimit.Key{byte(i), byte(i >> 8), byte(i >> 16)}, ratelimit.NewRule(1, 0, time.Minute))
+		c.nodes[0].limiter.Load().Take(
+			ratelimit.Key{byte(i), byte(i >> 8), byte(i >> 16)}, ratelimit.NewRule(1, 0, time.Minute),
+		)
 	}
 	for a := range c.model.all {
 		a.known[0] = a.known[0] && a.durable
@@ -390,7 +401,8 @@ func TestReservedBudget(t *testing.T) {
 		p.Limiter = ratelimit.New()
 		var during time.Duration
 		sendLimited(t, p, g, r, func() { during = sendLimited(t, p, g, r) })
-		if after := sendLimited(t, p, g, r); during != time.Second || after != 0 || time.Since(began) != 10*time.Second {
+		if after := sendLimited(t, p, g, r); during != time.Second || after != 0 ||
+			time.Since(began) != 10*time.Second {
 			t.Errorf("Retry-After is %s after %s, and then %s", during, time.Since(began), after)
 		}
 	})

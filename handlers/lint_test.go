@@ -31,7 +31,9 @@ func TestOrders(t *testing.T) {
 		for i, step := range steps {
 			names = append(names, string(rune('1'+i))+" "+step.Policy)
 		}
-		if diff := cmp.Diff(want, strings.Join(testPolicies(t).Warnings(steps, names, func(path string) bool { return path == "/back" }), "\n")); diff != "" {
+		if diff := cmp.Diff(want, strings.Join(
+			testPolicies(t).Warnings(steps, names, func(path string) bool { return path == "/back" }), "\n",
+		)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", use, diff)
 		}
 	}

@@ -38,7 +38,8 @@ func TestOptionConversions(t *testing.T) {
 		want, plainTraits, _ := spec.Decode(nil, []byte(plain))
 		gotJSON, _ := json.Marshal(got)
 		wantJSON, _ := json.Marshal(want)
-		if err != nil || string(gotJSON) != string(wantJSON) || traits.Level != state.LevelAccess || plainTraits.Level != 0 {
+		if err != nil || string(gotJSON) != string(wantJSON) || traits.Level != state.LevelAccess ||
+			plainTraits.Level != 0 {
 			t.Errorf("%s: got %+v, levels %d and %d, error %v", text, got, traits.Level, plainTraits.Level, err)
 		}
 	}
@@ -81,24 +82,28 @@ func TestOptionWarnings(t *testing.T) {
 		`mirror {"to":"http://a.test/{path}"}`:                          "literally",
 		`caddy "header X {http.request.hots}"`:                          "no request sets",
 		`validate {"body":{"properties":{"a":{"const":{"b":1}}}}}`:      "",
-		`validate {"body":{"anyOf":[{"requried":[]}]}}`:                 "body.anyOf[0].requried: unknown keyword; did you mean required?", //nolint:misspell // on purpose
-		`validate {"body":{"format":"datetime"}}`:                       "date-time?",
-		`validate {"query":{"properties":{"n":{"maximum":9}}}}`:         "is a string unless",
-		`validate {"headers":{"patternProperties":{"^X-":false}}}`:      "lowercase",
-		`validate {"query":{},"max_body":"1MB"}`:                        "ignores max_body",
+		//nolint:misspell // on purpose
+		`validate {"body":{"anyOf":[{"requried":[]}]}}`:            "body.anyOf[0].requried: unknown keyword; did you mean required?",
+		`validate {"body":{"format":"datetime"}}`:                  "date-time?",
+		`validate {"query":{"properties":{"n":{"maximum":9}}}}`:    "is a string unless",
+		`validate {"headers":{"patternProperties":{"^X-":false}}}`: "lowercase",
+		`validate {"query":{},"max_body":"1MB"}`:                   "ignores max_body",
 	} {
 		got := strings.Join(chain.Lint([]resource.Step{stepOf(text)}, []string{"step"}, policy.LintContext{}), "\n")
 		if !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
 	}
-	if got := options.SiteWarnings(&Cache{TTL: 60, Stale: caddy.Duration(time.Second / 2)}); len(got) != 1 || !strings.Contains(got[0], "ttl as 60ns") {
+	if got := options.SiteWarnings(&Cache{TTL: 60, Stale: caddy.Duration(time.Second / 2)}); len(got) != 1 ||
+		!strings.Contains(got[0], "ttl as 60ns") {
 		t.Errorf("on a site: %q", got)
 	}
 }
 
 func TestOptionSpellings(t *testing.T) {
-	schema := stepOf(`validate {"headers":{"required":["x-version","Host"],"properties":{"X-Version":{"type":"integer","maximum":2}}}}`)
+	schema := stepOf(
+		`validate {"headers":{"required":["x-version","Host"],"properties":{"X-Version":{"type":"integer","maximum":2}}}}`,
+	)
 	for version, want := range map[string]int{"2": 200, "3": 400} {
 		r := httptest.NewRequest("GET", "/", nil)
 		r.Header.Set("X-Version", version)

@@ -38,7 +38,12 @@ type Policies struct {
 
 // NewPolicies returns an empty set.
 func NewPolicies(ctx caddy.Context, guard Guard, secrets Secrets, consumers Consumers) *Policies {
-	p := &Policies{Limiter: ratelimit.Process, Values: new(sync.Map), ctx: ctx, env: policy.Env{Egress: guard, Secrets: secrets, Consumers: consumers}}
+	p := &Policies{
+		Limiter: ratelimit.Process,
+		Values:  new(sync.Map),
+		ctx:     ctx,
+		env:     policy.Env{Egress: guard, Secrets: secrets, Consumers: consumers},
+	}
 	p.chains = chain.NewSet(ctx, func() *policy.Env {
 		env := p.env
 		env.Broadcast, env.Directives, env.Limiter, env.Values = p.Announce, p.Directives, p.Limiter, p.Values
@@ -61,7 +66,9 @@ func (p *Policies) TryCondition(when string) (warnings []string, err error) {
 }
 
 // Holds implements [gateway.Conditions].
-func (p *Policies) Holds(condition *gateway.Chain, r *http.Request, as router.Reading) (holds bool, repeats int, _ error) {
+func (p *Policies) Holds(
+	condition *gateway.Chain, r *http.Request, as router.Reading,
+) (holds bool, repeats int, _ error) {
 	return p.chains.Holds(condition, r, as)
 }
 

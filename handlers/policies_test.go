@@ -41,16 +41,21 @@ func through(t *testing.T, r *http.Request, client string, steps ...resource.Ste
 	return serve(t, p, chain, r, client)
 }
 
-func serve(t *testing.T, p *Policies, chain *gateway.Chain, sent *http.Request, client string) *httptest.ResponseRecorder {
+func serve(
+	t *testing.T, p *Policies, chain *gateway.Chain, sent *http.Request, client string,
+) *httptest.ResponseRecorder {
 	t.Helper()
 	w := httptest.NewRecorder()
 	r := caddyhttp.PrepareRequest(sent, caddy.NewReplacer(), w, nil)
 	caddyhttp.SetVar(r.Context(), caddyhttp.ClientIPVarKey, client)
-	err := p.chains.Serve(gateway.Match{Route: &gateway.Route{Route: new(router.Route), Chain: chain}}, w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
-		sent.Body = r.Body // the test can read what the upstream would
-		w.Header().Set("Access-Control-Allow-Origin", "of the upstream")
-		return json.NewEncoder(w).Encode(r.Header)
-	}))
+	err := p.chains.Serve(
+		gateway.Match{Route: &gateway.Route{Route: new(router.Route), Chain: chain}}, w, r,
+		caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
+			sent.Body = r.Body // the test can read what the upstream would
+			w.Header().Set("Access-Control-Allow-Origin", "of the upstream")
+			return json.NewEncoder(w).Encode(r.Header)
+		}),
+	)
 	if err != nil {
 		t.Log(err)
 		w.WriteHeader(request.StatusOf(err))
@@ -60,48 +65,116 @@ func serve(t *testing.T, p *Policies, chain *gateway.Chain, sent *http.Request, 
 
 func TestPolicyOptions(t *testing.T) {
 	tests := map[string]struct{ name, options, want string }{
-		"right":          {"cors", `{"origins": "https://a.test"}`, ""},
-		"no policy":      {"cros", `{}`, "use[0] names an unknown policy; did you mean cors?"},
-		"no option":      {"cors", `{"orgins": []}`, "use[0].cors.orgins is an unknown option; did you mean origins?"},
-		"type":           {"cors", `{"origins": "*", "credentials": "maybe"}`, "use[0].cors.credentials must be true or false, not string"},
+		"right":     {"cors", `{"origins": "https://a.test"}`, ""},
+		"no policy": {"cros", `{}`, "use[0] names an unknown policy; did you mean cors?"},
+		"no option": {"cors", `{"orgins": []}`, "use[0].cors.orgins is an unknown option; did you mean origins?"},
+		"type": {
+			"cors",
+			`{"origins": "*", "credentials": "maybe"}`,
+			"use[0].cors.credentials must be true or false, not string",
+		},
 		"type of texts":  {"jwt", `{"audience": {}}`, "use[0].jwt.audience must be a list of strings, not object"},
 		"type of a list": {"ip", `{"allow": [1]}`, "use[0].ip"},
-		"time":           {"cors", `{"origins": "*", "max_age": "soon"}`, `use[0].cors.max_age must be a duration such as 30s, 5m, 12h or 7d, not "soon"`},
-		"time, no unit":  {"cors", `{"origins": "*", "max_age": 5}`, `use[0].cors.max_age needs a unit: write "5s" if that is meant`},
-		"origins":        {"cors", `{}`, "origins are required, such as https://example.com"},
-		"origin, path":   {"cors", `{"origins": ["https://a.test/"]}`, "must be a scheme and a host"},
-		"credentials":    {"cors", `{"origins": ["*"], "credentials": true}`, "credentials cannot be allowed to all origins: list them"},
-		"ip":             {"ip", `{}`, "allow or deny is required"},
-		"range":          {"ip", `{"allow": "10.0.0.0/33"}`, "must be an address such as 192.0.2.7 or a range such as 10.0.0.0/8"},
-		"jwt":            {"jwt", `{"audience": "shop"}`, "issuer, jwks, key or secret is required"},
-		"jwt, issuer":    {"jwt", `{"issuer": "me"}`, "must be a URL such as https://id.example.com/, or jwks, key or secret must say where its keys are"},
-		"jwt, key":       {"jwt", `{"key": "secret"}`, "key "},
-		"jwt, both":      {"jwt", `{"key": "a", "jwks": "b"}`, "key and jwks exclude each other"},
-		"jwt, header":    {"jwt", `{"issuer": "https://a.test", "headers": {"X User": "sub"}}`, "must be a header name"},
-		"validate":       {"validate", `{}`, "body, query or headers is required, a JSON Schema"},
-		"schema":         {"validate", `{"body": {"type": "objekt"}}`, "body.type must match one of"},
-		"cache":          {"cache", `{}`, ""},
-		"cache, size":    {"cache", `{"size": "64MiB", "max_body": 1000, "ttl": "1d"}`, ""},
-		"cache, no size": {"cache", `{"size": "64 apples"}`, `use[0].cache.size must be a size such as 64MiB, not "64 apples"`},
-		"size, a truth":  {"cache", `{"size": true}`, "use[0].cache.size must be a size such as 64MiB, not bool"},
-		"cache, bodies":  {"cache", `{"size": 10, "max_body": 11}`, "max_body must not be more than size"},
-		"limit":          {"rate-limit", `{"limit": 0, "window": "1m"}`, "limit is required, and must be at least 1"},
-		"limit, alone":   {"rate-limit", `{"limit": 1}`, "window is required, such as 1m"},
-		"limit, no text": {"rate-limit", `{"limit": 1, "window": "1m", "plans": {"free": 1, "gold": "many"}}`, "use[0].rate-limit.plans.gold must be an integer, not string"},
-		"claim, object":  {"jwt", `{"claims": {"a": "b", "realm": {"roles": 1}}}`, "claims.realm must not be an object"},
+		"time": {
+			"cors",
+			`{"origins": "*", "max_age": "soon"}`,
+			`use[0].cors.max_age must be a duration such as 30s, 5m, 12h or 7d, not "soon"`,
+		},
+		"time, no unit": {
+			"cors", `{"origins": "*", "max_age": 5}`, `use[0].cors.max_age needs a unit: write "5s" if that is meant`,
+		},
+		"origins":      {"cors", `{}`, "origins are required, such as https://example.com"},
+		"origin, path": {"cors", `{"origins": ["https://a.test/"]}`, "must be a scheme and a host"},
+		"credentials": {
+			"cors",
+			`{"origins": ["*"], "credentials": true}`,
+			"credentials cannot be allowed to all origins: list them",
+		},
+		"ip": {"ip", `{}`, "allow or deny is required"},
+		"range": {
+			"ip", `{"allow": "10.0.0.0/33"}`, "must be an address such as 192.0.2.7 or a range such as 10.0.0.0/8",
+		},
+		"jwt": {"jwt", `{"audience": "shop"}`, "issuer, jwks, key or secret is required"},
+		"jwt, issuer": {
+			"jwt",
+			`{"issuer": "me"}`,
+			"must be a URL such as https://id.example.com/, or jwks, key or secret must say where its keys are",
+		},
+		"jwt, key":  {"jwt", `{"key": "secret"}`, "key "},
+		"jwt, both": {"jwt", `{"key": "a", "jwks": "b"}`, "key and jwks exclude each other"},
+		"jwt, header": {
+			"jwt", `{"issuer": "https://a.test", "headers": {"X User": "sub"}}`, "must be a header name",
+		},
+		"validate":    {"validate", `{}`, "body, query or headers is required, a JSON Schema"},
+		"schema":      {"validate", `{"body": {"type": "objekt"}}`, "body.type must match one of"},
+		"cache":       {"cache", `{}`, ""},
+		"cache, size": {"cache", `{"size": "64MiB", "max_body": 1000, "ttl": "1d"}`, ""},
+		"cache, no size": {
+			"cache", `{"size": "64 apples"}`, `use[0].cache.size must be a size such as 64MiB, not "64 apples"`,
+		},
+		"size, a truth": {"cache", `{"size": true}`, "use[0].cache.size must be a size such as 64MiB, not bool"},
+		"cache, bodies": {"cache", `{"size": 10, "max_body": 11}`, "max_body must not be more than size"},
+		"limit":         {"rate-limit", `{"limit": 0, "window": "1m"}`, "limit is required, and must be at least 1"},
+		"limit, alone":  {"rate-limit", `{"limit": 1}`, "window is required, such as 1m"},
+		"limit, no text": {
+			"rate-limit",
+			`{"limit": 1, "window": "1m", "plans": {"free": 1, "gold": "many"}}`,
+			"use[0].rate-limit.plans.gold must be an integer, not string",
+		},
+		"claim, object": {
+			"jwt", `{"claims": {"a": "b", "realm": {"roles": 1}}}`, "claims.realm must not be an object",
+		},
 		"claims, a text": {"jwt", `{"claims": "admin"}`, "use[0].jwt.claims must be an object, not string"},
-		"jwt, swapped":   {"jwt", `{"issuer": "https://a.test", "headers": {"sub": "X-User"}}`, "headers: X-User is a header and sub a claim: write X-User: sub"},
-		"oidc, swapped":  {"oidc", `{"issuer": "https://a.test", "client_id": "a", "secret": "login", "headers": {"email": "x-mail"}}`, "headers: x-mail is a header and email a claim: write x-mail: email"},
-		"jwt, claim":     {"jwt", `{"issuer": "https://a.test", "claims": {"realm_access..roles": "admin"}}`, `claims: "realm_access..roles" is not the name of a claim, such as email, or realm_access.roles for one within another`},
-		"jwt, JSONPath":  {"jwt", `{"issuer": "https://a.test", "claims": {"$.realm_access.roles": "admin"}}`, `claims: "$.realm_access.roles" is not the name of a claim`},
-		"oidc, no claim": {"oidc", `{"issuer": "https://a.test", "client_id": "a", "secret": "login", "headers": {"X-User": ""}}`, `headers: X-User: "" is not the name of a claim`},
-		"limit, window":  {"rate-limit", `{"limit": 1, "window": "32d"}`, "window must be from 1s to 31d, not 768h"},
-		"limit, burst":   {"rate-limit", `{"limit": 5, "window": "1m", "burst": 6}`, "burst must be from 1 to the limit, not 6"},
-		"limit, plan":    {"rate-limit", `{"limit": 5, "window": "1m", "plans": {"gold": -1}}`, "plans.gold must be from 1 to 1000000000, not -1"},
-		"limit, by":      {"rate-limit", `{"limit": 5, "window": "1m", "by": "{path.id} {env.HOME}"}`, "by: the placeholder {env.HOME} cannot be used here"},
-		"mirror":         {"mirror", `{"to": "staging:80"}`, `to: "staging:80" must be a URL without a query, such as http://staging:8080`},
-		"mirror, share":  {"mirror", `{"to": "http://a.test", "share": "10"}`, `share: "10" must be more than 0% and at most 100%, such as 10%`},
-		"jwt, leeway":    {"jwt", `{"issuer": "https://a.test", "leeway": "-1s"}`, "leeway must not be negative"},
+		"jwt, swapped": {
+			"jwt",
+			`{"issuer": "https://a.test", "headers": {"sub": "X-User"}}`,
+			"headers: X-User is a header and sub a claim: write X-User: sub",
+		},
+		"oidc, swapped": {
+			"oidc",
+			`{"issuer": "https://a.test", "client_id": "a", "secret": "login", "headers": {"email": "x-mail"}}`,
+			"headers: x-mail is a header and email a claim: write x-mail: email",
+		},
+		"jwt, claim": {
+			"jwt",
+			`{"issuer": "https://a.test", "claims": {"realm_access..roles": "admin"}}`,
+			`claims: "realm_access..roles" is not the name of a claim, such as email, or realm_access.roles for one within another`,
+		},
+		"jwt, JSONPath": {
+			"jwt",
+			`{"issuer": "https://a.test", "claims": {"$.realm_access.roles": "admin"}}`,
+			`claims: "$.realm_access.roles" is not the name of a claim`,
+		},
+		"oidc, no claim": {
+			"oidc",
+			`{"issuer": "https://a.test", "client_id": "a", "secret": "login", "headers": {"X-User": ""}}`,
+			`headers: X-User: "" is not the name of a claim`,
+		},
+		"limit, window": {"rate-limit", `{"limit": 1, "window": "32d"}`, "window must be from 1s to 31d, not 768h"},
+		"limit, burst": {
+			"rate-limit", `{"limit": 5, "window": "1m", "burst": 6}`, "burst must be from 1 to the limit, not 6",
+		},
+		"limit, plan": {
+			"rate-limit",
+			`{"limit": 5, "window": "1m", "plans": {"gold": -1}}`,
+			"plans.gold must be from 1 to 1000000000, not -1",
+		},
+		"limit, by": {
+			"rate-limit",
+			`{"limit": 5, "window": "1m", "by": "{path.id} {env.HOME}"}`,
+			"by: the placeholder {env.HOME} cannot be used here",
+		},
+		"mirror": {
+			"mirror",
+			`{"to": "staging:80"}`,
+			`to: "staging:80" must be a URL without a query, such as http://staging:8080`,
+		},
+		"mirror, share": {
+			"mirror",
+			`{"to": "http://a.test", "share": "10"}`,
+			`share: "10" must be more than 0% and at most 100%, such as 10%`,
+		},
+		"jwt, leeway": {"jwt", `{"issuer": "https://a.test", "leeway": "-1s"}`, "leeway must not be negative"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -154,12 +227,16 @@ func (s testSecrets) Secret(_ context.Context, _, name string) (string, bool, er
 // What cannot be made on this node keeps requests out, and the node says so.
 func TestPolicyFailsClosed(t *testing.T) {
 	p := testPolicies(t)
-	chain := &gateway.Chain{Steps: []resource.Step{{Policy: "later", Options: json.RawMessage(`{}`)}}, IDs: []string{"route default/a later 1"}}
+	chain := &gateway.Chain{
+		Steps: []resource.Step{{Policy: "later", Options: json.RawMessage(`{}`)}},
+		IDs:   []string{"route default/a later 1"},
+	}
 	p.Keep([]*gateway.Chain{chain})
 	if w := serve(t, p, chain, httptest.NewRequest("GET", "/", nil), ""); w.Code != http.StatusServiceUnavailable {
 		t.Errorf("got %d", w.Code)
 	}
-	if err := p.Problem(); err == nil || !strings.HasPrefix(err.Error(), "route default/a later 1: use names an unknown policy") {
+	if err := p.Problem(); err == nil ||
+		!strings.HasPrefix(err.Error(), "route default/a later 1: use names an unknown policy") {
 		t.Error(err)
 	}
 	p.Keep(nil)
@@ -173,7 +250,11 @@ func TestPoliciesAreKept(t *testing.T) {
 	p := testPolicies(t)
 	ip := resource.Step{Policy: "ip", Options: json.RawMessage(`{"deny":"192.0.2.1"}`)}
 	a := &gateway.Chain{Key: [32]byte{1}, Steps: []resource.Step{ip}, IDs: []string{"a"}}
-	b := &gateway.Chain{Key: [32]byte{2}, Steps: []resource.Step{{Policy: "cors", Options: json.RawMessage(`{"origins":"*"}`)}, ip}, IDs: []string{"b", "a"}}
+	b := &gateway.Chain{
+		Key:   [32]byte{2},
+		Steps: []resource.Step{{Policy: "cors", Options: json.RawMessage(`{"origins":"*"}`)}, ip},
+		IDs:   []string{"b", "a"},
+	}
 	p.Keep([]*gateway.Chain{a})
 	first := slices.Collect(p.chains.Handlers)[0]
 	p.Keep([]*gateway.Chain{b})
@@ -184,12 +265,19 @@ func TestPoliciesAreKept(t *testing.T) {
 		t.Errorf("%d are left", len(slices.Collect(p.chains.Handlers)))
 	}
 	p.Keep([]*gateway.Chain{b})
-	old := &gateway.Chain{Key: [32]byte{3}, Steps: []resource.Step{ip, {Policy: "caddy", Options: json.RawMessage(`"encode gzip"`)}}, IDs: []string{"a", "b"}}
-	if w := serve(t, p, old, httptest.NewRequest("GET", "/", nil), "192.0.2.1"); w.Code != http.StatusForbidden { // routed by an older table
+	old := &gateway.Chain{
+		Key:   [32]byte{3},
+		Steps: []resource.Step{ip, {Policy: "caddy", Options: json.RawMessage(`"encode gzip"`)}},
+		IDs:   []string{"a", "b"},
+	}
+	// routed by an older table
+	if w := serve(t, p, old, httptest.NewRequest("GET", "/", nil), "192.0.2.1"); w.Code != http.StatusForbidden {
 		t.Errorf("got %d", w.Code)
 	}
 	if len(slices.Collect(p.chains.Handlers)) != 2 {
-		t.Errorf("there are %d policies; what an older table needs does not stay", len(slices.Collect(p.chains.Handlers)))
+		t.Errorf(
+			"there are %d policies; what an older table needs does not stay", len(slices.Collect(p.chains.Handlers)),
+		)
 	}
 }
 
@@ -210,7 +298,9 @@ func TestIP(t *testing.T) {
 		{`{"deny": "192.0.2.1"}`, "", 403},
 	}
 	for _, tt := range tests {
-		w := through(t, httptest.NewRequest("GET", "/", nil), tt.client, resource.Step{Policy: "ip", Options: json.RawMessage(tt.options)})
+		w := through(t, httptest.NewRequest("GET", "/", nil), tt.client, resource.Step{
+			Policy: "ip", Options: json.RawMessage(tt.options),
+		})
 		if w.Code != tt.want {
 			t.Errorf("%s, client %q: got %d, want %d", tt.options, tt.client, w.Code, tt.want)
 		}
@@ -224,7 +314,11 @@ func TestUnsignedTokens(t *testing.T) {
 		for _, signature := range []string{"", "AAAA"} {
 			part := base64.RawURLEncoding.EncodeToString
 			r := httptest.NewRequest("GET", "/", nil)
-			r.Header.Set("Authorization", "Bearer "+part([]byte(`{"alg":"`+algorithm+`"}`))+"."+part([]byte(`{"sub":"ada","exp":4102444800}`))+"."+signature)
+			r.Header.Set(
+				"Authorization",
+				"Bearer "+part([]byte(`{"alg":"`+algorithm+`"}`))+"."+part([]byte(`{"sub":"ada","exp":4102444800}`))+
+					"."+signature,
+			)
 			if w := through(t, r, "", step); w.Code != http.StatusUnauthorized {
 				t.Errorf("algorithm %q, signature %q: got %d", algorithm, signature, w.Code)
 			}

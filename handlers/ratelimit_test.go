@@ -33,10 +33,30 @@ func TestRateLimitClients(t *testing.T) {
 		options  string
 		requests []attempt
 	}{
-		"address":            {"", []attempt{{ip: "192.0.2.1", status: 200}, {ip: "192.0.2.1", status: 429}, {ip: "192.0.2.2", status: 200}}},
-		"network":            {"", []attempt{{ip: "2001:db8::1", status: 200}, {ip: "2001:db8::2", status: 429}, {ip: "2001:db8:0:1::1", status: 200}}},
-		"mapped":             {"", []attempt{{ip: "192.0.2.1", status: 200}, {ip: "::ffff:192.0.2.1", status: 429}, {ip: "::ffff:192.0.2.2", status: 200}}},
-		"mapped placeholder": {"by {http.vars.client_ip}", []attempt{{ip: "::ffff:192.0.2.1", status: 200}, {ip: "192.0.2.1", status: 429}}},
+		"address": {
+			"",
+			[]attempt{{ip: "192.0.2.1", status: 200}, {ip: "192.0.2.1", status: 429}, {ip: "192.0.2.2", status: 200}},
+		},
+		"network": {
+			"",
+			[]attempt{
+				{ip: "2001:db8::1", status: 200},
+				{ip: "2001:db8::2", status: 429},
+				{ip: "2001:db8:0:1::1", status: 200},
+			},
+		},
+		"mapped": {
+			"",
+			[]attempt{
+				{ip: "192.0.2.1", status: 200},
+				{ip: "::ffff:192.0.2.1", status: 429},
+				{ip: "::ffff:192.0.2.2", status: 200},
+			},
+		},
+		"mapped placeholder": {
+			"by {http.vars.client_ip}",
+			[]attempt{{ip: "::ffff:192.0.2.1", status: 200}, {ip: "192.0.2.1", status: 429}},
+		},
 		"user": {"", []attempt{
 			{ip: "192.0.2.1", user: "ada", status: 200},
 			{ip: "192.0.2.2", user: "ada", status: 429},
@@ -62,7 +82,8 @@ func TestRateLimitClients(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			l := new(RateLimit)
-			text := fmt.Sprintf("dgate_rate_limit {\nlimit 1\nwindow 1h\nplan %s 1\n%s\n}", rand.Text(), tt.options) // it has counts of its own
+			// it has counts of its own
+			text := fmt.Sprintf("dgate_rate_limit {\nlimit 1\nwindow 1h\nplan %s 1\n%s\n}", rand.Text(), tt.options)
 			if err := l.UnmarshalCaddyfile(caddyfile.NewTestDispenser(text)); err != nil {
 				t.Fatal(err)
 			}
@@ -122,7 +143,9 @@ func TestRateLimitEncoding(t *testing.T) {
 		`"window":60`:                    `rate-limit.window needs a unit: write "60s"`,
 		`"window":"day","timezon":"UTC"`: "rate-limit.timezon is an unknown option",
 	} {
-		if err := testPolicies(t).Try("use", stepOf(`rate-limit {"limit":5,`+options+`}`)); !strings.Contains(fmt.Sprint(err), want) {
+		if err := testPolicies(t).Try(
+			"use", stepOf(`rate-limit {"limit":5,`+options+`}`),
+		); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %s", options, err, want)
 		}
 	}
@@ -145,7 +168,9 @@ func TestRateLimitFormerPositions(t *testing.T) {
 	moved := compileLimits(t, store, nil, []byte("["+pace+","+reads+","+writes+"]"), nil)
 	for post, left := range map[bool]int{false: 2, true: 1} {
 		for i := range left + 1 {
-			if wait := sendLimited(t, p, moved, modelRequest{route: "a", id: "1", post: post}); (wait == 0) != (i < left) {
+			if wait := sendLimited(
+				t, p, moved, modelRequest{route: "a", id: "1", post: post},
+			); (wait == 0) != (i < left) {
 				t.Errorf("POST %t: request %d waits %s, and %d were left", post, i, wait, left)
 			}
 		}

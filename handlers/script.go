@@ -28,16 +28,16 @@ func init() { caddy.RegisterModule(new(Script)) }
 //
 // The placeholder `{http.dgate.module}` and the access log's `dgate` object contain the name of the first module.
 type Script struct {
-	// The modules. The first exports the hooks and can import the others. The Caddyfile adapter embeds the files here, so
-	// that a reload detects edits.
+	// The modules. The first exports the hooks and can import the others. The Caddyfile adapter embeds the files here,
+	// so that a reload detects edits.
 	Modules []ScriptModule `json:"modules,omitempty"`
 
-	// Files to load instead of `modules`. They are read when the configuration is loaded and, with `watch`, whenever they
-	// change.
+	// Files to load instead of `modules`. They are read when the configuration is loaded and, with `watch`, whenever
+	// they change.
 	Files []string `json:"files,omitempty"`
 
-	// Apply file changes without a reload, for development. If a changed file fails to load, the error is logged and the
-	// previous version keeps running.
+	// Apply file changes without a reload, for development. If a changed file fails to load, the error is logged and
+	// the previous version keeps running.
 	Watch bool `json:"watch,omitempty"`
 
 	// The namespace of the modules' documents, secrets and cached values. Default: `default`.
@@ -123,7 +123,11 @@ func (h *Script) changed(ctx context.Context) {
 	switch {
 	case ctx.Err() != nil:
 	case err != nil:
-		h.logger.Error("cannot load the changed files; keeping the previous version", zap.Strings("files", h.Files), zap.Error(err))
+		h.logger.Error(
+			"cannot load the changed files; keeping the previous version",
+			zap.Strings("files", h.Files),
+			zap.Error(err),
+		)
 	default:
 		h.logger.Info("reloaded the changed files", zap.Strings("files", h.Files))
 	}

@@ -34,7 +34,9 @@ func (h *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 		r, release = limitEventSource(h.closing, w, r)
 		defer release()
 	}
-	out := &request.Writer{ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, Headers: h.headers, Request: r}
+	out := &request.Writer{
+		ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, Headers: h.headers, Request: r,
+	}
 	route := h.match(r)
 	if h.fallsThrough(route.Err) {
 		if route.Match.Routing.Ambiguity == nil {
@@ -101,16 +103,22 @@ func (h *Gateway) match(r *http.Request) routing {
 
 // fallsThrough reports whether a request with this match error goes to the next handler.
 func (h *Gateway) fallsThrough(err error) bool {
-	return h.Fallthrough && err != nil && (request.StatusOf(err) == http.StatusNotFound || request.StatusOf(err) == http.StatusForbidden)
+	return h.Fallthrough && err != nil &&
+		(request.StatusOf(err) == http.StatusNotFound || request.StatusOf(err) == http.StatusForbidden)
 }
 
-// fallThroughVerified passes a request to next that an upstream may take for one of a guarded route, if it meets the guards.
-func (h *Gateway) fallThroughVerified(route *routing, out *request.Writer, r *http.Request, next caddyhttp.Handler) error {
+// fallThroughVerified passes a request to next that an upstream may take for one of a guarded route, if it meets the
+// guards.
+func (h *Gateway) fallThroughVerified(
+	route *routing, out *request.Writer, r *http.Request, next caddyhttp.Handler,
+) error {
 	passed := false
-	err := h.app.Policies().chains.Verify(route.Match, out, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error {
-		passed = true
-		return nil
-	}))
+	err := h.app.Policies().chains.Verify(
+		route.Match, out, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error {
+			passed = true
+			return nil
+		}),
+	)
 	if passed {
 		route.rollout.FallThrough(h.fallsThrough)
 		return next.ServeHTTP(out.ResponseWriter, r)
@@ -127,8 +135,11 @@ func (h *Gateway) fallThroughVerified(route *routing, out *request.Writer, r *ht
 // run sends a request through the policies and hooks of its route, and to its upstream.
 func (h *Gateway) run(route *routing, w http.ResponseWriter, r *http.Request) error {
 	if route.Err != nil {
-		if cors, _ := route.Match.JSONErrors(); cors != nil { // without a response to its preflight, a page cannot read the error
-			return h.app.Policies().chains.ServeCORS(cors, w, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return route.Err }))
+		// without a response to its preflight, a page cannot read the error
+		if cors, _ := route.Match.JSONErrors(); cors != nil {
+			return h.app.Policies().chains.ServeCORS(
+				cors, w, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return route.Err }),
+			)
 		}
 		return route.Err
 	}
@@ -146,14 +157,16 @@ func (h *Gateway) run(route *routing, w http.ResponseWriter, r *http.Request) er
 	if !match.HasSteps() {
 		return gw.Serve(w, r, match, client, &route.state.Trace, h.app.Proxy())
 	}
-	return h.app.Policies().Serve(match, w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
-		state := request.StateOf(r) // r may be a detached copy
-		match, err := state.Detour(r.Context(), gw.Via, match)
-		if err != nil {
-			return err
-		}
-		return gw.Serve(w, r, match, client, &state.Trace, h.app.Proxy())
-	}))
+	return h.app.Policies().Serve(
+		match, w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
+			state := request.StateOf(r) // r may be a detached copy
+			match, err := state.Detour(r.Context(), gw.Via, match)
+			if err != nil {
+				return err
+			}
+			return gw.Serve(w, r, match, client, &state.Trace, h.app.Proxy())
+		}),
+	)
 }
 
 // writeProblem responds to an error if a policy writes the errors of the route or the namespace has errors: json, and
@@ -166,9 +179,12 @@ func (h *Gateway) writeProblem(route *routing, w *request.Writer, r *http.Reques
 		return false
 	}
 	request.SetErrorHeaders(w.Header(), err, h.debug)
-	if cors != nil && route.Err == nil && r.Method != http.MethodOptions && !request.HasCORS(w.Header()) { // the chain has ended before its cors step
+	// the chain has ended before its cors step
+	if cors != nil && route.Err == nil && r.Method != http.MethodOptions && !request.HasCORS(w.Header()) {
 		// The step sets its headers and returns the nil of this handler.
-		_ = h.app.Policies().chains.ServeCORS(cors, w, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return nil }))
+		_ = h.app.Policies().chains.ServeCORS(
+			cors, w, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return nil }),
+		)
 	}
 	if formatted {
 		extra.WriteFormatted(w, r, err)
@@ -195,7 +211,9 @@ func (h *Gateway) record(route *routing, r *http.Request, out *request.Writer, e
 	if !failed && !state.State.Watched {
 		return
 	}
-	event := tail.Event{Time: route.began, Took: took, Host: route.host, Status: status, Namespace: route.Match.Namespace()}
+	event := tail.Event{
+		Time: route.began, Took: took, Host: route.host, Status: status, Namespace: route.Match.Namespace(),
+	}
 	query := state.Describe(&event, r, err)
 	if failed {
 		reason := event.Reason
@@ -203,7 +221,8 @@ func (h *Gateway) record(route *routing, r *http.Request, out *request.Writer, e
 		gw.Traffic.Failed(&event)
 		event.Reason = reason
 	}
-	if gw.Tail.Watched() { // checked after Failed: whoever starts to watch meanwhile gets the failure in one of the two ways
+	// checked after Failed: whoever starts to watch meanwhile gets the failure in one of the two ways
+	if gw.Tail.Watched() {
 		gw.Tail.Add(event)
 	}
 }

@@ -24,9 +24,9 @@ func init() { caddy.RegisterModule(new(Upstreams)) }
 // changes to the service apply immediately.
 //
 // Only the addresses are used: the reverse proxy does its own load balancing, health checks and retries. A service
-// that needs more (TLS, h2c, a path, timeouts, credentials, a `proxy` object) is rejected unless the reverse proxy configures a
-// transport; the `dgate` directive supports such services fully. As with that directive, Caddy's admin endpoint is
-// rejected as an upstream.
+// that needs more (TLS, h2c, a path, timeouts, credentials, a `proxy` object) is rejected unless the reverse proxy
+// configures a transport; the `dgate` directive supports such services fully. As with that directive, Caddy's admin
+// endpoint is rejected as an upstream.
 type Upstreams struct {
 	// The name of the service. If it does not exist, requests get 503.
 	Service string `json:"service"`
@@ -41,7 +41,9 @@ type Upstreams struct {
 
 // CaddyModule implements [caddy.Module].
 func (*Upstreams) CaddyModule() caddy.ModuleInfo {
-	return caddy.ModuleInfo{ID: "http.reverse_proxy.upstreams.dgate", New: func() caddy.Module { return new(Upstreams) }}
+	return caddy.ModuleInfo{
+		ID: "http.reverse_proxy.upstreams.dgate", New: func() caddy.Module { return new(Upstreams) },
+	}
 }
 
 // UnmarshalCaddyfile sets up the upstreams from Caddyfile tokens. Syntax:
@@ -139,7 +141,10 @@ func (u *Upstreams) dials(ctx context.Context) ([]string, error) {
 	}
 	dials, unsupported := service.Dials(ctx)
 	if unsupported != nil && !u.hasTransport {
-		err = fmt.Errorf("%w, but dynamic upstreams provide only addresses: give the reverse_proxy a transport, or use the dgate directive", unsupported)
+		err = fmt.Errorf(
+			"%w, but dynamic upstreams provide only addresses: give the reverse_proxy a transport, or use the dgate directive",
+			unsupported,
+		)
 	}
 	return dials, err
 }

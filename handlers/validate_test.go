@@ -21,26 +21,51 @@ func TestValidate(t *testing.T) {
 		status                      int
 		want                        string
 	}{
-		"right":           {"POST", "/?page=2&dry=true&tag=1&tag=2&q=7", `{"item": "a", "count": 2}`, "", 200, ""},
-		"one of a list":   {"POST", "/?tag=1", `{"item": "a"}`, "", 200, ""},
-		"charset":         {"POST", "/", `{"item": "a"}`, "application/merge-patch+json; charset=utf-8", 200, ""},
-		"no body, GET":    {"GET", "/", "", "", 200, ""},
-		"no body":         {"POST", "/", "", "", 400, `{"field":"body","problem":"is required"}`},
-		"no JSON":         {"POST", "/", `{"item": `, "", 400, `{"field":"body","problem":"must be JSON`},
-		"member missing":  {"POST", "/", `{"count": 0}`, "", 400, `{"field":"body.count","problem":"must be`},
-		"page":            {"POST", "/?page=two", `{"item": "a"}`, "", 400, `{"field":"query.page","problem":"must be`},
-		"twice":           {"POST", "/?page=1&page=2", `{"item": "a"}`, "", 400, `{"field":"query.page","problem":"must be`},
-		"unknown":         {"POST", "/?pgae=1", `{"item": "a"}`, "", 400, `"field":"query`},
-		"no query":        {"POST", "/?a;b", `{"item": "a"}`, "", 400, `{"field":"query","problem":"must be a valid query"}`},
-		"twice, body":     {"POST", "/", `{"item": "a", "more": [0, {"b": 1, "c": {}, "\u0062": 2}]}`, "", 400, `{"field":"body","problem":"must not have \"b\" twice in an object"}`},
-		"not twice":       {"POST", "/", `{"item": "a", "more": [{"item": 1}, {"item": 2}], "Item": []}`, "", 200, ""},
-		"not UTF-8":       {"POST", "/", "{\"item\": \"\xff\"}", "", 400, `{"field":"body","problem":"must be valid UTF-8"}`},
-		"mark of UTF-8":   {"POST", "/", "\ufeff{\"item\": \"a\"}", "", 400, `{"field":"body","problem":"must be JSON`},
-		"more after it":   {"POST", "/", `{"item": "a"} {"item": 1}`, "", 400, `{"field":"body","problem":"must be JSON`},
-		"comment":         {"POST", "/", `{"item": "a" /* "item": 1 */}`, "", 400, `{"field":"body","problem":"must be JSON`},
-		"other charset":   {"POST", "/", `{"item": "a"}`, "application/json; charset=utf-7", 415, `{"field":"headers.content-type","problem":"must be application/json`},
-		"query not UTF-8": {"POST", "/?q=%ff", `{"item": "a"}`, "", 400, `{"field":"query","problem":"must be valid UTF-8"}`},
-		"too large":       {"POST", "/", `{"item": "` + strings.Repeat("a", 110) + `"}`, "", 413, `{"field":"body","problem":"must have at most 110 bytes"}],"status":413`},
+		"right":          {"POST", "/?page=2&dry=true&tag=1&tag=2&q=7", `{"item": "a", "count": 2}`, "", 200, ""},
+		"one of a list":  {"POST", "/?tag=1", `{"item": "a"}`, "", 200, ""},
+		"charset":        {"POST", "/", `{"item": "a"}`, "application/merge-patch+json; charset=utf-8", 200, ""},
+		"no body, GET":   {"GET", "/", "", "", 200, ""},
+		"no body":        {"POST", "/", "", "", 400, `{"field":"body","problem":"is required"}`},
+		"no JSON":        {"POST", "/", `{"item": `, "", 400, `{"field":"body","problem":"must be JSON`},
+		"member missing": {"POST", "/", `{"count": 0}`, "", 400, `{"field":"body.count","problem":"must be`},
+		"page":           {"POST", "/?page=two", `{"item": "a"}`, "", 400, `{"field":"query.page","problem":"must be`},
+		"twice": {
+			"POST", "/?page=1&page=2", `{"item": "a"}`, "", 400, `{"field":"query.page","problem":"must be`,
+		},
+		"unknown": {"POST", "/?pgae=1", `{"item": "a"}`, "", 400, `"field":"query`},
+		"no query": {
+			"POST", "/?a;b", `{"item": "a"}`, "", 400, `{"field":"query","problem":"must be a valid query"}`,
+		},
+		"twice, body": {
+			"POST", "/", `{"item": "a", "more": [0, {"b": 1, "c": {}, "\u0062": 2}]}`, "", 400,
+			`{"field":"body","problem":"must not have \"b\" twice in an object"}`,
+		},
+		"not twice": {"POST", "/", `{"item": "a", "more": [{"item": 1}, {"item": 2}], "Item": []}`, "", 200, ""},
+		"not UTF-8": {
+			"POST", "/", "{\"item\": \"\xff\"}", "", 400, `{"field":"body","problem":"must be valid UTF-8"}`,
+		},
+		"mark of UTF-8": {"POST", "/", "\ufeff{\"item\": \"a\"}", "", 400, `{"field":"body","problem":"must be JSON`},
+		"more after it": {
+			"POST", "/", `{"item": "a"} {"item": 1}`, "", 400, `{"field":"body","problem":"must be JSON`,
+		},
+		"comment": {
+			"POST", "/", `{"item": "a" /* "item": 1 */}`, "", 400, `{"field":"body","problem":"must be JSON`,
+		},
+		"other charset": {
+			"POST", "/", `{"item": "a"}`, "application/json; charset=utf-7", 415,
+			`{"field":"headers.content-type","problem":"must be application/json`,
+		},
+		"query not UTF-8": {
+			"POST", "/?q=%ff", `{"item": "a"}`, "", 400, `{"field":"query","problem":"must be valid UTF-8"}`,
+		},
+		"too large": {
+			"POST",
+			"/",
+			`{"item": "` + strings.Repeat("a", 110) + `"}`,
+			"",
+			413,
+			`{"field":"body","problem":"must have at most 110 bytes"}],"status":413`,
+		},
 		"other than JSON": {"POST", "/", `item=a`, "application/x-www-form-urlencoded", 415, `"status":415`},
 	}
 	for name, tt := range tests {
@@ -57,8 +82,11 @@ func TestValidate(t *testing.T) {
 			}
 		})
 	}
-	w := through(t, httptest.NewRequest("GET", "/", nil), "", resource.Step{Policy: "validate", Options: json.RawMessage(options)})
-	if w.Code != 400 || w.Header().Get("Content-Type") != "application/problem+json" || !strings.Contains(w.Body.String(), `"field":"headers`) {
+	w := through(t, httptest.NewRequest("GET", "/", nil), "", resource.Step{
+		Policy: "validate", Options: json.RawMessage(options),
+	})
+	if w.Code != 400 || w.Header().Get("Content-Type") != "application/problem+json" ||
+		!strings.Contains(w.Body.String(), `"field":"headers`) {
 		t.Errorf("without a header that is required: %d, %s", w.Code, w.Body)
 	}
 }

@@ -135,7 +135,8 @@ func (a *autopilot) look(ctx context.Context, servers []raft.Server, records map
 		id := string(server.ID)
 		known := a.contacts.of(id)
 		c := candidate{
-			id: id, voter: server.Suffrage == raft.Voter, edge: records[id].Role == Edge, level: known.said.Level, reach: notAsked,
+			id: id, voter: server.Suffrage == raft.Voter, edge: records[id].Role == Edge, level: known.said.Level,
+			reach:   notAsked,
 			storage: known.said.Storage, apart: apart(problems[id], known.calledFrom(), a.whereIs(server)),
 			dialled: now.Sub(known.called) < pulseValidity,
 		}
@@ -202,7 +203,9 @@ func (a *autopilot) promote(ctx context.Context, candidates []candidate) error {
 	return nil
 }
 
-var errVoteNeeded = errors.New("it has the role edge, but remains a voter until the other voters have a quorum without it")
+var errVoteNeeded = errors.New(
+	"it has the role edge, but remains a voter until the other voters have a quorum without it",
+)
 
 // demote makes server id a non-voter. It is used for voters that are configured never to vote (Cluster.Edge). If id is
 // this leader, demote transfers leadership instead, and the next leader performs the demotion.

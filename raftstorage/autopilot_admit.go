@@ -22,13 +22,20 @@ func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, in nodeIn
 	case !a.leads() || cluster != a.boundTo():
 		return nil, notLeader()
 	case from.ServerID != in.ID:
-		return nil, resource.Errorf(resource.Unauthorized, "server %s sent a request on behalf of server %s", from.ServerID, in.ID)
+		return nil, resource.Errorf(
+			resource.Unauthorized, "server %s sent a request on behalf of server %s", from.ServerID, in.ID,
+		)
 	case cluster == "" || in.Cluster != cluster:
-		return nil, resource.Errorf(resource.Conflict, "this is cluster %s, but server %s wants to join cluster %s", cluster, in.ID, in.Cluster)
+		return nil, resource.Errorf(
+			resource.Conflict, "this is cluster %s, but server %s wants to join cluster %s", cluster, in.ID, in.Cluster,
+		)
 	case a.strayReason() != "":
 		return nil, resource.Errorf(resource.Conflict, "server %s has started a second cluster: see its status", a.id())
 	case in.Level < a.usedLevel():
-		return nil, resource.Errorf(resource.Conflict, "server %s supports feature level %d and cluster %s uses level %d: upgrade it", in.ID, in.Level, cluster, a.usedLevel())
+		return nil, resource.Errorf(
+			resource.Conflict, "server %s supports feature level %d and cluster %s uses level %d: upgrade it", in.ID,
+			in.Level, cluster, a.usedLevel(),
+		)
 	}
 	if err := checkAdvertised(in.Address); err != nil {
 		return nil, err
@@ -46,7 +53,9 @@ func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, in nodeIn
 
 func checkAdvertised(address string) error {
 	if _, _, err := splitAddress(address); err != nil {
-		return resource.Errorf(resource.BadRequest, "the address %q of the server cannot be reached: %v (option advertise)", address, err)
+		return resource.Errorf(
+			resource.BadRequest, "the address %q of the server cannot be reached: %v (option advertise)", address, err,
+		)
 	}
 	return nil
 }
@@ -68,21 +77,35 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 			continue
 		}
 		if other.ID == a.id() {
-			return resource.Errorf(resource.Conflict, "server %s advertises the address %s of server %s: set advertise", joiner.ID, joiner.Address, other.ID)
+			return resource.Errorf(
+				resource.Conflict, "server %s advertises the address %s of server %s: set advertise", joiner.ID,
+				joiner.Address, other.ID,
+			)
 		}
 		switch g, err := a.ask(ctx, joiner.Address); {
 		case err != nil:
-			return resource.Errorf(resource.Conflict, "server %s advertises the address %s of server %s, which does not respond there: remove that "+
-				"one first if it is gone (dgate-cli cluster remove %s), or set advertise", joiner.ID, joiner.Address, other.ID, other.ID)
+			return resource.Errorf(
+				resource.Conflict,
+				"server %s advertises the address %s of server %s, which does not respond there: remove that "+
+					"one first if it is gone (dgate-cli cluster remove %s), or set advertise", joiner.ID,
+				joiner.Address,
+				other.ID, other.ID,
+			)
 		case g.ID != joiner.ID:
-			return resource.Errorf(resource.Conflict, "server %s advertises the address %s, where server %s responds: set advertise", joiner.ID, joiner.Address, g.ID)
+			return resource.Errorf(
+				resource.Conflict, "server %s advertises the address %s, where server %s responds: set advertise",
+				joiner.ID, joiner.Address, g.ID,
+			)
 		case a.whereIs(other) != joiner.Address: // other has moved, but raft still lists its old address
 			if err := a.moveServer(string(other.ID), a.whereIs(other)); err != nil {
 				return err
 			}
 			continue
 		}
-		a.log().Warn("a server was replaced by another one at its address", zap.String("gone", string(other.ID)), zap.String("new", joiner.ID), zap.String("address", joiner.Address))
+		a.log().Warn(
+			"a server was replaced by another one at its address", zap.String("gone", string(other.ID)),
+			zap.String("new", joiner.ID), zap.String("address", joiner.Address),
+		)
 		if err := a.expel(ctx, string(other.ID)); err != nil {
 			return err
 		}
@@ -91,10 +114,15 @@ func (a *autopilot) admit(ctx context.Context, joiner nodeInfo) error {
 	if m == nil {
 		return notLeader()
 	}
-	if err := m.result(m.raft.AddNonvoter(raft.ServerID(joiner.ID), raft.ServerAddress(joiner.Address), 0, a.timing.change)); err != nil {
+	if err := m.result(m.raft.AddNonvoter(
+		raft.ServerID(joiner.ID), raft.ServerAddress(joiner.Address), 0, a.timing.change,
+	)); err != nil {
 		return changeError("add server "+joiner.ID, err)
 	}
-	a.log().Info("server joined the cluster", zap.String("server", joiner.ID), zap.String("name", joiner.Name), zap.String("address", joiner.Address))
+	a.log().Info(
+		"server joined the cluster", zap.String("server", joiner.ID), zap.String("name", joiner.Name),
+		zap.String("address", joiner.Address),
+	)
 	return nil
 }
 
@@ -119,7 +147,9 @@ func (a *autopilot) forget(ctx context.Context, id string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.timing.change)
 	defer cancel()
-	_, err = a.propose(ctx, state.Command{Ops: []state.Op{state.Delete(memberKey(id), state.Condition{Mode: state.AtVersion, Version: versions[id]})}})
+	_, err = a.propose(ctx, state.Command{
+		Ops: []state.Op{state.Delete(memberKey(id), state.Condition{Mode: state.AtVersion, Version: versions[id]})},
+	})
 	if resource.CodeOf(err) == resource.PreconditionFailed {
 		return nil // the record changed concurrently; the next reconciliation pass retries
 	}
@@ -131,7 +161,9 @@ func (a *autopilot) forget(ctx context.Context, id string) error {
 func changeError(what string, err error) error {
 	code := resource.OutcomeUnknown
 	if neverApplied(err) {
-		return &resource.Error{Code: resource.NoLeader, Message: errNotLeader.Error(), Err: errors.Join(errNotLeader, err)}
+		return &resource.Error{
+			Code: resource.NoLeader, Message: errNotLeader.Error(), Err: errors.Join(errNotLeader, err),
+		}
 	}
 	return &resource.Error{Code: code, Message: what + ": " + err.Error(), Err: err}
 }

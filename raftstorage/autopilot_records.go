@@ -46,8 +46,10 @@ func (a *autopilot) upsert(ctx context.Context, g nodeInfo) (replaced string, er
 	case slices.Contains(record.Before, g.Nonce):
 		return copied(g.ID), nil
 	case known && record.Nonce != g.Nonce && g.Last < before:
-		return fmt.Sprintf("the data directory is older than what server %s has confirmed (its log ends at %d, and %d was applied): "+
-			"delete it, so that this node joins as a new server", g.ID, g.Last, before), nil
+		return fmt.Sprintf(
+			"the data directory is older than what server %s has confirmed (its log ends at %d, and %d was applied): "+
+				"delete it, so that this node joins as a new server", g.ID, g.Last, before,
+		), nil
 	}
 	a.contacts.pulse(g)
 	next := recordOf(g, record)
@@ -65,7 +67,15 @@ func (a *autopilot) upsert(ctx context.Context, g nodeInfo) (replaced string, er
 // recordOf builds a server's member record from its status report g and its previous record. If the server has
 // restarted, the nonce that identified its previous process is appended to the Before list.
 func recordOf(g nodeInfo, before memberRecord) memberRecord {
-	next := memberRecord{Name: g.Name, Address: g.Address, Role: Voter, Version: g.Version, Level: g.Level, Nonce: g.Nonce, Before: before.Before}
+	next := memberRecord{
+		Name:    g.Name,
+		Address: g.Address,
+		Role:    Voter,
+		Version: g.Version,
+		Level:   g.Level,
+		Nonce:   g.Nonce,
+		Before:  before.Before,
+	}
 	if g.Edge {
 		next.Role = Edge
 	}
@@ -79,7 +89,8 @@ func recordOf(g nodeInfo, before memberRecord) memberRecord {
 // copied returns the error message for a process whose server ID was taken over. That happens when a second process
 // starts on a copy of the data directory.
 func copied(id string) string {
-	return "another process with a copy of this data directory is server " + id + " now: delete the data directory of this one"
+	return "another process with a copy of this data directory is server " + id +
+		" now: delete the data directory of this one"
 }
 
 func sameRecord(a, b memberRecord) bool {
@@ -117,7 +128,9 @@ func (a *autopilot) moveServer(id, address string) error {
 		now = a.advertised()
 	}
 	if now == address || now == "" {
-		return resource.Errorf(resource.Conflict, "server %s advertises the address %s of server %s", id, address, other.ID)
+		return resource.Errorf(
+			resource.Conflict, "server %s advertises the address %s of server %s", id, address, other.ID,
+		)
 	}
 	if err := a.writeAddress(other, string(other.ID)+placeholder); err != nil {
 		return err

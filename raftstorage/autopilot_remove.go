@@ -54,7 +54,9 @@ func (a *autopilot) mayRemove(ctx context.Context, servers []raft.Server, server
 	}
 	voters := votersOf(servers)
 	if len(voters) == 1 {
-		return resource.Errorf(resource.Conflict, "server %s is the only voter: add another before removing it", server.ID)
+		return resource.Errorf(
+			resource.Conflict, "server %s is the only voter: add another before removing it", server.ID,
+		)
 	}
 	if force {
 		return nil
@@ -72,8 +74,12 @@ func (a *autopilot) mayRemove(ctx context.Context, servers []raft.Server, server
 		}
 	}
 	if remaining := len(voters) - 1; healthy < quorum(remaining) {
-		return resource.Errorf(resource.Conflict, "without server %s, %d of %d voters would be reachable and able to write (not %s), and quorum is %d: "+
-			"bring them back, remove one of them first, or use force", server.ID, healthy, remaining, strings.Join(faulty, ", "), quorum(remaining))
+		return resource.Errorf(
+			resource.Conflict,
+			"without server %s, %d of %d voters would be reachable and able to write (not %s), and quorum is %d: "+
+				"bring them back, remove one of them first, or use force", server.ID, healthy, remaining,
+			strings.Join(faulty, ", "), quorum(remaining),
+		)
 	}
 	return nil
 }
@@ -113,7 +119,9 @@ func (a *autopilot) handOver(ctx context.Context, to string) error {
 	select {
 	case err := <-done:
 		if err != nil {
-			return &resource.Error{Code: resource.Conflict, Message: "leadership transfer failed: " + err.Error(), Err: err}
+			return &resource.Error{
+				Code: resource.Conflict, Message: "leadership transfer failed: " + err.Error(), Err: err,
+			}
 		}
 		return nil
 	case <-time.After(a.timing.change):

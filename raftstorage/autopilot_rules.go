@@ -50,7 +50,8 @@ func (c candidate) healthProblem(level int, steady time.Duration) string {
 	case c.apart != "":
 		return c.apart
 	case c.storage != "":
-		return "it is not promoted while its storage is failing: " + strings.TrimPrefix(c.storage, "the storage of this node fails: ")
+		return "it is not promoted while its storage is failing: " +
+			strings.TrimPrefix(c.storage, "the storage of this node fails: ")
 	case c.contact == 0:
 		return "it does not follow the leader"
 	case !c.dialled:

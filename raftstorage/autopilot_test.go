@@ -15,17 +15,34 @@ func TestDeadServers(t *testing.T) {
 		servers []serverHealth
 		want    string
 	}{
-		"nobody":                      {servers: []serverHealth{alive("a"), alive("b"), alive("c"), spare}},
-		"a voter, and a spare":        {servers: []serverHealth{alive("a"), alive("b"), gone(25 * time.Hour), spare}, want: "gone"},
-		"not yet":                     {servers: []serverHealth{alive("a"), alive("b"), gone(23 * time.Hour), spare}},
-		"no spare":                    {servers: []serverHealth{alive("a"), alive("b"), gone(25 * time.Hour)}},
-		"the spare is an edge":        {servers: []serverHealth{alive("a"), alive("b"), gone(25 * time.Hour), {id: "e", edge: true, healthy: true}}},
-		"the spare is gone too":       {servers: []serverHealth{alive("a"), alive("b"), gone(25 * time.Hour), {id: "s", silent: day}}},
-		"too few remain":              {servers: []serverHealth{alive("a"), gone(25 * time.Hour), spare}},
-		"two of five":                 {servers: []serverHealth{alive("a"), alive("b"), alive("c"), gone(25 * time.Hour), gone(25 * time.Hour), spare}, want: "gone"},
-		"half of what remains is bad": {servers: []serverHealth{alive("a"), alive("b"), gone(0), gone(0), gone(25 * time.Hour), spare}},
-		"an edge":                     {servers: []serverHealth{alive("a"), {id: "e", edge: true, silent: 73 * time.Hour}}, want: "e"},
-		"an edge, not yet":            {servers: []serverHealth{alive("a"), {id: "e", edge: true, silent: 71 * time.Hour}}},
+		"nobody": {servers: []serverHealth{alive("a"), alive("b"), alive("c"), spare}},
+		"a voter, and a spare": {
+			servers: []serverHealth{alive("a"), alive("b"), gone(25 * time.Hour), spare}, want: "gone",
+		},
+		"not yet":  {servers: []serverHealth{alive("a"), alive("b"), gone(23 * time.Hour), spare}},
+		"no spare": {servers: []serverHealth{alive("a"), alive("b"), gone(25 * time.Hour)}},
+		"the spare is an edge": {
+			servers: []serverHealth{alive("a"), alive("b"), gone(25 * time.Hour), {id: "e", edge: true, healthy: true}},
+		},
+		"the spare is gone too": {
+			servers: []serverHealth{alive("a"), alive("b"), gone(25 * time.Hour), {id: "s", silent: day}},
+		},
+		"too few remain": {servers: []serverHealth{alive("a"), gone(25 * time.Hour), spare}},
+		"two of five": {
+			servers: []serverHealth{
+				alive("a"), alive("b"), alive("c"), gone(25 * time.Hour), gone(25 * time.Hour), spare,
+			},
+			want: "gone",
+		},
+		"half of what remains is bad": {
+			servers: []serverHealth{alive("a"), alive("b"), gone(0), gone(0), gone(25 * time.Hour), spare},
+		},
+		"an edge": {
+			servers: []serverHealth{alive("a"), {id: "e", edge: true, silent: 73 * time.Hour}}, want: "e",
+		},
+		"an edge, not yet": {
+			servers: []serverHealth{alive("a"), {id: "e", edge: true, silent: 71 * time.Hour}},
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

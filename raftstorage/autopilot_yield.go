@@ -39,7 +39,10 @@ func (a *autopilot) yieldIfUnreachable(ctx context.Context) {
 		if best.ID == a.id() || ctx.Err() != nil {
 			continue
 		}
-		a.log().Warn("other nodes cannot connect to this leader; transferring leadership. Check its cluster port and advertise address", a.named(best.ID, a.whereIs(best))...)
+		a.log().Warn(
+			"other nodes cannot connect to this leader; transferring leadership. Check its cluster port and advertise address",
+			a.named(best.ID, a.whereIs(best))...,
+		)
 		if err := a.handOver(ctx, string(best.ID)); err != nil {
 			a.log().Warn("failed to transfer leadership; retrying", zap.Error(err))
 		}
@@ -50,7 +53,8 @@ func (a *autopilot) yieldIfUnreachable(ctx context.Context) {
 // (pulses) have stopped arriving. That suggests that the server cannot connect to this leader.
 func (a *autopilot) followsWithoutPulse(server raft.Server) bool {
 	c := a.contacts.of(string(server.ID))
-	return server.ID != a.id() && !c.follows.IsZero() && min(time.Since(c.follows), time.Since(c.called)) > missedPulses*a.timing.pulse
+	return server.ID != a.id() && !c.follows.IsZero() &&
+		min(time.Since(c.follows), time.Since(c.called)) > missedPulses*a.timing.pulse
 }
 
 // bestConnected returns the voter with the most working two-way connections. Only voters that are connected to a quorum
@@ -71,7 +75,8 @@ func (a *autopilot) bestConnected(ctx context.Context, servers []raft.Server) ra
 	best, voters := raft.Server{ID: a.id()}, votersOf(servers)
 	for _, voter := range voters {
 		c := count(voter.ID)
-		if c.voters >= quorum(len(voters)) && c.exceeds(count(best.ID)) && a.contacts.of(string(voter.ID)).said.Storage == "" {
+		if c.voters >= quorum(len(voters)) && c.exceeds(count(best.ID)) &&
+			a.contacts.of(string(voter.ID)).said.Storage == "" {
 			best = voter
 		}
 	}

@@ -40,7 +40,8 @@ func TestRestoreInACluster(t *testing.T) {
 			for j := 0; ctx.Err() == nil; j++ {
 				_, err := c.nodes[lead].Propose(ctx, service(fmt.Sprintf("w%d-%d", i, j), "http://a"))
 				code := resource.CodeOf(err)
-				if err != nil && ctx.Err() == nil && code != resource.NoLeader && code != resource.OutcomeUnknown { // the machine is busy
+				// the machine is busy
+				if err != nil && ctx.Err() == nil && code != resource.NoLeader && code != resource.OutcomeUnknown {
 					t.Errorf("write: %v", err)
 				}
 			}

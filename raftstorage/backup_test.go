@@ -57,7 +57,10 @@ func big(t testing.TB, name string, size int) state.Op {
 	t.Helper()
 	code := make([]byte, size)
 	rand.Read(code) //nolint:errcheck // never fails, by contract
-	op, err := state.Put(&resource.Module{Name: name, Namespace: "default", Payload: []byte(base64.StdEncoding.EncodeToString(code))}, state.Condition{})
+	op, err := state.Put(
+		&resource.Module{Name: name, Namespace: "default", Payload: []byte(base64.StdEncoding.EncodeToString(code))},
+		state.Condition{},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +79,11 @@ func TestBackupAndRestore(t *testing.T) {
 	write(t, n, service("a", "http://a"), service("b", "http://b"), big(t, "m", 900<<10))
 	want := contents(t, n)
 	data := backup(t, n)
-	write(t, n, service("a", "http://changed"), state.Delete(resource.Key{Kind: "service", Namespace: "default", Name: "b"}, state.Condition{}), service("c", "http://c"))
+	write(
+		t, n, service("a", "http://changed"),
+		state.Delete(resource.Key{Kind: "service", Namespace: "default", Name: "b"}, state.Condition{}),
+		service("c", "http://c"),
+	)
 	before := n.Status()
 	if err := n.Restore(t.Context(), bytes.NewReader(data)); err != nil {
 		t.Fatal(err)
@@ -128,14 +135,23 @@ func TestRestoreRefusals(t *testing.T) {
 		code resource.Code
 		text string
 	}{
-		"nothing":        {strings.NewReader(""), resource.ValidationFailed, "is empty"},
-		"something else": {strings.NewReader("hello, this is no backup"), resource.ValidationFailed, "neither a snapshot nor a backup"},
-		"cut off":        {bytes.NewReader(data[:len(data)-1]), resource.ValidationFailed, "it is damaged or truncated"},
-		"damaged":        {bytes.NewReader(flipped), resource.ValidationFailed, "nothing was restored"},
-		"encrypted":      {strings.NewReader("age-encryption.org/v1\n-> X25519 x"), resource.ValidationFailed, "--identity"},
-		"broken off":     {io.MultiReader(bytes.NewReader(data[:50]), errReader{}), resource.Internal, "the line broke"},
+		"nothing": {strings.NewReader(""), resource.ValidationFailed, "is empty"},
+		"something else": {
+			strings.NewReader("hello, this is no backup"), resource.ValidationFailed, "neither a snapshot nor a backup",
+		},
+		"cut off": {
+			bytes.NewReader(data[:len(data)-1]), resource.ValidationFailed, "it is damaged or truncated",
+		},
+		"damaged": {bytes.NewReader(flipped), resource.ValidationFailed, "nothing was restored"},
+		"encrypted": {
+			strings.NewReader("age-encryption.org/v1\n-> X25519 x"), resource.ValidationFailed, "--identity",
+		},
+		"broken off": {
+			io.MultiReader(bytes.NewReader(data[:50]), errReader{}), resource.Internal, "the line broke",
+		},
 	} {
-		if err := n.Restore(t.Context(), tt.in); resource.CodeOf(err) != tt.code || !strings.Contains(err.Error(), tt.text) {
+		if err := n.Restore(t.Context(), tt.in); resource.CodeOf(err) != tt.code ||
+			!strings.Contains(err.Error(), tt.text) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -56,7 +56,8 @@ func (s *store) serveBarrier(ctx context.Context, _ peer.Identity, _ *http.Reque
 		return nil, notLeader()
 	}
 	index, err := m.readIndex(ctx)
-	if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipLost) || errors.Is(err, raft.ErrRaftShutdown) {
+	if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipLost) ||
+		errors.Is(err, raft.ErrRaftShutdown) {
 		return nil, notLeader()
 	}
 	return agreed{Index: index}, err

@@ -39,7 +39,9 @@ func TestServiceHereRouteThere(t *testing.T) {
 		s.Name, s.Namespace, s.URLs = name, "default", []string{"http://a"}
 		step(func() error { _, err := leader.Put(t.Context(), s, state.Condition{}); return err })
 		r := resource.MustKind("route").New().(*resource.Route)
-		r.Name, r.Namespace, r.Paths, r.Methods, r.Service = name, "default", []string{"/" + name}, []string{"GET"}, name
+		r.Name, r.Namespace, r.Paths, r.Methods, r.Service = name, "default", []string{
+			"/" + name,
+		}, []string{"GET"}, name
 		step(func() error { _, err := follower.Put(t.Context(), r, state.Condition{}); return err })
 		step(func() error { _, err := leader.Delete(t.Context(), r.Key(), state.Condition{}); return err })
 		step(func() error { _, err := follower.Delete(t.Context(), s.Key(), state.Condition{}); return err })

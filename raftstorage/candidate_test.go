@@ -41,7 +41,8 @@ func TestCandidateHasNoLeader(t *testing.T) {
 	l, f := c.leads(), c.follower()
 	id, address := c.nodes[f].Status().ID, c.address(f)
 	disks[f].armed.Store(true)
-	c.eventually("be given the leadership", func() bool { // raft gives up if the server lags, and may have another leader then
+	// raft gives up if the server lags, and may have another leader then
+	c.eventually("be given the leadership", func() bool {
 		l = c.leads()
 		over := make(chan struct{})
 		given := c.raft(l).LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(address))

@@ -96,7 +96,10 @@ func (d *data) complete() {
 		err = atomicfile.SyncDir(d.cfg.Dir)
 	}
 	if err != nil {
-		d.log().Warn("failed to record that this node has caught up; after a restart, it will need a leader before it serves requests", zap.Error(err))
+		d.log().Warn(
+			"failed to record that this node has caught up; after a restart, it will need a leader before it serves requests",
+			zap.Error(err),
+		)
 	}
 	d.completed.Store(d.db.Applied())
 	d.partial.Store(false)

@@ -87,15 +87,23 @@ func (c *Cluster) check() error {
 	}
 	switch {
 	case c.private() && !isLoopback(host):
-		return fmt.Errorf("cluster: listen %s can be reached from outside, but peers cannot be authenticated: set secret (or tls), or listen on 127.0.0.1", c.Listen)
+		return fmt.Errorf(
+			"cluster: listen %s can be reached from outside, but peers cannot be authenticated: set secret (or tls), or listen on 127.0.0.1",
+			c.Listen,
+		)
 	case c.Edge && len(c.Join) == 0:
 		return errors.New("cluster: role edge needs join: an edge node cannot bootstrap a cluster")
 	case c.Expect != 0 && c.Expect != 1 && c.Expect != 3 && c.Expect != 5:
-		return fmt.Errorf("cluster: expect %d must be 1, 3 or 5: an even number of nodes can split into halves that both lack quorum", c.Expect)
+		return fmt.Errorf(
+			"cluster: expect %d must be 1, 3 or 5: an even number of nodes can split into halves that both lack quorum",
+			c.Expect,
+		)
 	case c.Expect > 1 && len(c.Join) == 0:
 		return fmt.Errorf("cluster: expect %d needs join with the addresses of all %d nodes", c.Expect, c.Expect)
 	case c.Edge && c.Expect != 0:
-		return errors.New("cluster: role edge and expect are mutually exclusive: an edge node cannot bootstrap a cluster")
+		return errors.New(
+			"cluster: role edge and expect are mutually exclusive: an edge node cannot bootstrap a cluster",
+		)
 	case c.private() && (len(c.Join) > 0 || c.Expect > 1):
 		return errors.New("cluster: join and expect need secret (or tls) to authenticate this node to its peers")
 	case strings.TrimSpace(c.Name) == "" || strings.ContainsAny(c.Name, ":/ \t\n"):

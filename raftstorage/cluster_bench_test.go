@@ -35,7 +35,9 @@ func BenchmarkCluster(b *testing.B) {
 								if k > int64(b.N) {
 									return
 								}
-								if _, err := n.Propose(context.Background(), service("s"+strconv.FormatInt(k%1000, 10), "http://a"+strconv.FormatInt(k, 10))); err != nil {
+								if _, err := n.Propose(context.Background(), service(
+									"s"+strconv.FormatInt(k%1000, 10), "http://a"+strconv.FormatInt(k, 10),
+								)); err != nil {
 									b.Error(err)
 									return
 								}

@@ -25,7 +25,8 @@ func TestForwarding(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				if len(o.Results) != 1 || !o.Results[0].Created || o.Results[0].Version != o.Index || o.Results[0].Key.Name != name {
+				if len(o.Results) != 1 || !o.Results[0].Created || o.Results[0].Version != o.Index ||
+					o.Results[0].Key.Name != name {
 					t.Errorf("outcome %+v", o)
 				}
 				if n.DB().Applied() < o.Index {
@@ -45,16 +46,25 @@ func TestForwardedRefusals(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
 	n := c.nodes[c.follower()]
-	_, err := n.Propose(t.Context(), state.Delete(resource.Key{Kind: "service", Namespace: "default", Name: "x"}, state.Condition{}))
-	if op := new(state.OpError); resource.CodeOf(err) != resource.NotFound || err.Error() != "service not found: x" || !errors.As(err, &op) || op.Key.Name != "x" {
+	_, err := n.Propose(t.Context(), state.Delete(
+		resource.Key{Kind: "service", Namespace: "default", Name: "x"}, state.Condition{},
+	))
+	if op := new(state.OpError); resource.CodeOf(err) != resource.NotFound || err.Error() != "service not found: x" ||
+		!errors.As(err, &op) || op.Key.Name != "x" {
 		t.Errorf("got %v", err)
 	}
-	route, err := state.Put(&resource.Route{Name: "r", Namespace: "default", Paths: []string{"/"}, Methods: []string{"GET"}, Service: "none"}, state.Condition{})
+	route, err := state.Put(
+		&resource.Route{
+			Name: "r", Namespace: "default", Paths: []string{"/"}, Methods: []string{"GET"}, Service: "none",
+		},
+		state.Condition{},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, err = n.Propose(t.Context(), route)
-	if fields := resource.FieldErrors(err); resource.CodeOf(err) != resource.ValidationFailed || len(fields) != 1 || fields[0].Field != "service" {
+	if fields := resource.FieldErrors(err); resource.CodeOf(err) != resource.ValidationFailed || len(fields) != 1 ||
+		fields[0].Field != "service" {
 		t.Errorf("got %v, fields %v", err, fields)
 	}
 }
@@ -216,7 +226,9 @@ func TestStepDown(t *testing.T) {
 		wg.Go(func() {
 			for j := 0; ctx.Err() == nil; j++ {
 				began := time.Now()
-				if _, err := c.nodes[(l+1)%3].Propose(context.Background(), service(numbered("s", i), "http://a"+strconv.Itoa(j))); err != nil {
+				if _, err := c.nodes[(l+1)%3].Propose(
+					context.Background(), service(numbered("s", i), "http://a"+strconv.Itoa(j)),
+				); err != nil {
 					t.Error(err)
 				}
 				mu.Lock()

@@ -198,15 +198,26 @@ func (c *Cluster) checkAdvertise() error {
 	}
 	host, _, err := splitAddress(c.Advertise)
 	if err != nil {
-		return fmt.Errorf("cluster: advertise %q must be the host, or host:port, where other nodes reach this one: %w", c.Advertise, err)
+		return fmt.Errorf(
+			"cluster: advertise %q must be the host, or host:port, where other nodes reach this one: %w",
+			c.Advertise,
+			err,
+		)
 	}
 	listen, _, err := net.SplitHostPort(c.Listen)
 	ip := net.ParseIP(host)
 	switch {
 	case ip != nil && ip.IsUnspecified():
-		return fmt.Errorf("cluster: advertise %s is not an address that other nodes can connect to: use one of this machine's", c.Advertise)
+		return fmt.Errorf(
+			"cluster: advertise %s is not an address that other nodes can connect to: use one of this machine's",
+			c.Advertise,
+		)
 	case isLoopback(host) && (err != nil || !isLoopback(listen)):
-		return fmt.Errorf("cluster: advertise %s is reachable from this machine only, but listen %s is not a loopback address: advertise an address that the other nodes can reach, or listen on loopback", c.Advertise, c.Listen)
+		return fmt.Errorf(
+			"cluster: advertise %s is reachable from this machine only, but listen %s is not a loopback address: advertise an address that the other nodes can reach, or listen on loopback",
+			c.Advertise,
+			c.Listen,
+		)
 	}
 	return nil
 }

@@ -52,7 +52,8 @@ func TestRaftIsRevived(t *testing.T) {
 	if err := n.store.restart(func() error { return nil }); err == nil {
 		t.Fatal("it was started")
 	}
-	if why := n.Status().Joining; !strings.Contains(why, "raft failed to restart and keeps retrying") || !strings.Contains(why, "the disk is gone") {
+	if why := n.Status().Joining; !strings.Contains(why, "raft failed to restart and keeps retrying") ||
+		!strings.Contains(why, "the disk is gone") {
 		t.Errorf("status says %q", why)
 	}
 	n.store.configuring.Lock()

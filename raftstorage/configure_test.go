@@ -30,7 +30,9 @@ func TestConfigure(t *testing.T) {
 	for i := range 4 {
 		wg.Go(func() {
 			for j := 0; ctx.Err() == nil; j++ {
-				if _, err := n.Propose(context.Background(), service(numbered("s"+strconv.Itoa(i), j), "http://a")); err != nil {
+				if _, err := n.Propose(
+					context.Background(), service(numbered("s"+strconv.Itoa(i), j), "http://a"),
+				); err != nil {
 					t.Error(err)
 					return
 				}
@@ -59,7 +61,8 @@ func TestConfigure(t *testing.T) {
 			}
 			break
 		}
-		if host, _, err := net.SplitHostPort(st.Address); err != nil || c.Advertise != "" && host != c.Advertise || st.Members != 1 {
+		if host, _, err := net.SplitHostPort(st.Address); err != nil || c.Advertise != "" && host != c.Advertise ||
+			st.Members != 1 {
 			t.Errorf("in a cluster: %+v", st)
 		}
 		err := until(t.Context(), func() bool {
@@ -85,19 +88,25 @@ func TestConfigureRefused(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	defer taken.Close()
-	n := start(t, quiet(Config{Dir: t.TempDir(), timing: brisk(), manual: true, Cluster: &Cluster{Listen: "127.0.0.1:0"}}))
+	n := start(
+		t, quiet(Config{Dir: t.TempDir(), timing: brisk(), manual: true, Cluster: &Cluster{Listen: "127.0.0.1:0"}}),
+	)
 	address := n.Status().Address
 	tests := map[string]struct {
 		c    Cluster
 		want string
 	}{
-		"port is taken":             {Cluster{Listen: taken.Addr().String(), Secret: peer.NewSecret()}, "address already in use"},
-		"open to all, no secret":    {Cluster{Listen: ":0"}, "set secret"},
-		"even number":               {Cluster{Expect: 2, Secret: peer.NewSecret()}, "must be 1, 3 or 5"},
-		"edge of nothing":           {Cluster{Edge: true, Secret: peer.NewSecret()}, "needs join"},
-		"join without secret":       {Cluster{Join: []string{"a:1"}}, "need secret"},
-		"not an address":            {Cluster{Listen: "nowhere"}, "must be host:port"},
-		"advertised to nobody else": {Cluster{Listen: "0.0.0.0:0", Secret: peer.NewSecret(), Advertise: "127.0.0.1"}, "127.0.0.1"},
+		"port is taken": {
+			Cluster{Listen: taken.Addr().String(), Secret: peer.NewSecret()}, "address already in use",
+		},
+		"open to all, no secret": {Cluster{Listen: ":0"}, "set secret"},
+		"even number":            {Cluster{Expect: 2, Secret: peer.NewSecret()}, "must be 1, 3 or 5"},
+		"edge of nothing":        {Cluster{Edge: true, Secret: peer.NewSecret()}, "needs join"},
+		"join without secret":    {Cluster{Join: []string{"a:1"}}, "need secret"},
+		"not an address":         {Cluster{Listen: "nowhere"}, "must be host:port"},
+		"advertised to nobody else": {
+			Cluster{Listen: "0.0.0.0:0", Secret: peer.NewSecret(), Advertise: "127.0.0.1"}, "127.0.0.1",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -115,7 +124,9 @@ func TestConfigureRefused(t *testing.T) {
 // TestOwnPortInTheWay widens the address that is listened on.
 func TestOwnPortInTheWay(t *testing.T) {
 	t.Parallel()
-	n := start(t, quiet(Config{Dir: t.TempDir(), timing: brisk(), manual: true, Cluster: &Cluster{Listen: "127.0.0.1:0"}}))
+	n := start(
+		t, quiet(Config{Dir: t.TempDir(), timing: brisk(), manual: true, Cluster: &Cluster{Listen: "127.0.0.1:0"}}),
+	)
 	address := n.Status().Address
 	must(t, n.Configure(&Cluster{Listen: address})) // as it is, but with its port
 	_, port, err := net.SplitHostPort(n.Status().Address)
@@ -139,7 +150,9 @@ func TestRotation(t *testing.T) {
 	for i, n := range c.nodes {
 		wg.Go(func() {
 			for j := 0; ctx.Err() == nil; j++ {
-				if _, err := n.Propose(context.Background(), service("s"+strconv.Itoa(i), "http://a"+strconv.Itoa(j))); err != nil {
+				if _, err := n.Propose(
+					context.Background(), service("s"+strconv.Itoa(i), "http://a"+strconv.Itoa(j)),
+				); err != nil {
 					t.Error(err)
 				}
 			}
@@ -172,7 +185,8 @@ func TestRotation(t *testing.T) {
 	// Who still has the old one is not let in.
 	c.secret = old
 	i := c.add()
-	if err := c.nodes[i].store.rpc.call(t.Context(), c.address(0), "barrier", nil, nil); err == nil || !strings.Contains(err.Error(), "secret") {
+	if err := c.nodes[i].store.rpc.call(t.Context(), c.address(0), "barrier", nil, nil); err == nil ||
+		!strings.Contains(err.Error(), "secret") {
 		t.Errorf("with the old secret: %v", err)
 	}
 }

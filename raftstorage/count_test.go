@@ -19,7 +19,9 @@ func TestCountOnAllNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	write(t, c.nodes[c.leads()], collection)
-	count, err := state.Put(&resource.Document{ID: "d", Collection: "c", Namespace: "default", Data: []byte(`{}`)}, state.Condition{})
+	count, err := state.Put(
+		&resource.Document{ID: "d", Collection: "c", Namespace: "default", Data: []byte(`{}`)}, state.Condition{},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,9 @@ var currentTerm = []byte("CurrentTerm")
 // bootstrap makes this node the only voter of a new cluster. Unlike raft.BootstrapCluster, it can complete a bootstrap
 // that was interrupted between writing the term and writing the first entry.
 func (d *data) bootstrap(address string) (raft.Configuration, error) {
-	alone := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: d.id(), Address: raft.ServerAddress(address)}}}
+	alone := raft.Configuration{
+		Servers: []raft.Server{{Suffrage: raft.Voter, ID: d.id(), Address: raft.ServerAddress(address)}},
+	}
 	return alone, d.bootstrapAs(alone.Servers)
 }
 
@@ -34,7 +36,9 @@ func (d *data) bootstrapAs(servers []raft.Server) error {
 		return fmt.Errorf("bootstrap: %w", err)
 	}
 	if term > 1 {
-		return fmt.Errorf("the log is empty, but this server has been in term %d: restore the data directory from a backup", term)
+		return fmt.Errorf(
+			"the log is empty, but this server has been in term %d: restore the data directory from a backup", term,
+		)
 	}
 	if err := d.retrying.SetUint64(currentTerm, 1); err != nil {
 		return fmt.Errorf("bootstrap: %w", err)
@@ -62,7 +66,9 @@ func (d *data) checkClusterID() error {
 		d.keptID.Store(&id)
 		return nil
 	case err == nil && kept != "" && kept != d.db.SealID() && d.pledge.Promises().Recovering != id:
-		return fmt.Errorf("the state is of cluster %s and the data directory of cluster %s: they do not belong together", id, kept)
+		return fmt.Errorf(
+			"the state is of cluster %s and the data directory of cluster %s: they do not belong together", id, kept,
+		)
 	case err != nil && !errors.Is(err, os.ErrNotExist):
 		return fmt.Errorf("data directory: %w", err)
 	}
@@ -103,7 +109,9 @@ func (d *data) writeClusterID() error {
 	if id == "" {
 		return nil
 	}
-	if err := errors.Join(atomicfile.Write(d.cfg.path(clusterIDFile), []byte(id+"\n"), true), atomicfile.Remove(d.cfg.path(joiningFile))); err != nil {
+	if err := errors.Join(
+		atomicfile.Write(d.cfg.path(clusterIDFile), []byte(id+"\n"), true), atomicfile.Remove(d.cfg.path(joiningFile)),
+	); err != nil {
 		return fmt.Errorf("data directory: %w", err)
 	}
 	return nil

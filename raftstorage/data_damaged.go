@@ -84,7 +84,12 @@ func (d *data) maySetAside(c *Cluster, err error) error {
 	}
 	before, listed := filepath.Glob(d.cfg.path(damagedDir + "*"))
 	if listed != nil || len(before) >= maxDamaged {
-		return fmt.Errorf("%w; %d directories %s* already exist: this server's files keep getting corrupted; check its disk and delete them", err, len(before), d.cfg.path(damagedDir))
+		return fmt.Errorf(
+			"%w; %d directories %s* already exist: this server's files keep getting corrupted; check its disk and delete them",
+			err,
+			len(before),
+			d.cfg.path(damagedDir),
+		)
 	}
 	return nil
 }
@@ -139,10 +144,15 @@ func setAside(cfg Config, now time.Time) (dir string, err error) {
 	if err != nil {
 		return dir, err
 	}
-	if err := bound.Change(func(v *form.Promises) error { *v = form.Promises{Joining: strings.TrimSpace(string(id))}; return nil }); err != nil {
+	if err := bound.Change(func(v *form.Promises) error {
+		*v = form.Promises{Joining: strings.TrimSpace(string(id))}
+		return nil
+	}); err != nil {
 		return dir, err
 	}
-	if err := move(append([]string{disk.LogFile, disk.SnapshotDir, disk.CommitFile, rebuildingFile}, state.FileNames()...)...); err != nil {
+	if err := move(append(
+		[]string{disk.LogFile, disk.SnapshotDir, disk.CommitFile, rebuildingFile}, state.FileNames()...,
+	)...); err != nil {
 		return dir, err
 	}
 	return dir, move(clusterIDFile)

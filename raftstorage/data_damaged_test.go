@@ -120,7 +120,11 @@ func TestDamageWithoutOthers(t *testing.T) {
 	}{
 		"alone":                       {nil, func(Config) {}, "is damaged and was left as it is"},
 		"others have never joined it": {[]string{nobody}, func(Config) {}, "is damaged and was left as it is"},
-		"no cluster is known":         {[]string{nobody}, func(cfg Config) { must(t, os.Remove(cfg.path(clusterIDFile))) }, "is damaged and was left as it is"},
+		"no cluster is known": {
+			[]string{nobody},
+			func(cfg Config) { must(t, os.Remove(cfg.path(clusterIDFile))) },
+			"is damaged and was left as it is",
+		},
 		"again and again": {[]string{nobody}, func(cfg Config) {
 			for _, name := range []string{"1", "2", "3"} {
 				must(t, os.Mkdir(cfg.path(damagedDir+name), 0o700))
@@ -164,7 +168,9 @@ func TestSettingAsideInterrupted(t *testing.T) {
 	must(t, err)
 	cluster := c.nodes[0].Status().ClusterID
 	must(t, os.Truncate(cfg.path(disk.LogFile), 9000))
-	moves := append(append([]string{serverIDFile, form.File, disk.LogFile, disk.SnapshotDir}, state.FileNames()...), clusterIDFile)
+	moves := append(
+		append([]string{serverIDFile, form.File, disk.LogFile, disk.SnapshotDir}, state.FileNames()...), clusterIDFile,
+	)
 	for done := range len(moves) {
 		dir := filepath.Join(t.TempDir(), "copy")
 		must(t, os.CopyFS(dir, os.DirFS(cfg.Dir)))
@@ -185,7 +191,10 @@ func TestSettingAsideInterrupted(t *testing.T) {
 			continue
 		}
 		if string(s.id())+"\n" == string(id) || s.pledge.Promises().Cluster() != cluster || s.db.Applied() != 0 {
-			t.Errorf("after %s: id %s, bound to %q, at %d", moves[done], s.id(), s.pledge.Promises().Cluster(), s.db.Applied())
+			t.Errorf(
+				"after %s: id %s, bound to %q, at %d", moves[done], s.id(), s.pledge.Promises().Cluster(),
+				s.db.Applied(),
+			)
 		}
 		must(t, s.closeFiles())
 	}

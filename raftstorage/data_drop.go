@@ -23,7 +23,9 @@ func (d *data) dropCluster(joining string) error {
 	}
 	if err := d.emptyState(); err != nil {
 		// The log is still complete, so cancel the drop and stay in the current cluster.
-		return errors.Join(err, d.pledge.Change(func(v *form.Promises) error { v.Dropping, v.Joining = false, ""; return nil }))
+		return errors.Join(
+			err, d.pledge.Change(func(v *form.Promises) error { v.Dropping, v.Joining = false, ""; return nil }),
+		)
 	}
 	return d.finishDrop() // if this fails, it is retried before raft next starts
 }
@@ -63,7 +65,9 @@ func (d *data) finishDrop() error {
 		if d.snaps, err = disk.OpenSnapshots(d.cfg.dir(), newLogger(d.cfg.Logger)); err != nil {
 			return err
 		}
-		if err := errors.Join(atomicfile.Remove(d.cfg.path(clusterIDFile)), atomicfile.Write(d.cfg.path(joiningFile), nil, true)); err != nil {
+		if err := errors.Join(
+			atomicfile.Remove(d.cfg.path(clusterIDFile)), atomicfile.Write(d.cfg.path(joiningFile), nil, true),
+		); err != nil {
 			return fmt.Errorf("data directory: %w", err)
 		}
 	} else {

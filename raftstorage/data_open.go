@@ -156,7 +156,9 @@ func (d *data) isFresh() (bool, error) {
 }
 
 func (d *data) logLost() error {
-	return disk.Damaged(fmt.Errorf("the log in %s is empty, but there is a state or a snapshot: restore %s from a backup", d.cfg.Dir, disk.LogFile))
+	return disk.Damaged(fmt.Errorf(
+		"the log in %s is empty, but there is a state or a snapshot: restore %s from a backup", d.cfg.Dir, disk.LogFile,
+	))
 }
 
 // begin prepares a new (fresh) data directory: it either bootstraps a one-node cluster or writes joiningFile. It must
@@ -197,7 +199,9 @@ func (d *data) restoreNewestSnapshot() error {
 		if state.NoSpace(err) {
 			return fmt.Errorf("no space to restore snapshot %s: %w", meta.ID, err)
 		}
-		d.log().Error("a snapshot cannot be used; trying the previous one", zap.String("snapshot", meta.ID), zap.Error(err))
+		d.log().Error(
+			"a snapshot cannot be used; trying the previous one", zap.String("snapshot", meta.ID), zap.Error(err),
+		)
 		d.snaps.Hide(meta.ID)
 		problems = append(problems, fmt.Errorf("snapshot %s: %w", meta.ID, err))
 	}
@@ -249,9 +253,17 @@ func (d *data) checkConsistency() error {
 	applied := d.db.Applied()
 	switch {
 	case last > 0 && first > snapshot+1:
-		return disk.Damaged(fmt.Errorf("the log begins at %d and the newest usable snapshot ends at %d: entries are missing; restore the data directory from a backup", first, snapshot))
+		return disk.Damaged(fmt.Errorf(
+			"the log begins at %d and the newest usable snapshot ends at %d: entries are missing; restore the data directory from a backup",
+			first,
+			snapshot,
+		))
 	case applied > max(last, snapshot):
-		return disk.Damaged(fmt.Errorf("the state is at index %d and the log ends at %d: they do not belong together", applied, max(last, snapshot)))
+		return disk.Damaged(fmt.Errorf(
+			"the state is at index %d and the log ends at %d: they do not belong together",
+			applied,
+			max(last, snapshot),
+		))
 	}
 	for i := first; i <= last && i > 0; i++ {
 		var entry raft.Log
@@ -275,7 +287,10 @@ func (d *data) checkConsistency() error {
 			}
 		}
 		if i == applied && entry.Term != d.db.AppliedTerm() {
-			return disk.Damaged(fmt.Errorf("the state has entry %d of term %d and the log that of term %d: they do not belong together", i, d.db.AppliedTerm(), entry.Term))
+			return disk.Damaged(fmt.Errorf(
+				"the state has entry %d of term %d and the log that of term %d: they do not belong together", i,
+				d.db.AppliedTerm(), entry.Term,
+			))
 		}
 	}
 	return nil

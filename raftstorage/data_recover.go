@@ -15,7 +15,10 @@ import (
 // cluster ID, which shuts out the members of the old cluster, and then appends the new raft configuration. If it is
 // interrupted between these steps, the next start discards the ID; see [data.checkRecovering].
 func (d *data) appendRecovery(id, address string) error {
-	err := d.pledge.Change(func(v *form.Promises) error { *v = form.Promises{Number: v.Number, Recovering: id}; return nil })
+	err := d.pledge.Change(func(v *form.Promises) error {
+		*v = form.Promises{Number: v.Number, Recovering: id}
+		return nil
+	})
 	if err != nil {
 		return err
 	}
@@ -30,7 +33,10 @@ func (d *data) checkRecovering(servers []raft.Server) {
 	if id == "" || d.db.ClusterID() == id || len(servers) == 1 && servers[0].ID == d.id() {
 		return
 	}
-	d.log().Warn("a recovery was interrupted before it began; this server is still a member of its cluster", zap.String("cluster", d.db.ClusterID()))
+	d.log().Warn(
+		"a recovery was interrupted before it began; this server is still a member of its cluster",
+		zap.String("cluster", d.db.ClusterID()),
+	)
 	if err := d.pledge.ForgetRecovery(); err != nil {
 		d.log().Error("failed to delete the recovery marker; it will be found again at the next start", zap.Error(err))
 	}
@@ -61,14 +67,22 @@ func (d *data) appendAlone(address string) error {
 		return fmt.Errorf("read log: %w", err)
 	}
 	term = max(term, now) + 1
-	alone := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: d.id(), Address: raft.ServerAddress(address)}}}
+	alone := raft.Configuration{
+		Servers: []raft.Server{{Suffrage: raft.Voter, ID: d.id(), Address: raft.ServerAddress(address)}},
+	}
 	if address == "" {
 		alone.Servers[0].Address = localAddress
 	}
 	if err := d.retrying.SetUint64(currentTerm, term); err != nil {
 		return fmt.Errorf("write log: %w", err)
 	}
-	entry := &raft.Log{Index: last + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(alone), AppendedAt: time.Now()}
+	entry := &raft.Log{
+		Index:      last + 1,
+		Term:       term,
+		Type:       raft.LogConfiguration,
+		Data:       raft.EncodeConfiguration(alone),
+		AppendedAt: time.Now(),
+	}
 	if err := d.retrying.StoreLog(entry); err != nil {
 		return fmt.Errorf("write log: %w", err)
 	}

@@ -63,9 +63,13 @@ func (d *data) replay() error {
 		}
 	}
 	if !known && committed < last && d.has(rebuildingFile) {
-		d.log().Error("the commit index is missing or does not match the log; serving nothing until this node has caught up with a leader",
-			zap.String("file", d.cfg.path(disk.CommitFile)))
-		return errors.Join(os.Rename(d.cfg.path(rebuildingFile), d.cfg.path(partialFile)), atomicfile.SyncDir(d.cfg.Dir))
+		d.log().Error(
+			"the commit index is missing or does not match the log; serving nothing until this node has caught up with a leader",
+			zap.String("file", d.cfg.path(disk.CommitFile)),
+		)
+		return errors.Join(
+			os.Rename(d.cfg.path(rebuildingFile), d.cfg.path(partialFile)), atomicfile.SyncDir(d.cfg.Dir),
+		)
 	}
 	committed = max(committed, recorded)
 	if err := d.applyLog(committed); err != nil {

@@ -36,9 +36,11 @@ func TestReplayWithoutLeader(t *testing.T) {
 		harm   func(t *testing.T, cfg Config)
 		serves bool
 	}{
-		"intact":               {func(*testing.T, Config) {}, true},
-		"damaged snapshot":     {func(t *testing.T, cfg Config) { damage(t, snapshotFiles(t, cfg.Dir)[1]) }, true},
-		"missing commit index": {func(t *testing.T, cfg Config) { must(t, os.Remove(cfg.path(disk.CommitFile))) }, false},
+		"intact":           {func(*testing.T, Config) {}, true},
+		"damaged snapshot": {func(t *testing.T, cfg Config) { damage(t, snapshotFiles(t, cfg.Dir)[1]) }, true},
+		"missing commit index": {
+			func(t *testing.T, cfg Config) { must(t, os.Remove(cfg.path(disk.CommitFile))) }, false,
+		},
 		"damaged commit index": {func(t *testing.T, cfg Config) { damage(t, cfg.path(disk.CommitFile)) }, false},
 		"shortened log": {func(t *testing.T, cfg Config) {
 			editLog(t, cfg.Dir, func(log *raftboltdb.BoltStore) error { return log.DeleteRange(written, written+1000) })
@@ -47,7 +49,9 @@ func TestReplayWithoutLeader(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			cfg, cluster := c.cfgs[0], *c.cfgs[0].Cluster
 			cluster.Listen = "127.0.0.1:0"
-			cfg.Dir, cfg.Cluster, cfg.timing, cfg.link = copyDir(t, cfg.Dir), &cluster, brisk(), func(string) error { return errCut }
+			cfg.Dir, cfg.Cluster, cfg.timing, cfg.link = copyDir(t, cfg.Dir), &cluster, brisk(), func(string) error {
+				return errCut
+			}
 			cfg.timing.catchUp = time.Millisecond
 			tt.harm(t, cfg)
 			for _, powerCut := range []bool{true, false, true} {
@@ -78,7 +82,9 @@ func TestReplayOfFormerSoleVoter(t *testing.T) {
 		last, err := log.LastIndex()
 		must(t, err)
 		two := raft.Configuration{Servers: append(slices.Clone(servers), raft.Server{ID: "second", Address: "second"})}
-		return log.StoreLog(&raft.Log{Index: last + 1, Term: status.Term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(two)})
+		return log.StoreLog(&raft.Log{
+			Index: last + 1, Term: status.Term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(two),
+		})
 	})
 	must(t, os.Remove(c.cfgs[0].path(state.FileName)))
 	c.cfgs[0].timing.catchUp, c.cfgs[0].link = time.Millisecond, func(string) error { return errCut }

@@ -38,7 +38,9 @@ func parseJoin(entry string) (joinEntry, error) {
 		scheme, rest = "", entry
 	}
 	wrong := func(problem string) (joinEntry, error) {
-		return joinEntry{}, fmt.Errorf("join %s %s: expected host:port, dns://name:port or srv://_dgate._tcp.name", entry, problem)
+		return joinEntry{}, fmt.Errorf(
+			"join %s %s: expected host:port, dns://name:port or srv://_dgate._tcp.name", entry, problem,
+		)
 	}
 	switch scheme {
 	case "", "dns":

@@ -36,20 +36,42 @@ func TestDiscovery(t *testing.T) {
 	t.Parallel()
 	known := book{
 		hosts: map[string][]string{"nodes": {"10.0.0.2", "10.0.0.1", "fd00::1"}, "none": {}},
-		srv:   map[string][]*net.SRV{"_dgate._tcp.example.com": {{Target: "a.example.com.", Port: 7373}, {Target: "b.example.com.", Port: 7474}}},
+		srv: map[string][]*net.SRV{
+			"_dgate._tcp.example.com": {{Target: "a.example.com.", Port: 7373}, {Target: "b.example.com.", Port: 7474}},
+		},
 	}
 	tests := map[string]struct {
 		entries, want []string
 		problem       string
 	}{
-		"addresses as they are":   {entries: []string{"a:1", "[fd00::1]:2", "10.0.0.1:3"}, want: []string{"a:1", "[fd00::1]:2", "10.0.0.1:3"}},
-		"the port can be left":    {entries: []string{"a", "dns://nodes"}, want: []string{"a:7373", "10.0.0.1:7373", "10.0.0.2:7373", "[fd00::1]:7373"}},
-		"all addresses of a name": {entries: []string{"dns://nodes:9"}, want: []string{"10.0.0.1:9", "10.0.0.2:9", "[fd00::1]:9"}},
-		"a service":               {entries: []string{"srv://_dgate._tcp.example.com"}, want: []string{"a.example.com:7373", "b.example.com:7474"}},
-		"each address once":       {entries: []string{"a:1", "a:1", "10.0.0.1:9", "dns://nodes:9"}, want: []string{"a:1", "10.0.0.1:9", "10.0.0.2:9", "[fd00::1]:9"}},
-		"one that fails":          {entries: []string{"dns://gone:1", "a:1"}, want: []string{"a:1"}, problem: "join dns://gone:1: no such host"},
-		"one without addresses":   {entries: []string{"dns://none:1"}, problem: "join dns://none:1: it resolves to no address"},
-		"a service that fails":    {entries: []string{"srv://_dgate._tcp.gone.com"}, problem: "join srv://_dgate._tcp.gone.com: no such service"},
+		"addresses as they are": {
+			entries: []string{"a:1", "[fd00::1]:2", "10.0.0.1:3"}, want: []string{"a:1", "[fd00::1]:2", "10.0.0.1:3"},
+		},
+		"the port can be left": {
+			entries: []string{"a", "dns://nodes"},
+			want:    []string{"a:7373", "10.0.0.1:7373", "10.0.0.2:7373", "[fd00::1]:7373"},
+		},
+		"all addresses of a name": {
+			entries: []string{"dns://nodes:9"}, want: []string{"10.0.0.1:9", "10.0.0.2:9", "[fd00::1]:9"},
+		},
+		"a service": {
+			entries: []string{"srv://_dgate._tcp.example.com"},
+			want:    []string{"a.example.com:7373", "b.example.com:7474"},
+		},
+		"each address once": {
+			entries: []string{"a:1", "a:1", "10.0.0.1:9", "dns://nodes:9"},
+			want:    []string{"a:1", "10.0.0.1:9", "10.0.0.2:9", "[fd00::1]:9"},
+		},
+		"one that fails": {
+			entries: []string{"dns://gone:1", "a:1"}, want: []string{"a:1"}, problem: "join dns://gone:1: no such host",
+		},
+		"one without addresses": {
+			entries: []string{"dns://none:1"}, problem: "join dns://none:1: it resolves to no address",
+		},
+		"a service that fails": {
+			entries: []string{"srv://_dgate._tcp.gone.com"},
+			problem: "join srv://_dgate._tcp.gone.com: no such service",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -82,7 +104,8 @@ func TestJoinEntries(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			err := CheckJoin(tt.entry)
-			if err == nil || !strings.Contains(err.Error(), tt.problem) || !strings.Contains(err.Error(), "join "+tt.entry) {
+			if err == nil || !strings.Contains(err.Error(), tt.problem) ||
+				!strings.Contains(err.Error(), "join "+tt.entry) {
 				t.Errorf("error %v, want one about %q", err, tt.problem)
 			}
 		})

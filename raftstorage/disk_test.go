@@ -71,7 +71,8 @@ func TestDiskFailsWhileWriting(t *testing.T) {
 			if err := <-answered; resource.CodeOf(err) != resource.OutcomeUnknown {
 				t.Errorf("got %v", err)
 			}
-			if _, err := n.Propose(t.Context(), service("s2", "http://a")); resource.CodeOf(err) != resource.NoLeader || !strings.Contains(err.Error(), "input/output error") {
+			if _, err := n.Propose(t.Context(), service("s2", "http://a")); resource.CodeOf(err) != resource.NoLeader ||
+				!strings.Contains(err.Error(), "input/output error") {
 				t.Errorf("another one: %v", err)
 			}
 		})

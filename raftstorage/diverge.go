@@ -43,7 +43,10 @@ func (s *store) compared(ctx context.Context, diverged string) {
 	}
 	s.copied = time.Now()
 	if s.diverged.Swap(&diverged) == nil {
-		s.log().Error("this node's state has diverged from the cluster; replacing it with the leader's. Please report this", zap.String("difference", diverged))
+		s.log().Error(
+			"this node's state has diverged from the cluster; replacing it with the leader's. Please report this",
+			zap.String("difference", diverged),
+		)
 	}
 	if err := s.resync(ctx); err != nil {
 		s.log().Error("failed to copy the leader's state; retrying later", zap.Error(err))
@@ -95,7 +98,9 @@ func (s *store) resync(ctx context.Context) error {
 		return fmt.Errorf("copy the state: %w", err)
 	}
 	if header.Index < s.db.Applied() {
-		return fmt.Errorf("copy the state: the copy is at index %d, but this node is at index %d", header.Index, s.db.Applied())
+		return fmt.Errorf(
+			"copy the state: the copy is at index %d, but this node is at index %d", header.Index, s.db.Applied(),
+		)
 	}
 	// Wait for the local commit index to reach the copy's index, because the state must never be ahead of the log.
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("the log does not catch up"))

@@ -15,7 +15,9 @@ func TestDivergedByNothing(t *testing.T) {
 	c.same()
 	s := c.nodes[f].store
 	s.applying.Lock()
-	if o := s.db.Apply([]state.Entry{{Index: s.db.Applied() + 1, Term: s.db.AppliedTerm(), NoOp: true}}); o[0].Err != nil {
+	if o := s.db.Apply([]state.Entry{
+		{Index: s.db.Applied() + 1, Term: s.db.AppliedTerm(), NoOp: true},
+	}); o[0].Err != nil {
 		t.Fatal(o[0].Err)
 	}
 	s.applying.Unlock()

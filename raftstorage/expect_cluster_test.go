@@ -23,7 +23,9 @@ func starters(t testing.TB, n, expect int) *cluster {
 	for i := range n {
 		cfg := Config{
 			Dir: t.TempDir(), timing: brisk(),
-			Cluster: &Cluster{NodeName: numbered("node", i), Listen: addresses[i], Secret: c.secret, Join: addresses, Expect: expect},
+			Cluster: &Cluster{
+				NodeName: numbered("node", i), Listen: addresses[i], Secret: c.secret, Join: addresses, Expect: expect,
+			},
 		}
 		joining(i, &cfg)
 		c.cfgs, c.nodes = append(c.cfgs, quiet(cfg)), append(c.nodes, New(quiet(cfg)))

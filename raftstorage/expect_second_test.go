@@ -32,7 +32,9 @@ func TestNoSecondClusterBesideOne(t *testing.T) {
 		c.nodes[i] = New(c.cfgs[i])
 		c.openOne(i)
 	}
-	c.eventually("form a cluster", func() bool { return c.nodes[2].Status().FaultTolerance == 1 && c.nodes[2].Status().ClusterID != "" })
+	c.eventually("form a cluster", func() bool {
+		return c.nodes[2].Status().FaultTolerance == 1 && c.nodes[2].Status().ClusterID != ""
+	})
 	id := c.nodes[2].Status().ClusterID
 	stop(t, c.nodes[0])
 	stop(t, c.nodes[1])
@@ -70,7 +72,9 @@ func TestExpectIsTooSmall(t *testing.T) {
 	c.openAll(0)
 	c.eventually("say that expect is too small", func() bool {
 		for _, n := range c.nodes {
-			if !strings.Contains(n.Status().Joining, "the join list has 6 servers, so any 3 could bootstrap a separate cluster") {
+			if !strings.Contains(
+				n.Status().Joining, "the join list has 6 servers, so any 3 could bootstrap a separate cluster",
+			) {
 				return false
 			}
 		}
@@ -133,7 +137,9 @@ func TestPromiseIsAskedForAgain(t *testing.T) {
 		t.Errorf("the same cluster: %v", err)
 	}
 	p.Cluster = "another"
-	if err := leader.rpc.call(t.Context(), other.membership.advertised(), "promise", p, nil); resource.CodeOf(err) != resource.Conflict {
+	if err := leader.rpc.call(
+		t.Context(), other.membership.advertised(), "promise", p, nil,
+	); resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("another cluster: %v", err)
 	}
 }

@@ -21,7 +21,8 @@ func TestExpiredAreRemoved(t *testing.T) {
 	ops := []state.Op{collection}
 	for i := range 1200 {
 		op, err := state.Put(&resource.Document{
-			ID: fmt.Sprint(i), Collection: "c", Namespace: "default", Data: []byte(`1`), ExpiresAt: resource.Time{Time: time.Now().Add(-time.Second)},
+			ID: fmt.Sprint(i), Collection: "c", Namespace: "default", Data: []byte(`1`),
+			ExpiresAt: resource.Time{Time: time.Now().Add(-time.Second)},
 		}, state.Condition{})
 		if err != nil {
 			t.Fatal(err)
@@ -31,7 +32,10 @@ func TestExpiredAreRemoved(t *testing.T) {
 	write(t, n, ops...)
 	s := mustStore(t, n)
 	count := func() (count int) {
-		if err := s.db.View(func(r *state.Reader) error { count = r.Count("document", "default", ""); return nil }); err != nil {
+		if err := s.db.View(func(r *state.Reader) error {
+			count = r.Count("document", "default", "")
+			return nil
+		}); err != nil {
 			t.Fatal(err)
 		}
 		return count
@@ -59,7 +63,8 @@ func TestRestoreNeedsLevel(t *testing.T) {
 	data := backup(t, n)
 	older := start(t, quiet(Config{Memory: true, timing: quick(), level: state.LevelKeys - 1}))
 	hash := older.Status().Hash
-	if err := older.Restore(t.Context(), bytes.NewReader(data)); resource.CodeOf(err) != resource.Conflict || older.Status().Hash != hash {
+	if err := older.Restore(t.Context(), bytes.NewReader(data)); resource.CodeOf(err) != resource.Conflict ||
+		older.Status().Hash != hash {
 		t.Errorf("restored: %v", err)
 	}
 	if err := n.Restore(t.Context(), bytes.NewReader(data)); err != nil {

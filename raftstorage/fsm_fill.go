@@ -63,7 +63,8 @@ func (f *fsm) covered(index uint64) (uint64, error) {
 		}
 	}
 	return 0, fmt.Errorf("entry %d is missing: the state ends at %d, and it is neither in the log nor in a snapshot; "+
-		"restart this node, and if that does not help, delete its data directory and let it join again", index, f.m.s.db.Applied())
+		"restart this node, and if that does not help, delete its data directory and let it join again", index,
+		f.m.s.db.Applied())
 }
 
 func (f *fsm) applyMissing(entries []state.Entry) error {

@@ -96,7 +96,8 @@ func TestBehindOnFailingDisk(t *testing.T) {
 				t.Errorf("services (-want +got):\n%s", diff)
 			}
 			_, err = n.Propose(t.Context(), service("s3", "http://a"))
-			if resource.CodeOf(err) != resource.NoLeader || !strings.Contains(err.Error(), "no space left") || !strings.Contains(err.Error(), "free space") {
+			if resource.CodeOf(err) != resource.NoLeader || !strings.Contains(err.Error(), "no space left") ||
+				!strings.Contains(err.Error(), "free space") {
 				t.Errorf("proposal: %v", err)
 			}
 			if st := n.Status(); !strings.Contains(st.StorageFailed, "no space left") {
@@ -120,7 +121,8 @@ func TestNewOnFailingDisk(t *testing.T) {
 	t.Run("the log", func(t *testing.T) {
 		d := &faultyDisk{}
 		d.fail(errors.New("no space left"))
-		if _, err := soon(t, Config{Dir: t.TempDir(), faults: d.between}); err == nil || !strings.Contains(err.Error(), "no space left") {
+		if _, err := soon(t, Config{Dir: t.TempDir(), faults: d.between}); err == nil ||
+			!strings.Contains(err.Error(), "no space left") {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -144,7 +146,8 @@ func TestNewOnFailingDisk(t *testing.T) {
 		must(t, s.close())
 		d := &faultyDisk{terms: true}
 		d.fail(errors.New("no space left"))
-		if _, err := soon(t, Config{Dir: dir, faults: d.between}); err == nil || !strings.Contains(err.Error(), "no space left") {
+		if _, err := soon(t, Config{Dir: dir, faults: d.between}); err == nil ||
+			!strings.Contains(err.Error(), "no space left") {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -180,7 +183,11 @@ func TestDirectoryRemoved(t *testing.T) {
 	refused := func(n *Node) {
 		t.Helper()
 		_, err := n.Propose(t.Context(), service("s2", "http://a"))
-		for what, err := range map[string]error{"proposal": err, "snapshot": n.Snapshot(), "raft's snapshot": n.store.raftNode.Load().raft.Snapshot().Error()} {
+		for what, err := range map[string]error{
+			"proposal":        err,
+			"snapshot":        n.Snapshot(),
+			"raft's snapshot": n.store.raftNode.Load().raft.Snapshot().Error(),
+		} {
 			if err == nil || !strings.Contains(err.Error(), "was removed or replaced") {
 				t.Errorf("%s: %v", what, err)
 			}

@@ -33,7 +33,9 @@ func TestGapInTheLog(t *testing.T) {
 
 	cut := func(first, last uint64) {
 		t.Helper()
-		log, err := raftboltdb.New(raftboltdb.Options{Path: cfg.path(disk.LogFile), BoltOptions: disk.LogOptions(false)})
+		log, err := raftboltdb.New(raftboltdb.Options{
+			Path: cfg.path(disk.LogFile), BoltOptions: disk.LogOptions(false),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

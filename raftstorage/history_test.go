@@ -50,10 +50,15 @@ func TestHistoryOfCluster(t *testing.T) {
 	c.cfgs[0].level = state.LevelTrials
 	c.open(0)
 	for _, n := range c.nodes { // each decides by what it has applied
-		c.eventually("use the level", func() bool { return mustStore(t, n).membership.usedLevel() == state.LevelTrials })
+		c.eventually("use the level", func() bool {
+			return mustStore(t, n).membership.usedLevel() == state.LevelTrials
+		})
 	}
 	by(c.follower(), "ada", service("a", "http://2"))
-	doc, err := state.Put(&resource.Collection{Name: "c", Namespace: "default", Type: resource.TypeDocument, Schema: []byte("{}")}, state.Condition{})
+	doc, err := state.Put(
+		&resource.Collection{Name: "c", Namespace: "default", Type: resource.TypeDocument, Schema: []byte("{}")},
+		state.Condition{},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -78,5 +78,8 @@ func (s *store) refused(err error) {
 	if _, ok := s.strangers.pass(""); !ok {
 		return
 	}
-	s.log().Warn("rejected a server of another cluster; if this cluster was recovered, delete the data directory of that server and let it join", zap.Error(err))
+	s.log().Warn(
+		"rejected a server of another cluster; if this cluster was recovered, delete the data directory of that server and let it join",
+		zap.Error(err),
+	)
 }

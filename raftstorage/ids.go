@@ -28,7 +28,9 @@ func serverID(cfg Config, fresh bool) (string, error) {
 		return "", fmt.Errorf("data directory: %w", err)
 	}
 	if !fresh {
-		return "", disk.Damaged(fmt.Errorf("%s is missing, but there is a log: restore the data directory from a backup", path))
+		return "", disk.Damaged(fmt.Errorf(
+			"%s is missing, but there is a log: restore the data directory from a backup", path,
+		))
 	}
 	id := newServerID()
 	if err := atomicfile.Write(path, []byte(id+"\n"), true); err != nil {

@@ -67,7 +67,9 @@ func TestNodeWithDataDoesNotJoin(t *testing.T) {
 	i := c.add(joining, func(_ int, cfg *Config) { cfg.Cluster.Join = nil })
 	write(t, c.nodes[i], service("mine", "http://a"))
 	err := c.nodes[i].Join(t.Context(), []string{c.nodes[0].Status().Address})
-	for _, want := range []string{c.nodes[0].Status().ClusterID, c.nodes[i].Status().ClusterID, "dgate-cli export", "dgate-cli apply -f"} {
+	for _, want := range []string{
+		c.nodes[0].Status().ClusterID, c.nodes[i].Status().ClusterID, "dgate-cli export", "dgate-cli apply -f",
+	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("the error does not say %s: %v", want, err)
 		}
@@ -75,7 +77,8 @@ func TestNodeWithDataDoesNotJoin(t *testing.T) {
 	if resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("code of %v", err)
 	}
-	if err := c.nodes[0].Join(t.Context(), []string{c.nodes[0].Status().Address}); err == nil || !strings.Contains(err.Error(), "that is this node") {
+	if err := c.nodes[0].Join(t.Context(), []string{c.nodes[0].Status().Address}); err == nil ||
+		!strings.Contains(err.Error(), "that is this node") {
 		t.Errorf("a node joins itself: %v", err)
 	}
 	write(t, c.nodes[i], service("more", "http://a"))

@@ -60,7 +60,11 @@ func advertise(c *Cluster, listening net.Addr) (string, error) {
 			return "", err
 		}
 	case isLoopback(host) && !isLoopback(configured):
-		return "", fmt.Errorf("cluster: advertise %s can be reached from this machine only, and listen is %s: advertise another address, or listen on 127.0.0.1", host, c.Listen)
+		return "", fmt.Errorf(
+			"cluster: advertise %s can be reached from this machine only, and listen is %s: advertise another address, or listen on 127.0.0.1",
+			host,
+			c.Listen,
+		)
 	}
 	return net.JoinHostPort(host, port), nil
 }

@@ -33,7 +33,8 @@ func (c *cluster) lock(i int, name string) *Lock {
 		if err == nil {
 			return k
 		}
-		if code := resource.CodeOf(err); code != resource.NoLeader && code != resource.OutcomeUnknown || ctx.Err() != nil {
+		if code := resource.CodeOf(err); code != resource.NoLeader && code != resource.OutcomeUnknown ||
+			ctx.Err() != nil {
 			c.t.Fatalf("node %d: %v", i, err)
 		}
 	}
@@ -92,7 +93,9 @@ func TestLocksOfALeaderThatIsCutOff(t *testing.T) {
 	if k.Context().Err() != nil {
 		t.Errorf("a change of leaders took the lock: %v", context.Cause(k.Context()))
 	}
-	if _, err := c.nodes[b].Propose(t.Context(), lost.Fence(), service("s", "http://lost")); resource.CodeOf(err) != resource.PreconditionFailed {
+	if _, err := c.nodes[b].Propose(
+		t.Context(), lost.Fence(), service("s", "http://lost"),
+	); resource.CodeOf(err) != resource.PreconditionFailed {
 		t.Errorf("work under a lock that was lost: %v", err)
 	}
 	write(t, c.nodes[b], gained.Fence(), service("s", "http://held"))
@@ -215,7 +218,10 @@ func TestLockTorture(t *testing.T) {
 						continue
 					}
 					for range 3 {
-						o, err := n.Propose(ctx, k.Fence(), service("s", fmt.Sprintf("http://%d.%d.%d", i, j, rand.Uint32()))) //nolint:gosec // a test
+						//nolint:gosec // a test
+						o, err := n.Propose(
+							ctx, k.Fence(), service("s", fmt.Sprintf("http://%d.%d.%d", i, j, rand.Uint32())),
+						)
 						if err == nil {
 							mu.Lock()
 							accepted = append(accepted, work{k.Token, o.Index})

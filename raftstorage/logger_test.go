@@ -27,7 +27,8 @@ func TestLogger(t *testing.T) {
 		t.Fatalf("%d messages: %+v", len(got), got)
 	}
 	want := map[string]any{"peer": "b", "error": "no space", "servers": "1 of 3"}
-	if diff := cmp.Diff(want, got[0].ContextMap()); diff != "" || got[0].LoggerName != "dgate.raft.snapshot" || got[0].Level != zapcore.ErrorLevel {
+	if diff := cmp.Diff(want, got[0].ContextMap()); diff != "" || got[0].LoggerName != "dgate.raft.snapshot" ||
+		got[0].Level != zapcore.ErrorLevel {
 		t.Errorf("%+v\nfields (-want +got):\n%s", got[0].Entry, diff)
 	}
 	core, second := observer.New(zapcore.DebugLevel)

@@ -26,22 +26,29 @@ func TestLevelRisesWithTheLastMember(t *testing.T) {
 	c := alone(t)
 	c.grow(3, 3, newer)
 	s := mustStore(t, c.nodes[1])
-	if err := s.membership.requireLevel(next); s.membership.allSupport(next) || s.membership.usedLevel() != state.FeatureLevel || resource.CodeOf(err) != resource.Conflict {
+	if err := s.membership.requireLevel(next); s.membership.allSupport(next) ||
+		s.membership.usedLevel() != state.FeatureLevel || resource.CodeOf(err) != resource.Conflict {
 		t.Errorf("with an older member the cluster uses level %d; %v", s.membership.usedLevel(), err)
 	} else if want := "yet: upgrade " + c.cfgs[0].Cluster.NodeName + ", which"; !strings.Contains(err.Error(), want) {
 		t.Errorf("error %q, want %q", err, want)
 	}
 	// The last one is upgraded.
 	stop(t, c.nodes[0])
-	c.eventually("remember what it understands", func() bool { return s.membership.askLevel(t.Context()) == state.FeatureLevel })
+	c.eventually("remember what it understands", func() bool {
+		return s.membership.askLevel(t.Context()) == state.FeatureLevel
+	})
 	c.cfgs[0].level = next
 	c.open(0)
-	c.eventually("use the next level", func() bool { return s.membership.usedLevel() == next && s.membership.requireLevel(next) == nil })
+	c.eventually("use the next level", func() bool {
+		return s.membership.usedLevel() == next && s.membership.requireLevel(next) == nil
+	})
 	write(t, c.nodes[0], service("a", "http://a"))
 	// From now on older ones are not let in, and it does not go back.
 	i := c.add(joining)
 	c.eventually("refuse an older server", func() bool {
-		return strings.Contains(c.nodes[i].Status().Joining, fmt.Sprintf("supports feature level %d and cluster", state.FeatureLevel)) && c.nodes[i].Status().Members == 0
+		return strings.Contains(
+			c.nodes[i].Status().Joining, fmt.Sprintf("supports feature level %d and cluster", state.FeatureLevel),
+		) && c.nodes[i].Status().Members == 0
 	})
 	if s.membership.usedLevel() != next {
 		t.Errorf("level %d", s.membership.usedLevel())
@@ -92,13 +99,17 @@ func TestLevelBehindTheMembers(t *testing.T) {
 		t.Fatal(err)
 	}
 	write(t, c.nodes[0], old)
-	cmd := state.Command{ID: s.counter.next(s.session), Time: time.Now(), Proposer: "test", Ops: []state.Op{consumer(t, "ada")}}
+	cmd := state.Command{
+		ID: s.counter.next(s.session), Time: time.Now(), Proposer: "test", Ops: []state.Op{consumer(t, "ada")},
+	}
 	data, err := cmd.Encode()
 	if err != nil {
 		t.Fatal(err)
 	}
 	wake(s.membership.autopilot.wake)
-	if _, err := s.servePropose(t.Context(), peer.Identity{ServerID: "test"}, httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(data))); err != nil {
+	if _, err := s.servePropose(
+		t.Context(), peer.Identity{ServerID: "test"}, httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(data)),
+	); err != nil {
 		t.Error(err)
 	}
 }

@@ -26,7 +26,8 @@ func TestJoinExpelsNobodyWhoRestarts(t *testing.T) {
 		t.Errorf("%s was only being restarted, and was removed: %v", id, s.membership.servers())
 	}
 	c.open(down)
-	if err := s.membership.autopilot.admit(t.Context(), stranger); resource.CodeOf(err) != resource.Conflict || !strings.Contains(err.Error(), "set advertise") {
+	if err := s.membership.autopilot.admit(t.Context(), stranger); resource.CodeOf(err) != resource.Conflict ||
+		!strings.Contains(err.Error(), "set advertise") {
 		t.Errorf("while it answers: %v", err)
 	}
 }

@@ -61,7 +61,9 @@ func TestReplacingEveryNode(t *testing.T) {
 		old := c.nodes[i]
 		c.eventually("take a node out", func() bool { return old.Leave(t.Context()) == nil })
 		c.eventually("have three voters", func() bool {
-			return !slices.ContainsFunc(rest, func(n *Node) bool { return len(votersOf(mustStore(t, n).membership.servers())) != 3 })
+			return !slices.ContainsFunc(rest, func(n *Node) bool {
+				return len(votersOf(mustStore(t, n).membership.servers())) != 3
+			})
 		})
 		stop(t, old)
 	}

@@ -37,7 +37,8 @@ func (c *cluster) voters(want int) {
 	c.t.Helper()
 	ok := func() bool {
 		for _, n := range c.nodes {
-			if s, err := n.current(); err == nil && !s.membership.isRemoved() && len(votersOf(s.membership.servers())) != want {
+			if s, err := n.current(); err == nil && !s.membership.isRemoved() &&
+				len(votersOf(s.membership.servers())) != want {
 				return false
 			}
 		}
@@ -87,7 +88,8 @@ func TestJoining(t *testing.T) {
 		for _, n := range c.nodes {
 			st, all := n.Status(), members(t, n)
 			self := all[st.ID]
-			if len(all) != 4 || st.Members != 4 || st.FaultTolerance != 1 || st.Joining != "" || !self.Self || self.Name != st.Name || self.Address != st.Address {
+			if len(all) != 4 || st.Members != 4 || st.FaultTolerance != 1 || st.Joining != "" || !self.Self ||
+				self.Name != st.Name || self.Address != st.Address {
 				return false
 			}
 			for _, m := range all {
@@ -151,7 +153,9 @@ func TestRemovingAndLeaving(t *testing.T) {
 	if got := names(t, c.nodes[leader], "namespace"); len(got) != 1 {
 		t.Errorf("a node that was removed serves %v", got)
 	}
-	if _, err := c.nodes[leader].Propose(t.Context(), service("x", "http://a")); resource.CodeOf(err) != resource.NoLeader {
+	if _, err := c.nodes[leader].Propose(
+		t.Context(), service("x", "http://a"),
+	); resource.CodeOf(err) != resource.NoLeader {
 		t.Errorf("a node that was removed writes: %v", err)
 	}
 	if err := c.nodes[leader].Leave(t.Context()); err != nil {
@@ -159,7 +163,9 @@ func TestRemovingAndLeaving(t *testing.T) {
 	}
 	// It comes back when it is told to.
 	must(t, c.nodes[leader].Join(t.Context(), []string{c.nodes[(leader+1)%4].Status().Address}))
-	c.eventually("be back", func() bool { return !c.nodes[leader].Status().Removed && len(members(t, c.nodes[leader])) == 4 })
+	c.eventually("be back", func() bool {
+		return !c.nodes[leader].Status().Removed && len(members(t, c.nodes[leader])) == 4
+	})
 	write(t, c.nodes[leader], service("y", "http://a"))
 	c.same()
 }

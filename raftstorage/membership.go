@@ -41,7 +41,8 @@ type memberTiming struct {
 func defaultMemberTiming() memberTiming {
 	return memberTiming{
 		ask: 2 * time.Second, joinFirst: time.Second, joinMost: 15 * time.Second,
-		pulse: 2 * time.Second, lead: 2 * time.Second, steady: steadyContact, silent: 5 * time.Second, alone: 15 * time.Second,
+		pulse: 2 * time.Second, lead: 2 * time.Second, steady: steadyContact, silent: 5 * time.Second,
+		alone:  15 * time.Second,
 		change: 5 * time.Second, autopilot: 10 * time.Second, deadVoter: 24 * time.Hour, deadEdge: 72 * time.Hour,
 	}
 }
@@ -105,7 +106,8 @@ type membership struct {
 func (s *store) newMembership() *membership {
 	ms := &membership{
 		host: s, db: s.db, leading: &s.leading, addresses: &s.addresses, pledge: s.pledge,
-		nonce: randomHex(8), level: cmp.Or(s.cfg.level, state.FeatureLevel), timing: s.cfg.timing.members, finder: net.DefaultResolver,
+		nonce: randomHex(8), level: cmp.Or(s.cfg.level, state.FeatureLevel), timing: s.cfg.timing.members,
+		finder:   net.DefaultResolver,
 		started:  time.Now(),
 		joinNow:  make(chan struct{}, 1),
 		contacts: &contacts{self: s.id, addresses: &s.addresses, byID: map[string]*contact{}},

@@ -44,14 +44,21 @@ func (ms *membership) mayDrop(g nodeInfo) error {
 	own := ms.db.ClusterID()
 	switch {
 	case len(ms.servers()) > 1:
-		return resource.Errorf(resource.Conflict, "this node is a member of cluster %s and cannot join cluster %s of server %s: let it leave first, and delete its data directory",
-			own, g.Cluster, g.ID)
+		return resource.Errorf(
+			resource.Conflict,
+			"this node is a member of cluster %s and cannot join cluster %s of server %s: let it leave first, and delete its data directory",
+			own,
+			g.Cluster,
+			g.ID,
+		)
 	case !ms.untouched():
-		return resource.Errorf(resource.Conflict, "this node has data of its own (cluster %s) and cannot join cluster %s of server %s. "+
-			"If you have recovered this node, keep its data, and empty the data directory of that server. Otherwise, to migrate its resources, "+
-			"run dgate-cli export --documents --secrets=false > dgate.yaml here, stop the node, delete its data directory, "+
-			"start it again, run dgate-cli apply -f dgate.yaml, and enter its secrets again",
-			own, g.Cluster, g.ID)
+		return resource.Errorf(
+			resource.Conflict, "this node has data of its own (cluster %s) and cannot join cluster %s of server %s. "+
+				"If you have recovered this node, keep its data, and empty the data directory of that server. Otherwise, to migrate its resources, "+
+				"run dgate-cli export --documents --secrets=false > dgate.yaml here, stop the node, delete its data directory, "+
+				"start it again, run dgate-cli apply -f dgate.yaml, and enter its secrets again",
+			own, g.Cluster, g.ID,
+		)
 	}
 	return nil
 }
@@ -65,7 +72,11 @@ func (ms *membership) dropOwn(g nodeInfo) error {
 	if err := ms.mayDrop(g); err != nil {
 		return err
 	}
-	ms.log().Info("this server has no data; joining another cluster", zap.String("before", ms.db.ClusterID()), zap.String("cluster", g.Cluster))
+	ms.log().Info(
+		"this server has no data; joining another cluster",
+		zap.String("before", ms.db.ClusterID()),
+		zap.String("cluster", g.Cluster),
+	)
 	return ms.restart(func() error {
 		if err := ms.mayDrop(g); err != nil { // a write may have arrived before raft stopped
 			return err

@@ -42,7 +42,9 @@ func (h formHost) Begin(p form.Proposal) error {
 	ms := h.ms
 	var servers []raft.Server
 	for _, one := range p.Servers {
-		servers = append(servers, raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(one.ID), Address: raft.ServerAddress(one.Address)})
+		servers = append(servers, raft.Server{
+			Suffrage: raft.Voter, ID: raft.ServerID(one.ID), Address: raft.ServerAddress(one.Address),
+		})
 		if one.ID != string(ms.id()) {
 			ms.contacts.located(one.ID, one.Address, time.Now())
 		}

@@ -102,7 +102,9 @@ func (ms *membership) seek(ctx context.Context) string {
 			problems = append(problems, fmt.Sprintf("%s: %v", addresses[i], withoutAddress(errs[i])))
 		case g.ID == string(ms.id()):
 		case addresses[i] == own:
-			problems = append(problems, fmt.Sprintf("%s: this node advertises that address, but server %s responds there: set advertise", own, g.ID))
+			problems = append(problems, fmt.Sprintf(
+				"%s: this node advertises that address, but server %s responds there: set advertise", own, g.ID,
+			))
 		case g.Member && g.Cluster != "":
 			if err := ms.requestJoin(ctx, g); err == nil {
 				ms.log().Info("joining a cluster", zap.String("cluster", g.Cluster), zap.String("leader", g.Leader))
@@ -120,7 +122,9 @@ func (ms *membership) seek(ctx context.Context) string {
 		}
 	}
 	if c.Expect > 0 && !c.Edge && ctx.Err() == nil {
-		why, err := ms.former.Round(ctx, form.Sight{Waiting: waiting, Exists: exists, Listed: ms.countListed(c, addresses, infos, errs)})
+		why, err := ms.former.Round(ctx, form.Sight{
+			Waiting: waiting, Exists: exists, Listed: ms.countListed(c, addresses, infos, errs),
+		})
 		if err != nil {
 			why = err.Error()
 		}
@@ -131,7 +135,10 @@ func (ms *membership) seek(ctx context.Context) string {
 			return ""
 		}
 	} else if len(waiting) > 0 && len(waiting) == len(infos) {
-		problems = append(problems, "start one of the nodes without join, or set expect to the number of nodes that bootstrap the cluster")
+		problems = append(
+			problems,
+			"start one of the nodes without join, or set expect to the number of nodes that bootstrap the cluster",
+		)
 	}
 	if len(problems) == 0 {
 		return "the join list contains only this server, whose address is " + own

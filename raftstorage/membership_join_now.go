@@ -43,12 +43,16 @@ func (ms *membership) joinAt(ctx context.Context, entries []string) error {
 	ms.extra = entries
 	ms.mu.Unlock()
 	wake(ms.joinNow)
-	return &resource.Error{Code: resource.NoLeader, Message: oneLine(errors.Join(problems...)), Err: errors.Join(problems...)}
+	return &resource.Error{
+		Code: resource.NoLeader, Message: oneLine(errors.Join(problems...)), Err: errors.Join(problems...),
+	}
 }
 
 // waitMember waits until the leader has made this server part of its cluster.
 func (ms *membership) waitMember(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, 10*time.Second, errors.New("the cluster admitted this node, but has not sent any data yet"))
+	ctx, cancel := context.WithTimeoutCause(
+		ctx, 10*time.Second, errors.New("the cluster admitted this node, but has not sent any data yet"),
+	)
 	defer cancel()
 	err := until(ctx, func() bool {
 		_, in := findServer(ms.servers(), string(ms.id()))

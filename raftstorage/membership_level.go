@@ -50,7 +50,11 @@ func (ms *membership) requireLevel(level int) error {
 		return closedError()
 	}
 	if level > used {
-		return resource.Errorf(resource.Conflict, "not all members of the cluster support this kind of change yet: %s", ms.upgradeHint(level))
+		return resource.Errorf(
+			resource.Conflict,
+			"not all members of the cluster support this kind of change yet: %s",
+			ms.upgradeHint(level),
+		)
 	}
 	return nil
 }
@@ -65,7 +69,11 @@ func (ms *membership) upgradeHint(level int) string {
 		case record.Level == 0:
 			steps = append(steps, fmt.Sprintf("start server %s at %s", server.ID, server.Address))
 		case record.Level < level:
-			steps = append(steps, fmt.Sprintf("upgrade %s, which has version %s", cmp.Or(record.Name, string(server.ID)), cmp.Or(record.Version, "unknown")))
+			steps = append(steps, fmt.Sprintf(
+				"upgrade %s, which has version %s",
+				cmp.Or(record.Name, string(server.ID)),
+				cmp.Or(record.Version, "unknown"),
+			))
 		}
 	}
 	if steps == nil {

@@ -51,7 +51,8 @@ func (ms *membership) askMembers(ctx context.Context, servers []raft.Server) ([]
 func describe(server raft.Server, record memberRecord, g nodeInfo, err error, leader nodeInfo) Member {
 	m := Member{
 		ID: string(server.ID), Name: record.Name, Version: record.Version, Level: record.Level,
-		Leader: string(server.ID) == leader.ID, Role: roleIn(server, record), Problem: leader.Problems[string(server.ID)],
+		Leader: string(server.ID) == leader.ID, Role: roleIn(server, record),
+		Problem: leader.Problems[string(server.ID)],
 	}
 	if parted, ok := errors.AsType[*otherClusterError](err); ok {
 		m.Cluster, m.Problem = parted.theirs, parted.Error()

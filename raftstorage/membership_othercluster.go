@@ -17,7 +17,10 @@ type otherClusterError struct {
 
 // Error implements error.
 func (e *otherClusterError) Error() string {
-	return fmt.Sprintf("server %s is in cluster %s now, and this node in cluster %s: one of the two was recovered without the other", e.server, e.theirs, e.ours)
+	return fmt.Sprintf(
+		"server %s is in cluster %s now, and this node in cluster %s: one of the two was recovered without the other",
+		e.server, e.theirs, e.ours,
+	)
 }
 
 // checkCluster returns an error if g is in another cluster.

@@ -146,7 +146,9 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 	case a.Gone && !wasMember && c != nil && c.LeaveOnExit:
 		ms.rejoinAfterLeave(a.nodeInfo)
 	case a.Gone && !wasRemoved:
-		ms.log().Warn("this server was removed from its cluster; serving its last known state", zap.String("cluster", a.Cluster))
+		ms.log().Warn(
+			"this server was removed from its cluster; serving its last known state", zap.String("cluster", a.Cluster),
+		)
 	case first:
 		// This is the first response to say that this process must give up its server ID. Ask again before stopping
 		// raft, because a leader that runs DGate's first release sometimes sets ReplacedBy wrongly.
@@ -176,7 +178,9 @@ func (ms *membership) supersede(why string) {
 	ms.replaced = why
 	ms.mu.Unlock()
 	if first {
-		ms.log().Error("this node is no longer a member and is read-only; serving its last known state", zap.String("reason", why))
+		ms.log().Error(
+			"this node is no longer a member and is read-only; serving its last known state", zap.String("reason", why),
+		)
 		ms.later(ms.retire)
 	}
 }

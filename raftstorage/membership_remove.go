@@ -25,7 +25,8 @@ func (ms *membership) remove(ctx context.Context, id string, force bool) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*ms.timing.change, errors.New("timed out"))
 	defer cancel()
-	// On the leader, the call ignores ctx while raft waits to commit the change, which full disks can delay indefinitely.
+	// On the leader, the call ignores ctx while raft waits to commit the change, which full disks can delay
+	// indefinitely.
 	done := make(chan error, 1)
 	go func() { done <- ms.callLeader(ctx, "remove", removal{id, force}, nil) }()
 	select {
@@ -35,7 +36,11 @@ func (ms *membership) remove(ctx context.Context, id string, force bool) error {
 		}
 	case <-ctx.Done():
 	}
-	return resource.Errorf(resource.OutcomeUnknown, "the removal of server %s was not confirmed in time, but may still happen: see cluster status", id)
+	return resource.Errorf(
+		resource.OutcomeUnknown,
+		"the removal of server %s was not confirmed in time, but may still happen: see cluster status",
+		id,
+	)
 }
 
 // serveRemoved handles the leader's notice that this server was removed. It only triggers an immediate status report;
@@ -80,9 +85,13 @@ func (ms *membership) findMember(servers []raft.Server, text string) (raft.Serve
 	case 1:
 		return found[0], nil
 	case 0:
-		return raft.Server{}, resource.Errorf(resource.NotFound, "the cluster has no member %s; it has %s", text, strings.Join(ids, ", "))
+		return raft.Server{}, resource.Errorf(
+			resource.NotFound, "the cluster has no member %s; it has %s", text, strings.Join(ids, ", "),
+		)
 	}
-	return raft.Server{}, resource.Errorf(resource.Conflict, "several members are named %s: specify one by its id", text)
+	return raft.Server{}, resource.Errorf(
+		resource.Conflict, "several members are named %s: specify one by its id", text,
+	)
 }
 
 func votersOf(servers []raft.Server) (voters []raft.Server) {

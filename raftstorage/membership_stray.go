@@ -28,7 +28,8 @@ func (ms *membership) notifyStray(ctx context.Context, g nodeInfo) {
 	servers := ms.servers()
 	_, known := findServer(servers, g.ID)
 	_, votes := findServer(votersOf(servers), string(ms.id()))
-	if known || !votes || !slices.ContainsFunc(servers, func(s raft.Server) bool { return ms.whereIs(s) == g.Address }) {
+	if known || !votes ||
+		!slices.ContainsFunc(servers, func(s raft.Server) bool { return ms.whereIs(s) == g.Address }) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, ms.timing.ask)
@@ -51,6 +52,8 @@ func (ms *membership) strayReason() string {
 	if time.Since(at) > strayValidity || len(ms.servers()) != 1 {
 		return ""
 	}
-	return fmt.Sprintf("this node has started a new cluster at the address of a member of an existing one: to rejoin that, "+
-		"restart this node with join %s and an empty data_dir; otherwise remove the member there, or stop its nodes", from)
+	return fmt.Sprintf(
+		"this node has started a new cluster at the address of a member of an existing one: to rejoin that, "+
+			"restart this node with join %s and an empty data_dir; otherwise remove the member there, or stop its nodes", from,
+	)
 }

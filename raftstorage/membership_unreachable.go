@@ -30,7 +30,10 @@ func apart(err error, sourceHost, address string) string {
 	if err == nil || sourceHost == "" {
 		return ""
 	}
-	return fmt.Sprintf(callsFrom+"%s, but cannot be reached at %s (%v): open the port there, or set advertise", sourceHost, address, withoutAddress(err))
+	return fmt.Sprintf(
+		callsFrom+"%s, but cannot be reached at %s (%v): open the port there, or set advertise", sourceHost, address,
+		withoutAddress(err),
+	)
 }
 
 // recordSource wraps the RPC handler run, so that a calling member's IP address is saved in contact.from.
@@ -63,8 +66,10 @@ func (ms *membership) notePulse(address string, term uint64, err error) {
 
 // leaderUnreachable explains why this node cannot call the leader whose heartbeats it receives, or returns "".
 func (ms *membership) leaderUnreachable(leader raft.ServerID) string {
-	if c := ms.contacts.of(string(leader)); c.failure != "" && c.failedTerm == ms.raftNow().CurrentTerm() && leader != ms.id() {
-		return "this node cannot connect to the leader " + c.failure + ", so its writes fail: check the firewall and the leader's advertise address"
+	if c := ms.contacts.of(string(leader)); c.failure != "" && c.failedTerm == ms.raftNow().CurrentTerm() &&
+		leader != ms.id() {
+		return "this node cannot connect to the leader " + c.failure +
+			", so its writes fail: check the firewall and the leader's advertise address"
 	}
 	return ""
 }
@@ -115,7 +120,10 @@ func (ms *membership) isolationReason() string {
 	case len(servers) == 0:
 		return "this node is not part of a cluster yet"
 	case c == nil && len(servers) > 1:
-		return fmt.Sprintf("this node is one of the %d members of a cluster, but its configuration has no cluster block: put it back, or make this node standalone with dgate-cli cluster recover --yes", len(servers))
+		return fmt.Sprintf(
+			"this node is one of the %d members of a cluster, but its configuration has no cluster block: put it back, or make this node standalone with dgate-cli cluster recover --yes",
+			len(servers),
+		)
 	}
 	return ms.strayReason()
 }

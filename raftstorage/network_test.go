@@ -75,7 +75,9 @@ func TestSlowLink(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	for i := range 100 {
-		m := &resource.Module{Name: numbered("m", i), Namespace: "default", Payload: []byte(strings.Repeat("x", 700<<10))}
+		m := &resource.Module{
+			Name: numbered("m", i), Namespace: "default", Payload: []byte(strings.Repeat("x", 700<<10)),
+		}
 		op, err := state.Put(m, state.Condition{})
 		must(t, err)
 		write(t, c.nodes[0], op)
@@ -192,7 +194,9 @@ func TestDiverged(t *testing.T) {
 	data, err := cmd.Encode()
 	must(t, err)
 	s.applying.Lock()
-	if o := s.db.Apply([]state.Entry{{Index: s.db.Applied() + 1, Term: s.db.AppliedTerm(), Data: data}}); o[0].Err != nil {
+	if o := s.db.Apply([]state.Entry{
+		{Index: s.db.Applied() + 1, Term: s.db.AppliedTerm(), Data: data},
+	}); o[0].Err != nil {
 		t.Fatal(o[0].Err)
 	}
 	s.applying.Unlock()
@@ -219,7 +223,8 @@ func TestStrangers(t *testing.T) {
 		write(t, a.nodes[0], service(numbered("a", i), "http://a"))
 	}
 	a.same()
-	if got := names(t, a.nodes[1], "service"); len(got) != 20 || a.nodes[1].Status().ClusterID == b.nodes[0].Status().ClusterID {
+	if got := names(t, a.nodes[1], "service"); len(got) != 20 ||
+		a.nodes[1].Status().ClusterID == b.nodes[0].Status().ClusterID {
 		t.Errorf("%d services, status %+v", len(got), a.nodes[1].Status())
 	}
 	err := b.nodes[0].store.rpc.call(t.Context(), st.Address, "compare", comparison{}, nil)

@@ -59,7 +59,10 @@ func (a *autopilot) logReachability(servers []raft.Server, errs map[string]error
 		}
 		fields := a.named(server.ID, a.whereIs(server))
 		if silent {
-			a.log().Warn("a node is unreachable: start it, or if it is lost, remove it with dgate-cli cluster remove", append(fields, zap.Error(errs[string(server.ID)]))...)
+			a.log().Warn(
+				"a node is unreachable: start it, or if it is lost, remove it with dgate-cli cluster remove",
+				append(fields, zap.Error(errs[string(server.ID)]))...,
+			)
 		} else {
 			a.log().Info("a node is reachable again", fields...)
 		}

@@ -48,7 +48,11 @@ func TestNews(t *testing.T) {
 	for range 2 {
 		a.logReachability(servers, map[string]error{"vm-2": refused})
 	}
-	says(zapcore.WarnLevel, "a node is unreachable: start it, or if it is lost, remove it with dgate-cli cluster remove", append(other, zap.Error(refused))...)
+	says(
+		zapcore.WarnLevel,
+		"a node is unreachable: start it, or if it is lost, remove it with dgate-cli cluster remove",
+		append(other, zap.Error(refused))...,
+	)
 	a.contacts.answer("vm-2", nodeInfo{ID: "vm-2"}, nil)
 	for range 2 {
 		a.logReachability(servers, nil)

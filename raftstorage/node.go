@@ -86,7 +86,9 @@ func (n *Node) Open(ctx context.Context) error {
 
 // open makes one attempt to open the store and reports the result in a. It runs in its own goroutine.
 func (n *Node) open(a *attempt) {
-	ctx, cancel := context.WithTimeoutCause(context.Background(), n.cfg.timing.open, errors.New("no leader was elected in time"))
+	ctx, cancel := context.WithTimeoutCause(
+		context.Background(), n.cfg.timing.open, errors.New("no leader was elected in time"),
+	)
 	defer cancel()
 	n.mu.Lock()
 	cluster := n.cluster

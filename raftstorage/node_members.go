@@ -42,7 +42,8 @@ func (n *Node) Members(ctx context.Context) ([]Member, error) {
 		members[i] = describe(server, records[string(server.ID)], infos[i], errs[i], leader)
 		members[i].Self = server.ID == s.id()
 		if l, _ := s.leading.get(); !l.known() && leader.ID == "" && errs[i] == nil && infos[i].hasLiveLeader() {
-			members[i].Problem = "it follows the leader " + infos[i].Leader + ", which this node cannot reach: fix the network, and do not recover"
+			members[i].Problem = "it follows the leader " + infos[i].Leader +
+				", which this node cannot reach: fix the network, and do not recover"
 		}
 		if members[i].Address = s.membership.whereIs(server); server.ID == s.id() {
 			members[i].Address = s.membership.advertised()
@@ -113,7 +114,9 @@ func (n *Node) Join(ctx context.Context, addresses []string) error {
 		return noCluster()
 	}
 	if c.private() {
-		return resource.Errorf(resource.Conflict, "this node has no secret to authenticate with: set secret (or tls) in its cluster block")
+		return resource.Errorf(
+			resource.Conflict, "this node has no secret to authenticate with: set secret (or tls) in its cluster block",
+		)
 	}
 	for _, a := range addresses {
 		if err := CheckJoin(a); err != nil {

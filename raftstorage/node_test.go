@@ -35,7 +35,11 @@ func TestRefusedProposals(t *testing.T) {
 		text string
 	}{
 		"nothing": {nil, resource.BadRequest, "there is nothing to change"},
-		"absent":  {[]state.Op{state.Delete(resource.Key{Kind: "service", Namespace: "default", Name: "x"}, state.Condition{})}, resource.NotFound, "service not found: x"},
+		"absent": {
+			[]state.Op{state.Delete(resource.Key{Kind: "service", Namespace: "default", Name: "x"}, state.Condition{})},
+			resource.NotFound,
+			"service not found: x",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -57,7 +61,11 @@ func TestLargeProposals(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range 4 {
 		wg.Go(func() {
-			m := &resource.Module{Name: numbered("m", i%2), Namespace: "default", Payload: []byte(strings.Repeat("abcdefg\n", resource.MaxModuleSize/8))}
+			m := &resource.Module{
+				Name:      numbered("m", i%2),
+				Namespace: "default",
+				Payload:   []byte(strings.Repeat("abcdefg\n", resource.MaxModuleSize/8)),
+			}
 			op, err := state.Put(m, state.Condition{})
 			if err != nil {
 				t.Error(err)

@@ -92,7 +92,9 @@ func (m *raftNode) sendNudge(id raft.ServerID, index uint64) {
 	}
 	self := m.s.id()
 	request := &raft.AppendEntriesRequest{
-		RPCHeader:    raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(self), Addr: t.EncodePeer(self, t.LocalAddr())},
+		RPCHeader: raft.RPCHeader{
+			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(self), Addr: t.EncodePeer(self, t.LocalAddr()),
+		},
 		Term:         term,
 		PrevLogEntry: index, PrevLogTerm: entry.Term,
 		LeaderCommitIndex: index,

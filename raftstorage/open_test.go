@@ -101,7 +101,8 @@ func TestOpenAndClose(t *testing.T) {
 			wg.Go(func() { stop(t, n) })
 		}
 		wg.Wait()
-		if _, err := n.Propose(t.Context(), service("s", "http://a")); !errors.Is(err, ErrClosed) || resource.CodeOf(err) != resource.NoLeader {
+		if _, err := n.Propose(t.Context(), service("s", "http://a")); !errors.Is(err, ErrClosed) ||
+			resource.CodeOf(err) != resource.NoLeader {
 			t.Errorf("proposal: %v", err)
 		}
 		if err := n.Snapshot(); !errors.Is(err, ErrClosed) {
@@ -203,7 +204,9 @@ func TestPermissions(t *testing.T) {
 
 func TestOpenRemovesLeftovers(t *testing.T) {
 	dir := t.TempDir()
-	kept := map[string]bool{"resync-123": false, "empty-456/state.db": false, "resync-notes": true, "empty-1.bak/state.db": true}
+	kept := map[string]bool{
+		"resync-123": false, "empty-456/state.db": false, "resync-notes": true, "empty-1.bak/state.db": true,
+	}
 	for name := range kept {
 		path := filepath.Join(dir, name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600)); err != nil {
@@ -221,7 +224,9 @@ func TestOpenRemovesLeftovers(t *testing.T) {
 // The word "timeout" in a path does not make an error a lock conflict.
 func TestOpenErrorIgnoresPath(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "timeout")
-	if err := errors.Join(os.Mkdir(dir, 0o700), os.Symlink("missing/log", filepath.Join(dir, disk.LogFile))); err != nil {
+	if err := errors.Join(
+		os.Mkdir(dir, 0o700), os.Symlink("missing/log", filepath.Join(dir, disk.LogFile)),
+	); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := disk.OpenLog(disk.Dir{Path: dir}); !errors.Is(err, fs.ErrNotExist) {

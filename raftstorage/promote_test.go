@@ -20,21 +20,75 @@ func TestPromotion(t *testing.T) {
 		next     string
 		problems map[string]string
 	}{
-		"one that is ready":   {servers: []candidate{leader, good("b")}, target: 3, next: "b"},
-		"one at a time":       {servers: []candidate{leader, good("c"), good("b")}, target: 3, next: "b", problems: map[string]string{"c": ""}},
-		"a disk that fails":   {servers: []candidate{leader, with(good("b"), func(c *candidate) { c.storage = "no space" })}, target: 3, problems: map[string]string{"b": "it is not promoted while its storage is failing: no space"}},
-		"an old state":        {servers: []candidate{leader, with(good("b"), func(c *candidate) { c.behind = 250 })}, target: 3, problems: map[string]string{"b": "it has the log, but its state is 250 entries behind"}},
-		"there, but apart":    {servers: []candidate{leader, with(good("b"), func(c *candidate) { c.contact, c.apart = 0, "it calls" })}, target: 3, problems: map[string]string{"b": "it calls"}},
-		"the steadiest first": {servers: []candidate{leader, good("b"), with(good("c"), func(c *candidate) { c.contact *= 2 })}, target: 3, next: "c", problems: map[string]string{"b": ""}},
-		"enough voters":       {servers: []candidate{leader, {id: "b", voter: true}, {id: "c", voter: true}, good("d")}, target: 3, problems: map[string]string{"d": "spare: 3 voters are enough"}},
-		"edges are left":      {servers: []candidate{leader, with(good("b"), func(c *candidate) { c.edge = true })}, target: 3},
-		"no contact":          {servers: []candidate{leader, with(good("b"), func(c *candidate) { c.contact = 0 })}, target: 3, problems: map[string]string{"b": "it does not follow the leader"}},
-		"new contact":         {servers: []candidate{leader, with(good("b"), func(c *candidate) { c.contact = time.Second })}, target: 3, problems: map[string]string{"b": "it is promoted once it has been stable for a few seconds"}},
-		"behind":              {servers: []candidate{leader, with(good("b"), func(c *candidate) { c.lag = 250 })}, target: 3, problems: map[string]string{"b": "it is 250 entries behind"}},
-		"almost there":        {servers: []candidate{leader, with(good("b"), func(c *candidate) { c.lag = 249 })}, target: 3, next: "b"},
-		"one way only":        {servers: []candidate{leader, with(good("b"), func(c *candidate) { c.dialled = false })}, target: 3, problems: map[string]string{"b": "it has not reached the leader at its advertised address"}},
-		"a voter cannot":      {servers: []candidate{leader, with(good("b"), func(c *candidate) { c.reach = "voter z: refused" })}, target: 3, problems: map[string]string{"b": "voter z: refused"}},
-		"an old program":      {servers: []candidate{leader, with(good("b"), func(c *candidate) { c.level = 0 })}, target: 3, problems: map[string]string{"b": "it supports feature level 0 and the cluster uses level 1: upgrade it"}},
+		"one that is ready": {servers: []candidate{leader, good("b")}, target: 3, next: "b"},
+		"one at a time": {
+			servers:  []candidate{leader, good("c"), good("b")},
+			target:   3,
+			next:     "b",
+			problems: map[string]string{"c": ""},
+		},
+		"a disk that fails": {
+			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.storage = "no space" })},
+			target:   3,
+			problems: map[string]string{"b": "it is not promoted while its storage is failing: no space"},
+		},
+		"an old state": {
+			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.behind = 250 })},
+			target:   3,
+			problems: map[string]string{"b": "it has the log, but its state is 250 entries behind"},
+		},
+		"there, but apart": {
+			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.contact, c.apart = 0, "it calls" })},
+			target:   3,
+			problems: map[string]string{"b": "it calls"},
+		},
+		"the steadiest first": {
+			servers:  []candidate{leader, good("b"), with(good("c"), func(c *candidate) { c.contact *= 2 })},
+			target:   3,
+			next:     "c",
+			problems: map[string]string{"b": ""},
+		},
+		"enough voters": {
+			servers:  []candidate{leader, {id: "b", voter: true}, {id: "c", voter: true}, good("d")},
+			target:   3,
+			problems: map[string]string{"d": "spare: 3 voters are enough"},
+		},
+		"edges are left": {
+			servers: []candidate{leader, with(good("b"), func(c *candidate) { c.edge = true })}, target: 3,
+		},
+		"no contact": {
+			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.contact = 0 })},
+			target:   3,
+			problems: map[string]string{"b": "it does not follow the leader"},
+		},
+		"new contact": {
+			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.contact = time.Second })},
+			target:   3,
+			problems: map[string]string{"b": "it is promoted once it has been stable for a few seconds"},
+		},
+		"behind": {
+			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.lag = 250 })},
+			target:   3,
+			problems: map[string]string{"b": "it is 250 entries behind"},
+		},
+		"almost there": {
+			servers: []candidate{leader, with(good("b"), func(c *candidate) { c.lag = 249 })}, target: 3, next: "b",
+		},
+		"one way only": {
+			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.dialled = false })},
+			target:   3,
+			problems: map[string]string{"b": "it has not reached the leader at its advertised address"},
+		},
+		"a voter cannot": {
+			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.reach = "voter z: refused" })},
+			target:   3,
+			problems: map[string]string{"b": "voter z: refused"},
+		},
+		"an old program": {
+			servers:  []candidate{leader, with(good("b"), func(c *candidate) { c.level = 0 })},
+			target:   3,
+			problems: map[string]string{"b": "it supports feature level 0 and the cluster uses level 1: upgrade it"},
+		},
 		"the next if one has a problem": {
 			servers: []candidate{leader, with(good("b"), func(c *candidate) { c.lag = 1000 }), good("c")}, target: 3,
 			next: "c", problems: map[string]string{"b": "it is 1000 entries behind"},

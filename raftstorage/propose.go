@@ -115,7 +115,11 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 		case s.stopped():
 			return state.Outcome{}, closedError()
 		case ctx.Err() != nil:
-			return state.Outcome{}, &resource.Error{Code: resource.NoLeader, Message: "the change was canceled before it was proposed", Err: context.Cause(ctx)}
+			return state.Outcome{}, &resource.Error{
+				Code:    resource.NoLeader,
+				Message: "the change was canceled before it was proposed",
+				Err:     context.Cause(ctx),
+			}
 		}
 		return state.Outcome{}, s.rpc.noLeader(err)
 	}
@@ -135,12 +139,17 @@ func (s *store) submit(ctx context.Context, cmd *state.Command, data []byte) (st
 		case err == nil && uncertain == nil && errors.Is(outcome.Err, state.ErrForgotten):
 			// The command was rejected as too old to deduplicate, because this node is far behind. All earlier attempts
 			// are known to have failed, so nothing was changed.
-			return state.Outcome{}, &resource.Error{Code: resource.NoLeader, Message: "this node is too far behind to change anything; try again", Err: outcome.Err}
+			return state.Outcome{}, &resource.Error{
+				Code:    resource.NoLeader,
+				Message: "this node is too far behind to change anything; try again",
+				Err:     outcome.Err,
+			}
 		case err == nil && isLocal(outcome.Err):
 			return state.Outcome{}, unknownOutcome(outcome.Err)
 		case err == nil:
 			return outcome, nil
-		case resource.CodeOf(err) == resource.Overloaded && uncertain == nil, resource.CodeOf(err) == resource.IndexTimeout:
+		case resource.CodeOf(err) == resource.Overloaded && uncertain == nil,
+			resource.CodeOf(err) == resource.IndexTimeout:
 			return outcome, err
 		case ctx.Err() != nil:
 			uncertain = cmp.Or(s.storageFailure(), context.Cause(ctx))
@@ -199,7 +208,9 @@ func (s *store) outcome(ctx context.Context, cmd *state.Command, index uint64) (
 	if err := s.db.Wait(ctx, index); err != nil {
 		return state.Outcome{Index: index}, &resource.Error{
 			Code: resource.IndexTimeout, Err: err,
-			Message: fmt.Sprintf("the change is stored, at index %d, but this node does not have it yet", s.db.VersionOf(index)),
+			Message: fmt.Sprintf(
+				"the change is stored, at index %d, but this node does not have it yet", s.db.VersionOf(index),
+			),
 		}
 	}
 	outcome, known, err := s.db.Outcome(cmd)
@@ -207,7 +218,9 @@ func (s *store) outcome(ctx context.Context, cmd *state.Command, index uint64) (
 		err = errors.New("it was applied too long ago")
 	}
 	if err != nil {
-		return state.Outcome{Index: index}, fmt.Errorf("outcome of the change at index %d: %w", s.db.VersionOf(index), err)
+		return state.Outcome{Index: index}, fmt.Errorf(
+			"outcome of the change at index %d: %w", s.db.VersionOf(index), err,
+		)
 	}
 	return outcome, nil
 }
@@ -221,7 +234,11 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 	}
 	cmd, err := state.Decode(data)
 	if err != nil {
-		return nil, &resource.Error{Code: resource.BadRequest, Message: "the leader does not understand the change; perhaps it runs an older version: " + err.Error(), Err: err}
+		return nil, &resource.Error{
+			Code:    resource.BadRequest,
+			Message: "the leader does not understand the change; perhaps it runs an older version: " + err.Error(),
+			Err:     err,
+		}
 	}
 	m := s.raftNode.Load()
 	if m == nil || m.raft.State() != raft.Leader {
@@ -259,7 +276,8 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 // neverApplied reports whether err guarantees that the command is not in the log.
 func neverApplied(err error) bool {
 	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrEnqueueTimeout) ||
-		errors.Is(err, raft.ErrLeadershipTransferInProgress) || hadNoEffect(err) || resource.CodeOf(err) == resource.NoLeader
+		errors.Is(err, raft.ErrLeadershipTransferInProgress) || hadNoEffect(err) ||
+		resource.CodeOf(err) == resource.NoLeader
 }
 
 // isLocal reports whether err is a failure of this node rather than the command's deterministic result.
@@ -280,7 +298,9 @@ func unknownOutcome(err error) error {
 // firstCommand proposes the first command of a new cluster, which sets the cluster ID and the initial feature level,
 // and creates the default namespace.
 func (s *store) firstCommand(ctx context.Context) error {
-	op, err := state.Put(&resource.Namespace{Name: resource.DefaultNamespace, Tags: []string{"default"}}, state.Condition{})
+	op, err := state.Put(
+		&resource.Namespace{Name: resource.DefaultNamespace, Tags: []string{"default"}}, state.Condition{},
+	)
 	if err != nil {
 		return err
 	}
@@ -292,7 +312,9 @@ func (s *store) firstCommand(ctx context.Context) error {
 		}
 		ops = append(ops, level)
 	}
-	if _, err := s.propose(ctx, state.Command{ClusterID: cmp.Or(s.membership.boundTo(), form.NewID()), Ops: ops}); err != nil {
+	if _, err := s.propose(ctx, state.Command{
+		ClusterID: cmp.Or(s.membership.boundTo(), form.NewID()), Ops: ops,
+	}); err != nil {
 		return fmt.Errorf("first command: %w", err)
 	}
 	return nil

@@ -101,7 +101,9 @@ func TestCopiedDirectory(t *testing.T) {
 	cfg.Dir, cfg.Cluster = clone, &cl
 	c.cfgs, c.nodes = append(c.cfgs, cfg), append(c.nodes, nil)
 	c.open(3)
-	c.eventually("tell one of the two", func() bool { return old.Status().Superseded != c.nodes[3].Status().Superseded })
+	c.eventually("tell one of the two", func() bool {
+		return old.Status().Superseded != c.nodes[3].Status().Superseded
+	})
 	gone, left := old, c.nodes[3]
 	if !old.Status().Superseded {
 		gone, left = left, gone // the copy is older than what the member has confirmed meanwhile
@@ -109,7 +111,8 @@ func TestCopiedDirectory(t *testing.T) {
 	if got := names(t, gone, "service"); len(got) != 1 {
 		t.Errorf("the one that is superseded serves %v", got)
 	}
-	if _, err := gone.Propose(t.Context(), service("x", "http://a")); resource.CodeOf(err) != resource.NoLeader || !strings.Contains(err.Error(), "delete") {
+	if _, err := gone.Propose(t.Context(), service("x", "http://a")); resource.CodeOf(err) != resource.NoLeader ||
+		!strings.Contains(err.Error(), "delete") {
 		t.Errorf("it writes: %v", err)
 	}
 	write(t, left, service("b", "http://a"))
@@ -237,7 +240,8 @@ func TestUnreachableServer(t *testing.T) {
 	})
 	c.eventually("say that it calls, and cannot be called", func() bool {
 		m := members(t, c.nodes[0])[id]
-		return strings.HasPrefix(m.Apart, "it calls from 127.0.0.1, but cannot be reached at "+hidden) && m.Problem == m.Apart
+		return strings.HasPrefix(m.Apart, "it calls from 127.0.0.1, but cannot be reached at "+hidden) &&
+			m.Problem == m.Apart
 	})
 	c.eventually("be told so", func() bool {
 		return strings.Contains(c.nodes[i].Status().Joining, "the leader says: it calls from 127.0.0.1")

@@ -40,9 +40,10 @@ type raftNode struct {
 	stopped  chan struct{} // closed when raft has exited
 	stopOnce sync.Once
 
-	ready        chan struct{} // closed once this node, as leader, has first applied its whole log
-	readyOnce    sync.Once
-	led          atomic.Bool               // this node has been leader, so it no longer needs the short startup timeouts
+	ready     chan struct{} // closed once this node, as leader, has first applied its whole log
+	readyOnce sync.Once
+	// this node has been leader, so it no longer needs the short startup timeouts
+	led          atomic.Bool
 	settled      atomic.Uint64             // the last term in which this node, as leader, applied all earlier entries
 	transferring atomic.Bool               // a leadership transfer is in progress
 	stuckSince   atomic.Pointer[time.Time] // when raft began to reject proposals because of a transfer, or nil
@@ -62,7 +63,14 @@ func (s *store) startMember(c *Cluster, p place) (_ *raftNode, err error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &raftNode{s: s, address: raft.ServerAddress(p.address), port: p.port, networked: c != nil, ready: make(chan struct{}), ended: make(chan struct{})}
+	m := &raftNode{
+		s:         s,
+		address:   raft.ServerAddress(p.address),
+		port:      p.port,
+		networked: c != nil,
+		ready:     make(chan struct{}),
+		ended:     make(chan struct{}),
+	}
 	m.stopped = make(chan struct{})
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.retrying = s.newRetryingStore(m.ctx.Done())
@@ -74,8 +82,10 @@ func (s *store) startMember(c *Cluster, p place) (_ *raftNode, err error) {
 		m.transport = &loopback{inmem, m.retrying.Start}
 	} else {
 		m.transport = wire.New(wire.Options{
-			Port: p.port.Raft(), Advertise: m.address, Addresses: &s.addresses, Self: s.id, Cluster: s.membership.boundTo, Foreign: s.refused,
-			Starting: m.retrying.Start, Stalled: m.retrying.Stalled, Link: s.cfg.link, Done: m.ctx.Done(), Logger: newLogger(s.cfg.Logger),
+			Port: p.port.Raft(), Advertise: m.address, Addresses: &s.addresses, Self: s.id,
+			Cluster: s.membership.boundTo, Foreign: s.refused,
+			Starting: m.retrying.Start, Stalled: m.retrying.Stalled, Link: s.cfg.link, Done: m.ctx.Done(),
+			Logger: newLogger(s.cfg.Logger),
 		})
 	}
 	defer func() {
@@ -116,7 +126,9 @@ func (s *store) startMember(c *Cluster, p place) (_ *raftNode, err error) {
 // duties returns the leader's background loops. Their context is done when leadership is lost.
 func (m *raftNode) duties() []func(ctx context.Context) {
 	if m.networked {
-		return []func(context.Context){m.s.membership.autopilot.lead, m.s.membership.autopilot.yieldIfUnreachable, m.s.restorer.tidy, m.s.expire}
+		return []func(context.Context){
+			m.s.membership.autopilot.lead, m.s.membership.autopilot.yieldIfUnreachable, m.s.restorer.tidy, m.s.expire,
+		}
 	}
 	return []func(context.Context){m.s.membership.autopilot.leadAlone, m.s.restorer.tidy, m.s.expire}
 }
@@ -150,7 +162,14 @@ func (m *raftNode) settings(c *Cluster, servers raft.Configuration) *raft.Config
 }
 
 // newRaft calls raft.NewRaft and converts a panic into an error.
-func newRaft(conf *raft.Config, f raft.FSM, logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotStore, trans raft.Transport) (r *raft.Raft, err error) {
+func newRaft(
+	conf *raft.Config,
+	f raft.FSM,
+	logs raft.LogStore,
+	stable raft.StableStore,
+	snaps raft.SnapshotStore,
+	trans raft.Transport,
+) (r *raft.Raft, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			r, err = nil, fmt.Errorf("%v", p)
@@ -183,7 +202,11 @@ func (m *raftNode) servers() []raft.Server {
 func (m *raftNode) checkServers() error {
 	servers := m.servers()
 	if len(servers) == 1 && servers[0].ID != m.s.id() && !m.networked {
-		return fmt.Errorf("the log is that of server %s, and this directory is that of server %s: they do not belong together", servers[0].ID, m.s.id())
+		return fmt.Errorf(
+			"the log is that of server %s, and this directory is that of server %s: they do not belong together",
+			servers[0].ID,
+			m.s.id(),
+		)
 	}
 	return nil
 }

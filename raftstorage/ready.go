@@ -41,11 +41,17 @@ func (s *store) ready(ctx context.Context) error {
 		case s.db.ClusterID() != "":
 			s.log().Warn("this node has joined the cluster and is still catching up", zap.Error(err))
 		default:
-			s.log().Warn("this node serves nothing before a cluster admits it", zap.String("reason", s.notAdmitted(err)))
+			s.log().Warn(
+				"this node serves nothing before a cluster admits it", zap.String("reason", s.notAdmitted(err)),
+			)
 		}
 	case s.behind:
 		if err := s.caughtUp(ctx); err != nil {
-			s.log().Error("the latest changes have not arrived yet; serving the previous state", zap.Uint64("index", s.db.Applied()), zap.Error(err))
+			s.log().Error(
+				"the latest changes have not arrived yet; serving the previous state",
+				zap.Uint64("index", s.db.Applied()),
+				zap.Error(err),
+			)
 		}
 	}
 	return s.checkClusterID()

@@ -43,9 +43,13 @@ func (s *store) recover(ctx context.Context, seen uint64) error {
 	case l.self || self.Suffrage == raft.Voter && len(votersOf(servers)) == 1:
 		return resource.Errorf(resource.Conflict, "this node is the leader, so there is nothing to recover")
 	case l.known():
-		return resource.Errorf(resource.Conflict, "the cluster has a leader, %s: remove the members that are lost instead", l.id)
+		return resource.Errorf(
+			resource.Conflict, "the cluster has a leader, %s: remove the members that are lost instead", l.id,
+		)
 	case seen != 0 && seen != last:
-		return resource.Errorf(resource.Conflict, "the log ends at %d now and not at %d: check the status again", last, seen)
+		return resource.Errorf(
+			resource.Conflict, "the log ends at %d now and not at %d: check the status again", last, seen,
+		)
 	}
 	if err := s.checkNoLeader(ctx, servers); err != nil {
 		return err
@@ -59,7 +63,11 @@ func (s *store) recover(ctx context.Context, seen uint64) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("timed out"))
 	defer cancel()
 	if err := until(ctx, func() bool { return s.db.ClusterID() == id }); err != nil {
-		return &resource.Error{Code: resource.NoLeader, Message: "this node is the only voter now, but not yet the leader: " + err.Error(), Err: err}
+		return &resource.Error{
+			Code:    resource.NoLeader,
+			Message: "this node is the only voter now, but not yet the leader: " + err.Error(),
+			Err:     err,
+		}
 	}
 	return nil
 }
@@ -73,7 +81,11 @@ func (s *store) checkNoLeader(ctx context.Context, servers []raft.Server) error 
 		active := errs[i] == nil && g.Replaced == "" && !g.Removed
 		switch why := peer.Refusal(errs[i]); {
 		case active && g.hasLiveLeader():
-			return resource.Errorf(resource.Conflict, "server %s follows the leader %s, so the cluster has quorum: fix this node's connection to it", g.ID, g.Leader)
+			return resource.Errorf(
+				resource.Conflict,
+				"server %s follows the leader %s, so the cluster has quorum: fix this node's connection to it", g.ID,
+				g.Leader,
+			)
 		case servers[i].Suffrage != raft.Voter:
 		case active:
 			alive++
@@ -83,11 +95,16 @@ func (s *store) checkNoLeader(ctx context.Context, servers []raft.Server) error 
 		}
 	}
 	if len(voters) > 0 && alive >= quorum(len(voters)) {
-		return resource.Errorf(resource.Conflict, "%d of %d voters are reachable: they have quorum and will elect a leader", alive, len(voters))
+		return resource.Errorf(
+			resource.Conflict, "%d of %d voters are reachable: they have quorum and will elect a leader", alive,
+			len(voters),
+		)
 	}
 	if alive+rejecting >= quorum(len(voters)) {
-		return resource.Errorf(resource.Conflict, "a quorum of voters is running, but cannot connect to this node; %s: "+
-			"fix the configuration, or remove this node's cluster block to recover anyway", mismatch)
+		return resource.Errorf(
+			resource.Conflict, "a quorum of voters is running, but cannot connect to this node; %s: "+
+				"fix the configuration, or remove this node's cluster block to recover anyway", mismatch,
+		)
 	}
 	return nil
 }
@@ -103,7 +120,9 @@ func (s *store) finishRecovery(ctx context.Context) error {
 	if s.db.ClusterID() != id {
 		ctx, cancel := context.WithTimeout(ctx, ms.timing.change)
 		defer cancel()
-		if _, err := s.propose(ctx, state.Command{ClusterID: id, ReplaceID: true, Anew: s.membership.allSupport(state.LevelAnew)}); err != nil {
+		if _, err := s.propose(ctx, state.Command{
+			ClusterID: id, ReplaceID: true, Anew: s.membership.allSupport(state.LevelAnew),
+		}); err != nil {
 			return fmt.Errorf("new id of the cluster: %w", err)
 		}
 	}

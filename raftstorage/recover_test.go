@@ -28,7 +28,8 @@ func TestRecover(t *testing.T) {
 	stop(t, c.nodes[1])
 	n := c.nodes[2]
 	c.eventually("have no leader", func() bool { return n.Status().Leader == "" })
-	if err := n.Recover(t.Context(), n.Status().LastIndex+1); resource.CodeOf(err) != resource.Conflict || !strings.Contains(err.Error(), "check the status again") {
+	if err := n.Recover(t.Context(), n.Status().LastIndex+1); resource.CodeOf(err) != resource.Conflict ||
+		!strings.Contains(err.Error(), "check the status again") {
 		t.Errorf("another log than was seen: %v", err)
 	}
 	must(t, n.Recover(t.Context(), n.Status().LastIndex))

@@ -44,7 +44,9 @@ func filled(t *testing.T, dir string, trim bool) Status {
 
 func editLog(t *testing.T, dir string, edit func(*raftboltdb.BoltStore) error) {
 	t.Helper()
-	logs, err := raftboltdb.New(raftboltdb.Options{Path: filepath.Join(dir, disk.LogFile), BoltOptions: disk.LogOptions(false)})
+	logs, err := raftboltdb.New(raftboltdb.Options{
+		Path: filepath.Join(dir, disk.LogFile), BoltOptions: disk.LogOptions(false),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,10 +111,12 @@ func TestRecovery(t *testing.T) {
 				damage(t, f)
 			}
 		}},
-		"state is gone, newest snapshot is damaged, log is trimmed": {trim: true, change: func(t *testing.T, dir string) {
-			must(t, os.Remove(filepath.Join(dir, state.FileName)))
-			damage(t, snapshotFiles(t, dir)[1])
-		}, want: "entries are missing"},
+		"state is gone, newest snapshot is damaged, log is trimmed": {
+			trim: true, change: func(t *testing.T, dir string) {
+				must(t, os.Remove(filepath.Join(dir, state.FileName)))
+				damage(t, snapshotFiles(t, dir)[1])
+			}, want: "entries are missing",
+		},
 		"state and snapshots are gone, log is trimmed": {trim: true, change: func(t *testing.T, dir string) {
 			must(t, os.Remove(filepath.Join(dir, state.FileName)))
 			must(t, os.RemoveAll(filepath.Join(dir, disk.SnapshotDir)))
@@ -220,7 +224,10 @@ func TestSnapshotsBySize(t *testing.T) {
 	sub := n.DB().Subscribe(0)
 	i := 0
 	waittest.Until(t, "take a snapshot", func() bool {
-		op, err := state.Put(&resource.Module{Name: "m", Namespace: "default", Payload: []byte(strings.Repeat("x", 700<<10))}, state.Condition{})
+		op, err := state.Put(
+			&resource.Module{Name: "m", Namespace: "default", Payload: []byte(strings.Repeat("x", 700<<10))},
+			state.Condition{},
+		)
 		must(t, err)
 		write(t, n, op, service(numbered("s", i), "http://a"))
 		i++
@@ -308,7 +315,8 @@ func TestHalt(t *testing.T) {
 		if diff := cmp.Diff([]string{"s"}, names(t, n, "service")); diff != "" {
 			t.Errorf("services (-want +got):\n%s", diff)
 		}
-		if _, err := n.Propose(t.Context(), service("s2", "http://a")); err == nil || !strings.Contains(err.Error(), "read-only") {
+		if _, err := n.Propose(t.Context(), service("s2", "http://a")); err == nil ||
+			!strings.Contains(err.Error(), "read-only") {
 			t.Errorf("proposal: %v", err)
 		}
 		if err := n.Snapshot(); err == nil || !strings.Contains(err.Error(), "stopped applying") {

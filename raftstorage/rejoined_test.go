@@ -35,7 +35,9 @@ func TestRejoinedWithFullDisks(t *testing.T) {
 	takesLong(t)
 	t.Parallel()
 	var disks [3]faultyDisk
-	c := newCluster(t, len(disks), func(i int, cfg *Config) { cfg.faults, cfg.timing.members.alone = disks[i].between, 0 })
+	c := newCluster(t, len(disks), func(i int, cfg *Config) {
+		cfg.faults, cfg.timing.members.alone = disks[i].between, 0
+	})
 	full, f := errors.New("no space left"), c.follower()
 	disks[f].fail(full)
 	write(t, c.nodes[(f+1)%3], service("a", "http://a"))

@@ -100,7 +100,8 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 		return fmt.Errorf("restore: %w", err)
 	}
 	s.log().Warn("a backup was restored",
-		zap.String("cluster", header.ClusterID), zap.Uint64("index", header.Index), zap.Time("taken", header.Taken), zap.Any("resources", counts))
+		zap.String("cluster", header.ClusterID), zap.Uint64("index", header.Index), zap.Time("taken", header.Taken),
+		zap.Any("resources", counts))
 	return nil
 }
 
@@ -136,14 +137,19 @@ func verifyBackup(f *spool) (header state.SnapshotHeader, counts map[string]int,
 	case n == 0:
 		return header, nil, resource.Errorf(resource.ValidationFailed, "the backup is empty")
 	case bytes.Equal(start, []byte(ageMagic)):
-		return header, nil, resource.Errorf(resource.ValidationFailed, "the backup is encrypted with age: decrypt it first, dgate-cli restore does so with --identity")
+		return header, nil, resource.Errorf(
+			resource.ValidationFailed,
+			"the backup is encrypted with age: decrypt it first, dgate-cli restore does so with --identity",
+		)
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return header, nil, fmt.Errorf("restore: %w", err)
 	}
 	header, counts, err = state.VerifyBackup(f)
 	if err != nil {
-		return header, nil, &resource.Error{Code: resource.ValidationFailed, Message: "nothing was restored: " + err.Error(), Err: err}
+		return header, nil, &resource.Error{
+			Code: resource.ValidationFailed, Message: "nothing was restored: " + err.Error(), Err: err,
+		}
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return header, nil, fmt.Errorf("restore: %w", err)
@@ -208,7 +214,9 @@ func (r *restorer) insist(ctx context.Context, do func(context.Context) error) e
 func (n *Node) endRestore(ctx context.Context, s *store, restore *state.Restore) error {
 	origin := state.OriginOf(ctx)
 	return s.restorer.insist(ctx, func(ctx context.Context) error {
-		_, err := s.propose(ctx, state.Command{Restore: restore, Anew: s.membership.allSupport(state.LevelAnew), Origin: &origin})
+		_, err := s.propose(ctx, state.Command{
+			Restore: restore, Anew: s.membership.allSupport(state.LevelAnew), Origin: &origin,
+		})
 		if err == nil || resource.CodeOf(err) == resource.ValidationFailed {
 			return err
 		}

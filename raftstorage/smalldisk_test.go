@@ -56,7 +56,9 @@ func leaveFree(t *testing.T, dir string, free int64) {
 		return
 	}
 	must(t, err)
-	if _, err := io.CopyN(f, strings.NewReader(strings.Repeat("x", int(size))), size); err != nil && !state.NoSpace(err) {
+	if _, err := io.CopyN(
+		f, strings.NewReader(strings.Repeat("x", int(size))), size,
+	); err != nil && !state.NoSpace(err) {
 		t.Fatal(err)
 	}
 	must(t, f.Close())
@@ -185,7 +187,11 @@ func (d *smallDisks) leading() (n *Node) {
 func (d *smallDisks) check() {
 	d.t.Helper()
 	for _, e := range d.logs.All() {
-		for _, wrong := range []string{"this node's state has diverged from the cluster", "rebuilding the state", "applying log entries that were skipped"} {
+		for _, wrong := range []string{
+			"this node's state has diverged from the cluster",
+			"rebuilding the state",
+			"applying log entries that were skipped",
+		} {
 			if strings.Contains(e.Message, wrong) {
 				d.t.Fatalf("%s %v", e.Message, e.ContextMap())
 			}

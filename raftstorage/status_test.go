@@ -27,7 +27,8 @@ func TestSnapshotTime(t *testing.T) {
 	}
 	stop(t, n)
 	n = start(t, cfg)
-	if again := n.Status().SnapshotTime; again.After(taken) || again.Before(began.Add(-time.Millisecond)) { // it began a little earlier
+	// it began a little earlier
+	if again := n.Status().SnapshotTime; again.After(taken) || again.Before(began.Add(-time.Millisecond)) {
 		t.Errorf("after a restart a snapshot of %s, before of %s", again, taken)
 	}
 }

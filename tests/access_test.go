@@ -59,22 +59,33 @@ func TestTokenStaysInNamespace(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, guardedSite)
 	code := func(text string) string {
-		return base64.StdEncoding.EncodeToString([]byte("export const scheduled = () => {}; export const requestHandler = () => new Response('" + text + "')"))
+		return base64.StdEncoding.EncodeToString(
+			[]byte(
+				"export const scheduled = () => {}; export const requestHandler = () => new Response('" + text + "')",
+			),
+		)
 	}
 	for namespace, text := range map[string]string{"mine": "own", "other": marked} {
 		g.apply(fmt.Sprintf(tenantOf, namespace, text, code(text)))
 		for _, path := range []string{"/x", "/y"} { // which metrics have
-			if got := g.do(harness.Request{URL: path, Header: http.Header{"Host": {namespace + ".example"}}}); got.Body != text {
+			if got := g.do(harness.Request{
+				URL: path, Header: http.Header{"Host": {namespace + ".example"}},
+			}); got.Body != text {
 				t.Fatal(got)
 			}
 		}
 	}
-	g.apply(`{"operations":[{"kind":"token","put":{"name":"me","role":"write","namespaces":["mine"],"value":"text-of-my-token"}}]}`)
+	g.apply(
+		`{"operations":[{"kind":"token","put":{"name":"me","role":"write","namespaces":["mine"],"value":"text-of-my-token"}}]}`,
+	)
 	before := g.everythingOf("other")
 
-	a := &attempts{random: seedtest.Rand(1, 0), code: code("mine"), endpoints: slices.DeleteFunc(adminext.Endpoints(), func(e string) bool {
-		return strings.HasSuffix(e, "/tail") // which does not end
-	})}
+	a := &attempts{
+		random: seedtest.Rand(1, 0), code: code("mine"),
+		endpoints: slices.DeleteFunc(adminext.Endpoints(), func(e string) bool {
+			return strings.HasSuffix(e, "/tail") // which does not end
+		}),
+	}
 	secrets := []string{marked, code(marked)}
 	statuses := map[int]int{}
 	for range 600 {
@@ -82,7 +93,8 @@ func TestTokenStaysInNamespace(t *testing.T) {
 		text := fmt.Sprint(req.Method, " ", req.URL, " ", a.body)
 		got := g.do(req)
 		statuses[got.Status]++
-		if slices.ContainsFunc(secrets, func(s string) bool { return strings.Contains(got.Body, s) }) || got.Status == http.StatusInternalServerError {
+		if slices.ContainsFunc(secrets, func(s string) bool { return strings.Contains(got.Body, s) }) ||
+			got.Status == http.StatusInternalServerError {
 			t.Errorf("%s: %d %s", text, got.Status, got.Body)
 		}
 	}
@@ -106,9 +118,15 @@ func (g *gateway) apply(body string) {
 // everythingOf are the resources of a namespace, and those of no namespace that a token for another one must not
 // change.
 func (g *gateway) everythingOf(namespace string) map[string]string {
-	all := map[string]string{"traffic": g.do(harness.Request{URL: g.Site + "/x", Header: http.Header{"Host": {namespace + ".example"}}}).Body}
+	all := map[string]string{
+		"traffic": g.do(harness.Request{
+			URL: g.Site + "/x", Header: http.Header{"Host": {namespace + ".example"}},
+		}).Body,
+	}
 	for _, kind := range resource.All {
-		all[kind.Name] = g.do(harness.Request{URL: g.Admin + "/dgate/api/v1/" + kind.Name + "?collection=x&namespace=" + namespace}).Body
+		all[kind.Name] = g.do(harness.Request{
+			URL: g.Admin + "/dgate/api/v1/" + kind.Name + "?collection=x&namespace=" + namespace,
+		}).Body
 	}
 	return all
 }
@@ -176,7 +194,8 @@ func (a *attempts) content(path string) string {
 		return `{"kind":"` + kind.Name + `","key":` + a.key(kind) + `}`
 	case strings.HasSuffix(path, "/explain"):
 		request, _ := json.Marshal(map[string]string{
-			"method": "GET", "url": "http://" + a.one("mine", "other", "none") + ".example" + a.one("/x", "/y"), "namespace": a.one("", "mine", "other"),
+			"method": "GET", "url": "http://" + a.one("mine", "other", "none") + ".example" + a.one("/x", "/y"),
+			"namespace": a.one("", "mine", "other"),
 		})
 		return string(request)
 	case strings.HasSuffix(path, "/run"):
@@ -202,8 +221,10 @@ func (a *attempts) key(kind *resource.Kind) string {
 // object is a resource that could be stored, if it were allowed.
 func (a *attempts) object(kind *resource.Kind) string {
 	more := map[string]string{
-		"service": `"urls":["http://127.0.0.1:1"]`, "module": `"payload":"` + a.code + `"`, "route": `"paths":["/x"],"methods":["GET"],"modules":["x"]`,
-		"domain": `"patterns":["*.example","*"],"priority":9,"tls":"off"`, "document": `"data":1`, "secret": `"data":"x"`, "key": `"consumer":"x","value":"0123456789abcdef"`,
+		"service": `"urls":["http://127.0.0.1:1"]`, "module": `"payload":"` + a.code + `"`,
+		"route":  `"paths":["/x"],"methods":["GET"],"modules":["x"]`,
+		"domain": `"patterns":["*.example","*"],"priority":9,"tls":"off"`, "document": `"data":1`,
+		"secret": `"data":"x"`, "key": `"consumer":"x","value":"0123456789abcdef"`,
 		"token": `"role":"` + a.one(resource.Roles...) + `","value":"0123456789abcdef"`,
 	}[kind.Name]
 	if more == "" {
@@ -217,9 +238,16 @@ func TestTokenWatches(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, guardedSite)
 	for _, namespace := range []string{"mine", "other"} {
-		g.apply(fmt.Sprintf(tenantOf, namespace, "text", base64.StdEncoding.EncodeToString([]byte("export const requestHandler = () => new Response(); export const scheduled = () => {}"))))
+		g.apply(fmt.Sprintf(
+			tenantOf, namespace, "text",
+			base64.StdEncoding.EncodeToString(
+				[]byte("export const requestHandler = () => new Response(); export const scheduled = () => {}"),
+			),
+		))
 	}
-	g.apply(`{"operations":[{"kind":"token","put":{"name":"me","role":"read","namespaces":["mine"],"value":"text-of-my-token"}}]}`)
+	g.apply(
+		`{"operations":[{"kind":"token","put":{"name":"me","role":"read","namespaces":["mine"],"value":"text-of-my-token"}}]}`,
+	)
 	next := watchAt(t, g.Site+"/dgate/tail", "text-of-my-token")
 	for _, host := range []string{"other.example", "none.example", "mine.example"} {
 		g.do(harness.Request{URL: g.Site + "/x", Header: http.Header{"Host": {host}}})

@@ -104,13 +104,19 @@ func (c *nodes) configure(issuer string) {
 	for _, h := range c.all {
 		cluster := ""
 		if n := len(c.all); n > 1 {
-			cluster = fmt.Sprintf("cluster {\n secret \"a secret of all of these nodes\"\n listen %s\n advertise %[1]s\n expect %d\n", h.Raft, n)
+			cluster = fmt.Sprintf(
+				"cluster {\n secret \"a secret of all of these nodes\"\n listen %s\n advertise %[1]s\n expect %d\n",
+				h.Raft,
+				n,
+			)
 			for _, other := range c.all {
 				cluster += " join " + other.Raft + "\n"
 			}
 			cluster += "}\n"
 		}
-		if err := h.Write(strings.NewReplacer("{$ACME_OPTIONS}", issuer, "{$CLUSTER}", cluster).Replace(acmeCaddyfile)); err != nil {
+		if err := h.Write(
+			strings.NewReplacer("{$ACME_OPTIONS}", issuer, "{$CLUSTER}", cluster).Replace(acmeCaddyfile),
+		); err != nil {
 			c.t.Fatal(err)
 		}
 	}
@@ -263,7 +269,11 @@ func testACME(t *testing.T, n, domains int) {
 		c.acme.Refuse(func(name string) *acme.Problem {
 			if strings.HasPrefix(name, "refused") {
 				refused.Add(1)
-				return &acme.Problem{Type: "urn:ietf:params:acme:error:rateLimited", Status: http.StatusTooManyRequests, Detail: "too many certificates already issued"}
+				return &acme.Problem{
+					Type:   "urn:ietf:params:acme:error:rateLimited",
+					Status: http.StatusTooManyRequests,
+					Detail: "too many certificates already issued",
+				}
 			}
 			return nil
 		})
@@ -279,7 +289,9 @@ func testACME(t *testing.T, n, domains int) {
 			if _, err := other.handshake("refused.test"); err == nil {
 				t.Errorf("node %d has a certificate", i)
 			}
-			if got := other.status("default/refused").Names[0]; !strings.Contains(got.Error, "too many certificates already issued") {
+			if got := other.status("default/refused").Names[0]; !strings.Contains(
+				got.Error, "too many certificates already issued",
+			) {
 				t.Errorf("the status at node %d is %+v", i, got)
 			}
 		}
@@ -287,7 +299,8 @@ func testACME(t *testing.T, n, domains int) {
 			t.Errorf("there were %d orders, and %d when other nodes were asked", orders, after)
 		}
 		got := h.status("default/refused").Names[0]
-		if got.Source != "none" || !strings.Contains(got.Error, "too many certificates already issued") || got.ErrorType != "urn:ietf:params:acme:error:rateLimited" || got.NextTry == nil || got.ErrorTime == nil {
+		if got.Source != "none" || !strings.Contains(got.Error, "too many certificates already issued") ||
+			got.ErrorType != "urn:ietf:params:acme:error:rateLimited" || got.NextTry == nil || got.ErrorTime == nil {
 			t.Errorf("the status is %+v", got)
 		}
 		c.acme.Refuse(nil)
@@ -297,10 +310,12 @@ func testACME(t *testing.T, n, domains int) {
 		h.domain("refused", map[string]any{"patterns": []string{"refused.test"}, "tags": []string{"again"}})
 		c.served("refused.test")
 		for i, h := range c.all {
-			if a, err := harness.Get(h.Admin + "/dgate/metrics"); err != nil || strings.Contains(a.Body, `dgate_domain_certificate_failing{domain="refused"`) {
+			if a, err := harness.Get(h.Admin + "/dgate/metrics"); err != nil ||
+				strings.Contains(a.Body, `dgate_domain_certificate_failing{domain="refused"`) {
 				t.Errorf("it is still failing at node %d: %v", i, err)
 			}
-			if got := h.status("default/refused").Names[0]; got.Source != "issued" || got.Error != "" || got.NextTry != nil {
+			if got := h.status("default/refused").Names[0]; got.Source != "issued" || got.Error != "" ||
+				got.NextTry != nil {
 				t.Errorf("the status at node %d is %+v", i, got)
 			}
 		}
@@ -312,7 +327,11 @@ func testACME(t *testing.T, n, domains int) {
 				return nil
 			}
 			refused.Add(1)
-			return &acme.Problem{Type: "urn:ietf:params:acme:error:rateLimited", Status: http.StatusTooManyRequests, Detail: `too many certificates (50) already issued for "limited.test" in the last 168h0m0s, retry after 2099-01-01 00:00:00 UTC`}
+			return &acme.Problem{
+				Type:   "urn:ietf:params:acme:error:rateLimited",
+				Status: http.StatusTooManyRequests,
+				Detail: `too many certificates (50) already issued for "limited.test" in the last 168h0m0s, retry after 2099-01-01 00:00:00 UTC`,
+			}
 		})
 		defer c.acme.Refuse(nil)
 		patterns := []string{"*.limited.test", "c.limited.test"}
@@ -326,7 +345,8 @@ func testACME(t *testing.T, n, domains int) {
 			t.Errorf("there were %d orders, want one", n)
 		}
 		got := h.status("default/limited").Names
-		if len(got) != 1 || got[0].Name != "c.limited.test" || got[0].NextTry == nil || got[0].NextTry.Year() != 2099 || !strings.Contains(got[0].Error, "too many certificates") {
+		if len(got) != 1 || got[0].Name != "c.limited.test" || got[0].NextTry == nil || got[0].NextTry.Year() != 2099 ||
+			!strings.Contains(got[0].Error, "too many certificates") {
 			t.Errorf("the status is %+v", got)
 		}
 		c.acme.Refuse(nil)
@@ -344,7 +364,9 @@ func testACME(t *testing.T, n, domains int) {
 		}
 	})
 	t.Run("in advance", func(t *testing.T) {
-		h.domain("early", map[string]any{"patterns": []string{"early1.test", "early2.test", "early3.test"}, "prefetch": true})
+		h.domain("early", map[string]any{
+			"patterns": []string{"early1.test", "early2.test", "early3.test"}, "prefetch": true,
+		})
 		err := harness.Await(func() error {
 			for _, name := range h.status("default/early").Names {
 				if name.Source != "issued" {

@@ -71,11 +71,14 @@ func (a *across) canary(t *testing.T, name string) {
 	p, client := crossedPolicies[name], a.seen[name]
 	for _, way := range []string{"a request", "WebSocket", "events"} {
 		before := a.up.Requests()
-		status, header, err := ways[way](harness.Client, fmt.Sprintf("%s/%s?n=%d", a.Site, name, client), a.header(client, p.pass))
+		status, header, err := ways[way](
+			harness.Client, fmt.Sprintf("%s/%s?n=%d", a.Site, name, client), a.header(client, p.pass),
+		)
 		if err != nil || !shows(status, header, p.changed) && !(p.silent && way == "WebSocket") {
 			t.Errorf("%s: status %d, %v, want %s: %v", way, status, err, p.changed, header)
 		}
-		if asked := a.up.Requests() - before; asked != 1 && status == http.StatusOK || asked != 0 && status != http.StatusOK {
+		if asked := a.up.Requests() - before; asked != 1 && status == http.StatusOK ||
+			asked != 0 && status != http.StatusOK {
 			t.Errorf("%s: status %d, and %d requests upstream", way, status, asked)
 		}
 		a.clients++
@@ -93,7 +96,8 @@ func (a *across) cached(t *testing.T) {
 		}
 	}
 	want(page, "dgate; hit; ttl=7")
-	if front := a.do(harness.Request{URL: "/front/cache"}).Header; front.Get("X-Canary") == "" || front.Get("Cache-Status") != "dgate; fwd=uri-miss" {
+	if front := a.do(harness.Request{URL: "/front/cache"}).Header; front.Get("X-Canary") == "" ||
+		front.Get("Cache-Status") != "dgate; fwd=uri-miss" {
 		t.Errorf("a cache in front of the gateway keeps what a canary answers, for all clients: %v", front)
 	}
 	purged := harness.Request{URL: "/cache/purged"}

@@ -31,7 +31,9 @@ func newConsoleWriter(t *testing.T) consoleWriter {
 		t.Fatal(built.Errors)
 	}
 	vm := goja.New()
-	if _, err := vm.RunString("var Intl = { DateTimeFormat: Object }, require = Object;" + string(built.OutputFiles[0].Contents)); err != nil {
+	if _, err := vm.RunString(
+		"var Intl = { DateTimeFormat: Object }, require = Object;" + string(built.OutputFiles[0].Contents),
+	); err != nil {
 		t.Fatal(err)
 	}
 	return func(t *testing.T, kind *resource.Kind, after, before any) (file, command string) {
@@ -44,7 +46,11 @@ func newConsoleWriter(t *testing.T) consoleWriter {
 			}
 			all = append(all, one)
 		}
-		text, err := json.Marshal(fields{"kind": fields{"name": kind.Name, "plural": kind.Plural, "keys": kind.KeyFields(), "fields": all}, "after": after, "before": before})
+		text, err := json.Marshal(fields{
+			"kind":   fields{"name": kind.Name, "plural": kind.Plural, "keys": kind.KeyFields(), "fields": all},
+			"after":  after,
+			"before": before,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

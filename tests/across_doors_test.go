@@ -40,7 +40,9 @@ func (c *crossing) api(t *testing.T) {
 	}
 	want(c.store(t, http.Header{"If-None-Match": {"*"}}), http.StatusPreconditionFailed)
 	tag := want(c.send(t, http.MethodGet, path, nil, nil), http.StatusOK).Header.Get("ETag")
-	if again := want(c.store(t, http.Header{"If-Match": {tag}}), http.StatusOK).Header.Get("ETag"); tag == "" || again != tag {
+	if again := want(
+		c.store(t, http.Header{"If-Match": {tag}}), http.StatusOK,
+	).Header.Get("ETag"); tag == "" || again != tag {
 		t.Errorf("the same again has the ETag %s, not %s", again, tag)
 	}
 	want(c.store(t, http.Header{"If-Match": {`"1"`}}), http.StatusPreconditionFailed)
@@ -110,7 +112,10 @@ func (c *crossing) form(t *testing.T, query string, change fields) (said string)
 	maps.DeleteFunc(put, func(name string, value any) bool {
 		return value == nil || slices.Contains([]string{"version", "createdAt", "updatedAt"}, name)
 	})
-	answer := c.send(t, http.MethodPost, c.Admin+"/dgate/api/v1/apply"+query, fields{"operations": []any{fields{"kind": c.kind.Name, "put": put, "ifVersion": stored.Data["version"]}}}, nil)
+	answer := c.send(
+		t, http.MethodPost, c.Admin+"/dgate/api/v1/apply"+query,
+		fields{"operations": []any{fields{"kind": c.kind.Name, "put": put, "ifVersion": stored.Data["version"]}}}, nil,
+	)
 	if answer.Status != http.StatusOK {
 		t.Fatal(answer)
 	}
@@ -172,8 +177,19 @@ func (c *crossing) candidate(t *testing.T) {
 	changed := c.now(t)
 	c.reset(t)
 	delete(changed, "text")
-	route := fields{"name": "base", "namespace": "shop", "paths": []string{"/base"}, "methods": []string{"GET"}, "modules": []string{"base"}, "tags": []string{c.kind.Name}}
-	answer := c.send(t, http.MethodPut, c.Admin+"/dgate/candidate?rehearse=1h", fields{"operations": []any{fields{"kind": "route", "put": route}, fields{"kind": c.kind.Name, "put": changed}}}, nil)
+	route := fields{
+		"name":      "base",
+		"namespace": "shop",
+		"paths":     []string{"/base"},
+		"methods":   []string{"GET"},
+		"modules":   []string{"base"},
+		"tags":      []string{c.kind.Name},
+	}
+	answer := c.send(
+		t, http.MethodPut, c.Admin+"/dgate/candidate?rehearse=1h",
+		fields{"operations": []any{fields{"kind": "route", "put": route}, fields{"kind": c.kind.Name, "put": changed}}},
+		nil,
+	)
 	if answer.Status != http.StatusOK {
 		t.Fatal(answer)
 	}
@@ -200,13 +216,16 @@ func (c *crossing) rollback(t *testing.T) {
 	c.change(t)
 	said := c.run(t, "history", "show", fmt.Sprint(c.history(1)[0]))
 	for _, f := range c.kind.Fields {
-		if value, _ := c.put[f.Name].(string); f.Secret && value != "" && strings.Contains(said, value) || !strings.Contains(said, c.kind.Name) {
+		if value, _ := c.put[f.Name].(string); f.Secret && value != "" && strings.Contains(said, value) ||
+			!strings.Contains(said, c.kind.Name) {
 			t.Errorf("the history shows: %s", said)
 		}
 	}
 	changed := c.now(t)
 	c.command(t, "delete", "x")
-	answer := c.send(t, http.MethodPost, c.Admin+"/dgate/history/rollback", fields{"kind": c.kind.Name, "key": c.key()}, nil)
+	answer := c.send(
+		t, http.MethodPost, c.Admin+"/dgate/history/rollback", fields{"kind": c.kind.Name, "key": c.key()}, nil,
+	)
 	if diff := cmp.Diff(changed, c.now(t)); diff != "" {
 		t.Errorf("(-before +rolled back):\n%s%s", diff, answer)
 	}

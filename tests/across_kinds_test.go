@@ -38,22 +38,40 @@ const notReverted = "somebody may have had a reason to revoke it; a rollback, wh
 // crossedKinds has one for each kind, by name. They are in the namespace shop, where there are the service, module,
 // collection and consumer base.
 var crossedKinds = map[string]crossedKind{
-	"namespace": {fields: `{"tags": ["a"], "strictPaths": true, "denyByDefault": true, "errors": "json", "use": [{"cors": {"origins": "*"}}]}`},
-	"service": {fields: `{"urls": ["https://localhost:1"], "retries": 2, "retryTimeout": "1s", "connectTimeout": "2s", "requestTimeout": "3s", "tlsSkipVerify": true,
+	"namespace": {
+		fields: `{"tags": ["a"], "strictPaths": true, "denyByDefault": true, "errors": "json", "use": [{"cors": {"origins": "*"}}]}`,
+	},
+	"service": {
+		fields: `{"urls": ["https://localhost:1"], "retries": 2, "retryTimeout": "1s", "connectTimeout": "2s", "requestTimeout": "3s", "tlsSkipVerify": true,
 		"totalTimeout": "4s", "retryOn": [429, 503], "discovery": "dns", "credential": {"secret": "absent", "header": "X-Key"}, "clientCertificate": "absent",
-		"http2Only": true, "hideDGateHeaders": true, "literalPaths": true, "disableQueryParams": true, "tags": ["a"], "proxy": {"flush_interval": -1}, "use": [{"cors": {"origins": "*"}}]}`},
-	"module": {fields: `{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "moduleType": "javascript", "schedule": "@yearly", "tags": ["a"]}`},
-	"route": {fields: `{"paths": ["/x/{id:[0-9]{1,3}}"], "methods": ["GET", "PURGE"], "public": true, "preserveHost": true, "stripPath": false, "service": "base", "modules": ["base"],
-		"hosts": ["x.test", "*.x.test"], "when": "header({'X-Beta': '1'})", "rewrite": "/v2/{id}", "tags": ["a"], "use": [{"ip": {"deny": "192.0.2.1"}, "when": "method('GET')"}]}`},
+		"http2Only": true, "hideDGateHeaders": true, "literalPaths": true, "disableQueryParams": true, "tags": ["a"], "proxy": {"flush_interval": -1}, "use": [{"cors": {"origins": "*"}}]}`,
+	},
+	"module": {
+		fields: `{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "moduleType": "javascript", "schedule": "@yearly", "tags": ["a"]}`,
+	},
+	"route": {
+		fields: `{"paths": ["/x/{id:[0-9]{1,3}}"], "methods": ["GET", "PURGE"], "public": true, "preserveHost": true, "stripPath": false, "service": "base", "modules": ["base"],
+		"hosts": ["x.test", "*.x.test"], "when": "header({'X-Beta': '1'})", "rewrite": "/v2/{id}", "tags": ["a"], "use": [{"ip": {"deny": "192.0.2.1"}, "when": "method('GET')"}]}`,
+	},
 	"domain": {
 		fields: `{"patterns": ["x.test"], "priority": 7, "cert": "{$CERT}", "key": "{$KEY}", "tls": "off", "prefetch": false, "tags": ["a"]}`,
 		sealed: "the private key is not exported",
 	},
 	"collection": {fields: `{"schema": {"type": "object"}, "visibility": "public", "type": "document", "tags": ["a"]}`},
-	"document":   {fields: `{"data": {"n": 1, "list": ["a", null]}, "expiresAt": "2100-01-01T00:00:00Z"}`, change: []string{`data:={"n":2}`}},
-	"secret":     {fields: `{"data": "open sesame", "tags": ["a"]}`, sealed: "the value is not exported", without: map[string]string{"revert": notReverted}},
-	"consumer":   {fields: `{"plan": "gold", "data": {"n": 1}, "tags": ["a"]}`},
-	"key":        {fields: `{"consumer": "base", "value": "the-text-of-this-key", "expiresAt": "2100-01-01T00:00:00Z", "tags": ["a"]}`, without: map[string]string{"revert": notReverted}},
+	"document": {
+		fields: `{"data": {"n": 1, "list": ["a", null]}, "expiresAt": "2100-01-01T00:00:00Z"}`,
+		change: []string{`data:={"n":2}`},
+	},
+	"secret": {
+		fields:  `{"data": "open sesame", "tags": ["a"]}`,
+		sealed:  "the value is not exported",
+		without: map[string]string{"revert": notReverted},
+	},
+	"consumer": {fields: `{"plan": "gold", "data": {"n": 1}, "tags": ["a"]}`},
+	"key": {
+		fields:  `{"consumer": "base", "value": "the-text-of-this-key", "expiresAt": "2100-01-01T00:00:00Z", "tags": ["a"]}`,
+		without: map[string]string{"revert": notReverted},
+	},
 	"token": {
 		fields:  `{"role": "write", "namespaces": ["shop"], "value": "the-text-of-this-token", "expiresAt": "2100-01-01T00:00:00Z", "tags": ["a"]}`,
 		without: map[string]string{"revert": notReverted},
@@ -97,7 +115,9 @@ func (c *crossing) send(t *testing.T, method, url string, body any, header http.
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer, err := harness.Do(t.Context(), harness.Request{Method: method, URL: url, Header: header, Body: bytes.NewReader(data)})
+	answer, err := harness.Do(t.Context(), harness.Request{
+		Method: method, URL: url, Header: header, Body: bytes.NewReader(data),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,7 +129,9 @@ func (c *crossing) store(t *testing.T, header http.Header) *harness.Answer {
 	t.Helper()
 	_, path := c.path()
 	if c.kind.Scope == resource.InCollection { // its body is the data alone
-		return c.send(t, http.MethodPut, path+"?expiresAt="+url.QueryEscape(c.put["expiresAt"].(string)), c.put["data"], header)
+		return c.send(
+			t, http.MethodPut, path+"?expiresAt="+url.QueryEscape(c.put["expiresAt"].(string)), c.put["data"], header,
+		)
 	}
 	return c.send(t, http.MethodPut, path, c.put, header)
 }
@@ -149,7 +171,9 @@ func (c *crossing) same(t *testing.T, after string) {
 func (c *crossing) run(t *testing.T, args ...string) (stdout string) {
 	t.Helper()
 	var out, errs strings.Builder
-	if code := cli.Run(t.Context(), append([]string{"--admin", c.Admin + "/dgate"}, args...), strings.NewReader(""), &out, &errs); code != 0 {
+	if code := cli.Run(
+		t.Context(), append([]string{"--admin", c.Admin + "/dgate"}, args...), strings.NewReader(""), &out, &errs,
+	); code != 0 {
 		t.Fatalf("dgate-cli %s: exit code %d\n%s%s", strings.Join(args, " "), code, out.String(), errs.String())
 	}
 	return out.String()
@@ -168,7 +192,8 @@ func (c *crossing) command(t *testing.T, verb string, args ...string) string {
 	return c.run(t, append(all, args...)...)
 }
 
-// files takes all resources through an export, and gives what there is after it was applied to changed ones and to none.
+// files takes all resources through an export, and gives what there is after it was applied to changed ones and to
+// none.
 func files(t *testing.T, all []*crossing) (changed, deleted map[*crossing]any) {
 	file := filepath.Join(t.TempDir(), "all.yaml")
 	if err := os.WriteFile(file, []byte(all[0].run(t, "export", "--documents")), 0o600); err != nil {
@@ -197,12 +222,14 @@ func files(t *testing.T, all []*crossing) (changed, deleted map[*crossing]any) {
 	return changed, apply()
 }
 
-// startKinds runs a Caddy whose site has the routes of the namespace shop, with what the resources of crossedKinds need.
+// startKinds runs a Caddy whose site has the routes of the namespace shop, with what the resources of crossedKinds
+// need.
 func startKinds(t *testing.T) *gateway {
 	g := startGateway(t, strings.Replace(caddyfile, "\tdgate\n}", "\tdgate {\n\t\tnamespace shop\n\t}\n}", 1))
 	base := []operation{{Kind: "namespace", Put: fields{"name": "shop"}}}
 	for kind, f := range map[string]fields{
-		"service": {"urls": []string{"http://localhost:1"}}, "module": {"payload": []byte(tellSecret)}, "collection": {}, "consumer": {},
+		"service": {"urls": []string{"http://localhost:1"}}, "module": {"payload": []byte(tellSecret)},
+		"collection": {}, "consumer": {},
 		"route": {"paths": []string{"/base"}, "methods": []string{"GET"}, "modules": []string{"base"}},
 	} {
 		maps.Copy(f, fields{"name": "base", "namespace": "shop"})
@@ -241,7 +268,9 @@ func TestAcrossKinds(t *testing.T) {
 	t.Parallel()
 	g, writes := startKinds(t), newConsoleWriter(t)
 	cert, key := resourcetest.Certificate(t, "x.test")
-	text := strings.NewReplacer("{$CERT}", strings.ReplaceAll(cert, "\n", `\n`), "{$KEY}", strings.ReplaceAll(key, "\n", `\n`))
+	text := strings.NewReplacer(
+		"{$CERT}", strings.ReplaceAll(cert, "\n", `\n`), "{$KEY}", strings.ReplaceAll(key, "\n", `\n`),
+	)
 	var columns []string
 	for _, door := range doors {
 		columns = append(columns, door.name)

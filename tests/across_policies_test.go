@@ -26,8 +26,10 @@ type crossed struct {
 
 	who string // whom modules know behind it
 
-	logged string // what the access log has of a request, behind its service; the policy and a reason if status is there
-	metric string // that counts such a request, without namespace and route; dgate_policy_answers_total if status is there
+	// what the access log has of a request, behind its service; the policy and a reason if status is there
+	logged string
+	// that counts such a request, without namespace and route; dgate_policy_answers_total if status is there
+	metric string
 
 	other   string // steps with other options, for candidates
 	changed string // what who may pass gets then: a status, or "Name: value"
@@ -45,70 +47,102 @@ var crossedPolicies = map[string]crossed{
 	"cors": {
 		use: `[{"cors": {"origins": "https://a.test"}}]`, site: `dgate_cors { origins https://a.test }`,
 		pass: map[string]string{"Origin": "https://a.test"}, shows: "Access-Control-Allow-Origin: https://a.test",
-		other: `[{"cors": {"origins": "*"}}]`, changed: "Access-Control-Allow-Origin: *", found: "route cors, differs in response header Access-Control-Allow-Origin",
+		other: `[{"cors": {"origins": "*"}}]`, changed: "Access-Control-Allow-Origin: *",
+		found:  "route cors, differs in response header Access-Control-Allow-Origin",
 		logged: `"policy":"cors"}`, metric: `dgate_policy_answers_total{code="204",namespace="default",policy="cors",`,
 	},
 	"ip": {
 		use: `[{"ip": {"deny": "192.0.2.1"}}]`, site: `dgate_ip { deny 192.0.2.1 }`,
-		pass: map[string]string{"X-Forwarded-For": "192.0.2.2"}, refuse: map[string]string{"X-Forwarded-For": "192.0.2.1"}, status: 403,
-		other: `[{"ip": {"deny": "192.0.2.0/24"}}]`, changed: "403", found: "200 → 403, route ip, response from the policy ip",
+		pass:   map[string]string{"X-Forwarded-For": "192.0.2.2"},
+		refuse: map[string]string{"X-Forwarded-For": "192.0.2.1"}, status: 403,
+		other: `[{"ip": {"deny": "192.0.2.0/24"}}]`, changed: "403",
+		found: "200 → 403, route ip, response from the policy ip",
 	},
 	"jwt": {
-		use: `[{"jwt": {"key": "` + acrossKey + `"}, "when": "method('GET') && {http.request.method} == 'GET'"}]`, site: "dgate_jwt { key \"" + strings.ReplaceAll(acrossKey, `\n`, "\n") + "\" }",
-		pass: map[string]string{"Authorization": "Bearer " + acrossJWT}, refuse: map[string]string{"Authorization": "Bearer " + acrossJWT + "x"}, status: 401, who: "ada",
-		other: `[{"jwt": {"key": "` + acrossKey + `", "audience": "stock"}}]`, changed: "401", found: "200 → 401, route jwt, response from the policy jwt",
+		use:    `[{"jwt": {"key": "` + acrossKey + `"}, "when": "method('GET') && {http.request.method} == 'GET'"}]`,
+		site:   "dgate_jwt { key \"" + strings.ReplaceAll(acrossKey, `\n`, "\n") + "\" }",
+		pass:   map[string]string{"Authorization": "Bearer " + acrossJWT},
+		refuse: map[string]string{"Authorization": "Bearer " + acrossJWT + "x"}, status: 401, who: "ada",
+		other: `[{"jwt": {"key": "` + acrossKey + `", "audience": "stock"}}]`, changed: "401",
+		found: "200 → 401, route jwt, response from the policy jwt",
 	},
 	"oidc": {
-		use:  `[{"oidc": {"issuer": "{$ISSUER}", "client_id": "shop", "secret": "login", "callback": "/oidc/callback"}}]`,
-		site: `dgate_oidc { issuer {$ISSUER}; client_id shop; client_secret "` + openid.ClientSecret + `" }`,
-		pass: map[string]string{"Cookie": "{$SESSION}"}, refuse: map[string]string{}, status: 401, who: "ada",
+		use:     `[{"oidc": {"issuer": "{$ISSUER}", "client_id": "shop", "secret": "login", "callback": "/oidc/callback"}}]`,
+		site:    `dgate_oidc { issuer {$ISSUER}; client_id shop; client_secret "` + openid.ClientSecret + `" }`,
+		pass:    map[string]string{"Cookie": "{$SESSION}"},
+		refuse:  map[string]string{},
+		status:  401,
+		who:     "ada",
 		other:   `[{"oidc": {"issuer": "{$ISSUER}", "client_id": "shop", "secret": "login", "claims": {"email": "bob@a.test"}}}]`,
-		changed: "403", found: "the policy oidc may have side effects",
+		changed: "403",
+		found:   "the policy oidc may have side effects",
 	},
 	"key-auth": {
 		use: `[{"key-auth": {}}]`, site: `dgate_key_auth`,
-		pass: map[string]string{"X-API-Key": "key-of-ada-for-these-tests"}, refuse: map[string]string{"X-API-Key": "key-of-nobody"}, status: 401, who: "ada",
-		other: `[{"key-auth": {"plans": "gold"}}]`, changed: "403", found: "200 → 403, route key-auth, response from the policy key-auth",
+		pass:   map[string]string{"X-API-Key": "key-of-ada-for-these-tests"},
+		refuse: map[string]string{"X-API-Key": "key-of-nobody"}, status: 401, who: "ada",
+		other: `[{"key-auth": {"plans": "gold"}}]`, changed: "403",
+		found: "200 → 403, route key-auth, response from the policy key-auth",
 	},
 	"auth": {
-		use: `[{"auth": {"any": [{"jwt": {"key": "` + acrossKey + `"}}, {"key-auth": {}}]}}]`, site: `dgate_auth { key_auth { plans gold }; key_auth }`,
-		pass: map[string]string{"Authorization": "Bearer key-of-ada-for-these-tests"}, refuse: map[string]string{}, status: 401, who: "ada",
-		other: `[{"auth": {"any": [{"key-auth": {"plans": "gold"}}], "optional": true}}]`, changed: "403", found: "200 → 403, route auth",
+		use:  `[{"auth": {"any": [{"jwt": {"key": "` + acrossKey + `"}}, {"key-auth": {}}]}}]`,
+		site: `dgate_auth { key_auth { plans gold }; key_auth }`,
+		pass: map[string]string{"Authorization": "Bearer key-of-ada-for-these-tests"}, refuse: map[string]string{},
+		status: 401, who: "ada",
+		other: `[{"auth": {"any": [{"key-auth": {"plans": "gold"}}], "optional": true}}]`, changed: "403",
+		found: "200 → 403, route auth",
 	},
 	"rate-limit": {
-		use:    `[{"rate-limit": {"limit": 1, "window": "1h", "by": "{http.request.header.X-Client}"}}, {"rate-limit": {"limit": 1000000, "window": "month", "timezone": "Asia/Tokyo", "name": "api"}}]`,
-		site:   `dgate_rate_limit { limit 1; window 1h; by {http.request.header.X-Client} }`,
-		refuse: map[string]string{}, status: 429, shows: `RateLimit: "1/3600s";r=0;`,
-		other: `[{"rate-limit": {"limit": 5, "window": "1h", "by": "{http.request.header.X-Client}"}}]`, changed: `RateLimit: "5/3600s";r=`, found: "route rate-limit, differs in response header Ratelimit, response header Ratelimit-Policy",
+		use:     `[{"rate-limit": {"limit": 1, "window": "1h", "by": "{http.request.header.X-Client}"}}, {"rate-limit": {"limit": 1000000, "window": "month", "timezone": "Asia/Tokyo", "name": "api"}}]`,
+		site:    `dgate_rate_limit { limit 1; window 1h; by {http.request.header.X-Client} }`,
+		refuse:  map[string]string{},
+		status:  429,
+		shows:   `RateLimit: "1/3600s";r=0;`,
+		other:   `[{"rate-limit": {"limit": 5, "window": "1h", "by": "{http.request.header.X-Client}"}}]`,
+		changed: `RateLimit: "5/3600s";r=`,
+		found:   "route rate-limit, differs in response header Ratelimit, response header Ratelimit-Policy",
 	},
 	"validate": {
-		use:  `[{"validate": {"headers": {"required": ["x-a"]}, "body": {"type": "object", "nullable": true}, "openapi": true, "content": {"image/*": true}}}]`,
-		site: "dgate_validate { openapi; content image/*; headers `{\"required\": [\"x-a\"]}`; body `{\"type\": \"object\"}` }",
-		pass: map[string]string{"X-A": "1"}, refuse: map[string]string{}, status: 400,
-		other: `[{"validate": {"headers": {"required": ["x-b"]}}}]`, changed: "400", found: "200 → 400, route validate, response from the policy validate",
+		use:     `[{"validate": {"headers": {"required": ["x-a"]}, "body": {"type": "object", "nullable": true}, "openapi": true, "content": {"image/*": true}}}]`,
+		site:    "dgate_validate { openapi; content image/*; headers `{\"required\": [\"x-a\"]}`; body `{\"type\": \"object\"}` }",
+		pass:    map[string]string{"X-A": "1"},
+		refuse:  map[string]string{},
+		status:  400,
+		other:   `[{"validate": {"headers": {"required": ["x-b"]}}}]`,
+		changed: "400",
+		found:   "200 → 400, route validate, response from the policy validate",
 	},
 	"cache": {
 		use: `[{"cache": {"ttl": "1h", "purge": "127.0.0.1"}}]`, site: `dgate_cache { ttl 1h }`,
 		shows: "Cache-Status: dgate; fwd=uri-miss", silent: true,
-		logged: `"policy":"cache","cache":"hit"}`, metric: `dgate_cache_requests_total{namespace="default",result="hit",`,
-		other: `[{"cache": {"ttl": "2h", "purge": "127.0.0.1"}}]`, changed: "Cache-Status: dgate; fwd=uri-miss",
+		logged: `"policy":"cache","cache":"hit"}`,
+		metric: `dgate_cache_requests_total{namespace="default",result="hit",`,
+		other:  `[{"cache": {"ttl": "2h", "purge": "127.0.0.1"}}]`, changed: "Cache-Status: dgate; fwd=uri-miss",
 	},
 	"mirror": {
 		use: `[{"mirror": {"to": "{$COPIES}"}}]`, site: `dgate_mirror { to {$COPIES} }`,
-		logged: `"upstream":"[^"]+","mirror":"copied"}`, metric: `dgate_mirror_requests_total{namespace="default",result="sent",`,
-		other: `[{"mirror": {"to": "{$OTHERS}"}}]`, changed: "200", found: "route mirror, differs in the policy mirror",
+		logged: `"upstream":"[^"]+","mirror":"copied"}`,
+		metric: `dgate_mirror_requests_total{namespace="default",result="sent",`,
+		other:  `[{"mirror": {"to": "{$OTHERS}"}}]`, changed: "200",
+		found: "route mirror, differs in the policy mirror",
 	},
 	"caddy": {
-		use:  `[{"caddy": "encode gzip\nheader X-Caddy a\nrequest_body {\n max_size 1\n}"}, {"caddy": "error no 418", "when": "header({'X-B': '*'})"}]`,
-		site: "encode gzip\nheader X-Caddy a\n@b header X-B *\nerror @b no 418",
-		pass: map[string]string{"Accept-Encoding": "gzip"}, refuse: map[string]string{"X-B": "1"}, status: 418, shows: "X-Caddy: a",
-		other: `[{"caddy": "header X-Caddy b"}]`, changed: "X-Caddy: b", found: "route caddy, differs in response",
+		use:     `[{"caddy": "encode gzip\nheader X-Caddy a\nrequest_body {\n max_size 1\n}"}, {"caddy": "error no 418", "when": "header({'X-B': '*'})"}]`,
+		site:    "encode gzip\nheader X-Caddy a\n@b header X-B *\nerror @b no 418",
+		pass:    map[string]string{"Accept-Encoding": "gzip"},
+		refuse:  map[string]string{"X-B": "1"},
+		status:  418,
+		shows:   "X-Caddy: a",
+		other:   `[{"caddy": "header X-Caddy b"}]`,
+		changed: "X-Caddy: b",
+		found:   "route caddy, differs in response",
 	},
 	"module": {
 		use: `[{"module": "guard", "options": {"tag": "a"}}]`, site: `dgate_js guard.js`,
 		refuse: map[string]string{"X-B": "1"}, status: 402, shows: "X-Module: a", silent: true,
 		logged: `"upstream":"[^"]+"}`, metric: `dgate_requests_total{code="402",namespace="default",`,
-		other: `[{"module": "guard", "options": {"tag": "b"}}]`, changed: "X-Module: b", found: "route module, differs in response header X-Module",
+		other: `[{"module": "guard", "options": {"tag": "b"}}]`, changed: "X-Module: b",
+		found: "route module, differs in response header X-Module",
 	},
 }
 
@@ -137,16 +171,24 @@ type across struct {
 
 func (a *across) routeOf(name, use string) fields {
 	return fields{
-		"name": name, "paths": []string{"/" + name, "/" + name + "/*"}, "methods": []string{"GET"}, "service": "up", "modules": []string{"last"}, "use": json.RawMessage(a.expand(use)),
+		"name": name, "paths": []string{"/" + name, "/" + name + "/*"}, "methods": []string{"GET"}, "service": "up",
+		"modules": []string{"last"}, "use": json.RawMessage(a.expand(use)),
 	}
 }
 
 func startAcross(t *testing.T) *across {
-	a := &across{seen: map[string]int{}, up: harness.NewUpstream(t, "up", harness.HTTP), copies: harness.NewUpstream(t, "copies", harness.HTTP), others: harness.NewUpstream(t, "others", harness.HTTP)}
+	a := &across{
+		seen:   map[string]int{},
+		up:     harness.NewUpstream(t, "up", harness.HTTP),
+		copies: harness.NewUpstream(t, "copies", harness.HTTP),
+		others: harness.NewUpstream(t, "others", harness.HTTP),
+	}
 	var sites strings.Builder
 	for name, p := range crossedPolicies {
 		site := strings.ReplaceAll(strings.ReplaceAll(strings.ReplaceAll(p.site, "{ ", "{\n"), " }", "\n}"), "; ", "\n")
-		for door, next := range map[string]string{"site": "reverse_proxy {$UP}", "js": "dgate_js after.js\nreverse_proxy {$UP}", "front": "dgate"} {
+		for door, next := range map[string]string{
+			"site": "reverse_proxy {$UP}", "js": "dgate_js after.js\nreverse_proxy {$UP}", "front": "dgate",
+		} {
 			fmt.Fprintf(&sites, "handle /%s/%s* {\n%s\n%s\n}\n", door, name, site, next)
 		}
 	}
@@ -181,7 +223,9 @@ https://127.0.0.1 {
 	a.gateway = &gateway{c, t}
 	writeFile(t, c, "guard.js", acrossGuard)
 	writeFile(t, c, "after.js", acrossAfter)
-	for name, value := range map[string]string{"UP": a.up.URL, "COPIES": a.copies.URL, "OTHERS": a.others.URL, "ISSUER": provider.URL} {
+	for name, value := range map[string]string{
+		"UP": a.up.URL, "COPIES": a.copies.URL, "OTHERS": a.others.URL, "ISSUER": provider.URL,
+	} {
 		c.Setenv(name, value)
 	}
 	if err := c.Start(); err != nil {
@@ -232,7 +276,8 @@ func TestAcrossPolicies(t *testing.T) {
 	t.Parallel()
 	var names []string
 	for _, info := range handlers.PolicyInfos() {
-		if info.Name != "llm" { // it takes only JSON requests, and is no directive: llm_test.go combines it with the same features
+		// it takes only JSON requests, and is no directive: llm_test.go combines it with the same features
+		if info.Name != "llm" {
 			names = append(names, info.Name)
 		}
 	}
@@ -243,7 +288,8 @@ func TestAcrossPolicies(t *testing.T) {
 		}
 	}
 	a := startAcross(t)
-	all, site, h3 := []string{"a request", "WebSocket", "events"}, harness.Client, "https://127.0.0.1:"+a.Env()["HTTPS_PORT"]
+	all, site, h3 := []string{"a request", "WebSocket", "events"}, harness.Client, "https://127.0.0.1:"+
+		a.Env()["HTTPS_PORT"]
 	g := newGrid("policy", "WebSocket", "events", "HTTP/3", "directive", "dgate_js", "logs", "rehearsal", "canary")
 	for _, name := range names {
 		p := crossedPolicies[name]
@@ -262,7 +308,11 @@ func TestAcrossPolicies(t *testing.T) {
 	for _, path := range []string{"/cache", "/cache", "/cache/purged"} {
 		a.do(harness.Request{URL: path})
 	}
-	a.do(harness.Request{Method: http.MethodOptions, URL: "/cors", Header: http.Header{"Origin": {"https://a.test"}, "Access-Control-Request-Method": {"GET"}}})
+	a.do(harness.Request{
+		Method: http.MethodOptions,
+		URL:    "/cors",
+		Header: http.Header{"Origin": {"https://a.test"}, "Access-Control-Request-Method": {"GET"}},
+	})
 	for _, name := range names {
 		g.try(t, name, "logs", "", func(t *testing.T) { a.logged(t, name) })
 	}
@@ -281,7 +331,9 @@ func TestAcrossPolicies(t *testing.T) {
 	a.cached(t)
 	if err := harness.Await(func() error {
 		if a.others.Requests() != 2 {
-			return fmt.Errorf("%d copies were sent where the canary has them sent, not those of 2 requests", a.others.Requests())
+			return fmt.Errorf(
+				"%d copies were sent where the canary has them sent, not those of 2 requests", a.others.Requests(),
+			)
 		}
 		return nil
 	}); err != nil {
@@ -302,7 +354,8 @@ func (a *across) logged(t *testing.T, name string) {
 	}
 	want := fmt.Sprintf("\n%sroute=%q} ", p.metric, name)
 	if err := harness.Await(func() error { // a copy is counted when it has arrived
-		if shown := a.page(t, "/dgate/metrics"); !strings.Contains(shown, want) || strings.Contains(shown, `policy=""`) {
+		if shown := a.page(t, "/dgate/metrics"); !strings.Contains(shown, want) ||
+			strings.Contains(shown, `policy=""`) {
 			return fmt.Errorf("no %s, or no policy in\n%s", want, dgateLines(shown))
 		}
 		return nil

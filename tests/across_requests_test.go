@@ -20,8 +20,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
-// ways are how clients ask. Each answers with the status and headers, and an error if a connection that was let pass does
-// not do its work.
+// ways are how clients ask. Each answers with the status and headers, and an error if a connection that was let pass
+// does not do its work.
 var ways = map[string]func(client *http.Client, url string, header http.Header) (int, http.Header, error){
 	"a request": func(client *http.Client, url string, header http.Header) (int, http.Header, error) {
 		resp, err := send(client, url, header)
@@ -35,7 +35,8 @@ var ways = map[string]func(client *http.Client, url string, header http.Header) 
 	"WebSocket": func(client *http.Client, url string, header http.Header) (int, http.Header, error) {
 		ctx, cancel := context.WithTimeout(context.Background(), harness.Patience)
 		defer cancel()
-		conn, resp, err := websocket.Dial(ctx, url, &websocket.DialOptions{HTTPClient: client, HTTPHeader: header}) //nolint:bodyclose // Dial has read it
+		//nolint:bodyclose // Dial has read it
+		conn, resp, err := websocket.Dial(ctx, url, &websocket.DialOptions{HTTPClient: client, HTTPHeader: header})
 		if err != nil {
 			if resp != nil {
 				return resp.StatusCode, resp.Header, nil
@@ -116,8 +117,12 @@ func (a *across) holds(t *testing.T, p crossed, client *http.Client, url string,
 		if p.refuse == nil {
 			continue
 		}
-		if status, _, err = ways[way](client, url, a.header(a.clients, p.refuse)); err != nil || status != p.status || a.up.Requests() != before+1 {
-			t.Errorf("%s that may not pass: status %d, want %d, %v, %d requests upstream", way, status, p.status, err, a.up.Requests()-before-1)
+		if status, _, err = ways[way](client, url, a.header(a.clients, p.refuse)); err != nil || status != p.status ||
+			a.up.Requests() != before+1 {
+			t.Errorf(
+				"%s that may not pass: status %d, want %d, %v, %d requests upstream", way, status, p.status, err,
+				a.up.Requests()-before-1,
+			)
 		}
 	}
 }
@@ -138,7 +143,8 @@ type http3Transport struct {
 }
 
 func newHTTP3(t testing.TB) *http3Transport {
-	h := &http3Transport{&http3.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}, t} //nolint:gosec // of the local CA
+	//nolint:gosec // of the local CA
+	h := &http3Transport{&http3.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}, t}
 	t.Cleanup(func() { _ = h.Close() })
 	return h
 }
@@ -148,7 +154,10 @@ func (h *http3Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Header.Get("Upgrade") == "" {
 		return h.Transport.RoundTrip(r)
 	}
-	conn, err := quic.DialAddr(r.Context(), r.URL.Host, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{http3.NextProtoH3}}, nil) //nolint:gosec // of the local CA
+	//nolint:gosec // of the local CA
+	conn, err := quic.DialAddr(
+		r.Context(), r.URL.Host, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{http3.NextProtoH3}}, nil,
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -169,9 +178,14 @@ func (h *http3Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil || resp.StatusCode != http.StatusOK {
 		return resp, err
 	}
-	accept := sha1.Sum([]byte(r.Header.Get("Sec-WebSocket-Key") + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11")) //nolint:gosec // the protocol wants it
+	//nolint:gosec // the protocol wants it
+	accept := sha1.Sum([]byte(r.Header.Get("Sec-WebSocket-Key") + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"))
 	resp.StatusCode, resp.Body = http.StatusSwitchingProtocols, stream
-	for name, value := range map[string]string{"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Accept": base64.StdEncoding.EncodeToString(accept[:])} {
+	for name, value := range map[string]string{
+		"Connection":           "Upgrade",
+		"Upgrade":              "websocket",
+		"Sec-WebSocket-Accept": base64.StdEncoding.EncodeToString(accept[:]),
+	} {
 		resp.Header.Set(name, value)
 	}
 	return resp, nil

@@ -64,7 +64,8 @@ func newDescribedAPI(t *testing.T, g *gateway) *describedAPI {
 	return a
 }
 
-// closeObjects makes undescribed properties an error. It reports objects for which generated clients allow no properties.
+// closeObjects makes undescribed properties an error. It reports objects for which generated clients allow no
+// properties.
 func closeObjects(t *testing.T, v any) {
 	t.Helper()
 	if m, ok := v.(map[string]any); ok {
@@ -100,7 +101,9 @@ func (a *describedAPI) call(operation, body string) string {
 	if op.Parameters.GetByInAndName("query", "collection") != nil {
 		query += "&collection=x"
 	}
-	path = strings.NewReplacer("{namespace}", "default", "{name}", "x", "{collection}", "x", "{id}", "x", "{index}", a.index).Replace(path)
+	path = strings.NewReplacer(
+		"{namespace}", "default", "{name}", "x", "{collection}", "x", "{id}", "x", "{index}", a.index,
+	).Replace(path)
 	req, _ := http.NewRequestWithContext(a.t.Context(), method, a.Admin+path+"?"+query, strings.NewReader(body))
 	for name := range req.URL.Query() {
 		if op.Parameters.GetByInAndName("query", name) == nil {
@@ -147,7 +150,10 @@ func (a *describedAPI) callAll(body string, ids ...string) {
 func TestOpenAPI(t *testing.T) {
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
-	a := newDescribedAPI(t, startGateway(t, strings.NewReplacer("storage memory", "", "timeout 2s", "timeout 1m", "cpu 1s", "cpu 30s").Replace(caddyfile)))
+	a := newDescribedAPI(t, startGateway(
+		t,
+		strings.NewReplacer("storage memory", "", "timeout 2s", "timeout 1m", "cpu 1s", "cpu 30s").Replace(caddyfile),
+	))
 	if got, want := len(a.endpoints), len(adminext.Endpoints()); got != want {
 		t.Errorf("%d operations for %d endpoints", got, want)
 	}
@@ -159,8 +165,9 @@ func TestOpenAPI(t *testing.T) {
 	encode := func(text string) string { return base64.StdEncoding.EncodeToString([]byte(text)) }
 	const key = "a-key-of-the-consumer"
 	bodies := map[string]string{
-		"service":    `,"urls":["` + up.URL + `"],"requestTimeout":"1m","proxy":{"flush_interval":-1}`,
-		"module":     `,"schedule":"@yearly","payload":"` + encode(`export const scheduled = () => {}, requestModifier = () => console.log(1)`) + `"`,
+		"service": `,"urls":["` + up.URL + `"],"requestTimeout":"1m","proxy":{"flush_interval":-1}`,
+		"module": `,"schedule":"@yearly","payload":"` +
+			encode(`export const scheduled = () => {}, requestModifier = () => console.log(1)`) + `"`,
 		"route":      `,"paths":["/x"],"service":"x","modules":["x"],"use":[{"key-auth":{}},{"rate-limit":{"limit":2,"window":"day"}}]`,
 		"domain":     `,"patterns":["*"],"tls":"off"`,
 		"collection": `,"visibility":"public"`,
@@ -217,9 +224,11 @@ func TestOpenAPI(t *testing.T) {
 	a.callAll(backup, "previewRestore", "restore")
 
 	// These cannot succeed on a single node, so only their errors are checked.
-	failing := strings.Fields(`joinCluster leaveCluster removeMember deleteMember transferLeadership recoverCluster getJoinToken
+	failing := strings.Fields(
+		`joinCluster leaveCluster removeMember deleteMember transferLeadership recoverCluster getJoinToken
 		getJoinTokenLocally postRaftAddVoter postRaftAddNonvoter postRaftDemoteVoter postRaftRemoveServer postRaftShutdown
-		postRaftLeadershipTransfer postRaftLeadershipTransferToServer`)
+		postRaftLeadershipTransfer postRaftLeadershipTransferToServer`,
+	)
 	a.callAll("", failing...)
 	for id, e := range a.endpoints {
 		if !a.succeeded[id] && !slices.Contains(failing, id) {

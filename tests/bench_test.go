@@ -57,13 +57,14 @@ var benchmarkModules = map[string]string{
 }
 
 // BenchmarkRequest is the way of one request through Caddy's server, to an upstream on the
-// loopback interface where there is one. /proxy is Caddy's own reverse_proxy, to compare with, /transport the same with our transport;
-// /respond is Caddy's static response, with the directive dgate_js in front of it in /script and
+// loopback interface where there is one. /proxy is Caddy's own reverse_proxy, to compare with, /transport the same with
+// our transport; /respond is Caddy's static response, with the directive dgate_js in front of it in /script and
 // /modified.
 func BenchmarkRequest(b *testing.B) {
 	server := benchmarkServer(b, benchmarkResources)
 	for _, name := range []string{
-		"proxy", "transport", "none", "proxy, POST", "none, POST", "empty", "headers", "await", "json", "answer", "respond", "script", "modified",
+		"proxy", "transport", "none", "proxy, POST", "none, POST", "empty", "headers", "await", "json", "answer",
+		"respond", "script", "modified",
 	} {
 		b.Run(name, func(b *testing.B) {
 			path, method, _ := strings.Cut(name, ", ")
@@ -176,7 +177,9 @@ http://127.0.0.1:0 {
 	}
 }
 `, upstream)
-	config, warnings, err := caddyconfig.GetAdapter("caddyfile").Adapt([]byte(text), map[string]any{"filename": dir + "/Caddyfile"})
+	config, warnings, err := caddyconfig.GetAdapter("caddyfile").Adapt(
+		[]byte(text), map[string]any{"filename": dir + "/Caddyfile"},
+	)
 	if err != nil || len(warnings) > 1 { // it is not formatted
 		b.Fatal(err, warnings)
 	}

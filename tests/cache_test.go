@@ -19,7 +19,8 @@ func TestCacheFollowsRoutes(t *testing.T) {
 		g := startGateway(t, config)
 		want := func(path string, status int, cacheStatus string) {
 			t.Helper()
-			if got := g.do(harness.Request{URL: path}); got.Status != status || !strings.Contains(got.Header.Get("Cache-Status"), cacheStatus) {
+			if got := g.do(harness.Request{URL: path}); got.Status != status ||
+				!strings.Contains(got.Header.Get("Cache-Status"), cacheStatus) {
 				t.Errorf("cache on the %s, %s: want %d and %q, got %s", place, path, status, cacheStatus, got)
 			}
 		}
@@ -31,7 +32,10 @@ func TestCacheFollowsRoutes(t *testing.T) {
 		}
 		g.put("secret", "unrelated", fields{"data": "x"})
 		want("/b", 200, "hit")
-		g.route("b", "up", `export const requestModifier = () => new Response("", { status: 403 });`, use(with("caddy", "rewrite * /page")))
+		g.route(
+			"b", "up", `export const requestModifier = () => new Response("", { status: 403 });`,
+			use(with("caddy", "rewrite * /page")),
+		)
 		want("/b", 403, "")
 	}
 }
@@ -40,11 +44,15 @@ func TestCacheFollowsRoutes(t *testing.T) {
 func TestCacheKeepsGlobalHeadersPerRequest(t *testing.T) {
 	t.Parallel()
 	config := strings.Replace(caddyfile, "\tdgate\n", "\tdgate_cache {\nttl 1h\n}\ndgate\n", 1)
-	g := startGateway(t, strings.Replace(config, "\tdgate {\n", "\tdgate {\nglobal_headers {\nX-Tenant {http.request.header.X-Tenant}\n}\n", 1))
+	g := startGateway(t, strings.Replace(
+		config, "\tdgate {\n", "\tdgate {\nglobal_headers {\nX-Tenant {http.request.header.X-Tenant}\n}\n", 1,
+	))
 	g.service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
 	g.route("a", "up", "", nil)
 	for _, tenant := range []string{"one", "two"} {
-		if got := g.do(harness.Request{URL: "/a", Header: http.Header{"X-Tenant": {tenant}}}); got.Header.Get("X-Tenant") != tenant {
+		if got := g.do(harness.Request{
+			URL: "/a", Header: http.Header{"X-Tenant": {tenant}},
+		}); got.Header.Get("X-Tenant") != tenant {
 			t.Errorf("tenant %s got %s", tenant, got)
 		}
 	}

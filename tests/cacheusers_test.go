@@ -19,7 +19,10 @@ func TestCacheAfterCustomGuards(t *testing.T) {
 	g.service("app", nil, app.URL)
 	g.module("login", `export const requestModifier = () => {}`)
 	cache := with("cache", fields{})
-	g.on("/forward", fields{"service": "app", "use": []any{with("caddy", "forward_auth "+app.URL+" {\nuri /\ncopy_headers X-User\n}"), cache}})
+	g.on("/forward", fields{
+		"service": "app",
+		"use":     []any{with("caddy", "forward_auth "+app.URL+" {\nuri /\ncopy_headers X-User\n}"), cache},
+	})
 	g.on("/module", fields{"service": "app", "use": []any{fields{"module": "login", "guard": true}, cache}})
 	for path, want := range map[string]string{
 		"/forward":       "[ada false bob false ada true]",

@@ -50,7 +50,9 @@ func (g *gateway) try(query string, changes ...operation) *candidate.Report {
 	if err != nil {
 		g.t.Fatal(err)
 	}
-	got := g.do(harness.Request{Method: http.MethodPut, URL: g.Admin + "/dgate/candidate?" + query, Body: strings.NewReader(string(data))})
+	got := g.do(harness.Request{
+		Method: http.MethodPut, URL: g.Admin + "/dgate/candidate?" + query, Body: strings.NewReader(string(data)),
+	})
 	var response struct{ Data *candidate.Report }
 	if json.Unmarshal([]byte(got.Body), &response) != nil || response.Data == nil {
 		g.t.Fatalf("%s: %s", query, got)
@@ -80,7 +82,9 @@ func responder(name, text string, status int) operation {
 
 // asClient returns the body that the client with a number gets.
 func (g *gateway) asClient(i int, path string) string {
-	return g.do(harness.Request{URL: g.Site + path, Header: http.Header{"X-Forwarded-For": {fmt.Sprint("10.0.0.", i)}}}).Body
+	return g.do(harness.Request{
+		URL: g.Site + path, Header: http.Header{"X-Forwarded-For": {fmt.Sprint("10.0.0.", i)}},
+	}).Body
 }
 
 func (g *gateway) wantText(what, got string, want ...string) {
@@ -144,7 +148,9 @@ func TestCanaryWidened(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, canarySite)
 	g.route("r", "", `export const requestHandler = () => new Response("old")`, nil)
-	change := []operation{responder("r", "new", http.StatusOK), {Kind: "secret", Put: fields{"name": "s", "data": "planted"}}}
+	change := []operation{
+		responder("r", "new", http.StatusOK), {Kind: "secret", Put: fields{"name": "s", "data": "planted"}},
+	}
 	var id string
 	had := map[int]bool{}
 	for _, share := range []string{"30", "60", "90"} {
@@ -169,20 +175,34 @@ func TestCanaryWidened(t *testing.T) {
 	}
 	metrics := func() string { return g.do(harness.Request{URL: g.Admin + "/dgate/metrics"}).Body }
 	g.wantText("status", g.cli("status", "-o", "table"), "canary in namespace default: running for 90% of the clients")
-	g.wantText("explain", g.cli("explain", "GET", "/r"), "a canary serves 90% of the clients; the change affects this request, which passes route r, module r")
-	g.wantText("the metrics", metrics(), `dgate_canary_share{namespace="default"} 0.9`, `dgate_canary_requests_total{group="canary",namespace="default"}`)
+	g.wantText(
+		"explain",
+		g.cli("explain", "GET", "/r"),
+		"a canary serves 90% of the clients; the change affects this request, which passes route r, module r",
+	)
+	g.wantText(
+		"the metrics", metrics(), `dgate_canary_share{namespace="default"} 0.9`,
+		`dgate_canary_requests_total{group="canary",namespace="default"}`,
+	)
 	if err := g.AwaitLog(`"canary":"` + id + `"`); err != nil {
 		t.Error(err)
 	}
 	g.cli("candidate", "promote")
 	history := g.cli("history")
-	g.wantText("history", history, "canary started in default: 30% of the clients", "canary adjusted in default: 60% of the clients",
-		"canary aborted in default: on request, at 60% of the clients", "canary promoted: ~ module r, + secret s")
+	g.wantText(
+		"history", history, "canary started in default: 30% of the clients",
+		"canary adjusted in default: 60% of the clients",
+		"canary aborted in default: on request, at 60% of the clients", "canary promoted: ~ module r, + secret s",
+	)
 	g.wantText("status", g.cli("status", "-o", "table"), "canary promoted in default: after 90% of the clients")
 	started := strings.Fields(strings.Split(history, "\n")[2])[0]
-	g.wantText("revert", g.cli("revert", started, "--yes"), "records that a canary was started, and changed no resource")
+	g.wantText(
+		"revert", g.cli("revert", started, "--yes"), "records that a canary was started, and changed no resource",
+	)
 	g.eventually(func() error {
-		if text := metrics(); !strings.Contains(text, `dgate_canary_ended_total{namespace="default",outcome="promoted"} 1`) {
+		if text := metrics(); !strings.Contains(
+			text, `dgate_canary_ended_total{namespace="default",outcome="promoted"} 1`,
+		) {
 			return errors.New(text)
 		}
 		return nil
@@ -198,16 +218,23 @@ func TestCanarySteps(t *testing.T) {
 	for _, tt := range []struct {
 		status, code int
 		want, serves string
-	}{{http.StatusInternalServerError, 2, "canary aborted: ", "old"}, {http.StatusOK, 0, "canary promoted, at index ", "new"}} {
+	}{
+		{http.StatusInternalServerError, 2, "canary aborted: ", "old"},
+		{http.StatusOK, 0, "canary promoted, at index ", "new"},
+	} {
 		writeFile(t, g.Caddy, "r.ts", string(responder("r", "new", tt.status).Put["payload"].([]byte)))
-		cmd := g.Command(t.Context(), "dgate-cli", "apply", "-f", "r.yaml", "--canary", "10%,50%,100%", "--step", "1s", "--wait")
+		cmd := g.Command(
+			t.Context(), "dgate-cli", "apply", "-f", "r.yaml", "--canary", "10%,50%,100%", "--step", "1s", "--wait",
+		)
 		ended := make(chan []byte, 1)
 		go func() {
 			out, _ := cmd.CombinedOutput()
 			ended <- out
 		}()
 		g.eventually(func() error { // without requests, it widens but is not promoted
-			if out := g.cli("candidate", "status"); !strings.Contains(out, "next: promotion; waiting for requests that exercise the changes: 0 of 20") {
+			if out := g.cli("candidate", "status"); !strings.Contains(
+				out, "next: promotion; waiting for requests that exercise the changes: 0 of 20",
+			) {
 				return errors.New(out)
 			}
 			return nil
@@ -222,7 +249,10 @@ func TestCanarySteps(t *testing.T) {
 			t.Errorf("status %d: clients get %q afterwards", tt.status, got)
 		}
 	}
-	g.wantText("history", g.cli("history"), "canary adjusted in default: 50% of the clients", "canary aborted in default: 20 of 20 requests have failed")
+	g.wantText(
+		"history", g.cli("history"), "canary adjusted in default: 50% of the clients",
+		"canary aborted in default: 20 of 20 requests have failed",
+	)
 
 	id := g.try("canary=50", responder("r", "newer", http.StatusOK)).ID
 	g.module("r", `export const requestHandler = () => new Response("edited meanwhile")`)
@@ -262,22 +292,39 @@ routes: [{name: r, paths: [/r], methods: [GET], modules: [r]}]
 		g.wantText("apply", g.cli("apply", "-f", team+".yaml", "-n", team), "applied")
 		g.cli("token", "create", team, "role=write", "namespaces="+team, "value=the-token-of-the-team-"+team)
 		file(team, "new", "collections: [{name: open, visibility: public}]")
-		g.wantText("a public collection", as(team, "apply", "-f", team+".yaml", "-n", team, "--canary", "100%"), "would cover all namespaces", "needs a token for all namespaces")
+		g.wantText(
+			"a public collection", as(team, "apply", "-f", team+".yaml", "-n", team, "--canary", "100%"),
+			"would cover all namespaces", "needs a token for all namespaces",
+		)
 		file(team, "new", "")
-		g.wantText("a canary of "+team, as(team, "apply", "-f", team+".yaml", "-n", team, "--canary", "100%"), "100% of the clients are served")
+		g.wantText(
+			"a canary of "+team,
+			as(team, "apply", "-f", team+".yaml", "-n", team, "--canary", "100%"),
+			"100% of the clients are served",
+		)
 	}
 	if serves("blog") != "new" || serves("shop") != "new" {
 		t.Error("the canaries do not both serve")
 	}
-	for _, args := range [][]string{{"candidate", "list"}, {"candidate", "status", "-o", "json"}, {"history", "-o", "json"}} {
+	for _, args := range [][]string{
+		{"candidate", "list"}, {"candidate", "status", "-o", "json"}, {"history", "-o", "json"},
+	} {
 		if out := as("blog", args...); !strings.Contains(out, "canary") || strings.Contains(out, "shop") {
 			t.Errorf("%v shows blog: %s", args, out)
 		}
 	}
 	g.wantText("another team's abort", as("blog", "candidate", "abort", "-n", "shop"), "403")
-	g.wantText("an ambiguous promotion", g.cli("candidate", "promote"), "there are candidates in namespace blog, namespace shop")
+	g.wantText(
+		"an ambiguous promotion",
+		g.cli("candidate", "promote"),
+		"there are candidates in namespace blog, namespace shop",
+	)
 	writeFile(t, g.Caddy, "all.yaml", "domains: [{name: more, patterns: [more.test]}]")
-	g.wantText("a candidate for all", g.cli("apply", "-f", "all.yaml", "--canary", "5%"), "another candidate is active by token/blog in namespace blog")
+	g.wantText(
+		"a candidate for all",
+		g.cli("apply", "-f", "all.yaml", "--canary", "5%"),
+		"another candidate is active by token/blog in namespace blog",
+	)
 
 	g.wantText("promote", as("blog", "candidate", "promote"), "done, at index")
 	g.wantText("abort", g.cli("candidate", "abort", "-n", "shop"), "aborted")

@@ -15,7 +15,12 @@ func TestCanaryWithCachedValue(t *testing.T) {
 	const imports = `import { getSecret } from "dgate/secret"; import { getCache, setCache } from "dgate/storage";`
 	g.put("secret", "s", fields{"data": "old"})
 	g.route("group", "", imports+`export const requestHandler = () => new Response(getSecret("s"))`, nil)
-	g.route("count", "", imports+`export const requestHandler = () => { setCache("n", getCache("n") + 1); return Response.json(getCache("n")) }`, nil)
+	g.route(
+		"count", "",
+		imports+
+			`export const requestHandler = () => { setCache("n", getCache("n") + 1); return Response.json(getCache("n")) }`,
+		nil,
+	)
 	g.route("r", "", imports+`export const requestHandler = (ctx) => {
 		const id = ctx.request().path;
 		if (!getCache(id)) setCache(id, getSecret("s"));
@@ -34,7 +39,9 @@ func TestCanaryWithCachedValue(t *testing.T) {
 	id, inCanary, inBaseline := start("new")
 	g.asClient(inBaseline, "/r/a")
 	g.wantText("the baseline's value", g.asClient(inCanary, "/r/a"), "old")
-	if r := g.awaitReport(id, func(r *candidate.Report) bool { return r.Requests == clients+2 && r.Touched+r.Decided == r.Requests }); r.Touched != clients+1 {
+	if r := g.awaitReport(id, func(r *candidate.Report) bool {
+		return r.Requests == clients+2 && r.Touched+r.Decided == r.Requests
+	}); r.Touched != clients+1 {
 		t.Errorf("%d requests are affected, want %d", r.Touched, clients+1)
 	}
 	g.wantText("the canary's value", g.asClient(inCanary, "/r/b"), "new")

@@ -25,13 +25,26 @@ func TestJudgedSignals(t *testing.T) {
 		}
 	}
 
-	id := g.try("canary=100&maxErrors=20", responder("busy", "", http.StatusOK), responder("quiet", "", http.StatusBadGateway)).ID
+	id := g.try(
+		"canary=100&maxErrors=20", responder("busy", "", http.StatusOK), responder("quiet", "", http.StatusBadGateway),
+	).ID
 	send(120, "/busy")
 	send(20, "/quiet")
-	g.wantText("the reason", g.awaitReport(id, hasEnded).Reason, "20 of 20 requests have failed with the changes, on route default/quiet")
+	g.wantText(
+		"the reason",
+		g.awaitReport(id, hasEnded).Reason,
+		"20 of 20 requests have failed with the changes, on route default/quiet",
+	)
 
-	writeFile(t, g.Caddy, "guard.yaml", "routes: [{name: busy, paths: [/busy], methods: [GET], modules: [busy], use: [{key-auth: {}}]}]")
-	g.wantText("an empty limit", g.cli("apply", "-f", "guard.yaml", "--canary", "100%", "--max-4xx="), "max4xx must be a percentage")
+	writeFile(
+		t, g.Caddy, "guard.yaml",
+		"routes: [{name: busy, paths: [/busy], methods: [GET], modules: [busy], use: [{key-auth: {}}]}]",
+	)
+	g.wantText(
+		"an empty limit",
+		g.cli("apply", "-f", "guard.yaml", "--canary", "100%", "--max-4xx="),
+		"max4xx must be a percentage",
+	)
 	for _, tt := range [][2]string{{"--max-4xx=5%", candidate.Aborted}, {"--max-errors=1%", candidate.Promoted}} {
 		g.cli("apply", "-f", "guard.yaml", "--canary", "100%", "--step", "1s", tt[0])
 		id = g.awaitReport("", func(r *candidate.Report) bool { return !hasEnded(r) }).ID
@@ -48,7 +61,9 @@ func TestJudgedSignals(t *testing.T) {
 		}
 	}
 	background()
-	id = g.try("canary=100&step=1s&minRequests=200", operation{Kind: "module", Put: fields{"name": "flaky", "payload": []byte(flaky + ";")}}).ID
+	id = g.try("canary=100&step=1s&minRequests=200", operation{
+		Kind: "module", Put: fields{"name": "flaky", "payload": []byte(flaky + ";")},
+	}).ID
 	background()
 	if r := g.awaitReport(id, hasEnded); r.State != candidate.Promoted {
 		t.Errorf("with as many errors as before: %s", r.Summary())
@@ -62,7 +77,8 @@ func TestRehearsalContinues(t *testing.T) {
 	g.route("r", "", `export const requestHandler = () => new Response("old")`, nil)
 	const code = `import { getSecret } from "dgate/secret"; export const requestHandler = async () => new Response(await getSecret("s"))`
 	g.try("rehearse=1h", operation{Kind: "module", Put: fields{"name": "r", "payload": []byte(code)}},
-		operation{Kind: "secret", Put: fields{"name": "s", "data": "planted"}}, operation{Kind: "namespace", Put: fields{"name": "default"}})
+		operation{Kind: "secret", Put: fields{"name": "s", "data": "planted"}},
+		operation{Kind: "namespace", Put: fields{"name": "default"}})
 	diff := g.do(harness.Request{URL: g.Admin + "/dgate/candidate/diff"}).Body
 	if g.wantText("the diff", diff, "+import", `{"field":"data"}`); strings.Contains(diff, "planted") {
 		t.Errorf("the diff has the secret: %s", diff)
@@ -88,23 +104,35 @@ func TestCandidateValueInVariable(t *testing.T) {
 		read string
 		with func(value string) fields
 	}{
-		"secret":   {`getSecret(["api", "key"].join("-"))`, func(v string) fields { return fields{"name": "api-key", "data": v} }},
-		"document": {`(await getDocument("d", "c")).data`, func(v string) fields { return fields{"id": "d", "collection": "c", "data": v} }},
+		"secret": {
+			`getSecret(["api", "key"].join("-"))`,
+			func(v string) fields { return fields{"name": "api-key", "data": v} },
+		},
+		"document": {
+			`(await getDocument("d", "c")).data`,
+			func(v string) fields { return fields{"id": "d", "collection": "c", "data": v} },
+		},
 		"route": {`ctx.route().tags[0]`, func(v string) fields {
-			return fields{"name": "route", "paths": []string{"/route"}, "modules": []string{"route"}, "tags": []string{v}}
+			return fields{
+				"name": "route", "paths": []string{"/route"}, "modules": []string{"route"}, "tags": []string{v},
+			}
 		}},
 	} {
 		g.route(kind, "", `import { getSecret } from "dgate/secret"; import { getDocument } from "dgate/state";
 			let kept; export const requestHandler = async (ctx) => new Response(kept ??= `+tt.read+`)`, nil)
 		g.try("canary=100", operation{Kind: kind, Put: tt.with("old")})
 		g.cli("candidate", "promote")
-		for _, round := range [][3]string{{"canary=100", "first", "first"}, {"canary=100", "second", "second"}, {"rehearse=1h", "third", "old"}} {
+		for _, round := range [][3]string{
+			{"canary=100", "first", "first"}, {"canary=100", "second", "second"}, {"rehearse=1h", "third", "old"},
+		} {
 			id := g.try(round[0], operation{Kind: kind, Put: tt.with(round[1])}).ID
 			for i := range 3 {
 				g.asClient(i, "/other")
 				g.wantText(kind+", "+round[0], g.asClient(i, "/"+kind), round[2])
 			}
-			r := g.awaitReport(id, func(r *candidate.Report) bool { return t.Failed() || r.Canary.Requests+r.Counts.Changed >= 3 })
+			r := g.awaitReport(id, func(r *candidate.Report) bool {
+				return t.Failed() || r.Canary.Requests+r.Counts.Changed >= 3
+			})
 			if r.Touched != 3 || len(r.Routes) > 1 {
 				t.Errorf("%s, %s: %+v", kind, round[0], r)
 			}

@@ -48,8 +48,19 @@ func shop(up, other string) map[string]operation {
 		ctx.upstream().writeJson({ path });
 	};`)})
 	route("orders", "GET", use(with("rate-limit", fields{"limit": 100_000, "window": "1h"})))
-	route("buy", "POST", use(with("caddy", "request_header X-Shop main"), with("validate", fields{"headers": fields{"required": []string{"x-shop"}}})))
-	route("basket", "POST", use(with("validate", fields{"body": fields{"properties": fields{"count": fields{"maximum": 1000}}}})))
+	route(
+		"buy",
+		"POST",
+		use(
+			with("caddy", "request_header X-Shop main"),
+			with("validate", fields{"headers": fields{"required": []string{"x-shop"}}}),
+		),
+	)
+	route(
+		"basket",
+		"POST",
+		use(with("validate", fields{"body": fields{"properties": fields{"count": fields{"maximum": 1000}}}})),
+	)
 	route("price", "GET", fields{"stripPath": true, "modules": []string{"prices"}})
 	return all
 }
@@ -72,7 +83,9 @@ func (g *gateway) rehearsed(change operation, route string) *candidate.Report {
 					"X-Customer": {fmt.Sprint("c", i)}, "Content-Type": {"application/json"},
 					"Accept-Encoding": {"gzip, deflate, br"}, "If-None-Match": {`"kept"`}, // as browsers have them
 				}
-				req := harness.Request{URL: g.Site + "/" + route + "/" + fmt.Sprint(i) + "?token=hunter2", Header: header}
+				req := harness.Request{
+					URL: g.Site + "/" + route + "/" + fmt.Sprint(i) + "?token=hunter2", Header: header,
+				}
 				if route == "buy" || route == "basket" {
 					req.Method, req.Body = "POST", strings.NewReader(fmt.Sprintf(`{"count":%d}`, i))
 				}
@@ -107,7 +120,17 @@ func TestRehearsal(t *testing.T) {
 	t.Parallel()
 	up, other := harness.NewUpstream(t, "up", harness.HTTP), harness.NewUpstream(t, "other", harness.HTTP)
 	g, all := startGateway(t, ""), shop(up.URL, other.URL)
-	g.replaceAll([]operation{{Kind: "namespace", Put: fields{"name": "default"}}, all["up"], all["other"], all["prices"], all["answers"], all["orders"], all["buy"], all["basket"], all["price"]})
+	g.replaceAll([]operation{
+		{Kind: "namespace", Put: fields{"name": "default"}},
+		all["up"],
+		all["other"],
+		all["prices"],
+		all["answers"],
+		all["orders"],
+		all["buy"],
+		all["basket"],
+		all["price"],
+	})
 	change := func(name string, f fields) operation {
 		op := operation{Kind: all[name].Kind, Put: maps.Clone(all[name].Put)}
 		maps.Copy(op.Put, f)
@@ -126,27 +149,68 @@ func TestRehearsal(t *testing.T) {
 	}{
 		"nothing that matters": {change: change("prices", code("total: 7", "total: 6 + 1")), route: "price"},
 		"a route that shadows another": {
-			operation{Kind: "route", Put: fields{"name": "special", "paths": []string{"/orders/{id}"}, "methods": []string{"GET"}, "service": "other"}},
+			operation{
+				Kind: "route",
+				Put: fields{
+					"name":    "special",
+					"paths":   []string{"/orders/{id}"},
+					"methods": []string{"GET"},
+					"service": "other",
+				},
+			},
 			"orders", fmt.Sprintf("route orders → special, upstream %s → %s", up.URL, other.URL), 50,
 		},
-		"an upstream that is another one": {change("price", fields{"service": "other"}), "price", fmt.Sprintf("route price, upstream %s → %s", up.URL, other.URL), 50},
-		"a path that stays":               {change("price", fields{"stripPath": false}), "price", "route price, differs in request path", 50},
-		"a method that is missing":        {change("basket", fields{"methods": []string{"PUT"}}), "basket", "200 → 405, route basket → (none)", 50},
+		"an upstream that is another one": {
+			change("price", fields{"service": "other"}),
+			"price",
+			fmt.Sprintf("route price, upstream %s → %s", up.URL, other.URL),
+			50,
+		},
+		"a path that stays": {
+			change("price", fields{"stripPath": false}), "price", "route price, differs in request path", 50,
+		},
+		"a method that is missing": {
+			change("basket", fields{"methods": []string{"PUT"}}), "basket", "200 → 405, route basket → (none)", 50,
+		},
 		"a stricter schema": {
-			change("basket", use(with("validate", fields{"body": fields{"properties": fields{"count": fields{"maximum": 44}}}}))),
+			change(
+				"basket",
+				use(with("validate", fields{"body": fields{"properties": fields{"count": fields{"maximum": 44}}}})),
+			),
 			"basket", "200 → 400, route basket, response from the policy validate", 5,
 		},
 		"a limit that is too low": {
-			change("orders", use(with("rate-limit", fields{"limit": 20, "window": "1h"}))), "orders", "200 → 429, route orders, response from the policy rate-limit", 30,
+			change("orders", use(with("rate-limit", fields{"limit": 20, "window": "1h"}))), "orders",
+			"200 → 429, route orders, response from the policy rate-limit", 30,
 		},
-		"policies in the wrong order":   {change("buy", use(order[1], order[0])), "buy", "200 → 400, route buy, response from the policy validate", 50},
-		"a network that is not allowed": {change("orders", use(with("ip", fields{"deny": "127.0.0.0/8"}))), "orders", "200 → 403, route orders, response from the policy ip", 50},
+		"policies in the wrong order": {
+			change("buy", use(order[1], order[0])),
+			"buy",
+			"200 → 400, route buy, response from the policy validate",
+			50,
+		},
+		"a network that is not allowed": {
+			change("orders", use(with("ip", fields{"deny": "127.0.0.0/8"}))),
+			"orders",
+			"200 → 403, route orders, response from the policy ip",
+			50,
+		},
 		"a module that fails for one customer": {
-			change("prices", code("LEVELS[customer]?.name", "(customer in LEVELS ? LEVELS[customer].name : null)")), "price", "200 → 500, route price, error at prices.ts:4:", 1,
+			change("prices", code("LEVELS[customer]?.name", "(customer in LEVELS ? LEVELS[customer].name : null)")),
+			"price", "200 → 500, route price, error at prices.ts:4:", 1,
 		},
-		"a first hook on answers":   {change("orders", fields{"modules": []string{"answers"}}), "orders", "route orders, differs in response body", 49},
-		"a first step with one":     {change("orders", use(fields{"module": "answers"})), "orders", "route orders, differs in response body", 49},
-		"an answer without a field": {change("prices", code("path, total", "total")), "price", "route price, differs in response body", 50},
+		"a first hook on answers": {
+			change("orders", fields{"modules": []string{"answers"}}),
+			"orders",
+			"route orders, differs in response body",
+			49,
+		},
+		"a first step with one": {
+			change("orders", use(fields{"module": "answers"})), "orders", "route orders, differs in response body", 49,
+		},
+		"an answer without a field": {
+			change("prices", code("path, total", "total")), "price", "route price, differs in response body", 50,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := &gateway{g.Caddy, t}
@@ -154,7 +218,8 @@ func TestRehearsal(t *testing.T) {
 			r := g.rehearsed(tt.change, tt.route)
 			switch {
 			case tt.want == "" && len(r.Findings) == 0:
-			case len(r.Findings) == 0 || !strings.HasPrefix(r.Findings[0].Text, tt.want) || tt.want == "" || r.Findings[0].Count != tt.count || r.Changed > 50:
+			case len(r.Findings) == 0 || !strings.HasPrefix(r.Findings[0].Text, tt.want) || tt.want == "" ||
+				r.Findings[0].Count != tt.count || r.Changed > 50:
 				t.Errorf("%d would change: %+v\nwant %d: %s", r.Changed, r.Findings, tt.count, tt.want)
 			}
 			if strings.Contains(fmt.Sprint(r), "hunter2") {
@@ -162,7 +227,9 @@ func TestRehearsal(t *testing.T) {
 			}
 		})
 	}
-	if left := g.do(harness.Request{URL: g.Site + "/orders/1"}).Header.Get("RateLimit"); !strings.Contains(left, ";r=99749;") {
+	if left := g.do(
+		harness.Request{URL: g.Site + "/orders/1"},
+	).Header.Get("RateLimit"); !strings.Contains(left, ";r=99749;") {
 		t.Errorf("the rehearsals have counted: %s", left)
 	}
 	if up.Requests() != 50*rounds+1 || other.Requests() != 0 {
@@ -192,7 +259,8 @@ func TestRehearsalOfScripts(t *testing.T) {
 	}
 	asks := fmt.Sprintf(`export const requestModifier = async () => { await fetch(%q); }`, other.URL)
 	r = g.rehearsed(operation{Kind: "module", Put: fields{"name": "price", "payload": []byte(asks)}}, "price")
-	if why := "a module sends a request to " + strings.TrimPrefix(other.URL, "http://"); len(r.Findings) != 0 || r.Undecided[why] != 50 {
+	if why := "a module sends a request to " + strings.TrimPrefix(other.URL, "http://"); len(r.Findings) != 0 ||
+		r.Undecided[why] != 50 {
 		t.Errorf("it is not said that %s: %+v", why, r)
 	}
 	// Neither a check of its health nor a copy of a request may come to an upstream that only the candidate has.
@@ -206,7 +274,9 @@ func TestRehearsalOfScripts(t *testing.T) {
 	if other.Requests() != 0 || strings.Contains(g.Log(), "this is a candidate") {
 		t.Error("a script has had an effect")
 	}
-	if got := g.do(harness.Request{URL: g.Admin + "/dgate/api/v1/document/default/visits/last"}); got.Status != http.StatusNotFound {
+	if got := g.do(harness.Request{
+		URL: g.Admin + "/dgate/api/v1/document/default/visits/last",
+	}); got.Status != http.StatusNotFound {
 		t.Errorf("a document was stored: %s", got)
 	}
 }
@@ -220,7 +290,13 @@ func TestRehearsalOfCached(t *testing.T) {
 	g.route("cached", "up", "", use(with("cache", fields{"ttl": "1h"})))
 	changed := func(steps ...any) operation {
 		f := use(steps...)
-		maps.Copy(f, fields{"name": "cached", "paths": []string{"/cached", "/cached/*"}, "methods": []string{"*"}, "service": "up", "stripPath": true})
+		maps.Copy(f, fields{
+			"name":      "cached",
+			"paths":     []string{"/cached", "/cached/*"},
+			"methods":   []string{"*"},
+			"service":   "up",
+			"stripPath": true,
+		})
 		return operation{Kind: "route", Put: f}
 	}
 	if r := g.rehearsed(changed(with("cache", fields{"ttl": "2h"})), "cached"); r.Changed != 0 {
@@ -228,7 +304,8 @@ func TestRehearsalOfCached(t *testing.T) {
 	}
 	asked := up.Requests()
 	r := g.rehearsed(changed(with("key-auth", fields{}), with("cache", fields{"ttl": "1h"})), "cached")
-	if len(r.Findings) != 1 || r.Findings[0].Count != 50 || r.Findings[0].Text != "200 → 401, route cached, response from the policy key-auth" {
+	if len(r.Findings) != 1 || r.Findings[0].Count != 50 ||
+		r.Findings[0].Text != "200 → 401, route cached, response from the policy key-auth" {
 		t.Errorf("findings: %+v", r.Findings)
 	}
 	if up.Requests() != asked {

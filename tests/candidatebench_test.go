@@ -30,7 +30,11 @@ const burstTime = 2 * time.Second
 // BenchmarkCandidate compares requests without a candidate, during rehearsals, and with a canary. All take turns;
 // each round has 2 seconds of 16 clients that ask without a pause, and 2 seconds of 500 requests a second.
 func BenchmarkCandidate(b *testing.B) {
-	up := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"hello":"world"}`) }))
+	up := httptest.NewServer(
+		http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = io.WriteString(w, `{"hello":"world"}`)
+		}),
+	)
 	b.Cleanup(up.Close)
 	g := startGateway(b, "")
 	g.service("up", nil, up.URL)
@@ -44,12 +48,27 @@ func BenchmarkCandidate(b *testing.B) {
 		change            operation
 	}{
 		{"none", "", "/plain/1", operation{}},
-		{"rehearsal-elsewhere", "rehearse=1h", "/plain/1", operation{Kind: "service", Put: fields{"name": "other", "urls": []string{up.URL}, "retries": 1}}},
+		{
+			"rehearsal-elsewhere",
+			"rehearse=1h",
+			"/plain/1",
+			operation{Kind: "service", Put: fields{"name": "other", "urls": []string{up.URL}, "retries": 1}},
+		},
 		{"rehearsal", "rehearse=1h", "/plain/1", plain},
 		{"canary", "canary=5", "/plain/1", plain},
 		{"module-none", "", "/module/1", operation{}},
-		{"module-rehearsal", "rehearse=1h", "/module/1", operation{Kind: "module", Put: fields{"name": "module", "payload": []byte(code + "\n")}}},
-		{"module-canary", "canary=5", "/module/1", operation{Kind: "module", Put: fields{"name": "module", "payload": []byte(code + "\n")}}},
+		{
+			"module-rehearsal",
+			"rehearse=1h",
+			"/module/1",
+			operation{Kind: "module", Put: fields{"name": "module", "payload": []byte(code + "\n")}},
+		},
+		{
+			"module-canary",
+			"canary=5",
+			"/module/1",
+			operation{Kind: "module", Put: fields{"name": "module", "payload": []byte(code + "\n")}},
+		},
 	}
 	seen := make([][]burst, len(modes))
 	for b.Loop() {
@@ -83,9 +102,13 @@ func median(all []burst) string {
 		slices.Sort(values)
 		return values[len(values)/2]
 	}
-	return fmt.Sprintf("%5.0f requests/s; at 500 requests/s %3.0f µs of processor time each, 99th percentile %4.1f ms, %3.0f MiB",
-		middle(func(b burst) float64 { return b.perSecond }), middle(func(b burst) float64 { return b.processor * 1e6 }),
-		middle(func(b burst) float64 { return b.p99.Seconds() * 1000 }), middle(func(b burst) float64 { return b.memory / (1 << 20) }))
+	return fmt.Sprintf(
+		"%5.0f requests/s; at 500 requests/s %3.0f µs of processor time each, 99th percentile %4.1f ms, %3.0f MiB",
+		middle(func(b burst) float64 { return b.perSecond }),
+		middle(func(b burst) float64 { return b.processor * 1e6 }),
+		middle(func(b burst) float64 { return b.p99.Seconds() * 1000 }),
+		middle(func(b burst) float64 { return b.memory / (1 << 20) }),
+	)
 }
 
 // loaded measures one round.

@@ -101,7 +101,8 @@ func TestExitWhileOrdering(t *testing.T) {
 	if err := c.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	if log := c.Log(); strings.Contains(log, "unable to clean up lock") || strings.Contains(log, "the store was not closed cleanly") {
+	if log := c.Log(); strings.Contains(log, "unable to clean up lock") ||
+		strings.Contains(log, "the store was not closed cleanly") {
 		t.Error("locks were not given back")
 	}
 	if left := locks(t, c); len(left) > 0 {

@@ -69,7 +69,10 @@ func handshake(t *testing.T, c *harness.Caddy, name string, root *x509.Certifica
 	pool.AddCert(root)
 	var leaf *x509.Certificate
 	err := harness.Await(func() error {
-		conn, err := tls.DialWithDialer(&net.Dialer{Timeout: time.Minute}, "tcp", "127.0.0.1:"+c.Env()["HTTPS_PORT"], &tls.Config{ServerName: name, RootCAs: pool})
+		conn, err := tls.DialWithDialer(
+			&net.Dialer{Timeout: time.Minute}, "tcp", "127.0.0.1:"+c.Env()["HTTPS_PORT"],
+			&tls.Config{ServerName: name, RootCAs: pool},
+		)
 		if err != nil {
 			return err
 		}
@@ -251,7 +254,9 @@ func TestCommandsWithoutStore(t *testing.T) {
 	if out, err := c.Command(ctx, "caddy", "validate", "--config", c.Caddyfile).CombinedOutput(); err != nil {
 		t.Errorf("validate: %v\n%s", err, out)
 	}
-	out, err := c.Command(ctx, "caddy", "storage", "export", "--config", c.Caddyfile, "--output", filepath.Join(t.TempDir(), "x")).CombinedOutput()
+	out, err := c.Command(
+		ctx, "caddy", "storage", "export", "--config", c.Caddyfile, "--output", filepath.Join(t.TempDir(), "x"),
+	).CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "there is no store in") {
 		t.Errorf("export: %v\n%s", err, out)
 	}
@@ -266,7 +271,9 @@ func TestCommandsWithoutStore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Write(strings.Replace(string(text), "storage dgate", "storage dgate {\n\t\tdata_dir two\n\t}", 1)); err != nil {
+	if err := c.Write(strings.Replace(
+		string(text), "storage dgate", "storage dgate {\n\t\tdata_dir two\n\t}", 1,
+	)); err != nil {
 		t.Fatal(err)
 	}
 	out, err = c.Command(ctx, "caddy", "validate", "--config", c.Caddyfile).CombinedOutput()

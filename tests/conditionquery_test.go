@@ -13,10 +13,14 @@ func TestConditionsOnMalformedQueries(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, "")
 	g.service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
-	for name, when := range map[string]string{"matcher": "query({'admin': '1'})", "placeholder": "{query.admin} == '1'"} {
+	for name, when := range map[string]string{
+		"matcher": "query({'admin': '1'})", "placeholder": "{query.admin} == '1'",
+	} {
 		g.route("step-"+name, "up", "", use(fields{"key-auth": fields{}, "when": when}))
 		g.route("route-"+name, "up", "", nil)
-		g.route("guarded-"+name, "up", "", fields{"paths": []string{"/route-" + name}, "when": when, "use": []any{with("key-auth", fields{})}})
+		g.route("guarded-"+name, "up", "", fields{
+			"paths": []string{"/route-" + name}, "when": when, "use": []any{with("key-auth", fields{})},
+		})
 		for query, want := range map[string][2]int{
 			"admin=1":                               {http.StatusUnauthorized, http.StatusUnauthorized},
 			"admin=1&a=100%":                        {http.StatusUnauthorized, http.StatusUnauthorized},

@@ -38,9 +38,10 @@ func TestFailedHandshakes(t *testing.T) {
 		serve  func(net.Conn)
 		fields fields
 	}{
-		"closed":  {serve: func(net.Conn) {}},
-		"no TLS":  {serve: func(conn net.Conn) { _, _ = conn.Write([]byte("HTTP/1.1 400 Bad Request\r\n\r\n")) }},
-		"alert":   {serve: func(conn net.Conn) { _, _ = conn.Write([]byte{21, 3, 3, 0, 2, 2, 40}) }}, // handshake_failure
+		"closed": {serve: func(net.Conn) {}},
+		"no TLS": {serve: func(conn net.Conn) { _, _ = conn.Write([]byte("HTTP/1.1 400 Bad Request\r\n\r\n")) }},
+		// handshake_failure
+		"alert":   {serve: func(conn net.Conn) { _, _ = conn.Write([]byte{21, 3, 3, 0, 2, 2, 40}) }},
 		"silent":  {serve: silent, fields: fields{"connectTimeout": "1s"}},
 		"no time": {serve: silent, fields: fields{"connectTimeout": "1h", "requestTimeout": "1s"}},
 		"with an object proxy": {serve: silent, fields: fields{
@@ -56,7 +57,9 @@ func TestFailedHandshakes(t *testing.T) {
 			g.route(route, route, "", nil)
 			before := up.Requests()
 			for range 2 {
-				if e := g.echo(harness.Request{Method: "POST", URL: "/" + route, Body: strings.NewReader("once")}); e.Body != "once" {
+				if e := g.echo(harness.Request{
+					Method: "POST", URL: "/" + route, Body: strings.NewReader("once"),
+				}); e.Body != "once" {
 					t.Errorf("%+v", e)
 				}
 			}
@@ -106,7 +109,9 @@ func TestRetryOfHTTP3(t *testing.T) {
 	for method, want := range map[string]int{"GET": 200, "PUT": 200, "POST": 502} {
 		g.service(method, nil, "http://"+cut, up.URL)
 		g.route(method, method, "", nil)
-		req, err := http.NewRequestWithContext(t.Context(), method, "https://127.0.0.1:"+g.Env()["HTTPS_PORT"]+"/"+method, nil)
+		req, err := http.NewRequestWithContext(
+			t.Context(), method, "https://127.0.0.1:"+g.Env()["HTTPS_PORT"]+"/"+method, nil,
+		)
 		if err != nil {
 			t.Fatal(err)
 		}

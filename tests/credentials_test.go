@@ -69,22 +69,34 @@ func TestKeysInLogs(t *testing.T) {
 		logged       string // a message that only this configuration logs
 		clear        bool
 	}{
-		"default":         {logged: `"logger":"http.log.error.*"uri":"/dead\?key=REDACTED`},
-		"debug":           {global: "debug", logged: `"upstream roundtrip".*"X-Token":\["REDACTED"\]`},
-		"handle_errors":   {site: "handle_errors {\nrespond failed {err.status_code}\n}", logged: `"a request failed".*"X-Token":\["REDACTED"\]`},
-		"log_credentials": {global: "servers {\nlog_credentials\n}", logged: `"X-Token":\["the-secret-key-of-ada"\]`, clear: true},
+		"default": {logged: `"logger":"http.log.error.*"uri":"/dead\?key=REDACTED`},
+		"debug":   {global: "debug", logged: `"upstream roundtrip".*"X-Token":\["REDACTED"\]`},
+		"handle_errors": {
+			site:   "handle_errors {\nrespond failed {err.status_code}\n}",
+			logged: `"a request failed".*"X-Token":\["REDACTED"\]`,
+		},
+		"log_credentials": {
+			global: "servers {\nlog_credentials\n}", logged: `"X-Token":\["the-secret-key-of-ada"\]`, clear: true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			g := startGateway(t, fmt.Sprintf(keyLogs, tt.global, tt.site))
 			key := g.consumer("ada")
-			use := []fields{{"key-auth": fields{"key_header": "x-token", "key_query": "key", "key_cookie": "session", "forward": true}}}
+			use := []fields{
+				{
+					"key-auth": fields{
+						"key_header": "x-token", "key_query": "key", "key_cookie": "session", "forward": true,
+					},
+				},
+			}
 			for name, url := range map[string]string{"up": up.URL, "dead": dead.URL} {
 				g.service(name, nil, url)
 				g.route(name, name, "", fields{"use": use})
 			}
 			header := http.Header{
-				"X-Token": {key}, "X-Api-Key": {key}, "X-Site-Key": {key}, "Cookie": {"session=" + key}, "Referer": {"http://a.test/?k%65y=" + key},
+				"X-Token": {key}, "X-Api-Key": {key}, "X-Site-Key": {key}, "Cookie": {"session=" + key},
+				"Referer": {"http://a.test/?k%65y=" + key},
 			}
 			for _, req := range []struct {
 				url    string
@@ -101,13 +113,17 @@ func TestKeysInLogs(t *testing.T) {
 				if got := g.do(harness.Request{URL: req.url, Header: header}); got.Status != req.status {
 					t.Fatalf("%s: got %s", req.url, got)
 				}
-				if err := g.AwaitLog(fmt.Sprintf(`"logger":"http.log.access.*page=%s".*"status":%d`, req.url[len(req.url)-1:], req.status)); err != nil {
+				if err := g.AwaitLog(fmt.Sprintf(
+					`"logger":"http.log.access.*page=%s".*"status":%d`, req.url[len(req.url)-1:], req.status,
+				)); err != nil {
 					t.Fatal(err)
 				}
 			}
 			// The proxy logs its own warning for a truncated response. The client gets an error.
 			_, _ = harness.Do(t.Context(), harness.Request{URL: g.Site + "/up?abort&key=" + key, Header: header})
-			if err := errors.Join(g.AwaitLog(`aborting with incomplete response.*abort&key=`), g.AwaitLog(tt.logged)); err != nil {
+			if err := errors.Join(
+				g.AwaitLog(`aborting with incomplete response.*abort&key=`), g.AwaitLog(tt.logged),
+			); err != nil {
 				t.Fatal(err)
 			}
 			for line := range strings.Lines(g.Log()) {
@@ -122,20 +138,27 @@ func TestKeysInLogs(t *testing.T) {
 // Open requests end when their key is no longer accepted, and those with other keys go on.
 func TestRevokedKeysEndRequests(t *testing.T) {
 	t.Parallel()
-	g, up := startGateway(t, strings.Replace(caddyfile, "timeout 2s", "timeout 5m", 1)), harness.NewUpstream(t, "up", harness.HTTP)
+	g, up := startGateway(
+		t, strings.Replace(caddyfile, "timeout 2s", "timeout 5m", 1),
+	), harness.NewUpstream(t, "up", harness.HTTP)
 	g.service("fast", nil, up.URL)
 	g.service("caddy", fields{"proxy": fields{"flush_interval": -1}}, up.URL)
 	gold := fields{"key-auth": fields{"plans": "gold"}}
 	g.route("fast", "fast", "", fields{"use": []fields{gold}})
 	g.route("caddy", "caddy", "", fields{"use": []fields{{"auth": fields{"any": []fields{gold}}}}})
 	g.route("cached", "fast", "", fields{"use": []fields{gold, {"cache": fields{}}}})
-	g.route("hook", "fast", `export const responseModifier = (ctx) => { ctx.upstream().headers.set("X-Seen", "1") }`, fields{"use": []fields{gold}})
+	g.route(
+		"hook", "fast", `export const responseModifier = (ctx) => { ctx.upstream().headers.set("X-Seen", "1") }`,
+		fields{"use": []fields{gold}},
+	)
 	routes := []string{"/fast", "/caddy", "/cached", "/hook"}
 
 	ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 	defer cancel()
 	dial := func(path, key string) *websocket.Conn {
-		conn, _, err := websocket.Dial(ctx, g.Site+path, &websocket.DialOptions{HTTPHeader: http.Header{"X-Api-Key": {key}}})
+		conn, _, err := websocket.Dial(ctx, g.Site+path, &websocket.DialOptions{
+			HTTPHeader: http.Header{"X-Api-Key": {key}},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -167,7 +190,8 @@ func TestRevokedKeysEndRequests(t *testing.T) {
 			polled := make(chan error, 1)
 			go func() {
 				res, err := get(route+"?delay=1h", key)
-				if err == nil && (res.StatusCode != status || status == 401 && res.Header.Get("WWW-Authenticate") != "Bearer") {
+				if err == nil &&
+					(res.StatusCode != status || status == 401 && res.Header.Get("WWW-Authenticate") != "Bearer") {
 					err = fmt.Errorf("got %s with %v, want %d", res.Status, res.Header, status)
 				}
 				polled <- err
@@ -192,7 +216,9 @@ func TestRevokedKeysEndRequests(t *testing.T) {
 	}
 
 	g.do(harness.Request{Method: http.MethodDelete, URL: g.Admin + "/dgate/api/v1/key/default/deleted"})
-	g.put("key", "expired", fields{"consumer": "expired", "value": "the-secret-key-of-expired", "expiresAt": "2020-01-01T00:00:00Z"})
+	g.put("key", "expired", fields{
+		"consumer": "expired", "value": "the-secret-key-of-expired", "expiresAt": "2020-01-01T00:00:00Z",
+	})
 	g.put("consumer", "downgraded", fields{"plan": "free"})
 	for _, wait := range ended {
 		if err := wait(); err != nil {
@@ -247,13 +273,21 @@ func TestAuthSecrets(t *testing.T) {
 	g := startGateway(t, caddyfile)
 	for _, tt := range []struct{ method, path, body, want string }{
 		{
-			"PUT", "namespace/default", `{"use": [{"auth": {"any": [{"key-auth": {}}, {"jwt": {"secret": "tokens"}}]}}]}`,
+			"PUT", "namespace/default",
+			`{"use": [{"auth": {"any": [{"key-auth": {}}, {"jwt": {"secret": "tokens"}}]}}]}`,
 			"use[0].auth.any[1].jwt.secret: secret tokens does not exist",
 		},
-		{"PUT", "secret/default/tokens", `{"data": "short"}`, "use[0].auth.any[1].jwt.secret: the secret tokens must have 32 bytes or more"},
+		{
+			"PUT",
+			"secret/default/tokens",
+			`{"data": "short"}`,
+			"use[0].auth.any[1].jwt.secret: the secret tokens must have 32 bytes or more",
+		},
 		{"DELETE", "secret/default/tokens", "", "cannot delete secret: tokens: a policy of namespace default needs it"},
 	} {
-		res := g.do(harness.Request{Method: tt.method, URL: g.Admin + "/dgate/api/v1/" + tt.path, Body: strings.NewReader(tt.body)})
+		res := g.do(harness.Request{
+			Method: tt.method, URL: g.Admin + "/dgate/api/v1/" + tt.path, Body: strings.NewReader(tt.body),
+		})
 		if !strings.Contains(res.Body, tt.want) {
 			t.Errorf("%s %s: got %s, want %s", tt.method, tt.path, res, tt.want)
 		}
@@ -267,12 +301,19 @@ func TestRateLimitAfterAuth(t *testing.T) {
 	g.service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
 	methods, credentials := []fields{{"key-auth": fields{}}}, []string{g.consumer("ada")}
 	for _, provider := range []*openid.Provider{openid.New(t), openid.New(t)} {
-		methods, credentials = append(methods, fields{"jwt": fields{"issuer": provider.URL}}), append(credentials, provider.Token(""))
+		methods, credentials = append(
+			methods, fields{"jwt": fields{"issuer": provider.URL}},
+		), append(credentials, provider.Token(""))
 	}
-	g.route("a", "up", "", use(with("auth", fields{"any": methods}), with("rate-limit", fields{"limit": 1, "window": "1h"})))
+	g.route(
+		"a", "up", "",
+		use(with("auth", fields{"any": methods}), with("rate-limit", fields{"limit": 1, "window": "1h"})),
+	)
 	for _, want := range []int{http.StatusOK, http.StatusTooManyRequests} {
 		for i, credential := range credentials {
-			if got := g.do(harness.Request{URL: "/a", Header: http.Header{"Authorization": {"Bearer " + credential}}}); got.Status != want {
+			if got := g.do(harness.Request{
+				URL: "/a", Header: http.Header{"Authorization": {"Bearer " + credential}},
+			}); got.Status != want {
 				t.Errorf("method %d: got status %d, want %d", i, got.Status, want)
 			}
 		}

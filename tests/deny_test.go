@@ -15,7 +15,10 @@ func TestDenyByDefaultAtRequestTime(t *testing.T) {
 	g := startWithKey(t, strings.Replace(withDirectives("reverse_proxy"), "\tdgate\n", "\tlog\n\tdgate\n", 1))
 	hidden := harness.NewUpstream(t, "hidden", harness.HTTP)
 	key := with("key-auth", fields{})
-	g.module("check", `export const requestModifier = (ctx) => { if (!ctx.queryParam("ok")) return new Response("", { status: 402 }) }`)
+	g.module(
+		"check",
+		`export const requestModifier = (ctx) => { if (!ctx.queryParam("ok")) return new Response("", { status: 402 }) }`,
+	)
 	g.module("handler", `export const requestHandler = (ctx) => ctx.send("secret")`)
 	g.on("/open", nil)
 	g.on("/public/{x}", fields{"public": true})
@@ -30,22 +33,33 @@ func TestDenyByDefaultAtRequestTime(t *testing.T) {
 	g.on("/module", use(fields{"module": "check"}))
 	g.on("/entry", fields{"modules": []string{"check"}})
 	g.on("/declared", use(fields{"module": "check", "guard": true}))
-	g.module("verdict", `export const requestModifier = async (ctx) => ({ no: false, yes: true, nil: null, code: 401, plain: { status: 401 } })[ctx.queryParam("v")]`)
+	g.module(
+		"verdict",
+		`export const requestModifier = async (ctx) => ({ no: false, yes: true, nil: null, code: 401, plain: { status: 401 } })[ctx.queryParam("v")]`,
+	)
 	g.on("/verdict", use(fields{"module": "verdict", "guard": true}))
-	g.module("hasty", `const fail = async () => { throw new Error("no") }, ask = () => fetch("`+harness.NewUpstream(t, "sessions", harness.HTTP).URL+`");
+	g.module(
+		"hasty",
+		`const fail = async () => { throw new Error("no") }, ask = () => fetch("`+
+			harness.NewUpstream(t, "sessions", harness.HTTP).URL+`");
 		export const requestModifier = async (ctx) => {
 			const work = ctx.queryParam("fail") ? fail() : ask();
 			if (ctx.queryParam("wait")) await work;
 			if (ctx.queryParam("later")) ctx.waitUntil(work);
-		}`)
+		}`,
+	)
 	g.on("/hasty", use(fields{"module": "hasty", "guard": true}))
 	g.on("/handler", use(fields{"module": "handler"}, key))
 	g.on("/later", use(key, fields{"module": "handler"}))
 	g.on("/script", fields{"service": "", "modules": []string{"handler"}})
 	g.on("/proxy", use(with("caddy", "reverse_proxy "+hidden.URL), key))
 	g.on("/mirror", use(with("mirror", fields{"to": hidden.URL})))
-	g.on("/cached", use(fields{"key-auth": fields{}, "when": "header({'X-Api-Key': '*'})"}, with("cache", fields{"ttl": "1h"})))
-	if err := g.tryPut("route", "wrong", fields{"paths": []string{"/wrong"}, "use": []fields{{"ip": fields{"deny": "192.0.2.1"}, "guard": true}}}); !strings.Contains(fmt.Sprint(err), "use[0].guard") {
+	g.on("/cached", use(
+		fields{"key-auth": fields{}, "when": "header({'X-Api-Key': '*'})"}, with("cache", fields{"ttl": "1h"}),
+	))
+	if err := g.tryPut("route", "wrong", fields{
+		"paths": []string{"/wrong"}, "use": []fields{{"ip": fields{"deny": "192.0.2.1"}, "guard": true}},
+	}); !strings.Contains(fmt.Sprint(err), "use[0].guard") {
 		t.Errorf("a deny list as a guard: %v", err)
 	}
 	g.expect("200 GET /open\n200 GET /cached\n200 GET /public/a%2Fb")
@@ -91,10 +105,14 @@ func TestDenyByDefaultAtRequestTime(t *testing.T) {
 		403 GET /mirror
 		200 GET /cached key
 		403 GET /cached`)
-	if err := g.AwaitLog(`"reason":"[^"]*denyByDefault: no guard has accepted the request, and route open is not public`); err != nil {
+	if err := g.AwaitLog(
+		`"reason":"[^"]*denyByDefault: no guard has accepted the request, and route open is not public`,
+	); err != nil {
 		t.Error(err)
 	}
-	for path, want := range map[string]int{"/open": 403, "/when": 403, "/denylist": 403, "/proxy": 403, "/key": 200, "/public/a": 200} {
+	for path, want := range map[string]int{
+		"/open": 403, "/when": 403, "/denylist": 403, "/proxy": 403, "/key": 200, "/public/a": 200,
+	} {
 		if got, body := g.explained(http.MethodGet, "localhost", path, nil); got.Status != want {
 			t.Errorf("explain %s: want %d, got %s", path, want, body)
 		}

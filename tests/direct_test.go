@@ -112,7 +112,8 @@ var proxyTimes = map[string]string{
 }
 
 // largePost has a body that the fast path streams.
-var largePost = strings.Replace(http1test.Requests["POST"], "Length: 5", "Length: 50005", 1) + strings.Repeat("0123456789", 5000)
+var largePost = strings.Replace(http1test.Requests["POST"], "Length: 5", "Length: 50005", 1) +
+	strings.Repeat("0123456789", 5000)
 
 // Most requests do not go through Caddy's reverse proxy. Clients, upstreams and the access log see no difference from
 // those that do: all of them where Caddy is being debugged.
@@ -149,11 +150,16 @@ func TestDirectIsLikeReverseProxy(t *testing.T) {
 		ways[i].route("balanced", "balanced", "", nil)
 		ways[i].route("secure", "secure", "", nil)
 		ways[i].route("raw", "raw", "", nil)
-		ways[i].route("hooked", "raw", `export const responseModifier = (ctx, up) => { up.headers.set("x-hook", "1") }`, nil)
+		ways[i].route(
+			"hooked", "raw", `export const responseModifier = (ctx, up) => { up.headers.set("x-hook", "1") }`, nil,
+		)
 	}
 	requests := maps.Clone(http1test.Requests)
-	requests["GET, hooked"] = strings.Replace(requests["GET"], "\r\n", "\r\nX-Forwarded-For: 192.0.2.1\r\nX-Forwarded-For: 192.0.2.2\r\nX-Forwarded-Proto: https\r\n"+
-		"X-Forwarded-Host: a.test\r\nX-Forwarded-Host: b.test\r\nConnection: X-Hop\r\nX-Hop: 1\r\nTE: trailers\r\nVia: 1.0 other\r\n", 1)
+	requests["GET, hooked"] = strings.Replace(
+		requests["GET"], "\r\n",
+		"\r\nX-Forwarded-For: 192.0.2.1\r\nX-Forwarded-For: 192.0.2.2\r\nX-Forwarded-Proto: https\r\n"+
+			"X-Forwarded-Host: a.test\r\nX-Forwarded-Host: b.test\r\nConnection: X-Hop\r\nX-Hop: 1\r\nTE: trailers\r\nVia: 1.0 other\r\n", 1,
+	)
 	requests["GET, secure"] = requests["GET"]
 	requests["GET, balanced"], requests["POST, balanced"] = requests["GET, hooked"], largePost
 	requests["POST, raw"] = largePost
@@ -189,7 +195,9 @@ func TestDirectIsLikeReverseProxy(t *testing.T) {
 	if diff := cmp.Diff(accessLog(t, ways[0], want), accessLog(t, ways[1], want)); diff != "" {
 		t.Errorf("access log: through Caddy's reverse proxy (-), directly (+):\n%s", diff)
 	}
-	if by, directly := strings.Count(ways[0].Log(), "upstream roundtrip"), strings.Count(ways[1].Log(), "upstream roundtrip"); by < want || directly != 0 {
+	if by, directly := strings.Count(
+		ways[0].Log(), "upstream roundtrip",
+	), strings.Count(ways[1].Log(), "upstream roundtrip"); by < want || directly != 0 {
 		t.Errorf("Caddy's reverse proxy has taken %d and %d requests", by, directly)
 	}
 }
@@ -222,7 +230,8 @@ func accessLog(t *testing.T, g *gateway, want int) (lines []string) {
 		lines = nil
 		for line := range strings.Lines(g.Log()) {
 			var e map[string]any
-			if json.Unmarshal([]byte(line), &e) != nil || !strings.HasPrefix(fmt.Sprint(e["logger"]), "http.log.access") {
+			if json.Unmarshal([]byte(line), &e) != nil ||
+				!strings.HasPrefix(fmt.Sprint(e["logger"]), "http.log.access") {
 				continue
 			}
 			request, _ := e["request"].(map[string]any)
@@ -267,14 +276,18 @@ func TestRequestsAreCounted(t *testing.T) {
 	var clients sync.WaitGroup
 	for range 2 {
 		clients.Go(func() {
-			if got, err := harness.Do(context.Background(), harness.Request{URL: g.Site + "/slow"}); err != nil || got.Body != "hi" {
+			if got, err := harness.Do(
+				context.Background(), harness.Request{URL: g.Site + "/slow"},
+			); err != nil || got.Body != "hi" {
 				t.Error(got, err)
 			}
 		})
 		<-begun
 	}
 	count := func() string { return g.do(harness.Request{URL: g.Admin + "/reverse_proxy/upstreams"}).Body }
-	if got, want := count(), fmt.Sprintf(`[{"address":%q,"num_requests":2,"fails":0}]`, dial); strings.TrimSpace(got) != want {
+	if got, want := count(), fmt.Sprintf(
+		`[{"address":%q,"num_requests":2,"fails":0}]`, dial,
+	); strings.TrimSpace(got) != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 	close(finish)

@@ -24,11 +24,16 @@ import (
 func TestBalancingIsLikeReverseProxy(t *testing.T) {
 	t.Parallel()
 	var logged strings.Builder
-	for _, name := range []string{"upstream.hostport", "upstream.fails", "upstream.max_requests", "status_code", "retries"} {
+	for _, name := range []string{
+		"upstream.hostport", "upstream.fails", "upstream.max_requests", "status_code", "retries",
+	} {
 		logged.WriteString(" {http.reverse_proxy." + name + "}")
 	}
 	seen := "\theader {\n\t\tdefer\n\t\tX-Seen \"" + logged.String() + "\"\n\t}\n"
-	site := strings.Replace(caddyfile, "\tdgate\n}", seen+"\tdgate\n\thandle_errors {\n"+seen+"\t\trespond {err.status_code} {err.status_code}\n\t}\n}", 1)
+	site := strings.Replace(
+		caddyfile, "\tdgate\n}",
+		seen+"\tdgate\n\thandle_errors {\n"+seen+"\t\trespond {err.status_code} {err.status_code}\n\t}\n}", 1,
+	)
 	ways := [2]*gateway{startGateway(t, strings.Replace(site, "{", "{\n\tdebug", 1)), startGateway(t, site)}
 	policy := func(name, more string) string {
 		return fmt.Sprintf(`"load_balancing": {"selection_policy": {"policy": %q %s}}`, name, more)
@@ -42,22 +47,46 @@ func TestBalancingIsLikeReverseProxy(t *testing.T) {
 		upstreams []string // kinds; "closing" closes each connection without a response
 		code      string
 	}{
-		"round-robin": {proxy: policy("round_robin", "") + counted, upstreams: []string{harness.HTTP, harness.Dead, harness.HTTP}},
-		"weighted":    {proxy: policy("weighted_round_robin", `, "weights": [2, 1]`), upstreams: []string{harness.HTTP, harness.HTTP}},
-		"cookie":      {proxy: policy("cookie", `, "fallback": {"policy": "first"}`) + counted, upstreams: []string{harness.Dead, harness.HTTP}},
-		"header":      {proxy: policy("header", `, "field": "X-Forwarded-For"`) + counted, upstreams: []string{harness.HTTP, harness.HTTP, harness.HTTP}},
-		"uri":         {proxy: policy("uri_hash", ""), upstreams: []string{harness.HTTP, harness.HTTP, harness.HTTP}},
-		"closing":     {proxy: policy("first", "") + counted, upstreams: []string{"closing", harness.HTTP}},
-		"all-dead":    {proxy: policy("first", "") + counted, upstreams: []string{harness.Dead, harness.Dead}},
-		"hook":        {proxy: policy("first", "") + counted, upstreams: []string{harness.HTTP, harness.HTTP}, code: failing},
+		"round-robin": {
+			proxy: policy("round_robin", "") + counted, upstreams: []string{harness.HTTP, harness.Dead, harness.HTTP},
+		},
+		"weighted": {
+			proxy:     policy("weighted_round_robin", `, "weights": [2, 1]`),
+			upstreams: []string{harness.HTTP, harness.HTTP},
+		},
+		"cookie": {
+			proxy:     policy("cookie", `, "fallback": {"policy": "first"}`) + counted,
+			upstreams: []string{harness.Dead, harness.HTTP},
+		},
+		"header": {
+			proxy:     policy("header", `, "field": "X-Forwarded-For"`) + counted,
+			upstreams: []string{harness.HTTP, harness.HTTP, harness.HTTP},
+		},
+		"uri":      {proxy: policy("uri_hash", ""), upstreams: []string{harness.HTTP, harness.HTTP, harness.HTTP}},
+		"closing":  {proxy: policy("first", "") + counted, upstreams: []string{"closing", harness.HTTP}},
+		"all-dead": {proxy: policy("first", "") + counted, upstreams: []string{harness.Dead, harness.Dead}},
+		"hook": {
+			proxy: policy("first", "") + counted, upstreams: []string{harness.HTTP, harness.HTTP}, code: failing,
+		},
 		"latency": {
 			proxy:     `"health_checks": {"passive": {"fail_duration": "1h", "max_fails": 2, "unhealthy_latency": 1, "unhealthy_request_count": 9}}`,
 			upstreams: []string{harness.HTTP, harness.HTTP},
 		},
-		"own-retries":   {proxy: `"load_balancing": {"retries": 2, "try_interval": "1ms"}` + counted, upstreams: []string{"closing", harness.Dead, harness.HTTP}},
-		"no-retries":    {proxy: `"load_balancing": {"retries": 0}` + counted, upstreams: []string{harness.Dead, "closing", harness.HTTP}},
-		"own-duration":  {proxy: `"load_balancing": {"try_duration": "1h", "try_interval": "1ms"}`, upstreams: []string{harness.Dead, "closing", harness.HTTP}},
-		"past-duration": {proxy: `"load_balancing": {"try_duration": 1}`, upstreams: []string{harness.Dead, harness.HTTP}},
+		"own-retries": {
+			proxy:     `"load_balancing": {"retries": 2, "try_interval": "1ms"}` + counted,
+			upstreams: []string{"closing", harness.Dead, harness.HTTP},
+		},
+		"no-retries": {
+			proxy:     `"load_balancing": {"retries": 0}` + counted,
+			upstreams: []string{harness.Dead, "closing", harness.HTTP},
+		},
+		"own-duration": {
+			proxy:     `"load_balancing": {"try_duration": "1h", "try_interval": "1ms"}`,
+			upstreams: []string{harness.Dead, "closing", harness.HTTP},
+		},
+		"past-duration": {
+			proxy: `"load_balancing": {"try_duration": 1}`, upstreams: []string{harness.Dead, harness.HTTP},
+		},
 	}
 	closing := func(t *testing.T) string { return "http://" + listen(t, closeAfterRequest) }
 	t.Run("services", func(t *testing.T) {
@@ -89,11 +118,16 @@ func TestBalancingIsLikeReverseProxy(t *testing.T) {
 						if probed && n > 0 && time.Since(start) >= time.Second {
 							break
 						}
-						health := g.do(harness.Request{URL: g.Admin + "/dgate/api/v1/service/default/" + name + "/health"})
+						health := g.do(harness.Request{
+							URL: g.Admin + "/dgate/api/v1/service/default/" + name + "/health",
+						})
 						if health.Status != http.StatusOK {
 							t.Fatal(health)
 						}
-						got[i] = append(got[i], fmt.Sprint(a.Status, a.Body, a.Header["X-Seen"], a.Header["Set-Cookie"], failsField.FindAllString(health.Body, -1)))
+						got[i] = append(got[i], fmt.Sprint(
+							a.Status, a.Body, a.Header["X-Seen"], a.Header["Set-Cookie"],
+							failsField.FindAllString(health.Body, -1),
+						))
 					}
 				}
 				compared := min(len(got[0]), len(got[1]))
@@ -140,7 +174,11 @@ func TestPathOfRequests(t *testing.T) {
 	upload := func(service string) string {
 		g.route(service, service, "", nil)
 		clients.Go(func() {
-			_, _ = harness.Do(t.Context(), harness.Request{Method: http.MethodPost, URL: g.Site + "/" + service, Body: strings.NewReader(strings.Repeat("x", 100_000))})
+			_, _ = harness.Do(t.Context(), harness.Request{
+				Method: http.MethodPost,
+				URL:    g.Site + "/" + service,
+				Body:   strings.NewReader(strings.Repeat("x", 100_000)),
+			})
 		})
 		return <-arrived
 	}
@@ -154,7 +192,9 @@ func TestPathOfRequests(t *testing.T) {
 	}
 	upload("plain")
 	upload("buffered")
-	if fast, slow := goroutinesIn(g, "(*fastPath).forward"), goroutinesIn(g, "reverseproxy.(*Handler).ServeHTTP"); fast != 11 || slow != 1 {
+	if fast, slow := goroutinesIn(g, "(*fastPath).forward"), goroutinesIn(
+		g, "reverseproxy.(*Handler).ServeHTTP",
+	); fast != 11 || slow != 1 {
 		t.Errorf("%d requests are on the fast path and %d in a reverse proxy, want 11 and 1", fast, slow)
 	}
 }

@@ -87,12 +87,14 @@ func startReplicas(t *testing.T, n int, start func(*httptest.Server)) (all []rep
 		} else if err != nil {
 			t.Fatal(err)
 		}
-		server := &httptest.Server{Listener: l, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			fmt.Fprint(w, i, " ", r.Host)
-			if r.TLS != nil {
-				_, _ = io.WriteString(w, " "+r.TLS.ServerName)
-			}
-		})}}
+		server := &httptest.Server{
+			Listener: l, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				fmt.Fprint(w, i, " ", r.Host)
+				if r.TLS != nil {
+					_, _ = io.WriteString(w, " "+r.TLS.ServerName)
+				}
+			})},
+		}
 		start(server)
 		t.Cleanup(server.Close)
 		all = append(all, replica{server, netip.MustParseAddrPort(l.Addr().String())})
@@ -108,8 +110,13 @@ func (r replica) kill() { _ = r.Config.Close() }
 func (z *zone) announce(t *testing.T, replicas ...replica) {
 	var lines []string
 	for i, r := range replicas {
-		lines = append(lines, "orders.test. A "+r.addr.Addr().String(), fmt.Sprintf("p%d-%x.test. A %s", r.addr.Port(), r.addr.Addr().AsSlice(), r.addr.Addr()),
-			fmt.Sprintf("_http._tcp.orders.test. SRV 10 %d %d p%[2]d-%x.test.", i, r.addr.Port(), r.addr.Addr().AsSlice()))
+		lines = append(
+			lines, "orders.test. A "+r.addr.Addr().String(),
+			fmt.Sprintf("p%d-%x.test. A %s", r.addr.Port(), r.addr.Addr().AsSlice(), r.addr.Addr()),
+			fmt.Sprintf(
+				"_http._tcp.orders.test. SRV 10 %d %d p%[2]d-%x.test.", i, r.addr.Port(), r.addr.Addr().AsSlice(),
+			),
+		)
 	}
 	z.set(t, lines...)
 }
@@ -139,9 +146,14 @@ func TestDiscoveryUnderLoad(t *testing.T) {
 	z.announce(t, replicas[:2]...)
 	g := startGateway(t, strings.Replace(withLimits("cpu 10s"), "limits {", "resolvers "+z.addr+"\nlimits {", 1))
 	var paths, services []string
-	for mode, url := range map[string]string{"dns": fmt.Sprint("http://orders.test:", replicas[0].addr.Port()), "srv": "http://_http._tcp.orders.test"} {
-		g.eachKind(t, mode, fields{"discovery": mode, "connectTimeout": "1m"}, []string{url}, func(t *testing.T, g *gateway, name string) {
-			if res := g.do(harness.Request{URL: "/" + name}); res.Body[1:] != " "+strings.TrimPrefix(strings.TrimPrefix(url, "http://"), "_http._tcp.") {
+	for mode, url := range map[string]string{
+		"dns": fmt.Sprint("http://orders.test:", replicas[0].addr.Port()), "srv": "http://_http._tcp.orders.test",
+	} {
+		g.eachKind(t, mode, fields{
+			"discovery": mode, "connectTimeout": "1m",
+		}, []string{url}, func(t *testing.T, g *gateway, name string) {
+			if res := g.do(harness.Request{URL: "/" + name}); res.Body[1:] != " "+
+				strings.TrimPrefix(strings.TrimPrefix(url, "http://"), "_http._tcp.") {
 				t.Errorf("the first request: %v", res)
 			}
 			paths, services = append(paths, "/"+name, "/call-"+name), append(services, name)
@@ -183,7 +195,9 @@ func TestDiscoveryUnderLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.eventually(func() error {
-		if out := g.cli("cluster", "status"); !strings.Contains(out, "service default/dns-balanced: discovery: lookup orders.test on "+z.addr) {
+		if out := g.cli("cluster", "status"); !strings.Contains(
+			out, "service default/dns-balanced: discovery: lookup orders.test on "+z.addr,
+		) {
 			return fmt.Errorf("status: %s", out)
 		}
 		return nil
@@ -197,9 +211,16 @@ func TestDiscoveryDetails(t *testing.T) {
 	g := startGateway(t, withLimits("cpu 10s"))
 	// The test certificate is for example.com.
 	transport := fields{"protocol": "http", "resolver": fields{"addresses": []string{z.addr}}, "tls": fields{
-		"ca": fields{"provider": "inline", "trusted_ca_certs": []string{base64.StdEncoding.EncodeToString(replicas[0].Certificate().Raw)}},
+		"ca": fields{
+			"provider":         "inline",
+			"trusted_ca_certs": []string{base64.StdEncoding.EncodeToString(replicas[0].Certificate().Raw)},
+		},
 	}}
-	g.service("s", fields{"discovery": "srv", "connectTimeout": "1m", "proxy": fields{"transport": transport}}, "https://_https._tcp.example.com")
+	g.service(
+		"s",
+		fields{"discovery": "srv", "connectTimeout": "1m", "proxy": fields{"transport": transport}},
+		"https://_https._tcp.example.com",
+	)
 	g.route("s", "s", "", nil)
 	g.route("script", "s", `export const fetchUpstream = (ctx) => ctx.service().urls[0]`, nil)
 	if res := g.do(harness.Request{URL: "/s"}); res.Status != http.StatusServiceUnavailable {
@@ -208,7 +229,8 @@ func TestDiscoveryDetails(t *testing.T) {
 
 	port := replicas[0].addr.Port()
 	z.set(t, "a.test. A "+replicas[0].addr.Addr().String(), "b.test. A "+replicas[1].addr.Addr().String(),
-		fmt.Sprintf("_https._tcp.example.com. SRV 20 1 %d a.test.", port), fmt.Sprintf("_https._tcp.example.com. SRV 10 1 %d b.test.", port))
+		fmt.Sprintf("_https._tcp.example.com. SRV 20 1 %d a.test.", port),
+		fmt.Sprintf("_https._tcp.example.com. SRV 10 1 %d b.test.", port))
 	g.eventually(func() error {
 		if h := g.health("s"); len(h.Upstreams) != 2 || len(h.Problems) > 0 {
 			return fmt.Errorf("%+v", h)
@@ -241,7 +263,9 @@ func TestServiceFieldsKeepTheFastPath(t *testing.T) {
 	g := startGateway(t, strings.Replace(withLimits("cpu 10s"), "limits {", "resolvers "+z.addr+"\nlimits {", 1))
 	g.put("secret", "key", fields{"data": "key"})
 	url := strings.Replace(up.URL, "127.0.0.1", "orders.test", 1)
-	settings := fields{"discovery": "dns", "retryOn": []int{503}, "totalTimeout": "5m", "credential": fields{"secret": "key"}}
+	settings := fields{
+		"discovery": "dns", "retryOn": []int{503}, "totalTimeout": "5m", "credential": fields{"secret": "key"},
+	}
 	g.eachKind(t, "s", settings, []string{url + "/a", url + "/b"}, func(t *testing.T, g *gateway, name string) {
 		ended := make(chan map[string]int)
 		go func() { ended <- g.atOnce(1, "/"+name, strings.Repeat("x", 32<<10), "") }()

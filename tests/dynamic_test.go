@@ -81,7 +81,9 @@ func TestDynamicUpstreams(t *testing.T) {
 		t.Errorf("with a transport of its own it is served by %v", got)
 	}
 	// What is wrong already when a configuration is loaded is said then.
-	if err := g.Write(strings.Replace(caddyfile, "dgate\n}", "reverse_proxy {\n\t\tdynamic dgate more\n\t}\n}", 1)); err != nil {
+	if err := g.Write(strings.Replace(
+		caddyfile, "dgate\n}", "reverse_proxy {\n\t\tdynamic dgate more\n\t}\n}", 1,
+	)); err != nil {
 		t.Fatal(err)
 	}
 	if err := g.Reload(); err != nil {

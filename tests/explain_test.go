@@ -44,7 +44,9 @@ func TestExplain(t *testing.T) {
 			steps += len(got.Steps)
 		}
 	}
-	if seedtest.Default() && (seen[http.StatusOK] < 50 || seen[http.StatusNotFound] < 50 || seen[http.StatusMethodNotAllowed] < 10 || steps < 20) {
+	if seedtest.Default() &&
+		(seen[http.StatusOK] < 50 || seen[http.StatusNotFound] < 50 || seen[http.StatusMethodNotAllowed] < 10 ||
+			steps < 20) {
 		t.Errorf("the requests test too little: %v, %d steps", seen, steps)
 	}
 }
@@ -71,7 +73,8 @@ func (g *gateway) replaceAll(all []operation) {
 				key["namespace"] = old["namespace"]
 			}
 			again := slices.ContainsFunc(all, func(op operation) bool {
-				return op.Kind == kind && op.Put["name"] == old["name"] && (kind == "namespace" || op.Put["namespace"] == old["namespace"])
+				return op.Kind == kind && op.Put["name"] == old["name"] &&
+					(kind == "namespace" || op.Put["namespace"] == old["namespace"])
 			})
 			if !again {
 				all = append(all, operation{Kind: kind, Delete: key})
@@ -82,7 +85,9 @@ func (g *gateway) replaceAll(all []operation) {
 	if err != nil {
 		g.t.Fatal(err)
 	}
-	answer := g.do(harness.Request{Method: http.MethodPost, URL: g.Admin + "/dgate/api/v1/apply", Body: bytes.NewReader(data)})
+	answer := g.do(harness.Request{
+		Method: http.MethodPost, URL: g.Admin + "/dgate/api/v1/apply", Body: bytes.NewReader(data),
+	})
 	if answer.Status != http.StatusOK {
 		g.t.Fatalf("%s\n%s", answer, data)
 	}
@@ -95,14 +100,25 @@ func randomTable(random *rand.Rand, upstream string) (all []operation) {
 	for _, ns := range namespaces {
 		put("namespace", fields{"name": ns, "use": randomSteps(random, "namespace")})
 		for i, base := range []string{"", "/base", "/base/?k=v"} {
-			put("service", fields{"namespace": ns, "name": fmt.Sprint("s", i), "urls": []string{upstream + base}, "use": randomSteps(random, "service")})
+			put("service", fields{
+				"namespace": ns,
+				"name":      fmt.Sprint("s", i),
+				"urls":      []string{upstream + base},
+				"use":       randomSteps(random, "service"),
+			})
 		}
 		routes := 0
-		for _, pattern := range []string{"/", "/a", "/a/", "/a/{id}", "/a/{id:[0-9]+}", "/a/*", "/a/{id}/b", "/{x}/b", "/*", "/caf%C3%A9/*"} {
-			for _, methods := range [][][]string{{}, {{"*"}}, {{"GET", "PUT"}}, {{"GET"}, {"POST", "DELETE"}}}[random.IntN(4)] {
+		for _, pattern := range []string{
+			"/", "/a", "/a/", "/a/{id}", "/a/{id:[0-9]+}", "/a/*", "/a/{id}/b", "/{x}/b", "/*", "/caf%C3%A9/*",
+		} {
+			for _, methods := range [][][]string{
+				{}, {{"*"}}, {{"GET", "PUT"}}, {{"GET"}, {"POST", "DELETE"}},
+			}[random.IntN(4)] {
 				put("route", fields{
-					"namespace": ns, "name": fmt.Sprint("r", routes), "paths": []string{pattern}, "methods": methods, "service": fmt.Sprint("s", random.IntN(3)),
-					"stripPath": random.IntN(2) == 0, "preserveHost": random.IntN(2) == 0, "use": randomSteps(random, "route"),
+					"namespace": ns, "name": fmt.Sprint("r", routes), "paths": []string{pattern}, "methods": methods,
+					"service":   fmt.Sprint("s", random.IntN(3)),
+					"stripPath": random.IntN(2) == 0, "preserveHost": random.IntN(2) == 0,
+					"use": randomSteps(random, "route"),
 				})
 				routes++
 			}
@@ -111,7 +127,8 @@ func randomTable(random *rand.Rand, upstream string) (all []operation) {
 	for i, pattern := range []string{"shop.test", "*.test", "shop.*", "*shop*", "/^[a-z]+$/"} {
 		if random.IntN(2) == 0 {
 			put("domain", fields{
-				"namespace": namespaces[random.IntN(3)], "name": fmt.Sprint("d", i), "patterns": []string{pattern}, "priority": random.IntN(3), "tls": "off",
+				"namespace": namespaces[random.IntN(3)], "name": fmt.Sprint("d", i), "patterns": []string{pattern},
+				"priority": random.IntN(3), "tls": "off",
 			})
 		}
 	}
@@ -123,7 +140,10 @@ func randomSteps(random *rand.Rand, of string) []fields {
 	steps := []fields{}
 	for i := range random.IntN(2) {
 		step := fields{"caddy": fmt.Sprintf("header +X-Step %s-%d", of, i)}
-		if when := []string{"", "method('GET')", "header({'X-A': '1'})", "path('/a/*')", "{http.dgate.route} == 'r1'", "!query({'q': '*'})"}[random.IntN(6)]; when != "" {
+		if when := []string{
+			"", "method('GET')", "header({'X-A': '1'})", "path('/a/*')", "{http.dgate.route} == 'r1'",
+			"!query({'q': '*'})",
+		}[random.IntN(6)]; when != "" {
 			step["when"] = when
 		}
 		steps = append(steps, step)
@@ -138,17 +158,23 @@ func randomRequest(random *rand.Rand) (method, host, path string, header http.He
 	}
 	path += one("", "", "?q=1", "?")
 	header = http.Header{"X-A": {one("1", "2")}}
-	return one("GET", "GET", "POST", "PUT", "HEAD", "OPTIONS", "FOO"), one("shop.test", "www.shop.test", "SHOP.example", "localhost", "10.0.0.1"), path, header
+	return one("GET", "GET", "POST", "PUT", "HEAD", "OPTIONS", "FOO"), one(
+		"shop.test", "www.shop.test", "SHOP.example", "localhost", "10.0.0.1",
+	), path, header
 }
 
 // explained is what the server says of a request.
 func (g *gateway) explained(method, host, path string, header http.Header) (fate, string) {
 	g.t.Helper()
-	body, err := json.Marshal(explain.Request{Method: method, URL: "http://" + host + path, Headers: []string{"X-A: " + header.Get("X-A")}})
+	body, err := json.Marshal(explain.Request{
+		Method: method, URL: "http://" + host + path, Headers: []string{"X-A: " + header.Get("X-A")},
+	})
 	if err != nil {
 		g.t.Fatal(err)
 	}
-	answer := g.do(harness.Request{Method: http.MethodPost, URL: g.Admin + "/dgate/api/v1/explain", Body: bytes.NewReader(body)})
+	answer := g.do(harness.Request{
+		Method: http.MethodPost, URL: g.Admin + "/dgate/api/v1/explain", Body: bytes.NewReader(body),
+	})
 	var a struct{ Data explain.Answer }
 	if err := json.Unmarshal([]byte(answer.Body), &a); err != nil || answer.Status != http.StatusOK {
 		g.t.Fatalf("explain %s: %v\n%s", body, err, answer)
@@ -192,7 +218,8 @@ func (g *gateway) fate(method, host, path string, header http.Header) fate {
 	if err := json.Unmarshal([]byte(answer.Body), &e); err != nil {
 		g.t.Fatal(err, answer)
 	}
-	f.Namespace, f.Route, f.Service = e.Headers["X-Dgate-Namespace"], e.Headers["X-Dgate-Route"], e.Headers["X-Dgate-Service"]
+	f.Namespace, f.Route, f.Service =
+		e.Headers["X-Dgate-Namespace"], e.Headers["X-Dgate-Route"], e.Headers["X-Dgate-Service"]
 	f.URL = e.Path
 	if e.Query != "" {
 		f.URL += "?" + e.Query

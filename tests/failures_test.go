@@ -27,49 +27,112 @@ func TestFailures(t *testing.T) {
 		want          int
 		body          string
 	}{
-		"neither service nor module":               {want: 501},
-		"a module without requestHandler":          {code: `export const requestModifier = () => {}`, want: 501},
-		"upstream refuses":                         {service: "dead", want: 502},
-		"upstream refuses, with a module":          {service: "dead", code: `export const requestModifier = () => {}`, want: 502},
-		"upstream has no address":                  {service: "unknown", want: 502},
-		"upstream is late":                         {service: "slow", path: "/?delay=5s", want: 504},
-		"upstream is late for the head only":       {service: "slow", path: "/?body=x", want: 200, body: "x"},
-		"fetchUpstream throws":                     {service: "up", code: `export const fetchUpstream = () => { throw new Error("x") }`, want: 500},
-		"fetchUpstream returns nothing":            {service: "up", code: `export const fetchUpstream = () => {}`, want: 500},
-		"fetchUpstream returns a bad URL":          {service: "up", code: `export const fetchUpstream = () => "http://a b"`, want: 500},
-		"fetchUpstream returns another scheme":     {service: "up", code: `export const fetchUpstream = () => "file:///etc/passwd"`, want: 500},
-		"requestModifier throws":                   {service: "up", code: `export const requestModifier = () => { throw new Error("x") }`, want: 500},
-		"requestModifier rejects":                  {service: "up", code: `export const requestModifier = async () => { throw new Error("x") }`, want: 500},
-		"requestHandler throws":                    {code: `export const requestHandler = () => { throw new Error("x") }`, want: 500},
-		"requestHandler throws before it has sent": {code: `export const requestHandler = (ctx) => { ctx.response().send({a: 1}) }`, want: 500},
-		"errorHandler answers a thrown error": {code: `export const requestHandler = () => { throw new TypeError("boom") }
-			export const errorHandler = (ctx, e) => ctx.response().status(418).send(e.name + ": " + e.message)`, want: 418, body: "TypeError: boom"},
+		"neither service nor module":      {want: 501},
+		"a module without requestHandler": {code: `export const requestModifier = () => {}`, want: 501},
+		"upstream refuses":                {service: "dead", want: 502},
+		"upstream refuses, with a module": {
+			service: "dead", code: `export const requestModifier = () => {}`, want: 502,
+		},
+		"upstream has no address":            {service: "unknown", want: 502},
+		"upstream is late":                   {service: "slow", path: "/?delay=5s", want: 504},
+		"upstream is late for the head only": {service: "slow", path: "/?body=x", want: 200, body: "x"},
+		"fetchUpstream throws": {
+			service: "up", code: `export const fetchUpstream = () => { throw new Error("x") }`, want: 500,
+		},
+		"fetchUpstream returns nothing": {
+			service: "up", code: `export const fetchUpstream = () => {}`, want: 500,
+		},
+		"fetchUpstream returns a bad URL": {
+			service: "up", code: `export const fetchUpstream = () => "http://a b"`, want: 500,
+		},
+		"fetchUpstream returns another scheme": {
+			service: "up", code: `export const fetchUpstream = () => "file:///etc/passwd"`, want: 500,
+		},
+		"requestModifier throws": {
+			service: "up", code: `export const requestModifier = () => { throw new Error("x") }`, want: 500,
+		},
+		"requestModifier rejects": {
+			service: "up", code: `export const requestModifier = async () => { throw new Error("x") }`, want: 500,
+		},
+		"requestHandler throws": {
+			code: `export const requestHandler = () => { throw new Error("x") }`, want: 500,
+		},
+		"requestHandler throws before it has sent": {
+			code: `export const requestHandler = (ctx) => { ctx.response().send({a: 1}) }`, want: 500,
+		},
+		"errorHandler answers a thrown error": {
+			code: `export const requestHandler = () => { throw new TypeError("boom") }
+			export const errorHandler = (ctx, e) => ctx.response().status(418).send(e.name + ": " + e.message)`, want: 418,
+			body: "TypeError: boom",
+		},
 		"errorHandler gets what was thrown": {code: `export const requestHandler = () => { throw {code: 7} }
 			export const errorHandler = (ctx, e) => ctx.response().status(409).json(e)`, want: 409, body: `{"code":7}`},
-		"errorHandler writes nothing after a throw": {code: `export const requestHandler = () => { throw new Error("x") }
-			export const errorHandler = () => {}`, want: 500},
+		"errorHandler writes nothing after a throw": {
+			code: `export const requestHandler = () => { throw new Error("x") }
+			export const errorHandler = () => {}`, want: 500,
+		},
 		"errorHandler throws": {code: `export const requestHandler = () => { throw new Error("x") }
 			export const errorHandler = () => { throw new Error("y") }`, want: 500},
-		"errorHandler answers for an upstream": {service: "dead", code: `export const errorHandler = (ctx, e) =>
-			ctx.response().status(503).send(/connection refused/.test(e.message) ? "closed" : e.message)`, want: 503, body: "closed"},
-		"errorHandler may be late": {service: "dead", code: `export const errorHandler = async (ctx, e) => {
-			await new Promise((r) => setTimeout(r, 5)); ctx.response().status(503).send("later") }`, want: 503, body: "later"},
-		"errorHandler writes nothing for an upstream": {service: "dead", code: `export const errorHandler = () => {}`, want: 502},
-		"errorHandler hears of fetchUpstream": {service: "up", code: `export const fetchUpstream = () => { throw new Error("no upstream today") }
-			export const errorHandler = (ctx, e) => ctx.response().status(500).send(e.message)`, want: 500, body: "no upstream today"},
-		"responseModifier throws": {service: "up", code: `export const responseModifier = () => { throw new Error("x") }`, want: 500},
-		"responseModifier throws, errorHandler answers": {service: "up", code: `export const responseModifier = () => { throw new Error("x") }
-			export const errorHandler = (ctx, e) => ctx.response().status(502).send("bad: " + e.message)`, want: 502, body: "bad: x"},
-		"a promise that nothing settles":        {code: `export const requestHandler = () => new Promise(() => {})`, want: 500},
-		"a promise that settles too late":       {code: `export const requestHandler = () => new Promise((r) => setTimeout(r, 60000))`, want: 500},
-		"an endless loop":                       {code: `export const requestHandler = () => { for (;;); }`, want: 500},
-		"an endless loop of microtasks":         {code: `export const requestHandler = async () => { for (;;) await null }`, want: 500},
-		"errorHandler after an endless loop":    {code: `export const requestHandler = () => { for (;;); }; export const errorHandler = (ctx) => ctx.response().status(500).send("sorry")`, want: 500, body: "sorry"},
-		"endless recursion":                     {code: `const f = () => f() + 1; export const requestHandler = () => f()`, want: 500},
-		"nothing written":                       {code: `export const requestHandler = () => "x"`, want: 204},
-		"a status alone":                        {code: `export const requestHandler = (ctx) => { ctx.response().status(418) }`, want: 418},
-		"an answer before the upstream":         {service: "up", code: `export const requestModifier = (ctx) => ctx.response().status(401).send("denied")`, want: 401, body: "denied"},
-		"an answer before fetchUpstream is due": {service: "up", code: `export const fetchUpstream = (ctx) => { ctx.response().status(402).send("pay") }`, want: 402, body: "pay"},
+		"errorHandler answers for an upstream": {
+			service: "dead", code: `export const errorHandler = (ctx, e) =>
+			ctx.response().status(503).send(/connection refused/.test(e.message) ? "closed" : e.message)`, want: 503,
+			body: "closed",
+		},
+		"errorHandler may be late": {
+			service: "dead", code: `export const errorHandler = async (ctx, e) => {
+			await new Promise((r) => setTimeout(r, 5)); ctx.response().status(503).send("later") }`, want: 503,
+			body: "later",
+		},
+		"errorHandler writes nothing for an upstream": {
+			service: "dead", code: `export const errorHandler = () => {}`, want: 502,
+		},
+		"errorHandler hears of fetchUpstream": {
+			service: "up", code: `export const fetchUpstream = () => { throw new Error("no upstream today") }
+			export const errorHandler = (ctx, e) => ctx.response().status(500).send(e.message)`, want: 500,
+			body: "no upstream today",
+		},
+		"responseModifier throws": {
+			service: "up", code: `export const responseModifier = () => { throw new Error("x") }`, want: 500,
+		},
+		"responseModifier throws, errorHandler answers": {
+			service: "up", code: `export const responseModifier = () => { throw new Error("x") }
+			export const errorHandler = (ctx, e) => ctx.response().status(502).send("bad: " + e.message)`, want: 502,
+			body: "bad: x",
+		},
+		"a promise that nothing settles": {
+			code: `export const requestHandler = () => new Promise(() => {})`, want: 500,
+		},
+		"a promise that settles too late": {
+			code: `export const requestHandler = () => new Promise((r) => setTimeout(r, 60000))`, want: 500,
+		},
+		"an endless loop": {code: `export const requestHandler = () => { for (;;); }`, want: 500},
+		"an endless loop of microtasks": {
+			code: `export const requestHandler = async () => { for (;;) await null }`, want: 500,
+		},
+		"errorHandler after an endless loop": {
+			code: `export const requestHandler = () => { for (;;); }; export const errorHandler = (ctx) => ctx.response().status(500).send("sorry")`,
+			want: 500,
+			body: "sorry",
+		},
+		"endless recursion": {
+			code: `const f = () => f() + 1; export const requestHandler = () => f()`, want: 500,
+		},
+		"nothing written": {code: `export const requestHandler = () => "x"`, want: 204},
+		"a status alone": {
+			code: `export const requestHandler = (ctx) => { ctx.response().status(418) }`, want: 418,
+		},
+		"an answer before the upstream": {
+			service: "up",
+			code:    `export const requestModifier = (ctx) => ctx.response().status(401).send("denied")`,
+			want:    401,
+			body:    "denied",
+		},
+		"an answer before fetchUpstream is due": {
+			service: "up",
+			code:    `export const fetchUpstream = (ctx) => { ctx.response().status(402).send("pay") }`,
+			want:    402,
+			body:    "pay",
+		},
 	}
 	for name, tt := range tests {
 		route := strings.ReplaceAll(strings.ReplaceAll(name, " ", "-"), ",", "")
@@ -90,7 +153,13 @@ func TestFailures(t *testing.T) {
 // Why a request got 500 or more is in one line of the log, at level error, although Caddy keeps errors
 // that handle_errors answers to itself, and in a header where Caddy is being debugged.
 func TestFailuresAreLogged(t *testing.T) {
-	g := startGateway(t, strings.NewReplacer("\tdgate\n}", "\tdgate\n\thandle_errors {\n\t\trespond sorry\n\t}\n}", "grace_period", "debug\n\tgrace_period").Replace(caddyfile))
+	g := startGateway(
+		t,
+		strings.NewReplacer(
+			"\tdgate\n}", "\tdgate\n\thandle_errors {\n\t\trespond sorry\n\t}\n}", "grace_period",
+			"debug\n\tgrace_period",
+		).Replace(caddyfile),
+	)
 	dead, cut := harness.NewUpstream(t, "dead", harness.Dead).URL, "http://"+peer(t, func(net.Conn) {})
 	g.service("dead", nil, dead)
 	g.service("cut", fields{"retries": 0}, cut)
@@ -101,17 +170,39 @@ func TestFailuresAreLogged(t *testing.T) {
 		status        int
 		logger, why   string
 	}{
-		"script":  {code: `export const requestHandler = () => { throw new Error("oh no") }`, status: 500, logger: "dgate.module.default.script", why: "Error: oh no"},
-		"dead":    {service: "dead", status: 502, logger: "http.handlers.dgate", why: "connection refused"},
-		"module":  {service: "dead", code: `export const requestModifier = () => {}`, status: 502, logger: "http.handlers.dgate", why: "connection refused"},
-		"cut":     {service: "cut", status: 502, logger: "http.handlers.dgate", why: strings.TrimPrefix(cut, "http://") + ": EOF"},
-		"slow":    {service: "slow", status: 504, logger: "http.handlers.dgate", why: "no response headers within requestTimeout"},
+		"script": {
+			code:   `export const requestHandler = () => { throw new Error("oh no") }`,
+			status: 500,
+			logger: "dgate.module.default.script",
+			why:    "Error: oh no",
+		},
+		"dead": {service: "dead", status: 502, logger: "http.handlers.dgate", why: "connection refused"},
+		"module": {
+			service: "dead",
+			code:    `export const requestModifier = () => {}`,
+			status:  502,
+			logger:  "http.handlers.dgate",
+			why:     "connection refused",
+		},
+		"cut": {
+			service: "cut",
+			status:  502,
+			logger:  "http.handlers.dgate",
+			why:     strings.TrimPrefix(cut, "http://") + ": EOF",
+		},
+		"slow": {
+			service: "slow",
+			status:  504,
+			logger:  "http.handlers.dgate",
+			why:     "no response headers within requestTimeout",
+		},
 		"proxied": {service: "proxied", status: 502, logger: "http.handlers.dgate", why: "connection refused"},
 	}
 	for name, tt := range tests {
 		g.route(name, tt.service, tt.code, nil)
 		got := g.do(harness.Request{URL: "/" + name})
-		if got.Status != tt.status || got.Body != "sorry" || !strings.Contains(got.Header.Get("X-DGate-Error"), tt.why) {
+		if got.Status != tt.status || got.Body != "sorry" ||
+			!strings.Contains(got.Header.Get("X-DGate-Error"), tt.why) {
 			t.Errorf("%s: %s", name, got)
 		}
 		var lines []string
@@ -120,7 +211,8 @@ func TestFailuresAreLogged(t *testing.T) {
 				lines = append(lines, line)
 			}
 		}
-		if len(lines) != 1 || !strings.Contains(lines[0], tt.why) || !strings.Contains(lines[0], `"logger":"`+tt.logger+`"`) {
+		if len(lines) != 1 || !strings.Contains(lines[0], tt.why) ||
+			!strings.Contains(lines[0], `"logger":"`+tt.logger+`"`) {
 			t.Errorf("%s: the log has %q", name, lines)
 		}
 	}
@@ -229,19 +321,26 @@ func TestOutOfReach(t *testing.T) {
 	g := startGateway(t, strings.Replace(caddyfile, "timeout 2s", "timeout 2s\n\t\t\tfetch public", 1))
 	_, port, _ := strings.Cut(strings.TrimPrefix(g.Admin, "http://"), ":")
 	g.service("up", nil, up.URL)
-	for name, host := range map[string]string{"ip": "127.0.0.1", "name": "localhost", "any": "0.0.0.0", "mapped": "[::ffff:127.0.0.1]"} {
+	for name, host := range map[string]string{
+		"ip": "127.0.0.1", "name": "localhost", "any": "0.0.0.0", "mapped": "[::ffff:127.0.0.1]",
+	} {
 		admin := "http://" + host + ":" + port
 		g.service("admin-"+name, nil, admin)
 		g.route("service-"+name, "admin-"+name, "", nil)
 		g.route("script-"+name, "up", `export const fetchUpstream = () => "`+admin+`/config/"`, nil)
-		g.route("fetch-"+name, "", `export const requestHandler = async (ctx) => { await fetch("`+admin+`/config/") }`, nil)
+		g.route(
+			"fetch-"+name, "", `export const requestHandler = async (ctx) => { await fetch("`+admin+`/config/") }`, nil,
+		)
 		for route, want := range map[string]int{"service-" + name: 502, "script-" + name: 502, "fetch-" + name: 500} {
 			if got := g.do(harness.Request{URL: "/" + route}); got.Status != want || got.Body != "" {
 				t.Errorf("%s: %d %q, want %d", route, got.Status, got.Body, want)
 			}
 		}
 	}
-	g.route("private", "up", `export const fetchUpstream = () => "`+harness.NewUpstream(t, "other", harness.HTTP).URL+`"`, nil)
+	g.route(
+		"private", "up", `export const fetchUpstream = () => "`+harness.NewUpstream(t, "other", harness.HTTP).URL+`"`,
+		nil,
+	)
 	if got := g.do(harness.Request{URL: "/private"}); got.Status != 502 {
 		t.Errorf("a script chose a private address, and got %d", got.Status)
 	}
@@ -261,8 +360,14 @@ func TestOutOfReachAfterFailedReload(t *testing.T) {
 	}
 	defer busy.Close() //nolint:errcheck // nobody uses it
 	moved := g.Env()["RAFT_ADDR"]
-	text := strings.Replace(caddyfile, "{$ADMIN_ADDR}", moved, 1) + "\nhttp://:" + strings.TrimPrefix(busy.Addr().String(), "127.0.0.1:") + " {\n\trespond hi\n}\n"
-	if got := g.do(harness.Request{Method: "POST", URL: g.Admin + "/load", Body: strings.NewReader(text), Header: http.Header{"Content-Type": {"text/caddyfile"}}}); got.Status != 400 {
+	text := strings.Replace(caddyfile, "{$ADMIN_ADDR}", moved, 1) + "\nhttp://:" +
+		strings.TrimPrefix(busy.Addr().String(), "127.0.0.1:") + " {\n\trespond hi\n}\n"
+	if got := g.do(harness.Request{
+		Method: "POST",
+		URL:    g.Admin + "/load",
+		Body:   strings.NewReader(text),
+		Header: http.Header{"Content-Type": {"text/caddyfile"}},
+	}); got.Status != 400 {
 		t.Fatal(got)
 	}
 	g.Admin = "http://" + moved

@@ -52,7 +52,9 @@ func (s *stored) checkPolicies() {
 	s.get("/cache", 200)
 	s.contains(s.get("/cache", 200), "; hit")
 	s.contains(s.get("/caddy", 200), "X-Directive: ran")
-	s.contains(s.get("/cors", 200, "Origin", "https://shop.example"), "Access-Control-Allow-Origin: https://shop.example")
+	s.contains(
+		s.get("/cors", 200, "Origin", "https://shop.example"), "Access-Control-Allow-Origin: https://shop.example",
+	)
 	s.get("/ip", 403)
 	s.get("/when?guard=on", 403)
 	s.get("/when?guard=off", 200)

@@ -18,7 +18,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
-var writeFormat = flag.String("write-format", "", "the `name` of a new folder of testdata/formats, for what the release in bin/previous stores")
+var writeFormat = flag.String(
+	"write-format", "", "the `name` of a new folder of testdata/formats, for what the release in bin/previous stores",
+)
 
 // stored is a Caddy with the resources of testdata/formats/resources.yaml, or the place for one.
 type stored struct {
@@ -213,7 +215,10 @@ func writeFormats(t *testing.T, dir string) {
 	s.run(cli, "secret", "create", "later", "data=behind the snapshot")
 	s.run(cli, "key", "delete", "revoked")
 	s.run(cli, "key", "delete", "listed")
-	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "candidate.yaml"), "--canary", "25%,50%,100%", "--step", "1s", "--min-requests", "1000")
+	s.run(
+		cli, "apply", "-f", filepath.Join(dir, "..", "candidate.yaml"), "--canary", "25%,50%,100%", "--step", "1s",
+		"--min-requests", "1000",
+	)
 	s.awaitLastShare()
 	s.checkFeatures()
 	s.checkPolicies()

@@ -86,7 +86,8 @@ func (s *stored) use() {
 	s.get("/calendar", 401)
 	for range 2 {
 		got, err := harness.Do(s.t.Context(), harness.Request{
-			Method: http.MethodPost, URL: s.Site + "/v1/chat/completions", Body: strings.NewReader(`{"model": "small"}`),
+			Method: http.MethodPost, URL: s.Site + "/v1/chat/completions",
+			Body:   strings.NewReader(`{"model": "small"}`),
 			Header: http.Header{"X-Api-Key": {storedKey}, "Content-Type": {"application/json"}},
 		})
 		s.must(err)
@@ -133,7 +134,11 @@ func (s *stored) awaitLastShare() {
 		return nil
 	}))
 	got.Schedule.Due = time.Time{}
-	s.equal("the canary's schedule", &candidate.Schedule{Shares: []float64{.25, .5, 1}, Step: time.Second, MinRequests: 1000}, got.Schedule)
+	s.equal(
+		"the canary's schedule",
+		&candidate.Schedule{Shares: []float64{.25, .5, 1}, Step: time.Second, MinRequests: 1000},
+		got.Schedule,
+	)
 }
 
 // singleNode is a cluster without other nodes.
@@ -150,7 +155,13 @@ func (s *stored) checkStatistics(t *testing.T) {
 		time.Sleep(time.Until(written.Add(time.Minute))) //nolint:forbidigo // on the fake clock
 		r := traffic.Reporter{Recorder: traffic.NewRecorder(), Cluster: singleNode{}}
 		r.Recorder.Start(filepath.Join(s.dir(), "dgate", "statistics"), zap.NewNop)
-		q := traffic.Query{From: written.Add(-time.Hour), To: time.Now(), Route: "calendar", Limit: 10, Namespaces: []string{"default"}}
+		q := traffic.Query{
+			From:       written.Add(-time.Hour),
+			To:         time.Now(),
+			Route:      "calendar",
+			Limit:      10,
+			Namespaces: []string{"default"},
+		}
 		total := r.Series(t.Context(), q).Total
 		if total.Requests != 5 || total.Status != (traffic.Classes{Successful: 4, ClientError: 1}) || total.P50 == 0 {
 			t.Errorf("statistics of the route calendar: %+v", total)

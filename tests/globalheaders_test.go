@@ -39,10 +39,23 @@ func TestGlobalHeaders(t *testing.T) {
 	g.route("up", "up", "", nil)
 	g.route("down", "down", "", nil)
 	g.route("answer", "", `export const requestHandler = (ctx) => ctx.response().send("hi")`, nil)
-	g.route("own", "", `export const requestHandler = (ctx) => { ctx.response().headers.set("X-Served-By", "script"); ctx.response().send("hi") }`, nil)
+	g.route(
+		"own",
+		"",
+		`export const requestHandler = (ctx) => { ctx.response().headers.set("X-Served-By", "script"); ctx.response().send("hi") }`,
+		nil,
+	)
 	g.route("empty", "", `export const requestHandler = () => {}`, nil)
-	g.route("throws", "", `export const requestHandler = (ctx) => { ctx.response().headers.set("X-Served-By", "script"); throw new Error("boom") }`, nil)
-	g.route("modified", "up", `export const responseModifier = (ctx, upstream) => { upstream.headers.set("X-Served-By", "script") }`, nil)
+	g.route(
+		"throws",
+		"",
+		`export const requestHandler = (ctx) => { ctx.response().headers.set("X-Served-By", "script"); throw new Error("boom") }`,
+		nil,
+	)
+	g.route(
+		"modified", "up",
+		`export const responseModifier = (ctx, upstream) => { upstream.headers.set("X-Served-By", "script") }`, nil,
+	)
 
 	ours := []string{"dgate", "127.0.0.1"}
 	tests := map[string]struct {
@@ -112,11 +125,13 @@ func TestDebugHeaders(t *testing.T) {
 			if !strings.HasPrefix(before, "m@") || !strings.Contains(before, ", lib@") {
 				t.Errorf("X-DGate-Module: %q", before)
 			}
-			if failed.Header.Get("X-DGate-Module") != before || !strings.Contains(failed.Header.Get("X-DGate-Error"), "m.ts:3:") {
+			if failed.Header.Get("X-DGate-Module") != before ||
+				!strings.Contains(failed.Header.Get("X-DGate-Error"), "m.ts:3:") {
 				t.Errorf("a failure:\n%s", failed)
 			}
 			g.module("lib", `export const greeting = "hello"`)
-			if after := g.do(harness.Request{URL: "/r"}); after.Body != "hello" || after.Header.Get("X-DGate-Module") == before {
+			if after := g.do(harness.Request{URL: "/r"}); after.Body != "hello" ||
+				after.Header.Get("X-DGate-Module") == before {
 				t.Errorf("after a change:\n%s", after)
 			}
 		})

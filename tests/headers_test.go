@@ -41,14 +41,21 @@ func TestRequestHeaders(t *testing.T) {
 	g.route("hidden", "hidden", "", nil)
 	g.route("host", "up", `export const requestModifier = (ctx) => { ctx.request().host = "scripted.example" }`, nil)
 	g.route("user", "up", `export const requestModifier = (ctx) => { ctx.request().headers.set("X-User", "ada") }`, nil)
-	g.route("query", "up", `export const requestModifier = (ctx) => { ctx.request().query = "?x=1 HTTP/1.0 #y&é=%41" }`, nil)
+	g.route(
+		"query", "up", `export const requestModifier = (ctx) => { ctx.request().query = "?x=1 HTTP/1.0 #y&é=%41" }`,
+		nil,
+	)
 	if e := g.echo(harness.Request{URL: "/query?a=b"}); e.Query != "x=1%20HTTP/1.0%20%23y&%C3%A9=%41" {
 		t.Errorf("a query that a script wrote arrives as %q", e.Query)
 	}
 	g.route("marks", "up", `export const responseModifier = (ctx, up) => { up.headers.set("x-a", "b") }`, nil)
-	g.route("rewrites", "up", `export const responseModifier = async (ctx, up) => { up.writeBody(await up.readBody()) }`, nil)
+	g.route(
+		"rewrites", "up", `export const responseModifier = async (ctx, up) => { up.writeBody(await up.readBody()) }`,
+		nil,
+	)
 	for _, method := range []string{http.MethodGet, http.MethodHead} { // the page is the echo of the request
-		if r := g.do(harness.Request{Method: method, URL: "/rewrites"}); r.Status != 200 || r.Header.Get("Content-Length") == "" {
+		if r := g.do(harness.Request{Method: method, URL: "/rewrites"}); r.Status != 200 ||
+			r.Header.Get("Content-Length") == "" {
 			t.Errorf("%s of a page that a script rewrites: %d %v", method, r.Status, r.Header)
 		}
 	}
@@ -62,25 +69,39 @@ func TestRequestHeaders(t *testing.T) {
 		"forwarded headers are set": {
 			route: "plain", send: http.Header{"Host": {"api.example.com"}},
 			want: map[string]string{
-				"X-Forwarded-For": "127.0.0.1", "X-Forwarded-Host": "api.example.com", "X-Forwarded-Proto": "http", "Host": host,
+				"X-Forwarded-For": "127.0.0.1", "X-Forwarded-Host": "api.example.com", "X-Forwarded-Proto": "http",
+				"Host": host,
 			},
 		},
 		"a part may be asked for where scripts do not touch bodies": {
-			route: "marks", send: http.Header{"Range": {"bytes=2-4"}, "If-Range": {`"x"`}}, want: map[string]string{"Range": "bytes=2-4", "If-Range": `"x"`},
+			route: "marks", send: http.Header{"Range": {"bytes=2-4"}, "If-Range": {`"x"`}},
+			want: map[string]string{"Range": "bytes=2-4", "If-Range": `"x"`},
 		},
 		"no part is asked for where scripts do": {
-			route: "rewrites", send: http.Header{"Range": {"bytes=2-4"}, "If-Range": {`"x"`}}, want: map[string]string{"Range": "", "If-Range": ""},
+			route: "rewrites", send: http.Header{"Range": {"bytes=2-4"}, "If-Range": {`"x"`}},
+			want: map[string]string{"Range": "", "If-Range": ""},
 		},
 		"what a client has kept is asked for where scripts do not touch bodies": {
-			route: "marks", send: http.Header{"If-None-Match": {`"x"`}}, want: map[string]string{"If-None-Match": `"x"`},
+			route: "marks", send: http.Header{"If-None-Match": {`"x"`}},
+			want: map[string]string{"If-None-Match": `"x"`},
 		},
 		"what a client has kept says nothing where scripts do": {
-			route: "rewrites", send: http.Header{"If-None-Match": {`"x"`}, "If-Modified-Since": {"Fri, 18 Dec 2026 00:00:00 GMT"}, "If-Match": {`"x"`}, "If-Unmodified-Since": {"Fri, 18 Dec 2026 00:00:00 GMT"}},
-			want: map[string]string{"If-None-Match": "", "If-Modified-Since": "", "If-Match": "", "If-Unmodified-Since": ""},
+			route: "rewrites",
+			send: http.Header{
+				"If-None-Match":       {`"x"`},
+				"If-Modified-Since":   {"Fri, 18 Dec 2026 00:00:00 GMT"},
+				"If-Match":            {`"x"`},
+				"If-Unmodified-Since": {"Fri, 18 Dec 2026 00:00:00 GMT"},
+			},
+			want: map[string]string{
+				"If-None-Match": "", "If-Modified-Since": "", "If-Match": "", "If-Unmodified-Since": "",
+			},
 		},
 		"those of a stranger are replaced": {
 			route: "plain", send: http.Header{"X-Forwarded-For": {"1.2.3.4"}, "X-Forwarded-Proto": {"https"}},
-			want: map[string]string{"X-Forwarded-For": "127.0.0.1", "X-Forwarded-Proto": "http", "X-Forwarded-Host": site},
+			want: map[string]string{
+				"X-Forwarded-For": "127.0.0.1", "X-Forwarded-Proto": "http", "X-Forwarded-Host": site,
+			},
 		},
 		"the client's host is preserved": {
 			route: "preserve", send: http.Header{"Host": {"api.example.com:8443"}},
@@ -88,11 +109,19 @@ func TestRequestHeaders(t *testing.T) {
 		},
 		"a script chooses the host": {route: "host", want: map[string]string{"Host": "scripted.example"}},
 		"hop-by-hop fields end here": {
-			route: "plain", send: http.Header{"Connection": {"X-Hop"}, "X-Hop": {"1"}, "Keep-Alive": {"5"}, "Proxy-Authorization": {"x"}, "Te": {"trailers"}},
+			route: "plain",
+			send: http.Header{
+				"Connection":          {"X-Hop"},
+				"X-Hop":               {"1"},
+				"Keep-Alive":          {"5"},
+				"Proxy-Authorization": {"x"},
+				"Te":                  {"trailers"},
+			},
 			want: map[string]string{"X-Hop": "", "Keep-Alive": "", "Proxy-Authorization": "", "Te": "trailers"},
 		},
 		"a client cannot have a field of the gateway dropped": {
-			route: "user", send: http.Header{"Connection": {"close, x-user"}, "X-User": {"root"}}, want: map[string]string{"X-User": "ada"},
+			route: "user", send: http.Header{"Connection": {"close, x-user"}, "X-User": {"root"}},
+			want: map[string]string{"X-User": "ada"},
 		},
 		"no field is invented": {
 			route: "plain", send: http.Header{"User-Agent": {""}},
@@ -100,11 +129,18 @@ func TestRequestHeaders(t *testing.T) {
 		},
 		"ours say where the request was routed": {
 			route: "plain",
-			want:  map[string]string{"X-Dgate-Route": "plain", "X-Dgate-Service": "up", "X-Dgate-Namespace": "default", "X-Dgate-Tags": "edge,tokyo1"},
+			want: map[string]string{
+				"X-Dgate-Route":     "plain",
+				"X-Dgate-Service":   "up",
+				"X-Dgate-Namespace": "default",
+				"X-Dgate-Tags":      "edge,tokyo1",
+			},
 		},
 		"nobody else's claim to be ours": {
 			route: "hidden", send: http.Header{"X-DGate-Route": {"admin"}, "X-DGate-Tags": {"x"}},
-			want: map[string]string{"X-Dgate-Route": "", "X-Dgate-Service": "", "X-Dgate-Namespace": "", "X-Dgate-Tags": ""},
+			want: map[string]string{
+				"X-Dgate-Route": "", "X-Dgate-Service": "", "X-Dgate-Namespace": "", "X-Dgate-Tags": "",
+			},
 		},
 		"repeated fields stay repeated": {
 			route: "plain", send: http.Header{"X-Many": {"a", "b"}}, want: map[string]string{"X-Many": "a, b"},
@@ -133,32 +169,70 @@ func TestResponseHeaders(t *testing.T) {
 	g := startGateway(t, caddyfile)
 	g.service("up", nil, up.URL)
 	g.route("plain", "up", "", nil)
-	g.route("before", "up", `export const requestModifier = (ctx) => { ctx.response().headers.set("X-Both", "script") }`, nil)
-	g.route("after", "up", `export const responseModifier = (ctx) => { ctx.upstream().headers.set("X-Both", "script") }`, nil)
+	g.route(
+		"before", "up", `export const requestModifier = (ctx) => { ctx.response().headers.set("X-Both", "script") }`,
+		nil,
+	)
+	g.route(
+		"after", "up", `export const responseModifier = (ctx) => { ctx.upstream().headers.set("X-Both", "script") }`,
+		nil,
+	)
 	g.route("twice", "up", `export const requestModifier = (ctx) => { ctx.response().headers.set("X-Both", "early") }
 		export const responseModifier = (ctx) => { ctx.upstream().headers.set("X-Both", "late") }`, nil)
-	g.route("fetching", "up", `export const fetchUpstream = (ctx) => { ctx.response().headers.set("Content-Type", "text/x"); return ctx.service().urls[0] }`, nil)
+	g.route(
+		"fetching",
+		"up",
+		`export const fetchUpstream = (ctx) => { ctx.response().headers.set("Content-Type", "text/x"); return ctx.service().urls[0] }`,
+		nil,
+	)
 	g.route("failing", "up", `export const requestModifier = (ctx) => {
 		for (const [k, v] of [["Content-Length", "10"], ["Set-Cookie", "a=b"], ["X-Failed", "1"]]) ctx.response().headers.set(k, v)
 		throw new Error("x") }`, nil)
-	g.route("sorry", "up", `export const requestModifier = (ctx) => { ctx.response().headers.set("X-Failed", "1"); throw new Error("x") }
-		export const errorHandler = (ctx) => ctx.response().status(500).send("sorry")`, nil)
-	g.route("framing", "up", `export const requestModifier = (ctx) => { ctx.response().headers.set("Content-Length", "7"); ctx.response().headers.set("Transfer-Encoding", "chunked") }`, nil)
-	g.route("framed", "", `export const requestHandler = (ctx) => { ctx.response().headers.set("Content-Length", "5"); ctx.response().send("0123456789") }`, nil)
+	g.route(
+		"sorry", "up",
+		`export const requestModifier = (ctx) => { ctx.response().headers.set("X-Failed", "1"); throw new Error("x") }
+		export const errorHandler = (ctx) => ctx.response().status(500).send("sorry")`, nil,
+	)
+	g.route(
+		"framing",
+		"up",
+		`export const requestModifier = (ctx) => { ctx.response().headers.set("Content-Length", "7"); ctx.response().headers.set("Transfer-Encoding", "chunked") }`,
+		nil,
+	)
+	g.route(
+		"framed",
+		"",
+		`export const requestHandler = (ctx) => { ctx.response().headers.set("Content-Length", "5"); ctx.response().send("0123456789") }`,
+		nil,
+	)
 	tests := map[string]struct {
 		path string
 		want http.Header
 	}{
-		"framing is not the script's before an upstream": {"/framing?body=0123456789", http.Header{"Content-Length": {"10"}}},
-		"nor in an answer of its own":                    {"/framed", http.Header{"Content-Length": {"10"}}},
-		"a field that fetchUpstream has set":             {"/fetching", http.Header{"Content-Type": {"text/x"}}},
-		"what a failing script has set is forgotten":     {"/failing", http.Header{"Content-Length": {"0"}, "Set-Cookie": nil, "X-Failed": nil}},
-		"also before errorHandler":                       {"/sorry", http.Header{"X-Failed": nil, "Content-Length": {"5"}}},
-		"repeated fields stay apart":                     {"/plain?header=Set-Cookie:a=1&header=Set-Cookie:b=2", http.Header{"Set-Cookie": {"a=1", "b=2"}}},
-		"a script's field from before wins":              {"/before?header=X-Both:upstream", http.Header{"X-Both": {"script"}}},
-		"a script's field from after wins":               {"/after?header=X-Both:upstream", http.Header{"X-Both": {"script"}}},
-		"the later of two scripts wins":                  {"/twice?header=X-Both:upstream", http.Header{"X-Both": {"late"}}},
-		"a field from before without a rival":            {"/before", http.Header{"X-Both": {"script"}}},
+		"framing is not the script's before an upstream": {
+			"/framing?body=0123456789", http.Header{"Content-Length": {"10"}},
+		},
+		"nor in an answer of its own":        {"/framed", http.Header{"Content-Length": {"10"}}},
+		"a field that fetchUpstream has set": {"/fetching", http.Header{"Content-Type": {"text/x"}}},
+		"what a failing script has set is forgotten": {
+			"/failing", http.Header{"Content-Length": {"0"}, "Set-Cookie": nil, "X-Failed": nil},
+		},
+		"also before errorHandler": {
+			"/sorry", http.Header{"X-Failed": nil, "Content-Length": {"5"}},
+		},
+		"repeated fields stay apart": {
+			"/plain?header=Set-Cookie:a=1&header=Set-Cookie:b=2", http.Header{"Set-Cookie": {"a=1", "b=2"}},
+		},
+		"a script's field from before wins": {
+			"/before?header=X-Both:upstream", http.Header{"X-Both": {"script"}},
+		},
+		"a script's field from after wins": {
+			"/after?header=X-Both:upstream", http.Header{"X-Both": {"script"}},
+		},
+		"the later of two scripts wins": {
+			"/twice?header=X-Both:upstream", http.Header{"X-Both": {"late"}},
+		},
+		"a field from before without a rival": {"/before", http.Header{"X-Both": {"script"}}},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -185,13 +259,19 @@ func TestUpstreamProtocols(t *testing.T) {
 		options fields
 		want    string // protocol, or status
 	}{
-		"http":                          {url: at("http", plain), want: "HTTP/1.1"},
-		"ws is http":                    {url: at("ws", plain), want: "HTTP/1.1"},
-		"h2c":                           {url: at("h2c", plain), want: "HTTP/2.0"},
-		"http with http2Only":           {url: at("http", plain), options: fields{"http2Only": true}, want: "HTTP/2.0"},
-		"https":                         {url: at("https", tls), options: fields{"tlsSkipVerify": true}, want: "HTTP/2.0"},
-		"wss is https":                  {url: at("wss", tls), options: fields{"tlsSkipVerify": true}, want: "HTTP/2.0"},
-		"https with http2Only":          {url: at("https", tls), options: fields{"tlsSkipVerify": true, "http2Only": true}, want: "HTTP/2.0"},
+		"http":                {url: at("http", plain), want: "HTTP/1.1"},
+		"ws is http":          {url: at("ws", plain), want: "HTTP/1.1"},
+		"h2c":                 {url: at("h2c", plain), want: "HTTP/2.0"},
+		"http with http2Only": {url: at("http", plain), options: fields{"http2Only": true}, want: "HTTP/2.0"},
+		"https": {
+			url: at("https", tls), options: fields{"tlsSkipVerify": true}, want: "HTTP/2.0",
+		},
+		"wss is https": {
+			url: at("wss", tls), options: fields{"tlsSkipVerify": true}, want: "HTTP/2.0",
+		},
+		"https with http2Only": {
+			url: at("https", tls), options: fields{"tlsSkipVerify": true, "http2Only": true}, want: "HTTP/2.0",
+		},
 		"https that nobody vouches for": {url: at("https", tls), want: "502"},
 	}
 	for name, tt := range tests {

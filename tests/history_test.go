@@ -15,9 +15,9 @@ import (
 
 var reverts = flag.Int("reverts", 40, "how many changes TestRevertsUnderLoad makes and reverts")
 
-// TestRevertsUnderLoad: routes, services and modules change again and again while requests go through them. Then each change
-// is reverted, the last one first, and everything is as before. No request fails. With `-args -reverts 1000`
-// it takes half a minute.
+// TestRevertsUnderLoad: routes, services and modules change again and again while requests go through them. Then each
+// change is reverted, the last one first, and everything is as before. No request fails. With `-args -reverts 1000` it
+// takes half a minute.
 func TestRevertsUnderLoad(t *testing.T) {
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
@@ -44,9 +44,13 @@ func TestRevertsUnderLoad(t *testing.T) {
 		n := i % 4
 		switch i % 5 {
 		case 0:
-			g.module(fmt.Sprint("m", n), fmt.Sprintf("export const requestModifier = (ctx) => { ctx.request().headers.set('X-I', '%d') }", i))
+			g.module(fmt.Sprint("m", n), fmt.Sprintf(
+				"export const requestModifier = (ctx) => { ctx.request().headers.set('X-I', '%d') }", i,
+			))
 		case 1:
-			g.route(fmt.Sprint("r", n), "up", "", fields{"modules": []string{fmt.Sprint("m", i%3)}, "tags": []string{fmt.Sprint(i)}})
+			g.route(fmt.Sprint("r", n), "up", "", fields{
+				"modules": []string{fmt.Sprint("m", i%3)}, "tags": []string{fmt.Sprint(i)},
+			})
 		case 2:
 			g.service(fmt.Sprint("s", i), nil, up.URL)
 		case 3:

@@ -51,7 +51,9 @@ func (g *gateway) atOnce(clients int, path, body, want string) map[string]int {
 	for range clients {
 		wg.Go(func() {
 			result := "ok"
-			res, err := harness.Do(g.t.Context(), harness.Request{Method: http.MethodPost, URL: g.Site + path, Body: strings.NewReader(body)})
+			res, err := harness.Do(g.t.Context(), harness.Request{
+				Method: http.MethodPost, URL: g.Site + path, Body: strings.NewReader(body),
+			})
 			if err != nil {
 				result = err.Error()
 			} else if res.Body != want {
@@ -83,7 +85,12 @@ func TestBurstOfLargeBodies(t *testing.T) {
 	g.service("up", nil, serveBody(t, list))
 	g.route("route", "up", mapItems, nil)
 	g.route("step", "up", "", use(fields{"module": "route"}))
-	g.route("request", "", `export const requestHandler = (ctx) => ctx.response().json({ items: ctx.request().readJson().items.map((i) => ({ ...i })), seen: true })`, nil)
+	g.route(
+		"request",
+		"",
+		`export const requestHandler = (ctx) => ctx.response().json({ items: ctx.request().readJson().items.map((i) => ({ ...i })), seen: true })`,
+		nil,
+	)
 	g.route("fetch", "", `import { service } from "dgate"
 		export const requestHandler = async () => Response.json({ items: (await (await service("up").fetch("/")).json()).items.map((i) => ({ ...i })), seen: true })`, nil)
 	for path, body := range map[string]string{"/route": "", "/step": "", "/request": list, "/fetch": ""} {
@@ -105,9 +112,17 @@ func TestMemoryBudgetIsUsedUp(t *testing.T) {
 		ctx.request().readBody()
 		for (;;) { ctx.response().send("."); await new Promise((done) => setTimeout(done, 10)) }
 	}`, nil)
-	g.route("route", "up", `export const responseModifier = async (ctx) => { try { await ctx.upstream().readBody() } catch {} }`, nil)
+	g.route(
+		"route", "up",
+		`export const responseModifier = async (ctx) => { try { await ctx.upstream().readBody() } catch {} }`, nil,
+	)
 	g.route("step", "up", "", use(fields{"module": "route"}))
-	g.route("request", "", `export function requestHandler(ctx) { try { ctx.response().send(ctx.request().readBody()) } catch { ctx.response().status(400) } }`, nil)
+	g.route(
+		"request",
+		"",
+		`export function requestHandler(ctx) { try { ctx.response().send(ctx.request().readBody()) } catch { ctx.response().status(400) } }`,
+		nil,
+	)
 	var holders []io.Closer
 	for range 2 {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, g.Site+"/hold", strings.NewReader(body))
@@ -202,10 +217,23 @@ func TestServiceFetchOnBothPaths(t *testing.T) {
 		}`, nil)
 	for _, call := range [][2]any{
 		{"/echo?a=1", nil},
-		{"/echo", fields{"headers": fields{"X-Forwarded-For": "192.0.2.1", "X-Forwarded-Proto": "https", "Via": "1.1 other", "User-Agent": "mine"}}},
+		{
+			"/echo",
+			fields{
+				"headers": fields{
+					"X-Forwarded-For":   "192.0.2.1",
+					"X-Forwarded-Proto": "https",
+					"Via":               "1.1 other",
+					"User-Agent":        "mine",
+				},
+			},
+		},
 		{"/?body=text", fields{"method": "HEAD"}},
 		{"/?status=204", nil},
-		{"/?status=503&body=no&header=Keep-Alive:timeout=5&header=Via:1.0+up&header=Set-Cookie:a=1&header=Set-Cookie:b=2", nil},
+		{
+			"/?status=503&body=no&header=Keep-Alive:timeout=5&header=Via:1.0+up&header=Set-Cookie:a=1&header=Set-Cookie:b=2",
+			nil,
+		},
 		{"/?status=302&body=x&header=Location:/%3Fbody=moved", nil},
 		{"/?bytes=1000000", nil},
 		{"/?abort", nil},
@@ -282,7 +310,9 @@ func BenchmarkColdStart(b *testing.B) {
 	failed, peak := 0, 0.0
 	for b.Loop() {
 		g := startGateway(b, withLimits("cpu 100ms"))
-		if out, err := g.Command(b.Context(), "dgate-cli", "module", "create", "m", "payload@="+path).CombinedOutput(); err != nil {
+		if out, err := g.Command(
+			b.Context(), "dgate-cli", "module", "create", "m", "payload@="+path,
+		).CombinedOutput(); err != nil {
 			b.Fatalf("%v: %s", err, out)
 		}
 		g.service("up", nil, up.URL)

@@ -23,10 +23,16 @@ func TestBrokenBodyInHook(t *testing.T) {
 		t.Errorf("uncaught: %s", answer)
 	}
 	g.route("handled", "up", read+`export const errorHandler = (ctx, e) => ctx.status(418).send(e.message)`, nil)
-	if answer := g.do(harness.Request{URL: "/handled?abort"}); answer.Status != 418 || answer.Body != "read the upstream's body: unexpected EOF" {
+	if answer := g.do(harness.Request{URL: "/handled?abort"}); answer.Status != 418 ||
+		answer.Body != "read the upstream's body: unexpected EOF" {
 		t.Errorf("handled: %s", answer)
 	}
-	g.route("caught", "up", `export const responseModifier = async (ctx, up) => { try { await up.readBody() } catch (e) { up.status(203).writeBody("instead") } }`, nil)
+	g.route(
+		"caught",
+		"up",
+		`export const responseModifier = async (ctx, up) => { try { await up.readBody() } catch (e) { up.status(203).writeBody("instead") } }`,
+		nil,
+	)
 	if answer := g.do(harness.Request{URL: "/caught?abort"}); answer.Status != 203 || answer.Body != "instead" {
 		t.Errorf("caught: %s", answer)
 	}
@@ -54,7 +60,11 @@ func TestWorker(t *testing.T) {
 		status int
 		body   string
 	}{
-		"JSON":            {harness.Request{Method: "POST", URL: "/worker/json?a=b", Body: strings.NewReader("content")}, 201, `{"method":"POST","search":"?a=b","body":"content"}`},
+		"JSON": {
+			harness.Request{Method: "POST", URL: "/worker/json?a=b", Body: strings.NewReader("content")},
+			201,
+			`{"method":"POST","search":"?a=b","body":"content"}`,
+		},
 		"another page":    {harness.Request{URL: "/worker/x"}, 404, "no such page"},
 		"no Response":     {harness.Request{URL: "/worker/nothing"}, 500, ""},
 		"what it proxies": {harness.Request{URL: "/worker/proxy?status=503&body=down"}, 503, "down"},
@@ -67,10 +77,13 @@ func TestWorker(t *testing.T) {
 			}
 		})
 	}
-	if e := g.echo(harness.Request{Method: "PUT", URL: "/worker/proxy", Body: strings.NewReader("sent on"), Header: http.Header{"X-Own": {"1"}}}); e.Method != "PUT" || e.Body != "sent on" || e.Headers["X-Own"] != "1" {
+	if e := g.echo(harness.Request{
+		Method: "PUT", URL: "/worker/proxy", Body: strings.NewReader("sent on"), Header: http.Header{"X-Own": {"1"}},
+	}); e.Method != "PUT" || e.Body != "sent on" || e.Headers["X-Own"] != "1" {
 		t.Errorf("the upstream got %+v", e)
 	}
-	if answer := g.do(harness.Request{Method: "HEAD", URL: "/worker/x"}); answer.Status != 404 || answer.Body != "" || answer.Header.Get("Content-Length") != "12" {
+	if answer := g.do(harness.Request{Method: "HEAD", URL: "/worker/x"}); answer.Status != 404 || answer.Body != "" ||
+		answer.Header.Get("Content-Length") != "12" {
 		t.Errorf("HEAD: %s", answer)
 	}
 	before := up.Requests()
@@ -86,10 +99,13 @@ func TestWorker(t *testing.T) {
 		t.Error(err)
 	}
 	answer := g.do(harness.Request{
-		Method: "PUT", URL: g.Admin + "/dgate/api/v1/route/default/both", Header: http.Header{"Content-Type": {"application/json"}},
-		Body: strings.NewReader(`{"paths":["/both"],"methods":["GET"],"service":"up","modules":["worker"]}`),
+		Method: "PUT", URL: g.Admin + "/dgate/api/v1/route/default/both",
+		Header: http.Header{"Content-Type": {"application/json"}},
+		Body:   strings.NewReader(`{"paths":["/both"],"methods":["GET"],"service":"up","modules":["worker"]}`),
 	})
-	if want := "route both has a service, so requestHandler of module worker will not be called"; !strings.Contains(answer.Body, want) {
+	if want := "route both has a service, so requestHandler of module worker will not be called"; !strings.Contains(
+		answer.Body, want,
+	) {
 		t.Errorf("no warning: %s", answer)
 	}
 }
@@ -108,7 +124,11 @@ func TestReturnedStream(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			g := &gateway{g.Caddy, t}
 			route := fmt.Sprintf("stream%d", n)
-			g.route(route, "", `export const requestHandler = async (ctx) => { const B = "`+up.URL+`/?" + ctx.query(); `+code+` }`, nil)
+			g.route(
+				route, "",
+				`export const requestHandler = async (ctx) => { const B = "`+up.URL+`/?" + ctx.query(); `+code+` }`,
+				nil,
+			)
 			resp, err := harness.Client.Get(g.Site + "/" + route + "?events=5")
 			if err != nil {
 				t.Fatal(err)
@@ -134,15 +154,33 @@ func TestRequestIsSettable(t *testing.T) {
 		code string
 		want harness.Echo // of method, path, query, host and body; the host is that of the upstream if it is empty
 	}{
-		"nothing":     {``, harness.Echo{Method: "POST", Path: "/base/a%2Fb", Query: "q=1", Body: "sent"}},
-		"method":      {`q.method = "patch"`, harness.Echo{Method: "PATCH", Path: "/base/a%2Fb", Query: "q=1", Body: "sent"}},
-		"path":        {`q.path = "/x y/z"`, harness.Echo{Method: "POST", Path: "/base/x%20y/z", Query: "q=1", Body: "sent"}},
-		"query":       {`q.query.set("q", "2"); q.query.add("n", "ü")`, harness.Echo{Method: "POST", Path: "/base/a%2Fb", Query: "q=2&n=%C3%BC", Body: "sent"}},
-		"no query":    {`q.query = null`, harness.Echo{Method: "POST", Path: "/base/a%2Fb", Body: "sent"}},
-		"host":        {`q.host = "other.example:8080"`, harness.Echo{Method: "POST", Path: "/base/a%2Fb", Query: "q=1", Host: "other.example:8080", Body: "sent"}},
-		"body":        {`q.body = "other"`, harness.Echo{Method: "POST", Path: "/base/a%2Fb", Query: "q=1", Body: "other"}},
-		"as fields":   {`ctx.request.method = "PUT"; ctx.request.query = { a: 1 }`, harness.Echo{Method: "PUT", Path: "/base/a%2Fb", Query: "a=1", Body: "sent"}},
-		"Host header": {`q.headers.set("Host", "ignored.example"); q.headers.set("Content-Length", "1")`, harness.Echo{Method: "POST", Path: "/base/a%2Fb", Query: "q=1", Body: "sent"}},
+		"nothing": {``, harness.Echo{Method: "POST", Path: "/base/a%2Fb", Query: "q=1", Body: "sent"}},
+		"method": {
+			`q.method = "patch"`, harness.Echo{Method: "PATCH", Path: "/base/a%2Fb", Query: "q=1", Body: "sent"},
+		},
+		"path": {
+			`q.path = "/x y/z"`, harness.Echo{Method: "POST", Path: "/base/x%20y/z", Query: "q=1", Body: "sent"},
+		},
+		"query": {
+			`q.query.set("q", "2"); q.query.add("n", "ü")`,
+			harness.Echo{Method: "POST", Path: "/base/a%2Fb", Query: "q=2&n=%C3%BC", Body: "sent"},
+		},
+		"no query": {`q.query = null`, harness.Echo{Method: "POST", Path: "/base/a%2Fb", Body: "sent"}},
+		"host": {
+			`q.host = "other.example:8080"`,
+			harness.Echo{Method: "POST", Path: "/base/a%2Fb", Query: "q=1", Host: "other.example:8080", Body: "sent"},
+		},
+		"body": {
+			`q.body = "other"`, harness.Echo{Method: "POST", Path: "/base/a%2Fb", Query: "q=1", Body: "other"},
+		},
+		"as fields": {
+			`ctx.request.method = "PUT"; ctx.request.query = { a: 1 }`,
+			harness.Echo{Method: "PUT", Path: "/base/a%2Fb", Query: "a=1", Body: "sent"},
+		},
+		"Host header": {
+			`q.headers.set("Host", "ignored.example"); q.headers.set("Content-Length", "1")`,
+			harness.Echo{Method: "POST", Path: "/base/a%2Fb", Query: "q=1", Body: "sent"},
+		},
 	}
 	n := 0
 	for name, tt := range tests {
@@ -150,8 +188,12 @@ func TestRequestIsSettable(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			g := &gateway{g.Caddy, t}
 			route := fmt.Sprintf("set%d", n)
-			g.route(route, "up", "export const requestModifier = (ctx) => { const q = ctx.request();\n"+tt.code+"\n}", nil)
-			e := g.echo(harness.Request{Method: "POST", URL: "/" + route + "/a%2Fb?q=1", Body: strings.NewReader("sent")})
+			g.route(
+				route, "up", "export const requestModifier = (ctx) => { const q = ctx.request();\n"+tt.code+"\n}", nil,
+			)
+			e := g.echo(harness.Request{
+				Method: "POST", URL: "/" + route + "/a%2Fb?q=1", Body: strings.NewReader("sent"),
+			})
 			want := tt.want
 			if want.Host == "" {
 				want.Host = strings.TrimPrefix(up.URL, "http://")

@@ -69,7 +69,9 @@ func (h *https) route(namespace string) {
 	h.t.Helper()
 	h.put("namespace/"+namespace, `{}`)
 	const module = `export const requestHandler = (ctx) => ctx.response().send(JSON.stringify({namespace: ctx.namespace().name, tls: ctx.request().tls}))`
-	h.put("module/"+namespace+"/m", string(encode(map[string]any{"payload": []byte(module), "moduleType": "javascript"})))
+	h.put(
+		"module/"+namespace+"/m", string(encode(map[string]any{"payload": []byte(module), "moduleType": "javascript"})),
+	)
 	h.put("route/"+namespace+"/r", `{"paths":["/*"],"methods":["GET"],"modules":["m"]}`)
 }
 
@@ -90,7 +92,9 @@ func (h *https) put(path, body string) {
 
 func (h *https) remove(path string) {
 	h.t.Helper()
-	a, err := harness.Do(h.t.Context(), harness.Request{Method: http.MethodDelete, URL: h.Admin + "/dgate/api/v1/" + path})
+	a, err := harness.Do(h.t.Context(), harness.Request{
+		Method: http.MethodDelete, URL: h.Admin + "/dgate/api/v1/" + path,
+	})
 	if err != nil || a.Status != http.StatusNoContent {
 		h.t.Fatal(a, err)
 	}
@@ -116,7 +120,9 @@ func (h *https) handshake(name string) (*x509.Certificate, error) {
 }
 
 func (h *https) dial(ctx context.Context, name string) (*tls.Conn, error) {
-	dialer := tls.Dialer{Config: &tls.Config{ServerName: name, InsecureSkipVerify: true, NextProtos: []string{"http/1.1"}}}
+	dialer := tls.Dialer{
+		Config: &tls.Config{ServerName: name, InsecureSkipVerify: true, NextProtos: []string{"http/1.1"}},
+	}
 	ctx, cancel := context.WithTimeout(ctx, harness.Patience)
 	defer cancel()
 	conn, err := dialer.DialContext(ctx, "tcp", h.address())

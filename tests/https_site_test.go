@@ -32,12 +32,15 @@ func TestHTTPSLikeAnySite(t *testing.T) {
 	h := startHTTPS(t, httpsOptions+httpsSite)
 	h.domain("a", map[string]any{"patterns": []string{"a.test"}})
 
-	a, err := harness.Do(t.Context(), harness.Request{URL: "http://127.0.0.1:" + h.Env()["HTTP_PORT"] + "/x?y", Header: http.Header{"Host": {"a.test"}}})
+	a, err := harness.Do(t.Context(), harness.Request{
+		URL: "http://127.0.0.1:" + h.Env()["HTTP_PORT"] + "/x?y", Header: http.Header{"Host": {"a.test"}},
+	})
 	if err != nil || a.Status != 308 || a.Header.Get("Location") != "https://a.test/x?y" {
 		t.Errorf("plain HTTP: %v %v", a, err)
 	}
 	resp, body, err := h.get(nil, "a.test")
-	if err != nil || resp.ProtoMajor != 2 || !strings.Contains(resp.Header.Get("Alt-Svc"), "h3=") || !strings.Contains(body, `"version":"tls1.3"`) || !strings.Contains(body, `"proto":"h2"`) {
+	if err != nil || resp.ProtoMajor != 2 || !strings.Contains(resp.Header.Get("Alt-Svc"), "h3=") ||
+		!strings.Contains(body, `"version":"tls1.3"`) || !strings.Contains(body, `"proto":"h2"`) {
 		t.Errorf("HTTP/2: %v %s %v", resp, body, err)
 	}
 	h3 := &http3.Transport{
@@ -48,7 +51,8 @@ func TestHTTPSLikeAnySite(t *testing.T) {
 	}
 	defer h3.Close() //nolint:errcheck // all is read
 	resp, body, err = h.get(&http.Client{Timeout: harness.Patience, Transport: h3}, "a.test")
-	if err != nil || resp.ProtoMajor != 3 || !strings.Contains(body, `"proto":"h3"`) || !strings.Contains(body, `"sni":"a.test"`) {
+	if err != nil || resp.ProtoMajor != 3 || !strings.Contains(body, `"proto":"h3"`) ||
+		!strings.Contains(body, `"sni":"a.test"`) {
 		t.Errorf("HTTP/3: %v %s %v", resp, body, err)
 	}
 }
@@ -57,7 +61,12 @@ func TestHTTPSLikeAnySite(t *testing.T) {
 func TestHTTPSClientCertificates(t *testing.T) {
 	t.Parallel()
 	ca, caKey := clientAuthority(t, "clients")
-	site := strings.Replace(httpsSite, "get_certificate dgate", "get_certificate dgate\n\t\tclient_auth {\n\t\t\tmode verify_if_given\n\t\t\ttrust_pool file {$CLIENT_CA}\n\t\t}", 1)
+	site := strings.Replace(
+		httpsSite,
+		"get_certificate dgate",
+		"get_certificate dgate\n\t\tclient_auth {\n\t\t\tmode verify_if_given\n\t\t\ttrust_pool file {$CLIENT_CA}\n\t\t}",
+		1,
+	)
 	c := harness.New(t, httpsOptions+site)
 	h := &https{c, t}
 	writeFile(t, c, "ca.pem", string(pemOf(ca)))
@@ -71,7 +80,9 @@ func TestHTTPSClientCertificates(t *testing.T) {
 		browser := h.client("a.test")
 		defer browser.CloseIdleConnections()
 		if cert != nil {
-			browser.Transport.(*http.Transport).TLSClientConfig.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			browser.Transport.(*http.Transport).TLSClientConfig.GetClientCertificate = func(
+				*tls.CertificateRequestInfo,
+			) (*tls.Certificate, error) {
 				return cert, nil // whatever authorities are asked for
 			}
 		}
@@ -93,7 +104,8 @@ func TestHTTPSClientCertificates(t *testing.T) {
 	alice := signed(t, ca, caKey, "alice")
 	fingerprint := sha256.Sum256(alice.Certificate[0])
 	client, err := browse(alice)
-	if err != nil || client["subject"] != "CN=alice" || client["issuer"] != "CN=clients" || client["fingerprint"] != hex.EncodeToString(fingerprint[:]) {
+	if err != nil || client["subject"] != "CN=alice" || client["issuer"] != "CN=clients" ||
+		client["fingerprint"] != hex.EncodeToString(fingerprint[:]) {
 		t.Errorf("a client with one is %v, %v", client, err)
 	}
 	other, otherKey := clientAuthority(t, "others")
@@ -133,7 +145,8 @@ func signed(tb testing.TB, ca *x509.Certificate, caKey *ecdsa.PrivateKey, name s
 	}
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: name}, DNSNames: []string{name + ".test"},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, ca, key.Public(), caKey)
 	if err != nil {
@@ -150,7 +163,9 @@ func TestHTTPSManyCertificates(t *testing.T) {
 	_, key := resourcetest.Certificate(t)
 	name := func(i int) string { return "own" + big.NewInt(int64(i)).String() + ".test" }
 	put := func(i int) {
-		h.domain("own"+big.NewInt(int64(i)).String(), map[string]any{"patterns": []string{name(i)}, "cert": resourcetest.Renew(t, key, name(i)), "key": key})
+		h.domain("own"+big.NewInt(int64(i)).String(), map[string]any{
+			"patterns": []string{name(i)}, "cert": resourcetest.Renew(t, key, name(i)), "key": key,
+		})
 	}
 	handshakes := func(n int) time.Duration {
 		began := time.Now()

@@ -82,13 +82,18 @@ func TestHTTPSSiteAfterDomain(t *testing.T) {
 	t.Parallel()
 	h, certs := startFiles(t, httpsOptions+httpsSite, "file.test")
 	own, key := resourcetest.Certificate(t, "file.test", "internal.test", "gone.test")
-	h.domain("own", map[string]any{"patterns": []string{"file.test", "internal.test", "gone.test"}, "cert": own, "key": key})
+	h.domain("own", map[string]any{
+		"patterns": []string{"file.test", "internal.test", "gone.test"}, "cert": own, "key": key,
+	})
 	h.domain("issued", map[string]any{"patterns": []string{"issued.test"}})
 	for _, name := range []string{"file.test", "internal.test", "gone.test"} {
 		h.certificate(name, own)
 	}
 	h.certificate("issued.test", "issued")
-	h.reload(httpsOptions + httpsSite + siteFor(fileSite, "file.test") + siteFor(internalSite, "internal.test") + siteFor(internalSite, "issued.test"))
+	h.reload(
+		httpsOptions + httpsSite + siteFor(fileSite, "file.test") + siteFor(internalSite, "internal.test") +
+			siteFor(internalSite, "issued.test"),
+	)
 
 	await := func(name string, right func(*x509.Certificate) bool) {
 		t.Helper()
@@ -186,7 +191,8 @@ func TestHTTPSReloadEndsRefusals(t *testing.T) {
 	h.reload(httpsOptions + siteFor(internalSite, "site.test"))
 	h.domain("b", map[string]any{"patterns": []string{"third.test"}, "prefetch": true})
 	err := harness.Await(func() error {
-		if got := h.status("default/b").Names[0]; !strings.Contains(got.Reason, "on-demand TLS is not enabled") || got.NextTry != nil {
+		if got := h.status("default/b").Names[0]; !strings.Contains(got.Reason, "on-demand TLS is not enabled") ||
+			got.NextTry != nil {
 			return fmt.Errorf("the status is %+v", got)
 		}
 		return nil

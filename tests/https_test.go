@@ -35,7 +35,9 @@ func TestHTTPSDomains(t *testing.T) {
 	h.certificate("new.a.test", cert)
 	h.certificate("x.y.a.test", "issued") // which it is not for
 	renewed := resourcetest.Renew(t, key, "a.test", "*.a.test")
-	h.domain("a", map[string]any{"patterns": []string{"a.test", "*.a.test"}, "tls": "off", "cert": renewed, "key": "**redacted**"})
+	h.domain("a", map[string]any{
+		"patterns": []string{"a.test", "*.a.test"}, "tls": "off", "cert": renewed, "key": "**redacted**",
+	})
 	h.certificate("a.test", renewed)
 	h.domain("a", map[string]any{"patterns": []string{"a.test", "*.a.test"}, "tls": "auto"})
 	h.certificate("a.test", "issued")
@@ -44,7 +46,9 @@ func TestHTTPSDomains(t *testing.T) {
 	// Another namespace does not show its certificate for a host that is routed here.
 	h.put("namespace/evil", `{}`)
 	foreign, foreignKey := resourcetest.Certificate(t, "a.test", "evil.test")
-	h.domain("evil/evil", map[string]any{"patterns": []string{"a.test", "evil.test"}, "priority": -1, "cert": foreign, "key": foreignKey})
+	h.domain("evil/evil", map[string]any{
+		"patterns": []string{"a.test", "evil.test"}, "priority": -1, "cert": foreign, "key": foreignKey,
+	})
 	h.certificate("evil.test", foreign)
 	h.certificate("a.test", "issued")
 	if evil := h.status("evil/evil"); !slices.ContainsFunc(evil.Warnings, func(text string) bool {
@@ -54,7 +58,9 @@ func TestHTTPSDomains(t *testing.T) {
 	}
 
 	// After a restart it is all the same, and nothing is obtained again.
-	h.domain("own", map[string]any{"patterns": []string{"own.test"}, "cert": resourcetest.Renew(t, key, "own.test"), "key": key})
+	h.domain("own", map[string]any{
+		"patterns": []string{"own.test"}, "cert": resourcetest.Renew(t, key, "own.test"), "key": key,
+	})
 	before, err := h.handshake("a.test")
 	if err != nil {
 		t.Fatal(err)
@@ -94,11 +100,14 @@ http://:{$SITE_PORT} {
 	get("with a domain", "a.test", 200)
 	h.remove("domain/default/a")
 	get("without", "a.test", 421)
-	if resp, _, err := h.get(nil, "a.test"); err != nil || resp.StatusCode != 421 { // Caddy has the certificate in memory
+	// Caddy has the certificate in memory
+	if resp, _, err := h.get(nil, "a.test"); err != nil || resp.StatusCode != 421 {
 		t.Errorf("without, over a new connection: %v %v", resp, err)
 	}
 	get("another host over the same connection", "b.test", 200)
-	if a, err := harness.Do(t.Context(), harness.Request{URL: h.Site, Header: http.Header{"Host": {"a.test"}}}); err != nil || a.Status == 421 {
+	if a, err := harness.Do(t.Context(), harness.Request{
+		URL: h.Site, Header: http.Header{"Host": {"a.test"}},
+	}); err != nil || a.Status == 421 {
 		t.Errorf("over plain HTTP: %v %v", a, err)
 	}
 	h.put("namespace/other", `{}`)
@@ -177,15 +186,20 @@ func TestHTTPSStatus(t *testing.T) {
 	var names []string
 	for _, name := range got.Names {
 		names = append(names, name.Name+" "+name.Source)
-		if name.Source == "issued" && (name.NotAfter == nil || name.Serial == "" || !strings.Contains(name.Issuer, "Caddy Local Authority") || !strings.HasPrefix(name.Storage, "certificates/local/")) {
+		if name.Source == "issued" &&
+			(name.NotAfter == nil || name.Serial == "" || !strings.Contains(name.Issuer, "Caddy Local Authority") ||
+				!strings.HasPrefix(name.Storage, "certificates/local/")) {
 			t.Errorf("%+v", name)
 		}
 	}
-	if diff := gocmp.Diff([]string{"a.test issued", "own.test own", "none.test none", "x.each.test issued"}, names); diff != "" {
+	if diff := gocmp.Diff(
+		[]string{"a.test issued", "own.test own", "none.test none", "x.each.test issued"}, names,
+	); diff != "" {
 		t.Errorf("names (-want +got):\n%s", diff)
 	}
 	own := h.status("default/own")
-	if own.Certificate == nil || len(own.Warnings) != 1 || !strings.Contains(own.Warnings[0], "the certificate expires in 0 days") {
+	if own.Certificate == nil || len(own.Warnings) != 1 ||
+		!strings.Contains(own.Warnings[0], "the certificate expires in 0 days") {
 		t.Errorf("the status of an own certificate is %+v", own)
 	}
 	a, err := harness.Get(h.Admin + "/dgate/metrics")
@@ -215,7 +229,10 @@ func TestHTTPSExpiring(t *testing.T) {
 	h := startHTTPS(t, httpsOptions+httpsSite)
 	cert, key := resourcetest.Certificate(t, "own.test")
 	h.domain("own", map[string]any{"patterns": []string{"own.test"}, "cert": cert, "key": key})
-	for _, want := range []string{`a domain certificate has expired or expires soon.*"domain":"own"`, `"name":"dgate.certificate_expiring".*"domain":"own"`} {
+	for _, want := range []string{
+		`a domain certificate has expired or expires soon.*"domain":"own"`,
+		`"name":"dgate.certificate_expiring".*"domain":"own"`,
+	} {
 		if err := h.AwaitLog(want); err != nil {
 			t.Error(err)
 		}
@@ -226,18 +243,30 @@ func TestHTTPSExpiring(t *testing.T) {
 func TestHTTPSRefusals(t *testing.T) {
 	t.Parallel()
 	tests := map[string]struct{ old, new, want string }{
-		"no permission":            {"\ton_demand_tls {\n\t\tpermission dgate\n\t}\n", "", "get_certificate dgate needs a permission module.*on_demand_tls"},
-		"an option of permission":  {"permission dgate", "permission dgate x", "[Ww]rong argument count"},
-		"a block of permission":    {"permission dgate", "permission dgate {\n\t\t\tx\n\t\t}", "permission dgate takes no options"},
+		"no permission": {
+			"\ton_demand_tls {\n\t\tpermission dgate\n\t}\n",
+			"",
+			"get_certificate dgate needs a permission module.*on_demand_tls",
+		},
+		"an option of permission": {"permission dgate", "permission dgate x", "[Ww]rong argument count"},
+		"a block of permission": {
+			"permission dgate", "permission dgate {\n\t\t\tx\n\t\t}", "permission dgate takes no options",
+		},
 		"an option of certificate": {"get_certificate dgate", "get_certificate dgate x", "[Ww]rong argument count"},
-		"a limit":                  {"per_namespace 5", "per_namespace -1", "per_namespace must be a number of certificates, or off"},
-		"an unknown limit":         {"per_namespace 5", "per_minute 1", "available: per_hour, per_namespace and per_registered_domain"},
+		"a limit": {
+			"per_namespace 5", "per_namespace -1", "per_namespace must be a number of certificates, or off",
+		},
+		"an unknown limit": {
+			"per_namespace 5", "per_minute 1", "available: per_hour, per_namespace and per_registered_domain",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := harness.New(t, strings.Replace(httpsOptions+httpsSite, tt.old, tt.new, 1))
-			out, err := c.Command(t.Context(), "caddy", "validate", "--config", c.Caddyfile, "--adapter", "caddyfile").CombinedOutput()
+			out, err := c.Command(
+				t.Context(), "caddy", "validate", "--config", c.Caddyfile, "--adapter", "caddyfile",
+			).CombinedOutput()
 			if err == nil || !regexp.MustCompile("(?s)"+tt.want).Match(out) {
 				t.Errorf("%v: %s", err, out)
 			}

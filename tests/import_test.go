@@ -22,7 +22,12 @@ func TestImport(t *testing.T) {
 		service["urls"] = []string{up.URL}
 	}
 	shop["module"] = []originaltest.Resource{
-		{"name": "a-entry", "payload": []byte(`import { name } from "./lib"; export const requestModifier = (ctx) => ctx.request().headers.set("X-Entry", name);`)},
+		{
+			"name": "a-entry",
+			"payload": []byte(
+				`import { name } from "./lib"; export const requestModifier = (ctx) => ctx.request().headers.set("X-Entry", name);`,
+			),
+		},
 		{"name": "broken", "payload": []byte("export const = 1;")},
 		{"name": "lib", "payload": []byte(`exports.name = "a-entry"`)},
 	}
@@ -45,7 +50,9 @@ func TestImport(t *testing.T) {
 	if echo.Path != "/7" || echo.Headers["X-Entry"] != "a-entry" {
 		t.Errorf("%+v", echo)
 	}
-	if answer := g.do(harness.Request{URL: "/users/7", Header: http.Header{"Host": {"elsewhere.example.com"}}}); answer.Status != http.StatusNotFound {
+	if answer := g.do(harness.Request{
+		URL: "/users/7", Header: http.Header{"Host": {"elsewhere.example.com"}},
+	}); answer.Status != http.StatusNotFound {
 		t.Errorf("another host: %d", answer.Status)
 	}
 }

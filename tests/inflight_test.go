@@ -23,10 +23,14 @@ func TestInFlight(t *testing.T) {
 			other := harness.NewUpstream(t, "other", harness.HTTP)
 			g.service("up", nil, other.URL)
 			g.route("plain", "up", "", fields{"stripPath": false})
-			g.module("script", `export const responseModifier = (ctx) => { ctx.upstream().headers.set("X-Script", "2") }`)
+			g.module(
+				"script", `export const responseModifier = (ctx) => { ctx.upstream().headers.set("X-Script", "2") }`,
+			)
 		},
 		"a write that removes what they use": func(t *testing.T, g *gateway) {
-			for _, path := range []string{"route/default/plain", "route/default/script", "service/default/up", "module/default/script"} {
+			for _, path := range []string{
+				"route/default/plain", "route/default/script", "service/default/up", "module/default/script",
+			} {
 				answer := g.do(harness.Request{Method: http.MethodDelete, URL: g.Admin + "/dgate/api/v1/" + path})
 				if answer.Status != http.StatusNoContent {
 					t.Fatal(answer)
@@ -38,7 +42,11 @@ func TestInFlight(t *testing.T) {
 				kind, name string
 				f          fields
 			}{
-				{"route", "plain", fields{"paths": []string{"/plain"}, "methods": []string{"GET"}, "service": "nowhere"}},
+				{
+					"route",
+					"plain",
+					fields{"paths": []string{"/plain"}, "methods": []string{"GET"}, "service": "nowhere"},
+				},
 				{"service", "up", fields{"urls": []string{"gopher://a"}}},
 				{"module", "script", fields{"payload": []byte(`export const requestHandler = (`)}},
 				{"module", "script", fields{"payload": []byte(`throw new Error("at load")`)}},
@@ -58,9 +66,10 @@ func TestInFlight(t *testing.T) {
 		},
 		"a reload that fails": func(t *testing.T, g *gateway) {
 			for _, bad := range []string{
-				strings.Replace(text, "storage memory", "storage persistent", 1),                    // cannot change: Provision
-				strings.Replace(text, "storage memory", "storage memory\n\t\tresources no.yaml", 1), // no such file: Provision
-				text + "\n:1 {\n\tbind 203.0.113.1\n\tdgate\n}\n",                                   // cannot listen: Start
+				strings.Replace(text, "storage memory", "storage persistent", 1), // cannot change: Provision
+				// no such file: Provision
+				strings.Replace(text, "storage memory", "storage memory\n\t\tresources no.yaml", 1),
+				text + "\n:1 {\n\tbind 203.0.113.1\n\tdgate\n}\n", // cannot listen: Start
 			} {
 				if err := g.Write(bad); err != nil {
 					t.Fatal(err)
@@ -181,7 +190,8 @@ func stream(g *gateway, route string) *flight {
 // socket sends one message before and one after.
 func socket(g *gateway, route string) *flight {
 	return takeOff(g, "WebSocket of "+route, func(ctx context.Context, begun func(), land <-chan struct{}) error {
-		conn, _, err := websocket.Dial(ctx, strings.Replace(g.Site, "http", "ws", 1)+route, nil) //nolint:bodyclose // it has none
+		//nolint:bodyclose // it has none
+		conn, _, err := websocket.Dial(ctx, strings.Replace(g.Site, "http", "ws", 1)+route, nil)
 		if err != nil {
 			return err
 		}
@@ -242,7 +252,8 @@ func TestKillUnderWrites(t *testing.T) {
 		case <-done:
 			t.Fatal("the first write has failed")
 		}
-		time.Sleep(time.Duration(20+17*round) * time.Millisecond) //nolint:forbidigo // when the power fails is up to nobody
+		//nolint:forbidigo // when the power fails is up to nobody
+		time.Sleep(time.Duration(20+17*round) * time.Millisecond)
 		if err := g.Kill(); err != nil {
 			t.Fatal(err)
 		}

@@ -149,7 +149,8 @@ func (g *gateway) importKongAt(file, text string, args ...string) (int, string) 
 
 func kongToken(issuer, secret string) string {
 	encode := base64.RawURLEncoding.EncodeToString
-	text := encode([]byte(`{"alg":"HS256"}`)) + "." + encode(fmt.Appendf(nil, `{"iss":%q,"sub":"bob","exp":4102444800}`, issuer))
+	text := encode([]byte(`{"alg":"HS256"}`)) + "." +
+		encode(fmt.Appendf(nil, `{"iss":%q,"sub":"bob","exp":4102444800}`, issuer))
 	mac := hmac.New(sha256.New, []byte(secret))
 	mac.Write([]byte(text))
 	return "Authorization: Bearer " + text + "." + encode(mac.Sum(nil))
@@ -167,7 +168,8 @@ func testImportKong(t *testing.T, deny bool) {
 	g := startGateway(t, caddyfile)
 	g.cli("namespace", "create", "default", fmt.Sprint("denyByDefault=", deny))
 	text := strings.NewReplacer("UP", up.URL, "ADDRESS", strings.TrimPrefix(up.URL, "http://")).Replace(kongConfig)
-	if code, out := g.importKong(text); code != 2 || strings.Count(out, "not converted: ") != 2 || strings.Contains(out, kongSecret) {
+	if code, out := g.importKong(text); code != 2 || strings.Count(out, "not converted: ") != 2 ||
+		strings.Contains(out, kongSecret) {
 		t.Fatalf("exit code %d\n%s", code, out)
 	}
 	if _, out := g.importKong(text); !strings.Contains(out, "nothing to change") {
@@ -189,7 +191,12 @@ func testImportKong(t *testing.T, deny bool) {
 		want             string
 	}{
 		{"GET /key", "", 401, ""},
-		{"GET /key/x", adaKey + "|" + forged, 200, "path=/x|Apikey=|" + user + "=ada|X-Consumer-Id=|X-Anonymous-Consumer=|X-Forwarded-Prefix=/key"},
+		{
+			"GET /key/x",
+			adaKey + "|" + forged,
+			200,
+			"path=/x|Apikey=|" + user + "=ada|X-Consumer-Id=|X-Anonymous-Consumer=|X-Forwarded-Prefix=/key",
+		},
 		{"GET /key?apikey=short&a", "", 200, "query=a"},
 		{"OPTIONS /key", forged, 200, user + "="},
 		{"GET /admin", adaKey, 403, ""},
@@ -224,7 +231,12 @@ func testImportKong(t *testing.T, deny bool) {
 		{"GET /trigger", "Stop: 1", 503, ""},
 		{"GET /moved/a?b", "", 301, "<Location=https://new.example/moved/a?b"},
 		{"GET /id", "X-Id: 7", 200, "X-Id=7|<X-Id=7"},
-		{"OPTIONS /cors", "Origin: https://a.example.com|Access-Control-Request-Method: PUT", 204, "<Access-Control-Allow-Origin=https://a.example.com"},
+		{
+			"OPTIONS /cors",
+			"Origin: https://a.example.com|Access-Control-Request-Method: PUT",
+			204,
+			"<Access-Control-Allow-Origin=https://a.example.com",
+		},
 		{"GET /cors", "Origin: https://example.org", 401, "<Access-Control-Allow-Origin="},
 		{"GET /cache", "X-N: 1", 200, "X-N=1"},
 		{"GET /cache", "X-N: 2", 200, "X-N=1|<Cdn-Cache-Control="},
@@ -237,20 +249,33 @@ func testImportKong(t *testing.T, deny bool) {
 		{"GET /own", "", 401, `<Www-Authenticate=Basic realm="My shop"`},
 		{"GET /own", basic("ada@example.com:one"), 200, user + "=ada|X-Consumer-Custom-Id="},
 		{"GET /own", basic("bob:two"), 200, user + "=bob|X-Consumer-Groups=staff, on leave"},
-		{"GET /bearer", "Authorization: Bearer eve-key-0123456789", 200, user + "=eve$1@example.com|X-Consumer-Custom-Id=7|host=inner.example"},
 		{
-			"GET /token/a%20b?c", kongToken("eve", kongSecret+"eve") + "|Host: shop.example|X-Real-Ip: 192.0.2.1|X-Forwarded-Prefix: /x", 200,
-			user + "=eve$1@example.com|host=shop.example|X-Real-Ip=127.0.0.1|X-Forwarded-Prefix=|X-Forwarded-Path=/token/a%20b",
+			"GET /bearer",
+			"Authorization: Bearer eve-key-0123456789",
+			200,
+			user + "=eve$1@example.com|X-Consumer-Custom-Id=7|host=inner.example",
+		},
+		{
+			"GET /token/a%20b?c",
+			kongToken("eve", kongSecret+"eve") + "|Host: shop.example|X-Real-Ip: 192.0.2.1|X-Forwarded-Prefix: /x", 200,
+			user +
+				"=eve$1@example.com|host=shop.example|X-Real-Ip=127.0.0.1|X-Forwarded-Prefix=|X-Forwarded-Path=/token/a%20b",
 		},
 		{"GET /token", kongToken("eve", kongSecret+"eve"), 429, ""},
 		{"GET /lua?a=1;2&a=3%", "", 200, "query=b=1%3B2&b=3%25"},
 		{"GET /unknown", adaKey, 501, ""},
 		{
-			"GET /fixed?header=X-Gone:1&header=X-Again:1&header=X-Replace:1&header=X-Keep:1&header=X-More:1", "X-Gone: 1|X-Replace: 1|X-Keep: 1|X-More: 1", 200,
+			"GET /fixed?header=X-Gone:1&header=X-Again:1&header=X-Replace:1&header=X-Keep:1&header=X-More:1",
+			"X-Gone: 1|X-Replace: 1|X-Keep: 1|X-More: 1", 200,
 			`method=PUT|host=inner.example|X-Gone=|X-Replace=a b|X-Absent=|X-Keep=1|X-New="q"|X-More=1, 2|` +
 				"<X-Gone=|<X-Again=new|<X-Replace=$1|<X-Absent=|<X-Keep=1|<X-More=1, 2",
 		},
-		{"GET /lua?t=abcd", "X-Role: root-password|X-Old: 1", 200, "X-Token=Bearer BC|X-Old=|X-New=1|X-Api-Key=for-the-upstream"},
+		{
+			"GET /lua?t=abcd",
+			"X-Role: root-password|X-Old: 1",
+			200,
+			"X-Token=Bearer BC|X-Old=|X-New=1|X-Api-Key=for-the-upstream",
+		},
 		{"GET /lua?a=1", "", 200, "X-Token=|query=b=1"},
 		{"GET /uri/7/a%2Fb/c?q", "", 200, "path=/v2/7/x/a%2Fb/c|query=q"},
 		{"GET /loose/v12abc", "", 200, "path=/12/x"},
@@ -288,10 +313,14 @@ func testImportKong(t *testing.T, deny bool) {
 				header.Add(name, value)
 			}
 		}
-		response := g.do(harness.Request{Method: words[0], URL: words[1], Header: header, Body: strings.NewReader(words[2])})
+		response := g.do(harness.Request{
+			Method: words[0], URL: words[1], Header: header, Body: strings.NewReader(words[2]),
+		})
 		var echo harness.Echo
 		_ = json.Unmarshal([]byte(response.Body), &echo)
-		seen := map[string]string{"path": echo.Path, "query": echo.Query, "method": echo.Method, "host": echo.Host, "<body": response.Body}
+		seen := map[string]string{
+			"path": echo.Path, "query": echo.Query, "method": echo.Method, "host": echo.Host, "<body": response.Body,
+		}
 		for name, value := range echo.Headers {
 			seen[name] = value
 			if value == "" {
@@ -311,7 +340,8 @@ func testImportKong(t *testing.T, deny bool) {
 			}
 		}
 	}
-	if response := g.do(harness.Request{URL: "/id"}); len(response.Header.Get("X-Id")) != 36 || !strings.Contains(response.Body, response.Header.Get("X-Id")) {
+	if response := g.do(harness.Request{URL: "/id"}); len(response.Header.Get("X-Id")) != 36 ||
+		!strings.Contains(response.Body, response.Header.Get("X-Id")) {
 		t.Errorf("a generated ID:\n%s", response)
 	}
 }
@@ -320,15 +350,22 @@ func TestImportKongBehindProxy(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	for proxies, trusted := range map[string]bool{"private_ranges": true, "192.0.2.1": false} {
 		g := startGateway(t, strings.Replace(caddyfile, "{", "{\nservers {\ntrusted_proxies static "+proxies+"\n}", 1))
-		if code, out := g.importKong(`{_format_version: "3.0", services: [{url: "` + up.URL + `", routes: [{paths: [/a]}, {paths: [/tls], protocols: [https]}]}]}`); code != 0 {
+		if code, out := g.importKong(
+			`{_format_version: "3.0", services: [{url: "` + up.URL +
+				`", routes: [{paths: [/a]}, {paths: [/tls], protocols: [https]}]}]}`,
+		); code != 0 {
 			t.Fatal(out)
 		}
 		for _, scheme := range []string{"http", "https"} {
 			header := http.Header{"X-Forwarded-Proto": {scheme}, "X-Forwarded-Port": {"443"}}
-			if response := g.do(harness.Request{URL: "/tls", Header: header}); (response.Status == http.StatusOK) != (trusted && scheme == "https") {
+			if response := g.do(
+				harness.Request{URL: "/tls", Header: header},
+			); (response.Status == http.StatusOK) != (trusted && scheme == "https") {
 				t.Errorf("%s, trusted %t:\n%s", scheme, trusted, response)
 			}
-			if response := g.do(harness.Request{URL: "/a", Header: header}); strings.Contains(response.Body, `"443"`) != trusted {
+			if response := g.do(
+				harness.Request{URL: "/a", Header: header},
+			); strings.Contains(response.Body, `"443"`) != trusted {
 				t.Errorf("the port, trusted %t:\n%s", trusted, response)
 			}
 		}
@@ -339,16 +376,20 @@ func TestImportKongBehindProxy(t *testing.T) {
 func TestImportKongKeepsOwnRoute(t *testing.T) {
 	up, g := harness.NewUpstream(t, "up", harness.HTTP), startGateway(t, caddyfile)
 	for _, version := range []string{"1", "2"} {
-		if code, out := g.importKong(`{_format_version: "3.0", consumers: [{username: a, basicauth_credentials: [{username: a, password: b}]}],
-  services: [{name: s, url: "` + up.URL + `", routes: [{paths: [/a]}], plugins: [{name: basic-auth, config: {hide_credentials: true}},
-    {name: request-transformer, config: {remove: {headers: [authorization, X-V` + version + `]}}}]}]}`); code != 0 {
+		if code, out := g.importKong(
+			`{_format_version: "3.0", consumers: [{username: a, basicauth_credentials: [{username: a, password: b}]}],
+  services: [{name: s, url: "` + up.URL +
+				`", routes: [{paths: [/a]}], plugins: [{name: basic-auth, config: {hide_credentials: true}},
+    {name: request-transformer, config: {remove: {headers: [authorization, X-V` + version + `]}}}]}]}`,
+		); code != 0 {
 			t.Fatal(out)
 		}
 		if version == "1" {
 			g.cli("route", "create", "mine", "paths=/mine", "service=s")
 		}
 		response := g.do(harness.Request{URL: "/mine", Header: http.Header{"Authorization": {"Basic YTpi"}}})
-		if response.Status != http.StatusOK || strings.Contains(response.Body, "YTpi") || g.do(harness.Request{URL: "/mine"}).Status != http.StatusUnauthorized {
+		if response.Status != http.StatusOK || strings.Contains(response.Body, "YTpi") ||
+			g.do(harness.Request{URL: "/mine"}).Status != http.StatusUnauthorized {
 			t.Errorf("import %s:\n%s", version, response)
 		}
 	}
@@ -360,9 +401,15 @@ func TestImportKongRevokesLogins(t *testing.T) {
 	const ada = `{username: ada, basicauth_credentials: [{username: ada, password: b}], jwt_secrets: [{key: ada, secret: ` + kongSecret + `}]}`
 	const limited = `{name: a, paths: [/a], plugins: [{name: rate-limiting, config: {hour: 99}}]}`
 	bob := strings.ReplaceAll(ada, "ada", "bob")
-	for plugin, credential := range map[string]string{"basic-auth": "Basic YWRhOmI=", "jwt": strings.TrimPrefix(kongToken("ada", kongSecret), "Authorization: ")} {
+	for plugin, credential := range map[string]string{
+		"basic-auth": "Basic YWRhOmI=", "jwt": strings.TrimPrefix(kongToken("ada", kongSecret), "Authorization: "),
+	} {
 		g, file := startGateway(t, caddyfile), filepath.Join(t.TempDir(), "kong.yml")
-		for i, c := range [][2]string{{"{name: a, paths: [/a]}, {name: old, paths: [/old]}", ada + ", " + bob}, {limited, ada + ", " + bob}, {limited, bob}} {
+		for i, c := range [][2]string{
+			{"{name: a, paths: [/a]}, {name: old, paths: [/old]}", ada + ", " + bob},
+			{limited, ada + ", " + bob},
+			{limited, bob},
+		} {
 			code, out := g.importKongAt(file, `{_format_version: "3.0", consumers: [`+c[1]+`],
   services: [{name: s, url: "`+up.URL+`", plugins: [{name: `+plugin+`}], routes: [`+c[0]+`]}]}`)
 			if i == 0 {
@@ -379,12 +426,15 @@ func TestImportKongRevokesLogins(t *testing.T) {
 }
 
 func TestImportKongReplacesRepeatedHeader(t *testing.T) {
-	up := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header()["X-A"] = []string{"1", "2"} }))
+	up := httptest.NewServer(
+		http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header()["X-A"] = []string{"1", "2"} }),
+	)
 	t.Cleanup(up.Close)
 	g := startGateway(t, caddyfile)
 	_, out := g.importKong(`{_format_version: "3.0", services: [{url: "` + up.URL + `", routes: [{paths: [/]}]}],
   plugins: [{name: response-transformer, config: {replace: {headers: ["x-a:$1 z", "x-b:z"]}}}]}`)
-	if response := g.do(harness.Request{URL: "/"}); strings.Join(response.Header["X-A"], ",") != "$1 z" || response.Header["X-B"] != nil {
+	if response := g.do(harness.Request{URL: "/"}); strings.Join(response.Header["X-A"], ",") != "$1 z" ||
+		response.Header["X-B"] != nil {
 		t.Errorf("%s\n%s", out, response)
 	}
 }

@@ -31,14 +31,18 @@ type kongRoute struct {
 	Plugins  []map[string]string `json:"plugins,omitempty"`
 }
 
-// rank returns how Kong's router ranks one path of the route for a request, or nil, and the part of the path that it matches.
+// rank returns how Kong's router ranks one path of the route for a request, or nil, and the part of the path that it
+// matches.
 func (r kongRoute) rank(path string, request harness.Request) (rank []int, matched string) {
 	count := func(b bool) int { return map[bool]int{true: 1}[b] }
 	expr, isRegexp := strings.CutPrefix(path, "~")
 	host := request.Header.Get("Host")
 	at := regexp.MustCompile("^(?:" + expr + ")").FindStringIndex(request.URL)
 	if at == nil || r.Methods != nil && !slices.Contains(r.Methods, request.Method) ||
-		r.Hosts != nil && !slices.ContainsFunc(r.Hosts, func(h string) bool { return h == host || h[0] == '*' && strings.HasSuffix(host, h[1:]) }) {
+		r.Hosts != nil &&
+			!slices.ContainsFunc(r.Hosts, func(h string) bool {
+				return h == host || h[0] == '*' && strings.HasSuffix(host, h[1:])
+			}) {
 		return nil, ""
 	}
 	for name, values := range r.Headers {
@@ -93,8 +97,12 @@ func TestImportKongAgainstModel(t *testing.T) {
 		var services []fields
 		for i := range 7 {
 			r := kongRoute{
-				Name: fmt.Sprint("r", i, "_"), Service: fmt.Sprint("s", i), Priority: random.IntN(3), Strip: random.IntN(2) == 0, Handling: "v0",
-				Paths:   some(1, "/", "/a", "/a/", "/a/b", "/ab", "/b", "/a/1", `~/a/\d+$`, `~/a/[^/]+/b`, `~/a/.*`, `~/[ab]+`, `~/a/b$`, `~/a/\d`, `~/a/[^#?/]+$`),
+				Name: fmt.Sprint("r", i, "_"), Service: fmt.Sprint("s", i), Priority: random.IntN(3),
+				Strip: random.IntN(2) == 0, Handling: "v0",
+				Paths: some(
+					1, "/", "/a", "/a/", "/a/b", "/ab", "/b", "/a/1", `~/a/\d+$`, `~/a/[^/]+/b`, `~/a/.*`, `~/[ab]+`,
+					`~/a/b$`, `~/a/\d`, `~/a/[^#?/]+$`,
+				),
 				Hosts:   some(3, "x.example", "y.example", "*.example", "*.z.example"),
 				Methods: some(3, "GET", "POST", "PUT"),
 			}
@@ -110,7 +118,9 @@ func TestImportKongAgainstModel(t *testing.T) {
 			if name := pick("", "", "", "key-auth", "unknown"); name != "" {
 				r.Plugins = []map[string]string{{"name": name}}
 			}
-			routes, services = append(routes, r), append(services, fields{"name": r.Service, "url": up.URL + "/" + r.Name})
+			routes, services = append(routes, r), append(services, fields{
+				"name": r.Service, "url": up.URL + "/" + r.Name,
+			})
 		}
 		text, _ := json.Marshal(fields{"_format_version": "3.0", "services": services, "routes": routes})
 		dir := t.TempDir()
@@ -123,8 +133,15 @@ func TestImportKongAgainstModel(t *testing.T) {
 		for range 100 {
 			request := harness.Request{
 				Method: pick("GET", "POST", "PUT"),
-				URL:    pick("/", "/a", "/a/", "/ab", "/ab/", "/a/b", "/a/b/c", "/a/bc", "/a/1", "/a/12", "/a/1/b", "/b", "/b/x", "/c", "/a/x%23y"),
-				Header: http.Header{"Host": {pick("x.example", "y.example", "a.z.example", "other.test")}, "X-A": {pick("ON", "off")}, "X-B": {pick("on", "off")}},
+				URL: pick(
+					"/", "/a", "/a/", "/ab", "/ab/", "/a/b", "/a/b/c", "/a/bc", "/a/1", "/a/12", "/a/1/b", "/b", "/b/x",
+					"/c", "/a/x%23y",
+				),
+				Header: http.Header{
+					"Host": {pick("x.example", "y.example", "a.z.example", "other.test")},
+					"X-A":  {pick("ON", "off")},
+					"X-B":  {pick("on", "off")},
+				},
 			}
 			var best []int
 			want := []string{"404", "405"}
@@ -152,7 +169,8 @@ func TestImportKongAgainstModel(t *testing.T) {
 				_ = json.Unmarshal([]byte(g.do(twin).Body), &seen)
 				plain, _ := url.PathUnescape(got)
 				// A repetition may end before the escape, and leave it in the path.
-				if path, _ := url.PathUnescape(seen.Path); path != "" && path != plain && path != plain+"/"+request.URL[last:] {
+				if path, _ := url.PathUnescape(seen.Path); path != "" && path != plain &&
+					path != plain+"/"+request.URL[last:] {
 					t.Fatalf("seed %d: %v: got %s, want %s\n%s", seed, twin, path, got, text)
 				}
 			}

@@ -15,12 +15,27 @@ const module = "github.com/dgate-io/caddy-dgate"
 // layers has the packages of this module from the bottom to the top. A package imports only from
 // layers below its own, and from packages that share its line: those of one directory tree.
 var layers = [][]string{
-	{"internal/atomicfile", "internal/clock", "internal/drain", "internal/duration", "internal/httpmsg", "internal/httpwriter", "internal/memoize", "internal/llmapi", "internal/text"},
-	{"internal/change/candidate", "internal/text/codeframe", "internal/http1", "internal/js/jsx", "internal/text/pemfile", "internal/resource/policyinfo", "internal/ratelimit", "internal/schedule", "internal/js/sourcemap", "internal/gateway/tail", "internal/urlpath", "internal/version", "internal/watch", "types"},
+	{
+		"internal/atomicfile", "internal/clock", "internal/drain", "internal/duration", "internal/httpmsg",
+		"internal/httpwriter", "internal/memoize", "internal/llmapi", "internal/text",
+	},
+	{
+		"internal/change/candidate", "internal/text/codeframe", "internal/http1", "internal/js/jsx",
+		"internal/text/pemfile", "internal/resource/policyinfo", "internal/ratelimit", "internal/schedule",
+		"internal/js/sourcemap", "internal/gateway/tail", "internal/urlpath", "internal/version", "internal/watch",
+		"types",
+	},
 	{"internal/change/rehearsal", "internal/gateway/traffic"},
 	{"internal/gateway/pathtree", "internal/js/npm", "internal/resource", "internal/jwt", "internal/gateway/telemetry"},
-	{"internal/adminapi", "internal/console", "internal/gateway/audit", "internal/gateway/explain", "internal/gateway/hosts", "internal/gateway/overlap", "internal/js", "internal/manifest", "internal/importer/openapi", "internal/state"},
-	{"internal/backup", "internal/js/host", "internal/importer/kong", "internal/importer/reimport", "internal/change", "internal/keyring"},
+	{
+		"internal/adminapi", "internal/console", "internal/gateway/audit", "internal/gateway/explain",
+		"internal/gateway/hosts", "internal/gateway/overlap", "internal/js", "internal/manifest",
+		"internal/importer/openapi", "internal/state",
+	},
+	{
+		"internal/backup", "internal/js/host", "internal/importer/kong", "internal/importer/reimport",
+		"internal/change", "internal/keyring",
+	},
 	{"internal/gateway/router", "internal/gateway/upstream"},
 	{"internal/hook", "internal/cli/adminclient", "internal/change/history", "internal/moduledata"},
 	{"internal/gateway/script"},
@@ -60,8 +75,13 @@ var forbidden = []struct {
 		except: []string{"github.com/caddyserver/certmagic", "github.com/caddyserver/zerossl"},
 	},
 	{
-		who:   "cmd/dgate-cli",
-		names: []string{"github.com/caddyserver", "github.com/dop251/goja", "github.com/hashicorp/raft", "github.com/hashicorp/raft-boltdb"},
+		who: "cmd/dgate-cli",
+		names: []string{
+			"github.com/caddyserver",
+			"github.com/dop251/goja",
+			"github.com/hashicorp/raft",
+			"github.com/hashicorp/raft-boltdb",
+		},
 	},
 	{
 		who:   "caddymodule/certs/internal",

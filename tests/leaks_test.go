@@ -61,23 +61,35 @@ func TestNothingLeaks(t *testing.T) {
 	for _, api := range []string{g.Admin, g.Site} {
 		v1 := api + "/dgate/api/v1/"
 		ask("PUT", v1+"domain/default/leak", string(domain), authorized)
-		ask("PUT", v1+"domain/default/leak", strings.Replace(string(domain), "leak.example.com", "other.example.com", 1), authorized)
+		ask(
+			"PUT", v1+"domain/default/leak",
+			strings.Replace(string(domain), "leak.example.com", "other.example.com", 1), authorized,
+		)
 		ask("PUT", v1+"secret/default/leak", `{"data":"`+planted["a secret"]+`"}`, authorized)
 		ask("PUT", v1+"secret/default/leak", `{"data":"`+planted["a secret"]+`","tags":7}`, authorized)
-		ask("POST", v1+"apply?dryRun=true", `{"operations":[{"kind":"domain","put":`+strings.Replace(string(domain), "{", `{"name":"leak","namespace":"default",`, 1)+`}]}`, authorized)
+		ask(
+			"POST", v1+"apply?dryRun=true",
+			`{"operations":[{"kind":"domain","put":`+
+				strings.Replace(string(domain), "{", `{"name":"leak","namespace":"default",`, 1)+`}]}`,
+			authorized,
+		)
 		for _, path := range []string{"domain", "domain/default/leak", "secret", "secret/default/leak"} {
 			ask("GET", v1+path, "", authorized)
 		}
 		ask("GET", v1+"secret", "", http.Header{"Authorization": {"Bearer wrong"}})
 		ask("GET", api+"/dgate/metrics", "", authorized)
 	}
-	if stored := texts["GET "+g.Site+"/dgate/api/v1/domain/default/leak"]; !bytes.Contains(stored, []byte(`"key":"**redacted**"`)) {
+	if stored := texts["GET "+g.Site+"/dgate/api/v1/domain/default/leak"]; !bytes.Contains(
+		stored, []byte(`"key":"**redacted**"`),
+	) {
 		t.Fatalf("the domain was not stored: %s", stored)
 	}
 	for _, path := range []string{"/config/", "/metrics"} {
 		ask("GET", g.Admin+path, "", nil)
 	}
-	for _, command := range []string{"dgate-cli export", "dgate-cli domain list -o table", "caddy adapt --config " + g.Caddyfile} {
+	for _, command := range []string{
+		"dgate-cli export", "dgate-cli domain list -o table", "caddy adapt --config " + g.Caddyfile,
+	} {
 		words := strings.Fields(command)
 		out, err := g.Command(t.Context(), words[0], words[1:]...).CombinedOutput()
 		if err != nil {

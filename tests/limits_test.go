@@ -48,19 +48,29 @@ func TestLimits(t *testing.T) {
 		at   string // in the module, where that is known
 		log  string // empty where it is the client's fault
 	}{
-		"throw":         {`null.x`, 500, `\.ts:2:\d+`, "TypeError"},
-		"reject":        {`return Promise.reject(new Error("no"))`, 500, `\.ts:2:\d+`, "Error: no"},
-		"cpu":           {`for (;;);`, 500, `\.ts:2:\d+`, "exceeded the CPU limit of 100ms"},
-		"timeout":       {`return new Promise((r) => setTimeout(r, 60000))`, 500, "", "took longer than 3s"},
-		"heap":          {`return (async () => { for (const a = []; ; ) { a.push("x".repeat(1 << 20)); await new Promise((r) => setTimeout(r, 1)) } })()`, 500, `(\.ts:2:\d+)?`, "exceeded the heap limit of 16 MiB"},
+		"throw":   {`null.x`, 500, `\.ts:2:\d+`, "TypeError"},
+		"reject":  {`return Promise.reject(new Error("no"))`, 500, `\.ts:2:\d+`, "Error: no"},
+		"cpu":     {`for (;;);`, 500, `\.ts:2:\d+`, "exceeded the CPU limit of 100ms"},
+		"timeout": {`return new Promise((r) => setTimeout(r, 60000))`, 500, "", "took longer than 3s"},
+		"heap": {
+			`return (async () => { for (const a = []; ; ) { a.push("x".repeat(1 << 20)); await new Promise((r) => setTimeout(r, 1)) } })()`,
+			500,
+			`(\.ts:2:\d+)?`,
+			"exceeded the heap limit of 16 MiB",
+		},
 		"stack":         {`const f = () => f() + 1; f()`, 500, `\.ts:2:\d+`, "exceeded the call stack limit of 1000"},
 		"never_settles": {`return new Promise(() => {})`, 500, "", "can never settle"},
 		"body":          {`return ctx.request().readBody()`, 413, "", ""},
 		"refused":       {`return fetch("` + g.Admin + `/config/")`, 500, `\.ts:2:\d+`, "administrative address"},
 	}
 	for kind, tt := range tests {
-		g.route(strings.ReplaceAll(kind, "_", "-"), "", `export const requestHandler = (ctx) => { if (ctx.request().query.get("ok")) return ctx.response().send("ok")
-			`+tt.code+` }`, nil)
+		g.route(
+			strings.ReplaceAll(kind, "_", "-"),
+			"",
+			`export const requestHandler = (ctx) => { if (ctx.request().query.get("ok")) return ctx.response().send("ok")
+			`+tt.code+` }`,
+			nil,
+		)
 	}
 	g.route("other", "", `export const requestHandler = (ctx) => ctx.response().send("other")`, nil)
 	quiet := g.meanwhile("/other")
@@ -73,7 +83,9 @@ func TestLimits(t *testing.T) {
 				t.Errorf("got %s, want %d", answer, tt.want)
 			}
 			if tt.log != "" {
-				if err := g.AwaitLog(`"msg":"` + url[1:] + tt.at + `: requestHandler: .*` + regexp.QuoteMeta(tt.log)); err != nil {
+				if err := g.AwaitLog(
+					`"msg":"` + url[1:] + tt.at + `: requestHandler: .*` + regexp.QuoteMeta(tt.log),
+				); err != nil {
 					t.Error(err)
 				}
 			}
@@ -141,7 +153,8 @@ func TestLimits(t *testing.T) {
 		}
 		g.counted(t, "requestHandler", "cpu", 1)
 		g.do(harness.Request{URL: "/other"}) // new limits replace all VMs
-		if metrics := g.page(t, "/metrics"); !regexp.MustCompile(`(?m)^dgate_script_vms [1-8]$`).MatchString(metrics) || !strings.Contains(metrics, "dgate_script_vms_idle ") {
+		if metrics := g.page(t, "/metrics"); !regexp.MustCompile(`(?m)^dgate_script_vms [1-8]$`).MatchString(metrics) ||
+			!strings.Contains(metrics, "dgate_script_vms_idle ") {
 			t.Errorf("no gauges of VMs, or more VMs than there may be:\n%s", metrics)
 		}
 	})

@@ -28,7 +28,11 @@ type llmGateway struct {
 
 func startLLM(t testing.TB) *llmGateway {
 	t.Helper()
-	g := &llmGateway{startGateway(t, strings.Replace(harness.DefaultCaddyfile, "\tdgate\n", "\tlog\n\tdgate\n", 1)), llmtest.New(t, "main"), llmtest.New(t, "spare")}
+	g := &llmGateway{
+		startGateway(t, strings.Replace(harness.DefaultCaddyfile, "\tdgate\n", "\tlog\n\tdgate\n", 1)),
+		llmtest.New(t, "main"),
+		llmtest.New(t, "spare"),
+	}
 	for name, p := range map[string]*llmtest.Provider{"main": g.main, "spare": g.spare} {
 		g.put("secret", name, fields{"data": name + "-key"})
 		g.service(name, fields{"credential": fields{"secret": name}, "retryOn": []int{429}}, p.URL)
@@ -44,7 +48,12 @@ func budget(limit int) fields {
 
 // llmRoute returns the route llm with key-auth and some steps.
 func llmRoute(steps ...fields) fields {
-	return fields{"name": "llm", "paths": []string{"/v1/*"}, "service": "main", "use": append([]fields{with("key-auth", fields{})}, steps...)}
+	return fields{
+		"name":    "llm",
+		"paths":   []string{"/v1/*"},
+		"service": "main",
+		"use":     append([]fields{with("key-auth", fields{})}, steps...),
+	}
 }
 
 func models(entries ...fields) fields { return with("llm", fields{"models": fields{"fast": entries}}) }
@@ -52,8 +61,11 @@ func models(entries ...fields) fields { return with("llm", fields{"models": fiel
 // call returns a request of ada. mock has the options of [llmtest.Header].
 func (g *llmGateway) call(path, model string, stream bool, mock string) harness.Request {
 	return harness.Request{
-		Method: http.MethodPost, URL: g.Site + path, Header: http.Header{"X-Api-Key": {"key-of-ada-for-these-tests"}, llmtest.Header: {mock}},
-		Body: strings.NewReader(fmt.Sprintf(`{"model":%q,"stream":%t,"messages":[{"role":"user","content":%q}]}`, model, stream, llmPrompt)),
+		Method: http.MethodPost, URL: g.Site + path,
+		Header: http.Header{"X-Api-Key": {"key-of-ada-for-these-tests"}, llmtest.Header: {mock}},
+		Body: strings.NewReader(fmt.Sprintf(
+			`{"model":%q,"stream":%t,"messages":[{"role":"user","content":%q}]}`, model, stream, llmPrompt,
+		)),
 	}
 }
 
@@ -112,15 +124,23 @@ func TestLLMCounts(t *testing.T) {
 	llm := with("llm", fields{})
 	g.module("hooks", `export const requestModifier = async (ctx) => { await ctx.request().readJson(); };
 		export const responseModifier = (ctx) => { ctx.upstream().headers.set("X-Seen", "1"); };`)
-	g.service("balanced", fields{"credential": fields{"secret": "main"}, "proxy": fields{"flush_interval": -1}}, g.main.URL)
+	g.service(
+		"balanced", fields{"credential": fields{"secret": "main"}, "proxy": fields{"flush_interval": -1}}, g.main.URL,
+	)
 	for _, route := range []fields{
 		llmRoute(budget(1e9), llm),
 		llmRoute(llm, budget(1e9), budget(1e9)),
 		llmRoute(with("caddy", "encode gzip"), budget(1e9), llm, fields{"module": "hooks"}),
-		llmRoute(fields{"module": "hooks"}, budget(1e9), with("llm", fields{"models": fields{"m": []fields{{"service": "balanced"}, {}}}})),
+		llmRoute(
+			fields{"module": "hooks"},
+			budget(1e9),
+			with("llm", fields{"models": fields{"m": []fields{{"service": "balanced"}, {}}}}),
+		),
 	} {
 		g.put("route", "llm", route)
-		for _, path := range []string{chatPath, "/v1/responses", "/v1/messages", "/v1/embeddings", "/v1/messages/count_tokens"} {
+		for _, path := range []string{
+			chatPath, "/v1/responses", "/v1/messages", "/v1/embeddings", "/v1/messages/count_tokens",
+		} {
 			for i, mock := range []string{"", "", "gzip", "gzip", "status=500"} {
 				got := g.do(g.call(path, "m", i%2 == 1, mock))
 				if got.Status != http.StatusOK && mock != "status=500" || strings.Contains(got.Body, `"choices":[]`) {
@@ -147,7 +167,11 @@ func TestLLMCounts(t *testing.T) {
 				}
 			}
 			_ = json.Unmarshal([]byte(line), &entry)
-			logged = llmtest.Tokens{Input: logged.Input + entry.DGate.Input, Cached: logged.Cached + entry.DGate.Cached, Output: logged.Output + entry.DGate.Output}
+			logged = llmtest.Tokens{
+				Input:  logged.Input + entry.DGate.Input,
+				Cached: logged.Cached + entry.DGate.Cached,
+				Output: logged.Output + entry.DGate.Output,
+			}
 		}
 		if logged != want {
 			return fmt.Errorf("the access log has %v, want %v", logged, want)
@@ -207,7 +231,8 @@ func TestLLMAborts(t *testing.T) {
 	g.awaitUsage("ada", want)
 }
 
-// TestLLMUnreadResponses: the provider's counts are charged, whatever a hook or the client does with a complete response.
+// TestLLMUnreadResponses: the provider's counts are charged, whatever a hook or the client does with a complete
+// response.
 func TestLLMUnreadResponses(t *testing.T) {
 	t.Parallel()
 	g := startLLM(t)

@@ -23,7 +23,9 @@ func startStreams(b *testing.B, metered bool) *llmGateway {
 // iteration is a round of both, and the results are medians. Run it with -benchtime 5x.
 func BenchmarkLLMStream(b *testing.B) {
 	const streams = 300
-	for name, path := range map[string]string{"chat": chatPath, "responses": "/v1/responses", "messages": "/v1/messages"} {
+	for name, path := range map[string]string{
+		"chat": chatPath, "responses": "/v1/responses", "messages": "/v1/messages",
+	} {
 		b.Run(name, func(b *testing.B) {
 			var plain, metered, ratios []float64
 			without, with := startStreams(b, false), startStreams(b, true)
@@ -52,7 +54,8 @@ func BenchmarkLLMStream(b *testing.B) {
 // BenchmarkLLMOpenStreams reports the gateway's peak memory with 1,000 open streams, for two sizes of the prompt.
 func BenchmarkLLMOpenStreams(b *testing.B) {
 	for name, words := range map[string]int{"2KB": 400, "200KB": 40_000} {
-		body := `{"model":"m","stream":true,"messages":[{"role":"user","content":"` + strings.Repeat("word ", words) + `"}]}`
+		body := `{"model":"m","stream":true,"messages":[{"role":"user","content":"` + strings.Repeat("word ", words) +
+			`"}]}`
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
 				b.ReportMetric(peakWithStreams(b, startStreams(b, false), body), "plain-MiB")

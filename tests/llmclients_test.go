@@ -23,13 +23,23 @@ func TestSDKClients(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	openAI, anthropic, local, issuer, mcp := llmtest.New(t, "openai"), llmtest.New(t, "anthropic"), llmtest.New(t, "local"), openid.New(t), ports.Free(t)
-	c := harness.New(t, strings.NewReplacer("\tdgate {\n", "\tdgate {\nresources \""+example+"\"\nenv OPENAI_URL ANTHROPIC_URL\n", "\tdgate\n", "log\ndgate\n").Replace(harness.DefaultCaddyfile))
+	openAI, anthropic, local, issuer, mcp := llmtest.New(t, "openai"), llmtest.New(
+		t, "anthropic",
+	), llmtest.New(t, "local"), openid.New(t), ports.Free(t)
+	c := harness.New(
+		t,
+		strings.NewReplacer(
+			"\tdgate {\n", "\tdgate {\nresources \""+example+"\"\nenv OPENAI_URL ANTHROPIC_URL\n", "\tdgate\n",
+			"log\ndgate\n",
+		).Replace(harness.DefaultCaddyfile),
+	)
 	_, mcpPort, _ := net.SplitHostPort(mcp)
 	for name, value := range map[string]string{
-		"OPENAI_URL": openAI.URL, "OPENAI_API_KEY": "openai-key", "ANTHROPIC_URL": anthropic.URL, "ANTHROPIC_API_KEY": "anthropic-key",
-		"ALICE_KEY": "key-of-alice-for-this-test", "BOB_KEY": "key-of-bob-for-this-test", "SPENT_KEY": "key-of-carol-for-this-test",
-		"GATEWAY": c.Site, "MCP_PORT": mcpPort, "CLIENT_ID": openid.ClientID, "CLIENT_SECRET": openid.ClientSecret,
+		"OPENAI_URL": openAI.URL, "OPENAI_API_KEY": "openai-key", "ANTHROPIC_URL": anthropic.URL,
+		"ANTHROPIC_API_KEY": "anthropic-key",
+		"ALICE_KEY":         "key-of-alice-for-this-test", "BOB_KEY": "key-of-bob-for-this-test",
+		"SPENT_KEY": "key-of-carol-for-this-test",
+		"GATEWAY":   c.Site, "MCP_PORT": mcpPort, "CLIENT_ID": openid.ClientID, "CLIENT_SECRET": openid.ClientSecret,
 	} {
 		c.Setenv(name, value)
 	}
@@ -43,15 +53,27 @@ func TestSDKClients(t *testing.T) {
 	g.service("local", fields{"credential": fields{"secret": "local"}}, local.URL)
 	g.service("openai", fields{"credential": fields{"secret": "openai"}, "retryOn": []int{429}}, openAI.URL)
 	g.put("route", "aliases", fields{
-		"paths": []string{"/aliases/*"}, "rewrite": "/v1/{*}", "service": "openai", "use": []fields{models(fields{"model": "gpt"}, fields{"service": "local", "model": "qwen"})},
+		"paths": []string{"/aliases/*"}, "rewrite": "/v1/{*}", "service": "openai",
+		"use": []fields{models(fields{"model": "gpt"}, fields{"service": "local", "model": "qwen"})},
 	})
 	// The steps of the namespace now skip the MCP route.
-	g.apply(strings.ReplaceAll(`{"operations": [{"kind": "namespace", "put": {"name": "default", "use": [{"key-auth": {}, WHEN}, {"llm": {}, WHEN},
-		{"rate-limit": {"limit": 2000000, "window": "month", "count": "tokens", "plans": {"tiny": 1}}, WHEN}]}}]}`, "WHEN", `"when": "!path('*/mcp')"`))
+	g.apply(strings.ReplaceAll(
+		`{"operations": [{"kind": "namespace", "put": {"name": "default", "use": [{"key-auth": {}, WHEN}, {"llm": {}, WHEN},
+		{"rate-limit": {"limit": 2000000, "window": "month", "count": "tokens", "plans": {"tiny": 1}}, WHEN}]}}]}`,
+		"WHEN",
+		`"when": "!path('*/mcp')"`,
+	))
 	g.service("tools", nil, "http://"+mcp)
-	g.put("route", "mcp", fields{"paths": []string{"/mcp", "/.well-known/oauth-protected-resource/mcp"}, "service": "tools", "use": []fields{
-		with("jwt", fields{"issuer": issuer.URL, "resource": c.Site + "/mcp", "claims": fields{"scope": "tools"}, "headers": fields{"X-User": "sub"}}),
-	}})
+	g.put("route", "mcp", fields{
+		"paths": []string{"/mcp", "/.well-known/oauth-protected-resource/mcp"}, "service": "tools", "use": []fields{
+			with("jwt", fields{
+				"issuer":   issuer.URL,
+				"resource": c.Site + "/mcp",
+				"claims":   fields{"scope": "tools"},
+				"headers":  fields{"X-User": "sub"},
+			}),
+		},
+	})
 
 	script, err := filepath.Abs("packages/clients.mjs")
 	if err != nil {
@@ -60,7 +82,9 @@ func TestSDKClients(t *testing.T) {
 	if out, err := c.Command(t.Context(), "node", script).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	g.awaitUsage("alice", map[string]llmtest.Tokens{"gpt": openAI.Reported("gpt"), "claude": anthropic.Reported("claude"), "qwen": local.Reported("qwen")})
+	g.awaitUsage("alice", map[string]llmtest.Tokens{
+		"gpt": openAI.Reported("gpt"), "claude": anthropic.Reported("claude"), "qwen": local.Reported("qwen"),
+	})
 	g.eventually(func() error {
 		if strings.Count(g.Log(), `"estimated":true`) != 2 {
 			return errors.New("the log does not have the two aborted streams")

@@ -58,15 +58,24 @@ func TestLLMReferences(t *testing.T) {
 	}
 	for i, c := range []struct{ reply, reference string }{
 		{`{"id":"ID","object":"response"}`, `"previous_response_id":"ID"`},
-		{`data: {"response":{"id":"ID","object":"response"}}`, `"previous_response_id":null,"previous_response_id":"ID"`},
+		{
+			`data: {"response":{"id":"ID","object":"response"}}`,
+			`"previous_response_id":null,"previous_response_id":"ID"`,
+		},
 		{`data: {"interaction":{"id":"ID","object":"interaction"}}`, `"previous_interaction_id":"ID"`},
 		{`{"object":"response","conversation":{"id":"ID"}}`, `"conversation":{"id":"ID"}`},
-		{`{"output":[{"id":"ID","text":"` + strings.Repeat("long ", 20000) + `"}]}`, `"input":[{"type":"item_reference","id":"ID"}]`},
+		{
+			`{"output":[{"id":"ID","text":"` + strings.Repeat("long ", 20000) + `"}]}`,
+			`"input":[{"type":"item_reference","id":"ID"}]`,
+		},
 		{`data: {"item":{"container_id":"ID"}}`, `"tools":[{"environment":{"container_id":"ID"}}]`},
 		{`{"output":[{"result":"` + strings.Repeat("A", 1e5) + `"},{"id":"ID"}]}`, `"input":[{"id":"ID"}]`},
 		{`{"id":"ID","object":"response.compaction"}`, `"previous_response_id":"ID"`},
 		{`{"id":"ID","object":"response","output":[` + items.String() + `{}]}`, `"previous_response_id":"ID"`},
-		{`{"object":"response","store":false,"output":[{"environment":{"container_id":"ID"}}]}`, `"tools":[{"container":"ID"}]`},
+		{
+			`{"object":"response","store":false,"output":[{"environment":{"container_id":"ID"}}]}`,
+			`"tools":[{"container":"ID"}]`,
+		},
 		{`{"container":{"id":"ID"}}`, `"container":"ID"`},
 		{`data: {"delta":{"container":{"id":"ID"}},"usage":{"output_tokens":1}}`, `"container":{"id":"ID"}`},
 	} {
@@ -83,9 +92,10 @@ func TestLLMReferences(t *testing.T) {
 		g.wantText("ada, in the path of a GET", g.do(r).String(), " 403 ", "another client")
 	}
 	for id, reply := range map[string]string{
-		"msg_4":                `{"object":"response","output":[{"id":"ID"}]}`,
-		"not-stored-in-json":   `{"object":"response","output":[{"id":"ID"}],"store":false}`,
-		"not-stored-in-stream": `data: {"response":{"object":"response","store":false}}` + "\n\n" + `data: {"item":{"id":"ID"}}`,
+		"msg_4":              `{"object":"response","output":[{"id":"ID"}]}`,
+		"not-stored-in-json": `{"object":"response","output":[{"id":"ID"}],"store":false}`,
+		"not-stored-in-stream": `data: {"response":{"object":"response","store":false}}` + "\n\n" +
+			`data: {"item":{"id":"ID"}}`,
 	} {
 		post("bob", path, `"input":"hello"`, strings.ReplaceAll(reply, "ID", id))
 		g.wantText(id, post("ada", path, `"input":[{"id":"`+id+`","content":"hello"}]`, "{}"), " 200 ")
@@ -105,14 +115,21 @@ func TestLLMOwnersAcrossRoutes(t *testing.T) {
 	}
 	for name, guard := range map[string]fields{
 		"one": jwt("one"), "two": jwt("two"), "any": with("auth", fields{"any": []fields{jwt("one"), jwt("two")}}),
-		"all": with("auth", fields{"any": []fields{with("key-auth", fields{}), with("jwt", fields{"secret": "jwt", "audience": "llm"})}}),
+		"all": with("auth", fields{
+			"any": []fields{with("key-auth", fields{}), with("jwt", fields{"secret": "jwt", "audience": "llm"})},
+		}),
 	} {
-		g.put("route", name, fields{"paths": []string{"/" + name + "/responses"}, "service": "main", "use": []fields{guard, with("llm", fields{})}})
+		g.put("route", name, fields{
+			"paths":   []string{"/" + name + "/responses"},
+			"service": "main",
+			"use":     []fields{guard, with("llm", fields{})},
+		})
 	}
 	send := func(route, issuer, members string) string {
 		r := g.call("/"+route+"/responses", "", false, "")
 		encode := base64.RawURLEncoding.EncodeToString
-		token := encode([]byte(`{"alg":"HS256"}`)) + "." + encode(fmt.Appendf(nil, `{"iss":%q,"sub":"bob","aud":"llm","exp":9999999999}`, issuer))
+		token := encode([]byte(`{"alg":"HS256"}`)) + "." +
+			encode(fmt.Appendf(nil, `{"iss":%q,"sub":"bob","aud":"llm","exp":9999999999}`, issuer))
 		mac := hmac.New(sha256.New, []byte(secret))
 		mac.Write([]byte(token))
 		r.Header.Set("Authorization", "Bearer "+token+"."+encode(mac.Sum(nil)))
@@ -146,15 +163,21 @@ func TestLLMEndpoints(t *testing.T) {
 	}
 	g.awaitUsage("ada", map[string]llmtest.Tokens{"m": {Input: 109}})
 
-	g.put("route", "short", fields{"paths": []string{"/v2/chat"}, "rewrite": chatPath, "service": "main", "use": []fields{with("llm", fields{})}})
+	g.put("route", "short", fields{
+		"paths": []string{"/v2/chat"}, "rewrite": chatPath, "service": "main", "use": []fields{with("llm", fields{})},
+	})
 	for path, want := range map[string]bool{"/v1/v2/chat": false, "/v2/chat": true} {
 		if got := post("ada", path, `"stream":true,"messages":[]`, ""); strings.Contains(got, "include_usage") != want {
 			t.Errorf("%s: %s", path, got)
 		}
 	}
 	for path, input := range map[string]string{"/v1/messages": "messages", "/v1/completions": "prompt"} {
-		g.put("route", "short", fields{"paths": []string{"/ask"}, "rewrite": path, "service": "main", "use": []fields{with("llm", fields{})}})
-		if got := post("ada", "/ask", `"stream":true,"`+input+`":[]`, ""); strings.Contains(got, "include_usage") != (input == "prompt") {
+		g.put("route", "short", fields{
+			"paths": []string{"/ask"}, "rewrite": path, "service": "main", "use": []fields{with("llm", fields{})},
+		})
+		if got := post(
+			"ada", "/ask", `"stream":true,"`+input+`":[]`, "",
+		); strings.Contains(got, "include_usage") != (input == "prompt") {
 			t.Errorf("rewritten to %s: %s", path, got)
 		}
 	}
@@ -169,8 +192,12 @@ func TestUsageOfSharedQuota(t *testing.T) {
 	t.Parallel()
 	g, _ := startScriptedLLM(t)
 	for name, limits := range map[string][2]int{"a": {5, 500}, "b": {10, 20}} {
-		quota := with("rate-limit", fields{"name": "shared", "window": "month", "limit": limits[0], "plans": fields{"gold": limits[1]}})
-		g.put("route", name, fields{"paths": []string{"/" + name}, "service": "main", "use": []fields{with("key-auth", fields{}), quota}})
+		quota := with("rate-limit", fields{
+			"name": "shared", "window": "month", "limit": limits[0], "plans": fields{"gold": limits[1]},
+		})
+		g.put("route", name, fields{
+			"paths": []string{"/" + name}, "service": "main", "use": []fields{with("key-auth", fields{}), quota},
+		})
 	}
 	g.wantText("the report", g.cli("usage", "-o", "csv"), ",requests,10,", ",requests,500,")
 }

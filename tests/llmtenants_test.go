@@ -16,7 +16,9 @@ import (
 func TestLLMIsolation(t *testing.T) {
 	t.Parallel()
 	g := startLLM(t)
-	echo := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "echo ", r.URL, r.Header) }))
+	echo := httptest.NewServer(
+		http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "echo ", r.URL, r.Header) }),
+	)
 	t.Cleanup(echo.Close)
 	g.service("main", fields{"credential": fields{"secret": "main", "header": "Api-Key"}}, echo.URL)
 	send := func(line string, header ...string) string {
@@ -31,10 +33,21 @@ func TestLLMIsolation(t *testing.T) {
 		return g.do(r).String()
 	}
 	route := llmRoute()
-	route["use"] = []fields{models(fields{}), with("key-auth", fields{"forward": true}), with("caddy", "request_header +Cookie own=1")}
+	route["use"] = []fields{
+		models(fields{}), with("key-auth", fields{"forward": true}), with("caddy", "request_header +Cookie own=1"),
+	}
 	g.put("route", "llm", route)
-	g.put("route", "short", fields{"paths": []string{"/ask"}, "rewrite": chatPath, "service": "main", "use": route["use"]})
-	for _, line := range []string{"GET " + chatPath, "GET /ask", "GET /v1/chat/Completion%73;a/", "GET " + chatPath + "/1/messages", "DELETE /v1/responses/1", "DELETE /v1/models/ft"} {
+	g.put("route", "short", fields{
+		"paths": []string{"/ask"}, "rewrite": chatPath, "service": "main", "use": route["use"],
+	})
+	for _, line := range []string{
+		"GET " + chatPath,
+		"GET /ask",
+		"GET /v1/chat/Completion%73;a/",
+		"GET " + chatPath + "/1/messages",
+		"DELETE /v1/responses/1",
+		"DELETE /v1/models/ft",
+	} {
 		g.wantText(line, send(line), " 403 ", "allow_stored")
 	}
 	for _, line := range []string{"POST /ask", "GET /v1/files"} {
@@ -43,7 +56,9 @@ func TestLLMIsolation(t *testing.T) {
 			t.Errorf("%s: %s", line, got)
 		}
 	}
-	g.wantText("the models", send("GET /v1/models"), `"data":[{"created":0,"id":"fast","object":"model","owned_by":"system"}]`)
+	g.wantText(
+		"the models", send("GET /v1/models"), `"data":[{"created":0,"id":"fast","object":"model","owned_by":"system"}]`,
+	)
 	withBody := g.call("/v1/models", "fast", false, "")
 	withBody.Method = http.MethodGet
 	g.wantText("the models, with a body", g.do(withBody).String(), " 400 ")
@@ -55,13 +70,19 @@ func TestLLMIsolation(t *testing.T) {
 
 	g.service("main", nil, echo.URL)
 	g.wantText("the client's own key", send("POST "+chatPath, "Api-Key", "own-key"), "own-key")
-	if got := send("POST "+chatPath, "Authorization", "Basic YWRhOng="); !strings.Contains(got, "echo ") || strings.Contains(got, "Basic") {
+	if got := send("POST "+chatPath, "Authorization", "Basic YWRhOng="); !strings.Contains(got, "echo ") ||
+		strings.Contains(got, "Basic") {
 		t.Errorf("ada's password: %s", got)
 	}
 
 	const use = `use:=[{"key-auth": {}}, {"llm": {"models": {"a": [{}, {"service": "main"}]}}}]`
-	g.wantText("a wide route", g.cli("route", "create", "wide", "paths=/wide/*", "service=main", use), "/wide/* lets through", "service main: set retryOn")
-	if got := g.cli("route", "create", "narrow", "paths=/narrow/messages", "service=spare", use); strings.Contains(got, "lets through") || strings.Contains(got, "retryOn") {
+	g.wantText(
+		"a wide route", g.cli("route", "create", "wide", "paths=/wide/*", "service=main", use), "/wide/* lets through",
+		"service main: set retryOn",
+	)
+	if got := g.cli(
+		"route", "create", "narrow", "paths=/narrow/messages", "service=spare", use,
+	); strings.Contains(got, "lets through") || strings.Contains(got, "retryOn") {
 		t.Error(got)
 	}
 }
@@ -70,7 +91,9 @@ func TestLLMIsolation(t *testing.T) {
 func TestLLMCredentials(t *testing.T) {
 	t.Parallel()
 	g, seen := startLLM(t), make(chan string, 8)
-	provider := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { seen <- fmt.Sprint(r.URL, r.Header) }))
+	provider := httptest.NewServer(
+		http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { seen <- fmt.Sprint(r.URL, r.Header) }),
+	)
 	t.Cleanup(provider.Close)
 	g.service("main", fields{"credential": fields{"secret": "main"}}, provider.URL)
 	g.service("spare", nil, provider.URL)
@@ -95,7 +118,10 @@ func TestLLMCredentials(t *testing.T) {
 		}
 	}
 	for _, model := range []string{"paid", "free"} {
-		check(model, "?key=key-of-a-page&api-version=1", "Cookie", "Api-Key", "Cf-Access-Jwt-Assertion", "X-Forwarded-Access-Token", "OpenAI-Organization", "OpenAI-Project")
+		check(
+			model, "?key=key-of-a-page&api-version=1", "Cookie", "Api-Key", "Cf-Access-Jwt-Assertion",
+			"X-Forwarded-Access-Token", "OpenAI-Organization", "OpenAI-Project",
+		)
 	}
 	g.service("main", nil, provider.URL)
 	check("paid", "?api-version=1", "Cookie")
@@ -137,11 +163,17 @@ func TestUsageReport(t *testing.T) {
 	t.Parallel()
 	g := startLLM(t)
 	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = io.WriteString(w, `{"usage":{"input_tokens":1,"output_tokens":2,"iterations":[{"type":"advisor_message","model":"wise","input_tokens":10,"output_tokens":20}]}}`)
+		_, _ = io.WriteString(
+			w,
+			`{"usage":{"input_tokens":1,"output_tokens":2,"iterations":[{"type":"advisor_message","model":"wise","input_tokens":10,"output_tokens":20}]}}`,
+		)
 	}))
 	t.Cleanup(provider.Close)
 	g.service("main", nil, provider.URL)
-	g.module("swap", `export const requestModifier = (ctx) => ctx.request().writeJson({ ...ctx.request().readJson(), model: "=1,2" });`)
+	g.module(
+		"swap",
+		`export const requestModifier = (ctx) => ctx.request().writeJson({ ...ctx.request().readJson(), model: "=1,2" });`,
+	)
 	g.put("route", "llm", llmRoute(budget(1000), budget(2000), with("llm", fields{}), fields{"module": "swap"}))
 	call := g.call("/v1/messages", "", false, "")
 	call.Body = strings.NewReader(`{"model":"m","tools":[{"model":"wise"}]}`)
@@ -155,11 +187,15 @@ func TestUsageReport(t *testing.T) {
 	g.awaitUsage("ada", map[string]llmtest.Tokens{"=1,2": {Input: 1, Output: 2}, "wise": {Input: 10, Output: 20}})
 	g.put("route", "llm", llmRoute(budget(1000), budget(2000), with("llm", fields{})))
 
-	g.wantText("CSV", g.cli("usage", "-o", "csv"), "consumer,plan,quota,model,", "\nada,,budget,,month,", ",tokens,2000,33,,,\n", `ada,,,"'=1,2",month,`, ",30,10,0,20\n")
+	g.wantText(
+		"CSV", g.cli("usage", "-o", "csv"), "consumer,plan,quota,model,", "\nada,,budget,,month,",
+		",tokens,2000,33,,,\n", `ada,,,"'=1,2",month,`, ",30,10,0,20\n",
+	)
 	g.wantText("the table", g.cli("usage", "-o", "table"), "CONSUMER", " =1,2 ", "\nc999 ")
 	for period, want := range map[string][2]int{"current": {1003, 33}, "previous": {1001, 0}} {
 		var rows []usageRow
-		if out := g.cli("usage", "--period", period); json.Unmarshal([]byte(out), &rows) != nil || len(rows) != want[0] || rows[0].Used != want[1] {
+		if out := g.cli("usage", "--period", period); json.Unmarshal([]byte(out), &rows) != nil ||
+			len(rows) != want[0] || rows[0].Used != want[1] {
 			t.Errorf("%s: %d rows: %.500s", period, len(rows), out)
 		}
 	}

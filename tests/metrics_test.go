@@ -28,7 +28,8 @@ func TestMetrics(t *testing.T) {
 			ctx.response().status(201).send("ok")
 		}`, nil)
 	for path, want := range map[string]int{
-		"/plain": 200, "/plain/planted": 200, "/own": 200, "/broken": 502, "/script": 201, "/script?fail=1": 500, "/nowhere/planted": 404,
+		"/plain": 200, "/plain/planted": 200, "/own": 200, "/broken": 502, "/script": 201, "/script?fail=1": 500,
+		"/nowhere/planted": 404,
 	} {
 		if answer := g.do(harness.Request{URL: path}); answer.Status != want {
 			t.Fatalf("%s: %s", path, answer)
@@ -59,7 +60,11 @@ func TestMetrics(t *testing.T) {
 	if strings.Contains(shown, "planted") || strings.Contains(shown, "caddy_") || strings.Contains(shown, "go_") {
 		t.Errorf("more than our own:\n%s", shown)
 	}
-	for _, name := range []string{"store_applied_index", "store_size_bytes", "store_last_index", "table_index", "store_proposal_duration_seconds_count", "store_apply_duration_seconds_count", `store_proposals_total{result="ok"}`, "script_vms", "table_build_duration_seconds_count"} {
+	for _, name := range []string{
+		"store_applied_index", "store_size_bytes", "store_last_index", "table_index",
+		"store_proposal_duration_seconds_count", "store_apply_duration_seconds_count",
+		`store_proposals_total{result="ok"}`, "script_vms", "table_build_duration_seconds_count",
+	} {
 		if !regexp.MustCompile(`(?m)^dgate_` + regexp.QuoteMeta(name) + ` [1-9]`).MatchString(shown) {
 			t.Errorf("no %s:\n%s", name, shown)
 		}
@@ -80,7 +85,13 @@ func TestMetrics(t *testing.T) {
 		g.shows(t, "/metrics", counted...)
 	})
 	t.Run("what is gone is not shown", func(t *testing.T) {
-		for _, key := range []string{"route/default/plain", "route/default/script", "route/default/broken", "service/default/up", "service/default/down"} {
+		for _, key := range []string{
+			"route/default/plain",
+			"route/default/script",
+			"route/default/broken",
+			"service/default/up",
+			"service/default/down",
+		} {
 			answer := g.do(harness.Request{Method: http.MethodDelete, URL: g.Admin + "/dgate/api/v1/" + key})
 			if answer.Status != http.StatusNoContent {
 				t.Fatalf("%s: %s", key, answer)
@@ -98,13 +109,19 @@ func TestMetrics(t *testing.T) {
 // TestSiteMetrics: modules of a site count like those of routes, also when it is loaded again.
 func TestSiteMetrics(t *testing.T) {
 	t.Parallel()
-	g := startSite(t, "\tdgate_js hi.js\n", map[string]string{"hi.js": `export const requestHandler = (ctx) => ctx.response().send("hi")`})
+	g := startSite(t, "\tdgate_js hi.js\n", map[string]string{
+		"hi.js": `export const requestHandler = (ctx) => ctx.response().send("hi")`,
+	})
 	counted := func(n int) string {
-		return fmt.Sprintf(`dgate_hook_duration_seconds_count{hook="requestHandler",module="hi.js",namespace="default"} %d`, n)
+		return fmt.Sprintf(
+			`dgate_hook_duration_seconds_count{hook="requestHandler",module="hi.js",namespace="default"} %d`, n,
+		)
 	}
 	g.do(harness.Request{URL: "/"})
 	g.shows(t, "/dgate/metrics", counted(1))
-	if err := g.Write(strings.Replace(siteOptions, "grace_period 5s", "grace_period 6s", 1) + "\tdgate_js hi.js\n}\n"); err != nil {
+	if err := g.Write(
+		strings.Replace(siteOptions, "grace_period 5s", "grace_period 6s", 1) + "\tdgate_js hi.js\n}\n",
+	); err != nil {
 		t.Fatal(err)
 	}
 	if err := g.Reload(); err != nil {

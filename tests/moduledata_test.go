@@ -91,7 +91,9 @@ func (n tenant) store(kind, name string, f fields) {
 // ask sends a request to the tenant.
 func (n tenant) ask(method, url, body, key string) *harness.Answer {
 	n.t.Helper()
-	return n.do(harness.Request{Method: method, URL: n.path + url, Header: http.Header{"X-Key": {key}}, Body: strings.NewReader(body)})
+	return n.do(harness.Request{
+		Method: method, URL: n.path + url, Header: http.Header{"X-Key": {key}}, Body: strings.NewReader(body),
+	})
 }
 
 // expect asks and compares status and body.
@@ -114,11 +116,14 @@ func TestModuleData(t *testing.T) {
 	ours, theirs := tenant{g, "default", ""}, tenant{g, "other", "/other"}
 	for _, n := range []tenant{ours, theirs} {
 		n.store("collection", "links", fields{"schema": fields{
-			"type": "object", "required": []string{"url"}, "properties": fields{"url": fields{"type": "string", "pattern": "^https?://"}},
+			"type": "object", "required": []string{"url"},
+			"properties": fields{"url": fields{"type": "string", "pattern": "^https?://"}},
 		}})
 		n.store("secret", "key", fields{"data": "key of " + n.namespace})
 		n.store("module", "shortener", fields{"payload": []byte(shortener)})
-		n.store("route", "shortener", fields{"paths": []string{"/s/*"}, "methods": []string{"*"}, "modules": []string{"shortener"}})
+		n.store("route", "shortener", fields{
+			"paths": []string{"/s/*"}, "methods": []string{"*"}, "modules": []string{"shortener"},
+		})
 	}
 	const (
 		link   = `{"url":"http://example.com/a"}`
@@ -130,7 +135,8 @@ func TestModuleData(t *testing.T) {
 	ours.expect(exists, "PUT", "/s/a", link, key)
 	theirs.expect(`401`, "PUT", "/s/a", link, key) // the secret has the same name and another value
 	theirs.expect(`404`, "GET", "/s/a", "", "")
-	if answer := ours.ask("PUT", "/s/b", `{"url":"ftp://example.com"}`, key); answer.Status != 400 || !strings.Contains(answer.Body, `"validation_failed","data.url `) {
+	if answer := ours.ask("PUT", "/s/b", `{"url":"ftp://example.com"}`, key); answer.Status != 400 ||
+		!strings.Contains(answer.Body, `"validation_failed","data.url `) {
 		t.Errorf("against the schema: %s", answer)
 	}
 

@@ -80,11 +80,15 @@ func (c *conn) get(t testing.TB, method, target string) string {
 
 func startTargets(t *testing.T) *gateway {
 	t.Helper()
-	up := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.RequestURI) }))
+	up := httptest.NewServer(
+		http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.RequestURI) }),
+	)
 	t.Cleanup(up.Close)
 	c := harness.New(t, targets)
 	c.Setenv("UP", up.URL)
-	writeFile(t, c, "touch.js", `export const requestModifier = (ctx) => { ctx.request().headers.set("X-Touched", "1") }`)
+	writeFile(
+		t, c, "touch.js", `export const requestModifier = (ctx) => { ctx.request().headers.set("X-Touched", "1") }`,
+	)
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -157,11 +161,17 @@ func TestDotsInTargets(t *testing.T) {
 	t.Parallel()
 	g := startTargets(t)
 	g.module("show", `export const requestHandler = (ctx) => ctx.response().send(ctx.request().path)`)
-	g.put("route", "show", fields{"paths": []string{"/show/*"}, "methods": []string{"GET"}, "modules": []string{"show"}})
+	g.put("route", "show", fields{
+		"paths": []string{"/show/*"}, "methods": []string{"GET"}, "modules": []string{"show"},
+	})
 	g.module("name", `export const requestModifier = (ctx) => { ctx.request().path = "/v2/" + ctx.pathParam("name") }`)
-	g.put("route", "name", fields{"paths": []string{"/name/{name}"}, "methods": []string{"GET"}, "modules": []string{"name"}, "service": "up"})
+	g.put("route", "name", fields{
+		"paths": []string{"/name/{name}"}, "methods": []string{"GET"}, "modules": []string{"name"}, "service": "up",
+	})
 	g.module("up", `export const requestModifier = (ctx) => { ctx.request().path = "/v2/" + ctx.query().get("name") }`)
-	g.put("route", "up", fields{"paths": []string{"/up"}, "methods": []string{"GET"}, "modules": []string{"up"}, "service": "up"})
+	g.put("route", "up", fields{
+		"paths": []string{"/up"}, "methods": []string{"GET"}, "modules": []string{"up"}, "service": "up",
+	})
 	c := dial(t, g.Site)
 	for target, want := range map[string]string{
 		"/show/public/../secret": "/show/secret",

@@ -47,12 +47,16 @@ func (w productionWork) onlyDGate() bool { return w.tokens > 0 || w.modified != 
 func productionList(size int, owner string) string {
 	items := make([]string, size/250)
 	for i := range items {
-		items[i] = fmt.Sprintf(`{"id":%d,"price":19.5,"tags":["new","sale"],"description":%q}`, 1000+i, strings.Repeat("lorem ", 31))
+		items[i] = fmt.Sprintf(
+			`{"id":%d,"price":19.5,"tags":["new","sale"],"description":%q}`, 1000+i, strings.Repeat("lorem ", 31),
+		)
 	}
 	return fmt.Sprintf(`{"owner":%q,"items":[%s]}`, owner, strings.Join(items, ","))
 }
 
-var productionResponses = map[string]string{"1": productionList(1000, ""), "10": productionList(10_000, ""), "50": productionList(50_000, "")}
+var productionResponses = map[string]string{
+	"1": productionList(1000, ""), "10": productionList(10_000, ""), "50": productionList(50_000, ""),
+}
 
 // BenchmarkProduction prints the CPU time per request of DGate, Caddy's reverse_proxy, Traefik and nginx for work as in
 // production. Each iteration is a round in which the servers take turns, and every response is checked:
@@ -90,7 +94,10 @@ func BenchmarkProduction(b *testing.B) {
 	for _, s := range servers {
 		header, rule = header+" "+s.name+" |", rule+" --- |"
 	}
-	fmt.Printf("\nCPU time per request in µs, medians of %d rounds. In parentheses: without policies and scripts.\n\n%s\n%s\n", b.N, header, rule)
+	fmt.Printf(
+		"\nCPU time per request in µs, medians of %d rounds. In parentheses: without policies and scripts.\n\n%s\n%s\n",
+		b.N, header, rule,
+	)
 	for w, work := range works {
 		fmt.Printf("| %s |", work.name)
 		for s, server := range servers {
@@ -132,8 +139,13 @@ func newProductionLoad(b *testing.B, key *rsa.PrivateKey) *productionLoad {
 		l.upstreams[i] = up.Listener.Addr().String()
 	}
 	for i := range l.tokens {
-		claims := fmt.Appendf(nil, `{"iss":"https://id.example","aud":"shop","sub":"user-%d","scope":"openid profile orders","iat":%d,"exp":%d}`,
-			i, time.Now().Unix(), time.Now().Add(24*time.Hour).Unix())
+		claims := fmt.Appendf(
+			nil,
+			`{"iss":"https://id.example","aud":"shop","sub":"user-%d","scope":"openid profile orders","iat":%d,"exp":%d}`,
+			i,
+			time.Now().Unix(),
+			time.Now().Add(24*time.Hour).Unix(),
+		)
 		var err error
 		if l.tokens[i], err = jwt.Sign(claims, key, jose.RS256); err != nil {
 			b.Fatal(err)
@@ -144,7 +156,9 @@ func newProductionLoad(b *testing.B, key *rsa.PrivateKey) *productionLoad {
 
 // measure returns the CPU time in µs that a server takes for each request of a work.
 func (l *productionLoad) measure(b *testing.B, s productionServer, work productionWork) float64 {
-	transport := &http.Transport{MaxIdleConnsPerHost: productionClients, Protocols: new(http.Protocols), TLSClientConfig: s.trust.Clone()}
+	transport := &http.Transport{
+		MaxIdleConnsPerHost: productionClients, Protocols: new(http.Protocols), TLSClientConfig: s.trust.Clone(),
+	}
 	transport.Protocols.SetHTTP1(!work.http2)
 	transport.Protocols.SetHTTP2(work.http2)
 	defer transport.CloseIdleConnections()
@@ -186,7 +200,9 @@ func (l *productionLoad) measure(b *testing.B, s productionServer, work producti
 }
 
 // send sends the nth request of a work, and checks the response.
-func (l *productionLoad) send(rt http.RoundTripper, s productionServer, work productionWork, n int, upload []byte, body *bytes.Buffer) error {
+func (l *productionLoad) send(
+	rt http.RoundTripper, s productionServer, work productionWork, n int, upload []byte, body *bytes.Buffer,
+) error {
 	method, url := http.MethodGet, "http://"+s.plain
 	if len(upload) > 0 {
 		method = http.MethodPost
@@ -201,8 +217,10 @@ func (l *productionLoad) send(rt http.RoundTripper, s productionServer, work pro
 		return err
 	}
 	req.Header = http.Header{
-		"Accept": {"application/json, text/plain, */*"}, "Accept-Encoding": {"gzip, deflate, br"}, "Accept-Language": {"en-GB,en;q=0.9"},
-		"Cookie": {"theme=dark; consent=all"}, "Origin": {productionOrigin}, "Referer": {productionOrigin + "/cart"},
+		"Accept": {"application/json, text/plain, */*"}, "Accept-Encoding": {"gzip, deflate, br"},
+		"Accept-Language": {"en-GB,en;q=0.9"},
+		"Cookie":          {"theme=dark; consent=all"}, "Origin": {productionOrigin},
+		"Referer":    {productionOrigin + "/cart"},
 		"User-Agent": {"Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0"},
 	}
 	want, received := productionResponses[work.path[strings.LastIndex(work.path, "/")+1:]], fmt.Sprint(len(upload))
@@ -224,7 +242,8 @@ func (l *productionLoad) send(rt http.RoundTripper, s productionServer, work pro
 	if _, err := body.ReadFrom(res.Body); err != nil {
 		return err
 	}
-	if res.StatusCode != http.StatusOK || string(body.Bytes()) != want || res.Header.Get("X-Received") != received || //nolint:staticcheck // String would copy
+	//nolint:staticcheck // String would copy
+	if res.StatusCode != http.StatusOK || string(body.Bytes()) != want || res.Header.Get("X-Received") != received ||
 		s.dgate && work.tokens > 0 && res.Header.Get("Access-Control-Allow-Origin") != productionOrigin {
 		return fmt.Errorf("wrong response: %s %v %.100s", res.Status, res.Header, body)
 	}

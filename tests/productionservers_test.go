@@ -176,11 +176,21 @@ func startProductionServers(b *testing.B, upstreams [2]string, tokenKey *rsa.Pub
 		files         map[string]string
 	}{
 		{"DGate", "caddy run", map[string]string{
-			"Caddyfile":      fmt.Sprintf(productionCaddyfile, "dgate {\n\t\tstorage memory\n\t\tresources resources.yaml\n\t}", "dgate"),
+			"Caddyfile": fmt.Sprintf(
+				productionCaddyfile, "dgate {\n\t\tstorage memory\n\t\tresources resources.yaml\n\t}", "dgate",
+			),
 			"resources.yaml": productionResources, "owner.ts": productionHook,
 		}},
-		{"Caddy", "caddy run", map[string]string{"Caddyfile": fmt.Sprintf(productionCaddyfile, "", productionReverseProxy)}},
-		{"Traefik", "traefik --configFile=traefik.yaml", map[string]string{"traefik.yaml": productionTraefik, "routes.yaml": productionTraefikRoutes}},
+		{
+			"Caddy",
+			"caddy run",
+			map[string]string{"Caddyfile": fmt.Sprintf(productionCaddyfile, "", productionReverseProxy)},
+		},
+		{
+			"Traefik",
+			"traefik --configFile=traefik.yaml",
+			map[string]string{"traefik.yaml": productionTraefik, "routes.yaml": productionTraefikRoutes},
+		},
 		{"nginx", "nginx -p . -e stderr -c nginx.conf", map[string]string{"nginx.conf": productionNginx}},
 	} {
 		args := strings.Fields(program.command)
@@ -189,10 +199,14 @@ func startProductionServers(b *testing.B, upstreams [2]string, tokenKey *rsa.Pub
 			continue
 		}
 		s := productionServer{
-			name: program.name, dgate: program.name == "DGate", plain: ports.Free(b), logged: ports.Free(b), secure: ports.Free(b),
-			trust: certified.Client().Transport.(*http.Transport).TLSClientConfig,
+			name: program.name, dgate: program.name == "DGate", plain: ports.Free(b), logged: ports.Free(b),
+			secure: ports.Free(b),
+			trust:  certified.Client().Transport.(*http.Transport).TLSClientConfig,
 		}
-		fill := strings.NewReplacer("$PLAIN", s.plain, "$LOGGED", s.logged, "$SECURE", s.secure, "$UP0", upstreams[0], "$UP1", upstreams[1], "$JWTKEY", jwtKey)
+		fill := strings.NewReplacer(
+			"$PLAIN", s.plain, "$LOGGED", s.logged, "$SECURE", s.secure, "$UP0", upstreams[0], "$UP1", upstreams[1],
+			"$JWTKEY", jwtKey,
+		)
 		dir := b.TempDir()
 		program.files["cert.pem"], program.files["key.pem"] = cert, key
 		for name, text := range program.files {

@@ -27,15 +27,34 @@ func TestProxyObject(t *testing.T) {
 	}
 	t.Run("headers", func(t *testing.T) {
 		serve("headers", fields{"proxy": fields{"headers": fields{
-			"request":  fields{"set": fields{"Host": []string{"inner.example"}, "X-Set": []string{"1"}}, "add": fields{"X-Add": []string{"2"}}, "delete": []string{"X-Gone*"}},
-			"response": fields{"set": fields{"X-Answer": []string{"3"}}, "delete": []string{"X-Secret"}, "replace": fields{"X-Old": []fields{{"search": "a", "replace": "b"}}}},
+			"request": fields{
+				"set":    fields{"Host": []string{"inner.example"}, "X-Set": []string{"1"}},
+				"add":    fields{"X-Add": []string{"2"}},
+				"delete": []string{"X-Gone*"},
+			},
+			"response": fields{
+				"set":     fields{"X-Answer": []string{"3"}},
+				"delete":  []string{"X-Secret"},
+				"replace": fields{"X-Old": []fields{{"search": "a", "replace": "b"}}},
+			},
 		}}}, up.URL)
-		answer := g.do(harness.Request{URL: "/headers?header=X-Secret:x&header=X-Old:aa", Header: http.Header{"X-Gone-1": {"x"}, "X-Add": {"1"}}})
+		answer := g.do(harness.Request{
+			URL: "/headers?header=X-Secret:x&header=X-Old:aa", Header: http.Header{"X-Gone-1": {"x"}, "X-Add": {"1"}},
+		})
 		var e harness.Echo
 		if err := json.Unmarshal([]byte(answer.Body), &e); err != nil {
 			t.Fatal(err, answer)
 		}
-		got := []string{e.Host, e.Headers["X-Set"], e.Headers["X-Add"], e.Headers["X-Gone-1"], answer.Header.Get("X-Answer"), answer.Header.Get("X-Secret"), answer.Header.Get("X-Old"), e.Headers["X-Dgate-Service"]}
+		got := []string{
+			e.Host,
+			e.Headers["X-Set"],
+			e.Headers["X-Add"],
+			e.Headers["X-Gone-1"],
+			answer.Header.Get("X-Answer"),
+			answer.Header.Get("X-Secret"),
+			answer.Header.Get("X-Old"),
+			e.Headers["X-Dgate-Service"],
+		}
 		if diff := cmp.Diff([]string{"inner.example", "1", "1, 2", "", "3", "", "bb", "headers"}, got); diff != "" {
 			t.Error(diff)
 		}
@@ -47,8 +66,23 @@ func TestProxyObject(t *testing.T) {
 		}
 	})
 	t.Run("TLS", func(t *testing.T) {
-		serve("untrusted", fields{"connectTimeout": "1m", "proxy": fields{"transport": fields{"protocol": "http"}}}, tls.URL)
-		serve("trusting", fields{"connectTimeout": "1m", "proxy": fields{"transport": fields{"protocol": "http", "tls": fields{"insecure_skip_verify": true}, "versions": []string{"1.1"}}}}, tls.URL)
+		serve(
+			"untrusted",
+			fields{"connectTimeout": "1m", "proxy": fields{"transport": fields{"protocol": "http"}}},
+			tls.URL,
+		)
+		serve(
+			"trusting",
+			fields{
+				"connectTimeout": "1m",
+				"proxy": fields{
+					"transport": fields{
+						"protocol": "http", "tls": fields{"insecure_skip_verify": true}, "versions": []string{"1.1"},
+					},
+				},
+			},
+			tls.URL,
+		)
 		if answer := g.do(harness.Request{URL: "/untrusted"}); answer.Status != http.StatusBadGateway {
 			t.Error(answer)
 		}
@@ -57,12 +91,18 @@ func TestProxyObject(t *testing.T) {
 		}
 	})
 	t.Run("timeouts win over the fields", func(t *testing.T) {
-		slow := fields{"requestTimeout": "1ms", "retries": 0, "proxy": fields{"transport": fields{"protocol": "http", "response_header_timeout": "30s"}}}
+		slow := fields{
+			"requestTimeout": "1ms",
+			"retries":        0,
+			"proxy":          fields{"transport": fields{"protocol": "http", "response_header_timeout": "30s"}},
+		}
 		serve("patient", slow, up.URL)
 		if answer := g.do(harness.Request{URL: "/patient?delay=50ms&body=late"}); answer.Body != "late" {
 			t.Error(answer)
 		}
-		slow["requestTimeout"], slow["proxy"] = "30s", fields{"transport": fields{"protocol": "http", "response_header_timeout": "10ms"}}
+		slow["requestTimeout"], slow["proxy"] = "30s", fields{
+			"transport": fields{"protocol": "http", "response_header_timeout": "10ms"},
+		}
 		serve("hasty", slow, up.URL)
 		if answer := g.do(harness.Request{URL: "/hasty?delay=30s"}); answer.Status != http.StatusGatewayTimeout {
 			t.Error(answer)
@@ -74,7 +114,11 @@ func TestProxyObject(t *testing.T) {
 	})
 	t.Run("retries win over the field", func(t *testing.T) {
 		first := fields{"policy": "first"}
-		serve("never", fields{"retries": 3, "proxy": fields{"load_balancing": fields{"selection_policy": first, "retries": 0}}}, dead.URL, up.URL)
+		serve(
+			"never",
+			fields{"retries": 3, "proxy": fields{"load_balancing": fields{"selection_policy": first, "retries": 0}}},
+			dead.URL, up.URL,
+		)
 		serve("fields", fields{"proxy": fields{"load_balancing": fields{"selection_policy": first}}}, dead.URL, up.URL)
 		serve("caddy", fields{"retries": 0, "proxy": fields{
 			"load_balancing": fields{"selection_policy": first, "try_duration": "20s", "try_interval": "5ms"},
@@ -90,7 +134,11 @@ func TestProxyObject(t *testing.T) {
 		}
 	})
 	t.Run("without keep-alive", func(t *testing.T) {
-		serve("closing", fields{"proxy": fields{"transport": fields{"protocol": "http", "keep_alive": fields{"enabled": false}}}}, up.URL)
+		serve(
+			"closing",
+			fields{"proxy": fields{"transport": fields{"protocol": "http", "keep_alive": fields{"enabled": false}}}},
+			up.URL,
+		)
 		if e := g.echo(harness.Request{URL: "/closing"}); e.Headers["Connection"] != "close" {
 			t.Errorf("%+v", e.Headers)
 		}
@@ -139,12 +187,16 @@ func TestProxyObject(t *testing.T) {
 		}
 	})
 	t.Run("no pause when no upstream is left", func(t *testing.T) {
-		failing, refusing := harness.NewUpstream(t, "failing", harness.HTTP), harness.NewUpstream(t, "refusing", harness.Dead)
+		failing, refusing := harness.NewUpstream(t, "failing", harness.HTTP), harness.NewUpstream(
+			t, "refusing", harness.Dead,
+		)
 		serve("paused", fields{"retryTimeout": "1h", "proxy": fields{
 			"load_balancing": fields{"selection_policy": fields{"policy": "first"}},
 			"health_checks":  fields{"passive": fields{"fail_duration": "1h", "unhealthy_status": []int{500}}},
 		}}, failing.URL, refusing.URL)
-		for _, status := range []int{http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable} {
+		for _, status := range []int{
+			http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable,
+		} {
 			if answer := g.do(harness.Request{URL: "/paused?status=500"}); answer.Status != status {
 				t.Errorf("want %d, got %s", status, answer)
 			}
@@ -157,14 +209,20 @@ func TestProxyObject(t *testing.T) {
 		}{
 			"an unknown member": {`{"load_balancing":{"polisy":{}}}`, `"field":"proxy.load_balancing.polisy"`},
 			"a policy that cannot be": {
-				`{"load_balancing":{"selection_policy":{"policy":"header"}}}`, `"field":"proxy","problem":"is invalid: `,
+				`{"load_balancing":{"selection_policy":{"policy":"header"}}}`,
+				`"field":"proxy","problem":"is invalid: `,
 			},
-			"a curve that is none": {`{"transport":{"protocol":"http","tls":{"curves":["round"]}}}`, `"field":"proxy.transport","problem":"is invalid: `},
+			"a curve that is none": {
+				`{"transport":{"protocol":"http","tls":{"curves":["round"]}}}`,
+				`"field":"proxy.transport","problem":"is invalid: `,
+			},
 			"a certificate that is none": {
-				`{"transport":{"protocol":"http","tls":{"ca":{"provider":"inline","trusted_ca_certs":["x"]}}}}`, `"field":"proxy.transport","problem":"is invalid: `,
+				`{"transport":{"protocol":"http","tls":{"ca":{"provider":"inline","trusted_ca_certs":["x"]}}}}`,
+				`"field":"proxy.transport","problem":"is invalid: `,
 			},
 			"two ways to search": {
-				`{"headers":{"request":{"replace":{"A":[{"search":"a","search_regexp":"b"}]}}}}`, `"field":"proxy.headers","problem":"is invalid: `,
+				`{"headers":{"request":{"replace":{"A":[{"search":"a","search_regexp":"b"}]}}}}`,
+				`"field":"proxy.headers","problem":"is invalid: `,
 			},
 		}
 		for name, tt := range tests {
@@ -231,8 +289,12 @@ func TestProxyChanges(t *testing.T) {
 		}
 	}
 	awaitGoroutines(g, "(*checker).run", 1)
-	g.route("slow", "up", "export const requestModifier = () => new Promise((resolve) => setTimeout(resolve, 1000))", nil)
-	slow := takeOff(g, "a request whose upstream is not chosen yet", func(ctx context.Context, begun func(), _ <-chan struct{}) error {
+	g.route(
+		"slow", "up", "export const requestModifier = () => new Promise((resolve) => setTimeout(resolve, 1000))", nil,
+	)
+	slow := takeOff(g, "a request whose upstream is not chosen yet", func(
+		ctx context.Context, begun func(), _ <-chan struct{},
+	) error {
 		begun()
 		answer, err := harness.Do(ctx, harness.Request{URL: g.Site + "/slow"})
 		if err == nil && answer.Status != http.StatusOK {
@@ -262,7 +324,9 @@ func TestProxyChanges(t *testing.T) {
 	}
 	awaitGoroutines(g, "(*checker).run", 1) // the request from before the reload may still be ending
 	for _, path := range []string{"route/default/slow", "route/default/up", "service/default/up"} {
-		if answer := g.do(harness.Request{Method: http.MethodDelete, URL: g.Admin + "/dgate/api/v1/" + path}); answer.Status != http.StatusNoContent {
+		if answer := g.do(harness.Request{
+			Method: http.MethodDelete, URL: g.Admin + "/dgate/api/v1/" + path,
+		}); answer.Status != http.StatusNoContent {
 			t.Fatal(answer)
 		}
 	}

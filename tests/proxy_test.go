@@ -158,7 +158,10 @@ func TestActiveHealth(t *testing.T) {
 	g := startGateway(t, caddyfile)
 	urlA, downA := switchable(t, "a")
 	urlB, downB := switchable(t, "b")
-	g.service("up", fields{"proxy": fields{"health_checks": fields{"active": fields{"uri": "/health", "interval": "100ms"}}}}, urlA, urlB)
+	g.service(
+		"up", fields{"proxy": fields{"health_checks": fields{"active": fields{"uri": "/health", "interval": "100ms"}}}},
+		urlA, urlB,
+	)
 	g.route("up", "up", "", nil)
 
 	// settled waits until n requests in a row are answered as wanted.
@@ -200,7 +203,8 @@ func TestActiveHealth(t *testing.T) {
 	settled(map[string]bool{"200a": true, "200b": true})
 	downA.Store(true)
 	settled(map[string]bool{"200b": true})
-	if h := health("up"); h.Upstreams[0].URL != urlA || h.Upstreams[0].Healthy || !h.Upstreams[1].Healthy || h.Checks[0] != "active" {
+	if h := health("up"); h.Upstreams[0].URL != urlA || h.Upstreams[0].Healthy || !h.Upstreams[1].Healthy ||
+		h.Checks[0] != "active" {
 		t.Errorf("%+v", h)
 	}
 	downB.Store(true)
@@ -250,7 +254,8 @@ func TestPassiveHealth(t *testing.T) {
 		t.Errorf("a failing upstream is still used")
 	}
 	before := a.Requests()
-	if answer := g.do(harness.Request{URL: "/chosen"}); answer.Status != http.StatusServiceUnavailable || a.Requests() != before {
+	if answer := g.do(harness.Request{URL: "/chosen"}); answer.Status != http.StatusServiceUnavailable ||
+		a.Requests() != before {
 		t.Errorf("a script has chosen a failing upstream: %s", answer)
 	}
 	if answer := g.do(harness.Request{URL: "/up?status=503"}); answer.Status != http.StatusServiceUnavailable {
@@ -291,7 +296,9 @@ func TestHealthMetric(t *testing.T) {
 		}
 		await(dead, true)
 	}
-	if got := g.do(harness.Request{Method: http.MethodDelete, URL: g.Admin + "/dgate/api/v1/service/default/checked"}); got.Status >= 300 {
+	if got := g.do(harness.Request{
+		Method: http.MethodDelete, URL: g.Admin + "/dgate/api/v1/service/default/checked",
+	}); got.Status >= 300 {
 		t.Fatal(got)
 	}
 	if !has(up) {

@@ -35,7 +35,9 @@ func (g *gateway) on(paths string, f fields) {
 	g.t.Helper()
 	all := fields{"paths": strings.Fields(paths), "service": "up"}
 	maps.Copy(all, f)
-	name := strings.Join(strings.FieldsFunc(strings.Fields(paths)[0], func(r rune) bool { return !unicode.IsLetter(r) }), "-")
+	name := strings.Join(
+		strings.FieldsFunc(strings.Fields(paths)[0], func(r rune) bool { return !unicode.IsLetter(r) }), "-",
+	)
 	g.put("route", cmp.Or(name, "all"), all)
 }
 
@@ -78,7 +80,9 @@ func TestHostsAreCanonical(t *testing.T) {
 	if err := os.WriteFile(module, []byte("export const responseModifier = () => {}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	g := startWithKey(t, strings.Replace(caddyfile, "\tdgate\n", "\troute {\n\t\tdgate_js * "+module+"\n\t\tdgate\n\t}\n", 1))
+	g := startWithKey(t, strings.Replace(
+		caddyfile, "\tdgate\n", "\troute {\n\t\tdgate_js * "+module+"\n\t\tdgate\n\t}\n", 1,
+	))
 	g.on("/matcher", keyAuthWhen("host('admin.example.com')"))
 	g.on("/placeholder", keyAuthWhen("{host} == 'admin.example.com'"))
 	g.on("/label", keyAuthWhen("{labels.2} == 'admin'"))
@@ -86,7 +90,8 @@ func TestHostsAreCanonical(t *testing.T) {
 		for host, want := range map[string]int{
 			"www.example.com.": 200, "my_app": 200, "[::1]:80": 200, "127.0.0.1:": 200,
 			"admin.example.com": 401, "admin.example.com.": 401, "ADMIN.example.com.:80": 401,
-			"admin.example.com:80:80": 400, "admin.example.com..": 400, "admin.example.com:x": 400, "admin.example.com,a": 400, "%61dmin.example.com": 400,
+			"admin.example.com:80:80": 400, "admin.example.com..": 400, "admin.example.com:x": 400,
+			"admin.example.com,a": 400, "%61dmin.example.com": 400,
 		} {
 			if got := g.send("GET " + path + " Host=" + host).Status; got != want {
 				t.Errorf("%s%s: got %d, want %d", host, path, got, want)
@@ -94,7 +99,9 @@ func TestHostsAreCanonical(t *testing.T) {
 		}
 	}
 	g.on("/echo", fields{"preserveHost": true})
-	if got := g.echo(harness.Request{URL: g.Site + "/echo", Header: http.Header{"Host": {"WWW.example.com.:81"}}}).Host; got != "www.example.com:81" {
+	if got := g.echo(harness.Request{
+		URL: g.Site + "/echo", Header: http.Header{"Host": {"WWW.example.com.:81"}},
+	}).Host; got != "www.example.com:81" {
 		t.Errorf("the upstream got the host %s", got)
 	}
 }
@@ -222,7 +229,9 @@ func TestOtherReadingsUseTheirCounters(t *testing.T) {
 
 func TestGuardedPathsDoNotFallThrough(t *testing.T) {
 	t.Parallel()
-	g := startWithKey(t, strings.Replace(caddyfile, "\tdgate\n", "\troute {\n\t\tdgate {\n\t\t\tfallthrough\n\t\t}\n\t\treverse_proxy {$UP}\n\t}\n", 1))
+	g := startWithKey(t, strings.Replace(
+		caddyfile, "\tdgate\n", "\troute {\n\t\tdgate {\n\t\t\tfallthrough\n\t\t}\n\t\treverse_proxy {$UP}\n\t}\n", 1,
+	))
 	g.expect("200 GET /a/..%2Fb")
 	g.setNamespace(`"strictPaths": true`)
 	g.on("/admin/*", fields{"methods": []string{"GET"}, "use": []any{with("key-auth", fields{})}})
@@ -255,15 +264,32 @@ func TestCacheKeepsTenantsApart(t *testing.T) {
 		code   string
 		stores bool
 	}{
-		"redirect": {route: fields{"when": byHeader, "use": []any{cache, with("caddy", "redir https://{re.t.1}.example.com/ 301")}}},
-		"step":     {route: use(fields{"caddy": "header X-Seen 1", "when": byHeader}, cache, rewrite)},
-		"chooses":  {code: `export const fetchUpstream = (ctx) => "` + up + `/" + ctx.request().headers.get("X-Tenant")`},
-		"modifies": {code: `export const responseModifier = (ctx) => ctx.upstream().writeBody(ctx.request().headers.get("X-Tenant"))`},
+		"redirect": {
+			route: fields{
+				"when": byHeader, "use": []any{cache, with("caddy", "redir https://{re.t.1}.example.com/ 301")},
+			},
+		},
+		"step": {route: use(fields{"caddy": "header X-Seen 1", "when": byHeader}, cache, rewrite)},
+		"chooses": {
+			code: `export const fetchUpstream = (ctx) => "` + up + `/" + ctx.request().headers.get("X-Tenant")`,
+		},
+		"modifies": {
+			code: `export const responseModifier = (ctx) => ctx.upstream().writeBody(ctx.request().headers.get("X-Tenant"))`,
+		},
 
-		"path":     {stores: true, route: fields{"when": "path_regexp('t', '^/([a-z]{4})')", "use": []any{cache, rewrite}}},
-		"byurl":    {stores: true, code: `export const fetchUpstream = (ctx) => "` + up + `" + ctx.request().path`},
-		"appends":  {stores: true, code: `export const responseModifier = (ctx) => ctx.upstream().headers.set("X-Path", ctx.request().path)`},
-		"responds": {stores: true, route: fields{"service": "", "use": []any{cache}}, code: `export const requestHandler = (ctx) => ctx.send(ctx.request().headers.get("X-Tenant"))`},
+		"path": {
+			stores: true, route: fields{"when": "path_regexp('t', '^/([a-z]{4})')", "use": []any{cache, rewrite}},
+		},
+		"byurl": {stores: true, code: `export const fetchUpstream = (ctx) => "` + up + `" + ctx.request().path`},
+		"appends": {
+			stores: true,
+			code:   `export const responseModifier = (ctx) => ctx.upstream().headers.set("X-Path", ctx.request().path)`,
+		},
+		"responds": {
+			stores: true,
+			route:  fields{"service": "", "use": []any{cache}},
+			code:   `export const requestHandler = (ctx) => ctx.send(ctx.request().headers.get("X-Tenant"))`,
+		},
 	} {
 		if tt.route == nil {
 			tt.route = use(cache)
@@ -272,7 +298,9 @@ func TestCacheKeepsTenantsApart(t *testing.T) {
 		if first := g.send("GET /" + name + " X-Tenant=acme"); !strings.Contains(first.String(), "acme") {
 			t.Errorf("%s: the response does not show its tenant:\n%s", name, first)
 		}
-		if second := g.send("GET /" + name + " X-Tenant=globex"); strings.Contains(second.String(), "acme") != tt.stores {
+		if second := g.send(
+			"GET /" + name + " X-Tenant=globex",
+		); strings.Contains(second.String(), "acme") != tt.stores {
 			t.Errorf("%s: want stored: %t\n%s", name, tt.stores, second)
 		}
 	}
@@ -294,12 +322,15 @@ func TestListsInConditions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	token, err := jwt.Signed(signer).Claims(map[string]any{"exp": 4102444800, "orgs": []string{"acme eu", "beta"}, "org": "acme eu", "scope": "read write"}).Serialize()
+	token, err := jwt.Signed(signer).Claims(map[string]any{
+		"exp": 4102444800, "orgs": []string{"acme eu", "beta"}, "org": "acme eu", "scope": "read write",
+	}).Serialize()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for target, want := range map[string]int{
-		"/orgs?x=beta": 200, "/orgs?x=acme+eu": 200, "/orgs?x=acme": 403, "/orgs": 403, "/org?x=acme+eu": 200, "/org?x=acme": 403,
+		"/orgs?x=beta": 200, "/orgs?x=acme+eu": 200, "/orgs?x=acme": 403, "/orgs": 403, "/org?x=acme+eu": 200,
+		"/org?x=acme":    403,
 		"/scope?x=write": 200, "/scope?x=wri": 403, "/missing": 403, "/tags?x=beta": 200, "/tags?x=us": 403,
 	} {
 		header := http.Header{"Authorization": {"Bearer " + token}}

@@ -114,10 +114,15 @@ var fieldEdits = map[string]fieldEdit{
 	"key-auth.tags":       {"", "a", withKey, seenByClient},
 	"key-auth.forward":    {"", "true", withKey, seenUpstream},
 
-	"llm.models":         {"", "{other: [{model: m}]}", withJSON, seenByClient},
-	"llm.stream_options": {"", "false", `POST /r/v1/chat/completions|Content-Type: application/json||{"model":"m","stream":true}`, seenUpstream},
-	"llm.allow_stored":   {"", "true", "GET /r/v1/responses/a", seenByClient},
-	"llm.max_body":       {"", "8", withJSON, seenByClient},
+	"llm.models": {"", "{other: [{model: m}]}", withJSON, seenByClient},
+	"llm.stream_options": {
+		"",
+		"false",
+		`POST /r/v1/chat/completions|Content-Type: application/json||{"model":"m","stream":true}`,
+		seenUpstream,
+	},
+	"llm.allow_stored": {"", "true", "GET /r/v1/responses/a", seenByClient},
+	"llm.max_body":     {"", "8", withJSON, seenByClient},
 
 	"mirror.to":          {"to: '$UP'", "'$ISSUER'", "", seenUpstream},
 	"mirror.service":     {"service: up", "twin", "", seenUpstream},
@@ -155,9 +160,14 @@ var fieldEdits = map[string]fieldEdit{
 	"validate.headers":       {"body: {}", "{required: [b]}", "", seenByClient},
 	"validate.cookies":       {"body: {}", "{required: [b]}", "", seenByClient},
 	"validate.path":          {"body: {}", "{properties: {id: {type: boolean}}}", "", seenByClient},
-	"validate.styles":        {"query: {properties: {q: {type: array, maxItems: 1}}}", "{query.q: {explode: false}}", "GET /r/1?q=1,2", seenByClient},
-	"validate.openapi":       {"body: {}", "true", "DELETE /r/1", seenByClient},
-	"validate.max_body":      {"body: {}", "8", withJSON, seenByClient},
+	"validate.styles": {
+		"query: {properties: {q: {type: array, maxItems: 1}}}",
+		"{query.q: {explode: false}}",
+		"GET /r/1?q=1,2",
+		seenByClient,
+	},
+	"validate.openapi":  {"body: {}", "true", "DELETE /r/1", seenByClient},
+	"validate.max_body": {"body: {}", "8", withJSON, seenByClient},
 }
 
 // companions are the steps that an option needs before its own.
@@ -206,7 +216,10 @@ func TestRehearsalSeesEveryField(t *testing.T) {
 	const key = "a-key-or-secret-of-32-bytes-or-more"
 	e, provider := startEditor(t), openid.New(t)
 	ca, _ := clientAuthority(t, "ca")
-	e.vars = append(e.vars, "$KEY", key, "$ISSUER", provider.URL, "$TOKEN", provider.Token(""), "$CA", strconv.Quote(string(pemOf(ca))))
+	e.vars = append(
+		e.vars, "$KEY", key, "$ISSUER", provider.URL, "$TOKEN", provider.Token(""), "$CA",
+		strconv.Quote(string(pemOf(ca))),
+	)
 	provider.Claims = map[string]any{"exp": time.Now().Add(-time.Hour).Unix()}
 	e.vars = append(e.vars, "$EXPIRED", provider.Token(""))
 	e.put("secret", "a", fields{"data": key})

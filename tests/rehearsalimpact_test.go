@@ -27,8 +27,9 @@ const (
 // edit is a change of the route r or of its service up. before and after are fields in YAML's flow style.
 type edit struct {
 	kind, before, after string
-	request             string // "METHOD /path", then "|Name: value" for headers and "||" before a body; default: GET /r/1?q=1
-	want                string // the result, or its beginning
+	// "METHOD /path", then "|Name: value" for headers and "||" before a body; default: GET /r/1?q=1
+	request string
+	want    string // the result, or its beginning
 }
 
 // editor rehearses edits. It replaces $NAME in them with vars.
@@ -55,7 +56,13 @@ func startEditor(t *testing.T) *editor {
 		}
 	}))
 	t.Cleanup(up.Close)
-	e := &editor{startGateway(t, withLimits("cpu 10s")), []string{"$UP", up.URL, "$PORT", up.URL[strings.LastIndexByte(up.URL, ':')+1:], "$ADDR", up.Listener.Addr().String()}, false}
+	e := &editor{
+		startGateway(t, withLimits("cpu 10s")),
+		[]string{
+			"$UP", up.URL, "$PORT", up.URL[strings.LastIndexByte(up.URL, ':')+1:], "$ADDR", up.Listener.Addr().String(),
+		},
+		false,
+	}
 	e.service("twin", nil, up.URL)
 	for name, code := range map[string]string{
 		"logs":    `console.log("done")`,
@@ -70,7 +77,11 @@ func startEditor(t *testing.T) *editor {
 
 // resources returns the service and the route, one of them with more fields.
 func (e *editor) resources(kind, text string) (all []operation) {
-	for _, base := range [][2]string{{"namespace", fmt.Sprint("name: default, denyByDefault: ", e.denies)}, {"service", "name: up, urls: ['$UP']"}, {"route", "name: r, paths: ['/r/{id}', '/r/*'], service: up"}} {
+	for _, base := range [][2]string{
+		{"namespace", fmt.Sprint("name: default, denyByDefault: ", e.denies)},
+		{"service", "name: up, urls: ['$UP']"},
+		{"route", "name: r, paths: ['/r/{id}', '/r/*'], service: up"},
+	} {
 		f := fields{}
 		for _, text := range []string{base[1], map[string]string{kind: text}[base[0]]} {
 			if err := yaml.Unmarshal([]byte("{"+strings.NewReplacer(e.vars...).Replace(text)+"}"), &f); err != nil {
@@ -84,7 +95,9 @@ func (e *editor) resources(kind, text string) (all []operation) {
 
 func (e *editor) apply(all []operation) {
 	data, _ := json.Marshal(fields{"operations": all})
-	if got := e.do(harness.Request{Method: http.MethodPost, URL: e.Admin + "/dgate/api/v1/apply", Body: strings.NewReader(string(data))}); got.Status != http.StatusOK {
+	if got := e.do(harness.Request{
+		Method: http.MethodPost, URL: e.Admin + "/dgate/api/v1/apply", Body: strings.NewReader(string(data)),
+	}); got.Status != http.StatusOK {
 		e.t.Fatal(got)
 	}
 }
@@ -104,8 +117,8 @@ func (e *editor) send(request string) *harness.Answer {
 	return e.do(req)
 }
 
-// rehearse checks the result for a request that is also sent once before the rehearsal. If nobody should see the edit, it
-// is then applied, and the client judges.
+// rehearse checks the result for a request that is also sent once before the rehearsal. If nobody should see the edit,
+// it is then applied, and the client judges.
 func (e *editor) rehearse(t *testing.T, change edit) {
 	e = &editor{&gateway{e.Caddy, t}, e.vars, e.denies}
 	e.apply(e.resources(change.kind, change.before))
@@ -123,7 +136,8 @@ func (e *editor) rehearse(t *testing.T, change edit) {
 	}
 	if change.want == seenByNobody {
 		e.apply(e.resources(change.kind, change.after))
-		if after := e.send(change.request); after.Status != before.Status || after.Body != before.Body || len(after.Header) != len(before.Header) {
+		if after := e.send(change.request); after.Status != before.Status || after.Body != before.Body ||
+			len(after.Header) != len(before.Header) {
 			t.Errorf("the client got %s\nand now gets %s", before, after)
 		}
 	}
@@ -148,31 +162,99 @@ func TestRehearsalImpact(t *testing.T) {
 		"a first response hook":    {"route", "", "modules: [logs]", browser, seenByNobody},
 		"a hook that reads a body": {"route", "", "modules: [reads]", browser, seenByNobody},
 		"a step on a stream":       {"route", "", "use: [module: logs]", "GET /r/events", seenByNobody},
-		"the order of URLs":        {"service", "urls: ['$UP/a', '$UP/b']", "urls: ['$UP/b', '$UP/a']", "", seenByNobody},
-		"the spelling of a URL":    {"service", "", "urls: ['ws://$ADDR/']", "", seenByNobody},
-		"the spelling of h2c":      {"service", "http2Only: true", "urls: ['h2c://$ADDR']", "", seenByNobody},
-		"an origin, with a 401":    {"namespace", cors("'https://a.test'"), cors("'https://a.test', 'https://b.test'"), browser, seenByNobody},
-		"an origin, with a 404":    {"namespace", cors("'https://a.test'"), cors("'https://a.test', 'https://b.test'"), "GET /no" + browser, seenByNobody},
+		"the order of URLs": {
+			"service", "urls: ['$UP/a', '$UP/b']", "urls: ['$UP/b', '$UP/a']", "", seenByNobody,
+		},
+		"the spelling of a URL": {"service", "", "urls: ['ws://$ADDR/']", "", seenByNobody},
+		"the spelling of h2c":   {"service", "http2Only: true", "urls: ['h2c://$ADDR']", "", seenByNobody},
+		"an origin, with a 401": {
+			"namespace", cors("'https://a.test'"), cors("'https://a.test', 'https://b.test'"), browser, seenByNobody,
+		},
+		"an origin, with a 404": {
+			"namespace",
+			cors("'https://a.test'"),
+			cors("'https://a.test', 'https://b.test'"),
+			"GET /no" + browser,
+			seenByNobody,
+		},
 
-		"h2c":                     {"service", "", "urls: ['h2c://$ADDR']", "", seenUpstream + differs + "connection setting HTTP2"},
-		"Accept-Encoding":         {"route", "", "use: [caddy: request_header Accept-Encoding gzip]", browser, seenUpstream + differs + "request header Accept-Encoding"},
-		"If-Match":                {"route", "", "modules: [reads], use: [caddy: request_header -If-Match]", `PUT /r/1|If-Match: "a"`, seenUpstream + differs + "request header If-Match"},
-		"the order of a failover": {"service", "urls: ['$UP/a', '$UP/b'], proxy: {load_balancing: {selection_policy: {policy: first}}}", "urls: ['$UP/b', '$UP/a'], proxy: {load_balancing: {selection_policy: {policy: first}}}", "", seenUpstream},
-		"a buffered upload":       {"route", "", "use: [validate: {body: {}}]", "POST /r/1|Transfer-Encoding: chunked|Content-Type: application/json||{}", seenUpstream + differs + "request buffering"},
+		"h2c": {
+			"service", "", "urls: ['h2c://$ADDR']", "", seenUpstream + differs + "connection setting HTTP2",
+		},
+		"Accept-Encoding": {
+			"route",
+			"",
+			"use: [caddy: request_header Accept-Encoding gzip]",
+			browser,
+			seenUpstream + differs + "request header Accept-Encoding",
+		},
+		"If-Match": {
+			"route",
+			"",
+			"modules: [reads], use: [caddy: request_header -If-Match]",
+			`PUT /r/1|If-Match: "a"`,
+			seenUpstream + differs + "request header If-Match",
+		},
+		"the order of a failover": {
+			"service",
+			"urls: ['$UP/a', '$UP/b'], proxy: {load_balancing: {selection_policy: {policy: first}}}",
+			"urls: ['$UP/b', '$UP/a'], proxy: {load_balancing: {selection_policy: {policy: first}}}",
+			"",
+			seenUpstream,
+		},
+		"a buffered upload": {
+			"route",
+			"",
+			"use: [validate: {body: {}}]",
+			"POST /r/1|Transfer-Encoding: chunked|Content-Type: application/json||{}",
+			seenUpstream + differs + "request buffering",
+		},
 
-		"a buffered stream":         {"route", "modules: [logs]", "modules: [reads]", "GET /r/events", seenByClient + differs + "response buffering"},
-		"both kinds of change":      {"route", "", "stripPath: true, modules: [marks]", "", seenByClient + differs + "response header X-Mark, request path"},
-		"a header and an upstream":  {"service", "", "urls: ['https://$ADDR'], use: [module: marks]", "", seenByClient},
-		"a header of the proxy":     {"service", "", "proxy: {headers: {response: {delete: [Date]}}}", "", seenByClient},
-		"Retry-After":               {"route", "", "use: [caddy: header Retry-After 5]", "", seenByClient + differs + "response header Retry-After"},
-		"read_timeout":              {"service", "", "proxy: {transport: {protocol: http, read_timeout: 1us}}", "", seenByClient},
-		"a limit on headers":        {"service", "", "proxy: {transport: {protocol: http, max_response_header_size: 10}}", "", seenByClient},
-		"an active health check":    {"service", "", "proxy: {health_checks: {active: {uri: /typo}}}", "", seenByClient},
-		"sticky sessions":           {"service", "", "proxy: {load_balancing: {selection_policy: {policy: cookie}}}", "", seenByClient},
-		"too short a timeout":       {"service", "", "requestTimeout: 1us", "", seenByClient + ": 200 → 504"},
-		"a lost origin, with a 404": {"namespace", cors("'https://a.test'"), cors("'https://b.test'"), "GET /no" + browser, seenByClient},
+		"a buffered stream": {
+			"route",
+			"modules: [logs]",
+			"modules: [reads]",
+			"GET /r/events",
+			seenByClient + differs + "response buffering",
+		},
+		"both kinds of change": {
+			"route",
+			"",
+			"stripPath: true, modules: [marks]",
+			"",
+			seenByClient + differs + "response header X-Mark, request path",
+		},
+		"a header and an upstream": {"service", "", "urls: ['https://$ADDR'], use: [module: marks]", "", seenByClient},
+		"a header of the proxy": {
+			"service", "", "proxy: {headers: {response: {delete: [Date]}}}", "", seenByClient,
+		},
+		"Retry-After": {
+			"route",
+			"",
+			"use: [caddy: header Retry-After 5]",
+			"",
+			seenByClient + differs + "response header Retry-After",
+		},
+		"read_timeout": {
+			"service", "", "proxy: {transport: {protocol: http, read_timeout: 1us}}", "", seenByClient,
+		},
+		"a limit on headers": {
+			"service", "", "proxy: {transport: {protocol: http, max_response_header_size: 10}}", "", seenByClient,
+		},
+		"an active health check": {
+			"service", "", "proxy: {health_checks: {active: {uri: /typo}}}", "", seenByClient,
+		},
+		"sticky sessions": {
+			"service", "", "proxy: {load_balancing: {selection_policy: {policy: cookie}}}", "", seenByClient,
+		},
+		"too short a timeout": {"service", "", "requestTimeout: 1us", "", seenByClient + ": 200 → 504"},
+		"a lost origin, with a 404": {
+			"namespace", cors("'https://a.test'"), cors("'https://b.test'"), "GET /no" + browser, seenByClient,
+		},
 
-		"a failed If-Match":      {"route", "", "use: [caddy: request_header -If-Match]", `PUT /r/1|If-Match: "old"`, notDecided},
+		"a failed If-Match": {
+			"route", "", "use: [caddy: request_header -If-Match]", `PUT /r/1|If-Match: "old"`, notDecided,
+		},
 		"a step on a large body": {"route", "", "use: [module: reads]", "GET /r/large", notDecided},
 	} {
 		t.Run(name, func(t *testing.T) { e.rehearse(t, change) })

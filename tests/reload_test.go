@@ -133,7 +133,9 @@ func newLoad(g *gateway) *load {
 // startLoad sends requests to the gateway and, as a control, to a site without it.
 func startLoad(g *gateway) *load {
 	l := newLoad(g)
-	kept, anew := &http.Client{Transport: new(http.Transport)}, &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	kept, anew := &http.Client{Transport: new(http.Transport)}, &http.Client{
+		Transport: &http.Transport{DisableKeepAlives: true},
+	}
 	for _, c := range []struct {
 		name   string
 		client *http.Client
@@ -151,7 +153,9 @@ func startLoad(g *gateway) *load {
 			all.Add(1)
 			return insist(&lost, func() error { return l.get(c.client, c.url) })
 		})
-		l.atEnd = append(l.atEnd, func() { g.t.Logf("%s: %d requests, %d connections lost", c.name, all.Load(), lost.Load()) })
+		l.atEnd = append(l.atEnd, func() {
+			g.t.Logf("%s: %d requests, %d connections lost", c.name, all.Load(), lost.Load())
+		})
 	}
 	l.atEnd = append(l.atEnd, kept.CloseIdleConnections)
 	return l

@@ -17,7 +17,12 @@ const scaleNamespaces, perNamespace = 1_000, 10
 // scaleRoute is the j-th route of a namespace. Its patterns are of all kinds by turns.
 func scaleRoute(j int, tag string) fields {
 	path := []string{"/v1/r%d", "/v1/r%d/{id}/x", "/v1/r%d/*"}[j%3]
-	return fields{"service": "s", "paths": []string{fmt.Sprintf(path, j)}, "methods": []string{"GET", "POST"}, "tags": []string{tag}}
+	return fields{
+		"service": "s",
+		"paths":   []string{fmt.Sprintf(path, j)},
+		"methods": []string{"GET", "POST"},
+		"tags":    []string{tag},
+	}
 }
 
 // BenchmarkScale is a Caddy with 10,000 routes, 1,000 services, 1,000 namespaces and 10,000 domains:
@@ -37,7 +42,10 @@ func BenchmarkScale(b *testing.B) {
 		for i := 0; b.Loop(); i++ {
 			data, err := json.Marshal(scaleRoute(i%perNamespace, fmt.Sprint("t", i)))
 			if err == nil {
-				err = harness.Put(fmt.Sprintf("%s/dgate/api/v1/route/n%d/r%d", g.Admin, i%scaleNamespaces, i%perNamespace), string(data))
+				err = harness.Put(
+					fmt.Sprintf("%s/dgate/api/v1/route/n%d/r%d", g.Admin, i%scaleNamespaces, i%perNamespace),
+					string(data),
+				)
 			}
 			if err != nil {
 				b.Fatal(err)
@@ -84,7 +92,9 @@ func (g *gateway) applyScale(upstream string) {
 			put("service", ns, "s", fields{"urls": []string{upstream}})
 			for j := range perNamespace {
 				put("route", ns, fmt.Sprint("r", j), scaleRoute(j, "t"))
-				put("domain", ns, fmt.Sprint("d", j), fields{"patterns": []string{fmt.Sprintf("d%d.n%d.example.com", j, i)}, "tls": "off"})
+				put("domain", ns, fmt.Sprint("d", j), fields{
+					"patterns": []string{fmt.Sprintf("d%d.n%d.example.com", j, i)}, "tls": "off",
+				})
 			}
 		}
 		answer := g.do(harness.Request{
@@ -101,7 +111,9 @@ func (g *gateway) applyScale(upstream string) {
 func (g *gateway) scaleRequest(b *testing.B, i int) {
 	path := []string{"/v1/r0", "/v1/r1/42/x", "/v1/r2/a/b"}[i%3]
 	host := fmt.Sprintf("d%d.n%d.example.com", i%perNamespace, i*7%scaleNamespaces)
-	answer, err := harness.Do(b.Context(), harness.Request{URL: g.Site + path + "?body=ok", Header: http.Header{"Host": {host}}})
+	answer, err := harness.Do(b.Context(), harness.Request{
+		URL: g.Site + path + "?body=ok", Header: http.Header{"Host": {host}},
+	})
 	if err != nil || answer.Body != "ok" {
 		b.Fatal(err, answer)
 	}

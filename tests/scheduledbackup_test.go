@@ -48,12 +48,16 @@ func TestScheduledBackup(t *testing.T) {
 	}
 	g := startGateway(t, config("Caddyfile/backups")) // which cannot be a directory
 	status := g.awaitBackup(func(s adminext.BackupStatus) bool { return s.Error != "" })
-	if next := strings.Join(status.Next, "\n"); !strings.Contains(next, "backups") || !strings.Contains(next, "not a directory") {
+	if next := strings.Join(status.Next, "\n"); !strings.Contains(next, "backups") ||
+		!strings.Contains(next, "not a directory") {
 		t.Errorf("status suggests %q", next)
 	}
 	g.expectLastBackup(0)
 
-	g.route("hello", "", `export const requestHandler = (ctx) => ctx.response().send("hello")`, fields{"paths": []string{"/hello"}})
+	g.route(
+		"hello", "", `export const requestHandler = (ctx) => ctx.response().send("hello")`,
+		fields{"paths": []string{"/hello"}},
+	)
 	if err := errors.Join(g.Write(config("backups {\ninterval 1d\nkeep 1\n}")), g.Reload()); err != nil {
 		t.Fatal(err)
 	}
@@ -61,13 +65,16 @@ func TestScheduledBackup(t *testing.T) {
 	if err := g.Restart(); err != nil {
 		t.Fatal(err)
 	}
-	g.awaitBackup(func(s adminext.BackupStatus) bool { return s.File == first.File && time.Since(s.Time) > time.Second })
+	g.awaitBackup(func(s adminext.BackupStatus) bool {
+		return s.File == first.File && time.Since(s.Time) > time.Second
+	})
 	g.expectLastBackup(first.Time.Unix())
 
 	if err := errors.Join(g.Stop(), os.RemoveAll(filepath.Join(g.Dir, "store")), g.Start()); err != nil {
 		t.Fatal(err)
 	}
-	g.awaitBackup(func(s adminext.BackupStatus) bool { return s.File != "" && s.File != first.File }) // of the empty store
+	// of the empty store
+	g.awaitBackup(func(s adminext.BackupStatus) bool { return s.File != "" && s.File != first.File })
 	g.expectStatus(g.Site+"/hello", http.StatusNotFound)
 	if out, err := g.Command(t.Context(), "dgate-cli", "restore", first.File, "--yes").CombinedOutput(); err != nil {
 		t.Fatalf("restore: %v: %s", err, out)

@@ -155,7 +155,8 @@ func TestSchemaFlagsWrongFields(t *testing.T) {
 		if validate(wrong) == nil {
 			t.Errorf("the schema accepts %s", wrong)
 		}
-		if _, err := manifest.ReadUpload("f.yaml", []byte(wrong), ""); c.hint != "" && (err == nil || !strings.Contains(err.Error(), c.hint)) {
+		if _, err := manifest.ReadUpload("f.yaml", []byte(wrong), ""); c.hint != "" &&
+			(err == nil || !strings.Contains(err.Error(), c.hint)) {
 			t.Errorf("%s: got %v, want %q", wrong, err, c.hint)
 		}
 	}

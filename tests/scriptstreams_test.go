@@ -20,14 +20,18 @@ func TestResponseBeforeFirstRead(t *testing.T) {
 		ctx.write(String(ctx.request().readBody().byteLength))
 	}`, nil)
 	for _, size := range []int{1, 10_000} {
-		got := post(t.Context(), newClient(t, false), fmt.Sprint(g.Site, "/early/?size=", size), []byte(strings.Repeat("y", 8192)), true, true)
+		got := post(
+			t.Context(), newClient(t, false), fmt.Sprint(g.Site, "/early/?size=", size),
+			[]byte(strings.Repeat("y", 8192)), true, true,
+		)
 		if want := "200 " + checksum([]byte(strings.Repeat("x", size)+"8192")); got != want {
 			t.Errorf("after %d bytes: got %s, want %s", size, got, want)
 		}
 	}
 }
 
-// A half-closed connection cancels the request while the client still reads. It must see that the response is incomplete.
+// A half-closed connection cancels the request while the client still reads. It must see that the response is
+// incomplete.
 func TestCanceledStreamIsVisiblyBroken(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, strings.ReplaceAll(caddyfile, "timeout 2s", "timeout 1m"))
@@ -83,14 +87,20 @@ func TestUnreadBodyKeepsConnection(t *testing.T) {
 		for _, size := range []int{1500, 50_000, 10} {
 			for _, repeat := range []int{1, 1000} {
 				body := strings.Repeat("GET /missing HTTP/1.1\r\nHost: a\r\n\r\n", repeat)
-				fmt.Fprintf(conn, "POST /%s/?size=%d HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n%s", name, size, len(body), body)
+				fmt.Fprintf(
+					conn, "POST /%s/?size=%d HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n%s", name, size,
+					len(body), body,
+				)
 				res, err := http.ReadResponse(responses, nil)
 				if err != nil {
 					t.Fatalf("%s, %d bytes: %v", name, size, err)
 				}
 				got, err := io.ReadAll(res.Body)
 				if err != nil || res.StatusCode != http.StatusOK || len(got) != size || res.Close {
-					t.Fatalf("%s, %d bytes: got status %d, %d bytes, close %t, error %v", name, size, res.StatusCode, len(got), res.Close, err)
+					t.Fatalf(
+						"%s, %d bytes: got status %d, %d bytes, close %t, error %v", name, size, res.StatusCode,
+						len(got), res.Close, err,
+					)
 				}
 			}
 		}

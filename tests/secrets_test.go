@@ -37,7 +37,9 @@ func TestSecretsStaySecret(t *testing.T) {
 	ask("PUT", "api/v1/secret", strings.Replace(object, `"data":`, `"data":[`, 1))
 	ask("PUT", "api/v1/secret/default/key", strings.Replace(object, `"data":`, `"namespace":"nowhere","data":`, 1))
 	ask("PUT", "api/v1/secret/nowhere/key", object)
-	for _, path := range []string{"api/v1/secret", "api/v1/secret/key", "api/v1/secret/default/key", "cluster/status", "changelog"} {
+	for _, path := range []string{
+		"api/v1/secret", "api/v1/secret/key", "api/v1/secret/default/key", "cluster/status", "changelog",
+	} {
 		ask("GET", path, "")
 	}
 	if !strings.Contains(answers.String(), "**redacted**") {
@@ -65,7 +67,9 @@ func TestSecretsStaySecret(t *testing.T) {
 
 	texts := map[string][]byte{"answers": []byte(answers.String())}
 	readAll(t, g.Dir, texts)
-	for _, form := range []string{secret, base64.StdEncoding.EncodeToString([]byte(secret))[:20], hex.EncodeToString([]byte(secret))} {
+	for _, form := range []string{
+		secret, base64.StdEncoding.EncodeToString([]byte(secret))[:20], hex.EncodeToString([]byte(secret)),
+	} {
 		for name, text := range texts {
 			if bytes.Contains(text, []byte(form)) {
 				t.Errorf("%s has %s", name, form)

@@ -25,7 +25,8 @@ func (g *gateway) restartWith(text string) {
 func (g *gateway) awaitBody(path string, status int, want string) {
 	g.t.Helper()
 	g.eventually(func() error {
-		if got := g.do(harness.Request{URL: g.Admin + "/dgate/" + path}); got.Status != status || !strings.Contains(got.Body, want) {
+		if got := g.do(harness.Request{URL: g.Admin + "/dgate/" + path}); got.Status != status ||
+			!strings.Contains(got.Body, want) {
 			return fmt.Errorf("%s: %s, want %d with %q", path, got, status, want)
 		}
 		return nil
@@ -49,7 +50,11 @@ func TestSelfCheck(t *testing.T) {
 	first := startGateway(t, probedCaddyfile("", right+probedCluster("")))
 	first.put("secret", "upstream", fields{"data": "a value"})
 	first.put("route", "files", fields{"paths": []string{"/files"}, "use": []any{fields{"caddy": "file_server"}}})
-	first.route("port", "", `const port = process.env.HTTP_PORT.trim(); export const requestHandler = (ctx) => ctx.response().send(port)`, fields{"paths": []string{"/port"}})
+	first.route(
+		"port", "",
+		`const port = process.env.HTTP_PORT.trim(); export const requestHandler = (ctx) => ctx.response().send(port)`,
+		fields{"paths": []string{"/port"}},
+	)
 	backup := filepath.Join(t.TempDir(), "backup")
 	first.cli("backup", "-o", backup)
 
@@ -83,7 +88,9 @@ func TestSelfCheck(t *testing.T) {
 	}
 	first.expectCLIError(failure, "cluster", "ready")
 
-	g.restartWith(strings.Replace(probedCaddyfile("", right+probedCluster("role edge\njoin "+first.Raft)), "one cluster", "another", 1))
+	g.restartWith(strings.Replace(
+		probedCaddyfile("", right+probedCluster("role edge\njoin "+first.Raft)), "one cluster", "another", 1,
+	))
 	g.awaitBody("readyz/startup", http.StatusServiceUnavailable, "secret")
 }
 
@@ -92,7 +99,9 @@ func TestIncompleteStateIsNotServed(t *testing.T) {
 	t.Parallel()
 	const token = "a-token-that-was-deleted"
 	first := startGateway(t, probedCaddyfile("", probedCluster("")))
-	if err := harness.Put(first.Admin+"/dgate/api/v1/token/old", `{"role": "admin", "value": "`+token+`"}`); err != nil {
+	if err := harness.Put(
+		first.Admin+"/dgate/api/v1/token/old", `{"role": "admin", "value": "`+token+`"}`,
+	); err != nil {
 		t.Fatal(err)
 	}
 	dir, script := t.TempDir(), filepath.Join(t.TempDir(), "read.js")
@@ -102,18 +111,25 @@ func TestIncompleteStateIsNotServed(t *testing.T) {
 	}
 	first.put("secret", "old", fields{"data": "a value"})
 	text := probedCaddyfile("", "data_dir "+dir+"\n"+probedCluster("role edge\njoin "+first.Raft))
-	g := startGateway(t, strings.Replace(text, "dgate_probes", "dgate_probes\nhandle /script {\ndgate_js * "+script+"\n}", 1))
+	g := startGateway(t, strings.Replace(
+		text, "dgate_probes", "dgate_probes\nhandle /script {\ndgate_js * "+script+"\n}", 1,
+	))
 	g.awaitStatus(g.Site+"/dgate/readyz", http.StatusOK)
 	g.expectStatus(g.Site+"/script", http.StatusOK)
 	g.cli("cluster", "snapshot")
 	g.cli("token", "delete", "old")
 	expectToken := func(want int) {
 		t.Helper()
-		if got := g.do(harness.Request{URL: g.adminSite() + "/dgate/access", Header: http.Header{"Authorization": {"Bearer " + token}}}); got.Status != want {
+		if got := g.do(harness.Request{
+			URL: g.adminSite() + "/dgate/access", Header: http.Header{"Authorization": {"Bearer " + token}},
+		}); got.Status != want {
 			t.Errorf("the deleted token gets %s, want %d", got, want)
 		}
 	}
-	if err := errors.Join(first.Kill(), g.Kill(), os.Remove(filepath.Join(dir, "state.db")), os.Remove(filepath.Join(dir, "commit-index")), g.Start()); err != nil {
+	if err := errors.Join(
+		first.Kill(), g.Kill(), os.Remove(filepath.Join(dir, "state.db")),
+		os.Remove(filepath.Join(dir, "commit-index")), g.Start(),
+	); err != nil {
 		t.Fatal(err)
 	}
 	expectToken(http.StatusServiceUnavailable)
@@ -135,7 +151,10 @@ func TestQuotaIsSavedAtSignal(t *testing.T) {
 	dir := t.TempDir()
 	g := startGateway(t, probedCaddyfile("shutdown_delay 1h", "data_dir "+dir))
 	defer g.Kill() //nolint:errcheck // it would run for an hour
-	g.put("route", "once", fields{"paths": []string{"/once"}, "use": []any{fields{"rate-limit": fields{"limit": 1, "window": "24h"}}, fields{"caddy": "respond ok"}}})
+	g.put("route", "once", fields{
+		"paths": []string{"/once"},
+		"use":   []any{fields{"rate-limit": fields{"limit": 1, "window": "24h"}}, fields{"caddy": "respond ok"}},
+	})
 	g.expectStatus(g.Site+"/once", http.StatusOK)
 	if err := g.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
@@ -178,14 +197,18 @@ func TestKeysChangeNodeByNode(t *testing.T) {
 	first := startGateway(t, probedCaddyfile("", probedCluster("")))
 	first.put("secret", "s", fields{"data": "a value"})
 	first.route("s", "", `import { getSecret } from "dgate/secret";
-		export const requestHandler = async (ctx) => ctx.response().send(await getSecret("s"))`, fields{"paths": []string{"/s"}})
+		export const requestHandler = async (ctx) => ctx.response().send(await getSecret("s"))`, fields{
+		"paths": []string{"/s"},
+	})
 	blocks := []string{probedCluster(""), probedCluster("join " + first.Raft)}
 	second := startGateway(t, probedCaddyfile("", blocks[1]))
 	second.awaitStatus(second.Site+"/dgate/readyz/startup", http.StatusOK)
 	nodes, older, newer := []*gateway{first, second}, strings.Repeat("a1", 32), strings.Repeat("b2", 32)
 	for _, keys := range []string{older, newer + " " + older} {
 		for i, g := range nodes {
-			if err := errors.Join(g.Write(probedCaddyfile("", "encryption_key "+keys+"\n"+blocks[i])), g.Reload()); err != nil {
+			if err := errors.Join(
+				g.Write(probedCaddyfile("", "encryption_key "+keys+"\n"+blocks[i])), g.Reload(),
+			); err != nil {
 				t.Fatal(err)
 			}
 			for _, n := range nodes {

@@ -26,10 +26,13 @@ func TestServiceCredential(t *testing.T) {
 			if res := g.do(harness.Request{URL: "/" + name}); res.Status != http.StatusServiceUnavailable {
 				t.Error(res)
 			}
-			if res := g.do(harness.Request{URL: "/call-" + name}); res.Body != "service "+name+": credential.secret: secret key does not exist" {
+			if res := g.do(harness.Request{URL: "/call-" + name}); res.Body != "service "+name+
+				": credential.secret: secret key does not exist" {
 				t.Error(res)
 			}
-			if out := g.cli("cluster", "status"); !strings.Contains(out, name+": credential.secret: secret key does not exist") {
+			if out := g.cli("cluster", "status"); !strings.Contains(
+				out, name+": credential.secret: secret key does not exist",
+			) {
 				t.Error(out)
 			}
 		})
@@ -37,8 +40,15 @@ func TestServiceCredential(t *testing.T) {
 			g.route("script", name, `export const fetchUpstream = (ctx) => ctx.request().query.get("to")`, nil)
 			for _, value := range []string{"planted-1", "planted-2"} {
 				g.put("secret", "key", fields{"data": value + "\n"})
-				for path, want := range map[string]string{"/" + name: value, "/call-" + name: value, "/script?to=" + up.URL: value, "/script?to=" + foreign.URL: "own"} {
-					if got := g.echo(harness.Request{URL: path, Header: http.Header{"X-Api-Key": {"own"}}}).Headers["X-Api-Key"]; got != want {
+				for path, want := range map[string]string{
+					"/" + name:                  value,
+					"/call-" + name:             value,
+					"/script?to=" + up.URL:      value,
+					"/script?to=" + foreign.URL: "own",
+				} {
+					if got := g.echo(harness.Request{
+						URL: path, Header: http.Header{"X-Api-Key": {"own"}},
+					}).Headers["X-Api-Key"]; got != want {
 						t.Errorf("%s: the upstream got %q, want %q", path, got, want)
 					}
 				}
@@ -63,7 +73,8 @@ func pemOfPair(t *testing.T, cert *tls.Certificate) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate[0]})) + string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))
+	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate[0]})) +
+		string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))
 }
 
 func TestServiceClientCertificate(t *testing.T) {
@@ -87,7 +98,12 @@ func TestServiceClientCertificate(t *testing.T) {
 	t.Cleanup(up.Close)
 	g := startGateway(t, withLimits("cpu 10s"))
 	g.put("secret", "token", fields{"data": "token"})
-	settings := fields{"tlsSkipVerify": true, "connectTimeout": "1m", "clientCertificate": "client", "credential": fields{"secret": "token"}}
+	settings := fields{
+		"tlsSkipVerify":     true,
+		"connectTimeout":    "1m",
+		"clientCertificate": "client",
+		"credential":        fields{"secret": "token"},
+	}
 	g.eachKind(t, "s", settings, []string{up.URL}, func(t *testing.T, g *gateway, name string) {
 		for _, subject := range []string{"first", "rotated"} {
 			g.put("secret", "client", fields{"data": pemOfPair(t, signed(t, ca, caKey, subject))})
@@ -103,14 +119,18 @@ func TestServiceClientCertificate(t *testing.T) {
 	})
 
 	// A service without the certificate shares no connection with those that have it.
-	g.service("bare", fields{"tlsSkipVerify": true, "connectTimeout": "1m", "credential": fields{"secret": "token"}}, up.URL)
+	g.service(
+		"bare", fields{"tlsSkipVerify": true, "connectTimeout": "1m", "credential": fields{"secret": "token"}}, up.URL,
+	)
 	g.route("bare", "bare", "", nil)
 	if res := g.do(harness.Request{URL: "/bare"}); res.Status != http.StatusBadGateway {
 		t.Error(res)
 	}
 
 	// Health checks fail with a certificate of another authority, and pass with the right one.
-	settings["proxy"] = fields{"health_checks": fields{"active": fields{"uri": "/", "interval": "100ms", "timeout": "1m"}}}
+	settings["proxy"] = fields{
+		"health_checks": fields{"active": fields{"uri": "/", "interval": "100ms", "timeout": "1m"}},
+	}
 	g.service("checked", settings, up.URL)
 	other, otherKey := clientAuthority(t, "others")
 	for i, cert := range []*tls.Certificate{signed(t, other, otherKey, "stranger"), signed(t, ca, caKey, "known")} {
@@ -126,10 +146,13 @@ func TestServiceClientCertificate(t *testing.T) {
 	mixed := signed(t, ca, caKey, "mixed")
 	mixed.PrivateKey = otherKey
 	const problem = "clientCertificate: the secret client must have the private key of its first certificate"
-	if out := g.cli("secret", "set", "client", "data="+pemOfPair(t, mixed)); !strings.Contains(out, "service s-plain: "+problem) {
+	if out := g.cli(
+		"secret", "set", "client", "data="+pemOfPair(t, mixed),
+	); !strings.Contains(out, "service s-plain: "+problem) {
 		t.Error(out)
 	}
-	if out := g.cli("cluster", "status"); !strings.Contains(out, "service default/s-plain: "+problem) || strings.Contains(out, "BEGIN") {
+	if out := g.cli("cluster", "status"); !strings.Contains(out, "service default/s-plain: "+problem) ||
+		strings.Contains(out, "BEGIN") {
 		t.Error(out)
 	}
 	if res := g.do(harness.Request{URL: "/s-plain"}); res.Status != http.StatusServiceUnavailable {
@@ -147,19 +170,34 @@ func TestMirrorToService(t *testing.T) {
 		r.Header.Del("X-Dgate-Route")
 		return fmt.Sprint(r.Method, r.Host, r.RequestURI, r.Header, string(body))
 	}
-	staging := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { seen <- describe(r) }))
+	staging := httptest.NewServer(
+		http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { seen <- describe(r) }),
+	)
 	t.Cleanup(staging.Close)
 	g := startGateway(t, withLimits("cpu 10s"))
 	g.put("secret", "live", fields{"data": "live"})
 	g.put("secret", "staging", fields{"data": "staging"})
-	g.service("live", fields{"credential": fields{"secret": "live", "header": "X-Live"}}, harness.NewUpstream(t, "live", harness.HTTP).URL+"/v1")
+	g.service(
+		"live",
+		fields{"credential": fields{"secret": "live", "header": "X-Live"}},
+		harness.NewUpstream(t, "live", harness.HTTP).URL+"/v1",
+	)
 	g.module("hook", `export const requestModifier = (ctx) => { ctx.request().headers.set("X-Hook", "1") }`)
-	g.eachKind(t, "staging", fields{"credential": fields{"secret": "staging"}}, []string{staging.URL + "/v2?s=1"}, func(t *testing.T, g *gateway, name string) {
+	g.eachKind(t, "staging", fields{
+		"credential": fields{"secret": "staging"},
+	}, []string{staging.URL + "/v2?s=1"}, func(t *testing.T, g *gateway, name string) {
 		g.route("direct", name, "", fields{"modules": []string{"hook"}})
-		g.route("copied", "live", "", fields{"modules": []string{"hook"}, "use": []fields{{"mirror": fields{"service": name}}}})
+		g.route("copied", "live", "", fields{
+			"modules": []string{"hook"}, "use": []fields{{"mirror": fields{"service": name}}},
+		})
 		for method, body := range map[string]string{http.MethodGet: "", http.MethodPost: "order"} {
 			send := func(route string) string {
-				g.do(harness.Request{Method: method, URL: route + "/a%2Fb?q=1", Body: strings.NewReader(body), Header: http.Header{"X-Forwarded-For": {"192.0.2.1"}}})
+				g.do(harness.Request{
+					Method: method,
+					URL:    route + "/a%2Fb?q=1",
+					Body:   strings.NewReader(body),
+					Header: http.Header{"X-Forwarded-For": {"192.0.2.1"}},
+				})
 				return <-seen
 			}
 			if want, got := send("/direct"), send("/copied"); got != want || !strings.Contains(got, "Bearer staging") {
@@ -168,10 +206,14 @@ func TestMirrorToService(t *testing.T) {
 		}
 	})
 	missing := []fields{{"mirror": fields{"service": "nowhere"}}}
-	if err := g.tryPut("route", "wrong", fields{"paths": []string{"/wrong"}, "methods": []string{"GET"}, "service": "live", "use": missing}); err == nil || !strings.Contains(err.Error(), "nowhere") {
+	if err := g.tryPut("route", "wrong", fields{
+		"paths": []string{"/wrong"}, "methods": []string{"GET"}, "service": "live", "use": missing,
+	}); err == nil || !strings.Contains(err.Error(), "nowhere") {
 		t.Error(err)
 	}
-	if out := g.cli("service", "set", "live", `use:=[{"mirror": {"service": "nowhere"}}]`); !strings.Contains(out, "use[0].mirror.service: service nowhere does not exist") {
+	if out := g.cli(
+		"service", "set", "live", `use:=[{"mirror": {"service": "nowhere"}}]`,
+	); !strings.Contains(out, "use[0].mirror.service: service nowhere does not exist") {
 		t.Error(out)
 	}
 }
@@ -186,8 +228,14 @@ func TestRehearsalOfCredential(t *testing.T) {
 	}
 	g.service("up", fields{"credential": fields{"secret": "old"}}, up.URL)
 	g.route("orders", "up", "", nil)
-	r := g.rehearsed(operation{Kind: "service", Put: fields{"name": "up", "urls": []string{up.URL}, "credential": fields{"secret": "new"}}}, "orders")
-	if report := fmt.Sprintf("%+v", r); len(r.Findings) != 1 || r.Findings[0].Parts != "service credential" || strings.Contains(report, "planted") {
+	r := g.rehearsed(
+		operation{
+			Kind: "service", Put: fields{"name": "up", "urls": []string{up.URL}, "credential": fields{"secret": "new"}},
+		},
+		"orders",
+	)
+	if report := fmt.Sprintf("%+v", r); len(r.Findings) != 1 || r.Findings[0].Parts != "service credential" ||
+		strings.Contains(report, "planted") {
 		t.Error(report)
 	}
 }
@@ -199,7 +247,9 @@ func TestCheckOfServiceSecrets(t *testing.T) {
 	writeFile(t, c, "s.yaml", `secrets: [{name: client, data: planted}]
 services: [{name: s, urls: ["https://a.test"], credential: {secret: key}, clientCertificate: client}]`)
 	out, err := c.Command(t.Context(), "caddy", "dgate", "check", "s.yaml").CombinedOutput()
-	for _, want := range []string{"credential.secret: secret key does not exist", "clientCertificate: the secret client must be PEM"} {
+	for _, want := range []string{
+		"credential.secret: secret key does not exist", "clientCertificate: the secret client must be PEM",
+	} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("no %q in: %s (%v)", want, out, err)
 		}

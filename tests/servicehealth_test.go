@@ -19,7 +19,11 @@ import (
 // Health, metrics, status and the log name an upstream that is down, also when only another node has noticed.
 func TestUnhealthyUpstreamIsReported(t *testing.T) {
 	t.Parallel()
-	nodes := formCluster(t, strings.Replace(certificateNode, "expect 3", "expect 3\nnode_name n{$SITE_PORT}", 1)+"http://:{$SITE_PORT} {\ndgate\n}\n")
+	nodes := formCluster(
+		t,
+		strings.Replace(certificateNode, "expect 3", "expect 3\nnode_name n{$SITE_PORT}", 1)+
+			"http://:{$SITE_PORT} {\ndgate\n}\n",
+	)
 	a, b := &gateway{nodes[0], t}, &gateway{nodes[1], t}
 	up, dead := harness.NewUpstream(t, "up", harness.HTTP), harness.NewUpstream(t, "dead", harness.Dead)
 	address := strings.TrimPrefix(dead.URL, "http://")
@@ -38,13 +42,16 @@ func TestUnhealthyUpstreamIsReported(t *testing.T) {
 	b.eventually(func() error {
 		var h adminext.ServiceHealth
 		out := b.cli("service", "health", "s", "-o", "json")
-		if json.Unmarshal([]byte(out), &h) != nil || len(h.Missing) > 0 || len(h.Problems) != 1 || h.Problems[0].Node != "n"+a.Env()["SITE_PORT"] ||
+		if json.Unmarshal([]byte(out), &h) != nil || len(h.Missing) > 0 || len(h.Problems) != 1 ||
+			h.Problems[0].Node != "n"+a.Env()["SITE_PORT"] ||
 			h.Problems[0].Address != address || !strings.Contains(h.Problems[0].Error, "refused") {
 			return fmt.Errorf("health on another node: %s", out)
 		}
 		return nil
 	})
-	if out := a.cli("cluster", "status"); !strings.Contains(out, "service default/s: upstream "+address+" is unhealthy") {
+	if out := a.cli("cluster", "status"); !strings.Contains(
+		out, "service default/s: upstream "+address+" is unhealthy",
+	) {
 		t.Error(out)
 	}
 	if log := a.Log(); strings.Count(log, "upstream is unhealthy") != 1 || strings.Contains(log, "hidden") {
@@ -66,13 +73,17 @@ func TestUnhealthyUpstreamIsReported(t *testing.T) {
 	inFlight := func(n int) error {
 		page := a.page(t, "/metrics")
 		if !strings.Contains(page, fmt.Sprintf("dgate_upstream_requests_in_flight%s %d\n", ok, n)) ||
-			!strings.Contains(page, fmt.Sprintf("dgate_requests_in_flight{namespace=\"default\",route=\"r\"} %d\n", n)) {
+			!strings.Contains(
+				page, fmt.Sprintf("dgate_requests_in_flight{namespace=\"default\",route=\"r\"} %d\n", n),
+			) {
 			return fmt.Errorf("want %d in flight:\n%s", n, dgateLines(page))
 		}
 		return nil
 	}
 	a.eventually(func() error { return inFlight(1) })
-	a.shows(t, "/metrics", "dgate_upstream_healthy"+ok+" 1", "dgate_upstream_healthy"+labels(address, dead.URL+"/v1")+" 0")
+	a.shows(
+		t, "/metrics", "dgate_upstream_healthy"+ok+" 1", "dgate_upstream_healthy"+labels(address, dead.URL+"/v1")+" 0",
+	)
 	_ = stream.Body.Close()
 	a.eventually(func() error { return inFlight(0) })
 
@@ -92,13 +103,24 @@ func TestHealthChecksAreLogged(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, caddyfile)
 	up := harness.NewUpstream(t, "up", harness.HTTP)
-	for _, step := range [][2]string{{"/?status=500", "upstream fails its health checks"}, {"/", "upstream passes its health checks again"}} {
-		g.service("s", fields{"proxy": fields{"health_checks": fields{"active": fields{"uri": step[0], "interval": "100ms", "timeout": "1m"}}}}, up.URL)
+	for _, step := range [][2]string{
+		{"/?status=500", "upstream fails its health checks"}, {"/", "upstream passes its health checks again"},
+	} {
+		g.service(
+			"s",
+			fields{
+				"proxy": fields{
+					"health_checks": fields{"active": fields{"uri": step[0], "interval": "100ms", "timeout": "1m"}},
+				},
+			},
+			up.URL,
+		)
 		if err := g.AwaitLog(step[1]); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if n := strings.Count(g.Log(), "its health checks"); n != 2 || !strings.Contains(g.Log(), `"last_active_check":"status 500"`) {
+	if n := strings.Count(g.Log(), "its health checks"); n != 2 ||
+		!strings.Contains(g.Log(), `"last_active_check":"status 500"`) {
 		t.Errorf("%d lines:\n%s", n, g.Log())
 	}
 }
@@ -107,9 +129,14 @@ func TestHealthChecksAreLogged(t *testing.T) {
 func TestSkippingKeepsWeights(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, caddyfile)
-	dead, drained, up := harness.NewUpstream(t, "dead", harness.Dead), harness.NewUpstream(t, "drained", harness.HTTP), harness.NewUpstream(t, "up", harness.HTTP)
+	dead, drained, up := harness.NewUpstream(t, "dead", harness.Dead), harness.NewUpstream(
+		t, "drained", harness.HTTP,
+	), harness.NewUpstream(t, "up", harness.HTTP)
 	policy := fields{"policy": "weighted_round_robin", "weights": []int{1, 0, 1}}
-	g.service("s", fields{"proxy": fields{"load_balancing": fields{"selection_policy": policy}}}, dead.URL, drained.URL, up.URL)
+	g.service(
+		"s", fields{"proxy": fields{"load_balancing": fields{"selection_policy": policy}}}, dead.URL, drained.URL,
+		up.URL,
+	)
 	g.route("r", "s", "", nil)
 	for range 10 {
 		if e := g.echo(harness.Request{URL: "/r"}); e.Upstream != "up" {
@@ -128,7 +155,8 @@ func TestEditKeepsHealth(t *testing.T) {
 	g.route("r", "s", "", nil)
 	g.do(harness.Request{URL: "/r?status=500"})
 	g.service("s", fields{"proxy": proxy, "tags": []string{"a"}, "requestTimeout": "1m"}, up.URL)
-	if h := g.health("s"); len(h.Problems) != 1 || h.Problems[0].Error != "fails its health checks; recent passive failures: 1" {
+	if h := g.health("s"); len(h.Problems) != 1 ||
+		h.Problems[0].Error != "fails its health checks; recent passive failures: 1" {
 		t.Errorf("%+v", h)
 	}
 }
@@ -145,7 +173,9 @@ func TestStalledUploadsAreNoUpstreamFailures(t *testing.T) {
 	passive := fields{"health_checks": fields{"passive": fields{"fail_duration": "1h", "unhealthy_status": []int{5}}}}
 	g.service("s", fields{"proxy": passive, "requestTimeout": "3s", "connectTimeout": "1m"}, "http://"+up)
 	g.route("r", "s", "", nil)
-	for framing, body := range map[string]string{"Content-Length: 10000": strings.Repeat("x", 10000), "Transfer-Encoding: chunked": "1\r\nx\r\n0\r\n\r\n"} {
+	for framing, body := range map[string]string{
+		"Content-Length: 10000": strings.Repeat("x", 10000), "Transfer-Encoding: chunked": "1\r\nx\r\n0\r\n\r\n",
+	} {
 		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", strings.TrimPrefix(g.Site, "http://"))
 		if err != nil {
 			t.Fatal(err)
@@ -153,7 +183,8 @@ func TestStalledUploadsAreNoUpstreamFailures(t *testing.T) {
 		defer conn.Close() //nolint:errcheck // it is only read from
 		fmt.Fprintf(conn, "POST /r HTTP/1.1\r\nHost: a\r\n%s\r\n\r\n", framing)
 		<-ended
-		_, _ = io.WriteString(conn, body)                         // an HTTP/1.1 server responds only after its pending read
+		// an HTTP/1.1 server responds only after its pending read
+		_, _ = io.WriteString(conn, body)
 		res, err := http.ReadResponse(bufio.NewReader(conn), nil) //nolint:bodyclose // with the connection
 		if err != nil || res.StatusCode != http.StatusGatewayTimeout {
 			t.Fatal(res, err)
@@ -167,9 +198,12 @@ func TestStalledUploadsAreNoUpstreamFailures(t *testing.T) {
 // A site of the same Caddy passes its first active check. Caddy starts its apps in random order, hence the repetition.
 func TestActiveCheckOfOwnSite(t *testing.T) {
 	t.Parallel()
-	text := strings.NewReplacer("storage memory", "resources own.yaml", "\tdgate\n", "\tlog\n\trespond ok\n").Replace(caddyfile)
+	text := strings.NewReplacer(
+		"storage memory", "resources own.yaml", "\tdgate\n", "\tlog\n\trespond ok\n",
+	).Replace(caddyfile)
 	g := &gateway{harness.New(t, text), t}
-	resources := `services: [{name: s, urls: ["` + g.Site + `"], proxy: {health_checks: {active: {uri: /own, interval: 1h, timeout: 1m}}}}]`
+	resources := `services: [{name: s, urls: ["` + g.Site +
+		`"], proxy: {health_checks: {active: {uri: /own, interval: 1h, timeout: 1m}}}}]`
 	if err := os.WriteFile(filepath.Join(g.Dir, "own.yaml"), []byte(resources), 0o600); err != nil {
 		t.Fatal(err)
 	}

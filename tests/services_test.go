@@ -37,7 +37,9 @@ const caller = `import { service } from "dgate"
 	}`
 
 // eachKind runs f with a service of each kind. The route of its name proxies to it, and call-<name> fetches from it.
-func (g *gateway) eachKind(t *testing.T, prefix string, settings fields, urls []string, f func(t *testing.T, g *gateway, name string)) {
+func (g *gateway) eachKind(
+	t *testing.T, prefix string, settings fields, urls []string, f func(t *testing.T, g *gateway, name string),
+) {
 	g.module("caller", caller)
 	for kind, proxy := range proxyKinds {
 		t.Run(prefix+"/"+kind, func(t *testing.T) {
@@ -90,10 +92,14 @@ func overloaded(t *testing.T) string {
 func TestRetryOn(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, withLimits("cpu 10s,body 100KiB"))
-	busy, dead, up := overloaded(t), harness.NewUpstream(t, "dead", harness.Dead), harness.NewUpstream(t, "up", harness.HTTP)
+	busy, dead, up := overloaded(t), harness.NewUpstream(
+		t, "dead", harness.Dead,
+	), harness.NewUpstream(t, "up", harness.HTTP)
 	retry := fields{"retryOn": []int{429, 503}}
 
-	g.eachKind(t, "spare", retry, []string{busy + "/a", dead.URL, busy + "/b", up.URL}, func(t *testing.T, g *gateway, name string) {
+	g.eachKind(t, "spare", retry, []string{
+		busy + "/a", dead.URL, busy + "/b", up.URL,
+	}, func(t *testing.T, g *gateway, name string) {
 		for i, size := range []int{90 << 10, 10, 0, 90 << 10, 5000, 10} {
 			body := strings.Repeat(fmt.Sprint(i), size)
 			sum := sha256.Sum256([]byte(body))
@@ -109,7 +115,8 @@ func TestRetryOn(t *testing.T) {
 			}
 		}
 		for i, u := range g.health(name).Upstreams {
-			if kind := strings.TrimPrefix(name, "spare-"); kind != "balanced" && u.Healthy != (i != 1) { // least_conn chooses at random; a 429 may concern one client
+			// least_conn chooses at random; a 429 may concern one client
+			if kind := strings.TrimPrefix(name, "spare-"); kind != "balanced" && u.Healthy != (i != 1) {
 				t.Errorf("%+v", u)
 			}
 		}
@@ -127,7 +134,8 @@ func TestRetryOn(t *testing.T) {
 		for _, path := range []string{"/", "/", "/call-", "/call-"} {
 			for method, body := range map[string]string{http.MethodGet: "", http.MethodPost: "body"} {
 				res := g.do(harness.Request{Method: method, URL: path + name, Body: strings.NewReader(body)})
-				if res.Status != http.StatusTooManyRequests || res.Header.Get("Retry-After") != "7" || res.Body != "slow down\n" {
+				if res.Status != http.StatusTooManyRequests || res.Header.Get("Retry-After") != "7" ||
+					res.Body != "slow down\n" {
 					t.Errorf("%s %s: %v", method, path, res)
 				}
 			}
@@ -136,7 +144,12 @@ func TestRetryOn(t *testing.T) {
 
 	// responseModifier sees the last response only, and a body above the limit is sent once.
 	g.service("hooked", retry, busy+"/a", busy+"/b")
-	g.route("hooked", "hooked", `export const responseModifier = async (ctx) => { ctx.upstream().writeBody("1 " + new TextDecoder().decode(await ctx.upstream().readBody())) }`, nil)
+	g.route(
+		"hooked",
+		"hooked",
+		`export const responseModifier = async (ctx) => { ctx.upstream().writeBody("1 " + new TextDecoder().decode(await ctx.upstream().readBody())) }`,
+		nil,
+	)
 	if res := g.do(harness.Request{URL: "/hooked"}); res.Body != "1 slow down\n" {
 		t.Error(res)
 	}
@@ -151,7 +164,9 @@ func TestRetryOn(t *testing.T) {
 			}
 			res := g.do(harness.Request{Method: http.MethodPost, URL: "/large", Body: body})
 			var e harness.Echo
-			if res.Status != want || want == http.StatusOK && (json.Unmarshal([]byte(res.Body), &e) != nil || e.BodySize != int64(len(large))) {
+			if res.Status != want ||
+				want == http.StatusOK &&
+					(json.Unmarshal([]byte(res.Body), &e) != nil || e.BodySize != int64(len(large))) {
 				t.Errorf("chunked %t: status %d, want %d with the whole body", chunked, res.Status, want)
 			}
 		}
@@ -168,7 +183,8 @@ func TestTotalTimeout(t *testing.T) {
 		if res := g.do(harness.Request{URL: "/" + name}); res.Status != http.StatusGatewayTimeout {
 			t.Error(res)
 		}
-		if res := g.do(harness.Request{URL: "/call-" + name}); res.Status != 599 || !strings.Contains(res.Body, "totalTimeout") {
+		if res := g.do(harness.Request{URL: "/call-" + name}); res.Status != 599 ||
+			!strings.Contains(res.Body, "totalTimeout") {
 			t.Error(res)
 		}
 		if _, err := harness.Talk(g.Site + "/" + name); err == nil || !strings.Contains(err.Error(), "504") {
@@ -177,7 +193,10 @@ func TestTotalTimeout(t *testing.T) {
 	}
 	g.eachKind(t, "hangs", fields{"totalTimeout": "50ms"}, []string{hangs.URL, hangs.URL + "/b"}, ends)
 	insists := fields{"load_balancing": fields{"try_duration": "1h", "try_interval": "5ms"}}
-	g.eachKind(t, "insists", fields{"totalTimeout": "50ms", "proxy": insists}, []string{harness.NewUpstream(t, "dead", harness.Dead).URL}, ends)
+	g.eachKind(
+		t, "insists", fields{"totalTimeout": "50ms", "proxy": insists},
+		[]string{harness.NewUpstream(t, "dead", harness.Dead).URL}, ends,
+	)
 }
 
 // service().fetch continues the trace of the request, with and without Caddy's tracing.
@@ -193,8 +212,11 @@ func TestServiceFetchSendsTraceparent(t *testing.T) {
 		(&gateway{c, t}).eachKind(t, site, nil, []string{up.URL}, func(t *testing.T, g *gateway, name string) {
 			for _, sampled := range []string{"-00", "-01"} {
 				sent := "00-" + trace + "-" + strings.Repeat("cd", 8) + sampled
-				got := g.echo(harness.Request{URL: "/call-" + name, Header: http.Header{"Traceparent": {sent}}}).Headers["Traceparent"]
-				if !strings.HasPrefix(got, "00-"+trace) || !strings.HasSuffix(got, sampled) || (got == sent) != (directive == "") {
+				got := g.echo(harness.Request{
+					URL: "/call-" + name, Header: http.Header{"Traceparent": {sent}},
+				}).Headers["Traceparent"]
+				if !strings.HasPrefix(got, "00-"+trace) || !strings.HasSuffix(got, sampled) ||
+					(got == sent) != (directive == "") {
 					t.Errorf("sent %s, and the upstream got %q", sent, got)
 				}
 			}
@@ -207,7 +229,12 @@ func TestServiceFetchAfterRedirect(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, withLimits("cpu 10s"))
 	g.service("s", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
-	g.route("r", "", `import { service } from "dgate"; export const requestHandler = (ctx) => service("s").fetch(ctx.request().query.get("path"))`, nil)
+	g.route(
+		"r",
+		"",
+		`import { service } from "dgate"; export const requestHandler = (ctx) => service("s").fetch(ctx.request().query.get("path"))`,
+		nil,
+	)
 	first := g.echo(harness.Request{URL: "/r?path=/"})
 	redirected := g.echo(harness.Request{URL: "/r?path=" + url.QueryEscape("/?status=302&header=Location:/echo")})
 	for _, name := range []string{"Via", "X-Forwarded-Host"} {

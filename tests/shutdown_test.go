@@ -115,7 +115,12 @@ func TestStreamsEndAtExit(t *testing.T) {
 	upload, stalled := io.Pipe()
 	defer stalled.Close()
 	go func() {
-		_, _ = harness.Do(t.Context(), harness.Request{Method: http.MethodPost, URL: g.adminSite() + "/dgate/cluster/restore", Header: adminSiteToken(), Body: upload})
+		_, _ = harness.Do(t.Context(), harness.Request{
+			Method: http.MethodPost,
+			URL:    g.adminSite() + "/dgate/cluster/restore",
+			Header: adminSiteToken(),
+			Body:   upload,
+		})
 	}()
 	if err := g.AwaitLog("restoring a backup"); err != nil {
 		t.Fatal(err)
@@ -138,7 +143,10 @@ func TestTailAcrossReload(t *testing.T) {
 	g := startGateway(t, probedCaddyfile("", ""))
 	local, site := g.openStream(g.Admin+"/dgate/tail", "*/*"), g.openStream(g.adminSite()+"/dgate/tail", "*/*")
 	output := filepath.Join(g.Dir, "caddy.log") // for AwaitLog
-	cli, err := harness.Run(g.Command(t.Context(), "dgate-cli", "tail", "-o", "json", "--admin", g.adminSite(), "--token", "secret"), output)
+	cli, err := harness.Run(
+		g.Command(t.Context(), "dgate-cli", "tail", "-o", "json", "--admin", g.adminSite(), "--token", "secret"),
+		output,
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -176,11 +184,14 @@ func TestTailAcrossReload(t *testing.T) {
 func TestProbesInShutdownDelay(t *testing.T) {
 	t.Parallel()
 	first := startGateway(t, probedCaddyfile("", probedCluster("")))
-	g := startGateway(t, probedCaddyfile("shutdown_delay 1h", probedCluster("role edge\nleave_on_exit\njoin "+first.Raft)))
+	g := startGateway(t, probedCaddyfile(
+		"shutdown_delay 1h", probedCluster("role edge\nleave_on_exit\njoin "+first.Raft),
+	))
 	defer g.Kill() //nolint:errcheck // it would run for an hour
 	probes := []string{"/dgate/healthz", "/dgate/readyz", "/dgate/readyz/traffic"}
 	for _, probe := range probes {
-		if got := g.awaitStatus(g.Site+probe, http.StatusOK); got.Body != `{"status":"ok"}`+"\n" || got.Header.Get("X-Raft-Leader") != "" {
+		if got := g.awaitStatus(g.Site+probe, http.StatusOK); got.Body != `{"status":"ok"}`+"\n" ||
+			got.Header.Get("X-Raft-Leader") != "" {
 			t.Errorf("%s shows more than a status: %s", probe, got)
 		}
 	}
@@ -193,13 +204,23 @@ func TestProbesInShutdownDelay(t *testing.T) {
 			g.expectStatus(base+probe, http.StatusServiceUnavailable)
 		}
 	}
-	g.route("late", "", `export const requestHandler = (ctx) => ctx.response().send("late")`, fields{"paths": []string{"/late"}})
-	put := harness.Request{Method: http.MethodPut, URL: g.adminSite() + "/dgate/api/v1/collection/default/late", Header: adminSiteToken(), Body: strings.NewReader("{}")}
+	g.route(
+		"late", "", `export const requestHandler = (ctx) => ctx.response().send("late")`,
+		fields{"paths": []string{"/late"}},
+	)
+	put := harness.Request{
+		Method: http.MethodPut,
+		URL:    g.adminSite() + "/dgate/api/v1/collection/default/late",
+		Header: adminSiteToken(),
+		Body:   strings.NewReader("{}"),
+	}
 	if got := g.do(put); got.Status != http.StatusCreated {
 		t.Errorf("a write on the admin site: %s", got)
 	}
 	g.expectStatus(g.Site+"/late", http.StatusOK)
-	if members := first.do(harness.Request{URL: first.Admin + "/dgate/cluster/members"}).Body; !strings.Contains(members, g.Raft) {
+	if members := first.do(harness.Request{
+		URL: first.Admin + "/dgate/cluster/members",
+	}).Body; !strings.Contains(members, g.Raft) {
 		t.Errorf("the node has left during the delay: %s", members)
 	}
 }
@@ -209,7 +230,10 @@ func TestProbesOfJoiningNode(t *testing.T) {
 	t.Parallel()
 	block := func(more string) string { return probedCaddyfile("", probedCluster(more)) }
 	first := startGateway(t, block(""))
-	first.route("hello", "", `export const requestHandler = (ctx) => ctx.response().send("hello")`, fields{"paths": []string{"/hello"}})
+	first.route(
+		"hello", "", `export const requestHandler = (ctx) => ctx.response().send("hello")`,
+		fields{"paths": []string{"/hello"}},
+	)
 	g := startGateway(t, probedCaddyfile("", "")) // as the Debian package starts it
 	g.expectStatus(g.Site+"/dgate/readyz/traffic", http.StatusOK)
 	if err := errors.Join(g.Write(block("join "+ports.Free(t))), g.Reload()); err != nil {
@@ -227,7 +251,9 @@ func TestProbesOfJoiningNode(t *testing.T) {
 	}
 	expectReady := func(want bool) {
 		t.Helper()
-		if out, err := g.Command(t.Context(), "dgate-cli", "cluster", "ready", "--admin", g.Admin).CombinedOutput(); (err == nil) != want {
+		if out, err := g.Command(
+			t.Context(), "dgate-cli", "cluster", "ready", "--admin", g.Admin,
+		).CombinedOutput(); (err == nil) != want {
 			t.Errorf("cluster ready: %v, %s", err, out)
 		}
 	}

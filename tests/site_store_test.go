@@ -23,16 +23,27 @@ func TestSiteBeforeGateway(t *testing.T) {
 			export const errorHandler = (ctx, e) => { if (e.status === 404) ctx.response().status(404).send("no route") }`,
 	})
 	g.service("up", nil, up.URL)
-	g.route("r", "up", `export const responseModifier = async (ctx, up) => { up.writeBody("(" + new TextDecoder().decode(await up.readBody()) + ")") }`, nil)
+	g.route(
+		"r",
+		"up",
+		`export const responseModifier = async (ctx, up) => { up.writeBody("(" + new TextDecoder().decode(await up.readBody()) + ")") }`,
+		nil,
+	)
 	key := http.Header{"X-Key": {"open"}}
 	for name, tt := range map[string]struct {
 		req    harness.Request
 		status int
 		body   string
 	}{
-		"denied":   {harness.Request{URL: "/r?body=x"}, 401, "denied"},
-		"both":     {harness.Request{URL: "/r?body=x", Header: key}, 200, "<(x)>"},
-		"zipped":   {harness.Request{URL: "/r?body=x&gzip", Header: http.Header{"X-Key": {"open"}, "Accept-Encoding": {"gzip, br"}}}, 200, "<(x)>"},
+		"denied": {harness.Request{URL: "/r?body=x"}, 401, "denied"},
+		"both":   {harness.Request{URL: "/r?body=x", Header: key}, 200, "<(x)>"},
+		"zipped": {
+			harness.Request{
+				URL: "/r?body=x&gzip", Header: http.Header{"X-Key": {"open"}, "Accept-Encoding": {"gzip, br"}},
+			},
+			200,
+			"<(x)>",
+		},
 		"no route": {harness.Request{URL: "/q", Header: key}, 404, "no route"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -41,7 +52,9 @@ func TestSiteBeforeGateway(t *testing.T) {
 			}
 		})
 	}
-	if err := g.AwaitLog(`"dgate":\s*\{"namespace":"default","route":"r","service":"up","module":"r","upstream":`); err != nil {
+	if err := g.AwaitLog(
+		`"dgate":\s*\{"namespace":"default","route":"r","service":"up","module":"r","upstream":`,
+	); err != nil {
 		t.Error(err)
 	}
 	log := g.Log()
@@ -87,7 +100,8 @@ func TestSiteEdits(t *testing.T) {
 	}
 	want("/", "r2")
 	writeFile(t, g.Caddy, "reloaded.ts", "\nexport const requestHandler = 1")
-	if err := g.Reload(); err == nil || !strings.Contains(err.Error(), "reloaded.ts:2:14: requestHandler must be a function") {
+	if err := g.Reload(); err == nil ||
+		!strings.Contains(err.Error(), "reloaded.ts:2:14: requestHandler must be a function") {
 		t.Errorf("reload: %v", err)
 	}
 	want("/", "r2")
@@ -97,11 +111,16 @@ func TestSiteEdits(t *testing.T) {
 // Configurations that have ended leave nothing running: no watch, and no machine.
 func TestSiteReloads(t *testing.T) {
 	t.Parallel()
-	g := startSite(t, "\tdgate_js /watched m.ts {\n\t\twatch\n\t}\n\tdgate_js m.ts", map[string]string{"m.ts": "export const requestHandler = () => {}"})
+	g := startSite(t, "\tdgate_js /watched m.ts {\n\t\twatch\n\t}\n\tdgate_js m.ts", map[string]string{
+		"m.ts": "export const requestHandler = () => {}",
+	})
 	edit := func(i int) {
 		t.Helper()
 		text := fmt.Sprint("edit ", i)
-		writeFile(t, g.Caddy, "m.ts", `export const requestHandler = async (ctx) => { await null; ctx.response().send("`+text+`") }`)
+		writeFile(
+			t, g.Caddy, "m.ts",
+			`export const requestHandler = async (ctx) => { await null; ctx.response().send("`+text+`") }`,
+		)
 		if err := g.Reload(); err != nil {
 			t.Fatal(err)
 		}
@@ -137,7 +156,8 @@ func TestSiteOpensNoStore(t *testing.T) {
 	if got := g.do(harness.Request{URL: "/plain"}); got.Body != "plain" {
 		t.Error(got)
 	}
-	if got := g.do(harness.Request{URL: g.Admin + "/dgate/api/v1/route"}); got.Status != 503 || !strings.Contains(got.Body, "no dgate app is configured") {
+	if got := g.do(harness.Request{URL: g.Admin + "/dgate/api/v1/route"}); got.Status != 503 ||
+		!strings.Contains(got.Body, "no dgate app is configured") {
 		t.Error(got)
 	}
 	if _, err := os.Stat(data); !os.IsNotExist(err) {

@@ -30,36 +30,112 @@ func TestSiteNeighbours(t *testing.T) {
 		body   string
 		header map[string]string
 	}{
-		"respond":               {harness.Request{URL: "/respond"}, 200, "module respond.ts", nil},
-		"in place of respond":   {harness.Request{URL: "/respond?name=ada"}, 200, "hello ada", nil},
-		"file":                  {page, 200, "some text", map[string]string{"X-Touched": "request", "Content-Length": "9"}},
-		"file, HEAD":            {harness.Request{Method: "HEAD", URL: "/files/a"}, 200, "", map[string]string{"X-Touched": "request", "Content-Length": "9"}},
-		"file, range":           {harness.Request{URL: "/files/a", Header: http.Header{"Range": {"bytes=5-"}}}, 206, "text", map[string]string{"Content-Range": "bytes 5-8/9", "X-Touched": "request"}},
-		"file, not modified":    {harness.Request{URL: "/files/a", Header: http.Header{"If-None-Match": {etag}}}, 304, "", map[string]string{"X-Touched": "request", "Etag": etag}},
-		"file, missing":         {harness.Request{URL: "/files/b"}, 404, "sorry: 404", map[string]string{"X-Error": "404"}},
-		"rewritten file":        {harness.Request{URL: "/rewritten/a"}, 200, "SOME TEXT", map[string]string{"Content-Length": "9", "Etag": "", "Accept-Ranges": ""}},
-		"rewritten file, range": {harness.Request{URL: "/rewritten/a", Header: http.Header{"Range": {"bytes=5-"}, "If-Range": {`"x"`}}}, 200, "SOME TEXT", map[string]string{"Content-Range": ""}},
-		"rewritten file, HEAD":  {harness.Request{Method: "HEAD", URL: "/rewritten/a"}, 200, "", nil},
-		"proxy":                 {harness.Request{URL: "/proxy?body=x&header=X-Up:1"}, 200, "x", map[string]string{"X-Touched": "request", "X-Up": "1"}},
-		"proxy, status":         {harness.Request{URL: "/proxy?body=x&status=503"}, 503, "x", map[string]string{"X-Touched": "request"}},
-		"proxy, gzip":           {harness.Request{URL: "/proxy?body=x&gzip", Header: zip}, 200, "x", map[string]string{"Content-Encoding": "gzip"}},
-		"php":                   {harness.Request{Method: "POST", URL: "/php/x.php", Body: strings.NewReader("hi")}, 200, "PHP SAYS HI", map[string]string{"X-Method": "POST"}},
+		"respond":             {harness.Request{URL: "/respond"}, 200, "module respond.ts", nil},
+		"in place of respond": {harness.Request{URL: "/respond?name=ada"}, 200, "hello ada", nil},
+		"file": {
+			page, 200, "some text", map[string]string{"X-Touched": "request", "Content-Length": "9"},
+		},
+		"file, HEAD": {
+			harness.Request{Method: "HEAD", URL: "/files/a"},
+			200,
+			"",
+			map[string]string{"X-Touched": "request", "Content-Length": "9"},
+		},
+		"file, range": {
+			harness.Request{URL: "/files/a", Header: http.Header{"Range": {"bytes=5-"}}},
+			206,
+			"text",
+			map[string]string{"Content-Range": "bytes 5-8/9", "X-Touched": "request"},
+		},
+		"file, not modified": {
+			harness.Request{URL: "/files/a", Header: http.Header{"If-None-Match": {etag}}},
+			304,
+			"",
+			map[string]string{"X-Touched": "request", "Etag": etag},
+		},
+		"file, missing": {
+			harness.Request{URL: "/files/b"}, 404, "sorry: 404", map[string]string{"X-Error": "404"},
+		},
+		"rewritten file": {
+			harness.Request{URL: "/rewritten/a"},
+			200,
+			"SOME TEXT",
+			map[string]string{"Content-Length": "9", "Etag": "", "Accept-Ranges": ""},
+		},
+		"rewritten file, range": {
+			harness.Request{URL: "/rewritten/a", Header: http.Header{"Range": {"bytes=5-"}, "If-Range": {`"x"`}}},
+			200,
+			"SOME TEXT",
+			map[string]string{"Content-Range": ""},
+		},
+		"rewritten file, HEAD": {harness.Request{Method: "HEAD", URL: "/rewritten/a"}, 200, "", nil},
+		"proxy": {
+			harness.Request{URL: "/proxy?body=x&header=X-Up:1"},
+			200,
+			"x",
+			map[string]string{"X-Touched": "request", "X-Up": "1"},
+		},
+		"proxy, status": {
+			harness.Request{URL: "/proxy?body=x&status=503"}, 503, "x", map[string]string{"X-Touched": "request"},
+		},
+		"proxy, gzip": {
+			harness.Request{URL: "/proxy?body=x&gzip", Header: zip},
+			200,
+			"x",
+			map[string]string{"Content-Encoding": "gzip"},
+		},
+		"php": {
+			harness.Request{Method: "POST", URL: "/php/x.php", Body: strings.NewReader("hi")},
+			200,
+			"PHP SAYS HI",
+			map[string]string{"X-Method": "POST"},
+		},
 		"file, moved by script": {harness.Request{URL: "/moved/a"}, 200, "some text", nil},
-		"templates":             {harness.Request{URL: "/templates/a"}, 200, "{{UPPER `SHOUTED`}} {{.REQ.METHOD}}", nil},
-		"encode":                {harness.Request{URL: "/encode", Header: zip}, 200, strings.ToUpper("/encode " + os.Getenv("TEXT")), map[string]string{"Content-Encoding": "gzip"}},
-		"matcher":               {harness.Request{URL: "/matched/secret"}, 403, "denied", nil},
-		"matcher, other path":   {harness.Request{URL: "/matched/other"}, 200, "open", nil},
-		"a script chooses":      {harness.Request{URL: "/dynamic?body=x&to=" + strings.TrimPrefix(up.URL, "http://")}, 200, "x", nil},
-		"throws":                {harness.Request{URL: "/fail/throw"}, 500, "sorry: 500", map[string]string{"X-Error": "500", "X-DGate-Error": "fail.ts:3:30: requestModifier: Error: boom"}},
-		"loops":                 {harness.Request{URL: "/fail/loop"}, 500, "sorry: 500", nil},
-		"never settles":         {harness.Request{URL: "/fail/never"}, 500, "sorry: 500", nil},
-		"too late":              {harness.Request{URL: "/fail/late"}, 500, "sorry: 500", nil},
-		"body within limits":    {harness.Request{Method: "POST", URL: "/fail/body", Body: strings.NewReader("x")}, 200, "not reached", nil},
-		"body over the limit":   {harness.Request{Method: "POST", URL: "/fail/body", Body: strings.NewReader(strings.Repeat("x", 2000))}, 413, "sorry: 413", nil},
-		"answers":               {harness.Request{URL: "/fail/denied"}, 403, "denied", map[string]string{"X-Error": ""}},
-		"rescues":               {harness.Request{URL: "/rescue/b"}, 404, "no page /rescue/b", map[string]string{"X-Error": ""}},
-		"need not rescue":       {harness.Request{URL: "/rescue/a"}, 200, "there", nil},
-		"leaves it as it is":    {harness.Request{Method: "POST", URL: "/rescue/a"}, 405, "sorry: 405", map[string]string{"Allow": "GET, HEAD"}},
+		"templates": {
+			harness.Request{URL: "/templates/a"}, 200, "{{UPPER `SHOUTED`}} {{.REQ.METHOD}}", nil,
+		},
+		"encode": {
+			harness.Request{URL: "/encode", Header: zip},
+			200,
+			strings.ToUpper("/encode " + os.Getenv("TEXT")),
+			map[string]string{"Content-Encoding": "gzip"},
+		},
+		"matcher":             {harness.Request{URL: "/matched/secret"}, 403, "denied", nil},
+		"matcher, other path": {harness.Request{URL: "/matched/other"}, 200, "open", nil},
+		"a script chooses": {
+			harness.Request{URL: "/dynamic?body=x&to=" + strings.TrimPrefix(up.URL, "http://")}, 200, "x", nil,
+		},
+		"throws": {
+			harness.Request{URL: "/fail/throw"},
+			500,
+			"sorry: 500",
+			map[string]string{"X-Error": "500", "X-DGate-Error": "fail.ts:3:30: requestModifier: Error: boom"},
+		},
+		"loops":         {harness.Request{URL: "/fail/loop"}, 500, "sorry: 500", nil},
+		"never settles": {harness.Request{URL: "/fail/never"}, 500, "sorry: 500", nil},
+		"too late":      {harness.Request{URL: "/fail/late"}, 500, "sorry: 500", nil},
+		"body within limits": {
+			harness.Request{Method: "POST", URL: "/fail/body", Body: strings.NewReader("x")}, 200, "not reached", nil,
+		},
+		"body over the limit": {
+			harness.Request{Method: "POST", URL: "/fail/body", Body: strings.NewReader(strings.Repeat("x", 2000))},
+			413,
+			"sorry: 413",
+			nil,
+		},
+		"answers": {
+			harness.Request{URL: "/fail/denied"}, 403, "denied", map[string]string{"X-Error": ""},
+		},
+		"rescues": {
+			harness.Request{URL: "/rescue/b"}, 404, "no page /rescue/b", map[string]string{"X-Error": ""},
+		},
+		"need not rescue": {harness.Request{URL: "/rescue/a"}, 200, "there", nil},
+		"leaves it as it is": {
+			harness.Request{Method: "POST", URL: "/rescue/a"},
+			405,
+			"sorry: 405",
+			map[string]string{"Allow": "GET, HEAD"},
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -80,7 +156,9 @@ func TestSiteNeighbours(t *testing.T) {
 	if err := g.AwaitLog(`"dgate":\s*\{"namespace":"default","module":"respond.ts"\}`); err != nil {
 		t.Error(err)
 	}
-	if err := g.AwaitLog(`(?i)error.*dgate\.module\.default\.fail\.ts.*a hook failed.*fail.ts:3:\d+: requestModifier: Error: boom`); err != nil {
+	if err := g.AwaitLog(
+		`(?i)error.*dgate\.module\.default\.fail\.ts.*a hook failed.*fail.ts:3:\d+: requestModifier: Error: boom`,
+	); err != nil {
 		t.Error(err)
 	}
 }
@@ -154,7 +232,8 @@ func TestSiteStreams(t *testing.T) {
 	})
 	t.Run("a large file, rewritten", func(t *testing.T) { // it is over the limit that there is without another
 		writeFile(t, g.Caddy, "rewritten/large", strings.Repeat("x", 11<<20))
-		if got := g.do(harness.Request{URL: "/rewritten/large"}); got.Status != http.StatusInternalServerError || got.Body != "sorry: 500" {
+		if got := g.do(harness.Request{URL: "/rewritten/large"}); got.Status != http.StatusInternalServerError ||
+			got.Body != "sorry: 500" {
 			t.Errorf("%d, %d bytes", got.Status, len(got.Body))
 		}
 	})
@@ -163,7 +242,10 @@ func TestSiteStreams(t *testing.T) {
 // A hundred clients at a time, slow ones and those that leave among them, leave nothing behind.
 func TestSiteUnderLoad(t *testing.T) {
 	g, _ := startNeighbours(t)
-	paths := []string{"/proxy?bytes=20000000", "/respond?name=x", "/files/a", "/rewritten/a", "/proxy?body=x", "/encode", "/fail/throw", "/rescue/b", "/proxy?events=1000"}
+	paths := []string{
+		"/proxy?bytes=20000000", "/respond?name=x", "/files/a", "/rewritten/a", "/proxy?body=x", "/encode",
+		"/fail/throw", "/rescue/b", "/proxy?events=1000",
+	}
 	round := func() {
 		var clients sync.WaitGroup
 		for i := range 100 {

@@ -37,7 +37,9 @@ func (g *gateway) awaitCounts(path string, want ...string) {
 	g.eventually(func() error {
 		var got []string
 		for _, r := range queryStats[traffic.Ranking](g, path).Rows {
-			got = append(got, fmt.Sprint(r.Namespace, "/", r.Name, " ", r.Status.Successful, r.Status.ClientError, r.Status.ServerError))
+			got = append(got, fmt.Sprint(
+				r.Namespace, "/", r.Name, " ", r.Status.Successful, r.Status.ClientError, r.Status.ServerError,
+			))
 		}
 		if diff := cmp.Diff(want, got); diff != "" {
 			return errors.New(path + ": " + diff)
@@ -65,16 +67,25 @@ func TestStatsBlameTheRightParty(t *testing.T) {
 	g := startGateway(t, caddyfile)
 	g.service("s", nil, up.URL)
 	g.service("half", nil, dead.URL+"/v1?key=hidden", up.URL)
-	g.route("before", "s", `export const requestModifier = (ctx) => { throw new Error("bad token " + ctx.query().get("token")) }`, nil)
+	g.route(
+		"before", "s",
+		`export const requestModifier = (ctx) => { throw new Error("bad token " + ctx.query().get("token")) }`, nil,
+	)
 	g.route("after", "s", `export const responseModifier = (ctx: any) => { ctx.nothing.there }`, nil)
-	g.route("body", "", `export const requestHandler = async (ctx) => { throw new Error(await ctx.request().readBody()) }`, nil)
+	g.route(
+		"body", "", `export const requestHandler = async (ctx) => { throw new Error(await ctx.request().readBody()) }`,
+		nil,
+	)
 	g.route("cached", "s", "", use(with("cache", fields{"ttl": "1h"})))
 	g.route("quota", "s", "", use(with("key-auth", fields{}), with("rate-limit", fields{"limit": 1, "window": "1h"})))
 	g.route("plain", "s", "", nil)
 	g.route("half", "half", "", nil)
 	key := http.Header{"X-Api-Key": {g.consumer("globex")}}
 	g.consumer("idle")
-	for _, path := range []string{"/before?token=hidden", "/after", "/cached", "/cached", "/plain?status=503&x=hidden", "/half", "/half", "/nowhere?hidden"} {
+	for _, path := range []string{
+		"/before?token=hidden", "/after", "/cached", "/cached", "/plain?status=503&x=hidden", "/half", "/half",
+		"/nowhere?hidden",
+	} {
 		g.do(harness.Request{URL: path})
 	}
 	g.do(harness.Request{Method: http.MethodPost, URL: "/body", Body: strings.NewReader("hidden")})
@@ -84,7 +95,8 @@ func TestStatsBlameTheRightParty(t *testing.T) {
 	g.awaitCounts("/routes", "default/after 0 0 1", "default/before 0 0 1", "default/body 0 0 1", "default/plain 0 0 1",
 		"default/quota 1 1 0", "default/ 0 1 0", "default/cached 2 0 0", "default/half 2 0 0")
 	g.awaitCounts("/services?sort=requests&limit=1", "default/s 3 0 1")
-	if total := queryStats[traffic.Series](g, "").Total; total.Requests != 11 || total.Throttled != 1 || total.P99 == 0 {
+	if total := queryStats[traffic.Series](g, "").Total; total.Requests != 11 || total.Throttled != 1 ||
+		total.P99 == 0 {
 		t.Errorf("total: %+v", total)
 	}
 	for query, want := range map[string]tail.Event{
@@ -96,26 +108,35 @@ func TestStatsBlameTheRightParty(t *testing.T) {
 		"status=404":      {Status: 404, Reason: "no route for /nowhere"},
 	} {
 		e := g.awaitFailures(query, 1)[0]
-		if e.Status != want.Status || e.Service != want.Service || e.FailedUpstream != want.FailedUpstream || e.Consumer != want.Consumer ||
-			!strings.Contains(e.Reason, want.Reason) || e.Client != "127.0.0.1" || e.Namespace != "default" || e.Node == "" {
+		if e.Status != want.Status || e.Service != want.Service || e.FailedUpstream != want.FailedUpstream ||
+			e.Consumer != want.Consumer ||
+			!strings.Contains(e.Reason, want.Reason) || e.Client != "127.0.0.1" || e.Namespace != "default" ||
+			e.Node == "" {
 			t.Errorf("%s: got %+v, want %+v", query, e, want)
 		}
 	}
-	if e := queryStats[traffic.Failures](g, "/failures?service=half").Events; len(e) == 0 || e[0].Status != http.StatusOK || e[0].FailedUpstream != dead.URL+"/v1" {
+	if e := queryStats[traffic.Failures](g, "/failures?service=half").Events; len(e) == 0 ||
+		e[0].Status != http.StatusOK || e[0].FailedUpstream != dead.URL+"/v1" {
 		t.Errorf("the request that another upstream has served: %+v", e)
 	}
-	if u := queryStats[traffic.Upstreams](g, "/upstreams").Upstreams; len(u) != 1 || u[0].URL != dead.URL+"/v1" || u[0].Healthy != 1 || u[0].Total != 2 {
+	if u := queryStats[traffic.Upstreams](g, "/upstreams").Upstreams; len(u) != 1 || u[0].URL != dead.URL+"/v1" ||
+		u[0].Healthy != 1 || u[0].Total != 2 {
 		t.Errorf("upstreams: %+v", u)
 	}
-	if q := queryStats[traffic.Quotas](g, "/quotas").Quotas; len(q) != 1 || q[0].Consumer != "globex" || q[0].Used != 1 || !slices.Equal(q[0].Of, []string{"route quota"}) {
+	if q := queryStats[traffic.Quotas](g, "/quotas").Quotas; len(q) != 1 || q[0].Consumer != "globex" ||
+		q[0].Used != 1 || !slices.Equal(q[0].Of, []string{"route quota"}) {
 		t.Errorf("quotas: %+v", q)
 	}
 	for line, want := range map[string]string{
-		"stats": "total", "stats routes": "(no route)", "stats services": "half", "stats failures": "globex", "stats failures -o json": `"consumer": "globex"`,
-		"stats instances --service half": strings.TrimPrefix(dead.URL, "http://"), "stats keys --key idle": "no use recorded",
-		"stats upstreams": "1/2", "stats quotas": "route quota", "stats certificates": "no expiring certificates",
+		"stats": "total", "stats routes": "(no route)", "stats services": "half", "stats failures": "globex",
+		"stats failures -o json":         `"consumer": "globex"`,
+		"stats instances --service half": strings.TrimPrefix(dead.URL, "http://"),
+		"stats keys --key idle":          "no use recorded",
+		"stats upstreams":                "1/2", "stats quotas": "route quota",
+		"stats certificates": "no expiring certificates",
 	} {
-		if out := g.cli(strings.Fields(line)...); !strings.Contains(out, want) || strings.Contains(out, "hidden") || strings.Contains(out, "secret-key") {
+		if out := g.cli(strings.Fields(line)...); !strings.Contains(out, want) || strings.Contains(out, "hidden") ||
+			strings.Contains(out, "secret-key") {
 			t.Errorf("%s: want %q and no secret:\n%s", line, want, out)
 		}
 	}
@@ -129,13 +150,21 @@ func TestStatsAcrossChanges(t *testing.T) {
 	g.service("s", nil, up.URL)
 	g.route("r", "s", "", nil)
 	route := func(name string) operation {
-		return operation{Kind: "route", Put: fields{"name": name, "paths": []string{"/" + name + "/*"}, "methods": []string{"GET"}, "service": "s"}}
+		return operation{
+			Kind: "route",
+			Put: fields{
+				"name": name, "paths": []string{"/" + name + "/*"}, "methods": []string{"GET"}, "service": "s",
+			},
+		}
 	}
 	g.rehearsed(route("r"), "r") // 50 requests
 	g.route("r", "s", "", fields{"tags": []string{"edited"}})
 	g.do(harness.Request{URL: "/r/1"})
-	tested := g.do(harness.Request{Method: http.MethodPost, URL: g.Admin + "/dgate/api/v1/module-test", Body: strings.NewReader(
-		`{"module": {"name": "m", "payload": "ZXhwb3J0IGNvbnN0IHJlcXVlc3RIYW5kbGVyID0gKCkgPT4geyB0aHJvdyAxIH0="}, "request": {"method": "GET", "url": "/r/1"}}`)})
+	tested := g.do(harness.Request{
+		Method: http.MethodPost, URL: g.Admin + "/dgate/api/v1/module-test", Body: strings.NewReader(
+			`{"module": {"name": "m", "payload": "ZXhwb3J0IGNvbnN0IHJlcXVlc3RIYW5kbGVyID0gKCkgPT4geyB0aHJvdyAxIH0="}, "request": {"method": "GET", "url": "/r/1"}}`,
+		),
+	})
 	if tested.Status != http.StatusOK {
 		t.Fatal(tested)
 	}
@@ -157,7 +186,11 @@ func TestStatsAcrossChanges(t *testing.T) {
 // Queries merge the nodes and name those that are missing. A node gets its data back after it was killed or stopped.
 func TestStatsOfCluster(t *testing.T) {
 	t.Parallel()
-	nodes := formCluster(t, strings.Replace(certificateNode, "expect 3", "expect 3\nnode_name n{$SITE_PORT}", 1)+"http://:{$SITE_PORT} {\ndgate\n}\n")
+	nodes := formCluster(
+		t,
+		strings.Replace(certificateNode, "expect 3", "expect 3\nnode_name n{$SITE_PORT}", 1)+
+			"http://:{$SITE_PORT} {\ndgate\n}\n",
+	)
 	a, c := &gateway{nodes[0], t}, &gateway{nodes[2], t}
 	for i, node := range nodes {
 		g := &gateway{node, t}
@@ -187,7 +220,8 @@ func TestStatsOfCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.eventually(func() error {
-		if s := queryStats[traffic.Series](a, ""); s.Total.Requests != 2 || !slices.Equal(s.Missing, []string{"n" + c.Env()["SITE_PORT"]}) {
+		if s := queryStats[traffic.Series](a, ""); s.Total.Requests != 2 ||
+			!slices.Equal(s.Missing, []string{"n" + c.Env()["SITE_PORT"]}) {
 			return fmt.Errorf("without one node: %+v, missing %v", s.Total, s.Missing)
 		}
 		return nil
@@ -219,15 +253,24 @@ func TestStatsRespectNamespaces(t *testing.T) {
 			{"kind":"key","put":{"name":"x","namespace":%[1]q,"consumer":"x","value":"%[1]s-0123456789abcdef"}},
 			{"kind":"route","put":{"name":"x","namespace":%[1]q,"paths":["/x"],"methods":["GET"],"service":"x",
 				"use":[{"key-auth":{}},{"rate-limit":{"limit":1,"window":"1h"}}]}}]}`, ns, dead.URL, cert, key))
-		g.do(harness.Request{URL: "/x", Header: http.Header{"Host": {ns + ".example"}, "X-Api-Key": {ns + "-0123456789abcdef"}}})
+		g.do(harness.Request{
+			URL: "/x", Header: http.Header{"Host": {ns + ".example"}, "X-Api-Key": {ns + "-0123456789abcdef"}},
+		})
 	}
 	g.awaitFailures("", 2)
-	g.apply(`{"operations":[{"kind":"token","put":{"name":"me","role":"read","namespaces":["mine"],"value":"text-of-my-token"}}]}`)
+	g.apply(
+		`{"operations":[{"kind":"token","put":{"name":"me","role":"read","namespaces":["mine"],"value":"text-of-my-token"}}]}`,
+	)
 	get := func(path string) *harness.Answer {
-		return g.do(harness.Request{URL: "/dgate/stats" + path, Header: http.Header{"Authorization": {"Bearer text-of-my-token"}}})
+		return g.do(harness.Request{
+			URL: "/dgate/stats" + path, Header: http.Header{"Authorization": {"Bearer text-of-my-token"}},
+		})
 	}
-	for _, path := range []string{"/routes", "/services", "/failures", "/upstreams", "/certificates", "/quotas", "/instances", "/keys"} {
-		if got := get(path + "?namespace=*"); !strings.Contains(got.Body, `"mine"`) || strings.Contains(got.Body, "other") {
+	for _, path := range []string{
+		"/routes", "/services", "/failures", "/upstreams", "/certificates", "/quotas", "/instances", "/keys",
+	} {
+		if got := get(path + "?namespace=*"); !strings.Contains(got.Body, `"mine"`) ||
+			strings.Contains(got.Body, "other") {
 			t.Errorf("%s: %s", path, got)
 		}
 		if got := get(path + "?namespace=other"); got.Status != http.StatusForbidden {
@@ -245,8 +288,10 @@ func TestStatsRespectNamespaces(t *testing.T) {
 	next("GET /live 404")
 
 	for query, name := range map[string]string{
-		"?since=yesterday": "since", "?since=1m&until=1h": "since", "?step=0s": "step", "?route=x&service=x": "route", "?rout=x": "rout",
-		"/failures?status=5x": "status", "/failures?status=1&status=2": "status", "/routes?limit=1001": "limit", "/routes?sort=name": "sort",
+		"?since=yesterday": "since", "?since=1m&until=1h": "since", "?step=0s": "step", "?route=x&service=x": "route",
+		"?rout=x":             "rout",
+		"/failures?status=5x": "status", "/failures?status=1&status=2": "status", "/routes?limit=1001": "limit",
+		"/routes?sort=name": "sort",
 	} {
 		if got := get(query); got.Status != http.StatusBadRequest || !strings.Contains(got.Body, name) {
 			t.Errorf("%s: %s", query, got)
@@ -258,9 +303,14 @@ func TestStatsOmitFieldNames(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, caddyfile)
 	closed := fields{"additionalProperties": false}
-	g.route("strict", "", `export const requestHandler = () => {}`, use(with("validate", fields{"body": closed, "cookies": closed})))
+	g.route(
+		"strict", "", `export const requestHandler = () => {}`,
+		use(with("validate", fields{"body": closed, "cookies": closed})),
+	)
 	header := http.Header{"Content-Type": {"application/json"}}
-	g.do(harness.Request{Method: http.MethodPost, URL: "/strict", Header: header, Body: strings.NewReader(`{"hidden": 1}`)})
+	g.do(harness.Request{
+		Method: http.MethodPost, URL: "/strict", Header: header, Body: strings.NewReader(`{"hidden": 1}`),
+	})
 	g.do(harness.Request{URL: "/strict", Header: http.Header{"Cookie": {"hidden=1"}}})
 	for _, e := range g.awaitFailures("route=strict", 2) {
 		if !strings.Contains(e.Reason, ".… is not a property") || strings.Contains(e.Reason, "hidden") {

@@ -39,7 +39,9 @@ routes:
 // alternating batches. "ns/request" is the processor time of a whole request on a kept connection, which includes the
 // small client and upstream of this process. BenchmarkDay in internal/gateway/traffic has the background work.
 func BenchmarkStatistics(b *testing.B) {
-	failing := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
+	failing := httptest.NewServer(
+		http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }),
+	)
 	defer failing.Close()
 	server := benchmarkServer(b, strings.Replace(statsResources, "FAILING", failing.URL, 1))
 	app, err := caddy.ActiveContext().App("dgate")
@@ -50,7 +52,10 @@ func BenchmarkStatistics(b *testing.B) {
 	recorder := gw.Traffic
 	for _, status := range []int{200, 404, 429, 503} {
 		b.Run(fmt.Sprint(status), func(b *testing.B) {
-			text := fmt.Sprintf("GET /%d?page=2&sort=name HTTP/1.1\r\nHost: bench\r\nUser-Agent: bench\r\nAccept: */*\r\nX-Api-Key: a-key-of-20-characters\r\n\r\n", status)
+			text := fmt.Sprintf(
+				"GET /%d?page=2&sort=name HTTP/1.1\r\nHost: bench\r\nUser-Agent: bench\r\nAccept: */*\r\nX-Api-Key: a-key-of-20-characters\r\n\r\n",
+				status,
+			)
 			r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(text)))
 			if err != nil {
 				b.Fatal(err)
@@ -72,7 +77,9 @@ func BenchmarkStatistics(b *testing.B) {
 			for b.Loop() {
 				whole = append(whole, batch(recorder, send))
 				batch(recorder, handle) // to warm the caches
-				more = append(more, (batch(recorder, handle)-batch(nil, handle)-batch(nil, handle)+batch(recorder, handle))/2)
+				more = append(
+					more, (batch(recorder, handle)-batch(nil, handle)-batch(nil, handle)+batch(recorder, handle))/2,
+				)
 			}
 			slices.Sort(more)
 			slices.Sort(whole)

@@ -27,7 +27,9 @@ var plugins atomic.Int64
 
 func init() {
 	caddy.RegisterModule(new(plugin))
-	httpcaddyfile.RegisterHandlerDirective("tests_plugin", func(h httpcaddyfile.Helper) (caddyhttp.MiddlewareHandler, error) {
+	httpcaddyfile.RegisterHandlerDirective("tests_plugin", func(
+		h httpcaddyfile.Helper,
+	) (caddyhttp.MiddlewareHandler, error) {
 		p := new(plugin)
 		h.Next()
 		if !h.AllArgs(&p.Tag) {
@@ -76,14 +78,32 @@ func TestCaddySteps(t *testing.T) {
 		want        string // in the answer
 		status      int    // if it is not 200
 	}{
-		{"encode", "encode gzip", harness.Request{URL: "?body=" + long, Header: http.Header{"Accept-Encoding": {"gzip"}}}, "Content-Encoding: gzip\n", 0},
+		{
+			"encode",
+			"encode gzip",
+			harness.Request{URL: "?body=" + long, Header: http.Header{"Accept-Encoding": {"gzip"}}},
+			"Content-Encoding: gzip\n",
+			0,
+		},
 		{"header", "header X-Frame-Options DENY", harness.Request{}, "X-Frame-Options: DENY\n", 0},
 		{"rewrite", "rewrite /v2{path}?a=b", harness.Request{URL: "/x%2Fy"}, `"path": "/v2/rewrite/x%2Fy",`, 0},
 		{"strip", "uri strip_prefix /strip", harness.Request{URL: "/x%2Fy"}, `"path": "/x%2Fy",`, 0},
 		{"method", "method PUT", harness.Request{}, `"method": "PUT",`, 0},
 		{"no-password", "basic_auth {\n\tada " + hash + "\n}", harness.Request{}, "Www-Authenticate: Basic", 401},
-		{"too-large", "request_body {\n\tmax_size 5\n}", harness.Request{Method: "POST", Body: strings.NewReader("123456")}, "", 413},
-		{"guarded", "forward_auth " + guard.URL + " {\n\turi /?header=X-User:ada\n\tcopy_headers X-User\n}", harness.Request{}, `"X-User": "ada"`, 0},
+		{
+			"too-large",
+			"request_body {\n\tmax_size 5\n}",
+			harness.Request{Method: "POST", Body: strings.NewReader("123456")},
+			"",
+			413,
+		},
+		{
+			"guarded",
+			"forward_auth " + guard.URL + " {\n\turi /?header=X-User:ada\n\tcopy_headers X-User\n}",
+			harness.Request{},
+			`"X-User": "ada"`,
+			0,
+		},
 		{"refused", "forward_auth " + guard.URL + " {\n\turi /?status=403&body=no\n}", harness.Request{}, "\nno", 403},
 		{"plugin", "tests_plugin a", harness.Request{}, "X-Tag: a\n", 0},
 	}
@@ -95,8 +115,14 @@ func TestCaddySteps(t *testing.T) {
 			t.Errorf("%s: want %d with %q, got %s", tt.name, max(tt.status, 200), tt.want, answer)
 		}
 	}
-	err := g.tryPut("route", "files", fields{"paths": []string{"/files"}, "methods": []string{"GET"}, "service": "up", "use": []any{with("caddy", "file_server")}})
-	if err == nil || !strings.Contains(err.Error(), "use[0].caddy") || !strings.Contains(err.Error(), "directives file_server") {
+	err := g.tryPut("route", "files", fields{
+		"paths":   []string{"/files"},
+		"methods": []string{"GET"},
+		"service": "up",
+		"use":     []any{with("caddy", "file_server")},
+	})
+	if err == nil || !strings.Contains(err.Error(), "use[0].caddy") ||
+		!strings.Contains(err.Error(), "directives file_server") {
 		t.Errorf("file_server: %v", err)
 	}
 }
@@ -110,8 +136,10 @@ func TestStreamsThroughSteps(t *testing.T) {
 	g.module("around", `export const requestModifier = (ctx) => { ctx.request().headers.set("X-A", "a") }
 		export const errorHandler = () => new Response("failed")`)
 	steps := []any{
-		with("cors", fields{"origins": "*"}), with("ip", fields{"allow": "127.0.0.1"}), with("caddy", "encode gzip\ntests_plugin a"),
-		with("cache", fields{"ttl": "1m"}), with("mirror", fields{"to": up.URL, "share": "1%"}), with("module", "around"),
+		with("cors", fields{"origins": "*"}), with("ip", fields{"allow": "127.0.0.1"}),
+		with("caddy", "encode gzip\ntests_plugin a"),
+		with("cache", fields{"ttl": "1m"}), with("mirror", fields{"to": up.URL, "share": "1%"}),
+		with("module", "around"),
 	}
 	g.route("steps", "up", "", use(steps...))
 	flights := []*flight{stream(g, "/steps"), socket(g, "/steps")}
@@ -121,7 +149,8 @@ func TestStreamsThroughSteps(t *testing.T) {
 		}
 	}
 	g.route("steps", "up", "", use(with("caddy", "tests_plugin b")))
-	if answer := g.do(harness.Request{URL: "/steps"}); answer.Header.Get("X-Tag") != "b" || answer.Header.Get("X-Plugins") != "2" {
+	if answer := g.do(harness.Request{URL: "/steps"}); answer.Header.Get("X-Tag") != "b" ||
+		answer.Header.Get("X-Plugins") != "2" {
 		t.Errorf("the new step runs beside the old one: %s", answer)
 	}
 	for _, f := range flights {
@@ -131,7 +160,9 @@ func TestStreamsThroughSteps(t *testing.T) {
 		}
 	}
 	g.onePlugin("/steps")
-	if err := g.load(strings.Replace(withDirectives("tests_plugin"), "storage memory", "storage memory\n\t\ttags again", 1)); err != nil {
+	if err := g.load(strings.Replace(
+		withDirectives("tests_plugin"), "storage memory", "storage memory\n\t\ttags again", 1,
+	)); err != nil {
 		t.Fatal(err)
 	}
 	g.onePlugin("/steps") // that of the new configuration
@@ -156,7 +187,8 @@ func (g *gateway) onePlugin(url string) {
 func TestStepChanges(t *testing.T) {
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
-	g := startGateway(t, strings.Replace(withDirectives("tests_plugin"), "storage memory", "", 1)) // where the log is on the heap
+	// where the log is on the heap
+	g := startGateway(t, strings.Replace(withDirectives("tests_plugin"), "storage memory", "", 1))
 	g.service("up", nil, up.URL)
 	change := func(i int) {
 		steps := []any{

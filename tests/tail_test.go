@@ -17,9 +17,16 @@ func TestTail(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := startGateway(t, caddyfile)
 	g.service("shop", nil, up.URL)
-	g.route("shop", "shop", `export const requestModifier = (ctx) => { console.log("hello", ctx.request().path); ctx.request().path = "/elsewhere"; }`,
-		fields{"paths": []string{"/shop/{item}"}})
-	g.route("broken", "", `export const requestHandler = () => { throw new Error("no") }`, fields{"paths": []string{"/broken"}})
+	g.route(
+		"shop",
+		"shop",
+		`export const requestModifier = (ctx) => { console.log("hello", ctx.request().path); ctx.request().path = "/elsewhere"; }`,
+		fields{"paths": []string{"/shop/{item}"}},
+	)
+	g.route(
+		"broken", "", `export const requestHandler = () => { throw new Error("no") }`,
+		fields{"paths": []string{"/broken"}},
+	)
 
 	all, errors := watch(t, g, ""), watch(t, g, "?errors=true")
 	for _, path := range []string{"/shop/7?key=secret", "/nowhere", "/broken"} {

@@ -20,9 +20,16 @@ func TestTransport(t *testing.T) {
 	up := rawUpstream{got: map[string][]string{}}
 	dial := listen(t, up.serve)
 	site := ""
-	for _, transport := range []string{"http {\n\t\t\t\tcompression off\n\t\t\t}", "dgate {\n\t\t\t\tdial_timeout 5s\n\t\t\t}"} {
+	for _, transport := range []string{
+		"http {\n\t\t\t\tcompression off\n\t\t\t}", "dgate {\n\t\t\t\tdial_timeout 5s\n\t\t\t}",
+	} {
 		name, _, _ := strings.Cut(transport, " ")
-		site += fmt.Sprintf("\thandle_path /%s/* {\n\t\treverse_proxy %s {\n\t\t\tlb_retries 3\n\t\t\tlb_retry_match method GET HEAD\n\t\t\ttransport %s\n\t\t}\n\t}\n", name, dial, transport)
+		site += fmt.Sprintf(
+			"\thandle_path /%s/* {\n\t\treverse_proxy %s {\n\t\t\tlb_retries 3\n\t\t\tlb_retry_match method GET HEAD\n\t\t\ttransport %s\n\t\t}\n\t}\n",
+			name,
+			dial,
+			transport,
+		)
 	}
 	g := startGateway(t, strings.Replace(caddyfile, "\tdgate\n}", site+"\tdgate\n}", 1))
 	// Uploads are not retried, so they go first: some of the responses below break their connections.

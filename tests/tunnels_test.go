@@ -27,7 +27,9 @@ func upgradeTo(address, path string) (net.Conn, *bufio.Reader, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: words\r\n\r\n", path); err != nil {
+	if _, err := fmt.Fprintf(
+		conn, "GET %s HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: words\r\n\r\n", path,
+	); err != nil {
 		return nil, nil, err
 	}
 	r := bufio.NewReader(conn)
@@ -66,9 +68,11 @@ func TestTunnels(t *testing.T) {
 		fields fields
 		code   string
 	}{
-		"plain":  {url: up.URL},
-		"tls":    {url: secret.URL, fields: fields{"tlsSkipVerify": true}},
-		"hook":   {url: up.URL, code: `export const responseModifier = (ctx) => { ctx.upstream().headers.set("X-Seen", "1") }`},
+		"plain": {url: up.URL},
+		"tls":   {url: secret.URL, fields: fields{"tlsSkipVerify": true}},
+		"hook": {
+			url: up.URL, code: `export const responseModifier = (ctx) => { ctx.upstream().headers.set("X-Seen", "1") }`,
+		},
 		"object": {url: up.URL, fields: fields{"proxy": fields{"stream_buffer_size": 4096}}},
 	}
 	for name, tt := range tests {
@@ -91,7 +95,10 @@ func TestTunnels(t *testing.T) {
 			}()
 			got, err := io.ReadAll(r)
 			if want := "hello," + string(words) + ",bye"; err != nil || string(got) != want {
-				t.Errorf("got %d bytes of %d, which begin with %q, and error %v", len(got), len(want), got[:min(len(got), 10)], err)
+				t.Errorf(
+					"got %d bytes of %d, which begin with %q, and error %v", len(got), len(want),
+					got[:min(len(got), 10)], err,
+				)
 			}
 		})
 	}
@@ -151,7 +158,9 @@ func TestTunnelMemory(t *testing.T) {
 		_, _ = io.WriteString(conn, switching)
 	}))
 	t.Cleanup(up.Close)
-	address := serveBenchmarks(t, benchmarkResources, strings.TrimPrefix(up.URL, "http://")).Listeners()[0].Addr().String()
+	address := serveBenchmarks(
+		t, benchmarkResources, strings.TrimPrefix(up.URL, "http://"),
+	).Listeners()[0].Addr().String()
 	open := func(path string, n int) {
 		for range n {
 			conn, _, err := upgradeTo(address, path)
@@ -190,8 +199,9 @@ func TestWebSocketsEnd(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	open := map[string]*websocket.Conn{}
 	services := map[string]fields{
-		"plain": nil, "object": {"proxy": fields{"stream_buffer_size": 4096}}, "delayed": {"proxy": fields{"stream_close_delay": "1h"}},
-		"newer": {"proxy": fields{"stream_buffer_size": 2048}},
+		"plain": nil, "object": {"proxy": fields{"stream_buffer_size": 4096}},
+		"delayed": {"proxy": fields{"stream_close_delay": "1h"}},
+		"newer":   {"proxy": fields{"stream_buffer_size": 2048}},
 	}
 	for _, name := range []string{"plain", "object", "delayed", "newer"} {
 		if name == "newer" {

@@ -48,7 +48,9 @@ func (g *gateway) changeUnderLoad(header string, times int, change func(i int)) 
 			requests.Add(1)
 			got, err := strconv.ParseInt(resp.Header.Get(header), 10, 64)
 			if err != nil || got < least || resp.StatusCode != http.StatusOK {
-				return fmt.Errorf("status %d, %s %q, want at least %d", resp.StatusCode, header, resp.Header.Get(header), least)
+				return fmt.Errorf(
+					"status %d, %s %q, want at least %d", resp.StatusCode, header, resp.Header.Get(header), least,
+				)
 			}
 			return nil
 		})

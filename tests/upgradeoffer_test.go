@@ -21,9 +21,12 @@ func TestUpgradeToHTTPIsNotForwarded(t *testing.T) {
 		g.service(name, service, up.URL)
 		g.route(name, name, "", nil)
 		for offer, forwarded := range map[string]bool{
-			"h2c": false, "H2C": false, "websocket, h2c": false, "HTTP/2.0": false, "TLS/1.2": false, "websocket": true, "tcp": true,
+			"h2c": false, "H2C": false, "websocket, h2c": false, "HTTP/2.0": false, "TLS/1.2": false, "websocket": true,
+			"tcp": true,
 		} {
-			_, responses := g.dial("GET /%s HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n", name, offer)
+			_, responses := g.dial(
+				"GET /%s HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n", name, offer,
+			)
 			res, err := http.ReadResponse(responses, nil) //nolint:bodyclose // with the connection
 			if err != nil {
 				t.Fatal(err)

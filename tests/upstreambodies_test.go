@@ -67,7 +67,8 @@ func startRealServers(t *testing.T) *realServers {
 	}
 	port := func(name string) string { return at[name][strings.LastIndex(at[name], ":")+1:] }
 	for _, cmd := range []*exec.Cmd{
-		exec.Command("node", "testdata/bodies.cjs", port("NODE1"), port("NODE2")), exec.Command("nginx", "-p", dir, "-c", "nginx.conf", "-e", "stderr"),
+		exec.Command("node", "testdata/bodies.cjs", port("NODE1"), port("NODE2")),
+		exec.Command("nginx", "-p", dir, "-c", "nginx.conf", "-e", "stderr"),
 	} {
 		process, err := harness.Run(cmd, filepath.Join(dir, cmd.Args[0]+".log"))
 		if err != nil {
@@ -76,12 +77,16 @@ func startRealServers(t *testing.T) *realServers {
 		t.Cleanup(process.Kill)
 	}
 	for _, name := range []string{"NODE1", "NGINX1"} {
-		if err := harness.Await(func() error { _, err := harness.Get("http://" + at[name] + "/seen"); return err }); err != nil {
+		if err := harness.Await(func() error {
+			_, err := harness.Get("http://" + at[name] + "/seen")
+			return err
+		}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	return &realServers{peer: at["PEER1"], peerHTTP2: at["PEER2"], upstreams: map[string]string{
-		"node": "http://" + at["NODE1"], "node2": "h2c://" + at["NODE2"], "nginx": "http://" + at["NGINX1"], "nginx2": "h2c://" + at["NGINX2"], "grpc": "h2c://" + at["GRPC"],
+		"node": "http://" + at["NODE1"], "node2": "h2c://" + at["NODE2"], "nginx": "http://" + at["NGINX1"],
+		"nginx2": "h2c://" + at["NGINX2"], "grpc": "h2c://" + at["GRPC"],
 	}}
 }
 
@@ -128,8 +133,8 @@ func newClient(t *testing.T, http2 bool) *http.Client {
 	return &http.Client{Transport: transport, Timeout: harness.Patience}
 }
 
-// post sends a body, and returns the status and the checksum of the response, or "broken". With overtaken, the second half
-// of the body waits for the first line of the response.
+// post sends a body, and returns the status and the checksum of the response, or "broken". With overtaken, the second
+// half of the body waits for the first line of the response.
 func post(ctx context.Context, client *http.Client, url string, data []byte, sized, overtaken bool) string {
 	begun, rest := io.Pipe()
 	defer rest.Close() //nolint:errcheck // it cannot fail
@@ -197,7 +202,13 @@ var bodyRoutes = map[string]struct {
 func TestBodiesAreLikeNginx(t *testing.T) {
 	t.Parallel()
 	s := startRealServers(t)
-	g := startGateway(t, strings.NewReplacer("grace_period", "servers {\n\t\tprotocols h1 h2c\n\t}\n\tgrace_period", "cpu 1s", "cpu 1m", "timeout 2s", "timeout 1m").Replace(caddyfile))
+	g := startGateway(
+		t,
+		strings.NewReplacer(
+			"grace_period", "servers {\n\t\tprotocols h1 h2c\n\t}\n\tgrace_period", "cpu 1s", "cpu 1m", "timeout 2s",
+			"timeout 1m",
+		).Replace(caddyfile),
+	)
 	clients := map[string]*http.Client{s.peer: newClient(t, false), s.peerHTTP2: newClient(t, true)}
 	for _, upstream := range []string{"node", "node2", "nginx", "nginx2"} {
 		for kind, route := range bodyRoutes {
@@ -209,8 +220,13 @@ func TestBodiesAreLikeNginx(t *testing.T) {
 					for _, sized := range []bool{true, false} {
 						check := func(path string, data []byte, overtaken bool, want string) {
 							t.Helper()
-							if got := post(t.Context(), client, g.Site+"/"+name+path, data, sized, overtaken); got != want {
-								t.Errorf("%s, %d bytes, sized: %t, HTTP/2: %t: got %s, want %s", path, len(data), sized, peer == s.peerHTTP2, got, want)
+							if got := post(
+								t.Context(), client, g.Site+"/"+name+path, data, sized, overtaken,
+							); got != want {
+								t.Errorf(
+									"%s, %d bytes, sized: %t, HTTP/2: %t: got %s, want %s", path, len(data), sized,
+									peer == s.peerHTTP2, got, want,
+								)
 							}
 						}
 						for _, size := range []int{100, 8 << 10, 300 << 10, 3 << 20} {
@@ -220,19 +236,30 @@ func TestBodiesAreLikeNginx(t *testing.T) {
 								t.Fatalf("through nginx: %s", want)
 							}
 							check("/sum", data, false, want)
-							if size > 100 && strings.HasPrefix(upstream, "node") { // nginx ends an upload that a response overtakes
+							// nginx ends an upload that a response overtakes
+							if size > 100 && strings.HasPrefix(upstream, "node") {
 								check("/early", data, true, "200 "+checksum([]byte("started\n"+checksum(data))))
 								check("/echo", data, true, "200 "+checksum(data))
 							}
 						}
 						if upstream != "node2" { // where the reset can overtake the header
-							check("/broken", []byte("body"), false, post(t.Context(), client, "http://"+peer+peerPath+"/broken", []byte("body"), sized, false))
+							check(
+								"/broken", []byte("body"), false,
+								post(
+									t.Context(), client, "http://"+peer+peerPath+"/broken", []byte("body"), sized,
+									false,
+								),
+							)
 						}
 					}
 				}
-				for framing, part := range map[string]string{"Content-Length: 100000": strings.Repeat("x", 9000), "Transfer-Encoding: chunked": "1\r\nx\r\n"} {
+				for framing, part := range map[string]string{
+					"Content-Length: 100000": strings.Repeat("x", 9000), "Transfer-Encoding: chunked": "1\r\nx\r\n",
+				} {
 					if strings.HasPrefix(upstream, "node") {
-						got, want := s.abandon(strings.TrimPrefix(g.Site, "http://"), "/"+name+"/early", framing, part), s.abandon(s.peer, "/node/early", framing, part)
+						got, want := s.abandon(
+							strings.TrimPrefix(g.Site, "http://"), "/"+name+"/early", framing, part,
+						), s.abandon(s.peer, "/node/early", framing, part)
 						if got != "broken" || want != "broken" {
 							t.Errorf("abandoned with %s: the upstream saw %q, and %q through nginx", framing, got, want)
 						}
@@ -247,7 +274,9 @@ func TestBodiesAreLikeNginx(t *testing.T) {
 			all.Go(func() {
 				data := randomBytes([]int{8 << 10, 200 << 10}[i%2])
 				for range 40 {
-					if got := post(t.Context(), clients[s.peer], g.Site+"/nginx2-plain/sum", data, i < 4, false); got != "200 "+checksum([]byte(checksum(data))) {
+					if got := post(
+						t.Context(), clients[s.peer], g.Site+"/nginx2-plain/sum", data, i < 4, false,
+					); got != "200 "+checksum([]byte(checksum(data))) {
 						t.Errorf("%d bytes: %s", len(data), got)
 					}
 				}
@@ -257,14 +286,19 @@ func TestBodiesAreLikeNginx(t *testing.T) {
 	})
 	t.Run("gRPC", func(t *testing.T) {
 		g.service("grpc", fields{"requestTimeout": "1m"}, s.upstreams["grpc"])
-		g.put("route", "grpc", fields{"paths": []string{"/test.Echo/*"}, "methods": []string{"POST"}, "service": "grpc"})
+		g.put("route", "grpc", fields{
+			"paths": []string{"/test.Echo/*"}, "methods": []string{"POST"}, "service": "grpc",
+		})
 		for _, sizes := range [][]int{{1}, {3 << 20}, {10, 100_000, 10}, {0}, {10, 0}} {
-			if got, want := converse(t, strings.TrimPrefix(g.Site, "http://"), sizes), converse(t, s.peerHTTP2, sizes); got != want {
+			if got, want := converse(
+				t, strings.TrimPrefix(g.Site, "http://"), sizes,
+			), converse(t, s.peerHTTP2, sizes); got != want {
 				t.Errorf("messages of %d bytes: got %s, and through nginx %s", sizes, got, want)
 			}
 		}
 		for _, e := range g.awaitFailures("route=grpc", 2) {
-			if e.Status != http.StatusServiceUnavailable || e.Outcome != "upstream" || e.Reason != "gRPC status UNAVAILABLE" {
+			if e.Status != http.StatusServiceUnavailable || e.Outcome != "upstream" ||
+				e.Reason != "gRPC status UNAVAILABLE" {
 				t.Errorf("%+v", e)
 			}
 		}

@@ -26,7 +26,8 @@ func nextResponse(t *testing.T, from *bufio.Reader) (status int, closing bool) {
 	return res.StatusCode, res.Close
 }
 
-// Whatever is left of a request body, the response ends, and the connection stays usable unless the client stalls or is told.
+// Whatever is left of a request body, the response ends, and the connection stays usable unless the client stalls or is
+// told.
 func TestUnfinishedBodies(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, strings.ReplaceAll(caddyfile, "timeout 2s", "timeout 1m"))
@@ -63,7 +64,8 @@ func TestUnfinishedBodies(t *testing.T) {
 	}
 }
 
-// An upgrade reaches an upstream that also speaks HTTP/2. An offer that concerns only the client's connection is ignored.
+// An upgrade reaches an upstream that also speaks HTTP/2. An offer that concerns only the client's connection is
+// ignored.
 func TestUpgradesAndHTTP2Upstream(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, caddyfile)

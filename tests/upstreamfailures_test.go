@@ -41,8 +41,14 @@ export const requestHandler = async (ctx) => {
 // upstream sees the request no more often.
 func TestFailingUpstream(t *testing.T) {
 	t.Parallel()
-	g := startGateway(t, strings.NewReplacer("\tdgate\n}", plainProxies, "cpu 1s", "cpu 1m", "timeout 2s", "timeout 1m").Replace(caddyfile))
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // so that it never resends a request itself
+	g := startGateway(
+		t,
+		strings.NewReplacer(
+			"\tdgate\n}", plainProxies, "cpu 1s", "cpu 1m", "timeout 2s", "timeout 1m",
+		).Replace(caddyfile),
+	)
+	// so that it never resends a request itself
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	for i, tt := range []struct {
 		method, key string
 		size        int
@@ -66,9 +72,21 @@ func TestFailingUpstream(t *testing.T) {
 			}
 			once := fields{"retries": 0}
 			add("plain", once, name("plain"), "")
-			add("balanced", fields{"retries": 0, "proxy": fields{"load_balancing": fields{"selection_policy": fields{"policy": "least_conn"}}}}, name("balanced"), "")
+			add(
+				"balanced",
+				fields{
+					"retries": 0,
+					"proxy":   fields{"load_balancing": fields{"selection_policy": fields{"policy": "least_conn"}}},
+				},
+				name("balanced"), "",
+			)
 			if tt.key != "" { // a body in memory, which net/http would resend
-				add("hooked", once, name("hooked"), `export const requestModifier = (ctx) => { const r = ctx.request(); if (r.contentLength > 0) r.writeBody(r.readBody()) }`)
+				add(
+					"hooked",
+					once,
+					name("hooked"),
+					`export const requestModifier = (ctx) => { const r = ctx.request(); if (r.contentLength > 0) r.writeBody(r.readBody()) }`,
+				)
 			}
 			if tt.method != http.MethodGet || tt.size == 0 {
 				add("fetched", once, "", fmt.Sprintf(fetchingModule, name("fetched")))
@@ -110,7 +128,8 @@ func TestFailingUpstream(t *testing.T) {
 				reference := run(f, "/http")
 				for path := range services {
 					got := run(f, path)
-					if got.Response != reference.Response || got.Attempts > reference.Attempts || got.Attempts != f.Attempts(tt.method, tt.size > 0) {
+					if got.Response != reference.Response || got.Attempts > reference.Attempts ||
+						got.Attempts != f.Attempts(tt.method, tt.size > 0) {
 						t.Errorf("%s: %s: got %+v; with reverse_proxy %+v", path, f, got, reference)
 					}
 				}
@@ -119,10 +138,13 @@ func TestFailingUpstream(t *testing.T) {
 	}
 }
 
-// An HTTP/2 client that has sent only part of its body gets the upstream's early response, as from Caddy's reverse proxy.
+// An HTTP/2 client that has sent only part of its body gets the upstream's early response, as from Caddy's reverse
+// proxy.
 func TestEarlyResponseToStalledUpload(t *testing.T) {
 	t.Parallel()
-	g := startGateway(t, strings.Replace(strings.Replace(caddyfile, "\tdgate\n}", plainProxies, 1), "{", "{\n\tservers {\n\t\tprotocols h1 h2c\n\t}", 1))
+	g := startGateway(t, strings.Replace(
+		strings.Replace(caddyfile, "\tdgate\n}", plainProxies, 1), "{", "{\n\tservers {\n\t\tprotocols h1 h2c\n\t}", 1,
+	))
 	dial := listen(t, func(c net.Conn) {
 		if r, err := http.ReadRequest(bufio.NewReader(c)); err == nil {
 			part := make([]byte, 4)
@@ -132,7 +154,11 @@ func TestEarlyResponseToStalledUpload(t *testing.T) {
 		}
 	})
 	g.service("plain", nil, "http://"+dial)
-	g.service("balanced", fields{"proxy": fields{"load_balancing": fields{"selection_policy": fields{"policy": "first"}}}}, "http://"+dial)
+	g.service(
+		"balanced",
+		fields{"proxy": fields{"load_balancing": fields{"selection_policy": fields{"policy": "first"}}}},
+		"http://"+dial,
+	)
 	g.route("plain", "plain", "", nil)
 	g.route("balanced", "balanced", "", nil)
 	h2c := &http.Transport{Protocols: new(http.Protocols)}

@@ -19,7 +19,9 @@ import (
 func TestSharesWithoutOneUpstream(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, caddyfile)
-	dead, first, last := harness.NewUpstream(t, "dead", harness.Dead), harness.NewUpstream(t, "first", harness.HTTP), harness.NewUpstream(t, "last", harness.HTTP)
+	dead, first, last := harness.NewUpstream(t, "dead", harness.Dead), harness.NewUpstream(
+		t, "first", harness.HTTP,
+	), harness.NewUpstream(t, "last", harness.HTTP)
 	weighted := fields{"policy": "weighted_round_robin", "weights": []int{50, 49, 1}}
 	for name, tt := range map[string]struct {
 		policy      fields
@@ -29,7 +31,11 @@ func TestSharesWithoutOneUpstream(t *testing.T) {
 		"fallback": {fields{"policy": "cookie", "fallback": weighted}, 1, 20},
 		"random":   {fields{"policy": "random_choose"}, 18, 82},
 	} {
-		g.service(name, fields{"connectTimeout": "1m", "proxy": fields{"load_balancing": fields{"selection_policy": tt.policy}}}, dead.URL, first.URL, last.URL)
+		g.service(
+			name,
+			fields{"connectTimeout": "1m", "proxy": fields{"load_balancing": fields{"selection_policy": tt.policy}}},
+			dead.URL, first.URL, last.URL,
+		)
 		g.route(name, name, "", nil)
 		got := map[string]int{}
 		for range 100 {
@@ -61,10 +67,13 @@ func TestUnusualResponses(t *testing.T) {
 	up.EnableHTTP2 = true
 	up.StartTLS()
 	t.Cleanup(up.Close)
-	g.eachKind(t, "s", fields{"tlsSkipVerify": true, "connectTimeout": "1m"}, []string{up.URL}, func(t *testing.T, g *gateway, name string) {
+	g.eachKind(t, "s", fields{
+		"tlsSkipVerify": true, "connectTimeout": "1m",
+	}, []string{up.URL}, func(t *testing.T, g *gateway, name string) {
 		g.route("cached-"+name, name, "", fields{"use": []fields{{"cache": fields{}}}})
 		for _, prefix := range []string{"/", "/call-", "/cached-", "/cached-"} {
-			if res := g.do(harness.Request{URL: prefix + name}); res.Header["Content-Type"] != nil || res.Body != "<html>" {
+			if res := g.do(harness.Request{URL: prefix + name}); res.Header["Content-Type"] != nil ||
+				res.Body != "<html>" {
 				t.Errorf("%s with nosniff: %v", prefix, res)
 			}
 		}
@@ -89,7 +98,8 @@ func TestPartialDiscovery(t *testing.T) {
 	z, up := startZone(t), harness.NewUpstream(t, "up", harness.HTTP)
 	port := up.URL[strings.LastIndex(up.URL, ":")+1:]
 	records := []string{
-		"dual.test. A 127.0.0.1", "dual.test. AAAA ::1", "a.test. A 127.0.0.1", "b.test. A 127.0.0.2", "grows.test. A 127.0.0.1",
+		"dual.test. A 127.0.0.1", "dual.test. AAAA ::1", "a.test. A 127.0.0.1", "b.test. A 127.0.0.2",
+		"grows.test. A 127.0.0.1",
 		"_s._tcp.test. SRV 1 1 80 a.test.", "_s._tcp.test. SRV 2 1 80 b.test.", "shrinks.test. A 127.0.0.1",
 	}
 	z.set(t, append(records, "shrinks.test. AAAA ::1")...)
@@ -105,7 +115,11 @@ func TestPartialDiscovery(t *testing.T) {
 	g.service("dual", fields{"discovery": "dns"}, "http://dual.test")
 	g.service("shrinks", fields{"discovery": "dns"}, "http://shrinks.test")
 	g.service("srv", fields{"discovery": "srv"}, "http://_s._tcp.test")
-	g.service("grows", fields{"discovery": "dns", "proxy": fields{"stream_close_delay": 1, "response_buffers": 4096}}, "http://grows.test:"+port)
+	g.service(
+		"grows",
+		fields{"discovery": "dns", "proxy": fields{"stream_close_delay": 1, "response_buffers": 4096}},
+		"http://grows.test:"+port,
+	)
 	g.route("grows", "grows", "", nil)
 	for _, name := range []string{"dual", "shrinks", "srv"} {
 		await(name, 2, false)
@@ -132,12 +146,15 @@ func TestPartialDiscovery(t *testing.T) {
 func TestBuffersPassStreams(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, caddyfile)
-	g.service("s", fields{"proxy": fields{"request_buffers": 4096, "response_buffers": 4096}}, "http://"+listen(t, func(c net.Conn) {
-		if r, err := http.ReadRequest(bufio.NewReader(c)); err == nil {
-			fmt.Fprintf(c, "HTTP/1.1 200 OK\r\nContent-Type: %s\r\n\r\nx", r.URL.RawQuery)
-			_, _ = io.Copy(io.Discard, c)
-		}
-	}))
+	g.service(
+		"s", fields{"proxy": fields{"request_buffers": 4096, "response_buffers": 4096}},
+		"http://"+listen(t, func(c net.Conn) {
+			if r, err := http.ReadRequest(bufio.NewReader(c)); err == nil {
+				fmt.Fprintf(c, "HTTP/1.1 200 OK\r\nContent-Type: %s\r\n\r\nx", r.URL.RawQuery)
+				_, _ = io.Copy(io.Discard, c)
+			}
+		}),
+	)
 	g.route("s", "s", "", nil)
 	for kind, rest := range map[string]string{
 		"text/event-stream":        "\r\n",
@@ -161,11 +178,21 @@ func TestBuffersPassStreams(t *testing.T) {
 func TestStickyCookieAfterRetries(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, caddyfile)
-	a, b, closing := harness.NewUpstream(t, "a", harness.HTTP).URL, harness.NewUpstream(t, "b", harness.HTTP).URL, "http://"+listen(t, closeAfterRequest)
+	a, b, closing := harness.NewUpstream(
+		t, "a", harness.HTTP,
+	).URL, harness.NewUpstream(t, "b", harness.HTTP).URL, "http://"+listen(t, closeAfterRequest)
 	policy := fields{"policy": "cookie", "fallback": fields{"policy": "first"}}
 	for status, urls := range map[int][]string{200: {closing, a}, 429: {a, b}, 502: {closing}} {
 		name := fmt.Sprint("s", status)
-		g.service(name, fields{"retryOn": []int{429}, "connectTimeout": "1m", "proxy": fields{"load_balancing": fields{"selection_policy": policy}}}, urls...)
+		g.service(
+			name,
+			fields{
+				"retryOn":        []int{429},
+				"connectTimeout": "1m",
+				"proxy":          fields{"load_balancing": fields{"selection_policy": policy}},
+			},
+			urls...,
+		)
 		g.route(name, name, "", nil)
 		res := g.do(harness.Request{URL: fmt.Sprintf("/%s?status=%d", name, status)})
 		if cookies := res.Header["Set-Cookie"]; res.Status != status || len(cookies) != map[int]int{200: 1}[status] {
@@ -179,15 +206,20 @@ func TestActiveCheckWithBody(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, caddyfile)
 	var checks atomic.Int64
-	active := fields{"uri": "/?q=a b", "method": "POST", "body": "x", "interval": "100ms", "timeout": "1m", "passes": 10_000}
-	g.service("s", fields{"connectTimeout": "1m", "proxy": fields{"health_checks": fields{"active": active}}}, "http://"+listen(t, func(c net.Conn) {
-		checks.Add(1)
-		if r, err := http.ReadRequest(bufio.NewReader(c)); err == nil {
-			_, _ = io.Copy(io.Discard, r.Body)
-			fmt.Fprint(c, "HTTP/1.1 204 No Content\r\n\r\n")
-			closeAfterRequest(c)
-		}
-	}))
+	active := fields{
+		"uri": "/?q=a b", "method": "POST", "body": "x", "interval": "100ms", "timeout": "1m", "passes": 10_000,
+	}
+	g.service(
+		"s", fields{"connectTimeout": "1m", "proxy": fields{"health_checks": fields{"active": active}}},
+		"http://"+listen(t, func(c net.Conn) {
+			checks.Add(1)
+			if r, err := http.ReadRequest(bufio.NewReader(c)); err == nil {
+				_, _ = io.Copy(io.Discard, r.Body)
+				fmt.Fprint(c, "HTTP/1.1 204 No Content\r\n\r\n")
+				closeAfterRequest(c)
+			}
+		}),
+	)
 	g.eventually(func() error {
 		if n := checks.Load(); n < 3 {
 			return fmt.Errorf("%d checks", n)

@@ -83,7 +83,9 @@ func TestOutcomes(t *testing.T) {
 			_, _ = harness.Do(t.Context(), harness.Request{URL: g.Site + "/" + tt.route + tt.query})
 		}
 		e := g.awaitFailures("route="+tt.route, before+1)[0]
-		if got := fmt.Sprint(e.Status, " ", e.Outcome, " ", e.Reason); !regexp.MustCompile("^" + tt.want).MatchString(got) {
+		if got := fmt.Sprint(
+			e.Status, " ", e.Outcome, " ", e.Reason,
+		); !regexp.MustCompile("^" + tt.want).MatchString(got) {
 			t.Errorf("%s: got %q, want %q", tt.route, got, tt.want)
 		}
 		if err := g.AwaitLog(fmt.Sprintf(`"route":%q.*"outcome":%q`, tt.route, e.Outcome)); err != nil {
@@ -101,13 +103,26 @@ func queryFailures(g *gateway, route string) []tail.Event {
 func TestPassiveChecksAreSeparate(t *testing.T) {
 	t.Parallel()
 	up, other := harness.NewUpstream(t, "up", harness.HTTP), harness.NewUpstream(t, "other", harness.HTTP)
-	g := startGateway(t, strings.Replace(caddyfile, "\tdgate\n}", "route {\nreverse_proxy /own "+up.URL+" {\nfail_duration 1h\nunhealthy_status 503\n}\ndgate\n}\n}", 1))
+	g := startGateway(t, strings.Replace(
+		caddyfile, "\tdgate\n}",
+		"route {\nreverse_proxy /own "+up.URL+" {\nfail_duration 1h\nunhealthy_status 503\n}\ndgate\n}\n}", 1,
+	))
 	for name, url := range map[string]string{"a": up.URL, "b": up.URL, "c": other.URL} {
-		g.service(name, fields{"proxy": fields{"health_checks": fields{"passive": fields{"fail_duration": "1h", "unhealthy_status": []int{503}}}}}, url)
+		g.service(
+			name,
+			fields{
+				"proxy": fields{
+					"health_checks": fields{"passive": fields{"fail_duration": "1h", "unhealthy_status": []int{503}}},
+				},
+			},
+			url,
+		)
 		g.route(name, name, "", nil)
 	}
 	var got []int
-	for _, path := range []string{"/a?status=503", "/a", "/b", "/own", "/own?status=503", "/own", "/b", "/c?status=503"} {
+	for _, path := range []string{
+		"/a?status=503", "/a", "/b", "/own", "/own?status=503", "/own", "/b", "/c?status=503",
+	} {
 		got = append(got, g.do(harness.Request{URL: path}).Status)
 	}
 	if want := []int{503, 503, 200, 200, 503, 503, 200, 503}; !slices.Equal(got, want) {
@@ -119,7 +134,9 @@ func TestPassiveChecksAreSeparate(t *testing.T) {
 	}
 	err := json.Unmarshal([]byte(g.do(harness.Request{URL: g.Admin + "/reverse_proxy/upstreams"}).Body), &list)
 	address := strings.TrimPrefix(other.URL, "http://")
-	if want := fmt.Sprintf("[{%s 2} {%s 1}]", strings.TrimPrefix(up.URL, "http://"), address); err != nil || fmt.Sprint(list) != want {
+	if want := fmt.Sprintf(
+		"[{%s 2} {%s 1}]", strings.TrimPrefix(up.URL, "http://"), address,
+	); err != nil || fmt.Sprint(list) != want {
 		t.Errorf("got %v, %v, want %s", list, err, want)
 	}
 	g.shows(t, "/metrics", fmt.Sprintf("caddy_reverse_proxy_upstreams_healthy{upstream=%q} 0", address))
@@ -130,7 +147,8 @@ func TestAttemptsAreBounded(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, caddyfile)
 	kinds := maps.Clone(proxyKinds)
-	kinds["limited"] = fields{"transport": fields{"protocol": "http", "max_conns_per_host": 100}} // net/http sends all of its requests
+	// net/http sends all of its requests
+	kinds["limited"] = fields{"transport": fields{"protocol": "http", "max_conns_per_host": 100}}
 	for kind, proxy := range kinds {
 		var arrivals atomic.Int32
 		var together sync.WaitGroup
@@ -151,7 +169,8 @@ func TestAttemptsAreBounded(t *testing.T) {
 			clients.Go(func() { _, _ = harness.Do(t.Context(), harness.Request{URL: g.Site + "/" + kind}) })
 		}
 		clients.Wait()
-		if got := g.do(harness.Request{URL: "/" + kind + "/fatal"}); got.Status != http.StatusBadGateway || arrivals.Load() != 6 {
+		if got := g.do(harness.Request{URL: "/" + kind + "/fatal"}); got.Status != http.StatusBadGateway ||
+			arrivals.Load() != 6 {
 			t.Errorf("%s: %d after %d arrivals", kind, got.Status, arrivals.Load())
 		}
 	}
@@ -162,11 +181,17 @@ func TestStalledUploadIsCutOff(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, caddyfile)
 	up := harness.NewUpstream(t, "up", harness.HTTP)
-	for prefix, settings := range map[string]fields{"streamed": {"requestTimeout": "100ms"}, "retried": {"totalTimeout": "100ms", "retryOn": []int{503}}} {
+	for prefix, settings := range map[string]fields{
+		"streamed": {"requestTimeout": "100ms"}, "retried": {"totalTimeout": "100ms", "retryOn": []int{503}},
+	} {
 		g.eachKind(t, prefix, settings, []string{up.URL, up.URL + "/2"}, func(t *testing.T, g *gateway, name string) {
 			g.route("hooked-"+name, name, `export const errorHandler = () => {}`, nil)
 			for _, route := range []string{name, "hooked-" + name} {
-				for _, framing := range []string{"Content-Length: 100\r\n\r\nx", "Content-Length: 100000\r\n\r\nx", "Transfer-Encoding: chunked\r\n\r\n1\r\nx\r\n"} {
+				for _, framing := range []string{
+					"Content-Length: 100\r\n\r\nx",
+					"Content-Length: 100000\r\n\r\nx",
+					"Transfer-Encoding: chunked\r\n\r\n1\r\nx\r\n",
+				} {
 					_, response := g.dial("POST /%s HTTP/1.1\r\nHost: a\r\n%s", route, framing)
 					if all, err := io.ReadAll(response); !strings.HasPrefix(string(all), "HTTP/1.1 504") {
 						t.Errorf("%s, %q: %q, %v", route, framing, all, err)
@@ -177,8 +202,8 @@ func TestStalledUploadIsCutOff(t *testing.T) {
 	}
 }
 
-// A response that overtakes its request ends the connection, so the rest of the body is never taken for a request. Other
-// responses keep it.
+// A response that overtakes its request ends the connection, so the rest of the body is never taken for a request.
+// Other responses keep it.
 func TestUnreadBodiesAndKeepAlive(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, caddyfile)
@@ -197,7 +222,11 @@ func TestUnreadBodiesAndKeepAlive(t *testing.T) {
 	g.route("short", "", `export const requestHandler = () => new Response("x")`, nil)
 	g.route("long", "", `export const requestHandler = () => new Response("x".repeat(10000))`, nil)
 	for _, route := range []string{"up", "guarded", "short", "long"} {
-		_, responses := g.dial("POST /%s HTTP/1.1\r\nHost: a\r\nContent-Length: 9000\r\n\r\n%sGET /short HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n", route, strings.Repeat("x", 9000))
+		_, responses := g.dial(
+			"POST /%s HTTP/1.1\r\nHost: a\r\nContent-Length: 9000\r\n\r\n%sGET /short HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n",
+			route,
+			strings.Repeat("x", 9000),
+		)
 		if all, err := io.ReadAll(responses); strings.Count(string(all), "HTTP/1.1 ") != 2 {
 			t.Errorf("%s: %.300q, %v", route, all, err)
 		}
@@ -243,7 +272,9 @@ func TestHTTP2Upstreams(t *testing.T) {
 	working := "h2c://" + up.Listener.Addr().String()
 	g.service("up", fields{"proxy": fields{"flush_interval": -1}}, working)
 	g.route("up", "up", "", nil)
-	for _, request := range []string{"GET /up/open HTTP/1.1", "GET /up HTTP/1.1\r\nConnection: Upgrade\r\nUpgrade: h2c"} {
+	for _, request := range []string{
+		"GET /up/open HTTP/1.1", "GET /up HTTP/1.1\r\nConnection: Upgrade\r\nUpgrade: h2c",
+	} {
 		conn, responses := g.dial("%s\r\nHost: a\r\n\r\n", request)
 		res, err := http.ReadResponse(responses, nil) //nolint:bodyclose // with the connection
 		if err != nil || http1test.Outcome(res) != "200 ok" {
@@ -255,7 +286,9 @@ func TestHTTP2Upstreams(t *testing.T) {
 	for name, body := range map[string]string{"empty": "", "full": strings.Repeat("x", 8000)} {
 		g.service(name, nil, "h2c://"+refusing, working)
 		g.route(name, name, "", nil)
-		if res := g.do(harness.Request{Method: http.MethodPost, URL: "/" + name, Body: strings.NewReader(body)}); res.Body != "ok" || g.health(name).Upstreams[0].Fails != 1 {
+		if res := g.do(harness.Request{
+			Method: http.MethodPost, URL: "/" + name, Body: strings.NewReader(body),
+		}); res.Body != "ok" || g.health(name).Upstreams[0].Fails != 1 {
 			t.Errorf("%s: %s, %+v", name, res, g.health(name))
 		}
 	}
@@ -265,14 +298,20 @@ func TestHTTP2Upstreams(t *testing.T) {
 func TestBodiesOutsideTheProxy(t *testing.T) {
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
-	g := startGateway(t, strings.Replace(caddyfile, "\tdgate\n}", "\tdgate\nhandle_errors 502 {\nreverse_proxy "+up.URL+"\n}\n}", 1))
+	g := startGateway(t, strings.Replace(
+		caddyfile, "\tdgate\n}", "\tdgate\nhandle_errors 502 {\nreverse_proxy "+up.URL+"\n}\n}", 1,
+	))
 	g.route("echo", "", `export default { fetch: (request) => new Response(request.body, { status: 400 }) }`, nil)
-	if res := g.do(harness.Request{Method: http.MethodPost, URL: "/echo", Body: strings.NewReader("body")}); res.Status != http.StatusBadRequest || res.Body != "body" {
+	if res := g.do(harness.Request{
+		Method: http.MethodPost, URL: "/echo", Body: strings.NewReader("body"),
+	}); res.Status != http.StatusBadRequest || res.Body != "body" {
 		t.Errorf("a module that echoes with 400: %s", res)
 	}
 	g.service("closing", nil, "http://"+listen(t, closeAfterRequest))
 	g.route("closing", "closing", "", nil)
-	if res := g.do(harness.Request{Method: http.MethodPost, URL: "/closing", Body: io.MultiReader(strings.NewReader("body"))}); res.Status != http.StatusBadGateway {
+	if res := g.do(harness.Request{
+		Method: http.MethodPost, URL: "/closing", Body: io.MultiReader(strings.NewReader("body")),
+	}); res.Status != http.StatusBadGateway {
 		t.Errorf("an error route after the body was sent: %s", res)
 	}
 	g.service("up", fields{"requestTimeout": "100ms"}, up.URL)
@@ -292,7 +331,11 @@ func TestReadTimeoutDuringUpload(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, caddyfile)
 	up := listen(t, func(c net.Conn) { _, _ = io.Copy(io.Discard, c) })
-	g.service("s", fields{"requestTimeout": "1m", "proxy": fields{"transport": fields{"protocol": "http", "read_timeout": "1ms"}}}, "http://"+up)
+	g.service(
+		"s",
+		fields{"requestTimeout": "1m", "proxy": fields{"transport": fields{"protocol": "http", "read_timeout": "1ms"}}},
+		"http://"+up,
+	)
 	g.route("r", "s", "", nil)
 	conn, _ := g.dial("POST /r HTTP/1.1\r\nHost: a\r\nContent-Length: 100000000\r\n\r\n")
 	g.eventually(func() error {

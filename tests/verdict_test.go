@@ -60,7 +60,13 @@ func TestRehearsalOfState(t *testing.T) {
 	} {
 		name := fmt.Sprint("r", i)
 		g.route(name, "", code, fields{"stripPath": false})
-		r := g.rehearsed(operation{Kind: "module", Put: fields{"name": name, "payload": []byte(strings.Replace(code, tt.before, tt.after, 1))}}, name)
+		r := g.rehearsed(
+			operation{
+				Kind: "module",
+				Put:  fields{"name": name, "payload": []byte(strings.Replace(code, tt.before, tt.after, 1))},
+			},
+			name,
+		)
 		if got := outcomeOf(r); !strings.HasPrefix(got, tt.want) || len(r.Untested) > 0 {
 			t.Errorf("%s for %s: %s, untested %v; want %s", tt.after, tt.before, got, r.Untested, tt.want)
 		}
@@ -97,7 +103,9 @@ func TestRehearsalInconclusive(t *testing.T) {
 	g.route("cached", "up", hook("a"), use(with("cache", fields{"ttl": "1h"})))
 	g.route("random", "", counter("a"), nil)
 	route := func(f fields) operation {
-		f["name"], f["paths"], f["methods"], f["stripPath"] = "plain", []string{"/plain", "/plain/*"}, []string{"*"}, true
+		f["name"], f["paths"], f["methods"], f["stripPath"] = "plain", []string{
+			"/plain", "/plain/*",
+		}, []string{"*"}, true
 		return operation{Kind: "route", Put: f}
 	}
 	g.module("empty", `export const requestHandler = () => new Response("")`)
@@ -108,15 +116,37 @@ func TestRehearsalInconclusive(t *testing.T) {
 	}{
 		{module("cached", hook("b")), "plain", "no decided request exercised the changes"},
 		{module("cached", hook("b")), "cached", "undecided: the live request did not reach the upstream"},
-		{module("random", counter("b")), "random", "undecided: route random: identical requests differ in response body"},
-		{route(fields{"service": "up", "use": []any{limit("renamed"), stamp}}), "plain", "route plain, differs in response header Ratelimit, the counter of a rate limit"},
-		{route(fields{"service": "up", "use": []any{limit("plain"), stamp, with("cache", fields{"ttl": "1h"})}}), "plain", "undecided: the change alters the policy cache"},
+		{
+			module("random", counter("b")),
+			"random",
+			"undecided: route random: identical requests differ in response body",
+		},
+		{
+			route(fields{"service": "up", "use": []any{limit("renamed"), stamp}}),
+			"plain",
+			"route plain, differs in response header Ratelimit, the counter of a rate limit",
+		},
+		{
+			route(fields{"service": "up", "use": []any{limit("plain"), stamp, with("cache", fields{"ttl": "1h"})}}),
+			"plain",
+			"undecided: the change alters the policy cache",
+		},
 		{route(fields{"modules": []string{"empty"}}), "plain", "route plain, upstream " + up.URL + " → (none)"},
-		{operation{Kind: "service", Put: fields{"name": "up", "urls": []string{up.URL}, "requestTimeout": "1h"}}, "plain", "route plain, differs in service requestTimeout"},
-		{route(fields{"service": "up", "tags": []string{"new"}, "use": []any{limit("plain"), stamp}}), "plain", candidate.Unchanged},
+		{
+			operation{Kind: "service", Put: fields{"name": "up", "urls": []string{up.URL}, "requestTimeout": "1h"}},
+			"plain",
+			"route plain, differs in service requestTimeout",
+		},
+		{
+			route(fields{"service": "up", "tags": []string{"new"}, "use": []any{limit("plain"), stamp}}),
+			"plain",
+			candidate.Unchanged,
+		},
 	} {
 		if got := outcomeOf(g.rehearsed(tt.change, tt.route)); !strings.HasPrefix(got, tt.want) {
-			t.Errorf("%s %s, requests for %s: %s\nwant %s", tt.change.Kind, tt.change.Put["name"], tt.route, got, tt.want)
+			t.Errorf(
+				"%s %s, requests for %s: %s\nwant %s", tt.change.Kind, tt.change.Put["name"], tt.route, got, tt.want,
+			)
 		}
 	}
 
@@ -142,10 +172,17 @@ func TestCandidateCredentials(t *testing.T) {
 	g.service("signed", fields{"credential": fields{"secret": "token"}}, up.URL)
 	g.route("gold", "up", "", use(with("key-auth", fields{"plans": "gold"})))
 	g.route("signed", "signed", "", nil)
-	g.route("script", "", `import { getSecret } from "dgate/secret"; export const requestHandler = () => new Response("Bearer " + getSecret("token"))`, nil)
+	g.route(
+		"script",
+		"",
+		`import { getSecret } from "dgate/secret"; export const requestHandler = () => new Response("Bearer " + getSecret("token"))`,
+		nil,
+	)
 	status := func(key string) func() string {
 		return func() string {
-			return fmt.Sprint(g.do(harness.Request{URL: g.Site + "/gold", Header: http.Header{"X-Api-Key": {key}}}).Status)
+			return fmt.Sprint(
+				g.do(harness.Request{URL: g.Site + "/gold", Header: http.Header{"X-Api-Key": {key}}}).Status,
+			)
 		}
 	}
 	secret := operation{Kind: "secret", Put: fields{"name": "token", "data": "new"}}
@@ -155,20 +192,36 @@ func TestCandidateCredentials(t *testing.T) {
 		ask                    func() string
 		before, after, finding string
 	}{
-		"plan":    {operation{Kind: "consumer", Put: fields{"name": "ada", "plan": "free"}}, status(key), "200", "403", "200 → 403"},
+		"plan": {
+			operation{Kind: "consumer", Put: fields{"name": "ada", "plan": "free"}},
+			status(key),
+			"200",
+			"403",
+			"200 → 403",
+		},
 		"old key": {rotated, status(key), "200", "401", "200 → 401"},
 		"new key": {rotated, status(newKey), "401", "200", "route gold, upstream (none) → "},
 		"credential": {secret, func() string {
 			return g.echo(harness.Request{URL: g.Site + "/signed"}).Headers["Authorization"]
 		}, "Bearer old", "Bearer new", "route signed, differs in service secret"},
-		"script": {secret, func() string { return g.do(harness.Request{URL: g.Site + "/script"}).Body }, "Bearer old", "Bearer new", "route script, differs in response body"},
+		"script": {
+			secret,
+			func() string { return g.do(harness.Request{URL: g.Site + "/script"}).Body },
+			"Bearer old",
+			"Bearer new",
+			"route script, differs in response body",
+		},
 	} {
-		for _, mode := range [][2]string{{"rehearse=1h", tt.before}, {"canary=0.0000001", tt.before}, {"canary=100", tt.after}} {
+		for _, mode := range [][2]string{
+			{"rehearse=1h", tt.before}, {"canary=0.0000001", tt.before}, {"canary=100", tt.after},
+		} {
 			id := g.try(mode[0], tt.change).ID
 			if got := tt.ask(); got != mode[1] {
 				t.Errorf("%s, %s: got %s, want %s", name, mode[0], got, mode[1])
 			}
-			r := g.awaitReport(id, func(r *candidate.Report) bool { return r.Decided+r.Canary.Requests+r.Live.Requests+undecided(r) == 1 })
+			r := g.awaitReport(id, func(r *candidate.Report) bool {
+				return r.Decided+r.Canary.Requests+r.Live.Requests+undecided(r) == 1
+			})
 			if r.Touched != 1 || r.Mode == candidate.Rehearsal && !strings.HasPrefix(outcomeOf(r), tt.finding) {
 				t.Errorf("%s, %s: %+v", name, mode[0], r)
 			}
@@ -180,7 +233,9 @@ func TestCandidateCredentials(t *testing.T) {
 	}
 
 	g.put("secret", "spare", fields{"data": "spare"})
-	g.try("canary=5", operation{Kind: "service", Put: fields{"name": "up", "urls": []string{up.URL}, "credential": fields{"secret": "spare"}}})
+	g.try("canary=5", operation{
+		Kind: "service", Put: fields{"name": "up", "urls": []string{up.URL}, "credential": fields{"secret": "spare"}},
+	})
 	if out := g.cli("secret", "delete", "spare"); !strings.Contains(out, "service up of the running canary needs it") {
 		t.Errorf("a secret of the canary was deleted: %s", out)
 	}
@@ -204,12 +259,16 @@ func TestOpenRequests(t *testing.T) {
 		go harness.Do(ctx, harness.Request{URL: g.Site + "/r"}) //nolint:errcheck // it ends with the test
 		<-arrived
 	}
-	change := operation{Kind: "service", Put: fields{"name": "up", "urls": []string{hanging.URL}, "tags": []string{"new"}}}
+	change := operation{
+		Kind: "service", Put: fields{"name": "up", "urls": []string{hanging.URL}, "tags": []string{"new"}},
+	}
 
 	g.try("canary=100", change)
 	hang()
 	id := g.try("canary=100&step=1s&minRequests=0", change).ID
-	if r := g.awaitReport(id, func(r *candidate.Report) bool { return r.Waiting != "" }); r.Waiting != "waiting for the responses to 1 requests" {
+	if r := g.awaitReport(id, func(r *candidate.Report) bool {
+		return r.Waiting != ""
+	}); r.Waiting != "waiting for the responses to 1 requests" {
 		t.Errorf("%+v", r)
 	}
 	g.cli("candidate", "abort")
@@ -217,8 +276,11 @@ func TestOpenRequests(t *testing.T) {
 	g.eventually(func() error { // on a starved machine, the request may come too late
 		id := g.try("rehearse=2s", change).ID
 		hang()
-		r := g.awaitReport(id, func(r *candidate.Report) bool { return r.State == candidate.Over && len(r.Missing) == 0 })
-		if !strings.HasPrefix(outcomeOf(r), "undecided: the request was still open") || r.Verdict != candidate.Inconclusive {
+		r := g.awaitReport(id, func(r *candidate.Report) bool {
+			return r.State == candidate.Over && len(r.Missing) == 0
+		})
+		if !strings.HasPrefix(outcomeOf(r), "undecided: the request was still open") ||
+			r.Verdict != candidate.Inconclusive {
 			return fmt.Errorf("%+v", r)
 		}
 		return nil

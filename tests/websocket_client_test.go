@@ -31,7 +31,10 @@ func TestWebSocketClient(t *testing.T) {
 	}
 
 	g.route("price", "up", `export const requestModifier = () => {}`, nil)
-	connects := fmt.Sprintf(`export const requestModifier = async () => { await new Promise((done) => new WebSocket(%q).onclose = done) }`, other.URL)
+	connects := fmt.Sprintf(
+		`export const requestModifier = async () => { await new Promise((done) => new WebSocket(%q).onclose = done) }`,
+		other.URL,
+	)
 	r := g.rehearsed(operation{Kind: "module", Put: fields{"name": "price", "payload": []byte(connects)}}, "price")
 	why := "a module sends a request to " + strings.TrimPrefix(other.URL, "http://")
 	if len(r.Findings) != 0 || r.Undecided[why] != 50 || other.Requests() != 0 {

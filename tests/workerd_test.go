@@ -30,7 +30,9 @@ var packageCases = []workerCase{
 	{handlers: "redact", want: "true", run: func(c *workerClient) string {
 		const item = `{"id":1,"email":"a@example.com","tags":["a","b"],"address":{"city":"x","zip":1}},`
 		body := "[" + strings.Repeat(item, 10<<20/len(item)-1) + "0]"
-		return fmt.Sprint(c.post(strings.NewReader(body)) == "200 "+strings.ReplaceAll(body, `"email":"a@example.com",`, ""))
+		return fmt.Sprint(
+			c.post(strings.NewReader(body)) == "200 "+strings.ReplaceAll(body, `"email":"a@example.com",`, ""),
+		)
 	}},
 }
 
@@ -51,7 +53,9 @@ func TestWorkerd(t *testing.T) {
 	g, workerd := startWorkerGateway(t), startWorkerd(t, "testdata/workers/plain.js")
 	for _, tt := range workerCases {
 		for handler := range strings.FieldsSeq(tt.handlers) {
-			t.Run(tt.name+"/"+handler, func(t *testing.T) { compare(t, tt, g.Site+"/plain/"+handler, workerd+"/"+handler) })
+			t.Run(tt.name+"/"+handler, func(t *testing.T) {
+				compare(t, tt, g.Site+"/plain/"+handler, workerd+"/"+handler)
+			})
 		}
 	}
 	for _, tt := range packageCases {
@@ -60,7 +64,12 @@ func TestWorkerd(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			c := harness.Start(t, strings.NewReplacer("cpu 1s", "timeout 5m", "\tdgate\n", fmt.Sprintf("\tdgate_js * %q\n", file)).Replace(harness.DefaultCaddyfile))
+			c := harness.Start(
+				t,
+				strings.NewReplacer(
+					"cpu 1s", "timeout 5m", "\tdgate\n", fmt.Sprintf("\tdgate_js * %q\n", file),
+				).Replace(harness.DefaultCaddyfile),
+			)
 			compare(t, tt, c.Site+"/", startWorkerd(t, file)+"/")
 		})
 	}

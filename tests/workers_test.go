@@ -41,23 +41,76 @@ type workerCase struct {
 const emptyKeySet = `{"keys":[]}`
 
 var workerCases = []workerCase{
-	{name: "sizes", handlers: "echo upper text proxy proxyUpper proxyClone proxyLogged", run: (*workerClient).sizes, want: "whole"},
-	{name: "duplex", handlers: "echo upper proxy proxyUpper proxyClone proxyLogged", run: (*workerClient).duplex, want: "200 first,second"},
-	{name: "length", handlers: "clone cloned cloneBody", run: func(c *workerClient) string { return c.post(strings.NewReader("hello")) }, want: "200 5"},
-	{name: "length", handlers: "cloneResponse", run: func(c *workerClient) string { return c.header("Content-Length") }, want: "100000"},
+	{
+		name:     "sizes",
+		handlers: "echo upper text proxy proxyUpper proxyClone proxyLogged",
+		run:      (*workerClient).sizes,
+		want:     "whole",
+	},
+	{
+		name:     "duplex",
+		handlers: "echo upper proxy proxyUpper proxyClone proxyLogged",
+		run:      (*workerClient).duplex,
+		want:     "200 first,second",
+	},
+	{
+		name:     "length",
+		handlers: "clone cloned cloneBody",
+		run:      func(c *workerClient) string { return c.post(strings.NewReader("hello")) },
+		want:     "200 5",
+	},
+	{
+		name:     "length",
+		handlers: "cloneResponse",
+		run:      func(c *workerClient) string { return c.header("Content-Length") },
+		want:     "100000",
+	},
 	{name: "upload", handlers: "background later", run: (*workerClient).background, want: "whole", workerd: "rejected"},
-	{name: "upload after the response", handlers: "later", run: (*workerClient).afterResponse, want: "first,second", workerd: "rejected"},
+	{
+		name:     "upload after the response",
+		handlers: "later",
+		run:      (*workerClient).afterResponse,
+		want:     "first,second",
+		workerd:  "rejected",
+	},
 	{name: "broken upload", handlers: "read", run: (*workerClient).brokenUpload, want: "rejected"},
-	{name: "broken download", handlers: "truncated", run: func(c *workerClient) string { return strings.Replace(c.get(), "500 ", "broken", 1) }, want: "broken"},
+	{
+		name:     "broken download",
+		handlers: "truncated",
+		run:      func(c *workerClient) string { return strings.Replace(c.get(), "500 ", "broken", 1) },
+		want:     "broken",
+	},
 	{name: "coding", handlers: "gzipString gzipManual gzipFetched", run: (*workerClient).get, want: "200 hello"},
 	{name: "coding", handlers: "gzipStream gzipChanged", run: (*workerClient).get, want: "200 HELLO"},
 	{name: "coding", handlers: "gzipAdded", run: (*workerClient).get, want: "200 0"},
-	{name: "coding", handlers: "gzipTwice", run: func(c *workerClient) string { return fmt.Sprintf("%.6s", c.get()) }, want: "200 he", workerd: "200 \x1f\x8b"},
-	{name: "coding", handlers: "brotli", run: func(c *workerClient) string { return c.header("Content-Encoding") }, workerd: "br"},
+	{
+		name:     "coding",
+		handlers: "gzipTwice",
+		run:      func(c *workerClient) string { return fmt.Sprintf("%.6s", c.get()) },
+		want:     "200 he",
+		workerd:  "200 \x1f\x8b",
+	},
+	{
+		name:     "coding",
+		handlers: "brotli",
+		run:      func(c *workerClient) string { return c.header("Content-Encoding") },
+		workerd:  "br",
+	},
 	{name: "WebSocket", handlers: "socket socketCopied", run: (*workerClient).talk, want: "[one two] <nil>"},
 	{name: "broken download", handlers: "failsAtOnce", run: (*workerClient).get, want: "500 ", workerd: "broken"},
-	{name: "redirect", handlers: "redirected", run: func(c *workerClient) string { return c.post(strings.NewReader("hello")) }, want: "200 resolved", workerd: "200 rejected"},
-	{name: "hang-up", handlers: "events", run: func(c *workerClient) string { c.header("Date"); return c.reported() }, want: "canceled"},
+	{
+		name:     "redirect",
+		handlers: "redirected",
+		run:      func(c *workerClient) string { return c.post(strings.NewReader("hello")) },
+		want:     "200 resolved",
+		workerd:  "200 rejected",
+	},
+	{
+		name:     "hang-up",
+		handlers: "events",
+		run:      func(c *workerClient) string { c.header("Date"); return c.reported() },
+		want:     "canceled",
+	},
 	{name: "hang-up", handlers: "token", run: (*workerClient).afterHangUp, want: "200 " + emptyKeySet},
 }
 
@@ -90,7 +143,12 @@ func TestWorkers(t *testing.T) {
 			c := newWorkerClient(t, g.Site+"/"+kind+"/socket", false)
 			_, upstream, _ := strings.Cut(c.url, "?up=")
 			g.service(kind, fields{"proxy": route.proxy}, upstream)
-			g.route(kind, "", `import { service } from "dgate"; export default { fetch: (request) => service("`+kind+`").fetch("/socket", request) }`, nil)
+			g.route(
+				kind, "",
+				`import { service } from "dgate"; export default { fetch: (request) => service("`+kind+
+					`").fetch("/socket", request) }`,
+				nil,
+			)
 			if got := c.talk(); got != "[one two] <nil>" {
 				t.Errorf("%s: %s", kind, got)
 			}
@@ -104,7 +162,13 @@ func startWorkerGateway(t *testing.T) *gateway {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := startGateway(t, strings.NewReplacer("grace_period", "servers {\n\t\tprotocols h1 h2c\n\t}\n\tgrace_period", "cpu 1s", "cpu 1m\n\t\t\ttimeout 2m").Replace(harness.DefaultCaddyfile))
+	g := startGateway(
+		t,
+		strings.NewReplacer(
+			"grace_period", "servers {\n\t\tprotocols h1 h2c\n\t}\n\tgrace_period", "cpu 1s",
+			"cpu 1m\n\t\t\ttimeout 2m",
+		).Replace(harness.DefaultCaddyfile),
+	)
 	g.route("plain", "", string(code), nil)
 	return g
 }
@@ -112,7 +176,9 @@ func startWorkerGateway(t *testing.T) *gateway {
 func newWorkerClient(t *testing.T, url string, http2 bool) *workerClient {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	c := &workerClient{Client: newClient(t, http2), ctx: ctx, reports: make(chan string, 4), release: make(chan struct{})}
+	c := &workerClient{
+		Client: newClient(t, http2), ctx: ctx, reports: make(chan string, 4), release: make(chan struct{}),
+	}
 	c.Timeout = 0
 	upstream := httptest.NewServer(c.upstream())
 	t.Cleanup(func() {
@@ -172,7 +238,11 @@ func (c *workerClient) upstream() http.HandlerFunc {
 			}
 		case "/chat/completions":
 			w.Header().Set("Content-Type", "text/event-stream")
-			fmt.Fprint(w, strings.Repeat(`data: {"choices":[{"delta":{"content":"word "}}]}`+"\n\n", 300), `data: {"choices":[{"delta":{},"finish_reason":"stop"}]}`+"\n\n")
+			fmt.Fprint(
+				w,
+				strings.Repeat(`data: {"choices":[{"delta":{"content":"word "}}]}`+"\n\n", 300),
+				`data: {"choices":[{"delta":{},"finish_reason":"stop"}]}`+"\n\n",
+			)
 		}
 	}
 }

@@ -79,7 +79,8 @@ func on(store change.Store) *App {
 	kek := keyring.NewKEK()
 	return &App{
 		Others: &Cluster{List: []adminext.Member{{
-			ID: "n1", Name: "test", Role: "voter", Leader: true, Self: true, Reachable: true, Version: "dev", Storage: "ok",
+			ID: "n1", Name: "test", Role: "voter", Leader: true, Self: true, Reachable: true, Version: "dev",
+			Storage: "ok",
 		}}},
 		Store: store, Namespace: resource.DefaultNamespace, Logs: logs, log: zap.New(core),
 		keys: keyring.New(store, keyring.Source{Keys: func() []*keyring.KEK { return []*keyring.KEK{kek} }}),
@@ -134,8 +135,10 @@ func (a *App) Operations() adminext.Cluster { return a.Others }
 // Health implements [adminext.App]: every service has one upstream, which is down.
 func (a *App) Health(namespace, service string) (adminext.ServiceHealth, error) {
 	return adminext.ServiceHealth{
-		Checks:    []string{"active"},
-		Upstreams: []adminext.UpstreamHealth{{URL: "http://" + service + "." + namespace, Address: service + ":80", Fails: 1}},
+		Checks: []string{"active"},
+		Upstreams: []adminext.UpstreamHealth{
+			{URL: "http://" + service + "." + namespace, Address: service + ":80", Fails: 1},
+		},
 	}, nil
 }
 
@@ -169,13 +172,17 @@ func (a *App) Explain(_ context.Context, q explain.Request) (*explain.Answer, er
 
 // Schedules implements [adminext.App]. It returns one fixed schedule.
 func (a *App) Schedules() ([]adminext.Schedule, error) {
-	return []adminext.Schedule{{Namespace: "default", Module: "clean", Schedule: "@daily", Next: time.Unix(86400, 0).UTC()}}, nil
+	return []adminext.Schedule{
+		{Namespace: "default", Module: "clean", Schedule: "@daily", Next: time.Unix(86400, 0).UTC()},
+	}, nil
 }
 
 // RunScheduled implements [adminext.App].
 func (a *App) RunScheduled(_ context.Context, module resource.Key) error {
 	if module.Name != "clean" {
-		return resource.Errorf(resource.NotFound, "module %s has no schedule in namespace %s", module.Name, module.Namespace)
+		return resource.Errorf(
+			resource.NotFound, "module %s has no schedule in namespace %s", module.Name, module.Namespace,
+		)
 	}
 	return nil
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/adminext"
 )
 
-// Cluster is a fake that records its calls. Set its fields before first use, and read them only while no call is running.
+// Cluster is a fake that records its calls. Set its fields before first use, and read them only while no call is
+// running.
 type Cluster struct {
 	// List is returned by Members.
 	List []adminext.Member

@@ -60,7 +60,9 @@ func Addresses(ctx caddy.Context) ([]netip.AddrPort, error) {
 		all, err = append(all, addrs...), errors.Join(err, remoteErr)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot determine Caddy's admin address, which scripts and services must not reach: %w", err)
+		return nil, fmt.Errorf(
+			"cannot determine Caddy's admin address, which scripts and services must not reach: %w", err,
+		)
 	}
 	return all, nil
 }

@@ -75,7 +75,8 @@ func (c *Config) policy(name string) *caddytls.AutomationPolicy {
 	}
 	for _, policy := range app.Automation.Policies {
 		subjects := policy.Subjects()
-		if len(subjects) == 0 || slices.ContainsFunc(subjects, func(subject string) bool { return certmagic.MatchWildcard(name, subject) }) {
+		if len(subjects) == 0 ||
+			slices.ContainsFunc(subjects, func(subject string) bool { return certmagic.MatchWildcard(name, subject) }) {
 			return policy
 		}
 	}
@@ -101,4 +102,5 @@ func (c *Config) issuers(name string) string {
 // keyOf joins issuer keys into one string that does not depend on their order.
 func keyOf(issuers []string) string { return strings.Join(slices.Sorted(slices.Values(issuers)), ",") }
 
-var letsEncrypt = (&certmagic.ACMEIssuer{CA: certmagic.LetsEncryptProductionCA}).IssuerKey() //nolint:gochecknoglobals // it never changes
+//nolint:gochecknoglobals // it never changes
+var letsEncrypt = (&certmagic.ACMEIssuer{CA: certmagic.LetsEncryptProductionCA}).IssuerKey()

@@ -129,8 +129,8 @@ func (k *Keeper) failed(storage certmagic.Storage, name, issuers string, err err
 	failure.Problem, failure.Type = problemOf(err)
 	scope := domaintls.ScopeOf(name, failure.Type, failure.Problem)
 	if scope != name {
-		// The CA's rate limit covers other domains too. Domains changed after failure.Version are exempt from the backoff,
-		// so set it to the latest store revision: then no existing domain is exempt.
+		// The CA's rate limit covers other domains too. Domains changed after failure.Version are exempt from the
+		// backoff, so set it to the latest store revision: then no existing domain is exempt.
 		failure.Version = k.node.Store.Status().Applied
 		k.log.GivenUp(name)
 	}
@@ -141,7 +141,11 @@ func (k *Keeper) failed(storage certmagic.Storage, name, issuers string, err err
 	// Share the failure with other nodes only if it is an ACME problem and the name has no certificate yet.
 	if failure.Type != "" && record.Leaf == nil {
 		if err := storeFailure(ctx, storage, scope, record); err != nil {
-			k.node.Logger().Warn("failed to share a certificate issuance error with other nodes", zap.String("name", name), zap.Error(err))
+			k.node.Logger().Warn(
+				"failed to share a certificate issuance error with other nodes",
+				zap.String("name", name),
+				zap.Error(err),
+			)
 		}
 	}
 }

@@ -39,10 +39,12 @@ func (*Manager) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return noOptions(d, "get_certificate dgate takes no options")
 }
 
-var errNoPermission = errors.New(`get_certificate dgate needs a permission module, or Caddy would obtain a certificate for any name that a client requests; add to the global options:
+var errNoPermission = errors.New(
+	`get_certificate dgate needs a permission module, or Caddy would obtain a certificate for any name that a client requests; add to the global options:
 	on_demand_tls {
 		permission dgate
-	}`)
+	}`,
+)
 
 // Provision implements [caddy.Provisioner].
 func (m *Manager) Provision(ctx caddy.Context) error {

@@ -36,7 +36,8 @@ func (c *Config) takeOver(name string) bool {
 		return false
 	}
 	policy := c.policy(name)
-	if policy == nil || !slices.ContainsFunc(policy.Managers, func(m certmagic.Manager) bool { _, ours := m.(*Manager); return ours }) {
+	if policy == nil ||
+		!slices.ContainsFunc(policy.Managers, func(m certmagic.Manager) bool { _, ours := m.(*Manager); return ours }) {
 		return false
 	}
 	private.Cache(private.Config(policy)).RemoveManaged([]certmagic.SubjectIssuer{{Subject: name}})

@@ -17,11 +17,26 @@ func describe(name, help string, labels ...string) *prometheus.Desc {
 //
 //nolint:gochecknoglobals // they never change
 var (
-	countDesc   = describe("certificates", "Number of domain certificates on this node: uploaded ones, and issued ones served since startup.", "namespace", "domain", "source")
-	endDesc     = describe("certificate_expiry_timestamp_seconds", "Earliest expiry time of the domain certificates.", "namespace", "domain", "source")
-	failingDesc = describe("certificate_failing", "Number of domain names whose last certificate issuance failed on this node.", "namespace", "domain")
-	inHourDesc  = describe("certificates_new", "New certificates counted against the issuance limits in the last hour.", "namespace")
-	refusedDesc = describe("certificates_refused_total", "Certificate requests rejected by an issuance limit, by limit option.", "namespace", "limit")
+	countDesc = describe(
+		"certificates",
+		"Number of domain certificates on this node: uploaded ones, and issued ones served since startup.", "namespace",
+		"domain", "source",
+	)
+	endDesc = describe(
+		"certificate_expiry_timestamp_seconds", "Earliest expiry time of the domain certificates.", "namespace",
+		"domain", "source",
+	)
+	failingDesc = describe(
+		"certificate_failing", "Number of domain names whose last certificate issuance failed on this node.",
+		"namespace", "domain",
+	)
+	inHourDesc = describe(
+		"certificates_new", "New certificates counted against the issuance limits in the last hour.", "namespace",
+	)
+	refusedDesc = describe(
+		"certificates_refused_total", "Certificate requests rejected by an issuance limit, by limit option.",
+		"namespace", "limit",
+	)
 )
 
 // Describe implements [prometheus.Collector].

@@ -54,12 +54,19 @@ func Check(c *Certificates) error {
 
 // options returns the fields of c by their option names.
 func (c *Certificates) options() map[string]**int {
-	return map[string]**int{"per_hour": &c.PerHour, "per_namespace": &c.PerNamespace, "per_registered_domain": &c.PerRegisteredDomain}
+	return map[string]**int{
+		"per_hour": &c.PerHour, "per_namespace": &c.PerNamespace, "per_registered_domain": &c.PerRegisteredDomain,
+	}
 }
 
 // limits returns the limits with defaults applied.
 func (c *Certificates) limits() domaintls.Limits {
-	limits := domaintls.Limits{PerHour: defaultPerHour, PerNamespace: defaultPerNamespace, PerRegisteredDomain: defaultPerRegisteredDomain, Issuers: letsEncrypt}
+	limits := domaintls.Limits{
+		PerHour:             defaultPerHour,
+		PerNamespace:        defaultPerNamespace,
+		PerRegisteredDomain: defaultPerRegisteredDomain,
+		Issuers:             letsEncrypt,
+	}
 	if c == nil {
 		return limits
 	}
@@ -100,7 +107,10 @@ func Unmarshal(d *caddyfile.Dispenser) (*Certificates, error) {
 		}
 		field := c.options()[option]
 		if field == nil {
-			return nil, d.Errf("unrecognized certificates option %q; available: per_hour, per_namespace and per_registered_domain", option)
+			return nil, d.Errf(
+				"unrecognized certificates option %q; available: per_hour, per_namespace and per_registered_domain",
+				option,
+			)
 		}
 		*field = &count
 	}

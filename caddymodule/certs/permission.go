@@ -77,7 +77,10 @@ func (p *Permission) CertificateAllowed(ctx context.Context, name string) error 
 		p.logger.Warn("certificate issuance limit reached",
 			zap.String("name", name), zap.String("namespace", limited.Namespace), zap.String("limit", limited.Limit),
 			zap.Int("allowed", limited.Bound), zap.Time("until", limited.Until),
-			zap.String("note", "further names are counted by the metric dgate_domain_certificates_refused_total, and logged once a minute"))
+			zap.String(
+				"note",
+				"further names are counted by the metric dgate_domain_certificates_refused_total, and logged once a minute",
+			))
 	}
 	return fmt.Errorf("%s: %w: %w", name, caddytls.ErrPermissionDenied, err)
 }
@@ -124,7 +127,9 @@ func (k *Keeper) allowNew(ctx context.Context, storage certmagic.Storage, name s
 		}
 		return errNoLeader
 	}
-	err := k.limiter.Take(domaintls.Order{Name: name, Namespace: domain.Namespace, Issuers: k.node.Config().issuers(name)}, now)
+	err := k.limiter.Take(
+		domaintls.Order{Name: name, Namespace: domain.Namespace, Issuers: k.node.Config().issuers(name)}, now,
+	)
 	if limited, ok := errors.AsType[*domaintls.LimitError](err); ok && exact {
 		k.log.Refused(name, now, err.Error(), limited.Until, k.version(domain))
 	}

@@ -58,7 +58,9 @@ type try struct {
 }
 
 // due returns the names to prefetch now, and the time until the next one is due.
-func (k *Keeper) due(ctx context.Context, config *Config, tries map[string]try, now time.Time) (due []string, next time.Duration) {
+func (k *Keeper) due(
+	ctx context.Context, config *Config, tries map[string]try, now time.Time,
+) (due []string, next time.Duration) {
 	next = time.Hour
 	names := k.prefetched()
 	maps.DeleteFunc(tries, func(name string, _ try) bool { return !names[name] })
@@ -68,7 +70,8 @@ func (k *Keeper) due(ctx context.Context, config *Config, tries map[string]try, 
 			continue
 		}
 		version := k.version(domain)
-		if before, ok := tries[name]; ok && before.config == config && before.version == version && (before.until.IsZero() || now.Before(before.until)) {
+		if before, ok := tries[name]; ok && before.config == config && before.version == version &&
+			(before.until.IsZero() || now.Before(before.until)) {
 			if !before.until.IsZero() {
 				next = min(next, before.until.Sub(now))
 			}
@@ -106,7 +109,9 @@ func (k *Keeper) prefetched() map[string]bool {
 
 // obtainAll obtains certificates for the names in due, unless another node holds prefetchLock, and records each
 // success in tries. It returns how long the caller should wait before it looks for due names again.
-func (k *Keeper) obtainAll(ctx context.Context, config *Config, due []string, tries map[string]try) (next time.Duration) {
+func (k *Keeper) obtainAll(
+	ctx context.Context, config *Config, due []string, tries map[string]try,
+) (next time.Duration) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	asking, asked := context.WithTimeout(ctx, waitTimeout)
@@ -167,7 +172,9 @@ func (k *Keeper) obtainOne(ctx context.Context, config *Config, name string) boo
 		k.failed(config.ctx.Storage(), name, "", err)
 		record, _ = k.log.Get(name)
 	}
-	k.node.Logger().Warn("failed to prefetch a certificate", zap.String("name", name), zap.Time("next", record.Next), zap.Error(err))
+	k.node.Logger().Warn(
+		"failed to prefetch a certificate", zap.String("name", name), zap.Time("next", record.Next), zap.Error(err),
+	)
 	return false
 }
 

@@ -29,7 +29,11 @@ func TestRetryAfter(t *testing.T) {
 	t.Cleanup(authority.Close)
 	issuer := new(caddytls.ACMEIssuer)
 	issuer.SetConfig(certmagic.NewDefault())
-	exposeRetryAfter(&caddytls.TLS{Automation: &caddytls.AutomationConfig{Policies: []*caddytls.AutomationPolicy{{Issuers: []certmagic.Issuer{issuer}}}}})
+	exposeRetryAfter(&caddytls.TLS{
+		Automation: &caddytls.AutomationConfig{
+			Policies: []*caddytls.AutomationPolicy{{Issuers: []certmagic.Issuer{issuer}}},
+		},
+	})
 	tests := map[string]struct{ path, detail, want string }{
 		"only in the header": {"/refuse", "slow down", "2030-01-05 03:04:05"},
 		"in the text":        {"/refuse", "retry after 2031-01-01 00:00:00 UTC", "2031-01-01 00:00:00"},
@@ -70,7 +74,9 @@ func TestRetryAfterKeepsOtherBodies(t *testing.T) {
 type brokenProblem struct{ closed bool }
 
 func (b *brokenProblem) RoundTrip(*http.Request) (*http.Response, error) {
-	return &http.Response{StatusCode: http.StatusTooManyRequests, Header: http.Header{"Retry-After": {"5"}}, Body: b}, nil
+	return &http.Response{
+		StatusCode: http.StatusTooManyRequests, Header: http.Header{"Retry-After": {"5"}}, Body: b,
+	}, nil
 }
 
 func (*brokenProblem) Read([]byte) (int, error) { return 0, io.ErrUnexpectedEOF }

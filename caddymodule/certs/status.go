@@ -42,7 +42,11 @@ func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainS
 		case now.After(d.Own.NotAfter):
 			warn("the certificate expired at %s", d.Own.NotAfter.UTC().Format(time.RFC3339))
 		case resource.EndsSoon(d.Own, now):
-			warn("the certificate expires in %d days, at %s", daysLeft(d.Own.NotAfter, now), d.Own.NotAfter.UTC().Format(time.RFC3339))
+			warn(
+				"the certificate expires in %d days, at %s",
+				daysLeft(d.Own.NotAfter, now),
+				d.Own.NotAfter.UTC().Format(time.RFC3339),
+			)
 		case now.Before(d.Own.NotBefore):
 			warn("the certificate is not valid before %s", d.Own.NotBefore.UTC().Format(time.RFC3339))
 		}
@@ -52,7 +56,9 @@ func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainS
 	}
 	for name, namespace := range k.Elsewhere(key, d.Exact) {
 		if d.HasOwn {
-			warn("the certificate is not served for %s: requests for it are routed in the namespace %s", name, namespace)
+			warn(
+				"the certificate is not served for %s: requests for it are routed in the namespace %s", name, namespace,
+			)
 		} else {
 			warn("requests for %s are routed in the namespace %s", name, namespace)
 		}
@@ -84,7 +90,9 @@ func describeCertificate(cert *x509.Certificate) *adminext.CertificateStatus {
 
 // namesOf returns the hostnames to show in the status of domain d. Its exact names come first. They are followed by
 // names that match its wildcards and have an issuance record on this node or a certificate in storage.
-func (c *Config) namesOf(ctx context.Context, d domaintls.Domain, storage certmagic.Storage, issuers []string) []string {
+func (c *Config) namesOf(
+	ctx context.Context, d domaintls.Domain, storage certmagic.Storage, issuers []string,
+) []string {
 	exact := slices.Clone(d.Exact)
 	var others []string
 	consider := func(name string) {
@@ -110,7 +118,9 @@ func (c *Config) namesOf(ctx context.Context, d domaintls.Domain, storage certma
 	return append(exact, slices.Compact(others)...)
 }
 
-func (c *Config) nameStatus(ctx context.Context, name string, d domaintls.Domain, storage certmagic.Storage, issuers []string) adminext.NameStatus {
+func (c *Config) nameStatus(
+	ctx context.Context, name string, d domaintls.Domain, storage certmagic.Storage, issuers []string,
+) adminext.NameStatus {
 	k := c.keeper
 	s := adminext.NameStatus{Name: name, Source: "none"}
 	show := func(leaf *x509.Certificate) {
@@ -148,7 +158,8 @@ func (c *Config) nameStatus(ctx context.Context, name string, d domaintls.Domain
 		leaf = record.Leaf // the issuer may use its own storage
 	}
 	if leaf == nil && err == nil {
-		if refused, waits := k.waits(name, by, time.Now()); waits { // the backoff may be for a wider scope than this name
+		// the backoff may be for a wider scope than this name
+		if refused, waits := k.waits(name, by, time.Now()); waits {
 			record = refused
 		}
 	}
@@ -172,7 +183,9 @@ func moment(t time.Time) *time.Time {
 }
 
 // loadCertificate returns the stored certificate for name that expires last, and its issuer.
-func loadCertificate(ctx context.Context, storage certmagic.Storage, issuers []string, name string) (leaf *x509.Certificate, issuer string) {
+func loadCertificate(
+	ctx context.Context, storage certmagic.Storage, issuers []string, name string,
+) (leaf *x509.Certificate, issuer string) {
 	for _, by := range issuers {
 		data, err := storage.Load(ctx, certmagic.StorageKeys.SiteCert(by, name))
 		if err != nil {
@@ -182,7 +195,8 @@ func loadCertificate(ctx context.Context, storage certmagic.Storage, issuers []s
 		if block == nil {
 			continue
 		}
-		if cert, err := x509.ParseCertificate(block.Bytes); err == nil && (leaf == nil || cert.NotAfter.After(leaf.NotAfter)) {
+		if cert, err := x509.ParseCertificate(block.Bytes); err == nil &&
+			(leaf == nil || cert.NotAfter.After(leaf.NotAfter)) {
 			leaf, issuer = cert, by
 		}
 	}
@@ -219,7 +233,8 @@ func (k *Keeper) Expiring(selected func(namespace string) bool) iter.Seq[traffic
 		report := func(domain resource.Key, source string, cert *x509.Certificate) bool {
 			names := describeCertificate(cert).Names
 			return !selected(domain.Namespace) || yield(traffic.Certificate{
-				Namespace: domain.Namespace, Domain: domain.Name, Names: names[:min(len(names), maxListedNames)], Source: source, NotAfter: cert.NotAfter.UTC(),
+				Namespace: domain.Namespace, Domain: domain.Name, Names: names[:min(len(names), maxListedNames)],
+				Source: source, NotAfter: cert.NotAfter.UTC(),
 			})
 		}
 		for d := range k.Domains() {

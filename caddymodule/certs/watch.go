@@ -82,7 +82,9 @@ func (k *Keeper) announce(ctx context.Context, config *Config, d domaintls.Domai
 	}
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
-	first, err := k.node.Store.Once(ctx, expiringEvent+"/"+d.Key.Namespace+"/"+d.Key.Name, now.UTC().Format(time.DateOnly))
+	first, err := k.node.Store.Once(
+		ctx, expiringEvent+"/"+d.Key.Namespace+"/"+d.Key.Name, now.UTC().Format(time.DateOnly),
+	)
 	if err != nil {
 		k.node.Logger().Warn("failed to emit the daily event "+expiringEvent, zap.Error(err))
 	}

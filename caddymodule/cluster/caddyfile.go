@@ -75,7 +75,10 @@ func Unmarshal(d *caddyfile.Dispenser) (*Cluster, error) {
 		case "tls":
 			c.TLS, err = unmarshalTLS(d)
 		default:
-			err = d.Errf("unrecognized cluster option %q; available: name, node_name, secret, secret_previous, token, listen, advertise, join, expect, role, leave_on_exit and tls", option)
+			err = d.Errf(
+				"unrecognized cluster option %q; available: name, node_name, secret, secret_previous, token, listen, advertise, join, expect, role, leave_on_exit and tls",
+				option,
+			)
 		}
 		if err != nil {
 			return nil, err

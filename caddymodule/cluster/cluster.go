@@ -116,17 +116,26 @@ func Resolve(c *Cluster, version string) (*raftstorage.Cluster, error) {
 		previous = append(previous, read("secret_previous", text))
 	}
 	for _, text := range c.Join {
-		cluster.Join = append(cluster.Join, strings.FieldsFunc(read("join", text), func(r rune) bool { return r == ',' || r == ' ' || r == '\n' || r == '\t' })...)
+		cluster.Join = append(cluster.Join, strings.FieldsFunc(read("join", text), func(r rune) bool {
+			return r == ',' || r == ' ' || r == '\n' || r == '\t'
+		})...)
 	}
 	switch role := read("role", c.Role); role {
 	case "", string(raftstorage.Voter):
 	case string(raftstorage.Edge):
 		cluster.Edge = true
 	default:
-		errs = append(errs, fmt.Errorf("cluster: role must be %s or %s, not %q", raftstorage.Voter, raftstorage.Edge, role))
+		errs = append(errs, fmt.Errorf(
+			"cluster: role must be %s or %s, not %q", raftstorage.Voter, raftstorage.Edge, role,
+		))
 	}
 	if c.TLS != nil {
-		cluster.Files = &peer.Files{CA: read("tls ca", c.TLS.CA), Cert: read("tls cert", c.TLS.Cert), Key: read("tls key", c.TLS.Key), VerifyName: read("tls verify_name", c.TLS.VerifyName)}
+		cluster.Files = &peer.Files{
+			CA:         read("tls ca", c.TLS.CA),
+			Cert:       read("tls cert", c.TLS.Cert),
+			Key:        read("tls key", c.TLS.Key),
+			VerifyName: read("tls verify_name", c.TLS.VerifyName),
+		}
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
@@ -187,7 +196,9 @@ func checkFiles(files *peer.Files) error {
 	}
 	for _, f := range []struct{ option, path string }{{"ca", files.CA}, {"cert", files.Cert}, {"key", files.Key}} {
 		if f.path == "" {
-			return fmt.Errorf("cluster: tls needs three files, and %s is missing: tls { ca <file> cert <file> key <file> }", f.option)
+			return fmt.Errorf(
+				"cluster: tls needs three files, and %s is missing: tls { ca <file> cert <file> key <file> }", f.option,
+			)
 		}
 	}
 	if _, _, err := files.Read(); err != nil {

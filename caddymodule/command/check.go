@@ -53,8 +53,13 @@ only warnings. -o json lists them with their locations.`,
 			return check(cmd, names, env, namespace)
 		},
 	}
-	cmd.Flags().StringArrayVarP(&names, "file", "f", nil, "resource `file`, directory, pattern such as '*.yaml', backup, or -; may be repeated")
-	cmd.Flags().StringSliceVar(&env, "env", nil, "environment `variable` that {env.…} may expand in any string, and that modules can read; may be repeated")
+	cmd.Flags().StringArrayVarP(
+		&names, "file", "f", nil, "resource `file`, directory, pattern such as '*.yaml', backup, or -; may be repeated",
+	)
+	cmd.Flags().StringSliceVar(
+		&env, "env", nil,
+		"environment `variable` that {env.…} may expand in any string, and that modules can read; may be repeated",
+	)
 	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfileUsage)
 	cmd.Flags().Bool("follow", false, "")
 	_ = cmd.Flags().MarkHidden("follow") // shadows the global --follow, so that -f can mean --file
@@ -83,7 +88,9 @@ func check(cmd *cobra.Command, names, env []string, namespace string) error {
 	}
 	err = report(cmd, findingsOf(files.Resources, warnings, err), len(files.Resources))
 	if len(files.Missing) > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "not checked, because they have no value here: %s\n", strings.Join(files.Missing, ", "))
+		fmt.Fprintf(
+			cmd.ErrOrStderr(), "not checked, because they have no value here: %s\n", strings.Join(files.Missing, ", "),
+		)
 	}
 	return err
 }
@@ -118,7 +125,9 @@ func report(cmd *cobra.Command, all []finding, resources int) error {
 }
 
 // try reads the files and validates their resources.
-func try(cmd *cobra.Command, names, env []string, namespace string) (files manifest.Files, warnings []string, err error) {
+func try(
+	cmd *cobra.Command, names, env []string, namespace string,
+) (files manifest.Files, warnings []string, err error) {
 	reader := manifest.Reader{
 		Env:    os.LookupEnv, //nolint:forbidigo // secrets may refer to environment variables
 		Listed: env, Namespace: namespace, Stdin: cmd.InOrStdin(), WithoutSecrets: true, MaxSize: manifest.MaxExport,
@@ -141,10 +150,13 @@ func try(cmd *cobra.Command, names, env []string, namespace string) (files manif
 func withNamespace(resources manifest.Resources, name string) manifest.Resources {
 	namespace := &resource.Namespace{Name: name}
 	needs := func(r manifest.Resource) bool {
-		return slices.ContainsFunc(r.References(), func(ref resource.Reference) bool { return ref.Target == namespace.Key() })
+		return slices.ContainsFunc(r.References(), func(ref resource.Reference) bool {
+			return ref.Target == namespace.Key()
+		})
 	}
 	lists := func(r manifest.Resource) bool { return r.Key() == namespace.Key() }
-	if name == resource.DefaultNamespace || !slices.ContainsFunc(resources, needs) || slices.ContainsFunc(resources, lists) {
+	if name == resource.DefaultNamespace || !slices.ContainsFunc(resources, needs) ||
+		slices.ContainsFunc(resources, lists) {
 		return resources
 	}
 	return append(manifest.Resources{{Object: namespace}}, resources...)

@@ -66,7 +66,10 @@ func checkBackup(cmd *cobra.Command, name string, env []string) error {
 		all = append(all, finding{Level: "error", Message: "the remaining resources were not checked: " + err.Error()})
 	}
 	if level < state.FeatureLevel {
-		defer fmt.Fprintln(cmd.ErrOrStderr(), "the backup is from an earlier release: for changes that affect all routes, see docs/upgrading.md")
+		defer fmt.Fprintln(
+			cmd.ErrOrStderr(),
+			"the backup is from an earlier release: for changes that affect all routes, see docs/upgrading.md",
+		)
 	}
 	return report(cmd, all, len(objs))
 }
@@ -75,7 +78,9 @@ func checkBackup(cmd *cobra.Command, name string, env []string) error {
 // returns a lower bound for the feature level of the release that wrote the backup.
 func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
 	byKind := map[string][]resource.Object{}
-	header, err := state.ScanBackup(in, func(kind string) bool { return !state.Internal(kind) }, func(rec state.Record) error {
+	header, err := state.ScanBackup(in, func(kind string) bool {
+		return !state.Internal(kind)
+	}, func(rec state.Record) error {
 		obj, err := rec.Object()
 		if err != nil {
 			return fmt.Errorf("%s: %w", rec.Key, err)

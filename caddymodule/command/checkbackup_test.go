@@ -39,7 +39,9 @@ func backupOf(t *testing.T, objs ...resource.Object) []byte {
 }
 
 func routeWith(name, path, use string) *resource.Route {
-	return &resource.Route{Name: name, Namespace: "default", Paths: []string{path}, Methods: []string{"*"}, Use: json.RawMessage(use)}
+	return &resource.Route{
+		Name: name, Namespace: "default", Paths: []string{path}, Methods: []string{"*"}, Use: json.RawMessage(use),
+	}
 }
 
 func checkInput(t *testing.T, input []byte) string {
@@ -83,7 +85,8 @@ func TestCheckReleasedBackups(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := checkInput(t, backup); strings.Contains(got, "error: ") || !strings.Contains(got, "from an earlier release") {
+		if got := checkInput(t, backup); strings.Contains(got, "error: ") ||
+			!strings.Contains(got, "from an earlier release") {
 			t.Errorf("format %d: %s", format, got)
 		}
 	}
@@ -97,12 +100,21 @@ func TestUpgradeWarnings(t *testing.T) {
 		objs  []resource.Object
 		want  string
 	}{
-		"public sibling":    {state.LevelTokens, []resource.Object{guarded, routeWith("package", "/npm/{package}", "[]")}, "literally. This may affect route default/version"},
-		"guarded sibling":   {state.LevelTokens, []resource.Object{guarded, routeWith("package", "/npm/{package}", guard)}, ""},
-		"before the change": {state.LevelTrials, []resource.Object{pdf}, "final.pdf. This may affect route default/pdf"},
-		"after the change":  {state.LevelTokens, []resource.Object{pdf}, ""},
+		"public sibling": {
+			state.LevelTokens,
+			[]resource.Object{guarded, routeWith("package", "/npm/{package}", "[]")},
+			"literally. This may affect route default/version",
+		},
+		"guarded sibling": {
+			state.LevelTokens, []resource.Object{guarded, routeWith("package", "/npm/{package}", guard)}, "",
+		},
+		"before the change": {
+			state.LevelTrials, []resource.Object{pdf}, "final.pdf. This may affect route default/pdf",
+		},
+		"after the change": {state.LevelTokens, []resource.Object{pdf}, ""},
 	} {
-		if got := strings.Join(upgradeWarnings(tt.objs, tt.level), "\n"); !strings.HasSuffix(got, tt.want) || tt.want == "" && got != "" {
+		if got := strings.Join(upgradeWarnings(tt.objs, tt.level), "\n"); !strings.HasSuffix(got, tt.want) ||
+			tt.want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", name, got, tt.want)
 		}
 	}

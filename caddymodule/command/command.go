@@ -24,7 +24,9 @@ func init() {
 		CobraFunc: func(cmd *cobra.Command) {
 			program := cli.Program{Name: "caddy dgate", Commands: commands}
 			cmd.DisableFlagParsing = true // dgate-cli parses its own flags
-			cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, word string) ([]cobra.Completion, cobra.ShellCompDirective) {
+			cmd.ValidArgsFunction = func(
+				cmd *cobra.Command, args []string, word string,
+			) ([]cobra.Completion, cobra.ShellCompDirective) {
 				return program.Complete(cmd.Context(), args, word)
 			}
 			cmd.Run = func(cmd *cobra.Command, args []string) {
@@ -62,6 +64,7 @@ func styleOf(out io.Writer) codeframe.Style {
 	if !ok || !term.IsTerminal(int(file.Fd())) {
 		return codeframe.Style{}
 	}
-	width, _, _ := term.GetSize(int(file.Fd()))                                                             // width is 0 if unknown
-	return codeframe.Style{Width: width, Color: os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"} //nolint:forbidigo // standard terminal variables
+	width, _, _ := term.GetSize(int(file.Fd())) // width is 0 if unknown
+	//nolint:forbidigo // standard terminal variables
+	return codeframe.Style{Width: width, Color: os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"}
 }

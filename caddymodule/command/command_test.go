@@ -14,10 +14,13 @@ func TestCommandCompletion(t *testing.T) {
 		args []string
 		want string
 	}{
-		"nouns":                  {[]string{"dgate", "rou"}, "route\n:4\n"},
-		"verbs":                  {[]string{"dgate", "rt", "cre"}, "create\n:4\n"},
-		"keys":                   {[]string{"dgate", "rt", "get", ""}, "name=\nnamespace=\n:6\n"},
-		"keys after a flag":      {[]string{"dgate", "-n", "a", "ns", "create", "na"}, "name=\ntags=\ndenyByDefault=\nstrictPaths=\nerrors=\nuse:=\n:6\n"},
+		"nouns": {[]string{"dgate", "rou"}, "route\n:4\n"},
+		"verbs": {[]string{"dgate", "rt", "cre"}, "create\n:4\n"},
+		"keys":  {[]string{"dgate", "rt", "get", ""}, "name=\nnamespace=\n:6\n"},
+		"keys after a flag": {
+			[]string{"dgate", "-n", "a", "ns", "create", "na"},
+			"name=\ntags=\ndenyByDefault=\nstrictPaths=\nerrors=\nuse:=\n:6\n",
+		},
 		"files":                  {[]string{"dgate", "mod", "mk", "payload@="}, ":0\n"},
 		"no script for programs": {[]string{"dgate", "complet"}, ":4\n"},
 	}

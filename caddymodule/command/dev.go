@@ -75,8 +75,14 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 			return d.run(cmd.Context())
 		},
 	}
-	cmd.Flags().StringVar(&listen, "listen", devSite, "`address` to listen on; if the default port is in use, the next free one is chosen")
-	cmd.Flags().StringSliceVar(&env, "env", nil, "environment `variable` that {env.…} may expand in any string, and that modules can read; may be repeated")
+	cmd.Flags().StringVar(
+		&listen, "listen", devSite,
+		"`address` to listen on; if the default port is in use, the next free one is chosen",
+	)
+	cmd.Flags().StringSliceVar(
+		&env, "env", nil,
+		"environment `variable` that {env.…} may expand in any string, and that modules can read; may be repeated",
+	)
 	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfileUsage)
 	return cmd
 }
@@ -126,7 +132,9 @@ func (d *dev) run(ctx context.Context) error {
 	if err := caddy.Load(config, true); err != nil {
 		return err
 	}
-	d.screen.print(fmt.Sprintf("http://%s serves %s; changes are applied on save. Press Ctrl+C to stop.", d.site, d.dir))
+	d.screen.print(fmt.Sprintf(
+		"http://%s serves %s; changes are applied on save. Press Ctrl+C to stop.", d.site, d.dir,
+	))
 	if d.admin != devAdmin {
 		d.screen.print("manage it with dgate-cli --admin http://" + d.admin)
 	}
@@ -156,7 +164,11 @@ func (d *dev) config() ([]byte, error) {
 	return json.Marshal(object{
 		"admin":   object{"listen": d.admin, "config": object{"persist": false}},
 		"storage": object{"module": "file_system", "root": filepath.Join(keep, "caddy")},
-		"logging": object{"logs": object{"default": object{"writer": object{"output": logOutput}, "encoder": object{"format": "json"}}}},
+		"logging": object{
+			"logs": object{
+				"default": object{"writer": object{"output": logOutput}, "encoder": object{"format": "json"}},
+			},
+		},
 		"apps": object{
 			"dgate": object{"data_dir": filepath.Join(keep, "data"), "env": d.env},
 			"http": object{"grace_period": "1s", "servers": object{"dev": object{

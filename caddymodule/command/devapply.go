@@ -53,7 +53,9 @@ func (d *dev) apply(ctx context.Context) {
 	summary := "no changes to apply"
 	for i, r := range results.Each {
 		if r.Changed || first { // the first time, list everything
-			fmt.Fprintln(d.screen.out, d.screen.style.Paint(codeframe.Green, formatChange(changes[i], r.Created || first)))
+			fmt.Fprintln(
+				d.screen.out, d.screen.style.Paint(codeframe.Green, formatChange(changes[i], r.Created || first)),
+			)
 			summary = fmt.Sprintf("applied in %d ms", time.Since(began).Milliseconds())
 		}
 	}
@@ -61,8 +63,11 @@ func (d *dev) apply(ctx context.Context) {
 }
 
 // store atomically applies the differences between the files and the store.
-func (d *dev) store(ctx context.Context) (files manifest.Files, results change.Results, changes []change.Change, err error) {
-	reader := manifest.Reader{Env: os.LookupEnv, Listed: d.env, Watch: d.imported.Add} //nolint:forbidigo // secrets may refer to environment variables
+func (d *dev) store(
+	ctx context.Context,
+) (files manifest.Files, results change.Results, changes []change.Change, err error) {
+	//nolint:forbidigo // secrets may refer to environment variables
+	reader := manifest.Reader{Env: os.LookupEnv, Listed: d.env, Watch: d.imported.Add}
 	if files, err = reader.Read([]string{d.dir}); err != nil {
 		return files, results, nil, err
 	}
@@ -106,7 +111,8 @@ func changesTo(db *state.DB, resources manifest.Resources) (changes []change.Cha
 					changes = append(changes, change.Change{Key: record.Key})
 				} else if obj, err := record.Object(); err != nil {
 					return err
-				} else if ns, ok := obj.(*resource.Namespace); ok && (len(ns.Use) > 0 || ns.DenyByDefault || ns.StrictPaths || ns.Errors != "") {
+				} else if ns, ok := obj.(*resource.Namespace); ok &&
+					(len(ns.Use) > 0 || ns.DenyByDefault || ns.StrictPaths || ns.Errors != "") {
 					changes = append(changes, change.Change{Object: &resource.Namespace{Name: ns.Name, Tags: ns.Tags}})
 				}
 			}

@@ -92,7 +92,8 @@ func (w logWriter) Write(line []byte) (int, error) {
 func (s *screen) entry(e entry) {
 	module, ofModule := strings.CutPrefix(e.Logger, "dgate.module.")
 	text := e.Msg
-	if e.Error != "" && e.Logger == "http.handlers.dgate" && e.Status != 0 { // the gateway has logged why a request failed
+	// the gateway has logged why a request failed
+	if e.Error != "" && e.Logger == "http.handlers.dgate" && e.Status != 0 {
 		text = e.Error
 	} else if e.Error != "" {
 		text += ": " + e.Error

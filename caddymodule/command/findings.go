@@ -107,7 +107,9 @@ func (f finding) write(out io.Writer, style codeframe.Style) {
 		return
 	}
 	if f.Column > 0 {
-		fmt.Fprintln(out, style.Paint(codeframe.Gray, fmt.Sprintf("  at %s:%d:%d", filepath.ToSlash(f.File), f.Line, f.Column)))
+		fmt.Fprintln(out, style.Paint(
+			codeframe.Gray, fmt.Sprintf("  at %s:%d:%d", filepath.ToSlash(f.File), f.Line, f.Column),
+		))
 	}
 	style.Write(out, data, f.Line, f.Column)
 	fmt.Fprintln(out)
@@ -120,7 +122,9 @@ func mayHoldSecrets(file []byte) bool {
 	return slices.ContainsFunc(resource.All, func(k *resource.Kind) bool {
 		// Match the kind's name as a key whose value is a list or an object. A key with a string value, such as
 		// `secret: name`, is only an option.
-		list := `(?i)\b(` + strings.Join(append([]string{k.Name, k.Plural}, k.Aliases...), "|") + `)["']?\s*:[ \t]*[\r\n\[{#&*!-]`
-		return slices.ContainsFunc(k.Fields, func(f resource.Field) bool { return f.Secret }) && regexp.MustCompile(list).Match(file)
+		list := `(?i)\b(` + strings.Join(append([]string{k.Name, k.Plural}, k.Aliases...), "|") +
+			`)["']?\s*:[ \t]*[\r\n\[{#&*!-]`
+		return slices.ContainsFunc(k.Fields, func(f resource.Field) bool { return f.Secret }) &&
+			regexp.MustCompile(list).Match(file)
 	})
 }

@@ -26,7 +26,8 @@ func TestExcerptsHideSecrets(t *testing.T) {
 		}
 		var out strings.Builder
 		f.write(&out, codeframe.Style{})
-		if strings.Contains(out.String(), "planted") != quoted || !strings.Contains(out.String(), "a.yaml:2: is wrong") {
+		if strings.Contains(out.String(), "planted") != quoted ||
+			!strings.Contains(out.String(), "a.yaml:2: is wrong") {
 			t.Errorf("%q gives:\n%s", text, &out)
 		}
 	}
@@ -43,7 +44,9 @@ func TestManyFindings(t *testing.T) {
 	}
 	var out strings.Builder
 	writeFindings(&out, styleOf(&out), all)
-	if messages, excerpts := strings.Count(out.String(), ": odd\n"), strings.Count(out.String(), "routes: []"); messages != len(all) || excerpts != maxExcerpts {
+	if messages, excerpts := strings.Count(out.String(), ": odd\n"), strings.Count(
+		out.String(), "routes: []",
+	); messages != len(all) || excerpts != maxExcerpts {
 		t.Errorf("%d messages and %d excerpts", messages, excerpts)
 	}
 }

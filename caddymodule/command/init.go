@@ -48,13 +48,16 @@ func initCommand() *cobra.Command {
 			note := ""
 			switch err := writeNew(filepath.Join(args[0], ".gitignore"), []byte(ignored)); {
 			case errors.Is(err, fs.ErrExist):
-				note = "kept the existing .gitignore; it should list " + strings.Join(strings.Fields(ignored), ", ") + "\n"
+				note = "kept the existing .gitignore; it should list " + strings.Join(strings.Fields(ignored), ", ") +
+					"\n"
 			case err != nil:
 				return err
 			default:
 				names = append(names, ".gitignore")
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s has %s\n%s\nnext:\n%s", args[0], strings.Join(names, ", "), note, next(args[0]))
+			_, err = fmt.Fprintf(
+				cmd.OutOrStdout(), "%s has %s\n%s\nnext:\n%s", args[0], strings.Join(names, ", "), note, next(args[0]),
+			)
 			return err
 		},
 	}
@@ -94,7 +97,9 @@ func writeProject(dir string) (names []string, err error) {
 		}
 	}
 	if len(there) > 0 {
-		return nil, fmt.Errorf("%s already contains %s, so nothing was written; choose another directory", dir, strings.Join(there, ", "))
+		return nil, fmt.Errorf(
+			"%s already contains %s, so nothing was written; choose another directory", dir, strings.Join(there, ", "),
+		)
 	}
 	if err := os.MkdirAll(dir, 0o777); err != nil { //nolint:gosec // the umask is the user's
 		return nil, err

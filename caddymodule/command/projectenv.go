@@ -24,7 +24,8 @@ func findEnv(dir string, roots []string) string {
 		return err == nil && filepath.IsLocal(rel)
 	}
 	for last := ""; dir != last; last, dir = dir, filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(dir, "resources.yaml")); err != nil && !contains(".") && !slices.ContainsFunc(roots, contains) {
+		if _, err := os.Stat(filepath.Join(dir, "resources.yaml")); err != nil && !contains(".") &&
+			!slices.ContainsFunc(roots, contains) {
 			continue
 		}
 		name := filepath.Join(dir, ".env")

@@ -32,7 +32,9 @@ func TestNothingToTest(t *testing.T) {
 		cmd := new(cobra.Command)
 		cmd.SetContext(t.Context())
 		cmd.SetOut(io.Discard)
-		err := tests{Runner: moduletest.Runner{Timeout: time.Minute, Filter: test.filter}}.run(cmd, []string{filepath.Join(dir, test.name)})
+		err := tests{
+			Runner: moduletest.Runner{Timeout: time.Minute, Filter: test.filter},
+		}.run(cmd, []string{filepath.Join(dir, test.name)})
 		if want := strings.ReplaceAll(test.want, "DIR", dir); err == nil || err.Error() != want {
 			t.Errorf("%s: %v, want %s", test.name, err, want)
 		}

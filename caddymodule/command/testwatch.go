@@ -26,7 +26,9 @@ func (t tests) again(ctx context.Context, out io.Writer, paths []string) error {
 	seen := watch.Below(folders...)
 	run := func(ctx context.Context, changed []string) {
 		names, err := moduletest.Find(paths)
-		if own := slices.DeleteFunc(slices.Clone(changed), func(name string) bool { return !slices.Contains(names, name) }); len(own) == len(changed) && len(own) > 0 {
+		if own := slices.DeleteFunc(slices.Clone(changed), func(name string) bool {
+			return !slices.Contains(names, name)
+		}); len(own) == len(changed) && len(own) > 0 {
 			names = own
 		}
 		if err == nil {

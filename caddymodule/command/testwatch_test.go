@@ -22,7 +22,10 @@ func TestWatch(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	write("a.test.ts", `import { test } from "dgate/test"; import { x } from "./lib/x"; test("a", () => { if (x) throw new Error("broken"); });`)
+	write(
+		"a.test.ts",
+		`import { test } from "dgate/test"; import { x } from "./lib/x"; test("a", () => { if (x) throw new Error("broken"); });`,
+	)
 	write("b.test.ts", `import { test } from "dgate/test"; test("b", () => {});`)
 	if err := os.Mkdir(filepath.Join(dir, "lib"), 0o700); err != nil {
 		t.Fatal(err)
@@ -49,7 +52,10 @@ func TestWatch(t *testing.T) {
 		t.Fatalf("it has ended, want %s", want)
 	}
 	expect("2 passed")
-	write("b.test.ts", `import { test } from "dgate/test"; test("b", () => {}); test("c", () => {}); test("d", () => {});`)
+	write(
+		"b.test.ts",
+		`import { test } from "dgate/test"; test("b", () => {}); test("c", () => {}); test("d", () => {});`,
+	)
 	expect("3 passed")
 	write("lib/x.ts", "export const x = 12;")
 	expect("1 failed, 3 passed")

@@ -39,43 +39,70 @@ type storedStep struct {
 var suffixedParameter = regexp.MustCompile(`\{\w+\}[^/]`)
 
 var behaviorChanges = []behaviorChange{
-	{state.LevelAccess, "a parameter that text follows matches more paths: /{name}.pdf also matches /q3.final.pdf", func(r storedRoute) bool {
-		return slices.ContainsFunc(r.Paths, suffixedParameter.MatchString)
-	}},
-	{state.LevelAccess, "HEAD requests must pass the steps of the route for GET, even if a wider route matches", func(r storedRoute) bool {
+	{
+		state.LevelAccess, "a parameter that text follows matches more paths: /{name}.pdf also matches /q3.final.pdf",
+		func(r storedRoute) bool {
+			return slices.ContainsFunc(r.Paths, suffixedParameter.MatchString)
+		},
+	},
+	{state.LevelAccess, "HEAD requests must pass the steps of the route for GET, even if a wider route matches", func(
+		r storedRoute,
+	) bool {
 		return r.besideUnchecked && slices.Contains(r.Methods, "GET") && !slices.Contains(r.Methods, "HEAD")
 	}},
 	{state.LevelAccess, "the cors step of a route or service replaces that of the namespace", func(r storedRoute) bool {
 		return r.count(func(s storedStep) bool { return s.Policy == "cors" }) > 1
 	}},
-	{state.LevelAccess, "required claims must match whole values; only scope and scp are split at spaces", func(r storedRoute) bool {
+	{state.LevelAccess, "required claims must match whole values; only scope and scp are split at spaces", func(
+		r storedRoute,
+	) bool {
 		return r.hasOption("jwt", "claims") || r.hasOption("oidc", "claims")
 	}},
-	{state.LevelAccess, "an unset placeholder in a condition equals '' instead of skipping the step", func(r storedRoute) bool {
+	{state.LevelAccess, "an unset placeholder in a condition equals '' instead of skipping the step", func(
+		r storedRoute,
+	) bool {
 		return r.count(func(s storedStep) bool { return strings.Contains(s.When, "{") }) > 0
 	}},
 	{state.LevelAccess, "validate enforces header names with capitals", func(r storedRoute) bool {
 		return r.hasOption("validate", "headers")
 	}},
-	{state.LevelDeny, "a request for another route must pass these routes' steps, or gets 400, if an upstream could read its path as theirs, " +
-		"as with %2F or //; set literalPaths on the service if it takes paths literally", func(r storedRoute) bool {
-		return r.besideUnchecked
-	}},
-	{state.LevelDeny, "a conditional step also runs if its condition holds for the upper-case method, for GET in place of HEAD, " +
-		"or for one value of a repeated parameter, header or cookie", func(r storedRoute) bool {
-		return r.count(func(s storedStep) bool { return s.rejects && s.When != "" }) > 0
-	}},
-	{state.LevelDeny, "cache stores no response for which a hook or a step has read the client's headers or identity", func(r storedRoute) bool {
-		reads := func(s storedStep) bool {
-			return s.Module != "" || s.Policy == "caddy" && strings.Contains(string(s.Options), "request_header") || strings.Contains(s.When, "header_regexp")
-		}
-		return r.count(func(s storedStep) bool { return s.Policy == "cache" }) > 0 && len(r.Modules)+r.count(reads) > 0
-	}},
-	{state.LevelDeny, "llm rejects requests for stored completions without allow_stored, restricts the models of tools, " +
-		"and no longer forwards the client's cookies", func(r storedRoute) bool {
-		return r.count(func(s storedStep) bool { return s.Policy == "llm" }) > 0
-	}},
-	{state.LevelDeny, "a 4xx status in the service's retryOn no longer makes an upstream unhealthy", func(r storedRoute) bool {
+	{
+		state.LevelDeny,
+		"a request for another route must pass these routes' steps, or gets 400, if an upstream could read its path as theirs, " +
+			"as with %2F or //; set literalPaths on the service if it takes paths literally",
+		func(r storedRoute) bool {
+			return r.besideUnchecked
+		},
+	},
+	{
+		state.LevelDeny,
+		"a conditional step also runs if its condition holds for the upper-case method, for GET in place of HEAD, " +
+			"or for one value of a repeated parameter, header or cookie", func(r storedRoute) bool {
+			return r.count(func(s storedStep) bool { return s.rejects && s.When != "" }) > 0
+		},
+	},
+	{
+		state.LevelDeny,
+		"cache stores no response for which a hook or a step has read the client's headers or identity",
+		func(r storedRoute) bool {
+			reads := func(s storedStep) bool {
+				return s.Module != "" || s.Policy == "caddy" && strings.Contains(string(s.Options), "request_header") ||
+					strings.Contains(s.When, "header_regexp")
+			}
+			return r.count(func(s storedStep) bool { return s.Policy == "cache" }) > 0 &&
+				len(r.Modules)+r.count(reads) > 0
+		},
+	},
+	{
+		state.LevelDeny,
+		"llm rejects requests for stored completions without allow_stored, restricts the models of tools, " +
+			"and no longer forwards the client's cookies", func(r storedRoute) bool {
+			return r.count(func(s storedStep) bool { return s.Policy == "llm" }) > 0
+		},
+	},
+	{state.LevelDeny, "a 4xx status in the service's retryOn no longer makes an upstream unhealthy", func(
+		r storedRoute,
+	) bool {
 		return r.service != nil && slices.ContainsFunc(r.service.RetryOn, func(status int) bool { return status < 500 })
 	}},
 }
@@ -108,7 +135,9 @@ func upgradeWarnings(objs []resource.Object, level int) (warnings []string) {
 			}
 		}
 		if len(names) > 0 {
-			warnings = append(warnings, fmt.Sprintf("changed behavior: %s. This may affect %s", change.effect, strings.Join(names, ", ")))
+			warnings = append(warnings, fmt.Sprintf(
+				"changed behavior: %s. This may affect %s", change.effect, strings.Join(names, ", "),
+			))
 		}
 	}
 	return warnings
@@ -128,8 +157,14 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 		case *resource.Service:
 			services[o.Key()] = o
 		case *resource.Route:
-			namespace, service := resource.MustKind("namespace").KeyOf(o.Namespace), resource.MustKind("service").KeyOf(o.Namespace, o.Service)
-			routes = append(routes, storedRoute{Route: o, service: services[service], steps: slices.Concat(steps[namespace], steps[service], steps[o.Key()])})
+			namespace, service := resource.MustKind("namespace").KeyOf(o.Namespace), resource.MustKind("service").KeyOf(
+				o.Namespace, o.Service,
+			)
+			routes = append(routes, storedRoute{
+				Route:   o,
+				service: services[service],
+				steps:   slices.Concat(steps[namespace], steps[service], steps[o.Key()]),
+			})
 		}
 	}
 	markUnchecked(routes)
@@ -159,6 +194,8 @@ func markUnchecked(routes []storedRoute) {
 		}
 	}
 	for i, r := range routes {
-		routes[i].besideUnchecked = r.count(func(s storedStep) bool { return s.rejects && having[useOf(r, s)] < wide[r.Namespace] }) > 0
+		routes[i].besideUnchecked = r.count(func(s storedStep) bool {
+			return s.rejects && having[useOf(r, s)] < wide[r.Namespace]
+		}) > 0
 	}
 }

@@ -224,5 +224,9 @@ func (f *fakes) unknown(address string, u *url.URL) error {
 	if name == address {
 		name = u.Hostname()
 	}
-	return fmt.Errorf("%s was requested, but tests have no network access: fake it with gateway(…, { upstreams: { %q: (request) => new Response(\"…\") } })", u, name)
+	return fmt.Errorf(
+		"%s was requested, but tests have no network access: fake it with gateway(…, { upstreams: { %q: (request) => new Response(\"…\") } })",
+		u,
+		name,
+	)
 }

@@ -57,7 +57,13 @@ func ownState(context.Context) (*change.Writer, error) {
 // engine returns the script engine for tests.
 func (f *file) engine() *js.Engine {
 	data := moduledata.New(ownState, nil)
-	deps := host.Deps{Fetch: fetch.New(fetch.Options{Network: nowhere{}}), Documents: data, Secrets: data, Cache: storage.New(), Limiter: ratelimit.New()}
+	deps := host.Deps{
+		Fetch:     fetch.New(fetch.Options{Network: nowhere{}}),
+		Documents: data,
+		Secrets:   data,
+		Cache:     storage.New(),
+		Limiter:   ratelimit.New(),
+	}
 	return js.NewEngine(js.Options{
 		Hooks: []string{test.Run}, Globals: host.Globals(deps),
 		Modules: append(host.Modules(deps), test.Module(f.newGateway), test.Runner()),

@@ -77,7 +77,10 @@ func (f *file) newGateway(vm *js.VM, call goja.FunctionCall) goja.Value {
 			return goja.Undefined()
 		}),
 		test.UnderWay(),
-		{Name: "state", New: func(vm *js.VM) goja.Value { return vm.Lazy(state.Module(moduledata.New(g.writer, nil)).Exports) }},
+		{
+			Name: "state",
+			New:  func(vm *js.VM) goja.Value { return vm.Lazy(state.Module(moduledata.New(g.writer, nil)).Exports) },
+		},
 		{Name: "send", New: fetch.New(fetch.Options{Network: g.front}).Global().New},
 		native.Function("failure", 0, func(*js.VM, goja.FunctionCall) goja.Value { return g.fakes.failure() }),
 		native.Function("open", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {

@@ -21,7 +21,8 @@ type inbox struct {
 type inboxKey struct{}
 
 func inboxOf(vm *js.VM) *inbox {
-	return vm.Value(inboxKey{}, func(vm *js.VM) any { return &inbox{vm: vm} }).(*inbox) //nolint:forcetypeassert // it is made here
+	//nolint:forcetypeassert // it is made here
+	return vm.Value(inboxKey{}, func(vm *js.VM) any { return &inbox{vm: vm} }).(*inbox)
 }
 
 // open prepares the inbox for the current test.

@@ -74,7 +74,8 @@ func WriteJUnit(name string, files []File) error {
 	}
 	data, err := xml.MarshalIndent(all, "", "  ")
 	if err == nil {
-		err = os.WriteFile(name, fmt.Appendf(nil, "%s%s\n", xml.Header, data), 0o666) //nolint:gosec // the umask is the user's
+		//nolint:gosec // the umask is the user's
+		err = os.WriteFile(name, fmt.Appendf(nil, "%s%s\n", xml.Header, data), 0o666)
 	}
 	return err
 }

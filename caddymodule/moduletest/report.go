@@ -45,7 +45,10 @@ func (r *Report) File(f File) {
 			r.failure(f.Path, t.Err)
 		default:
 			r.passed++
-			fmt.Fprintf(r.Out, "  %s %s %s\n", r.Style.Paint(codeframe.Green, "✓"), t.Name, r.Style.Paint(codeframe.Gray, short(t.Took)))
+			fmt.Fprintf(
+				r.Out, "  %s %s %s\n", r.Style.Paint(codeframe.Green, "✓"), t.Name,
+				r.Style.Paint(codeframe.Gray, short(t.Took)),
+			)
 		}
 		r.lines(t.Lines, t.Err != nil)
 	}
@@ -63,7 +66,11 @@ func (r *Report) End() {
 	for _, part := range []struct {
 		count       int
 		what, color string
-	}{{r.failed, "failed", codeframe.Red}, {r.passed, "passed", codeframe.Green}, {r.skipped, "skipped", codeframe.Gray}} {
+	}{
+		{r.failed, "failed", codeframe.Red},
+		{r.passed, "passed", codeframe.Green},
+		{r.skipped, "skipped", codeframe.Gray},
+	} {
 		if part.count > 0 {
 			parts = append(parts, r.Style.Paint(part.color, fmt.Sprintf("%d %s", part.count, part.what)))
 		}
@@ -99,7 +106,9 @@ func (r *Report) failure(path string, err error) {
 			continue
 		}
 		file := filepath.Join(filepath.Dir(path), filepath.FromSlash(e.File))
-		fmt.Fprintf(r.Out, "%s%s\n", indent, r.Style.Paint(codeframe.Gray, fmt.Sprintf("at %s:%d:%d", file, e.Line, e.Column)))
+		fmt.Fprintf(
+			r.Out, "%s%s\n", indent, r.Style.Paint(codeframe.Gray, fmt.Sprintf("at %s:%d:%d", file, e.Line, e.Column)),
+		)
 		r.frame(file, e.Line, e.Column)
 	}
 }

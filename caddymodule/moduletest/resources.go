@@ -144,5 +144,11 @@ func (f *file) missingValues(failure error) []Line {
 	}
 	slices.Sort(f.missing)
 	f.missing = slices.Compact(f.missing)
-	return []Line{{Reason: true, Text: "no value for " + strings.Join(f.missing, ", ") + "; set the variables that this test needs in .env or the gateway's env option"}}
+	return []Line{
+		{
+			Reason: true,
+			Text: "no value for " + strings.Join(f.missing, ", ") +
+				"; set the variables that this test needs in .env or the gateway's env option",
+		},
+	}
 }

@@ -35,7 +35,10 @@ type backupMetrics struct{ last, interval, size, failures *prometheus.Desc }
 
 func newBackupMetrics(d *descs) backupMetrics {
 	return backupMetrics{
-		last:     d.add("backup_last_success_timestamp_seconds", "When this node's newest verified backup began, 0 if there is none."),
+		last: d.add(
+			"backup_last_success_timestamp_seconds",
+			"When this node's newest verified backup began, 0 if there is none.",
+		),
 		interval: d.add("backup_interval_seconds", "Configured time between two backups."),
 		size:     d.add("backup_size_bytes", "Size of this node's newest verified backup."),
 		failures: d.add("backup_failures_total", "Scheduled backups that failed."),

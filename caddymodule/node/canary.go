@@ -41,7 +41,10 @@ func (p *canaryPilot) steer(ctx context.Context, t *gateway.Candidate) {
 	case report.State == candidate.Running && decision.Advance:
 		warnings, err := n.Writer().Advance(ctx, rec)
 		if len(warnings) > 0 {
-			n.logger().Warn("the canary was promoted with warnings", zap.Strings("warnings", warnings), zap.String("author", rec.Author), zap.String("namespace", rec.Namespace))
+			n.logger().Warn(
+				"the canary was promoted with warnings", zap.Strings("warnings", warnings),
+				zap.String("author", rec.Author), zap.String("namespace", rec.Namespace),
+			)
 		}
 		if resource.CodeOf(err) != resource.NotFound {
 			p.failed("failed to advance the canary", err)
@@ -53,7 +56,13 @@ func (p *canaryPilot) steer(ctx context.Context, t *gateway.Candidate) {
 func (n *Node) trafficBefore(ctx context.Context, rec *candidate.Record) map[candidate.Route]candidate.Group {
 	ctx, cancel := context.WithTimeout(ctx, countsPause)
 	defer cancel()
-	q := traffic.Query{From: rec.Began.Add(-15 * time.Minute), To: rec.Began, Kind: traffic.Route, ByRequests: true, Limit: traffic.MaxRows}
+	q := traffic.Query{
+		From:       rec.Began.Add(-15 * time.Minute),
+		To:         rec.Began,
+		Kind:       traffic.Route,
+		ByRequests: true,
+		Limit:      traffic.MaxRows,
+	}
 	if rec.Namespace != "" {
 		q.Namespaces = []string{rec.Namespace}
 	}
@@ -74,7 +83,9 @@ func (n *Node) trafficBefore(ctx context.Context, rec *candidate.Record) map[can
 func (p *canaryPilot) abort(ctx context.Context, rec *candidate.Record, reason string, outdated bool) {
 	n := p.node
 	first, err := n.Writer().AbortCandidate(ctx, rec.ID, reason, outdated)
-	p.failed("this node has stopped serving the canary, but cannot store the abort yet", err, zap.String("reason", reason))
+	p.failed(
+		"this node has stopped serving the canary, but cannot store the abort yet", err, zap.String("reason", reason),
+	)
 	if !first {
 		return
 	}
@@ -82,9 +93,13 @@ func (p *canaryPilot) abort(ctx context.Context, rec *candidate.Record, reason s
 	if outdated {
 		message = "the canary was aborted: it is out of date"
 	}
-	n.logger().Warn(message, zap.String("reason", reason), zap.String("author", rec.Author), zap.String("namespace", rec.Namespace))
+	n.logger().Warn(
+		message, zap.String("reason", reason), zap.String("author", rec.Author), zap.String("namespace", rec.Namespace),
+	)
 	if config := n.config(); config != nil {
-		config.events.Emit(config.ctx, abortedEvent, map[string]any{"id": rec.ID, "namespace": rec.Namespace, "author": rec.Author, "reason": reason})
+		config.events.Emit(config.ctx, abortedEvent, map[string]any{
+			"id": rec.ID, "namespace": rec.Namespace, "author": rec.Author, "reason": reason,
+		})
 	}
 }
 
@@ -117,11 +132,19 @@ type canaryMetrics struct {
 
 func newCanaryMetrics(d *descs) canaryMetrics {
 	return canaryMetrics{
-		share:    d.add("canary_share", "Share of the clients that a canary serves, from 0 to 1; 0 once it is aborted.", "namespace"),
-		requests: d.add("canary_requests_total", "Requests that a canary's changes affect, by group: canary or baseline.", "namespace", "group"),
+		share: d.add(
+			"canary_share",
+			"Share of the clients that a canary serves, from 0 to 1; 0 once it is aborted.",
+			"namespace",
+		),
+		requests: d.add(
+			"canary_requests_total", "Requests that a canary's changes affect, by group: canary or baseline.",
+			"namespace", "group",
+		),
 		failures: d.add("canary_failures_total", "Failed requests among them.", "namespace", "group"),
 		ended: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: "dgate", Subsystem: "canary", Name: "ended_total", Help: "Canaries that have ended, by outcome: promoted or aborted.",
+			Namespace: "dgate", Subsystem: "canary", Name: "ended_total",
+			Help: "Canaries that have ended, by outcome: promoted or aborted.",
 		}, []string{"namespace", "outcome"}),
 	}
 }

@@ -187,7 +187,10 @@ func finished(t *gateway.Candidate) bool {
 	case t.Record.Mode == candidate.Canary:
 		t.Tally.Finish(true, "")
 	default:
-		t.Tally.Finish(now.Sub(t.Record.Ends) > openGrace, "the request was still open when the rehearsal ended, as a stream may be")
+		t.Tally.Finish(
+			now.Sub(t.Record.Ends) > openGrace,
+			"the request was still open when the rehearsal ended, as a stream may be",
+		)
 	}
 	return t.Tally.Idle()
 }

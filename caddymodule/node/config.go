@@ -96,8 +96,8 @@ func (c *Config) Handle(_ context.Context, event caddy.Event) error {
 		c.node.Certs.Wake()
 	} else if caddy.Exiting() && c.node.Open() {
 		go c.node.Limiter.SaveOften(c.node.followed)
-		// Transfer leadership or leave the cluster on a timer, instead of waiting for the node to close. Closing happens
-		// only after Caddy has drained its requests, which has no time limit by default.
+		// Transfer leadership or leave the cluster on a timer, instead of waiting for the node to close. Closing
+		// happens only after Caddy has drained its requests, which has no time limit by default.
 		time.AfterFunc(c.stepDownDelay(), c.node.stepDown)
 	}
 	return nil

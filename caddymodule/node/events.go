@@ -44,7 +44,10 @@ func (n *Node) announceAll(ctx context.Context, sub *state.Subscription) {
 			return
 		}
 		if c := n.config(); missed && c != nil && c.events.ShouldEmit(changeEvent) {
-			n.logger().Warn("handlers of the event " + changeEvent + " missed changes: they could not keep up, or a backup was restored")
+			n.logger().Warn(
+				"handlers of the event " + changeEvent +
+					" missed changes: they could not keep up, or a backup was restored",
+			)
 		}
 		for _, change := range changes {
 			if c := n.config(); c != nil && ctx.Err() == nil {

@@ -24,7 +24,11 @@ func (n *Node) stepDown() {
 		defer cancel()
 		if s.Cluster.LeaveOnExit {
 			if err := n.Store.Leave(ctx); err != nil {
-				s.Logger.Error("this node failed to leave the cluster and will be reported as unreachable; remove it with dgate-cli cluster remove", zap.String("id", n.Store.Status().ID), zap.Error(err))
+				s.Logger.Error(
+					"this node failed to leave the cluster and will be reported as unreachable; remove it with dgate-cli cluster remove",
+					zap.String("id", n.Store.Status().ID),
+					zap.Error(err),
+				)
 			}
 			return
 		}

@@ -62,7 +62,9 @@ func (n *Node) followUpgrade(ctx context.Context) {
 // Usage lists the quotas of a consumer. If reset is true, it first clears their counters.
 func (n *Node) Usage(consumer *resource.Consumer, reset bool) ([]adminext.Quota, error) {
 	if reset && n.mixed() {
-		return nil, resource.Errorf(resource.Conflict, "resetting usage needs feature level %d: upgrade all nodes first", state.LevelQuotas)
+		return nil, resource.Errorf(
+			resource.Conflict, "resetting usage needs feature level %d: upgrade all nodes first", state.LevelQuotas,
+		)
 	}
 	return ratelimit.Usage(n.Limiter, n.Gateway.Table(), consumer, reset), nil
 }

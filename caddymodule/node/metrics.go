@@ -52,35 +52,73 @@ func newMetrics(n *Node) *metrics {
 	m := &metrics{
 		node: n, registry: prometheus.NewPedanticRegistry(),
 		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Namespace: "dgate", Subsystem: "script", Name: "failures_total",
-			Help: "Failed script calls, loads and compilations, by error kind and hook. The hook is empty for failures outside a hook.",
+			Namespace: "dgate",
+			Subsystem: "script",
+			Name:      "failures_total",
+			Help:      "Failed script calls, loads and compilations, by error kind and hook. The hook is empty for failures outside a hook.",
 		}, []string{"kind", "hook"}),
 	}
 	d := &m.descs
-	m.requests = d.add("requests_total", "Requests handled, by route. The route is empty for unmatched requests.", "namespace", "route", "code")
-	m.request = d.add("request_duration_seconds", "Request duration, until the end of the response.", "namespace", "route")
-	m.policy = d.add("policy_answers_total", "Responses sent by a policy, such as rejections.", "namespace", "route", "policy", "code")
+	m.requests = d.add(
+		"requests_total", "Requests handled, by route. The route is empty for unmatched requests.", "namespace",
+		"route", "code",
+	)
+	m.request = d.add(
+		"request_duration_seconds", "Request duration, until the end of the response.", "namespace", "route",
+	)
+	m.policy = d.add(
+		"policy_answers_total", "Responses sent by a policy, such as rejections.", "namespace", "route", "policy",
+		"code",
+	)
 	m.counters = map[string]*prometheus.Desc{}
 	for _, c := range policyinfo.Counters() {
 		m.counters[c.Name] = d.add(c.Name, c.Help, "namespace", "route", c.Label)
 	}
-	m.upstream = d.add("upstream_duration_seconds", "Duration of upstream attempts, until the response headers or an error.", "namespace", "service")
-	m.upstreamFailures = d.add("upstream_failures_total", "Upstream attempts that failed without a response.", "namespace", "service")
-	m.inFlight = d.add("requests_in_flight", "Requests that have not ended, including open WebSockets.", "namespace", "route")
+	m.upstream = d.add(
+		"upstream_duration_seconds", "Duration of upstream attempts, until the response headers or an error.",
+		"namespace", "service",
+	)
+	m.upstreamFailures = d.add(
+		"upstream_failures_total", "Upstream attempts that failed without a response.", "namespace", "service",
+	)
+	m.inFlight = d.add(
+		"requests_in_flight", "Requests that have not ended, including open WebSockets.", "namespace", "route",
+	)
 	upstream := []string{"namespace", "service", "url", "address"}
-	m.healthy = d.add("upstream_healthy", "1 if the upstream gets requests, 0 if it is skipped or fails its health checks.", upstream...)
-	m.upstreamInFlight = d.add("upstream_requests_in_flight", "Requests to the upstream that have not ended.", upstream...)
-	m.addressFailures = d.add("upstream_address_failures_total", "Attempts at the upstream that failed, or got a status of retryOn.", upstream...)
-	m.hook = d.add("hook_duration_seconds", "Hook duration, including time spent waiting.", "namespace", "module", "hook")
+	m.healthy = d.add(
+		"upstream_healthy",
+		"1 if the upstream gets requests, 0 if it is skipped or fails its health checks.",
+		upstream...,
+	)
+	m.upstreamInFlight = d.add(
+		"upstream_requests_in_flight", "Requests to the upstream that have not ended.", upstream...,
+	)
+	m.addressFailures = d.add(
+		"upstream_address_failures_total",
+		"Attempts at the upstream that failed, or got a status of retryOn.",
+		upstream...,
+	)
+	m.hook = d.add(
+		"hook_duration_seconds", "Hook duration, including time spent waiting.", "namespace", "module", "hook",
+	)
 	m.hookFailures = d.add("hook_failures_total", "Hooks that failed.", "namespace", "module", "hook")
 	m.vms = d.add("script_vms", "Number of JavaScript VMs.")
 	m.idle = d.add("script_vms_idle", "Number of idle JavaScript VMs.")
 	m.table = d.add("table_index", "Index of the last change applied to the routing table.")
 	m.build = d.add("table_build_duration_seconds", "Time taken to compile resource changes.")
-	m.built = d.add("table_last_build_successful", "1 if routing reflects all stored resources, 0 if some failed to compile and their previous version is in use.")
-	m.selfCheck = d.add("self_check_ok", "1 if this part of the node's self-check passes: secrets, modules, policies, routes or leader.", "check")
+	m.built = d.add(
+		"table_last_build_successful",
+		"1 if routing reflects all stored resources, 0 if some failed to compile and their previous version is in use.",
+	)
+	m.selfCheck = d.add(
+		"self_check_ok",
+		"1 if this part of the node's self-check passes: secrets, modules, policies, routes or leader.",
+		"check",
+	)
 	m.limits = d.add("rate_limit_counters", "Number of rate limit counters in memory.", "pool")
-	m.evictions = d.add("rate_limit_evictions_total", "Rate limit counters that lost their counts because their pool was full.", "pool")
+	m.evictions = d.add(
+		"rate_limit_evictions_total", "Rate limit counters that lost their counts because their pool was full.", "pool",
+	)
 	m.store, m.canaries = newStoreMetrics(d), newCanaryMetrics(d)
 	m.backups = newBackupMetrics(d)
 	m.registry.MustRegister(m)
@@ -168,7 +206,9 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 }
 
 // collectDurations sends durations to out as a histogram. If there are no samples, it sends nothing and returns false.
-func collectDurations(out chan<- prometheus.Metric, d *prometheus.Desc, durations *telemetry.Durations, labels ...string) bool {
+func collectDurations(
+	out chan<- prometheus.Metric, d *prometheus.Desc, durations *telemetry.Durations, labels ...string,
+) bool {
 	atMost, count, sum := durations.Read()
 	if count == 0 {
 		return false
@@ -205,16 +245,25 @@ type clusterMetrics struct {
 
 func newClusterMetrics(d *descs) clusterMetrics {
 	return clusterMetrics{
-		leads:     d.add("cluster_is_leader", "1 if this node is the Raft leader, 0 otherwise."),
-		led:       d.add("cluster_has_leader", "1 if this node knows a leader, 0 if writes are unavailable."),
-		term:      d.add("cluster_term", "Current Raft term."),
-		members:   d.add("cluster_members", "Number of cluster members, including this node, by role: voter, nonvoter or edge.", "role"),
+		leads: d.add("cluster_is_leader", "1 if this node is the Raft leader, 0 otherwise."),
+		led:   d.add("cluster_has_leader", "1 if this node knows a leader, 0 if writes are unavailable."),
+		term:  d.add("cluster_term", "Current Raft term."),
+		members: d.add(
+			"cluster_members",
+			"Number of cluster members, including this node, by role: voter, nonvoter or edge.",
+			"role",
+		),
 		tolerance: d.add("cluster_fault_tolerance", "Number of voters that can fail without losing quorum."),
-		member:    d.add("cluster_is_member", "1 if this node is an active member, 0 if it is joining, removed, superseded or diverged."),
+		member: d.add(
+			"cluster_is_member",
+			"1 if this node is an active member, 0 if it is joining, removed, superseded or diverged.",
+		),
 	}
 }
 
-func (m *clusterMetrics) collect(out chan<- prometheus.Metric, s raftstorage.Status, roles map[raftstorage.MemberRole]int) {
+func (m *clusterMetrics) collect(
+	out chan<- prometheus.Metric, s raftstorage.Status, roles map[raftstorage.MemberRole]int,
+) {
 	out <- gauge(m.leads, boolToFloat(s.Leader != "" && s.Leader == s.ID))
 	out <- gauge(m.led, boolToFloat(s.Leader != ""))
 	out <- gauge(m.term, float64(s.Term))

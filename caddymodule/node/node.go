@@ -104,7 +104,14 @@ type Node struct {
 func New(key Key) *Node { return newNode(key, ratelimit.New()) }
 
 func newNode(key Key, limiter *ratelimit.Limiter) *Node {
-	n := &Node{Limiter: limiter, key: key, process: rand.Text(), Ready: make(chan struct{}), followed: make(chan struct{}), announced: make(chan struct{})}
+	n := &Node{
+		Limiter:   limiter,
+		key:       key,
+		process:   rand.Text(),
+		Ready:     make(chan struct{}),
+		followed:  make(chan struct{}),
+		announced: make(chan struct{}),
+	}
 	n.settings.Store(&Settings{Logger: zap.NewNop()})
 	n.configs.Store(new([]*Config))
 	n.metrics = newMetrics(n)
@@ -118,7 +125,8 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 			tailSubject:      func(from string, message []byte) error { return n.Gateway.Tail.Hear(from, message) },
 		},
 		Asked: map[string]func(context.Context, []byte) (any, error){
-			healthSubject: n.serveHealth, statsSubject: n.serveStats, selfCheckSubject: n.serveSelfCheck, rewrapSubject: n.serveRewrap,
+			healthSubject: n.serveHealth, statsSubject: n.serveStats, selfCheckSubject: n.serveSelfCheck,
+			rewrapSubject: n.serveRewrap,
 		},
 	})
 	n.Keys = keyring.New(n.measured(), n.kekSource())
@@ -127,19 +135,30 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.Data = moduledata.New(n.openedComplete, n.Keys)
 	n.Fetch.Services = n.service
 	cache := storage.New()
-	n.Gateway = n.newGateway(host.Deps{Fetch: n.Fetch, Documents: n.Data, Cache: cache, Limiter: n.Limiter}, js.Options{Failed: n.metrics.failed})
+	n.Gateway = n.newGateway(
+		host.Deps{Fetch: n.Fetch, Documents: n.Data, Cache: cache, Limiter: n.Limiter},
+		js.Options{Failed: n.metrics.failed},
+	)
 	n.Gateway.Attach(n.Data, tail.New(others{n.Store, tailSubject}), traffic.NewRecorder())
 	n.Data.Traffic = n.Gateway.Traffic
-	n.Stats = &traffic.Reporter{Recorder: n.Gateway.Traffic, Cluster: others{n.Store, statsSubject}, Node: &alerts{node: n, scans: map[string]quotaScan{}}}
-	n.Gateway.NewReplayGateway = func() *gateway.Gateway { return n.newGateway(n.replayDeps(cache), js.Options{Replays: true}) }
+	n.Stats = &traffic.Reporter{
+		Recorder: n.Gateway.Traffic,
+		Cluster:  others{n.Store, statsSubject},
+		Node:     &alerts{node: n, scans: map[string]quotaScan{}},
+	}
+	n.Gateway.NewReplayGateway = func() *gateway.Gateway {
+		return n.newGateway(n.replayDeps(cache), js.Options{Replays: true})
+	}
 	n.Storage = newStorage(n)
 	n.Backups = backup.New(backupSource{n.Store}, n.logger)
-	n.Certs = certs.New(certs.Node{Store: n.Store, Keys: n.Keys, Storage: n.Storage, Logger: n.logger, Config: func() *certs.Config {
-		if c := n.config(); c != nil {
-			return c.Certs
-		}
-		return nil
-	}})
+	n.Certs = certs.New(certs.Node{
+		Store: n.Store, Keys: n.Keys, Storage: n.Storage, Logger: n.logger, Config: func() *certs.Config {
+			if c := n.config(); c != nil {
+				return c.Certs
+			}
+			return nil
+		},
+	})
 	n.Gateway.Watch(n.Certs)
 	return n
 }
@@ -154,7 +173,13 @@ func (n *Node) newGateway(deps host.Deps, o js.Options) *gateway.Gateway {
 
 // Writer returns a writer for changing resources.
 func (n *Node) Writer() *change.Writer {
-	return &change.Writer{Store: n.measured(), Code: check.Changes{Gateway: n.Gateway}, Sealer: n.Keys, Needs: handlers.SecretNeeds, Files: n.settings.Load().Files}
+	return &change.Writer{
+		Store:  n.measured(),
+		Code:   check.Changes{Gateway: n.Gateway},
+		Sealer: n.Keys,
+		Needs:  handlers.SecretNeeds,
+		Files:  n.settings.Load().Files,
+	}
 }
 
 // measured returns the store, instrumented with metrics for writes.
@@ -271,9 +296,13 @@ func (n *Node) unlocked(renewed int, err error) {
 	case errors.Is(err, keyring.ErrPostponed):
 		logger.Warn("the key rotation is waiting for other nodes; keep the previous key", zap.Error(err))
 	case err != nil:
-		logger.Error("failed to decrypt secrets, or to re-encrypt their data keys with the first encryption_key", zap.Error(err))
+		logger.Error(
+			"failed to decrypt secrets, or to re-encrypt their data keys with the first encryption_key", zap.Error(err),
+		)
 	case renewed > 0:
-		logger.Info("secrets are encrypted with the first encryption_key now; older ones are not needed any more, except to restore earlier backups")
+		logger.Info(
+			"secrets are encrypted with the first encryption_key now; older ones are not needed any more, except to restore earlier backups",
+		)
 	}
 }
 
@@ -313,7 +342,9 @@ func (n *Node) serve(ctx context.Context) (opened bool, err error) {
 	n.Certs.Start(following)
 	close(n.Ready)
 	n.Storage.serve()
-	n.logger().Info("serving stored resources", zap.String("data", n.key.String()), zap.Uint64("index", n.Gateway.Table().Index))
+	n.logger().Info(
+		"serving stored resources", zap.String("data", n.key.String()), zap.Uint64("index", n.Gateway.Table().Index),
+	)
 	return true, nil
 }
 

@@ -64,7 +64,11 @@ func RunningKey(otherwise Key) Key {
 
 // CannotChange returns the error for a reload that changes the store's location.
 func CannotChange(running, asked Key) error {
-	return fmt.Errorf("data_dir and storage cannot change while Caddy runs (running with %s, requested %s): restart Caddy", running, asked)
+	return fmt.Errorf(
+		"data_dir and storage cannot change while Caddy runs (running with %s, requested %s): restart Caddy",
+		running,
+		asked,
+	)
 }
 
 // Release undoes one call to [Acquire].
@@ -110,7 +114,10 @@ func checkShellWords(option, dir string) error {
 			continue
 		}
 		if _, err := os.Stat(dir); err != nil {
-			return fmt.Errorf("%s: %s is not expanded, so %s would be used literally; write {env.HOME} or an absolute path", option, word, dir)
+			return fmt.Errorf(
+				"%s: %s is not expanded, so %s would be used literally; write {env.HOME} or an absolute path", option,
+				word, dir,
+			)
 		}
 	}
 	return nil

@@ -77,12 +77,15 @@ func (n *Node) watchPurges() (follow func(context.Context), err error) {
 			if err != nil {
 				return
 			}
-			if !all && !slices.ContainsFunc(list, func(c state.Change) bool { return slices.Contains(c.Keys, purgesKey()) }) {
+			if !all &&
+				!slices.ContainsFunc(list, func(c state.Change) bool { return slices.Contains(c.Keys, purgesKey()) }) {
 				continue
 			}
 			last, _, err := n.purges()
 			if err != nil {
-				n.logger().Error("failed to read the store; cache purges from other nodes are no longer applied", zap.Error(err))
+				n.logger().Error(
+					"failed to read the store; cache purges from other nodes are no longer applied", zap.Error(err),
+				)
 				return
 			}
 			done = n.purgeSince(last, done)

@@ -46,8 +46,8 @@ func (n *Node) scheduler() *schedule.Keeper {
 		},
 		Claimed: func(job, slot string) bool {
 			last, _, err := n.Store.LastRun(job)
-			// If the last run cannot be read, report that no node has claimed this slot. The scheduler then tries to claim it
-			// with Store.Once, and reports any error from that call.
+			// If the last run cannot be read, report that no node has claimed this slot. The scheduler then tries to
+			// claim it with Store.Once, and reports any error from that call.
 			return err == nil && last >= slot
 		},
 		TryLock: func(ctx context.Context, job string, run func(context.Context)) (bool, error) {
@@ -96,7 +96,11 @@ func (n *Node) holding(ctx context.Context, lock *raftstorage.Lock, run func(con
 		late, done := context.WithTimeout(context.WithoutCancel(ctx), exitTimeout)
 		defer done()
 		if err := lock.Unlock(late); err != nil {
-			n.logger().Warn("failed to unlock a scheduled job; retrying in the background", zap.String("job", lock.Name), zap.Error(err))
+			n.logger().Warn(
+				"failed to unlock a scheduled job; retrying in the background",
+				zap.String("job", lock.Name),
+				zap.Error(err),
+			)
 		}
 	}()
 	locked, cancel := context.WithCancelCause(ctx)
@@ -193,7 +197,9 @@ func (n *Node) Schedules() ([]adminext.Schedule, error) {
 		if err != nil {
 			return nil, fmt.Errorf("module %s: %w", m.Name, err)
 		}
-		list[i] = adminext.Schedule{Namespace: m.Namespace, Module: m.Name, Schedule: m.Schedule, Next: times.Next(time.Now())}
+		list[i] = adminext.Schedule{
+			Namespace: m.Namespace, Module: m.Name, Schedule: m.Schedule, Next: times.Next(time.Now()),
+		}
 		run, err := n.lastRun(job.Name)
 		if err != nil {
 			return nil, err

@@ -47,11 +47,18 @@ func TestFailedRuns(t *testing.T) {
 		year   int
 		ctx    context.Context
 		failed bool
-	}{{1998, t.Context(), true}, {1999, t.Context(), true}, {2000, t.Context(), false}, {2001, stopped, true}, {2002, t.Context(), false}} {
+	}{
+		{1998, t.Context(), true},
+		{1999, t.Context(), true},
+		{2000, t.Context(), false},
+		{2001, stopped, true},
+		{2002, t.Context(), false},
+	} {
 		claim(run.year)
 		keeper.Ended(run.ctx, jobs[0], due(run.year), keeper.Run(run.ctx, jobs[0], due(run.year)))
 		list, err := n.Schedules()
-		if err != nil || len(list) != 1 || list[0].Last == nil || !list[0].Last.Equal(due(run.year)) || list[0].Failed != run.failed {
+		if err != nil || len(list) != 1 || list[0].Last == nil || !list[0].Last.Equal(due(run.year)) ||
+			list[0].Failed != run.failed {
 			t.Errorf("%d: got %+v, %v", run.year, list, err)
 		}
 	}
@@ -86,7 +93,9 @@ func TestRunsFinish(t *testing.T) {
 	}))
 	m := &resource.Module{
 		Name: "long", Namespace: "default", Type: resource.JavaScript, Schedule: "@yearly",
-		Payload: []byte(`export const scheduled = async () => { console.log("begun"); await new Promise(() => setTimeout(() => {}, 20_000)) }`),
+		Payload: []byte(
+			`export const scheduled = async () => { console.log("begun"); await new Promise(() => setTimeout(() => {}, 20_000)) }`,
+		),
 	}
 	if _, err := n.Writer().Put(t.Context(), m, state.Condition{}); err != nil {
 		t.Fatal(err)
@@ -130,7 +139,12 @@ func start(t *testing.T, key Key, logging ...zap.Option) *Node {
 	t.Helper()
 	n := New(key)
 	t.Cleanup(func() { _ = n.Destruct() })
-	logger := zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), zapcore.AddSync(io.Discard), zapcore.InfoLevel), logging...)
+	logger := zap.New(
+		zapcore.NewCore(
+			zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), zapcore.AddSync(io.Discard), zapcore.InfoLevel,
+		),
+		logging...,
+	)
 	if err := n.Use(&Settings{Logger: logger, Gateway: gateway.Options{Logger: logger}}); err != nil {
 		t.Fatal(err)
 	}

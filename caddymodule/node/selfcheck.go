@@ -105,7 +105,9 @@ func (n *Node) serveSelfCheck(ctx context.Context, _ []byte) (any, error) {
 	serving := err == nil && n.CheckServing(ctx) == nil && n.Gateway.AwaitModules(ctx) == nil && !caddy.Exiting()
 	faults := n.SelfCheck()
 	check := PeerCheck{Failed: faults.Checks(), Applied: applied, Serving: serving, Pool: n.pool()}
-	check.Faults = len(slices.DeleteFunc(faults, func(f adminapi.Fault) bool { return f.Check == adminapi.CheckLeader }))
+	check.Faults = len(slices.DeleteFunc(faults, func(f adminapi.Fault) bool {
+		return f.Check == adminapi.CheckLeader
+	}))
 	return check, nil
 }
 
@@ -216,7 +218,8 @@ func outdated(self PeerCheck, peers map[string]PeerCheck) bool {
 			continue
 		}
 		serving++
-		if peer.Applied > self.Applied && peer.Faults <= self.Faults && !slices.Contains(peer.Failed, adminapi.CheckLeader) {
+		if peer.Applied > self.Applied && peer.Faults <= self.Faults &&
+			!slices.Contains(peer.Failed, adminapi.CheckLeader) {
 			newer++
 		}
 	}

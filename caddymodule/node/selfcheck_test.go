@@ -53,7 +53,9 @@ func TestOutdatedNeedsReplacement(t *testing.T) {
 		"exiting":             {map[string]PeerCheck{"a": {Applied: 8}}, false},
 		"another pool":        {map[string]PeerCheck{"a": {Serving: true, Applied: 8, Pool: "edges"}}, false},
 		"more faults":         {map[string]PeerCheck{"a": {Serving: true, Applied: 8, Faults: 1}}, false},
-		"no quorum":           {map[string]PeerCheck{"a": {Serving: true, Applied: 8, Failed: []string{adminapi.CheckLeader}}}, false},
+		"no quorum": {
+			map[string]PeerCheck{"a": {Serving: true, Applied: 8, Failed: []string{adminapi.CheckLeader}}}, false,
+		},
 	} {
 		if got := outdated(self, tt.peers); got != tt.want {
 			t.Errorf("%s: got %t, want %t", name, got, tt.want)

@@ -74,7 +74,12 @@ func (a *alerts) Keys(ctx context.Context, q *traffic.Query) (keys []traffic.Key
 				return err
 			}
 			if q.Consumer == "" || q.Consumer == stored.Consumer {
-				keys = append(keys, traffic.KeyUse{Namespace: key.Namespace, Name: key.Name, Consumer: stored.Consumer, ID: traffic.KeyID(key.Namespace, stored.Hash)})
+				keys = append(keys, traffic.KeyUse{
+					Namespace: key.Namespace,
+					Name:      key.Name,
+					Consumer:  stored.Consumer,
+					ID:        traffic.KeyID(key.Namespace, stored.Hash),
+				})
 			}
 		}
 		return nil
@@ -136,8 +141,12 @@ func (a *alerts) scan(ctx context.Context, namespace string, quotas ratelimit.Qu
 			if err := json.Unmarshal(record.Data, &stored); err != nil {
 				return err
 			}
-			for _, q := range quotas.Near(&resource.Consumer{Namespace: namespace, Name: record.Key.Name, Plan: stored.Plan}) {
-				scan.near.Quotas = append(scan.near.Quotas, traffic.Quota{Namespace: namespace, Consumer: record.Key.Name, Plan: stored.Plan, Quota: q})
+			for _, q := range quotas.Near(&resource.Consumer{
+				Namespace: namespace, Name: record.Key.Name, Plan: stored.Plan,
+			}) {
+				scan.near.Quotas = append(scan.near.Quotas, traffic.Quota{
+					Namespace: namespace, Consumer: record.Key.Name, Plan: stored.Plan, Quota: q,
+				})
 			}
 			if len(scan.near.Quotas) > 10*traffic.MaxRows {
 				scan.near.Truncate(traffic.MaxRows)

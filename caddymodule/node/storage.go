@@ -90,7 +90,10 @@ func mustExist(key Key) error {
 		return nil
 	}
 	if !key.Used() {
-		return fmt.Errorf("there is no store in %s; if the dgate block has another data_dir, write `storage dgate { data_dir <path> }`", key.Dir)
+		return fmt.Errorf(
+			"there is no store in %s; if the dgate block has another data_dir, write `storage dgate { data_dir <path> }`",
+			key.Dir,
+		)
 	}
 	return nil
 }

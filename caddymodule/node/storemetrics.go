@@ -39,8 +39,10 @@ func newStoreMetrics(d *descs) storeMetrics {
 			Namespace: "dgate", Subsystem: "store", Name: "proposals_total",
 			Help: "Changes proposed by this node, by result: ok or the error code.",
 		}, []string{"result"}),
-		proposal: durations("proposal_duration_seconds", "Time until a proposed change was applied on this node or rejected."),
-		apply:    durations("apply_duration_seconds", "Time taken to apply a batch of changes."),
+		proposal: durations(
+			"proposal_duration_seconds", "Time until a proposed change was applied on this node or rejected.",
+		),
+		apply: durations("apply_duration_seconds", "Time taken to apply a batch of changes."),
 
 		forwarded: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "dgate", Subsystem: "store", Name: "forwarded_proposals_total",
@@ -48,10 +50,13 @@ func newStoreMetrics(d *descs) storeMetrics {
 		}),
 		cluster: newClusterMetrics(d),
 
-		applied:      d.add("store_applied_index", "Index of the last change that this node has applied."),
-		last:         d.add("store_last_index", "Index of the last entry in this node's log."),
-		size:         d.add("store_size_bytes", "Size of the database with the applied state."),
-		works:        d.add("store_writable", "1 if the store is writable, 0 if storage is failing or this node has stopped applying changes."),
+		applied: d.add("store_applied_index", "Index of the last change that this node has applied."),
+		last:    d.add("store_last_index", "Index of the last entry in this node's log."),
+		size:    d.add("store_size_bytes", "Size of the database with the applied state."),
+		works: d.add(
+			"store_writable",
+			"1 if the store is writable, 0 if storage is failing or this node has stopped applying changes.",
+		),
 		snapshot:     d.add("store_snapshot_index", "Index of the newest snapshot, 0 if there is none."),
 		snapshotTime: d.add("store_snapshot_timestamp_seconds", "When the newest snapshot was taken."),
 	}

@@ -38,13 +38,17 @@ func (noNetwork) Dial(_ context.Context, address string, _ bool) (net.Conn, erro
 type connKey struct{}
 
 // ConnOf returns the connection that a request arrived on.
-func ConnOf(r *http.Request) *Conn { return r.Context().Value(connKey{}).(*Conn) } //nolint:forcetypeassert // ConnContext sets it
+//
+//nolint:forcetypeassert // ConnContext sets it
+func ConnOf(r *http.Request) *Conn { return r.Context().Value(connKey{}).(*Conn) }
 
 // NewNetwork returns a network served by handler. The caller must call End.
 func NewNetwork(handler http.Handler) *Network {
 	n := &Network{conns: make(chan net.Conn), gone: make(chan struct{})}
 	n.server.Handler = handler
-	n.server.ConnContext = func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) }
+	n.server.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
+		return context.WithValue(ctx, connKey{}, c)
+	}
 	n.server.Protocols = new(http.Protocols)
 	n.server.Protocols.SetHTTP1(true)
 	n.server.Protocols.SetUnencryptedHTTP2(true)

@@ -64,7 +64,9 @@ type Gateway struct {
 // process's default logger and certificate storage, so a running server must use [Within] instead.
 var environment = sync.OnceValues(func() (caddy.Context, error) {
 	silent := &caddy.CustomLog{BaseLog: caddy.BaseLog{Level: "PANIC"}}
-	return caddy.ProvisionContext(&caddy.Config{Logging: &caddy.Logging{Logs: map[string]*caddy.CustomLog{caddy.DefaultLoggerName: silent}}})
+	return caddy.ProvisionContext(&caddy.Config{
+		Logging: &caddy.Logging{Logs: map[string]*caddy.CustomLog{caddy.DefaultLoggerName: silent}},
+	})
 })
 
 type configKey struct{}
@@ -112,7 +114,8 @@ func (g *Gateway) start(ctx context.Context, within caddy.Context, o Options) (e
 	if g.proxy, err = handlers.NewProxy(within, g.node.Fetch); err != nil {
 		return err
 	}
-	s.Gateway.Logger, s.Gateway.Proxies, s.Gateway.Scripted, s.Gateway.Policies = g.log, g.proxy, g.proxy.Scripted(), g.policies
+	s.Gateway.Logger, s.Gateway.Proxies, s.Gateway.Scripted, s.Gateway.Policies =
+		g.log, g.proxy, g.proxy.Scripted(), g.policies
 	if err := g.node.Use(&s); err != nil {
 		return err
 	}
@@ -163,7 +166,9 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r.Header.Del("X-Forwarded-For")
 	r.RemoteAddr = netip.AddrPortFrom(client, 50000).String()
 	r = caddyhttp.PrepareRequest(r, caddy.NewReplacer(), w, &g.server)
-	err = g.handler.ServeHTTP(w, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return nil }))
+	err = g.handler.ServeHTTP(
+		w, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return nil }),
+	)
 	if err == nil {
 		return
 	}

@@ -35,7 +35,10 @@ func Check() error {
 	var errs []error
 	for _, field := range fields {
 		if f, ok := field.of.FieldByName(field.name); !ok || f.Type != field.typ {
-			errs = append(errs, fmt.Errorf("this version of DGate does not work with this version of Caddy: %s has no field %s of type %s", field.of, field.name, field.typ))
+			errs = append(errs, fmt.Errorf(
+				"this version of DGate does not work with this version of Caddy: %s has no field %s of type %s",
+				field.of, field.name, field.typ,
+			))
 		}
 	}
 	return errors.Join(errs...)

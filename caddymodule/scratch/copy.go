@@ -134,7 +134,8 @@ func (c *copier) addRoute(module *resource.Module) error {
 		if err != nil {
 			return err
 		}
-		if name := record.Key.Name; bytes.Contains(module.Payload, []byte(name)) && !slices.Contains(names, name) && len(names) < resource.MaxModules {
+		if name := record.Key.Name; bytes.Contains(module.Payload, []byte(name)) && !slices.Contains(names, name) &&
+			len(names) < resource.MaxModules {
 			names = append(names, name)
 			if err := c.add(record.Key); err != nil {
 				return err
@@ -146,7 +147,14 @@ func (c *copier) addRoute(module *resource.Module) error {
 		return err
 	}
 	service := &resource.Service{Name: name, Namespace: module.Namespace, URLs: []string{"http://upstream.test"}}
-	c.own = &resource.Route{Name: name, Namespace: module.Namespace, Paths: []string{"/*"}, Methods: []string{"*"}, Modules: names, Public: true}
+	c.own = &resource.Route{
+		Name:      name,
+		Namespace: module.Namespace,
+		Paths:     []string{"/*"},
+		Methods:   []string{"*"},
+		Modules:   names,
+		Public:    true,
+	}
 	c.found[service.Key()], c.found[c.own.Key()] = service, c.own
 	return nil
 }
@@ -154,7 +162,9 @@ func (c *copier) addRoute(module *resource.Module) error {
 // unusedName returns a name for the generated route and its service that no stored service has.
 func (c *copier) unusedName(namespace string) (string, error) {
 	for name, n := "test", 2; ; name, n = "test-"+strconv.Itoa(n), n+1 {
-		if _, found, err := c.reader.Get(resource.Key{Kind: "service", Namespace: namespace, Name: name}); err != nil || !found {
+		if _, found, err := c.reader.Get(resource.Key{
+			Kind: "service", Namespace: namespace, Name: name,
+		}); err != nil || !found {
 			return name, err
 		}
 	}

@@ -47,7 +47,9 @@ func adaptGuards(changes []change.Change, r *http.Request, test adminext.ModuleT
 			values[i] = compactJWS.ReplaceAllStringFunc(value, signAgain)
 		}
 	}
-	return append(changes, change.Change{Object: &resource.Secret{Name: signingKey, Namespace: test.Module.Namespace, Data: signingKey}}), nil
+	return append(changes, change.Change{
+		Object: &resource.Secret{Name: signingKey, Namespace: test.Module.Namespace, Data: signingKey},
+	}), nil
 }
 
 type guards struct {
@@ -107,7 +109,8 @@ func (g *guards) adaptOptions(policy string, data json.RawMessage) (_ json.RawMe
 
 func isGuard(step members) bool {
 	for name, options := range step {
-		if guard := policyinfo.TraitsOf(name, options).Guard; guard == policyinfo.KnownGuard || guard == policyinfo.PartialGuard {
+		if guard := policyinfo.TraitsOf(name, options).Guard; guard == policyinfo.KnownGuard ||
+			guard == policyinfo.PartialGuard {
 			return true
 		}
 	}
@@ -117,7 +120,8 @@ func isGuard(step members) bool {
 // compactJWS matches a token and captures its payload. "eyJ" is how base64 encodes the start of a JSON object.
 var compactJWS = regexp.MustCompile(`eyJ[\w-]+\.([\w-]+)\.[\w-]*`)
 
-// signAgain returns a token with the same claims, signed with signingKey. A malformed one is left for the policy to reject.
+// signAgain returns a token with the same claims, signed with signingKey. A malformed one is left for the policy to
+// reject.
 func signAgain(token string) string {
 	claims, err := base64.RawURLEncoding.DecodeString(compactJWS.FindStringSubmatch(token)[1])
 	if err != nil {

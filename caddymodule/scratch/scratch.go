@@ -35,11 +35,17 @@ var gatewaySlots = make(chan struct{}, 2) //nolint:gochecknoglobals // the limit
 
 // logger enables all levels but discards its output. [Run] collects the module's log lines from the gateway's live
 // event feed (package tail) instead.
-var logger = zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), zapcore.AddSync(io.Discard), zap.DebugLevel)).Named("dgate") //nolint:gochecknoglobals // a constant
+//
+//nolint:gochecknoglobals // a constant
+var logger = zap.New(zapcore.NewCore(
+	zapcore.NewJSONEncoder(zapcore.EncoderConfig{}), zapcore.AddSync(io.Discard), zap.DebugLevel,
+)).Named("dgate")
 
 // Run serves a request as the gateway would if the module were stored. The module's writes are discarded.
 func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (answer *adminext.ModuleTestResult, err error) {
-	ctx, cancel := context.WithTimeoutCause(change.Isolated(ctx), Timeout, resource.Errorf(resource.Overloaded, "the test timed out after %s", Timeout))
+	ctx, cancel := context.WithTimeoutCause(
+		change.Isolated(ctx), Timeout, resource.Errorf(resource.Overloaded, "the test timed out after %s", Timeout),
+	)
 	defer cancel()
 	select {
 	case gatewaySlots <- struct{}{}:
@@ -61,7 +67,9 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (answer *a
 	others := &upstream{answer: test.Upstream}
 	network := offline.NewNetwork(others)
 	defer network.End()
-	gateway, err := offline.New(ctx, offline.Options{Network: network, Namespace: test.Module.Namespace, Logger: logger})
+	gateway, err := offline.New(ctx, offline.Options{
+		Network: network, Namespace: test.Module.Namespace, Logger: logger,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +127,9 @@ var errAnswered = errors.New("answered")
 
 // ask sends request to the gateway and waits for it to complete. It fills answer with the response, and with the log
 // lines and steps from the gateway's live event feed.
-func ask(ctx context.Context, gateway *offline.Gateway, request *http.Request, answer *adminext.ModuleTestResult) error {
+func ask(
+	ctx context.Context, gateway *offline.Gateway, request *http.Request, answer *adminext.ModuleTestResult,
+) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var asking sync.WaitGroup
@@ -135,10 +145,14 @@ func ask(ctx context.Context, gateway *offline.Gateway, request *http.Request, a
 		}
 		for _, e := range batch.Events {
 			if e.Method == "" {
-				answer.Lines = append(answer.Lines, adminext.ModuleLine{Level: e.Level, Module: e.Module, Text: e.Message})
+				answer.Lines = append(answer.Lines, adminext.ModuleLine{
+					Level: e.Level, Module: e.Module, Text: e.Message,
+				})
 				continue
 			}
-			answer.Took, answer.Steps, answer.Reason, answer.Route = e.Took, append(answer.Steps, e.Steps...), e.Reason, e.Route
+			answer.Took, answer.Steps, answer.Reason, answer.Route = e.Took, append(
+				answer.Steps, e.Steps...,
+			), e.Reason, e.Route
 			return errAnswered
 		}
 		return nil

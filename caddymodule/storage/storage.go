@@ -72,7 +72,11 @@ func (s *Storage) storeKey(ctx caddy.Context) (node.Key, error) {
 	}
 	key := app.(App).StoreKey()
 	if s.DataDir != "" && key != asked {
-		return node.Key{}, fmt.Errorf("storage dgate has data_dir %s, but the dgate block has %s: omit the first, or make them the same", asked, key)
+		return node.Key{}, fmt.Errorf(
+			"storage dgate has data_dir %s, but the dgate block has %s: omit the first, or make them the same",
+			asked,
+			key,
+		)
 	}
 	return key, nil
 }

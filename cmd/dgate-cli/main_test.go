@@ -16,7 +16,9 @@ func TestDependencies(t *testing.T) {
 		t.Skip("go list does not work here:", err)
 	}
 	for pkg := range strings.FieldsSeq(string(out)) {
-		for _, heavy := range []string{"github.com/caddyserver/", "github.com/dop251/goja", "github.com/hashicorp/", "go.etcd.io/"} {
+		for _, heavy := range []string{
+			"github.com/caddyserver/", "github.com/dop251/goja", "github.com/hashicorp/", "go.etcd.io/",
+		} {
 			if strings.HasPrefix(pkg, heavy) {
 				t.Errorf("dgate-cli links %s", pkg)
 			}

@@ -57,9 +57,11 @@ func TestRejectedURLs(t *testing.T) {
 		"other address":   {`{"secret": "key", "bind_ip": true}`, link(time.Hour, " 192.0.2.2"), wrong},
 		"no expiry":       {plain, "/a?b&signature=" + Sign(key, "/a?b"), "403 expires is not a Unix time"},
 		"expired":         {plain, link(-time.Hour, ""), "403 the URL has expired"},
-		"long lifetime":   {`{"secret": "key", "max_lifetime": "5m"}`, valid, "403 the URL is valid for longer than max_lifetime"},
-		"short key":       {`{"secret": "short"}`, valid, "503 the secret short must have 16 characters or more"},
-		"missing key":     {`{"secret": "other"}`, valid, "503 there is no secret other in the namespace default"},
+		"long lifetime": {
+			`{"secret": "key", "max_lifetime": "5m"}`, valid, "403 the URL is valid for longer than max_lifetime",
+		},
+		"short key":   {`{"secret": "short"}`, valid, "503 the secret short must have 16 characters or more"},
+		"missing key": {`{"secret": "other"}`, valid, "503 there is no secret other in the namespace default"},
 	} {
 		result := serve(t, tt.options, tt.url)
 		if got := fmt.Sprint(result.Code, " ", result.Reason); got != tt.want || result.Upstream != nil {

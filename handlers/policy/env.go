@@ -89,7 +89,9 @@ func (e *Env) Allow(r *http.Request, key string, limit int, window time.Duration
 	}
 	window = min(max(window, ratelimit.MinWindow), ratelimit.MaxWindow)
 	rule := ratelimit.NewRule(min(limit, ratelimit.MaxLimit), 0, window)
-	return rehearsal.Take(r.Context(), e.Limiter, ratelimit.NewKey(request.StateOf(r).Step, window.String(), key), rule).Pass
+	return rehearsal.Take(
+		r.Context(), e.Limiter, ratelimit.NewKey(request.StateOf(r).Step, window.String(), key), rule,
+	).Pass
 }
 
 // Shared returns the value for a key, creating it if necessary. It outlives changes of options and reloads, and

@@ -24,8 +24,8 @@ type Attempt struct {
 }
 
 // TryService runs next with a service of the namespace. Unless the attempt is the last, it fails if the service gives
-// no response or one with a status of its retryOn. Nothing is written to w then, and the caller can try again with a new
-// copy of the request.
+// no response or one with a status of its retryOn. Nothing is written to w then, and the caller can try again with a
+// new copy of the request.
 func TryService(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, a Attempt) (failed bool, err error) {
 	state := request.StateOf(r)
 	extra, outer, held := state.Extra(), state.OnResult, &heldResponse{request: r, earlier: state.Fault}

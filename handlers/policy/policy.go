@@ -1,7 +1,8 @@
 // Package policy is the contract between the gateway and its policies. A policy is a Caddy middleware handler
 // and one call of [Register]; namespaces, routes and services can then list it in `use`.
 //
-// A policy rejects a request by returning [caddyhttp.Error]. The error is logged as the reason; the client gets the status.
+// A policy rejects a request by returning [caddyhttp.Error]. The error is logged as the reason; the client gets the
+// status.
 package policy
 
 import (
@@ -27,8 +28,8 @@ import (
 // options share a handler, also across namespaces.
 //
 // It may implement [caddy.Provisioner], [caddy.Validator], [caddy.CleanerUpper], [TraitsAdjuster], [Linter],
-// [SecretChecker], [Cacher], [Throttler], [ErrorWriter] and [Receiver]. Provision also runs to check a change before it is
-// stored, so it must not connect anywhere. Cleanup runs after the last request, or when provisioning has failed.
+// [SecretChecker], [Cacher], [Throttler], [ErrorWriter] and [Receiver]. Provision also runs to check a change before it
+// is stored, so it must not connect anywhere. Cleanup runs after the last request, or when provisioning has failed.
 type Handler = caddyhttp.MiddlewareHandler
 
 // Spec describes a policy.
@@ -119,12 +120,19 @@ func Register(spec Spec) {
 		panic(fmt.Sprintf("policy %q: New must return a pointer to a struct, not %T", spec.Name, sample))
 	}
 	for _, c := range spec.Counters {
-		if !validMetric.MatchString(c.Name) || !validMetric.MatchString(c.Label) || c.Label == "namespace" || c.Label == "route" {
-			panic(fmt.Sprintf("policy %q: counter %q needs a name and its own label, of lowercase letters, digits and underscores", spec.Name, c.Name))
+		if !validMetric.MatchString(c.Name) || !validMetric.MatchString(c.Label) || c.Label == "namespace" ||
+			c.Label == "route" {
+			panic(fmt.Sprintf(
+				"policy %q: counter %q needs a name and its own label, of lowercase letters, digits and underscores",
+				spec.Name,
+				c.Name,
+			))
 		}
 	}
 	registry[spec.Name] = spec
-	info := policyinfo.Policy{Name: spec.Name, Help: spec.Help, Example: spec.Example, Options: options.Describe(sample)}
+	info := policyinfo.Policy{
+		Name: spec.Name, Help: spec.Help, Example: spec.Example, Options: options.Describe(sample),
+	}
 	_, decodesItself := sample.(json.Unmarshaler)
 	info.TakesString = decodesItself && len(info.Options) == 0
 	var known memoize.Table[policyinfo.Traits]

@@ -39,7 +39,8 @@ func Authenticate(r *http.Request, verifier Handler, claims map[string]string) {
 	for name, value := range claims {
 		all[name] = value
 		if repl != nil {
-			repl.Delete("http.auth.user." + name) // a static value, such as the plan of an API key, would hide the claim
+			// a static value, such as the plan of an API key, would hide the claim
+			repl.Delete("http.auth.user." + name)
 		}
 	}
 	if repl != nil {

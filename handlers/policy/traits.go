@@ -44,7 +44,8 @@ func (t Traits) classify(handler Handler) policyinfo.Traits {
 	limit, counts := handler.(interface{ SharesCounters() bool })
 	judges := t.Phase >= PhaseAccess && t.Phase <= PhaseLimit && !t.NeedsUsage // by the client alone
 	return policyinfo.Traits{
-		Guard: t.Guard, Access: t.Access, KeepsRequest: t.KeepsRequest, IdentityHeaders: t.IdentityHeaders, Level: t.Level,
+		Guard: t.Guard, Access: t.Access, KeepsRequest: t.KeepsRequest, IdentityHeaders: t.IdentityHeaders,
+		Level:        t.Level,
 		RewritesPath: t.RewritesPath, ReportsUsage: t.ReportsUsage, NeedsUsage: t.NeedsUsage, Caches: caches,
 		Preflights:   t.Phase == PhaseCORS,
 		Admits:       t.Guard == KnownGuard,

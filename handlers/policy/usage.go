@@ -24,17 +24,21 @@ type Usage struct {
 const MaxUsage = 500_000_000
 
 // ReportUsage charges the input and output tokens of a request to the limits with `count: tokens` that it has passed,
-// and records them for the access log, tail and the consumer's usage. Call it after the response has ended, once for each
-// model, from a policy with [Traits.ReportsUsage].
+// and records them for the access log, tail and the consumer's usage. Call it after the response has ended, once for
+// each model, from a policy with [Traits.ReportsUsage].
 func (e *Env) ReportUsage(r *http.Request, u Usage) {
-	u.Input, u.Cached, u.Output = min(max(u.Input, 0), MaxUsage), min(max(u.Cached, 0), MaxUsage), min(max(u.Output, 0), MaxUsage)
+	u.Input, u.Cached, u.Output = min(max(u.Input, 0), MaxUsage), min(
+		max(u.Cached, 0), MaxUsage,
+	), min(max(u.Output, 0), MaxUsage)
 	ctx, state := r.Context(), request.StateOf(r)
 	extra := state.Extra()
 	if extra.Usage == nil {
 		extra.Usage = &tail.Usage{Model: u.Model}
 	}
 	sum := extra.Usage
-	sum.Input, sum.Cached, sum.Output, sum.Estimated = sum.Input+u.Input, sum.Cached+u.Cached, sum.Output+u.Output, sum.Estimated || u.Estimated
+	sum.Input, sum.Cached, sum.Output, sum.Estimated =
+		sum.Input+u.Input, sum.Cached+u.Cached, sum.Output+u.Output, sum.Estimated ||
+			u.Estimated
 	budgets := state.Budgets()
 	for i, budget := range budgets {
 		claim := budget.Claim
@@ -45,6 +49,8 @@ func (e *Env) ReportUsage(r *http.Request, u Usage) {
 		rehearsal.Decide(ctx, e.Limiter, &claim)
 	}
 	if state.State.Consumer != nil && rehearsal.Of(ctx) == nil {
-		e.Limiter.AddUsage(state.Namespace, state.ConsumerName(), ratelimit.ModelUsage{Model: u.Model, Input: int64(u.Input), Cached: int64(u.Cached), Output: int64(u.Output)})
+		e.Limiter.AddUsage(state.Namespace, state.ConsumerName(), ratelimit.ModelUsage{
+			Model: u.Model, Input: int64(u.Input), Cached: int64(u.Cached), Output: int64(u.Output),
+		})
 	}
 }

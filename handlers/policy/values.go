@@ -36,7 +36,8 @@ func (s *Size) UnmarshalJSON(data []byte) error {
 	}
 	bytes, err := options.ParseSize(text, 1)
 	if err != nil {
-		return &json.UnmarshalTypeError{Value: strconv.Quote(text), Type: reflect.TypeFor[Size]()} // to which the decoder adds the field
+		// to which the decoder adds the field
+		return &json.UnmarshalTypeError{Value: strconv.Quote(text), Type: reflect.TypeFor[Size]()}
 	}
 	*s = Size(bytes) //nolint:gosec // bounded by ParseSize
 	return nil

@@ -17,11 +17,15 @@ func TestStream(t *testing.T) {
 		writeErr, err error
 		before, after files
 	}{
-		"replace":           {before: files{"f": "old", "f.new": "a leftover"}, after: files{"f": "new"}},
-		"failed write":      {writeErr: errFull, err: errFull, before: files{"f": "old"}, after: files{"f": "old"}},
-		"create only":       {options: Options{NoReplace: true}, after: files{"f": "new"}},
-		"existing file":     {options: Options{NoReplace: true}, err: os.ErrExist, before: files{"f": "old"}, after: files{"f": "old"}},
-		"foreign temporary": {options: Options{Temp: "t"}, err: os.ErrExist, before: files{"t": "other"}, after: files{"t": "other"}},
+		"replace":      {before: files{"f": "old", "f.new": "a leftover"}, after: files{"f": "new"}},
+		"failed write": {writeErr: errFull, err: errFull, before: files{"f": "old"}, after: files{"f": "old"}},
+		"create only":  {options: Options{NoReplace: true}, after: files{"f": "new"}},
+		"existing file": {
+			options: Options{NoReplace: true}, err: os.ErrExist, before: files{"f": "old"}, after: files{"f": "old"},
+		},
+		"foreign temporary": {
+			options: Options{Temp: "t"}, err: os.ErrExist, before: files{"t": "other"}, after: files{"t": "other"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())

@@ -109,7 +109,8 @@ func TestRestartsAndReloadsKeepTheSchedule(t *testing.T) {
 	inBubble(t, func(t *testing.T, source *fakeSource, dir string) {
 		for range 13 {
 			s, stop := start(t, source, dir)
-			if got := s.Status().Last; !got.Time.Equal(time.Now().Truncate(time.Hour)) || got.Size != int64(len(source.data)) {
+			if got := s.Status().Last; !got.Time.Equal(time.Now().Truncate(time.Hour)) ||
+				got.Size != int64(len(source.data)) {
 				t.Errorf("at %v, the last backup is %+v", time.Now(), got)
 			}
 			pass(7 * time.Minute)
@@ -119,7 +120,8 @@ func TestRestartsAndReloadsKeepTheSchedule(t *testing.T) {
 		}
 		expectFiles(t, dir, at("020000"), at("030000"))
 		for name, want := range map[string]os.FileMode{"": 0o700, at("030000"): 0o600} {
-			if info, err := os.Stat(filepath.Join(dir, name)); err != nil || info.Mode().Perm() != want && runtime.GOOS != "windows" {
+			if info, err := os.Stat(filepath.Join(dir, name)); err != nil ||
+				info.Mode().Perm() != want && runtime.GOOS != "windows" {
 				t.Errorf("%q: %v, %v, want mode %v", name, info, err, want)
 			}
 		}
@@ -129,8 +131,10 @@ func TestRestartsAndReloadsKeepTheSchedule(t *testing.T) {
 func TestOnlyOwnFilesAreDeleted(t *testing.T) {
 	inBubble(t, func(t *testing.T, source *fakeSource, dir string) {
 		foreign := []string{
-			"notes.txt", "dgate-19990101-000000.backup", "dgate-b-19990101T000000Z.backup", "dgate-a-b-19990101T000000Z.backup",
-			"dgate-a-19990101T000000Z.backup.age", "dgate-a-19990101T000000.5Z.backup", ".dgate-b-incomplete", "dgate-a-20990101T000000Z.backup",
+			"notes.txt", "dgate-19990101-000000.backup", "dgate-b-19990101T000000Z.backup",
+			"dgate-a-b-19990101T000000Z.backup",
+			"dgate-a-19990101T000000Z.backup.age", "dgate-a-19990101T000000.5Z.backup", ".dgate-b-incomplete",
+			"dgate-a-20990101T000000Z.backup",
 		}
 		const directory = "dgate-a-19980101T000000Z.backup"
 		err := os.MkdirAll(filepath.Join(dir, directory), 0o700)
@@ -155,7 +159,8 @@ func TestFailureLosesNothing(t *testing.T) {
 				source.set(nil, true, err)
 				pass(time.Hour + 2*time.Minute)
 				expectFiles(t, dir, at("000000"), at("010000"))
-				if got := s.Status(); got.Problem == nil || got.Failures != 3 || filepath.Base(got.Last.Path) != at("010000") {
+				if got := s.Status(); got.Problem == nil || got.Failures != 3 ||
+					filepath.Base(got.Last.Path) != at("010000") {
 					t.Errorf("status: %+v", got)
 				}
 				source.set(nil, false, nil)

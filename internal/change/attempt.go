@@ -44,7 +44,8 @@ func (w *Writer) attempt(changes []Change) *attempt {
 // outdated tells that the attempt failed because something changed since it looked, and not because of what the
 // caller demands.
 func (a *attempt) outdated(err error) bool {
-	return errors.Is(err, state.ErrOutdated) || a.kept && err != nil && resource.CodeOf(err) == resource.PreconditionFailed && a.demands() == nil
+	return errors.Is(err, state.ErrOutdated) ||
+		a.kept && err != nil && resource.CodeOf(err) == resource.PreconditionFailed && a.demands() == nil
 }
 
 // demands tells whether the conditions of the caller hold.
@@ -78,7 +79,11 @@ func (a *attempt) behind(ctx context.Context, err error) (again bool, answer err
 	case barrier == nil:
 		return true, nil
 	case condition:
-		return false, &resource.Error{Code: resource.NoLeader, Message: "nothing was changed: there is no leader to check the precondition", Err: barrier}
+		return false, &resource.Error{
+			Code:    resource.NoLeader,
+			Message: "nothing was changed: there is no leader to check the precondition",
+			Err:     barrier,
+		}
 	}
 	return false, err
 }
@@ -98,7 +103,9 @@ func (a *attempt) look(ctx context.Context) (warnings []string, err error) {
 		return nil, resource.Errorf(resource.NoLeader, "the store is not open yet")
 	}
 	if f, ok := a.writer.Store.(follower); ok && a.db.Applied() == 0 && !f.Leads() {
-		return nil, resource.Errorf(resource.NoLeader, "this node is not part of a cluster yet, so it cannot validate changes")
+		return nil, resource.Errorf(
+			resource.NoLeader, "this node is not part of a cluster yet, so it cannot validate changes",
+		)
 	}
 	if err := a.check(); err != nil {
 		return nil, err
@@ -191,7 +198,10 @@ func (a *attempt) compiler() Code {
 // together with those that were found before.
 func (a *attempt) compile(ctx context.Context) (warnings []string, err error) {
 	code := a.compiler()
-	if slices.ContainsFunc(a.changes, func(c Change) bool { o, ok := c.Object.(*resource.Consumer); return ok && o.Plan != "" }) {
+	if slices.ContainsFunc(a.changes, func(c Change) bool {
+		o, ok := c.Object.(*resource.Consumer)
+		return ok && o.Plan != ""
+	}) {
 		code = a.writer.Code // it knows the plans of the rate limits
 	}
 	if code == nil {

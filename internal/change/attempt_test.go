@@ -14,7 +14,9 @@ import (
 
 func TestWarnsOfWhatIsOver(t *testing.T) {
 	w := change.Writer{Store: changetest.New(t)}
-	if _, err := w.Put(t.Context(), &resource.Consumer{Name: "ada", Namespace: "default"}, state.Condition{}); err != nil {
+	if _, err := w.Put(
+		t.Context(), &resource.Consumer{Name: "ada", Namespace: "default"}, state.Condition{},
+	); err != nil {
 		t.Fatal(err)
 	}
 	for end, want := range map[time.Time][]string{
@@ -22,7 +24,13 @@ func TestWarnsOfWhatIsOver(t *testing.T) {
 		time.Now().Add(time.Hour): nil,
 		{}:                        nil,
 	} {
-		key := &resource.APIKey{Name: "k", Namespace: "default", Consumer: "ada", Value: "0123456789abcdef", ExpiresAt: resource.Time{Time: end}}
+		key := &resource.APIKey{
+			Name:      "k",
+			Namespace: "default",
+			Consumer:  "ada",
+			Value:     "0123456789abcdef",
+			ExpiresAt: resource.Time{Time: end},
+		}
 		result, err := w.Put(t.Context(), key, state.Condition{})
 		if diff := cmp.Diff(want, result.Warnings); err != nil || diff != "" {
 			t.Errorf("%s: %v (-want +got):\n%s", end, err, diff)

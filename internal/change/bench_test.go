@@ -15,7 +15,10 @@ func BenchmarkPut(b *testing.B) {
 	store := changetest.New(b)
 	w := change.Writer{Store: store, Sealer: &sealer{}}
 	free := collection("free", "")
-	strict := collection("strict", `{"type":"object","required":["n"],"properties":{"n":{"type":"integer"},"name":{"type":"string","maxLength":20}}}`)
+	strict := collection(
+		"strict",
+		`{"type":"object","required":["n"],"properties":{"n":{"type":"integer"},"name":{"type":"string","maxLength":20}}}`,
+	)
 	if _, err := w.Apply(b.Context(), change.Change{Object: free}, change.Change{Object: strict}); err != nil {
 		b.Fatal(err)
 	}
@@ -63,7 +66,9 @@ func BenchmarkPutSecret(b *testing.B) {
 			name := fmt.Sprintf("r%d", part*len(changes)+i)
 			changes[i].Object = &resource.Route{
 				Name: name, Namespace: "default", Paths: []string{"/" + name}, Methods: []string{"GET"}, Service: "s",
-				Use: []byte(`[{"cors":{"origins":["https://a.example"]}},{"jwt":{"secret":"other","issuer":"https://b.example"}}]`),
+				Use: []byte(
+					`[{"cors":{"origins":["https://a.example"]}},{"jwt":{"secret":"other","issuer":"https://b.example"}}]`,
+				),
 			}
 		}
 		if _, err := w.Apply(b.Context(), changes...); err != nil {

@@ -47,7 +47,12 @@ func TestPromote(t *testing.T) {
 				t.Fatal(err)
 			}
 			rec := &candidate.Record{Mode: candidate.Canary}
-			tried := []change.Change{aService("a", "http://a2"), aService("b", "http://b"), aService("new", "http://n"), {Object: secret("hunter2")}}
+			tried := []change.Change{
+				aService("a", "http://a2"),
+				aService("b", "http://b"),
+				aService("new", "http://n"),
+				{Object: secret("hunter2")},
+			}
 			if _, err := w.Try(t.Context(), rec, tried...); err != nil {
 				t.Fatal(err)
 			}
@@ -61,12 +66,14 @@ func TestPromote(t *testing.T) {
 			}
 			changes, results, err := w.Promote(t.Context(), rec.ID)
 			if tt.want != "" {
-				if resource.CodeOf(err) != resource.Conflict || !strings.Contains(err.Error(), tt.want) || isStored(t, store, secret("").Key()) {
+				if resource.CodeOf(err) != resource.Conflict || !strings.Contains(err.Error(), tt.want) ||
+					isStored(t, store, secret("").Key()) {
 					t.Errorf("error %v, want %s", err, tt.want)
 				}
 				return
 			}
-			if err != nil || len(changes) != 3 || len(results.Each) != 3 || isStored(t, store, change.CandidateKey("")) {
+			if err != nil || len(changes) != 3 || len(results.Each) != 3 ||
+				isStored(t, store, change.CandidateKey("")) {
 				t.Fatalf("%v, results %+v", err, results)
 			}
 			s := results.Each[2].Object.(*resource.Secret)
@@ -91,7 +98,8 @@ func TestOneCandidate(t *testing.T) {
 	if err := try(candidate.Record{Author: "token/ada"}, "a"); err != nil {
 		t.Fatal(err)
 	}
-	if err := try(candidate.Record{}, "b"); resource.CodeOf(err) != resource.Conflict || !strings.Contains(err.Error(), "token/ada") {
+	if err := try(candidate.Record{}, "b"); resource.CodeOf(err) != resource.Conflict ||
+		!strings.Contains(err.Error(), "token/ada") {
 		t.Errorf("error %v", err)
 	}
 	if _, err := w.EndCandidate(t.Context(), rec.ID); err != nil {

@@ -18,8 +18,10 @@ func (a *attempt) cacheWarnings(c *candidate.Record) (warnings []string, err err
 	check := func(rec state.Record) {
 		obj, _ := rec.Object() // the gateway reports an unreadable module
 		if m, ok := obj.(*resource.Module); ok && bytes.Contains(m.Payload, []byte("setCache")) {
-			warnings = append(warnings, fmt.Sprintf("%s uses dgate/storage, which all clients share: cached values can hide the change from the canary, "+
-				"or pass it to other clients; if the change affects a value, give it a new cache id", rec.Key))
+			warnings = append(warnings, fmt.Sprintf(
+				"%s uses dgate/storage, which all clients share: cached values can hide the change from the canary, "+
+					"or pass it to other clients; if the change affects a value, give it a new cache id", rec.Key,
+			))
 		}
 	}
 	changed, changesData := map[resource.Key]bool{}, map[string]bool{}

@@ -48,7 +48,8 @@ func (w *Writer) TryAgain(ctx context.Context, c, stored *candidate.Record) (Res
 	return results, err
 }
 
-// CandidateDiff compares the resources that a candidate changes with the stored ones. It omits those that are not visible.
+// CandidateDiff compares the resources that a candidate changes with the stored ones. It omits those that are not
+// visible.
 func CandidateDiff(r *state.Reader, c *candidate.Record, visible func(resource.Key) bool) ([]resource.Revision, error) {
 	ops, err := Operations(c)
 	if err != nil {

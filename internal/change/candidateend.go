@@ -28,7 +28,9 @@ func (w *Writer) Promote(ctx context.Context, id string) ([]Change, Results, err
 }
 
 // promote checks and stores the changes as [Writer.Apply] does. The code conflict means that they no longer fit.
-func (w *Writer) promote(ctx context.Context, db *state.DB, c *Candidate) (changes []Change, results Results, err error) {
+func (w *Writer) promote(
+	ctx context.Context, db *state.DB, c *Candidate,
+) (changes []Change, results Results, err error) {
 	var stored attempt
 	if err := stored.adopt(c); err != nil {
 		return nil, results, err
@@ -88,7 +90,8 @@ func checkAuthor(db *state.DB, c *Candidate) error {
 	changes := func(kind string) bool {
 		return slices.ContainsFunc(c.Changes, func(one candidate.Change) bool { return one.Kind == kind })
 	}
-	reaches := slices.Contains(token.Namespaces, resource.Everywhere) || slices.Contains(token.Namespaces, c.Namespace) && !changes("namespace")
+	reaches := slices.Contains(token.Namespaces, resource.Everywhere) ||
+		slices.Contains(token.Namespaces, c.Namespace) && !changes("namespace")
 	if token.Role == resource.RoleAdmin || token.Role == resource.RoleWrite && reaches && !changes("token") {
 		return nil
 	}
@@ -106,8 +109,15 @@ func laterChanges(db *state.DB, c *candidate.Record) (warnings []string, err err
 				return err
 			}
 			for _, rev := range t.Changes {
-				if c.Namespace == "" || rev.Key.Namespace == c.Namespace || rev.Key == (resource.Key{Kind: "namespace", Name: c.Namespace}) {
-					warnings = []string{fmt.Sprintf("transaction %d changed %s after the rehearsal began, so its verdict may no longer hold", t.Index, rev.Key)}
+				if c.Namespace == "" || rev.Key.Namespace == c.Namespace ||
+					rev.Key == (resource.Key{Kind: "namespace", Name: c.Namespace}) {
+					warnings = []string{
+						fmt.Sprintf(
+							"transaction %d changed %s after the rehearsal began, so its verdict may no longer hold",
+							t.Index,
+							rev.Key,
+						),
+					}
 					return nil
 				}
 			}
@@ -218,7 +228,9 @@ func (w *Writer) EndCandidate(ctx context.Context, id string) (index uint64, err
 		if c.Aborted == "" {
 			recorded = withEvent(ctx, db, c.Record, candidate.Aborted, "on request, at "+shareOf(c.Record))
 		}
-		if index, err = w.commit(recorded, state.Delete(c.key(), state.IfVersion(c.Version))); resource.CodeOf(err) != resource.PreconditionFailed {
+		if index, err = w.commit(
+			recorded, state.Delete(c.key(), state.IfVersion(c.Version)),
+		); resource.CodeOf(err) != resource.PreconditionFailed {
 			return index, err
 		}
 	}
@@ -239,7 +251,9 @@ func (w *Writer) AbortCandidate(ctx context.Context, id, reason string, outdated
 	return w.abort(state.WithOrigin(ctx, state.Origin{Source: sourceCanary}), db, c, reason, outdated)
 }
 
-func (w *Writer) abort(ctx context.Context, db *state.DB, c *Candidate, reason string, outdated bool) (first bool, err error) {
+func (w *Writer) abort(
+	ctx context.Context, db *state.DB, c *Candidate, reason string, outdated bool,
+) (first bool, err error) {
 	c.Aborted, c.Outdated = reason, outdated
 	put, err := putCandidate(c.Record, c.Version)
 	if err != nil {
@@ -283,5 +297,7 @@ func canaryUsing(db *state.DB, secret resource.Key) (resource.PolicyHolder, erro
 }
 
 func needsSecret(holder resource.PolicyHolder, secret resource.Key) bool {
-	return slices.ContainsFunc(resource.SecretUses(holder), func(use resource.SecretUse) bool { return use.Secret == secret })
+	return slices.ContainsFunc(resource.SecretUses(holder), func(use resource.SecretUse) bool {
+		return use.Secret == secret
+	})
 }

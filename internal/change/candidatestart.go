@@ -20,7 +20,9 @@ import (
 // the changes of one that is running, that one continues with the settings of c.
 func (w *Writer) Try(ctx context.Context, c *candidate.Record, changes ...Change) (results Results, err error) {
 	if len(changes) >= state.MaxOps {
-		return results, resource.Errorf(resource.TooLarge, "a candidate must have fewer than %d resources", state.MaxOps)
+		return results, resource.Errorf(
+			resource.TooLarge, "a candidate must have fewer than %d resources", state.MaxOps,
+		)
 	}
 	if _, err := w.currentDB(ctx); err != nil { // or it could be out of date from the start
 		return results, err
@@ -71,7 +73,9 @@ func (a *attempt) try(ctx context.Context, c *candidate.Record) (Results, error)
 		return Results{}, err
 	}
 	if ops = append(ops, records...); c.Mode == candidate.Rehearsal && a.inOwnFiles(ctx) {
-		warnings = append(warnings, "Caddy loads these files itself, so its next start or reload applies them, whatever the verdict")
+		warnings = append(
+			warnings, "Caddy loads these files itself, so its next start or reload applies them, whatever the verdict",
+		)
 	}
 	a.agreed, a.kept = true, true // try again if another candidate has changed meanwhile
 	index, err := a.writer.commit(withEvent(ctx, a.db, c, action, shareOf(c)), ops...)
@@ -108,7 +112,8 @@ func (w *Writer) resealed(ctx context.Context, others []*Candidate) sealing {
 	}
 	seal := w.sealed(ctx)
 	return func(key resource.Key, field, old, plain string) (string, error) {
-		if text := known[place{key, field}]; !w.sealedAlready(key, field, old, plain) && w.sealedAlready(key, field, text, plain) {
+		if text := known[place{key, field}]; !w.sealedAlready(key, field, old, plain) &&
+			w.sealedAlready(key, field, text, plain) {
 			return text, nil
 		}
 		return seal(key, field, old, plain)
@@ -220,7 +225,10 @@ func (a *attempt) isPublic(key resource.Key) (bool, error) {
 func canaryWarnings(c *candidate.Record) (warnings []string) {
 	for _, one := range c.Changes {
 		if c.Mode == candidate.Canary && one.Kind == "collection" && one.Action == "created" {
-			warnings = append(warnings, fmt.Sprintf("collection %s: writes to it fail until the canary is promoted; apply it first if modules write there", one.Key["name"]))
+			warnings = append(warnings, fmt.Sprintf(
+				"collection %s: writes to it fail until the canary is promoted; apply it first if modules write there",
+				one.Key["name"],
+			))
 		}
 	}
 	return warnings
@@ -239,7 +247,8 @@ func (a *attempt) place(c *candidate.Record, others []*Candidate) (ops []state.O
 	if c.Command, err = (&state.Command{Ops: a.ops, Time: now}).Encode(); err != nil {
 		return nil, "", err
 	}
-	if c.Follows != "" && !slices.ContainsFunc(others, func(o *Candidate) bool { return o.ID == c.Follows && o.Aborted == "" }) {
+	if c.Follows != "" &&
+		!slices.ContainsFunc(others, func(o *Candidate) bool { return o.ID == c.Follows && o.Aborted == "" }) {
 		return nil, "", resource.Errorf(resource.Conflict, "the candidate has ended meanwhile: start a new one")
 	}
 	var version uint64
@@ -249,10 +258,13 @@ func (a *attempt) place(c *candidate.Record, others []*Candidate) (ops []state.O
 			continue
 		case other.ID == c.Follows && other.Mode == candidate.Rehearsal:
 		case !other.Over(now) && !a.continues(c, other):
-			return nil, "", resource.Errorf(resource.Conflict, "another candidate is active%s in %s, since %s: promote or abort it first",
-				by(other.Author), candidate.Scope(other.Namespace), other.Began.Format(time.RFC3339))
+			return nil, "", resource.Errorf(
+				resource.Conflict, "another candidate is active%s in %s, since %s: promote or abort it first",
+				by(other.Author), candidate.Scope(other.Namespace), other.Began.Format(time.RFC3339),
+			)
 		case !other.Over(now):
-			c.ID, c.Namespace, c.Seed, c.Began, c.Command, c.Changes = other.ID, other.Namespace, other.Seed, other.Began, other.Command, other.Changes
+			c.ID, c.Namespace, c.Seed, c.Began, c.Command, c.Changes =
+				other.ID, other.Namespace, other.Seed, other.Began, other.Command, other.Changes
 			c.KeepLimits(other.Record)
 			action = candidate.Adjusted
 		}
@@ -269,7 +281,8 @@ func (a *attempt) place(c *candidate.Record, others []*Candidate) (ops []state.O
 // continues reports whether c has the changes of a running canary.
 func (a *attempt) continues(c *candidate.Record, running *Candidate) bool {
 	theirs, err := Operations(running.Record)
-	if err != nil || c.Mode != candidate.Canary || running.Mode != candidate.Canary || running.Namespace != c.Namespace {
+	if err != nil || c.Mode != candidate.Canary || running.Mode != candidate.Canary ||
+		running.Namespace != c.Namespace {
 		return false
 	}
 	return slices.EqualFunc(sortedChanges(a.ops), sortedChanges(theirs), func(x, y state.Op) bool {
@@ -281,7 +294,9 @@ func (a *attempt) continues(c *candidate.Record, running *Candidate) bool {
 func sortedChanges(ops []state.Op) []state.Op {
 	ops = slices.DeleteFunc(slices.Clone(ops), func(op state.Op) bool { return op.Only })
 	slices.SortFunc(ops, func(x, y state.Op) int {
-		return slices.Compare([]string{x.Key.Kind, x.Key.Namespace, x.Key.Name}, []string{y.Key.Kind, y.Key.Namespace, y.Key.Name})
+		return slices.Compare(
+			[]string{x.Key.Kind, x.Key.Namespace, x.Key.Name}, []string{y.Key.Kind, y.Key.Namespace, y.Key.Name},
+		)
 	})
 	return ops
 }

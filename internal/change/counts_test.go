@@ -31,7 +31,9 @@ func TestCounts(t *testing.T) {
 			for range clients {
 				wg.Go(func() {
 					for range each {
-						result, err := w.Apply(t.Context(), change.Change{Object: document("c", "d", `{"of":1.50}`), Increment: resource.Increment{"n": 1}})
+						result, err := w.Apply(t.Context(), change.Change{
+							Object: document("c", "d", `{"of":1.50}`), Increment: resource.Increment{"n": 1},
+						})
 						if err != nil {
 							if err.Error() != "data.n must be at most 50" {
 								t.Error(err)
@@ -56,11 +58,17 @@ func TestCounts(t *testing.T) {
 func TestCountsRefused(t *testing.T) {
 	store := changetest.New(t)
 	w := change.Writer{Store: store}
-	if _, err := w.Apply(t.Context(), change.Change{Object: collection("c", "")}, change.Change{Object: document("c", "text", `{"n":"1"}`)},
-		change.Change{Object: document("c", "list", `[]`)}, change.Change{Object: document("c", "full", `{"n":9007199254740991}`)}); err != nil {
+	if _, err := w.Apply(
+		t.Context(), change.Change{Object: collection("c", "")},
+		change.Change{Object: document("c", "text", `{"n":"1"}`)},
+		change.Change{Object: document("c", "list", `[]`)},
+		change.Change{Object: document("c", "full", `{"n":9007199254740991}`)},
+	); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.Apply(t.Context(), change.Change{Object: document("c", "d", `{}`), Increment: resource.Increment{}}); err == nil || err.Error() != `increment must name a numeric field, such as {"hits": 1}` {
+	if _, err := w.Apply(t.Context(), change.Change{
+		Object: document("c", "d", `{}`), Increment: resource.Increment{},
+	}); err == nil || err.Error() != `increment must name a numeric field, such as {"hits": 1}` {
 		t.Errorf("nothing: %v", err)
 	}
 	for name, tt := range map[string]struct {
@@ -68,11 +76,15 @@ func TestCountsRefused(t *testing.T) {
 		by     int64
 		want   string
 	}{
-		"a text":     {document("c", "text", `{}`), 1, "data.n must be an integer to be incremented"},
-		"a list":     {document("c", "list", `{}`), 1, "data must be an object to increment its fields"},
-		"too much":   {document("c", "full", `{}`), 1, "data.n would exceed 9007199254740991"},
-		"at once":    {document("c", "new", `{}`), 1 << 60, "increment.n must be from -9007199254740991 to 9007199254740991"},
-		"no counter": {collection("d", ""), 1, "only documents can be incremented, and collection default/d is not one"},
+		"a text":   {document("c", "text", `{}`), 1, "data.n must be an integer to be incremented"},
+		"a list":   {document("c", "list", `{}`), 1, "data must be an object to increment its fields"},
+		"too much": {document("c", "full", `{}`), 1, "data.n would exceed 9007199254740991"},
+		"at once": {
+			document("c", "new", `{}`), 1 << 60, "increment.n must be from -9007199254740991 to 9007199254740991",
+		},
+		"no counter": {
+			collection("d", ""), 1, "only documents can be incremented, and collection default/d is not one",
+		},
 	} {
 		before := store.DB().Applied()
 		_, err := w.Apply(t.Context(), change.Change{Object: tt.object, Increment: resource.Increment{"n": tt.by}})

@@ -37,28 +37,92 @@ func TestDocuments(t *testing.T) {
 		want    string
 		fields  []string
 	}{
-		"one that matches":        {changes: []change.Change{{Object: document("c", "x/y", `{"zip":"1"}`)}}},
-		"one that does not":       {[]change.Change{{Object: document("c", "x", `{"zip":1}`)}}, resource.ValidationFailed, "data.zip must be a string", []string{"data.zip"}},
-		"two mistakes at once":    {[]change.Change{{Object: document("c", "\n", `[]`)}}, resource.ValidationFailed, "id must not have control characters; data must be an object", []string{"id", "data"}},
-		"no JSON":                 {[]change.Change{{Object: document("c", "x", `{`)}}, resource.ValidationFailed, "data must be JSON: unexpected end of JSON input", []string{"data"}},
-		"no collection":           {[]change.Change{{Object: document("no", "x", `1`)}}, resource.ValidationFailed, "collection not found: no", []string{"collection"}},
-		"with its collection":     {changes: []change.Change{{Object: document("new", "x", `"a"`)}, {Object: collection("new", texts)}}},
-		"not as the new one says": {[]change.Change{{Object: collection("new", texts)}, {Object: document("new", "x", `1`)}}, resource.ValidationFailed, "document default/new/x: data must be a string", []string{"data"}},
-		"a schema that is none":   {[]change.Change{{Object: collection("new", `{"type":"zzz"}`)}, {Object: document("new", "x", `1`)}}, resource.ValidationFailed, "collection default/new: schema.type must match one of the schemas under anyOf: (1) must be one of \"array\", \"boolean\", \"integer\", \"null\", \"number\", \"object\", \"string\"; (2) must be an array", []string{"schema.type"}},
-		"with a collection gone":  {[]change.Change{{Object: document("e", "x", `1`)}, {Key: collection("e", "").Key()}}, resource.InUse, "collection default/e: cannot delete collection: e: documents still linked", nil},
-		"another schema":          {[]change.Change{{Object: collection("c", texts)}}, resource.InUse, "collection c: its schema and type cannot change while it holds documents", nil},
-		"another schema for all":  {changes: []change.Change{{Object: document("c", "d", `"x"`)}, {Object: collection("c", texts)}}},
-		"a schema when empty":     {changes: []change.Change{{Object: collection("e", objects)}}},
-		"the collection":          {[]change.Change{{Key: collection("c", "").Key()}}, resource.InUse, "cannot delete collection: c: documents still linked", nil},
-		"both":                    {changes: []change.Change{{Key: collection("c", "").Key()}, {Key: document("c", "d", "").Key()}}},
-		"absent":                  {[]change.Change{{Key: document("c", "x", "").Key()}}, resource.NotFound, "document not found: c/x", nil},
-		"in a fetcher":            {[]change.Change{{Object: &resource.Collection{Name: "f", Namespace: "default", Type: resource.TypeFetcher}}, {Object: document("f", "x", `1`)}}, resource.ValidationFailed, "document default/f/x: collection is not a document collection", []string{"collection"}},
+		"one that matches": {changes: []change.Change{{Object: document("c", "x/y", `{"zip":"1"}`)}}},
+		"one that does not": {
+			[]change.Change{{Object: document("c", "x", `{"zip":1}`)}},
+			resource.ValidationFailed,
+			"data.zip must be a string",
+			[]string{"data.zip"},
+		},
+		"two mistakes at once": {
+			[]change.Change{{Object: document("c", "\n", `[]`)}},
+			resource.ValidationFailed,
+			"id must not have control characters; data must be an object",
+			[]string{"id", "data"},
+		},
+		"no JSON": {
+			[]change.Change{{Object: document("c", "x", `{`)}},
+			resource.ValidationFailed,
+			"data must be JSON: unexpected end of JSON input",
+			[]string{"data"},
+		},
+		"no collection": {
+			[]change.Change{{Object: document("no", "x", `1`)}},
+			resource.ValidationFailed,
+			"collection not found: no",
+			[]string{"collection"},
+		},
+		"with its collection": {
+			changes: []change.Change{{Object: document("new", "x", `"a"`)}, {Object: collection("new", texts)}},
+		},
+		"not as the new one says": {
+			[]change.Change{{Object: collection("new", texts)}, {Object: document("new", "x", `1`)}},
+			resource.ValidationFailed,
+			"document default/new/x: data must be a string",
+			[]string{"data"},
+		},
+		"a schema that is none": {
+			[]change.Change{{Object: collection("new", `{"type":"zzz"}`)}, {Object: document("new", "x", `1`)}},
+			resource.ValidationFailed,
+			"collection default/new: schema.type must match one of the schemas under anyOf: (1) must be one of \"array\", \"boolean\", \"integer\", \"null\", \"number\", \"object\", \"string\"; (2) must be an array",
+			[]string{"schema.type"},
+		},
+		"with a collection gone": {
+			[]change.Change{{Object: document("e", "x", `1`)}, {Key: collection("e", "").Key()}},
+			resource.InUse,
+			"collection default/e: cannot delete collection: e: documents still linked",
+			nil,
+		},
+		"another schema": {
+			[]change.Change{{Object: collection("c", texts)}},
+			resource.InUse,
+			"collection c: its schema and type cannot change while it holds documents",
+			nil,
+		},
+		"another schema for all": {
+			changes: []change.Change{{Object: document("c", "d", `"x"`)}, {Object: collection("c", texts)}},
+		},
+		"a schema when empty": {changes: []change.Change{{Object: collection("e", objects)}}},
+		"the collection": {
+			[]change.Change{{Key: collection("c", "").Key()}},
+			resource.InUse,
+			"cannot delete collection: c: documents still linked",
+			nil,
+		},
+		"both": {
+			changes: []change.Change{{Key: collection("c", "").Key()}, {Key: document("c", "d", "").Key()}},
+		},
+		"absent": {
+			[]change.Change{{Key: document("c", "x", "").Key()}}, resource.NotFound, "document not found: c/x", nil,
+		},
+		"in a fetcher": {
+			[]change.Change{
+				{Object: &resource.Collection{Name: "f", Namespace: "default", Type: resource.TypeFetcher}},
+				{Object: document("f", "x", `1`)},
+			},
+			resource.ValidationFailed,
+			"document default/f/x: collection is not a document collection",
+			[]string{"collection"},
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			store := changetest.New(t)
 			w := change.Writer{Store: store}
-			if _, err := w.Apply(t.Context(), change.Change{Object: collection("c", objects)}, change.Change{Object: collection("e", "")}, change.Change{Object: document("c", "d", `{}`)}); err != nil {
+			if _, err := w.Apply(
+				t.Context(), change.Change{Object: collection("c", objects)},
+				change.Change{Object: collection("e", "")}, change.Change{Object: document("c", "d", `{}`)},
+			); err != nil {
 				t.Fatal(err)
 			}
 			before := store.DB().Applied()
@@ -224,7 +288,9 @@ func TestOtherSpelling(t *testing.T) {
 	if outcome, err := store.Propose(t.Context(), old); err != nil || outcome.Err != nil {
 		t.Fatal(err, outcome.Err)
 	}
-	for data, want := range map[string]bool{`{"a":"/","b":1}`: false, `{"a":"/","b":1.0}`: true, `{"b":1,"a":"/"}`: true} {
+	for data, want := range map[string]bool{
+		`{"a":"/","b":1}`: false, `{"a":"/","b":1.0}`: true, `{"b":1,"a":"/"}`: true,
+	} {
 		plan, err := w.Plan(t.Context(), change.Change{Object: document("c", "d", data)})
 		if err != nil || plan.Each[0].Changed != want {
 			t.Errorf("%s: %+v, %v", data, plan, err)

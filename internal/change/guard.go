@@ -45,5 +45,7 @@ func CheckStrict(ctx context.Context, warnings []string) error {
 	if len(warnings) == 0 || ctx.Value(strictKey{}) == nil {
 		return nil
 	}
-	return resource.Errorf(resource.ValidationFailed, "strict mode rejects a change with warnings: %s", strings.Join(warnings, "; "))
+	return resource.Errorf(
+		resource.ValidationFailed, "strict mode rejects a change with warnings: %s", strings.Join(warnings, "; "),
+	)
 }

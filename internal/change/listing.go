@@ -158,8 +158,10 @@ func (a *attempt) fileWarnings(ctx context.Context) (warnings []string, err erro
 		}
 	}
 	for _, file := range slices.Sorted(maps.Keys(byFile)) {
-		warnings = append(warnings, fmt.Sprintf("the resource file %s defines %s; change the file too, or a later reload of Caddy can undo this change",
-			file, someNames(byFile[file])))
+		warnings = append(warnings, fmt.Sprintf(
+			"the resource file %s defines %s; change the file too, or a later reload of Caddy can undo this change",
+			file, someNames(byFile[file]),
+		))
 	}
 	return warnings, nil
 }

@@ -69,14 +69,19 @@ func (w *Writer) Load(ctx context.Context, node string, listed []Listed, mode Lo
 		loaded, err = w.load(ctx, node, listed, mode)
 		switch code := resource.CodeOf(err); {
 		case code == resource.PreconditionFailed:
-		case loaded.withheld && mode == Edited && slices.Contains(ofState, code): // valid files must not keep the node from starting
-			loaded.Warnings = append(loaded.Warnings, "skipping the other edits too, which fail without those of the canary: "+err.Error())
+		// valid files must not keep the node from starting
+		case loaded.withheld && mode == Edited && slices.Contains(ofState, code):
+			loaded.Warnings = append(
+				loaded.Warnings, "skipping the other edits too, which fail without those of the canary: "+err.Error(),
+			)
 			return loaded, nil
 		default:
 			return loaded, err
 		}
 	}
-	return loaded, &resource.Error{Code: resource.Overloaded, Message: "the resources of the files keep changing", Err: err}
+	return loaded, &resource.Error{
+		Code: resource.Overloaded, Message: "the resources of the files keep changing", Err: err,
+	}
 }
 
 // catchUp waits until this node has what other nodes have loaded.
@@ -95,7 +100,9 @@ func (w *Writer) catchUp(ctx context.Context) error {
 		}
 	}
 	if db.ClusterID() == "" {
-		return resource.Errorf(resource.NoLeader, "this node is not part of a cluster yet, so it cannot validate changes")
+		return resource.Errorf(
+			resource.NoLeader, "this node is not part of a cluster yet, so it cannot validate changes",
+		)
 	}
 	return nil
 }

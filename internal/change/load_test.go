@@ -36,7 +36,9 @@ func newFleet(t *testing.T, level int) *fleet {
 
 func (f *fleet) setLevel(level int) {
 	f.Helper()
-	f.propose(state.Command{Ops: []state.Op{{Key: resource.Key{Kind: state.Setting, Name: "level"}, Data: fmt.Append(nil, level)}}})
+	f.propose(state.Command{
+		Ops: []state.Op{{Key: resource.Key{Kind: state.Setting, Name: "level"}, Data: fmt.Append(nil, level)}},
+	})
 }
 
 func (f *fleet) propose(cmd state.Command) {
@@ -54,9 +56,13 @@ func fleetObject(word string) resource.Object {
 	case 's':
 		return &resource.Service{Name: name, Namespace: "default", URLs: []string{"http://a"}, Tags: tags}
 	case 'r':
-		return &resource.Route{Name: name, Namespace: "default", Paths: []string{"/"}, Methods: []string{"GET"}, Service: "s", Tags: tags}
+		return &resource.Route{
+			Name: name, Namespace: "default", Paths: []string{"/"}, Methods: []string{"GET"}, Service: "s", Tags: tags,
+		}
 	case 'k':
-		return &resource.Token{Name: name, Role: "read", Namespaces: []string{"*"}, Value: "a-token-that-is-long-enough", Tags: tags}
+		return &resource.Token{
+			Name: name, Role: "read", Namespaces: []string{"*"}, Value: "a-token-that-is-long-enough", Tags: tags,
+		}
 	}
 	return &resource.Secret{Name: name, Namespace: "default", Data: value}
 }
@@ -142,22 +148,42 @@ func (f *fleet) restoreEmpty() {
 func TestLoad(t *testing.T) {
 	t.Parallel()
 	for name, steps := range map[string][]string{
-		"restart":               {"A s=1 k=1 x=1 -> s=1 k=1 x=1", "cli s=2 k x=2 -> s=2 x=2", "A s=1 k=1 x=1 -> s=2 x=2"},
-		"unrelated edit":        {"A s=1 k=1 -> s=1 k=1", "cli k -> s=1", "A s=2 k=1 -> s=2", "A s=1 k=1 -> s=1", "A s=1 k=2 -> s=1 k=2"},
-		"older node":            {"A s=1 -> s=1", "B s=1 -> s=1", "A s=2 -> s=2", "B s=1 -> s=2", "B s=1 -> s=2"},
-		"replaced node":         {"A s=1 x=1 -> s=1 x=1", "A s=2 x=2 -> s=2 x=2", "C s=1 x=1 -> s=2 x=2", "C s=1 x=1 -> s=2 x=2"},
-		"revert during rollout": {"A s=1 -> s=1", "B s=1 -> s=1", "A s=2 -> s=2", "cli s=1 -> s=1", "B s=1 -> s=1", "B s=2 -> s=1"},
-		"slow rollout":          {"A s=1 -> s=1", "B s=1 -> s=1", "A s=2 -> s=2", "A s=3 -> s=3", "B s=2 -> s=3"},
-		"rollback":              {"A s=1 x=1 -> s=1 x=1", "A s=2 x=2 -> s=2 x=2", "B s=2 x=2 -> s=2 x=2", "B s=1 x=1 -> s=1 x=1", "A s=2 x=2 -> s=1 x=1", "B s=2 x=2 -> s=2 x=2"},
-		"rollback, then a fix":  {"A s=1 -> s=1", "A s=2 -> s=2", "B s=2 -> s=2", "A s=1 -> s=1", "A s=3 -> s=3", "B s=1 -> s=3"},
-		"listed again":          {"A k=1 -> k=1", "B k=1 -> k=1", "A -> k=1", "cli k -> ", "B k=1 -> ", "A -> ", "A k=1 -> k=1"},
-		"added late":            {"B s=1 -> s=1", "A s=1 k=1 -> s=1 k=1", "A s=1 -> s=1 k=1", "cli k -> s=1", "B s=1 k=1 -> s=1"},
-		"missing dependency":    {"A s=1 r=1 k=1 -> s=1 r=1 k=1", "cli r s k -> ", "A s=1 r=1 k=1 -> ", "A s=1 r=2 k=1 -> s=1 r=2"},
+		"restart": {
+			"A s=1 k=1 x=1 -> s=1 k=1 x=1", "cli s=2 k x=2 -> s=2 x=2", "A s=1 k=1 x=1 -> s=2 x=2",
+		},
+		"unrelated edit": {
+			"A s=1 k=1 -> s=1 k=1", "cli k -> s=1", "A s=2 k=1 -> s=2", "A s=1 k=1 -> s=1", "A s=1 k=2 -> s=1 k=2",
+		},
+		"older node": {"A s=1 -> s=1", "B s=1 -> s=1", "A s=2 -> s=2", "B s=1 -> s=2", "B s=1 -> s=2"},
+		"replaced node": {
+			"A s=1 x=1 -> s=1 x=1", "A s=2 x=2 -> s=2 x=2", "C s=1 x=1 -> s=2 x=2", "C s=1 x=1 -> s=2 x=2",
+		},
+		"revert during rollout": {
+			"A s=1 -> s=1", "B s=1 -> s=1", "A s=2 -> s=2", "cli s=1 -> s=1", "B s=1 -> s=1", "B s=2 -> s=1",
+		},
+		"slow rollout": {"A s=1 -> s=1", "B s=1 -> s=1", "A s=2 -> s=2", "A s=3 -> s=3", "B s=2 -> s=3"},
+		"rollback": {
+			"A s=1 x=1 -> s=1 x=1", "A s=2 x=2 -> s=2 x=2", "B s=2 x=2 -> s=2 x=2", "B s=1 x=1 -> s=1 x=1",
+			"A s=2 x=2 -> s=1 x=1", "B s=2 x=2 -> s=2 x=2",
+		},
+		"rollback, then a fix": {
+			"A s=1 -> s=1", "A s=2 -> s=2", "B s=2 -> s=2", "A s=1 -> s=1", "A s=3 -> s=3", "B s=1 -> s=3",
+		},
+		"listed again": {
+			"A k=1 -> k=1", "B k=1 -> k=1", "A -> k=1", "cli k -> ", "B k=1 -> ", "A -> ", "A k=1 -> k=1",
+		},
+		"added late": {
+			"B s=1 -> s=1", "A s=1 k=1 -> s=1 k=1", "A s=1 -> s=1 k=1", "cli k -> s=1", "B s=1 k=1 -> s=1",
+		},
+		"missing dependency": {
+			"A s=1 r=1 k=1 -> s=1 r=1 k=1", "cli r s k -> ", "A s=1 r=1 k=1 -> ", "A s=1 r=2 k=1 -> s=1 r=2",
+		},
 		"changed dependency":    {"A s=1 r=1 -> s=1 r=1", "cli s=2 -> s=2 r=1", "A s=1 r=2 -> s=2 r=2"},
 		"restart after restore": {"A s=1 x=1 -> s=1 x=1", "restore -> ", "A s=1 x=1 -> ", "A s=1 x=2 -> x=2"},
 		"edit after restore":    {"A x=1 -> x=1", "restore -> ", "record x=1 -> ", "A x=2 -> x=2"},
 		"older secret after restore": {
-			"B x=1 -> x=1", "A x=2 -> x=2", "restore -> ", "C x=1 -> ", "C x=1 -> ", "A x=2 -> ", "A x=3 -> x=3", "B x=1 -> x=3", "C x=1 -> x=3",
+			"B x=1 -> x=1", "A x=2 -> x=2", "restore -> ", "C x=1 -> ", "C x=1 -> ", "A x=2 -> ", "A x=3 -> x=3",
+			"B x=1 -> x=3", "C x=1 -> x=3",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -275,7 +301,9 @@ func TestFileWarnings(t *testing.T) {
 	f := newFleet(t, state.LevelRollouts)
 	f.load("A", change.Edited, "s=1", "k=1", "x=1", "s2=1")
 	f.load("A", change.Edited, "s=1", "k=1", "x=1")
-	if _, err := f.Plan(change.Strict(f.admin()), fleetChanges([]string{"k"})...); err == nil || !strings.Contains(err.Error(), "f.yaml") {
+	if _, err := f.Plan(
+		change.Strict(f.admin()), fleetChanges([]string{"k"})...,
+	); err == nil || !strings.Contains(err.Error(), "f.yaml") {
 		t.Errorf("a strict plan returns %v", err)
 	}
 	for _, tt := range []struct{ command, named string }{
@@ -288,7 +316,10 @@ func TestFileWarnings(t *testing.T) {
 	} {
 		var want []string
 		if tt.named != "" {
-			want = []string{"the resource file f.yaml defines " + tt.named + "; change the file too, or a later reload of Caddy can undo this change"}
+			want = []string{
+				"the resource file f.yaml defines " + tt.named +
+					"; change the file too, or a later reload of Caddy can undo this change",
+			}
 		}
 		if diff := cmp.Diff(want, f.command(strings.Fields(tt.command)...)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", tt.command, diff)
@@ -315,7 +346,8 @@ func TestRevivedCredentialWarns(t *testing.T) {
 	f := newFleet(t, state.LevelRollouts)
 	f.load("a", change.Edited, "k=1")
 	f.command("k")
-	if warnings := f.load("a", change.Edited, "k=2").Warnings; len(warnings) != 1 || !strings.Contains(warnings[0], "token k was deleted, and is created again") {
+	if warnings := f.load("a", change.Edited, "k=2").Warnings; len(warnings) != 1 ||
+		!strings.Contains(warnings[0], "token k was deleted, and is created again") {
 		t.Errorf("warnings: %q", warnings)
 	}
 }
@@ -324,11 +356,16 @@ func TestRevivedCredentialWarns(t *testing.T) {
 func TestModuleCache(t *testing.T) {
 	plain, cached := newFleet(t, state.LevelRollouts), newFleet(t, state.LevelRollouts)
 	cached.Modules = new(change.ModuleCache)
-	for i, step := range []string{"load a", "load a", "load b", "load b tag", "apply c", "load b tag", "delete c", "load b tag", "load a", "apply d", "load d"} {
+	for i, step := range []string{
+		"load a", "load a", "load b", "load b tag", "apply c", "load b tag", "delete c", "load b tag", "load a",
+		"apply d", "load d",
+	} {
 		var got []string
 		for _, f := range []*fleet{plain, cached} {
 			words := strings.Fields(step)
-			m := &resource.Module{Name: "m", Namespace: "default", Type: resource.TypeScript, Payload: []byte(words[1]), Tags: words[2:]}
+			m := &resource.Module{
+				Name: "m", Namespace: "default", Type: resource.TypeScript, Payload: []byte(words[1]), Tags: words[2:],
+			}
 			var err error
 			switch words[0] {
 			case "load":
@@ -339,7 +376,9 @@ func TestModuleCache(t *testing.T) {
 				_, err = f.Apply(t.Context(), change.Change{Key: m.Key()})
 			}
 			rec, _, _ := f.store.DB().Get(m.Key())
-			listing, found, _ := f.store.DB().Get(resource.Key{Kind: state.Listed, Namespace: "resource", Name: "module/default/m"})
+			listing, found, _ := f.store.DB().Get(resource.Key{
+				Kind: state.Listed, Namespace: "resource", Name: "module/default/m",
+			})
 			if err != nil || !found {
 				t.Fatalf("step %d: listed: %t, error: %v", i, found, err)
 			}

@@ -57,7 +57,8 @@ func (w *Writer) applyListed(ctx context.Context, changes []Change, records []st
 		return nil, err
 	}
 	if len(batches) < 2 {
-		if warnings, err = w.applyWith(ctx, changes, records); resource.CodeOf(err) != resource.TooLarge || w.Divide == nil {
+		if warnings, err = w.applyWith(ctx, changes, records); resource.CodeOf(err) != resource.TooLarge ||
+			w.Divide == nil {
 			return warnings, err
 		}
 	}
@@ -74,7 +75,9 @@ func (w *Writer) applyListed(ctx context.Context, changes []Change, records []st
 	for i, batch := range batches {
 		more, err := w.applyWith(ctx, pick(changes, batch), nil)
 		if warnings = append(warnings, more...); err != nil {
-			return warnings, fmt.Errorf("%w; this was batch %d of %d, and any earlier ones were applied", err, i+1, len(batches))
+			return warnings, fmt.Errorf(
+				"%w; this was batch %d of %d, and any earlier ones were applied", err, i+1, len(batches),
+			)
 		}
 	}
 	return warnings, w.storeRecords(ctx, records, func(op state.Op) bool { return !changed[op.Key] })

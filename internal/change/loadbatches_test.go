@@ -31,7 +31,9 @@ func TestLoadChecksOnlyEdits(t *testing.T) {
 		if code.checked != 1 {
 			t.Errorf("level %d: checked %d resources after one edit", level, code.checked)
 		}
-		_, err := f.Load(t.Context(), "A", []change.Listed{{Object: fleetObject("s=1"), Recheck: true}}, change.Reloaded)
+		_, err := f.Load(
+			t.Context(), "A", []change.Listed{{Object: fleetObject("s=1"), Recheck: true}}, change.Reloaded,
+		)
 		if err != nil || code.checked != 2 {
 			t.Errorf("level %d: no check for a new configuration: %v", level, err)
 		}
@@ -65,7 +67,10 @@ func TestLoadAfterInterruption(t *testing.T) {
 		f.Divide = oneByOne
 		f.load("A", change.Edited, "s=1", "r=1")
 		f.Code = &interruptingCode{stop: func() bool { return f.stored() == "s=2 r=1" }}
-		if _, err := f.Load(t.Context(), "A", []change.Listed{{Object: fleetObject("s=2")}, {Object: fleetObject("r=2")}}, change.Edited); err == nil {
+		if _, err := f.Load(
+			t.Context(), "A", []change.Listed{{Object: fleetObject("s=2")}, {Object: fleetObject("r=2")}},
+			change.Edited,
+		); err == nil {
 			t.Fatal("the load was not interrupted")
 		}
 		f.Code = nil
@@ -80,7 +85,9 @@ func TestLoadInBatches(t *testing.T) {
 	f := newFleet(t, state.LevelRollouts)
 	f.Divide = oneByOne
 	before := f.store.DB().Applied()
-	_, err := f.Load(t.Context(), "A", []change.Listed{{Object: fleetObject("s2=1")}, {Object: fleetObject("r=1")}}, change.Edited)
+	_, err := f.Load(
+		t.Context(), "A", []change.Listed{{Object: fleetObject("s2=1")}, {Object: fleetObject("r=1")}}, change.Edited,
+	)
 	if err == nil || f.store.DB().Applied() != before {
 		t.Fatalf("the second batch lacks its service; stored %q, error %v", f.stored(), err)
 	}

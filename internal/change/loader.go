@@ -94,8 +94,12 @@ func (l *loader) plan(ctx context.Context, node string, listed []Listed) error {
 		}
 		err := l.update(listingKey(key), func(list *listing, name string) (err error) {
 			deleted := it.version == 0 && list.latest().Digest != ""
-			if it.apply, err = l.decide(ctx, *it, list, name); it.apply && deleted && resource.MustKind(key.Kind).Credential {
-				l.revived = append(l.revived, key.String()+" was deleted, and is created again because its entry in "+it.File+" has changed")
+			if it.apply, err = l.decide(ctx, *it, list, name); it.apply && deleted &&
+				resource.MustKind(key.Kind).Credential {
+				l.revived = append(
+					l.revived,
+					key.String()+" was deleted, and is created again because its entry in "+it.File+" has changed",
+				)
 			}
 			return err
 		})
@@ -105,7 +109,9 @@ func (l *loader) plan(ctx context.Context, node string, listed []Listed) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(l.before)) {
 		if _, listed := l.after[name]; !listed {
-			if err := l.update(resource.Key{Kind: state.Listed, Namespace: listings, Name: name}, l.release); err != nil {
+			if err := l.update(
+				resource.Key{Kind: state.Listed, Namespace: listings, Name: name}, l.release,
+			); err != nil {
 				return err
 			}
 		}

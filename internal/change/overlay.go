@@ -49,7 +49,9 @@ func NewOverlay(ops []state.Op, began time.Time) (*Overlay, error) {
 			continue
 		}
 		o.changes[op.Key] = overlaid{op, len(o.changes)}
-		o.kinds[resource.Key{Kind: op.Key.Kind, Namespace: op.Key.Namespace}], o.kinds[resource.Key{Kind: op.Key.Kind}] = true, true
+		o.kinds[resource.Key{
+			Kind: op.Key.Kind, Namespace: op.Key.Namespace,
+		}], o.kinds[resource.Key{Kind: op.Key.Kind}] = true, true
 		o.data = o.data || !slices.Contains([]string{"route", "module", "namespace", "domain"}, op.Key.Kind)
 		if op.Key.Kind == "document" {
 			o.documents[collectionOf(op.Key)] = append(o.documents[collectionOf(op.Key)], op.Key)
@@ -80,7 +82,9 @@ func (o *Overlay) Deletes(key resource.Key) bool { return o.changes[key].Delete 
 
 // ChangesAny reports whether it changes a resource of one of the kinds in a namespace, or in any if that is empty.
 func (o *Overlay) ChangesAny(namespace string, kinds ...string) bool {
-	return slices.ContainsFunc(kinds, func(kind string) bool { return o.kinds[resource.Key{Kind: kind, Namespace: namespace}] })
+	return slices.ContainsFunc(kinds, func(kind string) bool {
+		return o.kinds[resource.Key{Kind: kind, Namespace: namespace}]
+	})
 }
 
 // End makes the open requests of a canary read the store again, so that its keys do not outlive it.
@@ -172,7 +176,8 @@ func (v *View) Enter(namespace, module string) (leave func()) {
 }
 
 // RanReader reports whether the request has run a module that read a changed resource for an earlier request. The
-// module may have kept the value in a variable. For the canary, only its own reads count: those of the baseline test nothing.
+// module may have kept the value in a variable. For the canary, only its own reads count: those of the baseline test
+// nothing.
 func (v *View) RanReader() bool { return v.ranReader.Load() }
 
 // Used returns the positions of those changes in the candidate's record.
@@ -209,7 +214,9 @@ func (v *View) Get(r *state.Reader, key resource.Key) (state.Record, bool, error
 	case op.Delete, !op.Expires.IsZero() && op.Expires.Before(time.Now()):
 		return state.Record{}, false, nil
 	}
-	rec := state.Record{Key: key, Data: op.Data, CreatedAt: v.overlay.began, UpdatedAt: v.overlay.began, Version: stored.Version}
+	rec := state.Record{
+		Key: key, Data: op.Data, CreatedAt: v.overlay.began, UpdatedAt: v.overlay.began, Version: stored.Version,
+	}
 	if found {
 		rec.CreatedAt = stored.CreatedAt
 	}

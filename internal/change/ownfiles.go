@@ -36,7 +36,8 @@ func (a *attempt) readOwnEdits(ctx context.Context) (own ownEdits) {
 	for _, c := range a.changes {
 		one, inFile := byKey[c.Target()]
 		_, wasInFile := loaded[listingKey(c.Target()).Name]
-		if c.Object == nil && wasInFile && !inFile || c.Object != nil && c.Increment == nil && inFile && a.sameEdition(c.Object, one.Object) {
+		if c.Object == nil && wasInFile && !inFile ||
+			c.Object != nil && c.Increment == nil && inFile && a.sameEdition(c.Object, one.Object) {
 			own.edits[c.Target()] = one
 		}
 	}
@@ -50,16 +51,21 @@ func (a *attempt) sameEdition(changed, listed resource.Object) bool {
 	}
 	public, secret, err := digests(changed)
 	listedPublic, listedSecret, listedErr := digests(listed)
-	return err == nil && listedErr == nil && public == listedPublic && (secret == listedSecret || a.writer.Sealer == nil)
+	return err == nil && listedErr == nil && public == listedPublic &&
+		(secret == listedSecret || a.writer.Sealer == nil)
 }
 
-// recordOwnEdits records the edits as if the node had loaded them. Its next start then does not undo a revert, and a node
-// that still has the earlier file overwrites nothing.
+// recordOwnEdits records the edits as if the node had loaded them. Its next start then does not undo a revert, and a
+// node that still has the earlier file overwrites nothing.
 func (a *attempt) recordOwnEdits(ctx context.Context) error {
 	if len(a.own.edits) == 0 {
 		return nil
 	}
-	l := &loader{attempt: a, keep: max(min(maxEditions, totalEditions/max(a.own.listed, len(a.own.edits))), 2), after: map[string]uint64{}}
+	l := &loader{
+		attempt: a,
+		keep:    max(min(maxEditions, totalEditions/max(a.own.listed, len(a.own.edits))), 2),
+		after:   map[string]uint64{},
+	}
 	rec, err := readJSON(a.db, loaderKey(a.own.node), &l.before)
 	if err != nil {
 		return err

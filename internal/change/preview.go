@@ -23,7 +23,9 @@ func (w *Writer) Preview(ctx context.Context, changes ...Change) (Plan, error) {
 	if db == nil {
 		return Plan{}, resource.Errorf(resource.NoLeader, "the store is not open yet")
 	}
-	p := preview{db: db, salt: rand.Text(), newCode: map[resource.Key]bool{}, invalid: mistakes{several: len(changes) > 1}}
+	p := preview{
+		db: db, salt: rand.Text(), newCode: map[resource.Key]bool{}, invalid: mistakes{several: len(changes) > 1},
+	}
 	changes = slices.Clone(changes)
 	uncompared := make([][]string, len(changes))
 	for i := range changes {
@@ -38,7 +40,8 @@ func (w *Writer) Preview(ctx context.Context, changes ...Change) (Plan, error) {
 	if err := p.invalid.err(); err != nil {
 		return Plan{}, err
 	}
-	keyless := Writer{Store: w.Store, Code: w.Code, Needs: w.Needs, Files: w.Files} // without a Sealer, nothing can be decrypted
+	// without a Sealer, nothing can be decrypted
+	keyless := Writer{Store: w.Store, Code: w.Code, Needs: w.Needs, Files: w.Files}
 	if w.Code != nil && len(p.newCode) > 0 {
 		keyless.Code = storedCodeOnly{w.Code, p.newCode}
 	}

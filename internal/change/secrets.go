@@ -98,7 +98,9 @@ func (a *attempt) fillSecrets(seal sealing) error {
 				*f.Value = text
 			case old.text == "" && c.Kept:
 			case old.text == "":
-				a.found.add(at.key, resource.Invalid(at.field, "", "is %s, but there is no stored value to keep", resource.Redacted))
+				a.found.add(at.key, resource.Invalid(
+					at.field, "", "is %s, but there is no stored value to keep", resource.Redacted,
+				))
 			default:
 				*f.Value = old.text
 				if k, ok := c.Object.(keeper); ok {

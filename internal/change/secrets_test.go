@@ -54,17 +54,55 @@ func TestSecrets(t *testing.T) {
 		changed bool
 		want    string // the error
 	}{
-		"a new one":                   {changes: []change.Change{put(secret("hunter2"))}, value: "hunter2", changed: true},
-		"the same again":              {before: secret("hunter2"), changes: []change.Change{put(secret("hunter2"))}, value: "hunter2"},
-		"another value":               {before: secret("hunter1"), changes: []change.Change{put(secret("hunter2"))}, value: "hunter2", changed: true},
-		"the value as it is answered": {before: secret("hunter2"), changes: []change.Change{put(secret(resource.Redacted))}, value: "hunter2"},
-		"other tags, the same value":  {before: secret("hunter2"), changes: []change.Change{put(secret(resource.Redacted, "x"))}, value: "hunter2", changed: true},
-		"nothing to keep":             {changes: []change.Change{put(secret(resource.Redacted))}, want: "data is **redacted**, but there is no stored value to keep"},
-		"one that goes before":        {before: secret("hunter2"), changes: []change.Change{remove, put(secret(resource.Redacted))}, want: "secret default/s: data is **redacted**, but there is no stored value to keep"},
-		"one that comes before":       {changes: []change.Change{put(secret("hunter2")), put(secret(resource.Redacted, "x"))}, value: "hunter2", changed: true},
-		"replaced, then kept":         {before: secret("hunter1"), changes: []change.Change{put(secret("hunter2")), put(secret(resource.Redacted))}, value: "hunter2"},
-		"twice the same":              {changes: []change.Change{put(secret("hunter2")), put(secret("hunter2"))}, value: "hunter2"},
-		"all mistakes at once":        {changes: []change.Change{put(secret(resource.Redacted, "a b")), put(&resource.Service{Name: "x", Namespace: "default"})}, want: "secret default/s: tags[0] may only have printable ASCII without spaces and commas; service default/x: urls are required; secret default/s: data is **redacted**, but there is no stored value to keep"},
+		"a new one": {
+			changes: []change.Change{put(secret("hunter2"))}, value: "hunter2", changed: true,
+		},
+		"the same again": {
+			before: secret("hunter2"), changes: []change.Change{put(secret("hunter2"))}, value: "hunter2",
+		},
+		"another value": {
+			before:  secret("hunter1"),
+			changes: []change.Change{put(secret("hunter2"))},
+			value:   "hunter2",
+			changed: true,
+		},
+		"the value as it is answered": {
+			before: secret("hunter2"), changes: []change.Change{put(secret(resource.Redacted))}, value: "hunter2",
+		},
+		"other tags, the same value": {
+			before:  secret("hunter2"),
+			changes: []change.Change{put(secret(resource.Redacted, "x"))},
+			value:   "hunter2",
+			changed: true,
+		},
+		"nothing to keep": {
+			changes: []change.Change{put(secret(resource.Redacted))},
+			want:    "data is **redacted**, but there is no stored value to keep",
+		},
+		"one that goes before": {
+			before:  secret("hunter2"),
+			changes: []change.Change{remove, put(secret(resource.Redacted))},
+			want:    "secret default/s: data is **redacted**, but there is no stored value to keep",
+		},
+		"one that comes before": {
+			changes: []change.Change{put(secret("hunter2")), put(secret(resource.Redacted, "x"))},
+			value:   "hunter2",
+			changed: true,
+		},
+		"replaced, then kept": {
+			before:  secret("hunter1"),
+			changes: []change.Change{put(secret("hunter2")), put(secret(resource.Redacted))},
+			value:   "hunter2",
+		},
+		"twice the same": {
+			changes: []change.Change{put(secret("hunter2")), put(secret("hunter2"))}, value: "hunter2",
+		},
+		"all mistakes at once": {
+			changes: []change.Change{
+				put(secret(resource.Redacted, "a b")), put(&resource.Service{Name: "x", Namespace: "default"}),
+			},
+			want: "secret default/s: tags[0] may only have printable ASCII without spaces and commas; service default/x: urls are required; secret default/s: data is **redacted**, but there is no stored value to keep",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -184,7 +222,8 @@ func TestSecretChangesMeanwhile(t *testing.T) {
 func TestNoSealer(t *testing.T) {
 	w := change.Writer{Store: changetest.New(t)}
 	_, err := w.Put(t.Context(), secret("hunter2"), state.Condition{})
-	if resource.CodeOf(err) != resource.Internal || err.Error() != "secrets cannot be stored here: no encryption key is available" {
+	if resource.CodeOf(err) != resource.Internal ||
+		err.Error() != "secrets cannot be stored here: no encryption key is available" {
 		t.Errorf("error: %v", err)
 	}
 }
@@ -196,7 +235,11 @@ func TestDomainKeys(t *testing.T) {
 	other, otherKey := resourcetest.Certificate(t, "a.com")
 	const foreign = "key is **redacted**, but the stored key does not match the certificate in cert"
 	put := func(cert, key string) change.Change {
-		return change.Change{Object: &resource.Domain{Name: "d", Namespace: "default", Patterns: []string{"a.com"}, Cert: cert, PrivateKey: key}}
+		return change.Change{
+			Object: &resource.Domain{
+				Name: "d", Namespace: "default", Patterns: []string{"a.com"}, Cert: cert, PrivateKey: key,
+			},
+		}
 	}
 	tests := map[string]struct {
 		changes []change.Change
@@ -207,10 +250,18 @@ func TestDomainKeys(t *testing.T) {
 		"kept for a renewed one": {changes: []change.Change{put(renewed, resource.Redacted)}, key: key},
 		"kept for another one":   {changes: []change.Change{put(other, resource.Redacted)}, want: foreign},
 		"both replaced":          {changes: []change.Change{put(other, otherKey)}, key: otherKey},
-		"replaced, then kept":    {changes: []change.Change{put(other, otherKey), put(other, resource.Redacted)}, key: otherKey},
-		"replaced, then wrong":   {changes: []change.Change{put(other, otherKey), put(cert, resource.Redacted)}, want: "domain default/d: " + foreign},
-		"both removed":           {changes: []change.Change{put("", "")}},
-		"removed, then kept":     {changes: []change.Change{put("", ""), put(cert, resource.Redacted)}, want: "domain default/d: key is **redacted**, but there is no stored value to keep"},
+		"replaced, then kept": {
+			changes: []change.Change{put(other, otherKey), put(other, resource.Redacted)}, key: otherKey,
+		},
+		"replaced, then wrong": {
+			changes: []change.Change{put(other, otherKey), put(cert, resource.Redacted)},
+			want:    "domain default/d: " + foreign,
+		},
+		"both removed": {changes: []change.Change{put("", "")}},
+		"removed, then kept": {
+			changes: []change.Change{put("", ""), put(cert, resource.Redacted)},
+			want:    "domain default/d: key is **redacted**, but there is no stored value to keep",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// checkUnused refuses to remove a secret that a policy or a service needs. That is no reference: a secret may come later
-// than what names it.
+// checkUnused refuses to remove a secret that a policy or a service needs. That is no reference: a secret may come
+// later than what names it.
 func checkUnused(db *state.DB, secret resource.Key) error {
 	if secret.Kind != "secret" {
 		return nil
@@ -29,7 +29,10 @@ func checkUnused(db *state.DB, secret resource.Key) error {
 		if user == nil {
 			return err
 		}
-		return resource.Errorf(resource.InUse, "cannot delete secret: %s: %s %s of the running canary needs it", secret.Name, user.Key().Kind, user.Key().Name)
+		return resource.Errorf(
+			resource.InUse, "cannot delete secret: %s: %s %s of the running canary needs it", secret.Name,
+			user.Key().Kind, user.Key().Name,
+		)
 	}
 	user, what := users[0].Key(), "a policy"
 	for _, use := range resource.SecretUses(users[0]) {
@@ -37,7 +40,9 @@ func checkUnused(db *state.DB, secret resource.Key) error {
 			what = use.Field
 		}
 	}
-	return resource.Errorf(resource.InUse, "cannot delete secret: %s: %s of %s %s needs it", secret.Name, what, user.Kind, user.Name)
+	return resource.Errorf(
+		resource.InUse, "cannot delete secret: %s: %s of %s %s needs it", secret.Name, what, user.Kind, user.Name,
+	)
 }
 
 // secretWarnings tells which policies have no secret after the changes, or one that they cannot work with. It is no
@@ -63,7 +68,9 @@ func (a *attempt) secretWarnings() (warnings []string, err error) {
 				return nil, err
 			}
 			if problem != "" {
-				warnings = append(warnings, fmt.Sprintf("%s %s: %s: %s", user.Key().Kind, user.Key().Name, use.Field, problem))
+				warnings = append(
+					warnings, fmt.Sprintf("%s %s: %s: %s", user.Key().Kind, user.Key().Name, use.Field, problem),
+				)
 			}
 		}
 	}
@@ -94,7 +101,9 @@ func (a *attempt) secretProblem(use resource.SecretUse, after map[resource.Key]r
 }
 
 // secretAfter is the value of a secret after the changes, or "" if that cannot be read here.
-func (a *attempt) secretAfter(key resource.Key, after map[resource.Key]resource.Object) (value string, there bool, err error) {
+func (a *attempt) secretAfter(
+	key resource.Key, after map[resource.Key]resource.Object,
+) (value string, there bool, err error) {
 	obj, changes := after[key]
 	if changes && obj == nil {
 		return "", false, nil
@@ -158,7 +167,8 @@ func policiesOf(r *state.Reader, namespace string, secrets map[string]bool) iter
 		}
 		inRoute := mayName(secrets)
 		inService := func(stored []byte) bool {
-			return inRoute(stored) || bytes.Contains(stored, []byte(`"credential":`)) || bytes.Contains(stored, []byte(`"clientCertificate":`))
+			return inRoute(stored) || bytes.Contains(stored, []byte(`"credential":`)) ||
+				bytes.Contains(stored, []byte(`"clientCertificate":`))
 		}
 		for _, kind := range [...]struct {
 			name string

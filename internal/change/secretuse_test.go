@@ -35,12 +35,16 @@ func TestSecretWarnings(t *testing.T) {
 		before, changes []change.Change
 		want            []string
 	}{
-		"both":               {nil, put(secret("tiny"), route("s")), ofRoute},
-		"both are right":     {nil, put(secret("large"), route("s")), nil},
-		"the policy":         {put(secret("tiny")), put(route("s")), ofRoute},
-		"the secret":         {put(route("s")), put(secret("tiny")), ofRoute},
-		"mended":             {put(secret("tiny"), route("s")), put(secret("large")), nil},
-		"mended by another":  {put(secret("tiny"), route("s")), put(route("other")), []string{strings.Replace(missing[0], "secret s ", "secret other ", 1)}},
+		"both":           {nil, put(secret("tiny"), route("s")), ofRoute},
+		"both are right": {nil, put(secret("large"), route("s")), nil},
+		"the policy":     {put(secret("tiny")), put(route("s")), ofRoute},
+		"the secret":     {put(route("s")), put(secret("tiny")), ofRoute},
+		"mended":         {put(secret("tiny"), route("s")), put(secret("large")), nil},
+		"mended by another": {
+			put(secret("tiny"), route("s")),
+			put(route("other")),
+			[]string{strings.Replace(missing[0], "secret s ", "secret other ", 1)},
+		},
 		"a value that stays": {put(secret("tiny")), put(secret(resource.Redacted, "tag"), route("s")), ofRoute},
 		"something else":     {put(secret("tiny"), route("s")), put(service), nil},
 		"no secret any more": {put(secret("large"), route("s")), []change.Change{remove}, missing},
@@ -48,16 +52,24 @@ func TestSecretWarnings(t *testing.T) {
 		"an escaped name":    {put(route(`\u0073`)), put(secret("tiny")), ofRoute},
 		"it goes meanwhile":  {put(secret("large")), append(put(route("s")), remove), missing},
 		"neither any more":   {put(secret("large"), route("s")), []change.Change{remove, {Key: route("s").Key()}}, nil},
-		"of a namespace":     {put(secret("tiny")), put(namespace), []string{"namespace default: use[0].jwt.secret: the secret s must have 5 letters; requests get 503 until it does"}},
+		"of a namespace": {
+			put(secret("tiny")),
+			put(namespace),
+			[]string{
+				"namespace default: use[0].jwt.secret: the secret s must have 5 letters; requests get 503 until it does",
+			},
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			w := change.Writer{Store: changetest.New(t), Sealer: &sealer{}, Needs: func(_ resource.Step, secret string) string {
-				if len(secret) < 5 {
-					return "5 letters"
-				}
-				return ""
-			}}
+			w := change.Writer{
+				Store: changetest.New(t), Sealer: &sealer{}, Needs: func(_ resource.Step, secret string) string {
+					if len(secret) < 5 {
+						return "5 letters"
+					}
+					return ""
+				},
+			}
 			if _, err := w.Apply(t.Context(), append(put(service), tt.before...)...); err != nil {
 				t.Fatal(err)
 			}
@@ -67,7 +79,9 @@ func TestSecretWarnings(t *testing.T) {
 			}
 			bare := change.Writer{Store: w.Store}
 			plan, err = bare.Plan(t.Context(), tt.changes...)
-			tt.want = slices.DeleteFunc(slices.Clone(tt.want), func(w string) bool { return strings.Contains(w, "must have") })
+			tt.want = slices.DeleteFunc(slices.Clone(tt.want), func(w string) bool {
+				return strings.Contains(w, "must have")
+			})
 			if err != nil || !slices.Equal(plan.Warnings, tt.want) {
 				t.Errorf("without a sealer: got %q, %v", plan.Warnings, err)
 			}

@@ -21,8 +21,8 @@ func withheldKey(of resource.Key) resource.Key {
 	return key
 }
 
-// withhold returns the operations that keep resource files from applying the changes of a canary. They are stored with its
-// start, so they hold while it runs and however it ends. Its promotion passes nil, which releases the changes.
+// withhold returns the operations that keep resource files from applying the changes of a canary. They are stored with
+// its start, so they hold while it runs and however it ends. Its promotion passes nil, which releases the changes.
 func (a *attempt) withhold(ctx context.Context, c *candidate.Record) ([]state.Op, error) {
 	if c != nil && c.Mode != candidate.Canary || a.db.UsedLevel() < state.LevelRollouts {
 		return nil, nil
@@ -54,8 +54,10 @@ func (a *attempt) withholdStored(ctx context.Context) error {
 		l := &loader{attempt: a}
 		for _, op := range ops {
 			list := lists[withheldKey(op.Key)]
-			recorded := list != nil && slices.ContainsFunc(list.Editions, func(e edition) bool { return e.Canary == c.ID })
-			if recorded || op.Only || op.Delete || a.db.Check([]state.Op{state.Require(op.Key, op.If)}) != nil { // it may have been applied since
+			recorded := list != nil &&
+				slices.ContainsFunc(list.Editions, func(e edition) bool { return e.Canary == c.ID })
+			// it may have been applied since
+			if recorded || op.Only || op.Delete || a.db.Check([]state.Op{state.Require(op.Key, op.If)}) != nil {
 				continue
 			}
 			if one, err := a.writer.RestoreChange(state.Record{Key: op.Key, Data: op.Data}, op.If); err == nil {
@@ -121,8 +123,8 @@ func readWithheld(db *state.DB) (map[resource.Key]*listing, error) {
 	})
 }
 
-// markWithheld marks the items that belong to a canary which was not promoted. Its resources may depend on each other, so
-// all of them are withheld while one is as the canary had it. An edit of another one need not be the fix.
+// markWithheld marks the items that belong to a canary which was not promoted. Its resources may depend on each other,
+// so all of them are withheld while one is as the canary had it. An edit of another one need not be the fix.
 func (l *loader) markWithheld(ctx context.Context) error {
 	if err := l.withholdStored(ctx); err != nil {
 		return err
@@ -163,8 +165,10 @@ func (l *loader) markWithheld(ctx context.Context) error {
 	}
 	if all = l.withReferrers(all); len(all) > 0 {
 		l.withholds = true
-		l.revived = append(l.revived, fmt.Sprintf("skipping %s: the change is that of a canary that is running or was aborted; "+
-			"undo it in the files, or apply them with dgate-cli apply -f %s", itemNames(all), all[0].File))
+		l.revived = append(l.revived, fmt.Sprintf(
+			"skipping %s: the change is that of a canary that is running or was aborted; "+
+				"undo it in the files, or apply them with dgate-cli apply -f %s", itemNames(all), all[0].File,
+		))
 	}
 	return nil
 }

@@ -28,8 +28,12 @@ func TestFilesDoNotApplyCanaries(t *testing.T) {
 		"hotfix":            {"canary s=2", "cli s=3", "abort", "A s=2 -> s=3 x=1"},
 		"unrelated edit":    {"canary s=2", "abort", "A s=2 x=2 -> s=1 x=2"},
 		"fixed":             {"canary s=2 x=2", "abort", "A s=2 x=2", "A s=3 x=3 -> s=3 x=3"},
-		"partly edited":     {"canary s=2 x=2", "abort", "A s=2 x=3 -> s=1 x=1", "reload s=2 x=1 -> s=1 x=1", "reload s=2 x=3 -> s=1 x=1"},
-		"of an older node":  {"canary s=2 x=2", "unrecorded s x", "A s=2 x=2 -> s=1 x=1", "abort", "A s=2 x=2 -> s=1 x=1"},
+		"partly edited": {
+			"canary s=2 x=2", "abort", "A s=2 x=3 -> s=1 x=1", "reload s=2 x=1 -> s=1 x=1", "reload s=2 x=3 -> s=1 x=1",
+		},
+		"of an older node": {
+			"canary s=2 x=2", "unrecorded s x", "A s=2 x=2 -> s=1 x=1", "abort", "A s=2 x=2 -> s=1 x=1",
+		},
 		"needed by an edit": {"cli s", "canary s=2", "abort", "A s=2 r=1 x=2 -> x=2"},
 		"forced":            {"canary s=2", "abort", "cli s=2", "A s=2", "A s=3", "A s=2 -> s=2 x=1"},
 		"promoted later":    {"canary s=2", "abort", "canary s=2", "promote", "A s=3", "A s=2 -> s=2 x=1"},
@@ -46,7 +50,9 @@ func TestFilesDoNotApplyCanaries(t *testing.T) {
 					f.must(f.Try(f.admin(), rec, fleetChanges(words[1:])...))
 				case "unrecorded":
 					for _, c := range fleetChanges(words[1:]) {
-						key := resource.Key{Kind: state.Listed, Namespace: "canary", Name: c.Key.Kind + "/default/" + c.Key.Name}
+						key := resource.Key{
+							Kind: state.Listed, Namespace: "canary", Name: c.Key.Kind + "/default/" + c.Key.Name,
+						}
 						f.propose(state.Command{Ops: []state.Op{state.Delete(key, state.Condition{})}})
 					}
 				case "abort":
@@ -78,11 +84,14 @@ func TestApplyOwnFiles(t *testing.T) {
 	f.load("A", change.Edited, "s=1", "r=1", "x=1")
 	f.load("B", change.Edited, "s=1", "r=1", "x=1")
 	f.Files = func() (string, []change.Listed, error) {
-		return "A", []change.Listed{{Object: fleetObject("s=2"), File: "f.yaml"}, {Object: fleetObject("x=2"), File: "f.yaml"}}, nil
+		return "A", []change.Listed{
+			{Object: fleetObject("s=2"), File: "f.yaml"}, {Object: fleetObject("x=2"), File: "f.yaml"},
+		}, nil
 	}
 	ctx := state.WithOrigin(change.Strict(f.admin()), state.Origin{Source: "file"})
 	for _, other := range []string{"s=3", "x=3", "x"} {
-		if _, err := f.Plan(ctx, fleetChanges([]string{other})...); err == nil || !strings.Contains(err.Error(), "change the file too") {
+		if _, err := f.Plan(ctx, fleetChanges([]string{other})...); err == nil ||
+			!strings.Contains(err.Error(), "change the file too") {
 			t.Errorf("%s: %v", other, err)
 		}
 	}
@@ -105,7 +114,9 @@ func TestRehearsalOfOwnFilesWarns(t *testing.T) {
 			return "A", []change.Listed{{Object: fleetObject("s=1")}, {Object: fleetObject("r=1")}}, nil
 		}
 		ctx := state.WithOrigin(f.admin(), state.Origin{Source: "file"})
-		results, err := f.Try(ctx, &candidate.Record{Mode: candidate.Rehearsal}, fleetChanges([]string{"s=1", route})...)
+		results, err := f.Try(
+			ctx, &candidate.Record{Mode: candidate.Rehearsal}, fleetChanges([]string{"s=1", route})...,
+		)
 		if err != nil || len(results.Warnings) != want {
 			t.Errorf("%s: error %v, warnings %q", route, err, results.Warnings)
 		}
@@ -116,7 +127,11 @@ func TestRehearsalOfOwnFilesWarns(t *testing.T) {
 func TestPromotionChecks(t *testing.T) {
 	t.Parallel()
 	token := func(role, namespace string) change.Change {
-		return change.Change{Object: &resource.Token{Name: "k", Role: role, Namespaces: []string{namespace}, Value: "a-token-that-is-long-enough"}}
+		return change.Change{
+			Object: &resource.Token{
+				Name: "k", Role: role, Namespaces: []string{namespace}, Value: "a-token-that-is-long-enough",
+			},
+		}
 	}
 	for _, tt := range []struct {
 		meanwhile change.Change
@@ -129,15 +144,24 @@ func TestPromotionChecks(t *testing.T) {
 		{change.Change{Key: fleetObject("x").Key()}, "secret x does not exist"},
 	} {
 		f := newFleet(t, state.FeatureLevel)
-		f.must(f.Apply(t.Context(), change.Change{Object: &resource.Namespace{Name: "other"}}, token("write", "*"), change.Change{Object: fleetObject("x=1")}))
+		f.must(f.Apply(
+			t.Context(), change.Change{Object: &resource.Namespace{Name: "other"}}, token("write", "*"),
+			change.Change{Object: fleetObject("x=1")},
+		))
 		service := fleetObject("s=1").(*resource.Service)
 		service.URLs, service.Credential = []string{"https://a"}, []byte(`{"secret":"x"}`)
-		rec := &candidate.Record{Mode: candidate.Canary, Author: "token/k", Share: 1, Schedule: &candidate.Schedule{Shares: []float64{1}, Step: time.Second}}
+		rec := &candidate.Record{
+			Mode:     candidate.Canary,
+			Author:   "token/k",
+			Share:    1,
+			Schedule: &candidate.Schedule{Shares: []float64{1}, Step: time.Second},
+		}
 		f.must(f.Try(change.Strict(f.admin()), rec, change.Change{Object: service}))
 		f.must(f.Apply(t.Context(), tt.meanwhile))
 		_, err := f.Advance(t.Context(), rec)
 		left, _ := change.StoredCandidates(f.store.DB())
-		if isStored(t, f.store, service.Key()) != (tt.aborted == "") || len(left) > 0 && !strings.Contains(left[0].Aborted, tt.aborted) {
+		if isStored(t, f.store, service.Key()) != (tt.aborted == "") ||
+			len(left) > 0 && !strings.Contains(left[0].Aborted, tt.aborted) {
 			t.Errorf("error %v, want an abort for %q", err, tt.aborted)
 		}
 	}
@@ -148,15 +172,25 @@ func TestStartWithDependentEdit(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, state.FeatureLevel)
 	collection := func(typ string) resource.Object {
-		obj, err := resource.Decode(resource.MustKind("collection"), []byte(`{"name":"c","namespace":"default","schema":{"type":"`+typ+`"}}`), resource.Strict)
+		obj, err := resource.Decode(
+			resource.MustKind("collection"),
+			[]byte(`{"name":"c","namespace":"default","schema":{"type":"`+typ+`"}}`),
+			resource.Strict,
+		)
 		f.must(obj, err)
 		return obj
 	}
-	doc, err := resource.Decode(resource.MustKind("document"), []byte(`{"id":"d","collection":"c","namespace":"default","data":1}`), resource.Strict)
+	doc, err := resource.Decode(
+		resource.MustKind("document"),
+		[]byte(`{"id":"d","collection":"c","namespace":"default","data":1}`),
+		resource.Strict,
+	)
 	f.must(doc, err)
 	f.must(f.Apply(t.Context(), change.Change{Object: collection("string")}))
 	f.must(f.Try(t.Context(), &candidate.Record{Mode: candidate.Canary}, change.Change{Object: collection("number")}))
-	loaded, err := f.Load(t.Context(), "A", []change.Listed{{Object: collection("number")}, {Object: doc}}, change.Edited)
+	loaded, err := f.Load(
+		t.Context(), "A", []change.Listed{{Object: collection("number")}, {Object: doc}}, change.Edited,
+	)
 	if err != nil || len(loaded.Warnings) != 2 || isStored(t, f.store, doc.Key()) {
 		t.Errorf("error %v, warnings %q", err, loaded.Warnings)
 	}

@@ -113,7 +113,8 @@ func TestRefusals(t *testing.T) {
 		},
 		"an impossible key": {
 			changes:  []change.Change{{Key: resource.Key{Kind: "service", Namespace: "default", Name: "a/b"}}},
-			wantCode: resource.ValidationFailed, want: "name may only have ASCII letters, digits, '.', '_' and '-'", fields: []string{"name"},
+			wantCode: resource.ValidationFailed, want: "name may only have ASCII letters, digits, '.', '_' and '-'",
+			fields: []string{"name"},
 		},
 		"no such kind": {
 			changes:  []change.Change{{Object: typedNil, Key: resource.Key{Kind: "unicorn", Name: "a"}}},
@@ -122,7 +123,10 @@ func TestRefusals(t *testing.T) {
 		"the code refuses": {
 			changes: []change.Change{{Object: service("a", "http://a")}},
 			code: code{check: func([]change.Change) ([]string, error) {
-				return nil, errors.Join(resource.Invalid("payload", "", "m.ts:1:6: expected ;"), resource.Invalid("payload", "", "m.ts:2:1: no such import"))
+				return nil, errors.Join(
+					resource.Invalid("payload", "", "m.ts:1:6: expected ;"),
+					resource.Invalid("payload", "", "m.ts:2:1: no such import"),
+				)
 			}},
 			wantCode: resource.ValidationFailed,
 			want:     "payload m.ts:1:6: expected ;; payload m.ts:2:1: no such import",
@@ -209,7 +213,9 @@ func get(t *testing.T, store *changetest.Store, key resource.Key) (record state.
 
 func TestStoredButNotLive(t *testing.T) {
 	store := changetest.New(t)
-	w := change.Writer{Store: store, Code: code{live: func(ctx context.Context, _ uint64) error { return context.DeadlineExceeded }}}
+	w := change.Writer{
+		Store: store, Code: code{live: func(ctx context.Context, _ uint64) error { return context.DeadlineExceeded }},
+	}
 	result, err := w.Put(t.Context(), service("a", "http://a"), state.Condition{})
 	if resource.CodeOf(err) != resource.IndexTimeout || !strings.Contains(err.Error(), "is stored, at index") {
 		t.Errorf("error: %v", err)
@@ -263,15 +269,25 @@ func TestBehind(t *testing.T) {
 		barriers int
 		want     resource.Code // "" for none
 	}{
-		"a follower looks again":             {route("/"), always, false, nil, 1, ""},
-		"a leader knows":                     {route("/"), always, true, nil, 0, resource.ValidationFailed},
-		"nobody can tell":                    {route("/"), always, false, errors.New("no leader"), 1, resource.ValidationFailed},
-		"wrong whatever there may be":        {route(), always, false, nil, 0, resource.ValidationFailed},
-		"a condition holds":                  {service("s", "http://b"), exists, false, nil, 1, ""},
-		"a condition does not hold":          {service("t", "http://b"), exists, false, nil, 1, resource.PreconditionFailed},
-		"a leader asks whether it leads":     {service("t", "http://b"), exists, true, nil, 1, resource.PreconditionFailed},
-		"nobody can tell about a condition":  {service("t", "http://b"), exists, false, errors.New("cut off"), 1, resource.NoLeader},
-		"nor a leader that is none any more": {service("t", "http://b"), exists, true, errors.New("cut off"), 1, resource.NoLeader},
+		"a follower looks again": {route("/"), always, false, nil, 1, ""},
+		"a leader knows":         {route("/"), always, true, nil, 0, resource.ValidationFailed},
+		"nobody can tell": {
+			route("/"), always, false, errors.New("no leader"), 1, resource.ValidationFailed,
+		},
+		"wrong whatever there may be": {route(), always, false, nil, 0, resource.ValidationFailed},
+		"a condition holds":           {service("s", "http://b"), exists, false, nil, 1, ""},
+		"a condition does not hold": {
+			service("t", "http://b"), exists, false, nil, 1, resource.PreconditionFailed,
+		},
+		"a leader asks whether it leads": {
+			service("t", "http://b"), exists, true, nil, 1, resource.PreconditionFailed,
+		},
+		"nobody can tell about a condition": {
+			service("t", "http://b"), exists, false, errors.New("cut off"), 1, resource.NoLeader,
+		},
+		"nor a leader that is none any more": {
+			service("t", "http://b"), exists, true, errors.New("cut off"), 1, resource.NoLeader,
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

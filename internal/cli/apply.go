@@ -44,8 +44,13 @@ type fileInput struct {
 
 // register adds them. -f is --follow elsewhere; here it is the file.
 func (f *fileInput) register(s *session, cmd *cobra.Command) {
-	cmd.Flags().StringArrayVarP(&f.names, "file", "f", nil, "resource `file`, directory, pattern such as '*.yaml', or -; may be repeated")
-	cmd.Flags().StringSliceVar(&f.env, "env", nil, "environment `variable` that {env.…} may expand in any string, such as urls; may be repeated")
+	cmd.Flags().StringArrayVarP(
+		&f.names, "file", "f", nil, "resource `file`, directory, pattern such as '*.yaml', or -; may be repeated",
+	)
+	cmd.Flags().StringSliceVar(
+		&f.env, "env", nil,
+		"environment `variable` that {env.…} may expand in any string, such as urls; may be repeated",
+	)
 	cmd.Flags().StringSliceVar(&f.envfiles, "envfile", nil, envfile.Usage)
 	cmd.Flags().BoolVar(&f.prune, "prune", false, "delete resources that the files do not list")
 	s.strictFlag(cmd)
@@ -72,7 +77,8 @@ failure. A rehearsal exits with 0 for the verdict unchanged, 2 for changed, and 
 for inconclusive. With --accept upstream, differences that are only in upstream
 requests or settings do not count. --wait exits with 0 if the canary is promoted,
 and 2 if it is aborted.` + filesHelp,
-		Example: "  " + s.program.Name + " apply -f gateway.yaml\n  " + s.program.Name + " apply -f ./dgate --prune --yes",
+		Example: "  " + s.program.Name + " apply -f gateway.yaml\n  " + s.program.Name +
+			" apply -f ./dgate --prune --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return in.withPlan(s, cmd, args, func(client *adminclient.Client, p *plan) error {
 				if p.effects.ReadOnly && !dryRun {
@@ -138,7 +144,9 @@ type plan struct {
 }
 
 // withPlan reads files, has the server make a plan, and calls use with it.
-func (f *fileInput) withPlan(s *session, cmd *cobra.Command, args []string, use func(*adminclient.Client, *plan) error) error {
+func (f *fileInput) withPlan(
+	s *session, cmd *cobra.Command, args []string, use func(*adminclient.Client, *plan) error,
+) error {
 	names := append(f.names, args...)
 	switch {
 	case len(names) == 0:
@@ -157,7 +165,9 @@ func (f *fileInput) withPlan(s *session, cmd *cobra.Command, args []string, use 
 		status.set("reading files")
 	}
 	getenv := func(name string) (string, bool) { value := s.program.Getenv(name); return value, value != "" }
-	reader := manifest.Reader{Env: getenv, Listed: f.env, Namespace: s.flags.namespace, Stdin: s.stdin, MaxSize: manifest.MaxExport}
+	reader := manifest.Reader{
+		Env: getenv, Listed: f.env, Namespace: s.flags.namespace, Stdin: s.stdin, MaxSize: manifest.MaxExport,
+	}
 	files, err := reader.Read(names)
 	if err != nil && !slices.Contains(names, manifest.Stdin) {
 		files, err = s.readForReview(cmd, reader, names, err)
@@ -165,7 +175,8 @@ func (f *fileInput) withPlan(s *session, cmd *cobra.Command, args []string, use 
 	status.clear()
 	if err != nil {
 		// Local secrets must not reach a server by accident, so .env is only suggested.
-		if _, missing := os.Stat(".env"); missing == nil && len(f.envfiles) == 0 && strings.Contains(err.Error(), "the environment variable") {
+		if _, missing := os.Stat(".env"); missing == nil && len(f.envfiles) == 0 &&
+			strings.Contains(err.Error(), "the environment variable") {
 			return fmt.Errorf("%w\nto use the values in .env, add --envfile .env", err)
 		}
 		return err
@@ -244,7 +255,9 @@ func (p *plan) guarded() []adminclient.Operation {
 func (p *plan) refused(err error) error {
 	located := p.files.Resources.Locate(err)
 	if resource.CodeOf(err) == resource.PreconditionFailed {
-		return fmt.Errorf("%w; it has changed since the plan was made, and nothing was applied: run the command again", located)
+		return fmt.Errorf(
+			"%w; it has changed since the plan was made, and nothing was applied: run the command again", located,
+		)
 	}
 	return located
 }
@@ -273,7 +286,9 @@ func isTerminal(stream any) bool {
 
 // unlisted are the resources that the files should list if they were to stay, in an order in which
 // they can be deleted.
-func (s *session) unlisted(ctx context.Context, client *adminclient.Client, files manifest.Files) ([]resource.Key, error) {
+func (s *session) unlisted(
+	ctx context.Context, client *adminclient.Client, files manifest.Files,
+) ([]resource.Key, error) {
 	listed := map[resource.Key]bool{}
 	within := scopes{}
 	within.add(s.flags.namespace, "")

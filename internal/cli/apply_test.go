@@ -52,11 +52,14 @@ func edited(pairs ...string) string { return strings.NewReplacer(pairs...).Repla
 
 func gatewayFiles() map[string]string {
 	return map[string]string{
-		"a.yaml":     gatewayFile,
-		"hi.ts":      "export const requestHandler = () => {}",
-		"b.yaml":     edited("[http://a]", "[http://a, http://b]\n    retryTimeout: 1s", "{env.KEY}", "other", "1.0", "1"),
-		"no.yaml":    "namespaces:\n  - name: prod\nservices: []\nroutes: []\nsecrets:\n",
-		"equal.yaml": "routes:\n" + "  - {name: r, paths: [/], methods: [GET], service: none}\n  - {name: r2, paths: [/2], methods: [GET], service: none}\n  - {name: r3, paths: [/3], methods: [GET], service: none}\n",
+		"a.yaml": gatewayFile,
+		"hi.ts":  "export const requestHandler = () => {}",
+		"b.yaml": edited(
+			"[http://a]", "[http://a, http://b]\n    retryTimeout: 1s", "{env.KEY}", "other", "1.0", "1",
+		),
+		"no.yaml": "namespaces:\n  - name: prod\nservices: []\nroutes: []\nsecrets:\n",
+		"equal.yaml": "routes:\n" +
+			"  - {name: r, paths: [/], methods: [GET], service: none}\n  - {name: r2, paths: [/2], methods: [GET], service: none}\n  - {name: r3, paths: [/3], methods: [GET], service: none}\n",
 		"bad.yaml": "services:\n  - name: s\n    urls: [http://a]\nroutes:\n  - name: r\n    paths: [/]\n" +
 			"    methods: [GET]\n    service: none\n    modules:\n      - none\n  - name: r2\n    paths: [/2]\n    methods: [GET]\n    service: s\n" +
 			"    use:\n      - cors: {}\n      - module: none\nsecrets:\n  - name: a\n    data: x\n    namespace: none\n",
@@ -82,34 +85,168 @@ func TestApply(t *testing.T) {
 		stdin  string
 		want   result
 	}{
-		"a diff":                   {line: "diff -f FILES/a.yaml", want: result{2, created, ""}},
-		"an apply":                 {line: "apply -f FILES/a.yaml", want: result{0, created + "applied, at index N\n", ""}},
-		"a dry run":                {before: []string{"apply --dry-run -f FILES/a.yaml"}, line: "diff FILES/a.yaml", want: result{2, created, ""}},
-		"an apply again":           {before: apply, line: "apply -y --file FILES/a.yaml", want: result{0, same, ""}},
-		"a diff of nothing":        {before: apply, line: "diff --prune -f FILES/a.yaml", want: result{0, same, ""}},
-		"changes":                  {before: apply, line: "diff -f FILES/b.yaml", want: result{2, "~ service prod/users\n    urls: http://a → http://a,http://b\n    retryTimeout: 0s → 1s\n~ document default/c/d/1 x\n    data: (not shown)\n~ secret default/key\n    data: (not shown)\n0 to create, 3 to change, 0 to delete; 4 resources are as listed\n", ""}},
-		"a delete of what is used": {before: append(apply, "mod mk other payload=eA== -n prod"), line: "apply --prune FILES/no.yaml", want: result{0, "- route prod/hi\n- service prod/users\n0 to create, 0 to change, 2 to delete; 1 resource is as listed\napplied, at index N\n", ""}},
-		"only what is listed":      {before: apply, line: "diff --prune FILES/plain.yaml", want: result{2, "+ service default/s\n1 to create, 0 to change, 0 to delete; 0 resources are as listed\n", ""}},
-		"documents":                {before: apply, line: "diff --prune -f FILES/docs.yaml", want: result{2, "+ document default/c/other\n- document default/c/d/1 x\n1 to create, 0 to change, 1 to delete; 0 resources are as listed\n", ""}},
-		"a namespace by its flag":  {before: apply, line: "diff --prune -f - -n default", stdin: "secrets: []", want: result{2, "- secret default/key\n0 to create, 0 to change, 1 to delete; 0 resources are as listed\n", ""}},
-		"nothing in a file":        {line: "apply -f -", stdin: "# nothing", want: result{0, "nothing to change; 0 resources are as listed\n", ""}},
-		"namespaces by the flag":   {before: []string{"ns mk n"}, line: "apply FILES/plain.yaml -n n", want: result{0, "+ service n/s\n1 to create, 0 to change, 0 to delete; 0 resources are as listed\napplied, at index N\n", ""}},
-		"a namespace to come":      {line: "apply --prune FILES/plain.yaml -n nn", want: result{1, "", "FILES/plain.yaml:2: 400 error from server: namespace not found: nn\n"}},
-		"all namespaces":           {line: "apply FILES/plain.yaml -n *", want: result{1, "", "input error: * as a namespace is for list only\n"}},
-		"no file":                  {line: "diff", want: result{1, "", "input error: no files; specify them with -f <file>\n"}},
-		"no such file":             {line: "diff -f FILES/none.yaml", want: result{1, "", "FILES/none.yaml: no such file\n"}},
-		"a pattern without files":  {line: "apply --prune FILES/plain.yaml FILES/xx*.yaml", want: result{1, "", "no file matches FILES/xx*.yaml\n"}},
-		"mistakes in a file":       {line: "apply FILES/wrong.yaml", want: result{1, "", "FILES/wrong.yaml:5: service: retires is not a field of service; did you mean retries?\nFILES/wrong.yaml:4: service: urls[0] must have the scheme http, https, h2c, ws or wss\n"}},
-		"mistakes of the server":   {line: "apply FILES/bad.yaml", want: result{1, "", "400 error from server: FILES/bad.yaml:8: route default/r: service not found: none; FILES/bad.yaml:10: route default/r: module not found: none (also at 17); FILES/bad.yaml:21: secret none/a: namespace not found: none\n"}},
-		"without a file":           {line: "apply -f -", stdin: "\nservices:\n  - name: s\n    urls: [http://a]\n    namespace: none\n", want: result{1, "", "stdin:3: 400 error from server: namespace not found: none\n"}},
-		"equal mistakes":           {line: "apply FILES/equal.yaml", want: result{1, "", "400 error from server: FILES/equal.yaml:2: route default/r: service not found: none (also at 3, 4)\n"}},
-		"a mistake of one":         {line: "diff FILES/one.yaml", want: result{1, "", "FILES/one.yaml:2: 400 error from server: service not found: none\n"}},
-		"a secret of nothing":      {line: "apply FILES/secret.yaml", want: result{1, "", "400 error from server: FILES/secret.yaml:2: secret default/new: data is **redacted**, but there is no stored value to keep\n"}},
-		"unusual methods":          {line: "apply FILES/odd.yaml", want: result{0, "+ module default/m\n+ route default/r\n2 to create, 0 to change, 0 to delete; 0 resources are as listed\napplied, at index N\n", ""}},
-		"an option of a policy":    {before: []string{`svc mk s urls=http://a use:=[{"cache":{"ttl":"1m"}}]`}, line: "diff FILES/cache.yaml", want: result{2, "~ service default/s\n    use[0].cache.ttl: 1m → 2m\n0 to create, 1 to change, 0 to delete; 0 resources are as listed\n", ""}},
-		"an unknown output":        {line: "diff FILES/plain.yaml -o source", want: result{1, "", "output source is for module get\n"}},
-		"a plan for programs":      {line: "diff FILES/plain.yaml -o yaml", want: result{2, "index: N\nresults:\n  - kind: service\n    key:\n      name: s\n      namespace: default\n    action: created\n    version: 0\n", ""}},
-		"an apply for programs":    {line: "apply FILES/plain.yaml -o yaml", want: result{0, "index: N\nresults:\n  - kind: service\n    key:\n      name: s\n      namespace: default\n    action: created\n    version: 0\n", "applied, at index N\n"}},
+		"a diff": {line: "diff -f FILES/a.yaml", want: result{2, created, ""}},
+		"an apply": {
+			line: "apply -f FILES/a.yaml", want: result{0, created + "applied, at index N\n", ""},
+		},
+		"a dry run": {
+			before: []string{"apply --dry-run -f FILES/a.yaml"},
+			line:   "diff FILES/a.yaml",
+			want:   result{2, created, ""},
+		},
+		"an apply again":    {before: apply, line: "apply -y --file FILES/a.yaml", want: result{0, same, ""}},
+		"a diff of nothing": {before: apply, line: "diff --prune -f FILES/a.yaml", want: result{0, same, ""}},
+		"changes": {
+			before: apply,
+			line:   "diff -f FILES/b.yaml",
+			want: result{
+				2,
+				"~ service prod/users\n    urls: http://a → http://a,http://b\n    retryTimeout: 0s → 1s\n~ document default/c/d/1 x\n    data: (not shown)\n~ secret default/key\n    data: (not shown)\n0 to create, 3 to change, 0 to delete; 4 resources are as listed\n",
+				"",
+			},
+		},
+		"a delete of what is used": {
+			before: append(apply, "mod mk other payload=eA== -n prod"),
+			line:   "apply --prune FILES/no.yaml",
+			want: result{
+				0,
+				"- route prod/hi\n- service prod/users\n0 to create, 0 to change, 2 to delete; 1 resource is as listed\napplied, at index N\n",
+				"",
+			},
+		},
+		"only what is listed": {
+			before: apply,
+			line:   "diff --prune FILES/plain.yaml",
+			want: result{
+				2, "+ service default/s\n1 to create, 0 to change, 0 to delete; 0 resources are as listed\n", "",
+			},
+		},
+		"documents": {
+			before: apply,
+			line:   "diff --prune -f FILES/docs.yaml",
+			want: result{
+				2,
+				"+ document default/c/other\n- document default/c/d/1 x\n1 to create, 0 to change, 1 to delete; 0 resources are as listed\n",
+				"",
+			},
+		},
+		"a namespace by its flag": {
+			before: apply,
+			line:   "diff --prune -f - -n default",
+			stdin:  "secrets: []",
+			want: result{
+				2, "- secret default/key\n0 to create, 0 to change, 1 to delete; 0 resources are as listed\n", "",
+			},
+		},
+		"nothing in a file": {
+			line:  "apply -f -",
+			stdin: "# nothing",
+			want:  result{0, "nothing to change; 0 resources are as listed\n", ""},
+		},
+		"namespaces by the flag": {
+			before: []string{"ns mk n"},
+			line:   "apply FILES/plain.yaml -n n",
+			want: result{
+				0,
+				"+ service n/s\n1 to create, 0 to change, 0 to delete; 0 resources are as listed\napplied, at index N\n",
+				"",
+			},
+		},
+		"a namespace to come": {
+			line: "apply --prune FILES/plain.yaml -n nn",
+			want: result{1, "", "FILES/plain.yaml:2: 400 error from server: namespace not found: nn\n"},
+		},
+		"all namespaces": {
+			line: "apply FILES/plain.yaml -n *",
+			want: result{1, "", "input error: * as a namespace is for list only\n"},
+		},
+		"no file": {
+			line: "diff", want: result{1, "", "input error: no files; specify them with -f <file>\n"},
+		},
+		"no such file": {
+			line: "diff -f FILES/none.yaml", want: result{1, "", "FILES/none.yaml: no such file\n"},
+		},
+		"a pattern without files": {
+			line: "apply --prune FILES/plain.yaml FILES/xx*.yaml",
+			want: result{1, "", "no file matches FILES/xx*.yaml\n"},
+		},
+		"mistakes in a file": {
+			line: "apply FILES/wrong.yaml",
+			want: result{
+				1,
+				"",
+				"FILES/wrong.yaml:5: service: retires is not a field of service; did you mean retries?\nFILES/wrong.yaml:4: service: urls[0] must have the scheme http, https, h2c, ws or wss\n",
+			},
+		},
+		"mistakes of the server": {
+			line: "apply FILES/bad.yaml",
+			want: result{
+				1,
+				"",
+				"400 error from server: FILES/bad.yaml:8: route default/r: service not found: none; FILES/bad.yaml:10: route default/r: module not found: none (also at 17); FILES/bad.yaml:21: secret none/a: namespace not found: none\n",
+			},
+		},
+		"without a file": {
+			line:  "apply -f -",
+			stdin: "\nservices:\n  - name: s\n    urls: [http://a]\n    namespace: none\n",
+			want:  result{1, "", "stdin:3: 400 error from server: namespace not found: none\n"},
+		},
+		"equal mistakes": {
+			line: "apply FILES/equal.yaml",
+			want: result{
+				1,
+				"",
+				"400 error from server: FILES/equal.yaml:2: route default/r: service not found: none (also at 3, 4)\n",
+			},
+		},
+		"a mistake of one": {
+			line: "diff FILES/one.yaml",
+			want: result{1, "", "FILES/one.yaml:2: 400 error from server: service not found: none\n"},
+		},
+		"a secret of nothing": {
+			line: "apply FILES/secret.yaml",
+			want: result{
+				1,
+				"",
+				"400 error from server: FILES/secret.yaml:2: secret default/new: data is **redacted**, but there is no stored value to keep\n",
+			},
+		},
+		"unusual methods": {
+			line: "apply FILES/odd.yaml",
+			want: result{
+				0,
+				"+ module default/m\n+ route default/r\n2 to create, 0 to change, 0 to delete; 0 resources are as listed\napplied, at index N\n",
+				"",
+			},
+		},
+		"an option of a policy": {
+			before: []string{`svc mk s urls=http://a use:=[{"cache":{"ttl":"1m"}}]`},
+			line:   "diff FILES/cache.yaml",
+			want: result{
+				2,
+				"~ service default/s\n    use[0].cache.ttl: 1m → 2m\n0 to create, 1 to change, 0 to delete; 0 resources are as listed\n",
+				"",
+			},
+		},
+		"an unknown output": {
+			line: "diff FILES/plain.yaml -o source", want: result{1, "", "output source is for module get\n"},
+		},
+		"a plan for programs": {
+			line: "diff FILES/plain.yaml -o yaml",
+			want: result{
+				2,
+				"index: N\nresults:\n  - kind: service\n    key:\n      name: s\n      namespace: default\n    action: created\n    version: 0\n",
+				"",
+			},
+		},
+		"an apply for programs": {
+			line: "apply FILES/plain.yaml -o yaml",
+			want: result{
+				0,
+				"index: N\nresults:\n  - kind: service\n    key:\n      name: s\n      namespace: default\n    action: created\n    version: 0\n",
+				"applied, at index N\n",
+			},
+		},
 	}
 	index := regexp.MustCompile(`(index:? )\d+`)
 	for name, tt := range tests {
@@ -120,7 +257,9 @@ func TestApply(t *testing.T) {
 			sh.must(t, tt.before...)
 			sh.stdin = tt.stdin
 			got := sh.run(t, tt.line)
-			got.Stdout, got.Stderr = index.ReplaceAllString(got.Stdout, "${1}N"), index.ReplaceAllString(got.Stderr, "${1}N")
+			got.Stdout, got.Stderr = index.ReplaceAllString(
+				got.Stdout, "${1}N",
+			), index.ReplaceAllString(got.Stderr, "${1}N")
 			if diff := cmp.Diff(tt.want, got); diff != "" {
 				t.Errorf("%s (-want +got):\n%s", tt.line, diff)
 			}
@@ -134,7 +273,9 @@ func TestOvertaken(t *testing.T) {
 	api := app.Handler()
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost && r.URL.RawQuery == "" {
-			_, err := app.Writer().Put(r.Context(), &resource.Namespace{Name: "prod", Tags: []string{"mine"}}, state.Condition{})
+			_, err := app.Writer().Put(
+				r.Context(), &resource.Namespace{Name: "prod", Tags: []string{"mine"}}, state.Condition{},
+			)
 			if err != nil {
 				t.Error(err)
 			}
@@ -144,8 +285,10 @@ func TestOvertaken(t *testing.T) {
 	t.Cleanup(srv.Close)
 	sh := newShell(t, gatewayFiles())
 	sh.url, sh.env["KEY"] = srv.URL, "hunter2"
-	want := result{1, created, "412 error from server: FILES/a.yaml:2: namespace prod: namespace already exists: prod; " +
-		"it has changed since the plan was made, and nothing was applied: run the command again\n"}
+	want := result{
+		1, created, "412 error from server: FILES/a.yaml:2: namespace prod: namespace already exists: prod; " +
+			"it has changed since the plan was made, and nothing was applied: run the command again\n",
+	}
 	if diff := cmp.Diff(want, sh.run(t, "apply -f FILES/a.yaml")); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -196,13 +339,21 @@ func TestExportMeanwhile(t *testing.T) {
 
 // TestExport: what was exported changes nothing where it comes from, and makes the same elsewhere.
 func TestExport(t *testing.T) {
-	for name, flags := range map[string]string{"yaml": "", "json": "-o json", "a directory": "--dir FILES/out", "a directory of json": "-o json --dir FILES/out"} {
+	for name, flags := range map[string]string{
+		"yaml":                "",
+		"json":                "-o json",
+		"a directory":         "--dir FILES/out",
+		"a directory of json": "-o json --dir FILES/out",
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			sh := newShell(t, gatewayFiles())
 			sh.env["KEY"] = "hunter2"
-			sh.must(t, "apply FILES/b.yaml", "ns mk extra tags=yes,1", "mod mk js payload=eA== type=javascript", "col mk users schema:={\"type\":\"object\",\"required\":[]}",
-				`doc mk e collection=users data:={"z":1E3,"a":[12345678901234567890,"1e5"]}`)
+			sh.must(
+				t, "apply FILES/b.yaml", "ns mk extra tags=yes,1", "mod mk js payload=eA== type=javascript",
+				"col mk users schema:={\"type\":\"object\",\"required\":[]}",
+				`doc mk e collection=users data:={"z":1E3,"a":[12345678901234567890,"1e5"]}`,
+			)
 			file := "-"
 			if strings.Contains(flags, "--dir") {
 				file = "FILES/out"
@@ -287,7 +438,8 @@ func TestParts(t *testing.T) {
 	file.WriteString("  - {id: old, collection: c, data: 0, expiresAt: '2020-01-01T00:00:00Z'}\n")
 	sh := newShell(t, map[string]string{"many.yaml": file.String()})
 	got := sh.run(t, "apply -f FILES/many.yaml")
-	if got.Code != 0 || !strings.Contains(got.Stdout, "10052 to create, 0 to change") || !strings.Contains(got.Stderr, "document old: its expiresAt is in the past") {
+	if got.Code != 0 || !strings.Contains(got.Stdout, "10052 to create, 0 to change") ||
+		!strings.Contains(got.Stderr, "document old: its expiresAt is in the past") {
 		t.Fatalf("%d %.200s", got.Code, got.Stderr)
 	}
 	exported := sh.run(t, "export --documents")

@@ -49,7 +49,14 @@ func (s *session) printAudit(report audit.Report) error {
 		if e.When != "" {
 			e.Path += " when " + shorten(e.When)
 		}
-		cells := []string{e.Access, cmp.Or(hostList(e.Hosts), hosts[e.Namespace]), strings.Join(e.Methods, ","), e.Path, e.Namespace + "/" + e.Route, guardList(e)}
+		cells := []string{
+			e.Access,
+			cmp.Or(hostList(e.Hosts), hosts[e.Namespace]),
+			strings.Join(e.Methods, ","),
+			e.Path,
+			e.Namespace + "/" + e.Route,
+			guardList(e),
+		}
 		for i, text := range cells {
 			cells[i] = cmp.Or(oneLine(text), "-")
 		}
@@ -99,11 +106,17 @@ func auditNotes(endpoints []audit.Endpoint) (notes []string) {
 		route := e.Namespace + "/" + e.Route
 		if e.SharesServiceWith != "" && !shared[route] {
 			shared[route] = true
-			notes = append(notes, fmt.Sprintf("route %s has no known guard, but leads to service %s like the guarded route %s", route, cmp.Or(e.SharedService, e.Service), e.SharesServiceWith))
+			notes = append(notes, fmt.Sprintf(
+				"route %s has no known guard, but leads to service %s like the guarded route %s", route,
+				cmp.Or(e.SharedService, e.Service), e.SharesServiceWith,
+			))
 		}
 		if e.Bypass != nil && !bypassed[route] {
 			bypassed[route] = true
-			notes = append(notes, fmt.Sprintf("%s goes to route %s, past the guards of route %s; set strictPaths on namespace %s", e.Bypass.Path, e.Bypass.Route, e.Route, e.Namespace))
+			notes = append(notes, fmt.Sprintf(
+				"%s goes to route %s, past the guards of route %s; set strictPaths on namespace %s", e.Bypass.Path,
+				e.Bypass.Route, e.Route, e.Namespace,
+			))
 		}
 	}
 	return notes
@@ -131,10 +144,14 @@ func denialNotes(report audit.Report) (notes []string) {
 		case n.DenyByDefault:
 			notes = append(notes, "namespace "+n.Name+" has denyByDefault")
 			for i, e := range denied[n.Name] {
-				notes = append(notes, fmt.Sprintf("route %s/%s gets 403, because %s", n.Name, routes[i], e.Denial.Reason))
+				notes = append(notes, fmt.Sprintf(
+					"route %s/%s gets 403, because %s", n.Name, routes[i], e.Denial.Reason,
+				))
 			}
 		case routes != nil:
-			notes = append(notes, fmt.Sprintf("denyByDefault on namespace %s would reject: %s", n.Name, strings.Join(routes, ", ")))
+			notes = append(notes, fmt.Sprintf(
+				"denyByDefault on namespace %s would reject: %s", n.Name, strings.Join(routes, ", "),
+			))
 		case seen[[2]string{n.Name}]:
 			notes = append(notes, "denyByDefault on namespace "+n.Name+" would reject nothing")
 		}

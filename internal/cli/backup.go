@@ -39,7 +39,8 @@ or the encryption.key file.
 --age encrypts the backup to an age recipient before it is written. The server
 never sees the matching identity.`,
 		Example: "  " + s.program.Name + " backup -o dgate.backup\n" +
-			"  " + s.program.Name + " backup --age age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p -o dgate.backup.age",
+			"  " + s.program.Name +
+			" backup --age age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p -o dgate.backup.age",
 		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			to, err := parseRecipients(recipients)
@@ -63,7 +64,9 @@ never sees the matching identity.`,
 	}
 	// This hides the flag of the same name that all commands have: there are no formats here.
 	cmd.Flags().StringVarP(&file, "output", "o", "", "output `file`; standard output if omitted or -")
-	cmd.Flags().StringArrayVar(&recipients, "age", nil, "encrypt to this age `recipient` or recipients file; may be repeated")
+	cmd.Flags().StringArrayVar(
+		&recipients, "age", nil, "encrypt to this age `recipient` or recipients file; may be repeated",
+	)
 	cmd.Flags().BoolVar(&force, "force", false, "overwrite an existing file")
 	_ = cmd.RegisterFlagCompletionFunc("output", fileCompletion)
 	_ = cmd.RegisterFlagCompletionFunc("age", fileCompletion)
@@ -87,7 +90,11 @@ func (s *session) backup(cmd *cobra.Command, client *adminclient.Client, to []ag
 		into = encrypted
 	}
 	header, err := adminclient.Reveal(func(method string) (http.Header, error) {
-		return client.Download(cmd.Context(), adminclient.Call{Method: method, Path: []string{"cluster", "backup"}}, io.MultiWriter(into, counting))
+		return client.Download(
+			cmd.Context(),
+			adminclient.Call{Method: method, Path: []string{"cluster", "backup"}},
+			io.MultiWriter(into, counting),
+		)
 	})
 	if err == nil {
 		err = into.Close()
@@ -111,7 +118,9 @@ func parseRecipients(texts []string) ([]age.Recipient, error) {
 		if !strings.HasPrefix(text, "age1") {
 			data, err := readKeys(text)
 			if err != nil {
-				return nil, fmt.Errorf("--age %s is neither a recipient (age1…) nor a recipients file: %w", oneLine(text), err)
+				return nil, fmt.Errorf(
+					"--age %s is neither a recipient (age1…) nor a recipients file: %w", oneLine(text), err,
+				)
 			}
 			source, where = string(data), "--age "+oneLine(text)
 		}
@@ -164,8 +173,9 @@ fails without restoring anything.
 To decrypt the restored secrets, a node needs the keys that were in use when the
 backup was made: list the old encryption_key after the new one, or put the old
 cluster secret in secret_previous.`,
-		Example: "  " + s.program.Name + " restore dgate.backup --yes\n  " + s.program.Name + " restore dgate.backup.age --identity key.txt --yes",
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: fileCompletion,
+		Example: "  " + s.program.Name + " restore dgate.backup --yes\n  " + s.program.Name +
+			" restore dgate.backup.age --identity key.txt --yes",
+		Args: cobra.ExactArgs(1), ValidArgsFunction: fileCompletion,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := s.checkOutput(nil); err != nil {
 				return err
@@ -224,7 +234,11 @@ func (s *session) restore(cmd *cobra.Command, name, identity string, path ...str
 	defer client.Close()
 	counting := s.progress(strings.Join(path, " "))
 	defer counting.clear()
-	answer, err := client.Upload(cmd.Context(), adminclient.Call{Method: http.MethodPost, Path: append([]string{"cluster"}, path...)}, io.TeeReader(plain, counting))
+	answer, err := client.Upload(
+		cmd.Context(),
+		adminclient.Call{Method: http.MethodPost, Path: append([]string{"cluster"}, path...)},
+		io.TeeReader(plain, counting),
+	)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}

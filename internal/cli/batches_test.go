@@ -27,7 +27,9 @@ func TestApplyPrintsIndexOfEachBatch(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(sh.dir, "f.yaml"), []byte(file.String()), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		for _, m := range regexp.MustCompile(`(?m)^applied, at index (\d+)$`).FindAllStringSubmatch(sh.run(t, "apply -f FILES/f.yaml").Stdout, -1) {
+		for _, m := range regexp.MustCompile(`(?m)^applied, at index (\d+)$`).FindAllStringSubmatch(
+			sh.run(t, "apply -f FILES/f.yaml").Stdout, -1,
+		) {
 			indexes = append(indexes, m[1])
 		}
 		return indexes

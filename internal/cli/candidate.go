@@ -23,21 +23,33 @@ import (
 // candidateCommand is about changes that are tried.
 func (s *session) candidateCommand() *cobra.Command {
 	candidates := &cobra.Command{
-		Use: "candidate", Short: "Show, promote or abort a rehearsal or canary", GroupID: groupFiles, RunE: helpOrNoTopic,
-		Example: "  " + s.program.Name + " apply -f gateway.yaml --canary 5%\n  " + s.program.Name + " candidate promote",
+		Use: "candidate", Short: "Show, promote or abort a rehearsal or canary", GroupID: groupFiles,
+		RunE: helpOrNoTopic,
+		Example: "  " + s.program.Name + " apply -f gateway.yaml --canary 5%\n  " + s.program.Name +
+			" candidate promote",
 		Long: `Show, promote or abort a candidate: the changes that apply --rehearse or apply
 --canary tests on live traffic. Each namespace can have one. If there are
 several, select one with -n; -n '*' selects the one that covers all namespaces.`,
 	}
-	status := s.nodeCommand("status", "Show how the candidate affects requests on all nodes", http.MethodGet, "candidate")
+	status := s.nodeCommand(
+		"status", "Show how the candidate affects requests on all nodes", http.MethodGet, "candidate",
+	)
 	status.Example = "  " + s.program.Name + " candidate status"
 	status.RunE = func(cmd *cobra.Command, _ []string) error {
-		return s.call(cmd, s.candidateCall(http.MethodGet), decoded(func(r candidate.Report) error { return s.printReport(cmd, &r) }))
+		return s.call(
+			cmd,
+			s.candidateCall(http.MethodGet),
+			decoded(func(r candidate.Report) error { return s.printReport(cmd, &r) }),
+		)
 	}
 	list := s.nodeCommand("list", "List the candidates of all namespaces", http.MethodGet, "candidates")
 	list.Example = "  " + s.program.Name + " candidate list"
 	list.RunE = func(cmd *cobra.Command, _ []string) error {
-		return s.call(cmd, adminclient.Get(nil, "candidates"), decoded(func(all []*candidate.Report) error { return s.printCandidates(cmd, all) }))
+		return s.call(
+			cmd,
+			adminclient.Get(nil, "candidates"),
+			decoded(func(all []*candidate.Report) error { return s.printCandidates(cmd, all) }),
+		)
 	}
 	promote := s.nodeCommand("promote", "Apply the candidate to all clients", http.MethodPost, "candidate", "promote")
 	s.strictFlag(promote)
@@ -76,7 +88,8 @@ func (s *session) candidateCall(method string, path ...string) adminclient.Call 
 // commit was reverted. With fail, that is an error.
 func (s *session) checkCanaries(ctx context.Context, client *adminclient.Client, p *plan, prune, fail bool) error {
 	var all []candidate.Report
-	if data, err := client.Data(ctx, adminclient.Get(nil, "candidates")); err == nil { // older servers lack the endpoint
+	// older servers lack the endpoint
+	if data, err := client.Data(ctx, adminclient.Get(nil, "candidates")); err == nil {
 		_ = json.Unmarshal(data, &all)
 	}
 	listed, namespaces := map[string]bool{}, map[string]bool{s.flags.namespace: true}
@@ -86,13 +99,16 @@ func (s *session) checkCanaries(ctx context.Context, client *adminclient.Client,
 	for _, r := range all {
 		i := slices.IndexFunc(r.Changes, func(c candidate.Change) bool {
 			in := c.Key["namespace"]
-			return listed[nameOf(c.Kind, c.Key)] || prune && c.Action == adminapi.Created && p.files.Kinds[c.Kind] && in != "" && namespaces[in]
+			return listed[nameOf(c.Kind, c.Key)] ||
+				prune && c.Action == adminapi.Created && p.files.Kinds[c.Kind] && in != "" && namespaces[in]
 		})
 		if i < 0 || r.Mode != candidate.Canary || r.State != candidate.Running {
 			continue
 		}
-		text := fmt.Sprintf("a running canary still changes %s, and may be promoted; to stop it, run %s candidate abort",
-			nameOf(r.Changes[i].Kind, r.Changes[i].Key), s.program.Name)
+		text := fmt.Sprintf(
+			"a running canary still changes %s, and may be promoted; to stop it, run %s candidate abort",
+			nameOf(r.Changes[i].Kind, r.Changes[i].Key), s.program.Name,
+		)
 		if fail {
 			return errors.New(text)
 		}
@@ -147,13 +163,23 @@ func (s *session) canaryLines(r *candidate.Report) string {
 	if r.Began.IsZero() && r.Share == 0 { // it is known only from the history
 		return ""
 	}
-	text := fmt.Sprintf(s.wording("%s of the clients; %[3]d of %[2]d requests are affected\n", "%s of the clients; of %d requests, the changes touch %d\n"), candidate.Percent(r.Share), r.Requests, r.Touched) +
+	text := fmt.Sprintf(
+		s.wording(
+			"%s of the clients; %[3]d of %[2]d requests are affected\n",
+			"%s of the clients; of %d requests, the changes touch %d\n",
+		),
+		candidate.Percent(r.Share), r.Requests, r.Touched,
+	) +
 		tabbed(func(w *tabwriter.Writer) {
 			fmt.Fprintf(w, "  with the changes\t%d requests\t%d failed\n", r.Canary.Requests, r.Canary.Failures)
 			fmt.Fprintf(w, "  without them\t%d requests\t%d failed\n", r.Live.Requests, r.Live.Failures)
 		})
 	if text += s.rejectedLine(r.Rejected, r.Max4xx); r.Unanswered.Canary > 0 {
-		text += fmt.Sprintf("requests still waiting for a response: %d with the changes, %d without\n", r.Unanswered.Canary, r.Unanswered.Live)
+		text += fmt.Sprintf(
+			"requests still waiting for a response: %d with the changes, %d without\n",
+			r.Unanswered.Canary,
+			r.Unanswered.Live,
+		)
 	}
 	if r.Schedule == nil || r.State != candidate.Running {
 		return text
@@ -173,7 +199,10 @@ func (s *session) rejectedLine(n candidate.ByGroup, limit *float64) string {
 		return ""
 	}
 	if limit != nil {
-		return fmt.Sprintf("4xx responses (allowed increase: %s): %d with the changes, %d without\n", candidate.Percent(*limit), n.Canary, n.Live)
+		return fmt.Sprintf(
+			"4xx responses (allowed increase: %s): %d with the changes, %d without\n", candidate.Percent(*limit),
+			n.Canary, n.Live,
+		)
 	}
 	label := s.wording("4xx responses (not counted as errors)", "responses with status 4xx, which are no failures")
 	return fmt.Sprintf("%s: %d with the changes, %d without\n", label, n.Canary, n.Live)
@@ -190,9 +219,14 @@ func (s *session) rehearsalLines(r *candidate.Report) string {
 	case r.Decided == 0 && r.Touched > 0:
 		text.WriteString("no request was decided\n")
 	case r.Changed == 0:
-		fmt.Fprintf(&text, s.wording("0 of %d requests would change\n", "of %d requests none would change\n"), r.Decided)
+		fmt.Fprintf(
+			&text, s.wording("0 of %d requests would change\n", "of %d requests none would change\n"), r.Decided,
+		)
 	default:
-		fmt.Fprintf(&text, s.wording("%[2]d of %[1]d requests would change:\n", "of %d requests %d would change:\n"), r.Decided, r.Changed)
+		fmt.Fprintf(
+			&text, s.wording("%[2]d of %[1]d requests would change:\n", "of %d requests %d would change:\n"), r.Decided,
+			r.Changed,
+		)
 	}
 	text.WriteString(findingLines(r))
 	for _, why := range slices.Sorted(maps.Keys(r.Undecided)) {
@@ -214,7 +248,9 @@ func (s *session) rehearsalLines(r *candidate.Report) string {
 func findingLines(r *candidate.Report) string {
 	var response, upstream strings.Builder
 	if r.Impact == candidate.ImpactResponse {
-		fmt.Fprintf(&response, "%d would get a different response or write different data\n", r.Changed-r.ChangedUpstream)
+		fmt.Fprintf(
+			&response, "%d would get a different response or write different data\n", r.Changed-r.ChangedUpstream,
+		)
 	}
 	if r.ChangedUpstream > 0 {
 		fmt.Fprintf(&upstream, "%d differ only in the upstream request or a setting\n", r.ChangedUpstream)

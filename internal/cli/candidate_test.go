@@ -30,21 +30,63 @@ func TestCanaryCommands(t *testing.T) {
 		want result
 	}{
 		{"candidate status", result{1, "", "404 error from server: there is no candidate\n"}},
-		{"apply -f FILES/s.yaml --canary 0%", result{1, plan, "400 error from server: canary must be a share of the clients such as 5%, not \"0%\"\n"}},
-		{"apply -f FILES/s.yaml --canary 5% --rehearse 10s", result{1, "", "--rehearse and --canary: choose one of them\n"}},
+		{
+			"apply -f FILES/s.yaml --canary 0%",
+			result{1, plan, "400 error from server: canary must be a share of the clients such as 5%, not \"0%\"\n"},
+		},
+		{
+			"apply -f FILES/s.yaml --canary 5% --rehearse 10s",
+			result{1, "", "--rehearse and --canary: choose one of them\n"},
+		},
 		{"apply -f FILES/s.yaml --step 5m", result{1, "", "--step needs --canary; nothing was applied\n"}},
-		{"apply -f FILES/s.yaml --canary=", result{1, "", "--canary needs a value such as 60s or 5%; nothing was applied\n"}},
-		{"apply -f FILES/s.yaml --canary 5%,50%", result{1, plan, "400 error from server: a canary with several shares needs step, the duration of each, such as 5m\n"}},
-		{"apply -f FILES/s.yaml --canary 50%,5% --step 1m", result{1, plan, "400 error from server: canary must list up to 100 shares in ascending order, such as 5%,25%,100%\n"}},
-		{"apply -f FILES/s.yaml --rehearse 1ms", result{1, plan, "400 error from server: rehearse must be from 1s to 24h, not \"1ms\"\n"}},
-		{"apply -f FILES/s.yaml --canary 5% --max-errors 2%", result{0, plan + "5% of the clients are served by these changes; see dgate-cli candidate status\n", ""}},
+		{
+			"apply -f FILES/s.yaml --canary=",
+			result{1, "", "--canary needs a value such as 60s or 5%; nothing was applied\n"},
+		},
+		{
+			"apply -f FILES/s.yaml --canary 5%,50%",
+			result{
+				1,
+				plan,
+				"400 error from server: a canary with several shares needs step, the duration of each, such as 5m\n",
+			},
+		},
+		{
+			"apply -f FILES/s.yaml --canary 50%,5% --step 1m",
+			result{
+				1,
+				plan,
+				"400 error from server: canary must list up to 100 shares in ascending order, such as 5%,25%,100%\n",
+			},
+		},
+		{
+			"apply -f FILES/s.yaml --rehearse 1ms",
+			result{1, plan, "400 error from server: rehearse must be from 1s to 24h, not \"1ms\"\n"},
+		},
+		{
+			"apply -f FILES/s.yaml --canary 5% --max-errors 2%",
+			result{0, plan + "5% of the clients are served by these changes; see dgate-cli candidate status\n", ""},
+		},
 		{"service list -o table", result{0, "NAME  NAMESPACE\n\n", ""}},
-		{"candidate promote -o yaml", result{0, "index: 3\nresults:\n  - kind: service\n    key:\n      name: s\n      namespace: default\n    action: created\n    version: 3\n\n", ""}},
+		{
+			"candidate promote -o yaml",
+			result{
+				0,
+				"index: 3\nresults:\n  - kind: service\n    key:\n      name: s\n      namespace: default\n    action: created\n    version: 3\n\n",
+				"",
+			},
+		},
 		{"candidate abort", result{1, "", "404 error from server: there is no candidate\n"}},
 		{"apply -f FILES/s.yaml --canary 5%", result{0, "nothing to change; 1 resource is as listed\n", ""}},
-		{"apply -f FILES/t.yaml --canary 5%", result{0, other + "5% of the clients are served by these changes; see dgate-cli candidate status\n", ""}},
+		{
+			"apply -f FILES/t.yaml --canary 5%",
+			result{0, other + "5% of the clients are served by these changes; see dgate-cli candidate status\n", ""},
+		},
 		{"candidate abort", result{0, "aborted: all clients are served as before\n", ""}},
-		{"apply -f FILES/t.yaml --canary 5%", result{0, other + "5% of the clients are served by these changes; see dgate-cli candidate status\n", ""}},
+		{
+			"apply -f FILES/t.yaml --canary 5%",
+			result{0, other + "5% of the clients are served by these changes; see dgate-cli candidate status\n", ""},
+		},
 		{"candidate promote", result{0, "done, at index 7\n", ""}},
 	} {
 		if diff := cmp.Diff(tt.want, sh.run(t, tt.line)); diff != "" {
@@ -63,7 +105,8 @@ func TestApplyOfRevertedCanary(t *testing.T) {
 	sh.run(t, "apply -f FILES/old.yaml")
 	const same = "nothing to change; 1 resource is as listed\n"
 	text := func(name string) string {
-		return "a running canary still changes service default/" + name + ", and may be promoted; to stop it, run dgate-cli candidate abort\n"
+		return "a running canary still changes service default/" + name +
+			", and may be promoted; to stop it, run dgate-cli candidate abort\n"
 	}
 	for _, tt := range []struct {
 		canary, flags string
@@ -130,13 +173,24 @@ func TestRehearse(t *testing.T) {
 	ended := time.Now()
 	running := candidate.Report{ID: "1", Mode: candidate.Rehearsal, State: candidate.Running, Ends: &ended}
 	over := running
-	over.State, over.Counts = candidate.Over, candidate.Counts{Decided: 12400, Changed: 37, Skipped: 5, Undecided: map[string]uint64{"the policy oidc may have side effects": 2}, Findings: []candidate.Finding{
-		{Text: "200 → 401, route orders, response from the policy jwt", Count: 37, Examples: []candidate.Example{{Method: "GET", URL: "shop.example/orders/7", Detail: "the request has no token"}}},
-	}}
+	over.State, over.Counts = candidate.Over, candidate.Counts{
+		Decided: 12400, Changed: 37, Skipped: 5,
+		Undecided: map[string]uint64{"the policy oidc may have side effects": 2}, Findings: []candidate.Finding{
+			{
+				Text:  "200 → 401, route orders, response from the policy jwt",
+				Count: 37,
+				Examples: []candidate.Example{
+					{Method: "GET", URL: "shop.example/orders/7", Detail: "the request has no token"},
+				},
+			},
+		},
+	}
 	nothing := running
 	nothing.State = candidate.Over
 	same := nothing
-	same.Decided, same.Verdict, same.Untested = 9, candidate.Unchanged, []candidate.Change{{Kind: "route", Key: map[string]string{"namespace": "a", "name": "b"}}}
+	same.Decided, same.Verdict, same.Untested = 9, candidate.Unchanged, []candidate.Change{
+		{Kind: "route", Key: map[string]string{"namespace": "a", "name": "b"}},
+	}
 	upstream := nothing
 	upstream.Verdict, upstream.Impact = candidate.Changed, candidate.ImpactUpstream
 	upstream.Counts = candidate.Counts{Decided: 9, Changed: 2, ChangedUpstream: 2, Findings: []candidate.Finding{
@@ -144,7 +198,9 @@ func TestRehearse(t *testing.T) {
 	}}
 	unsure, both := upstream, upstream
 	unsure.Reasons = []string{"why"}
-	both.Impact, both.Changed, both.Findings = candidate.ImpactResponse, 3, []candidate.Finding{upstream.Findings[0], {Text: "a body", Count: 1}}
+	both.Impact, both.Changed, both.Findings = candidate.ImpactResponse, 3, []candidate.Finding{
+		upstream.Findings[0], {Text: "a body", Count: 1},
+	}
 	const two, timeout = "rehearsal over\nof 9 requests 2 would change:\n", "2 differ only in the upstream request or a setting\n      2  a timeout\n"
 	const report = `of 12400 requests 37 would change:
      37  200 → 401, route orders, response from the policy jwt
@@ -158,15 +214,31 @@ func TestRehearse(t *testing.T) {
 		code        int
 		want        string
 	}{
-		"upstream":           {upstream, upstream, false, 2, two + timeout + "verdict: changed\n"},
-		"accept upstream":    {upstream, upstream, false, 0, two + timeout + "verdict: changed\n"},
-		"accept, undecided":  {unsure, unsure, false, 4, two + timeout + "responses may change too: why\nverdict: changed\n"},
+		"upstream":        {upstream, upstream, false, 2, two + timeout + "verdict: changed\n"},
+		"accept upstream": {upstream, upstream, false, 0, two + timeout + "verdict: changed\n"},
+		"accept, undecided": {
+			unsure, unsure, false, 4, two + timeout + "responses may change too: why\nverdict: changed\n",
+		},
 		"accept, old server": {over, over, false, 2, "rehearsal over\n" + report},
-		"accept, response":   {both, both, false, 2, "rehearsal over\nof 9 requests 3 would change:\n1 would get a different response or write different data\n      1  a body\n" + timeout + "verdict: changed\n"},
-		"to its end":         {over, over, false, 2, "rehearsal over\n" + report},
-		"no requests":        {nothing, nothing, false, 4, "rehearsal over\nno requests were received, so the changes are untested\n"},
-		"unchanged":          {same, same, false, 0, "rehearsal over\nof 9 requests none would change\nnot exercised by any request: route a/b\nverdict: unchanged\n"},
-		"interrupted":        {running, running, true, 1, "rehearsal running\nof 0 requests none would change\n"},
+		"accept, response": {
+			both,
+			both,
+			false,
+			2,
+			"rehearsal over\nof 9 requests 3 would change:\n1 would get a different response or write different data\n      1  a body\n" + timeout + "verdict: changed\n",
+		},
+		"to its end": {over, over, false, 2, "rehearsal over\n" + report},
+		"no requests": {
+			nothing, nothing, false, 4, "rehearsal over\nno requests were received, so the changes are untested\n",
+		},
+		"unchanged": {
+			same,
+			same,
+			false,
+			0,
+			"rehearsal over\nof 9 requests none would change\nnot exercised by any request: route a/b\nverdict: unchanged\n",
+		},
+		"interrupted": {running, running, true, 1, "rehearsal running\nof 0 requests none would change\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			app := admintest.New(t)
@@ -198,8 +270,11 @@ func TestRehearse(t *testing.T) {
 			if strings.HasPrefix(name, "accept") {
 				args = append(args, "--accept", "upstream")
 			}
-			code := program.Run(ctx, args, strings.NewReader("services: [{name: s, urls: [http://a]}]"), &stdout, &stderr)
-			if _, got, _ := strings.Cut(stdout.String(), "as listed\n"); got != tt.want || code != tt.code || deleted.Load() != tt.interrupt {
+			code := program.Run(
+				ctx, args, strings.NewReader("services: [{name: s, urls: [http://a]}]"), &stdout, &stderr,
+			)
+			if _, got, _ := strings.Cut(stdout.String(), "as listed\n"); got != tt.want || code != tt.code ||
+				deleted.Load() != tt.interrupt {
 				t.Errorf("exit code %d, deleted: %t\n%s%s", code, deleted.Load(), stdout.String(), stderr.String())
 			}
 		})

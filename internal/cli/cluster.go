@@ -102,24 +102,30 @@ func (s *session) statusCommand() *cobra.Command {
 
 func (s *session) readyCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "ready", Short: "Fail unless the node accepts writes and passes its self-check",
-		Long:    "Request /dgate/readyz and /dgate/readyz/startup, and print nothing if both pass.\nUse it between the steps of a rolling restart, and as a container's health check.",
-		Example: "  " + s.program.Name + " cluster ready",
-		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Use:               "ready",
+		Short:             "Fail unless the node accepts writes and passes its self-check",
+		Long:              "Request /dgate/readyz and /dgate/readyz/startup, and print nothing if both pass.\nUse it between the steps of a rolling restart, and as a container's health check.",
+		Example:           "  " + s.program.Name + " cluster ready",
+		Args:              cobra.NoArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.connected(cmd, func(client *adminclient.Client) error {
 				response, err := client.Do(cmd.Context(), adminclient.Get(nil, "readyz"))
 				var body struct{ Status, Error string }
 				if err == nil && json.Unmarshal(response.Body, &body) == nil && body.Status == adminapi.Degraded {
-					return fmt.Errorf("the node is not ready; see cluster status: %s", oneLine(cmp.Or(body.Error, body.Status)))
+					return fmt.Errorf(
+						"the node is not ready; see cluster status: %s", oneLine(cmp.Or(body.Error, body.Status)),
+					)
 				}
 				if err == nil {
 					_, err = client.Do(cmd.Context(), adminclient.Get(nil, "readyz", "startup"))
-					if rejected, ok := errors.AsType[*adminclient.Error](err); ok && rejected.Status < http.StatusInternalServerError {
+					if rejected, ok := errors.AsType[*adminclient.Error](err); ok &&
+						rejected.Status < http.StatusInternalServerError {
 						return nil // earlier releases lack this probe
 					}
 				}
-				if rejected, ok := errors.AsType[*adminclient.Error](err); ok && rejected.Status == http.StatusServiceUnavailable {
+				if rejected, ok := errors.AsType[*adminclient.Error](err); ok &&
+					rejected.Status == http.StatusServiceUnavailable {
 					return fmt.Errorf("the node is not ready; see cluster status: %w", err)
 				}
 				return err
@@ -213,7 +219,9 @@ empty their data_dir before they start, and join them again.`,
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !yes {
-				return errors.New("recover makes this node a new single-node cluster and permanently excludes the other members; make sure that they cannot start, as a majority of them would form a second cluster; confirm with --yes")
+				return errors.New(
+					"recover makes this node a new single-node cluster and permanently excludes the other members; make sure that they cannot start, as a majority of them would form a second cluster; confirm with --yes",
+				)
 			}
 			return s.clusterCall(cmd, "recover", map[string]any{"yes": true, "lastIndex": last})
 		},
@@ -241,7 +249,9 @@ Only local or authenticated requests may read it.
 			}
 			return s.connected(cmd, func(client *adminclient.Client) error {
 				data, err := adminclient.Reveal(func(method string) (json.RawMessage, error) {
-					return client.Data(cmd.Context(), adminclient.Call{Method: method, Path: []string{"cluster", "token"}})
+					return client.Data(cmd.Context(), adminclient.Call{
+						Method: method, Path: []string{"cluster", "token"},
+					})
 				})
 				if err != nil {
 					return err
@@ -277,7 +287,9 @@ func newSecret() string {
 }
 
 // completeMembers completes the ids of members, with their names.
-func (s *session) completeMembers(cmd *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
+func (s *session) completeMembers(
+	cmd *cobra.Command, args []string, _ string,
+) ([]cobra.Completion, cobra.ShellCompDirective) {
 	if len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}

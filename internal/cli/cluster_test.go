@@ -23,7 +23,8 @@ func clusterShell(t *testing.T) (*shell, *admintest.Cluster) {
 	app.Others.List = nil
 	for _, id := range []string{"n1", "n2", "n3"} {
 		app.Others.List = append(app.Others.List, adminext.Member{
-			ID: id, Name: "name-" + id, Address: "10.0.0." + id[1:] + ":7373", Role: "voter", Leader: id == "n1", Self: id == "n1",
+			ID: id, Name: "name-" + id, Address: "10.0.0." + id[1:] + ":7373", Role: "voter", Leader: id == "n1",
+			Self:      id == "n1",
 			Reachable: id != "n3", Version: "dev", Storage: "ok", Applied: 7,
 		})
 	}
@@ -39,19 +40,27 @@ func TestCluster(t *testing.T) {
 		call         string // what was asked of the cluster
 		stdout, text string // what they have; the text is that of the error
 	}{
-		"join":                  {"cluster join a:1 b:2", 0, "join [a:1 b:2]", `"members"`, ""},
-		"join nobody":           {"cluster join", 1, "", "", "requires at least 1 arg"},
-		"leave":                 {"cluster leave", 0, "leave", `"members"`, ""},
-		"remove":                {"cluster remove name-n2 --force", 0, "remove n2 force=true", "", ""},
-		"remove a stranger":     {"cluster remove n9", 1, "", "", "members: n1 (name-n1), n2 (name-n2), n3 (name-n3)"},
-		"transfer":              {"cluster transfer", 0, `transfer to ""`, "", ""},
-		"transfer to one":       {"cluster transfer n2", 0, `transfer to "n2"`, "", ""},
-		"recover, really":       {"cluster recover --yes --last-index 9", 0, "recover 9", "", ""},
-		"recover, perhaps":      {"cluster recover", 1, "", "", "confirm with --yes"},
-		"token":                 {"cluster token", 0, "token", "dgate1:prod:secret:10.0.0.1:7373\n", ""},
-		"token as JSON":         {"cluster token -o json", 0, "token", `{` + "\n" + `  "token": "dgate1:`, ""},
-		"members":               {"cluster members -o table", 0, "", "name-n3  n3  10.0.0.3:7373  voter  down                          dev\n", ""},
-		"status":                {"cluster status -o table", 0, "", "Next:\n  - name-n3 (10.0.0.3:7373) is unreachable: start it", ""},
+		"join":              {"cluster join a:1 b:2", 0, "join [a:1 b:2]", `"members"`, ""},
+		"join nobody":       {"cluster join", 1, "", "", "requires at least 1 arg"},
+		"leave":             {"cluster leave", 0, "leave", `"members"`, ""},
+		"remove":            {"cluster remove name-n2 --force", 0, "remove n2 force=true", "", ""},
+		"remove a stranger": {"cluster remove n9", 1, "", "", "members: n1 (name-n1), n2 (name-n2), n3 (name-n3)"},
+		"transfer":          {"cluster transfer", 0, `transfer to ""`, "", ""},
+		"transfer to one":   {"cluster transfer n2", 0, `transfer to "n2"`, "", ""},
+		"recover, really":   {"cluster recover --yes --last-index 9", 0, "recover 9", "", ""},
+		"recover, perhaps":  {"cluster recover", 1, "", "", "confirm with --yes"},
+		"token":             {"cluster token", 0, "token", "dgate1:prod:secret:10.0.0.1:7373\n", ""},
+		"token as JSON":     {"cluster token -o json", 0, "token", `{` + "\n" + `  "token": "dgate1:`, ""},
+		"members": {
+			"cluster members -o table",
+			0,
+			"",
+			"name-n3  n3  10.0.0.3:7373  voter  down                          dev\n",
+			"",
+		},
+		"status": {
+			"cluster status -o table", 0, "", "Next:\n  - name-n3 (10.0.0.3:7373) is unreachable: start it", "",
+		},
 		"status, as JSON":       {"status", 0, "", `"faultTolerance": `, ""},
 		"restore, perhaps":      {"restore x", 1, "", "", "back up the current data, then confirm with --yes"},
 		"restore what is not":   {"restore FILES/missing --yes", 1, "", "", "no such file"},
@@ -62,7 +71,8 @@ func TestCluster(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			sh, cluster := clusterShell(t)
 			got := sh.run(t, tt.line)
-			if got.Code != tt.code || !strings.Contains(got.Stdout, tt.stdout) || !strings.Contains(got.Stderr, tt.text) {
+			if got.Code != tt.code || !strings.Contains(got.Stdout, tt.stdout) ||
+				!strings.Contains(got.Stderr, tt.text) {
 				t.Errorf("%d\n%s%s\nwant %d with\n%s%s", got.Code, got.Stdout, got.Stderr, tt.code, tt.stdout, tt.text)
 			}
 			if calls := strings.Join(cluster.Calls, "; "); calls != tt.call {
@@ -92,7 +102,10 @@ func TestBackup(t *testing.T) {
 	sh, cluster := clusterShell(t)
 	cluster.Data = strings.Repeat("all that is stored. ", 10_000)
 	want := cluster.Data
-	for name, content := range map[string]string{"key.txt": "\ufeff" + identity.String() + "\r\n", "recipients.txt": "\ufeff" + identity.Recipient().String() + "\n"} {
+	for name, content := range map[string]string{
+		"key.txt":        "\ufeff" + identity.String() + "\r\n",
+		"recipients.txt": "\ufeff" + identity.Recipient().String() + "\n",
+	} {
 		if err := os.WriteFile(filepath.Join(sh.dir, name), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -103,10 +116,12 @@ func TestBackup(t *testing.T) {
 		"backup --age FILES/recipients.txt -o FILES/secret2",
 		"-o FILES/before backup",
 	)
-	if got := sh.run(t, "backup"); got.Stdout != want || !strings.Contains(got.Stderr, "backup: 200000 bytes, as of index") {
+	if got := sh.run(t, "backup"); got.Stdout != want ||
+		!strings.Contains(got.Stderr, "backup: 200000 bytes, as of index") {
 		t.Errorf("on the standard output: %d bytes, %s", len(got.Stdout), got.Stderr)
 	}
-	if got := sh.run(t, "backup -o FILES/plain"); got.Code != 1 || !strings.Contains(got.Stderr, "FILES/plain exists; use --force") {
+	if got := sh.run(t, "backup -o FILES/plain"); got.Code != 1 ||
+		!strings.Contains(got.Stderr, "FILES/plain exists; use --force") {
 		t.Errorf("a second time: %+v", got)
 	}
 	sh.must(t, "backup -o FILES/plain --force")
@@ -161,7 +176,9 @@ func TestBackupBreaksOff(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, content := range map[string][]byte{"key.txt": []byte(identity.String()), "cut": data[:len(data)-100_000]} {
+	for name, content := range map[string][]byte{
+		"key.txt": []byte(identity.String()), "cut": data[:len(data)-100_000],
+	} {
 		if err := os.WriteFile(filepath.Join(sh.dir, name), content, 0o600); err != nil {
 			t.Fatal(err)
 		}

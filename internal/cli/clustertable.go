@@ -32,7 +32,10 @@ func writeClusterMembers(out io.Writer, members []adminapi.Member) error {
 			if m.Reachable {
 				applied, lag = strconv.FormatUint(m.Applied, 10), strconv.FormatUint(m.Lag, 10)
 			}
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", oneLine(m.Name), oneLine(m.ID), oneLine(m.Address), oneLine(m.Role), memberState(m), applied, lag, oneLine(m.Version), shorten(oneLine(memberProblem(m))))
+			fmt.Fprintf(
+				w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", oneLine(m.Name), oneLine(m.ID), oneLine(m.Address),
+				oneLine(m.Role), memberState(m), applied, lag, oneLine(m.Version), shorten(oneLine(memberProblem(m))),
+			)
 		}
 	})
 	_, err := out.Write(trimLines(table))
@@ -80,7 +83,8 @@ func (s *session) printStatus(data json.RawMessage) error {
 		return fmt.Errorf("print response: %w", err)
 	}
 	own := slices.DeleteFunc(members, func(m member) bool {
-		return slices.Contains([]string{"members", "candidates", "next", "selfCheck"}, m.name) // next includes the faults
+		// next includes the faults
+		return slices.Contains([]string{"members", "candidates", "next", "selfCheck"}, m.name)
 	})
 	if err := s.print(nil, objectOf(own)); err != nil {
 		return err

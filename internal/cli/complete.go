@@ -20,7 +20,9 @@ import (
 )
 
 // Complete completes the word after args, for a program that this one is a command of.
-func (p Program) Complete(ctx context.Context, args []string, word string) ([]cobra.Completion, cobra.ShellCompDirective) {
+func (p Program) Complete(
+	ctx context.Context, args []string, word string,
+) ([]cobra.Completion, cobra.ShellCompDirective) {
 	line := slices.Concat([]string{cobra.ShellCompRequestCmd}, args, []string{word})
 	var out bytes.Buffer
 	if p.Run(ctx, line, strings.NewReader(""), &out, io.Discard) != exitOK {
@@ -76,7 +78,9 @@ var shellSafe = regexp.MustCompile(`^\w[\w.@/-]*$`)
 
 // lookup decodes a response for a completion. It never prompts or prints; on an error, there is nothing to offer.
 func (s *session) lookup(cmd *cobra.Command, call adminclient.Call, into any) {
-	quiet := &session{program: s.program, flags: s.flags, stdin: strings.NewReader(""), stdout: io.Discard, stderr: io.Discard}
+	quiet := &session{
+		program: s.program, flags: s.flags, stdin: strings.NewReader(""), stdout: io.Discard, stderr: io.Discard,
+	}
 	quiet.flags.output = formatJSON
 	ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 	defer cancel()
@@ -87,7 +91,9 @@ func (s *session) lookup(cmd *cobra.Command, call adminclient.Call, into any) {
 }
 
 // storedNames returns the names of a kind that begin with prefix, in the scope that -n and args select.
-func (s *session) storedNames(cmd *cobra.Command, kind string, args []string, prefix string) (found []cobra.Completion) {
+func (s *session) storedNames(
+	cmd *cobra.Command, kind string, args []string, prefix string,
+) (found []cobra.Completion) {
 	given := map[string]string{}
 	pairs, _, _ := parseArgs(args) // invalid arguments select nothing
 	for _, p := range pairs {
@@ -145,7 +151,9 @@ func (s *session) completeArgs(kind *resource.Kind, allowed []string) cobra.Comp
 }
 
 // completeKindAndName completes a kind, and then the name of one of its resources.
-func (s *session) completeKindAndName(cmd *cobra.Command, args []string, word string) ([]cobra.Completion, cobra.ShellCompDirective) {
+func (s *session) completeKindAndName(
+	cmd *cobra.Command, args []string, word string,
+) ([]cobra.Completion, cobra.ShellCompDirective) {
 	if len(args) == 0 {
 		return resource.KindNames(), cobra.ShellCompDirectiveNoFileComp
 	}
@@ -156,14 +164,18 @@ func (s *session) completeKindAndName(cmd *cobra.Command, args []string, word st
 }
 
 // completeIndexes completes the indexes of recent transactions. A kind and a name in args restrict them.
-func (s *session) completeIndexes(cmd *cobra.Command, args []string, _ string) (indexes []cobra.Completion, _ cobra.ShellCompDirective) {
+func (s *session) completeIndexes(
+	cmd *cobra.Command, args []string, _ string,
+) (indexes []cobra.Completion, _ cobra.ShellCompDirective) {
 	query := url.Values{"limit": {"20"}, "namespace": {strings.TrimPrefix(s.flags.namespace, everywhere)}}
 	var all []resource.Transaction
 	if filterHistory(query, args) == nil {
 		s.lookup(cmd, adminclient.Get(query, "history"), &all)
 	}
 	for _, t := range all {
-		indexes = append(indexes, cobra.CompletionWithDesc(strconv.FormatUint(t.Index, 10), t.Time.Local().Format(time.DateTime)))
+		indexes = append(
+			indexes, cobra.CompletionWithDesc(strconv.FormatUint(t.Index, 10), t.Time.Local().Format(time.DateTime)),
+		)
 	}
 	return indexes, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveKeepOrder
 }

@@ -32,7 +32,9 @@ commands can reach, with the same credentials. Only someone who knows the URL ca
 				return err
 			}
 			defer client.Close()
-			if _, err := client.Do(cmd.Context(), adminclient.Call{Method: http.MethodGet, Path: []string{"access"}}); err != nil {
+			if _, err := client.Do(cmd.Context(), adminclient.Call{
+				Method: http.MethodGet, Path: []string{"access"},
+			}); err != nil {
 				return err
 			}
 			listener, err := new(net.ListenConfig).Listen(cmd.Context(), "tcp", listen)
@@ -42,7 +44,8 @@ commands can reach, with the same credentials. Only someone who knows the URL ca
 			key := "/" + strings.ToLower(rand.Text())
 			errorLog := log.New(s.stderr, "", 0)
 			server := &http.Server{
-				Handler: http.StripPrefix(key, client.Forward(errorLog)), ErrorLog: errorLog, ReadHeaderTimeout: 10 * time.Second,
+				Handler: http.StripPrefix(key, client.Forward(errorLog)), ErrorLog: errorLog,
+				ReadHeaderTimeout: 10 * time.Second,
 			}
 			stop := context.AfterFunc(cmd.Context(), func() { server.Close() })
 			defer stop()

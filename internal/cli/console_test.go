@@ -21,12 +21,14 @@ func TestConsole(t *testing.T) {
 			io.WriteString(w, "{}") //nolint:errcheck // the command fails
 			return
 		}
-		for _, name := range []string{"Origin", "Referer", "Cookie", "Sec-Fetch-Mode"} { // Caddy's admin endpoint refuses browsers by them
+		// Caddy's admin endpoint refuses browsers by them
+		for _, name := range []string{"Origin", "Referer", "Cookie", "Sec-Fetch-Mode"} {
 			if r.Header.Get(name) != "" {
 				t.Errorf("the server sees %s", name)
 			}
 		}
-		io.WriteString(w, r.Method+" "+r.Host+r.RequestURI+" "+r.Header.Get("Authorization")) //nolint:errcheck // the test compares it
+		//nolint:errcheck // the test compares it
+		io.WriteString(w, r.Method+" "+r.Host+r.RequestURI+" "+r.Header.Get("Authorization"))
 	}))
 	defer admin.Close()
 	ctx, stop := context.WithCancel(t.Context())
@@ -34,7 +36,10 @@ func TestConsole(t *testing.T) {
 	code := make(chan int, 1)
 	go func() {
 		defer to.Close()
-		code <- Program{}.Run(ctx, []string{"console", "--admin", admin.URL + "/edge/dgate", "--token", "\"secret\"\r\n"}, strings.NewReader(""), to, t.Output())
+		code <- Program{}.Run(
+			ctx, []string{"console", "--admin", admin.URL + "/edge/dgate", "--token", "\"secret\"\r\n"},
+			strings.NewReader(""), to, t.Output(),
+		)
 	}()
 	page, err := bufio.NewReader(out).ReadString('\n')
 	if err != nil {
@@ -81,7 +86,9 @@ func TestConsoleOfNobody(t *testing.T) {
 	}))
 	defer admin.Close()
 	var out strings.Builder
-	if code := (Program{}).Run(t.Context(), []string{"console", "--admin", admin.URL}, strings.NewReader(""), &out, io.Discard); code != 1 || out.Len() > 0 {
+	if code := (Program{}).Run(
+		t.Context(), []string{"console", "--admin", admin.URL}, strings.NewReader(""), &out, io.Discard,
+	); code != 1 || out.Len() > 0 {
 		t.Errorf("it ends with %d, after %q", code, &out)
 	}
 }

@@ -68,7 +68,9 @@ func invalidJSON(p pair, data []byte) error {
 	}
 	if wrong, ok := errors.AsType[*json.SyntaxError](err); ok && wrong.Offset > 0 {
 		before, behind := data[:wrong.Offset-1], data[wrong.Offset-1:]
-		place += fmt.Sprintf(" at line %d, byte %d", 1+bytes.Count(before, []byte("\n")), len(before)-bytes.LastIndexByte(before, '\n'))
+		place += fmt.Sprintf(
+			" at line %d, byte %d", 1+bytes.Count(before, []byte("\n")), len(before)-bytes.LastIndexByte(before, '\n'),
+		)
 		err = manifest.NotJSON(behind, err)
 	}
 	return fmt.Errorf("error parsing values: invalid json for key '%s'%s: %w", p.key, place, err)
@@ -115,7 +117,9 @@ func fromText(field *resource.Field, p pair, word string) (json.RawMessage, erro
 		return scalar(int64(d), p, err)
 	case "json":
 		if strings.HasPrefix(word, "{") || strings.HasPrefix(word, "[") {
-			return nil, fmt.Errorf("input error: %s=… is a string; for JSON use %s:='{…}' or %s@=<file>", p.key, p.key, p.key)
+			return nil, fmt.Errorf(
+				"input error: %s=… is a string; for JSON use %s:='{…}' or %s@=<file>", p.key, p.key, p.key,
+			)
 		}
 		return quote(word), nil
 	default: // text, base64, and kinds of values that are newer than this code
@@ -130,7 +134,9 @@ func list(p pair, word string) (json.RawMessage, error) {
 	case word == "":
 		return json.RawMessage("[]"), nil
 	case word[0] == '[':
-		return nil, fmt.Errorf(`input error: %s takes comma-separated values; for a JSON list use %s:='["a"]'`, p.key, p.key)
+		return nil, fmt.Errorf(
+			`input error: %s takes comma-separated values; for a JSON list use %s:='["a"]'`, p.key, p.key,
+		)
 	}
 	return resource.PlainJSON(resource.SplitList(word))
 }

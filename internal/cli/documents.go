@@ -51,7 +51,13 @@ func listDocuments(ctx context.Context, s *session, client *adminclient.Client, 
 }
 
 // put stores the resource. A document ends when it is given, or else as before.
-func (in *input) put(ctx context.Context, client *adminclient.Client, body []byte, before map[string]json.RawMessage, cond adminclient.Condition) (*adminclient.Written, error) {
+func (in *input) put(
+	ctx context.Context,
+	client *adminclient.Client,
+	body []byte,
+	before map[string]json.RawMessage,
+	cond adminclient.Condition,
+) (*adminclient.Written, error) {
 	if in.kind.Scope != resource.InCollection {
 		return client.Put(ctx, in.key(), body, cond)
 	}

@@ -39,10 +39,14 @@ func (s *session) dryRun(ctx context.Context, cmd *cobra.Command, client *adminc
 	if err != nil {
 		return err
 	}
-	return cmp.Or(s.showPlan(cmd, &plan{ops: ops, effects: &adminclient.Effects{Each: all.Results, JSON: data}}), s.checkStrict())
+	return cmp.Or(
+		s.showPlan(cmd, &plan{ops: ops, effects: &adminclient.Effects{Each: all.Results, JSON: data}}), s.checkStrict(),
+	)
 }
 
-func setOperations(ctx context.Context, _ *session, client *adminclient.Client, in *input) ([]adminclient.Operation, error) {
+func setOperations(
+	ctx context.Context, _ *session, client *adminclient.Client, in *input,
+) ([]adminclient.Operation, error) {
 	before, version, err := in.stored(ctx, client)
 	if err != nil {
 		return nil, err
@@ -66,7 +70,9 @@ func setOperations(ctx context.Context, _ *session, client *adminclient.Client, 
 	return []adminclient.Operation{{Put: obj, Version: &version}}, nil
 }
 
-func deleteOperations(ctx context.Context, s *session, client *adminclient.Client, in *input) (ops []adminclient.Operation, err error) {
+func deleteOperations(
+	ctx context.Context, s *session, client *adminclient.Client, in *input,
+) (ops []adminclient.Operation, err error) {
 	if !s.flags.all {
 		return []adminclient.Operation{{Delete: in.key()}}, nil
 	}

@@ -38,7 +38,9 @@ original request, without changes made by earlier steps.`,
 			return s.call(cmd, adminclient.Post(request, "api", "v1", "explain"), show)
 		},
 	}
-	explaining.Flags().StringArrayVarP(&request.Headers, "header", "H", nil, "request `header`, such as 'Accept: text/html'; may be repeated")
+	explaining.Flags().StringArrayVarP(
+		&request.Headers, "header", "H", nil, "request `header`, such as 'Accept: text/html'; may be repeated",
+	)
 	explaining.Flags().StringVar(&request.Body, "body", "", "request `body`, for conditions that read it")
 	return explaining
 }
@@ -106,6 +108,8 @@ func stepState(s explain.Step) string {
 	} else if s.When == "" {
 		return text
 	}
-	state := map[string]string{explain.Runs: "runs", explain.Skipped: "skipped", explain.Depends: "depends " + s.Why}[s.State]
+	state := map[string]string{
+		explain.Runs: "runs", explain.Skipped: "skipped", explain.Depends: "depends " + s.Why,
+	}[s.State]
 	return text + ", " + cmp.Or(state, s.State) + ": when " + s.When
 }

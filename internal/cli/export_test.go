@@ -34,23 +34,47 @@ func put(t *testing.T, store change.Store, objs ...resource.Object) {
 
 // oddResources returns the valid ones of some resources that have odd strings, keys and numbers wherever they may.
 func (g generator) oddResources() []resource.Object {
-	objs := []resource.Object{&resource.Collection{Name: "c", Namespace: "default"}, &resource.Module{Name: "m", Namespace: "default", Payload: []byte("//")}}
+	objs := []resource.Object{
+		&resource.Collection{Name: "c", Namespace: "default"},
+		&resource.Module{Name: "m", Namespace: "default", Payload: []byte("//")},
+	}
 	seen := map[resource.Key]bool{}
 	add := func(kind, format string, args ...any) {
-		obj, err := resource.Decode(resource.MustKind(kind), fmt.Appendf(nil, `{"namespace":"default",`+format+"}", args...), resource.Strict)
+		obj, err := resource.Decode(
+			resource.MustKind(kind), fmt.Appendf(nil, `{"namespace":"default",`+format+"}", args...), resource.Strict,
+		)
 		if err == nil && obj.Validate() == nil && !seen[obj.Key()] {
 			objs, seen[obj.Key()] = append(objs, obj), true
 		}
 	}
 	for i := range 30 {
 		inside := func() string { text := g.text(); return text[1 : len(text)-1] }
-		options := []string{g.value(2, false), `{"env.HOME":null}`, `"{env.HOME}"`, fmt.Sprintf(`{"%s":1}`, strings.Repeat("long key ", 200))}[g.IntN(4)]
+		options := []string{
+			g.value(2, false),
+			`{"env.HOME":null}`,
+			`"{env.HOME}"`,
+			fmt.Sprintf(`{"%s":1}`, strings.Repeat("long key ", 200)),
+		}[g.IntN(4)]
 		add("document", `"collection":"c","id":%s,"data":%s`, g.text(), g.value(4, true))
-		add("document", `"collection":"c","id":"%d {env.HOME} %s","data":%s,"expiresAt":"2999-01-01T00:00:00.5+02:00"`, i, inside(), g.text())
+		add(
+			"document", `"collection":"c","id":"%d {env.HOME} %s","data":%s,"expiresAt":"2999-01-01T00:00:00.5+02:00"`,
+			i, inside(), g.text(),
+		)
 		add("consumer", `"name":"%d","data":%s,"tags":[%s]`, i, g.value(3, true), g.tag())
-		add("service", `"name":"0x%d","urls":["http://a/%s"],"retries":%d,"retryTimeout":"%dns"`, i, inside(), i%4, g.IntN(3))
+		add(
+			"service", `"name":"0x%d","urls":["http://a/%s"],"retries":%d,"retryTimeout":"%dns"`, i, inside(), i%4,
+			g.IntN(3),
+		)
 		add("domain", `"name":"d%d","patterns":["/%d%s/"],"priority":%d`, i, i, inside(), -i)
-		add("route", `"name":"r%d","paths":["/%d/%s"],"methods":["GET"],"use":[{"module":"m","options":{"o":%s},"when":"a == '%s'"}]`, i, i, inside(), options, inside())
+		add(
+			"route",
+			`"name":"r%d","paths":["/%d/%s"],"methods":["GET"],"use":[{"module":"m","options":{"o":%s},"when":"a == '%s'"}]`,
+			i,
+			i,
+			inside(),
+			options,
+			inside(),
+		)
 	}
 	return objs
 }
@@ -86,7 +110,8 @@ func TestExportAppliesUnchanged(t *testing.T) {
 	}
 }
 
-// An export may exceed the limit of other resource files, and hold text that HTML escaping would make six times as long.
+// An export may exceed the limit of other resource files, and hold text that HTML escaping would make six times as
+// long.
 func TestLargeExport(t *testing.T) {
 	if testing.Short() {
 		t.Skip("exports more than 64 MiB")
@@ -130,12 +155,19 @@ func TestFailedExportWritesNothing(t *testing.T) {
 	})
 	sh.must(t, "mod mk m payload=Ly8x", "export --dir FILES", "mod mk m payload=Ly8y", "col mk c")
 	for i := range 5 { // more than an export keeps in memory
-		put(t, sh.store, &resource.Document{ID: fmt.Sprint(i), Collection: "c", Namespace: "default", Data: []byte(`"` + strings.Repeat("a", 1e6) + `"`)})
+		put(t, sh.store, &resource.Document{
+			ID:         fmt.Sprint(i),
+			Collection: "c",
+			Namespace:  "default",
+			Data:       []byte(`"` + strings.Repeat("a", 1e6) + `"`),
+		})
 	}
 	temporary := t.TempDir()
 	t.Setenv("TMPDIR", temporary)
 	failing.Store(true)
-	for _, line := range []string{"export --documents", "export --documents -o json", "export --documents --dir FILES"} {
+	for _, line := range []string{
+		"export --documents", "export --documents -o json", "export --documents --dir FILES",
+	} {
 		if got := sh.run(t, line); got.Code != 1 || got.Stdout != "" || !strings.Contains(got.Stderr, "502") {
 			t.Errorf("%s: exit code %d, %d bytes, %s", line, got.Code, len(got.Stdout), got.Stderr)
 		}
@@ -156,7 +188,13 @@ func TestExportStartsOver(t *testing.T) {
 			if strings.HasSuffix(r.URL.Path, "/route") && n.Add(1) <= changes {
 				name := fmt.Sprint("s", n.Load())
 				put(t, app.Store, &resource.Service{Name: name, Namespace: "default", URLs: []string{"http://a"}},
-					&resource.Route{Name: name, Namespace: "default", Service: name, Paths: []string{"/" + name}, Methods: []string{"GET"}})
+					&resource.Route{
+						Name:      name,
+						Namespace: "default",
+						Service:   name,
+						Paths:     []string{"/" + name},
+						Methods:   []string{"GET"},
+					})
 			}
 			return false
 		})
@@ -177,7 +215,8 @@ func TestEnvFile(t *testing.T) {
 	})
 	sh.env["A"] = "shell"
 	const flags = " -f FILES/r.yaml --env A,B,C --envfile FILES/a.env --envfile FILES/b.env"
-	if got := sh.run(t, "apply --strict"+flags); got.Code != 1 || !strings.Contains(got.Stderr, "warning: FILES/b.env:3: the value of C is cut off") {
+	if got := sh.run(t, "apply --strict"+flags); got.Code != 1 ||
+		!strings.Contains(got.Stderr, "warning: FILES/b.env:3: the value of C is cut off") {
 		t.Errorf("%+v", got)
 	}
 	sh.must(t, "apply"+flags, "diff"+flags)

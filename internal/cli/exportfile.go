@@ -64,7 +64,12 @@ func (o *outputFile) commit(s *session) error {
 		return err
 	}
 	if o.body.size > manifest.MaxExport {
-		s.warn([]string{fmt.Sprintf("apply reads at most %s from one file; export one namespace at a time, with -n", size(manifest.MaxExport))})
+		s.warn([]string{
+			fmt.Sprintf(
+				"apply reads at most %s from one file; export one namespace at a time, with -n",
+				size(manifest.MaxExport),
+			),
+		})
 	}
 	content := io.MultiReader(strings.NewReader(o.encoder.Header()), body)
 	if o.dir == "" {
@@ -99,7 +104,9 @@ func (s *session) writeDir(dir string, asJSON bool, objs []resource.Object) erro
 	out := newOutputFile(dir, asJSON)
 	defer out.discard()
 	order := func(obj resource.Object) int { return slices.Index(resource.All, resource.MustKind(obj.Key().Kind)) }
-	for _, obj := range slices.SortedStableFunc(slices.Values(objs), func(a, b resource.Object) int { return order(a) - order(b) }) {
+	for _, obj := range slices.SortedStableFunc(slices.Values(objs), func(a, b resource.Object) int {
+		return order(a) - order(b)
+	}) {
 		if err := out.add(obj); err != nil {
 			return err
 		}

@@ -50,11 +50,23 @@ var formats = []string{formatJSON, formatYAML, formatTable, formatSource, format
 // register adds the flags. What the environment has is not a default, since help would show it.
 func (f *flags) register(set *pflag.FlagSet, getenv func(string) string) {
 	follow, _ := strconv.ParseBool(getenv("DGATE_FOLLOW_REDIRECTS"))
-	set.StringVar(&f.admin, "admin", adminclient.DefaultAddress, "Caddy's admin `address`: a URL, or unix//path (env DGATE_ADMIN_API)")
-	set.StringVarP(&f.auth, "auth", "a", "", "`user:password` for the admin API; prompts if the password is omitted (env DGATE_ADMIN_AUTH)")
+	set.StringVar(
+		&f.admin, "admin", adminclient.DefaultAddress,
+		"Caddy's admin `address`: a URL, or unix//path (env DGATE_ADMIN_API)",
+	)
+	set.StringVarP(
+		&f.auth, "auth", "a", "",
+		"`user:password` for the admin API; prompts if the password is omitted (env DGATE_ADMIN_AUTH)",
+	)
 	set.StringVar(&f.token, "token", "", "bearer `token` for the admin API (env DGATE_ADMIN_TOKEN)")
 	set.StringVarP(&f.namespace, "namespace", "n", "", "`namespace` of the resource; * lists all")
-	set.StringVarP(&f.output, "output", "o", formatJSON, "output `format`: json, yaml or table; source for module get; value for a new key or token; on a terminal, lists default to table")
+	set.StringVarP(
+		&f.output,
+		"output",
+		"o",
+		formatJSON,
+		"output `format`: json, yaml or table; source for module get; value for a new key or token; on a terminal, lists default to table",
+	)
 	set.BoolVarP(&f.follow, "follow", "f", follow, "follow redirects (env DGATE_FOLLOW_REDIRECTS)")
 	set.BoolVarP(&f.verbose, "verbose", "V", false, "print a line for each request")
 	set.BoolVarP(&f.version, "version", "v", false, "print the version")
@@ -65,7 +77,12 @@ func (s *session) client(given func(flag string) bool) (*adminclient.Client, err
 	if !slices.Contains(formats, s.flags.output) {
 		return nil, fmt.Errorf("output must be one of %s", strings.Join(formats, ", "))
 	}
-	options := adminclient.Options{Address: s.flags.admin, Follow: s.flags.follow, Version: s.program.Version.Version, Source: adminclient.FromCommand}
+	options := adminclient.Options{
+		Address: s.flags.admin,
+		Follow:  s.flags.follow,
+		Version: s.program.Version.Version,
+		Source:  adminclient.FromCommand,
+	}
 	if env := s.program.Getenv("DGATE_ADMIN_API"); env != "" && !given("admin") {
 		options.Address = env
 	}

@@ -65,7 +65,8 @@ func example(program string, kind *resource.Kind, v verb) string {
 
 // typeHelp says how values of a field type are written on a command line.
 var typeHelp = map[string]string{
-	"strings": "list", "int": "number", "ints": "numbers", "bool": "true/false", "duration": "duration", "time": "time", "bytes": "file", "json": "JSON",
+	"strings": "list", "int": "number", "ints": "numbers", "bool": "true/false", "duration": "duration", "time": "time",
+	"bytes": "file", "json": "JSON",
 }
 
 // fieldHelp describes the fields that a verb takes.

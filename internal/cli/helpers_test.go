@@ -56,7 +56,9 @@ func (sh *shell) run(t *testing.T, line string) result {
 	env := map[string]string{"DGATE_ADMIN_API": sh.url + "/dgate"}
 	maps.Copy(env, sh.env)
 	var stdout, stderr bytes.Buffer
-	program := cli.Program{Version: version.Info{Version: "test"}, Getenv: func(name string) string { return env[name] }}
+	program := cli.Program{
+		Version: version.Info{Version: "test"}, Getenv: func(name string) string { return env[name] },
+	}
 	program.Setenv = func(name, value string) error {
 		if _, set := env[name]; !set {
 			env[name] = value

@@ -24,11 +24,16 @@ func (s *session) historyCommand() *cobra.Command {
 		Use: "history [<kind> [<name>]]", Short: "Show the change history (audit log)", GroupID: groupHistory,
 		Long: `Show who changed what, newest first: + created, ~ changed, - deleted.
 Each line is a transaction; pass its index to revert to undo it.`,
-		Example:           "  " + s.program.Name + " history\n  " + s.program.Name + " history route users\n  " + s.program.Name + " history show 1240",
+		Example: "  " + s.program.Name + " history\n  " + s.program.Name + " history route users\n  " +
+			s.program.Name + " history show 1240",
 		Args:              argCount(0, 2, "input error: history takes a kind and a name, as in history route users"),
 		ValidArgsFunction: s.completeKindAndName,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			query := url.Values{"limit": {strconv.Itoa(limit)}, "author": {author}, "namespace": {strings.TrimPrefix(s.flags.namespace, everywhere)}}
+			query := url.Values{
+				"limit":     {strconv.Itoa(limit)},
+				"author":    {author},
+				"namespace": {strings.TrimPrefix(s.flags.namespace, everywhere)},
+			}
 			if before > 0 {
 				query.Set("before", strconv.FormatUint(before, 10))
 			}
@@ -54,7 +59,9 @@ Each line is a transaction; pass its index to revert to undo it.`,
 func kindOf(word string) (*resource.Kind, error) {
 	kind, ok := resource.ByName(word)
 	if !ok {
-		return nil, fmt.Errorf("input error: unknown resource kind %s%s", word, resource.Hint(word, "the kinds are", resource.KindNames()))
+		return nil, fmt.Errorf(
+			"input error: unknown resource kind %s%s", word, resource.Hint(word, "the kinds are", resource.KindNames()),
+		)
 	}
 	return kind, nil
 }
@@ -164,13 +171,18 @@ func (s *session) printTransaction(t resource.Transaction) error {
 	if t.Author != "" {
 		by = " by " + oneLine(t.Author)
 	}
-	fmt.Fprintf(s.stdout, "transaction %d%s, %s (%s)\n", t.Index, by, t.Time.Local().Format("2006-01-02 15:04:05"), oneLine(cmp.Or(t.Source, "api")))
+	fmt.Fprintf(
+		s.stdout, "transaction %d%s, %s (%s)\n", t.Index, by, t.Time.Local().Format("2006-01-02 15:04:05"),
+		oneLine(cmp.Or(t.Source, "api")),
+	)
 	switch {
 	case t.Reverts != 0:
 		fmt.Fprintf(s.stdout, "reverted %d\n", t.Reverts)
 	case t.Canary != nil:
 		fmt.Fprintln(s.stdout, oneLine(t.Canary.String()))
-		t.Changes = slices.DeleteFunc(t.Changes, func(c resource.Revision) bool { return c.Kind == resource.CanaryKind })
+		t.Changes = slices.DeleteFunc(t.Changes, func(c resource.Revision) bool {
+			return c.Kind == resource.CanaryKind
+		})
 	case len(t.Changes) == 0:
 		fmt.Fprintln(s.stdout, "restored a backup")
 	}

@@ -13,10 +13,14 @@ var times = regexp.MustCompile(`\d{4}-\d\d-\d\d \d\d:\d\d:\d\d`)
 
 func TestHistory(t *testing.T) {
 	sh := newShell(t, map[string]string{
-		"a.ts": "export const a = 1;\n\tnext\n", "b.ts": "export const a = 2;\n\tnext\n",
+		"a.ts":   "export const a = 1;\n\tnext\n",
+		"b.ts":   "export const a = 2;\n\tnext\n",
 		"r.yaml": "services: [{name: s, urls: [http://a]}]\nroutes: [{name: r, paths: [/r], methods: [GET], service: s}]\n",
 	})
-	sh.must(t, "module create m payload@=FILES/a.ts", "module create m payload@=FILES/b.ts", "apply -f FILES/r.yaml", "service create s urls=http://b")
+	sh.must(
+		t, "module create m payload@=FILES/a.ts", "module create m payload@=FILES/b.ts", "apply -f FILES/r.yaml",
+		"service create s urls=http://b",
+	)
 	for _, tt := range []struct {
 		line, want string // what it prints, and its error
 	}{
@@ -28,7 +32,10 @@ INDEX  TIME  SOURCE   CHANGES
 2      TIME  command  + module m
 1      TIME  api      + namespace default
 `},
-		{"history mod m --limit 1", "\nINDEX  TIME  SOURCE   CHANGES\n3      TIME  command  ~ module m\nfor older ones: --before 3\n"},
+		{
+			"history mod m --limit 1",
+			"\nINDEX  TIME  SOURCE   CHANGES\n3      TIME  command  ~ module m\nfor older ones: --before 3\n",
+		},
 		{"history --author ada", "\nno changes\n"},
 		{"history rout", "\ninput error: unknown resource kind rout; did you mean route?\n"},
 		{"history show 3", `
@@ -40,9 +47,15 @@ transaction 3, TIME (command)
         +export const a = 2;
              next
 `},
-		{"history show 4", "\ntransaction 4, TIME (file)\n+ service default/s\n    urls: http://a\n+ route default/r\n    paths: /r\n    methods: GET\n    service: s\n"},
+		{
+			"history show 4",
+			"\ntransaction 4, TIME (file)\n+ service default/s\n    urls: http://a\n+ route default/r\n    paths: /r\n    methods: GET\n    service: s\n",
+		},
 		{"revert last", "\ninput error: revert takes the index of a transaction, a number that history shows\n"},
-		{"revert 4", "\n400 error from server: transaction 4 cannot be reverted: service default/s has changed again, in transaction 5: revert that first, or roll back individual resources\n"},
+		{
+			"revert 4",
+			"\n400 error from server: transaction 4 cannot be reverted: service default/s has changed again, in transaction 5: revert that first, or roll back individual resources\n",
+		},
 		{"revert 5 --dry-run", "\n~ service default/s\n    urls: http://b → http://a\n"},
 		{"revert 5 -o json --dry-run", `
 {
@@ -76,7 +89,10 @@ transaction 3, TIME (command)
 		{"rollback service", "\ninput error: rollback takes a kind and a name, as in rollback route users\n"},
 		{"rollback service s", "\n~ service default/s\n    urls: http://a → http://b\ndone, at index 7\n"},
 		{"rollback service s --to 4", "\n~ service default/s\n    urls: http://b → http://a\ndone, at index 8\n"},
-		{"history show 6", "\ntransaction 6, TIME (command)\nreverted 5\n~ service default/s\n    urls: http://b → http://a\n"},
+		{
+			"history show 6",
+			"\ntransaction 6, TIME (command)\nreverted 5\n~ service default/s\n    urls: http://b → http://a\n",
+		},
 	} {
 		got := sh.run(t, tt.line)
 		text := "\n" + times.ReplaceAllString(got.Stdout+got.Stderr, "TIME")

@@ -62,8 +62,9 @@ type importer struct {
 func (s *session) importCommand() *cobra.Command {
 	im := &importer{session: s}
 	cmd := &cobra.Command{
-		Use: "import [<file>…]", Short: "Import an OpenAPI document, a Kong file or an original DGate", GroupID: groupFiles,
-		Long: importHelp + kongHelp,
+		Use: "import [<file>…]", Short: "Import an OpenAPI document, a Kong file or an original DGate",
+		GroupID: groupFiles,
+		Long:    importHelp + kongHelp,
 		Example: "  " + s.program.Name + " import openapi.yaml\n" +
 			"  " + s.program.Name + " import kong.yml --dir ./dgate\n" +
 			"  " + s.program.Name + " import --from http://10.0.0.1:9080 --dry-run\n" +
@@ -73,16 +74,27 @@ func (s *session) importCommand() *cobra.Command {
 	}
 	s.strictFlag(cmd)
 	set := cmd.Flags()
-	set.StringVar(&im.from, "from", "", "admin `address` of the original: a URL, which may have credentials and a query")
+	set.StringVar(
+		&im.from, "from", "", "admin `address` of the original: a URL, which may have credentials and a query",
+	)
 	set.StringVar(&im.auth, "from-auth", "", "`user:password` for --from; prompts if the password is omitted")
-	set.StringArrayVar(&im.headers, "from-header", nil, "`header` to send to --from, such as 'X-DGate-Key: key'; may be repeated")
+	set.StringArrayVar(
+		&im.headers, "from-header", nil, "`header` to send to --from, such as 'X-DGate-Key: key'; may be repeated",
+	)
 	set.StringVar(&im.dir, "dir", "", "write resource files to this `directory`, and store nothing")
 	set.StringVar(&im.service, "service", "", "`name` of the service for the routes of an OpenAPI document")
-	set.BoolVar(&im.security, "security", false, "turn the security schemes of an OpenAPI document into authentication steps")
+	set.BoolVar(
+		&im.security, "security", false, "turn the security schemes of an OpenAPI document into authentication steps",
+	)
 	set.StringVar(&im.issuer, "issuer", "", "`URL` of the issuer of bearer tokens, for --security")
 	set.StringVar(&im.audience, "audience", "", "`audience` that bearer tokens must have, for --security")
-	set.BoolVar(&im.preflight, "preflight", false, "add routes that pass CORS preflight requests to the API of an OpenAPI document")
-	set.BoolVar(&im.prune, "prune", false, "delete the resources that were removed from the files since the last import")
+	set.BoolVar(
+		&im.preflight, "preflight", false,
+		"add routes that pass CORS preflight requests to the API of an OpenAPI document",
+	)
+	set.BoolVar(
+		&im.prune, "prune", false, "delete the resources that were removed from the files since the last import",
+	)
 	set.BoolVarP(&im.yes, "yes", "y", false, "do not ask for confirmation")
 	set.BoolVar(&im.dryRun, "dry-run", false, "show the plan without storing anything")
 	return cmd
@@ -138,7 +150,8 @@ func (im *importer) read(ctx context.Context) (*original.Found, error) {
 		header.Add(name, strings.TrimSpace(value))
 	}
 	options := adminclient.Options{
-		Address: im.from, Original: true, Follow: im.session.flags.follow, Version: im.session.program.Version.Version, Trace: im.session.trace(),
+		Address: im.from, Original: true, Follow: im.session.flags.follow, Version: im.session.program.Version.Version,
+		Trace: im.session.trace(),
 	}
 	if im.auth != "" {
 		var err error

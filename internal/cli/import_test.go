@@ -87,7 +87,9 @@ func TestImportStrictPaths(t *testing.T) {
 	for _, strict := range []string{"shop", "default"} {
 		sh.run(t, "import --from "+from.URL())
 		for _, name := range []string{"shop", "default"} {
-			if got := sh.run(t, "namespace get "+name).Stdout; strings.Contains(got, `"strictPaths": true`) != (name == strict) {
+			if got := sh.run(t, "namespace get "+name).Stdout; strings.Contains(
+				got, `"strictPaths": true`,
+			) != (name == strict) {
 				t.Errorf("only %s should have strictPaths: %s", strict, got)
 			}
 		}
@@ -101,7 +103,8 @@ func TestImportKeepsDenyByDefault(t *testing.T) {
 	from.Resources["shop"]["collection"] = nil
 	sh.must(t, "namespace create shop denyByDefault=true tags=replaced")
 	sh.run(t, "import --from "+from.URL())
-	if got := sh.run(t, "namespace get shop").Stdout; strings.Contains(got, "replaced") || !strings.Contains(got, `"denyByDefault": true`) {
+	if got := sh.run(t, "namespace get shop").Stdout; strings.Contains(got, "replaced") ||
+		!strings.Contains(got, `"denyByDefault": true`) {
 		t.Errorf("the import should replace the tags and keep denyByDefault: %s", got)
 	}
 }
@@ -113,7 +116,11 @@ func TestImportReferences(t *testing.T) {
 	from.Resources["shop"]["service"][1]["urls"] = []string{"ftp://users"}
 	from.Resources["shop"]["collection"][0]["schema"] = originaltest.Resource{"type": "zzz"}
 	got := sh.run(t, "import -n shop --from "+from.URL())
-	for _, want := range []string{"  service shop/users: urls[0]: must have the scheme", "  route shop/users: service: service not found: users\n", "  document shop/carts/c0000: its collection was skipped (and 1202 more)\n"} {
+	for _, want := range []string{
+		"  service shop/users: urls[0]: must have the scheme",
+		"  route shop/users: service: service not found: users\n",
+		"  document shop/carts/c0000: its collection was skipped (and 1202 more)\n",
+	} {
 		if !strings.Contains(got.Stderr, want) || got.Code != 2 {
 			t.Errorf("%d without %q:\n%s", got.Code, want, got.Stderr)
 		}
@@ -126,9 +133,12 @@ func TestImportToFiles(t *testing.T) {
 	sh := newShell(t, nil)
 	from := originaltest.Start(t)
 	from.Resources["shop"]["route"] = from.Resources["shop"]["route"][1:]
-	from.Resources["shop"]["module"] = append(from.Resources["shop"]["module"], originaltest.Resource{"name": "../../../pwn", "payload": "MQ=="})
+	from.Resources["shop"]["module"] = append(from.Resources["shop"]["module"], originaltest.Resource{
+		"name": "../../../pwn", "payload": "MQ==",
+	})
 	dir := filepath.Join(sh.dir, "out")
-	if got := sh.run(t, "import --from "+from.URL()+" --dir "+dir); got.Code != 2 || got.Stdout != "" || !strings.HasPrefix(got.Stderr, "wrote 1214 resources to FILES/out/resources.yaml\nnot imported:\n") ||
+	if got := sh.run(t, "import --from "+from.URL()+" --dir "+dir); got.Code != 2 || got.Stdout != "" ||
+		!strings.HasPrefix(got.Stderr, "wrote 1214 resources to FILES/out/resources.yaml\nnot imported:\n") ||
 		!strings.Contains(got.Stderr, "  module shop/../../../pwn: name must begin with a letter or a digit\n") {
 		t.Fatalf("%d %s%s", got.Code, got.Stdout, got.Stderr)
 	}
@@ -152,9 +162,17 @@ func TestImportMistakes(t *testing.T) {
 	tests := map[string]struct{ line, stdin, want string }{
 		"no server":      {"import", "", "input error: no server to import from; specify it with --from <url>\n"},
 		"no credentials": {"import --from " + from.URL(), "", "read the original: namespaces: 401 error from server\n"},
-		"a wrong header": {"import --from http://a --from-header key", "", "read the original: --from-header must be 'Name: value'\n"},
-		"no namespace":   {"import -n no --from " + from.URL() + " --from-auth me", "pw\n", "password for me:\nread the original: the server has no namespace no\n"},
-		"this DGate":     {"import --from " + sh.url + "/dgate -n no", "", "read the original: the server has no namespace no\n"},
+		"a wrong header": {
+			"import --from http://a --from-header key", "", "read the original: --from-header must be 'Name: value'\n",
+		},
+		"no namespace": {
+			"import -n no --from " + from.URL() + " --from-auth me",
+			"pw\n",
+			"password for me:\nread the original: the server has no namespace no\n",
+		},
+		"this DGate": {
+			"import --from " + sh.url + "/dgate -n no", "", "read the original: the server has no namespace no\n",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

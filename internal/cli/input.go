@@ -76,7 +76,9 @@ func (s *session) readPairs(kind *resource.Kind, pairs []pair, allowed []string)
 		in.values[field.Name] = value
 	}
 	if len(unused) > 0 {
-		return nil, fmt.Errorf("input error: unused keys found - %s%s", strings.Join(unused, ", "), suggestion(unused, allowed))
+		return nil, fmt.Errorf(
+			"input error: unused keys found - %s%s", strings.Join(unused, ", "), suggestion(unused, allowed),
+		)
 	}
 	for _, p := range pairs {
 		deduce(in, p)
@@ -131,7 +133,8 @@ func (in *input) withHint(err error) error {
 	for _, p := range in.pairs {
 		field, ok := in.kind.FieldByName(p.key)
 		wrong := func(f *resource.FieldError) bool { return ok && f.Field == field.Name }
-		if ok && field.Type == "bytes" && p.op == asText && len(p.value) <= maxHint && p.value != "" && slices.ContainsFunc(refused.Fields, wrong) {
+		if ok && field.Type == "bytes" && p.op == asText && len(p.value) <= maxHint && p.value != "" &&
+			slices.ContainsFunc(refused.Fields, wrong) {
 			return fmt.Errorf("%w; to send a file: %s@=%s", err, p.key, p.value)
 		}
 	}

@@ -16,7 +16,9 @@ func TestLastUseOnTerminal(t *testing.T) {
 	mux.Handle("/", admintest.New(t).Handler())
 	mux.HandleFunc("/dgate/stats/keys", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("X-Dgate-Index", "1")
-		fmt.Fprint(w, `{"data": {"keys": [{"namespace": "default", "name": "prod", "lastUsed": "2019-06-15T12:00:00Z"}]}}`)
+		fmt.Fprint(
+			w, `{"data": {"keys": [{"namespace": "default", "name": "prod", "lastUsed": "2019-06-15T12:00:00Z"}]}}`,
+		)
 	})
 	server := httptest.NewServer(mux)
 	defer server.Close()
@@ -24,7 +26,9 @@ func TestLastUseOnTerminal(t *testing.T) {
 	sh.must(t, "consumer create ada", "key create prod consumer=ada")
 	for _, line := range []string{"key list", "key list -o table", "key get prod"} {
 		terminal, screen := openTerminal(t)
-		cli.Program{Getenv: func(string) string { return "" }}.Run(t.Context(), append(strings.Fields(line), "--admin", sh.url), strings.NewReader(""), terminal, terminal)
+		cli.Program{Getenv: func(string) string { return "" }}.Run(
+			t.Context(), append(strings.Fields(line), "--admin", sh.url), strings.NewReader(""), terminal, terminal,
+		)
 		if got := screen(); !strings.Contains(got, "2019-06-1") || !strings.Contains(got, "ada") {
 			t.Errorf("%s on a terminal:\n%s", line, got)
 		}

@@ -52,7 +52,9 @@ func (im *importer) files(cmd *cobra.Command, args []string) error {
 	case slices.ContainsFunc(files, func(f kong.File) bool { return kong.Detect(f.Content) }):
 		return im.kong(cmd, args[0], files)
 	case len(files) > 1:
-		return errors.New("input error: none of the files has Kong's _format_version; import OpenAPI documents one at a time")
+		return errors.New(
+			"input error: none of the files has Kong's _format_version; import OpenAPI documents one at a time",
+		)
 	}
 	im.session.readAhead = map[string][]byte{names[0]: files[0].Content}
 	return im.openAPI(cmd, names[0])
@@ -66,8 +68,10 @@ func filesIn(args []string) (names []string, _ error) {
 			continue
 		}
 		before := len(names)
-		err := filepath.WalkDir(arg+string(filepath.Separator), func(name string, entry fs.DirEntry, err error) error { // arg may be a link
-			if err == nil && !entry.IsDir() && slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(name))) {
+		// arg may be a link
+		err := filepath.WalkDir(arg+string(filepath.Separator), func(name string, entry fs.DirEntry, err error) error {
+			if err == nil && !entry.IsDir() &&
+				slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(name))) {
 				names = append(names, name)
 			}
 			return err
@@ -140,7 +144,9 @@ func (im *importer) convertKong(files []kong.File, options kong.Options) (*kong.
 }
 
 // storeKong stores all resources or none: if a guarded route were skipped, a wider one would get its requests.
-func (im *importer) storeKong(cmd *cobra.Command, source string, files []kong.File, options kong.Options) (*kong.Result, error) {
+func (im *importer) storeKong(
+	cmd *cobra.Command, source string, files []kong.File, options kong.Options,
+) (*kong.Result, error) {
 	client, err := im.session.client(cmd.Flags().Changed)
 	if err != nil {
 		return nil, err
@@ -196,7 +202,11 @@ func (t *importTarget) checkUnsetKeys(result *kong.Result) error {
 	for _, k := range reimport.All[*resource.APIKey](t.stored) {
 		if name := result.UnsetKeys[k.Consumer]; name != "" && t.Owns(k.Key()) && !k.ExpiresAt.Passed(time.Now()) {
 			if count[k.Consumer]--; count[k.Consumer] < 0 {
-				return fmt.Errorf("consumer %s would lose a key, and the environment variable %s is not set; export it, or remove it from the file", k.Consumer, name)
+				return fmt.Errorf(
+					"consumer %s would lose a key, and the environment variable %s is not set; export it, or remove it from the file",
+					k.Consumer,
+					name,
+				)
 			}
 		}
 	}
@@ -204,7 +214,9 @@ func (t *importTarget) checkUnsetKeys(result *kong.Result) error {
 }
 
 // checkKong returns the server's objections, with their lines.
-func checkKong(ctx context.Context, client *adminclient.Client, ops []adminclient.Operation, result *kong.Result) error {
+func checkKong(
+	ctx context.Context, client *adminclient.Client, ops []adminclient.Operation, result *kong.Result,
+) error {
 	if ops == nil {
 		return nil
 	}
@@ -234,7 +246,10 @@ func checkKong(ctx context.Context, client *adminclient.Client, ops []adminclien
 }
 
 func (im *importer) suggestNamespace(name string) {
-	fmt.Fprintf(im.session.stderr, "note: for JSON error responses like Kong's, run: %s namespace set %s errors=json\n", im.session.program.Name, name)
+	fmt.Fprintf(
+		im.session.stderr, "note: for JSON error responses like Kong's, run: %s namespace set %s errors=json\n",
+		im.session.program.Name, name,
+	)
 }
 
 // writeKong writes resource files, unless the directory has some that may have been edited.

@@ -25,7 +25,11 @@ func TestImportKong(t *testing.T) {
 		code int
 		want string
 	}{
-		{"import FILES/broken.yml -n shop", 1, `broken.yml:8: consumer consumer: unknown field "usrname"; did you mean username?`},
+		{
+			"import FILES/broken.yml -n shop",
+			1,
+			`broken.yml:8: consumer consumer: unknown field "usrname"; did you mean username?`,
+		},
 		{"import FILES/kong.yml --service x", 1, "--service is only for OpenAPI"},
 		{"import FILES/kong.yml -n shop --dry-run", 0, "5 to create"},
 		{"namespace get shop", 1, "not found"},
@@ -44,7 +48,8 @@ func TestImportKong(t *testing.T) {
 		{"consumer get ada", 1, "not found"},
 	} {
 		got := sh.run(t, c.line)
-		if all := got.Stdout + got.Stderr; got.Code != c.code || !strings.Contains(all, c.want) || strings.Contains(all, "hidden") {
+		if all := got.Stdout + got.Stderr; got.Code != c.code || !strings.Contains(all, c.want) ||
+			strings.Contains(all, "hidden") {
 			t.Errorf("%s: exit code %d\n%s", c.line, got.Code, all)
 		}
 	}
@@ -52,7 +57,8 @@ func TestImportKong(t *testing.T) {
 
 func TestImportKongIncomplete(t *testing.T) {
 	sh := newShell(t, nil)
-	sh.stdin = kongFile + `  - { username: bob, jwt_secrets: [{ key: bob, secret: hidden-0123456789-0123456789-0123456789 }] }
+	sh.stdin = kongFile +
+		`  - { username: bob, jwt_secrets: [{ key: bob, secret: hidden-0123456789-0123456789-0123456789 }] }
 plugins: [{ name: jwt }, { name: custom }]`
 	out := filepath.Join(sh.dir, "out")
 	for _, line := range []string{"import - --dir FILES/out --strict", "import - --dir FILES/out --dry-run"} {
@@ -62,10 +68,15 @@ plugins: [{ name: jwt }, { name: custom }]`
 		}
 	}
 	got := sh.run(t, "import - --dir FILES/out")
-	if got.Code != 2 || !strings.Contains(got.Stderr, "warning: -:9: not converted: plugin custom has no equivalent and may be a guard; route all responds 501\n") {
+	if got.Code != 2 ||
+		!strings.Contains(
+			got.Stderr,
+			"warning: -:9: not converted: plugin custom has no equivalent and may be a guard; route all responds 501\n",
+		) {
 		t.Errorf("%+v", got)
 	}
-	if info, err := os.Stat(filepath.Join(out, "secrets", "bob-jwt.txt")); err != nil || runtime.GOOS != "windows" && info.Mode().Perm() != 0o600 {
+	if info, err := os.Stat(filepath.Join(out, "secrets", "bob-jwt.txt")); err != nil ||
+		runtime.GOOS != "windows" && info.Mode().Perm() != 0o600 {
 		t.Errorf("the secret's file: %v, %v", info, err)
 	}
 }

@@ -80,7 +80,8 @@ func (s *session) nounCommands() []*cobra.Command {
 	for _, kind := range resource.All {
 		noun := &cobra.Command{
 			Use: kind.Name, Aliases: append([]string{kind.Plural}, kind.Aliases...),
-			Short: "Manage " + kind.Plural, Long: kind.Help + "\n\n" + fieldHelp(kind, everyField), GroupID: groupResources,
+			Short: "Manage " + kind.Plural, Long: kind.Help + "\n\n" + fieldHelp(kind, everyField),
+			GroupID: groupResources,
 			Example: example(s.program.Name, kind, verbs[0]),
 			RunE:    helpOrNoTopic,
 		}
@@ -216,7 +217,9 @@ func runGet(ctx context.Context, s *session, client *adminclient.Client, in *inp
 
 // subresource returns the verb that shows a subresource, such as the health of a service.
 func subresource(name, short string) verb {
-	return verb{name, nil, short, keyFields, false, func(ctx context.Context, s *session, client *adminclient.Client, in *input) error {
+	return verb{name, nil, short, keyFields, false, func(
+		ctx context.Context, s *session, client *adminclient.Client, in *input,
+	) error {
 		data, err := client.Get(ctx, in.key(), name)
 		if err != nil {
 			return err
@@ -241,9 +244,11 @@ func withLinked(ctx context.Context, client *adminclient.Client, key resource.Ke
 	}
 	kind := resource.All[at]
 	var names []string
-	_ = eachOf(ctx, client.Untraced(), kind, cmp.Or(key.Namespace, key.Name), func(data json.RawMessage) error { // what cannot be read is not named
+	// what cannot be read is not named
+	_ = eachOf(ctx, client.Untraced(), kind, cmp.Or(key.Namespace, key.Name), func(data json.RawMessage) error {
 		obj, err := resource.Decode(kind, data, resource.Lenient)
-		if err == nil && slices.ContainsFunc(obj.References(), func(r resource.Reference) bool { return r.Target == key }) {
+		if err == nil &&
+			slices.ContainsFunc(obj.References(), func(r resource.Reference) bool { return r.Target == key }) {
 			names = append(names, oneLine(obj.Key().Name))
 		}
 		return nil

@@ -37,8 +37,11 @@ func TestGeneratedValueIsShown(t *testing.T) {
 func shellWithResources(t *testing.T) *shell {
 	t.Helper()
 	sh := newShell(t, nil)
-	sh.must(t, "ns mk prod", "svc mk shop urls=http://a", "svc mk stock urls=http://a -n prod", "rt mk r paths=/ methods=GET service=shop",
-		"sec mk k data=a", "col mk c", `doc mk d1 collection=c data:={"a":1}`, "doc mk d␣2 collection=c data:=2")
+	sh.must(
+		t, "ns mk prod", "svc mk shop urls=http://a", "svc mk stock urls=http://a -n prod",
+		"rt mk r paths=/ methods=GET service=shop",
+		"sec mk k data=a", "col mk c", `doc mk d1 collection=c data:={"a":1}`, "doc mk d␣2 collection=c data:=2",
+	)
 	return sh
 }
 

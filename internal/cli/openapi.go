@@ -83,7 +83,9 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 	}
 	if target.namespace.DenyByDefault {
 		found.DenyByDefault(func(name string) bool {
-			service, _ := target.Stored(resource.Key{Kind: "service", Namespace: target.namespace.Name, Name: name}).(resource.PolicyHolder)
+			service, _ := target.Stored(resource.Key{
+				Kind: "service", Namespace: target.namespace.Name, Name: name,
+			}).(resource.PolicyHolder)
 			if i := slices.IndexFunc(services, func(s *resource.Service) bool { return s.Name == name }); i >= 0 {
 				service = services[i]
 			}
@@ -106,12 +108,17 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 
 func (im *importer) suggestPreflight() {
 	if !im.preflight {
-		fmt.Fprintln(im.session.stderr, "note: browsers on other origins need a cors step, or --preflight if the API handles CORS itself")
+		fmt.Fprintln(
+			im.session.stderr,
+			"note: browsers on other origins need a cors step, or --preflight if the API handles CORS itself",
+		)
 	}
 }
 
 // mergeServices returns the services to store. One that the import has not made stays as it is.
-func (im *importer) mergeServices(target *importTarget, found *openapi.Found, again bool) (services []*resource.Service, _ error) {
+func (im *importer) mergeServices(
+	target *importTarget, found *openapi.Found, again bool,
+) (services []*resource.Service, _ error) {
 	// A new server or title must not lead around the steps that the user has put on the API's service.
 	guarded := slices.DeleteFunc(reimport.All[*resource.Service](target.stored), func(s *resource.Service) bool {
 		return len(s.Steps()) == 0 || s.Name != found.Service.Name && !target.Owns(s.Key())
@@ -134,7 +141,9 @@ func (im *importer) mergeServices(target *importTarget, found *openapi.Found, ag
 		if !again && service.URLs != nil && !slices.Contains(old.URLs, service.URLs[0]) {
 			found.Warnings = append(found.Warnings, openapi.Warning{Place: "info.title", Problem: fmt.Sprintf(
 				"selects the existing service %s, which does not lead to %s; if this is another API, create a service and pass --service",
-				service.Name, service.URLs[0])})
+				service.Name,
+				service.URLs[0],
+			)})
 		}
 	}
 	return services, nil
@@ -203,7 +212,10 @@ func (im *importer) missingService(service *resource.Service) error {
 	if im.service != "" {
 		return fmt.Errorf("service %s not found; create it first", im.service)
 	}
-	return fmt.Errorf("the document specifies no server host; create the service %s first, or select one with --service", service.Name)
+	return fmt.Errorf(
+		"the document specifies no server host; create the service %s first, or select one with --service",
+		service.Name,
+	)
 }
 
 func withRoutes(services []*resource.Service, found *openapi.Found) (objs []resource.Object) {
@@ -220,7 +232,10 @@ func withRoutes(services []*resource.Service, found *openapi.Found) (objs []reso
 func (im *importer) writeOpenAPI(file string, found *openapi.Found) error {
 	there := filepath.Join(im.dir, "resources.yaml")
 	if _, err := os.Stat(there); err == nil {
-		return fmt.Errorf("%s already exists; choose another directory, or import into a server, which preserves edits to routes", there)
+		return fmt.Errorf(
+			"%s already exists; choose another directory, or import into a server, which preserves edits to routes",
+			there,
+		)
 	}
 	services := found.Services()
 	if im.service != "" {

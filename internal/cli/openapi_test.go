@@ -24,7 +24,13 @@ paths:
 `
 
 func TestImportOpenAPI(t *testing.T) {
-	sh := newShell(t, map[string]string{"api.yaml": apiDocument, "old.json": `{"swagger": "1.2"}`, "wrong.yaml": "openapi: 3.1.0\n a: b", "nowhere.yaml": "{openapi: 3.1.0, paths: {/a: {get: {}}}}", "typo.yaml": "{openapi: 3.1.0, paths: {a: {}, b: {}}}"})
+	sh := newShell(t, map[string]string{
+		"api.yaml":     apiDocument,
+		"old.json":     `{"swagger": "1.2"}`,
+		"wrong.yaml":   "openapi: 3.1.0\n a: b",
+		"nowhere.yaml": "{openapi: 3.1.0, paths: {/a: {get: {}}}}",
+		"typo.yaml":    "{openapi: 3.1.0, paths: {a: {}, b: {}}}",
+	})
 	sh.must(t, "ns mk shop")
 	warning := "warning: FILES/api.yaml: paths./orders.get.parameters[1].schema.format is not checked: it is an unknown format (and 1 more)\n" +
 		"note: browsers on other origins need a cors step, or --preflight if the API handles CORS itself\n"
@@ -34,11 +40,17 @@ func TestImportOpenAPI(t *testing.T) {
 	}
 
 	// Importing again keeps what was added.
-	sh.must(t, "service set Orders -n shop urls=http://localhost:1", `route set listOrders -n shop tags=mine use:=[{"ip":{"deny":"192.0.2.1"}},{"validate":{"query":{"type":"object"}}}]`)
-	if got := sh.run(t, "import FILES/api.yaml -n shop"); got.Code != 0 || !strings.Contains(got.Stdout, "0 to create, 1 to change, 0 to delete") {
+	sh.must(
+		t,
+		"service set Orders -n shop urls=http://localhost:1",
+		`route set listOrders -n shop tags=mine use:=[{"ip":{"deny":"192.0.2.1"}},{"validate":{"query":{"type":"object"}}}]`,
+	)
+	if got := sh.run(t, "import FILES/api.yaml -n shop"); got.Code != 0 ||
+		!strings.Contains(got.Stdout, "0 to create, 1 to change, 0 to delete") {
 		t.Errorf("%d %s%s", got.Code, got.Stdout, got.Stderr)
 	}
-	if got := sh.run(t, "import FILES/api.yaml -n shop"); got.Code != 0 || !strings.HasPrefix(got.Stdout, "nothing to change;") {
+	if got := sh.run(t, "import FILES/api.yaml -n shop"); got.Code != 0 ||
+		!strings.HasPrefix(got.Stdout, "nothing to change;") {
 		t.Errorf("%d %s%s", got.Code, got.Stdout, got.Stderr)
 	}
 	got := sh.run(t, "export -n shop").Stdout
@@ -48,23 +60,30 @@ func TestImportOpenAPI(t *testing.T) {
 		}
 	}
 
-	if got := sh.run(t, "import FILES/api.yaml -n shop --verbose"); !strings.Contains(got.Stderr, "parameters[2].schema.format is not checked") {
+	if got := sh.run(t, "import FILES/api.yaml -n shop --verbose"); !strings.Contains(
+		got.Stderr, "parameters[2].schema.format is not checked",
+	) {
 		t.Errorf("--verbose lists every place: %s", got.Stderr)
 	}
 
 	// Another API with the same title must not go to the first one's service in silence.
 	sh.stdin = "{openapi: 3.1.0, info: {title: Orders}, servers: [{url: 'http://other.internal'}], paths: {/other: {get: {}}}}"
-	if got := sh.run(t, "import - -n shop"); !strings.Contains(got.Stderr, "service Orders, which does not lead to http://other.internal") {
+	if got := sh.run(t, "import - -n shop"); !strings.Contains(
+		got.Stderr, "service Orders, which does not lead to http://other.internal",
+	) {
 		t.Errorf("%d %s%s", got.Code, got.Stdout, got.Stderr)
 	}
 
 	sh.must(t, "import FILES/api.yaml -n new")
-	if got := sh.run(t, "namespace get new").Stdout; !strings.Contains(got, `"errors"`) || !strings.Contains(got, `"strictPaths"`) {
+	if got := sh.run(t, "namespace get new").Stdout; !strings.Contains(got, `"errors"`) ||
+		!strings.Contains(got, `"strictPaths"`) {
 		t.Errorf("a namespace that the import creates: %s", got)
 	}
 
 	sh.stdin = "{openapi: 3.1.0, paths: {/a: {get: {}}, /b*c: {get: {}}}}"
-	if got := sh.run(t, "import - --service Orders -n shop"); got.Code != 2 || !strings.Contains(got.Stderr, "paths./b*c.get cannot be a route") || !strings.Contains(got.Stdout, "+ route shop/get-a") {
+	if got := sh.run(t, "import - --service Orders -n shop"); got.Code != 2 ||
+		!strings.Contains(got.Stderr, "paths./b*c.get cannot be a route") ||
+		!strings.Contains(got.Stdout, "+ route shop/get-a") {
 		t.Errorf("%d %s%s", got.Code, got.Stdout, got.Stderr)
 	}
 
@@ -92,7 +111,8 @@ func TestImportOpenAPIToFiles(t *testing.T) {
 	if err := os.WriteFile(file, []byte("# edited"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := sh.run(t, "import FILES/api.yaml --dir FILES/out"); got.Code != 1 || !strings.Contains(got.Stderr, "already exists") {
+	if got := sh.run(t, "import FILES/api.yaml --dir FILES/out"); got.Code != 1 ||
+		!strings.Contains(got.Stderr, "already exists") {
 		t.Errorf("%d %s", got.Code, got.Stderr)
 	}
 	if text, err := os.ReadFile(file); err != nil || string(text) != "# edited" {
@@ -109,6 +129,8 @@ func TestImportManyOperations(t *testing.T) {
 	for i := range paths {
 		paths[i] = fmt.Sprintf(`"/p%d": {"get": {}}`, i)
 	}
-	sh := newShell(t, map[string]string{"api.json": `{"swagger": "2.0", "host": "a.test", "paths": {` + strings.Join(paths, ",") + `}}`})
+	sh := newShell(t, map[string]string{
+		"api.json": `{"swagger": "2.0", "host": "a.test", "paths": {` + strings.Join(paths, ",") + `}}`,
+	})
 	sh.must(t, "import FILES/api.json", "route get get-p0", "route get get-p9999")
 }

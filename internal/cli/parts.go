@@ -57,7 +57,12 @@ type divider struct {
 
 // divide makes a division of operations that are in dependency order, except for kinds with a [resource.Stage].
 func divide(ops []adminclient.Operation) (division, error) {
-	d := &divider{ops: ops, sizes: make([]int, len(ops)), puts: make(map[resource.Key]int, len(ops)), sent: make([]bool, len(ops))}
+	d := &divider{
+		ops:   ops,
+		sizes: make([]int, len(ops)),
+		puts:  make(map[resource.Key]int, len(ops)),
+		sent:  make([]bool, len(ops)),
+	}
 	turns := make([][]int, 4+len(resource.All))
 	for i, op := range ops {
 		if op.Put != nil {
@@ -249,14 +254,19 @@ func (p *plan) ask(ctx context.Context, client *adminclient.Client) error {
 
 // apply makes the changes of the plan: all or none, or all or none of each part. It returns the indexes of the
 // transactions, also after an error.
-func (p *plan) apply(ctx context.Context, client *adminclient.Client, warn func([]string)) (indexes []uint64, err error) {
+func (p *plan) apply(
+	ctx context.Context, client *adminclient.Client, warn func([]string),
+) (indexes []uint64, err error) {
 	ops := p.guarded()
 	for i, part := range p.parts {
 		p.status.set("applying batch %d of %d", i+1, len(p.parts))
 		done, err := client.Apply(ctx, pick(ops, part))
 		p.status.clear()
 		if err != nil && i > 0 {
-			return indexes, fmt.Errorf("%w; this was batch %d of %d, and earlier batches were applied: apply the files again for the rest", p.refused(err), i+1, len(p.parts))
+			return indexes, fmt.Errorf(
+				"%w; this was batch %d of %d, and earlier batches were applied: apply the files again for the rest",
+				p.refused(err), i+1, len(p.parts),
+			)
 		}
 		if err != nil {
 			return nil, p.refused(err)
@@ -299,7 +309,9 @@ func (p *plan) warningsAcrossParts(ctx context.Context, client *adminclient.Clie
 		return nil, err
 	}
 	if len(divided.parts) > 1 {
-		return []string{"the routing changes do not fit in one transaction, so their combined exposure is not checked; apply fewer at a time, or run audit afterwards"}, nil
+		return []string{
+			"the routing changes do not fit in one transaction, so their combined exposure is not checked; apply fewer at a time, or run audit afterwards",
+		}, nil
 	}
 	together, err := client.Plan(ctx, ops)
 	if err != nil {

@@ -26,7 +26,9 @@ func TestDivide(t *testing.T) {
 		}
 	}
 	for i := range 24 {
-		put(&resource.Document{ID: fmt.Sprint(i), Collection: "c", Namespace: "a", Data: []byte(strings.Repeat("1", 1<<20))})
+		put(&resource.Document{
+			ID: fmt.Sprint(i), Collection: "c", Namespace: "a", Data: []byte(strings.Repeat("1", 1<<20)),
+		})
 	}
 	put(&resource.Collection{Name: "c", Namespace: "a"})
 	for i := range 11_000 {

@@ -32,12 +32,15 @@ func (s *session) showPlan(cmd *cobra.Command, p *plan) error {
 		return err
 	}
 	_, err := fmt.Fprintf(s.stdout, "%d to create, %d to change, %d to delete; %s\n",
-		count[adminapi.Created], count[adminapi.Changed], count[adminapi.Deleted], s.unchanged(count[adminapi.Unchanged], "listed"))
+		count[adminapi.Created], count[adminapi.Changed], count[adminapi.Deleted],
+		s.unchanged(count[adminapi.Unchanged], "listed"))
 	return err
 }
 
 // errReadOnly stops an apply even if its plan shows no difference, since secret values were not compared.
-var errReadOnly = errors.New("applying needs the role write, and the token has the role read; it can use diff or --dry-run")
+var errReadOnly = errors.New(
+	"applying needs the role write, and the token has the role read; it can use diff or --dry-run",
+)
 
 // showUnchecked says what the plan of a read token has left out.
 func (s *session) showUnchecked(cmd *cobra.Command, p *plan) {
@@ -51,10 +54,18 @@ func (s *session) showUnchecked(cmd *cobra.Command, p *plan) {
 		}
 	}
 	if len(uncompared) > 0 {
-		fmt.Fprintf(s.notes(cmd), "secret values were not compared, because the token has the role read: %s\n", firstFew(uncompared))
+		fmt.Fprintf(
+			s.notes(cmd),
+			"secret values were not compared, because the token has the role read: %s\n",
+			firstFew(uncompared),
+		)
 	}
 	if len(uncompiled) > 0 {
-		fmt.Fprintf(s.notes(cmd), "changed code was not compiled, because the token has the role read; use caddy dgate check: %s\n", firstFew(uncompiled))
+		fmt.Fprintf(
+			s.notes(cmd),
+			"changed code was not compiled, because the token has the role read; use caddy dgate check: %s\n",
+			firstFew(uncompiled),
+		)
 	}
 }
 
@@ -83,13 +94,16 @@ func (s *session) showChange(action, kind string, key map[string]string, fields 
 		text := describe(kind, d)
 		if s.terminal {
 			text = strings.ReplaceAll(text, "0001-01-01T00:00:00Z", "(none)")
-			if kind == "namespace" && key["name"] == resource.DefaultNamespace && d.Field == "tags" && string(d.Old) == `["default"]` {
+			if kind == "namespace" && key["name"] == resource.DefaultNamespace && d.Field == "tags" &&
+				string(d.Old) == `["default"]` {
 				text += "  # DGate added this tag at its first start"
 			}
 		}
 		fmt.Fprintf(s.stdout, "    %s\n", text)
 		for line := range strings.Lines(d.Lines) {
-			fmt.Fprintf(s.stdout, "        %s\n", oneLine(strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", "    ")))
+			fmt.Fprintf(
+				s.stdout, "        %s\n", oneLine(strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", "    ")),
+			)
 		}
 	}
 }

@@ -16,16 +16,20 @@ import (
 // policyCommand explains the policies of the server, which may have another version than this program.
 func (s *session) policyCommand() *cobra.Command {
 	policies := &cobra.Command{
-		Use: "policy", Aliases: []string{"policies"}, Short: "Show the policies that resources can use", GroupID: groupNode, RunE: helpOrNoTopic,
+		Use: "policy", Aliases: []string{"policies"}, Short: "Show the policies that resources can use",
+		GroupID: groupNode, RunE: helpOrNoTopic,
 		Example: "  " + s.program.Name + " policy show cors",
 		Long:    "Show the policies that namespaces, routes and services can list in their use field.",
 	}
 	policies.AddCommand(
 		&cobra.Command{
-			Use: "list", Aliases: []string{"ls"}, Short: "List the policies", Example: "  " + s.program.Name + " policy list",
-			Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+			Use: "list", Aliases: []string{"ls"}, Short: "List the policies",
+			Example: "  " + s.program.Name + " policy list",
+			Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 			RunE: func(cmd *cobra.Command, _ []string) error {
-				return s.askPolicies(cmd, func(all []policyinfo.Policy) (any, string, error) { return all, policyList(all), nil })
+				return s.askPolicies(cmd, func(all []policyinfo.Policy) (any, string, error) {
+					return all, policyList(all), nil
+				})
 			},
 		},
 		&cobra.Command{
@@ -40,7 +44,9 @@ func (s *session) policyCommand() *cobra.Command {
 					}
 					i := slices.Index(names, args[0])
 					if i < 0 {
-						return nil, "", fmt.Errorf("the server has no policy %q%s", args[0], resource.Hint(args[0], "available:", names))
+						return nil, "", fmt.Errorf(
+							"the server has no policy %q%s", args[0], resource.Hint(args[0], "available:", names),
+						)
 					}
 					return all[i], policyHelp(all[i]), nil
 				})
@@ -53,7 +59,9 @@ func (s *session) policyCommand() *cobra.Command {
 
 // askPolicies asks the server for its policies, and prints what choose makes of them: a text for people, or data
 // as -o asks for.
-func (s *session) askPolicies(cmd *cobra.Command, choose func([]policyinfo.Policy) (data any, text string, err error)) error {
+func (s *session) askPolicies(
+	cmd *cobra.Command, choose func([]policyinfo.Policy) (data any, text string, err error),
+) error {
 	return s.call(cmd, adminclient.Get(nil, "api", "v1", "policy"), s.last(decoded(func(all []policyinfo.Policy) error {
 		chosen, text, err := choose(all)
 		if err != nil {

@@ -126,11 +126,12 @@ func Exit(code int, text string) error { return exitError{code, text} }
 func (s *session) rootCommand() *cobra.Command {
 	name, _, _ := strings.Cut(s.program.Name, " ")
 	root := &cobra.Command{
-		Use:           name,
-		Annotations:   map[string]string{cobra.CommandDisplayNameAnnotation: s.program.Name},
-		Short:         "Manage the resources of a DGate gateway",
-		Long:          rootHelp,
-		Example:       "  " + s.program.Name + " service create users urls=http://10.0.0.1:8080\n  " + s.program.Name + " route create users 'paths=/users/*' methods=GET service=users",
+		Use:         name,
+		Annotations: map[string]string{cobra.CommandDisplayNameAnnotation: s.program.Name},
+		Short:       "Manage the resources of a DGate gateway",
+		Long:        rootHelp,
+		Example: "  " + s.program.Name + " service create users urls=http://10.0.0.1:8080\n  " + s.program.Name +
+			" route create users 'paths=/users/*' methods=GET service=users",
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		// A script for the shell completes programs, not the commands of another one.
@@ -145,7 +146,10 @@ func (s *session) rootCommand() *cobra.Command {
 		},
 	}
 	s.flags.register(root.PersistentFlags(), s.program.Getenv)
-	root.AddGroup(&cobra.Group{ID: groupResources, Title: "Resources:"}, &cobra.Group{ID: groupFiles, Title: "Resource files:"}, &cobra.Group{ID: groupHistory, Title: "History:"}, &cobra.Group{ID: groupNode, Title: "Server:"})
+	root.AddGroup(
+		&cobra.Group{ID: groupResources, Title: "Resources:"}, &cobra.Group{ID: groupFiles, Title: "Resource files:"},
+		&cobra.Group{ID: groupHistory, Title: "History:"}, &cobra.Group{ID: groupNode, Title: "Server:"},
+	)
 	if s.program.Commands != nil {
 		root.AddGroup(&cobra.Group{ID: GroupAuthors, Title: "Development, without a server:"})
 		root.AddCommand(s.program.Commands()...)
@@ -220,9 +224,25 @@ func (s *session) printVersion() error {
 // nodeCommands are about the server, not about resources.
 func (s *session) nodeCommands() []*cobra.Command {
 	status := s.statusCommand()
-	changelog := s.nodeCommand("changelog", "Show the change count and a state hash for comparing nodes", http.MethodGet, "changelog")
+	changelog := s.nodeCommand(
+		"changelog", "Show the change count and a state hash for comparing nodes", http.MethodGet, "changelog",
+	)
 	status.GroupID, changelog.GroupID = groupNode, groupNode
-	return []*cobra.Command{status, s.explainCommand(), s.auditCommand(), s.clusterCommand(), s.policyCommand(), s.scheduleCommand(), s.statsCommand(), s.usageReportCommand(), s.tailCommand(), s.consoleCommand(), changelog, s.typesCommand(), s.schemaCommand()}
+	return []*cobra.Command{
+		status,
+		s.explainCommand(),
+		s.auditCommand(),
+		s.clusterCommand(),
+		s.policyCommand(),
+		s.scheduleCommand(),
+		s.statsCommand(),
+		s.usageReportCommand(),
+		s.tailCommand(),
+		s.consoleCommand(),
+		changelog,
+		s.typesCommand(),
+		s.schemaCommand(),
+	}
 }
 
 // nodeCommand prints the answer to a request without a body.

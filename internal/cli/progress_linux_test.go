@@ -45,7 +45,9 @@ func (sh *shell) onTerminal(t *testing.T, args ...string) (stdout, screen string
 	t.Helper()
 	terminal, shown := openTerminal(t)
 	var out strings.Builder
-	cli.Program{Getenv: func(string) string { return "" }}.Run(t.Context(), append(args, "--admin", sh.url), strings.NewReader(""), &out, terminal)
+	cli.Program{Getenv: func(string) string { return "" }}.Run(
+		t.Context(), append(args, "--admin", sh.url), strings.NewReader(""), &out, terminal,
+	)
 	return out.String(), shown()
 }
 
@@ -60,7 +62,9 @@ func TestProgress(t *testing.T) {
 		{"export", []string{"exporting resource 1"}},
 		{"restore FILES/backup --yes", []string{"restore"}},
 	} {
-		stdout, screen := watched.onTerminal(t, strings.Fields(strings.ReplaceAll(tt.line, "FILES", filepath.ToSlash(watched.dir)))...)
+		stdout, screen := watched.onTerminal(
+			t, strings.Fields(strings.ReplaceAll(tt.line, "FILES", filepath.ToSlash(watched.dir)))...,
+		)
 		for _, text := range tt.want {
 			if !strings.Contains(screen, "\r"+text) {
 				t.Errorf("%s does not show %q: %q", tt.line, text, screen)

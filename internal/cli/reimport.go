@@ -69,7 +69,9 @@ func (t *importTarget) identify(ctx context.Context, format, file string, import
 	return t.Adopt(imported, func() (map[int64]bool, error) {
 		var all []resource.Transaction
 		imports := map[int64]bool{}
-		data, err := t.client.Data(ctx, adminclient.Get(url.Values{"namespace": {t.namespace.Name}, "limit": {"1000"}}, "history"))
+		data, err := t.client.Data(ctx, adminclient.Get(
+			url.Values{"namespace": {t.namespace.Name}, "limit": {"1000"}}, "history",
+		))
 		if resource.CodeOf(err) == resource.NotFound { // the first release has none
 			return imports, nil
 		}
@@ -111,12 +113,16 @@ func (t *importTarget) changedSecrets(ctx context.Context, imported []resource.O
 }
 
 // reconcile lists the leftovers, and returns the whole change.
-func (im *importer) reconcile(ctx context.Context, t *importTarget, imported []resource.Object) (*reimport.Plan, error) {
+func (im *importer) reconcile(
+	ctx context.Context, t *importTarget, imported []resource.Object,
+) (*reimport.Plan, error) {
 	changed, err := t.changedSecrets(ctx, imported)
 	if err != nil {
 		return nil, err
 	}
-	p, err := t.Plan(imported, reimport.Options{Namespace: t.namespace, Prune: im.prune, ChangedSecrets: changed, Usernames: t.usernames})
+	p, err := t.Plan(imported, reimport.Options{
+		Namespace: t.namespace, Prune: im.prune, ChangedSecrets: changed, Usernames: t.usernames,
+	})
 	if err != nil {
 		return nil, err
 	}

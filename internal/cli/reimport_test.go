@@ -16,7 +16,8 @@ func (sh *shell) prints(t *testing.T, line string, code int, parts ...string) {
 	t.Helper()
 	got := sh.run(t, line)
 	for _, part := range parts {
-		if text, absent := strings.CutPrefix(part, "!"); got.Code != code || strings.Contains(got.Stdout+got.Stderr, text) == absent {
+		if text, absent := strings.CutPrefix(part, "!"); got.Code != code ||
+			strings.Contains(got.Stdout+got.Stderr, text) == absent {
 			t.Fatalf("%s: want exit code %d and %q, got %+v", line, code, part, got)
 		}
 	}
@@ -41,26 +42,36 @@ func shopFile(routes, keys string) string {
 func TestImportLeftovers(t *testing.T) {
 	sh := newShell(t, nil)
 	sh.save(t, "shop/kong.yml", shopFile("{name: a, paths: [/a]}, {name: b, paths: [/b]}", "{key: old}, {key: new}"))
-	sh.save(t, "blog/kong.yml", `{_format_version: "3.0", services: [{name: blog, host: b, routes: [{paths: [/blog]}]}]}`)
+	sh.save(
+		t, "blog/kong.yml", `{_format_version: "3.0", services: [{name: blog, host: b, routes: [{paths: [/blog]}]}]}`,
+	)
 	sh.must(t, "import FILES/shop/kong.yml", "route create mine paths=/mine service=shop")
 	sh.prints(t, "import FILES/blog/kong.yml --prune", 0, "0 to delete", "other imports: shop/kong.yml")
 
 	const limited = "{name: a, paths: [/a], plugins: [{name: rate-limiting, config: {minute: 1}}]}"
 	sh.save(t, "moved.yml", shopFile(limited, "{key: new}"))
 	sh.prints(t, "import FILES/moved.yml", 0, "route default/b is left over from an earlier import, and still serves",
-		"key default/ada is left over from an earlier import, and is revoked", "route default/mine is not from this import", "!ada-2", "!blog")
+		"key default/ada is left over from an earlier import, and is revoked",
+		"route default/mine is not from this import", "!ada-2", "!blog")
 	sh.prints(t, "route get mine", 0, "key-auth", "!import:")
 	sh.prints(t, "import FILES/moved.yml", 0, "nothing to change")
 	sh.save(t, "moved.yml", shopFile(limited, "{key: newer}, {key: new}"))
-	sh.prints(t, "import FILES/moved.yml", 2, "now responds 501, because it would admit new keys", "+ key default/ada-3")
+	sh.prints(
+		t, "import FILES/moved.yml", 2, "now responds 501, because it would admit new keys", "+ key default/ada-3",
+	)
 	sh.prints(t, "import FILES/moved.yml --prune", 0, "- route default/b", "- key default/ada\n", "2 to delete")
 	sh.save(t, "shop/kong.yml", `_format_version: "3.0"`)
-	sh.prints(t, "import FILES/shop/kong.yml --prune", 0, "stays because another resource uses it", "- consumer", "!- service", "!- route default/mine")
+	sh.prints(
+		t, "import FILES/shop/kong.yml --prune", 0, "stays because another resource uses it", "- consumer",
+		"!- service", "!- route default/mine",
+	)
 }
 
 // Earlier releases did not mark resources. What apply has stored in the same way is not from an import.
 func TestImportAdopts(t *testing.T) {
-	for source, want := range map[string]string{adminclient.FromCommand: "3 to delete", adminclient.FromFile: "nothing to change"} {
+	for source, want := range map[string]string{
+		adminclient.FromCommand: "3 to delete", adminclient.FromFile: "nothing to change",
+	} {
 		sh := newShell(t, map[string]string{"kong.yml": shopFile("{name: a, paths: [/a]}", "")})
 		client, err := adminclient.New(adminclient.Options{Address: sh.url + "/dgate", Source: source})
 		if err != nil {
@@ -68,7 +79,14 @@ func TestImportAdopts(t *testing.T) {
 		}
 		t.Cleanup(client.Close)
 		_, err = client.Apply(t.Context(), []adminclient.Operation{
-			{Put: &resource.Service{Name: "shop", Namespace: "default", URLs: []string{"http://a"}, Use: json.RawMessage(`[{"key-auth":{}}]`)}},
+			{
+				Put: &resource.Service{
+					Name:      "shop",
+					Namespace: "default",
+					URLs:      []string{"http://a"},
+					Use:       json.RawMessage(`[{"key-auth":{}}]`),
+				},
+			},
 			{Put: &resource.Service{Name: "gone", Namespace: "default", URLs: []string{"http://b"}}},
 			{Put: &resource.Route{Name: "a", Namespace: "default", Paths: []string{"/a*"}, Service: "shop"}},
 			{Put: &resource.Route{Name: "b", Namespace: "default", Paths: []string{"/b*"}, Service: "gone"}},
@@ -92,8 +110,16 @@ func TestImportKeepsOtherImports(t *testing.T) {
 	const consumers = `_format_version: "3.0", consumers: [{username: guest}, {username: NAME, keyauth_credentials: [{key: NAME}]}]`
 	sh := newShell(t, nil)
 	for _, c := range []struct{ namespace, file, text string }{
-		{"path", "NAME/config/kong.yml", `{` + consumers + `, services: [{name: NAME, host: a, routes: [{paths: [/NAME]}]}]}`},
-		{"route", "NAME.yml", `{` + consumers + `, routes: [{name: health, paths: [/health]}, {name: NAME, paths: [/NAME]}]}`},
+		{
+			"path",
+			"NAME/config/kong.yml",
+			`{` + consumers + `, services: [{name: NAME, host: a, routes: [{paths: [/NAME]}]}]}`,
+		},
+		{
+			"route",
+			"NAME.yml",
+			`{` + consumers + `, routes: [{name: health, paths: [/health]}, {name: NAME, paths: [/NAME]}]}`,
+		},
 		{"consumer", "NAME.yml", `{` + consumers + `}`},
 		{"version", "NAME.yml", apiFile("Shop", "http://a/NAME", "/a: {get: {operationId: a}}")},
 		{"api", "NAME/docs/openapi.yml", apiFile("NAME", "http://NAME", "/NAME: {get: {}}")},
@@ -126,10 +152,20 @@ func TestImportOwnRouteFollowsConsumers(t *testing.T) {
 
 func TestImportKongDirectory(t *testing.T) {
 	sh := newShell(t, nil)
-	sh.save(t, "deck/a.yaml", `{_format_version: "3.0", services: [{name: shop, host: a, routes: [{name: r, paths: [/]}]}]}`)
+	sh.save(
+		t,
+		"deck/a.yaml",
+		`{_format_version: "3.0", services: [{name: shop, host: a, routes: [{name: r, paths: [/]}]}]}`,
+	)
 	sh.save(t, "deck/empty.yaml", "# nothing\n")
-	sh.save(t, "deck/more/b.yml", "_format_version: '3.0'\nconsumers: [{username: ada}]\nplugins:\n- {name: key-auth, config: {realm: x}}")
-	sh.prints(t, "import FILES/deck/more/b.yml --dry-run", 2, "b.yml:4: not converted: plugin key-auth applies to no route")
+	sh.save(
+		t,
+		"deck/more/b.yml",
+		"_format_version: '3.0'\nconsumers: [{username: ada}]\nplugins:\n- {name: key-auth, config: {realm: x}}",
+	)
+	sh.prints(
+		t, "import FILES/deck/more/b.yml --dry-run", 2, "b.yml:4: not converted: plugin key-auth applies to no route",
+	)
 	sh.prints(t, "import FILES/deck", 2, "b.yml:4: not converted: plugin key-auth: realm", "!no route")
 	sh.prints(t, "service get shop", 0, "key-auth")
 	sh.prints(t, "import FILES/deck/more FILES/deck/a.yaml --prune", 2, "nothing to change")
@@ -138,13 +174,20 @@ func TestImportKongDirectory(t *testing.T) {
 }
 
 func TestImportOpenAPIDenyByDefault(t *testing.T) {
-	sh := newShell(t, map[string]string{"api.yml": `{openapi: 3.0.3, servers: [{url: "http://a"}], components: {securitySchemes: {k: {type: apiKey, in: header, name: K}}},
-  paths: {/open: {get: {security: []}}, /silent: {get: {}}, /secured: {get: {security: [{k: []}]}}}}`})
+	sh := newShell(t, map[string]string{
+		"api.yml": `{openapi: 3.0.3, servers: [{url: "http://a"}], components: {securitySchemes: {k: {type: apiKey, in: header, name: K}}},
+  paths: {/open: {get: {security: []}}, /silent: {get: {}}, /secured: {get: {security: [{k: []}]}}}}`,
+	})
 	sh.must(t, "namespace create shop denyByDefault=true")
-	sh.prints(t, "import FILES/api.yml -n shop", 2, "responds 501, because the namespace has denyByDefault", "!not imported:")
+	sh.prints(
+		t, "import FILES/api.yml -n shop", 2, "responds 501, because the namespace has denyByDefault", "!not imported:",
+	)
 	sh.prints(t, "route get get-open -n shop", 0, `"public"`)
 	sh.prints(t, "route get get-silent -n shop", 0, `!"public"`, `" 501`)
-	sh.prints(t, "import FILES/api.yml -n shop --security --preflight", 0, "get-silent becomes public", "+ route shop/get-secured-preflight")
+	sh.prints(
+		t, "import FILES/api.yml -n shop --security --preflight", 0, "get-silent becomes public",
+		"+ route shop/get-secured-preflight",
+	)
 	sh.prints(t, "route get get-secured -n shop", 0, `!"public"`, `!" 501`, "key-auth")
 	sh.prints(t, "import FILES/api.yml -n shop --security --preflight --strict", 0, "nothing to change")
 	sh.save(t, "api.yml", `{openapi: 3.0.3, servers: [{url: "http://b"}], paths: {/open: {get: {}}}}`)
@@ -218,14 +261,24 @@ func TestImportNameOfOtherImport(t *testing.T) {
 		sh.must(t, "import FILES/one.yml -n "+kind)
 		sh.prints(t, "import FILES/two.yml -n "+kind, 1, kind+" "+kind+"/", "would replace a different one")
 	}
-	sh.save(t, "one.yml", apiFile("One", "http://a", "/a: {get: {parameters: [{name: q, in: query, required: true, schema: {type: integer}}]}}"))
+	sh.save(
+		t,
+		"one.yml",
+		apiFile(
+			"One",
+			"http://a",
+			"/a: {get: {parameters: [{name: q, in: query, required: true, schema: {type: integer}}]}}",
+		),
+	)
 	sh.save(t, "two.yml", apiFile("Two", "http://b", "/a: {get: {}}, /b: {get: {}}"))
 	sh.must(t, "import FILES/one.yml")
 	sh.prints(t, "import FILES/two.yml", 2, "paths./a is skipped", "+ route default/get-b", "!~ route")
 }
 
 func TestImportRenumberedConsumer(t *testing.T) {
-	sh := newShell(t, map[string]string{"kong.yml": `{_format_version: "3.0", consumers: [{username: α}, {username: β}]}`})
+	sh := newShell(t, map[string]string{
+		"kong.yml": `{_format_version: "3.0", consumers: [{username: α}, {username: β}]}`,
+	})
 	sh.must(t, "import FILES/kong.yml", "consumer set consumer plan=gold", "key create mine consumer=consumer")
 	sh.prints(t, "import FILES/kong.yml", 0, "nothing to change")
 	sh.save(t, "kong.yml", `{_format_version: "3.0", consumers: [{username: β}]}`)

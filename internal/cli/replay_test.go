@@ -52,7 +52,9 @@ func TestReplay(t *testing.T) {
 ]
 
 `},
-		{"service create name=s namespace=ns1 urls=http://a,http://b retries:=2 retryTimeout=50ms requestTimeout:=1000000000 tlsSkipVerify=true", `{
+		{
+			"service create name=s namespace=ns1 urls=http://a,http://b retries:=2 retryTimeout=50ms requestTimeout:=1000000000 tlsSkipVerify=true",
+			`{
   "name": "s",
   "urls": [
     "http://a",
@@ -65,7 +67,8 @@ func TestReplay(t *testing.T) {
   "tlsSkipVerify": true
 }
 
-`},
+`,
+		},
 		{"service get name=s namespace=ns1", `{
   "name": "s",
   "urls": [
@@ -100,7 +103,9 @@ func TestReplay(t *testing.T) {
 ]
 
 `},
-		{"route create name=r paths=/,/{id} methods=GET,POST modules=m service=s stripPath:=true preserveHost=false namespace=ns1", `{
+		{
+			"route create name=r paths=/,/{id} methods=GET,POST modules=m service=s stripPath:=true preserveHost=false namespace=ns1",
+			`{
   "name": "r",
   "paths": [
     "/",
@@ -119,7 +124,8 @@ func TestReplay(t *testing.T) {
   ]
 }
 
-`},
+`,
+		},
 		{"route list", "[]\n\n"},
 		{"route create name=r paths=/ methods=GET", `{
   "name": "r",
@@ -256,7 +262,10 @@ func TestReplay(t *testing.T) {
 		{"service delete name=s namespace=ns1", "\n"},
 		{"module delete name=m namespace=ns1", "\n"},
 		{"namespace delete ns1", "\n"},
-		{"-a user:pw namespace list", "[\n  {\n    \"name\": \"default\",\n    \"tags\": [\n      \"default\"\n    ]\n  }\n]\n\n"},
+		{
+			"-a user:pw namespace list",
+			"[\n  {\n    \"name\": \"default\",\n    \"tags\": [\n      \"default\"\n    ]\n  }\n]\n\n",
+		},
 	}
 	for _, step := range steps {
 		got := sh.run(t, step.line)

@@ -14,17 +14,23 @@ import (
 
 // readForReview reads files again after the error cause, without their secret values. It returns cause unless those
 // were all that was missing, and the token is one that can neither compare nor apply them.
-func (s *session) readForReview(cmd *cobra.Command, reader manifest.Reader, names []string, cause error) (manifest.Files, error) {
+func (s *session) readForReview(
+	cmd *cobra.Command, reader manifest.Reader, names []string, cause error,
+) (manifest.Files, error) {
 	reader.WithoutSecrets, reader.NeedsCertificates = true, true
 	files, err := reader.Read(names)
 	if err != nil {
 		return files, cause
 	}
 	var access struct{ Role string }
-	err = s.call(cmd, adminclient.Get(nil, "access"), func(data json.RawMessage) error { return json.Unmarshal(data, &access) })
+	err = s.call(cmd, adminclient.Get(nil, "access"), func(data json.RawMessage) error {
+		return json.Unmarshal(data, &access)
+	})
 	if err != nil || access.Role != resource.RoleRead {
 		return files, cause
 	}
-	fmt.Fprintf(s.stderr, "not compared, because they have no value here: %s\n", oneLine(strings.Join(files.Missing, ", ")))
+	fmt.Fprintf(
+		s.stderr, "not compared, because they have no value here: %s\n", oneLine(strings.Join(files.Missing, ", ")),
+	)
 	return files, nil
 }

@@ -20,9 +20,12 @@ type generator struct{ *rand.Rand }
 
 // pieces are what texts are made of, as they stand in JSON.
 var pieces = []string{
-	"a", "b c", " ", "é", "😀", `\ud83d`, `\ude00`, `\u0000`, `\u0007`, `\u0085`, `\u2028`, `\ufeff`, `\ufffd`, `\u007f`, `\u00a0`,
-	`\n`, `\r`, `\t`, `\/`, `\\`, `\"`, "'", ": ", " #", "#", "- ", "-", "? ", "*", "&", "!", "|", ">", "%", "@", "`", "{", "}", "[", "]", ",",
-	"<<", "=", "~", "null", "true", "yes", "n", "0", "1", "01", "0x1f", "0o7", "1_000", "1e3", ".5", "1:30", "2001-01-01", ".inf", "+1", "---", "...",
+	"a", "b c", " ", "é", "😀", `\ud83d`, `\ude00`, `\u0000`, `\u0007`, `\u0085`, `\u2028`, `\ufeff`, `\ufffd`, `\u007f`,
+	`\u00a0`,
+	`\n`, `\r`, `\t`, `\/`, `\\`, `\"`, "'", ": ", " #", "#", "- ", "-", "? ", "*", "&", "!", "|", ">", "%", "@", "`",
+	"{", "}", "[", "]", ",",
+	"<<", "=", "~", "null", "true", "yes", "n", "0", "1", "01", "0x1f", "0o7", "1_000", "1e3", ".5", "1:30",
+	"2001-01-01", ".inf", "+1", "---", "...",
 	"{env.HOME}", "{env.UNSET}", "{file.x}", "env.HOME", "${KEY}", "{$KEY}", "<", "**redacted**", "!!binary", "!json",
 }
 
@@ -36,7 +39,10 @@ func (g generator) text() string {
 
 // tag is a text that can be a tag.
 func (g generator) tag() string {
-	return fmt.Sprintf("%q", []string{"yes", "1.10", "{env.HOME}", "${KEY}", "*", "#x", "null", "01", "a:b", "!x", "'", "\\"}[g.IntN(12)])
+	return fmt.Sprintf(
+		"%q",
+		[]string{"yes", "1.10", "{env.HOME}", "${KEY}", "*", "#x", "null", "01", "a:b", "!x", "'", "\\"}[g.IntN(12)],
+	)
 }
 
 // value is some JSON. Its keys differ, unless they may come twice.
@@ -72,17 +78,43 @@ func (g generator) resources() string {
 	for i := range 20 {
 		var code string
 		_ = json.Unmarshal([]byte(g.text()), &code) // half a surrogate pair is not in a module
-		code = base64.StdEncoding.EncodeToString([]byte([]string{"//", "\ufeff//", "//\xff"}[i%3] + strings.NewReplacer("\n", "", "\r", "", "\u2028", "").Replace(code)))
-		lists["modules"] = append(lists["modules"], fmt.Sprintf(`{"name":"m%d","payload":%q,"tags":[%s]}`, i, code, g.tag()))
-		lists["secrets"] = append(lists["secrets"], fmt.Sprintf(`{"name":"s%d","data":"x","tags":[%s,%s]}`, i, g.tag(), g.tag()))
-		lists["collections"] = append(lists["collections"], fmt.Sprintf(`{"name":"c%d","schema":{"const":%s}}`, i, g.value(3, false)))
-		lists["services"] = append(lists["services"], fmt.Sprintf(`{"name":"0%d","urls":["http://a/%d"],"requestTimeout":%d,"tags":[%s]}`, i, i, g.IntN(1e10), g.tag()))
-		lists["routes"] = append(lists["routes"], fmt.Sprintf(`{"name":"1e%d","paths":["/%d/{id:[0-9]{1,3}}","/é/%d"],"methods":[%s],"modules":["m%d"],"use":[{"module":"m0","options":{"o":%s}}]}`,
-			i, i, i, []string{`"*"`, `"GET","PROPFIND"`, `"PURGE"`}[i%3], i, g.value(2, false)))
+		code = base64.StdEncoding.EncodeToString(
+			[]byte(
+				[]string{"//", "\ufeff//", "//\xff"}[i%3] +
+					strings.NewReplacer("\n", "", "\r", "", "\u2028", "").Replace(code),
+			),
+		)
+		lists["modules"] = append(
+			lists["modules"], fmt.Sprintf(`{"name":"m%d","payload":%q,"tags":[%s]}`, i, code, g.tag()),
+		)
+		lists["secrets"] = append(
+			lists["secrets"], fmt.Sprintf(`{"name":"s%d","data":"x","tags":[%s,%s]}`, i, g.tag(), g.tag()),
+		)
+		lists["collections"] = append(
+			lists["collections"], fmt.Sprintf(`{"name":"c%d","schema":{"const":%s}}`, i, g.value(3, false)),
+		)
+		lists["services"] = append(lists["services"], fmt.Sprintf(
+			`{"name":"0%d","urls":["http://a/%d"],"requestTimeout":%d,"tags":[%s]}`, i, i, g.IntN(1e10), g.tag(),
+		))
+		lists["routes"] = append(lists["routes"], fmt.Sprintf(
+			`{"name":"1e%d","paths":["/%d/{id:[0-9]{1,3}}","/é/%d"],"methods":[%s],"modules":["m%d"],"use":[{"module":"m0","options":{"o":%s}}]}`,
+			i,
+			i,
+			i,
+			[]string{`"*"`, `"GET","PROPFIND"`, `"PURGE"`}[i%3],
+			i,
+			g.value(2, false),
+		))
 		lists["namespaces"] = append(lists["namespaces"], fmt.Sprintf(`{"name":"n%d","tags":[%s]}`, i, g.tag()))
-		lists["domains"] = append(lists["domains"], fmt.Sprintf(`{"name":"d%d","patterns":["*.%d.test"],"priority":%d,"tls":"off"}`, i, i, i-5))
-		lists["consumers"] = append(lists["consumers"], fmt.Sprintf(`{"name":"u%d","plan":"gold","data":%s}`, i, g.value(3, false)))
-		lists["keys"] = append(lists["keys"], fmt.Sprintf(`{"name":"k%d","consumer":"u%d","value":"0123456789abcdef%d","expiresAt":"2999-01-%02d"}`, i, i, i, i+1))
+		lists["domains"] = append(lists["domains"], fmt.Sprintf(
+			`{"name":"d%d","patterns":["*.%d.test"],"priority":%d,"tls":"off"}`, i, i, i-5,
+		))
+		lists["consumers"] = append(
+			lists["consumers"], fmt.Sprintf(`{"name":"u%d","plan":"gold","data":%s}`, i, g.value(3, false)),
+		)
+		lists["keys"] = append(lists["keys"], fmt.Sprintf(
+			`{"name":"k%d","consumer":"u%d","value":"0123456789abcdef%d","expiresAt":"2999-01-%02d"}`, i, i, i, i+1,
+		))
 	}
 	var file []string
 	for kind, items := range lists {

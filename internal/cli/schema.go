@@ -19,15 +19,18 @@ func (s *session) schemaCommand() *cobra.Command {
 		})
 	}
 	resources := &cobra.Command{
-		Use: "resources", Short: "Print the JSON Schema of resource files", Example: "  " + s.program.Name + " schema resources > " + schemas.FileName,
-		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions, RunE: run,
+		Use: "resources", Short: "Print the JSON Schema of resource files",
+		Example: "  " + s.program.Name + " schema resources > " + schemas.FileName,
+		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions, RunE: run,
 	}
 	schema := &cobra.Command{
-		Use: "schema", Short: "Print schemas of resource files and the admin API", Example: resources.Example, GroupID: groupNode, RunE: helpOrNoTopic,
+		Use: "schema", Short: "Print schemas of resource files and the admin API", Example: resources.Example,
+		GroupID: groupNode, RunE: helpOrNoTopic,
 	}
 	schema.AddCommand(resources, &cobra.Command{
-		Use: "openapi", Short: "Print the OpenAPI description of the admin API", Example: "  " + s.program.Name + " schema openapi -o yaml",
-		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions, RunE: run,
+		Use: "openapi", Short: "Print the OpenAPI description of the admin API",
+		Example: "  " + s.program.Name + " schema openapi -o yaml",
+		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions, RunE: run,
 	}, helpCommand(schema))
 	return schema
 }

@@ -74,7 +74,13 @@ func keyOf(kind *resource.Kind, object json.RawMessage) (resource.Key, error) {
 }
 
 // eachOf calls take with the resources of a kind in a namespace, or in all.
-func eachOf(ctx context.Context, client *adminclient.Client, kind *resource.Kind, namespace string, take func(json.RawMessage) error) error {
+func eachOf(
+	ctx context.Context,
+	client *adminclient.Client,
+	kind *resource.Kind,
+	namespace string,
+	take func(json.RawMessage) error,
+) error {
 	data, err := client.List(ctx, kind, namespace)
 	if err != nil {
 		return err
@@ -89,7 +95,9 @@ const documentsPage = 50
 
 // eachDocument calls take with the documents of a collection. Others may write some meanwhile, so each page
 // begins after the last id, and not behind so many documents.
-func eachDocument(ctx context.Context, client *adminclient.Client, namespace, collection string, take func(json.RawMessage) error) error {
+func eachDocument(
+	ctx context.Context, client *adminclient.Client, namespace, collection string, take func(json.RawMessage) error,
+) error {
 	var last struct{ ID string }
 	for offset := 0; ; offset += documentsPage {
 		data, err := client.Documents(ctx, namespace, collection, documentsPage, offset, last.ID)

@@ -37,7 +37,9 @@ func runSet(ctx context.Context, s *session, client *adminclient.Client, in *inp
 }
 
 // stored returns the fields and the version of the resource that set changes.
-func (in *input) stored(ctx context.Context, client *adminclient.Client) (fields map[string]json.RawMessage, version uint64, err error) {
+func (in *input) stored(
+	ctx context.Context, client *adminclient.Client,
+) (fields map[string]json.RawMessage, version uint64, err error) {
 	if !in.saysMore() {
 		return nil, 0, errors.New("input error: nothing to set; values are given as key=value")
 	}

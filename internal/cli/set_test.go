@@ -23,12 +23,38 @@ func TestSet(t *testing.T) {
 		show   string
 		stored string // some of what show prints
 	}{
-		"a service":         {service, "svc set s urls=http://b -o table", result{0, "NAME  NAMESPACE  URLS      RETRIES  TAGS\ns     default    http://b  5        x,y\n\n", ""}, "svc get s -o table", "http://b  5        x,y"},
-		"nothing":           {service, "svc set s namespace=default", result{1, "", nothing}, "", ""},
-		"what is not there": {nil, "svc set s retries=1", result{1, "", "404 error from server: service not found\n"}, "", ""},
-		"a secret's tags":   {[]string{"sec mk k data=hunter2"}, "sec set k tags=x -o yaml", result{0, "", ""}, "sec get k -o yaml", "data: '**redacted**'\ntags:\n  - x"},
-		"a module's code":   {[]string{"mod mk m payload@=FILES/m.js tags=x"}, "mod set m payload@=FILES/m.ts -o table", result{0, "NAME  NAMESPACE  MODULETYPE  TAGS\nm     default    typescript  x\n\n", ""}, "mod get m -o source", "let y: number"},
-		"a document":        {document, `doc set alice collection=users data:={"age":null,"at":{"home":3},"x":[1]}`, result{0, "", ""}, "doc get alice collection=users -o table", `{"at":{"home":3,"work":2},"x":[1]}`},
+		"a service": {
+			service,
+			"svc set s urls=http://b -o table",
+			result{0, "NAME  NAMESPACE  URLS      RETRIES  TAGS\ns     default    http://b  5        x,y\n\n", ""},
+			"svc get s -o table",
+			"http://b  5        x,y",
+		},
+		"nothing": {service, "svc set s namespace=default", result{1, "", nothing}, "", ""},
+		"what is not there": {
+			nil, "svc set s retries=1", result{1, "", "404 error from server: service not found\n"}, "", "",
+		},
+		"a secret's tags": {
+			[]string{"sec mk k data=hunter2"},
+			"sec set k tags=x -o yaml",
+			result{0, "", ""},
+			"sec get k -o yaml",
+			"data: '**redacted**'\ntags:\n  - x",
+		},
+		"a module's code": {
+			[]string{"mod mk m payload@=FILES/m.js tags=x"},
+			"mod set m payload@=FILES/m.ts -o table",
+			result{0, "NAME  NAMESPACE  MODULETYPE  TAGS\nm     default    typescript  x\n\n", ""},
+			"mod get m -o source",
+			"let y: number",
+		},
+		"a document": {
+			document,
+			`doc set alice collection=users data:={"age":null,"at":{"home":3},"x":[1]}`,
+			result{0, "", ""},
+			"doc get alice collection=users -o table",
+			`{"at":{"home":3,"work":2},"x":[1]}`,
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -67,7 +93,8 @@ func TestSetAtOnce(t *testing.T) {
 	}))
 	t.Cleanup(between.Close)
 	sh := &shell{url: between.URL, dir: t.TempDir()}
-	if got := sh.run(t, "svc set s retries=1"); got.Code != 1 || !strings.Contains(got.Stderr, "it was modified concurrently") {
+	if got := sh.run(t, "svc set s retries=1"); got.Code != 1 ||
+		!strings.Contains(got.Stderr, "it was modified concurrently") {
 		t.Errorf("%+v", got)
 	}
 	if got := other.run(t, "svc get s -o table"); !strings.Contains(got.Stdout, "http://a  3        x") {

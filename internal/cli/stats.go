@@ -31,12 +31,16 @@ var statsFlags = map[string]string{
 
 // statsCommand shows the statistics of all nodes.
 func (s *session) statsCommand() *cobra.Command {
-	stats := s.statsQuery("", "Show requests, errors and latency of the last 24 hours", decoded(s.printSeries), "since", "until", "step", "route", "service")
+	stats := s.statsQuery(
+		"", "Show requests, errors and latency of the last 24 hours", decoded(s.printSeries), "since", "until", "step",
+		"route", "service",
+	)
 	stats.Use, stats.GroupID = "stats", groupNode
 	stats.Long = `Show requests, status classes and latency over time, from all nodes: of all
 namespaces that you may read, or of one namespace, route or service. The counts of
 a service are its upstream attempts. -o json prints the response of the admin API.`
-	stats.Example = "  " + s.program.Name + " stats --since 6h --route shop\n  " + s.program.Name + " stats routes\n  " + s.program.Name + " stats failures --status 429"
+	stats.Example = "  " + s.program.Name + " stats --since 6h --route shop\n  " + s.program.Name +
+		" stats routes\n  " + s.program.Name + " stats failures --status 429"
 	stats.Args = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 {
 			return noTopic(cmd, args[0])
@@ -48,10 +52,18 @@ a service are its upstream attempts. -o json prints the response of the admin AP
 	}
 	stats.AddCommand(
 		s.statsQuery("routes", "List the routes that fail most", ranking("ROUTE"), "since", "until", "sort", "limit"),
-		s.statsQuery("services", "List the services that fail most", ranking("SERVICE"), "since", "until", "sort", "limit"),
-		s.statsQuery("instances", "List errors and latency for each upstream of a service", ranking("SERVICE\tADDRESS"), "since", "until", "service", "sort", "limit"),
+		s.statsQuery(
+			"services", "List the services that fail most", ranking("SERVICE"), "since", "until", "sort", "limit",
+		),
+		s.statsQuery(
+			"instances", "List errors and latency for each upstream of a service", ranking("SERVICE\tADDRESS"), "since",
+			"until", "service", "sort", "limit",
+		),
 		s.statsQuery("keys", "List when API keys were last used", decoded(s.printKeyUses), "consumer", "key"),
-		s.statsQuery("failures", "List failed requests", decoded(s.printFailures), "since", "until", "route", "service", "consumer", "status", "limit"),
+		s.statsQuery(
+			"failures", "List failed requests", decoded(s.printFailures), "since", "until", "route", "service",
+			"consumer", "status", "limit",
+		),
 		s.statsQuery("upstreams", "List the upstreams that are unhealthy on any node", decoded(s.printUpstreams)),
 		s.statsQuery("certificates", "List the certificates that expire soon", decoded(s.printCertificates)),
 		s.statsQuery("quotas", "List the consumers that have used 80% of a quota", decoded(s.printQuotas), "limit"),
@@ -106,6 +118,10 @@ func screenStep(query url.Values, now time.Time) time.Duration {
 // warnMissing names the nodes whose data a result lacks.
 func (s *session) warnMissing(nodes []string) {
 	if len(nodes) > 0 {
-		fmt.Fprintf(s.stderr, "warning: no data from %s: unreachable, or of an older release\n", oneLine(strings.Join(nodes, ", ")))
+		fmt.Fprintf(
+			s.stderr,
+			"warning: no data from %s: unreachable, or of an older release\n",
+			oneLine(strings.Join(nodes, ", ")),
+		)
 	}
 }

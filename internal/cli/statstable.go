@@ -14,7 +14,9 @@ import (
 const summaryHeader = "REQUESTS\t2XX\t3XX\t4XX\t429\t5XX\tP50\tP95\tP99"
 
 func summaryCells(c traffic.Summary) []any {
-	cells := []any{c.Requests, c.Status.Successful, c.Status.Redirection, c.Status.ClientError, c.Throttled, c.Status.ServerError}
+	cells := []any{
+		c.Requests, c.Status.Successful, c.Status.Redirection, c.Status.ClientError, c.Throttled, c.Status.ServerError,
+	}
 	for _, d := range []time.Duration{c.P50, c.P95, c.P99} {
 		if d == 0 {
 			cells = append(cells, "-")
@@ -87,32 +89,66 @@ func (s *session) printFailures(failures traffic.Failures) error {
 			e.Namespace, e.Route, cmp.Or(e.Consumer, e.User), e.Client, why,
 		})
 	}
-	return s.printRows("TIME\tSTATUS\tTOOK\tREQUEST\tNAMESPACE\tROUTE\tCONSUMER\tCLIENT\tREASON", "no failed requests", rows, failures.More, failures.Missing)
+	return s.printRows(
+		"TIME\tSTATUS\tTOOK\tREQUEST\tNAMESPACE\tROUTE\tCONSUMER\tCLIENT\tREASON", "no failed requests", rows,
+		failures.More, failures.Missing,
+	)
 }
 
 func (s *session) printUpstreams(list traffic.Upstreams) error {
 	var rows [][]any
 	for _, u := range list.Upstreams {
-		rows = append(rows, []any{u.Service, u.Namespace, u.URL, u.Address, fmt.Sprintf("%d/%d", u.Healthy, u.Total), localTime(u.Since), strings.Join(u.Nodes, ","), u.Error})
+		rows = append(rows, []any{
+			u.Service,
+			u.Namespace,
+			u.URL,
+			u.Address,
+			fmt.Sprintf("%d/%d", u.Healthy, u.Total),
+			localTime(u.Since),
+			strings.Join(u.Nodes, ","),
+			u.Error,
+		})
 	}
-	return s.printRows("SERVICE\tNAMESPACE\tURL\tADDRESS\tHEALTHY\tSINCE\tNODES\tERROR", "no unhealthy upstreams", rows, list.More, list.Missing)
+	return s.printRows(
+		"SERVICE\tNAMESPACE\tURL\tADDRESS\tHEALTHY\tSINCE\tNODES\tERROR", "no unhealthy upstreams", rows, list.More,
+		list.Missing,
+	)
 }
 
 func (s *session) printCertificates(list traffic.Certificates) error {
 	var rows [][]any
 	for _, c := range list.Certificates {
-		rows = append(rows, []any{c.Domain, c.Namespace, c.Source, localTime(c.NotAfter), shorten(strings.Join(c.Names, ","))})
+		rows = append(rows, []any{
+			c.Domain, c.Namespace, c.Source, localTime(c.NotAfter), shorten(strings.Join(c.Names, ",")),
+		})
 	}
-	return s.printRows("DOMAIN\tNAMESPACE\tSOURCE\tEXPIRES\tNAMES", "no expiring certificates", rows, list.More, list.Missing)
+	return s.printRows(
+		"DOMAIN\tNAMESPACE\tSOURCE\tEXPIRES\tNAMES", "no expiring certificates", rows, list.More, list.Missing,
+	)
 }
 
 func (s *session) printQuotas(list traffic.Quotas) error {
 	if list.Incomplete {
-		fmt.Fprintln(s.stderr, "warning: not all consumers were checked: a namespace has too many combinations of consumers and limits")
+		fmt.Fprintln(
+			s.stderr,
+			"warning: not all consumers were checked: a namespace has too many combinations of consumers and limits",
+		)
 	}
 	var rows [][]any
 	for _, q := range list.Quotas {
-		rows = append(rows, []any{q.Consumer, q.Namespace, q.Plan, q.Used, q.Limit, q.Window, localTime(q.Reset), shorten(cmp.Or(q.Name, strings.Join(q.Of, ", ")))})
+		rows = append(rows, []any{
+			q.Consumer,
+			q.Namespace,
+			q.Plan,
+			q.Used,
+			q.Limit,
+			q.Window,
+			localTime(q.Reset),
+			shorten(cmp.Or(q.Name, strings.Join(q.Of, ", "))),
+		})
 	}
-	return s.printRows("CONSUMER\tNAMESPACE\tPLAN\tUSED\tLIMIT\tWINDOW\tRESET\tQUOTA", "no consumers near a quota", rows, list.More, nil)
+	return s.printRows(
+		"CONSUMER\tNAMESPACE\tPLAN\tUSED\tLIMIT\tWINDOW\tRESET\tQUOTA", "no consumers near a quota", rows, list.More,
+		nil,
+	)
 }

@@ -43,7 +43,8 @@ func (im *importer) store(cmd *cobra.Command, objs []resource.Object, deleted ..
 		}
 		plans = append(plans, p)
 	}
-	if err := cmp.Or(im.show(cmd, plans), im.checkStrict()); err != nil || im.dryRun || !slices.ContainsFunc(plans, (*plan).differs) {
+	if err := cmp.Or(im.show(cmd, plans), im.checkStrict()); err != nil || im.dryRun ||
+		!slices.ContainsFunc(plans, (*plan).differs) {
 		return err
 	}
 	if err := im.session.confirm(im.yes); err != nil {
@@ -139,7 +140,9 @@ func parts(documents []housed) (all [][]resource.Object) {
 }
 
 // accepted plans a part, without what the server refuses. What refers to that is refused in turn.
-func (im *importer) accepted(ctx context.Context, client *adminclient.Client, objs []resource.Object, deleted ...resource.Key) (*plan, error) {
+func (im *importer) accepted(
+	ctx context.Context, client *adminclient.Client, objs []resource.Object, deleted ...resource.Key,
+) (*plan, error) {
 	p := &plan{ops: operations(objs, deleted), effects: &adminclient.Effects{JSON: []byte(`{"results":[]}`)}}
 	for len(p.ops) > 0 {
 		asked := &plan{ops: p.ops}

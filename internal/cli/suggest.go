@@ -14,7 +14,8 @@ import (
 
 // synonyms maps the verbs of other tools to ours.
 var synonyms = map[string]string{
-	"describe": "get", "show": "get", "edit": "set", "update": "set", "patch": "set", "add": "create", "remove": "delete",
+	"describe": "get", "show": "get", "edit": "set", "update": "set", "patch": "set", "add": "create",
+	"remove": "delete",
 }
 
 // noTopic returns the error for an unknown subcommand of parent.
@@ -53,7 +54,8 @@ func verbFirst(root *cobra.Command, args []string) error {
 	}
 	kind, ok := resource.ByName(words[1])
 	name := cmp.Or(synonyms[words[0]], words[0])
-	if !ok || !slices.ContainsFunc(verbs, func(v verb) bool { return v.name == name || slices.Contains(v.aliases, name) }) {
+	if !ok ||
+		!slices.ContainsFunc(verbs, func(v verb) bool { return v.name == name || slices.Contains(v.aliases, name) }) {
 		return nil
 	}
 	if name == showing && len(words) == 2 {
@@ -65,7 +67,8 @@ func verbFirst(root *cobra.Command, args []string) error {
 // warnAboutFile warns if -f seems to name a resource file. It cannot be an error, because a.yaml is a valid name.
 func (s *session) warnAboutFile(cmd *cobra.Command, args []string) {
 	isFile := func(arg string) bool {
-		return arg == "-" || !strings.Contains(arg, "=") && slices.Contains([]string{".", ".yaml", ".yml", ".json"}, filepath.Ext(arg))
+		return arg == "-" ||
+			!strings.Contains(arg, "=") && slices.Contains([]string{".", ".yaml", ".yml", ".json"}, filepath.Ext(arg))
 	}
 	if i := slices.IndexFunc(args, isFile); i >= 0 && cmd.Flags().Changed("follow") {
 		advice := "to apply a resource file, run %s apply -f %s\n"

@@ -30,7 +30,11 @@ and counted. With --since, the failed requests that the nodes have kept come fir
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return s.connected(cmd, func(client *adminclient.Client) error {
-				query := url.Values{"errors": {strconv.FormatBool(filter.Errors)}, "route": {filter.Route}, "namespace": {s.flags.namespace}}
+				query := url.Values{
+					"errors":    {strconv.FormatBool(filter.Errors)},
+					"route":     {filter.Route},
+					"namespace": {s.flags.namespace},
+				}
 				show := &tailLines{to: s.stdout, json: s.forPrograms(cmd)}
 				show.detailed, show.missing = since != "" || s.terminal, s.warnMissing
 				if show.awaitsEarlier = since != ""; show.awaitsEarlier {
@@ -54,7 +58,9 @@ and counted. With --since, the failed requests that the nodes have kept come fir
 	}
 	cmd.Flags().StringVar(&filter.Route, "route", "", "only requests of the route with this `name`")
 	cmd.Flags().BoolVar(&filter.Errors, "errors", false, "only 5xx responses and module errors")
-	cmd.Flags().StringVar(&since, "since", "", "first show the failed requests since this time: a `duration` such as 1h, or RFC 3339")
+	cmd.Flags().StringVar(
+		&since, "since", "", "first show the failed requests since this time: a `duration` such as 1h, or RFC 3339",
+	)
 	return cmd
 }
 
@@ -170,7 +176,13 @@ func eventLine(e tail.Event) string {
 
 // eventDetails says whose request it was, and which upstream has failed.
 func eventDetails(e tail.Event) (text string) {
-	for _, detail := range [][2]string{{"failed upstream", e.FailedUpstream}, {"consumer", e.Consumer}, {"user", e.User}, {"client", e.Client}, {"canary", e.Canary}} {
+	for _, detail := range [][2]string{
+		{"failed upstream", e.FailedUpstream},
+		{"consumer", e.Consumer},
+		{"user", e.User},
+		{"client", e.Client},
+		{"canary", e.Canary},
+	} {
 		if detail[1] != "" {
 			text += " · " + detail[0] + " " + detail[1]
 		}

@@ -17,7 +17,16 @@ func TestTail(t *testing.T) {
 	at := time.Date(2026, 3, 1, 12, 0, 0, 0, time.Local)
 	batches := []tail.Batch{{}, {Missed: 2, Events: []tail.Event{
 		{Time: at, Node: "n1", Module: "hi", Level: "info", Message: "{\n\ta: 1\x1b\n}\n"},
-		{Time: at, Node: "n1", Method: "GET", Host: "a.test", Path: "/a\nb", Status: 200, Took: 1500 * time.Microsecond, Route: "hi"},
+		{
+			Time:   at,
+			Node:   "n1",
+			Method: "GET",
+			Host:   "a.test",
+			Path:   "/a\nb",
+			Status: 200,
+			Took:   1500 * time.Microsecond,
+			Route:  "hi",
+		},
 	}}}
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("X-DGate-Index", "1")
@@ -57,7 +66,9 @@ func TestTailSinceNeedsSupport(t *testing.T) {
 		_ = json.NewEncoder(w).Encode(tail.Batch{})
 	}))
 	defer srv.Close()
-	if got := (&shell{url: srv.URL, dir: t.TempDir()}).run(t, "tail --since 1h"); !strings.Contains(got.Stderr, "does not support --since") {
+	if got := (&shell{url: srv.URL, dir: t.TempDir()}).run(t, "tail --since 1h"); !strings.Contains(
+		got.Stderr, "does not support --since",
+	) {
 		t.Errorf("%+v", got)
 	}
 }

@@ -14,7 +14,8 @@ import (
 // chooseOutput makes tables the default of lists and status reports on a terminal. Output to a pipe does not change.
 func (s *session) chooseOutput(cmd *cobra.Command) {
 	s.terminal = isTerminal(s.stdout)
-	if s.terminal && !cmd.Flags().Changed("output") && slices.Contains([]string{"list", "status", "members", "health", "usage"}, cmd.Name()) {
+	if s.terminal && !cmd.Flags().Changed("output") &&
+		slices.Contains([]string{"list", "status", "members", "health", "usage"}, cmd.Name()) {
 		s.flags.output = formatTable
 	}
 }
@@ -52,7 +53,8 @@ func withUnits(kind *resource.Kind, data json.RawMessage) json.RawMessage {
 	}
 	for i, m := range members {
 		var d time.Duration
-		if f, ok := kind.FieldByName(m.name); ok && f.Type == "duration" && json.Unmarshal(m.value, &d) == nil && d != 0 {
+		if f, ok := kind.FieldByName(m.name); ok && f.Type == "duration" && json.Unmarshal(m.value, &d) == nil &&
+			d != 0 {
 			members[i].value = quote(readableDuration(d))
 		}
 	}

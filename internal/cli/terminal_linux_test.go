@@ -10,7 +10,9 @@ import (
 func TestTablesOnTerminal(t *testing.T) {
 	sh := newShell(t, nil)
 	sh.run(t, "service create s urls=http://a.test requestTimeout=2m connectTimeout=1500ms")
-	sh.run(t, `route create r paths=/r methods=GET service=s use:=[{"cache":{"ttl":"1h"}},{"caddy":"abort","guard":true}]`)
+	sh.run(
+		t, `route create r paths=/r methods=GET service=s use:=[{"cache":{"ttl":"1h"}},{"caddy":"abort","guard":true}]`,
+	)
 	sh.must(t, "token create t role=read")
 	for _, tt := range []struct{ line, terminal, pipe string }{
 		{"service list", " 2m", `"requestTimeout": 120000000000`},
@@ -27,8 +29,11 @@ func TestTablesOnTerminal(t *testing.T) {
 		{"status", "NAME  ", `"members"`},
 	} {
 		terminal, screen := openTerminal(t)
-		cli.Program{Getenv: func(string) string { return "" }}.Run(t.Context(), append(strings.Fields(tt.line), "--admin", sh.url), strings.NewReader(""), terminal, terminal)
-		if got := screen(); !strings.Contains(got, tt.terminal) || strings.Contains(got, "2m0s") || strings.Contains(got, "guard") {
+		cli.Program{Getenv: func(string) string { return "" }}.Run(
+			t.Context(), append(strings.Fields(tt.line), "--admin", sh.url), strings.NewReader(""), terminal, terminal,
+		)
+		if got := screen(); !strings.Contains(got, tt.terminal) || strings.Contains(got, "2m0s") ||
+			strings.Contains(got, "guard") {
 			t.Errorf("%s on a terminal: want %q:\n%s", tt.line, tt.terminal, got)
 		}
 		if got := sh.run(t, tt.line).Stdout; !strings.Contains(got, tt.pipe) {

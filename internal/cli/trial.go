@@ -30,17 +30,41 @@ type trial struct {
 
 func (t *trial) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.Var((*duration.Flag)(&t.rehearse), "rehearse", "apply nothing; report which live requests would get a different response over this `duration`")
-	flags.StringVar(&t.maxUndecided, "max-undecided", "", "`percentage` of the affected requests that a conclusive rehearsal may leave undecided (default 0%)")
+	flags.Var(
+		(*duration.Flag)(&t.rehearse),
+		"rehearse",
+		"apply nothing; report which live requests would get a different response over this `duration`",
+	)
+	flags.StringVar(
+		&t.maxUndecided, "max-undecided", "",
+		"`percentage` of the affected requests that a conclusive rehearsal may leave undecided (default 0%)",
+	)
 	flags.StringVar(&t.accept, "accept", "", "ignore differences of this `impact` in a rehearsal's exit code: upstream")
-	flags.StringVar(&t.canary, "canary", "", "apply the changes to this `share` of clients, such as 5%, or with --step to 5%,25%,100% in turn")
-	flags.Var((*duration.Flag)(&t.step), "step", "`duration` of each canary step; the canary is promoted after the last one")
-	flags.StringVar(&t.minRequests, "min-requests", "", "`number` of affected requests that a canary with --step must serve before it is promoted (default 20)")
-	flags.StringVar(&t.maxErrors, "max-errors", "", "percentage `points` by which the canary's error rate may exceed the baseline (default 1%)")
-	flags.String("max-4xx", "", "percentage `points` by which the canary's rate of 4xx responses may exceed the baseline (default: not judged)")
+	flags.StringVar(
+		&t.canary, "canary", "",
+		"apply the changes to this `share` of clients, such as 5%, or with --step to 5%,25%,100% in turn",
+	)
+	flags.Var(
+		(*duration.Flag)(&t.step), "step", "`duration` of each canary step; the canary is promoted after the last one",
+	)
+	flags.StringVar(
+		&t.minRequests, "min-requests", "",
+		"`number` of affected requests that a canary with --step must serve before it is promoted (default 20)",
+	)
+	flags.StringVar(
+		&t.maxErrors, "max-errors", "",
+		"percentage `points` by which the canary's error rate may exceed the baseline (default 1%)",
+	)
+	flags.String(
+		"max-4xx",
+		"",
+		"percentage `points` by which the canary's rate of 4xx responses may exceed the baseline (default: not judged)",
+	)
 	flags.BoolVar(&t.wait, "wait", false, "wait until the canary is promoted or aborted")
 	cmd.PreRunE = func(*cobra.Command, []string) error {
-		ways := slices.DeleteFunc([]string{"rehearse", "canary", "dry-run"}, func(name string) bool { return !flags.Changed(name) })
+		ways := slices.DeleteFunc([]string{
+			"rehearse", "canary", "dry-run",
+		}, func(name string) bool { return !flags.Changed(name) })
 		if len(ways) > 1 {
 			return fmt.Errorf("--%s: choose one of them", strings.Join(ways, " and --"))
 		}
@@ -51,7 +75,13 @@ func (t *trial) register(cmd *cobra.Command) {
 		if flags.Changed("rehearse") && t.rehearse == 0 || flags.Changed("canary") && t.canary == "" {
 			return fmt.Errorf("--%s needs a value such as 60s or 5%%; nothing was applied", ways[0])
 		}
-		for _, pair := range [...][2]string{{"step", "canary"}, {"wait", "canary"}, {"max-4xx", "canary"}, {"min-requests", "step"}, {"max-undecided", "rehearse"}} {
+		for _, pair := range [...][2]string{
+			{"step", "canary"},
+			{"wait", "canary"},
+			{"max-4xx", "canary"},
+			{"min-requests", "step"},
+			{"max-undecided", "rehearse"},
+		} {
 			if flags.Changed(pair[0]) && !flags.Changed(pair[1]) {
 				return fmt.Errorf("--%s needs --%s; nothing was applied", pair[0], pair[1])
 			}
@@ -70,7 +100,8 @@ func (t *trial) wanted() bool { return t.rehearse != 0 || t.canary != "" }
 func (t *trial) query(cmd *cobra.Command) url.Values {
 	query := url.Values{}
 	for flag, name := range map[string]string{
-		"rehearse": "rehearse", "max-undecided": "maxUndecided", "canary": "canary", "step": "step", "min-requests": "minRequests", "max-errors": "maxErrors",
+		"rehearse": "rehearse", "max-undecided": "maxUndecided", "canary": "canary", "step": "step",
+		"min-requests": "minRequests", "max-errors": "maxErrors",
 		"max-4xx": "max4xx",
 	} {
 		if f := cmd.Flags().Lookup(flag); f.Changed {
@@ -103,13 +134,20 @@ func (t *trial) run(s *session, cmd *cobra.Command, client *adminclient.Client, 
 		if _, err := client.Abort(cmd.Context(), report.ID); err != nil {
 			return fmt.Errorf("this server does not support --max-4xx, and the canary could not be aborted: %w", err)
 		}
-		return errors.New("this server does not support --max-4xx, so the canary was aborted: upgrade the server or omit the flag")
+		return errors.New(
+			"this server does not support --max-4xx, so the canary was aborted: upgrade the server or omit the flag",
+		)
 	}
-	if _, err := fmt.Fprintf(s.notes(cmd), "%s of the clients are served by these changes; see %s candidate status\n", candidate.Percent(report.Share), s.program.Name); err != nil {
+	if _, err := fmt.Fprintf(
+		s.notes(cmd), "%s of the clients are served by these changes; see %s candidate status\n",
+		candidate.Percent(report.Share), s.program.Name,
+	); err != nil {
 		return err
 	}
 	if t.step != 0 && report.Schedule == nil {
-		return errors.New("this server does not support --step: the canary stays at its share until it is promoted or aborted")
+		return errors.New(
+			"this server does not support --step: the canary stays at its share until it is promoted or aborted",
+		)
 	}
 	if t.wait {
 		return w.canary()
@@ -149,7 +187,11 @@ func (w *waiter) until(ctx context.Context, done func(*candidate.Report) bool) e
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case code == resource.NotFound, err == nil && latest.ID != w.report.ID:
-			return fmt.Errorf("the %s was promoted, aborted or replaced by someone else; see %s history", w.report.Mode, w.program.Name)
+			return fmt.Errorf(
+				"the %s was promoted, aborted or replaced by someone else; see %s history",
+				w.report.Mode,
+				w.program.Name,
+			)
 		case err == nil:
 			w.report, heard = latest, time.Now()
 		case code == resource.Unauthorized || time.Since(heard) > maxOutage:
@@ -168,9 +210,14 @@ func (w *waiter) showProgress(text string) {
 
 func progress(r *candidate.Report) string {
 	if r.Mode == candidate.Rehearsal && r.Ends != nil {
-		return fmt.Sprintf("%s left: %d requests, %d would change", max(0, time.Until(*r.Ends)).Round(time.Second), r.Requests, r.Changed)
+		return fmt.Sprintf(
+			"%s left: %d requests, %d would change", max(0, time.Until(*r.Ends)).Round(time.Second), r.Requests,
+			r.Changed,
+		)
 	}
-	return fmt.Sprintf("%s of the clients: %d requests, %d failed", candidate.Percent(r.Share), r.Canary.Requests, r.Canary.Failures)
+	return fmt.Sprintf(
+		"%s of the clients: %d requests, %d failed", candidate.Percent(r.Share), r.Canary.Requests, r.Canary.Failures,
+	)
 }
 
 // rehearsal waits for the end of a rehearsal, and prints what it has found. An interrupt ends it.
@@ -182,7 +229,8 @@ func (w *waiter) rehearsal(accept string) error {
 		if r.State == candidate.Over && over.IsZero() {
 			over = time.Now()
 		}
-		return r.State != candidate.Running && (r.State != candidate.Over || len(r.Missing) == 0 || time.Since(over) > finalGrace)
+		return r.State != candidate.Running &&
+			(r.State != candidate.Over || len(r.Missing) == 0 || time.Since(over) > finalGrace)
 	})
 	if ctx.Err() != nil {
 		latest, err := w.client.Abort(context.WithoutCancel(ctx), w.report.ID)
@@ -238,7 +286,10 @@ func (w *waiter) canary() error {
 	switch {
 	case w.report.State != candidate.Running && !w.report.Pending: // at most the final counts are missing
 	case ctx.Err() != nil:
-		return fmt.Errorf("stopped waiting; the canary keeps running until %s candidate promote or abort, or the end of its steps", w.program.Name)
+		return fmt.Errorf(
+			"stopped waiting; the canary keeps running until %s candidate promote or abort, or the end of its steps",
+			w.program.Name,
+		)
 	case err != nil:
 		return err
 	}

@@ -69,7 +69,9 @@ rollback. Asks for confirmation if run in a terminal.`,
 				return err
 			}
 			return s.connected(cmd, func(client *adminclient.Client) error {
-				return u.run(s, cmd, func(dryRun bool) (*adminclient.Effects, error) { return client.Revert(cmd.Context(), index, dryRun) })
+				return u.run(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
+					return client.Revert(cmd.Context(), index, dryRun)
+				})
 			})
 		},
 	}
@@ -85,8 +87,11 @@ func (s *session) rollbackCommand() *cobra.Command {
 		Long: `Restore an earlier version of one resource, even a deleted one: the most recent
 different version, or the one given by --to. Without --to, a second rollback
 undoes the first. Asks for confirmation if run in a terminal.`,
-		Example:           "  " + s.program.Name + " rollback route users\n  " + s.program.Name + " rollback module auth --to 1240\n  " + s.program.Name + " rollback document ada collection=people",
-		Args:              argCount(2, math.MaxInt, "input error: rollback takes a kind and a name, as in rollback route users"),
+		Example: "  " + s.program.Name + " rollback route users\n  " + s.program.Name +
+			" rollback module auth --to 1240\n  " + s.program.Name + " rollback document ada collection=people",
+		Args: argCount(
+			2, math.MaxInt, "input error: rollback takes a kind and a name, as in rollback route users",
+		),
 		ValidArgsFunction: s.completeKindAndName,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			kind, err := kindOf(args[0])

@@ -38,7 +38,9 @@ func (s *session) usageCommand(consumer *resource.Kind) *cobra.Command {
 func (s *session) printUsage(data json.RawMessage) error {
 	var rows []json.RawMessage
 	_ = json.Unmarshal(data, &rows) // printData reports the error
-	models := slices.IndexFunc(rows, func(row json.RawMessage) bool { return bytes.HasPrefix(row, []byte(`{"model":`)) })
+	models := slices.IndexFunc(rows, func(row json.RawMessage) bool {
+		return bytes.HasPrefix(row, []byte(`{"model":`))
+	})
 	if s.flags.output != formatTable || models <= 0 {
 		return s.printData(data)
 	}

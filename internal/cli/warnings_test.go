@@ -25,7 +25,8 @@ func TestStrictNeedsServerSupport(t *testing.T) {
 	}))
 	defer old.Close()
 	sh := &shell{url: old.URL, dir: t.TempDir()}
-	if got := sh.run(t, "route delete a --strict"); got.Code != 1 || !strings.Contains(got.Stderr, "does not support --strict") {
+	if got := sh.run(t, "route delete a --strict"); got.Code != 1 ||
+		!strings.Contains(got.Stderr, "does not support --strict") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -60,7 +61,8 @@ func TestWarningsAcrossParts(t *testing.T) {
 	defer srv.Close()
 	sh := &shell{url: srv.URL, dir: t.TempDir(), stdin: file.String()}
 	sh.must(t, "route create guarded paths=/a methods=GET")
-	if got := sh.run(t, "apply -f - --prune --strict"); got.Code != 1 || !strings.Contains(got.Stderr, "warning: opened") {
+	if got := sh.run(t, "apply -f - --prune --strict"); got.Code != 1 ||
+		!strings.Contains(got.Stderr, "warning: opened") {
 		t.Errorf("exit code %d: %s", got.Code, got.Stderr)
 	}
 	sh.must(t, "route get guarded")

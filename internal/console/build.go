@@ -60,12 +60,16 @@ func embedded(build api.PluginBuild) {
 		}
 		return api.OnResolveResult{Path: path.Join(path.Dir(args.Importer), args.Path), Namespace: "app"}, nil
 	})
-	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: "generated"}, func(args api.OnLoadArgs) (api.OnLoadResult, error) {
+	build.OnLoad(api.OnLoadOptions{
+		Filter: ".*", Namespace: "generated",
+	}, func(args api.OnLoadArgs) (api.OnLoadResult, error) {
 		data, err := generated[args.Path]()
 		text := string(data)
 		return api.OnLoadResult{Contents: &text, Loader: api.LoaderJSON}, err
 	})
-	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: "app"}, func(args api.OnLoadArgs) (api.OnLoadResult, error) {
+	build.OnLoad(api.OnLoadOptions{
+		Filter: ".*", Namespace: "app",
+	}, func(args api.OnLoadArgs) (api.OnLoadResult, error) {
 		data, err := sources.ReadFile(path.Join("app", args.Path))
 		text, loader := string(data), api.LoaderTS
 		if path.Ext(args.Path) == ".css" {

@@ -59,7 +59,9 @@ func TestDocsLinks(t *testing.T) {
 	for _, m := range regexp.MustCompile(`\["(.+)", "(.+\.md)#?(.*)"\]`).FindAllStringSubmatch(string(source), -1) {
 		linked[m[1]] = true
 		page, err := os.ReadFile("../../docs/" + m[2])
-		if err != nil || m[3] != "" && !strings.Contains(strings.ReplaceAll(strings.ToLower(string(page)), " ", "-"), "#-"+m[3]+"\n") {
+		if err != nil ||
+			m[3] != "" &&
+				!strings.Contains(strings.ReplaceAll(strings.ToLower(string(page)), " ", "-"), "#-"+m[3]+"\n") {
 			t.Errorf("broken link %s: %v", m[0], err)
 		}
 	}
@@ -99,7 +101,9 @@ func TestRegistry(t *testing.T) {
 		t.Fatalf("%d kinds, %d policies", len(registry.Kinds), len(registry.Policies))
 	}
 	route := registry.Kinds[slices.IndexFunc(registry.Kinds, func(k kind) bool { return k.Name == "route" })]
-	if i := slices.IndexFunc(route.Fields, func(f field) bool { return f.Name == "service" }); route.Fields[i].Refers != "service" {
+	if i := slices.IndexFunc(route.Fields, func(f field) bool {
+		return f.Name == "service"
+	}); route.Fields[i].Refers != "service" {
 		t.Errorf("%+v", route.Fields[i])
 	}
 }

@@ -28,7 +28,11 @@ func TestDeclarations(t *testing.T) {
 	}
 	has(all.Types["Context"].Members, "pathParam", "(name: string): string")
 	has(all.Types["Context"].Members, "request", ": (() => IncomingRequest) & RequestFields")
-	has(all.Modules["dgate/state"], "getDocument", "<T = any>(id: string, collection: string, options?: ReadOptions | null): Promise<Document<T> | null>")
+	has(
+		all.Modules["dgate/state"],
+		"getDocument",
+		"<T = any>(id: string, collection: string, options?: ReadOptions | null): Promise<Document<T> | null>",
+	)
 	has(all.Hooks, "requestHandler", "(ctx: Context) => MaybePromise<void | Response | OutgoingResponse>")
 	if got := all.Types["IncomingRequest"].Extends; len(got) != 2 || len(all.Globals) == 0 {
 		t.Errorf("%v, %d globals", got, len(all.Globals))

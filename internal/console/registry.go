@@ -37,7 +37,9 @@ func registryJSON() ([]byte, error) {
 		one := kind{Name: k.Name, Plural: k.Plural, Help: k.Help, Keys: k.KeyFields(), Routed: k.Routed}
 		refers := k.Refers()
 		for _, f := range k.Fields {
-			one.Fields = append(one.Fields, field{f.Name, f.Type, f.Required, f.Default, f.Help, f.Label, f.Choices, f.Quiet, f.Secret, refers[f.Name]})
+			one.Fields = append(one.Fields, field{
+				f.Name, f.Type, f.Required, f.Default, f.Help, f.Label, f.Choices, f.Quiet, f.Secret, refers[f.Name],
+			})
 		}
 		kinds = append(kinds, one)
 	}

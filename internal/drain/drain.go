@@ -13,7 +13,9 @@ const lastWrite = time.Second
 
 // Limit returns a copy of r that is canceled after closing is done: it then calls due every interval, until that
 // returns true. Blocked reads and writes fail too. The handler must call release before it returns.
-func Limit(closing context.Context, w http.ResponseWriter, r *http.Request, interval time.Duration, due func() bool) (limited *http.Request, release func()) {
+func Limit(
+	closing context.Context, w http.ResponseWriter, r *http.Request, interval time.Duration, due func() bool,
+) (limited *http.Request, release func()) {
 	ctx, cancel := context.WithCancel(r.Context())
 	released, ended := make(chan struct{}), make(chan struct{})
 	wait := func(d time.Duration) bool {

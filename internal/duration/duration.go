@@ -92,5 +92,7 @@ func (*Flag) Type() string { return "duration" }
 
 // Join returns the value of an option from its arguments: one, or a number and its unit, as in 5 min.
 func Join(args []string) (value string, ok bool) {
-	return strings.Join(args, " "), len(args) == 1 || len(args) == 2 && strings.Trim(args[0], "0123456789.") == "" && strings.IndexFunc(args[1], unicode.IsLetter) == 0
+	return strings.Join(args, " "), len(args) == 1 ||
+		len(args) == 2 && strings.Trim(args[0], "0123456789.") == "" &&
+			strings.IndexFunc(args[1], unicode.IsLetter) == 0
 }

@@ -92,7 +92,8 @@ func (g *Gateway) MatchCandidate(t *Candidate, ns string, r *http.Request) (Matc
 
 // SameMatch reports whether two tables treat a request alike, as far as matching decides that.
 func SameMatch(a Match, aErr error, b Match, bErr error) bool {
-	return a.Route == b.Route && sameRejection(statusOf(aErr), statusOf(bErr)) && sameRejection(a.Routing.Rejection, b.Routing.Rejection) &&
+	return a.Route == b.Route && sameRejection(statusOf(aErr), statusOf(bErr)) &&
+		sameRejection(a.Routing.Rejection, b.Routing.Rejection) &&
 		sameAmbiguity(a.Routing.Ambiguity, b.Routing.Ambiguity) &&
 		(aErr == nil || a.ErrorFormat() == b.ErrorFormat())
 }

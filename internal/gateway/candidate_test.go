@@ -14,7 +14,11 @@ import (
 )
 
 func aRoute(name, path string) change.Change {
-	return change.Change{Object: &resource.Route{Name: name, Namespace: "default", Service: "s", Paths: []string{path}, Methods: []string{"GET"}}}
+	return change.Change{
+		Object: &resource.Route{
+			Name: name, Namespace: "default", Service: "s", Paths: []string{path}, Methods: []string{"GET"},
+		},
+	}
 }
 
 // TestTrial: the table of a candidate has all that is live, as the same objects, but for what the candidate changes.
@@ -43,7 +47,8 @@ func TestTrial(t *testing.T) {
 			t.Errorf("%s is not the same", name)
 		}
 	}
-	if live, tried := plans("r1"); live == tried || live.Resource.Paths[0] != "/r1" || tried.Resource.Paths[0] != "/changed" {
+	if live, tried := plans("r1"); live == tried || live.Resource.Paths[0] != "/r1" ||
+		tried.Resource.Paths[0] != "/changed" {
 		t.Errorf("r1: %v and %v", live.Resource, tried.Resource)
 	}
 	if live, tried := plans("new"); live != nil || tried == nil {
@@ -59,7 +64,8 @@ func TestTrial(t *testing.T) {
 	if logs.Len() != 1 {
 		t.Errorf("it is logged %d times: %v", logs.Len(), logs.All())
 	}
-	if trial := g.Table().Candidate(c.ID); trial.Runs() || trial.Problem == nil || !strings.Contains(trial.Problem.Error(), "r1 has changed") {
+	if trial := g.Table().Candidate(c.ID); trial.Runs() || trial.Problem == nil ||
+		!strings.Contains(trial.Problem.Error(), "r1 has changed") {
 		t.Errorf("it goes on although r1 is another one: %+v", trial)
 	}
 	restarted := newGateway()
@@ -95,7 +101,9 @@ func TestTrialEnds(t *testing.T) {
 // A candidate that has lost a resource does not resume when that comes back.
 func TestBrokenCandidateStaysBroken(t *testing.T) {
 	g, w := following(t, 1)
-	service, route := &resource.Service{Name: "new", Namespace: "default", URLs: []string{"http://a"}}, aRoute("r0", "/r0")
+	service, route := &resource.Service{
+		Name: "new", Namespace: "default", URLs: []string{"http://a"},
+	}, aRoute("r0", "/r0")
 	route.Object.(*resource.Route).Service = service.Name
 	if _, err := w.Apply(t.Context(), change.Change{Object: service}); err != nil {
 		t.Fatal(err)

@@ -144,11 +144,14 @@ func (b *builder) promoted(id string) bool {
 
 // candidate compiles one candidate. running are the older ones.
 func (b *builder) candidate(c *storedCandidate, next *Table, running map[string]*Candidate) *Candidate {
-	t := &Candidate{Record: c.record, Tally: c.tally, Overlay: c.overlay, Problem: c.stale, Outdated: c.stale != nil, db: b.db}
+	t := &Candidate{
+		Record: c.record, Tally: c.tally, Overlay: c.overlay, Problem: c.stale, Outdated: c.stale != nil, db: b.db,
+	}
 	if t.Record.Over(time.Now()) {
 		return t
 	}
-	if t.Problem == nil && (running[""] != nil || c.record.Namespace == "" && len(running) > 0) { // they began at the same time
+	// they began at the same time
+	if t.Problem == nil && (running[""] != nil || c.record.Namespace == "" && len(running) > 0) {
 		t.Problem = errors.New("another candidate covers the same requests")
 	}
 	if t.Problem == nil {
@@ -159,14 +162,22 @@ func (b *builder) candidate(c *storedCandidate, next *Table, running map[string]
 		t.Tally.Discard()
 	}
 	if before := b.table.Candidate(c.record.ID); t.Problem != nil && (before == nil || before.Problem == nil) {
-		b.gateway.options.Load().Logger.Warn("ignoring the candidate: it conflicts with the current resources", zap.Error(t.Problem))
+		b.gateway.options.Load().Logger.Warn(
+			"ignoring the candidate: it conflicts with the current resources", zap.Error(t.Problem),
+		)
 	}
 	return t
 }
 
 // overlay compiles the table that the operations of a candidate would produce.
 func (b *builder) overlay(c *storedCandidate, live *Table) (*Table, error) {
-	over := &builder{gateway: b.gateway, bundles: b.bundles, namespaces: maps.Clone(b.namespaces), dirty: map[string]bool{}, domains: maps.Clone(b.domains)}
+	over := &builder{
+		gateway:    b.gateway,
+		bundles:    b.bundles,
+		namespaces: maps.Clone(b.namespaces),
+		dirty:      map[string]bool{},
+		domains:    maps.Clone(b.domains),
+	}
 	if err := over.stage(c); err != nil {
 		return nil, err
 	}
@@ -236,5 +247,10 @@ func (b *builder) stage(c *storedCandidate) error {
 
 // clone is a copy whose resources can be replaced.
 func (o *objects) clone() *objects {
-	return &objects{namespace: o.namespace, services: maps.Clone(o.services), modules: maps.Clone(o.modules), routes: maps.Clone(o.routes)}
+	return &objects{
+		namespace: o.namespace,
+		services:  maps.Clone(o.services),
+		modules:   maps.Clone(o.modules),
+		routes:    maps.Clone(o.routes),
+	}
 }

@@ -29,7 +29,8 @@ func compile(objs *objects, prev *Namespace, bundles script.Bundles) (_ *Namespa
 		}
 	}()
 	n := &Namespace{
-		Resource: objs.namespace, Services: make(map[string]*upstream.Service, len(objs.services)), Routes: make(map[string]*Route, len(objs.routes)),
+		Resource: objs.namespace, Services: make(map[string]*upstream.Service, len(objs.services)),
+		Routes: make(map[string]*Route, len(objs.routes)),
 	}
 	if prev == nil {
 		prev = &Namespace{unmatched: new(RouteStats)}
@@ -74,7 +75,8 @@ func compile(objs *objects, prev *Namespace, bundles script.Bundles) (_ *Namespa
 
 // upToDate reports whether p, which may be nil, is what compiling the route again would produce.
 func (p *Route) upToDate(route *resource.Route, n *Namespace, objs *objects) bool {
-	if p == nil || p.Resource != route || p.namespace != n.Resource || p.Service != n.Services[route.Service] || p.Chain.entriesChanged(objs) {
+	if p == nil || p.Resource != route || p.namespace != n.Resource || p.Service != n.Services[route.Service] ||
+		p.Chain.entriesChanged(objs) {
 		return false
 	}
 	changed := func(m *resource.Module) bool { return m != objs.modules[m.Name] }

@@ -47,8 +47,9 @@ func (m Match) RetryOn() []int {
 	return m.Route.Service.Resource.RetryOn
 }
 
-// Service returns a transport for the requests of scripts to a service, with its load balancing, retries, health checks,
-// timeouts and TLS, but without its policies. Their URLs begin with base. In a canary, it is the candidate's service.
+// Service returns a transport for the requests of scripts to a service, with its load balancing, retries, health
+// checks, timeouts and TLS, but without its policies. Their URLs begin with base. In a canary, it is the candidate's
+// service.
 func (g *Gateway) Service(ctx context.Context, namespace, name string) (base *url.URL, to http.RoundTripper, _ error) {
 	s, err := g.callable(ctx, namespace, name)
 	if err != nil {
@@ -83,7 +84,9 @@ func (g *Gateway) callable(ctx context.Context, namespace, name string) (*upstre
 		if n != nil {
 			others = slices.Sorted(maps.Keys(n.Services))
 		}
-		return nil, fmt.Errorf("there is no service %q in the namespace %s%s", name, namespace, resource.Hint(name, "available:", others))
+		return nil, fmt.Errorf(
+			"there is no service %q in the namespace %s%s", name, namespace, resource.Hint(name, "available:", others),
+		)
 	}
 	if view != nil {
 		view.Use(n.Services[name].Keys()...)

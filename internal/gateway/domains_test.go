@@ -33,36 +33,145 @@ func TestNamespaces(t *testing.T) {
 		host    string
 		want    string // namespace, or status
 	}{
-		"nothing but default":                {host: "a.com", want: "default"},
-		"no domains":                         {changes: gatewaytest.InNamespaces("n1", "n2"), host: "a.com", want: "default"},
-		"no domains, default off":            {changes: gatewaytest.InNamespaces("n1"), options: Options{NoDefault: true}, host: "a.com", want: "404"},
-		"one namespace, default off":         {options: Options{NoDefault: true}, host: "a.com", want: "default"},
-		"one namespace, not default":         {changes: append(gatewaytest.InNamespaces("n1"), remove("route", "r"), remove("namespace", "default")), host: "a.com", want: "n1"},
-		"one namespace with a domain":        {changes: append(gatewaytest.InNamespaces("n1"), gatewaytest.Domain("n1", "d", 0, "a.com"), remove("route", "r"), remove("namespace", "default")), host: "b.com", want: "404"},
-		"two namespaces, none default":       {changes: append(gatewaytest.InNamespaces("n1", "n2"), remove("route", "r"), remove("namespace", "default")), host: "a.com", want: "404"},
-		"a domain":                           {changes: append(gatewaytest.InNamespaces("n1"), gatewaytest.Domain("n1", "d", 0, "*.a.com")), host: "X.A.com.:80", want: "n1"},
-		"another host":                       {changes: append(gatewaytest.InNamespaces("n1"), gatewaytest.Domain("n1", "d", 0, "*.a.com")), host: "a.com", want: "default"},
-		"another host, default off":          {changes: append(gatewaytest.InNamespaces("n1"), gatewaytest.Domain("n1", "d", 0, "*.a.com")), options: Options{NoDefault: true}, host: "a.com", want: "404"},
-		"default has a domain":               {changes: []change.Change{gatewaytest.Domain("default", "d", 0, "a.com")}, host: "b.com", want: "404"},
-		"default by its domain, default off": {changes: []change.Change{gatewaytest.Domain("default", "d", 0, "a.com")}, options: Options{NoDefault: true}, host: "a.com", want: "default"},
-		"the higher priority":                {changes: append(gatewaytest.InNamespaces("n1", "n2"), gatewaytest.Domain("n1", "z", 1, "*"), gatewaytest.Domain("n2", "a", 2, "*.com")), host: "a.com", want: "n2"},
-		"the lower one for others":           {changes: append(gatewaytest.InNamespaces("n1", "n2"), gatewaytest.Domain("n1", "z", 1, "*"), gatewaytest.Domain("n2", "a", 2, "*.com")), host: "a.org", want: "n1"},
-		"below zero":                         {changes: append(gatewaytest.InNamespaces("n1", "n2"), gatewaytest.Domain("n1", "z", -1, "a.com"), gatewaytest.Domain("n2", "a", 0, "*")), host: "a.com", want: "n2"},
-		"exact is not better":                {changes: append(gatewaytest.InNamespaces("n1", "n2"), gatewaytest.Domain("n1", "a", 0, "a.com"), gatewaytest.Domain("n2", "b", 0, "*")), host: "a.com", want: "n2"},
-		"a tie by name":                      {changes: append(gatewaytest.InNamespaces("n1", "n2"), gatewaytest.Domain("n1", "zzz", 5, "a.com"), gatewaytest.Domain("n2", "aaa", 5, "a.com")), host: "a.com", want: "n1"},
-		"a tie of names":                     {changes: append(gatewaytest.InNamespaces("n1", "n2"), gatewaytest.Domain("n1", "d", 5, "a.com"), gatewaytest.Domain("n2", "d", 5, "a.com")), host: "a.com", want: "n2"},
-		"a namespace without routes":         {changes: []change.Change{{Object: &resource.Namespace{Name: "n1"}}, gatewaytest.Domain("n1", "d", 0, "*")}, host: "a.com", want: "404"},
-		"allowed":                            {options: Options{AllowedDomains: allow("*.a.com", "b.com")}, host: "x.a.com", want: "default"},
-		"allowed in upper case":              {options: Options{AllowedDomains: allow("*.a.com", "B.com")}, host: "b.COM:80", want: "default"},
-		"not allowed":                        {options: Options{AllowedDomains: allow("*.a.com")}, host: "a.com", want: "403"},
-		"not allowed to a domain":            {changes: append(gatewaytest.InNamespaces("n1"), gatewaytest.Domain("n1", "d", 0, "b.com")), options: Options{AllowedDomains: allow("*.a.com")}, host: "b.com", want: "403"},
-		"neither allowed nor there":          {changes: append(gatewaytest.InNamespaces("n1"), gatewaytest.Domain("n1", "d", 0, "b.com")), options: Options{AllowedDomains: allow("b.com"), NoDefault: true}, host: "a.com", want: "404"},
+		"nothing but default": {host: "a.com", want: "default"},
+		"no domains": {
+			changes: gatewaytest.InNamespaces("n1", "n2"), host: "a.com", want: "default",
+		},
+		"no domains, default off": {
+			changes: gatewaytest.InNamespaces("n1"), options: Options{NoDefault: true}, host: "a.com", want: "404",
+		},
+		"one namespace, default off": {options: Options{NoDefault: true}, host: "a.com", want: "default"},
+		"one namespace, not default": {
+			changes: append(gatewaytest.InNamespaces("n1"), remove("route", "r"), remove("namespace", "default")),
+			host:    "a.com",
+			want:    "n1",
+		},
+		"one namespace with a domain": {
+			changes: append(
+				gatewaytest.InNamespaces("n1"), gatewaytest.Domain("n1", "d", 0, "a.com"), remove("route", "r"),
+				remove("namespace", "default"),
+			),
+			host: "b.com",
+			want: "404",
+		},
+		"two namespaces, none default": {
+			changes: append(gatewaytest.InNamespaces("n1", "n2"), remove("route", "r"), remove("namespace", "default")),
+			host:    "a.com",
+			want:    "404",
+		},
+		"a domain": {
+			changes: append(gatewaytest.InNamespaces("n1"), gatewaytest.Domain("n1", "d", 0, "*.a.com")),
+			host:    "X.A.com.:80",
+			want:    "n1",
+		},
+		"another host": {
+			changes: append(gatewaytest.InNamespaces("n1"), gatewaytest.Domain("n1", "d", 0, "*.a.com")),
+			host:    "a.com",
+			want:    "default",
+		},
+		"another host, default off": {
+			changes: append(gatewaytest.InNamespaces("n1"), gatewaytest.Domain("n1", "d", 0, "*.a.com")),
+			options: Options{NoDefault: true},
+			host:    "a.com",
+			want:    "404",
+		},
+		"default has a domain": {
+			changes: []change.Change{gatewaytest.Domain("default", "d", 0, "a.com")}, host: "b.com", want: "404",
+		},
+		"default by its domain, default off": {
+			changes: []change.Change{gatewaytest.Domain("default", "d", 0, "a.com")},
+			options: Options{NoDefault: true},
+			host:    "a.com",
+			want:    "default",
+		},
+		"the higher priority": {
+			changes: append(
+				gatewaytest.InNamespaces("n1", "n2"),
+				gatewaytest.Domain("n1", "z", 1, "*"),
+				gatewaytest.Domain("n2", "a", 2, "*.com"),
+			),
+			host: "a.com",
+			want: "n2",
+		},
+		"the lower one for others": {
+			changes: append(
+				gatewaytest.InNamespaces("n1", "n2"),
+				gatewaytest.Domain("n1", "z", 1, "*"),
+				gatewaytest.Domain("n2", "a", 2, "*.com"),
+			),
+			host: "a.org",
+			want: "n1",
+		},
+		"below zero": {
+			changes: append(
+				gatewaytest.InNamespaces("n1", "n2"),
+				gatewaytest.Domain("n1", "z", -1, "a.com"),
+				gatewaytest.Domain("n2", "a", 0, "*"),
+			),
+			host: "a.com",
+			want: "n2",
+		},
+		"exact is not better": {
+			changes: append(
+				gatewaytest.InNamespaces("n1", "n2"),
+				gatewaytest.Domain("n1", "a", 0, "a.com"),
+				gatewaytest.Domain("n2", "b", 0, "*"),
+			),
+			host: "a.com",
+			want: "n2",
+		},
+		"a tie by name": {
+			changes: append(
+				gatewaytest.InNamespaces("n1", "n2"),
+				gatewaytest.Domain("n1", "zzz", 5, "a.com"),
+				gatewaytest.Domain("n2", "aaa", 5, "a.com"),
+			),
+			host: "a.com",
+			want: "n1",
+		},
+		"a tie of names": {
+			changes: append(
+				gatewaytest.InNamespaces("n1", "n2"),
+				gatewaytest.Domain("n1", "d", 5, "a.com"),
+				gatewaytest.Domain("n2", "d", 5, "a.com"),
+			),
+			host: "a.com",
+			want: "n2",
+		},
+		"a namespace without routes": {
+			changes: []change.Change{{Object: &resource.Namespace{Name: "n1"}}, gatewaytest.Domain("n1", "d", 0, "*")},
+			host:    "a.com",
+			want:    "404",
+		},
+		"allowed": {
+			options: Options{AllowedDomains: allow("*.a.com", "b.com")}, host: "x.a.com", want: "default",
+		},
+		"allowed in upper case": {
+			options: Options{AllowedDomains: allow("*.a.com", "B.com")}, host: "b.COM:80", want: "default",
+		},
+		"not allowed": {
+			options: Options{AllowedDomains: allow("*.a.com")}, host: "a.com", want: "403",
+		},
+		"not allowed to a domain": {
+			changes: append(gatewaytest.InNamespaces("n1"), gatewaytest.Domain("n1", "d", 0, "b.com")),
+			options: Options{AllowedDomains: allow("*.a.com")},
+			host:    "b.com",
+			want:    "403",
+		},
+		"neither allowed nor there": {
+			changes: append(gatewaytest.InNamespaces("n1"), gatewaytest.Domain("n1", "d", 0, "b.com")),
+			options: Options{AllowedDomains: allow("b.com"), NoDefault: true},
+			host:    "a.com",
+			want:    "404",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			g, w := following(t, 0)
 			gatewaytest.Apply(t, w, gatewaytest.InNamespaces("default")...)
-			gatewaytest.Apply(t, w, change.Change{Key: resource.MustKind("collection").Key("default", "c")}, remove("service", "s"))
+			gatewaytest.Apply(
+				t, w, change.Change{Key: resource.MustKind("collection").Key("default", "c")}, remove("service", "s"),
+			)
 			if tt.changes != nil {
 				gatewaytest.Apply(t, w, tt.changes...)
 			}
@@ -89,7 +198,9 @@ func TestFixedNamespace(t *testing.T) {
 	g, w := following(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.InNamespaces("default", "n1")...)
 	gatewaytest.Apply(t, w, gatewaytest.Domain("n1", "d", 0, "*"))
-	g.Configure(Options{NoDefault: true, AllowedDomains: []resource.HostPattern{{Form: resource.HostExact, Text: "a.com"}}})
+	g.Configure(Options{
+		NoDefault: true, AllowedDomains: []resource.HostPattern{{Form: resource.HostExact, Text: "a.com"}},
+	})
 	r := gatewaytest.Request(t, "GET", "/")
 	for namespace, want := range map[string]string{"default": "default", "n1": "n1", "n2": "404"} {
 		if got := outcome(g.MatchIn(g.Table(), namespace, r)); got != want {
@@ -159,7 +270,10 @@ func BenchmarkPutDomain(b *testing.B) {
 func manyDomains(n int) []change.Change {
 	changes := make([]change.Change, n)
 	for i := range changes {
-		changes[i] = gatewaytest.Domain("default", fmt.Sprintf("d%d", i), i%10, fmt.Sprintf("tenant%d.example.com", i), fmt.Sprintf("*.tenant%d.example.com", i))
+		changes[i] = gatewaytest.Domain(
+			"default", fmt.Sprintf("d%d", i), i%10, fmt.Sprintf("tenant%d.example.com", i),
+			fmt.Sprintf("*.tenant%d.example.com", i),
+		)
 	}
 	return changes
 }

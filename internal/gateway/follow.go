@@ -219,7 +219,13 @@ func (b *builder) publish(index uint64) {
 	if before == nil {
 		before = new(Table)
 	}
-	next := &Table{Index: index, Namespaces: before.Namespaces, Domains: before.Domains, candidates: before.candidates, outdated: before.outdated}
+	next := &Table{
+		Index:      index,
+		Namespaces: before.Namespaces,
+		Domains:    before.Domains,
+		candidates: before.candidates,
+		outdated:   before.outdated,
+	}
 	again := len(b.dirty) > 0 || b.moved || b.stored.moved
 	var problem error
 	if b.moved {

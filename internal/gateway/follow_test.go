@@ -71,16 +71,22 @@ func TestDocumentsDoNotCompile(t *testing.T) {
 	}
 	after := g.Table()
 	if after.Index != index || after.Namespaces["default"] != before {
-		t.Errorf("table at %d instead of %d, namespace compiled again: %t", after.Index, index, after.Namespaces["default"] != before)
+		t.Errorf(
+			"table at %d instead of %d, namespace compiled again: %t", after.Index, index,
+			after.Namespaces["default"] != before,
+		)
 	}
 	if policies.kept.Load() != kept {
 		t.Error("all policies were looked at again")
 	}
-	result, err := w.Put(t.Context(), &resource.Service{Name: "s", Namespace: "default", URLs: []string{"http://b"}}, state.Condition{})
+	result, err := w.Put(
+		t.Context(), &resource.Service{Name: "s", Namespace: "default", URLs: []string{"http://b"}}, state.Condition{},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if after = g.Table(); after.Index < result.Index || after.Namespaces["default"] == before || policies.kept.Load() == kept {
+	if after = g.Table(); after.Index < result.Index || after.Namespaces["default"] == before ||
+		policies.kept.Load() == kept {
 		t.Error("a service does not change the table")
 	}
 }
@@ -94,9 +100,27 @@ func TestChangesAtOnce(t *testing.T) {
 			for i := range 200 {
 				name := fmt.Sprintf("w%d-%d", writer, i)
 				_, err := w.Apply(t.Context(),
-					change.Change{Object: &resource.Service{Name: name, Namespace: "default", URLs: []string{"http://a"}}},
-					change.Change{Object: &resource.Route{Name: name, Namespace: "default", Service: name, Paths: []string{"/" + name}, Methods: []string{"GET"}}},
-					change.Change{Object: &resource.Route{Name: "r0", Namespace: "default", Service: name, Paths: []string{"/r0"}, Methods: []string{"GET"}}},
+					change.Change{
+						Object: &resource.Service{Name: name, Namespace: "default", URLs: []string{"http://a"}},
+					},
+					change.Change{
+						Object: &resource.Route{
+							Name:      name,
+							Namespace: "default",
+							Service:   name,
+							Paths:     []string{"/" + name},
+							Methods:   []string{"GET"},
+						},
+					},
+					change.Change{
+						Object: &resource.Route{
+							Name:      "r0",
+							Namespace: "default",
+							Service:   name,
+							Paths:     []string{"/r0"},
+							Methods:   []string{"GET"},
+						},
+					},
 				)
 				if err != nil {
 					t.Errorf("%s: %v", name, err)

@@ -12,7 +12,10 @@ import (
 // Whatever a client asks for, the upstream's path stays below that of the service, and has nothing
 // in it that would lead out again.
 func FuzzUpstreamPath(f *testing.F) {
-	for _, path := range []string{"/w/", "/w/a/../b", "/w/../..", "/w/%2e%2E/x", "/w//..//", "/w/%2F..%2f..", "/w/..;/x", "/w/é/%", "/w/.%2e/", "/w/%252e"} {
+	for _, path := range []string{
+		"/w/", "/w/a/../b", "/w/../..", "/w/%2e%2E/x", "/w//..//", "/w/%2F..%2f..", "/w/..;/x", "/w/é/%", "/w/.%2e/",
+		"/w/%252e",
+	} {
 		f.Add(path)
 	}
 	f.Fuzz(func(t *testing.T, path string) {

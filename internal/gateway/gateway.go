@@ -37,7 +37,8 @@ type Options struct {
 	AllowedDomains []resource.HostPattern
 	// NoDefault keeps requests for hosts that no domain has from the default namespace.
 	NoDefault bool
-	// Proxies, Scripted, Discover and Resolvers are as in [upstream.Options]. Without Scripted, scripts cannot call services.
+	// Proxies, Scripted, Discover and Resolvers are as in [upstream.Options]. Without Scripted, scripts cannot call
+	// services.
 	Proxies   upstream.Proxies
 	Scripted  upstream.Forwarder
 	Discover  bool
@@ -69,7 +70,8 @@ type Gateway struct {
 	// Tail streams requests and script logs, and Traffic keeps statistics. Both are nil without [Gateway.Attach].
 	Tail    *tail.Hub
 	Traffic *traffic.Recorder
-	// NewReplayGateway returns a gateway whose scripts have no effect, for rehearsals. It is set before the first request.
+	// NewReplayGateway returns a gateway whose scripts have no effect, for rehearsals. It is set before the first
+	// request.
 	NewReplayGateway func() *Gateway
 
 	hosts   Hosts // or nil
@@ -126,10 +128,13 @@ func (g *Gateway) Configure(options Options) {
 	defer g.swapping.Unlock()
 	g.pools.Configure(upstream.Options{
 		Proxies: options.Proxies, Scripted: options.Scripted, Discover: options.Discover, Resolvers: options.Resolvers,
-		Tags: tags, MaxBody: cmp.Or(options.Limits.Body, js.DefaultBody), Logger: options.Logger, Started: options.Started,
+		Tags: tags, MaxBody: cmp.Or(options.Limits.Body, js.DefaultBody), Logger: options.Logger,
+		Started: options.Started,
 	})
 	options.keep(g.table.Load())
-	g.Scripts.Configure(script.Options{Limits: options.Limits, Env: strings.Join(options.Env, ","), Logger: options.Logger})
+	g.Scripts.Configure(script.Options{
+		Limits: options.Limits, Env: strings.Join(options.Env, ","), Logger: options.Logger,
+	})
 	g.options.Store(&options)
 	g.wakePrecompile()
 }
@@ -145,6 +150,8 @@ func (g *Gateway) Finish(ctx context.Context) {
 	g.pools.CloseTunnels()
 	defer g.pools.Close()
 	if n := g.Scripts.Wait(ctx); n > 0 {
-		g.options.Load().Logger.Warn("timed out waiting for scheduled runs and ctx.waitUntil tasks; canceling them", zap.Int("hooks", n))
+		g.options.Load().Logger.Warn(
+			"timed out waiting for scheduled runs and ctx.waitUntil tasks; canceling them", zap.Int("hooks", n),
+		)
 	}
 }

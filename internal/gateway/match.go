@@ -24,8 +24,9 @@ type Match struct {
 }
 
 // MatchIn finds the route of a request in the namespace ns of t, or in that of its host if ns is empty. The error is a
-// *StatusError: 400 for a malformed host, 404 without a namespace, 403 if the host is not allowed, 421 for a TLS request whose certificate existed
-// only for a domain that is gone, or that of the router. With an error, the match still has its namespace, if any.
+// *StatusError: 400 for a malformed host, 404 without a namespace, 403 if the host is not allowed, 421 for a TLS
+// request whose certificate existed only for a domain that is gone, or that of the router. With an error, the match
+// still has its namespace, if any.
 func (g *Gateway) MatchIn(t *Table, ns string, r *http.Request) (Match, error) {
 	return g.MatchWith(t, ns, r, g.options.Load())
 }

@@ -35,7 +35,9 @@ func Prepare(r *http.Request, change func(*http.Request)) *http.Request {
 }
 
 // forward proxies a request of a route, and calls its observers.
-func (g *Gateway) forward(w http.ResponseWriter, r *http.Request, p *Route, x *upstream.Exchange, fw upstream.Forwarder) error {
+func (g *Gateway) forward(
+	w http.ResponseWriter, r *http.Request, p *Route, x *upstream.Exchange, fw upstream.Forwarder,
+) error {
 	var observers []Observer
 	if p.Chain != nil {
 		observers, _ = r.Context().Value(observersKey{}).([]Observer)

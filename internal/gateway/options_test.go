@@ -23,7 +23,10 @@ func TestStoredOptionsAreChecked(t *testing.T) {
 			Use: json.RawMessage(`[{"module":"m","options":` + options + `}]`),
 		}
 	}
-	index := gatewaytest.Apply(t, w, change.Change{Object: module}, change.Change{Object: route("good", `{"level":"full"}`)}, change.Change{Object: route("bad", `{"level":"none"}`)})
+	index := gatewaytest.Apply(
+		t, w, change.Change{Object: module}, change.Change{Object: route("good", `{"level":"full"}`)},
+		change.Change{Object: route("bad", `{"level":"none"}`)},
+	)
 	if err := g.Live(t.Context(), index); err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +36,9 @@ func TestStoredOptionsAreChecked(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = m.Chain().Scripts[0].Serve(rec, r, m.HookInfo("", new(Trace)), nil, func(http.ResponseWriter, *http.Request) error { return nil })
+		err = m.Chain().Scripts[0].Serve(
+			rec, r, m.HookInfo("", new(Trace)), nil, func(http.ResponseWriter, *http.Request) error { return nil },
+		)
 		got := rec.Body.String()
 		if err != nil {
 			got = err.Error()[:3]

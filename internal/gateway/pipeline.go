@@ -28,7 +28,9 @@ func (t *Trace) CalledService() string {
 
 // Serve runs the hooks of a request's route and proxies it, after its chain. client is the client's IP address. An
 // error is a *StatusError, and nothing has been written to w.
-func (g *Gateway) Serve(w http.ResponseWriter, r *http.Request, m Match, client string, trace *Trace, fw upstream.Forwarder) (err error) {
+func (g *Gateway) Serve(
+	w http.ResponseWriter, r *http.Request, m Match, client string, trace *Trace, fw upstream.Forwarder,
+) (err error) {
 	p := m.Route
 	if m.Routing.Rejection != nil {
 		return m.Routing.Rejection
@@ -44,13 +46,17 @@ func (g *Gateway) Serve(w http.ResponseWriter, r *http.Request, m Match, client 
 		req.Canary = canaryOf(r.Context())
 	}
 	if req.Traced {
-		ctx, span := telemetry.StartSpan(r.Context(), "dgate.route", oteltrace.SpanKindInternal, p.Names.Attributes()...)
+		ctx, span := telemetry.StartSpan(
+			r.Context(), "dgate.route", oteltrace.SpanKindInternal, p.Names.Attributes()...,
+		)
 		defer func() { telemetry.EndSpan(span, err) }()
 		r = r.WithContext(ctx)
 	}
 	if p.Bundle == nil {
 		if p.Service == nil {
-			return httpmsg.Errorf(http.StatusNotImplemented, "route %s has neither a service nor a module", p.Resource.Name)
+			return httpmsg.Errorf(
+				http.StatusNotImplemented, "route %s has neither a service nor a module", p.Resource.Name,
+			)
 		}
 		return g.forward(w, r, p, g.pools.NewExchange(r.Context(), req), fw)
 	}
@@ -72,7 +78,9 @@ func (g *Gateway) Serve(w http.ResponseWriter, r *http.Request, m Match, client 
 }
 
 // forwardWithHooks runs the hooks of a route around the proxy.
-func (g *Gateway) forwardWithHooks(w http.ResponseWriter, r *http.Request, p *Route, x *upstream.Exchange, hooks *script.Runner, fw upstream.Forwarder) error {
+func (g *Gateway) forwardWithHooks(
+	w http.ResponseWriter, r *http.Request, p *Route, x *upstream.Exchange, hooks *script.Runner, fw upstream.Forwarder,
+) error {
 	prepared, err := hooks.BeforeProxy(x.Redirect)
 	if err != nil || prepared.Responded {
 		return err
@@ -89,19 +97,31 @@ func (m Match) Denied(trace *Trace) error {
 	if trace.Admitted || !m.Route.NeedsGuard() {
 		return nil
 	}
-	return httpmsg.Errorf(http.StatusForbidden, "denyByDefault: no guard has accepted the request, and route %s is not public", m.Route.Resource.Name)
+	return httpmsg.Errorf(
+		http.StatusForbidden,
+		"denyByDefault: no guard has accepted the request, and route %s is not public",
+		m.Route.Resource.Name,
+	)
 }
 
 // UpstreamRequest describes what the route sends to its service, unless steps or hooks change it.
 func (m Match) UpstreamRequest() upstream.Request {
-	req := upstream.Request{Service: m.Route.Service, Route: m.Route.header, PreserveHost: m.Route.Resource.PreserveHost}
+	req := upstream.Request{
+		Service: m.Route.Service, Route: m.Route.header, PreserveHost: m.Route.Resource.PreserveHost,
+	}
 	req.Path, req.Slash = m.Routing.UpstreamPath()
 	return req
 }
 
 // HookInfo returns what scripts see of the request's route. client is the client's IP address.
 func (m Match) HookInfo(client string, trace *Trace) hook.Info {
-	info := hook.Info{RemoteAddr: client, Params: m.Routing.Params, State: &trace.State, Route: m.Route.Resource, Namespace: m.Route.namespace}
+	info := hook.Info{
+		RemoteAddr: client,
+		Params:     m.Routing.Params,
+		State:      &trace.State,
+		Route:      m.Route.Resource,
+		Namespace:  m.Route.namespace,
+	}
 	if m.Route.Service != nil {
 		info.Service = m.Route.Service.Resource
 	}

@@ -21,8 +21,8 @@ type Policies interface {
 	Conditions
 	// Try checks a step, which is at field in its resource. An invalid option is a *resource.FieldError.
 	Try(field string, step resource.Step) error
-	// Warnings reports what is probably unintended in the steps of a resource, which it calls by names. leads reports whether
-	// a path has a route; it is nil unless the resource is a route.
+	// Warnings reports what is probably unintended in the steps of a resource, which it calls by names. leads reports
+	// whether a path has a route; it is nil unless the resource is a route.
 	Warnings(steps []resource.Step, names []string, leads func(path string) bool) []string
 	// Keep compiles some chains and retires all others, in which requests in flight finish. Calls do not overlap.
 	Keep([]*Chain)
@@ -53,7 +53,9 @@ type Chain struct {
 }
 
 // newChain is the chain of a route, or nil if nothing uses policies. The service may be nil.
-func newChain(objs *objects, route *resource.Route, when *Chain, s *upstream.Service, bundles script.Bundles) (*Chain, error) {
+func newChain(
+	objs *objects, route *resource.Route, when *Chain, s *upstream.Service, bundles script.Bundles,
+) (*Chain, error) {
 	users := []resource.PolicyHolder{objs.namespace, route}
 	if s != nil {
 		users = append(users, s.Resource)
@@ -67,7 +69,9 @@ func newChain(objs *objects, route *resource.Route, when *Chain, s *upstream.Ser
 		if i == 0 {
 			inherited = len(own)
 		}
-		steps, ids, of = append(steps, own...), append(ids, stepIDs(user.Key(), own)...), append(of, slices.Repeat([]resource.Key{user.Key()}, len(own))...)
+		steps, ids, of = append(steps, own...), append(ids, stepIDs(user.Key(), own)...), append(
+			of, slices.Repeat([]resource.Key{user.Key()}, len(own))...,
+		)
 	}
 	if len(steps) == 0 {
 		return nil, nil
@@ -92,7 +96,16 @@ func newChain(objs *objects, route *resource.Route, when *Chain, s *upstream.Ser
 	if strings.Contains(route.When, "_regexp") {
 		captures, data = when, append(data, route.When...)
 	}
-	chain := &Chain{Key: sha256.Sum256(append(data, byte(inherited))), Captures: captures, Steps: steps, Inherited: inherited, IDs: ids, Users: of, entries: entries, Scripts: make([]*script.Step, len(steps))}
+	chain := &Chain{
+		Key:       sha256.Sum256(append(data, byte(inherited))),
+		Captures:  captures,
+		Steps:     steps,
+		Inherited: inherited,
+		IDs:       ids,
+		Users:     of,
+		entries:   entries,
+		Scripts:   make([]*script.Step, len(steps)),
+	}
 	for i, step := range steps {
 		if step.Module != "" {
 			chain.scripted = true
@@ -100,24 +113,30 @@ func newChain(objs *objects, route *resource.Route, when *Chain, s *upstream.Ser
 			if err != nil {
 				return nil, err
 			}
-			names := telemetry.Names{Namespace: route.Namespace, Route: route.Name, Service: route.Service, Module: step.Module}
+			names := telemetry.Names{
+				Namespace: route.Namespace, Route: route.Name, Service: route.Service, Module: step.Module,
+			}
 			chain.Scripts[i] = bundles.NewStep(modules, names, step.Options)
 		}
 	}
 	return chain, nil
 }
 
-// corsChain returns the CORS steps of a namespace with errors: json, for responses that no route's chain has seen, or nil.
+// corsChain returns the CORS steps of a namespace with errors: json, for responses that no route's chain has seen, or
+// nil.
 func corsChain(n *resource.Namespace) *Chain {
 	if n.Errors != resource.ErrorsJSON {
 		return nil
 	}
-	steps := slices.DeleteFunc(n.Steps(), func(s resource.Step) bool { return !policyinfo.TraitsOf(s.Policy, s.Options).Preflights })
+	steps := slices.DeleteFunc(n.Steps(), func(s resource.Step) bool {
+		return !policyinfo.TraitsOf(s.Policy, s.Options).Preflights
+	})
 	if len(steps) == 0 {
 		return nil
 	}
 	return &Chain{
-		Key: sha256.Sum256(append([]byte("cors "), n.Use...)), Steps: steps, Inherited: len(steps), IDs: stepIDs(n.Key(), steps),
+		Key: sha256.Sum256(append([]byte("cors "), n.Use...)), Steps: steps, Inherited: len(steps),
+		IDs:   stepIDs(n.Key(), steps),
 		Users: slices.Repeat([]resource.Key{n.Key()}, len(steps)), Scripts: make([]*script.Step, len(steps)),
 	}
 }

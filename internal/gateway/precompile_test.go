@@ -23,7 +23,13 @@ func TestPrecompile(t *testing.T) {
 	put := func(name, code string) {
 		t.Helper()
 		module := &resource.Module{Name: name, Namespace: "default", Type: resource.JavaScript, Payload: []byte(code)}
-		route := &resource.Route{Name: name, Namespace: "default", Paths: []string{"/" + name}, Methods: []string{"GET"}, Modules: []string{name}}
+		route := &resource.Route{
+			Name:      name,
+			Namespace: "default",
+			Paths:     []string{"/" + name},
+			Methods:   []string{"GET"},
+			Modules:   []string{name},
+		}
 		if _, err := w.Apply(t.Context(), change.Change{Object: module}, change.Change{Object: route}); err != nil {
 			t.Fatal(err)
 		}

@@ -111,7 +111,9 @@ func (r *Rehearser) route(p *Route) *Route {
 }
 
 // Serve is [Gateway.Serve] for a match of this rehearser.
-func (r *Rehearser) Serve(w http.ResponseWriter, req *http.Request, m Match, client string, trace *Trace, fw upstream.Forwarder) error {
+func (r *Rehearser) Serve(
+	w http.ResponseWriter, req *http.Request, m Match, client string, trace *Trace, fw upstream.Forwarder,
+) error {
 	return r.own.Serve(w, req, m, client, trace, fw)
 }
 
@@ -121,5 +123,7 @@ func (r *Rehearser) Settle(ctx context.Context) bool { return r.own.Scripts.Wait
 // SameCode reports whether two matches run the same modules.
 func (m Match) SameCode(other Match) bool {
 	return m.Route.Bundle == other.Route.Bundle &&
-		slices.EqualFunc(m.Route.Chain.ScriptSteps(), other.Route.Chain.ScriptSteps(), func(a, b *script.Step) bool { return a.Bundle == b.Bundle })
+		slices.EqualFunc(m.Route.Chain.ScriptSteps(), other.Route.Chain.ScriptSteps(), func(a, b *script.Step) bool {
+			return a.Bundle == b.Bundle
+		})
 }

@@ -61,13 +61,22 @@ func (l layout) store(b testing.TB) *changetest.Store {
 		all = append(all, &resource.Namespace{Name: l.namespace(i)})
 	}
 	for i := range scaleServices {
-		all = append(all, &resource.Service{Name: fmt.Sprintf("s%d", i), Namespace: l.namespace(i), URLs: []string{fmt.Sprintf("http://10.0.0.1:%d", 1+i)}})
+		all = append(all, &resource.Service{
+			Name:      fmt.Sprintf("s%d", i),
+			Namespace: l.namespace(i),
+			URLs:      []string{fmt.Sprintf("http://10.0.0.1:%d", 1+i)},
+		})
 	}
 	for i := range scaleRoutes {
 		all = append(all, l.route(i))
 	}
 	for i := range scaleDomains {
-		all = append(all, &resource.Domain{Name: fmt.Sprintf("d%d", i), Namespace: l.namespace(i), Patterns: []string{fmt.Sprintf("d%d.example.com", i)}, TLS: "auto"})
+		all = append(all, &resource.Domain{
+			Name:      fmt.Sprintf("d%d", i),
+			Namespace: l.namespace(i),
+			Patterns:  []string{fmt.Sprintf("d%d.example.com", i)},
+			TLS:       "auto",
+		})
 	}
 	store := changetest.New(b)
 	for batch := range slices.Chunk(all, 1000) {

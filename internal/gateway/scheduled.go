@@ -33,7 +33,8 @@ func scheduledOf(objs *objects, prev *Namespace, bundles script.Bundles) map[str
 	return all
 }
 
-// Scheduled returns the modules with a schedule, by namespace and name, and a channel that is closed when they may change.
+// Scheduled returns the modules with a schedule, by namespace and name, and a channel that is closed when they may
+// change.
 func (g *Gateway) Scheduled() ([]*resource.Module, <-chan struct{}) {
 	g.live.mu.Lock()
 	changed := g.live.changed
@@ -60,7 +61,9 @@ func (g *Gateway) CheckScheduled(key resource.Key) error {
 func (g *Gateway) scheduledIn(key resource.Key) (*Namespace, error) {
 	n := g.namespaces()[key.Namespace]
 	if n == nil || n.scheduled[key.Name] == nil {
-		return nil, resource.Errorf(resource.NotFound, "module %s has no schedule in namespace %s", key.Name, key.Namespace)
+		return nil, resource.Errorf(
+			resource.NotFound, "module %s has no schedule in namespace %s", key.Name, key.Namespace,
+		)
 	}
 	return n, nil
 }

@@ -86,11 +86,15 @@ func (g *Gateway) ServiceProblems(ctx context.Context) []string {
 			}
 			h := s.Health()
 			if h.Discovery != "" {
-				lookups = append(lookups, fmt.Sprintf("%sdiscovery: %s; %d addresses are in use", about, h.Discovery, len(h.Upstreams)))
+				lookups = append(lookups, fmt.Sprintf(
+					"%sdiscovery: %s; %d addresses are in use", about, h.Discovery, len(h.Upstreams),
+				))
 			}
 			for _, up := range h.Upstreams {
 				if !up.Healthy {
-					upstreams = append(upstreams, fmt.Sprintf("%supstream %s is unhealthy: %s", about, up.Address, up.Error))
+					upstreams = append(
+						upstreams, fmt.Sprintf("%supstream %s is unhealthy: %s", about, up.Address, up.Error),
+					)
 				}
 			}
 		}
@@ -101,8 +105,8 @@ func (g *Gateway) ServiceProblems(ctx context.Context) []string {
 	return slices.Concat(secrets, lookups, upstreams)
 }
 
-// UnhealthyUpstreams yields the unhealthy upstreams and the failures of discovery in the selected namespaces, also those
-// of a canary.
+// UnhealthyUpstreams yields the unhealthy upstreams and the failures of discovery in the selected namespaces, also
+// those of a canary.
 func (g *Gateway) UnhealthyUpstreams(selected func(namespace string) bool) iter.Seq[traffic.Upstream] {
 	return func(yield func(traffic.Upstream) bool) {
 		seen := map[*upstream.Service]bool{}
@@ -128,7 +132,9 @@ func (g *Gateway) UnhealthyUpstreams(selected func(namespace string) bool) iter.
 func problemsOf(h upstream.Health) (all []traffic.Upstream) {
 	for _, up := range h.Upstreams {
 		if !up.Healthy {
-			all = append(all, traffic.Upstream{URL: up.Label, Address: up.Address, Since: up.Since.UTC().Truncate(time.Second), Error: up.Error})
+			all = append(all, traffic.Upstream{
+				URL: up.Label, Address: up.Address, Since: up.Since.UTC().Truncate(time.Second), Error: up.Error,
+			})
 		}
 	}
 	healthy := len(h.Upstreams) - len(all)

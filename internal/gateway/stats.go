@@ -79,7 +79,10 @@ func (s *RouteStats) Counters() iter.Seq2[Series, uint64] { return s.labeled.All
 func (g *Gateway) Count(m *Match, status int, took time.Duration) {
 	s := m.Route.stats
 	s.observe(status, took)
-	g.Traffic.Count(traffic.Key{Kind: traffic.Route, Namespace: m.Route.Names.Namespace, Name: m.Route.Names.Route}, &s.meter, status, took)
+	g.Traffic.Count(
+		traffic.Key{Kind: traffic.Route, Namespace: m.Route.Names.Namespace, Name: m.Route.Names.Route}, &s.meter,
+		status, took,
+	)
 }
 
 // Stats are those of the route.

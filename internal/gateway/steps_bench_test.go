@@ -22,12 +22,20 @@ func BenchmarkScriptSteps(b *testing.B) {
 			var use []string
 			for i := range steps {
 				name := fmt.Sprintf("m%d", i)
-				code := fmt.Sprintf(`export const requestModifier = (ctx) => { const h = ctx.request().headers; h.set("X-%d", h.get("Authorization")); }`, i)
-				changes = append(changes, change.Change{Object: &resource.Module{Name: name, Namespace: "default", Type: resource.TypeScript, Payload: []byte(code)}})
+				code := fmt.Sprintf(
+					`export const requestModifier = (ctx) => { const h = ctx.request().headers; h.set("X-%d", h.get("Authorization")); }`,
+					i,
+				)
+				changes = append(changes, change.Change{
+					Object: &resource.Module{
+						Name: name, Namespace: "default", Type: resource.TypeScript, Payload: []byte(code),
+					},
+				})
 				use = append(use, fmt.Sprintf(`{"module":%q}`, name))
 			}
 			changes = append(changes, change.Change{Object: &resource.Route{
-				Name: "r", Namespace: "default", Paths: []string{"/"}, Methods: []string{"GET"}, Use: json.RawMessage("[" + strings.Join(use, ",") + "]"),
+				Name: "r", Namespace: "default", Paths: []string{"/"}, Methods: []string{"GET"},
+				Use: json.RawMessage("[" + strings.Join(use, ",") + "]"),
 			}})
 			if err := g.Live(b.Context(), gatewaytest.Apply(b, w, changes...)); err != nil {
 				b.Fatal(err)
@@ -51,7 +59,9 @@ func BenchmarkScriptSteps(b *testing.B) {
 // through runs the modules of a match from one on.
 func through(m Match, w http.ResponseWriter, r *http.Request, trace *Trace, i int) error {
 	if scripts := m.Chain().ScriptSteps(); i < len(scripts) {
-		return scripts[i].Serve(w, r, m.HookInfo("", trace), nil, func(w http.ResponseWriter, r *http.Request) error { return through(m, w, r, trace, i+1) })
+		return scripts[i].Serve(w, r, m.HookInfo("", trace), nil, func(w http.ResponseWriter, r *http.Request) error {
+			return through(m, w, r, trace, i+1)
+		})
 	}
 	return nil
 }

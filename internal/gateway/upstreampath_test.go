@@ -24,7 +24,8 @@ func testNamespace(t testing.TB, svc resource.Service, routes ...*resource.Route
 	t.Helper()
 	svc.Name, svc.Namespace = "s", "default"
 	objs := &objects{
-		namespace: &resource.Namespace{Name: "default"}, services: map[string]*resource.Service{"s": &svc}, routes: map[string]*resource.Route{},
+		namespace: &resource.Namespace{Name: "default"}, services: map[string]*resource.Service{"s": &svc},
+		routes: map[string]*resource.Route{},
 	}
 	for i, r := range routes {
 		r.Name, r.Namespace, r.Service = fmt.Sprintf("r%d", i), "default", "s"
@@ -54,7 +55,8 @@ func namespaceOf(t *testing.T, text string) *Namespace {
 type firstAttempt struct{ url *url.URL }
 
 func (f *firstAttempt) Forward(_ http.ResponseWriter, r *http.Request) error {
-	_, err := upstream.ExchangeFrom(r.Context()).Replay(r, func(out *http.Request) (*http.Response, error) { //nolint:bodyclose // it has none
+	//nolint:bodyclose // it has none
+	_, err := upstream.ExchangeFrom(r.Context()).Replay(r, func(out *http.Request) (*http.Response, error) {
 		f.url = out.URL
 		return &http.Response{StatusCode: http.StatusOK}, nil
 	})
@@ -90,16 +92,36 @@ func TestUpstreamURL(t *testing.T) {
 		{"/w/*", "/w/", "/w/ /v1/w/ /v1/w/ / / /v1 /v1/"},
 		{"/w/*", "/w/abc", "/w/abc /v1/w/abc /v1/w/abc /abc /abc /v1/abc /v1/abc"},
 		{"/w/*", "/w/abc/", "/w/abc/ /v1/w/abc/ /v1/w/abc/ /abc/ /abc/ /v1/abc/ /v1/abc/"},
-		{"/w/*", "/w/a/b/c?k=v", "/w/a/b/c?k=v /v1/w/a/b/c?k=v /v1/w/a/b/c?k=v /a/b/c?k=v /a/b/c?k=v /v1/a/b/c?k=v /v1/a/b/c?k=v"},
+		{
+			"/w/*",
+			"/w/a/b/c?k=v",
+			"/w/a/b/c?k=v /v1/w/a/b/c?k=v /v1/w/a/b/c?k=v /a/b/c?k=v /a/b/c?k=v /v1/a/b/c?k=v /v1/a/b/c?k=v",
+		},
 		{"/w/*", "/w/a//b", "/w/a//b /v1/w/a//b /v1/w/a//b /a//b /a//b /v1/a//b /v1/a//b"},
 		{"/w/*", "/w//a?", "/w//a? /v1/w//a? /v1/w//a? //a? //a? /v1//a? /v1//a?"},
-		{"/w/*", "/w/f('a')!*", "/w/f('a')!* /v1/w/f('a')!* /v1/w/f('a')!* /f('a')!* /f('a')!* /v1/f('a')!* /v1/f('a')!*"},
-		{"/w/*", "/w/%28%c3%a9%2f", "/w/%28%c3%a9%2f /v1/w/%28%c3%a9%2f /v1/w/%28%c3%a9%2f /%28%c3%a9%2f /%28%c3%a9%2f /v1/%28%c3%a9%2f /v1/%28%c3%a9%2f"},
+		{
+			"/w/*",
+			"/w/f('a')!*",
+			"/w/f('a')!* /v1/w/f('a')!* /v1/w/f('a')!* /f('a')!* /f('a')!* /v1/f('a')!* /v1/f('a')!*",
+		},
+		{
+			"/w/*",
+			"/w/%28%c3%a9%2f",
+			"/w/%28%c3%a9%2f /v1/w/%28%c3%a9%2f /v1/w/%28%c3%a9%2f /%28%c3%a9%2f /%28%c3%a9%2f /v1/%28%c3%a9%2f /v1/%28%c3%a9%2f",
+		},
 		{"/w/*", "/w/a/../b", "/w/b /v1/w/b /v1/w/b /b /b /v1/b /v1/b"},
 		{"/w/*", "/w/a/../../w/b", "/w/b /v1/w/b /v1/w/b /b /b /v1/b /v1/b"},
-		{"/w/*", "/w/%2Fa%20b", "/w/%2Fa%20b /v1/w/%2Fa%20b /v1/w/%2Fa%20b /%2Fa%20b /%2Fa%20b /v1/%2Fa%20b /v1/%2Fa%20b"},
+		{
+			"/w/*",
+			"/w/%2Fa%20b",
+			"/w/%2Fa%20b /v1/w/%2Fa%20b /v1/w/%2Fa%20b /%2Fa%20b /%2Fa%20b /v1/%2Fa%20b /v1/%2Fa%20b",
+		},
 		{"/w/*", "/w/a%3Fb", "/w/a%3Fb /v1/w/a%3Fb /v1/w/a%3Fb /a%3Fb /a%3Fb /v1/a%3Fb /v1/a%3Fb"},
-		{"/w/*", "/w/%252e%252e/b", "/w/%252e%252e/b /v1/w/%252e%252e/b /v1/w/%252e%252e/b /%252e%252e/b /%252e%252e/b /v1/%252e%252e/b /v1/%252e%252e/b"},
+		{
+			"/w/*",
+			"/w/%252e%252e/b",
+			"/w/%252e%252e/b /v1/w/%252e%252e/b /v1/w/%252e%252e/b /%252e%252e/b /%252e%252e/b /v1/%252e%252e/b /v1/%252e%252e/b",
+		},
 		{"/w/*", "/w/%2e%2e/w/b", "/w/b /v1/w/b /v1/w/b /b /b /v1/b /v1/b"},
 		{"/w/*", "/w/%C3%A9", "/w/%C3%A9 /v1/w/%C3%A9 /v1/w/%C3%A9 /%C3%A9 /%C3%A9 /v1/%C3%A9 /v1/%C3%A9"},
 		{"/i/{id}", "/i/42", "/i/42 /v1/i/42 /v1/i/42 / / /v1 /v1/"},
@@ -107,7 +129,11 @@ func TestUpstreamURL(t *testing.T) {
 		{"/i/{id}/x", "/i/42/x", "/i/42/x /v1/i/42/x /v1/i/42/x / / /v1 /v1/"},
 		{"/n/{id:[0-9]+}", "/n/12", "/n/12 /v1/n/12 /v1/n/12 / / /v1 /v1/"},
 		{"/d/{a}-{b}", "/d/10-2020", "/d/10-2020 /v1/d/10-2020 /v1/d/10-2020 / / /v1 /v1/"},
-		{"/m/{id}/*", "/m/7/rest/of", "/m/7/rest/of /v1/m/7/rest/of /v1/m/7/rest/of /rest/of /rest/of /v1/rest/of /v1/rest/of"},
+		{
+			"/m/{id}/*",
+			"/m/7/rest/of",
+			"/m/7/rest/of /v1/m/7/rest/of /v1/m/7/rest/of /rest/of /rest/of /v1/rest/of /v1/rest/of",
+		},
 		{"/m/{id}/*", "/m/7/", "/m/7/ /v1/m/7/ /v1/m/7/ / / /v1 /v1/"},
 		{"/deep/a/b/*", "/deep/a/b/c/d", "/deep/a/b/c/d /v1/deep/a/b/c/d /v1/deep/a/b/c/d /c/d /c/d /v1/c/d /v1/c/d"},
 	}
@@ -149,7 +175,9 @@ func TestUpstreamQuery(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			route := &resource.Route{Paths: []string{"/p"}, Methods: []string{"GET"}}
-			got := upstreamURL(t, route, resource.Service{URLs: []string{tt.service}, DisableQueryParams: tt.drop}, tt.request)
+			got := upstreamURL(
+				t, route, resource.Service{URLs: []string{tt.service}, DisableQueryParams: tt.drop}, tt.request,
+			)
 			if got != tt.want {
 				t.Errorf("URL = %s, want %s", got, tt.want)
 			}
@@ -158,13 +186,19 @@ func TestUpstreamQuery(t *testing.T) {
 }
 
 func TestRewrite(t *testing.T) {
-	n := namespaceOf(t, "route u * /u/{id}/*,/ü/x/{other}/{id}/* =/v2/{id}/{*}; route f * /f/{name}.pdf =/é/{name}; route a * /a* =/x/{*}; route j * /j* =/x{*};"+
-		"route fixed * /fixed =/; route s * /s* strip; route guarded * /a/secret login")
+	n := namespaceOf(
+		t,
+		"route u * /u/{id}/*,/ü/x/{other}/{id}/* =/v2/{id}/{*}; route f * /f/{name}.pdf =/é/{name}; route a * /a* =/x/{*}; route j * /j* =/x{*};"+
+			"route fixed * /fixed =/; route s * /s* strip; route guarded * /a/secret login",
+	)
 	for target, want := range map[string]string{
-		"/u/7/a/b?q=%20&r": "/v2/7/a/b?q=%20&r", "/u/%37%2f/%41%2F%25": "/v2/%37%2f/%41%2F%25", "/u/7/": "/v2/7/", "/u/7//a": "/v2/7//a",
+		"/u/7/a/b?q=%20&r": "/v2/7/a/b?q=%20&r", "/u/%37%2f/%41%2F%25": "/v2/%37%2f/%41%2F%25", "/u/7/": "/v2/7/",
+		"/u/7//a":             "/v2/7//a",
 		"/%C3%BC/x/%2525/7/a": "/v2/7/a", "/u/7/a/../b": "/v2/7/b", "/f/a.b.pdf": "/%C3%A9/a.b", "/fixed?a": "/?a",
-		"/a": "/x/", "/a/b": "/x/b", "/ab": "/x/b", "/j/b": "/x/b", "/jb": "/xb", "/s/b": "/b", "/sb": "/b", "/s": "/", "/s//b": "//b",
-		"/f/...pdf": "400", "/a../x": "400", "/u/..%2F/x": "400", "/u/7/..%5Cx": "400", "/u/..;/x": "400", "/asecret": "400",
+		"/a": "/x/", "/a/b": "/x/b", "/ab": "/x/b", "/j/b": "/x/b", "/jb": "/xb", "/s/b": "/b", "/sb": "/b", "/s": "/",
+		"/s//b":     "//b",
+		"/f/...pdf": "400", "/a../x": "400", "/u/..%2F/x": "400", "/u/7/..%5Cx": "400", "/u/..;/x": "400",
+		"/asecret": "400",
 	} {
 		if got := upstreamURI(t, n, target); got != want {
 			t.Errorf("%s: got %s, want %s", target, got, want)
@@ -193,7 +227,8 @@ func TestRewriteKeepsBytes(t *testing.T) {
 		decoded, _ := url.PathUnescape(got)
 		// The hyphen between the parameters is the template's, however the client has written it.
 		plain := strings.NewReplacer("%2D", "-").Replace
-		if plain(got) != plain(urlpath.Clean(target)) || strings.Contains(strings.ReplaceAll(decoded, `\`, "/")+"/", "/../") {
+		if plain(got) != plain(urlpath.Clean(target)) ||
+			strings.Contains(strings.ReplaceAll(decoded, `\`, "/")+"/", "/../") {
 			t.Fatalf("%s becomes %s", target, got)
 		}
 	}
@@ -206,7 +241,9 @@ func TestRewriteKeepsBytes(t *testing.T) {
 func TestServiceAffectsMatching(t *testing.T) {
 	g, w := following(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("service t; route open * /* >s; route admin * /admin/* >t")...)
-	literal := change.Change{Object: &resource.Service{Name: "s", Namespace: "default", URLs: []string{"http://a"}, LiteralPaths: true}}
+	literal := change.Change{
+		Object: &resource.Service{Name: "s", Namespace: "default", URLs: []string{"http://a"}, LiteralPaths: true},
+	}
 	for _, step := range []struct {
 		change []change.Change
 		path   string

@@ -76,7 +76,8 @@ func requestsThatNeed(need adminext.Need, needs map[string]adminext.Need) string
 	for _, path := range slices.Sorted(maps.Keys(methods)) {
 		parent, name := strings.TrimPrefix(path, "/dgate"), ""
 		for _, group := range []string{"/api/v1/", "/raftadmin/"} {
-			if rest, ok := strings.CutPrefix(parent, group); ok && !strings.Contains(rest, "/") && (group != "/api/v1/" || kindOfPath(path) != "") {
+			if rest, ok := strings.CutPrefix(parent, group); ok && !strings.Contains(rest, "/") &&
+				(group != "/api/v1/" || kindOfPath(path) != "") {
 				parent, name = group, rest
 			}
 		}

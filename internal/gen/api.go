@@ -134,7 +134,9 @@ func commandsOf(to names, c *cobra.Command) {
 }
 
 var (
-	scriptBlock  = regexp.MustCompile(`^(?:declare |export )*(?:namespace|module|interface|class|type|var|let|const|function|async function) (?:"([\w/:]+)"|(\w+))`)
+	scriptBlock = regexp.MustCompile(
+		`^(?:declare |export )*(?:namespace|module|interface|class|type|var|let|const|function|async function) (?:"([\w/:]+)"|(\w+))`,
+	)
 	scriptMember = regexp.MustCompile(`^(?:readonly |static |get |set )*()(\w+)\??[(:<]`)
 	scriptBase   = regexp.MustCompile(`^interface \w+ extends (\w+)`)
 )

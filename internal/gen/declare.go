@@ -31,7 +31,9 @@ func declare() ([]byte, error) {
 	}
 	hooks(&b)
 	var fragments []string
-	for _, pattern := range []string{"internal/hook/types.d.ts", "internal/js/types.d.ts", "internal/js/host/*/types.d.ts"} {
+	for _, pattern := range []string{
+		"internal/hook/types.d.ts", "internal/js/types.d.ts", "internal/js/host/*/types.d.ts",
+	} {
 		found, err := filepath.Glob(pattern)
 		if err != nil {
 			return nil, err
@@ -43,7 +45,9 @@ func declare() ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		fmt.Fprintf(&b, "\n// ---- %s\n\n%s", filepath.ToSlash(filepath.Dir(name)), strings.TrimLeft(string(text), "\n"))
+		fmt.Fprintf(
+			&b, "\n// ---- %s\n\n%s", filepath.ToSlash(filepath.Dir(name)), strings.TrimLeft(string(text), "\n"),
+		)
 	}
 	return b.Bytes(), nil
 }
@@ -79,7 +83,9 @@ func typeOf(f resource.Field) string {
 	return cmp.Or(fieldTypes[f.Type], "string")
 }
 
-var fieldTypes = map[string]string{"strings": "string[]", "int": "number", "ints": "number[]", "duration": "number", "bool": "boolean", "json": "any"}
+var fieldTypes = map[string]string{
+	"strings": "string[]", "int": "number", "ints": "number[]", "duration": "number", "bool": "boolean", "json": "any",
+}
 
 // hooks declares a type for each hook, which its parameters get theirs from.
 func hooks(b *bytes.Buffer) {
@@ -96,7 +102,10 @@ func hooks(b *bytes.Buffer) {
 		case hook.Scheduled:
 			result = "void"
 		}
-		fmt.Fprintf(b, "\t/** %s */\n\ttype %s = (%s) => MaybePromise<%s>;\n\n", h.Doc, capital(h.Name), strings.Join(params, ", "), result)
+		fmt.Fprintf(
+			b, "\t/** %s */\n\ttype %s = (%s) => MaybePromise<%s>;\n\n", h.Doc, capital(h.Name),
+			strings.Join(params, ", "), result,
+		)
 	}
 	b.WriteString("\ttype MaybePromise<T> = T | Promise<T>;\n}\n")
 }

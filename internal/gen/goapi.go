@@ -13,7 +13,9 @@ import (
 )
 
 // goPackages are those whose exported names other programs may use.
-var goPackages = []string{"", "adminext", "caddymodule", "handlers", "handlers/policy", "handlers/policy/policytest", "raftstorage", "types"}
+var goPackages = []string{
+	"", "adminext", "caddymodule", "handlers", "handlers/policy", "handlers/policy/policytest", "raftstorage", "types",
+}
 
 // goNames are the exported names of those packages, with the fields and methods of their types.
 func goNames(to names) error {
@@ -67,7 +69,9 @@ func members(to names, name string, t types.Type) {
 
 // compiled builds the packages, and tells where the compiler has put what each one exports.
 func compiled() (map[string]string, error) {
-	cmd := exec.CommandContext(context.Background(), "go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "./...")
+	cmd := exec.CommandContext(
+		context.Background(), "go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "./...",
+	)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	files := map[string]string{}

@@ -32,7 +32,10 @@ func resources() ([]byte, error) {
 	}
 	for _, kind := range resource.All {
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n", kind.Name, kind.Help)
-		fmt.Fprintf(&b, "CLI alias: `%s`. One %s is limited to %s of JSON.\n\n", strings.Join(append(kind.Aliases, kind.Plural), "`, `"), kind.Name, size(kind.MaxBody))
+		fmt.Fprintf(
+			&b, "CLI alias: `%s`. One %s is limited to %s of JSON.\n\n",
+			strings.Join(append(kind.Aliases, kind.Plural), "`, `"), kind.Name, size(kind.MaxBody),
+		)
 		b.WriteString("| field | type | default | meaning |\n| --- | --- | --- | --- |\n")
 		for _, f := range kind.Fields {
 			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", f.Name, inWords(f.Type), defaultOf(kind, f), cell(f.Help))
@@ -48,7 +51,9 @@ var scopes = map[resource.Scope]string{
 // inWords is a type of the registry for people.
 func inWords(typ string) string { return cmp.Or(typeWords[typ], typ) }
 
-var typeWords = map[string]string{"strings": "list of string", "int": "integer", "ints": "list of integer", "bytes": "base64", "json": "any JSON"}
+var typeWords = map[string]string{
+	"strings": "list of string", "int": "integer", "ints": "list of integer", "bytes": "base64", "json": "any JSON",
+}
 
 // defaultOf is what a field has that is not set.
 func defaultOf(kind *resource.Kind, f resource.Field) string {

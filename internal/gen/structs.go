@@ -38,7 +38,9 @@ func loadStructs(dirs ...string) (*structs, error) {
 		if files == nil {
 			return nil, fmt.Errorf("%s has no Go files", pattern)
 		}
-		for _, file := range slices.CompactFunc(files, func(a, b string) bool { return filepath.Dir(a) == filepath.Dir(b) }) {
+		for _, file := range slices.CompactFunc(files, func(a, b string) bool {
+			return filepath.Dir(a) == filepath.Dir(b)
+		}) {
 			if err := s.load(filepath.Dir(file)); err != nil {
 				return nil, err
 			}
@@ -177,7 +179,9 @@ func (s *structs) fields(name string) []field {
 		if s.types[of] == nil || !strings.Contains(typ, "object") {
 			of = ""
 		}
-		list = append(list, field{name: key, doc: f.Doc.Text(), typ: typ, of: of, siteOnly: reflect.StructTag(tag).Get("use") == "-"})
+		list = append(list, field{
+			name: key, doc: f.Doc.Text(), typ: typ, of: of, siteOnly: reflect.StructTag(tag).Get("use") == "-",
+		})
 	}
 	return list
 }

@@ -58,28 +58,62 @@ async function tryAll(targets, names) {
 func TestBadInput(t *testing.T) {
 	lim := js.Limits{CPU: 1 << 40}
 	tests := map[string]struct{ hook, code string }{
-		"ctx":      {"requestHandler", `await tryAll([ctx, ctx.request], ["get", "set", "id", "params", "service", "route", "namespace", "pathParam", "pathParams", "query", "queryParam", "status", "json", "setHeader", "upstream", "response", "request", "other", "method", "call"])`},
-		"request":  {"requestHandler", `await tryAll([ctx.request()], ["method", "path", "host", "query", "headers", "proto", "body", "readBody", "readJson", "writeBody", "writeJson", "other", "then"])`},
-		"headers":  {"requestHandler", `await tryAll([ctx.request().headers, ctx.response().headers, ctx.request().headers.clone()], ["get", "set", "add", "append", "del", "delete", "has", "values", "keys", "entries", "forEach", "clone", "x-a", "a b", "getSetCookie"])`},
-		"query":    {"requestHandler", `await tryAll([ctx.query()], ["get", "getAll", "values", "set", "add", "append", "del", "delete", "has", "encode", "toString", "keys", "entries", "forEach", "q", "new"])`},
-		"response": {"requestHandler", `await tryAll([ctx.response()], ["status", "statusCode", "locals", "location", "cookie", "getCookie", "getCookies", "json", "send", "end", "redirect", "redirectPermanent", "other"]); ctx.response().locals = {}`},
+		"ctx": {
+			"requestHandler",
+			`await tryAll([ctx, ctx.request], ["get", "set", "id", "params", "service", "route", "namespace", "pathParam", "pathParams", "query", "queryParam", "status", "json", "setHeader", "upstream", "response", "request", "other", "method", "call"])`,
+		},
+		"request": {
+			"requestHandler",
+			`await tryAll([ctx.request()], ["method", "path", "host", "query", "headers", "proto", "body", "readBody", "readJson", "writeBody", "writeJson", "other", "then"])`,
+		},
+		"headers": {
+			"requestHandler",
+			`await tryAll([ctx.request().headers, ctx.response().headers, ctx.request().headers.clone()], ["get", "set", "add", "append", "del", "delete", "has", "values", "keys", "entries", "forEach", "clone", "x-a", "a b", "getSetCookie"])`,
+		},
+		"query": {
+			"requestHandler",
+			`await tryAll([ctx.query()], ["get", "getAll", "values", "set", "add", "append", "del", "delete", "has", "encode", "toString", "keys", "entries", "forEach", "q", "new"])`,
+		},
+		"response": {
+			"requestHandler",
+			`await tryAll([ctx.response()], ["status", "statusCode", "locals", "location", "cookie", "getCookie", "getCookies", "json", "send", "end", "redirect", "redirectPermanent", "other"]); ctx.response().locals = {}`,
+		},
 		"redirect": {"requestHandler", `await tryAll([ctx.response()], ["redirect"])`},
-		"service":  {"requestHandler", `await tryAll([ctx.service(), ctx.route(), ctx.namespace()], ["name", "urls", "getName", "other"])`},
-		"upstream": {"responseModifier", `const u = ctx.upstream(); await tryAll([u, u.headers, u.query(), u.trailer], ["status", "statusCode", "body", "readBody", "readJson", "writeBody", "writeJson", "redirect", "redirectPermanent", "query", "cookie", "get", "set", "forEach"]); u.status(200)`},
-		"modules":  {"requestHandler", `await tryAll([{ ...dgate, sleep: 0, asyncSleep: 0 }, { ...crypto }, { ...util }], ["fail", "retry", ...Object.keys(crypto), "readWriteBody"])`},
-		"objects":  {"requestHandler", `const r = await fetch("data:x").catch(e => e); await tryAll([{ fetch, atob, btoa, URL, URLSearchParams, TextEncoder, TextDecoder }, crypto.createHash("md5"), new URL("http://h/?a=b"), new URLSearchParams("a=b"), new TextEncoder(), new TextDecoder()], ["atob", "btoa", "URL", "URLSearchParams", "TextEncoder", "TextDecoder", "update", "digest", "encode", "encodeInto", "decode", "href", "host", "port", "search", "append", "set", "get", "sort", "forEach", "size", "toString"])`},
+		"service": {
+			"requestHandler",
+			`await tryAll([ctx.service(), ctx.route(), ctx.namespace()], ["name", "urls", "getName", "other"])`,
+		},
+		"upstream": {
+			"responseModifier",
+			`const u = ctx.upstream(); await tryAll([u, u.headers, u.query(), u.trailer], ["status", "statusCode", "body", "readBody", "readJson", "writeBody", "writeJson", "redirect", "redirectPermanent", "query", "cookie", "get", "set", "forEach"]); u.status(200)`,
+		},
+		"modules": {
+			"requestHandler",
+			`await tryAll([{ ...dgate, sleep: 0, asyncSleep: 0 }, { ...crypto }, { ...util }], ["fail", "retry", ...Object.keys(crypto), "readWriteBody"])`,
+		},
+		"objects": {
+			"requestHandler",
+			`const r = await fetch("data:x").catch(e => e); await tryAll([{ fetch, atob, btoa, URL, URLSearchParams, TextEncoder, TextDecoder }, crypto.createHash("md5"), new URL("http://h/?a=b"), new URLSearchParams("a=b"), new TextEncoder(), new TextDecoder()], ["atob", "btoa", "URL", "URLSearchParams", "TextEncoder", "TextDecoder", "update", "digest", "encode", "encodeInto", "decode", "href", "host", "port", "search", "append", "set", "get", "sort", "forEach", "size", "toString"])`,
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			pool := newPool(t, badInput+"export async function "+tt.hook+"(ctx) {\n"+tt.code+"\nif (calls < 100) throw new Error('only ' + calls) }", lim)
+			pool := newPool(
+				t,
+				badInput+"export async function "+tt.hook+"(ctx) {\n"+tt.code+
+					"\nif (calls < 100) throw new Error('only ' + calls) }",
+				lim,
+			)
 			vm := borrow(t, pool)
 			s := newScope(httptest.NewRecorder(), post("body"))
 			var err error
 			if tt.hook == "requestHandler" {
 				err = s.RequestHandler(vm)
 			} else {
-				resp := &http.Response{StatusCode: 200, Header: http.Header{}, Body: io.NopCloser(strings.NewReader("{}")), Request: get()}
+				resp := &http.Response{
+					StatusCode: 200, Header: http.Header{}, Body: io.NopCloser(strings.NewReader("{}")), Request: get(),
+				}
 				err = s.ResponseModifier(vm, resp)
 			}
 			if err != nil {

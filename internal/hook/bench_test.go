@@ -74,7 +74,10 @@ func BenchmarkRequestModifier(b *testing.B) {
 // BenchmarkResponseModifier works on the answer of an upstream.
 func BenchmarkResponseModifier(b *testing.B) {
 	benchmarks := []struct{ name, module string }{
-		{"headers", `export function responseModifier(ctx, u) { const h = u.headers; h.del("server"); h.set("x-a", "b") }`},
+		{
+			"headers",
+			`export function responseModifier(ctx, u) { const h = u.headers; h.del("server"); h.set("x-a", "b") }`,
+		},
 		{"await the body", `export async function responseModifier(ctx, u) { await u.readBody() }`},
 	}
 	for _, bm := range benchmarks {
@@ -101,7 +104,10 @@ func BenchmarkAnswer(b *testing.B) {
 		{"json, returned", `export const requestHandler = (ctx) => ctx.response().json({ a: 1 })`},
 		{"a Response", `export function requestHandler(ctx) { return new Response("x") }`},
 		{"a Worker", `export default { fetch(request) { return new Response("x") } }`},
-		{"a Worker that looks at the URL", `export default { fetch(request) { return new Response(new URL(request.url).pathname) } }`},
+		{
+			"a Worker that looks at the URL",
+			`export default { fetch(request) { return new Response(new URL(request.url).pathname) } }`,
+		},
 	}
 	for _, bm := range benchmarks {
 		b.Run(bm.name, func(b *testing.B) {

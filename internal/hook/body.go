@@ -25,13 +25,16 @@ var ErrBodyTooLarge error = &js.LimitError{Kind: js.Body, Message: "body is larg
 // script's fault.
 var ErrRequestBody = errors.New("the request's body cannot be read")
 
-var errBodySent = &js.TypeError{Message: "the request's body has already been passed on: read it in requestModifier first"}
+var errBodySent = &js.TypeError{
+	Message: "the request's body has already been passed on: read it in requestModifier first",
+}
 
 // PassBody keeps a copy of a small request body while an upstream or another handler reads it, so that a later hook can
 // still read the body. Call it before passing the request on, if another hook may run afterwards. If the body was too
 // large to copy, the later hook gets an error rather than a partial body.
 func (s *Scope) PassBody() {
-	if r := s.r; r.ContentLength != 0 && r.ContentLength <= smallUpload && r.Body != nil && !s.body.loaded && !httpmsg.Connects(r) {
+	if r := s.r; r.ContentLength != 0 && r.ContentLength <= smallUpload && r.Body != nil && !s.body.loaded &&
+		!httpmsg.Connects(r) {
 		s.upload = newUpload(r)
 		r.Body = s.upload
 	}
@@ -241,7 +244,10 @@ func (f *frame) buffer(data []byte) goja.Value {
 func (f *frame) bytes(what string, v goja.Value) []byte {
 	data, ok := f.vm.Bytes(v)
 	if !ok {
-		f.vm.ThrowType("%s: invalid type %s, expected a string, an ArrayBuffer or a typed array (%s for other values)", what, native.TypeName(v), jsonFor(what))
+		f.vm.ThrowType(
+			"%s: invalid type %s, expected a string, an ArrayBuffer or a typed array (%s for other values)", what,
+			native.TypeName(v), jsonFor(what),
+		)
 	}
 	return slices.Clone(data)
 }

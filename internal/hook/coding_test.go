@@ -63,8 +63,16 @@ func TestRequestCodings(t *testing.T) {
 		"not what it says":   {"gzip", text, hook.ErrRequestBody},
 		"more than is taken": {"zstd", packed(t, "zstd", string(make([]byte, 1<<20))), hook.ErrBodyTooLarge},
 	}
-	modifier := newPool(t, `export const requestModifier = (ctx) => { const q = ctx.request(); q.headers.set("X-B", q.readJson().b) }`, js.Limits{})
-	worker := newPool(t, `export default { fetch: async (request) => Response.json([(await request.json()).b, request.headers.get("Content-Encoding"), request.headers.get("Digest")]) }`, js.Limits{})
+	modifier := newPool(
+		t,
+		`export const requestModifier = (ctx) => { const q = ctx.request(); q.headers.set("X-B", q.readJson().b) }`,
+		js.Limits{},
+	)
+	worker := newPool(
+		t,
+		`export default { fetch: async (request) => Response.json([(await request.json()).b, request.headers.get("Content-Encoding"), request.headers.get("Digest")]) }`,
+		js.Limits{},
+	)
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			request := func() *http.Request {
@@ -75,7 +83,9 @@ func TestRequestCodings(t *testing.T) {
 				return r
 			}
 			r := request()
-			if _, err := newScope(httptest.NewRecorder(), r).RequestModifier(borrow(t, modifier)); !errors.Is(err, tt.cause) {
+			if _, err := newScope(
+				httptest.NewRecorder(), r,
+			).RequestModifier(borrow(t, modifier)); !errors.Is(err, tt.cause) {
 				t.Fatalf("error %v, want %v", err, tt.cause)
 			}
 			if tt.cause != nil {
@@ -88,7 +98,8 @@ func TestRequestCodings(t *testing.T) {
 				t.Errorf("sent on %q, want %q", got, tt.body)
 			}
 			w, err := serve(t, worker, request())
-			if want := []string{"[2,null,null]", `[2,"` + tt.coding + `",null]`}; err != nil || w.Body.String() != want[0] && w.Body.String() != want[1] {
+			if want := []string{"[2,null,null]", `[2,"` + tt.coding + `",null]`}; err != nil ||
+				w.Body.String() != want[0] && w.Body.String() != want[1] {
 				t.Errorf("a Worker has read %s (%v)", w.Body, err)
 			}
 		})
@@ -100,7 +111,8 @@ func TestReplacedRequestBody(t *testing.T) {
 	pool := newPool(t, `export const requestModifier = (ctx) => { ctx.request().writeJson({ a: 1 }) }`, js.Limits{})
 	r := post(packed(t, "gzip", "{}"))
 	r.Header = http.Header{
-		"Content-Encoding": {"gzip"}, "Content-Md5": {"x"}, "Digest": {"x"}, "Content-Digest": {"x"}, "Repr-Digest": {"x"}, "X-Other": {"x"},
+		"Content-Encoding": {"gzip"}, "Content-Md5": {"x"}, "Digest": {"x"}, "Content-Digest": {"x"},
+		"Repr-Digest": {"x"}, "X-Other": {"x"},
 	}
 	if _, err := newScope(httptest.NewRecorder(), r).RequestModifier(borrow(t, pool)); err != nil {
 		t.Fatal(err)

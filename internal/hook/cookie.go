@@ -27,7 +27,8 @@ func setCookie(c *vmCache, call goja.FunctionCall) goja.Value {
 		}
 		f.cookieOptions(cookie, options)
 	}
-	head, attributes, _ := strings.Cut(cookie.String(), "=") // insert value ourselves: http.Cookie would drop characters from it
+	// insert value ourselves: http.Cookie would drop characters from it
+	head, attributes, _ := strings.Cut(cookie.String(), "=")
 	h := f.s.w.Header()
 	h["Set-Cookie"] = append(h["Set-Cookie"], head+"="+value+attributes)
 	return f.response()
@@ -37,7 +38,9 @@ func setCookie(c *vmCache, call goja.FunctionCall) goja.Value {
 // throws if s contains a control character, which browsers reject, or a semicolon, which would end the value.
 func (f *frame) cookieValue(s string) string {
 	if i := strings.IndexFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f || r == ';' }); i >= 0 {
-		f.vm.ThrowType("response.cookie: a value cannot hold %q: use encodeURIComponent, and decodeURIComponent for reading", s[i])
+		f.vm.ThrowType(
+			"response.cookie: a value cannot hold %q: use encodeURIComponent, and decodeURIComponent for reading", s[i],
+		)
 	}
 	quoted := strings.Contains(s, `"`)
 	if !quoted && strings.ContainsAny(s, " ,") || strings.TrimSpace(s) != s || unquote(s) != s {
@@ -61,7 +64,9 @@ func cookiesOf(h http.Header) []*http.Cookie {
 		for part := range strings.SplitSeq(line, ";") {
 			name, value, found := strings.Cut(strings.TrimSpace(part), "=")
 			if found && name != "" {
-				list = append(list, &http.Cookie{Name: strings.TrimSpace(name), Value: unquote(strings.TrimSpace(value))})
+				list = append(list, &http.Cookie{
+					Name: strings.TrimSpace(name), Value: unquote(strings.TrimSpace(value)),
+				})
 			}
 		}
 	}
@@ -94,7 +99,10 @@ func cookieText(s string) string {
 }
 
 func (f *frame) cookieOptions(cookie *http.Cookie, options *goja.Object) {
-	native.WarnUnknown(f.vm, "response.cookie", options, "domain", "path", "maxAge", "expires", "secure", "httpOnly", "partitioned", "sameSite")
+	native.WarnUnknown(
+		f.vm, "response.cookie", options, "domain", "path", "maxAge", "expires", "secure", "httpOnly", "partitioned",
+		"sameSite",
+	)
 	if v := options.Get("domain"); !native.Missing(v) {
 		cookie.Domain = cookieText(v.String())
 	}
@@ -198,4 +206,6 @@ func (c *vmCache) cookie(cookie *http.Cookie) goja.Value {
 	return obj
 }
 
-var sameSiteNames = map[http.SameSite]string{http.SameSiteLaxMode: "lax", http.SameSiteStrictMode: "strict", http.SameSiteNoneMode: "none"}
+var sameSiteNames = map[http.SameSite]string{
+	http.SameSiteLaxMode: "lax", http.SameSiteStrictMode: "strict", http.SameSiteNoneMode: "none",
+}

@@ -20,7 +20,8 @@ func (v *ctxView) Get(key string) goja.Value {
 		f.Check()
 	}
 	switch key {
-	case "request", "params", "options", "upstream", "query", "service", "route", "namespace", "pathParam", "pathParams", "queryParam", "set", "waitUntil":
+	case "request", "params", "options", "upstream", "query", "service", "route", "namespace", "pathParam",
+		"pathParams", "queryParam", "set", "waitUntil":
 	default:
 		f.readsClient()
 	}
@@ -52,7 +53,8 @@ func (v *ctxView) Get(key string) goja.Value {
 // request's method and URL. Reads by requestHandler are not recorded. See [Scope.ReadClient].
 func (f *frame) readsClient() { f.s.readClient = f.s.readClient || f.hook != RequestHandler }
 
-// ReadClient reports whether a hook other than requestHandler may have read more of the request than its method and URL.
+// ReadClient reports whether a hook other than requestHandler may have read more of the request than its method and
+// URL.
 func (s *Scope) ReadClient() bool { return s.readClient }
 
 // Set implements goja.DynamicObject. Unknown properties are kept for later hooks.
@@ -213,7 +215,9 @@ var ctxMethods = map[string]method{
 	"pathParam": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		return c.str(c.current().pathParam(call.Argument(0).String()))
 	}},
-	"pathParams": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value { return c.current().pathParams() }},
+	"pathParams": {
+		Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value { return c.current().pathParams() },
+	},
 	"queryParam": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		v, ok := c.current().s.pairs().get(call.Argument(0).String())
 		if !ok {
@@ -222,8 +226,10 @@ var ctxMethods = map[string]method{
 		return c.str(v)
 	}},
 
-	"waitUntil":              {Arity: 1, Call: waitUntil},
-	"passThroughOnException": {Arity: 0, Call: func(*vmCache, goja.FunctionCall) goja.Value { return goja.Undefined() }},
+	"waitUntil": {Arity: 1, Call: waitUntil},
+	"passThroughOnException": {
+		Arity: 0, Call: func(*vmCache, goja.FunctionCall) goja.Value { return goja.Undefined() },
+	},
 
 	// Shorthands for the methods of ctx.response(), named as in the Rust version of DGate.
 	"status":    {Arity: 1, Call: onResponse("status")},

@@ -50,17 +50,29 @@ func poolWithSecrets(t *testing.T, source secrets, code string) *js.Pool {
 func TestEnvSecrets(t *testing.T) {
 	source := secrets{"ns/KEY": "hunter2", "ns/STAGE": "secret", "ns/toString": "secret", "other/THEIRS": "secret"}
 	for name, tt := range map[string]struct{ expr, want string }{
-		"read":            {`[env.KEY, "KEY" in env, (({ KEY }) => KEY)(env)]`, `["hunter2",true,"hunter2"]`},
-		"missing":         {`[typeof env.NONE, "NONE" in env, typeof env.THEIRS]`, `["undefined",false,"undefined"]`},
-		"variables win":   {`env.STAGE`, `"variable"`},
-		"object members":  {`String(env)`, `"[object Object]"`},
-		"never listed":    {`[env.KEY.length, env, { ...env }, structuredClone(env), inspect(env)]`, `[7,{"STAGE":"variable"},{"STAGE":"variable"},{"STAGE":"variable"},"{ STAGE: 'variable' }"]`},
-		"for in":          {`(() => { const keys = []; for (const k in env) keys.push(k); return keys })()`, `["STAGE"]`},
-		"assignment":      {`(env.KEY = "mine", env.NEW = "new", [env.KEY, process.env.NEW])`, `["mine","new"]`},
-		"not decryptable": {`(() => { try { return env.LOCKED } catch (e) { return e.message } })()`, `"cannot decrypt"`},
+		"read":           {`[env.KEY, "KEY" in env, (({ KEY }) => KEY)(env)]`, `["hunter2",true,"hunter2"]`},
+		"missing":        {`[typeof env.NONE, "NONE" in env, typeof env.THEIRS]`, `["undefined",false,"undefined"]`},
+		"variables win":  {`env.STAGE`, `"variable"`},
+		"object members": {`String(env)`, `"[object Object]"`},
+		"never listed": {
+			`[env.KEY.length, env, { ...env }, structuredClone(env), inspect(env)]`,
+			`[7,{"STAGE":"variable"},{"STAGE":"variable"},{"STAGE":"variable"},"{ STAGE: 'variable' }"]`,
+		},
+		"for in": {
+			`(() => { const keys = []; for (const k in env) keys.push(k); return keys })()`, `["STAGE"]`,
+		},
+		"assignment": {`(env.KEY = "mine", env.NEW = "new", [env.KEY, process.env.NEW])`, `["mine","new"]`},
+		"not decryptable": {
+			`(() => { try { return env.LOCKED } catch (e) { return e.message } })()`, `"cannot decrypt"`,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			pool := poolWithSecrets(t, source, `import { inspect } from "util"; export default { fetch: (request, env) => Response.json(`+tt.expr+`) }`)
+			pool := poolWithSecrets(
+				t,
+				source,
+				`import { inspect } from "util"; export default { fetch: (request, env) => Response.json(`+tt.expr+
+					`) }`,
+			)
 			if w, err := serve(t, pool, get()); err != nil || w.Body.String() != tt.want {
 				t.Errorf("got %s, %v; want %s", w.Body, err, tt.want)
 			}

@@ -16,22 +16,43 @@ import (
 )
 
 func TestErrorHandlerOnFailedUpstream(t *testing.T) {
-	dial := &net.OpError{Op: "dial", Net: "tcp", Addr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1}, Err: fmt.Errorf("connect: %w", syscall.ECONNREFUSED)}
+	dial := &net.OpError{
+		Op:   "dial",
+		Net:  "tcp",
+		Addr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1},
+		Err:  fmt.Errorf("connect: %w", syscall.ECONNREFUSED),
+	}
 	tests := map[string]struct {
 		cause error
 		code  string
 		want  string
 	}{
-		"a refused connection":  {&url.Error{Op: "Get", URL: "http://127.0.0.1:1", Err: dial}, `s.json([e.name, e.message, e instanceof Error])`, `["Error","dial tcp 127.0.0.1:1: connect: connection refused",true]`},
-		"any error":             {errors.New("EOF"), `s.json([String(e), ctx.upstream()])`, `["Error: EOF",null]`},
-		"an error of a script":  {&js.Error{Kind: js.Throw, Message: "TypeError: x is not a function"}, `s.json([e.name, e.message, e instanceof Error])`, `["TypeError","x is not a function",true]`},
-		"a limit of the engine": {&js.Error{Kind: js.Timeout, Message: "took longer than 30s"}, `s.json([e.name, e.message])`, `["Error","took longer than 30s"]`},
-		"status and body":       {errors.New("x"), `s.status(502).send("down")`, `down`},
+		"a refused connection": {
+			&url.Error{Op: "Get", URL: "http://127.0.0.1:1", Err: dial},
+			`s.json([e.name, e.message, e instanceof Error])`,
+			`["Error","dial tcp 127.0.0.1:1: connect: connection refused",true]`,
+		},
+		"any error": {errors.New("EOF"), `s.json([String(e), ctx.upstream()])`, `["Error: EOF",null]`},
+		"an error of a script": {
+			&js.Error{Kind: js.Throw, Message: "TypeError: x is not a function"},
+			`s.json([e.name, e.message, e instanceof Error])`,
+			`["TypeError","x is not a function",true]`,
+		},
+		"a limit of the engine": {
+			&js.Error{Kind: js.Timeout, Message: "took longer than 30s"},
+			`s.json([e.name, e.message])`,
+			`["Error","took longer than 30s"]`,
+		},
+		"status and body": {errors.New("x"), `s.status(502).send("down")`, `down`},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			pool := newPool(t, "export async function errorHandler(ctx, e) { const s = ctx.response();\n"+tt.code+"\n}", js.Limits{})
+			pool := newPool(
+				t,
+				"export async function errorHandler(ctx, e) { const s = ctx.response();\n"+tt.code+"\n}",
+				js.Limits{},
+			)
 			w := httptest.NewRecorder()
 			answered, err := newScope(w, get()).ErrorHandler(borrow(t, pool), tt.cause)
 			if err != nil || !answered {
@@ -50,7 +71,8 @@ func TestErrorHandlerAnswersNothing(t *testing.T) {
 	if answered, err := s.ErrorHandler(borrow(t, pool), errors.New("x")); answered || err != nil {
 		t.Errorf("answered %v, error %v", answered, err)
 	}
-	if answered, err := s.ErrorHandler(borrow(t, pool), errors.New("again")); answered || failure(err) != "Error: again" {
+	if answered, err := s.ErrorHandler(borrow(t, pool), errors.New("again")); answered ||
+		failure(err) != "Error: again" {
 		t.Errorf("answered %v, error %v", answered, err)
 	}
 }

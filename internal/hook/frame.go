@@ -154,7 +154,10 @@ func (b *bag) close(f *frame, kept *[]byte) {
 	}
 	data, err := f.vm.WriteJSON(obj)
 	if err != nil {
-		f.vm.Logger().Warn("properties that a script added to ctx, request or response were dropped: they are not JSON-serializable", zap.Error(err))
+		f.vm.Logger().Warn(
+			"properties that a script added to ctx, request or response were dropped: they are not JSON-serializable",
+			zap.Error(err),
+		)
 		return
 	}
 	*kept = data

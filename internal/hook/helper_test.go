@@ -94,9 +94,18 @@ func info() hook.Info {
 		RemoteAddr: "192.0.2.1",
 		Params:     []urlpath.Param{{Name: "id", Value: "7"}, {Name: "*", Value: "a/b"}},
 		MaxBody:    1 << 16,
-		Service:    &resource.Service{Name: "svc", Namespace: "ns", URLs: []string{"http://a", "http://b"}, Retries: 3, RetryTimeout: 5},
-		Route:      &resource.Route{Name: "rt", Namespace: "ns", Service: "svc", Modules: []string{"test"}, Paths: []string{"/t/{id}/*"}, Methods: []string{"GET"}},
-		Namespace:  &resource.Namespace{Name: "ns", Tags: []string{"a", "b"}},
+		Service: &resource.Service{
+			Name: "svc", Namespace: "ns", URLs: []string{"http://a", "http://b"}, Retries: 3, RetryTimeout: 5,
+		},
+		Route: &resource.Route{
+			Name:      "rt",
+			Namespace: "ns",
+			Service:   "svc",
+			Modules:   []string{"test"},
+			Paths:     []string{"/t/{id}/*"},
+			Methods:   []string{"GET"},
+		},
+		Namespace: &resource.Namespace{Name: "ns", Tags: []string{"a", "b"}},
 	}
 }
 

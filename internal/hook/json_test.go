@@ -16,7 +16,8 @@ const longIDs = `[{"id":1234567890123456789,"price":1.50},{"id":1234567890123456
 // longBodies are a body that is parsed at once, and one that is lazy.
 var longBodies = map[string]string{
 	"small": `{"items":` + longIDs + `}`,
-	"large": `{"pad":"` + strings.Repeat("x", 600) + `","items":` + strings.ReplaceAll(longIDs, ",", ","+strings.Repeat(" ", 600)) + `}`,
+	"large": `{"pad":"` + strings.Repeat("x", 600) + `","items":` +
+		strings.ReplaceAll(longIDs, ",", ","+strings.Repeat(" ", 600)) + `}`,
 }
 
 func TestJSONNumbersPassThrough(t *testing.T) {
@@ -26,8 +27,11 @@ func TestJSONNumbersPassThrough(t *testing.T) {
 		"Response":        {`s.send(await Response.json((await new Response(q.body).json()).items).text())`, longIDs},
 		"JSON.stringify":  {`s.send(JSON.stringify(b.items))`, strings.Replace(longIDs, "1.50", "1.5", 1)},
 		"structuredClone": {`s.json(structuredClone(b).items)`, longIDs},
-		"as a string":     {`s.json([JSON.stringify(b.items[1].id), String(b.items[1].id)])`, `["1234567890123456790","1234567890123456800"]`},
-		"type in errors":  {`try { s.send(b.items) } catch (e) { s.json(e.message.includes("type Array")) }`, `true`},
+		"as a string": {
+			`s.json([JSON.stringify(b.items[1].id), String(b.items[1].id)])`,
+			`["1234567890123456790","1234567890123456800"]`,
+		},
+		"type in errors": {`try { s.send(b.items) } catch (e) { s.json(e.message.includes("type Array")) }`, `true`},
 	}
 	for name, tt := range tests {
 		pool := newPool(t, handlerModule(`const b = q.readJson(); `+tt.code), js.Limits{})
@@ -60,11 +64,19 @@ export const responseModifier = async (ctx) => {
 			if _, err := s.RequestModifier(borrow(t, pool)); err != nil {
 				t.Fatal(err)
 			}
-			resp := &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: io.NopCloser(strings.NewReader(body)), ContentLength: -1, Request: r}
+			resp := &http.Response{
+				StatusCode:    http.StatusOK,
+				Header:        http.Header{},
+				Body:          io.NopCloser(strings.NewReader(body)),
+				ContentLength: -1,
+				Request:       r,
+			}
 			if err := s.ResponseModifier(borrow(t, pool), resp); err != nil {
 				t.Fatal(err)
 			}
-			if got, want := readAll(t, resp.Body), "["+longIDs+",1234567890123456790,"+longIDs+","+longIDs+"]"; got != want {
+			if got, want := readAll(
+				t, resp.Body,
+			), "["+longIDs+",1234567890123456790,"+longIDs+","+longIDs+"]"; got != want {
 				t.Errorf("got %s, want %s", got, want)
 			}
 		})

@@ -42,7 +42,9 @@ func TestEveryMethod(t *testing.T) {
 			"readBody":  {`return q.readBody().byteLength`, `7`},
 			"readJson":  {`return q.readJson()`, `{"b":1}`},
 			"writeBody": {`q.writeBody("x"); return [q.body, q.contentLength]`, `["x",1]`},
-			"writeJson": {`q.writeJson([1]); return [q.body, q.headers.get("content-type")]`, `["[1]","application/json"]`},
+			"writeJson": {
+				`q.writeJson([1]); return [q.body, q.headers.get("content-type")]`, `["[1]","application/json"]`,
+			},
 		},
 		"response": {
 			"status":            {`return s.status(404).statusCode`, `404`},
@@ -52,9 +54,15 @@ func TestEveryMethod(t *testing.T) {
 			"location":          {`return s.location("/x").headers.get("location")`, `"/x"`},
 			"redirect":          {`s.redirect("/x"); return s.statusCode`, `307`},
 			"redirectPermanent": {`s.redirectPermanent("/x"); return s.statusCode`, `301`},
-			"cookie":            {`return s.cookie("a", "b", { sameSite: "None", secure: true }).headers.get("set-cookie")`, `"a=b; Secure; SameSite=None"`},
-			"getCookie":         {`return s.getCookie("l").value`, `"m"`},
-			"getCookies":        {`return s.getCookies()[0]`, `{"name":"k","value":"v","path":"","domain":"","maxAge":0,"secure":false,"httpOnly":false,"sameSite":"","expires":null}`},
+			"cookie": {
+				`return s.cookie("a", "b", { sameSite: "None", secure: true }).headers.get("set-cookie")`,
+				`"a=b; Secure; SameSite=None"`,
+			},
+			"getCookie": {`return s.getCookie("l").value`, `"m"`},
+			"getCookies": {
+				`return s.getCookies()[0]`,
+				`{"name":"k","value":"v","path":"","domain":"","maxAge":0,"secure":false,"httpOnly":false,"sameSite":"","expires":null}`,
+			},
 		},
 		"upstream": {
 			"readBody":          {`return (await u.readBody()).byteLength`, `8`},
@@ -65,7 +73,9 @@ func TestEveryMethod(t *testing.T) {
 			"redirect":          {`u.redirect("/x"); return [u.statusCode, u.headers.location]`, `[307,"/x"]`},
 			"redirectPermanent": {`u.redirectPermanent("/x"); return u.statusCode`, `301`},
 			"query":             {`return u.query().get("q")`, `"1"`},
-			"cookie":            {`return u.cookie().map(c => [c.name, c.value, c.path, c.sameSite])`, `[["c","v","/p","lax"]]`},
+			"cookie": {
+				`return u.cookie().map(c => [c.name, c.value, c.path, c.sameSite])`, `[["c","v","/p","lax"]]`,
+			},
 		},
 		"query": {
 			"get":      {`return ctx.query().get("q")`, `"1"`},
@@ -82,10 +92,16 @@ func TestEveryMethod(t *testing.T) {
 			"toJSON":   {`return ctx.query().toJSON()`, `{"q":"1","z":" x"}`},
 			"keys":     {`return ctx.query().keys()`, `["q","z"]`},
 			"entries":  {`return ctx.query().entries()`, `[["q","1"],["q","2"],["z"," x"]]`},
-			"forEach":  {`let l = []; ctx.query().forEach((v, k, q) => l.push(k + v + q.has(k))); return l`, `["q1true","q2true","z xtrue"]`},
+			"forEach": {
+				`let l = []; ctx.query().forEach((v, k, q) => l.push(k + v + q.has(k))); return l`,
+				`["q1true","q2true","z xtrue"]`,
+			},
 		},
 		"record": {
-			"getName": {`return [ctx.service().getName(), ctx.route().getName(), ctx.namespace().getName()]`, `["svc","rt","ns"]`},
+			"getName": {
+				`return [ctx.service().getName(), ctx.route().getName(), ctx.namespace().getName()]`,
+				`["svc","rt","ns"]`,
+			},
 		},
 	}
 	methods := hook.Methods()
@@ -110,9 +126,11 @@ func TestEveryMethod(t *testing.T) {
 
 // result runs a snippet as a requestModifier, or as a responseModifier, and returns the JSON of what it returns.
 func result(t *testing.T, upstream bool, code string) string {
-	pool := newPool(t, `async function snippet(ctx) { const q = ctx.request(), s = ctx.response(), u = ctx.upstream();`+code+`}
+	pool := newPool(
+		t, `async function snippet(ctx) { const q = ctx.request(), s = ctx.response(), u = ctx.upstream();`+code+`}
 const keep = async (ctx) => ctx.set("result", JSON.stringify(await snippet(ctx)));
-export const requestModifier = keep, responseModifier = keep, errorHandler = (ctx, e) => { throw ctx.get("result") ?? e };`, js.Limits{})
+export const requestModifier = keep, responseModifier = keep, errorHandler = (ctx, e) => { throw ctx.get("result") ?? e };`, js.Limits{},
+	)
 	vm := borrow(t, pool)
 	r := httptest.NewRequest(http.MethodPost, "http://example.com/t/7/a/b?q=1&q=2&z=+x", strings.NewReader(`{"b":1}`))
 	r.Header.Set("Cookie", "k=v; l=m")

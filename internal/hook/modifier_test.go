@@ -65,35 +65,78 @@ func TestRequestModifier(t *testing.T) {
 		want         echoed
 		header       string // what the upstream got as X-Test
 	}{
-		"headers set and del":    {code: `q.headers.set("x-test","1"); q.headers.add("X-Test","2"); q.headers.del("Accept")`, header: "1|2"},
-		"method":                 {code: `q.method = "delete"`, want: echoed{Method: "DELETE"}},
-		"path":                   {code: `q.path = "/other/ä b"`, want: echoed{URI: "/other/%C3%A4%20b?q=1&bad=%zz&q=2"}},
-		"path, unchanged":        {code: `q.path = q.path`, want: echoed{URI: "/t/a%2Fb?q=1&bad=%zz&q=2"}},
-		"host":                   {code: `q.host = "up.example:81"`, want: echoed{Host: "up.example:81"}},
-		"query, untouched":       {code: `q.query.get("q")`, want: echoed{URI: "/t/a%2Fb?q=1&bad=%zz&q=2"}},
-		"query, set":             {code: `q.query.set("q", "ä&"); q.query.add("n", 5)`, want: echoed{URI: "/t/a%2Fb?q=%C3%A4%26&bad=%zz&n=5"}},
-		"query, malformed":       {code: `q.query.del("bad")`, want: echoed{URI: "/t/a%2Fb?q=1&q=2"}},
-		"query, a property":      {code: `q.query.x = ["1","2"]; delete q.query.q`, want: echoed{URI: "/t/a%2Fb?bad=%zz&x=1&x=2"}},
-		"query, replaced":        {code: `q.query = "?a=1&b"`, want: echoed{URI: "/t/a%2Fb?a=1&b"}},
-		"query, an object":       {code: `q.query = {a: 1, b: ["x", "y"]}`, want: echoed{URI: "/t/a%2Fb?a=1&b=x&b=y"}},
-		"query, URLSearchParams": {code: `q.query = new URLSearchParams({ a: "b c" })`, want: echoed{URI: "/t/a%2Fb?a=b+c"}},
-		"query, many changes":    {code: `const p = q.query; for (let i = 0; i < 3000; i++) p.add("k" + i, i); for (const k of p.keys()) p.set(k, p.get(k) + "x"); for (let i = 2; i < 3000; i++) p.del("k" + i); p.k0 = [1, 2]; p.set("bad", p.k1); p.add("k2", p.has("k2"))`, want: echoed{URI: "/t/a%2Fb?q=1x&bad=1x&k0=1&k0=2&k1=1x&k2=false"}},
-		"query, emptied":         {code: `q.query = null`, want: echoed{URI: "/t/a%2Fb"}},
-		"body untouched":         {method: "PUT", body: "original", want: echoed{Body: "original", Length: "8"}},
-		"body read":              {method: "PUT", body: "original", code: `q.readBody(); q.readBody()`, want: echoed{Body: "original", Length: "8"}},
-		"writeBody":              {method: "PUT", body: "original", code: `q.writeBody("newbody")`, want: echoed{Body: "newbody", Length: "7"}},
-		"writeBody after read":   {method: "PUT", body: "abc", code: `q.writeBody(q.body + "ü")`, want: echoed{Body: "abcü", Length: "5"}},
-		"writeBody of bytes":     {method: "PUT", body: "x", code: `q.writeBody(new Uint8Array([104, 105]))`, want: echoed{Body: "hi", Length: "2"}},
-		"writeBody of nothing":   {method: "PUT", body: "x", code: `q.writeBody("")`, want: echoed{Length: "0"}},
-		"writeBody without one":  {method: "POST", code: `q.writeBody("x")`, want: echoed{Body: "x", Length: "1"}},
-		"writeJson":              {method: "POST", body: `{"b":1}`, code: `const v = q.readJson(); v.a = "<"; q.writeJson(v)`, want: echoed{Body: `{"b":1,"a":"<"}`, Length: "15", Type: "application/json"}},
-		"readWriteBody":          {method: "POST", body: `ab`, code: `await util.readWriteBody(q, (t) => t.toUpperCase() + "!")`, want: echoed{Body: `AB!`, Length: "3"}},
-		"body as a field":        {method: "POST", body: `ab`, code: `q.body = q.body + q.body`, want: echoed{Body: `abab`, Length: "4"}},
+		"headers set and del": {
+			code: `q.headers.set("x-test","1"); q.headers.add("X-Test","2"); q.headers.del("Accept")`, header: "1|2",
+		},
+		"method": {code: `q.method = "delete"`, want: echoed{Method: "DELETE"}},
+		"path": {
+			code: `q.path = "/other/ä b"`, want: echoed{URI: "/other/%C3%A4%20b?q=1&bad=%zz&q=2"},
+		},
+		"path, unchanged":  {code: `q.path = q.path`, want: echoed{URI: "/t/a%2Fb?q=1&bad=%zz&q=2"}},
+		"host":             {code: `q.host = "up.example:81"`, want: echoed{Host: "up.example:81"}},
+		"query, untouched": {code: `q.query.get("q")`, want: echoed{URI: "/t/a%2Fb?q=1&bad=%zz&q=2"}},
+		"query, set": {
+			code: `q.query.set("q", "ä&"); q.query.add("n", 5)`, want: echoed{URI: "/t/a%2Fb?q=%C3%A4%26&bad=%zz&n=5"},
+		},
+		"query, malformed": {code: `q.query.del("bad")`, want: echoed{URI: "/t/a%2Fb?q=1&q=2"}},
+		"query, a property": {
+			code: `q.query.x = ["1","2"]; delete q.query.q`, want: echoed{URI: "/t/a%2Fb?bad=%zz&x=1&x=2"},
+		},
+		"query, replaced":  {code: `q.query = "?a=1&b"`, want: echoed{URI: "/t/a%2Fb?a=1&b"}},
+		"query, an object": {code: `q.query = {a: 1, b: ["x", "y"]}`, want: echoed{URI: "/t/a%2Fb?a=1&b=x&b=y"}},
+		"query, URLSearchParams": {
+			code: `q.query = new URLSearchParams({ a: "b c" })`, want: echoed{URI: "/t/a%2Fb?a=b+c"},
+		},
+		"query, many changes": {
+			code: `const p = q.query; for (let i = 0; i < 3000; i++) p.add("k" + i, i); for (const k of p.keys()) p.set(k, p.get(k) + "x"); for (let i = 2; i < 3000; i++) p.del("k" + i); p.k0 = [1, 2]; p.set("bad", p.k1); p.add("k2", p.has("k2"))`,
+			want: echoed{URI: "/t/a%2Fb?q=1x&bad=1x&k0=1&k0=2&k1=1x&k2=false"},
+		},
+		"query, emptied": {code: `q.query = null`, want: echoed{URI: "/t/a%2Fb"}},
+		"body untouched": {method: "PUT", body: "original", want: echoed{Body: "original", Length: "8"}},
+		"body read": {
+			method: "PUT",
+			body:   "original",
+			code:   `q.readBody(); q.readBody()`,
+			want:   echoed{Body: "original", Length: "8"},
+		},
+		"writeBody": {
+			method: "PUT", body: "original", code: `q.writeBody("newbody")`, want: echoed{Body: "newbody", Length: "7"},
+		},
+		"writeBody after read": {
+			method: "PUT", body: "abc", code: `q.writeBody(q.body + "ü")`, want: echoed{Body: "abcü", Length: "5"},
+		},
+		"writeBody of bytes": {
+			method: "PUT",
+			body:   "x",
+			code:   `q.writeBody(new Uint8Array([104, 105]))`,
+			want:   echoed{Body: "hi", Length: "2"},
+		},
+		"writeBody of nothing":  {method: "PUT", body: "x", code: `q.writeBody("")`, want: echoed{Length: "0"}},
+		"writeBody without one": {method: "POST", code: `q.writeBody("x")`, want: echoed{Body: "x", Length: "1"}},
+		"writeJson": {
+			method: "POST",
+			body:   `{"b":1}`,
+			code:   `const v = q.readJson(); v.a = "<"; q.writeJson(v)`,
+			want:   echoed{Body: `{"b":1,"a":"<"}`, Length: "15", Type: "application/json"},
+		},
+		"readWriteBody": {
+			method: "POST",
+			body:   `ab`,
+			code:   `await util.readWriteBody(q, (t) => t.toUpperCase() + "!")`,
+			want:   echoed{Body: `AB!`, Length: "3"},
+		},
+		"body as a field": {
+			method: "POST", body: `ab`, code: `q.body = q.body + q.body`, want: echoed{Body: `abab`, Length: "4"},
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			pool := newPool(t, prelude+"export async function requestModifier(ctx) { const q = ctx.request();\n"+tt.code+"\n}", js.Limits{})
+			pool := newPool(
+				t,
+				prelude+"export async function requestModifier(ctx) { const q = ctx.request();\n"+tt.code+"\n}",
+				js.Limits{},
+			)
 			method := tt.method
 			if method == "" {
 				method = "GET"
@@ -138,12 +181,18 @@ func TestRequestModifierAnswers(t *testing.T) {
 		answered bool
 		want     answer
 	}{
-		"sends":           {`ctx.response().status(401).send("denied")`, true, answer{401, "denied"}},
-		"status alone":    {`ctx.response().status(401)`, true, answer{401, ""}},
-		"redirects":       {`ctx.response().redirect("/login")`, true, answer{307, "<a href=\"/login\">Temporary Redirect</a>.\n\n"}},
-		"sets a header":   {`ctx.response().headers.set("x", "y")`, false, answer{200, ""}},
-		"does nothing":    {``, false, answer{200, ""}},
-		"sends and waits": {`ctx.response().send("a"); await dgate.asyncSleep(0.001); ctx.response().send("b")`, true, answer{200, "ab"}},
+		"sends":        {`ctx.response().status(401).send("denied")`, true, answer{401, "denied"}},
+		"status alone": {`ctx.response().status(401)`, true, answer{401, ""}},
+		"redirects": {
+			`ctx.response().redirect("/login")`, true, answer{307, "<a href=\"/login\">Temporary Redirect</a>.\n\n"},
+		},
+		"sets a header": {`ctx.response().headers.set("x", "y")`, false, answer{200, ""}},
+		"does nothing":  {``, false, answer{200, ""}},
+		"sends and waits": {
+			`ctx.response().send("a"); await dgate.asyncSleep(0.001); ctx.response().send("b")`,
+			true,
+			answer{200, "ab"},
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -166,7 +215,8 @@ func TestRequestModifierAnswers(t *testing.T) {
 }
 
 func TestBodyLimit(t *testing.T) {
-	const module = prelude + `export function requestModifier(ctx) { if (ctx.query().has("catch")) { try { ctx.request().readBody() } catch {} } else ctx.request().readBody() }`
+	const module = prelude +
+		`export function requestModifier(ctx) { if (ctx.query().has("catch")) { try { ctx.request().readBody() } catch {} } else ctx.request().readBody() }`
 	for _, chunked := range []bool{false, true} {
 		body := strings.Repeat("x", 1<<16+1)
 		newRequest := func(uri string) *http.Request {
@@ -197,15 +247,26 @@ func TestFetchUpstream(t *testing.T) {
 		"without a scheme":       {code: `return "127.0.0.1:18902/q"`, want: "http://127.0.0.1:18902/q"},
 		"a promise":              {code: `return Promise.resolve("https://x.org/a?b=c")`, want: "https://x.org/a?b=c"},
 		"an object with an href": {code: `return { href: "http://x.org/" }`, want: "http://x.org/"},
-		"a URL object":           {code: `return new URL("/x?y=1", "https://h.org:81")`, want: "https://h.org:81/x?y=1"},
-		"nothing":                {code: ``, err: "Error: fetchUpstream returned no URL"},
-		"null":                   {code: `return null`, err: "Error: fetchUpstream returned no URL"},
-		"an empty string":        {code: `return ""`, err: "Error: fetchUpstream returned no URL"},
-		"a number":               {code: `return 5`, err: "Error: fetchUpstream returned number, expected a string or a URL"},
-		"another scheme":         {code: `return "ftp://x"`, err: "Error: fetchUpstream returned a URL with scheme ftp, expected http, https, h2c, ws or wss"},
-		"no host":                {code: `return "http:///x"`, err: "Error: fetchUpstream returned a URL without a host"},
-		"throws":                 {code: `throw new TypeError("t")`, err: "TypeError: t"},
-		"a getter that loops":    {code: `return { get href() { while (true) {} } }`, err: "exceeded the CPU limit of 100ms"},
+		"a URL object": {
+			code: `return new URL("/x?y=1", "https://h.org:81")`, want: "https://h.org:81/x?y=1",
+		},
+		"nothing":         {code: ``, err: "Error: fetchUpstream returned no URL"},
+		"null":            {code: `return null`, err: "Error: fetchUpstream returned no URL"},
+		"an empty string": {code: `return ""`, err: "Error: fetchUpstream returned no URL"},
+		"a number": {
+			code: `return 5`, err: "Error: fetchUpstream returned number, expected a string or a URL",
+		},
+		"another scheme": {
+			code: `return "ftp://x"`,
+			err:  "Error: fetchUpstream returned a URL with scheme ftp, expected http, https, h2c, ws or wss",
+		},
+		"no host": {
+			code: `return "http:///x"`, err: "Error: fetchUpstream returned a URL without a host",
+		},
+		"throws": {code: `throw new TypeError("t")`, err: "TypeError: t"},
+		"a getter that loops": {
+			code: `return { get href() { while (true) {} } }`, err: "exceeded the CPU limit of 100ms",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -235,7 +296,11 @@ func TestFetchUpstreamAnswers(t *testing.T) {
 }
 
 func TestFailedHookLeavesNoStatus(t *testing.T) {
-	pool := newPool(t, `export function requestHandler(ctx) { ctx.response().status(201); throw 1 } export function errorHandler() {}`, js.Limits{})
+	pool := newPool(
+		t,
+		`export function requestHandler(ctx) { ctx.response().status(201); throw 1 } export function errorHandler() {}`,
+		js.Limits{},
+	)
 	s := newScope(httptest.NewRecorder(), get())
 	err := s.RequestHandler(borrow(t, pool))
 	if err == nil {
@@ -249,7 +314,14 @@ func TestFailedHookLeavesNoStatus(t *testing.T) {
 // TestStreaming checks that what a handler sends between waits goes out at once.
 func TestStreaming(t *testing.T) {
 	url, answer := held(t)
-	pool := newPool(t, handlerModule(`const wait = () => fetch("`+url+`"); s.send("a"); await wait(); s.send("b"); s.send("c"); await wait(); await dgate.asyncSleep(0.001); s.send("d")`), js.Limits{})
+	pool := newPool(
+		t,
+		handlerModule(
+			`const wait = () => fetch("`+url+
+				`"); s.send("a"); await wait(); s.send("b"); s.send("c"); await wait(); await dgate.asyncSleep(0.001); s.send("d")`,
+		),
+		js.Limits{},
+	)
 	w := &chunks{ResponseRecorder: httptest.NewRecorder(), flushed: answer}
 	if err := newScope(w, get()).RequestHandler(borrow(t, pool)); err != nil {
 		t.Fatal(err)

@@ -50,7 +50,8 @@ func TestStreamsRestartTheTimeout(t *testing.T) {
 					t.Cleanup(pool.Close)
 					began := time.Now()
 					w, err := serve(t, pool, httptest.NewRequest(http.MethodGet, "/?by="+by+"&"+tt.query, nil))
-					if took := time.Since(began); js.KindOf(err) != tt.kind || w.Body.String() != tt.body || took != tt.took {
+					if took := time.Since(began); js.KindOf(err) != tt.kind || w.Body.String() != tt.body ||
+						took != tt.took {
 						t.Errorf("got %q and %v after %s", w.Body, err, took)
 					}
 				})
@@ -66,8 +67,10 @@ func TestStreamsRestartTheCPULimit(t *testing.T) {
 	}
 	const compute = `for (const end = Date.now() + 5; Date.now() < end; );`
 	for name, code := range map[string]string{
-		"stream": `let n = 300; return new Response(new ReadableStream({ pull(c) { ` + compute + ` n-- ? c.enqueue("x") : c.close() } }))`,
-		"send":   `for (let n = 300; n--; ) { ` + compute + ` s.send("x"); await new Promise((done) => setImmediate(done)) }`,
+		"stream": `let n = 300; return new Response(new ReadableStream({ pull(c) { ` + compute +
+			` n-- ? c.enqueue("x") : c.close() } }))`,
+		"send": `for (let n = 300; n--; ) { ` + compute +
+			` s.send("x"); await new Promise((done) => setImmediate(done)) }`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, err := serve(t, newPool(t, handlerModule(code), js.Limits{CPU: 400 * time.Millisecond}), get())

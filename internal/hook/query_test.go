@@ -17,14 +17,24 @@ func TestQueryOfClients(t *testing.T) {
 		"constructor":    {`typeof q.query.constructor`, `"function"`},
 		"__proto__":      {`typeof q.query.__proto__`, `"object"`},
 		"toString":       {`typeof q.query.toString()`, `"string"`},
-		"JSON":           {`q.query`, `{"a":"b","hasOwnProperty":"1","valueOf":"2","constructor":"3","__proto__":"4","toString":"5","get":"6","toJSON":"7"}`},
-		"asked for":      {`[q.query.get("valueOf"), q.query.getAll("__proto__"), q.query.has("constructor")]`, `["2",["4"],true]`},
-		"assigned":       {`(() => { try { q.query.valueOf = 5 } catch (e) { return e.message } })()`, `"query.valueOf is a method; use query.set(\"valueOf\", value)"`},
+		"JSON": {
+			`q.query`,
+			`{"a":"b","hasOwnProperty":"1","valueOf":"2","constructor":"3","__proto__":"4","toString":"5","get":"6","toJSON":"7"}`,
+		},
+		"asked for": {
+			`[q.query.get("valueOf"), q.query.getAll("__proto__"), q.query.has("constructor")]`, `["2",["4"],true]`,
+		},
+		"assigned": {
+			`(() => { try { q.query.valueOf = 5 } catch (e) { return e.message } })()`,
+			`"query.valueOf is a method; use query.set(\"valueOf\", value)"`,
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := httptest.NewRequest("GET", "/?a=b&hasOwnProperty=1&valueOf=2&constructor=3&__proto__=4&toString=5&get=6&toJSON=7", nil)
+			r := httptest.NewRequest(
+				"GET", "/?a=b&hasOwnProperty=1&valueOf=2&constructor=3&__proto__=4&toString=5&get=6&toJSON=7", nil,
+			)
 			w, err := serve(t, newPool(t, handlerModule(`s.json(`+tt.code+`)`), js.Limits{}), r)
 			if err != nil || w.Body.String() != tt.want {
 				t.Errorf("got %s, error %v, want %s", w.Body, err, tt.want)
@@ -61,7 +71,9 @@ func TestQueryAgainstSearchParams(t *testing.T) {
 	}
 	s.send(String(model))`
 	r := get()
-	if w, err := serve(t, newPool(t, handlerModule(code), js.Limits{}), r); err != nil || r.URL.RawQuery != w.Body.String() {
+	if w, err := serve(
+		t, newPool(t, handlerModule(code), js.Limits{}), r,
+	); err != nil || r.URL.RawQuery != w.Body.String() {
 		t.Errorf("got %s, error %v, want %s", r.URL.RawQuery, err, w.Body)
 	}
 }

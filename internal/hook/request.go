@@ -125,7 +125,9 @@ func (f *frame) setPath(path string) {
 	// added reports whether the new path introduces any of the given characters. Characters that the old path already
 	// contains do not count, because the client may have sent them escaped.
 	added := func(characters string) bool {
-		return strings.ContainsFunc(path, func(r rune) bool { return strings.ContainsRune(characters, r) && !strings.ContainsRune(u.Path, r) })
+		return strings.ContainsFunc(path, func(r rune) bool {
+			return strings.ContainsRune(characters, r) && !strings.ContainsRune(u.Path, r)
+		})
 	}
 	switch {
 	case !strings.HasPrefix(path, "/"):

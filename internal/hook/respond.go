@@ -14,7 +14,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-var errUpgrade = errors.New("the response has the status 101, but the request is not a WebSocket handshake for this hook")
+var errUpgrade = errors.New(
+	"the response has the status 101, but the request is not a WebSocket handshake for this hook",
+)
 
 // respond handles v, the return value of a hook. If v is a Response, it becomes the response to the client. If the
 // script generates the body as a stream, the body is sent before the hook ends. The response header is then held back
@@ -89,14 +91,21 @@ func (f *frame) checkUnused(v goja.Value) error {
 	switch {
 	case f.s.wrote || f.s.status != 0 || goja.IsUndefined(v) || obj != nil && obj == f.responseObj:
 	case f.hook == RequestModifier && f.s.info.Guard:
-		return errors.New("a guard must return a Response to reject the request, or nothing to accept it; got " + native.TypeName(v))
+		return errors.New(
+			"a guard must return a Response to reject the request, or nothing to accept it; got " + native.TypeName(v),
+		)
 	case f.c.unused || goja.IsNull(v):
 	case f.hook == RequestHandler:
 		f.c.unused = true
-		f.vm.Logger().Warn("requestHandler returned a value that is not a Response, and nothing was sent: return Response.json(…), or call ctx.response().json(…)")
-	case f.hook == RequestModifier && (v.SameAs(f.c.rt.ToValue(false)) || obj != nil && (obj.ClassName() == "Error" || obj.Get("status") != nil)):
+		f.vm.Logger().Warn(
+			"requestHandler returned a value that is not a Response, and nothing was sent: return Response.json(…), or call ctx.response().json(…)",
+		)
+	case f.hook == RequestModifier &&
+		(v.SameAs(f.c.rt.ToValue(false)) || obj != nil && (obj.ClassName() == "Error" || obj.Get("status") != nil)):
 		f.c.unused = true
-		f.vm.Logger().Warn("requestModifier returned a value that is not a Response, so the request continues: to reject it, return new Response(null, { status: 403 })")
+		f.vm.Logger().Warn(
+			"requestModifier returned a value that is not a Response, so the request continues: to reject it, return new Response(null, { status: 403 })",
+		)
 	}
 	return nil
 }

@@ -31,7 +31,11 @@ func behind(t *testing.T) string {
 // hooked is a request of the whole chain of a hook, and what is left of it.
 func hooked(t *testing.T, name, code string) (w *httptest.ResponseRecorder, answered bool, err error) {
 	t.Helper()
-	pool := newPool(t, "const B = "+fmt.Sprintf("%q", behind(t))+";\nexport async function "+name+"(ctx) {\n"+code+"\n}", js.Limits{})
+	pool := newPool(
+		t,
+		"const B = "+fmt.Sprintf("%q", behind(t))+";\nexport async function "+name+"(ctx) {\n"+code+"\n}",
+		js.Limits{},
+	)
 	vm := borrow(t, pool)
 	w = httptest.NewRecorder()
 	s := newScope(w, get())
@@ -60,20 +64,58 @@ func TestReturnedResponse(t *testing.T) {
 		want   answer
 		header http.Header
 	}{
-		"of text":            {`return new Response("text", { status: 201, headers: { "x-a": "b" } })`, answer{201, "text"}, http.Header{"X-A": {"b"}, "Content-Length": {"4"}, "Content-Type": {"text/plain;charset=UTF-8"}}},
-		"of JSON":            {`return Response.json({ a: 1 })`, answer{200, `{"a":1}`}, http.Header{"Content-Type": {"application/json"}}},
-		"of bytes":           {`return new Response(new Uint8Array([104, 105]))`, answer{200, "hi"}, http.Header{"Content-Length": {"2"}}},
-		"of nothing":         {`return new Response()`, answer{200, ""}, nil},
-		"without content":    {`return new Response(null, { status: 204 })`, answer{204, ""}, nil},
-		"that redirects":     {`return Response.redirect("http://h/x", 302)`, answer{302, ""}, http.Header{"Location": {"http://h/x"}}},
-		"of fetch":           {`return fetch(B)`, answer{418, "GET from behind"}, http.Header{"X-Back": {"1"}, "Keep-Alive": nil, "Content-Length": {"15"}}},
-		"of fetch, copied":   {`const r = await fetch(B); return new Response(await r.text(), r)`, answer{418, "GET from behind"}, http.Header{"X-Back": {"1"}}},
-		"of fetch, its body": {`const r = await fetch(B); return new Response(r.body, r)`, answer{418, "GET from behind"}, http.Header{"X-Back": {"1"}}},
-		"that streams": {`const e = new TextEncoder(); let n = 0; return new Response(new ReadableStream({ async pull(c) {
-			await new Promise((r) => setTimeout(r, 1)); if (++n > 3) c.close(); else c.enqueue(e.encode(n + ";")) } }), { status: 203 })`, answer{203, "1;2;3;"}, http.Header{"Content-Length": nil}},
-		"with a header": {`ctx.response().headers.set("x-mine", "1"); return new Response("x")`, answer{200, "x"}, http.Header{"X-Mine": {"1"}}},
-		"with cookies":  {`ctx.response().cookie("a", "1"); return new Response("x", { headers: [["set-cookie", "b=2"]] })`, answer{200, "x"}, http.Header{"Set-Cookie": {"a=1", "b=2"}}},
-		"with a length": {`return new Response("text", { headers: { "content-length": "2", connection: "close" } })`, answer{200, "text"}, http.Header{"Content-Length": {"4"}, "Connection": nil}},
+		"of text": {
+			`return new Response("text", { status: 201, headers: { "x-a": "b" } })`,
+			answer{201, "text"},
+			http.Header{"X-A": {"b"}, "Content-Length": {"4"}, "Content-Type": {"text/plain;charset=UTF-8"}},
+		},
+		"of JSON": {
+			`return Response.json({ a: 1 })`, answer{200, `{"a":1}`}, http.Header{"Content-Type": {"application/json"}},
+		},
+		"of bytes": {
+			`return new Response(new Uint8Array([104, 105]))`, answer{200, "hi"}, http.Header{"Content-Length": {"2"}},
+		},
+		"of nothing":      {`return new Response()`, answer{200, ""}, nil},
+		"without content": {`return new Response(null, { status: 204 })`, answer{204, ""}, nil},
+		"that redirects": {
+			`return Response.redirect("http://h/x", 302)`, answer{302, ""}, http.Header{"Location": {"http://h/x"}},
+		},
+		"of fetch": {
+			`return fetch(B)`,
+			answer{418, "GET from behind"},
+			http.Header{"X-Back": {"1"}, "Keep-Alive": nil, "Content-Length": {"15"}},
+		},
+		"of fetch, copied": {
+			`const r = await fetch(B); return new Response(await r.text(), r)`,
+			answer{418, "GET from behind"},
+			http.Header{"X-Back": {"1"}},
+		},
+		"of fetch, its body": {
+			`const r = await fetch(B); return new Response(r.body, r)`,
+			answer{418, "GET from behind"},
+			http.Header{"X-Back": {"1"}},
+		},
+		"that streams": {
+			`const e = new TextEncoder(); let n = 0; return new Response(new ReadableStream({ async pull(c) {
+			await new Promise((r) => setTimeout(r, 1)); if (++n > 3) c.close(); else c.enqueue(e.encode(n + ";")) } }), { status: 203 })`,
+			answer{203, "1;2;3;"},
+			http.Header{"Content-Length": nil},
+		},
+		"with a header": {
+			`ctx.response().headers.set("x-mine", "1"); return new Response("x")`,
+			answer{200, "x"},
+			http.Header{"X-Mine": {"1"}},
+		},
+		"with cookies": {
+			`ctx.response().cookie("a", "1"); return new Response("x", { headers: [["set-cookie", "b=2"]] })`,
+			answer{200, "x"},
+			http.Header{"Set-Cookie": {"a=1", "b=2"}},
+		},
+		"with a length": {
+			`return new Response("text", { headers: { "content-length": "2", connection: "close" } })`,
+			answer{200, "text"},
+			http.Header{"Content-Length": {"4"}, "Connection": nil},
+		},
 	}
 	for name, tt := range tests {
 		for _, fn := range []string{"fetchUpstream", "requestModifier", "requestHandler", "errorHandler"} {
@@ -99,21 +141,43 @@ func TestReturnedResponse(t *testing.T) {
 func TestReturnedResponseFails(t *testing.T) {
 	const stream = `return new Response(new ReadableStream({ `
 	tests := map[string]struct{ code, want, sent string }{
-		"a used body":     {`const r = await fetch(B); await r.text(); return r`, "TypeError: body already used", ""},
-		"an error":        {`return Response.error()`, "Error: the response is a Response.error()", ""},
-		"after an answer": {`ctx.response().send("a"); return new Response("x")`, "Error: the hook returned a response after it had sent one", "a"},
+		"a used body": {`const r = await fetch(B); await r.text(); return r`, "TypeError: body already used", ""},
+		"an error":    {`return Response.error()`, "Error: the response is a Response.error()", ""},
+		"after an answer": {
+			`ctx.response().send("a"); return new Response("x")`,
+			"Error: the hook returned a response after it had sent one",
+			"a",
+		},
 		"a broken stream": {stream + `pull(c) { throw new Error("broken") } }))`, "Error: broken", ""},
-		"a stuck stream":  {stream + `pull(c) { return new Promise(() => {}) } }))`, "waits for a promise that can never settle", ""},
-		"of no bytes":     {stream + `start(c) { c.enqueue({}) } }))`, "TypeError: a body is a stream of bytes: expected a typed array, an ArrayBuffer or a string as a chunk, got Object", ""},
-		"before a piece":  {stream + `start(c) { c.enqueue("a"); c.error(new Error("broken")) } }))`, "Error: broken", ""},
-		"after a piece":   {`let n = 0; ` + stream + `pull(c) { if (n++) throw new Error("broken"); c.enqueue("a") } }))`, "Error: broken", "a"},
-		"a status":        {`return new Response("x", { status: 101 })`, `RangeError: Response: 101 is not a status: expected an integer from 200 to 599`, ""},
+		"a stuck stream": {
+			stream + `pull(c) { return new Promise(() => {}) } }))`, "waits for a promise that can never settle", "",
+		},
+		"of no bytes": {
+			stream + `start(c) { c.enqueue({}) } }))`,
+			"TypeError: a body is a stream of bytes: expected a typed array, an ArrayBuffer or a string as a chunk, got Object",
+			"",
+		},
+		"before a piece": {
+			stream + `start(c) { c.enqueue("a"); c.error(new Error("broken")) } }))`, "Error: broken", "",
+		},
+		"after a piece": {
+			`let n = 0; ` + stream + `pull(c) { if (n++) throw new Error("broken"); c.enqueue("a") } }))`,
+			"Error: broken",
+			"a",
+		},
+		"a status": {
+			`return new Response("x", { status: 101 })`,
+			`RangeError: Response: 101 is not a status: expected an integer from 200 to 599`,
+			"",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			w, answered, err := hooked(t, "requestHandler", tt.code)
 			if failure(err) != tt.want || answered != (tt.sent != "") || w.Body.String() != tt.sent {
-				t.Errorf("error %q, want %q; answered %v with %q, want %q", failure(err), tt.want, answered, w.Body, tt.sent)
+				t.Errorf(
+					"error %q, want %q; answered %v with %q, want %q", failure(err), tt.want, answered, w.Body, tt.sent,
+				)
 			}
 		})
 	}
@@ -127,14 +191,49 @@ func TestResponseModifierReturns(t *testing.T) {
 		header             http.Header
 		err                string
 	}{
-		"text":              {path: "/json", code: `return new Response("new", { status: 201, headers: { "x-a": "b" } })`, want: answer{201, "new"}, header: http.Header{"X-A": {"b"}, "Set-Cookie": nil, "Content-Length": {"3"}, "Content-Type": {"text/plain;charset=UTF-8"}}},
-		"the same, changed": {path: "/gzip", code: `const v = await u.readJson(); v.more = 1; return new Response(JSON.stringify(v), { status: u.statusCode, headers: u.headers })`, want: answer{200, `{"zipped":true,"more":1}`}, header: http.Header{"Content-Encoding": nil, "Content-Type": {"application/json"}, "Content-Length": {"24"}}},
-		"a part, changed":   {path: "/part", code: `return new Response("new", { status: u.statusCode, headers: u.headers })`, want: answer{200, "new"}, header: http.Header{"Etag": nil, "Content-Range": nil}},
-		"nothing":           {path: "/json", code: `return new Response(null, { status: 204 })`, want: answer{204, ""}},
-		"to HEAD":           {method: "HEAD", path: "/json", code: `return new Response("new")`, want: answer{200, ""}, header: http.Header{"Content-Length": {"3"}}},
-		"what is fetched":   {path: "/503", code: `return fetch("BACK")`, want: answer{418, "GET from behind"}, header: http.Header{"X-Back": {"1"}, "Content-Length": {"15"}}},
-		"no Response":       {path: "/503", code: `return { status: 200 }`, want: answer{503, "down"}},
-		"a used one":        {path: "/503", code: `const r = new Response("x"); await r.text(); return r`, want: answer{500, ""}, err: "TypeError: body already used"},
+		"text": {
+			path: "/json",
+			code: `return new Response("new", { status: 201, headers: { "x-a": "b" } })`,
+			want: answer{201, "new"},
+			header: http.Header{
+				"X-A": {"b"}, "Set-Cookie": nil, "Content-Length": {"3"}, "Content-Type": {"text/plain;charset=UTF-8"},
+			},
+		},
+		"the same, changed": {
+			path: "/gzip",
+			code: `const v = await u.readJson(); v.more = 1; return new Response(JSON.stringify(v), { status: u.statusCode, headers: u.headers })`,
+			want: answer{200, `{"zipped":true,"more":1}`},
+			header: http.Header{
+				"Content-Encoding": nil, "Content-Type": {"application/json"}, "Content-Length": {"24"},
+			},
+		},
+		"a part, changed": {
+			path:   "/part",
+			code:   `return new Response("new", { status: u.statusCode, headers: u.headers })`,
+			want:   answer{200, "new"},
+			header: http.Header{"Etag": nil, "Content-Range": nil},
+		},
+		"nothing": {path: "/json", code: `return new Response(null, { status: 204 })`, want: answer{204, ""}},
+		"to HEAD": {
+			method: "HEAD",
+			path:   "/json",
+			code:   `return new Response("new")`,
+			want:   answer{200, ""},
+			header: http.Header{"Content-Length": {"3"}},
+		},
+		"what is fetched": {
+			path:   "/503",
+			code:   `return fetch("BACK")`,
+			want:   answer{418, "GET from behind"},
+			header: http.Header{"X-Back": {"1"}, "Content-Length": {"15"}},
+		},
+		"no Response": {path: "/503", code: `return { status: 200 }`, want: answer{503, "down"}},
+		"a used one": {
+			path: "/503",
+			code: `const r = new Response("x"); await r.text(); return r`,
+			want: answer{500, ""},
+			err:  "TypeError: body already used",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -144,7 +243,9 @@ func TestResponseModifierReturns(t *testing.T) {
 				method = http.MethodGet
 			}
 			code := strings.ReplaceAll(tt.code, "BACK", behind(t))
-			resp, body, err := proxied(t, `export async function responseModifier(ctx, u) { `+code+` }`, method, tt.path)
+			resp, body, err := proxied(
+				t, `export async function responseModifier(ctx, u) { `+code+` }`, method, tt.path,
+			)
 			if failure(err) != tt.err {
 				t.Fatalf("error %q, want %q", failure(err), tt.err)
 			}
@@ -166,8 +267,14 @@ func TestWorkerSignal(t *testing.T) {
 	tests := map[string]struct {
 		code, want, err string
 	}{
-		"the client leaves":          {code: `await fetch(B).catch(() => 0); await left; return new Response(r.signal.reason.name)`, want: "AbortError"},
-		"a copy":                     {code: `const copy = new Request(r); await fetch(B).catch(() => 0); await left; return new Response(String(copy.signal.aborted))`, want: "true"},
+		"the client leaves": {
+			code: `await fetch(B).catch(() => 0); await left; return new Response(r.signal.reason.name)`,
+			want: "AbortError",
+		},
+		"a copy": {
+			code: `const copy = new Request(r); await fetch(B).catch(() => 0); await left; return new Response(String(copy.signal.aborted))`,
+			want: "true",
+		},
 		"the client stays":           {code: `await left`, err: "took longer than 300ms"},
 		"nobody asks for the signal": {code: `await fetch(B); return new Response("x")`, err: "canceled by the caller"},
 	}
@@ -202,24 +309,44 @@ func TestWorker(t *testing.T) {
 		want answer
 		err  string
 	}{
-		"a Response":       {code: `return new Response("x", { status: 202 })`, want: answer{202, "x"}},
-		"the request":      {code: `return Response.json([request.method, request.url, request.headers.get("x-a"), request instanceof Request])`, want: answer{200, `["POST","http://example.com/t/7/a/b?q=1",null,true]`}},
-		"its body":         {code: `return new Response(await request.text() + "!")`, want: answer{200, "body!"}},
-		"env":              {code: `return Response.json([env.GREETING, env === process.env, env.HOME])`, want: answer{200, `["hello",true,null]`}},
-		"ctx":              {code: `return Response.json([ctx.route().name, ctx.pathParam("id"), ctx.passThroughOnException()])`, want: answer{200, `["rt","7",null]`}},
+		"a Response": {code: `return new Response("x", { status: 202 })`, want: answer{202, "x"}},
+		"the request": {
+			code: `return Response.json([request.method, request.url, request.headers.get("x-a"), request instanceof Request])`,
+			want: answer{200, `["POST","http://example.com/t/7/a/b?q=1",null,true]`},
+		},
+		"its body": {code: `return new Response(await request.text() + "!")`, want: answer{200, "body!"}},
+		"env": {
+			code: `return Response.json([env.GREETING, env === process.env, env.HOME])`,
+			want: answer{200, `["hello",true,null]`},
+		},
+		"ctx": {
+			code: `return Response.json([ctx.route().name, ctx.pathParam("id"), ctx.passThroughOnException()])`,
+			want: answer{200, `["rt","7",null]`},
+		},
 		"this":             {code: `return new Response(this.name)`, want: answer{200, "worker"}},
 		"forwarding":       {code: `return fetch(B, request)`, want: answer{418, "POST from behind"}},
 		"an answer of ctx": {code: `ctx.response().status(203).send("x")`, want: answer{203, "x"}},
 		"a status of ctx":  {code: `ctx.status(203)`, want: answer{203, ""}},
-		"nothing":          {code: ``, want: answer{200, ""}, err: "TypeError: fetch returned undefined, expected a Response"},
-		"no Response":      {code: `return "x"`, want: answer{200, ""}, err: "TypeError: fetch returned string, expected a Response"},
-		"an object":        {code: `return {}`, want: answer{200, ""}, err: "TypeError: fetch returned Object, expected a Response"},
-		"an exception":     {code: `throw new Error("x")`, want: answer{200, ""}, err: "Error: x"},
+		"nothing": {
+			code: ``, want: answer{200, ""}, err: "TypeError: fetch returned undefined, expected a Response",
+		},
+		"no Response": {
+			code: `return "x"`, want: answer{200, ""}, err: "TypeError: fetch returned string, expected a Response",
+		},
+		"an object": {
+			code: `return {}`, want: answer{200, ""}, err: "TypeError: fetch returned Object, expected a Response",
+		},
+		"an exception": {code: `throw new Error("x")`, want: answer{200, ""}, err: "Error: x"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			pool := newPool(t, "const B = "+fmt.Sprintf("%q", behind(t))+";\nexport default { name: 'worker', async fetch(request, env, ctx) {\n"+tt.code+"\n} }", js.Limits{})
+			pool := newPool(
+				t,
+				"const B = "+fmt.Sprintf("%q", behind(t))+
+					";\nexport default { name: 'worker', async fetch(request, env, ctx) {\n"+tt.code+"\n} }",
+				js.Limits{},
+			)
 			r := httptest.NewRequest(http.MethodPost, "http://example.com/t/7/a/b?q=1", strings.NewReader("body"))
 			w, err := serve(t, pool, r)
 			if failure(err) != tt.err {
@@ -242,7 +369,11 @@ func TestWaitUntilEnds(t *testing.T) {
 	}
 	for name, code := range tests {
 		t.Run(name, func(t *testing.T) {
-			pool := newPool(t, `export default { fetch(request, env, ctx) { `+code+`; return new Response("x") } }`, js.Limits{Timeout: 100 * time.Millisecond})
+			pool := newPool(
+				t,
+				`export default { fetch(request, env, ctx) { `+code+`; return new Response("x") } }`,
+				js.Limits{Timeout: 100 * time.Millisecond},
+			)
 			vm := borrow(t, pool)
 			s := newScope(httptest.NewRecorder(), get())
 			if err := s.RequestHandler(vm); err != nil {

@@ -79,7 +79,8 @@ var responseKeys = []string{"headers", "headersSent", "locals", "statusCode"}
 func (v *responseView) Has(key string) bool {
 	f := (*frame)(v)
 	f.Check()
-	return slices.Contains(responseKeys, key) || f.c.response.Has(key) || f.responseBag.own(f, &f.s.bags().response, key)
+	return slices.Contains(responseKeys, key) || f.c.response.Has(key) ||
+		f.responseBag.own(f, &f.s.bags().response, key)
 }
 
 // Delete implements goja.DynamicObject.
@@ -187,7 +188,10 @@ var responseMethods = map[string]method{
 		f.setStatus("response.status", call.Argument(0))
 		return f.response()
 	}},
-	"send": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value { return sendBody(c, "response.send", call) }},
+	"send": {
+		Arity: 1,
+		Call:  func(c *vmCache, call goja.FunctionCall) goja.Value { return sendBody(c, "response.send", call) },
+	},
 	"end": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		response := sendBody(c, "response.end", call)
 		c.current().s.open = false
@@ -257,7 +261,11 @@ func sendBody(c *vmCache, what string, call goja.FunctionCall) goja.Value {
 	if v := call.Argument(0); len(call.Arguments) > 0 && !goja.IsUndefined(v) {
 		var ok bool
 		if data, ok = f.vm.Bytes(v); !ok {
-			f.vm.ThrowType("%s: invalid type %s, expected a string, an ArrayBuffer or a typed array (response.json for other values)", what, native.TypeName(v))
+			f.vm.ThrowType(
+				"%s: invalid type %s, expected a string, an ArrayBuffer or a typed array (response.json for other values)",
+				what,
+				native.TypeName(v),
+			)
 		}
 	}
 	f.write(data)

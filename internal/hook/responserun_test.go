@@ -19,9 +19,18 @@ func TestWaitForWantingTheBody(t *testing.T) {
 		err   string // of the hook, if the body is refused
 		body  string // if it is refused; "-" for the one that the answer has anyway
 	}{
-		"waits, then reads":        {code: `await pause(); await u.readBody()`, wants: true, err: "Error: read the upstream's body: it has no end", body: "-"},
-		"reads, and goes on":       {code: `u.headers.set("x", await u.readBody().catch((e) => e.message))`, wants: true, body: "-"},
-		"reads, and writes":        {code: `try { await u.readBody() } catch { u.writeBody("other") }`, wants: true, body: "other"},
+		"waits, then reads": {
+			code:  `await pause(); await u.readBody()`,
+			wants: true,
+			err:   "Error: read the upstream's body: it has no end",
+			body:  "-",
+		},
+		"reads, and goes on": {
+			code: `u.headers.set("x", await u.readBody().catch((e) => e.message))`, wants: true, body: "-",
+		},
+		"reads, and writes": {
+			code: `try { await u.readBody() } catch { u.writeBody("other") }`, wants: true, body: "other",
+		},
 		"waits only":               {code: `await pause()`, body: "-"},
 		"reads without waiting":    {code: `u.readBody()`, wants: true, body: "-"},
 		"asks for an empty answer": {code: `u.status(204)`, body: ""},
@@ -57,7 +66,9 @@ func TestAbandon(t *testing.T) {
 	pool := newPool(t, `export async function responseModifier(ctx, u) { await u.readBody() }`, js.Limits{})
 	vm := borrow(t, pool)
 	for range 2 {
-		run := newScope(httptest.NewRecorder(), get()).StartResponseModifier(vm, &http.Response{StatusCode: 200, Header: http.Header{}})
+		run := newScope(httptest.NewRecorder(), get()).StartResponseModifier(
+			vm, &http.Response{StatusCode: 200, Header: http.Header{}},
+		)
 		if !run.WantsBody() {
 			t.Fatal("the hook does not wait")
 		}
@@ -72,8 +83,14 @@ func (whole) Arrived() bool { return true }
 
 // A body that is there is not waited for.
 func TestArrivedBody(t *testing.T) {
-	pool := newPool(t, `export async function responseModifier(ctx, u) { u.writeJson({ ...(await u.readJson()), b: 2 }) }`, js.Limits{})
-	resp := &http.Response{StatusCode: 200, Header: http.Header{}, Body: whole{io.NopCloser(strings.NewReader(`{"a":1}`))}}
+	pool := newPool(
+		t,
+		`export async function responseModifier(ctx, u) { u.writeJson({ ...(await u.readJson()), b: 2 }) }`,
+		js.Limits{},
+	)
+	resp := &http.Response{
+		StatusCode: 200, Header: http.Header{}, Body: whole{io.NopCloser(strings.NewReader(`{"a":1}`))},
+	}
 	run := newScope(httptest.NewRecorder(), get()).StartResponseModifier(borrow(t, pool), resp)
 	if !run.Done() {
 		t.Error("the hook waits")

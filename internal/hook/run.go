@@ -131,7 +131,11 @@ func (f *frame) finish(r *js.Run, result func(*frame, goja.Value) error) error {
 	}
 	if err == nil && f.acceptsEarly() {
 		err = r.Do(func() error {
-			f.vm.Must(errors.New("a guard ended with a pending operation or an unhandled rejection: await it, or pass it to ctx.waitUntil"))
+			f.vm.Must(
+				errors.New(
+					"a guard ended with a pending operation or an unhandled rejection: await it, or pass it to ctx.waitUntil",
+				),
+			)
 			return nil
 		})
 	}
@@ -203,7 +207,9 @@ func (f *frame) target(v goja.Value) (*url.URL, error) {
 	switch u.Scheme {
 	case "http", "https", "h2c", "ws", "wss":
 	default:
-		return nil, errors.New("fetchUpstream returned a URL with scheme " + u.Scheme + ", expected http, https, h2c, ws or wss")
+		return nil, errors.New(
+			"fetchUpstream returned a URL with scheme " + u.Scheme + ", expected http, https, h2c, ws or wss",
+		)
 	}
 	if u.Host == "" {
 		return nil, errors.New("fetchUpstream returned a URL without a host")
@@ -213,7 +219,9 @@ func (f *frame) target(v goja.Value) (*url.URL, error) {
 
 // RunScheduled runs the scheduled hook for the given due time. If the script used ctx.waitUntil, the caller must call
 // finish to complete the background work before releasing the VM. Otherwise finish is nil.
-func RunScheduled(ctx context.Context, vm *js.VM, info Info, schedule string, due time.Time) (finish func(), err error) {
+func RunScheduled(
+	ctx context.Context, vm *js.VM, info Info, schedule string, due time.Time,
+) (finish func(), err error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://localhost/", http.NoBody)
 	if err != nil {
 		return nil, err
@@ -247,7 +255,8 @@ func (f *frame) causeValue(cause error) goja.Value {
 		}
 		return obj
 	}
-	if script.Value != nil && script == f.s.failed && f.vm == f.s.failedOn { // a thrown value is valid only on its own VM
+	// a thrown value is valid only on its own VM
+	if script.Value != nil && script == f.s.failed && f.vm == f.s.failedOn {
 		return script.Value
 	}
 	name, message, named := strings.Cut(script.Message, ": ")

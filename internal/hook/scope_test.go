@@ -95,14 +95,19 @@ export function requestHandler(now) {
 }
 
 func TestContextID(t *testing.T) {
-	pool := newPool(t, `export function requestHandler(ctx) { ctx.x = 1; ctx.response().send(JSON.stringify(ctx) + (ctx.id === ctx.id)) }`, js.Limits{})
+	pool := newPool(
+		t,
+		`export function requestHandler(ctx) { ctx.x = 1; ctx.response().send(JSON.stringify(ctx) + (ctx.id === ctx.id)) }`,
+		js.Limits{},
+	)
 	seen := map[string]bool{}
 	for range 3 {
 		w, err := serve(t, pool, get())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if body := w.Body.String(); !strings.HasPrefix(body, `{"id":"`) || !strings.HasSuffix(body, `"}true`) || len(body) < 20 || seen[body] {
+		if body := w.Body.String(); !strings.HasPrefix(body, `{"id":"`) || !strings.HasSuffix(body, `"}true`) ||
+			len(body) < 20 || seen[body] {
 			t.Errorf("body %s, seen %v", body, seen)
 		} else {
 			seen[body] = true
@@ -126,7 +131,8 @@ func TestClientLeaves(t *testing.T) {
 			defer client.Close()
 			r := httptest.NewRequest("POST", "/", body).WithContext(ctx)
 			time.AfterFunc(20*time.Millisecond, cancel)
-			if _, err := serve(t, pool, r); js.KindOf(err) != js.Cancelled && (err == nil || !strings.Contains(err.Error(), "context canceled")) {
+			if _, err := serve(t, pool, r); js.KindOf(err) != js.Cancelled &&
+				(err == nil || !strings.Contains(err.Error(), "context canceled")) {
 				t.Errorf("got %v, want that the request was cancelled", err)
 			}
 		})
@@ -134,19 +140,28 @@ func TestClientLeaves(t *testing.T) {
 }
 
 func TestAbsentParts(t *testing.T) {
-	pool := newPool(t, `export function requestHandler(ctx) { ctx.response().json([ctx.service(), ctx.route(), ctx.namespace(), ctx.pathParams()]) }`, js.Limits{})
+	pool := newPool(
+		t,
+		`export function requestHandler(ctx) { ctx.response().json([ctx.service(), ctx.route(), ctx.namespace(), ctx.pathParams()]) }`,
+		js.Limits{},
+	)
 	w := httptest.NewRecorder()
-	if err := hook.NewScope(w, get(), hook.Info{}).RequestHandler(borrow(t, pool)); err != nil || w.Body.String() != `[null,null,null,{}]` {
+	if err := hook.NewScope(w, get(), hook.Info{}).RequestHandler(borrow(t, pool)); err != nil ||
+		w.Body.String() != `[null,null,null,{}]` {
 		t.Errorf("body %s, error %v", w.Body, err)
 	}
 }
 
 func TestHooksTable(t *testing.T) {
-	want := []string{"fetchUpstream", "requestModifier", "responseModifier", "errorHandler", "requestHandler", "scheduled"}
+	want := []string{
+		"fetchUpstream", "requestModifier", "responseModifier", "errorHandler", "requestHandler", "scheduled",
+	}
 	if diff := cmp.Diff(want, hook.Names()); diff != "" {
 		t.Errorf("names (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff(map[string]string{"fetchUpstream": "fetchUpstreamUrl"}, hook.WithHooks(js.Options{}).Aliases); diff != "" {
+	if diff := cmp.Diff(
+		map[string]string{"fetchUpstream": "fetchUpstreamUrl"}, hook.WithHooks(js.Options{}).Aliases,
+	); diff != "" {
 		t.Errorf("aliases (-want +got):\n%s", diff)
 	}
 	for i, h := range hook.Hooks {
@@ -179,7 +194,12 @@ export async function responseModifier(ctx, u) { const v = await u.readJson(); v
 					t.Errorf("requestModifier: %v", err)
 					return
 				}
-				resp := &http.Response{StatusCode: 200, Header: http.Header{}, Body: io.NopCloser(strings.NewReader(`{"n":1}`)), ContentLength: 7}
+				resp := &http.Response{
+					StatusCode:    200,
+					Header:        http.Header{},
+					Body:          io.NopCloser(strings.NewReader(`{"n":1}`)),
+					ContentLength: 7,
+				}
 				if vm, err = pool.Get(t.Context()); err != nil {
 					t.Errorf("get: %v", err)
 					return

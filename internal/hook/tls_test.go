@@ -24,8 +24,9 @@ func TestViewTLS(t *testing.T) {
 	}
 	fingerprint := sha256.Sum256([]byte("der"))
 	state := tls.ConnectionState{
-		Version: tls.VersionTLS13, CipherSuite: tls.TLS_AES_128_GCM_SHA256, ServerName: "a.test", NegotiatedProtocol: "h2",
-		PeerCertificates: []*x509.Certificate{cert},
+		Version: tls.VersionTLS13, CipherSuite: tls.TLS_AES_128_GCM_SHA256, ServerName: "a.test",
+		NegotiatedProtocol: "h2",
+		PeerCertificates:   []*x509.Certificate{cert},
 	}
 	want := &tlsView{Version: "tls1.3", Cipher: "TLS_AES_128_GCM_SHA256", SNI: "a.test", Proto: "h2"}
 	if diff := cmp.Diff(want, viewTLS(&state)); diff != "" {

@@ -237,7 +237,8 @@ func (up *upstream) finish() {
 		}
 		up.facts.dropStale(resp.Header)
 		setLength(resp.Header, resp.ContentLength)
-		if partial := http.StatusPartialContent; up.status == partial && resp.StatusCode == partial && resp.Header["Content-Range"] == nil {
+		if partial := http.StatusPartialContent; up.status == partial && resp.StatusCode == partial &&
+			resp.Header["Content-Range"] == nil {
 			up.setStatus(http.StatusOK) // the script's body is complete, so 206 no longer applies
 		}
 	} else {

@@ -84,7 +84,9 @@ func (v *upstreamView) Set(key string, val goja.Value) bool {
 	return true
 }
 
-var upstreamKeys = []string{"headers", "statusCode", "statusText", "trailer", "protocol", "uncompressed", "contentLength", "transferEncoding"}
+var upstreamKeys = []string{
+	"headers", "statusCode", "statusText", "trailer", "protocol", "uncompressed", "contentLength", "transferEncoding",
+}
 
 // Has implements goja.DynamicObject.
 func (v *upstreamView) Has(key string) bool {
@@ -122,7 +124,8 @@ var upstreamMethods = map[string]method{
 	"readJson": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.current()
 		return f.answer().read(f, func(data []byte) (goja.Value, error) {
-			if len(data) == 0 { // an empty body, as with status 204 or 304, reads as {} so that hooks need no special case
+			// an empty body, as with status 204 or 304, reads as {} so that hooks need no special case
+			if len(data) == 0 {
 				return c.rt.NewObject(), nil
 			}
 			return c.parseJSON(data)

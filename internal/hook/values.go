@@ -43,7 +43,10 @@ func (c *vmCache) keep(key string, v goja.Value) kept {
 	}
 	if !ok {
 		if _, symbol := v.(*goja.Symbol); symbol {
-			c.vm.ThrowType("ctx.set(%q): a symbol cannot be kept; use a string, number, boolean, plain object, array, Date or ArrayBuffer", key)
+			c.vm.ThrowType(
+				"ctx.set(%q): a symbol cannot be kept; use a string, number, boolean, plain object, array, Date or ArrayBuffer",
+				key,
+			)
 		}
 		// Store the exported Go value rather than v. A goja string modifies itself on first use, to cache whether it is
 		// ASCII, so sharing one between VMs would be a data race.
@@ -65,7 +68,12 @@ func (c *vmCache) keep(key string, v goja.Value) kept {
 		if class == "Promise" {
 			hint = " (is an await missing?)"
 		}
-		c.vm.ThrowType("ctx.set(%q): a %s cannot be kept%s; use a string, number, boolean, plain object, array, Date or ArrayBuffer", key, class, hint)
+		c.vm.ThrowType(
+			"ctx.set(%q): a %s cannot be kept%s; use a string, number, boolean, plain object, array, Date or ArrayBuffer",
+			key,
+			class,
+			hint,
+		)
 	}
 	return c.keepJSON(v)
 }
@@ -94,7 +102,8 @@ func (c *vmCache) keepJSON(v goja.Value) kept {
 func (k kept) value(c *vmCache) goja.Value {
 	switch k.kind {
 	case keptJSON:
-		js.CountBody(c.vm, len(k.data)) // charge the memory budget, since the value may be a body that an earlier hook read
+		// charge the memory budget, since the value may be a body that an earlier hook read
+		js.CountBody(c.vm, len(k.data))
 		return native.ParseJSON(c.vm, k.data)
 	case keptBuffer:
 		return c.vm.ArrayBuffer(slices.Clone(k.data))

@@ -46,8 +46,10 @@ func TestIgnoredValuesWarn(t *testing.T) {
 		{`setCache("a", 1, { expirationTtl: 60 })`, "setCache: an unknown option"},
 		{`ctx.response().cookie("a", "b", { httponly: true })`, "response.cookie: an unknown option"},
 		{`(1).toLocaleString("en", { roundingMode: "floor" })`, "Intl ignores the option roundingMode"},
-		{`setCache("a", [{ d: new Date() }, [], Object.assign(new Set(), { toJSON: () => 1 })], { ttl: 1 }); JSON.stringify(new Map());
-		ctx.response().cookie("a", "b", { httpOnly: true }); new Intl.Collator("en", { ignorePunctuation: false, caseFirst: undefined })`, ""},
+		{
+			`setCache("a", [{ d: new Date() }, [], Object.assign(new Set(), { toJSON: () => 1 })], { ttl: 1 }); JSON.stringify(new Map());
+		ctx.response().cookie("a", "b", { httpOnly: true }); new Intl.Collator("en", { ignorePunctuation: false, caseFirst: undefined })`, "",
+		},
 	} {
 		lim := js.Limits{CPU: 10 * time.Second}
 		code := `import { setCache } from "dgate/storage"; export function requestHandler(ctx) { for (const _ of [1, 2]) { ` + tt.code + ` } }`
@@ -61,7 +63,8 @@ func TestIgnoredValuesWarn(t *testing.T) {
 		if _, err := serve(t, pool, get()); err != nil {
 			t.Fatal(err)
 		}
-		if got := logs.All(); len(got) != min(len(tt.want), 1) || len(got) > 0 && !strings.Contains(got[0].Message, tt.want) {
+		if got := logs.All(); len(got) != min(len(tt.want), 1) ||
+			len(got) > 0 && !strings.Contains(got[0].Message, tt.want) {
 			t.Errorf("%s: logged %v, want %q", tt.code, got, tt.want)
 		}
 	}

@@ -81,11 +81,13 @@ func (c *vmCache) environment() goja.Value {
 		env = c.rt.NewObject()
 	}
 	secrets := c.vm.Value(secretsKey{}, func(vm *js.VM) any { return secret.Prototype(vm, c.hasEnv) }).(*goja.Object)
-	if env.Prototype() != secrets && env.SetPrototype(secrets) != nil { // the script has frozen process.env, so use a copy
+	// the script has frozen process.env, so use a copy
+	if env.Prototype() != secrets && env.SetPrototype(secrets) != nil {
 		frozen := env
 		env = c.rt.CreateObject(secrets)
 		for _, name := range frozen.Keys() {
-			_ = env.DefineDataProperty(name, frozen.Get(name), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_TRUE) // cannot fail on a new object
+			// cannot fail on a new object
+			_ = env.DefineDataProperty(name, frozen.Get(name), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_TRUE)
 		}
 	}
 	return env

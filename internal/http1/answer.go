@@ -59,7 +59,8 @@ func letFlush() {
 // Arrived tells whether all that is left can be read without waiting.
 func (a *answer) Arrived() bool {
 	content, ok := a.content.(*measured)
-	return ok && (content.left == 0 || int64(a.reader.Buffered()) >= content.left) // at its end, others may use the reader
+	// at its end, others may use the reader
+	return ok && (content.left == 0 || int64(a.reader.Buffered()) >= content.left)
 }
 
 // Close implements [io.Closer]. What is left of the answer is not read.
@@ -78,7 +79,8 @@ func (a *answer) end(err error) error {
 	a.err = err
 	c := a.conn
 	stopped := a.stop()
-	if err != io.EOF || !stopped || !a.keep || c.failed || a.reader.Buffered() > 0 || c.tls != nil && !drained(c.tls) || //nolint:errorlint // the end itself
+	//nolint:errorlint // the end itself
+	if err != io.EOF || !stopped || !a.keep || c.failed || a.reader.Buffered() > 0 || c.tls != nil && !drained(c.tls) ||
 		a.upload != nil && !a.upload.succeeded() {
 		c.close()
 		if err != io.EOF && err != errClosed && a.ctx.Err() != nil { //nolint:errorlint // ours

@@ -102,8 +102,9 @@ func (t *Transport) delegate(req *http.Request, a *Attempt) (*http.Response, err
 		onlyHTTP2: t.settings.Protocols != nil && !t.settings.Protocols.HTTP1(), timeout: t.ReadTimeout,
 	}
 	out := req.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GetConn: d.getConn, GotConn: d.gotConn, WroteHeaders: d.wroteHeaders, GotFirstResponseByte: d.gotByte, Got1xxResponse: a.Interim,
-		WroteRequest: func(info httptrace.WroteRequestInfo) { d.wroteRequest(ctx, info.Err) },
+		GetConn: d.getConn, GotConn: d.gotConn, WroteHeaders: d.wroteHeaders, GotFirstResponseByte: d.gotByte,
+		Got1xxResponse: a.Interim,
+		WroteRequest:   func(info httptrace.WroteRequestInfo) { d.wroteRequest(ctx, info.Err) },
 	}))
 	out.Header = req.Header.Clone() // a goroutine of net/http may still read it after RoundTrip has returned
 	if a.Body != nil {
@@ -117,7 +118,8 @@ func (t *Transport) delegate(req *http.Request, a *Attempt) (*http.Response, err
 	switch {
 	case err == nil:
 		a.Stage = Sent
-		if res.ContentLength > 0 && (res.StatusCode == http.StatusNotModified || res.StatusCode == http.StatusNoContent) {
+		if res.ContentLength > 0 &&
+			(res.StatusCode == http.StatusNotModified || res.StatusCode == http.StatusNoContent) {
 			res.Body.Close() //nolint:errcheck // there is none, which HTTP/2 would report as truncated
 			res.Body, res.ContentLength = http.NoBody, 0
 		}
@@ -125,7 +127,8 @@ func (t *Transport) delegate(req *http.Request, a *Attempt) (*http.Response, err
 		a.Stage, a.Refused, err = Connecting, true, errRefused
 	case d.stopped != nil:
 		a.Stale, err = true, errStale
-	case d.stage == Connected && d.http2 && (strings.Contains(err.Error(), "invalid ") || strings.Contains(err.Error(), "header list larger")):
+	case d.stage == Connected && d.http2 &&
+		(strings.Contains(err.Error(), "invalid ") || strings.Contains(err.Error(), "header list larger")):
 		a.Stage = Rejected // HTTP/2 checks a request only when it has a connection, and its errors have no type
 	case d.stage >= Connected && d.reused && !d.http2 && !d.responding && ctx.Err() == nil:
 		a.Stale = timeout == nil || !timeout.Timeout()

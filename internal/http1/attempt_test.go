@@ -25,8 +25,13 @@ func TestResponseAfterFailedWrite(t *testing.T) {
 			_, _ = io.WriteString(server, "HTTP/1.1 413 Content Too Large\r\nContent-Length: 3\r\n\r\nbig")
 		}()
 		defer time.Sleep(time.Second)
-		settings := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return client, nil }}
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://upstream.test", io.NopCloser(strings.NewReader(strings.Repeat("x", 100_000))))
+		settings := &http.Transport{
+			DialContext: func(context.Context, string, string) (net.Conn, error) { return client, nil },
+		}
+		req, err := http.NewRequestWithContext(
+			t.Context(), http.MethodPost, "http://upstream.test",
+			io.NopCloser(strings.NewReader(strings.Repeat("x", 100_000))),
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -35,7 +40,8 @@ func TestResponseAfterFailedWrite(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer res.Body.Close()
-		if body, err := io.ReadAll(res.Body); res.StatusCode != http.StatusRequestEntityTooLarge || string(body) != "big" {
+		if body, err := io.ReadAll(res.Body); res.StatusCode != http.StatusRequestEntityTooLarge ||
+			string(body) != "big" {
 			t.Errorf("got %d %q, %v", res.StatusCode, body, err)
 		}
 	})
@@ -50,13 +56,16 @@ func (r *retaining) RoundTrip(req *http.Request) (*http.Response, error) {
 }
 
 func TestHeaderMayBeModifiedAfterSend(t *testing.T) {
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://upstream.test", io.NopCloser(strings.NewReader("chunked")))
+	req, err := http.NewRequestWithContext(
+		t.Context(), http.MethodPost, "http://upstream.test", io.NopCloser(strings.NewReader("chunked")),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
 	req.Header.Set("Attempt", "1")
 	var other retaining
-	if _, err := http1.New(new(http.Transport), &other).Send(req, new(http1.Attempt)); err == nil { //nolint:bodyclose // there is none
+	//nolint:bodyclose // there is none
+	if _, err := http1.New(new(http.Transport), &other).Send(req, new(http1.Attempt)); err == nil {
 		t.Fatal("no error")
 	}
 	req.Header.Set("Attempt", "2")

@@ -29,8 +29,12 @@ func TestLikeNetHTTP(t *testing.T) {
 			t.Run(name+"/"+method, func(t *testing.T) {
 				t.Parallel()
 				for _, scheme := range []string{"http", "https"} {
-					got := throughProxy(t, scheme, request, answer, func(s *http.Transport) http.RoundTripper { return http1.New(s, refused{t}) })
-					want := throughProxy(t, scheme, request, answer, func(s *http.Transport) http.RoundTripper { return s })
+					got := throughProxy(t, scheme, request, answer, func(s *http.Transport) http.RoundTripper {
+						return http1.New(s, refused{t})
+					})
+					want := throughProxy(t, scheme, request, answer, func(s *http.Transport) http.RoundTripper {
+						return s
+					})
 					if diff := cmp.Diff(want, got); diff != "" {
 						t.Errorf("%s: net/http (-), http1 (+):\n%s", scheme, diff)
 					}
@@ -43,7 +47,9 @@ func TestLikeNetHTTP(t *testing.T) {
 // seen is what the upstream got and what the client did.
 type seen struct{ Request, Answer, Err string }
 
-func throughProxy(t *testing.T, scheme, request, answer string, transport func(*http.Transport) http.RoundTripper) (s seen) {
+func throughProxy(
+	t *testing.T, scheme, request, answer string, transport func(*http.Transport) http.RoundTripper,
+) (s seen) {
 	conn := newScript(answer)
 	rt := settings(func(context.Context, string, string) (net.Conn, error) { return conn, nil })
 	if scheme == "https" {
@@ -117,7 +123,9 @@ func FuzzAnswer(f *testing.F) {
 // describe sends a request and tells all of the answer.
 func describe(t *testing.T, method string, rt http.RoundTripper) string {
 	var s strings.Builder
-	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{Got1xxResponse: func(code int, h textproto.MIMEHeader) error {
+	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{Got1xxResponse: func(
+		code int, h textproto.MIMEHeader,
+	) error {
 		fmt.Fprintln(&s, code, h)
 		return nil
 	}})
@@ -129,7 +137,9 @@ func describe(t *testing.T, method string, rt http.RoundTripper) string {
 	}
 	defer res.Body.Close()
 	body, err := io.ReadAll(bufio.NewReader(res.Body))
-	fmt.Fprintln(&s, res.Proto, res.Status, res.Header, res.ContentLength, res.TransferEncoding, res.Close, res.Uncompressed)
+	fmt.Fprintln(
+		&s, res.Proto, res.Status, res.Header, res.ContentLength, res.TransferEncoding, res.Close, res.Uncompressed,
+	)
 	fmt.Fprintf(&s, "%q %v %v", body, res.Trailer, err)
 	return s.String()
 }

@@ -194,4 +194,6 @@ func (timeoutError) Timeout() bool   { return true }
 func (timeoutError) Temporary() bool { return true }
 
 // Is makes it the error of a deadline, as that of net/http.
-func (timeoutError) Is(err error) bool { return err == context.DeadlineExceeded } //nolint:errorlint // this is the Is of an error
+//
+//nolint:errorlint // this is the Is of an error
+func (timeoutError) Is(err error) bool { return err == context.DeadlineExceeded }

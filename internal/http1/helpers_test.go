@@ -68,7 +68,9 @@ func (s *script) request() string {
 
 // settings are those of a transport, with small limits.
 func settings(dial func(context.Context, string, string) (net.Conn, error)) *http.Transport {
-	return &http.Transport{DialContext: dial, DisableCompression: true, MaxResponseHeaderBytes: 16 << 10, MaxIdleConnsPerHost: 8}
+	return &http.Transport{
+		DialContext: dial, DisableCompression: true, MaxResponseHeaderBytes: 16 << 10, MaxIdleConnsPerHost: 8,
+	}
 }
 
 // refused is a RoundTripper for requests that are not ordinary, where there are none.

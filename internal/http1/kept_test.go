@@ -48,17 +48,27 @@ func TestSentAgain(t *testing.T) {
 		want   []string
 		fails  bool
 	}{
-		"GET":                           {method: "GET", want: []string{"GET", "GET"}},
-		"HEAD":                          {method: "HEAD", want: []string{"HEAD", "HEAD"}},
-		"OPTIONS":                       {method: "OPTIONS", want: []string{"OPTIONS", "OPTIONS"}},
-		"POST":                          {method: "POST", want: []string{"POST"}, fails: true},
-		"POST with a key":               {method: "POST", header: http.Header{"Idempotency-Key": {"1"}}, want: []string{"POST"}, fails: true},
-		"PUT":                           {method: "PUT", want: []string{"PUT"}, fails: true},
-		"POST with content":             {method: "POST", body: "a", want: []string{"POST a"}, fails: true},
-		"POST with content and a key":   {method: "POST", body: "a", header: http.Header{"Idempotency-Key": {"1"}}, want: []string{"POST a"}, fails: true},
-		"PATCH":                         {method: "PATCH", want: []string{"PATCH"}, fails: true},
-		"DELETE":                        {method: "DELETE", want: []string{"DELETE"}, fails: true},
-		"DELETE, its key has two names": {method: "DELETE", header: http.Header{"X-Idempotency-Key": {"1"}}, want: []string{"DELETE"}, fails: true},
+		"GET":     {method: "GET", want: []string{"GET", "GET"}},
+		"HEAD":    {method: "HEAD", want: []string{"HEAD", "HEAD"}},
+		"OPTIONS": {method: "OPTIONS", want: []string{"OPTIONS", "OPTIONS"}},
+		"POST":    {method: "POST", want: []string{"POST"}, fails: true},
+		"POST with a key": {
+			method: "POST", header: http.Header{"Idempotency-Key": {"1"}}, want: []string{"POST"}, fails: true,
+		},
+		"PUT":               {method: "PUT", want: []string{"PUT"}, fails: true},
+		"POST with content": {method: "POST", body: "a", want: []string{"POST a"}, fails: true},
+		"POST with content and a key": {
+			method: "POST",
+			body:   "a",
+			header: http.Header{"Idempotency-Key": {"1"}},
+			want:   []string{"POST a"},
+			fails:  true,
+		},
+		"PATCH":  {method: "PATCH", want: []string{"PATCH"}, fails: true},
+		"DELETE": {method: "DELETE", want: []string{"DELETE"}, fails: true},
+		"DELETE, its key has two names": {
+			method: "DELETE", header: http.Header{"X-Idempotency-Key": {"1"}}, want: []string{"DELETE"}, fails: true,
+		},
 	}
 	for name, tt := range tests {
 		for scheme, listen := range upstreams {
@@ -114,11 +124,15 @@ func TestIdleConnections(t *testing.T) {
 		closes bool
 		dials  int
 	}{
-		"nothing happens":                          {dials: 1},
-		"the upstream closes":                      {closes: true, dials: 3},
-		"the upstream goes on with the answer":     {then: "and more", at: true, dials: 3},
-		"the upstream sends another answer":        {then: "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nevil", dials: 3},
-		"the upstream says that it waited in vain": {then: "HTTP/1.1 408 Request Timeout\r\nConnection: close\r\n\r\n", closes: true, dials: 3},
+		"nothing happens":                      {dials: 1},
+		"the upstream closes":                  {closes: true, dials: 3},
+		"the upstream goes on with the answer": {then: "and more", at: true, dials: 3},
+		"the upstream sends another answer": {
+			then: "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nevil", dials: 3,
+		},
+		"the upstream says that it waited in vain": {
+			then: "HTTP/1.1 408 Request Timeout\r\nConnection: close\r\n\r\n", closes: true, dials: 3,
+		},
 	}
 	for name, tt := range tests {
 		for scheme, listen := range upstreams {
@@ -244,14 +258,21 @@ func TestRequestEnds(t *testing.T) {
 	t.Run("while it reads the answer", func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() { <-begun; cancel() }()
-		got, err := ask(newTransport(t, nil), request(t, "GET", upstream(t, serve("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhi")), "").WithContext(ctx))
+		got, err := ask(
+			newTransport(t, nil),
+			request(
+				t, "GET", upstream(t, serve("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhi")), "",
+			).WithContext(ctx),
+		)
 		if got != "hi" && got != "" || !errors.Is(err, context.Canceled) {
 			t.Errorf("%q, error %v", got, err)
 		}
 		<-closed
 	})
 	t.Run("when it closes the answer", func(t *testing.T) {
-		res, err := newTransport(t, nil).RoundTrip(request(t, "GET", upstream(t, serve("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhi")), ""))
+		res, err := newTransport(t, nil).RoundTrip(request(
+			t, "GET", upstream(t, serve("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhi")), "",
+		))
 		if err != nil {
 			t.Fatal(err)
 		}

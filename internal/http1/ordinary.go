@@ -13,12 +13,14 @@ import (
 // it says best what is wrong.
 func (t *Transport) ordinary(req *http.Request) bool {
 	switch req.Method {
-	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete, http.MethodOptions:
+	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete,
+		http.MethodOptions:
 	default:
 		return false
 	}
 	u := req.URL
-	if u == nil || u.Scheme != "http" && !t.secures(u) || u.Host == "" || !ascii(u.Host) || req.Close || req.TransferEncoding != nil || req.Header == nil ||
+	if u == nil || u.Scheme != "http" && !t.secures(u) || u.Host == "" || !ascii(u.Host) || req.Close ||
+		req.TransferEncoding != nil || req.Header == nil ||
 		!hasKnownLength(req) || len(req.Trailer) > 0 {
 		return false
 	}

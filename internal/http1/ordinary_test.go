@@ -30,17 +30,24 @@ func TestOrdinary(t *testing.T) {
 	}{
 		"GET":                 {want: true},
 		"content yet to come": {method: "POST", body: "x", want: true},
-		"content":             {method: "POST", body: "x", request: func(r *http.Request) { r.GetBody = func() (io.ReadCloser, error) { return r.Body, nil } }, want: true},
+		"content": {
+			method:  "POST",
+			body:    "x",
+			request: func(r *http.Request) { r.GetBody = func() (io.ReadCloser, error) { return r.Body, nil } },
+			want:    true,
+		},
 		"much content": {
 			method: "POST", body: strings.Repeat("x", 5000), want: true,
 			request: func(r *http.Request) { r.GetBody = func() (io.ReadCloser, error) { return r.Body, nil } },
 		},
 		"an unknown length":    {method: "POST", body: "x", request: func(r *http.Request) { r.ContentLength = -1 }},
 		"an unknown length, 0": {method: "POST", body: "x", request: func(r *http.Request) { r.ContentLength = 0 }},
-		"trailers":             {method: "POST", body: "x", request: func(r *http.Request) { r.Trailer = http.Header{"X": {"1"}} }},
-		"CONNECT":              {method: "CONNECT"},
-		"another method":       {method: "PURGE"},
-		"https":                {request: func(r *http.Request) { r.URL.Scheme = "https" }, want: true},
+		"trailers": {
+			method: "POST", body: "x", request: func(r *http.Request) { r.Trailer = http.Header{"X": {"1"}} },
+		},
+		"CONNECT":        {method: "CONNECT"},
+		"another method": {method: "PURGE"},
+		"https":          {request: func(r *http.Request) { r.URL.Scheme = "https" }, want: true},
 		"https, dialled in a way of its own": {
 			settings: func(s *http.Transport) { s.DialTLSContext = new(net.Dialer).DialContext },
 			request:  func(r *http.Request) { r.URL.Scheme = "https" },
@@ -65,9 +72,18 @@ func TestOrdinary(t *testing.T) {
 			s.Protocols = new(http.Protocols)
 			s.Protocols.SetUnencryptedHTTP2(true)
 		}},
-		"a network proxy":    {settings: func(s *http.Transport) { s.Proxy = http.ProxyURL(&url.URL{Scheme: "http", Host: "proxy"}) }},
-		"no network proxy":   {settings: func(s *http.Transport) { s.Proxy = func(*http.Request) (*url.URL, error) { return nil, nil } }, want: true},
-		"a proxy that fails": {settings: func(s *http.Transport) { s.Proxy = func(*http.Request) (*url.URL, error) { return nil, io.EOF } }},
+		"a network proxy": {
+			settings: func(s *http.Transport) { s.Proxy = http.ProxyURL(&url.URL{Scheme: "http", Host: "proxy"}) },
+		},
+		"no network proxy": {
+			settings: func(s *http.Transport) { s.Proxy = func(*http.Request) (*url.URL, error) { return nil, nil } },
+			want:     true,
+		},
+		"a proxy that fails": {
+			settings: func(s *http.Transport) {
+				s.Proxy = func(*http.Request) (*url.URL, error) { return nil, io.EOF }
+			},
+		},
 	}
 	up := upstream(t, func(c net.Conn) { _ = c.Close() })
 	for name, tt := range tests {

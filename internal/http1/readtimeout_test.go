@@ -31,7 +31,10 @@ func TestReadTimeoutExcludesIdleTime(t *testing.T) {
 				_, _ = io.WriteString(far, "HTTP/1.1 204 No Content\r\n\r\n")
 			}
 		}()
-		settings := &http.Transport{MaxConnsPerHost: 1, DialContext: func(context.Context, string, string) (net.Conn, error) { return minuteConn{near}, nil }}
+		settings := &http.Transport{
+			MaxConnsPerHost: 1,
+			DialContext:     func(context.Context, string, string) (net.Conn, error) { return minuteConn{near}, nil },
+		}
 		defer settings.CloseIdleConnections()
 		transport := New(settings, settings)
 		transport.ReadTimeout = time.Minute

@@ -54,7 +54,8 @@ func (c *conn) write(buf *bytes.Buffer, req *http.Request, trace *httptrace.Clie
 // rejected, and no trace observes it.
 func hasSimpleHeader(req *http.Request, target string, trace *httptrace.ClientTrace) bool {
 	host := cmp.Or(req.Host, req.URL.Host)
-	return !tracesFields(trace) && graphic(host) && !strings.Contains(host, "%") && httpguts.ValidHostHeader(host) && graphic(target)
+	return !tracesFields(trace) && graphic(host) && !strings.Contains(host, "%") && httpguts.ValidHostHeader(host) &&
+		graphic(target)
 }
 
 // appendHeader appends the bytes that [http.Request.Write] writes for the header of a GET, or of a request with a body.

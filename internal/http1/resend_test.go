@@ -43,7 +43,8 @@ func TestFailingUpstream(t *testing.T) {
 						s := settings(new(net.Dialer).DialContext)
 						reference := failWith(t, f, s, prepare(false))
 						got := failWith(t, f, newTransport(t, nil), prepare(b.inMemory))
-						if got.Response != reference.Response || got.Attempts > reference.Attempts || got.Attempts != f.Attempts(method, b.size > 0) {
+						if got.Response != reference.Response || got.Attempts > reference.Attempts ||
+							got.Attempts != f.Attempts(method, b.size > 0) {
 							t.Errorf("%s: got %+v; with net/http %+v", f, got, reference)
 						}
 					}
@@ -55,10 +56,14 @@ func TestFailingUpstream(t *testing.T) {
 
 // A body in memory is not resent either if the request is left to net/http.
 func TestFallbackDoesNotResendBody(t *testing.T) {
-	for method, key := range map[string]string{"POST": "Idempotency-Key", "PUT": "X-Idempotency-Key", "GET": "X-Other"} {
+	for method, key := range map[string]string{
+		"POST": "Idempotency-Key", "PUT": "X-Idempotency-Key", "GET": "X-Other",
+	} {
 		s := settings(new(net.Dialer).DialContext)
 		s.MaxIdleConns = 100 // leaves all requests to net/http
-		got := failWith(t, http1test.Failure{Point: http1test.AfterRequest, Idle: 3}, http1.New(s, s), func(url string) *http.Request {
+		got := failWith(t, http1test.Failure{
+			Point: http1test.AfterRequest, Idle: 3,
+		}, http1.New(s, s), func(url string) *http.Request {
 			req := request(t, method, url, "pay")
 			atHand(t, req)
 			req.Header.Set(key, "7")
@@ -70,7 +75,9 @@ func TestFallbackDoesNotResendBody(t *testing.T) {
 	}
 }
 
-func failWith(t *testing.T, f http1test.Failure, rt http.RoundTripper, prepare func(url string) *http.Request) http1test.Result {
+func failWith(
+	t *testing.T, f http1test.Failure, rt http.RoundTripper, prepare func(url string) *http.Request,
+) http1test.Result {
 	t.Helper()
 	var url string
 	result, err := f.Run(func(addr string) { url = "http://" + addr }, func() error {

@@ -12,7 +12,8 @@ import (
 	"golang.org/x/net/http/httpguts"
 )
 
-// readResponse reads the header of an answer as [http.ReadResponse] does, which reads all that are not of the usual form.
+// readResponse reads the header of an answer as [http.ReadResponse] does, which reads all that are not of the usual
+// form.
 func readResponse(r *bufio.Reader, req *http.Request) (*http.Response, error) {
 	if res := usual(r, req); res != nil {
 		return res, nil

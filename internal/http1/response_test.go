@@ -24,7 +24,10 @@ func TestArrived(t *testing.T) {
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			rt := http1.New(settings(func(context.Context, string, string) (net.Conn, error) { return newScript(tt.answer), nil }), refused{t})
+			rt := http1.New(
+				settings(func(context.Context, string, string) (net.Conn, error) { return newScript(tt.answer), nil }),
+				refused{t},
+			)
 			defer rt.Close()
 			res, err := rt.RoundTrip(request(t, http.MethodGet, "http://up/", ""))
 			if err != nil {

@@ -12,7 +12,9 @@ import (
 // tlsConfig is that of connections to https URLs, nil if those are left to others: because they are dialled in a way
 // of their own, or because net/http has yet to add to the settings what it offers.
 func tlsConfig(settings *http.Transport) *tls.Config {
-	if settings.DialTLSContext != nil || settings.DialTLS != nil || settings.Protocols != nil || settings.ForceAttemptHTTP2 { //nolint:staticcheck // others may set it
+	//nolint:staticcheck // others may set it
+	if settings.DialTLSContext != nil || settings.DialTLS != nil || settings.Protocols != nil ||
+		settings.ForceAttemptHTTP2 {
 		return nil
 	}
 	if settings.TLSClientConfig == nil {
@@ -25,7 +27,9 @@ func tlsConfig(settings *http.Transport) *tls.Config {
 var errHTTP2 = errors.New("the upstream has chosen HTTP/2")
 
 // handshake begins TLS on a connection to addr, as net/http does.
-func (t *Transport) handshake(ctx context.Context, nc net.Conn, addr string, trace *httptrace.ClientTrace) (*tls.Conn, error) {
+func (t *Transport) handshake(
+	ctx context.Context, nc net.Conn, addr string, trace *httptrace.ClientTrace,
+) (*tls.Conn, error) {
 	config := t.tls
 	if config.ServerName == "" {
 		host, _, err := net.SplitHostPort(addr)

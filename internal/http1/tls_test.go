@@ -79,15 +79,18 @@ func TestTLS(t *testing.T) {
 		serve  func(net.Conn)
 		client *tls.Config
 	}{
-		"a good certificate":      {serve(&tls.Config{}), &tls.Config{RootCAs: roots}},
-		"nobody vouches":          {serve(&tls.Config{}), &tls.Config{}},
-		"nobody needs to":         {serve(&tls.Config{}), &tls.Config{InsecureSkipVerify: true}},
-		"another name":            {serve(&tls.Config{}), &tls.Config{RootCAs: roots, ServerName: "other.test"}},
-		"a name":                  {serve(&tls.Config{}), &tls.Config{RootCAs: roots, ServerName: "example.com"}},
-		"a client without a name": {serve(&tls.Config{ClientAuth: tls.RequireAnyClientCert, MaxVersion: tls.VersionTLS12}), &tls.Config{RootCAs: roots}},
-		"no TLS":                  {func(c net.Conn) { _, _ = io.WriteString(c, hi) }, &tls.Config{RootCAs: roots}},
-		"no handshake":            {func(c net.Conn) { _, _ = io.Copy(io.Discard, c) }, &tls.Config{RootCAs: roots}},
-		"it hangs up":             {func(c net.Conn) { _, _ = c.Read(make([]byte, 1)) }, &tls.Config{RootCAs: roots}},
+		"a good certificate": {serve(&tls.Config{}), &tls.Config{RootCAs: roots}},
+		"nobody vouches":     {serve(&tls.Config{}), &tls.Config{}},
+		"nobody needs to":    {serve(&tls.Config{}), &tls.Config{InsecureSkipVerify: true}},
+		"another name":       {serve(&tls.Config{}), &tls.Config{RootCAs: roots, ServerName: "other.test"}},
+		"a name":             {serve(&tls.Config{}), &tls.Config{RootCAs: roots, ServerName: "example.com"}},
+		"a client without a name": {
+			serve(&tls.Config{ClientAuth: tls.RequireAnyClientCert, MaxVersion: tls.VersionTLS12}),
+			&tls.Config{RootCAs: roots},
+		},
+		"no TLS":       {func(c net.Conn) { _, _ = io.WriteString(c, hi) }, &tls.Config{RootCAs: roots}},
+		"no handshake": {func(c net.Conn) { _, _ = io.Copy(io.Discard, c) }, &tls.Config{RootCAs: roots}},
+		"it hangs up":  {func(c net.Conn) { _, _ = c.Read(make([]byte, 1)) }, &tls.Config{RootCAs: roots}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -122,7 +125,9 @@ func TestTLS(t *testing.T) {
 
 // An upstream that chooses HTTP/2 is asked once, and left to others then.
 func TestHTTP2IsLeftToOthers(t *testing.T) {
-	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.Proto) }))
+	srv := httptest.NewUnstartedServer(
+		http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.Proto) }),
+	)
 	srv.EnableHTTP2 = true
 	srv.StartTLS()
 	defer srv.Close()
@@ -179,7 +184,9 @@ func TestUnaskedAnswerInTLS(t *testing.T) {
 	})
 	rt := newTransport(t, nil)
 	for range 3 {
-		if got, err := ask(rt, request(t, "POST", strings.Replace(url, "http:", "https:", 1), "")); got != "hi" || err != nil {
+		if got, err := ask(
+			rt, request(t, "POST", strings.Replace(url, "http:", "https:", 1), ""),
+		); got != "hi" || err != nil {
 			t.Errorf("%q, %v", got, err)
 		}
 	}

@@ -78,7 +78,9 @@ func TestUploadBytes(t *testing.T) {
 				_, _ = io.ReadFull(c, got)
 				_, _ = io.WriteString(c, hi)
 			})
-			if _, err := ask(rt, prepare(pausing{strings.NewReader(string(body)), random})); err != nil || string(got) != want.String() {
+			if _, err := ask(
+				rt, prepare(pausing{strings.NewReader(string(body)), random}),
+			); err != nil || string(got) != want.String() {
 				t.Fatalf("a header of %d bytes and a body of %d differ; error %v", len(padding), len(body), err)
 			}
 		}
@@ -150,7 +152,8 @@ func TestUploadBodyErrors(t *testing.T) {
 		"ContentLength=4 with Body length 6": strings.NewReader("abcdef"),
 	} {
 		_, err := ask(newTransport(t, nil), post(t, url, body, 4))
-		if err == nil || !strings.HasSuffix(err.Error(), want) || errors.Is(err, tooLarge) != (want == tooLarge.Error()) {
+		if err == nil || !strings.HasSuffix(err.Error(), want) ||
+			errors.Is(err, tooLarge) != (want == tooLarge.Error()) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}
@@ -207,7 +210,9 @@ func TestUploadEchoed(t *testing.T) {
 			_, _ = io.WriteString(c, "0\r\n\r\n")
 		})
 		const size = 16 << 20 // more than the sockets buffer
-		if got, err := ask(newTransport(t, nil), post(t, url, io.LimitReader(endless{}, size), size)); len(got) != size || err != nil {
+		if got, err := ask(
+			newTransport(t, nil), post(t, url, io.LimitReader(endless{}, size), size),
+		); len(got) != size || err != nil {
 			t.Errorf("%s: got %d bytes, %v", scheme, len(got), err)
 		}
 	}

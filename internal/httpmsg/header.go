@@ -38,8 +38,8 @@ func ContentLength(h http.Header) int64 {
 	return n
 }
 
-// Connects reports whether a request opens a WebSocket over HTTP/2 or HTTP/3: a CONNECT whose body is the client's side of
-// the WebSocket.
+// Connects reports whether a request opens a WebSocket over HTTP/2 or HTTP/3: a CONNECT whose body is the client's side
+// of the WebSocket.
 func Connects(r *http.Request) bool {
 	return r.Method == http.MethodConnect &&
 		(r.ProtoMajor == 2 && r.Header.Get(":protocol") == "websocket" || r.ProtoMajor == 3 && r.Proto == "websocket")

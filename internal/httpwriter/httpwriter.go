@@ -11,7 +11,8 @@ func Final(status int) bool {
 	return status >= http.StatusOK || status == http.StatusSwitchingProtocols
 }
 
-// Interceptor calls a hook before a header is written, by whichever method. The hook can embed it, to save an allocation.
+// Interceptor calls a hook before a header is written, by whichever method. The hook can embed it, to save an
+// allocation.
 type Interceptor struct {
 	http.ResponseWriter
 	// Hook sees the informational headers and the final one. It may set Body and Drop.

@@ -30,7 +30,9 @@ func Async[T any](vm *VM, work func(context.Context) (T, error), convert func(*V
 // Cancelable is like [Async], but for work that the script can cancel. The caller must stop the work itself and then
 // call canceled, which lets the pool reuse the VM even if the hook ends before work returns. If reason is not nil,
 // canceled also rejects the promise with it immediately.
-func Cancelable[T any](vm *VM, work func(context.Context) (T, error), convert func(*VM, T) goja.Value) (_ goja.Value, canceled func(reason goja.Value)) {
+func Cancelable[T any](
+	vm *VM, work func(context.Context) (T, error), convert func(*VM, T) goja.Value,
+) (_ goja.Value, canceled func(reason goja.Value)) {
 	p, resolve, reject := vm.NewPromise()
 	if vm.loop.pending >= maxAsync {
 		reject(vm.Error(errAsync))

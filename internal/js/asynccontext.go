@@ -26,7 +26,9 @@ func newAsyncContext(vm *VM) *asyncContext {
 	promise := settled.ToObject(vm.rt)
 	// Promise.prototype.then looks up the promise's constructor. Set it to undefined, so that the lookup cannot run
 	// user code.
-	vm.Must(promise.DefineDataProperty("constructor", goja.Undefined(), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE))
+	vm.Must(promise.DefineDataProperty(
+		"constructor", goja.Undefined(), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE,
+	))
 	// Call the Go function directly. A goja.Callable would drain the job queue when it returns, which must not happen
 	// between two jobs.
 	then, ok := promise.Get("then").Export().(func(goja.FunctionCall) goja.Value)

@@ -78,7 +78,11 @@ func BenchmarkIdleVM(b *testing.B) {
 		})
 	}
 	b.Run("goja alone", func(b *testing.B) {
-		prog := goja.MustCompile("x", "var prefix='/api/'; class Counter { #n = 0; next() { return ++this.#n; } }; var counter = new Counter(); (function(){})", false)
+		prog := goja.MustCompile(
+			"x",
+			"var prefix='/api/'; class Counter { #n = 0; next() { return ++this.#n; } }; var counter = new Counter(); (function(){})",
+			false,
+		)
 		for b.Loop() {
 		}
 		b.ReportMetric(heapOf(300, func() any {
@@ -161,10 +165,14 @@ func BenchmarkCall(b *testing.B) {
 		b.Run(bm.name+", goja alone", func(b *testing.B) { benchGoja(b, bm.code) })
 	}
 	b.Run("await ready value of go", func(b *testing.B) {
-		benchCall(b, `import { twice } from "dgate/test"; export async function requestHandler(a) { return await twice(2) }`)
+		benchCall(
+			b, `import { twice } from "dgate/test"; export async function requestHandler(a) { return await twice(2) }`,
+		)
 	})
 	b.Run("await go work", func(b *testing.B) {
-		benchCall(b, `import { later } from "dgate/test"; export async function requestHandler(a) { return await later(a) }`)
+		benchCall(
+			b, `import { later } from "dgate/test"; export async function requestHandler(a) { return await later(a) }`,
+		)
 	})
 	b.Run("go work and channel alone", func(b *testing.B) {
 		done := make(chan string, 1)
@@ -178,7 +186,9 @@ func BenchmarkCall(b *testing.B) {
 		benchCall(b, `export async function requestHandler(a) { await new Promise(r => setTimeout(r, 0)) }`)
 	})
 	b.Run("throw", func(b *testing.B) {
-		vm := newTestVM(b, newTestEngine(), Limits{CPU: time.Second}, `export function requestHandler(a) { throw new Error("x") }`)
+		vm := newTestVM(
+			b, newTestEngine(), Limits{CPU: time.Second}, `export function requestHandler(a) { throw new Error("x") }`,
+		)
 		b.ReportAllocs()
 		for b.Loop() {
 			run := vm.Start(b.Context(), 0, nil)

@@ -22,8 +22,12 @@ const (
 
 // Cancellation causes for a call that has waited too long.
 var (
-	errNoMemory = &LimitError{Kind: Busy, Message: "timed out waiting for memory: other requests hold too many large bodies (limit heap)"}
-	errNoTurn   = &LimitError{Kind: Busy, Message: "timed out waiting for a processor: all are busy with the large bodies of other requests"}
+	errNoMemory = &LimitError{
+		Kind: Busy, Message: "timed out waiting for memory: other requests hold too many large bodies (limit heap)",
+	}
+	errNoTurn = &LimitError{
+		Kind: Busy, Message: "timed out waiting for a processor: all are busy with the large bodies of other requests",
+	}
 )
 
 // budget limits the total size of the bodies that running calls hold in memory.

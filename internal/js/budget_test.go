@@ -34,7 +34,9 @@ func (b *slowBody) Read(p []byte) (int, error) {
 func bodyEngine(fn func(*VM)) *Engine {
 	global := func(name string, call func(vm *VM, n int) goja.Value) Global {
 		return Global{name, func(vm *VM) goja.Value {
-			return vm.Func(name, 1, func(c goja.FunctionCall) goja.Value { return call(vm, int(c.Argument(0).ToInteger())) })
+			return vm.Func(name, 1, func(c goja.FunctionCall) goja.Value {
+				return call(vm, int(c.Argument(0).ToInteger()))
+			})
 		}}
 	}
 	return NewEngine(Options{Hooks: testHooks, Globals: []Global{
@@ -55,7 +57,13 @@ func bodyEngine(fn func(*VM)) *Engine {
 }
 
 // withBodies runs test in a bubble. Its function calls a requestHandler with some numbers.
-func withBodies(t *testing.T, lim Limits, code string, compute func(*VM), test func(t *testing.T, e *Engine, call func(...int) error)) {
+func withBodies(
+	t *testing.T,
+	lim Limits,
+	code string,
+	compute func(*VM),
+	test func(t *testing.T, e *Engine, call func(...int) error),
+) {
 	t.Helper()
 	lim.CPU = time.Hour
 	p := compiled(t, bodyEngine(compute), lim, ts(code))
@@ -137,7 +145,9 @@ func TestBudgetTimesOut(t *testing.T) {
 		await new Promise((done) => setTimeout(done, wait))
 	}`
 	const body = 32 << 20
-	withBodies(t, Limits{Heap: 2 * body, Body: body}, code, nil, func(t *testing.T, _ *Engine, call func(...int) error) {
+	withBodies(t, Limits{Heap: 2 * body, Body: body}, code, nil, func(
+		t *testing.T, _ *Engine, call func(...int) error,
+	) {
 		var wg sync.WaitGroup
 		expect := func(want Kind, args ...int) {
 			wg.Go(func() {
@@ -166,9 +176,12 @@ func TestAllowanceForBodies(t *testing.T) {
 	compute := func(vm *VM) { cpu, heap = vm.slot.cpuLimit(), vm.slot.heapLimit() }
 	const code = `export async function requestHandler(size, times) { while (times--) await read(size); compute() }`
 	withBodies(t, Limits{}, code, compute, func(t *testing.T, _ *Engine, call func(...int) error) {
-		for _, tt := range []struct{ size, times, cpu, want int }{{3 * mib, 1, 192, 3}, {smallBody, 1, 4, 0}, {smallBody + 1, 1, 4, 1}, {4 * mib, 5, 640, 10}, {0, 0, 0, 0}} {
+		for _, tt := range []struct{ size, times, cpu, want int }{
+			{3 * mib, 1, 192, 3}, {smallBody, 1, 4, 0}, {smallBody + 1, 1, 4, 1}, {4 * mib, 5, 640, 10}, {0, 0, 0, 0},
+		} {
 			err := call(tt.size, tt.times)
-			if err != nil || cpu != time.Duration(1+tt.cpu)*time.Hour || heap != DefaultHeap+uint64(tt.want)*heapPerByte*mib {
+			if err != nil || cpu != time.Duration(1+tt.cpu)*time.Hour ||
+				heap != DefaultHeap+uint64(tt.want)*heapPerByte*mib {
 				t.Errorf("%d bytes, %d times: cpu %s, heap %d MiB, error %v", tt.size, tt.times, cpu, heap>>20, err)
 			}
 		}
@@ -177,7 +190,10 @@ func TestAllowanceForBodies(t *testing.T) {
 
 // A runaway script is still stopped after it has read a large body.
 func TestAllowanceIsFinite(t *testing.T) {
-	res := call(t, bodyEngine(nil), Limits{CPU: 50 * time.Millisecond}, ts(`export function requestHandler() { readSync(100000); for (;;); }`))
+	res := call(
+		t, bodyEngine(nil), Limits{CPU: 50 * time.Millisecond},
+		ts(`export function requestHandler() { readSync(100000); for (;;); }`),
+	)
 	if res.err == nil || !strings.Contains(res.err.Message, "CPU limit of 50ms, raised to 350ms") {
 		t.Errorf("got %v", res.err)
 	}
@@ -196,7 +212,9 @@ func TestAllowanceForStreams(t *testing.T) {
 		ChunkReceived(vm, 32<<10)
 		got[2] = vm.slot.cpuLimit() / time.Hour
 	}
-	withBodies(t, Limits{}, `export function requestHandler() { compute() }`, compute, func(t *testing.T, _ *Engine, call func(...int) error) {
+	withBodies(t, Limits{}, `export function requestHandler() { compute() }`, compute, func(
+		t *testing.T, _ *Engine, call func(...int) error,
+	) {
 		if err := call(); err != nil || got != [...]time.Duration{4, 31, 6} {
 			t.Errorf("multiples of the limit: %d, error %v", got, err)
 		}

@@ -77,7 +77,9 @@ func (vm *VM) capTypedArrays(one *goja.Object) {
 	}
 	vm.typed = true
 	describe := native(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
-	length := native(describe(goja.FunctionCall{Arguments: []goja.Value{common, vm.rt.ToValue("length")}}).(*goja.Object).Get("get"))
+	length := native(
+		describe(goja.FunctionCall{Arguments: []goja.Value{common, vm.rt.ToValue("length")}}).(*goja.Object).Get("get"),
+	)
 	_ = vm.capJoin(common, func(o *goja.Object) goja.Value { return length(goja.FunctionCall{This: o}) })
 	_ = vm.limit(common, "sort", vm.keepTies)
 	_ = vm.limit(common, "toSorted", vm.keepTies)

@@ -38,7 +38,9 @@ func newReflect(vm *VM) goja.Value {
 		vm.checkReceiver(call.Argument(0), call.Argument(1))
 		vm.checkArguments(call.Argument(2))
 	})
-	_ = vm.limit(obj, "setPrototypeOf", func(_ string, call *goja.FunctionCall) { vm.checkPrototype(call.Argument(0), call.Argument(1)) })
+	_ = vm.limit(obj, "setPrototypeOf", func(_ string, call *goja.FunctionCall) {
+		vm.checkPrototype(call.Argument(0), call.Argument(1))
+	})
 	_ = vm.limit(obj, "ownKeys", vm.revealAll)
 	_ = vm.limit(obj, "getOwnPropertyDescriptor", vm.revealOne)
 	_ = vm.skipLazyBuiltins(obj, "getPrototypeOf")
@@ -81,10 +83,14 @@ func (vm *VM) capPrototypes() error {
 	proto := object.Get("prototype").(*goja.Object)
 	describe := native(object.Get("getOwnPropertyDescriptor"))
 	accessor := describe(goja.FunctionCall{Arguments: []goja.Value{proto, vm.rt.ToValue("__proto__")}}).(*goja.Object)
-	if err := vm.limit(accessor, "set", func(_ string, call *goja.FunctionCall) { vm.checkPrototype(call.This, call.Argument(0)) }); err != nil {
+	if err := vm.limit(accessor, "set", func(_ string, call *goja.FunctionCall) {
+		vm.checkPrototype(call.This, call.Argument(0))
+	}); err != nil {
 		return err
 	}
-	return proto.DefineAccessorProperty("__proto__", accessor.Get("get"), accessor.Get("set"), goja.FLAG_TRUE, goja.FLAG_FALSE)
+	return proto.DefineAccessorProperty(
+		"__proto__", accessor.Get("get"), accessor.Get("set"), goja.FLAG_TRUE, goja.FLAG_FALSE,
+	)
 }
 
 // checkPrototype throws if making proto the prototype of v would create a cycle through the target or handler of a

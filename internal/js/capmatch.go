@@ -33,7 +33,8 @@ func (vm *VM) installMatching() error {
 	genericSplit := native(proto.GetSymbol(goja.SymSplit))
 	split := vm.Func("[Symbol.split]", 2, func(call goja.FunctionCall) goja.Value {
 		re, ok := call.This.(*goja.Object)
-		if ok && isRegExp(re) && re.Prototype() == proto && len(re.GetOwnPropertyNames()) == 1 && // the only own property is lastIndex
+		// the only own property is lastIndex
+		if ok && isRegExp(re) && re.Prototype() == proto && len(re.GetOwnPropertyNames()) == 1 &&
 			proto.Get("exec") == execFn && proto.Get("constructor") == vm.regex {
 			return vm.splitAt(exec, re, call)
 		}

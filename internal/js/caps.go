@@ -36,7 +36,13 @@ func (vm *VM) limit(o *goja.Object, name string, check func(name string, call *g
 }
 
 // limited defines a method on o that runs the check function and then the original implementation.
-func (vm *VM) limited(o *goja.Object, name string, arity int, original func(goja.FunctionCall) goja.Value, check func(name string, call *goja.FunctionCall)) error {
+func (vm *VM) limited(
+	o *goja.Object,
+	name string,
+	arity int,
+	original func(goja.FunctionCall) goja.Value,
+	check func(name string, call *goja.FunctionCall),
+) error {
 	return vm.method(o, name, arity, func(call goja.FunctionCall) goja.Value {
 		check(name, &call)
 		return original(call)

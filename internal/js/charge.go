@@ -23,7 +23,9 @@ type clocks struct {
 }
 
 func (w *watchdog) readClocks() clocks {
-	wanted := []metrics.Sample{{Name: "/sched/goroutines/running:goroutines"}, {Name: "/sched/goroutines/runnable:goroutines"}}
+	wanted := []metrics.Sample{
+		{Name: "/sched/goroutines/running:goroutines"}, {Name: "/sched/goroutines/runnable:goroutines"},
+	}
 	metrics.Read(wanted)
 	return clocks{
 		real:       time.Since(epoch),

@@ -92,20 +92,22 @@ func (e *Engine) Compile(ctx context.Context, sources []Source, lim Limits) (*Pr
 	lim = lim.withDefaults()
 	// Concurrent callers share one compilation. If the caller that started it cancels, another caller restarts it.
 	key := contentHash(sources, uint64(lim.CPU))
-	p, err := e.cache.Get(ctx, key, otter.LoaderFunc[[32]byte, *Program](func(ctx context.Context, key [32]byte) (*Program, error) {
-		if p := e.programs.get(key); p != nil {
+	p, err := e.cache.Get(
+		ctx, key, otter.LoaderFunc[[32]byte, *Program](func(ctx context.Context, key [32]byte) (*Program, error) {
+			if p := e.programs.get(key); p != nil {
+				return p, nil
+			}
+			p, err := e.build(sources, false)
+			if err != nil {
+				return nil, err
+			}
+			if _, err := e.tryVM(ctx, p, lim, sources[0]); err != nil {
+				return nil, err
+			}
+			e.programs.put(key, p)
 			return p, nil
-		}
-		p, err := e.build(sources, false)
-		if err != nil {
-			return nil, err
-		}
-		if _, err := e.tryVM(ctx, p, lim, sources[0]); err != nil {
-			return nil, err
-		}
-		e.programs.put(key, p)
-		return p, nil
-	}))
+		}),
+	)
 	if err == nil {
 		e.cache.Invalidate(key)
 	}
@@ -165,7 +167,12 @@ func (e *Engine) build(sources []Source, stubs bool) (p *Program, err error) {
 	}()
 	defer func() {
 		if x := recover(); x != nil {
-			err = &Error{Module: sources[0].Name, Kind: Panic, Message: fmt.Sprint("compiler: ", x), Stack: string(debug.Stack())}
+			err = &Error{
+				Module:  sources[0].Name,
+				Kind:    Panic,
+				Message: fmt.Sprint("compiler: ", x),
+				Stack:   string(debug.Stack()),
+			}
 		}
 	}()
 	script, err := e.script(sources, stubs)
@@ -188,7 +195,9 @@ func compileError(err error) error {
 	switch e := err.(type) { //nolint:errorlint // it walks the tree itself
 	case *compiler.Error:
 		kinds := [...]Kind{compiler.Syntax: Syntax, compiler.Import: Import, compiler.TooLarge: TooLarge}
-		return &Error{Kind: kinds[e.Kind], Module: e.Module, File: e.File, Line: e.Line, Column: e.Column, Message: e.Message}
+		return &Error{
+			Kind: kinds[e.Kind], Module: e.Module, File: e.File, Line: e.Line, Column: e.Column, Message: e.Message,
+		}
 	case interface{ Unwrap() []error }:
 		var errs []error
 		for _, err := range e.Unwrap() {

@@ -27,7 +27,9 @@ var consoleMethods = map[string]func(c *console, args []goja.Value){
 	"dir":   (*console).dir, "dirxml": (*console).dir, "table": (*console).dir,
 	"assert": func(c *console, args []goja.Value) {
 		if len(args) == 0 || !args[0].ToBoolean() {
-			c.write(zapcore.ErrorLevel, func() string { return "Assertion failed" + after(": ", c.vm.Format(args[min(1, len(args)):])) })
+			c.write(zapcore.ErrorLevel, func() string {
+				return "Assertion failed" + after(": ", c.vm.Format(args[min(1, len(args)):]))
+			})
 		}
 	},
 	"count": func(c *console, args []goja.Value) {
@@ -126,7 +128,14 @@ func (c *console) write(level zapcore.Level, line func() string) {
 	c.lines++
 	if c.bytes += len(entry.Message); c.lines > maxLines || c.bytes > maxLogged {
 		c.lines = maxLines + 1
-		c.vm.log.Warn(fmt.Sprintf("console output is limited to %d lines and %d KiB per call; the rest is dropped", maxLines, maxLogged>>10), c.vm.consoleFields()...)
+		c.vm.log.Warn(
+			fmt.Sprintf(
+				"console output is limited to %d lines and %d KiB per call; the rest is dropped",
+				maxLines,
+				maxLogged>>10,
+			),
+			c.vm.consoleFields()...,
+		)
 		return
 	}
 	entry.Write(c.vm.consoleFields()...)
@@ -164,12 +173,15 @@ func (c *console) elapsed(args []goja.Value) {
 	label := labelOf(args)
 	start, ok := c.clocks[label]
 	if !ok {
-		c.write(zapcore.WarnLevel, func() string { return fmt.Sprintf("no console.time timer with the label %q", label) })
+		c.write(zapcore.WarnLevel, func() string {
+			return fmt.Sprintf("no console.time timer with the label %q", label)
+		})
 		return
 	}
 	d := time.Since(start)
 	c.write(zapcore.InfoLevel, func() string {
-		return fmt.Sprintf("%s: %.3fms", label, float64(d.Microseconds())/1000) + after(" ", c.vm.Format(args[min(1, len(args)):]))
+		return fmt.Sprintf("%s: %.3fms", label, float64(d.Microseconds())/1000) +
+			after(" ", c.vm.Format(args[min(1, len(args)):]))
 	})
 }
 

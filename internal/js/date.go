@@ -19,7 +19,9 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 		original := vm.builtin("Date")
 		proto := original.Get("prototype").(*goja.Object)
 		convert := func(fn func(float64, *time.Location) float64) func(goja.FunctionCall) goja.Value {
-			return func(call goja.FunctionCall) goja.Value { return vm.rt.ToValue(fn(call.Argument(0).ToFloat(), zone)) }
+			return func(call goja.FunctionCall) goja.Value {
+				return vm.rt.ToValue(fn(call.Argument(0).ToFloat(), zone))
+			}
 		}
 		parse := vm.Func("parse", 1, func(call goja.FunctionCall) goja.Value {
 			return vm.rt.ToValue(parseDate(vm.toString(call.Argument(0)).String(), zone))
@@ -47,7 +49,9 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 		}
 		for _, part := range [...]string{"FullYear", "Month", "Date", "Hours", "Minutes", "Seconds", "Milliseconds"} {
 			set := native(made.Get("setter"))(goja.FunctionCall{Arguments: []goja.Value{vm.rt.ToValue(part)}})
-			_ = vm.method(proto, "set"+part, int(integer(proto.Get("set"+part).(*goja.Object).Get("length"))), native(set))
+			_ = vm.method(
+				proto, "set"+part, int(integer(proto.Get("set"+part).(*goja.Object).Get("length"))), native(set),
+			)
 		}
 		return class
 	}

@@ -14,9 +14,13 @@ const maxDateLength = 1024
 
 var (
 	// isoDate matches the date format of ECMA-262 in lowercased input. The colon in the UTC offset is optional.
-	isoDate = regexp.MustCompile(`^(\d{4}|[+-]\d{6})(?:-(\d\d)(?:-(\d\d))?)?(?:t(\d\d):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?(z|[+-]\d\d(?::?\d\d)?)?)?$`)
+	isoDate = regexp.MustCompile(
+		`^(\d{4}|[+-]\d{6})(?:-(\d\d)(?:-(\d\d))?)?(?:t(\d\d):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?(z|[+-]\d\d(?::?\d\d)?)?)?$`,
+	)
 	// dateToken matches one token of a non-ISO date: a time, a number, a word, a comment or a single character.
-	dateToken = regexp.MustCompile(`(?s)(\d+):(\d\d?)(?::(\d\d?)(?:\.(\d+))?)?|\d+|\pL+|\([^()]*(?:\([^()]*\)[^()]*)*\)|.`)
+	dateToken = regexp.MustCompile(
+		`(?s)(\d+):(\d\d?)(?::(\d\d?)(?:\.(\d+))?)?|\d+|\pL+|\([^()]*(?:\([^()]*\)[^()]*)*\)|.`,
+	)
 	// dateOffset matches an offset from UTC.
 	dateOffset = regexp.MustCompile(`^([+-])(\d\d??)(?::?(\d\d))?\b`)
 )
@@ -44,10 +48,13 @@ func parseDate(s string, zone *time.Location) float64 {
 		ok = d.readLegacy(s)
 	}
 	midnight := d.hour == 24 && d.minute+d.second+d.milli == 0
-	if !ok || d.month < 1 || d.month > 12 || d.day < 1 || d.day > 31 || d.hour > 23 && !midnight || d.minute > 59 || d.second > 59 {
+	if !ok || d.month < 1 || d.month > 12 || d.day < 1 || d.day > 31 || d.hour > 23 && !midnight || d.minute > 59 ||
+		d.second > 59 {
 		return math.NaN()
 	}
-	t := float64(time.Date(d.year, time.Month(d.month), d.day, d.hour, d.minute-d.offset, d.second, 0, time.UTC).Unix())*1000 + float64(d.milli)
+	t := float64(
+		time.Date(d.year, time.Month(d.month), d.day, d.hour, d.minute-d.offset, d.second, 0, time.UTC).Unix(),
+	)*1000 + float64(d.milli)
 	if !d.zoned {
 		t = instantOf(t, zone)
 	}
@@ -66,7 +73,9 @@ func dateNumber(s string) int {
 
 // setTime sets the time of day from m, which holds the hours, minutes, seconds and fraction of a second.
 func (d *dateFields) setTime(m []string) {
-	d.hour, d.minute, d.second, d.milli = dateNumber(m[0]), dateNumber(m[1]), dateNumber(m[2]), dateNumber((m[3] + "000")[:3])
+	d.hour, d.minute, d.second, d.milli = dateNumber(m[0]), dateNumber(m[1]), dateNumber(m[2]), dateNumber(
+		(m[3] + "000")[:3],
+	)
 }
 
 // readOffset stores the UTC offset at the start of s in d. It returns the number of bytes read, or 0 if s does not

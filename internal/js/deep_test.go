@@ -12,19 +12,36 @@ import (
 // either the same result or the error of a limit.
 func TestDeepStructures(t *testing.T) {
 	tests := map[string]struct{ code, want string }{
-		"proxies":         {`let p = { x: 7 }; for (let i = 0; i < n; i++) p = new Proxy(p, h); return "x" in p && p.x`, "7"},
+		"proxies": {
+			`let p = { x: 7 }; for (let i = 0; i < n; i++) p = new Proxy(p, h); return "x" in p && p.x`, "7",
+		},
 		"prototypes":      {`let p = { x: 7 }; for (let i = 0; i < n; i++) p = Object.create(p); return p.x`, "7"},
 		"bound functions": {`let p = () => 7; for (let i = 0; i < n; i++) p = p.bind(); return p()`, "7"},
-		"stringify":       {`let p = {}; for (let i = 0; i < n; i++) p = { p }; return JSON.stringify(p).length - 6 * n`, "2"},
-		"stringify array": {`let p = []; for (let i = 0; i < n; i++) p = [p]; return JSON.stringify(p).length - 2 * n`, "2"},
-		"join":            {`let p = [7]; for (let i = 0; i < n; i++) p = [p]; return String(p)`, "7"},
-		"flat":            {`let p = [7]; for (let i = 0; i < n; i++) p = [p]; return p.flat(Infinity)[0] === 7`, "true"},
-		"regexp":          {`return new RegExp("(".repeat(n) + ")".repeat(n)).test("")`, "true"},
-		"regexp classes":  {`return new RegExp("(?=".repeat(n) + ")".repeat(n)).test("")`, "true"},
-		"promises":        {`let p = Promise.resolve(7); for (let i = 0; i < n; i++) { const q = p; p = Promise.resolve().then(() => q) } return p`, "7"},
-		"error cause":     {`let p = new Error("x"); for (let i = 0; i < n; i++) p = new Error("x", { cause: p }); throw p`, "throw: Error: x"},
-		"concatenation":   {`let s = "é"; for (let i = 0; i < n; i++) s = s + "x"; return s.length - n`, "1"},
-		"iterators":       {`let it = Iterator.from([7]); for (let i = 0; i < Math.min(n, 20000); i++) it = it.map(x => x); return it.next().value`, "7"},
+		"stringify": {
+			`let p = {}; for (let i = 0; i < n; i++) p = { p }; return JSON.stringify(p).length - 6 * n`, "2",
+		},
+		"stringify array": {
+			`let p = []; for (let i = 0; i < n; i++) p = [p]; return JSON.stringify(p).length - 2 * n`, "2",
+		},
+		"join": {`let p = [7]; for (let i = 0; i < n; i++) p = [p]; return String(p)`, "7"},
+		"flat": {
+			`let p = [7]; for (let i = 0; i < n; i++) p = [p]; return p.flat(Infinity)[0] === 7`, "true",
+		},
+		"regexp":         {`return new RegExp("(".repeat(n) + ")".repeat(n)).test("")`, "true"},
+		"regexp classes": {`return new RegExp("(?=".repeat(n) + ")".repeat(n)).test("")`, "true"},
+		"promises": {
+			`let p = Promise.resolve(7); for (let i = 0; i < n; i++) { const q = p; p = Promise.resolve().then(() => q) } return p`,
+			"7",
+		},
+		"error cause": {
+			`let p = new Error("x"); for (let i = 0; i < n; i++) p = new Error("x", { cause: p }); throw p`,
+			"throw: Error: x",
+		},
+		"concatenation": {`let s = "é"; for (let i = 0; i < n; i++) s = s + "x"; return s.length - n`, "1"},
+		"iterators": {
+			`let it = Iterator.from([7]); for (let i = 0; i < Math.min(n, 20000); i++) it = it.map(x => x); return it.next().value`,
+			"7",
+		},
 	}
 	limited := regexp.MustCompile(`^(cpu|heap|stack|throw: RangeError): `)
 	for name, tt := range tests {

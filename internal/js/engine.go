@@ -122,7 +122,9 @@ func NewEngine(o Options) *Engine {
 		cache:   otter.Must(&otter.Options[[32]byte, *Program]{}),
 	}
 	e.compilerOptions = compiler.Options{Data: o.Data, Host: map[string]compiler.HostModule{}}
-	e.compilerOptions.HasGlobal = func(name string) bool { return e.globals[name] != nil || slices.Contains(originalNames(), name) }
+	e.compilerOptions.HasGlobal = func(name string) bool {
+		return e.globals[name] != nil || slices.Contains(originalNames(), name)
+	}
 	e.programs, e.scripts = newRecent[Program](), newRecent[compiler.Script]()
 	if e.failed == nil {
 		e.failed = func(string, Kind) {}

@@ -30,12 +30,16 @@ func TestFailed(t *testing.T) {
 		code string
 		want []string
 	}{
-		"none":           {`export const requestHandler = () => 1`, nil},
-		"throw":          {`export const requestHandler = () => { throw 1 }`, []string{"requestHandler throw"}},
-		"reject":         {`export const requestHandler = async () => { throw 1 }`, []string{"requestHandler reject"}},
-		"cpu":            {`export const requestHandler = () => { for (;;); }`, []string{"requestHandler cpu"}},
-		"stack":          {`const f = () => f() + 1; export const requestHandler = f`, []string{"requestHandler stack"}},
-		"never settles":  {`export const requestHandler = () => new Promise(() => {})`, []string{"requestHandler never_settles"}},
+		"none":   {`export const requestHandler = () => 1`, nil},
+		"throw":  {`export const requestHandler = () => { throw 1 }`, []string{"requestHandler throw"}},
+		"reject": {`export const requestHandler = async () => { throw 1 }`, []string{"requestHandler reject"}},
+		"cpu":    {`export const requestHandler = () => { for (;;); }`, []string{"requestHandler cpu"}},
+		"stack": {
+			`const f = () => f() + 1; export const requestHandler = f`, []string{"requestHandler stack"},
+		},
+		"never settles": {
+			`export const requestHandler = () => new Promise(() => {})`, []string{"requestHandler never_settles"},
+		},
 		"body":           {`export const requestHandler = () => limited()`, []string{"requestHandler body"}},
 		"body, caught":   {`export const requestHandler = () => { try { limited() } catch {} }`, nil},
 		"no such hook":   {`export const requestModifier = () => 1`, []string{"requestHandler not_function"}},
@@ -48,12 +52,14 @@ func TestFailed(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			f := new(tally)
-			e := NewEngine(Options{Hooks: testHooks, Failed: f.failed, Globals: []Global{{"limited", func(vm *VM) goja.Value {
-				return vm.Func("limited", 0, func(goja.FunctionCall) goja.Value {
-					vm.Throw(fmt.Errorf("the request's %w", &LimitError{Body, "body is too large"}))
-					return nil
-				})
-			}}}})
+			e := NewEngine(Options{
+				Hooks: testHooks, Failed: f.failed, Globals: []Global{{"limited", func(vm *VM) goja.Value {
+					return vm.Func("limited", 0, func(goja.FunctionCall) goja.Value {
+						vm.Throw(fmt.Errorf("the request's %w", &LimitError{Body, "body is too large"}))
+						return nil
+					})
+				}}},
+			})
 			lim := Limits{CPU: 100 * time.Millisecond}
 			if p, err := e.Compile(t.Context(), []Source{ts(tt.code)}, lim); err == nil {
 				pool := e.NewPool(p, lim, nil)

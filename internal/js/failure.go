@@ -109,7 +109,11 @@ func (vm *VM) interrupted(kind Kind, stack []goja.StackFrame) *Error {
 		}
 	case Busy:
 		g := vm.slot.growth
-		e.Message = fmt.Sprintf("stopped under memory pressure: the heap grew by %d MiB, at least %d MiB of it while this script ran", (g.peak-g.base)>>20, g.own>>20)
+		e.Message = fmt.Sprintf(
+			"stopped under memory pressure: the heap grew by %d MiB, at least %d MiB of it while this script ran",
+			(g.peak-g.base)>>20,
+			g.own>>20,
+		)
 		if vm.own != nil && contextKind(vm.own) == Busy {
 			e.Message = context.Cause(vm.own).Error()
 		}

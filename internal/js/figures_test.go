@@ -71,7 +71,9 @@ func called(b *testing.B, code string) func() {
 func BenchmarkFigures(b *testing.B) {
 	b.Run("await go work, over the work alone", func(b *testing.B) {
 		done := make(chan string, 1)
-		benchtest.Compare(b, called(b, `import { later } from "dgate/test"; export async function requestHandler(a) { return await later(a) }`), func() {
+		benchtest.Compare(b, called(
+			b, `import { later } from "dgate/test"; export async function requestHandler(a) { return await later(a) }`,
+		), func() {
 			go func() { done <- "x" }()
 			<-done
 		})

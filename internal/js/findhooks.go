@@ -43,7 +43,10 @@ func (b *bundleArg) hook(i int, h hookName) (goja.Callable, *Error) {
 		// the warning if the module used a placeholder for an unresolved import (see Engine.Check), because a
 		// placeholder appears to have every method.
 		if b.member(h) != nil && !b.touched() {
-			b.warn("", "%s is the hook, so the gateway does not call %s of the default export; rename %[1]s if it should", name, h.member)
+			b.warn(
+				"", "%s is the hook, so the gateway does not call %s of the default export; rename %[1]s if it should",
+				name, h.member,
+			)
 		}
 		fn, err := b.callable(name, v, this)
 		if err != nil && h.lenient {
@@ -108,7 +111,11 @@ func (b *bundleArg) isHelper(name string) bool {
 	// Warn that the gateway will not call the method, because its author may rely on it for access control. Do not warn
 	// about an errorHandler from a third-party package, for which found.Position is empty.
 	if helper && (found.Position != "" || name != "errorHandler") {
-		b.warn(found.Position, "the member %s is not a hook, because the Worker calls it itself; rename it, or make it a named export", name)
+		b.warn(
+			found.Position,
+			"the member %s is not a hook, because the Worker calls it itself; rename it, or make it a named export",
+			name,
+		)
 	}
 	return helper
 }
@@ -127,12 +134,18 @@ func (b *bundleArg) unexported(name string) goja.Value {
 	switch exports := b.exportsHook(); {
 	case u.Foreign:
 		if function && !u.Used {
-			b.warn("", "%s is not a hook, because another file declares it; to run it, export it from this module", name)
+			b.warn(
+				"", "%s is not a hook, because another file declares it; to run it, export it from this module", name,
+			)
 		}
 		return nil
 	case exports && (u.Used || !function):
 		if function && u.Position != "" {
-			b.warn(u.Position, "%s is not a hook, because it is not exported and other code uses it; export or rename it", name)
+			b.warn(
+				u.Position,
+				"%s is not a hook, because it is not exported and other code uses it; export or rename it",
+				name,
+			)
 		}
 		return nil
 	case exports || function && b.vm.prog.ESModule:
@@ -166,7 +179,9 @@ func (b *bundleArg) member(h hookName) goja.Value {
 // so the VMs that a pool creates later never modify the shared program.
 func (b *bundleArg) warn(position, format string, args ...any) {
 	if p := b.vm.prog; p.firstRun {
-		if text := cmp.Or(position, p.entryFile) + ": " + fmt.Sprintf(format, args...); !slices.Contains(p.warnings, text) {
+		if text := cmp.Or(
+			position, p.entryFile,
+		) + ": " + fmt.Sprintf(format, args...); !slices.Contains(p.warnings, text) {
 			p.warnings = append(p.warnings, text)
 		}
 	}

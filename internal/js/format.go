@@ -71,7 +71,8 @@ func (vm *VM) formatVerb(verb byte, v goja.Value) string {
 			return v.String()
 		}
 		var own string // the result of a custom toString method
-		if ClassName(obj) == "Object" && vm.rt.Try(func() { own = obj.String() }) == nil && !strings.HasPrefix(own, "[object ") {
+		if ClassName(obj) == "Object" && vm.rt.Try(func() { own = obj.String() }) == nil &&
+			!strings.HasPrefix(own, "[object ") {
 			return own
 		}
 	case 'd', 'i', 'f':

@@ -7,7 +7,11 @@ import "testing"
 func TestGarbageOfInterruptedScripts(t *testing.T) {
 	takesLong(t)
 	e := newTestEngine()
-	pool := e.NewPool(compiled(t, e, Limits{}, ts(`export function requestHandler() { let a = "x"; for (;;) a += a }`)), Limits{}, nil)
+	pool := e.NewPool(
+		compiled(t, e, Limits{}, ts(`export function requestHandler() { let a = "x"; for (;;) a += a }`)),
+		Limits{},
+		nil,
+	)
 	defer pool.Close()
 	for range 5 {
 		vm, err := pool.Get(t.Context())

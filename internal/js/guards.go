@@ -47,8 +47,12 @@ var builtinLimits = map[string][]builtinLimit{
 	"String.prototype": slices.Concat(
 		[]builtinLimit{
 			replaced("repeat", 1, (*VM).repeat),
-			replaced("padStart", 1, func(vm *VM, call goja.FunctionCall) goja.Value { return vm.pad("padStart", call, true) }),
-			replaced("padEnd", 1, func(vm *VM, call goja.FunctionCall) goja.Value { return vm.pad("padEnd", call, false) }),
+			replaced("padStart", 1, func(vm *VM, call goja.FunctionCall) goja.Value {
+				return vm.pad("padStart", call, true)
+			}),
+			replaced("padEnd", 1, func(vm *VM, call goja.FunctionCall) goja.Value {
+				return vm.pad("padEnd", call, false)
+			}),
 			{"replace", (*VM).capReplace},
 			{"replaceAll", (*VM).capReplace},
 			{"localeCompare", (*VM).localeCompare},
@@ -81,7 +85,8 @@ var builtinLimits = map[string][]builtinLimit{
 			if obj, ok := call.This.(*goja.Object); ok && obj.ClassName() != "Array" {
 				vm.capLength(name, obj)
 			}
-		}, "every", "filter", "find", "findIndex", "findLast", "findLastIndex", "flatMap", "forEach", "reduce", "reduceRight", "some"),
+		}, "every", "filter", "find", "findIndex", "findLast", "findLastIndex", "flatMap", "forEach", "reduce",
+			"reduceRight", "some"),
 		unproxied(true, "copyWithin", "reverse", "shift", "splice", "unshift"),
 		unproxied(false, "includes", "indexOf", "lastIndexOf", "slice"),
 	),
@@ -94,9 +99,14 @@ var builtinLimits = map[string][]builtinLimit{
 	"Object": slices.Concat(
 		[]builtinLimit{{"getPrototypeOf", (*VM).skipLazyBuiltins}},
 		checked((*VM).checkText, "keys", "entries", "values", "assign"),
-		checked((*VM).revealAll, "getOwnPropertyNames", "getOwnPropertyDescriptors", "freeze", "seal", "preventExtensions"),
+		checked(
+			(*VM).revealAll, "getOwnPropertyNames", "getOwnPropertyDescriptors", "freeze", "seal", "preventExtensions",
+		),
 		checked((*VM).revealOne, "getOwnPropertyDescriptor", "hasOwn"),
-		checked(func(vm *VM, _ string, call *goja.FunctionCall) { vm.checkPrototype(call.Argument(0), call.Argument(1)) }, "setPrototypeOf"),
+		checked(
+			func(vm *VM, _ string, call *goja.FunctionCall) { vm.checkPrototype(call.Argument(0), call.Argument(1)) },
+			"setPrototypeOf",
+		),
 	),
 	"Array": append(
 		checked(func(vm *VM, name string, call *goja.FunctionCall) { vm.capLength(name, call.Argument(0)) }, "from"),
@@ -109,14 +119,17 @@ var builtinLimits = map[string][]builtinLimit{
 // such as Array, because a script can reach the same objects without that lookup, for example as [].constructor or
 // through a caught error.
 func (vm *VM) installBuiltinLimits() error {
-	str, array, object := vm.rt.ToValue("").ToObject(vm.rt).Prototype(), vm.rt.NewArray().Prototype(), vm.rt.NewObject().Prototype()
+	str, array, object := vm.rt.ToValue("").ToObject(
+		vm.rt,
+	).Prototype(), vm.rt.NewArray().Prototype(), vm.rt.NewObject().Prototype()
 	failure, _ := vm.builtin("Error").Get("prototype").(*goja.Object)
 	errs := []error{
 		vm.hide(str, builtinLimits["String.prototype"]),
 		vm.hide(array, builtinLimits["Array.prototype"]),
 		vm.hide(vm.rt.ToValue(vm.flat).(*goja.Object).Prototype(), builtinLimits["Function.prototype"]),
 		vm.hide(failure, builtinLimits["Error.prototype"]),
-		vm.limitDepth(object, "toLocaleString", nil), // vm.hide cannot defer this limit: the prototype of Object.prototype is immutable
+		// vm.hide cannot defer this limit: the prototype of Object.prototype is immutable
+		vm.limitDepth(object, "toLocaleString", nil),
 		vm.revealOwn(object),
 		vm.addLegacyAccessors(object),
 		vm.capStringIterator(str),
@@ -126,7 +139,8 @@ func (vm *VM) installBuiltinLimits() error {
 		errs = append(errs, vm.hide(vm.builtin(class), builtinLimits[class]))
 	}
 	if vm.prog.UsesBigInt {
-		vm.rt.Get("BigInt") // initialize BigInt now, because a literal can use its methods without looking up the global
+		// initialize BigInt now, because a literal can use its methods without looking up the global
+		vm.rt.Get("BigInt")
 	}
 	if vm.prog.UsesRegex {
 		vm.useRegExp()

@@ -82,9 +82,11 @@ func TestHookMask(t *testing.T) {
 		code string
 		want []bool
 	}{
-		"none":                {`const a = 1`, []bool{false, false, false}},
-		"empty":               {``, []bool{false, false, false}},
-		"two":                 {`export const requestModifier = () => {}; function fetchUpstream() {}`, []bool{false, true, true}},
+		"none":  {`const a = 1`, []bool{false, false, false}},
+		"empty": {``, []bool{false, false, false}},
+		"two": {
+			`export const requestModifier = () => {}; function fetchUpstream() {}`, []bool{false, true, true},
+		},
 		"alias":               {`export function fetchUpstreamUrl() {}`, []bool{false, false, true}},
 		"null is absent":      {`export const requestHandler = null`, []bool{false, false, false}},
 		"undefined is absent": {`export let requestHandler`, []bool{false, false, false}},
@@ -124,30 +126,96 @@ func TestCheck(t *testing.T) {
 		code string
 		want []failure
 	}{
-		"ok":                     {`export const requestHandler = () => "a"`, nil},
-		"other modules":          {`import { a } from "./lib"; import b from "x/y"; const c = require("z"); a(); new b.C(); for (const d of c) d(); class E extends a {}; export const requestHandler = a; ` + "`${a}`", nil},
-		"stub breaks top level":  {`import { a } from "./lib"; JSON.parse(a())`, nil},
-		"stub loops":             {`import { a } from "./lib"; let n = a; while (n) n = n.next`, nil},
-		"dynamic import":         {`export const requestHandler = async () => (await import("./lib")).a`, nil},
-		"syntax":                 {"let a = 1\nlet b = ;\n", []failure{{"syntax", "main.ts:2:9", `Unexpected ";"`}}},
-		"two mistakes":           {"import 'dgate/nope'\nimport { x } from 'dgate/test'\nx()\n", []failure{{"import", "main.ts:1:8", `module "dgate/nope" not found; built in: dgate/test`}}},
-		"missing export":         {"import { x } from 'dgate/test'\nx()\n", []failure{{"import", "main.ts:1:10", `No matching export in "dgate/test" for import "x"`}}},
-		"unterminated":           {"function f() {\n  if (a) {", []failure{{"syntax", "main.ts:2:11", `Unexpected end of file`}}},
-		"not a function":         {`export const requestHandler = 5`, []failure{{"not_function", "main.ts:1:14", "requestHandler must be a function"}}},
-		"plain not a function":   {`const requestModifier = {}`, []failure{{"not_function", "main.ts:1:7", "requestModifier must be a function"}}},
-		"exported, no function":  {"// requestHandler\nconst requestHandler = 5\n\nexport {\n  a as b,\n  requestHandler\n}; const a = 1", []failure{{"not_function", "main.ts:6:3", "requestHandler must be a function"}}},
-		"CommonJS, no function":  {"const é = 1; exports.requestHandler = 5", []failure{{"not_function", "main.ts:1:22", "requestHandler must be a function"}}},
-		"default, no function":   {"\nexport default {\n  requestHandler: 5 }", []failure{{"not_function", "main.ts:3:3", "requestHandler must be a function"}}},
-		"member, no function":    {"export default { fetch: 5 }", []failure{{"not_function", "main.ts:1:18", "fetch must be a function"}}},
-		"computed, no function":  {`exports["request" + "Handler"] = 5`, []failure{{"not_function", "main.ts", "requestHandler must be a function"}}},
-		"throws":                 {"\n  throw new Error('no')", []failure{{"throw", "main.ts:2:9", "Error: no"}}},
-		"rejected await":         {"await Promise.reject(1)", []failure{{"reject", "", "1"}}},
-		"endless":                {"for (;;);", []failure{{"cpu", "main.ts:1:1", "exceeded the CPU limit of 1s"}}},
-		"property escape":        {"export const requestHandler = () => /\\p{Greek}/u", []failure{{"syntax", "main.ts:1:37", `regular expression: \p{Greek} is not supported; write \p{Script=Greek}`}}},
-		"bad regular expression": {"let a\nexport const requestHandler = () => /(?<a/", []failure{{"syntax", "main.ts:2:37", "regular expression: unrecognized grouping construct: (?<a"}}},
-		"no code of strings":     {"eval('1')", []failure{{"throw", "main.ts:1:1", "TypeError: code generation from strings is not allowed: compile templates and schemas beforehand"}}},
-		"no function of strings": {"new Function('return 1')", []failure{{"throw", "main.ts:1:1", "TypeError: code generation from strings is not allowed: compile templates and schemas beforehand"}}},
-		"nor of an instance":     {"(async () => {}).constructor('return 1')", []failure{{"throw", "main.ts:1:18", "TypeError: code generation from strings is not allowed: compile templates and schemas beforehand"}}},
+		"ok": {`export const requestHandler = () => "a"`, nil},
+		"other modules": {
+			`import { a } from "./lib"; import b from "x/y"; const c = require("z"); a(); new b.C(); for (const d of c) d(); class E extends a {}; export const requestHandler = a; ` + "`${a}`",
+			nil,
+		},
+		"stub breaks top level": {`import { a } from "./lib"; JSON.parse(a())`, nil},
+		"stub loops":            {`import { a } from "./lib"; let n = a; while (n) n = n.next`, nil},
+		"dynamic import":        {`export const requestHandler = async () => (await import("./lib")).a`, nil},
+		"syntax":                {"let a = 1\nlet b = ;\n", []failure{{"syntax", "main.ts:2:9", `Unexpected ";"`}}},
+		"two mistakes": {
+			"import 'dgate/nope'\nimport { x } from 'dgate/test'\nx()\n",
+			[]failure{{"import", "main.ts:1:8", `module "dgate/nope" not found; built in: dgate/test`}},
+		},
+		"missing export": {
+			"import { x } from 'dgate/test'\nx()\n",
+			[]failure{{"import", "main.ts:1:10", `No matching export in "dgate/test" for import "x"`}},
+		},
+		"unterminated": {
+			"function f() {\n  if (a) {", []failure{{"syntax", "main.ts:2:11", `Unexpected end of file`}},
+		},
+		"not a function": {
+			`export const requestHandler = 5`,
+			[]failure{{"not_function", "main.ts:1:14", "requestHandler must be a function"}},
+		},
+		"plain not a function": {
+			`const requestModifier = {}`,
+			[]failure{{"not_function", "main.ts:1:7", "requestModifier must be a function"}},
+		},
+		"exported, no function": {
+			"// requestHandler\nconst requestHandler = 5\n\nexport {\n  a as b,\n  requestHandler\n}; const a = 1",
+			[]failure{{"not_function", "main.ts:6:3", "requestHandler must be a function"}},
+		},
+		"CommonJS, no function": {
+			"const é = 1; exports.requestHandler = 5",
+			[]failure{{"not_function", "main.ts:1:22", "requestHandler must be a function"}},
+		},
+		"default, no function": {
+			"\nexport default {\n  requestHandler: 5 }",
+			[]failure{{"not_function", "main.ts:3:3", "requestHandler must be a function"}},
+		},
+		"member, no function": {
+			"export default { fetch: 5 }", []failure{{"not_function", "main.ts:1:18", "fetch must be a function"}},
+		},
+		"computed, no function": {
+			`exports["request" + "Handler"] = 5`,
+			[]failure{{"not_function", "main.ts", "requestHandler must be a function"}},
+		},
+		"throws":         {"\n  throw new Error('no')", []failure{{"throw", "main.ts:2:9", "Error: no"}}},
+		"rejected await": {"await Promise.reject(1)", []failure{{"reject", "", "1"}}},
+		"endless":        {"for (;;);", []failure{{"cpu", "main.ts:1:1", "exceeded the CPU limit of 1s"}}},
+		"property escape": {
+			"export const requestHandler = () => /\\p{Greek}/u",
+			[]failure{
+				{"syntax", "main.ts:1:37", `regular expression: \p{Greek} is not supported; write \p{Script=Greek}`},
+			},
+		},
+		"bad regular expression": {
+			"let a\nexport const requestHandler = () => /(?<a/",
+			[]failure{{"syntax", "main.ts:2:37", "regular expression: unrecognized grouping construct: (?<a"}},
+		},
+		"no code of strings": {
+			"eval('1')",
+			[]failure{
+				{
+					"throw",
+					"main.ts:1:1",
+					"TypeError: code generation from strings is not allowed: compile templates and schemas beforehand",
+				},
+			},
+		},
+		"no function of strings": {
+			"new Function('return 1')",
+			[]failure{
+				{
+					"throw",
+					"main.ts:1:1",
+					"TypeError: code generation from strings is not allowed: compile templates and schemas beforehand",
+				},
+			},
+		},
+		"nor of an instance": {
+			"(async () => {}).constructor('return 1')",
+			[]failure{
+				{
+					"throw",
+					"main.ts:1:18",
+					"TypeError: code generation from strings is not allowed: compile templates and schemas beforehand",
+				},
+			},
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -160,29 +228,111 @@ func TestCheck(t *testing.T) {
 }
 
 func TestImports(t *testing.T) {
-	lib := Source{Name: "lib", Code: []byte(`export const name = "lib"; export default function () { return "default" }`)}
+	lib := Source{
+		Name: "lib", Code: []byte(`export const name = "lib"; export default function () { return "default" }`),
+	}
 	tests := map[string]struct {
 		sources []Source
 		want    string
 	}{
-		"name":            {[]Source{ts(`import { name } from "lib"; export const requestHandler = () => name`), lib}, "lib"},
-		"./name":          {[]Source{ts(`import { name } from "./lib"; export const requestHandler = () => name`), lib}, "lib"},
-		"./name.ts":       {[]Source{ts(`import { name } from "./lib.ts"; export const requestHandler = () => name`), lib}, "lib"},
-		"./name.js":       {[]Source{ts(`import { name } from "./lib.js"; export const requestHandler = () => name`), lib}, "lib"},
-		"default":         {[]Source{ts(`import f from "./lib"; export const requestHandler = () => f()`), lib}, "default"},
-		"star":            {[]Source{ts(`import * as l from "./lib"; export const requestHandler = () => l.name + l.default()`), lib}, "libdefault"},
-		"require":         {[]Source{ts(`const l = require("./lib"); exports.requestHandler = () => l.name`), lib}, "lib"},
-		"dynamic":         {[]Source{ts(`export const requestHandler = async () => (await import("./lib")).name`), lib}, "lib"},
-		"slashes":         {[]Source{ts(`import { a } from "dir/lib"; export const requestHandler = () => a`), {Name: "dir/lib", Code: []byte(`import { b } from "./b"; export const a = b`)}, {Name: "dir/b", Code: []byte(`export const b = "b"`)}}, "b"},
-		"name with .ts":   {[]Source{ts(`import { a } from "./z"; import { a as b } from "z.ts"; export const requestHandler = () => a + b`), {Name: "z.ts", Code: []byte(`export const a = "a"`)}}, "aa"},
-		"cycle":           {[]Source{ts(`import { b } from "./b"; export const a = () => "a"; export const requestHandler = () => b()`), {Name: "b", Code: []byte(`import { a } from "./main"; export const b = () => a() + "b"`)}}, "ab"},
-		"re-export":       {[]Source{ts(`export { handler as requestHandler } from "./h"`), {Name: "h", Code: []byte(`export const handler = () => "h"`)}}, "h"},
-		"export star":     {[]Source{ts(`export * from "./h"`), {Name: "h", Code: []byte(`export const requestHandler = () => "h"`)}}, "h"},
-		"CommonJS lib":    {[]Source{ts(`import { a } from "./c"; export const requestHandler = () => a`), {Name: "c", Lang: JavaScript, Code: []byte(`exports.a = "c"`)}}, "c"},
-		"type only":       {[]Source{ts(`import { T } from "./t"; export const requestHandler = (): T => "t"`), {Name: "t", Code: []byte(`export type T = string`)}}, "t"},
-		"side's own hook": {[]Source{ts(`import "./s"; function requestHandler() { return "main" }`), {Name: "s", Code: []byte(`function requestHandler() { return "side" }; export function requestModifier() {}`)}}, "main"},
-		"user over host":  {[]Source{ts(`import { answer } from "dgate/test"; export const requestHandler = () => answer`), {Name: "dgate/test", Code: []byte(`export const answer = 1`)}}, "42"},
-		"module state":    {[]Source{ts(`import { next } from "./n"; import { next as n2 } from "n"; export const requestHandler = () => "" + next() + n2()`), {Name: "n", Code: []byte(`let n = 0; export const next = () => ++n`)}}, "12"},
+		"name": {
+			[]Source{ts(`import { name } from "lib"; export const requestHandler = () => name`), lib}, "lib",
+		},
+		"./name": {
+			[]Source{ts(`import { name } from "./lib"; export const requestHandler = () => name`), lib}, "lib",
+		},
+		"./name.ts": {
+			[]Source{ts(`import { name } from "./lib.ts"; export const requestHandler = () => name`), lib}, "lib",
+		},
+		"./name.js": {
+			[]Source{ts(`import { name } from "./lib.js"; export const requestHandler = () => name`), lib}, "lib",
+		},
+		"default": {
+			[]Source{ts(`import f from "./lib"; export const requestHandler = () => f()`), lib}, "default",
+		},
+		"star": {
+			[]Source{ts(`import * as l from "./lib"; export const requestHandler = () => l.name + l.default()`), lib},
+			"libdefault",
+		},
+		"require": {
+			[]Source{ts(`const l = require("./lib"); exports.requestHandler = () => l.name`), lib}, "lib",
+		},
+		"dynamic": {
+			[]Source{ts(`export const requestHandler = async () => (await import("./lib")).name`), lib}, "lib",
+		},
+		"slashes": {
+			[]Source{
+				ts(`import { a } from "dir/lib"; export const requestHandler = () => a`),
+				{Name: "dir/lib", Code: []byte(`import { b } from "./b"; export const a = b`)},
+				{Name: "dir/b", Code: []byte(`export const b = "b"`)},
+			},
+			"b",
+		},
+		"name with .ts": {
+			[]Source{
+				ts(`import { a } from "./z"; import { a as b } from "z.ts"; export const requestHandler = () => a + b`),
+				{Name: "z.ts", Code: []byte(`export const a = "a"`)},
+			},
+			"aa",
+		},
+		"cycle": {
+			[]Source{
+				ts(`import { b } from "./b"; export const a = () => "a"; export const requestHandler = () => b()`),
+				{Name: "b", Code: []byte(`import { a } from "./main"; export const b = () => a() + "b"`)},
+			},
+			"ab",
+		},
+		"re-export": {
+			[]Source{
+				ts(`export { handler as requestHandler } from "./h"`),
+				{Name: "h", Code: []byte(`export const handler = () => "h"`)},
+			},
+			"h",
+		},
+		"export star": {
+			[]Source{ts(`export * from "./h"`), {Name: "h", Code: []byte(`export const requestHandler = () => "h"`)}},
+			"h",
+		},
+		"CommonJS lib": {
+			[]Source{
+				ts(`import { a } from "./c"; export const requestHandler = () => a`),
+				{Name: "c", Lang: JavaScript, Code: []byte(`exports.a = "c"`)},
+			},
+			"c",
+		},
+		"type only": {
+			[]Source{
+				ts(`import { T } from "./t"; export const requestHandler = (): T => "t"`),
+				{Name: "t", Code: []byte(`export type T = string`)},
+			},
+			"t",
+		},
+		"side's own hook": {
+			[]Source{
+				ts(`import "./s"; function requestHandler() { return "main" }`),
+				{
+					Name: "s",
+					Code: []byte(`function requestHandler() { return "side" }; export function requestModifier() {}`),
+				},
+			},
+			"main",
+		},
+		"user over host": {
+			[]Source{
+				ts(`import { answer } from "dgate/test"; export const requestHandler = () => answer`),
+				{Name: "dgate/test", Code: []byte(`export const answer = 1`)},
+			},
+			"42",
+		},
+		"module state": {
+			[]Source{
+				ts(
+					`import { next } from "./n"; import { next as n2 } from "n"; export const requestHandler = () => "" + next() + n2()`,
+				),
+				{Name: "n", Code: []byte(`let n = 0; export const next = () => ++n`)},
+			},
+			"12",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -203,13 +353,66 @@ func TestImportErrors(t *testing.T) {
 		sources []Source
 		want    []failure
 	}{
-		"unknown":           {[]Source{ts("\nimport 'nope'\n"), lib}, []failure{{"import", "main.ts:2:8", `module "nope" not found; modules: lib; built in: dgate/test; other imports must be listed in the route's modules, or be npm packages installed next to the file`}}},
-		"unknown of ours":   {[]Source{ts("import 'dgate/x'"), lib}, []failure{{"import", "main.ts:1:8", `module "dgate/x" not found; built in: dgate/test`}}},
-		"unknown in lib":    {[]Source{ts("import './lib2'"), {Name: "lib2", Lang: JavaScript, Code: []byte("import fs from 'fs'\nfs()")}}, []failure{{"import", "lib2.js:1:16", `module "fs" not found; modules: lib2; built in: dgate/test; other imports must be listed in the route's modules, or be npm packages installed next to the file`}}},
-		"file beside":       {[]Source{ts("import './util.ts'"), lib}, []failure{{"import", "main.ts:1:8", `module "./util.ts" not found: list its file as a module named util, and add util to the end of modules in the route`}}},
-		"parent":            {[]Source{ts("import '../lib'"), lib}, []failure{{"import", "main.ts:1:8", `module "../lib" not found; modules: lib; built in: dgate/test; other imports must be listed in the route's modules, or be npm packages installed next to the file`}}},
-		"absolute":          {[]Source{ts("import '/lib'"), lib}, []failure{{"import", "main.ts:1:8", `module "/lib" not found; modules: lib; built in: dgate/test; other imports must be listed in the route's modules, or be npm packages installed next to the file`}}},
-		"missing in module": {[]Source{ts("import { b } from './lib'\nb()"), lib}, []failure{{"import", "main.ts:1:10", `No matching export in "lib" for import "b"`}}},
+		"unknown": {
+			[]Source{ts("\nimport 'nope'\n"), lib},
+			[]failure{
+				{
+					"import",
+					"main.ts:2:8",
+					`module "nope" not found; modules: lib; built in: dgate/test; other imports must be listed in the route's modules, or be npm packages installed next to the file`,
+				},
+			},
+		},
+		"unknown of ours": {
+			[]Source{ts("import 'dgate/x'"), lib},
+			[]failure{{"import", "main.ts:1:8", `module "dgate/x" not found; built in: dgate/test`}},
+		},
+		"unknown in lib": {
+			[]Source{
+				ts("import './lib2'"), {Name: "lib2", Lang: JavaScript, Code: []byte("import fs from 'fs'\nfs()")},
+			},
+			[]failure{
+				{
+					"import",
+					"lib2.js:1:16",
+					`module "fs" not found; modules: lib2; built in: dgate/test; other imports must be listed in the route's modules, or be npm packages installed next to the file`,
+				},
+			},
+		},
+		"file beside": {
+			[]Source{ts("import './util.ts'"), lib},
+			[]failure{
+				{
+					"import",
+					"main.ts:1:8",
+					`module "./util.ts" not found: list its file as a module named util, and add util to the end of modules in the route`,
+				},
+			},
+		},
+		"parent": {
+			[]Source{ts("import '../lib'"), lib},
+			[]failure{
+				{
+					"import",
+					"main.ts:1:8",
+					`module "../lib" not found; modules: lib; built in: dgate/test; other imports must be listed in the route's modules, or be npm packages installed next to the file`,
+				},
+			},
+		},
+		"absolute": {
+			[]Source{ts("import '/lib'"), lib},
+			[]failure{
+				{
+					"import",
+					"main.ts:1:8",
+					`module "/lib" not found; modules: lib; built in: dgate/test; other imports must be listed in the route's modules, or be npm packages installed next to the file`,
+				},
+			},
+		},
+		"missing in module": {
+			[]Source{ts("import { b } from './lib'\nb()"), lib},
+			[]failure{{"import", "main.ts:1:10", `No matching export in "lib" for import "b"`}},
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -312,7 +515,9 @@ func TestErrorIsJoined(t *testing.T) {
 
 // A timer of the top level never runs, which the author is told.
 func TestCheckWarnsOfTimers(t *testing.T) {
-	for code, want := range map[string]bool{"setInterval(() => {}, 10)": true, "clearInterval(setInterval(() => {}, 10))": false} {
+	for code, want := range map[string]bool{
+		"setInterval(() => {}, 10)": true, "clearInterval(setInterval(() => {}, 10))": false,
+	} {
 		warning, err := newTestEngine().Check(t.Context(), ts(code), unhurried)
 		if err != nil || (warning != nil) != want {
 			t.Errorf("%s: got %q, %v", code, warning, err)

@@ -47,11 +47,18 @@ func TestLimits(t *testing.T) {
 		"map":                  {patient, `const m = new Map(); for (let i = 0; ; i++) m.set(i, [i])`, Heap},
 		"closures":             {patient, `const a = []; for (let i = 0; ; i++) a.push(() => i)`, Heap},
 		"typed arrays":         {patient, `const a = []; for (;;) a.push(new Uint8Array(4 << 20))`, Heap},
-		"over many awaits":     {patient, `return (async () => { const a = []; for (;;) { for (let i = 0; i < 3000; i++) a.push({ i }); await later("x") } })()`, Heap},
+		"over many awaits": {
+			patient,
+			`return (async () => { const a = []; for (;;) { for (let i = 0; i < 3000; i++) a.push({ i }); await later("x") } })()`,
+			Heap,
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			res := call(t, newTestEngine(), tt.lim, ts("import { later } from 'dgate/test'\nexport function requestHandler() { "+tt.code+" }"))
+			res := call(
+				t, newTestEngine(), tt.lim,
+				ts("import { later } from 'dgate/test'\nexport function requestHandler() { "+tt.code+" }"),
+			)
 			if !stoppedAs(res.err, tt.kind) {
 				t.Fatalf("got %v %q, want kind %v", res.err, res.value, tt.kind)
 			}
@@ -66,7 +73,8 @@ func TestLimits(t *testing.T) {
 // runnable goroutines, and may be stopped under memory pressure before it provably exceeds its limit. growth_test.go
 // tests that decision.
 func stoppedAs(err *Error, kind Kind) bool {
-	return err != nil && (err.Kind == kind || kind == Heap && err.Kind == Busy && strings.Contains(err.Message, "memory pressure"))
+	return err != nil &&
+		(err.Kind == kind || kind == Heap && err.Kind == Busy && strings.Contains(err.Message, "memory pressure"))
 }
 
 // TestBacktrackingIsNoMatch sees to it that a script cannot take a match that
@@ -74,7 +82,12 @@ func stoppedAs(err *Error, kind Kind) bool {
 func TestBacktrackingIsNoMatch(t *testing.T) {
 	for _, cpu := range []time.Duration{20 * time.Millisecond, 100 * time.Millisecond, 300 * time.Millisecond} {
 		start := time.Now()
-		res := call(t, newTestEngine(), Limits{CPU: cpu}, ts(`export function requestHandler() { return /^(a+)+(?=$)/.test("a".repeat(40) + "b") ? "match" : "no match" }`))
+		res := call(
+			t, newTestEngine(), Limits{CPU: cpu},
+			ts(
+				`export function requestHandler() { return /^(a+)+(?=$)/.test("a".repeat(40) + "b") ? "match" : "no match" }`,
+			),
+		)
 		if res.err == nil || res.err.Kind != CPU {
 			t.Errorf("limit %v: got %q, %v", cpu, res.value, res.err)
 		}
@@ -114,7 +127,10 @@ func TestOneCallBombs(t *testing.T) {
 	}
 	for name, code := range tests {
 		t.Run(name, func(t *testing.T) {
-			res := call(t, newTestEngine(), Limits{CPU: 3 * time.Second, Timeout: 5 * time.Minute}, ts("export function requestHandler() { "+code+"; return 'survived' }"))
+			res := call(
+				t, newTestEngine(), Limits{CPU: 3 * time.Second, Timeout: 5 * time.Minute},
+				ts("export function requestHandler() { "+code+"; return 'survived' }"),
+			)
 			if res.err == nil || res.err.Kind != Throw {
 				t.Errorf("got %q, %v, want an exception", res.value, res.err)
 			}
@@ -151,7 +167,9 @@ func TestHostileSources(t *testing.T) {
 			}
 		})
 	}
-	if _, err := newTestEngine().Check(t.Context(), Source{Name: "big", Code: make([]byte, compiler.MaxSource+1)}, Limits{}); KindOf(err) != TooLarge {
+	if _, err := newTestEngine().Check(
+		t.Context(), Source{Name: "big", Code: make([]byte, compiler.MaxSource+1)}, Limits{},
+	); KindOf(err) != TooLarge {
 		t.Errorf("got %v, want kind too_large", err)
 	}
 }
@@ -204,7 +222,10 @@ func TestBlocking(t *testing.T) {
 			return goja.Undefined()
 		})
 	}}}})
-	res := call(t, e, Limits{CPU: 50 * time.Millisecond}, ts(`export function requestHandler() { for (let i = 0; i < 2; i++) block(); return "ok" }`))
+	res := call(
+		t, e, Limits{CPU: 50 * time.Millisecond},
+		ts(`export function requestHandler() { for (let i = 0; i < 2; i++) block(); return "ok" }`),
+	)
 	if res.value != "ok" {
 		t.Errorf("got %v", res.err)
 	}

@@ -128,7 +128,9 @@ func (i *instance) define(target *goja.Object, key goja.Value, d goja.PropertyDe
 			i.vm.Must(fields.Set(name, v))
 		}
 	}
-	for name, flag := range map[string]goja.Flag{"writable": d.Writable, "enumerable": d.Enumerable, "configurable": d.Configurable} {
+	for name, flag := range map[string]goja.Flag{
+		"writable": d.Writable, "enumerable": d.Enumerable, "configurable": d.Configurable,
+	} {
 		if flag != goja.FLAG_NOT_SET {
 			i.vm.Must(fields.Set(name, flag.Bool()))
 		}

@@ -59,8 +59,11 @@ func newIntl(vm *VM) goja.Value {
 		},
 		"unknown": func(call goja.FunctionCall) goja.Value {
 			vm.prog.english.Do(func() {
-				vm.log.Warn("Intl has no data for the locale "+strconv.Quote(truncate(call.Argument(0).String(), maxName))+"; falling back to English",
-					zap.String("module", vm.prog.entry))
+				vm.log.Warn(
+					"Intl has no data for the locale "+strconv.Quote(truncate(call.Argument(0).String(), maxName))+
+						"; falling back to English",
+					zap.String("module", vm.prog.entry),
+				)
 			})
 			return goja.Undefined()
 		},
@@ -133,8 +136,20 @@ func (vm *VM) plural(call goja.FunctionCall) goja.Value {
 		return n
 	}
 	shown := strings.TrimRight(fraction, "0")
-	form := rules.MatchPlural(language.Make(call.Argument(0).String()), number(whole), len(fraction), len(shown), number(fraction), number(shown))
-	return vm.rt.ToValue([...]string{plural.Other: "other", plural.Zero: "zero", plural.One: "one", plural.Two: "two", plural.Few: "few", plural.Many: "many"}[form])
+	form := rules.MatchPlural(
+		language.Make(call.Argument(0).String()), number(whole), len(fraction), len(shown), number(fraction),
+		number(shown),
+	)
+	return vm.rt.ToValue(
+		[...]string{
+			plural.Other: "other",
+			plural.Zero:  "zero",
+			plural.One:   "one",
+			plural.Two:   "two",
+			plural.Few:   "few",
+			plural.Many:  "many",
+		}[form],
+	)
 }
 
 // withoutMarks removes accents and other nonspacing marks from s.
@@ -165,7 +180,8 @@ func (vm *VM) collator(call goja.FunctionCall) goja.Value {
 	}
 	if call.Argument(2).ToBoolean() {
 		options = append(options, collate.Numeric)
-		// collate sorts 1.0.5 after 1.1.0, because it gives zero no weight. A leading 1 avoids zero and keeps the order.
+		// collate sorts 1.0.5 after 1.1.0, because it gives zero no weight. A leading 1 avoids zero and keeps the
+		// order.
 		letters := plain
 		plain = func(s string) string { return digitRun.ReplaceAllString(letters(s), "1$1") }
 	}

@@ -140,18 +140,38 @@ func eval(t *testing.T, code string) string {
 
 func TestCall(t *testing.T) {
 	tests := map[string]struct{ code, want string }{
-		"sync":            {`export const requestHandler = () => "a"`, "a"},
-		"async":           {`export async function requestHandler() { return "a" }`, "a"},
-		"await timer":     {`export async function requestHandler() { await new Promise(r => setTimeout(r, 1)); return "a" }`, "a"},
-		"await go":        {`import { later } from "dgate/test"; export async function requestHandler() { return await later("x") + await later("y") }`, "xy"},
-		"go error":        {`import { later } from "dgate/test"; export async function requestHandler() { try { await later("fail") } catch (e) { return e.name + ":" + e.message } }`, "Error:later failed"},
-		"host value":      {`import { answer, twice } from "dgate/test"; export const requestHandler = () => twice(answer)`, "84"},
-		"host namespace":  {`import * as t from "dgate/test"; export const requestHandler = () => t.twice(t.answer)`, "84"},
-		"host require":    {`const t = require("dgate/test"); exports.requestHandler = () => t.twice(t.answer)`, "84"},
-		"host default":    {`import t from "dgate/test"; export const requestHandler = () => t.twice(4)`, "8"},
-		"env":             {`export const requestHandler = () => process.env.STAGE + Object.keys(process.env).length`, "test1"},
-		"host":            {`import { answer } from "dgate/test"; export const requestHandler = () => typeof process.host + (process.host.length > 0)`, "stringtrue"},
-		"microtask order": {`export async function requestHandler() { let s = ""; setTimeout(() => s += "t"); queueMicrotask(() => s += "m"); await null; s += "a"; await new Promise(r => setTimeout(r)); return s }`, "mat"},
+		"sync":  {`export const requestHandler = () => "a"`, "a"},
+		"async": {`export async function requestHandler() { return "a" }`, "a"},
+		"await timer": {
+			`export async function requestHandler() { await new Promise(r => setTimeout(r, 1)); return "a" }`, "a",
+		},
+		"await go": {
+			`import { later } from "dgate/test"; export async function requestHandler() { return await later("x") + await later("y") }`,
+			"xy",
+		},
+		"go error": {
+			`import { later } from "dgate/test"; export async function requestHandler() { try { await later("fail") } catch (e) { return e.name + ":" + e.message } }`,
+			"Error:later failed",
+		},
+		"host value": {
+			`import { answer, twice } from "dgate/test"; export const requestHandler = () => twice(answer)`, "84",
+		},
+		"host namespace": {
+			`import * as t from "dgate/test"; export const requestHandler = () => t.twice(t.answer)`, "84",
+		},
+		"host require": {`const t = require("dgate/test"); exports.requestHandler = () => t.twice(t.answer)`, "84"},
+		"host default": {`import t from "dgate/test"; export const requestHandler = () => t.twice(4)`, "8"},
+		"env": {
+			`export const requestHandler = () => process.env.STAGE + Object.keys(process.env).length`, "test1",
+		},
+		"host": {
+			`import { answer } from "dgate/test"; export const requestHandler = () => typeof process.host + (process.host.length > 0)`,
+			"stringtrue",
+		},
+		"microtask order": {
+			`export async function requestHandler() { let s = ""; setTimeout(() => s += "t"); queueMicrotask(() => s += "m"); await null; s += "a"; await new Promise(r => setTimeout(r)); return s }`,
+			"mat",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -165,20 +185,58 @@ func TestCall(t *testing.T) {
 func TestErrorPosition(t *testing.T) {
 	const handler = "\nexport async function requestHandler() {\n  const a = parseInt(\"1\")\n"
 	tests := map[string]struct{ code, want string }{
-		"thrown":                      {"type A = string\n\nexport function requestHandler() {\n  const a: A = \"x\"\n  throw new TypeError(\"bad \" + a)\n}\n", `main.ts:5:9: requestHandler: TypeError: bad x`},
-		"class of errors":             {"class MyErr extends Error { constructor(m) {\nsuper(m); this.name = 'MyErr' } }" + handler + "  throw new MyErr('x') }", `main.ts:5:9: requestHandler: MyErr: x`},
-		"class of a class of errors":  {"class A extends TypeError { constructor(m) {\nsuper(m) } } class B extends A { constructor(m) { super(m) } }" + handler + "  throw new B('x') }", `main.ts:5:9: requestHandler: TypeError: x`},
-		"class without a constructor": {"class A extends Error {\n}" + handler + "  throw new A('x') }", `main.ts:5:9: requestHandler: Error: x`},
-		"thrown in a constructor":     {"class A { constructor() {\n  null.x } }" + handler + "  new A() }", `main.ts:2:8: requestHandler: TypeError: Cannot read property 'x' of undefined`},
-		"rejected by Go":              {"import { later } from 'dgate/test'" + handler + "  await later('fail') }", `main.ts:4:9: requestHandler: Error: later failed`},
-		"rejected by Go, deeper":      {"import { later } from 'dgate/test'; const f = () =>\n  later('fail')" + handler + "  await f() }", `main.ts:2:3: requestHandler: Error: later failed`},
-		"rejected by Go, not awaited": {"import { later } from 'dgate/test'" + handler + "  const p = later('fail')\n  await null; await p }", `main.ts:4:13: requestHandler: Error: later failed`},
-		"while (true) {}":             {handler + "  while (true) {}\n}", `main.ts:4:3: requestHandler: exceeded the CPU limit of 50ms`},
-		"while (true);":               {handler + "  while (true);\n}", `main.ts:4:3: requestHandler: exceeded the CPU limit of 50ms`},
-		"while (1) with a comment":    {handler + "  while (1) {\n // nothing\n }\n}", `main.ts:4:3: requestHandler: exceeded the CPU limit of 50ms`},
-		"for (;;);":                   {handler + "  for (;;);\n}", `main.ts:4:3: requestHandler: exceeded the CPU limit of 50ms`},
-		"for (;;) {} in a function":   {"const f = (a) => {\n  if (a) for (;;) {}\n}" + handler + "  f(a) }", `main.ts:2:10: requestHandler: exceeded the CPU limit of 50ms`},
-		"do {} while (true)":          {handler + "  do {} while (true)\n}", `main.ts:4:3: requestHandler: exceeded the CPU limit of 50ms`},
+		"thrown": {
+			"type A = string\n\nexport function requestHandler() {\n  const a: A = \"x\"\n  throw new TypeError(\"bad \" + a)\n}\n",
+			`main.ts:5:9: requestHandler: TypeError: bad x`,
+		},
+		"class of errors": {
+			"class MyErr extends Error { constructor(m) {\nsuper(m); this.name = 'MyErr' } }" + handler +
+				"  throw new MyErr('x') }",
+			`main.ts:5:9: requestHandler: MyErr: x`,
+		},
+		"class of a class of errors": {
+			"class A extends TypeError { constructor(m) {\nsuper(m) } } class B extends A { constructor(m) { super(m) } }" + handler + "  throw new B('x') }",
+			`main.ts:5:9: requestHandler: TypeError: x`,
+		},
+		"class without a constructor": {
+			"class A extends Error {\n}" + handler + "  throw new A('x') }", `main.ts:5:9: requestHandler: Error: x`,
+		},
+		"thrown in a constructor": {
+			"class A { constructor() {\n  null.x } }" + handler + "  new A() }",
+			`main.ts:2:8: requestHandler: TypeError: Cannot read property 'x' of undefined`,
+		},
+		"rejected by Go": {
+			"import { later } from 'dgate/test'" + handler + "  await later('fail') }",
+			`main.ts:4:9: requestHandler: Error: later failed`,
+		},
+		"rejected by Go, deeper": {
+			"import { later } from 'dgate/test'; const f = () =>\n  later('fail')" + handler + "  await f() }",
+			`main.ts:2:3: requestHandler: Error: later failed`,
+		},
+		"rejected by Go, not awaited": {
+			"import { later } from 'dgate/test'" + handler + "  const p = later('fail')\n  await null; await p }",
+			`main.ts:4:13: requestHandler: Error: later failed`,
+		},
+		"while (true) {}": {
+			handler + "  while (true) {}\n}", `main.ts:4:3: requestHandler: exceeded the CPU limit of 50ms`,
+		},
+		"while (true);": {
+			handler + "  while (true);\n}", `main.ts:4:3: requestHandler: exceeded the CPU limit of 50ms`,
+		},
+		"while (1) with a comment": {
+			handler + "  while (1) {\n // nothing\n }\n}",
+			`main.ts:4:3: requestHandler: exceeded the CPU limit of 50ms`,
+		},
+		"for (;;);": {
+			handler + "  for (;;);\n}", `main.ts:4:3: requestHandler: exceeded the CPU limit of 50ms`,
+		},
+		"for (;;) {} in a function": {
+			"const f = (a) => {\n  if (a) for (;;) {}\n}" + handler + "  f(a) }",
+			`main.ts:2:10: requestHandler: exceeded the CPU limit of 50ms`,
+		},
+		"do {} while (true)": {
+			handler + "  do {} while (true)\n}", `main.ts:4:3: requestHandler: exceeded the CPU limit of 50ms`,
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

@@ -14,7 +14,9 @@ func TestLazyArrayEditsBypassTraps(t *testing.T) {
 		vm, _, _ := jsonVM(t)
 		edit, _ := goja.AssertFunction(must(vm.rt.RunProgram(goja.MustCompile("edit", code, true))))
 		allocs := func(array goja.Value) float64 { return testing.AllocsPerRun(3, func() { must(edit(nil, array)) }) }
-		if lazy, ordinary := allocs(must(vm.ParseJSON([]byte(text)))), allocs(must(vm.parseJSON(text))); lazy > ordinary+100 {
+		if lazy, ordinary := allocs(
+			must(vm.ParseJSON([]byte(text))),
+		), allocs(must(vm.parseJSON(text))); lazy > ordinary+100 {
 			t.Errorf("%s: %v allocations, and %v in an ordinary array", code, lazy, ordinary)
 		}
 	}

@@ -12,9 +12,12 @@ import (
 func pageOf(size int) string {
 	var items []string
 	for i := range max(size/250, 1) {
-		items = append(items, fmt.Sprintf(`{"id":%d,"sku":"%016x","name":"Green tea no. %d","price":%d.25,"count":%d,"active":true,"coupon":null,`+
-			`"created":"2025-03-%02dT10:00:00Z","tags":["tea","sale"],"seller":{"id":%d,"city":%q},"note":"Picked by hand in spring"}`,
-			1000+i, uint64(i+1)*0x9e3779b97f4a7c15, i*7%999, i%200, i%9, 1+i%28, i*31%9999, []string{"Oslo", "Lisbon", "Zürich"}[i%3]))
+		items = append(items, fmt.Sprintf(
+			`{"id":%d,"sku":"%016x","name":"Green tea no. %d","price":%d.25,"count":%d,"active":true,"coupon":null,`+
+				`"created":"2025-03-%02dT10:00:00Z","tags":["tea","sale"],"seller":{"id":%d,"city":%q},"note":"Picked by hand in spring"}`,
+			1000+i, uint64(i+1)*0x9e3779b97f4a7c15, i*7%999, i%200, i%9, 1+i%28, i*31%9999,
+			[]string{"Oslo", "Lisbon", "Zürich"}[i%3],
+		))
 	}
 	return `{"message":"hello","page":1,"items":[` + strings.Join(items, ",") + `]}`
 }
@@ -23,7 +26,10 @@ func pageOf(size int) string {
 func BenchmarkChangeJSON(b *testing.B) {
 	for _, work := range [][2]string{
 		{"field", `b => (b.message = "changed", b)`},
-		{"map", `b => (b.items = b.items.map(i => ({ id: i.id, name: i.name, total: i.price * i.count, tags: i.tags, city: i.seller.city })), b)`},
+		{
+			"map",
+			`b => (b.items = b.items.map(i => ({ id: i.id, name: i.name, total: i.price * i.count, tags: i.tags, city: i.seller.city })), b)`,
+		},
 		{"spread", `b => ({ ...b, items: b.items.map(i => ({ ...i, seen: true })) })`},
 	} {
 		for _, kb := range []int{2, 10, 200} {

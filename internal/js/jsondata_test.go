@@ -36,7 +36,9 @@ func readWriteEngine(text string, out *[]byte) *Engine {
 func changed(t *testing.T, lim Limits, text, code string) string {
 	t.Helper()
 	var out []byte
-	if res := call(t, readWriteEngine(text, &out), lim, ts(`export function requestHandler() { const b = read(); `+code+` }`)); res.err != nil {
+	if res := call(
+		t, readWriteEngine(text, &out), lim, ts(`export function requestHandler() { const b = read(); `+code+` }`),
+	); res.err != nil {
 		t.Fatal(res.err)
 	}
 	return string(out)
@@ -49,19 +51,39 @@ func TestNumbersKeepTheirDigits(t *testing.T) {
 		others   = `[1e400,-1e-400,0.12345678901234567890123,1.50,1.0,1E2,-0,1,100]`
 	)
 	tests := map[string]struct{ code, want string }{
-		"untouched":        {`write(b.items)`, items},
-		"spread":           {`write(b.items.map(i => ({ ...i, x: 1 })))`, `[{"id":` + one + `,"x":1},{"id":` + two + `,"x":1}]`},
-		"picked":           {`write(b.items.map(({ id }) => ({ key: id })).reverse())`, `[{"key":` + two + `},{"key":` + one + `}]`},
-		"swapped":          {`const [x, y] = b.items; [x.id, y.id] = [y.id, x.id]; write(b.items)`, `[{"id":` + two + `},{"id":` + one + `}]`},
-		"through a Map":    {`write([...new Map(b.items.map((i, n) => [n, i.id])).values()])`, `[` + one + `,` + two + `]`},
-		"alone":            {`write(b.items[1].id)`, two},
-		"computed":         {`write([b.items[0].id * 1, b.others[3] + 0, b.others[0] * 2])`, `[1234567890123456800,1.5,null]`},
-		"equal constants":  {`b.items[0].id = 1234567890123456789; write([b.items[0].id, b.others[4], 1, b.others[0], Infinity])`, `[1234567890123456800,1.0,1,1e400,null]`},
-		"ordinary numbers": {`write([typeof b.items[0].id, b.items[0].id === b.items[1].id, b.others[4] === 1, "ab"[b.others[4]], Object.is(b.others[6], -0)])`, `["number",true,true,"b",true]`},
-		"other spellings":  {`write([...b.others])`, others},
-		"JSON.stringify":   {`write(JSON.stringify([b.others, b.items[0].id]))`, `"[[1e400,-1e-400,0.12345678901234567890123,1.5,1,100,0,1,100],` + one + `]"`},
-		"with a replacer":  {`write(JSON.stringify(b.items[1], (k, v) => v))`, `"{\"id\":` + two + `}"`},
-		"JSON.parse":       {`write(JSON.parse("[` + one + `,1.0]"))`, `[1234567890123456800,1]`},
+		"untouched": {`write(b.items)`, items},
+		"spread": {
+			`write(b.items.map(i => ({ ...i, x: 1 })))`, `[{"id":` + one + `,"x":1},{"id":` + two + `,"x":1}]`,
+		},
+		"picked": {
+			`write(b.items.map(({ id }) => ({ key: id })).reverse())`, `[{"key":` + two + `},{"key":` + one + `}]`,
+		},
+		"swapped": {
+			`const [x, y] = b.items; [x.id, y.id] = [y.id, x.id]; write(b.items)`,
+			`[{"id":` + two + `},{"id":` + one + `}]`,
+		},
+		"through a Map": {
+			`write([...new Map(b.items.map((i, n) => [n, i.id])).values()])`, `[` + one + `,` + two + `]`,
+		},
+		"alone": {`write(b.items[1].id)`, two},
+		"computed": {
+			`write([b.items[0].id * 1, b.others[3] + 0, b.others[0] * 2])`, `[1234567890123456800,1.5,null]`,
+		},
+		"equal constants": {
+			`b.items[0].id = 1234567890123456789; write([b.items[0].id, b.others[4], 1, b.others[0], Infinity])`,
+			`[1234567890123456800,1.0,1,1e400,null]`,
+		},
+		"ordinary numbers": {
+			`write([typeof b.items[0].id, b.items[0].id === b.items[1].id, b.others[4] === 1, "ab"[b.others[4]], Object.is(b.others[6], -0)])`,
+			`["number",true,true,"b",true]`,
+		},
+		"other spellings": {`write([...b.others])`, others},
+		"JSON.stringify": {
+			`write(JSON.stringify([b.others, b.items[0].id]))`,
+			`"[[1e400,-1e-400,0.12345678901234567890123,1.5,1,100,0,1,100],` + one + `]"`,
+		},
+		"with a replacer": {`write(JSON.stringify(b.items[1], (k, v) => v))`, `"{\"id\":` + two + `}"`},
+		"JSON.parse":      {`write(JSON.parse("[` + one + `,1.0]"))`, `[1234567890123456800,1]`},
 	}
 	for name, tt := range tests {
 		for _, padding := range []string{"", strings.Repeat(" ", lazySize)} {
@@ -139,7 +161,11 @@ func bodyShapes(size int) map[string]func() bodyShape {
 	object := func(member func(i int) string) func() bodyShape {
 		return func() bodyShape {
 			list := listOf(size, member)
-			return bodyShape{`{"gone!":0,` + list + "}", `delete b["gone!"]; b["seen!"] = !("nothing!" in b)`, "{" + list + `,"seen!":true}`}
+			return bodyShape{
+				`{"gone!":0,` + list + "}",
+				`delete b["gone!"]; b["seen!"] = !("nothing!" in b)`,
+				"{" + list + `,"seen!":true}`,
+			}
 		}
 	}
 	key := func(i int) string { return `"_` + strconv.FormatInt(int64(i), 36) + `":` }
@@ -165,7 +191,11 @@ func bodyShapes(size int) map[string]func() bodyShape {
 			list := func(key func(i int) int) string {
 				return listOf(n*len(`"1000000":0,`), func(i int) string { return `"` + strconv.Itoa(key(i)) + `":0` })
 			}
-			return bodyShape{"{" + list(func(i int) int { return 1000000 + n - 1 - i }) + "}", `b[5] = 1`, `{"5":1,` + list(func(i int) int { return 1000000 + i }) + "}"}
+			return bodyShape{
+				"{" + list(func(i int) int { return 1000000 + n - 1 - i }) + "}",
+				`b[5] = 1`,
+				`{"5":1,` + list(func(i int) int { return 1000000 + i }) + "}",
+			}
 		},
 	}
 }
@@ -202,7 +232,10 @@ func TestJSONWorkIsLimited(t *testing.T) {
 		"after an error": `try { write([read(), 1n]) } catch {} for (;;);`,
 	} {
 		t.Run(name, func(t *testing.T) {
-			res := call(t, readWriteEngine(text, new([]byte)), Limits{Timeout: 5 * time.Minute, Heap: 8 << 30}, ts(`export function requestHandler() { `+code+` }`))
+			res := call(
+				t, readWriteEngine(text, new([]byte)), Limits{Timeout: 5 * time.Minute, Heap: 8 << 30},
+				ts(`export function requestHandler() { `+code+` }`),
+			)
 			if res.err == nil || res.err.Kind != CPU {
 				t.Errorf("got %v", res.err)
 			}
@@ -213,7 +246,8 @@ func TestJSONWorkIsLimited(t *testing.T) {
 // TestSmallPartsReleaseTheBody checks how much text is left behind what a script keeps.
 func TestSmallPartsReleaseTheBody(t *testing.T) {
 	pad := strings.Repeat("x", lazySize)
-	text := `{"pad":"` + pad + `","small":{"pad":"` + pad + `"},"large":[` + listOf(1<<20, func(int) string { return `{"pad":"` + pad + `"}` }) + `]}`
+	text := `{"pad":"` + pad + `","small":{"pad":"` + pad + `"},"large":[` +
+		listOf(1<<20, func(int) string { return `{"pad":"` + pad + `"}` }) + `]}`
 	for name, code := range map[string]string{
 		"member":    `b => b.small`,
 		"element":   `b => b.large[7]`,
@@ -247,11 +281,15 @@ func TestLazyValuesDoNotReferToTheData(t *testing.T) {
 func TestLazyValuesAndPrototypes(t *testing.T) {
 	text := `{"pad":"` + strings.Repeat("x", lazySize) + `"}`
 	for _, code := range []string{`b.__proto__ = Object.create(b)`, `Object.setPrototypeOf(b, Object.create(b))`} {
-		if got := changed(t, unhurried, text, `try { `+code+` } catch (e) { write([e.name, b.missing]) }`); got != `["TypeError",null]` {
+		if got := changed(
+			t, unhurried, text, `try { `+code+` } catch (e) { write([e.name, b.missing]) }`,
+		); got != `["TypeError",null]` {
 			t.Errorf("%s: got %s", code, got)
 		}
 	}
-	if got := changed(t, unhurried, `{"__proto__":`+text+`}`, `write(Object.assign({}, b).pad.length)`); got != strconv.Itoa(lazySize) {
+	if got := changed(
+		t, unhurried, `{"__proto__":`+text+`}`, `write(Object.assign({}, b).pad.length)`,
+	); got != strconv.Itoa(lazySize) {
 		t.Errorf("got %s", got)
 	}
 }
@@ -260,7 +298,13 @@ func TestJSONWithFrozenBuiltIns(t *testing.T) {
 	text := pageOf(4 << 10)
 	for _, code := range []string{`Object.freeze(Object.prototype)`, `delete Reflect.get`} {
 		var out []byte
-		res := call(t, readWriteEngine(text, &out), unhurried, ts(`export function requestHandler() { `+code+`; const b = read(); b.items.reverse().reverse(); write(b) }`))
+		res := call(
+			t, readWriteEngine(text, &out), unhurried,
+			ts(
+				`export function requestHandler() { `+code+
+					`; const b = read(); b.items.reverse().reverse(); write(b) }`,
+			),
+		)
 		if res.err != nil || string(out) != text {
 			t.Errorf("%s: got %.100s, %v", code, out, res.err)
 		}

@@ -237,5 +237,12 @@ func (n *lazyJSON) fill() {
 		}
 		_ = n.target.SetPrototype(prototype)
 	})
-	*n = lazyJSON{vm: n.vm, array: n.array, proxy: n.proxy, target: n.target, filled: true, traps: goja.ProxyTrapConfig{Apply: n.traps.Apply}}
+	*n = lazyJSON{
+		vm:     n.vm,
+		array:  n.array,
+		proxy:  n.proxy,
+		target: n.target,
+		filled: true,
+		traps:  goja.ProxyTrapConfig{Apply: n.traps.Apply},
+	}
 }

@@ -22,17 +22,25 @@ import (
 var jsonSteps string
 
 var (
-	scriptKeys = []string{"a", "b", "c", "0", "1", "2", "10", "-1", "01", "", "é", "length", "__proto__", "toJSON", "constructor", "map"}
-	textKeys   = append([]string{`\u0061`, `\u0031`, `\u00e9`, `\"`, `\ud83d`, "\xff", "4294967294", "4294967295"}, scriptKeys...)
+	scriptKeys = []string{
+		"a", "b", "c", "0", "1", "2", "10", "-1", "01", "", "é", "length", "__proto__", "toJSON", "constructor", "map",
+	}
+	textKeys = append(
+		[]string{`\u0061`, `\u0031`, `\u00e9`, `\"`, `\ud83d`, "\xff", "4294967294", "4294967295"}, scriptKeys...,
+	)
 	primitives = []string{
-		`0`, `7`, `-12.5`, `true`, `false`, `null`, `"text"`, `""`, `"é😀"`, `"]},\"\\"`, `"\n\u000a\/\u00e9\ud83d\ude00"`, `"\udead"`, "\"\xff\x7f\"",
-		`1.0`, `1.50`, `-0`, `1E3`, `0.0000001`, `0.30000000000000004`, `9007199254740992`, `9007199254740993`, `1e400`, `-1e-400`, `0.1234567890123456789012`,
+		`0`, `7`, `-12.5`, `true`, `false`, `null`, `"text"`, `""`, `"é😀"`, `"]},\"\\"`,
+		`"\n\u000a\/\u00e9\ud83d\ude00"`, `"\udead"`, "\"\xff\x7f\"",
+		`1.0`, `1.50`, `-0`, `1E3`, `0.0000001`, `0.30000000000000004`, `9007199254740992`, `9007199254740993`, `1e400`,
+		`-1e-400`, `0.1234567890123456789012`,
 	}
 )
 
 // drawJSON draws an array or object. Its few keys are often duplicate.
 func drawJSON(t *rapid.T) string {
-	spaces := rapid.SampledFrom([][]string{{""}, {"", "", "", "", "", "", "", "", "", " "}, {"", " ", "\r\n\t"}}).Draw(t, "spaces")
+	spaces := rapid.SampledFrom([][]string{
+		{""}, {"", "", "", "", "", "", "", "", "", " "}, {"", " ", "\r\n\t"},
+	}).Draw(t, "spaces")
 	keys := rapid.SampledFrom([][]string{scriptKeys[:3], scriptKeys, textKeys}).Draw(t, "keys")
 	values := rapid.SampledFrom([][]string{primitives[:9], primitives}).Draw(t, "values")
 	var b strings.Builder
@@ -81,7 +89,9 @@ type stepper struct {
 }
 
 var stepsProgram = goja.MustCompile("jsonsteps.js",
-	"((write, inspect) => "+"(\n"+jsonSteps+"\n)(write, inspect, { set: (o, k, v) => (o[k] = v), remove: (o, k) => delete o[k] }))", false)
+	"((write, inspect) => "+"(\n"+jsonSteps+
+		"\n)(write, inspect, { set: (o, k, v) => (o[k] = v), remove: (o, k) => delete o[k] }))",
+	false)
 
 func newStepper(t *rapid.T, vm *js.VM, text string, lazyFrom int) stepper {
 	rt := vm.Runtime()
@@ -141,9 +151,15 @@ func TestLazyJSONIsOrdinary(t *testing.T) {
 		}
 		for range rapid.IntRange(0, 10).Draw(t, "steps") {
 			// rapid prefers small numbers, and so the first steps, which leave values lazy. The product spreads them.
-			name := names[rapid.IntRange(0, len(names)-1).Draw(t, "")*rapid.SampledFrom([]int{1, 7, 13}).Draw(t, "")%len(names)]
-			path := strings.Join(append([]string{""}, rapid.SliceOfN(rapid.SampledFrom(scriptKeys[:6]), 0, 3).Draw(t, "path")...), "/")
-			args := []any{name, path, rapid.SampledFrom(scriptKeys).Draw(t, "key"), rapid.IntRange(0, 6).Draw(t, "value")}
+			name := names[rapid.IntRange(
+				0, len(names)-1,
+			).Draw(t, "")*rapid.SampledFrom([]int{1, 7, 13}).Draw(t, "")%len(names)]
+			path := strings.Join(
+				append([]string{""}, rapid.SliceOfN(rapid.SampledFrom(scriptKeys[:6]), 0, 3).Draw(t, "path")...), "/",
+			)
+			args := []any{
+				name, path, rapid.SampledFrom(scriptKeys).Draw(t, "key"), rapid.IntRange(0, 6).Draw(t, "value"),
+			}
 			t.Log(args...)
 			if got, want := lazy.call(t, "step", args...), ordinary.call(t, "step", args...); got != want {
 				t.Fatalf("%q:\nlazy     %s\nordinary %s", args, got, want)
@@ -194,7 +210,10 @@ func TestLazyJSONRejects(t *testing.T) {
 		text := drawJSON(t)
 		from := rapid.IntRange(0, len(text)).Draw(t, "from")
 		to := min(from+rapid.SampledFrom([]int{0, 1, 2, math.MaxInt32 / 2}).Draw(t, "cut"), len(text))
-		text = text[:from] + rapid.SampledFrom([]string{"", `"`, `\`, ",", ":", "]", "}", "[", "0", ".", "e", "-", "\x00", "\n", "\xc3", `\u`}).Draw(t, "put") + text[to:]
+		text = text[:from] +
+			rapid.SampledFrom([]string{
+				"", `"`, `\`, ",", ":", "]", "}", "[", "0", ".", "e", "-", "\x00", "\n", "\xc3", `\u`,
+			}).Draw(t, "put") + text[to:]
 		_, want := vm.ParseLazyFrom(text, math.MaxInt)
 		_, got := vm.ParseLazyFrom(text, 2)
 		if !cmp.Equal(got, want) || (got == nil) != json.Valid([]byte(text)) {

@@ -24,7 +24,9 @@ type recentValue struct {
 
 func (vm *VM) jsonState() *jsonState {
 	if vm.json == nil {
-		vm.json = &jsonState{objectPrototype: vm.rt.NewObject().Prototype(), arrayPrototype: vm.rt.NewArray().Prototype()}
+		vm.json = &jsonState{
+			objectPrototype: vm.rt.NewObject().Prototype(), arrayPrototype: vm.rt.NewArray().Prototype(),
+		}
 	}
 	return vm.json
 }

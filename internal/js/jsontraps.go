@@ -110,7 +110,9 @@ func (n *lazyJSON) describe(_ *goja.Object, key string) goja.PropertyDescriptor 
 		return goja.PropertyDescriptor{Value: n.vm.rt.ToValue(n.length()), Writable: goja.FLAG_TRUE}
 	}
 	if i := n.find(key); i >= 0 {
-		return goja.PropertyDescriptor{Value: n.value(i), Writable: goja.FLAG_TRUE, Enumerable: goja.FLAG_TRUE, Configurable: goja.FLAG_TRUE}
+		return goja.PropertyDescriptor{
+			Value: n.value(i), Writable: goja.FLAG_TRUE, Enumerable: goja.FLAG_TRUE, Configurable: goja.FLAG_TRUE,
+		}
 	}
 	return goja.PropertyDescriptor{}
 }
@@ -124,7 +126,9 @@ func (n *lazyJSON) define(target *goja.Object, key string, d goja.PropertyDescri
 			_ = descriptor.Set(name, v)
 		}
 	}
-	for name, flag := range map[string]goja.Flag{"writable": d.Writable, "enumerable": d.Enumerable, "configurable": d.Configurable} {
+	for name, flag := range map[string]goja.Flag{
+		"writable": d.Writable, "enumerable": d.Enumerable, "configurable": d.Configurable,
+	} {
 		if flag != goja.FLAG_NOT_SET {
 			_ = descriptor.Set(name, flag.Bool())
 		}
@@ -154,7 +158,8 @@ func (vm *VM) reflector() *reflector {
 	s.prepared = true
 	r, builtin := new(reflector), vm.builtin("Reflect")
 	for name, f := range map[string]*reflectFunc{
-		"get": &r.get, "has": &r.has, "set": &r.set, "defineProperty": &r.defineProperty, "ownKeys": &r.ownKeys, "preventExtensions": &r.preventExtensions,
+		"get": &r.get, "has": &r.has, "set": &r.set, "defineProperty": &r.defineProperty, "ownKeys": &r.ownKeys,
+		"preventExtensions": &r.preventExtensions,
 	} {
 		fn, ok := orUndefined(builtin.Get(name)).Export().(func(goja.FunctionCall) goja.Value)
 		if !ok {

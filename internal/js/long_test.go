@@ -5,7 +5,11 @@ import (
 	"testing"
 )
 
-var long = flag.Bool("long", false, "TestBombs, TestDeepStructures, TestGarbageOfInterruptedScripts, and all of TestMatchOutOfTimeIsAnError")
+var long = flag.Bool(
+	"long",
+	false,
+	"TestBombs, TestDeepStructures, TestGarbageOfInterruptedScripts, and all of TestMatchOutOfTimeIsAnError",
+)
 
 // takesLong skips a test that takes minutes, or needs more memory than the race detector leaves.
 func takesLong(t *testing.T) {

@@ -86,18 +86,27 @@ func TestMatchOutOfTimeCannotBeCaught(t *testing.T) {
 func TestMatchOfLongInput(t *testing.T) {
 	regexp2.DefaultMatchTimeout = time.Hour // the subject is the stack, and a slow machine would run out of time first
 	t.Cleanup(func() { regexp2.DefaultMatchTimeout = matchLimit })
-	if got := eval(t, `export const requestHandler = () => /^(?:([a-z])|\d-)*$/.test("a".repeat(30000))`); got != "true" {
+	if got := eval(
+		t, `export const requestHandler = () => /^(?:([a-z])|\d-)*$/.test("a".repeat(30000))`,
+	); got != "true" {
 		t.Errorf("got %s", got)
 	}
 }
 
 // TestMatches has the built-ins that match do what goja's do.
 func TestMatches(t *testing.T) {
-	subjects := []string{`""`, `"a"`, `"ab"`, `"banana split"`, `"a,b,,c,"`, `",a"`, `"\u00e9t\u00e9 a"`, `"\ud83d\ude00a\ud83d\ude00"`}
-	patterns := []string{`/a/`, `/a/g`, `/a/y`, `/(a)|(,)/`, `/(?:)/`, `/(?:)/gu`, `/(?:)/u`, `/(?=a)/`, `/(?=n)(n)(x)?/g`, `/a|$/`, `/,/`, `/(?<x>a)(?!n)/`, `/^/m`, `/\s*/`}
+	subjects := []string{
+		`""`, `"a"`, `"ab"`, `"banana split"`, `"a,b,,c,"`, `",a"`, `"\u00e9t\u00e9 a"`, `"\ud83d\ude00a\ud83d\ude00"`,
+	}
+	patterns := []string{
+		`/a/`, `/a/g`, `/a/y`, `/(a)|(,)/`, `/(?:)/`, `/(?:)/gu`, `/(?:)/u`, `/(?=a)/`, `/(?=n)(n)(x)?/g`, `/a|$/`,
+		`/,/`, `/(?<x>a)(?!n)/`, `/^/m`, `/\s*/`,
+	}
 	operations := []string{
-		`s.split(r)`, `s.split(r, 2)`, `s.split(r, 0)`, `s.match(r)`, `s.search(r)`, `r.exec(s)`, `r.test(s)`, `s.replace(r, "[$1$&]")`,
-		`s.replace(r, (...a) => JSON.stringify(a))`, `r.global && [...s.matchAll(r)]`, `[r.exec(s), r.lastIndex, r.test(s), r.lastIndex]`,
+		`s.split(r)`, `s.split(r, 2)`, `s.split(r, 0)`, `s.match(r)`, `s.search(r)`, `r.exec(s)`, `r.test(s)`,
+		`s.replace(r, "[$1$&]")`,
+		`s.replace(r, (...a) => JSON.stringify(a))`, `r.global && [...s.matchAll(r)]`,
+		`[r.exec(s), r.lastIndex, r.test(s), r.lastIndex]`,
 		`[RegExp.prototype[Symbol.split].name, RegExp.prototype[Symbol.split].length, RegExp.prototype.exec.length]`,
 	}
 	for _, s := range subjects {
@@ -107,7 +116,8 @@ func TestMatches(t *testing.T) {
 				code += "((s, r) => " + op + ")(" + s + ", " + r + "),\n"
 			}
 			code += "])"
-			want, err := goja.New().RunString("RegExp.prototype.exec = RegExp.prototype.exec;" + code) // as specified, not the fast ways
+			// as specified, not the fast ways
+			want, err := goja.New().RunString("RegExp.prototype.exec = RegExp.prototype.exec;" + code)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -121,8 +131,12 @@ func TestMatches(t *testing.T) {
 // What a built-in answers does not depend on which others the module has.
 func TestGuardsAreTheSameForAll(t *testing.T) {
 	const value = `JSON.stringify(["a\u00e9b".split(/\u00e9?/), "1\u00e92\u00fc3".split(/[\u00e9\u00fc]?/)])`
-	for name, other := range map[string]string{"alone": "", "exec": `/b/.exec("b")`, "computed": `"b"["sp" + "lit"]("c")`, "call": `[].slice.call([])`} {
-		if got := eval(t, "export const requestHandler = () => { "+other+"; return "+value+" }"); got != `[["a","b"],["1","2","3"]]` {
+	for name, other := range map[string]string{
+		"alone": "", "exec": `/b/.exec("b")`, "computed": `"b"["sp" + "lit"]("c")`, "call": `[].slice.call([])`,
+	} {
+		if got := eval(
+			t, "export const requestHandler = () => { "+other+"; return "+value+" }",
+		); got != `[["a","b"],["1","2","3"]]` {
 			t.Errorf("%s: got %s", name, got)
 		}
 	}

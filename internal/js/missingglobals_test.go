@@ -102,11 +102,14 @@ func bundled(t *testing.T, code string, files map[string]string) Source {
 }
 
 func TestMissingGlobalsInBundle(t *testing.T) {
-	src := bundled(t, "import { p } from 'p'; import { own } from './lib/my file';\nexport default () => [p, own, added, window]", map[string]string{
-		"node_modules/p/package.json": "{}",
-		"node_modules/p/index.js":     "globalThis.added = 1;\nexports.p = () => [Deno, typeof caches,\nwindow]",
-		"lib/my file.ts":              "type A = 1;\nexport const own = () => caches",
-	})
+	src := bundled(
+		t, "import { p } from 'p'; import { own } from './lib/my file';\nexport default () => [p, own, added, window]",
+		map[string]string{
+			"node_modules/p/package.json": "{}",
+			"node_modules/p/index.js":     "globalThis.added = 1;\nexports.p = () => [Deno, typeof caches,\nwindow]",
+			"lib/my file.ts":              "type A = 1;\nexport const own = () => caches",
+		},
+	)
 	if got, want := missingIn(newTestEngine(), src), "lib/my file.ts:2:26: caches, main.ts:2:38: window"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -126,20 +129,42 @@ func TestUnresolvedImports(t *testing.T) {
 		src Source
 		err string
 	}{
-		"import in try":    {src: ts(`for (const i of [1, 2]) { let m; try { await import("no") } catch (e) { m = e.message } expect(m, "Cannot find module 'no'") }` + expect)},
-		"import and catch": {src: ts(`expect(await import("node:fs").catch((e) => e.code), "ERR_MODULE_NOT_FOUND")` + expect)},
-		"require in try":   {src: ts(`let code; try { require("no") } catch (e) { code = e.code } expect(code, "MODULE_NOT_FOUND")` + expect)},
-		"existing module":  {src: ts(`let n; try { n = (await import("lib")).n } catch {} expect(n, 7)` + expect)},
-		"optional peer":    {src: bundled(t, `import { load } from "p"; expect(await load(), "ERR_MODULE_NOT_FOUND")`+expect, files)},
-		"required module":  {src: bundled(t, `require("p"); expect(require("./lib").n, 7)`+expect, files)},
-		"node:process":     {src: bundled(t, `import { q } from "q"; expect(q, "test,test,test,true")`+expect, files)},
-		"not caught":       {src: ts("try { await import('no') } catch {}\nawait import('no')"), err: `main.ts:2:14: module "no" not found; modules: lib`},
-		"built-in":         {src: ts(`try { await import("dgate/no") } catch {}`), err: `module "dgate/no" not found`},
-		"data URL":         {src: ts(`try { await import("data:text/javascript,1") } catch {}`), err: `module "data:text/javascript,1" not found`},
-		"file":             {src: ts(`await import("./testdata/jsonsteps.js")`), err: `module "./testdata/jsonsteps.js" not found`},
+		"import in try": {
+			src: ts(
+				`for (const i of [1, 2]) { let m; try { await import("no") } catch (e) { m = e.message } expect(m, "Cannot find module 'no'") }` + expect,
+			),
+		},
+		"import and catch": {
+			src: ts(`expect(await import("node:fs").catch((e) => e.code), "ERR_MODULE_NOT_FOUND")` + expect),
+		},
+		"require in try": {
+			src: ts(
+				`let code; try { require("no") } catch (e) { code = e.code } expect(code, "MODULE_NOT_FOUND")` + expect,
+			),
+		},
+		"existing module": {src: ts(`let n; try { n = (await import("lib")).n } catch {} expect(n, 7)` + expect)},
+		"optional peer": {
+			src: bundled(t, `import { load } from "p"; expect(await load(), "ERR_MODULE_NOT_FOUND")`+expect, files),
+		},
+		"required module": {src: bundled(t, `require("p"); expect(require("./lib").n, 7)`+expect, files)},
+		"node:process":    {src: bundled(t, `import { q } from "q"; expect(q, "test,test,test,true")`+expect, files)},
+		"not caught": {
+			src: ts("try { await import('no') } catch {}\nawait import('no')"),
+			err: `main.ts:2:14: module "no" not found; modules: lib`,
+		},
+		"built-in": {src: ts(`try { await import("dgate/no") } catch {}`), err: `module "dgate/no" not found`},
+		"data URL": {
+			src: ts(`try { await import("data:text/javascript,1") } catch {}`),
+			err: `module "data:text/javascript,1" not found`,
+		},
+		"file": {
+			src: ts(`await import("./testdata/jsonsteps.js")`), err: `module "./testdata/jsonsteps.js" not found`,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := newTestEngine().Compile(t.Context(), []Source{tt.src, {Name: "lib", Code: []byte("export const n = 7")}}, Limits{})
+			_, err := newTestEngine().Compile(
+				t.Context(), []Source{tt.src, {Name: "lib", Code: []byte("export const n = 7")}}, Limits{},
+			)
 			if (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) {
 				t.Errorf("error %v, want %q", err, tt.err)
 			}

@@ -42,7 +42,10 @@ func (vm *VM) load(ctx context.Context) error {
 	b := &bundleArg{vm: vm}
 	r.start(func(goja.Value, ...goja.Value) (goja.Value, error) { return b.run() }, nil)
 	if !r.done || r.err != nil && r.err.Kind == NeverSettles {
-		r.fail(&Error{Kind: NeverSettles, Message: "top-level await cannot wait for a timer or for I/O such as fetch; move it into a hook"})
+		r.fail(&Error{
+			Kind:    NeverSettles,
+			Message: "top-level await cannot wait for a timer or for I/O such as fetch; move it into a hook",
+		})
 	}
 	if r.err == nil {
 		if vm.hooks, r.err = b.extract(); r.err != nil {
@@ -82,7 +85,9 @@ func (vm *VM) refuseParsing() parser.Option {
 		if !vm.slot.entered() {
 			return nil // Go code may parse while no script is running
 		}
-		panic(vm.rt.NewTypeError("code generation from strings is not allowed: compile templates and schemas beforehand"))
+		panic(
+			vm.rt.NewTypeError("code generation from strings is not allowed: compile templates and schemas beforehand"),
+		)
 	}).Interface().(parser.Option)
 }
 

@@ -58,7 +58,9 @@ func newSymbol(vm *VM) goja.Value {
 	class := vm.builtin("Symbol")
 	for _, name := range [...]string{"dispose", "asyncDispose"} {
 		if class.Get(name) == nil {
-			symbol := native(class.Get("for"))(goja.FunctionCall{Arguments: []goja.Value{vm.rt.ToValue("Symbol." + name)}})
+			symbol := native(class.Get("for"))(goja.FunctionCall{
+				Arguments: []goja.Value{vm.rt.ToValue("Symbol." + name)},
+			})
 			_ = class.DefineDataProperty(name, symbol, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE)
 		}
 	}
@@ -66,7 +68,9 @@ func newSymbol(vm *VM) goja.Value {
 }
 
 // errorNames lists the Error class and its built-in subclasses, which inherit its static members.
-var errorNames = []string{"Error", "AggregateError", "EvalError", "RangeError", "ReferenceError", "SyntaxError", "TypeError", "URIError"}
+var errorNames = []string{
+	"Error", "AggregateError", "EvalError", "RangeError", "ReferenceError", "SyntaxError", "TypeError", "URIError",
+}
 
 // newErrorClass returns a function that sets up the named error class, including V8's Error.captureStackTrace.
 func newErrorClass(name string) func(*VM) goja.Value {
@@ -85,13 +89,17 @@ func (vm *VM) addLegacyAccessors(proto *goja.Object) error {
 	add := func(name string, arity int) error {
 		return vm.method(proto, name, arity, accessorPolyfill.method(vm, name))
 	}
-	return errors.Join(add("__defineGetter__", 2), add("__defineSetter__", 2), add("__lookupGetter__", 1), add("__lookupSetter__", 1))
+	return errors.Join(
+		add("__defineGetter__", 2), add("__defineSetter__", 2), add("__lookupGetter__", 1), add("__lookupSetter__", 1),
+	)
 }
 
 // localizeNumbers replaces the toLocaleString method of Number or BigInt with a version based on Intl. goja's version
 // wrongly treats the locale argument as a radix.
 func (vm *VM) localizeNumbers(class string) error {
-	return vm.method(vm.builtin(class).Get("prototype").(*goja.Object), "toLocaleString", 0, localePolyfill.method(vm, class))
+	return vm.method(
+		vm.builtin(class).Get("prototype").(*goja.Object), "toLocaleString", 0, localePolyfill.method(vm, class),
+	)
 }
 
 // localeCompare wraps String.prototype.localeCompare to limit the length of its receiver, and to use Intl when given

@@ -143,12 +143,18 @@ func TestPoolBoundsCreation(t *testing.T) {
 		maxVMs, maxOK int
 		minOK         int
 	}{
-		"short calls":  {load: 25 * time.Millisecond, use: 50 * time.Millisecond, maxVMs: 40, minOK: callers, maxOK: callers},
-		"long calls":   {load: 25 * time.Millisecond, use: 2 * time.Second, maxVMs: 150, minOK: callers, maxOK: callers},
+		"short calls": {
+			load: 25 * time.Millisecond, use: 50 * time.Millisecond, maxVMs: 40, minOK: callers, maxOK: callers,
+		},
+		"long calls": {
+			load: 25 * time.Millisecond, use: 2 * time.Second, maxVMs: 150, minOK: callers, maxOK: callers,
+		},
 		"a slow start": {load: time.Second, use: time.Minute, maxVMs: 11, minOK: 10, maxOK: 11},
 	} {
 		t.Run(name, func(t *testing.T) {
-			poolInBubble(t, Limits{}, `const { STAGE } = process.env; export const requestHandler = () => STAGE`, func(t *testing.T, e *Engine, p *Program) {
+			poolInBubble(t, Limits{}, `const { STAGE } = process.env; export const requestHandler = () => STAGE`, func(
+				t *testing.T, e *Engine, p *Program,
+			) {
 				e.env = func(context.Context) map[string]string { <-time.After(tt.load); return nil }
 				pool := e.NewPool(p, Limits{CPU: time.Hour}, nil)
 				defer pool.Close()
@@ -229,7 +235,12 @@ func TestPoolReplacesVMs(t *testing.T) {
 func TestPoolInParallel(t *testing.T) {
 	e := newTestEngine()
 	lim := Limits{VMs: 4}
-	p := compiled(t, e, lim, ts(`import { later } from "dgate/test"; let n = 0; export const requestHandler = async () => { n++; await later("x"); await new Promise(r => setTimeout(r)); return n }`))
+	p := compiled(
+		t, e, lim,
+		ts(
+			`import { later } from "dgate/test"; let n = 0; export const requestHandler = async () => { n++; await later("x"); await new Promise(r => setTimeout(r)); return n }`,
+		),
+	)
 	pools := []*Pool{e.NewPool(p, lim, nil), e.NewPool(p, lim, nil)}
 	var wg sync.WaitGroup
 	for i := range 8 {

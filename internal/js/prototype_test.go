@@ -5,7 +5,9 @@ import "testing"
 func TestProxyAsPrototype(t *testing.T) {
 	const colors = `const o = {}, p = new Proxy({}, { get: () => "red" }); `
 	rejected := func(code string) [2]string {
-		return [2]string{`const o = {}; try { ` + code + ` } catch (e) { return e.message.split(":")[0] }`, "cyclic prototype"}
+		return [2]string{
+			`const o = {}; try { ` + code + ` } catch (e) { return e.message.split(":")[0] }`, "cyclic prototype",
+		}
 	}
 	evalAll(t, map[string][2]string{
 		"Object":          {colors + `return Object.setPrototypeOf(o, p).color`, "red"},

@@ -34,7 +34,9 @@ export function inner() { return { get n() { return Object.keys(this) } }.n }`,
 		{"z?.one()", "1", true},
 		{"z.hasOwnProperty('one')", "true", true},
 	} {
-		e, src := newTestEngine(), bundled(t, "import { z } from 'p'; export const requestHandler = () => String("+tt.code+")", files)
+		e, src := newTestEngine(), bundled(
+			t, "import { z } from 'p'; export const requestHandler = () => String("+tt.code+")", files,
+		)
 		if res := call(t, e, unhurried, src); res.err != nil || res.value != tt.want {
 			t.Errorf("%s: got %q, %v", tt.code, res.value, res.err)
 		}

@@ -22,12 +22,16 @@ func TestPatternsOfEarlierReleases(t *testing.T) {
 		{`/[[:punct:]]/`, "p]", "!", "POSIX"},
 		{`/[^*][$*]\$*(a)\1(?=b)/u`, "a$aab", "a", ""},
 	} {
-		e, src := newTestEngine(), ts("const re =\n"+tt.pattern+"\nexport const requestHandler = () => String([re.test('"+tt.match+"'), re.test('"+tt.other+"')])")
+		e, src := newTestEngine(), ts(
+			"const re =\n"+tt.pattern+"\nexport const requestHandler = () => String([re.test('"+tt.match+
+				"'), re.test('"+tt.other+"')])",
+		)
 		if res := call(t, e, unhurried, src); res.err != nil || res.value != "true,false" {
 			t.Errorf("%s: got %q, %v", tt.pattern, res.value, res.err)
 		}
 		for _, src := range []Source{src, ts("export const helper = () =>\n" + tt.pattern)} {
-			if got := strings.Join(warningsOf(e, src), "\n"); !strings.Contains(got, tt.warning) || strings.HasPrefix(got, "main.ts:2:1: ") != (tt.warning != "") {
+			if got := strings.Join(warningsOf(e, src), "\n"); !strings.Contains(got, tt.warning) ||
+				strings.HasPrefix(got, "main.ts:2:1: ") != (tt.warning != "") {
 				t.Errorf("%s: warnings %q", src.Code, got)
 			}
 		}

@@ -45,7 +45,8 @@ func (s *sharedRegexes) literal(source, flags string) *goja.Program {
 // shareRegex replaces the arguments of a RegExp constructor call with a cached regular expression, so that the pattern
 // is not compiled again.
 func (vm *VM) shareRegex(call *goja.ConstructorCall, source, flags string) {
-	if vm.hooks != nil || call.NewTarget != nil && call.NewTarget != vm.regex { // share only at the top level, and not for subclasses
+	// share only at the top level, and not for subclasses
+	if vm.hooks != nil || call.NewTarget != nil && call.NewTarget != vm.regex {
 		return
 	}
 	if p := vm.prog.regexes.literal(source, flags); p != nil {

@@ -22,7 +22,8 @@ func TestSharedRegexes(t *testing.T) {
 		}
 		run := vm.Start(t.Context(), 0, nil)
 		v, err := run.Wait()
-		const want = "0/a\\u002fb/g 0/a\\u002fb/g 0/\\p{L}/u 0/(?:)/ undefinedSyntaxError undefinedSyntaxError 0/\\ud83d/ true 3 false 2 0" //nolint:dupword // two fail
+		//nolint:dupword // two fail
+		const want = "0/a\\u002fb/g 0/a\\u002fb/g 0/\\p{L}/u 0/(?:)/ undefinedSyntaxError undefinedSyntaxError 0/\\ud83d/ true 3 false 2 0"
 		if err != nil || v.String() != want {
 			t.Errorf("got  %v, %v\nwant %s", v, err, want)
 		}

@@ -117,7 +117,9 @@ func (vm *VM) showWritten() {
 	describe := native(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
 	getter := func(name string, get func(regex.Written) goja.Value) func(goja.FunctionCall) goja.Value {
 		original := func(goja.FunctionCall) goja.Value { return vm.rt.ToValue(false) }
-		if d, ok := describe(goja.FunctionCall{Arguments: []goja.Value{proto, vm.rt.ToValue(name)}}).(*goja.Object); ok {
+		if d, ok := describe(goja.FunctionCall{
+			Arguments: []goja.Value{proto, vm.rt.ToValue(name)},
+		}).(*goja.Object); ok {
 			original = native(d.Get("get"))
 		}
 		fn := vm.Func("get "+name, 0, func(call goja.FunctionCall) goja.Value {

@@ -88,36 +88,42 @@ func TestResume(t *testing.T) {
 }
 
 func TestTimeout(t *testing.T) {
-	inBubble(t, Limits{}, `import { never } from "dgate/test"; export const requestHandler = async () => { await never() }`, func(t *testing.T, vm *VM) {
-		start := time.Now()
-		run := vm.Start(t.Context(), 0, nil)
-		_, err := run.Wait()
-		if KindOf(err) != Timeout || !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("got %v, want kind timeout", err)
-		}
-		if want := "took longer than 30s"; !strings.HasSuffix(err.Error(), want) {
-			t.Errorf("got %v, want %s", err, want)
-		}
-		if d := time.Since(start); d != DefaultTimeout {
-			t.Errorf("took %v, want %v", d, DefaultTimeout)
-		}
-		run.End()
-		// never has ended with its context, or synctest would say so.
-	})
+	inBubble(
+		t, Limits{}, `import { never } from "dgate/test"; export const requestHandler = async () => { await never() }`,
+		func(t *testing.T, vm *VM) {
+			start := time.Now()
+			run := vm.Start(t.Context(), 0, nil)
+			_, err := run.Wait()
+			if KindOf(err) != Timeout || !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("got %v, want kind timeout", err)
+			}
+			if want := "took longer than 30s"; !strings.HasSuffix(err.Error(), want) {
+				t.Errorf("got %v, want %s", err, want)
+			}
+			if d := time.Since(start); d != DefaultTimeout {
+				t.Errorf("took %v, want %v", d, DefaultTimeout)
+			}
+			run.End()
+			// never has ended with its context, or synctest would say so.
+		},
+	)
 }
 
 func TestCancelled(t *testing.T) {
-	inBubble(t, Limits{}, `export const requestHandler = async () => { await new Promise(r => setTimeout(r, 10000)) }`, func(t *testing.T, vm *VM) {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
-		time.AfterFunc(time.Second, cancel)
-		start := time.Now()
-		run := vm.Start(ctx, 0, nil)
-		_, err := run.Wait()
-		if KindOf(err) != Cancelled || time.Since(start) != time.Second {
-			t.Errorf("got %v after %v, want kind cancelled after 1s", err, time.Since(start))
-		}
-		run.End()
-	})
+	inBubble(
+		t, Limits{}, `export const requestHandler = async () => { await new Promise(r => setTimeout(r, 10000)) }`,
+		func(t *testing.T, vm *VM) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+			time.AfterFunc(time.Second, cancel)
+			start := time.Now()
+			run := vm.Start(ctx, 0, nil)
+			_, err := run.Wait()
+			if KindOf(err) != Cancelled || time.Since(start) != time.Second {
+				t.Errorf("got %v after %v, want kind cancelled after 1s", err, time.Since(start))
+			}
+			run.End()
+		},
+	)
 }
 
 func TestTimers(t *testing.T) {
@@ -126,10 +132,26 @@ func TestTimers(t *testing.T) {
 		want string
 		took time.Duration
 	}{
-		"order":      {`const r = []; await new Promise(done => { setTimeout(() => r.push("b"), 20); setTimeout(() => r.push("a"), 10); setTimeout(done, 30) }); return r.join("")`, "ab", 30 * time.Millisecond},
-		"arguments":  {`return await new Promise(done => setTimeout((a, b) => done(a + b), 5, "x", "y"))`, "xy", 5 * time.Millisecond},
-		"parallel":   {`await Promise.all(Array.from({ length: 50 }, () => new Promise(r => setTimeout(r, 10)))); return "done"`, "done", 10 * time.Millisecond},
-		"interval":   {`let n = 0; await new Promise(done => { const t = setInterval(() => { if (++n === 3) { clearInterval(t); done() } }, 10) }); return n`, "3", 30 * time.Millisecond},
+		"order": {
+			`const r = []; await new Promise(done => { setTimeout(() => r.push("b"), 20); setTimeout(() => r.push("a"), 10); setTimeout(done, 30) }); return r.join("")`,
+			"ab",
+			30 * time.Millisecond,
+		},
+		"arguments": {
+			`return await new Promise(done => setTimeout((a, b) => done(a + b), 5, "x", "y"))`,
+			"xy",
+			5 * time.Millisecond,
+		},
+		"parallel": {
+			`await Promise.all(Array.from({ length: 50 }, () => new Promise(r => setTimeout(r, 10)))); return "done"`,
+			"done",
+			10 * time.Millisecond,
+		},
+		"interval": {
+			`let n = 0; await new Promise(done => { const t = setInterval(() => { if (++n === 3) { clearInterval(t); done() } }, 10) }); return n`,
+			"3",
+			30 * time.Millisecond,
+		},
 		"immediate":  {`return await new Promise(done => setImmediate(done, "now"))`, "now", 0},
 		"no number":  {`return await new Promise(done => setTimeout(done, "x", "now"))`, "now", 0},
 		"negative":   {`return await new Promise(done => setTimeout(done, -5, "now"))`, "now", 0},
@@ -138,7 +160,9 @@ func TestTimers(t *testing.T) {
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, Limits{Timeout: 2 * time.Hour}, "export async function requestHandler() { "+tt.code+" }", func(t *testing.T, vm *VM) {
+			inBubble(t, Limits{
+				Timeout: 2 * time.Hour,
+			}, "export async function requestHandler() { "+tt.code+" }", func(t *testing.T, vm *VM) {
 				start := time.Now()
 				run := vm.Start(t.Context(), 0, nil)
 				v, err := run.Wait()
@@ -195,12 +219,18 @@ func TestErrors(t *testing.T) {
 		kind    Kind
 		message string
 	}{
-		"error":            {`throw new Error("x")`, Throw, "Error: x"},
-		"own error":        {`class MyError extends Error { name = "MyError" } throw new MyError("x")`, Throw, "MyError: x"},
-		"string":           {`throw "x"`, Throw, "x"},
-		"object":           {`throw { a: [1, "b"] }`, Throw, `{ a: [ 1, 'b' ] }`},
-		"undefined":        {`throw undefined`, Throw, "undefined"},
-		"unreadable":       {`throw { get a() { throw 1 }, toString() { throw 2 } }`, Throw, "{ a: [throws], toString: [Function: toString] }"},
+		"error": {`throw new Error("x")`, Throw, "Error: x"},
+		"own error": {
+			`class MyError extends Error { name = "MyError" } throw new MyError("x")`, Throw, "MyError: x",
+		},
+		"string":    {`throw "x"`, Throw, "x"},
+		"object":    {`throw { a: [1, "b"] }`, Throw, `{ a: [ 1, 'b' ] }`},
+		"undefined": {`throw undefined`, Throw, "undefined"},
+		"unreadable": {
+			`throw { get a() { throw 1 }, toString() { throw 2 } }`,
+			Throw,
+			"{ a: [throws], toString: [Function: toString] }",
+		},
 		"rejected":         {`return Promise.reject(new TypeError("x"))`, Reject, "TypeError: x"},
 		"not a function":   {`undefined.x()`, Throw, "TypeError: Cannot read property 'x' of undefined or null"},
 		"from go":          {`throws()`, Throw, "Error: later failed"},
@@ -209,16 +239,27 @@ func TestErrors(t *testing.T) {
 		"go panic, caught": {`try { panics() } catch { return 1 }`, Panic, "panic: oh no"},
 		"overflow":         {`const f = () => f() + 1; f()`, Stack, "exceeded the call stack limit of 1000"},
 		"overflow, native": {`const f = () => [1].forEach(f); f()`, Stack, "exceeded the call stack limit of 1000"},
-		"overflow, getter": {`const o = { get a() { return this.a } }; o.a`, Stack, "exceeded the call stack limit of 1000"},
-		"overflow, async":  {`const f = async () => { await f() }; return f()`, Stack, "exceeded the call stack limit of 1000"},
+		"overflow, getter": {
+			`const o = { get a() { return this.a } }; o.a`, Stack, "exceeded the call stack limit of 1000",
+		},
+		"overflow, async": {
+			`const f = async () => { await f() }; return f()`, Stack, "exceeded the call stack limit of 1000",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			res := call(t, newTestEngine(), Limits{CPU: 2 * time.Second}, ts("import { throws, later, panics } from 'dgate/test'\nexport function requestHandler() { "+tt.code+" }"))
+			res := call(
+				t, newTestEngine(), Limits{CPU: 2 * time.Second},
+				ts(
+					"import { throws, later, panics } from 'dgate/test'\nexport function requestHandler() { "+tt.code+
+						" }",
+				),
+			)
 			if res.err == nil {
 				t.Fatalf("no error, but %s", res.value)
 			}
-			if res.err.Kind != tt.kind || res.err.Message != tt.message || res.err.Hook != "requestHandler" || res.err.Module != "main" {
+			if res.err.Kind != tt.kind || res.err.Message != tt.message || res.err.Hook != "requestHandler" ||
+				res.err.Module != "main" {
 				t.Errorf("got %v %q, want %v %q", res.err.Kind, res.err.Message, tt.kind, tt.message)
 			}
 			if want := tt.kind == Panic || tt.kind == Stack; res.vm.dead != want {
@@ -249,14 +290,24 @@ func TestStackIsMapped(t *testing.T) {
 }
 
 func TestUnhandledRejection(t *testing.T) {
-	res := call(t, newTestEngine(), unhurried, ts(`export function requestHandler() { Promise.reject(new Error("lost")); Promise.reject(1).catch(() => {}); return "ok" }`))
+	res := call(
+		t, newTestEngine(), unhurried,
+		ts(
+			`export function requestHandler() { Promise.reject(new Error("lost")); Promise.reject(1).catch(() => {}); return "ok" }`,
+		),
+	)
 	if len(res.logs) != 1 || res.logs[0] != "error: unhandled promise rejection: Error: lost" {
 		t.Errorf("logs %q", res.logs)
 	}
 }
 
 func TestTimerException(t *testing.T) {
-	res := call(t, newTestEngine(), unhurried, ts(`export async function requestHandler() { setTimeout(() => { throw new Error("lost") }); await new Promise(r => setTimeout(r, 1)); return "ok" }`))
+	res := call(
+		t, newTestEngine(), unhurried,
+		ts(
+			`export async function requestHandler() { setTimeout(() => { throw new Error("lost") }); await new Promise(r => setTimeout(r, 1)); return "ok" }`,
+		),
+	)
 	if res.value != "ok" || len(res.logs) != 1 || res.logs[0] != "error: uncaught exception in a timer: Error: lost" {
 		t.Errorf("got %q, logs %q", res.value, res.logs)
 	}
@@ -269,17 +320,24 @@ func TestAsync(t *testing.T) {
 				return Async(vm, func(context.Context) (int, error) { panic("in work") }, nil)
 			})
 		}}}})
-		if got := call(t, e, unhurried, ts(`export const requestHandler = () => f().catch(e => e.message)`)); got.value != "panic: in work" {
+		if got := call(
+			t, e, unhurried, ts(`export const requestHandler = () => f().catch(e => e.message)`),
+		); got.value != "panic: in work" {
 			t.Errorf("got %q, %v", got.value, got.err)
 		}
 	})
 	t.Run("exception in convert", func(t *testing.T) {
 		e := NewEngine(Options{Hooks: testHooks, Globals: []Global{{"f", func(vm *VM) goja.Value {
 			return vm.Func("f", 0, func(goja.FunctionCall) goja.Value {
-				return Async(vm, func(context.Context) (int, error) { return 1, nil }, func(vm *VM, n int) goja.Value { vm.ThrowType("bad %d", n); return nil })
+				return Async(vm, func(context.Context) (int, error) { return 1, nil }, func(vm *VM, n int) goja.Value {
+					vm.ThrowType("bad %d", n)
+					return nil
+				})
 			})
 		}}}})
-		if got := call(t, e, unhurried, ts(`export const requestHandler = () => f().catch(e => e.name + e.message)`)); got.value != "TypeErrorbad 1" {
+		if got := call(
+			t, e, unhurried, ts(`export const requestHandler = () => f().catch(e => e.name + e.message)`),
+		); got.value != "TypeErrorbad 1" {
 			t.Errorf("got %q, %v", got.value, got.err)
 		}
 	})

@@ -7,7 +7,8 @@ func TestColumns(t *testing.T) {
 	for _, indent := range []string{"", "  ", "\t", "let a = 1; ", "/* é */ "} {
 		code := "export function requestHandler() {\n" + indent + "throw new Error('x') }"
 		res := call(t, newTestEngine(), unhurried, ts(code))
-		if want := len([]rune(indent)) + len("throw ") + 1; res.err == nil || res.err.Line != 2 || res.err.Column != want {
+		if want := len([]rune(indent)) + len("throw ") + 1; res.err == nil || res.err.Line != 2 ||
+			res.err.Column != want {
 			t.Errorf("after %q: %v, want column %d", indent, res.err, want)
 		}
 	}

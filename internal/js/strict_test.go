@@ -10,11 +10,21 @@ func TestStrictMode(t *testing.T) {
 		want    string
 		sources []Source
 	}{
-		"ES module":          {"strict", []Source{ts("export const requestHandler = () => " + strictness)}},
-		"plain script":       {"sloppy", []Source{ts("function requestHandler() { return " + strictness + " }")}},
-		"with the directive": {"strict", []Source{ts(`"use strict"; function requestHandler() { return ` + strictness + " }")}},
-		"CommonJS":           {"sloppy", []Source{ts("exports.requestHandler = () => " + strictness)}},
-		"async generator":    {"sloppy", []Source{ts("async function* g() { return " + strictness + " }; exports.requestHandler = async () => (await g().next()).value")}},
+		"ES module":    {"strict", []Source{ts("export const requestHandler = () => " + strictness)}},
+		"plain script": {"sloppy", []Source{ts("function requestHandler() { return " + strictness + " }")}},
+		"with the directive": {
+			"strict", []Source{ts(`"use strict"; function requestHandler() { return ` + strictness + " }")},
+		},
+		"CommonJS": {"sloppy", []Source{ts("exports.requestHandler = () => " + strictness)}},
+		"async generator": {
+			"sloppy",
+			[]Source{
+				ts(
+					"async function* g() { return " + strictness +
+						" }; exports.requestHandler = async () => (await g().next()).value",
+				),
+			},
+		},
 		"CommonJS, with digits in names": {"sloppy,strict", []Source{
 			ts(`import { modes } from "./a1"; export const requestHandler = () => modes.join()`),
 			script("a1", `exports.modes = [`+strictness+`, require("./b2")]`),
@@ -26,10 +36,19 @@ func TestStrictMode(t *testing.T) {
 		"all at once": {"strict,sloppy,strict,strict,sloppy,7", []Source{
 			ts(`import sloppy from "./sloppy"
 				import { strict } from "./strict"
-				export const requestHandler = () => [` + strictness + `, sloppy.mode, strict, sloppy.module.mode(), sloppy.other, sloppy.module.next()].join()`),
-			script("sloppy", `const module_ = require("./module"); module_.next(); exports.mode = `+strictness+`; exports.module = module_; exports.other = require("./other")`),
+				export const requestHandler = () => [` + strictness +
+				`, sloppy.mode, strict, sloppy.module.mode(), sloppy.other, sloppy.module.next()].join()`),
+			script(
+				"sloppy",
+				`const module_ = require("./module"); module_.next(); exports.mode = `+strictness+
+					`; exports.module = module_; exports.other = require("./other")`,
+			),
 			script("strict", `"use strict"; exports.strict = `+strictness),
-			script("module", `let n = 5; export function next({ by = 1 } = {}) { return n += by } export const mode = () => `+strictness),
+			script(
+				"module",
+				`let n = 5; export function next({ by = 1 } = {}) { return n += by } export const mode = () => `+
+					strictness,
+			),
 			script("other", `module.exports = `+strictness),
 		}},
 	}

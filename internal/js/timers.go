@@ -54,7 +54,9 @@ func (t *timers) add(vm *VM, e timer) int64 {
 }
 
 func (q *timerQueue) insert(e timer) {
-	i, _ := slices.BinarySearchFunc(*q, e, func(a, b timer) int { return cmp.Or(a.due.Compare(b.due), cmp.Compare(a.id, b.id)) })
+	i, _ := slices.BinarySearchFunc(*q, e, func(a, b timer) int {
+		return cmp.Or(a.due.Compare(b.due), cmp.Compare(a.id, b.id))
+	})
 	*q = slices.Insert(*q, i, e)
 }
 

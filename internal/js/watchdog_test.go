@@ -92,7 +92,9 @@ func TestStretches(t *testing.T) {
 		"work in Go":     func(w *watched) { w.work(func() { w.tick(alone) }) },
 		"only Go's work": nil,
 	}
-	for name, want := range map[string]Kind{"none": CPU, "a short break": CPU, "waits": 0, "work in Go": CPU, "only Go's work": 0} {
+	for name, want := range map[string]Kind{
+		"none": CPU, "a short break": CPU, "waits": 0, "work in Go": CPU, "only Go's work": 0,
+	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWatched(limit)
 			w.enter()

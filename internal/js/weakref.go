@@ -48,7 +48,9 @@ func newWeakRef(vm *VM) goja.Value {
 	}).(*goja.Object)
 	_ = class.DefineDataProperty("name", vm.rt.ToValue("WeakRef"), goja.FLAG_FALSE, goja.FLAG_TRUE, goja.FLAG_FALSE)
 	proto := class.Get("prototype").(*goja.Object)
-	_ = proto.DefineDataPropertySymbol(goja.SymToStringTag, vm.rt.ToValue("WeakRef"), goja.FLAG_FALSE, goja.FLAG_TRUE, goja.FLAG_FALSE)
+	_ = proto.DefineDataPropertySymbol(
+		goja.SymToStringTag, vm.rt.ToValue("WeakRef"), goja.FLAG_FALSE, goja.FLAG_TRUE, goja.FLAG_FALSE,
+	)
 	_ = vm.method(proto, "deref", 0, func(call goja.FunctionCall) goja.Value {
 		obj, _ := call.This.(*goja.Object)
 		if obj == nil {

@@ -15,7 +15,9 @@ func workEngine() *Engine {
 	return NewEngine(Options{Hooks: testHooks, Globals: []Global{
 		{"text", func(vm *VM) goja.Value { return vm.Runtime().ToValue(text) }},
 		{"readJson", func(vm *VM) goja.Value {
-			return vm.Func("readJson", 0, func(goja.FunctionCall) goja.Value { return must(vm.ParseJSON([]byte(text))) })
+			return vm.Func("readJson", 0, func(goja.FunctionCall) goja.Value {
+				return must(vm.ParseJSON([]byte(text)))
+			})
 		}},
 	}})
 }
@@ -28,7 +30,9 @@ func TestWorkIsNotComputing(t *testing.T) {
 	e := workEngine()
 	for name, code := range map[string]string{"readJson": `readJson()`, "JSON.parse": `JSON.parse(text)`} {
 		t.Run(name, func(t *testing.T) {
-			res := call(t, e, Limits{CPU: 150 * time.Millisecond}, ts(`export const requestHandler = () => `+code+`.length`))
+			res := call(
+				t, e, Limits{CPU: 150 * time.Millisecond}, ts(`export const requestHandler = () => `+code+`.length`),
+			)
 			if res.value != "129" {
 				t.Errorf("got %q, %v", res.value, res.err)
 			}
@@ -47,11 +51,15 @@ func TestWorkEnds(t *testing.T) {
 		code string
 		kind Kind
 	}{
-		"time":              {Limits{Timeout: 300 * time.Millisecond, CPU: forever}, `for (;;) readJson()`, Timeout},
-		"memory":            {Limits{Timeout: forever, CPU: forever}, `const a = []; for (;;) a.push(JSON.parse(text))`, Heap},
+		"time": {Limits{Timeout: 300 * time.Millisecond, CPU: forever}, `for (;;) readJson()`, Timeout},
+		"memory": {
+			Limits{Timeout: forever, CPU: forever}, `const a = []; for (;;) a.push(JSON.parse(text))`, Heap,
+		},
 		"memory, one piece": {Limits{Timeout: forever, CPU: forever, Heap: 4 << 20}, `JSON.parse(text)`, Heap},
-		"computing between": {Limits{Timeout: forever, Heap: 8 << 30}, `for (;;) { readJson(); for (let i = 0; i < 1e6; i++); }`, CPU},
-		"thrown out of":     {Limits{Timeout: forever}, `try { JSON.parse(text + "x") } catch {} for (;;);`, CPU},
+		"computing between": {
+			Limits{Timeout: forever, Heap: 8 << 30}, `for (;;) { readJson(); for (let i = 0; i < 1e6; i++); }`, CPU,
+		},
+		"thrown out of": {Limits{Timeout: forever}, `try { JSON.parse(text + "x") } catch {} for (;;);`, CPU},
 	}
 	e := workEngine()
 	for name, tt := range tests {

@@ -20,7 +20,8 @@ func TestWarningsAboutWorkers(t *testing.T) {
 		`[ctx.cf, { "Content-Encoding": "gzip" }]`:       "",
 	} {
 		got := strings.Join(warningsOf(e, ts("export const requestHandler = (request, response, ctx) =>\n"+code)), "\n")
-		if (got == "") != (want == "") || want != "" && !(strings.HasPrefix(got, "main.ts:2:") && strings.Contains(got, want)) {
+		if (got == "") != (want == "") ||
+			want != "" && !(strings.HasPrefix(got, "main.ts:2:") && strings.Contains(got, want)) {
 			t.Errorf("%s: got %q, want %q in line 2", code, got, want)
 		}
 	}
@@ -45,11 +46,16 @@ func TestWarningsAboutWorkerBehavior(t *testing.T) {
 		`(hits) => hits++`:    "",
 		`hits ??= 1`:          "",
 	} {
-		got := strings.Join(warningsOf(e, ts(globals+"export default { async fetch(request, ctx) {\nreturn "+code+"} }")), "\n")
-		if (got == "") != (want == "") || want != "" && !(strings.HasPrefix(got, "main.ts:2:") && strings.Contains(got, want)) {
+		got := strings.Join(
+			warningsOf(e, ts(globals+"export default { async fetch(request, ctx) {\nreturn "+code+"} }")), "\n",
+		)
+		if (got == "") != (want == "") ||
+			want != "" && !(strings.HasPrefix(got, "main.ts:2:") && strings.Contains(got, want)) {
 			t.Errorf("%s: got %q, want %q in line 2", code, got, want)
 		}
-		if got := warningsOf(e, ts(globals+"export const requestHandler = async (request, ctx) => "+code)); len(got) > 0 {
+		if got := warningsOf(
+			e, ts(globals+"export const requestHandler = async (request, ctx) => "+code),
+		); len(got) > 0 {
 			t.Errorf("%s outside a Worker: %q", code, got)
 		}
 	}

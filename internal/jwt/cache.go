@@ -74,7 +74,8 @@ type tokenStore struct {
 
 func newTokenStore(limit int) *tokenStore {
 	s := &tokenStore{limit: limit}
-	s.tokens, _ = simplelru.NewLRU(math.MaxInt, func(_ cacheKey, e cacheEntry) { s.size -= e.size }) // fails only for a size below 1
+	// fails only for a size below 1
+	s.tokens, _ = simplelru.NewLRU(math.MaxInt, func(_ cacheKey, e cacheEntry) { s.size -= e.size })
 	return s
 }
 

@@ -67,7 +67,9 @@ func TestCacheKeys(t *testing.T) {
 			text := lasting(t, tt.key, algorithm)
 			rules := Rules{Keys: tt.own, Cache: &Cache{newTokenStore(maxCacheSize)}}
 			first := wantVerify(t, &rules, text, "")
-			if again := wantVerify(t, &rules, text, ""); reflect.ValueOf(first).Pointer() != reflect.ValueOf(again).Pointer() {
+			if again := wantVerify(
+				t, &rules, text, "",
+			); reflect.ValueOf(first).Pointer() != reflect.ValueOf(again).Pointer() {
 				t.Error("the signature is checked again")
 			}
 			rules.Keys = tt.other
@@ -122,7 +124,9 @@ func TestCacheRefused(t *testing.T) {
 	rules.Issuer = "https://id.test"
 	wantVerify(t, &rules, lasting(t, key, jose.ES256), "another issuer")
 	rules.Issuer = ""
-	claims, err := json.Marshal(map[string]any{"sub": strings.Repeat("a", maxCachedToken), "exp": time.Now().Add(time.Hour).Unix()})
+	claims, err := json.Marshal(map[string]any{
+		"sub": strings.Repeat("a", maxCachedToken), "exp": time.Now().Add(time.Hour).Unix(),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -59,7 +59,8 @@ func TestCacheMemory(t *testing.T) {
 	}
 	for name, claims := range map[string]string{
 		"minimal": `"a":1`, "typical": typicalClaims, "a long string": `"a":"` + strings.Repeat("x", 5500) + `"`,
-		"objects": list(`{"":0}`, 800), "arrays": list(`[0]`, 1400), "numbers": list(`1e20`, 1100), "members": strings.Join(members, ","),
+		"objects": list(`{"":0}`, 800), "arrays": list(`[0]`, 1400), "numbers": list(`1e20`, 1100),
+		"members":   strings.Join(members, ","),
 		"audiences": `"aud":[` + strings.Repeat(`"a",`, 1400) + `"a"]`,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -35,7 +35,8 @@ func CheckTenants(issuer string, tenants []string) error {
 func TenantIssuer(issuer, tenant string) string {
 	const segment = 3 // the first of the path
 	parts := strings.Split(issuer, "/")
-	if len(parts) <= segment || !slices.Contains([]string{"common", "organizations", TenantPlaceholder}, parts[segment]) {
+	if len(parts) <= segment ||
+		!slices.Contains([]string{"common", "organizations", TenantPlaceholder}, parts[segment]) {
 		return issuer
 	}
 	parts[segment] = tenant
@@ -47,8 +48,8 @@ func IsGoogle(issuer string) bool {
 	return strings.TrimPrefix(issuer, "https://") == "accounts.google.com"
 }
 
-// CheckIssuer checks that claims are from an issuer, unless it is empty, and from one of its tenants, if any are listed.
-// The error is an [*InvalidError].
+// CheckIssuer checks that claims are from an issuer, unless it is empty, and from one of its tenants, if any are
+// listed. The error is an [*InvalidError].
 func CheckIssuer(claims map[string]any, issuer string, tenants []string) error {
 	got, _ := claims["iss"].(string)
 	tenant, _ := claims["tid"].(string)

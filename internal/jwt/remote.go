@@ -120,7 +120,8 @@ func (k *Remote) known(id, algorithm string, fits func(key any) bool) (found any
 	read = k.read
 	k.mu.Unlock()
 	for _, key := range keys {
-		if (id == "" || key.KeyID == "" || key.KeyID == id) && (key.Algorithm == "" || key.Algorithm == algorithm) && key.Use != "enc" && key.IsPublic() && fits(key.Key) {
+		if (id == "" || key.KeyID == "" || key.KeyID == id) && (key.Algorithm == "" || key.Algorithm == algorithm) &&
+			key.Use != "enc" && key.IsPublic() && fits(key.Key) {
 			found = key.Key
 			break
 		}
@@ -136,7 +137,8 @@ func (k *Remote) signsForTenant(token *signed) bool {
 	k.mu.Unlock()
 	return slices.ContainsFunc(keys, func(key publishedKey) bool {
 		return token.signedBy(key.Key) &&
-			(key.issuer == "" || strings.Contains(strings.ToLower(key.issuer), TenantPlaceholder) || strings.Contains(key.issuer, tenant))
+			(key.issuer == "" || strings.Contains(strings.ToLower(key.issuer), TenantPlaceholder) ||
+				strings.Contains(key.issuer, tenant))
 	})
 }
 
@@ -164,7 +166,9 @@ func (k *Remote) fetch(ctx context.Context) ([]publishedKey, error) {
 			Issuer string `json:"issuer"`
 			JWKS   string `json:"jwks_uri"`
 		}
-		if err := k.get(ctx, strings.TrimSuffix(k.issuer, "/")+"/.well-known/openid-configuration", &found); err != nil {
+		if err := k.get(
+			ctx, strings.TrimSuffix(k.issuer, "/")+"/.well-known/openid-configuration", &found,
+		); err != nil {
 			return nil, err
 		}
 		if err := CheckDiscoveredIssuer(found.Issuer, k.issuer); err != nil {
@@ -201,7 +205,8 @@ func (k *Remote) get(ctx context.Context, url string, to any) error {
 	if err != nil {
 		return err
 	}
-	r.Header.Set("Accept", "application/json, application/jwk-set+json") // Kubernetes offers its keys only as the latter
+	// Kubernetes offers its keys only as the latter
+	r.Header.Set("Accept", "application/json, application/jwk-set+json")
 	res, err := k.client.Do(r)
 	if err != nil {
 		return err

@@ -16,7 +16,8 @@ import (
 
 // signatures are the algorithms that need no shared secret.
 var signatures = []jose.SignatureAlgorithm{
-	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
+	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512,
+	jose.EdDSA,
 }
 
 // MinSecret is how long a secret must be for HS256, in bytes: RFC 7518, 3.2.

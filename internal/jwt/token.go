@@ -147,7 +147,9 @@ func Names(algorithms []jose.SignatureAlgorithm) string {
 
 // Sign returns a token with the given JSON claims.
 func Sign(claims []byte, key any, algorithm jose.SignatureAlgorithm) (string, error) {
-	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: algorithm, Key: key}, new(jose.SignerOptions).WithType("JWT"))
+	signer, err := jose.NewSigner(
+		jose.SigningKey{Algorithm: algorithm, Key: key}, new(jose.SignerOptions).WithType("JWT"),
+	)
 	if err != nil {
 		return "", err
 	}

@@ -84,7 +84,9 @@ func TestKeysOfIssuer(t *testing.T) {
 	}
 	check(first, "1", "no keys")
 	keys.attempted = time.Time{}
-	publish(jose.JSONWebKey{Key: first.Public(), KeyID: "1"}, jose.JSONWebKey{Key: second.Public(), KeyID: "2", Use: "enc"})
+	publish(jose.JSONWebKey{Key: first.Public(), KeyID: "1"}, jose.JSONWebKey{
+		Key: second.Public(), KeyID: "2", Use: "enc",
+	})
 	for range 3 {
 		check(first, "1", "accepted")
 	}

@@ -19,7 +19,9 @@ const maxNamed = 100
 // need it.
 func (k *Keyring) Unreadable(backup io.Reader) (warnings []string, err error) {
 	dataKeys, users := map[string][]byte{}, map[string][]string{}
-	header, err := state.ScanBackup(backup, func(kind string) bool { return kind == state.DataKey || mayBeSealed(kind) }, func(rec state.Record) error {
+	header, err := state.ScanBackup(backup, func(kind string) bool {
+		return kind == state.DataKey || mayBeSealed(kind)
+	}, func(rec state.Record) error {
 		if rec.Key.Kind == state.DataKey {
 			dataKeys[rec.Key.Name] = slices.Clone(rec.Data)
 			return nil
@@ -44,7 +46,9 @@ func (k *Keyring) Unreadable(backup io.Reader) (warnings []string, err error) {
 			if more := len(named) - maxNamed; more > 0 {
 				named = append(named[:maxNamed], fmt.Sprintf("and %d more", more))
 			}
-			warnings = append(warnings, fmt.Sprintf("this node cannot decrypt %s in the backup: %v", strings.Join(named, ", "), cmp.Or(unavailable, err)))
+			warnings = append(warnings, fmt.Sprintf(
+				"this node cannot decrypt %s in the backup: %v", strings.Join(named, ", "), cmp.Or(unavailable, err),
+			))
 		}
 	}
 	return warnings, nil

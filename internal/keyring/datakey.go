@@ -102,7 +102,9 @@ func unwrap(data []byte, keks []*KEK, cluster, name string) (*dataKey, error) {
 
 // Why a value cannot be read.
 var (
-	errLocked  = errors.New("it was encrypted with another encryption_key, or cluster secret or name, or its key file is missing: list that key after the new one in encryption_key, or put that secret in the cluster's secret_previous")
+	errLocked = errors.New(
+		"it was encrypted with another encryption_key, or cluster secret or name, or its key file is missing: list that key after the new one in encryption_key, or put that secret in the cluster's secret_previous",
+	)
 	errDamaged = errors.New("the ciphertext is damaged or belongs to another resource")
 )
 

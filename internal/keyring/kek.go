@@ -69,7 +69,9 @@ func ParseKEK(key string) (*KEK, error) {
 	if plain, err := parse(word); err == nil && word != key {
 		kek.others = append(kek.others, plain)
 	}
-	for _, form := range [...]string{`"` + word + `"`, "'" + word + "'", "\ufeff" + word, word + ",", fromPowerShell(word)} {
+	for _, form := range [...]string{
+		`"` + word + `"`, "'" + word + "'", "\ufeff" + word, word + ",", fromPowerShell(word),
+	} {
 		if form != key {
 			kek.others = append(kek.others, &KEK{passphrase: []byte(form)})
 		}
@@ -90,7 +92,9 @@ func parse(text string) (*KEK, error) {
 		return nil, err
 	}
 	if len(text) < minPassphrase {
-		return nil, fmt.Errorf("must be 32 bytes as hex or base64, or a passphrase of at least %d characters", minPassphrase)
+		return nil, fmt.Errorf(
+			"must be 32 bytes as hex or base64, or a passphrase of at least %d characters", minPassphrase,
+		)
 	}
 	return &KEK{passphrase: []byte(text), salt: randomBytes(saltSize)}, nil
 }
@@ -103,7 +107,10 @@ func almostKey(text string) error {
 	}
 	digits := strings.TrimRight(text, "=")
 	if n := len(digits); n >= 40 && n <= 48 && consistsOf(digits, letters+decimals+"+/-_") {
-		return fmt.Errorf("looks like a key as base64, but must encode 32 bytes (43 characters and an optional =); it has %d. If it is a passphrase, include spaces or change its length", n)
+		return fmt.Errorf(
+			"looks like a key as base64, but must encode 32 bytes (43 characters and an optional =); it has %d. If it is a passphrase, include spaces or change its length",
+			n,
+		)
 	}
 	return nil
 }

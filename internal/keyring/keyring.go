@@ -72,7 +72,9 @@ func (k *Keyring) Open(key resource.Key, field, text string) (string, error) {
 	}
 	plain, err := k.open(db, key, field, text)
 	if err != nil {
-		return "", &resource.Error{Code: resource.Conflict, Message: fmt.Sprintf("%s cannot be read: %v", key, err), Err: err}
+		return "", &resource.Error{
+			Code: resource.Conflict, Message: fmt.Sprintf("%s cannot be read: %v", key, err), Err: err,
+		}
 	}
 	return plain, nil
 }
@@ -119,8 +121,8 @@ func (k *Keyring) unwrap(db *state.DB, rec state.Record) (*dataKey, error) {
 	return dk, nil
 }
 
-// Learn decrypts what only other KEKs than those of the source can, and keeps it in memory. [Keyring.Watch], or the next
-// Unlock, has it encrypted with the first one of the source.
+// Learn decrypts what only other KEKs than those of the source can, and keeps it in memory. [Keyring.Watch], or the
+// next Unlock, has it encrypted with the first one of the source.
 func (k *Keyring) Learn(keks []*KEK) error {
 	db, err := k.db()
 	if err != nil {
@@ -204,7 +206,11 @@ func mayBegin(db *state.DB, locked []string, problem error) error {
 func unreadable(user resource.Key, problem error) error {
 	return &resource.Error{
 		Code: resource.Conflict, Err: problem,
-		Message: fmt.Sprintf("%s cannot be read: %v; give this node the encryption_key that was used, or delete what cannot be read", user, problem),
+		Message: fmt.Sprintf(
+			"%s cannot be read: %v; give this node the encryption_key that was used, or delete what cannot be read",
+			user,
+			problem,
+		),
 	}
 }
 
@@ -220,7 +226,9 @@ func (k *Keyring) make(ctx context.Context, db *state.DB, name string) error {
 }
 
 // put encrypts a data key with kek and stores it. before is its current stored form, or nil for a new key.
-func (k *Keyring) put(ctx context.Context, db *state.DB, name string, key, before []byte, kek *KEK, cond state.Condition) error {
+func (k *Keyring) put(
+	ctx context.Context, db *state.DB, name string, key, before []byte, kek *KEK, cond state.Condition,
+) error {
 	dk, err := newDataKey(key, kek, db.SealID(), name)
 	if err != nil {
 		return err
@@ -258,12 +266,16 @@ func (k *Keyring) Unlock(ctx context.Context) (renewed int, err error) {
 }
 
 // unlockAll calls unlock for each data key. unfinished reports a failure that a retry may fix.
-func (k *Keyring) unlockAll(ctx context.Context, db *state.DB, records []state.Record, outdated func(*dataKey, []*KEK) bool) (renewed int, unfinished bool, err error) {
+func (k *Keyring) unlockAll(
+	ctx context.Context, db *state.DB, records []state.Record, outdated func(*dataKey, []*KEK) bool,
+) (renewed int, unfinished bool, err error) {
 	var problems []error
 	for _, rec := range records {
 		changed, err := k.unlock(ctx, db, rec, outdated)
 		if err != nil {
-			problems = append(problems, fmt.Errorf("data key %s of %s: %w", rec.Key.Name, rec.CreatedAt.Format(time.DateOnly), err))
+			problems = append(problems, fmt.Errorf(
+				"data key %s of %s: %w", rec.Key.Name, rec.CreatedAt.Format(time.DateOnly), err,
+			))
 			unfinished = unfinished || !Locked(err)
 		}
 		if changed {
@@ -280,7 +292,9 @@ func (k *Keyring) notFirst(dk *dataKey, keks []*KEK) bool {
 }
 
 // unlock decrypts one data key, and has it encrypted with the first KEK if it is an outdated one.
-func (k *Keyring) unlock(ctx context.Context, db *state.DB, rec state.Record, outdated func(*dataKey, []*KEK) bool) (renewed bool, err error) {
+func (k *Keyring) unlock(
+	ctx context.Context, db *state.DB, rec state.Record, outdated func(*dataKey, []*KEK) bool,
+) (renewed bool, err error) {
 	dk, err := k.unwrap(db, rec)
 	if err != nil {
 		used, lost := k.users(db)
@@ -298,7 +312,9 @@ func (k *Keyring) unlock(ctx context.Context, db *state.DB, rec state.Record, ou
 	if !outdated(dk, keks) {
 		return false, nil
 	}
-	err = k.put(ctx, db, rec.Key.Name, dk.key, rec.Data, keks[0], state.Condition{Mode: state.AtVersion, Version: rec.Version})
+	err = k.put(ctx, db, rec.Key.Name, dk.key, rec.Data, keks[0], state.Condition{
+		Mode: state.AtVersion, Version: rec.Version,
+	})
 	if err != nil && resource.CodeOf(err) == resource.PreconditionFailed { // another node was first
 		return false, nil
 	}

@@ -145,7 +145,9 @@ func TestNothingInTheClear(t *testing.T) {
 		t.Fatal(err)
 	}
 	stored := text + strings.Join(dataKeys(t, store), "\n") + snapshot.String()
-	for _, leak := range []string{plain, base64.RawURLEncoding.EncodeToString([]byte(plain))[:16], string(bytes.TrimSpace(kek))} {
+	for _, leak := range []string{
+		plain, base64.RawURLEncoding.EncodeToString([]byte(plain))[:16], string(bytes.TrimSpace(kek)),
+	} {
 		if strings.Contains(stored, leak) {
 			t.Errorf("%q is stored", leak)
 		}

@@ -52,7 +52,8 @@ func TestAnotherKEK(t *testing.T) {
 				t.Errorf("Unlock: error %v", err)
 			}
 			_, err = k.Seal(t.Context(), resource.Key{Kind: "secret", Namespace: "default", Name: "new"}, "data", plain)
-			if resource.CodeOf(err) != resource.Conflict || !keyring.Locked(err) || !strings.Contains(err.Error(), want) {
+			if resource.CodeOf(err) != resource.Conflict || !keyring.Locked(err) ||
+				!strings.Contains(err.Error(), want) {
 				t.Errorf("Seal: error %v", err)
 			}
 		})
@@ -77,7 +78,9 @@ func TestManyLockedKeys(t *testing.T) {
 	store := changetest.New(t)
 	var ops []state.Op
 	for i := range 200 {
-		op, err := state.Put(&resource.Secret{Name: fmt.Sprint("s", i), Namespace: "default", Data: "dg1.AQ"}, state.Condition{})
+		op, err := state.Put(
+			&resource.Secret{Name: fmt.Sprint("s", i), Namespace: "default", Data: "dg1.AQ"}, state.Condition{},
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -86,7 +89,9 @@ func TestManyLockedKeys(t *testing.T) {
 	propose(t, store, ops...)
 	k := keyring.New(store, configured(keyring.NewKEK()))
 	for _, name := range "abcdefghij" {
-		propose(t, store, state.Op{Key: resource.Key{Kind: state.DataKey, Name: string(name)}, Data: []byte(`{"version":1}`)})
+		propose(t, store, state.Op{
+			Key: resource.Key{Kind: state.DataKey, Name: string(name)}, Data: []byte(`{"version":1}`),
+		})
 	}
 	allocs := testing.AllocsPerRun(5, func() {
 		if _, err := k.Unlock(t.Context()); err != nil {

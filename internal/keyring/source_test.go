@@ -27,13 +27,30 @@ func TestParseKEK(t *testing.T) {
 		"space around":              {" \t" + hexKey + "\r\n", ""},
 		"16 bytes are a passphrase": {hexKey[:32], ""},
 		"words are a passphrase":    {"correct horse battery staple and nothing else", ""},
-		"a digit is missing":        {hexKey[1:], "looks like a key as hex, but must have 64 digits and no space between them; it has 63"},
-		"a byte too many":           {hexKey + "20", "looks like a key as hex, but must have 64 digits and no space between them; it has 66"},
-		"a space inside":            {hexKey[:32] + "\n" + hexKey[32:], "looks like a key as hex, but must have 64 digits and no space between them; it has 64"},
-		"base64, cut short":         {base64Key[:42], "looks like a key as base64, but must encode 32 bytes (43 characters and an optional =); it has 42. If it is a passphrase, include spaces or change its length"},
-		"base64, of 33 bytes":       {base64Key[:43] + "g", "looks like a key as base64, but must encode 32 bytes (43 characters and an optional =); it has 44. If it is a passphrase, include spaces or change its length"},
-		"too short":                 {"short-passphras", "must be 32 bytes as hex or base64, or a passphrase of at least 16 characters"},
-		"nothing":                   {"", "must be 32 bytes as hex or base64, or a passphrase of at least 16 characters"},
+		"a digit is missing": {
+			hexKey[1:], "looks like a key as hex, but must have 64 digits and no space between them; it has 63",
+		},
+		"a byte too many": {
+			hexKey + "20", "looks like a key as hex, but must have 64 digits and no space between them; it has 66",
+		},
+		"a space inside": {
+			hexKey[:32] + "\n" + hexKey[32:],
+			"looks like a key as hex, but must have 64 digits and no space between them; it has 64",
+		},
+		"base64, cut short": {
+			base64Key[:42],
+			"looks like a key as base64, but must encode 32 bytes (43 characters and an optional =); it has 42. If it is a passphrase, include spaces or change its length",
+		},
+		"base64, of 33 bytes": {
+			base64Key[:43] + "g",
+			"looks like a key as base64, but must encode 32 bytes (43 characters and an optional =); it has 44. If it is a passphrase, include spaces or change its length",
+		},
+		"too short": {
+			"short-passphras", "must be 32 bytes as hex or base64, or a passphrase of at least 16 characters",
+		},
+		"nothing": {
+			"", "must be 32 bytes as hex or base64, or a passphrase of at least 16 characters",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -133,7 +150,8 @@ func TestDamagedFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := keyring.New(changetest.New(t), keyring.Source{File: file}).Seal(t.Context(), secret, "data", plain)
-	want := "encrypt secret default/k: encryption key file: " + file + " does not hold 32 bytes as hex or base64; restore it from a backup"
+	want := "encrypt secret default/k: encryption key file: " + file +
+		" does not hold 32 bytes as hex or base64; restore it from a backup"
 	if err == nil || err.Error() != want {
 		t.Errorf("error %v, want %s", err, want)
 	}

@@ -63,7 +63,9 @@ func (k *Keyring) Watch(ctx context.Context, report func(renewed int, err error)
 
 // waitForKeys waits until data keys have changed, or all is another state; at most so long, and then
 // the error is that.
-func (k *Keyring) waitForKeys(ctx context.Context, changes *state.Subscription, atMost time.Duration) (all bool, err error) {
+func (k *Keyring) waitForKeys(
+	ctx context.Context, changes *state.Subscription, atMost time.Duration,
+) (all bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, atMost)
 	defer cancel()
 	for {

@@ -193,7 +193,8 @@ func TestLockedForStatus(t *testing.T) {
 		t.Errorf("with a key that nothing uses: %s", locked)
 	}
 	propose(t, store, state.Op{Key: file, Data: append([]byte{'s'}, text...)})
-	if locked := wrong.Locked(); !strings.Contains(locked, file.Name) || !strings.Contains(locked, "give this node the encryption_key") {
+	if locked := wrong.Locked(); !strings.Contains(locked, file.Name) ||
+		!strings.Contains(locked, "give this node the encryption_key") {
 		t.Errorf("locked: %q", locked)
 	}
 	if _, err := wrong.Seal(t.Context(), secret, "data", plain); !keyring.Locked(err) {

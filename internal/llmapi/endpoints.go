@@ -1,5 +1,5 @@
-// Package llmapi classifies the endpoints of language model providers, for the policy llm and for the checks of its routes.
-// Providers have different prefixes, so the end of a path identifies an endpoint.
+// Package llmapi classifies the endpoints of language model providers, for the policy llm and for the checks of its
+// routes. Providers have different prefixes, so the end of a path identifies an endpoint.
 package llmapi
 
 import (
@@ -27,7 +27,8 @@ var posts = map[string]Kind{
 	"completions": Generates, "responses": Generates, "compact": Generates, "messages": Generates, "chat": Generates,
 	"generate": Generates, "interactions": Generates, "generations": Renders, "speech": Renders,
 	"embeddings": Embeds, "embed": Embeds, "rerank": Embeds,
-	"count_tokens": Counts, "input_tokens": Counts, "tokenize": Counts, "detokenize": Counts, "moderations": Counts, "show": Counts,
+	"count_tokens": Counts, "input_tokens": Counts, "tokenize": Counts, "detokenize": Counts, "moderations": Counts,
+	"show": Counts,
 }
 
 // Segments splits a decoded path as the most lenient server would: in lower case, and without path parameters.
@@ -51,11 +52,14 @@ func KindOf(method, path string) Kind {
 		return posts[last]
 	case reads && last == "models":
 		return Models
-	case slices.ContainsFunc(all, func(s string) bool { return s == "completions" || s == "responses" || s == "interactions" }):
+	case slices.ContainsFunc(all, func(s string) bool {
+		return s == "completions" || s == "responses" || s == "interactions"
+	}):
 		return Stored
 	case reads && slices.Contains(all, "models"):
 		return Models
-	case method == http.MethodDelete && (slices.Contains(all, "models") || last == "delete"): // a fine-tuned model, or Ollama's
+	// a fine-tuned model, or Ollama's
+	case method == http.MethodDelete && (slices.Contains(all, "models") || last == "delete"):
 		return Stored
 	}
 	return Other

@@ -31,18 +31,27 @@ func (l *loader) bundle() {
 	importable := l.objs.importable()
 	for _, src := range l.sources {
 		m := src.module
-		file := npm.File{Path: src.path, Code: m.Payload, Limit: resource.MaxModuleSize, Watch: l.reader.Watch, Cache: l.reader.Bundles}
+		file := npm.File{
+			Path:  src.path,
+			Code:  m.Payload,
+			Limit: resource.MaxModuleSize,
+			Watch: l.reader.Watch,
+			Cache: l.reader.Bundles,
+		}
 		// Without a user in these files, the module's routes are elsewhere, and "./name" may be any stored module.
 		if lists, used := importable[m.Key()]; used {
 			file.Module = func(path string) bool {
 				name, sibling := strings.CutPrefix(stem(path), "./")
 				other := func(listed string) bool { return listed != m.Name && stem(listed) == name }
-				return sibling && slices.ContainsFunc(lists, func(list []string) bool { return slices.ContainsFunc(list, other) })
+				return sibling &&
+					slices.ContainsFunc(lists, func(list []string) bool { return slices.ContainsFunc(list, other) })
 			}
 		}
 		switch code, bundled, err := file.Bundle(); {
 		case err != nil:
-			l.errs = append(l.errs, &Error{File: src.file, Line: src.line, Err: fmt.Errorf("module: %s: %w", src.field, err)})
+			l.errs = append(l.errs, &Error{
+				File: src.file, Line: src.line, Err: fmt.Errorf("module: %s: %w", src.field, err),
+			})
 		case bundled:
 			m.Payload, m.Type = code, resource.JavaScript
 		}
@@ -79,7 +88,9 @@ func stem(name string) string { return scriptExtension.ReplaceAllString(name, ""
 // a bundle are relative to the directory of the payloadFile, without any leading "../".
 func (r Resource) bundledFile(name, message string) string {
 	m, ok := r.Object.(*resource.Module)
-	if !ok || r.File == "" || !strings.HasPrefix(message, "module "+m.Name+": "+name) && !strings.Contains(message, m.Key().String()+": payload: "+name) {
+	if !ok || r.File == "" ||
+		!strings.HasPrefix(message, "module "+m.Name+": "+name) &&
+			!strings.Contains(message, m.Key().String()+": payload: "+name) {
 		return ""
 	}
 	if _, bundle := sourcemap.Split(m.Payload); bundle == nil || !slices.Contains(bundle.Sources, name) {

@@ -39,7 +39,9 @@ export const word = "from the file"
 		}
 		for _, r := range objs {
 			m, ok := r.Object.(*resource.Module)
-			if ok && (strings.Contains(string(m.Payload), "from the file") != wantBundled || (m.Type == resource.JavaScript) != wantBundled) {
+			if ok &&
+				(strings.Contains(string(m.Payload), "from the file") != wantBundled ||
+					(m.Type == resource.JavaScript) != wantBundled) {
 				t.Errorf("%s: want bundled: %v, got %s\n%s", later, wantBundled, m.Type, m.Payload)
 			}
 		}
@@ -59,8 +61,11 @@ export const word = caches
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, message := range []string{"module app: shared/app.ts:1:21: wrong", "module default/app: payload: shared/app.ts:1:21: wrong"} {
-		if file, line, column := objs.Places().Around(message); file != filepath.Join(dir, "shared", "app.ts") || line != 1 || column != 21 {
+	for _, message := range []string{
+		"module app: shared/app.ts:1:21: wrong", "module default/app: payload: shared/app.ts:1:21: wrong",
+	} {
+		if file, line, column := objs.Places().Around(message); file != filepath.Join(dir, "shared", "app.ts") ||
+			line != 1 || column != 21 {
 			t.Errorf("%s is at %s:%d:%d", message, file, line, column)
 		}
 	}

@@ -24,11 +24,13 @@ func TestDigestOfSecrets(t *testing.T) {
 	literal := func(value string, modified int64) string {
 		return write("f.yaml", "secrets: [{name: s, data: "+value+"}]\n", modified)
 	}
-	if one, two, later := literal("one", 10), literal("two", 10), literal("two", 20); one == "" || one != two || two == later {
+	if one, two, later := literal("one", 10), literal("two", 10), literal("two", 20); one == "" || one != two ||
+		two == later {
 		t.Errorf("a secret in the resource file: digests %q, %q and %q", one, two, later)
 	}
 	literal("'{file.s.txt}'", 10)
-	if one, two, later := write("s.txt", "one", 10), write("s.txt", "two", 10), write("s.txt", "two", 20); one == "" || one != two || two == later {
+	if one, two, later := write("s.txt", "one", 10), write("s.txt", "two", 10), write("s.txt", "two", 20); one == "" ||
+		one != two || two == later {
 		t.Errorf("a secret in its own file: digests %q, %q and %q", one, two, later)
 	}
 }

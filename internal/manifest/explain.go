@@ -136,7 +136,9 @@ func cause(wrong *yaml.LoadError, at, from source) string {
 func inBrackets(at, from source) string {
 	open := from.rune()
 	if c := at.rune(); at.Line == from.Line && strings.ContainsRune("{}[]", c) && c != 0 {
-		return fmt.Sprintf(`between %c and its closing bracket, a string with %c needs quotes, as in ["/hello/{name}"]`, open, c)
+		return fmt.Sprintf(
+			`between %c and its closing bracket, a string with %c needs quotes, as in ["/hello/{name}"]`, open, c,
+		)
 	}
 	return fmt.Sprintf("the %c that begins here is not closed, or a comma is missing in it", open)
 }

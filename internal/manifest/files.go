@@ -107,7 +107,8 @@ func isOther(trees []*yaml.Node) bool {
 			if _, ok := resource.ByName(key); ok && !isText(value) {
 				return false
 			}
-			list := value.Kind == yaml.SequenceNode && len(value.Content) > 0 && target(value.Content[0]).Kind == yaml.MappingNode
+			list := value.Kind == yaml.SequenceNode && len(value.Content) > 0 &&
+				target(value.Content[0]).Kind == yaml.MappingNode
 			list = list && (!openAPI || key != "servers" && key != "security") // they resemble services and secrets
 			if list && resource.Nearest(key, plurals()) != "" {
 				return false

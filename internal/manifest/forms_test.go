@@ -136,23 +136,91 @@ func TestRefusedForms(t *testing.T) {
 		write func(string) string
 		want  string
 	}{
-		"an old encoding":    {"f.yaml", func(s string) string { return old(strings.ReplaceAll(s, " 😀", "")) }, "f.yaml:12: this is not valid UTF-8 (it has the byte 0xeb); save the file as UTF-8"},
-		"code in one":        {"m.ts", old, "f.yaml:20: module: payloadFile: line 1: this is not valid UTF-8 (it has the byte 0xeb); save the file as UTF-8"},
-		"a secret of bytes":  {"key.txt", func(string) string { return "\x00\xff\x01" }, "f.yaml:17: secret: data: line 1: this is not valid UTF-8 (it has the byte 0x00); save the file as UTF-8"},
-		"Markdown":           {"f.yaml", func(s string) string { return "```yaml\n" + s }, "f.yaml:1: ``` is a Markdown code fence: remove these lines"},
-		"tabs":               {"f.yaml", func(s string) string { return strings.ReplaceAll(s, "  ", "\t") }, "f.yaml:3: this line begins with a tab; YAML is indented with spaces"},
-		"a web page":         {"f.yaml", func(s string) string { return strings.Replace(s, "name: ", "name:\u00a0", 1) }, "f.yaml:4: there is a no-break space (U+00A0) on this line or the one above; replace it with a regular space"},
-		"backslashes":        {"f.yaml", func(s string) string { return strings.Replace(s, "shop\n    urls", "\"C:\\shop\"\n    urls", 1) }, `f.yaml:3: in double quotes, a backslash begins an escape; write '…' instead, or \\ for a backslash`},
-		"a colon":            {"f.yaml", func(s string) string { return strings.Replace(s, "name: Zoë", "name: Zoë: ", 1) }, `f.yaml:12: a string with ": " in it needs quotes`},
-		"no space":           {"f.yaml", func(s string) string { return strings.Replace(s, "name: ", "name:", 1) }, "f.yaml:4: on the line above, a space is missing after the colon"},
-		"a tag":              {"f.yaml", func(s string) string { return strings.Replace(s, "01067", "!include x", 1) }, "f.yaml:13: document: this YAML tag is not supported: remove it; a string that begins with ! needs quotes"},
-		"open quotes":        {"f.yaml", func(s string) string { return strings.Replace(s, "5s", "'5s", 1) }, "f.yaml:7: the quoted string that begins here is not closed"},
-		"stars":              {"f.yaml", func(s string) string { return strings.Replace(s, "[http://a", "[*.example.com", 1) }, "f.yaml:4: a string that begins with * needs quotes (or else an anchor of that name is missing)"},
-		"braces":             {"f.yaml", func(s string) string { return strings.Replace(s, "[http://a", "[/a/{id}", 1) }, `f.yaml:4: between [ and its closing bracket, a string with { needs quotes, as in ["/hello/{name}"]`},
-		"a comment in JSON":  {"f.json", func(s string) string { return strings.Replace(s, `  "doc`, "  // people\n  \"doc", 1) }, "f.json:3: JSON has no comments; YAML comments begin with #"},
-		"the date of export": {"f.json", func(s string) string { return "// exported today\n" + s }, "f.json:1: JSON has no comments; YAML comments begin with #"},
-		"NaN":                {"f.json", func(s string) string { return strings.Replace(s, "1.75", "NaN", 1) }, "f.json:3: NaN and Infinity are not valid JSON numbers; write null or a quoted string"},
-		"a key twice":        {"f.json", func(s string) string { return strings.Replace(s, "height", "zip", 1) }, `f.json:3: document: duplicate key "zip"; first defined at line 3`},
+		"an old encoding": {
+			"f.yaml",
+			func(s string) string { return old(strings.ReplaceAll(s, " 😀", "")) },
+			"f.yaml:12: this is not valid UTF-8 (it has the byte 0xeb); save the file as UTF-8",
+		},
+		"code in one": {
+			"m.ts",
+			old,
+			"f.yaml:20: module: payloadFile: line 1: this is not valid UTF-8 (it has the byte 0xeb); save the file as UTF-8",
+		},
+		"a secret of bytes": {
+			"key.txt",
+			func(string) string { return "\x00\xff\x01" },
+			"f.yaml:17: secret: data: line 1: this is not valid UTF-8 (it has the byte 0x00); save the file as UTF-8",
+		},
+		"Markdown": {
+			"f.yaml",
+			func(s string) string { return "```yaml\n" + s },
+			"f.yaml:1: ``` is a Markdown code fence: remove these lines",
+		},
+		"tabs": {
+			"f.yaml",
+			func(s string) string { return strings.ReplaceAll(s, "  ", "\t") },
+			"f.yaml:3: this line begins with a tab; YAML is indented with spaces",
+		},
+		"a web page": {
+			"f.yaml",
+			func(s string) string { return strings.Replace(s, "name: ", "name:\u00a0", 1) },
+			"f.yaml:4: there is a no-break space (U+00A0) on this line or the one above; replace it with a regular space",
+		},
+		"backslashes": {
+			"f.yaml",
+			func(s string) string { return strings.Replace(s, "shop\n    urls", "\"C:\\shop\"\n    urls", 1) },
+			`f.yaml:3: in double quotes, a backslash begins an escape; write '…' instead, or \\ for a backslash`,
+		},
+		"a colon": {
+			"f.yaml",
+			func(s string) string { return strings.Replace(s, "name: Zoë", "name: Zoë: ", 1) },
+			`f.yaml:12: a string with ": " in it needs quotes`,
+		},
+		"no space": {
+			"f.yaml",
+			func(s string) string { return strings.Replace(s, "name: ", "name:", 1) },
+			"f.yaml:4: on the line above, a space is missing after the colon",
+		},
+		"a tag": {
+			"f.yaml",
+			func(s string) string { return strings.Replace(s, "01067", "!include x", 1) },
+			"f.yaml:13: document: this YAML tag is not supported: remove it; a string that begins with ! needs quotes",
+		},
+		"open quotes": {
+			"f.yaml",
+			func(s string) string { return strings.Replace(s, "5s", "'5s", 1) },
+			"f.yaml:7: the quoted string that begins here is not closed",
+		},
+		"stars": {
+			"f.yaml",
+			func(s string) string { return strings.Replace(s, "[http://a", "[*.example.com", 1) },
+			"f.yaml:4: a string that begins with * needs quotes (or else an anchor of that name is missing)",
+		},
+		"braces": {
+			"f.yaml",
+			func(s string) string { return strings.Replace(s, "[http://a", "[/a/{id}", 1) },
+			`f.yaml:4: between [ and its closing bracket, a string with { needs quotes, as in ["/hello/{name}"]`,
+		},
+		"a comment in JSON": {
+			"f.json",
+			func(s string) string { return strings.Replace(s, `  "doc`, "  // people\n  \"doc", 1) },
+			"f.json:3: JSON has no comments; YAML comments begin with #",
+		},
+		"the date of export": {
+			"f.json",
+			func(s string) string { return "// exported today\n" + s },
+			"f.json:1: JSON has no comments; YAML comments begin with #",
+		},
+		"NaN": {
+			"f.json",
+			func(s string) string { return strings.Replace(s, "1.75", "NaN", 1) },
+			"f.json:3: NaN and Infinity are not valid JSON numbers; write null or a quoted string",
+		},
+		"a key twice": {
+			"f.json",
+			func(s string) string { return strings.Replace(s, "height", "zip", 1) },
+			`f.json:3: document: duplicate key "zip"; first defined at line 3`,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			writeFiles(t, samples)

@@ -107,7 +107,10 @@ func (l *loader) document(node *yaml.Node) {
 		kind, ok := resource.ByName(key.Value)
 		switch {
 		case !ok || key.Value != kind.Plural:
-			l.fail(key.Line, "%q is not a kind of resource%s", key.Value, resource.Hint(key.Value, "the kinds are", plurals()))
+			l.fail(
+				key.Line, "%q is not a kind of resource%s", key.Value,
+				resource.Hint(key.Value, "the kinds are", plurals()),
+			)
 			continue
 		case isNull(list):
 		case list.Kind != yaml.SequenceNode:
@@ -125,8 +128,8 @@ func (l *loader) document(node *yaml.Node) {
 // fileSuffix is what the name of a field has behind it whose content is in a file.
 const fileSuffix = "File"
 
-// fieldOfKey is the field that a key of a resource is for: payloadFile names the file that has the payload. The original
-// DGate calls it payload_file.
+// fieldOfKey is the field that a key of a resource is for: payloadFile names the file that has the payload. The
+// original DGate calls it payload_file.
 func fieldOfKey(key string) string {
 	return strings.TrimSuffix(strings.TrimSuffix(key, fileSuffix), "_file")
 }
@@ -211,7 +214,8 @@ func (l *loader) inline(kind *resource.Kind, node *yaml.Node, fields []member) (
 			return nil, src, false
 		}
 		src = payloadFile{path: path, code: data, field: name, file: l.file, line: lineOf(node, name)}
-		m.name, m.value = f.Name, jsonOf(data[:min(len(data), 1)]) // item sets the rest, which is slow to pass through JSON
+		// item sets the rest, which is slow to pass through JSON
+		m.name, m.value = f.Name, jsonOf(data[:min(len(data), 1)])
 	}
 	return fields, src, true
 }

@@ -164,7 +164,8 @@ func (p Places) Around(text string) (file string, line, column int) {
 		for _, r := range p.resources {
 			key := r.Key()
 			found := r.File != "" && (key.Name == m[1] || key.Name == strings.TrimSuffix(m[1], path.Ext(m[1])))
-			if found && (file == "" || strings.Contains(text, key.String()+": ")) { // others can have the name elsewhere
+			// others can have the name elsewhere
+			if found && (file == "" || strings.Contains(text, key.String()+": ")) {
 				file = r.File
 			}
 			if bundled := r.bundledFile(m[1], text); bundled != "" {

@@ -53,7 +53,9 @@ export const requestHandler = () => {}
 -- empty.yaml --
 # nothing yet
 `)
-	objs, err := Load([]string{dir + "/b/*.yaml", dir + "/a.json", dir + "/*.yaml", dir + "/none/*.yaml", dir + "/a.json"}, nil)
+	objs, err := Load(
+		[]string{dir + "/b/*.yaml", dir + "/a.json", dir + "/*.yaml", dir + "/none/*.yaml", dir + "/a.json"}, nil,
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -175,7 +177,10 @@ secrets:
 			got = append(got, obj.Data)
 		}
 	}
-	want := []string{"http://a.example.com:9000", "http://b", "/{file.x}/{id:[0-9]{1,3}}", "a.example.com", "{$KEY} ${KEY}", "${KEY} {$ {}"}
+	want := []string{
+		"http://a.example.com:9000", "http://b", "/{file.x}/{id:[0-9]{1,3}}", "a.example.com", "{$KEY} ${KEY}",
+		"${KEY} {$ {}",
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("values (-want +got):\n%s", diff)
 	}
@@ -183,13 +188,18 @@ secrets:
 
 // A digest needs no environment, and sees an edit.
 func TestDigest(t *testing.T) {
-	dir := unpack(t, "-- f.yaml --\nsecrets:\n  - {name: key, data: '{env.NOT_SET}'}\n-- g.yaml --\nsecrets:\n  - {name: key, data: '{env.OTHER}'}\n")
+	dir := unpack(
+		t,
+		"-- f.yaml --\nsecrets:\n  - {name: key, data: '{env.NOT_SET}'}\n-- g.yaml --\nsecrets:\n  - {name: key, data: '{env.OTHER}'}\n",
+	)
 	f, g := Digest([]string{dir + "/f.yaml"}, nil), Digest([]string{dir + "/g.yaml"}, nil)
 	if f == "" || f == g {
 		t.Errorf("digests %q and %q", f, g)
 	}
 	// A key that is not there yet does not fit the certificate.
-	dir = unpack(t, "-- f.yaml --\ndomains:\n  - {name: d, patterns: [a.example.com], cert: '{env.CERT}', key: '{env.KEY}'}\n")
+	dir = unpack(
+		t, "-- f.yaml --\ndomains:\n  - {name: d, patterns: [a.example.com], cert: '{env.CERT}', key: '{env.KEY}'}\n",
+	)
 	if Digest([]string{dir + "/f.yaml"}, nil) == "" {
 		t.Error("no digest of a domain")
 	}
@@ -197,38 +207,123 @@ func TestDigest(t *testing.T) {
 
 func TestMistakes(t *testing.T) {
 	tests := map[string]struct{ file, want string }{
-		"unknown kind":                 {"sevices:\n  - name: a\n", `f.yaml:1: "sevices" is not a kind of resource; did you mean services?`},
-		"singular":                     {"service:\n  - name: a\n", `f.yaml:1: "service" is not a kind of resource; did you mean services?`},
-		"not a mapping":                {"- a\n", "f.yaml:1: expected a mapping from kinds (namespaces, services, modules, routes, domains, collections, documents, secrets, consumers, keys, tokens) to lists"},
-		"not a list":                   {"services:\n  a: b\n", "f.yaml:2: services must be a list"},
-		"not a resource":               {"services:\n  - a\n", "f.yaml:2: a service must be a mapping from fields to values"},
-		"unknown field":                {"services:\n  - name: a\n    urls: [http://a]\n    retires: 2\n", "f.yaml:4: service: retires is not a field of service; did you mean retries?"},
-		"wrong type":                   {"services:\n  - name: a\n    urls: [http://a]\n    retries: many\n", "f.yaml:4: service: retries must be an integer"},
-		"every mistake":                {"services:\n  - name: a b\n    urls: [ftp://a]\nroutes:\n  - name: r\n    methods: [a/b]\n", "f.yaml:2: service: name may only have ASCII letters, digits, '.', '_' and '-'\nf.yaml:3: service: urls[0] must have the scheme http, https, h2c, ws or wss\nf.yaml:5: route: paths are required\nf.yaml:6: route: unsupported method: A/B"},
-		"equal mistakes":               {"routes:\n" + strings.Repeat("  - {name: a, paths: [/], methods: [a/b]}\n", 9), "f.yaml:2: route: unsupported method: A/B (also at 3, 4, 5, 6, 7 and 3 more)"},
-		"equal mistakes on one line":   {"domains:\n  - {name: a, patterns: [a/b, c/d]}\n", "f.yaml:2: domain: patterns[0] must be a host name such as example.com, *.example.com, api.* or *shop*, or a regular expression between slashes"},
-		"listed twice":                 {"services:\n  - {name: a, urls: [http://a]}\n  - {name: a, urls: [http://b]}\n", "f.yaml:3: service default/a is already defined at f.yaml:2"},
-		"no such payload":              {"modules:\n  - name: m\n    payloadFile: no.ts\n", "f.yaml:3: module: payloadFile: open no.ts: no such file or directory"},
-		"both payloads":                {"modules:\n  - name: m\n    payload: MQ==\n    payloadFile: m.ts\n", "f.yaml:4: module: payload and payloadFile are given; one is enough"},
-		"a payload that is empty":      {"modules:\n  - name: m\n    payload_file: m.ts\n-- m.ts --\n", "f.yaml:3: module: payload is required"},
-		"a file for another field":     {"domains:\n  - name: d\n    patterns: [a.example.com]\n    certFile: a.pem\n", "f.yaml:4: domain: certFile is not a field of domain; its fields are name, namespace, patterns, priority, cert, key, tls, prefetch, tags"},
-		"payload is not repeated":      {"modules:\n  - name: m\n    payload: '*'\n", "f.yaml:3: module: payload must be base64 (standard alphabet, padded); write code into a file, and its name as payloadFile"},
-		"a variable that is not set":   {"secrets:\n  - name: k\n    data: '{env.NOT_SET}'\n", "f.yaml:3: secret: data: the environment variable NOT_SET is not set"},
-		"a variable that is empty":     {"secrets:\n  - name: k\n    data: 'x{env.EMPTY}'\n", "f.yaml:3: secret: data: the environment variable EMPTY is empty"},
-		"a variable elsewhere":         {"services:\n  - name: s\n    urls: ['{env.API_KEY}']\n", "f.yaml:3: service: urls: {env.API_KEY} is not expanded in non-secret fields unless API_KEY is allowed: with the env option in the Caddyfile, or with dgate-cli --env API_KEY"},
-		"another placeholder":          {"secrets:\n  - name: k\n    data: Bearer ${KEY}\n", "f.yaml:3: secret: data: unsupported placeholder; use {env.NAME} or {file.PATH}, whose values may contain any text"},
-		"a payload as Windows has it":  {"modules:\n  - name: m\n    payloadFile: lib\\no.ts\n", `f.yaml:3: module: payloadFile: open lib\no.ts: no such file or directory; write / between folders, which Windows understands too`},
-		"a file that is missing":       {"secrets:\n  - name: k\n    data: '{file.no.txt}'\n", "f.yaml:3: secret: data: open no.txt: no such file or directory"},
-		"braces without quotes":        {"secrets:\n  - name: k\n    data: {env.API_KEY}\n", `f.yaml:3: secret: a string was expected; one that begins with { needs quotes, as in "{env.NAME}"`},
-		"a variable in a domain's key": {"domains:\n  - name: d\n    patterns: [a.example.com]\n    cert: x\n    key: '{env.NOT_SET}'\n", "f.yaml:5: domain: key: the environment variable NOT_SET is not set"},
-		"a secret is not repeated":     {"secrets:\n  - name: k\n    data: [hunter2]\n", "f.yaml:3: secret: data must be a string"},
-		"data that JSON has not":       {"documents:\n  - id: d\n    collection: c\n    data: .nan\n", "f.yaml:4: document: .nan is not a number in JSON; a string needs quotes"},
-		"deep in a schema":             {"collections:\n  - name: c\n    schema:\n      type: object\n      properties:\n        a b:\n          type: objekt\n", `f.yaml:7: collection: schema.properties["a b"].type must match one of the schemas under anyOf: (1) must be one of "array", "boolean", "integer", "null", "number", "object", "string"; (2) must be an array`},
-		"deep in a list":               {"services:\n  - name: s\n    urls:\n      - http://a\n      - ftp://b\n", "f.yaml:5: service: urls[1] must have the scheme http, https, h2c, ws or wss"},
-		"another spelling":             {"services:\n  - name: s\n    urls: [http://a]\n    retry_timeout: -1s\n", "f.yaml:4: service: retryTimeout must not be negative"},
-		"a key that is a mapping":      {"documents:\n  - id: d\n    collection: c\n    data:\n      ? {a: b}\n      : 1\n", `f.yaml:5: document: a key must be a string; one that begins with { needs quotes, as in "{env.NAME}"`},
-		"not YAML":                     {"services: [\n", "f.yaml:1: a list in [ ] or a mapping in { } is not closed"},
-		"not a key":                    {"namespaces:\n  - {1: 2}\n", "f.yaml:2: namespace: 1 is not a field of namespace; its fields are name, tags, denyByDefault, strictPaths, errors, use"},
+		"unknown kind": {
+			"sevices:\n  - name: a\n", `f.yaml:1: "sevices" is not a kind of resource; did you mean services?`,
+		},
+		"singular": {
+			"service:\n  - name: a\n", `f.yaml:1: "service" is not a kind of resource; did you mean services?`,
+		},
+		"not a mapping": {
+			"- a\n",
+			"f.yaml:1: expected a mapping from kinds (namespaces, services, modules, routes, domains, collections, documents, secrets, consumers, keys, tokens) to lists",
+		},
+		"not a list": {"services:\n  a: b\n", "f.yaml:2: services must be a list"},
+		"not a resource": {
+			"services:\n  - a\n", "f.yaml:2: a service must be a mapping from fields to values",
+		},
+		"unknown field": {
+			"services:\n  - name: a\n    urls: [http://a]\n    retires: 2\n",
+			"f.yaml:4: service: retires is not a field of service; did you mean retries?",
+		},
+		"wrong type": {
+			"services:\n  - name: a\n    urls: [http://a]\n    retries: many\n",
+			"f.yaml:4: service: retries must be an integer",
+		},
+		"every mistake": {
+			"services:\n  - name: a b\n    urls: [ftp://a]\nroutes:\n  - name: r\n    methods: [a/b]\n",
+			"f.yaml:2: service: name may only have ASCII letters, digits, '.', '_' and '-'\nf.yaml:3: service: urls[0] must have the scheme http, https, h2c, ws or wss\nf.yaml:5: route: paths are required\nf.yaml:6: route: unsupported method: A/B",
+		},
+		"equal mistakes": {
+			"routes:\n" + strings.Repeat("  - {name: a, paths: [/], methods: [a/b]}\n", 9),
+			"f.yaml:2: route: unsupported method: A/B (also at 3, 4, 5, 6, 7 and 3 more)",
+		},
+		"equal mistakes on one line": {
+			"domains:\n  - {name: a, patterns: [a/b, c/d]}\n",
+			"f.yaml:2: domain: patterns[0] must be a host name such as example.com, *.example.com, api.* or *shop*, or a regular expression between slashes",
+		},
+		"listed twice": {
+			"services:\n  - {name: a, urls: [http://a]}\n  - {name: a, urls: [http://b]}\n",
+			"f.yaml:3: service default/a is already defined at f.yaml:2",
+		},
+		"no such payload": {
+			"modules:\n  - name: m\n    payloadFile: no.ts\n",
+			"f.yaml:3: module: payloadFile: open no.ts: no such file or directory",
+		},
+		"both payloads": {
+			"modules:\n  - name: m\n    payload: MQ==\n    payloadFile: m.ts\n",
+			"f.yaml:4: module: payload and payloadFile are given; one is enough",
+		},
+		"a payload that is empty": {
+			"modules:\n  - name: m\n    payload_file: m.ts\n-- m.ts --\n", "f.yaml:3: module: payload is required",
+		},
+		"a file for another field": {
+			"domains:\n  - name: d\n    patterns: [a.example.com]\n    certFile: a.pem\n",
+			"f.yaml:4: domain: certFile is not a field of domain; its fields are name, namespace, patterns, priority, cert, key, tls, prefetch, tags",
+		},
+		"payload is not repeated": {
+			"modules:\n  - name: m\n    payload: '*'\n",
+			"f.yaml:3: module: payload must be base64 (standard alphabet, padded); write code into a file, and its name as payloadFile",
+		},
+		"a variable that is not set": {
+			"secrets:\n  - name: k\n    data: '{env.NOT_SET}'\n",
+			"f.yaml:3: secret: data: the environment variable NOT_SET is not set",
+		},
+		"a variable that is empty": {
+			"secrets:\n  - name: k\n    data: 'x{env.EMPTY}'\n",
+			"f.yaml:3: secret: data: the environment variable EMPTY is empty",
+		},
+		"a variable elsewhere": {
+			"services:\n  - name: s\n    urls: ['{env.API_KEY}']\n",
+			"f.yaml:3: service: urls: {env.API_KEY} is not expanded in non-secret fields unless API_KEY is allowed: with the env option in the Caddyfile, or with dgate-cli --env API_KEY",
+		},
+		"another placeholder": {
+			"secrets:\n  - name: k\n    data: Bearer ${KEY}\n",
+			"f.yaml:3: secret: data: unsupported placeholder; use {env.NAME} or {file.PATH}, whose values may contain any text",
+		},
+		"a payload as Windows has it": {
+			"modules:\n  - name: m\n    payloadFile: lib\\no.ts\n",
+			`f.yaml:3: module: payloadFile: open lib\no.ts: no such file or directory; write / between folders, which Windows understands too`,
+		},
+		"a file that is missing": {
+			"secrets:\n  - name: k\n    data: '{file.no.txt}'\n",
+			"f.yaml:3: secret: data: open no.txt: no such file or directory",
+		},
+		"braces without quotes": {
+			"secrets:\n  - name: k\n    data: {env.API_KEY}\n",
+			`f.yaml:3: secret: a string was expected; one that begins with { needs quotes, as in "{env.NAME}"`,
+		},
+		"a variable in a domain's key": {
+			"domains:\n  - name: d\n    patterns: [a.example.com]\n    cert: x\n    key: '{env.NOT_SET}'\n",
+			"f.yaml:5: domain: key: the environment variable NOT_SET is not set",
+		},
+		"a secret is not repeated": {
+			"secrets:\n  - name: k\n    data: [hunter2]\n", "f.yaml:3: secret: data must be a string",
+		},
+		"data that JSON has not": {
+			"documents:\n  - id: d\n    collection: c\n    data: .nan\n",
+			"f.yaml:4: document: .nan is not a number in JSON; a string needs quotes",
+		},
+		"deep in a schema": {
+			"collections:\n  - name: c\n    schema:\n      type: object\n      properties:\n        a b:\n          type: objekt\n",
+			`f.yaml:7: collection: schema.properties["a b"].type must match one of the schemas under anyOf: (1) must be one of "array", "boolean", "integer", "null", "number", "object", "string"; (2) must be an array`,
+		},
+		"deep in a list": {
+			"services:\n  - name: s\n    urls:\n      - http://a\n      - ftp://b\n",
+			"f.yaml:5: service: urls[1] must have the scheme http, https, h2c, ws or wss",
+		},
+		"another spelling": {
+			"services:\n  - name: s\n    urls: [http://a]\n    retry_timeout: -1s\n",
+			"f.yaml:4: service: retryTimeout must not be negative",
+		},
+		"a key that is a mapping": {
+			"documents:\n  - id: d\n    collection: c\n    data:\n      ? {a: b}\n      : 1\n",
+			`f.yaml:5: document: a key must be a string; one that begins with { needs quotes, as in "{env.NAME}"`,
+		},
+		"not YAML": {"services: [\n", "f.yaml:1: a list in [ ] or a mapping in { } is not closed"},
+		"not a key": {
+			"namespaces:\n  - {1: 2}\n",
+			"f.yaml:2: namespace: 1 is not a field of namespace; its fields are name, tags, denyByDefault, strictPaths, errors, use",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -274,7 +369,10 @@ func FuzzLoad(f *testing.F) {
 
 // Files of a directory, and the standard input.
 func TestRead(t *testing.T) {
-	dir := unpack(t, "-- d/b.yml --\nroutes: []\n-- d/a.json --\n{\"services\":[{\"name\":\"s\",\"urls\":[\"http://a\"]}]}\n-- d/sub/c.yaml --\nx\n-- d/B.YAML --\nmodules: []\n-- d/.hidden.yaml --\nx: [\n-- d/tsconfig.json --\n{\"include\": [\"*.ts\"], // all\n}\n-- d/data.json --\n{\"a\":[1]}\n-- d/package.json --\n{\"module\":\"x.js\",\"workspaces\":[\"a\"]}\n-- d/m.ts --\nx\n-- a[1].yaml --\nsecrets:\n-- empty/m.ts --\nx\n-- typo/f.yaml --\nsevices: [{name: s}]\n-- broken/f.yaml --\nroutes: []\n services: []\n")
+	dir := unpack(
+		t,
+		"-- d/b.yml --\nroutes: []\n-- d/a.json --\n{\"services\":[{\"name\":\"s\",\"urls\":[\"http://a\"]}]}\n-- d/sub/c.yaml --\nx\n-- d/B.YAML --\nmodules: []\n-- d/.hidden.yaml --\nx: [\n-- d/tsconfig.json --\n{\"include\": [\"*.ts\"], // all\n}\n-- d/data.json --\n{\"a\":[1]}\n-- d/package.json --\n{\"module\":\"x.js\",\"workspaces\":[\"a\"]}\n-- d/m.ts --\nx\n-- a[1].yaml --\nsecrets:\n-- empty/m.ts --\nx\n-- typo/f.yaml --\nsevices: [{name: s}]\n-- broken/f.yaml --\nroutes: []\n services: []\n",
+	)
 	r := Reader{Env: environment, Namespace: "n", Stdin: strings.NewReader("namespaces: [{name: n}]\n")}
 	files, err := r.Read([]string{dir + "/d", Stdin, dir + "/a[1].yaml", dir + "/no*.yaml"})
 	if err != nil {
@@ -290,7 +388,9 @@ func TestRead(t *testing.T) {
 	if diff := cmp.Diff([]string{dir + "/no*.yaml"}, files.Unmatched); diff != "" {
 		t.Errorf("unmatched (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff(map[string]bool{"route": true, "service": true, "namespace": true, "secret": true, "module": true}, files.Kinds); diff != "" {
+	if diff := cmp.Diff(
+		map[string]bool{"route": true, "service": true, "namespace": true, "secret": true, "module": true}, files.Kinds,
+	); diff != "" {
 		t.Errorf("kinds (-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff([]string{dir + "/d/data.json"}, files.Passed); diff != "" {

@@ -20,7 +20,8 @@ func parse(text []byte) ([]*yaml.Node, error) {
 	var wrong error
 	if looksLikeJSON {
 		var trees []*yaml.Node
-		if trees, wrong = parseJSON(text); wrong == nil || errors.Is(wrong, errNoNumber) || errors.Is(wrong, errComment) {
+		if trees, wrong = parseJSON(text); wrong == nil || errors.Is(wrong, errNoNumber) ||
+			errors.Is(wrong, errComment) {
 			return trees, wrong
 		}
 	}

@@ -84,7 +84,8 @@ func withoutValues(kind *resource.Kind, fields []member, unknown []*resource.Fie
 // fill replaces the placeholders in a text, or in each of a list. Anything else is for others to refuse.
 func (l *loader) fill(f *resource.Field, value json.RawMessage) (json.RawMessage, error) {
 	if f.Name == useField {
-		return l.fillSteps(&resource.Field{Name: useField}, value) // not Quiet: anyone who reads resources sees the steps
+		// not Quiet: anyone who reads resources sees the steps
+		return l.fillSteps(&resource.Field{Name: useField}, value)
 	}
 	var text string
 	if json.Unmarshal(value, &text) == nil && string(value) != "null" {
@@ -126,7 +127,9 @@ func (l *loader) fillText(f *resource.Field, text string) (string, error) {
 		known = placeholder
 	}
 	if f.Quiet && strange.MatchString(known.ReplaceAllString(text, "")) {
-		return "", errors.New("unsupported placeholder; use {env.NAME} or {file.PATH}, whose values may contain any text")
+		return "", errors.New(
+			"unsupported placeholder; use {env.NAME} or {file.PATH}, whose values may contain any text",
+		)
 	}
 	var first error
 	filled := known.ReplaceAllStringFunc(text, func(found string) string {
@@ -178,7 +181,12 @@ func (l *loader) valueOf(f *resource.Field, source, name string) (string, error)
 		// Both are free text. The server warns about variables that are left in a step.
 		return "{env." + name + "}", nil
 	case !f.Quiet && !slices.Contains(l.reader.Listed, name):
-		return "", fmt.Errorf("{env.%s} is not expanded in non-secret fields unless %s is allowed: with the env option in the Caddyfile, or with dgate-cli --env %s", name, name, name)
+		return "", fmt.Errorf(
+			"{env.%s} is not expanded in non-secret fields unless %s is allowed: with the env option in the Caddyfile, or with dgate-cli --env %s",
+			name,
+			name,
+			name,
+		)
 	default:
 		var set bool
 		if value, set = l.reader.Env(name); !set {

@@ -62,7 +62,9 @@ domains:
 			hashes = append(hashes, obj.Hash)
 		}
 	}
-	if diff := cmp.Diff([]string{"", "", cert, resource.Redacted, resource.Redacted, resource.Redacted, "hunter2"}, values); diff != "" {
+	if diff := cmp.Diff(
+		[]string{"", "", cert, resource.Redacted, resource.Redacted, resource.Redacted, "hunter2"}, values,
+	); diff != "" {
 		t.Errorf("values (-want +got):\n%s", diff)
 	}
 	if hashes[0] == hashes[1] || hashes[0] != hashes[2] {
@@ -77,7 +79,9 @@ domains:
 		`domains: [{name: d, patterns: [a.test], cert: "{env.CERT}"}]`: "key is required with cert",
 		`secrets: [{name: s, data: "${UNSET}"}]`:                       "unsupported placeholder",
 	} {
-		if _, err := readString(Reader{WithoutSecrets: true, Listed: []string{"HOST"}}, file); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := readString(
+			Reader{WithoutSecrets: true, Listed: []string{"HOST"}}, file,
+		); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", file, err, want)
 		}
 	}
@@ -85,10 +89,16 @@ domains:
 
 // Code stays in the resource file if a file of its own would not be read back unchanged.
 func TestWriteKeepsCodeInline(t *testing.T) {
-	dir := unpack(t, "-- node_modules/tax/package.json --\n{}\n-- node_modules/tax/index.js --\nexport const rate = 1\n")
+	dir := unpack(
+		t, "-- node_modules/tax/package.json --\n{}\n-- node_modules/tax/index.js --\nexport const rate = 1\n",
+	)
 	var objs []resource.Object
-	for _, m := range [][2]string{{"price", `export { rate } from "tax"`}, {"tax", "export const rate = 2"}, {"Tax", "export const rate = 3"}} {
-		objs = append(objs, &resource.Module{Name: m[0], Namespace: "n", Type: resource.TypeScript, Payload: []byte(m[1])})
+	for _, m := range [][2]string{
+		{"price", `export { rate } from "tax"`}, {"tax", "export const rate = 2"}, {"Tax", "export const rate = 3"},
+	} {
+		objs = append(objs, &resource.Module{
+			Name: m[0], Namespace: "n", Type: resource.TypeScript, Payload: []byte(m[1]),
+		})
 	}
 	var names []string
 	var out bytes.Buffer
@@ -96,7 +106,8 @@ func TestWriteKeepsCodeInline(t *testing.T) {
 	if err := w.Write(&out, objs); err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff([]string{"modules/n/tax.ts"}, names); diff != "" || strings.Count(out.String(), "payload: ") != 2 {
+	if diff := cmp.Diff([]string{"modules/n/tax.ts"}, names); diff != "" ||
+		strings.Count(out.String(), "payload: ") != 2 {
 		t.Errorf("files (-want +got):\n%s\n%s", diff, &out)
 	}
 }

@@ -52,7 +52,8 @@ var lookalike = regexp.MustCompile(`^((docker-)?compose([.-].+)?\.ya?ml|(vercel|
 func onlyLists(trees []*yaml.Node) (found bool) {
 	for _, tree := range trees {
 		for pair := range slices.Chunk(tree.Content, 2) {
-			if tree.Kind != yaml.MappingNode || !slices.Contains(plurals(), pair[0].Value) || target(pair[1]).Kind == yaml.MappingNode {
+			if tree.Kind != yaml.MappingNode || !slices.Contains(plurals(), pair[0].Value) ||
+				target(pair[1]).Kind == yaml.MappingNode {
 				return false
 			}
 			found = true

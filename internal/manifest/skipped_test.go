@@ -39,7 +39,9 @@ routes: []
 	if note := Unread([]string{dir}); !strings.Contains(note, "routes.yaml lists resources") {
 		t.Errorf("note: %q", note)
 	}
-	for _, patterns := range [][]string{{dir, dir + "/teams/*/*.yaml"}, {dir + "/teams/a"}, {dir + "/compose-api.yaml", Stdin}} {
+	for _, patterns := range [][]string{
+		{dir, dir + "/teams/*/*.yaml"}, {dir + "/teams/a"}, {dir + "/compose-api.yaml", Stdin},
+	} {
 		if note := Unread(patterns); note != "" {
 			t.Errorf("%s: %s", patterns, note)
 		}

@@ -22,7 +22,9 @@ func TestVariablesInSteps(t *testing.T) {
 		files, err := Reader{
 			Env:    func(name string) (string, bool) { return env[name], env[name] != "" },
 			Listed: []string{"N", "ON", "TEXT", "UNSET"},
-			Stdin:  strings.NewReader("routes: [{name: r, paths: [/], methods: [GET], service: s, use: [" + step + "]}]"),
+			Stdin: strings.NewReader(
+				"routes: [{name: r, paths: [/], methods: [GET], service: s, use: [" + step + "]}]",
+			),
 		}.Read([]string{Stdin})
 		got := fmt.Sprint(err)
 		if err == nil {

@@ -133,7 +133,13 @@ func TestWritten(t *testing.T) {
 	var out bytes.Buffer
 	err := Writer{}.Write(&out, []resource.Object{
 		&resource.Secret{Name: "k", Namespace: "default", Data: "hunter2"},
-		&resource.Service{Name: "s", Namespace: "default", URLs: []string{"http://a"}, Retries: 3, RetryTimeout: resource.Duration(50e6)},
+		&resource.Service{
+			Name:         "s",
+			Namespace:    "default",
+			URLs:         []string{"http://a"},
+			Retries:      3,
+			RetryTimeout: resource.Duration(50e6),
+		},
 	})
 	want := `# Secret values cannot be exported. **redacted** keeps the value that a server has
 # already. For another server, put a value there, such as "{env.NAME}".
@@ -157,7 +163,11 @@ secrets:
 func FuzzYAML(f *testing.F) {
 	f.Add([]byte(`{"b":1.50,"a":[1e400,null,"1e400"," x\n\ny ","\u0085\ufeff\ufffd","a: b","- x\n","#"]}`))
 	f.Add([]byte(`{"<<":{"=":"~"},"y":"\t\n","":"\n","multi":"a\nb\n","\ud83d":"x\ude00'\\\"\u0000"}`))
-	f.Add([]byte(`["01067","0x1","0o7","1_000","1_0","+1",".5","5.","-0","2001-01-01","12:30:00","off","!x","&x","*x","%x","|","> x","{a}","[a","? a","-","- a","a #b","\\ud83d\ufffd"]`))
+	f.Add(
+		[]byte(
+			`["01067","0x1","0o7","1_000","1_0","+1",".5","5.","-0","2001-01-01","12:30:00","off","!x","&x","*x","%x","|","> x","{a}","[a","? a","-","- a","a #b","\\ud83d\ufffd"]`,
+		),
+	)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if len(data) > 1<<12 || !json.Valid(data) {
 			return

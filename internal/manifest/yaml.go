@@ -73,7 +73,13 @@ func (t *tree) node() (*yaml.Node, error) {
 	literal := t.lines.text[before:t.dec.InputOffset()]
 	literal = literal[bytes.IndexByte(literal, '"'):]
 	if strings.ContainsRune(text, utf8.RuneError) && bytes.Contains(bytes.ToLower(literal), []byte(`\ud`)) {
-		return &yaml.Node{Kind: yaml.ScalarNode, Tag: jsonTag, Value: string(literal), Style: yaml.TaggedStyle | yaml.SingleQuotedStyle, Line: line}, nil
+		return &yaml.Node{
+			Kind:  yaml.ScalarNode,
+			Tag:   jsonTag,
+			Value: string(literal),
+			Style: yaml.TaggedStyle | yaml.SingleQuotedStyle,
+			Line:  line,
+		}, nil
 	}
 	return textNode(text, line), nil
 }

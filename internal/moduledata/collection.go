@@ -21,7 +21,9 @@ func readable(r reader, caller string, key resource.Key) (state.Record, error) {
 	}
 	c, err := decode[*resource.Collection](rec)
 	if err == nil && c.Visibility != resource.Public {
-		err = resource.Errorf(resource.Unauthorized, "collection %s of namespace %s is private", key.Name, key.Namespace)
+		err = resource.Errorf(
+			resource.Unauthorized, "collection %s of namespace %s is private", key.Name, key.Namespace,
+		)
 	}
 	return rec, err
 }

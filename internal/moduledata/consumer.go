@@ -55,7 +55,9 @@ func (d *Data) Consumer(ctx context.Context, namespace, text string) (*Consumer,
 	}
 	now := clock.Now()
 	if found.expiresAt.Passed(now) {
-		return nil, &RejectedKeyError{found, resource.Errorf(resource.Unauthorized, "the key %s has expired", found.Key)}
+		return nil, &RejectedKeyError{
+			found, resource.Errorf(resource.Unauthorized, "the key %s has expired", found.Key),
+		}
 	}
 	if at := now.Unix(); found.usedAt.Load() != at && found.usedAt.Swap(at) != at {
 		d.Traffic.KeyUsed(found.useID, at)
@@ -77,7 +79,9 @@ func dependsOnCandidate(view *change.View, id keyID, live *Consumer) bool {
 		keys = append(keys, key)
 	}
 	if live != nil {
-		keys = append(keys, resource.Key{Kind: "key", Namespace: id.namespace, Name: live.Key}, resource.Key{Kind: "consumer", Namespace: id.namespace, Name: live.Name})
+		keys = append(keys, resource.Key{Kind: "key", Namespace: id.namespace, Name: live.Key}, resource.Key{
+			Kind: "consumer", Namespace: id.namespace, Name: live.Name,
+		})
 	}
 	return view.Use(keys...)
 }
@@ -109,7 +113,12 @@ func readConsumer(db *state.DB, view *change.View, id keyID) (found *Consumer, e
 		key, err := readKey(r, view, id)
 		ok := key != nil
 		if ok {
-			found = &Consumer{Key: key.Name, expiresAt: key.ExpiresAt, useID: traffic.KeyID(id.namespace, key.Hash), usedAt: new(atomic.Int64)}
+			found = &Consumer{
+				Key:       key.Name,
+				expiresAt: key.ExpiresAt,
+				useID:     traffic.KeyID(id.namespace, key.Hash),
+				usedAt:    new(atomic.Int64),
+			}
 			consumerRecord, ok, err = view.Get(r, resource.MustKind("consumer").KeyOf(key.Namespace, key.Consumer))
 		}
 		if err == nil && !ok {

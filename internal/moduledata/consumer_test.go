@@ -138,7 +138,15 @@ func BenchmarkConsumer(b *testing.B) {
 				var ops []state.Op
 				for ; i < count && len(ops) < state.MaxOps; i++ {
 					hash := resource.HashKey(keyText(i))
-					op, err := state.Put(&resource.APIKey{Name: fmt.Sprint("k", i), Namespace: "default", Consumer: "ada", Hash: hex.EncodeToString(hash[:])}, state.Condition{})
+					op, err := state.Put(
+						&resource.APIKey{
+							Name:      fmt.Sprint("k", i),
+							Namespace: "default",
+							Consumer:  "ada",
+							Hash:      hex.EncodeToString(hash[:]),
+						},
+						state.Condition{},
+					)
 					if err != nil {
 						b.Fatal(err)
 					}

@@ -15,7 +15,9 @@ func documentKey(k hoststate.Key) resource.Key {
 }
 
 // Document implements the host module's store.
-func (d *Data) Document(ctx context.Context, caller string, key hoststate.Key) (doc *resource.Document, ok bool, err error) {
+func (d *Data) Document(
+	ctx context.Context, caller string, key hoststate.Key,
+) (doc *resource.Document, ok bool, err error) {
 	var rec state.Record
 	err = d.view(ctx, func(r reader) (err error) {
 		if _, err := readable(r, caller, collectionKey(key.Namespace, key.Collection)); err != nil {
@@ -47,7 +49,11 @@ func (d *Data) Documents(ctx context.Context, caller string, page hoststate.Page
 				return nil
 			}
 			if size += int64(len(rec.Data)); size > page.MaxBytes {
-				return resource.Errorf(resource.TooLarge, "the documents are larger than the %d bytes that a script may buffer: use a smaller limit", page.MaxBytes)
+				return resource.Errorf(
+					resource.TooLarge,
+					"the documents are larger than the %d bytes that a script may buffer: use a smaller limit",
+					page.MaxBytes,
+				)
 			}
 			recs = append(recs, rec)
 		}
@@ -83,7 +89,8 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 		all[i] = change.Change{Key: key, Increment: c.Increment, If: condition(c.If)}
 		if !c.Delete {
 			all[i].Object = &resource.Document{
-				ID: c.ID, Collection: c.Collection, Namespace: c.Namespace, Data: c.Data, ExpiresAt: resource.Time{Time: c.ExpiresAt},
+				ID: c.ID, Collection: c.Collection, Namespace: c.Namespace, Data: c.Data,
+				ExpiresAt: resource.Time{Time: c.ExpiresAt},
 			}
 		}
 	}

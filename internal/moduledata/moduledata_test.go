@@ -71,7 +71,8 @@ func TestSecret(t *testing.T) {
 
 	locked := moduledata.New(open(&change.Writer{Store: store}), keys(store))
 	_, ok, err := locked.Secret(t.Context(), "a", "key")
-	if ok || resource.CodeOf(err) != resource.Conflict || !strings.HasPrefix(err.Error(), "secret a/key cannot be read: ") || strings.Contains(err.Error(), "hunter") {
+	if ok || resource.CodeOf(err) != resource.Conflict ||
+		!strings.HasPrefix(err.Error(), "secret a/key cannot be read: ") || strings.Contains(err.Error(), "hunter") {
 		t.Errorf("with another key: %t, %v", ok, err)
 	}
 }
@@ -88,9 +89,11 @@ func TestNotOpen(t *testing.T) {
 		writer func(context.Context) (*change.Writer, error)
 		want   string
 	}{
-		"not open yet":       {open(&change.Writer{Store: closed{}}), "the store is not open yet"},
-		"cannot be opened":   {func(context.Context) (*change.Writer, error) { return nil, failed }, failed.Error()},
-		"the time has ended": {func(ctx context.Context) (*change.Writer, error) { return nil, context.Cause(ctx) }, "context canceled"},
+		"not open yet":     {open(&change.Writer{Store: closed{}}), "the store is not open yet"},
+		"cannot be opened": {func(context.Context) (*change.Writer, error) { return nil, failed }, failed.Error()},
+		"the time has ended": {
+			func(ctx context.Context) (*change.Writer, error) { return nil, context.Cause(ctx) }, "context canceled",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())

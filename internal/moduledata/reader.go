@@ -61,7 +61,9 @@ func (r reader) page(ctx context.Context, collection resource.Key, offset int) i
 	if len(patches) == 0 && err == nil {
 		return r.stored.Page(ctx, "document", collection.Namespace, prefix, offset)
 	}
-	keys := slices.SortedFunc(maps.Keys(patches), func(a, b resource.Key) int { return strings.Compare(a.Name, b.Name) })
+	keys := slices.SortedFunc(maps.Keys(patches), func(a, b resource.Key) int {
+		return strings.Compare(a.Name, b.Name)
+	})
 	return func(yield func(state.Record, error) bool) {
 		emit := func(rec *state.Record) bool {
 			if rec == nil {

@@ -38,8 +38,11 @@ func checkNoReplay(ctx context.Context, collection resource.Key) error {
 	return nil
 }
 
-// simulate makes all of some document changes, or none, in the state of a replay. The errors have the codes of real ones.
-func (d *Data) simulate(ctx context.Context, run *rehearsal.Run, changes []change.Change) ([]*resource.Document, error) {
+// simulate makes all of some document changes, or none, in the state of a replay. The errors have the codes of real
+// ones.
+func (d *Data) simulate(
+	ctx context.Context, run *rehearsal.Run, changes []change.Change,
+) ([]*resource.Document, error) {
 	writes := writesOf(run)
 	writes.changing.Lock()
 	defer writes.changing.Unlock()
@@ -77,7 +80,10 @@ func (r reader) simulate(c change.Change) (*state.Record, error) {
 	case err != nil:
 		return nil, err
 	case c.If.Mode == state.Absent && found, c.If.Mode == state.AtVersion && (!found || before.Version != c.If.Version):
-		return nil, resource.Errorf(resource.PreconditionFailed, "document %s is at version %d, not %d", c.Key.Name, before.Version, c.If.Version)
+		return nil, resource.Errorf(
+			resource.PreconditionFailed, "document %s is at version %d, not %d", c.Key.Name, before.Version,
+			c.If.Version,
+		)
 	case c.Object == nil && !found:
 		return nil, resource.Errorf(resource.NotFound, "document not found: %s", c.Key.Name)
 	case c.Object == nil:
@@ -88,7 +94,9 @@ func (r reader) simulate(c change.Change) (*state.Record, error) {
 		return nil, resource.ValidationError(err)
 	}
 	now := r.run.Start.Time.UTC()
-	rec := &state.Record{Key: c.Key, CreatedAt: now, UpdatedAt: now, Version: max(before.Version, r.run.Start.Index) + 1}
+	rec := &state.Record{
+		Key: c.Key, CreatedAt: now, UpdatedAt: now, Version: max(before.Version, r.run.Start.Index) + 1,
+	}
 	if rec.Data, err = resource.Encode(doc); err != nil {
 		return nil, err
 	}

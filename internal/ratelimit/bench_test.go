@@ -163,7 +163,11 @@ func BenchmarkValkey(b *testing.B) {
 	size := 0
 	take := func(name string) {
 		key := "orders:" + name
-		command := fmt.Sprintf("*3\r\n$6\r\nINCRBY\r\n$%d\r\n%s\r\n$1\r\n1\r\n*3\r\n$6\r\nEXPIRE\r\n$%[1]d\r\n%s\r\n$2\r\n60\r\n", len(key), key)
+		command := fmt.Sprintf(
+			"*3\r\n$6\r\nINCRBY\r\n$%d\r\n%s\r\n$1\r\n1\r\n*3\r\n$6\r\nEXPIRE\r\n$%[1]d\r\n%s\r\n$2\r\n60\r\n",
+			len(key),
+			key,
+		)
 		size = len(command)
 		_, _ = conn.Write([]byte(command))
 		for range 2 {

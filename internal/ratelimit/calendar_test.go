@@ -16,7 +16,8 @@ func TestCalendar(t *testing.T) {
 		{"day", "America/New_York", "2024-03-10T00:00:00-05:00", "2024-03-11T00:00:00-04:00"},
 		{"day", "America/Santiago", "2022-09-11T01:00:00-03:00", "2022-09-12T00:00:00-03:00"}, // no midnight
 		{"day", "America/Havana", "2023-11-05T00:00:00-04:00", "2023-11-06T00:00:00-05:00"},   // two midnights
-		{"day", "Pacific/Apia", "2011-12-29T00:00:00-10:00", "2011-12-31T00:00:00+14:00"},     // the next day is skipped
+		// the next day is skipped
+		{"day", "Pacific/Apia", "2011-12-29T00:00:00-10:00", "2011-12-31T00:00:00+14:00"},
 	} {
 		t.Run(tt.unit+" "+tt.zone, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -180,7 +180,14 @@ func TestMissed(t *testing.T) {
 		var sharing sync.WaitGroup
 		defer sharing.Wait()
 		defer cancel()
-		s := &simulation{began: time.Now(), nodes: make([]atomic.Pointer[Limiter], 2), away: 1, from: time.Second, until: 5 * time.Second, latency: time.Millisecond}
+		s := &simulation{
+			began:   time.Now(),
+			nodes:   make([]atomic.Pointer[Limiter], 2),
+			away:    1,
+			from:    time.Second,
+			until:   5 * time.Second,
+			latency: time.Millisecond,
+		}
 		for i := range s.nodes {
 			node := New()
 			s.nodes[i].Store(node)

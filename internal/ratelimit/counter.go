@@ -177,7 +177,8 @@ func (c *counter) charge(cost uint64, pace int64) Decision {
 	c.own.total += cost
 	c.own.add(part, cost)
 	c.pace = pace
-	return Decision{Pass: true, Receipt: Receipt{key: c.key, part: part, reset: c.reset, cost: uint32(cost)}} //nolint:gosec // at most MaxLimit
+	//nolint:gosec // at most MaxLimit
+	return Decision{Pass: true, Receipt: Receipt{key: c.key, part: part, reset: c.reset, cost: uint32(cost)}}
 }
 
 // refund takes back a count, and reports whether it was still there.
@@ -207,7 +208,8 @@ func (c *counter) hear(from *header, t *told, at, before, now int64) {
 	}
 	i := slices.IndexFunc(c.others, func(t otherTally) bool { return t.node == from.node })
 	if i < 0 {
-		c.others = slices.DeleteFunc(c.others, func(t otherTally) bool { return t.sum == 0 }) // perhaps of nodes that are gone
+		// perhaps of nodes that are gone
+		c.others = slices.DeleteFunc(c.others, func(t otherTally) bool { return t.sum == 0 })
 		i = len(c.others)
 		c.others = append(c.others, otherTally{node: from.node})
 	}

@@ -30,7 +30,9 @@ func (l *Limiter) Keep(path string, logger func() *zap.Logger) func(context.Cont
 			err = l.load(saved)
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			logger().Warn("failed to load rate limit counters; starting from zero", zap.String("file", path), zap.Error(err))
+			logger().Warn(
+				"failed to load rate limit counters; starting from zero", zap.String("file", path), zap.Error(err),
+			)
 		}
 	}
 	last := l.version()

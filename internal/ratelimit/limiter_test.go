@@ -28,7 +28,10 @@ func TestWindow(t *testing.T) {
 				}
 				passed = append(passed, time.Now())
 				if i := len(passed) - 1 - limit; i >= 0 && passed[len(passed)-1].Sub(passed[i]) < window {
-					t.Fatalf("seed %d: %d passed in %s, the limit is %d in %s", seed, limit+1, passed[len(passed)-1].Sub(passed[i]), limit, window)
+					t.Fatalf(
+						"seed %d: %d passed in %s, the limit is %d in %s", seed, limit+1,
+						passed[len(passed)-1].Sub(passed[i]), limit, window,
+					)
 				}
 			}
 			time.Sleep(window + window/parts + time.Microsecond)

@@ -14,8 +14,8 @@ func ownerKeys(namespace, id, user string) (owned, byUser Key) {
 	return owned, byUser
 }
 
-// SkipOwnersWhile makes [Limiter.AddOwner] do nothing as long as older reports that the cluster has nodes without a pool
-// for owners. Those would evict the counters of limits for them.
+// SkipOwnersWhile makes [Limiter.AddOwner] do nothing as long as older reports that the cluster has nodes without a
+// pool for owners. Those would evict the counters of limits for them.
 func (l *Limiter) SkipOwnersWhile(older func() bool) { l.skipOwners.Store(&older) }
 
 // AddOwner records that some IDs belong to a user.

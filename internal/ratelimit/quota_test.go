@@ -72,7 +72,8 @@ func TestPools(t *testing.T) {
 		fill(crowd, MaxWindow, Addresses)
 		fill(crowd, MaxWindow, Keys)
 		for _, s := range l.Stats() {
-			if want := uint64(crowd - s.Pool.capacity()); s.Pool != Users && s.Evictions != want { //nolint:gosec // positive
+			//nolint:gosec // positive
+			if want := uint64(crowd - s.Pool.capacity()); s.Pool != Users && s.Evictions != want {
 				t.Errorf("%+v, want %d evictions", s, want)
 			}
 		}

@@ -25,7 +25,9 @@ func TestRelayAfterKill(t *testing.T) {
 	for _, fate := range []string{"restarted", "removed", "unreachable"} {
 		t.Run(fate, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := &simulation{began: time.Now(), nodes: make([]atomic.Pointer[Limiter], 3), away: -1, latency: time.Millisecond}
+				s := &simulation{
+					began: time.Now(), nodes: make([]atomic.Pointer[Limiter], 3), away: -1, latency: time.Millisecond,
+				}
 				var sharing sync.WaitGroup
 				var removed atomic.Bool
 				t.Cleanup(sharing.Wait)

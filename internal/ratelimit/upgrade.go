@@ -8,8 +8,9 @@ import (
 )
 
 // Format 2, that of the release 8adf29e, derives the keys of a limit from its position in a list of steps. Keys are
-// hashes, so its counters cannot be renamed. Instead, the limiter remembers the positions that each limit had, and claims
-// add the counters of those positions to their own. While the cluster has nodes of format 2, all nodes count by position.
+// hashes, so its counters cannot be renamed. Instead, the limiter remembers the positions that each limit had, and
+// claims add the counters of those positions to their own. While the cluster has nodes of format 2, all nodes count by
+// position.
 
 // upgrade is the state of the transition.
 type upgrade struct {

@@ -25,8 +25,8 @@ const (
 	// OtherModels stands for the models of a namespace beyond maxModels.
 	OtherModels = "(other)"
 	maxModels   = 200
-	// A name expires after nameLife, and is renewed when less than a month and a margin is left. Like its counters, it is
-	// then kept for another month.
+	// A name expires after nameLife, and is renewed when less than a month and a margin is left. Like its counters, it
+	// is then kept for another month.
 	nameLife, nameRenewal = 40 * 24 * time.Hour, 33 * 24 * time.Hour
 )
 
@@ -51,7 +51,13 @@ func (u ModelUsage) claims(namespace, consumer string) (all []Claim) {
 	counts := [...]int64{u.Input, u.Cached, u.Output}
 	for i, kind := range [...]string{"input", "cached", "output"} {
 		if counts[i] > 0 {
-			all = append(all, Claim{Key: usageKey(namespace, consumer, u.Model, kind), Rule: Months().Rule(MaxLimit), Pool: Users, Mode: Charge, Cost: int(counts[i])})
+			all = append(all, Claim{
+				Key:  usageKey(namespace, consumer, u.Model, kind),
+				Rule: Months().Rule(MaxLimit),
+				Pool: Users,
+				Mode: Charge,
+				Cost: int(counts[i]),
+			})
 		}
 	}
 	return all

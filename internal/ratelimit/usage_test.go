@@ -41,7 +41,8 @@ func TestCharge(t *testing.T) {
 	})
 }
 
-// TestUsageByModel: another node learns the names and the counts, also those beyond 32 bits, and a month starts at zero.
+// TestUsageByModel: another node learns the names and the counts, also those beyond 32 bits, and a month starts at
+// zero.
 func TestUsageByModel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, other := New(), New()
@@ -57,10 +58,13 @@ func TestUsageByModel(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, node := range []*Limiter{l, other} {
-			if got, want := node.Usage("a", "ada", false), []ModelUsage{{"large", charges * MaxLimit, charges, 2 * charges}}; !slices.Equal(got, want) {
+			if got, want := node.Usage("a", "ada", false), []ModelUsage{
+				{"large", charges * MaxLimit, charges, 2 * charges},
+			}; !slices.Equal(got, want) {
 				t.Errorf("ada has used %v, want %v", got, want)
 			}
-			if got := node.Usage("a", "bob", false); len(got) != maxModels || got[0] != (ModelUsage{Model: OtherModels, Input: 2}) {
+			if got := node.Usage("a", "bob", false); len(got) != maxModels ||
+				got[0] != (ModelUsage{Model: OtherModels, Input: 2}) {
 				t.Errorf("bob has used %d models, first %v", len(got), got[0])
 			}
 		}
@@ -77,7 +81,10 @@ func TestPreviousPeriod(t *testing.T) {
 	random := seedtest.Rand(4, 8)
 	for i := range 36 {
 		synctest.Test(t, func(t *testing.T) {
-			calendar, _ := LoadCalendar([]string{"day", "week", "month"}[i%3], []string{"", "Pacific/Kiritimati", "Etc/GMT+12", "Europe/Berlin"}[i%4])
+			calendar, _ := LoadCalendar(
+				[]string{"day", "week", "month"}[i%3],
+				[]string{"", "Pacific/Kiritimati", "Etc/GMT+12", "Europe/Berlin"}[i%4],
+			)
 			time.Sleep(time.Duration(random.Int64N(int64(12 * MaxWindow))))
 			l, key, path := New(), NewKey("a"), filepath.Join(t.TempDir(), "counts")
 			restartAt := func(at time.Time) {
@@ -93,10 +100,13 @@ func TestPreviousPeriod(t *testing.T) {
 			next := calendar.Period(calendar.Period(time.Now(), false).End, false)
 			for _, at := range []time.Time{next.Start, next.End.Add(-time.Second)} {
 				restartAt(at)
-				if last, now := l.Used(key, calendar.Period(at, true)), l.Used(key, calendar.Period(at, false)); last != 7 || now != 0 {
+				if last, now := l.Used(key, calendar.Period(at, true)), l.Used(
+					key, calendar.Period(at, false),
+				); last != 7 || now != 0 {
 					t.Errorf("%s at %s: the counts are %d and %d", calendar.unit, at, last, now)
 				}
-				if got := l.UsageIn(Months().Period(at, true), "a", "ada", l.Models("a")); calendar == Months() && !slices.Equal(got, []ModelUsage{{"m", 3, 2, 1}}) {
+				if got := l.UsageIn(Months().Period(at, true), "a", "ada", l.Models("a")); calendar == Months() &&
+					!slices.Equal(got, []ModelUsage{{"m", 3, 2, 1}}) {
 					t.Errorf("at %s, last month's usage is %v", at, got)
 				}
 			}
@@ -125,7 +135,8 @@ func TestOwners(t *testing.T) {
 		}
 		restarted.Keep(path, zap.NewNop)
 		for i, node := range []*Limiter{l, other, restarted} {
-			if !node.OwnedByOther("a", "id", "bob") || node.OwnedByOther("a", "id", "ada") || node.OwnedByOther("b", "id", "bob") {
+			if !node.OwnedByOther("a", "id", "bob") || node.OwnedByOther("a", "id", "ada") ||
+				node.OwnedByOther("b", "id", "bob") {
 				t.Errorf("node %d has the wrong owner", i)
 			}
 			if !slices.Equal(node.Stats(), New().Stats()) {

@@ -14,21 +14,33 @@ func TestAPIKey(t *testing.T) {
 	tests := map[string]struct {
 		body, hash, want string // hash and error
 	}{
-		"a text":            {`"value":"` + text + `"`, ofText, ""},
-		"its hash":          {`"hash":"` + strings.ToUpper(ofText) + `"`, ofText, ""},
-		"text for a hash":   {`"value":"` + text + `","hash":"` + hash + `"`, ofText, ""},
-		"neither":           {`"tags":["a"]`, "", "hash is required unless value contains the plaintext key"},
-		"too short":         {`"value":"short"`, "", "value must have 16 to 4096 characters: a short one could be guessed"},
-		"no header has it":  {`"value":"sixteen and more"`, "", "value may only contain printable ASCII without spaces"},
-		"no hash":           {`"hash":"abc"`, "", "hash must be the SHA-256 of the key, as 64 hexadecimal digits"},
-		"redacted":          {`"value":"` + Redacted + `"`, "", "value must have 16 to 4096 characters: a short one could be guessed"},
-		"an end":            {`"value":"` + text + `","expiresAt":"2030-12-31"`, ofText, ""},
-		"no end":            {`"value":"` + text + `","expiresAt":""`, ofText, ""},
-		"an end that is no": {`"value":"` + text + `","expiresAt":"soon"`, "", "expiresAt must be a time such as 2030-12-31T18:00:00Z, or a date"},
+		"a text":          {`"value":"` + text + `"`, ofText, ""},
+		"its hash":        {`"hash":"` + strings.ToUpper(ofText) + `"`, ofText, ""},
+		"text for a hash": {`"value":"` + text + `","hash":"` + hash + `"`, ofText, ""},
+		"neither":         {`"tags":["a"]`, "", "hash is required unless value contains the plaintext key"},
+		"too short": {
+			`"value":"short"`, "", "value must have 16 to 4096 characters: a short one could be guessed",
+		},
+		"no header has it": {
+			`"value":"sixteen and more"`, "", "value may only contain printable ASCII without spaces",
+		},
+		"no hash": {`"hash":"abc"`, "", "hash must be the SHA-256 of the key, as 64 hexadecimal digits"},
+		"redacted": {
+			`"value":"` + Redacted + `"`, "", "value must have 16 to 4096 characters: a short one could be guessed",
+		},
+		"an end": {`"value":"` + text + `","expiresAt":"2030-12-31"`, ofText, ""},
+		"no end": {`"value":"` + text + `","expiresAt":""`, ofText, ""},
+		"an end that is no": {
+			`"value":"` + text + `","expiresAt":"soon"`,
+			"",
+			"expiresAt must be a time such as 2030-12-31T18:00:00Z, or a date",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			obj, err := Decode(MustKind("key"), []byte(`{"name":"k","namespace":"n","consumer":"c",`+tt.body+`}`), Strict)
+			obj, err := Decode(
+				MustKind("key"), []byte(`{"name":"k","namespace":"n","consumer":"c",`+tt.body+`}`), Strict,
+			)
 			if err == nil {
 				err = obj.Validate()
 			}
@@ -55,7 +67,8 @@ func TestAPIKey(t *testing.T) {
 func TestTime(t *testing.T) {
 	now := time.Date(2030, 12, 31, 0, 0, 0, 0, time.UTC)
 	for text, passed := range map[string]bool{
-		``: false, `2030-12-31`: true, `2030-12-31T00:00:01Z`: false, `2030-12-31T01:00:00+01:00`: true, `2030-12-31T00:00:00-01:00`: false,
+		``: false, `2030-12-31`: true, `2030-12-31T00:00:01Z`: false, `2030-12-31T01:00:00+01:00`: true,
+		`2030-12-31T00:00:00-01:00`: false,
 	} {
 		var at Time
 		if err := at.UnmarshalJSON([]byte(`"` + text + `"`)); err != nil || at.Passed(now) != passed {

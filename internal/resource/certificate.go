@@ -47,7 +47,10 @@ func (d *Domain) checkCertificate(patterns []HostPattern) []error {
 			errs = append(errs, wrong)
 		} else if leaf != nil {
 			if _, err := tls.X509KeyPair([]byte(d.Cert), []byte(d.PrivateKey)); err != nil {
-				errs = append(errs, Invalid("key", "", "cannot be used with the certificate in cert: %s", strings.TrimPrefix(err.Error(), "tls: ")))
+				errs = append(errs, Invalid(
+					"key", "", "cannot be used with the certificate in cert: %s",
+					strings.TrimPrefix(err.Error(), "tls: "),
+				))
 			}
 		}
 	}
@@ -61,7 +64,9 @@ func (d *Domain) checkCertificate(patterns []HostPattern) []error {
 		}
 	}
 	if len(missing) > 0 {
-		errs = append(errs, Invalid("cert", "", "does not cover %s, only %s", shorten(strings.Join(missing, ", ")), nameList(leaf)))
+		errs = append(errs, Invalid(
+			"cert", "", "does not cover %s, only %s", shorten(strings.Join(missing, ", ")), nameList(leaf),
+		))
 	}
 	return errs
 }
@@ -80,7 +85,10 @@ func (d *Domain) readCert() (*x509.Certificate, error) {
 		}
 		cert, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, Invalid("cert", "", "has an invalid certificate, number %d of %d: %s", i+1, len(blocks), strings.TrimPrefix(err.Error(), "x509: "))
+			return nil, Invalid(
+				"cert", "", "has an invalid certificate, number %d of %d: %s", i+1, len(blocks),
+				strings.TrimPrefix(err.Error(), "x509: "),
+			)
 		}
 		chain = append(chain, cert)
 		canonical.Write(pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: block.Bytes}))
@@ -93,12 +101,22 @@ func (d *Domain) readCert() (*x509.Certificate, error) {
 	}
 	for i, cert := range chain[1:] {
 		if !bytes.Equal(chain[i].RawIssuer, cert.RawSubject) {
-			return nil, Invalid("cert", "", "must start with the leaf certificate, followed by its issuers in order: number %d is %s, but number %d was signed by %s",
-				i+2, shorten(cert.Subject.String()), i+1, shorten(chain[i].Issuer.String()))
+			return nil, Invalid(
+				"cert",
+				"",
+				"must start with the leaf certificate, followed by its issuers in order: number %d is %s, but number %d was signed by %s",
+				i+2,
+				shorten(cert.Subject.String()),
+				i+1,
+				shorten(chain[i].Issuer.String()),
+			)
 		}
 		if err := chain[i].CheckSignatureFrom(cert); err != nil && !isOld(err) {
-			return nil, Invalid("cert", "", "must have each certificate signed by the next one: number %d, of %s, has not signed number %d: %s",
-				i+2, shorten(cert.Subject.String()), i+1, strings.TrimPrefix(err.Error(), "x509: "))
+			return nil, Invalid(
+				"cert", "",
+				"must have each certificate signed by the next one: number %d, of %s, has not signed number %d: %s",
+				i+2, shorten(cert.Subject.String()), i+1, strings.TrimPrefix(err.Error(), "x509: "),
+			)
 		}
 	}
 	d.Cert = canonical.String()
@@ -144,7 +162,8 @@ func unusable(leaf *x509.Certificate) string {
 		return "must have an RSA, ECDSA or Ed25519 key"
 	}
 	limited := len(leaf.ExtKeyUsage)+len(leaf.UnknownExtKeyUsage) > 0
-	if limited && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageServerAuth) && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny) {
+	if limited && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageServerAuth) &&
+		!slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny) {
 		return "must allow server authentication in its extended key usage"
 	}
 	return ""

@@ -7,8 +7,9 @@ import (
 
 var collectionKind = Kind{
 	Name: "collection", Plural: "collections", Aliases: []string{"col"}, Scope: InNamespace, MaxBody: smallBody,
-	Help: "A set of documents that modules read and write, and the schema that they follow.", Fingerprinted: "schema and type",
-	New: func() Object { return &Collection{Visibility: Private, Type: TypeDocument} },
+	Help:          "A set of documents that modules read and write, and the schema that they follow.",
+	Fingerprinted: "schema and type",
+	New:           func() Object { return &Collection{Visibility: Private, Type: TypeDocument} },
 	Examples: map[string][]string{
 		"create": {"users schema@=users.schema.json", `users schema:='{"type":"object"}' visibility=public`},
 		"set":    {"users schema@=users.schema.json"},

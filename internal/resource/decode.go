@@ -232,7 +232,8 @@ func (k *Kind) field(name string, mode Mode) *Field {
 	}
 	for i := range k.Fields {
 		f := &k.Fields[i]
-		if equal(f.Name, name) || slices.ContainsFunc(f.Aliases, func(alias string) bool { return equal(alias, name) }) {
+		if equal(f.Name, name) ||
+			slices.ContainsFunc(f.Aliases, func(alias string) bool { return equal(alias, name) }) {
 			return f
 		}
 	}
@@ -264,7 +265,8 @@ func setField(target reflect.Value, field *Field, m member, typed bool) error {
 	value := m.value
 	if strings.HasSuffix(m.name, "_ms") && field.Type == "duration" {
 		var ms int64
-		if json.Unmarshal(value, &ms) != nil || ms > int64(1<<63-1)/int64(time.Millisecond) || ms < -int64(1<<63-1)/int64(time.Millisecond) {
+		if json.Unmarshal(value, &ms) != nil || ms > int64(1<<63-1)/int64(time.Millisecond) ||
+			ms < -int64(1<<63-1)/int64(time.Millisecond) {
 			return Invalid(m.name, string(value), "must be an integer number of milliseconds")
 		}
 		target.SetInt(ms * int64(time.Millisecond))

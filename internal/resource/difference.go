@@ -29,7 +29,9 @@ type Difference struct {
 func Differences(before, after Object) ([]Difference, error) {
 	var all []Difference
 	for _, f := range MustKind(before.Key().Kind).Fields {
-		a, b := reflect.ValueOf(before).Elem().FieldByIndex(f.index).Interface(), reflect.ValueOf(after).Elem().FieldByIndex(f.index).Interface()
+		a, b := reflect.ValueOf(before).Elem().FieldByIndex(
+			f.index,
+		).Interface(), reflect.ValueOf(after).Elem().FieldByIndex(f.index).Interface()
 		was, err := PlainJSON(a)
 		if err != nil {
 			return nil, err
@@ -102,7 +104,8 @@ func memberDifferences(at string, before, after json.RawMessage, depth int) (all
 		return nil
 	}
 	var was, is map[string]json.RawMessage
-	if depth == 0 || json.Unmarshal(before, &was) != nil || json.Unmarshal(after, &is) != nil || was == nil || is == nil {
+	if depth == 0 || json.Unmarshal(before, &was) != nil || json.Unmarshal(after, &is) != nil || was == nil ||
+		is == nil {
 		return []Difference{{Field: at, Old: orNull(before), New: orNull(after)}}
 	}
 	names := maps.Clone(was)

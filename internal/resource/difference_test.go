@@ -16,18 +16,34 @@ func TestDifferencesOfUse(t *testing.T) {
 		before, after string
 		want          []string
 	}{
-		"an option":          {`[{"ip":{}},{"cache":{"ttl":"1m"}}]`, `[{"ip":{}},{"cache":{"ttl":"2m"}}]`, []string{`use[1].cache.ttl "1m" "2m"`}},
-		"an option more":     {`[{"cache":{}}]`, `[{"cache":{"ttl":"2m"}}]`, []string{`use[0].cache.ttl null "2m"`}},
-		"an order":           {`[{"cache":{"a":1,"b":2}}]`, `[{"cache":{"b":2,"a":1}}]`, []string{"use  "}},
-		"a condition less":   {`[{"cache":{},"when":"x"}]`, `[{"cache":{}}]`, []string{`use[0].when "x" null`}},
-		"a text":             {`[{"rewrite":"/a"}]`, `[{"rewrite":"/b"}]`, []string{`use[0].rewrite "/a" "/b"`}},
-		"a step before":      {`[{"cache":{}}]`, `[{"ip":{}},{"cache":{}}]`, []string{`use[0].ip null {}`}},
-		"a step less":        {`[{"ip":{}},{"cors":{}},{"cache":{}}]`, `[{"ip":{}},{"cache":{}}]`, []string{`use[1].cors {} null`}},
-		"the first":          {`null`, `[{"ip":{}}]`, []string{`use[0].ip null {}`}},
-		"a schema":           {`[{"validate":{"body":{"a":1}}}]`, `[{"validate":{"body":{"a":2}}}]`, []string{`use[0].validate.body {"a":1} {"a":2}`}},
-		"options of modules": {`[{"module":"m","options":{"a":1}}]`, `[{"module":"m","options":{"a":"1"}}]`, []string{`use[0].options.a  `}},
-		"a module more":      {`[]`, `[{"module":"m","options":{"a":1}}]`, []string{`use[0].module null "m"`, `use[0].options  `}},
-		"directives":         {`[{"caddy":"basic_auth x"}]`, `[{"caddy":"basic_auth y"}]`, []string{`use[0].caddy  `}},
+		"an option": {
+			`[{"ip":{}},{"cache":{"ttl":"1m"}}]`,
+			`[{"ip":{}},{"cache":{"ttl":"2m"}}]`,
+			[]string{`use[1].cache.ttl "1m" "2m"`},
+		},
+		"an option more":   {`[{"cache":{}}]`, `[{"cache":{"ttl":"2m"}}]`, []string{`use[0].cache.ttl null "2m"`}},
+		"an order":         {`[{"cache":{"a":1,"b":2}}]`, `[{"cache":{"b":2,"a":1}}]`, []string{"use  "}},
+		"a condition less": {`[{"cache":{},"when":"x"}]`, `[{"cache":{}}]`, []string{`use[0].when "x" null`}},
+		"a text":           {`[{"rewrite":"/a"}]`, `[{"rewrite":"/b"}]`, []string{`use[0].rewrite "/a" "/b"`}},
+		"a step before":    {`[{"cache":{}}]`, `[{"ip":{}},{"cache":{}}]`, []string{`use[0].ip null {}`}},
+		"a step less": {
+			`[{"ip":{}},{"cors":{}},{"cache":{}}]`, `[{"ip":{}},{"cache":{}}]`, []string{`use[1].cors {} null`},
+		},
+		"the first": {`null`, `[{"ip":{}}]`, []string{`use[0].ip null {}`}},
+		"a schema": {
+			`[{"validate":{"body":{"a":1}}}]`,
+			`[{"validate":{"body":{"a":2}}}]`,
+			[]string{`use[0].validate.body {"a":1} {"a":2}`},
+		},
+		"options of modules": {
+			`[{"module":"m","options":{"a":1}}]`,
+			`[{"module":"m","options":{"a":"1"}}]`,
+			[]string{`use[0].options.a  `},
+		},
+		"a module more": {
+			`[]`, `[{"module":"m","options":{"a":1}}]`, []string{`use[0].module null "m"`, `use[0].options  `},
+		},
+		"directives": {`[{"caddy":"basic_auth x"}]`, `[{"caddy":"basic_auth y"}]`, []string{`use[0].caddy  `}},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

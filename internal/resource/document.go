@@ -84,7 +84,9 @@ func (d *Document) Expires() time.Time { return d.ExpiresAt.Time }
 
 // References implements [Object]. The collection refers to the namespace already.
 func (d *Document) References() []Reference {
-	return []Reference{{Field: "collection", Target: Key{Kind: "collection", Namespace: d.Namespace, Name: d.Collection}}}
+	return []Reference{
+		{Field: "collection", Target: Key{Kind: "collection", Namespace: d.Namespace, Name: d.Collection}},
+	}
 }
 
 // documentName joins what identifies a document in its namespace. No collection has a slash in

@@ -7,8 +7,11 @@ var domainKind = Kind{
 	Help: "Host names that belong to a namespace, and their TLS certificates.",
 	New:  func() Object { return &Domain{TLS: TLSAuto} },
 	Examples: map[string][]string{
-		"create": {"shop 'patterns=shop.example.com,*.shop.example.com'", "shop patterns=shop.example.com cert@=shop.pem key@=shop.key"},
-		"set":    {"shop cert@=shop.pem key@=shop.key"},
+		"create": {
+			"shop 'patterns=shop.example.com,*.shop.example.com'",
+			"shop patterns=shop.example.com cert@=shop.pem key@=shop.key",
+		},
+		"set": {"shop cert@=shop.pem key@=shop.key"},
 	},
 }
 

@@ -44,36 +44,111 @@ func TestDomain(t *testing.T) {
 		in   *resource.Domain
 		want []string
 	}{
-		"without a certificate":         {domain("", "", "a.com", "*"), nil},
-		"without anything":              {&resource.Domain{}, []string{"name is required", "namespace is required", "patterns are required"}},
-		"patterns that are not":         {domain("", "", "", "a.com", "/(/"), []string{"patterns[0] must not be empty", "patterns[2] must be a regular expression between slashes: missing closing )"}},
-		"too many patterns":             {domain("", "", many(resource.MaxPatterns+1)...), []string{"patterns must not be more than 1000"}},
-		"a tls that is none":            {&resource.Domain{Name: "d", Namespace: "n", Patterns: []string{"*"}, TLS: "on"}, []string{"tls must be auto, each or off"}},
-		"a certificate":                 {domain(cert, key, "A.com", "x.b.com", "*.b.com", "127.0.0.1", "[::1]"), nil},
-		"for what it cannot list":       {domain(cert, key, "*", "a.*", "*mid*", "/x/", "other.com:80"), nil},
-		"a part of the wildcard":        {domain(cert, key, "*x.b.com", "*com"), nil},
-		"for other names":               {domain(cert, key, "b.com", "x.y.b.com", "*.y.b.com", "*.a.com"), []string{"cert does not cover b.com, x.y.b.com, *.y.b.com, *.a.com, only a.com, *.b.com, 127.0.0.1, ::1"}},
-		"for no name":                   {domain(none, noneKey, "a.com"), []string{"cert does not cover a.com, only nothing"}},
-		"a chain":                       {domain(strings.Join(chain, ""), chainKey, "a.com"), nil},
-		"a chain without its root":      {domain(chain[0]+chain[1], chainKey, "a.com"), nil},
-		"a chain with a gap":            {domain(chain[0]+chain[2], chainKey, "a.com"), []string{"cert must start with the leaf certificate, followed by its issuers in order: number 2 is CN=root, but number 1 was signed by CN=intermediate"}},
-		"a chain the wrong way round":   {domain(chain[2]+chain[1]+chain[0], chainKey, "a.com"), []string{"cert must start with the leaf certificate, followed by its issuers in order: number 2 is CN=intermediate, but number 1 was signed by CN=root"}},
-		"ten megabytes of PEM":          {domain(strings.Repeat(cert, 10<<20/len(cert)), key, "a.com"), []string{"cert must not be larger than 131072 bytes"}},
-		"without its key":               {domain(cert, "", "a.com"), []string{"key is required with cert"}},
-		"a key alone":                   {domain("", key, "a.com"), []string{"cert is required with key"}},
-		"the key of another":            {domain(cert, other, "a.com"), []string{"key cannot be used with the certificate in cert: private key does not match public key"}},
-		"a key that is kept":            {domain(cert, resource.Redacted, "a.com"), nil},
-		"no PEM":                        {domain("secret", "c2VjcmV0", "a.com"), []string{"cert must be PEM, which begins with -----BEGIN, or base64 of PEM", "key must be PEM, which begins with -----BEGIN, or base64 of PEM"}},
-		"switched":                      {domain(key, cert, "a.com"), []string{"cert must contain only certificates; a private key belongs in key", "key must have a private key in PEM"}},
-		"both in one":                   {domain(cert+key, key, "a.com"), []string{"cert must contain only certificates; a private key belongs in key"}},
-		"a block of nothing":            {domain("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n", key, "a.com"), []string{"cert has an invalid certificate, number 1 of 1: malformed certificate"}},
-		"a request":                     {domain(strings.ReplaceAll(cert, "CERTIFICATE", "CERTIFICATE REQUEST"), key, "a.com"), []string{"cert must contain only certificates; found a block of type CERTIFICATE REQUEST"}},
-		"PKCS #7":                       {domain(strings.ReplaceAll(cert, "CERTIFICATE", "PKCS7"), key, "a.com"), []string{"cert must contain only certificates; openssl pkcs7 -print_certs extracts them from PKCS #7"}},
-		"no block":                      {domain("-----BEGIN ", "-----BEGIN ", "a.com"), []string{"cert must be PEM, which begins with -----BEGIN, or base64 of PEM", "key must be PEM, which begins with -----BEGIN, or base64 of PEM"}},
-		"a chain that was cut off":      {domain(chain[0]+chain[1][:100], chainKey, "a.com"), []string{"cert is damaged: block 2, CERTIFICATE, has no line -----END CERTIFICATE-----"}},
-		"a key with a passphrase":       {domain(cert, strings.ReplaceAll(key, "PRIVATE", "ENCRYPTED PRIVATE"), "a.com"), []string{"key must not be encrypted with a passphrase"}},
-		"a key that cannot be read":     {domain(cert, "-----BEGIN PRIVATE KEY-----\nc2VjcmV0\n-----END PRIVATE KEY-----\n", "a.com"), []string{"key cannot be used with the certificate in cert: failed to parse private key"}},
-		"a certificate that is too big": {domain(strings.Repeat(cert, 1000), key, "a.com"), []string{"cert must not be larger than 131072 bytes"}},
+		"without a certificate": {domain("", "", "a.com", "*"), nil},
+		"without anything": {
+			&resource.Domain{}, []string{"name is required", "namespace is required", "patterns are required"},
+		},
+		"patterns that are not": {
+			domain("", "", "", "a.com", "/(/"),
+			[]string{
+				"patterns[0] must not be empty",
+				"patterns[2] must be a regular expression between slashes: missing closing )",
+			},
+		},
+		"too many patterns": {
+			domain("", "", many(resource.MaxPatterns+1)...), []string{"patterns must not be more than 1000"},
+		},
+		"a tls that is none": {
+			&resource.Domain{Name: "d", Namespace: "n", Patterns: []string{"*"}, TLS: "on"},
+			[]string{"tls must be auto, each or off"},
+		},
+		"a certificate":           {domain(cert, key, "A.com", "x.b.com", "*.b.com", "127.0.0.1", "[::1]"), nil},
+		"for what it cannot list": {domain(cert, key, "*", "a.*", "*mid*", "/x/", "other.com:80"), nil},
+		"a part of the wildcard":  {domain(cert, key, "*x.b.com", "*com"), nil},
+		"for other names": {
+			domain(cert, key, "b.com", "x.y.b.com", "*.y.b.com", "*.a.com"),
+			[]string{"cert does not cover b.com, x.y.b.com, *.y.b.com, *.a.com, only a.com, *.b.com, 127.0.0.1, ::1"},
+		},
+		"for no name": {
+			domain(none, noneKey, "a.com"), []string{"cert does not cover a.com, only nothing"},
+		},
+		"a chain":                  {domain(strings.Join(chain, ""), chainKey, "a.com"), nil},
+		"a chain without its root": {domain(chain[0]+chain[1], chainKey, "a.com"), nil},
+		"a chain with a gap": {
+			domain(chain[0]+chain[2], chainKey, "a.com"),
+			[]string{
+				"cert must start with the leaf certificate, followed by its issuers in order: number 2 is CN=root, but number 1 was signed by CN=intermediate",
+			},
+		},
+		"a chain the wrong way round": {
+			domain(chain[2]+chain[1]+chain[0], chainKey, "a.com"),
+			[]string{
+				"cert must start with the leaf certificate, followed by its issuers in order: number 2 is CN=intermediate, but number 1 was signed by CN=root",
+			},
+		},
+		"ten megabytes of PEM": {
+			domain(strings.Repeat(cert, 10<<20/len(cert)), key, "a.com"),
+			[]string{"cert must not be larger than 131072 bytes"},
+		},
+		"without its key": {domain(cert, "", "a.com"), []string{"key is required with cert"}},
+		"a key alone":     {domain("", key, "a.com"), []string{"cert is required with key"}},
+		"the key of another": {
+			domain(cert, other, "a.com"),
+			[]string{"key cannot be used with the certificate in cert: private key does not match public key"},
+		},
+		"a key that is kept": {domain(cert, resource.Redacted, "a.com"), nil},
+		"no PEM": {
+			domain("secret", "c2VjcmV0", "a.com"),
+			[]string{
+				"cert must be PEM, which begins with -----BEGIN, or base64 of PEM",
+				"key must be PEM, which begins with -----BEGIN, or base64 of PEM",
+			},
+		},
+		"switched": {
+			domain(key, cert, "a.com"),
+			[]string{
+				"cert must contain only certificates; a private key belongs in key",
+				"key must have a private key in PEM",
+			},
+		},
+		"both in one": {
+			domain(cert+key, key, "a.com"),
+			[]string{"cert must contain only certificates; a private key belongs in key"},
+		},
+		"a block of nothing": {
+			domain("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n", key, "a.com"),
+			[]string{"cert has an invalid certificate, number 1 of 1: malformed certificate"},
+		},
+		"a request": {
+			domain(strings.ReplaceAll(cert, "CERTIFICATE", "CERTIFICATE REQUEST"), key, "a.com"),
+			[]string{"cert must contain only certificates; found a block of type CERTIFICATE REQUEST"},
+		},
+		"PKCS #7": {
+			domain(strings.ReplaceAll(cert, "CERTIFICATE", "PKCS7"), key, "a.com"),
+			[]string{"cert must contain only certificates; openssl pkcs7 -print_certs extracts them from PKCS #7"},
+		},
+		"no block": {
+			domain("-----BEGIN ", "-----BEGIN ", "a.com"),
+			[]string{
+				"cert must be PEM, which begins with -----BEGIN, or base64 of PEM",
+				"key must be PEM, which begins with -----BEGIN, or base64 of PEM",
+			},
+		},
+		"a chain that was cut off": {
+			domain(chain[0]+chain[1][:100], chainKey, "a.com"),
+			[]string{"cert is damaged: block 2, CERTIFICATE, has no line -----END CERTIFICATE-----"},
+		},
+		"a key with a passphrase": {
+			domain(cert, strings.ReplaceAll(key, "PRIVATE", "ENCRYPTED PRIVATE"), "a.com"),
+			[]string{"key must not be encrypted with a passphrase"},
+		},
+		"a key that cannot be read": {
+			domain(cert, "-----BEGIN PRIVATE KEY-----\nc2VjcmV0\n-----END PRIVATE KEY-----\n", "a.com"),
+			[]string{"key cannot be used with the certificate in cert: failed to parse private key"},
+		},
+		"a certificate that is too big": {
+			domain(strings.Repeat(cert, 1000), key, "a.com"), []string{"cert must not be larger than 131072 bytes"},
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -115,12 +190,20 @@ func TestUnusableCertificates(t *testing.T) {
 		usage []x509.ExtKeyUsage
 		want  []string
 	}{
-		"P-256":       {curve(elliptic.P256()), nil, nil},
-		"P-521":       {curve(elliptic.P521()), nil, nil},
-		"P-224":       {curve(elliptic.P224()), nil, []string{"cert must have a key on the curve P-256, P-384 or P-521, not P-224"}},
-		"short RSA":   {short, nil, []string{"cert must have an RSA key of at least 2048 bits, not 1024"}},
-		"for clients": {curve(elliptic.P256()), []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}, []string{"cert must allow server authentication in its extended key usage"}},
-		"for both":    {curve(elliptic.P256()), []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth}, nil},
+		"P-256": {curve(elliptic.P256()), nil, nil},
+		"P-521": {curve(elliptic.P521()), nil, nil},
+		"P-224": {
+			curve(elliptic.P224()), nil, []string{"cert must have a key on the curve P-256, P-384 or P-521, not P-224"},
+		},
+		"short RSA": {short, nil, []string{"cert must have an RSA key of at least 2048 bits, not 1024"}},
+		"for clients": {
+			curve(elliptic.P256()),
+			[]x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+			[]string{"cert must allow server authentication in its extended key usage"},
+		},
+		"for both": {
+			curve(elliptic.P256()), []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth}, nil,
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -149,7 +232,11 @@ func TestUnusableCertificates(t *testing.T) {
 		chain, key := resourcetest.Chain(t, "a.com")
 		other, _ := resourcetest.Chain(t, "a.com")
 		got := mistakes(domain(chain[0]+other[1], key, "a.com").Validate())
-		if len(got) != 1 || !strings.HasPrefix(got[0], "cert must have each certificate signed by the next one: number 2, of CN=intermediate, has not signed number 1: ") {
+		if len(got) != 1 ||
+			!strings.HasPrefix(
+				got[0],
+				"cert must have each certificate signed by the next one: number 2, of CN=intermediate, has not signed number 1: ",
+			) {
 			t.Errorf("mistakes: %q", got)
 		}
 	})
@@ -179,7 +266,8 @@ func TestKeysAreNotRepeated(t *testing.T) {
 				err = obj.Validate()
 			}
 			fields, _ := json.Marshal(resource.FieldErrors(err))
-			if answer := fmt.Sprint(err, string(fields)); strings.Contains(answer, "PRIVATE KEY") || strings.Contains(answer, value[:40]) {
+			if answer := fmt.Sprint(err, string(fields)); strings.Contains(answer, "PRIVATE KEY") ||
+				strings.Contains(answer, value[:40]) {
 				t.Errorf("%v: %s", body, answer)
 			}
 		}
@@ -191,13 +279,15 @@ func TestCertificateForms(t *testing.T) {
 	cert, key := resourcetest.Certificate(t, "a.com")
 	encode := func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
 	tests := map[string]struct{ cert, key string }{
-		"PEM":                      {cert, key},
-		"base64":                   {encode(cert), encode(key)},
-		"base64 in lines":          {encode(cert)[:40] + "\r\n" + encode(cert)[40:] + "\n", " " + encode(key)},
-		"with words":               {"my certificate\n" + cert + "the end", "my key\n" + key},
-		"with Windows' line ends":  {strings.ReplaceAll(cert, "\n", "\r\n"), strings.ReplaceAll(key, "\n", "\r\n")},
-		"with parameters of curve": {cert, "-----BEGIN EC PARAMETERS-----\nBggqhkjOPQMBBw==\n-----END EC PARAMETERS-----\n" + key},
-		"on one line":              {strings.ReplaceAll(cert, "\n", `\n`), strings.ReplaceAll(key, "\n", " ")},
+		"PEM":                     {cert, key},
+		"base64":                  {encode(cert), encode(key)},
+		"base64 in lines":         {encode(cert)[:40] + "\r\n" + encode(cert)[40:] + "\n", " " + encode(key)},
+		"with words":              {"my certificate\n" + cert + "the end", "my key\n" + key},
+		"with Windows' line ends": {strings.ReplaceAll(cert, "\n", "\r\n"), strings.ReplaceAll(key, "\n", "\r\n")},
+		"with parameters of curve": {
+			cert, "-----BEGIN EC PARAMETERS-----\nBggqhkjOPQMBBw==\n-----END EC PARAMETERS-----\n" + key,
+		},
+		"on one line": {strings.ReplaceAll(cert, "\n", `\n`), strings.ReplaceAll(key, "\n", " ")},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -222,9 +312,12 @@ func TestKeeps(t *testing.T) {
 		in   *resource.Domain
 		want []string
 	}{
-		"the same":              {domain(cert, resource.Redacted, "a.com"), nil},
-		"one renewed":           {domain(renewed, resource.Redacted, "a.com", "b.com"), nil},
-		"one of another key":    {domain(other, resource.Redacted, "a.com"), []string{"key is **redacted**, but the stored key does not match the certificate in cert"}},
+		"the same":    {domain(cert, resource.Redacted, "a.com"), nil},
+		"one renewed": {domain(renewed, resource.Redacted, "a.com", "b.com"), nil},
+		"one of another key": {
+			domain(other, resource.Redacted, "a.com"),
+			[]string{"key is **redacted**, but the stored key does not match the certificate in cert"},
+		},
 		"one that is no longer": {domain("", resource.Redacted, "a.com"), nil},
 	}
 	for name, tt := range tests {

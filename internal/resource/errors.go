@@ -120,7 +120,8 @@ func hasPEM(text string) bool {
 	if strings.Contains(text, "-----BEGIN") || strings.Contains(text, "PRIVATE KEY") {
 		return true
 	}
-	for _, begin := range []string{"LS0tLS1CRUdJTi", "0tLS0tQkVHSU4", "tLS0tLUJFR0lO"} { // -----BEGIN behind 0, 1 and 2 other bytes
+	// -----BEGIN behind 0, 1 and 2 other bytes
+	for _, begin := range []string{"LS0tLS1CRUdJTi", "0tLS0tQkVHSU4", "tLS0tLUJFR0lO"} {
 		if strings.Contains(text, begin) {
 			return true
 		}

@@ -78,7 +78,9 @@ func ParseHostPattern(pattern string) (HostPattern, error) {
 	case len(p.Text) > MaxHost:
 		return p, fmt.Errorf("must not be longer than %d bytes", MaxHost)
 	case !httpguts.ValidHostHeader(p.Text):
-		return p, errors.New("must be a host name such as example.com, *.example.com, api.* or *shop*, or a regular expression between slashes")
+		return p, errors.New(
+			"must be a host name such as example.com, *.example.com, api.* or *shop*, or a regular expression between slashes",
+		)
 	}
 	switch p.Form {
 	case HostExact:
@@ -216,7 +218,8 @@ func NormalHost(header string) (normal string, ok bool) {
 		canonical = strings.ToLower(strings.TrimSuffix(host, "."))
 		last := byte('.')
 		for _, c := range []byte(canonical) {
-			if c == '.' && last == '.' || !(c >= 'a' && c <= 'z' || c >= '0' && c <= '9' || c == '.' || c == '-' || c == '_') {
+			if c == '.' && last == '.' ||
+				!(c >= 'a' && c <= 'z' || c >= '0' && c <= '9' || c == '.' || c == '-' || c == '_') {
 				return "", false
 			}
 			last = c

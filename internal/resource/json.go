@@ -52,7 +52,10 @@ func checkJSON(field string, data json.RawMessage, limit int) (json.RawMessage, 
 	case len(data) > limit:
 		return nil, Invalid(field, "", "must not be larger than %d bytes", limit)
 	case hasHugeNumber(data):
-		return nil, Invalid(field, "", "must not have numbers of more than %d characters or exponents of more than %d digits", maxNumber, maxExponent)
+		return nil, Invalid(
+			field, "", "must not have numbers of more than %d characters or exponents of more than %d digits",
+			maxNumber, maxExponent,
+		)
 	}
 	return data, nil
 }

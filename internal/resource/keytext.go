@@ -54,7 +54,9 @@ func checkHash(kind string, hash, value *string) (errs []error) {
 	if digits, err := hex.DecodeString(*hash); *hash == "" {
 		errs = append(errs, Invalid("hash", "", "is required unless value contains the plaintext %s", kind))
 	} else if err != nil || len(digits) != sha256.Size {
-		errs = append(errs, Invalid("hash", "", "must be the SHA-256 of the %s, as %d hexadecimal digits", kind, 2*sha256.Size))
+		errs = append(errs, Invalid(
+			"hash", "", "must be the SHA-256 of the %s, as %d hexadecimal digits", kind, 2*sha256.Size,
+		))
 	}
 	return errs
 }

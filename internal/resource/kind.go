@@ -60,7 +60,8 @@ type Kind struct {
 	MaxBody int64
 	// Help is one sentence for people.
 	Help string
-	// Fingerprinted names the fields that [Object.Fingerprint] covers, for messages; empty for kinds without fingerprints.
+	// Fingerprinted names the fields that [Object.Fingerprint] covers, for messages; empty for kinds without
+	// fingerprints.
 	Fingerprinted string
 	// Examples are the arguments that the CLI's help shows, by verb. "create" and "set" are required.
 	Examples map[string][]string
@@ -185,7 +186,10 @@ type Field struct {
 
 // All lists the kinds in dependency order: a kind comes after those that it refers to, except for the modules that
 // namespaces and services list in `use`.
-var All = kinds(namespaceKind, serviceKind, moduleKind, routeKind, domainKind, collectionKind, documentKind, secretKind, consumerKind, apiKeyKind, tokenKind)
+var All = kinds(
+	namespaceKind, serviceKind, moduleKind, routeKind, domainKind, collectionKind, documentKind, secretKind,
+	consumerKind, apiKeyKind, tokenKind,
+)
 
 // ByName finds a kind by its name, plural or alias.
 func ByName(name string) (*Kind, bool) {
@@ -247,7 +251,9 @@ func fieldsOf(t reflect.Type) []Field {
 		if name == "" || name == "-" {
 			continue
 		}
-		f := Field{Name: name, Type: typeName(sf.Type), Help: sf.Tag.Get("help"), Label: sf.Tag.Get("label"), index: sf.Index}
+		f := Field{
+			Name: name, Type: typeName(sf.Type), Help: sf.Tag.Get("help"), Label: sf.Tag.Get("label"), index: sf.Index,
+		}
 		f.Aliases = spellings(name, f.Type)
 		for opt := range strings.SplitSeq(sf.Tag.Get("dgate"), ",") {
 			switch key, value, _ := strings.Cut(opt, "="); key {

@@ -13,16 +13,41 @@ import (
 func TestMarshal(t *testing.T) {
 	tests := map[string]struct{ kind, json, want string }{
 		"a document keeps digits and order": {
-			"document", `{"data" : {"z": 12345678901234567890.10, "a" : "<\u00e9\u2028>"}, "id":"a/b", "collection":"c", "namespace":"n"}`,
+			"document",
+			`{"data" : {"z": 12345678901234567890.10, "a" : "<\u00e9\u2028>"}, "id":"a/b", "collection":"c", "namespace":"n"}`,
 			`{"id":"a/b","collection":"c","namespace":"n","data":{"z":12345678901234567890.10,"a":"<é >"}`,
 		},
-		"a document of null":    {"document", `{"id":"a","collection":"c","namespace":"n","data":null}`, `{"id":"a","collection":"c","namespace":"n","data":null`},
-		"a collection":          {"collection", `{"name":"c","namespace":"n","schema": {"b": 1, "a": 2}}`, `{"name":"c","namespace":"n","schema":{"b":1,"a":2},"visibility":"private","type":"document"`},
-		"a collection, no more": {"collection", `{"name":"c","namespace":"n"}`, `{"name":"c","namespace":"n","visibility":"private","type":"document"`},
-		"a secret":              {"secret", `{"name":"s","namespace":"n","data":"hunter2","tags":["a"]}`, `{"name":"s","namespace":"n","data":"**redacted**","tags":["a"]`},
-		"a domain":              {"domain", `{"name":"d","namespace":"n","patterns":["a.com"],"priority":-1,"tags":["a"]}`, `{"name":"d","namespace":"n","patterns":["a.com"],"priority":-1,"cert":"","key":"","tls":"auto","tags":["a"]`},
-		"a domain with a key":   {"domain", `{"name":"d","namespace":"n","patterns":["a.com"],"cert":"c","key":"k","tls":"off"}`, `{"name":"d","namespace":"n","patterns":["a.com"],"priority":0,"cert":"c","key":"**redacted**","tls":"off"`},
-		"a secret of nothing":   {"secret", `{"name":"s","namespace":"n"}`, `{"name":"s","namespace":"n","data":""`},
+		"a document of null": {
+			"document",
+			`{"id":"a","collection":"c","namespace":"n","data":null}`,
+			`{"id":"a","collection":"c","namespace":"n","data":null`,
+		},
+		"a collection": {
+			"collection",
+			`{"name":"c","namespace":"n","schema": {"b": 1, "a": 2}}`,
+			`{"name":"c","namespace":"n","schema":{"b":1,"a":2},"visibility":"private","type":"document"`,
+		},
+		"a collection, no more": {
+			"collection",
+			`{"name":"c","namespace":"n"}`,
+			`{"name":"c","namespace":"n","visibility":"private","type":"document"`,
+		},
+		"a secret": {
+			"secret",
+			`{"name":"s","namespace":"n","data":"hunter2","tags":["a"]}`,
+			`{"name":"s","namespace":"n","data":"**redacted**","tags":["a"]`,
+		},
+		"a domain": {
+			"domain",
+			`{"name":"d","namespace":"n","patterns":["a.com"],"priority":-1,"tags":["a"]}`,
+			`{"name":"d","namespace":"n","patterns":["a.com"],"priority":-1,"cert":"","key":"","tls":"auto","tags":["a"]`,
+		},
+		"a domain with a key": {
+			"domain",
+			`{"name":"d","namespace":"n","patterns":["a.com"],"cert":"c","key":"k","tls":"off"}`,
+			`{"name":"d","namespace":"n","patterns":["a.com"],"priority":0,"cert":"c","key":"**redacted**","tls":"off"`,
+		},
+		"a secret of nothing": {"secret", `{"name":"s","namespace":"n"}`, `{"name":"s","namespace":"n","data":""`},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -77,14 +102,16 @@ func TestSecretFields(t *testing.T) {
 func TestNewDocument(t *testing.T) {
 	key := MustKind("document").KeyOf("n", "c", "a/b")
 	tests := map[string]struct{ data, want string }{
-		"an object":     {`{"a": 1}`, `{"id":"a/b","collection":"c","namespace":"n","data":{"a":1}}`},
-		"null":          {`null`, `{"id":"a/b","collection":"c","namespace":"n","data":null}`},
-		"white space":   {" 1\n", `{"id":"a/b","collection":"c","namespace":"n","data":1}`},
-		"nothing":       {" ", "error unmarshalling body: it is empty; JSON is expected"},
-		"two":           {"1 2", "error unmarshalling body: invalid character '2' after top-level value"},
-		"not finished":  {`{"a":`, "error unmarshalling body: unexpected end of JSON input"},
-		"not UTF-8":     {"\"\xff\"", "error unmarshalling body: it is not valid UTF-8"},
-		"nested deeply": {strings.Repeat("[", 64) + strings.Repeat("]", 64), "error unmarshalling body: it is nested deeper than 63"},
+		"an object":    {`{"a": 1}`, `{"id":"a/b","collection":"c","namespace":"n","data":{"a":1}}`},
+		"null":         {`null`, `{"id":"a/b","collection":"c","namespace":"n","data":null}`},
+		"white space":  {" 1\n", `{"id":"a/b","collection":"c","namespace":"n","data":1}`},
+		"nothing":      {" ", "error unmarshalling body: it is empty; JSON is expected"},
+		"two":          {"1 2", "error unmarshalling body: invalid character '2' after top-level value"},
+		"not finished": {`{"a":`, "error unmarshalling body: unexpected end of JSON input"},
+		"not UTF-8":    {"\"\xff\"", "error unmarshalling body: it is not valid UTF-8"},
+		"nested deeply": {
+			strings.Repeat("[", 64) + strings.Repeat("]", 64), "error unmarshalling body: it is nested deeper than 63",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

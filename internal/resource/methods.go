@@ -19,11 +19,23 @@ var Methods = []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "CONNECT
 
 func (r *Route) checkMethods() []error {
 	if len(r.Methods) == 0 {
-		return []error{&FieldError{Field: "methods", Problem: "must not be empty; omit the field for all methods", Sentence: "route must have at least one method"}}
+		return []error{
+			&FieldError{
+				Field:    "methods",
+				Problem:  "must not be empty; omit the field for all methods",
+				Sentence: "route must have at least one method",
+			},
+		}
 	}
 	if slices.Contains(r.Methods, "*") {
 		if len(r.Methods) > 1 {
-			return []error{&FieldError{Field: "methods", Problem: "must not combine * with other methods", Sentence: "route methods cannot have other methods with *"}}
+			return []error{
+				&FieldError{
+					Field:    "methods",
+					Problem:  "must not combine * with other methods",
+					Sentence: "route methods cannot have other methods with *",
+				},
+			}
 		}
 		return nil
 	}

@@ -26,7 +26,9 @@ func TestStoredMethods(t *testing.T) {
 			if err := json.Unmarshal(data, &stored); err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff([][]string{tt.stored, tt.all}, [][]string{stored.Methods, stored.AllMethods}); diff != "" {
+			if diff := cmp.Diff(
+				[][]string{tt.stored, tt.all}, [][]string{stored.Methods, stored.AllMethods},
+			); diff != "" {
 				t.Errorf("stored (-want +got):\n%s", diff)
 			}
 			again, err := DecodeStored(MustKind("route"), data)

@@ -57,7 +57,12 @@ func (m *Module) Validate() error {
 	errs = append(errs, checkEnum("moduleType", &m.Type, "must be typescript or javascript", TypeScript, JavaScript))
 	if m.Schedule = schedule.Portable(strings.TrimSpace(m.Schedule)); m.Schedule != "" {
 		if _, err := schedule.Parse(m.Schedule); err != nil {
-			errs = append(errs, Invalid("schedule", m.Schedule, "must be five fields as in crontab, such as 30 3 * * *, or one of @hourly, @daily, @weekly, @monthly, @yearly, @every 10m: %v", err))
+			errs = append(errs, Invalid(
+				"schedule",
+				m.Schedule,
+				"must be five fields as in crontab, such as 30 3 * * *, or one of @hourly, @daily, @weekly, @monthly, @yearly, @every 10m: %v",
+				err,
+			))
 		}
 	}
 	return errors.Join(errs...)

@@ -36,7 +36,9 @@ func checkTags(tags []string) []error {
 			continue
 		}
 		if strings.ContainsFunc(tag, func(c rune) bool { return c <= ' ' || c >= 0x7f || c == ',' }) {
-			errs = append(errs, Invalid(index("tags", i), tag, "may only have printable ASCII without spaces and commas"))
+			errs = append(errs, Invalid(
+				index("tags", i), tag, "may only have printable ASCII without spaces and commas",
+			))
 		}
 	}
 	return errs

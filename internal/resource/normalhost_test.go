@@ -5,9 +5,12 @@ import "testing"
 func TestNormalHost(t *testing.T) {
 	const malformed = "malformed"
 	for header, want := range map[string]string{
-		"": "", "a.com": "a.com", "A.com.:80": "a.com:80", "a_b-c:": "a_b-c:", "[::1]:80": "[::1]:80", "[0::1%25lo]": "[::1]",
-		"a.com:80:80": malformed, "a.com:8x8": malformed, "a.com..": malformed, ".a.com": malformed, "a..com": malformed, ".": malformed, ":80": malformed,
-		"::1": malformed, "[::1": malformed, "[::1]x": malformed, "[1.2.3.4]": malformed, "a.com,b.com": malformed, "%61.com": malformed, "ü.com": malformed,
+		"": "", "a.com": "a.com", "A.com.:80": "a.com:80", "a_b-c:": "a_b-c:", "[::1]:80": "[::1]:80",
+		"[0::1%25lo]": "[::1]",
+		"a.com:80:80": malformed, "a.com:8x8": malformed, "a.com..": malformed, ".a.com": malformed,
+		"a..com": malformed, ".": malformed, ":80": malformed,
+		"::1": malformed, "[::1": malformed, "[::1]x": malformed, "[1.2.3.4]": malformed, "a.com,b.com": malformed,
+		"%61.com": malformed, "ü.com": malformed,
 	} {
 		got, ok := NormalHost(header)
 		if !ok {

@@ -39,7 +39,11 @@ func (t *teller) tell(e *jsonschema.ValidationError) []*FieldError {
 		return t.alternatives(e, "must match one of the schemas under anyOf")
 	case *kind.OneOf:
 		if len(k.Subschemas) > 1 {
-			return t.one(e, fmt.Sprintf("must match only one of the schemas under oneOf, but matches numbers %d and %d", k.Subschemas[0], k.Subschemas[1]))
+			return t.one(e, fmt.Sprintf(
+				"must match only one of the schemas under oneOf, but matches numbers %d and %d",
+				k.Subschemas[0],
+				k.Subschemas[1],
+			))
 		}
 		return t.alternatives(e, "must match one of the schemas under oneOf")
 	}
@@ -147,9 +151,13 @@ func problem(k jsonschema.ErrorKind) string {
 	case *kind.Contains:
 		return "must have an item that matches the schema under contains"
 	case *kind.MinContains:
-		return fmt.Sprintf("must have at least %s that match the schema under contains, not %d", count(k.Want, "item"), len(k.Got))
+		return fmt.Sprintf(
+			"must have at least %s that match the schema under contains, not %d", count(k.Want, "item"), len(k.Got),
+		)
 	case *kind.MaxContains:
-		return fmt.Sprintf("must have at most %s that match the schema under contains, not %d", count(k.Want, "item"), len(k.Got))
+		return fmt.Sprintf(
+			"must have at most %s that match the schema under contains, not %d", count(k.Want, "item"), len(k.Got),
+		)
 	case *kind.MinProperties:
 		return fmt.Sprintf("must have at least %d properties, not %d", k.Want, k.Got)
 	case *kind.MaxProperties:

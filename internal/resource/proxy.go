@@ -47,7 +47,8 @@ func (s *Service) checkProxy() []error {
 	return s.checkTogether(m)
 }
 
-// durationMember matches the durations in a canonical object `proxy`. Headers do not match, because their values are lists.
+// durationMember matches the durations in a canonical object `proxy`. Headers do not match, because their values are
+// lists.
 var durationMember = regexp.MustCompile(`(?:timeout|duration|interval|delay|latency|max_age)":"[^"\\]*`)
 
 // respellDurations rewrites forms such as 1d in Go's notation, which Caddy and all releases read.
@@ -68,17 +69,32 @@ func (s *Service) checkTogether(proxy map[string]any) (errs []error) {
 		}
 		return v
 	}
-	if active, ok := at("health_checks", "active").(map[string]any); ok && active["uri"] == nil && active["port"] == nil {
-		errs = append(errs, Invalid("proxy.health_checks.active", "", "must have uri or port: nothing is checked otherwise"))
+	if active, ok := at("health_checks", "active").(map[string]any); ok && active["uri"] == nil &&
+		active["port"] == nil {
+		errs = append(errs, Invalid(
+			"proxy.health_checks.active", "", "must have uri or port: nothing is checked otherwise",
+		))
 	}
-	if passive, ok := at("health_checks", "passive").(map[string]any); ok && passive["fail_duration"] == nil && passive["unhealthy_request_count"] == nil {
-		errs = append(errs, Invalid("proxy.health_checks.passive", "", "must have fail_duration or unhealthy_request_count: failures are not tracked otherwise"))
+	if passive, ok := at("health_checks", "passive").(map[string]any); ok && passive["fail_duration"] == nil &&
+		passive["unhealthy_request_count"] == nil {
+		errs = append(errs, Invalid(
+			"proxy.health_checks.passive",
+			"",
+			"must have fail_duration or unhealthy_request_count: failures are not tracked otherwise",
+		))
 	}
 	if weights, ok := at("load_balancing", "selection_policy", "weights").([]any); ok && len(weights) != len(s.URLs) {
-		errs = append(errs, Invalid("proxy.load_balancing.selection_policy.weights", "", "must have as many entries as urls: %d, not %d", len(s.URLs), len(weights)))
+		errs = append(errs, Invalid(
+			"proxy.load_balancing.selection_policy.weights", "", "must have as many entries as urls: %d, not %d",
+			len(s.URLs), len(weights),
+		))
 	}
 	if at("load_balancing", "selection_policy", "weights") != nil && s.Discovery != "" {
-		errs = append(errs, Invalid("proxy.load_balancing.selection_policy.weights", "", "cannot be used with discovery, which changes the number of upstreams"))
+		errs = append(errs, Invalid(
+			"proxy.load_balancing.selection_policy.weights",
+			"",
+			"cannot be used with discovery, which changes the number of upstreams",
+		))
 	}
 	if at("transport", "tls") != nil && !slices.ContainsFunc(s.URLs, overTLS) {
 		errs = append(errs, Invalid("proxy.transport.tls", "", "has no effect: none of urls begins with https or wss"))
@@ -179,7 +195,10 @@ var proxyShape = object(map[string]shape{
 // policy is a selection policy, perhaps with one that stands in for it. It has no secret for the
 // cookie: services are stored and answered in clear.
 func policy() shape {
-	fallback := shape{jsonSchema{"type": "object", "additionalProperties": true}, func(at string, v any) []error { return policy().check(at, v) }}
+	fallback := shape{
+		jsonSchema{"type": "object", "additionalProperties": true},
+		func(at string, v any) []error { return policy().check(at, v) },
+	}
 	none := object(nil)
 	return kindOf("policy", map[string]shape{
 		"random": none, "least_conn": none, "round_robin": none, "first": none,
@@ -232,7 +251,8 @@ func token(s string) string {
 
 // requestURI is a path, perhaps with a query.
 func requestURI(s string) string {
-	if !strings.HasPrefix(s, "/") || strings.HasPrefix(s, "//") || strings.Contains(s, "#") { // // would be followed by a host
+	// // would be followed by a host
+	if !strings.HasPrefix(s, "/") || strings.HasPrefix(s, "//") || strings.Contains(s, "#") {
 		return "must begin with one slash: it is an upstream path with an optional query"
 	}
 	if _, err := url.Parse(s); err != nil {

@@ -58,7 +58,8 @@ func compileSpending(pattern string, spend func(int)) (*boundedRegexp, error) {
 // parseSteps is what a regular expression may cost to parse, before it is known what is in it.
 func parseSteps(pattern string) int {
 	n := 1 + 2*len(pattern)
-	beyondASCII := strings.ContainsFunc(pattern, func(r rune) bool { return r >= 0x80 }) || strings.Contains(pattern, `\x{`)
+	beyondASCII := strings.ContainsFunc(pattern, func(r rune) bool { return r >= 0x80 }) ||
+		strings.Contains(pattern, `\x{`)
 	if beyondASCII && strings.Contains(pattern, "(?") {
 		n += foldedRange * strings.Count(pattern, "-")
 	}

@@ -52,7 +52,9 @@ func escapeLiteral(literal string) (string, error) {
 	case err != nil:
 		return "", errors.New("must write a percent sign as %25")
 	case strings.ContainsAny(literal, "?#"):
-		return "", errors.New("must be a path without a query or fragment; the client's query is kept, and the URL of the service can add to it")
+		return "", errors.New(
+			"must be a path without a query or fragment; the client's query is kept, and the URL of the service can add to it",
+		)
 	case strings.ContainsAny(literal, "*}"):
 		return "", errors.New("must write a parameter as {name} and the wildcard as {*}")
 	case strings.ContainsFunc(literal, func(r rune) bool { return r < ' ' || r == 0x7f }):
@@ -77,7 +79,9 @@ func (r *Route) checkRewrite() (errs []error) {
 		errs = one("rewrite", "cannot be combined with stripPath; /{*} keeps only what the wildcard matched")
 	}
 	if r.Service == "" {
-		errs = append(errs, one("rewrite", "needs a service, because it changes only the path that is sent upstream")...)
+		errs = append(errs, one(
+			"rewrite", "needs a service, because it changes only the path that is sent upstream",
+		)...)
 	}
 	rw, err := ParseRewrite(r.Rewrite)
 	if err != nil {
@@ -85,7 +89,9 @@ func (r *Route) checkRewrite() (errs []error) {
 	}
 	for _, name := range unique(rw.Params) {
 		if path := r.pathWithout(name); path != "" {
-			errs = append(errs, Invalid("rewrite", r.Rewrite, "must not use {%s}, which path %s does not have", name, path))
+			errs = append(errs, Invalid(
+				"rewrite", r.Rewrite, "must not use {%s}, which path %s does not have", name, path,
+			))
 		}
 	}
 	return errs

@@ -114,7 +114,9 @@ func (r *Route) checkWhen() (errs []error) {
 	}
 	for _, name := range unique(PathParams(r.When)) {
 		if path := r.pathWithout(name); path != "" {
-			errs = append(errs, one("when", "must not use {path.%s}, because path %s has no parameter {%[1]s}", name, path)...)
+			errs = append(errs, one(
+				"when", "must not use {path.%s}, because path %s has no parameter {%[1]s}", name, path,
+			)...)
 		}
 	}
 	return errs
@@ -134,10 +136,14 @@ func (r *Route) pathWithout(param string) string {
 func (r *Route) References() []Reference {
 	refs := []Reference{namespaceRef(r.Namespace)}
 	if r.Service != "" {
-		refs = append(refs, Reference{Field: "service", Target: Key{Kind: "service", Namespace: r.Namespace, Name: r.Service}})
+		refs = append(refs, Reference{
+			Field: "service", Target: Key{Kind: "service", Namespace: r.Namespace, Name: r.Service},
+		})
 	}
 	for i, m := range r.Modules {
-		refs = append(refs, Reference{Field: index("modules", i), Target: Key{Kind: "module", Namespace: r.Namespace, Name: m}})
+		refs = append(refs, Reference{
+			Field: index("modules", i), Target: Key{Kind: "module", Namespace: r.Namespace, Name: m},
+		})
 	}
 	return slices.Concat(refs, ModuleUses(r), ServiceUses(r))
 }
@@ -154,7 +160,9 @@ func (r *Route) Claims() []Claim {
 		for i, path := range r.Paths {
 			shape := ParsePattern(path).shape
 			for _, m := range methods {
-				claims = append(claims, Claim{Field: index("paths", i), Token: m + " " + shape + scope.Token, Text: m + " " + path + scope.Text})
+				claims = append(claims, Claim{
+					Field: index("paths", i), Token: m + " " + shape + scope.Token, Text: m + " " + path + scope.Text,
+				})
 			}
 		}
 	}

@@ -30,27 +30,30 @@ func TestRouteFields(t *testing.T) {
 		`"paths":["/{a}/{b:[0-9]{2}}/*"],"rewrite":"/ü %2F/{b}{a}/{*}"`:                 "",
 		`"paths":["/{id}"],"when":"{path.id} == {path.file}"`:                           "",
 
-		`"paths":["/"],"methods":[]`:                                   "route must have at least one method",
-		`"paths":["/"],"hosts":["*"]`:                                  "hosts[0] " + forms + "; omit hosts to match all",
-		`"paths":["/"],"hosts":["api.*"]`:                              "hosts[0] " + forms,
-		`"paths":["/"],"hosts":["*a.test"]`:                            "hosts[0] " + forms,
-		`"paths":["/"],"hosts":[".a.test"]`:                            "hosts[0] " + forms,
-		`"paths":["/"],"hosts":["https://a.test"]`:                     "hosts[0] " + forms,
-		`"paths":["/"],"hosts":[""]`:                                   "hosts[0] " + forms,
-		`"paths":["/"],"hosts":["*.a.test:80"]`:                        "hosts[0] must not have a port, because hosts are compared without it",
-		`"paths":["/"],"hosts":["a.test:80"]`:                          "hosts[0] must not have a port, because hosts are compared without it",
-		`"paths":["/"],"hosts":["a.test","A.test."]`:                   "hosts[1] is the same host as a.test",
-		`"paths":["/","/a"],"hosts":[` + strings.Join(many, ",") + `]`: "hosts must not make more than 2048 combinations with paths; split the route",
-		`"paths":["/"],"when":" "`:                                     "when must be an expression, such as header({'X-Beta': '1'})",
-		`"paths":["/{id}","/a"],"when":"{path.id} == 'a'"`:             "when must not use {path.id}, because path /a has no parameter {id}",
-		`"paths":["/*"],"rewrite":"/{*}","stripPath":true`:             "rewrite cannot be combined with stripPath; /{*} keeps only what the wildcard matched",
-		`"paths":["/{id}/*","/{id}"],"rewrite":"/{id}/{*}"`:            "rewrite must not use {*}, which path /{id} does not have",
-		`"paths":["/"],"rewrite":"a"`:                                  "rewrite must begin with a slash",
-		`"paths":["/"],"rewrite":"/a/%2e./b"`:                          "rewrite must not have dot segments",
-		`"paths":["/"],"rewrite":"/100%"`:                              "rewrite must write a percent sign as %25",
-		`"paths":["/*"],"rewrite":"/a/*"`:                              "rewrite must write a parameter as {name} and the wildcard as {*}",
-		`"paths":["/{a}"],"rewrite":"/{a"`:                             "rewrite must write a parameter as {name} and the wildcard as {*}",
-		`"paths":["/"],"rewrite":"/a?b"`:                               "rewrite must be a path without a query or fragment; the client's query is kept, and the URL of the service can add to it",
+		`"paths":["/"],"methods":[]`: "route must have at least one method",
+		`"paths":["/"],"hosts":["*"]`: "hosts[0] " + forms +
+			"; omit hosts to match all",
+		`"paths":["/"],"hosts":["api.*"]`:            "hosts[0] " + forms,
+		`"paths":["/"],"hosts":["*a.test"]`:          "hosts[0] " + forms,
+		`"paths":["/"],"hosts":[".a.test"]`:          "hosts[0] " + forms,
+		`"paths":["/"],"hosts":["https://a.test"]`:   "hosts[0] " + forms,
+		`"paths":["/"],"hosts":[""]`:                 "hosts[0] " + forms,
+		`"paths":["/"],"hosts":["*.a.test:80"]`:      "hosts[0] must not have a port, because hosts are compared without it",
+		`"paths":["/"],"hosts":["a.test:80"]`:        "hosts[0] must not have a port, because hosts are compared without it",
+		`"paths":["/"],"hosts":["a.test","A.test."]`: "hosts[1] is the same host as a.test",
+		`"paths":["/","/a"],"hosts":[` + strings.Join(
+			many, ",",
+		) + `]`: "hosts must not make more than 2048 combinations with paths; split the route",
+		`"paths":["/"],"when":" "`:                          "when must be an expression, such as header({'X-Beta': '1'})",
+		`"paths":["/{id}","/a"],"when":"{path.id} == 'a'"`:  "when must not use {path.id}, because path /a has no parameter {id}",
+		`"paths":["/*"],"rewrite":"/{*}","stripPath":true`:  "rewrite cannot be combined with stripPath; /{*} keeps only what the wildcard matched",
+		`"paths":["/{id}/*","/{id}"],"rewrite":"/{id}/{*}"`: "rewrite must not use {*}, which path /{id} does not have",
+		`"paths":["/"],"rewrite":"a"`:                       "rewrite must begin with a slash",
+		`"paths":["/"],"rewrite":"/a/%2e./b"`:               "rewrite must not have dot segments",
+		`"paths":["/"],"rewrite":"/100%"`:                   "rewrite must write a percent sign as %25",
+		`"paths":["/*"],"rewrite":"/a/*"`:                   "rewrite must write a parameter as {name} and the wildcard as {*}",
+		`"paths":["/{a}"],"rewrite":"/{a"`:                  "rewrite must write a parameter as {name} and the wildcard as {*}",
+		`"paths":["/"],"rewrite":"/a?b"`:                    "rewrite must be a path without a query or fragment; the client's query is kept, and the URL of the service can add to it",
 	} {
 		got := ""
 		if err := testRoute(t, fields).Validate(); err != nil {
@@ -118,7 +121,10 @@ func TestLevelOfRoutes(t *testing.T) {
 }
 
 func TestParameterWarnings(t *testing.T) {
-	r := testRoute(t, `"paths":["/{id}/{file}"],"use":[{"caddy":"header X {path.id}{path.file}{path.dir}","when":"{path.uid} == ''"}]`)
+	r := testRoute(
+		t,
+		`"paths":["/{id}/{file}"],"use":[{"caddy":"header X {path.id}{path.file}{path.dir}","when":"{path.uid} == ''"}]`,
+	)
 	want := []string{
 		"use[0] ignores {path.uid} in when, because path /{id}/{file} has no parameter {uid}",
 		"use[0].caddy gets Caddy's {file} for {path.file}, not the parameter: rename the parameter",

@@ -27,7 +27,8 @@ func (r *Route) checkHosts() (errs []error) {
 	return errs
 }
 
-// parseRouteHost parses an exact name or a wildcard. The text of a wildcard begins with a dot; that of a name never does.
+// parseRouteHost parses an exact name or a wildcard. The text of a wildcard begins with a dot; that of a name never
+// does.
 func parseRouteHost(host string) (p HostPattern, problem string) {
 	const forms = "must be a name such as example.com or a wildcard such as *.example.com"
 	name := strings.TrimPrefix(host, "*.")

@@ -161,8 +161,9 @@ func compileSchema(raw json.RawMessage, request, ecma bool) (s *schema, err erro
 	return s, nil
 }
 
-// tightenFormat rejects values that the library's formats accept by mistake: an email address without a local part, signs
-// in an IPv4 address, and characters that a URI must encode. Stored documents may have the last, so only requests are checked.
+// tightenFormat rejects values that the library's formats accept by mistake: an email address without a local part,
+// signs in an IPv4 address, and characters that a URI must encode. Stored documents may have the last, so only requests
+// are checked.
 func tightenFormat(s *jsonschema.Schema, request bool) {
 	format := s.Format
 	if format == nil {

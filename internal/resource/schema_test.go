@@ -35,24 +35,71 @@ func TestSchemas(t *testing.T) {
 		schema string
 		want   []string
 	}{
-		"an object":                 {`{"type":"object","properties":{"a":{"$ref":"#/$defs/x"}},"$defs":{"x":{"type":"string"}}}`, nil},
-		"true":                      {`true`, nil},
-		"an older draft":            {`{"$schema":"http://json-schema.org/draft-07/schema#","definitions":{"a":{}},"items":[{"$ref":"#/definitions/a"}]}`, nil},
+		"an object": {
+			`{"type":"object","properties":{"a":{"$ref":"#/$defs/x"}},"$defs":{"x":{"type":"string"}}}`, nil,
+		},
+		"true": {`true`, nil},
+		"an older draft": {
+			`{"$schema":"http://json-schema.org/draft-07/schema#","definitions":{"a":{}},"items":[{"$ref":"#/definitions/a"}]}`,
+			nil,
+		},
 		"an id of its own":          {`{"$id":"https://example.com/a","$defs":{"b":{"$id":"b"}},"$ref":"b"}`, nil},
 		"one that refers to itself": {`{"properties":{"next":{"$ref":"#"}}}`, nil},
 		"a string":                  {`"object"`, []string{"schema must be a JSON Schema: an object, true or false"}},
-		"types that are none":       {`{"properties":{"a b":{"type":"text"},"n":[1]},"required":"a"}`, []string{`schema.properties.n must be a boolean or an object`, `schema.properties["a b"].type must match one of the schemas under anyOf: (1) must be one of "array", "boolean", "integer", "null", "number", "object", "string"; (2) must be an array`, `schema.required must be an array`}},
-		"another file":              {`{"$ref":"other.json"}`, []string{"schema refers to other.json: external schemas are not loaded"}},
-		"a file of the system":      {`{"$ref":"file:///etc/passwd"}`, []string{"schema refers to file:///etc/passwd: external schemas are not loaded"}},
-		"another host":              {`{"$ref":"https://example.com/s"}`, []string{"schema refers to https://example.com/s: external schemas are not loaded"}},
-		"a language of its own":     {`{"$schema":"https://example.com/meta"}`, []string{"schema refers to https://example.com/meta: external schemas are not loaded"}},
-		"a reference to nothing":    {`{"$ref":"#/$defs/no"}`, []string{`schema json-pointer in "#/$defs/no" not found`}},
-		"no regular expression":     {`{"properties":{"a":{"pattern":"["}}}`, []string{"schema.properties.a.pattern must be a regular expression: error parsing regexp: missing closing ]: `[`"}},
-		"a look behind":             {`{"pattern":"(?<=a)b"}`, []string{"schema.pattern must be a regular expression: error parsing regexp: invalid named capture: `(?<=a)b`"}},
-		"one that repeats a lot":    {`{"pattern":"([a-z]{50}){20}x[0-9é-ÿ]{999}` + strings.Repeat("(a|b|c|d){999}", 8) + `"}`, []string{"schema.pattern must be a regular expression: its repeat counts are too large"}},
-		"numbers without bounds":    {`{"multipleOf":1e9999}`, []string{"schema must not have numbers of more than 1000 characters or exponents of more than 3 digits"}},
-		"a schema that is large":    {`{"title":"` + strings.Repeat("x", MaxSchemaSize) + `"}`, []string{"schema must not be larger than 131072 bytes"}},
-		"one that is deep":          {strings.Repeat(`{"not":`, 64) + "{}" + strings.Repeat("}", 64), []string{"schema must not be nested deeper than 63"}},
+		"types that are none": {
+			`{"properties":{"a b":{"type":"text"},"n":[1]},"required":"a"}`,
+			[]string{
+				`schema.properties.n must be a boolean or an object`,
+				`schema.properties["a b"].type must match one of the schemas under anyOf: (1) must be one of "array", "boolean", "integer", "null", "number", "object", "string"; (2) must be an array`,
+				`schema.required must be an array`,
+			},
+		},
+		"another file": {
+			`{"$ref":"other.json"}`, []string{"schema refers to other.json: external schemas are not loaded"},
+		},
+		"a file of the system": {
+			`{"$ref":"file:///etc/passwd"}`,
+			[]string{"schema refers to file:///etc/passwd: external schemas are not loaded"},
+		},
+		"another host": {
+			`{"$ref":"https://example.com/s"}`,
+			[]string{"schema refers to https://example.com/s: external schemas are not loaded"},
+		},
+		"a language of its own": {
+			`{"$schema":"https://example.com/meta"}`,
+			[]string{"schema refers to https://example.com/meta: external schemas are not loaded"},
+		},
+		"a reference to nothing": {
+			`{"$ref":"#/$defs/no"}`, []string{`schema json-pointer in "#/$defs/no" not found`},
+		},
+		"no regular expression": {
+			`{"properties":{"a":{"pattern":"["}}}`,
+			[]string{
+				"schema.properties.a.pattern must be a regular expression: error parsing regexp: missing closing ]: `[`",
+			},
+		},
+		"a look behind": {
+			`{"pattern":"(?<=a)b"}`,
+			[]string{
+				"schema.pattern must be a regular expression: error parsing regexp: invalid named capture: `(?<=a)b`",
+			},
+		},
+		"one that repeats a lot": {
+			`{"pattern":"([a-z]{50}){20}x[0-9é-ÿ]{999}` + strings.Repeat("(a|b|c|d){999}", 8) + `"}`,
+			[]string{"schema.pattern must be a regular expression: its repeat counts are too large"},
+		},
+		"numbers without bounds": {
+			`{"multipleOf":1e9999}`,
+			[]string{"schema must not have numbers of more than 1000 characters or exponents of more than 3 digits"},
+		},
+		"a schema that is large": {
+			`{"title":"` + strings.Repeat("x", MaxSchemaSize) + `"}`,
+			[]string{"schema must not be larger than 131072 bytes"},
+		},
+		"one that is deep": {
+			strings.Repeat(`{"not":`, 64) + "{}" + strings.Repeat("}", 64),
+			[]string{"schema must not be nested deeper than 63"},
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -74,26 +121,97 @@ func TestCheck(t *testing.T) {
 		schema, data string
 		want         []string
 	}{
-		"no schema":        {``, `{"a":1}`, nil},
-		"all is well":      {person, `{"name":"é","age":1e2,"mail":"a@b.c","kind":null,"address":{"zip":"1"},"tags":["a"]}`, nil},
-		"not an object":    {person, `[]`, []string{"data must be an object"}},
-		"missing":          {person, `{"address":{}}`, []string{"data.address.zip is required", "data.name is required"}},
-		"of other types":   {person, `{"name":1,"age":1.5,"address":{"zip":2},"tags":["a",2,{}]}`, []string{"data.address.zip must be null or a string", "data.age must be an integer", "data.name must be a string", "data.tags must have at most 2 items, not 3", "data.tags[1] must be a string", "data.tags[2] must be a string"}},
-		"out of bounds":    {person, `{"name":"long","age":150,"mail":"x","kind":"secret","address":{"zip":"secret"},"tags":["a","a"]}`, []string{"data.address.zip must match the pattern ^[0-9]+$", "data.age must be less than 150", `data.kind must be one of "a", 1, null`, "data.mail must have the format email", "data.name must have at most 3 characters, not 4", "data.tags must not have duplicate items: [0] and [1] are equal"}},
-		"not known":        {person, `{"name":"a","address":{"zip":null},"a b":1,"":2,"é":3,"b":4}`, []string{`data.b is not a property that the schema allows`, `data[""] is not a property that the schema allows`, `data["a b"] is not a property that the schema allows`, `data["é"] is not a property that the schema allows`}},
-		"alternatives":     {`{"anyOf":[{"required":["a"]},{"properties":{"b":{"const":2}},"required":["b"]}]}`, `{"b":1}`, []string{"data must match one of the schemas under anyOf: (1) data.a is required; (2) data.b must be 2"}},
-		"types as such":    {`{"properties":{"a":{"anyOf":[{"type":"null"},{"type":"array"}]}}}`, `{"a":1}`, []string{"data.a must be null or an array"}},
-		"one of many":      {`{"items":{"enum":[1.50,"a",null,true,[1,{"b":2}],{}]}}`, `[1.5,15e-1,"a",null,true,[1.0,{"b":2}],{}]`, nil},
-		"none of many":     {`{"items":{"enum":[1,"2",null,true,[1]]}}`, `["1",2,"null",false,[2],{}]`, []string{`data[0] must be one of 1, "2", null, true, [1]`, `data[1] must be one of 1, "2", null, true, [1]`, `data[2] must be one of 1, "2", null, true, [1]`, `data[3] must be one of 1, "2", null, true, [1]`, `data[4] must be one of 1, "2", null, true, [1]`, `data[5] must be one of 1, "2", null, true, [1]`}},
-		"two of one":       {`{"oneOf":[{"minimum":1},{"maximum":5},{"minimum":0.5}]}`, `3`, []string{"data must match only one of the schemas under oneOf, but matches numbers 0 and 1"}},
-		"not":              {`{"not":{"type":"string"}}`, `"x"`, []string{"data must not match the schema under not"}},
-		"nothing":          {`false`, `1`, []string{"data is not allowed"}},
-		"references":       {`{"$ref":"#/$defs/a","$defs":{"a":{"allOf":[{"minItems":1},{"contains":{"type":"string"}}]}}}`, `[]`, []string{"data must have an item that matches the schema under contains", "data must have at least 1 item, not 0"}},
-		"a list, no items": {`{"prefixItems":[{"type":"string"}],"items":false}`, `[1,2]`, []string{"data[0] must be a string", "data[1] is not allowed"}},
-		"beside others":    {`{"dependentRequired":{"a":["b"]}}`, `{"a":1}`, []string{"data.b is required with a"}},
-		"names":            {`{"propertyNames":{"pattern":"^x"}}`, `{"y":1,"x":1}`, []string{"data.y has a name that the schema does not allow"}},
+		"no schema": {``, `{"a":1}`, nil},
+		"all is well": {
+			person, `{"name":"é","age":1e2,"mail":"a@b.c","kind":null,"address":{"zip":"1"},"tags":["a"]}`, nil,
+		},
+		"not an object": {person, `[]`, []string{"data must be an object"}},
+		"missing": {
+			person, `{"address":{}}`, []string{"data.address.zip is required", "data.name is required"},
+		},
+		"of other types": {
+			person,
+			`{"name":1,"age":1.5,"address":{"zip":2},"tags":["a",2,{}]}`,
+			[]string{
+				"data.address.zip must be null or a string", "data.age must be an integer",
+				"data.name must be a string", "data.tags must have at most 2 items, not 3",
+				"data.tags[1] must be a string", "data.tags[2] must be a string",
+			},
+		},
+		"out of bounds": {
+			person,
+			`{"name":"long","age":150,"mail":"x","kind":"secret","address":{"zip":"secret"},"tags":["a","a"]}`,
+			[]string{
+				"data.address.zip must match the pattern ^[0-9]+$", "data.age must be less than 150",
+				`data.kind must be one of "a", 1, null`, "data.mail must have the format email",
+				"data.name must have at most 3 characters, not 4",
+				"data.tags must not have duplicate items: [0] and [1] are equal",
+			},
+		},
+		"not known": {
+			person,
+			`{"name":"a","address":{"zip":null},"a b":1,"":2,"é":3,"b":4}`,
+			[]string{
+				`data.b is not a property that the schema allows`,
+				`data[""] is not a property that the schema allows`,
+				`data["a b"] is not a property that the schema allows`,
+				`data["é"] is not a property that the schema allows`,
+			},
+		},
+		"alternatives": {
+			`{"anyOf":[{"required":["a"]},{"properties":{"b":{"const":2}},"required":["b"]}]}`,
+			`{"b":1}`,
+			[]string{"data must match one of the schemas under anyOf: (1) data.a is required; (2) data.b must be 2"},
+		},
+		"types as such": {
+			`{"properties":{"a":{"anyOf":[{"type":"null"},{"type":"array"}]}}}`,
+			`{"a":1}`,
+			[]string{"data.a must be null or an array"},
+		},
+		"one of many": {
+			`{"items":{"enum":[1.50,"a",null,true,[1,{"b":2}],{}]}}`, `[1.5,15e-1,"a",null,true,[1.0,{"b":2}],{}]`, nil,
+		},
+		"none of many": {
+			`{"items":{"enum":[1,"2",null,true,[1]]}}`,
+			`["1",2,"null",false,[2],{}]`,
+			[]string{
+				`data[0] must be one of 1, "2", null, true, [1]`, `data[1] must be one of 1, "2", null, true, [1]`,
+				`data[2] must be one of 1, "2", null, true, [1]`, `data[3] must be one of 1, "2", null, true, [1]`,
+				`data[4] must be one of 1, "2", null, true, [1]`, `data[5] must be one of 1, "2", null, true, [1]`,
+			},
+		},
+		"two of one": {
+			`{"oneOf":[{"minimum":1},{"maximum":5},{"minimum":0.5}]}`,
+			`3`,
+			[]string{"data must match only one of the schemas under oneOf, but matches numbers 0 and 1"},
+		},
+		"not":     {`{"not":{"type":"string"}}`, `"x"`, []string{"data must not match the schema under not"}},
+		"nothing": {`false`, `1`, []string{"data is not allowed"}},
+		"references": {
+			`{"$ref":"#/$defs/a","$defs":{"a":{"allOf":[{"minItems":1},{"contains":{"type":"string"}}]}}}`,
+			`[]`,
+			[]string{
+				"data must have an item that matches the schema under contains",
+				"data must have at least 1 item, not 0",
+			},
+		},
+		"a list, no items": {
+			`{"prefixItems":[{"type":"string"}],"items":false}`,
+			`[1,2]`,
+			[]string{"data[0] must be a string", "data[1] is not allowed"},
+		},
+		"beside others": {`{"dependentRequired":{"a":["b"]}}`, `{"a":1}`, []string{"data.b is required with a"}},
+		"names": {
+			`{"propertyNames":{"pattern":"^x"}}`,
+			`{"y":1,"x":1}`,
+			[]string{"data.y has a name that the schema does not allow"},
+		},
 		"parts of numbers": {`{"multipleOf":0.25}`, `0.3`, []string{"data must be a multiple of 0.25"}},
-		"exactly":          {`{"maximum":12345678901234567890}`, `12345678901234567891`, []string{"data must be at most 12345678901234567890"}},
+		"exactly": {
+			`{"maximum":12345678901234567890}`,
+			`12345678901234567891`,
+			[]string{"data must be at most 12345678901234567890"},
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -125,7 +243,9 @@ func TestFetchersHoldNoDocuments(t *testing.T) {
 // Two schemas have one fingerprint if they are the same JSON, however it is written.
 func TestPrints(t *testing.T) {
 	fingerprint := func(typ, schema string) string {
-		return (&Collection{Type: typ, Schema: []byte(schema), Name: strconv.Itoa(len(schema)), Visibility: schema}).Fingerprint()
+		return (&Collection{
+			Type: typ, Schema: []byte(schema), Name: strconv.Itoa(len(schema)), Visibility: schema,
+		}).Fingerprint()
 	}
 	first := fingerprint(TypeDocument, `{"a":1,"b":{"c":1.0,"d":"<"}}`)
 	if again := fingerprint(TypeDocument, ` {"b": {"d":"\u003c", "c":1.0}, "a":1}`); first != again {
@@ -153,7 +273,9 @@ func TestHostileSchemas(t *testing.T) {
 		many = append(many, fmt.Sprintf(`"p%d":{"type":"string","pattern":"^a{1,50}$"}`, i))
 	}
 	for i := range 60 {
-		chain = append(chain, fmt.Sprintf(`"a%d":{"allOf":[{"$ref":"#/$defs/a%d"},{"$ref":"#/$defs/a%d"}]}`, i, i+1, i+1))
+		chain = append(chain, fmt.Sprintf(
+			`"a%d":{"allOf":[{"$ref":"#/$defs/a%d"},{"$ref":"#/$defs/a%d"}]}`, i, i+1, i+1,
+		))
 	}
 	const slow = `([a-z]{0,30}){30}[0-9]$`
 	letters := `"` + strings.Repeat("a", MaxDocumentSize/4) + `"`
@@ -162,22 +284,70 @@ func TestHostileSchemas(t *testing.T) {
 		schema, data string
 		want         string
 	}{
-		"many subschemas":              {`{"properties":{` + strings.Join(many, ",") + `}}`, `{"p1":"a"}`, ""},
-		"twice at each level":          {`{"allOf":[{"properties":{"a":{"$ref":"#"}}},{"properties":{"a":{"$ref":"#"}}}]}`, nested, "data takes too many steps to be checked against the schema"},
-		"twice at each reference":      {`{"$ref":"#/$defs/a0","$defs":{` + strings.Join(chain, ",") + `,"a60":{"title":"x"}}}`, `1`, "data takes too many steps to be checked against the schema"},
-		"very many mistakes":           {`{"items":{"type":"string"}}`, `[` + strings.Repeat("1,", MaxDocumentSize/8) + `1]`, "more errors"},
-		"all numbers as long as it is": {`{"items":{"multipleOf":0.01}}`, `[` + strings.Repeat("1e-999,", MaxDocumentSize/7-1) + `1]`, "more errors"},
-		"a long text and alternatives": {`{"pattern":"(a|aa)+$"}`, `"` + strings.Repeat("a", MaxDocumentSize/4) + `b"`, "pattern"},
-		"a long text and a loop":       {`{"pattern":"` + slow + `"}`, letters, "data takes too many steps to be checked against the schema, at the regular expression " + slow},
-		"a name of a property":         {`{"patternProperties":{"` + slow + `":true}}`, `{` + letters + `:1}`, "at the regular expression " + slow},
-		"many texts and a loop":        {`{"items":{"pattern":"` + slow + `"}}`, `[` + strings.Repeat(`"`+strings.Repeat("a", 100)+`",`, 2000) + `1]`, "at the regular expression " + slow},
-		"expressions as data":          {`{"items":{"format":"regex"}}`, `[` + strings.Repeat(`"(abcdefghi){999}",`, 10_000) + `1]`, "at the regular expression (abcdefghi){999}"},
-		"any case, as data":            {`{"items":{"format":"regex"}}`, `[` + strings.Repeat(`"(?i)`+strings.Repeat("[b-豈]", 100)+`",`, 500) + `1]`, "at the regular expression (?i)[b-豈]"},
-		"many alternatives that fail":  {`{"items":{"anyOf":[` + strings.Repeat(`{"type":"string"},`, 2000) + `true]}}`, `[` + strings.Repeat("1,", 1000) + `1]`, "data takes too many steps"},
-		"very many values":             {`{"items":{"enum":[` + strings.Repeat("1,", MaxSchemaSize/2-40) + `2]}}`, `[` + strings.Repeat("3,", 40_000) + `1]`, "more errors"},
-		"many values that are large":   {`{"items":{"enum":[` + strings.Repeat("[1],", 10_000) + `2]}}`, `[` + strings.Repeat("[2],", 1000) + `2]`, "data takes too many steps"},
-		"reference cycle":              {`{"$ref":"#/$defs/a","$defs":{"a":{"$ref":"#/$defs/b"},"b":{"$ref":"#/$defs/a"}}}`, `1`, "reference cycle"},
-		"equal items":                  {`{"uniqueItems":true}`, `[` + strings.Repeat("[],", MaxDocumentSize/3-1) + `1]`, "duplicate items"},
+		"many subschemas": {`{"properties":{` + strings.Join(many, ",") + `}}`, `{"p1":"a"}`, ""},
+		"twice at each level": {
+			`{"allOf":[{"properties":{"a":{"$ref":"#"}}},{"properties":{"a":{"$ref":"#"}}}]}`,
+			nested,
+			"data takes too many steps to be checked against the schema",
+		},
+		"twice at each reference": {
+			`{"$ref":"#/$defs/a0","$defs":{` + strings.Join(chain, ",") + `,"a60":{"title":"x"}}}`,
+			`1`,
+			"data takes too many steps to be checked against the schema",
+		},
+		"very many mistakes": {
+			`{"items":{"type":"string"}}`, `[` + strings.Repeat("1,", MaxDocumentSize/8) + `1]`, "more errors",
+		},
+		"all numbers as long as it is": {
+			`{"items":{"multipleOf":0.01}}`, `[` + strings.Repeat("1e-999,", MaxDocumentSize/7-1) + `1]`, "more errors",
+		},
+		"a long text and alternatives": {
+			`{"pattern":"(a|aa)+$"}`, `"` + strings.Repeat("a", MaxDocumentSize/4) + `b"`, "pattern",
+		},
+		"a long text and a loop": {
+			`{"pattern":"` + slow + `"}`,
+			letters,
+			"data takes too many steps to be checked against the schema, at the regular expression " + slow,
+		},
+		"a name of a property": {
+			`{"patternProperties":{"` + slow + `":true}}`, `{` + letters + `:1}`, "at the regular expression " + slow,
+		},
+		"many texts and a loop": {
+			`{"items":{"pattern":"` + slow + `"}}`,
+			`[` + strings.Repeat(`"`+strings.Repeat("a", 100)+`",`, 2000) + `1]`,
+			"at the regular expression " + slow,
+		},
+		"expressions as data": {
+			`{"items":{"format":"regex"}}`,
+			`[` + strings.Repeat(`"(abcdefghi){999}",`, 10_000) + `1]`,
+			"at the regular expression (abcdefghi){999}",
+		},
+		"any case, as data": {
+			`{"items":{"format":"regex"}}`,
+			`[` + strings.Repeat(`"(?i)`+strings.Repeat("[b-豈]", 100)+`",`, 500) + `1]`,
+			"at the regular expression (?i)[b-豈]",
+		},
+		"many alternatives that fail": {
+			`{"items":{"anyOf":[` + strings.Repeat(`{"type":"string"},`, 2000) + `true]}}`,
+			`[` + strings.Repeat("1,", 1000) + `1]`,
+			"data takes too many steps",
+		},
+		"very many values": {
+			`{"items":{"enum":[` + strings.Repeat("1,", MaxSchemaSize/2-40) + `2]}}`,
+			`[` + strings.Repeat("3,", 40_000) + `1]`,
+			"more errors",
+		},
+		"many values that are large": {
+			`{"items":{"enum":[` + strings.Repeat("[1],", 10_000) + `2]}}`,
+			`[` + strings.Repeat("[2],", 1000) + `2]`,
+			"data takes too many steps",
+		},
+		"reference cycle": {
+			`{"$ref":"#/$defs/a","$defs":{"a":{"$ref":"#/$defs/b"},"b":{"$ref":"#/$defs/a"}}}`, `1`, "reference cycle",
+		},
+		"equal items": {
+			`{"uniqueItems":true}`, `[` + strings.Repeat("[],", MaxDocumentSize/3-1) + `1]`, "duplicate items",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -254,9 +424,12 @@ func TestCompiledSchemas(t *testing.T) {
 // library panic, and what is wrong is told as mistakes of fields.
 func FuzzSchema(f *testing.F) {
 	for _, schema := range []string{
-		`{"type":"object","properties":{"a":{"$ref":"#"}},"required":["a"]}`, `{"$id":"a","$anchor":"b","$ref":"#b"}`, `{"$dynamicRef":"#a","$dynamicAnchor":"a"}`,
-		`{"anyOf":[{"type":"null"},{"multipleOf":0.1}],"unevaluatedProperties":false}`, `{"$schema":"http://json-schema.org/draft-04/schema#","exclusiveMinimum":true,"minimum":1}`,
-		`{"patternProperties":{"^a":{"format":"regex"}},"if":true,"then":{"contains":{"const":1}}}`, `{"$schema":"https://json-schema.org/draft/2019-09/schema","$recursiveRef":"#","$vocabulary":{"x":true}}`,
+		`{"type":"object","properties":{"a":{"$ref":"#"}},"required":["a"]}`, `{"$id":"a","$anchor":"b","$ref":"#b"}`,
+		`{"$dynamicRef":"#a","$dynamicAnchor":"a"}`,
+		`{"anyOf":[{"type":"null"},{"multipleOf":0.1}],"unevaluatedProperties":false}`,
+		`{"$schema":"http://json-schema.org/draft-04/schema#","exclusiveMinimum":true,"minimum":1}`,
+		`{"patternProperties":{"^a":{"format":"regex"}},"if":true,"then":{"contains":{"const":1}}}`,
+		`{"$schema":"https://json-schema.org/draft/2019-09/schema","$recursiveRef":"#","$vocabulary":{"x":true}}`,
 	} {
 		f.Add([]byte(schema), []byte(`{"a":{"a":[1,"x",null,1e10]}}`))
 	}

@@ -8,9 +8,10 @@ import (
 )
 
 var secretKind = Kind{
-	Name: "secret", Plural: "secrets", Aliases: []string{"sec"}, Scope: InNamespace, Credential: true, MaxBody: smallBody,
-	Help: "An encrypted value that only modules, policies and services in its namespace can use.",
-	New:  func() Object { return new(Secret) },
+	Name: "secret", Plural: "secrets", Aliases: []string{"sec"}, Scope: InNamespace, Credential: true,
+	MaxBody: smallBody,
+	Help:    "An encrypted value that only modules, policies and services in its namespace can use.",
+	New:     func() Object { return new(Secret) },
 	Examples: map[string][]string{
 		"create": {"api-key data@=key.txt", "api-key data@=- < key.txt"},
 		"set":    {"api-key data@=key.txt"},
@@ -49,7 +50,9 @@ func (s *Secret) Validate() error {
 	case s.Data == "":
 		errs = append(errs, Invalid("data", "", "is required"))
 	case strings.ContainsRune(s.Data, utf8.RuneError):
-		errs = append(errs, Invalid("data", "", "contains U+FFFD, the replacement for invalid UTF-8; encode binary data as base64"))
+		errs = append(errs, Invalid(
+			"data", "", "contains U+FFFD, the replacement for invalid UTF-8; encode binary data as base64",
+		))
 	case len(s.Data) > MaxSecretSize:
 		errs = append(errs, Invalid("data", "", "must not be larger than %d bytes", MaxSecretSize))
 	}

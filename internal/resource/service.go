@@ -78,7 +78,12 @@ func (s *Service) Validate() error {
 	for _, f := range []struct {
 		name string
 		span Duration
-	}{{"retryTimeout", s.RetryTimeout}, {"connectTimeout", s.ConnectTimeout}, {"requestTimeout", s.RequestTimeout}, {"totalTimeout", s.TotalTimeout}} {
+	}{
+		{"retryTimeout", s.RetryTimeout},
+		{"connectTimeout", s.ConnectTimeout},
+		{"requestTimeout", s.RequestTimeout},
+		{"totalTimeout", s.TotalTimeout},
+	} {
 		if f.span < 0 {
 			errs = append(errs, Invalid(f.name, f.span.String(), "must not be negative"))
 		}
@@ -91,7 +96,9 @@ func (s *Service) Validate() error {
 func (s *Service) checkRetryOn() (errs []error) {
 	for i, status := range s.RetryOn {
 		if status < 400 || status > 599 {
-			errs = append(errs, Invalid(index("retryOn", i), strconv.Itoa(status), "must be an error status, from 400 to 599"))
+			errs = append(errs, Invalid(
+				index("retryOn", i), strconv.Itoa(status), "must be an error status, from 400 to 599",
+			))
 		}
 	}
 	if errs == nil {

@@ -161,7 +161,8 @@ func credentialShape() shape {
 // credentialHeader accepts the name of a header that reaches the upstream unchanged.
 func credentialHeader(name string) string {
 	switch textproto.CanonicalMIMEHeaderKey(name) {
-	case "Host", "Connection", "Content-Length", "Expect", "Keep-Alive", "Proxy-Connection", "Te", "Trailer", "Transfer-Encoding", "Upgrade":
+	case "Host", "Connection", "Content-Length", "Expect", "Keep-Alive", "Proxy-Connection", "Te", "Trailer",
+		"Transfer-Encoding", "Upgrade":
 		return "is a header that HTTP itself uses: choose another, such as X-Api-Key"
 	}
 	return token(name)

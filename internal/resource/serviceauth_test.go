@@ -28,7 +28,8 @@ func TestServiceResilienceFields(t *testing.T) {
 		`"urls": ["http://a.test"], "clientCertificate": "c"`:        "clientCertificate",
 		`"urls": ["http://192.0.2.1"], "discovery": "dns"`:           "discovery",
 		`"urls": ["http://a.test:80"], "discovery": "srv"`:           "urls[0]",
-		secure + `"discovery": "dns", "proxy": {"load_balancing": {"selection_policy": {"policy": "weighted_round_robin", "weights": [1]}}}`: "proxy.load_balancing.selection_policy.weights",
+		secure +
+			`"discovery": "dns", "proxy": {"load_balancing": {"selection_policy": {"policy": "weighted_round_robin", "weights": [1]}}}`: "proxy.load_balancing.selection_policy.weights",
 	} {
 		obj, err := DecodeStored(MustKind("service"), []byte(`{"name": "s", "namespace": "default", `+members+`}`))
 		if err == nil {
@@ -68,7 +69,9 @@ func TestSecretsOfServices(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cert, key := certificate(time.Now().AddDate(1, 0, 0)), string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
+	cert, key := certificate(time.Now().AddDate(1, 0, 0)), string(
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}),
+	)
 	uses := SecretUses(&Service{Credential: []byte(`{"secret":"a"}`), ClientCertificate: "b"})
 	for _, tc := range []struct {
 		use         int
@@ -83,7 +86,11 @@ func TestSecretsOfServices(t *testing.T) {
 		{1, cert, "must have a private key"},
 		{1, key, "must have a certificate"},
 		{1, "no PEM", "must be PEM"},
-		{1, certificate(time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)) + key, "has a certificate that expired on 2020-01-01"},
+		{
+			1,
+			certificate(time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)) + key,
+			"has a certificate that expired on 2020-01-01",
+		},
 	} {
 		if got := uses[tc.use].Problem(tc.value); !strings.HasPrefix(got, tc.want) || (got == "") != (tc.want == "") {
 			t.Errorf("%q: %q, want %q", tc.value, got, tc.want)

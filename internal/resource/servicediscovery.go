@@ -31,7 +31,9 @@ func (s *Service) checkDiscovery() (errs []error) {
 			continue
 		}
 		if names++; s.Discovery == DiscoverySRV && u.Port() != "" {
-			errs = append(errs, Invalid(index("urls", i), raw, "must not have a port with discovery srv: the SRV records supply it"))
+			errs = append(errs, Invalid(
+				index("urls", i), raw, "must not have a port with discovery srv: the SRV records supply it",
+			))
 		}
 	}
 	if names == 0 && len(s.URLs) > 0 {

@@ -24,7 +24,9 @@ func (s shape) properties() jsonSchema { return s.schema["properties"].(jsonSche
 
 // FieldSchema returns the JSON Schema of a field that is an object with known members, or nil. Do not modify it.
 func (k *Kind) FieldSchema(field string) map[string]any {
-	return map[string]shape{"service.proxy": proxyShape, "service.credential": credentialShape()}[k.Name+"."+field].schema
+	return map[string]shape{
+		"service.proxy": proxyShape, "service.credential": credentialShape(),
+	}[k.Name+"."+field].schema
 }
 
 // one makes a list of one mistake.
@@ -36,7 +38,9 @@ func object(members map[string]shape) shape {
 	for name, member := range members {
 		properties[name] = member.schema
 	}
-	return shape{jsonSchema{"type": "object", "properties": properties, "additionalProperties": false}, func(at string, v any) []error {
+	return shape{jsonSchema{
+		"type": "object", "properties": properties, "additionalProperties": false,
+	}, func(at string, v any) []error {
 		m, ok := v.(map[string]any)
 		if !ok {
 			return one(at, "must be an object")
@@ -46,7 +50,9 @@ func object(members map[string]shape) shape {
 			if member := members[name].check; member != nil {
 				errs = append(errs, member(at+selector(name), m[name])...)
 			} else {
-				errs = append(errs, Invalid(at+selector(name), "", "is not a field of %s%s", at, Hint(name, "available:", sorted(members))))
+				errs = append(errs, Invalid(
+					at+selector(name), "", "is not a field of %s%s", at, Hint(name, "available:", sorted(members)),
+				))
 			}
 		}
 		return errs
@@ -59,7 +65,9 @@ func kindOf(tag string, kinds map[string]shape) shape {
 	for _, kind := range kinds {
 		maps.Copy(properties, kind.properties())
 	}
-	return shape{jsonSchema{"type": "object", "properties": properties, "additionalProperties": false, "required": []string{tag}}, func(at string, v any) []error {
+	return shape{jsonSchema{
+		"type": "object", "properties": properties, "additionalProperties": false, "required": []string{tag},
+	}, func(at string, v any) []error {
 		m, ok := v.(map[string]any)
 		if !ok {
 			return one(at, "must be an object")
@@ -69,7 +77,9 @@ func kindOf(tag string, kinds map[string]shape) shape {
 			if !ok {
 				return one(at+"."+tag, "is required; available: %s", strings.Join(sorted(kinds), ", "))
 			}
-			return []error{Invalid(at+"."+tag, name, "is not supported here%s", Hint(name, "available:", sorted(kinds)))}
+			return []error{
+				Invalid(at+"."+tag, name, "is not supported here%s", Hint(name, "available:", sorted(kinds))),
+			}
 		}
 		rest := maps.Clone(m)
 		delete(rest, tag)

@@ -59,7 +59,9 @@ func valueOf(t *testing.T, data []byte) string {
 }
 
 func BenchmarkRespell(b *testing.B) {
-	data := []byte(`{"items":[` + string(bytes.Repeat([]byte(`{"id":12345,"name":"some \"body\""},`), 300)) + `{"id":1}]}`)
+	data := []byte(
+		`{"items":[` + string(bytes.Repeat([]byte(`{"id":12345,"name":"some \"body\""},`), 300)) + `{"id":1}]}`,
+	)
 	b.ReportAllocs()
 	for b.Loop() {
 		respell(data)

@@ -72,7 +72,10 @@ func checkUnit(m member) error {
 	if json.Unmarshal(m.value, &n) != nil || n <= 0 || Duration(n) >= leastNumber {
 		return nil
 	}
-	return Invalid(m.name, string(m.value), `needs a unit: %d is %s; write "%[1]ds" or "%[1]dms", or "%[1]dns" if that is intended`, n, Duration(n))
+	return Invalid(
+		m.name, string(m.value),
+		`needs a unit: %d is %s; write "%[1]ds" or "%[1]dms", or "%[1]dns" if that is intended`, n, Duration(n),
+	)
 }
 
 // String is Go's notation.

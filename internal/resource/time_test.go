@@ -20,7 +20,9 @@ func TestEveryDurationFieldTakesDays(t *testing.T) {
 			obj, err := Decode(kind, fmt.Appendf(nil, `{"name":"a",%q:"1d12h"}`, f.Name), Strict)
 			if err != nil {
 				t.Errorf("%s.%s: %v", kind.Name, f.Name, err)
-			} else if got := time.Duration(reflect.ValueOf(obj).Elem().FieldByIndex(f.index).Int()); got != 36*time.Hour {
+			} else if got := time.Duration(
+				reflect.ValueOf(obj).Elem().FieldByIndex(f.index).Int(),
+			); got != 36*time.Hour {
 				t.Errorf("%s.%s is %v, want 36h", kind.Name, f.Name, got)
 			}
 		}
@@ -46,7 +48,9 @@ func TestProxyStoresGoDurations(t *testing.T) {
 		t.Fatalf("no member is a duration: %v", err)
 	}
 	for _, m := range members {
-		if got, want := respellDurations(fmt.Appendf(nil, `{%s"1d"}`, m[1])), fmt.Sprintf(`{%s"24h0m0s"}`, m[1]); string(got) != want {
+		if got, want := respellDurations(
+			fmt.Appendf(nil, `{%s"1d"}`, m[1]),
+		), fmt.Sprintf(`{%s"24h0m0s"}`, m[1]); string(got) != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

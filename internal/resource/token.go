@@ -74,11 +74,15 @@ func (t *Token) checkRights() (errs []error) {
 	case len(t.Namespaces) == 0:
 		return append(errs, Invalid("namespaces", "", "must name a namespace, or %s for all", Everywhere))
 	case t.Role == RoleAdmin:
-		return append(errs, Invalid("namespaces", "", "must be %s for the admin role, which is cluster-wide", Everywhere))
+		return append(errs, Invalid(
+			"namespaces", "", "must be %s for the admin role, which is cluster-wide", Everywhere,
+		))
 	}
 	for i, name := range t.Namespaces {
 		if name == Everywhere {
-			errs = append(errs, Invalid(index("namespaces", i), name, "means all namespaces and cannot be combined with others"))
+			errs = append(errs, Invalid(
+				index("namespaces", i), name, "means all namespaces and cannot be combined with others",
+			))
 		} else {
 			errs = append(errs, checkName(index("namespaces", i), name))
 		}

@@ -20,10 +20,16 @@ func TestToken(t *testing.T) {
 		"no namespace":       {`"role":"write","namespaces":[]`, "namespaces must name a namespace, or * for all", nil},
 		"null, as not given": {`"role":"write","namespaces":null`, "", []string{"*"}},
 		"an empty namespace": {`"role":"write","namespaces":[""]`, "namespaces[0] is required", nil},
-		"all and one":        {`"role":"write","namespaces":["a","*"]`, "namespaces[1] means all namespaces and cannot be combined with others", nil},
-		"an admin of one":    {`"role":"admin","namespaces":["a"]`, "namespaces must be * for the admin role, which is cluster-wide", nil},
-		"no role":            {`"tags":["a"]`, "role is required: read, write, admin", nil},
-		"another role":       {`"role":"root"`, "role must be one of read, write, admin", nil},
+		"all and one": {
+			`"role":"write","namespaces":["a","*"]`,
+			"namespaces[1] means all namespaces and cannot be combined with others",
+			nil,
+		},
+		"an admin of one": {
+			`"role":"admin","namespaces":["a"]`, "namespaces must be * for the admin role, which is cluster-wide", nil,
+		},
+		"no role":      {`"tags":["a"]`, "role is required: read, write, admin", nil},
+		"another role": {`"role":"root"`, "role must be one of read, write, admin", nil},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

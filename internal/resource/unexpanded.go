@@ -6,8 +6,10 @@ import (
 )
 
 // unexpanded matches a reference to a variable or file, as shells, templates, Caddy and curl write it.
-var unexpanded = regexp.MustCompile(`^(\$[A-Z][A-Z0-9_]+|\$[a-z][a-z0-9]*(_[a-z0-9]+)+|\$env:\w+|%[A-Z][A-Z0-9_]+%|\$\{.+\}|\$\(.+\)|` +
-	`\{\{.+\}\}|\{\$\w+(:.*)?\}|\{ ?(?i:env|file|vault)[.:].+\}|@([.~]*/[\w./-]+|[\w./-]+\.[a-z]{3,5}))$`)
+var unexpanded = regexp.MustCompile(
+	`^(\$[A-Z][A-Z0-9_]+|\$[a-z][a-z0-9]*(_[a-z0-9]+)+|\$env:\w+|%[A-Z][A-Z0-9_]+%|\$\{.+\}|\$\(.+\)|` +
+		`\{\{.+\}\}|\{\$\w+(:.*)?\}|\{ ?(?i:env|file|vault)[.:].+\}|@([.~]*/[\w./-]+|[\w./-]+\.[a-z]{3,5}))$`,
+)
 
 // Unexpanded reports whether a credential is only a reference, such as $ADMIN_TOKEN, which anyone could guess.
 func Unexpanded(credential string) bool { return unexpanded.MatchString(strings.TrimSpace(credential)) }

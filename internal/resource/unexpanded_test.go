@@ -8,7 +8,8 @@ import (
 
 func TestUnexpandedCredentials(t *testing.T) {
 	for _, value := range []string{
-		"$DGATE_ADMIN_TOKEN", "$dgate_admin_token", "${ADMIN_TOKEN:-dev}", "$(DGATE_ADMIN_TOKEN)", "%DGATE_ADMIN_TOKEN%",
+		"$DGATE_ADMIN_TOKEN", "$dgate_admin_token", "${ADMIN_TOKEN:-dev}", "$(DGATE_ADMIN_TOKEN)",
+		"%DGATE_ADMIN_TOKEN%",
 		"$env:ADMIN_TOKEN", "${{secrets.TOKEN}}", "{{.Values.token}}", "{$DGATE_ADMIN_TOKEN}", "{env.ADMIN_TOKEN}",
 		"{ENV:ADMIN_TOKEN}", "{vault://env/token}", "@admin-token.txt", "$s3_secret_access_key", "@/run/secrets/token",
 	} {

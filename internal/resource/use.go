@@ -73,7 +73,11 @@ func SecretUses(holder PolicyHolder) []SecretUse {
 			}
 			field := index(list, i) + "." + step.Policy
 			if options.Secret != "" {
-				all = append(all, SecretUse{Field: field + ".secret", Step: step, Secret: Key{Kind: "secret", Namespace: namespace, Name: options.Secret}})
+				all = append(all, SecretUse{
+					Field:  field + ".secret",
+					Step:   step,
+					Secret: Key{Kind: "secret", Namespace: namespace, Name: options.Secret},
+				})
 			}
 			if list == "use" {
 				visit(field+".any", readUse(options.Any))
@@ -212,10 +216,15 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 		if len(names) > 1 {
 			found = strings.Join(names, " and ")
 		}
-		return step, one(at, "must name one policy, not %s; use one list item per policy, and indent its options below its name", found)
+		return step, one(
+			at,
+			"must name one policy, not %s; use one list item per policy, and indent its options below its name",
+			found,
+		)
 	}
 	step.Policy = names[0]
-	if options := members[step.Policy]; options[0] != '{' && string(options) != "null" { // the policy knows what it takes
+	// the policy knows what it takes
+	if options := members[step.Policy]; options[0] != '{' && string(options) != "null" {
 		step.Options = options
 		return step, nil
 	}
@@ -233,7 +242,9 @@ func (step *Step) readModule(at string, module json.RawMessage, members map[stri
 	}
 	for _, name := range sorted(members) {
 		if name != "module" && name != "options" {
-			errs = append(errs, one(at+selector(name), "cannot be combined with module; only options, when and guard can")...)
+			errs = append(errs, one(
+				at+selector(name), "cannot be combined with module; only options, when and guard can",
+			)...)
 		}
 	}
 	options, wrong := stepOptions(at+".options", members["options"])
@@ -256,7 +267,9 @@ func stepOptions(at string, data json.RawMessage) (json.RawMessage, []error) {
 func ModuleUses(holder PolicyHolder) (refs []Reference) {
 	for i, step := range holder.Steps() {
 		if step.Module != "" {
-			target := Key{Kind: "module", Namespace: cmp.Or(holder.Key().Namespace, holder.Key().Name), Name: step.Module}
+			target := Key{
+				Kind: "module", Namespace: cmp.Or(holder.Key().Namespace, holder.Key().Name), Name: step.Module,
+			}
 			refs = append(refs, Reference{Field: index("use", i) + ".module", Target: target})
 		}
 	}

@@ -37,7 +37,9 @@ func (r *Route) Warnings() []string {
 		}
 	}
 	if found := foreignReference.FindString(r.Rewrite); found != "" {
-		warnings = append(warnings, fmt.Sprintf("rewrite sends %s literally; a parameter is written {name}, and the wildcard {*}", found))
+		warnings = append(warnings, fmt.Sprintf(
+			"rewrite sends %s literally; a parameter is written {name}, and the wildcard {*}", found,
+		))
 	}
 	return append(warnings, r.paramWarnings()...)
 }
@@ -63,9 +65,14 @@ func (r *Route) paramWarnings() (warnings []string) {
 		for _, found := range pathParam.FindAllStringSubmatch(text, -1) {
 			switch name, path := found[1], r.pathWithout(found[1]); {
 			case caddyPathPart(name) && path == "":
-				warnings = append(warnings, fmt.Sprintf("%s gets Caddy's {%s} for {path.%[2]s}%s, not the parameter: rename the parameter", field, name, where))
+				warnings = append(warnings, fmt.Sprintf(
+					"%s gets Caddy's {%s} for {path.%[2]s}%s, not the parameter: rename the parameter", field, name,
+					where,
+				))
 			case !caddyPathPart(name) && path != "":
-				warnings = append(warnings, fmt.Sprintf("%s ignores {path.%s}%s, because path %s has no parameter {%[2]s}", field, name, where, path))
+				warnings = append(warnings, fmt.Sprintf(
+					"%s ignores {path.%s}%s, because path %s has no parameter {%[2]s}", field, name, where, path,
+				))
 			}
 		}
 	}
@@ -113,10 +120,16 @@ var (
 func (s *Service) Warnings() (warnings []string) {
 	for i, url := range s.URLs {
 		if patternInURL.MatchString(url) {
-			warnings = append(warnings, index("urls", i)+" has a parameter or wildcard, which is sent literally; use the route's rewrite to change the path")
+			warnings = append(
+				warnings,
+				index("urls", i)+
+					" has a parameter or wildcard, which is sent literally; use the route's rewrite to change the path",
+			)
 		}
 		if joinedURLs.MatchString(url) { // not quoted, because its query may hold a credential
-			warnings = append(warnings, index("urls", i)+" is a single URL, not several; make each URL an element of the list")
+			warnings = append(
+				warnings, index("urls", i)+" is a single URL, not several; make each URL an element of the list",
+			)
 		}
 	}
 	return append(warnings, s.proxyWarnings()...)
@@ -146,7 +159,10 @@ func (s *Service) proxyWarnings() (warnings []string) {
 	}
 	for p := proxy.Balancing.Policy.Fallback; p != nil; p = p.Fallback {
 		if p.Weights != nil && (len(p.Weights) != len(s.URLs) || s.Discovery != "") {
-			warnings = append(warnings, "the weights of the fallback policy do not match the upstreams; list one for each URL, and do not use discovery")
+			warnings = append(
+				warnings,
+				"the weights of the fallback policy do not match the upstreams; list one for each URL, and do not use discovery",
+			)
 		}
 	}
 	if p := proxy.Checks.Passive; p.Duration == 0 && (p.Latency > 0 || len(p.Statuses) > 0 || p.MaxFails > 0) {
@@ -178,15 +194,19 @@ func pathWarning(pattern string) string {
 	case urlpath.HasDots(fixed):
 		return "matches nothing, because . and .. are resolved before matching"
 	case foreignModifier.MatchString(pattern):
-		return "matches exactly one segment in place of " + foreignModifier.FindString(pattern) + "; the rest of a path is written *"
+		return "matches exactly one segment in place of " + foreignModifier.FindString(pattern) +
+			"; the rest of a path is written *"
 	case foreignType.MatchString(pattern):
-		return "matches only the literal " + foreignType.FindStringSubmatch(pattern)[1] + ", because a regular expression follows the colon, as in {id:[0-9]+}"
+		return "matches only the literal " + foreignType.FindStringSubmatch(pattern)[1] +
+			", because a regular expression follows the colon, as in {id:[0-9]+}"
 	case foreignRegexp.MatchString(fixed):
 		return "is not read as a regular expression; the rest of a path is written *, and a segment {id} or {id:[0-9]+}"
 	}
 	for segment := range strings.SplitSeq(fixed, "/") {
 		if m := foreignParameter.FindStringSubmatch(segment); m != nil {
-			return fmt.Sprintf("matches only the literal %s; a parameter is written {%s}", segment, strings.Join(m[1:], ""))
+			return fmt.Sprintf(
+				"matches only the literal %s; a parameter is written {%s}", segment, strings.Join(m[1:], ""),
+			)
 		}
 	}
 	return ""

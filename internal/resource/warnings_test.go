@@ -11,7 +11,9 @@ func TestWarnsOfJoinedEntries(t *testing.T) {
 			t.Errorf("%s: %q", path, got)
 		}
 	}
-	for url, want := range map[string]int{"http://a,http://b": 1, "http://a/v1, https://b/v1": 1, "http://a/x,y": 0, "http://a/?to=http://b": 0} {
+	for url, want := range map[string]int{
+		"http://a,http://b": 1, "http://a/v1, https://b/v1": 1, "http://a/x,y": 0, "http://a/?to=http://b": 0,
+	} {
 		if got := (&Service{URLs: []string{url}}).Warnings(); len(got) != want {
 			t.Errorf("%s: %q", url, got)
 		}
@@ -33,10 +35,14 @@ func TestWarnsOfForeignSyntax(t *testing.T) {
 	} {
 		check(Route{Paths: []string{"/a/" + end}}, 1)
 	}
-	for _, end := range []string{"{p:.+}.pdf", "{id:[0-9]+}", "{t:(b|c)}", "$metadata", "Items({id})", "c++", ".well-known/*", "shop.v1.*"} {
+	for _, end := range []string{
+		"{p:.+}.pdf", "{id:[0-9]+}", "{t:(b|c)}", "$metadata", "Items({id})", "c++", ".well-known/*", "shop.v1.*",
+	} {
 		check(Route{Paths: []string{"/a/" + end}}, 0)
 	}
-	for url, want := range map[string]int{"http://a/u/{id}": 1, "http://a/*": 1, "http://a/{proxy+}": 1, "http://a/:id": 1, "http://a/?q={id}": 0} {
+	for url, want := range map[string]int{
+		"http://a/u/{id}": 1, "http://a/*": 1, "http://a/{proxy+}": 1, "http://a/:id": 1, "http://a/?q={id}": 0,
+	} {
 		s := Service{Name: "s", Namespace: "n", URLs: []string{url}}
 		if err := s.Validate(); err != nil || len(s.Warnings()) != want {
 			t.Errorf("%s: %v, %q", url, err, s.Warnings())
@@ -58,7 +64,9 @@ func TestWarnsOfIneffectiveProxyOptions(t *testing.T) {
 		`{"health_checks": {"passive": {"unhealthy_request_count": 1}}}`:                 0,
 		`{"health_checks": {"passive": {"fail_duration": "1s", "max_fails": 2}}}`:        0,
 	} {
-		if got := (&Service{URLs: []string{"http://a", "http://b"}, Proxy: []byte(proxy)}).Warnings(); len(got) != want {
+		if got := (&Service{
+			URLs: []string{"http://a", "http://b"}, Proxy: []byte(proxy),
+		}).Warnings(); len(got) != want {
 			t.Errorf("%s: %q", proxy, got)
 		}
 	}

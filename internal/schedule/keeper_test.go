@@ -162,7 +162,10 @@ func TestRunsDoNotOverlap(t *testing.T) {
 					return nil
 				}
 				if !due.After(lastDue) || time.Since(due) > interval || time.Since(lastEnd) > interval+time.Second {
-					t.Errorf("seed %d: at %s, ran %s after %s, which ended at %s", seed, time.Since(start), due.Sub(start), lastDue.Sub(start), lastEnd.Sub(start))
+					t.Errorf(
+						"seed %d: at %s, ran %s after %s, which ended at %s", seed, time.Since(start), due.Sub(start),
+						lastDue.Sub(start), lastEnd.Sub(start),
+					)
 				}
 				sleepUntil(ctx, time.Now().Add(time.Duration(lengths.Int64N(int64(4*interval)))))
 				lastDue, lastEnd = due, time.Now()

@@ -70,8 +70,14 @@ func explain(parser cron.Parser, text string, err error) error {
 			if _, wrong := parser.Parse(strings.Join(alone, " ")); wrong == nil {
 				continue
 			}
-			if _, wrong := cron.MustNewParser(syntax | cron.LenientSteps).Parse(strings.Join(alone, " ")); wrong == nil {
-				return fmt.Errorf("the step of %s exceeds its range of %s; for an interval, use a form like @every 90m or @every 2d", words[i], field.name)
+			if _, wrong := cron.MustNewParser(
+				syntax | cron.LenientSteps,
+			).Parse(strings.Join(alone, " ")); wrong == nil {
+				return fmt.Errorf(
+					"the step of %s exceeds its range of %s; for an interval, use a form like @every 90m or @every 2d",
+					words[i],
+					field.name,
+				)
 			}
 			return fmt.Errorf("%s is wrong: %s are %s", words[i], field.name, field.values)
 		}

@@ -36,7 +36,10 @@ func TestTimes(t *testing.T) {
 			t.Errorf("%s: the last time until %v is %v", text, next, s.Last(next))
 		}
 	}
-	for _, text := range []string{"", "* * * *", "* * * * * *", "61 * * * *", "0 0 30 2 *", "@sometimes", "@manual", "@every 10ms", "@every 0d", "@every -1d", "@every d", "@every_start 1h", "TZ=Mars 0 0 * * *"} {
+	for _, text := range []string{
+		"", "* * * *", "* * * * * *", "61 * * * *", "0 0 30 2 *", "@sometimes", "@manual", "@every 10ms", "@every 0d",
+		"@every -1d", "@every d", "@every_start 1h", "TZ=Mars 0 0 * * *",
+	} {
 		if s, err := Parse(text); err == nil {
 			t.Errorf("%q is taken: next %v", text, s.Next(now))
 		}
@@ -127,7 +130,10 @@ func TestClockChanges(t *testing.T) {
 // A daily job runs 365 times a year in every zone, and Last and Next agree at any moment between two runs.
 func TestDailyRunsOnce(t *testing.T) {
 	random := seedtest.Rand(1, 2)
-	for _, zone := range []string{"Europe/Berlin", "America/New_York", "America/Havana", "America/Santiago", "America/Nuuk", "Australia/Lord_Howe", "Antarctica/Troll", "Africa/Casablanca"} {
+	for _, zone := range []string{
+		"Europe/Berlin", "America/New_York", "America/Havana", "America/Santiago", "America/Nuuk",
+		"Australia/Lord_Howe", "Antarctica/Troll", "Africa/Casablanca",
+	} {
 		for _, hour := range []int{23, 0, 1, 2, 3} {
 			text := fmt.Sprintf("TZ=%s %d %d * * *", zone, random.IntN(60), hour)
 			s := mustParse(t, text)
@@ -135,9 +141,14 @@ func TestDailyRunsOnce(t *testing.T) {
 			at := first
 			for range 365 {
 				next := s.Next(at)
-				for _, between := range []time.Time{at, at.Add(time.Duration(random.Int64N(int64(next.Sub(at))))), next.Add(-time.Second)} {
+				for _, between := range []time.Time{
+					at, at.Add(time.Duration(random.Int64N(int64(next.Sub(at))))), next.Add(-time.Second),
+				} {
 					if !s.Last(between).Equal(at) || !s.Next(between).Equal(next) {
-						t.Fatalf("%s: at %v, last %v and next %v, want %v and %v", text, between, s.Last(between), s.Next(between), at, next)
+						t.Fatalf(
+							"%s: at %v, last %v and next %v, want %v and %v", text, between, s.Last(between),
+							s.Next(between), at, next,
+						)
 					}
 				}
 				at = next

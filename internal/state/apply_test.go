@@ -37,15 +37,26 @@ func TestMistakes(t *testing.T) {
 			fields: []string{"namespace: namespace not found: n"},
 		},
 		"path is taken under another parameter name": {
-			ops:  []Op{put(t, route("r2", "", nil, []string{"GET", "POST"}, "/u/{name}"))},
-			code: resource.ValidationFailed, text: "paths[0] GET /u/{name}, POST /u/{name} are already claimed by route u",
+			ops:    []Op{put(t, route("r2", "", nil, []string{"GET", "POST"}, "/u/{name}"))},
+			code:   resource.ValidationFailed,
+			text:   "paths[0] GET /u/{name}, POST /u/{name} are already claimed by route u",
 			fields: []string{"paths[0]: GET /u/{name}, POST /u/{name} are already claimed by route u"},
 		},
-		"service is linked":   {ops: []Op{del("service", "s")}, code: resource.InUse, text: "cannot delete service: s: routes still linked"},
-		"module is linked":    {ops: []Op{del("module", "m")}, code: resource.InUse, text: "cannot delete module: m: routes still linked"},
-		"namespace is linked": {ops: []Op{del("namespace", "default")}, code: resource.InUse, text: "cannot delete namespace: default: routes still linked"},
-		"service is absent":   {ops: []Op{del("service", "x")}, code: resource.NotFound, text: "service not found: x"},
-		"namespace is absent": {ops: []Op{del("namespace", "x")}, code: resource.NotFound, text: "namespace not found: x"},
+		"service is linked": {
+			ops: []Op{del("service", "s")}, code: resource.InUse, text: "cannot delete service: s: routes still linked",
+		},
+		"module is linked": {
+			ops: []Op{del("module", "m")}, code: resource.InUse, text: "cannot delete module: m: routes still linked",
+		},
+		"namespace is linked": {
+			ops:  []Op{del("namespace", "default")},
+			code: resource.InUse,
+			text: "cannot delete namespace: default: routes still linked",
+		},
+		"service is absent": {ops: []Op{del("service", "x")}, code: resource.NotFound, text: "service not found: x"},
+		"namespace is absent": {
+			ops: []Op{del("namespace", "x")}, code: resource.NotFound, text: "namespace not found: x",
+		},
 		"two mistakes in two operations": {
 			ops:  []Op{del("service", "x"), del("module", "m")},
 			code: resource.NotFound,
@@ -98,7 +109,8 @@ func TestMistakes(t *testing.T) {
 		},
 		"everything but a service goes": {
 			ops: []Op{
-				del("namespace", "default"), del("route", "r1"), del("route", "u"), del("module", "m"), del("service", "free"),
+				del("namespace", "default"), del("route", "r1"), del("route", "u"), del("module", "m"),
+				del("service", "free"),
 			},
 			code: resource.InUse, text: "namespace default: cannot delete namespace: default: services still linked",
 		},
@@ -170,7 +182,8 @@ func TestPutTwice(t *testing.T) {
 	}
 	hash, log := s.Hash(), s.Changelog()
 	same := s.must(put(t, service("s", "http://a")))
-	if r := same.Results[0]; r.Created || r.Changed || r.Version != first.Index || !r.UpdatedAt.Equal(first.Results[0].UpdatedAt) {
+	if r := same.Results[0]; r.Created || r.Changed || r.Version != first.Index ||
+		!r.UpdatedAt.Equal(first.Results[0].UpdatedAt) {
 		t.Errorf("identical put: %+v", r)
 	}
 	log.Index = same.Index // it was applied
@@ -179,7 +192,8 @@ func TestPutTwice(t *testing.T) {
 	}
 	other := s.must(put(t, service("s", "http://b"), Condition{Mode: AtVersion, Version: first.Index}))
 	r := other.Results[0]
-	if r.Created || !r.Changed || r.Version != other.Index || !r.CreatedAt.Equal(first.Results[0].CreatedAt) || !r.UpdatedAt.After(r.CreatedAt) {
+	if r.Created || !r.Changed || r.Version != other.Index || !r.CreatedAt.Equal(first.Results[0].CreatedAt) ||
+		!r.UpdatedAt.After(r.CreatedAt) {
 		t.Errorf("second put: %+v", r)
 	}
 	rec, ok := s.get(key("service", "s"))

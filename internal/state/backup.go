@@ -85,7 +85,9 @@ func ScanBackup(r io.Reader, wanted func(kind string) bool, visit func(Record) e
 
 // readBackup calls add for each resource of a backup, then history for each history record. It checks the backup's
 // structure but does not interpret resources.
-func readBackup(r io.Reader, add func(key resource.Key, value []byte) error, history func(s section, key, value []byte) error) (meta, error) {
+func readBackup(
+	r io.Reader, add func(key resource.Key, value []byte) error, history func(s section, key, value []byte) error,
+) (meta, error) {
 	return readSnapshot(r, backupMagic, func(s section, recordKey, value []byte) error {
 		if s == sectionHistory || s == sectionContent {
 			if err := checkHistory(s, recordKey, value); err != nil {
@@ -93,7 +95,8 @@ func readBackup(r io.Reader, add func(key resource.Key, value []byte) error, his
 			}
 			return history(s, recordKey, value)
 		}
-		if kind, _, _ := strings.Cut(string(recordKey), "\x00"); s != sectionResource || slices.Contains(clusterKinds, kind) {
+		if kind, _, _ := strings.Cut(string(recordKey), "\x00"); s != sectionResource ||
+			slices.Contains(clusterKinds, kind) {
 			return errMalformed
 		}
 		key, _, err := decodeResource(recordKey, value)

@@ -65,13 +65,21 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 	t.Parallel()
 	from := open(t)
 	from.command(Command{ClusterID: "old"})
-	from.must(put(t, service("both", "http://same")), put(t, service("moved", "http://old")), put(t, route("r", "moved", nil, get, "/r")))
+	from.must(
+		put(t, service("both", "http://same")),
+		put(t, service("moved", "http://old")),
+		put(t, route("r", "moved", nil, get, "/r")),
+	)
 	from.must(own("old")...)
 	data := from.backup()
 
 	to := open(t)
 	to.command(Command{ClusterID: "new"})
-	to.must(put(t, service("both", "http://same")), put(t, service("gone", "http://new")), put(t, route("other", "gone", nil, get, "/r")))
+	to.must(
+		put(t, service("both", "http://same")),
+		put(t, service("gone", "http://new")),
+		put(t, route("other", "gone", nil, get, "/r")),
+	)
 	to.must(own("new")...)
 	lock, _ := to.get(resource.Key{Kind: Lock, Name: "l"})
 	before := Command{ID: [16]byte{0xaa}, Ops: []Op{put(t, service("gone", "http://before"))}}
@@ -100,7 +108,9 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 				t.Errorf("service %s exists: %v", name, ok)
 			}
 			if ok && (rec.Version == to.Changelog().LatestIndex) == (name == "both") { // that is as it was
-				t.Errorf("service %s has version %d, it was restored at %d", name, rec.Version, to.Changelog().LatestIndex)
+				t.Errorf(
+					"service %s has version %d, it was restored at %d", name, rec.Version, to.Changelog().LatestIndex,
+				)
 			}
 		}
 		for _, kind := range internalKinds {
@@ -132,14 +142,17 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 	if _, resync, err := sub.Next(context.Background()); !resync || err != nil {
 		t.Errorf("subscribers are not told: %v %v", resync, err)
 	}
-	if r, ok, err := to.LastRestore(); !ok || err != nil || r.ID != "r" || r.ClusterID != "old" || r.Index != from.index || !r.Taken.Equal(testTime) {
+	if r, ok, err := to.LastRestore(); !ok || err != nil || r.ID != "r" || r.ClusterID != "old" ||
+		r.Index != from.index || !r.Taken.Equal(testTime) {
 		t.Errorf("last restore: %+v %v %v", r, ok, err)
 	}
 	// References and claims are those of the backup.
 	if o := to.apply(del("service", "moved")); resource.CodeOf(o.Err) != resource.InUse {
 		t.Errorf("delete of what a restored route needs: %v", o.Err)
 	}
-	if o := to.apply(put(t, route("again", "both", nil, get, "/r"))); resource.CodeOf(o.Err) != resource.ValidationFailed {
+	if o := to.apply(
+		put(t, route("again", "both", nil, get, "/r")),
+	); resource.CodeOf(o.Err) != resource.ValidationFailed {
 		t.Errorf("a path that a restored route has: %v", o.Err)
 	}
 	// What was applied before is not applied again, restoring included.
@@ -176,7 +189,9 @@ func TestRestoreInABatch(t *testing.T) {
 			entries = append(entries, Entry{Index: uint64(len(entries) + 1), Term: 1, Data: encoded})
 		}
 	}
-	add(Command{ClusterID: "c", Ops: []Op{put(t, namespace("default"))}}, Command{ID: [16]byte{1}, Ops: []Op{put(t, service("before", "http://a"))}})
+	add(Command{ClusterID: "c", Ops: []Op{put(t, namespace("default"))}}, Command{
+		ID: [16]byte{1}, Ops: []Op{put(t, service("before", "http://a"))},
+	})
 	add(restoring("r", data, 200)...)
 	add(restoring("s", data[:len(data)-1], 200)...) // refused
 	add(Command{ID: [16]byte{2}, Ops: []Op{put(t, service("after", "http://a"))}})
@@ -221,7 +236,8 @@ func TestRefusedBackups(t *testing.T) {
 	if _, err := from.DB.Snapshot(&snapshot); err != nil {
 		t.Fatal(err)
 	}
-	if err := from.Restore(bytes.NewReader(good)); err == nil || !strings.Contains(err.Error(), "is a backup and not a snapshot") {
+	if err := from.Restore(bytes.NewReader(good)); err == nil ||
+		!strings.Contains(err.Error(), "is a backup and not a snapshot") {
 		t.Errorf("a backup in place of a snapshot: %v", err)
 	}
 	dangling := open(t)
@@ -242,11 +258,31 @@ func TestRefusedBackups(t *testing.T) {
 	}{
 		{"no parts", all[len(all)-1:], resource.Conflict, "parts of the backup are missing"},
 		{"a part less", all[1:], resource.Conflict, "parts of the backup are missing"},
-		{"half of it", restoring("h", good[:len(good)/2], 100), resource.ValidationFailed, "it is damaged or truncated"},
+		{
+			"half of it",
+			restoring("h", good[:len(good)/2], 100),
+			resource.ValidationFailed,
+			"it is damaged or truncated",
+		},
 		{"damaged", restoring("f", flipped, 100), resource.ValidationFailed, "the backup cannot be restored"},
-		{"twice as long", restoring("t", append(bytes.Clone(good), good...), 100), resource.ValidationFailed, "the backup cannot be restored"},
-		{"a snapshot", restoring("n", snapshot.Bytes(), 100), resource.ValidationFailed, "is a snapshot and not a backup"},
-		{"a route without its service", restoring("d", dangling.backup(), 100), resource.ValidationFailed, "refers to service default/a, which does not exist"},
+		{
+			"twice as long",
+			restoring("t", append(bytes.Clone(good), good...), 100),
+			resource.ValidationFailed,
+			"the backup cannot be restored",
+		},
+		{
+			"a snapshot",
+			restoring("n", snapshot.Bytes(), 100),
+			resource.ValidationFailed,
+			"is a snapshot and not a backup",
+		},
+		{
+			"a route without its service",
+			restoring("d", dangling.backup(), 100),
+			resource.ValidationFailed,
+			"refers to service default/a, which does not exist",
+		},
 	}
 	for _, tt := range tests {
 		s := open(t)

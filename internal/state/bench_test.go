@@ -21,7 +21,9 @@ func BenchmarkApply(b *testing.B) {
 		"service, kept in the history": {1, &Origin{Author: "ada", Source: "command"}, aService},
 		"module, alone":                {1, nil, aModule},
 		"module, kept in the history":  {1, &Origin{Author: "ada", Source: "command"}, aModule},
-		"service, batch of 64":         {64, nil, func(i int) Op { return put(b, service("s"+strconv.Itoa(i%10_000), "http://a"+strconv.Itoa(i))) }},
+		"service, batch of 64": {
+			64, nil, func(i int) Op { return put(b, service("s"+strconv.Itoa(i%10_000), "http://a"+strconv.Itoa(i))) },
+		},
 		"256 paths, all methods": {1, nil, func(i int) Op {
 			paths := make([]string, 256)
 			for j := range paths {

@@ -14,7 +14,9 @@ type CanaryEvent struct {
 }
 
 func (e *CanaryEvent) encode() []byte {
-	return appendString(appendString(appendString(appendString(nil, 1, e.ID), 2, e.Namespace), 3, e.Action), 4, clipped(e.Detail))
+	return appendString(
+		appendString(appendString(appendString(nil, 1, e.ID), 2, e.Namespace), 3, e.Action), 4, clipped(e.Detail),
+	)
 }
 
 func (e *CanaryEvent) decode(msg []byte) error {

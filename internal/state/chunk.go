@@ -179,13 +179,17 @@ func (b *batch) dropChunk(orderKey, sum []byte) error {
 func (b *batch) assemble(l *large) (command []byte, rejection, err error) {
 	chunks := b.tx.Bucket(bucketChunks)
 	if l.size > MaxCommandSize+1024 {
-		return nil, resource.Errorf(resource.TooLarge, "a command must not be larger than %d bytes", MaxCommandSize), nil
+		return nil, resource.Errorf(
+			resource.TooLarge, "a command must not be larger than %d bytes", MaxCommandSize,
+		), nil
 	}
 	command = make([]byte, 0, l.size)
 	for _, sum := range l.sums {
 		value := chunks.Get(sum[:])
 		if value == nil {
-			rejection = &resource.Error{Code: resource.Overloaded, Message: "too many large changes at once; try again", Err: ErrChunksMissing}
+			rejection = &resource.Error{
+				Code: resource.Overloaded, Message: "too many large changes at once; try again", Err: ErrChunksMissing,
+			}
 			continue
 		}
 		header, data, err := cutChunkHeader(value)

@@ -237,14 +237,18 @@ func (op Op) derive() (change, error) {
 	}
 	obj, err := resource.DecodeStored(kind, op.Data)
 	if err != nil {
-		return change{}, &resource.Error{Code: resource.BadRequest, Message: fmt.Sprintf("%s cannot be read", op.Key), Err: err}
+		return change{}, &resource.Error{
+			Code: resource.BadRequest, Message: fmt.Sprintf("%s cannot be read", op.Key), Err: err,
+		}
 	}
 	if obj.Key() != op.Key {
 		return change{}, resource.Errorf(resource.BadRequest, "%s has the data of %s", op.Key, obj.Key())
 	}
 	if op.Increment != nil {
 		if kind.Scope != resource.InCollection {
-			return change{}, resource.Errorf(resource.BadRequest, "only documents can be incremented, and %s is not one", op.Key)
+			return change{}, resource.Errorf(
+				resource.BadRequest, "only documents can be incremented, and %s is not one", op.Key,
+			)
 		}
 		if err := op.Increment.Check(); err != nil {
 			return change{}, resource.ValidationError(err)
@@ -255,8 +259,9 @@ func (op Op) derive() (change, error) {
 		refs[i].Fingerprint = op.Against[refs[i].Target]
 	}
 	return change{
-		typ: op.changeType(), key: op.Key, data: op.Data, cond: op.If, refs: refs, claims: obj.Claims(), fingerprint: obj.Fingerprint(),
-		expires: expiryOf(op.Expires), increment: op.Increment,
+		typ: op.changeType(), key: op.Key, data: op.Data, cond: op.If, refs: refs, claims: obj.Claims(),
+		fingerprint: obj.Fingerprint(),
+		expires:     expiryOf(op.Expires), increment: op.Increment,
 	}, nil
 }
 
@@ -270,7 +275,14 @@ func needed(keys []resource.Key) (refs []resource.Reference) {
 
 // op converts a change back to an operation.
 func (c change) op() Op {
-	op := Op{Delete: c.typ == deleteResource, Only: c.typ == requireResource, Key: c.key, Data: c.data, If: c.cond, Increment: c.increment}
+	op := Op{
+		Delete:    c.typ == deleteResource,
+		Only:      c.typ == requireResource,
+		Key:       c.key,
+		Data:      c.data,
+		If:        c.cond,
+		Increment: c.increment,
+	}
 	if c.expires != 0 {
 		op.Expires = time.UnixMilli(c.expires).UTC()
 	}
@@ -288,7 +300,8 @@ func (c change) op() Op {
 	return op
 }
 
-// checkKey validates a database key. It only ensures that keys are unambiguous; package resource has the rules for names.
+// checkKey validates a database key. It only ensures that keys are unambiguous; package resource has the rules for
+// names.
 func checkKey(k resource.Key) error {
 	for _, part := range [...]string{k.Kind, k.Namespace, k.Name} {
 		if len(part) > maxPart || strings.IndexByte(part, 0) >= 0 {

@@ -13,10 +13,13 @@ import (
 )
 
 func TestEncode(t *testing.T) {
-	cmd := Command{ID: [16]byte{1, 2, 3}, Time: testTime, Proposer: "server", ClusterID: "cluster", Origin: &Origin{Author: "ada", Source: "file", Reverts: 7}, Ops: []Op{
-		put(t, route("r", "s", []string{"m"}, get, "/r/{id}"), Condition{Mode: AtVersion, Version: 1 << 40}),
-		Delete(key("module", "m"), Condition{Mode: Present}),
-	}}
+	cmd := Command{
+		ID: [16]byte{1, 2, 3}, Time: testTime, Proposer: "server", ClusterID: "cluster",
+		Origin: &Origin{Author: "ada", Source: "file", Reverts: 7}, Ops: []Op{
+			put(t, route("r", "s", []string{"m"}, get, "/r/{id}"), Condition{Mode: AtVersion, Version: 1 << 40}),
+			Delete(key("module", "m"), Condition{Mode: Present}),
+		},
+	}
 	data, err := cmd.Encode()
 	if err != nil {
 		t.Fatal(err)
@@ -26,7 +29,10 @@ func TestEncode(t *testing.T) {
 		t.Fatal(err)
 	}
 	got.changes = nil
-	if diff := cmp.Diff(&cmd, got, cmp.AllowUnexported(Command{}), cmp.FilterPath(func(p cmp.Path) bool { return p.Last().String() == ".changes" }, cmp.Ignore())); diff != "" {
+	if diff := cmp.Diff(
+		&cmd, got, cmp.AllowUnexported(Command{}),
+		cmp.FilterPath(func(p cmp.Path) bool { return p.Last().String() == ".changes" }, cmp.Ignore()),
+	); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
@@ -41,12 +47,16 @@ func TestEncodeRefuses(t *testing.T) {
 		ops  []Op
 		code resource.Code
 	}{
-		"too large":          {ops, resource.TooLarge},
-		"too many":           {make([]Op, MaxOps+1), resource.TooLarge},
-		"no such kind":       {[]Op{{Key: resource.Key{Kind: "thing", Name: "x"}}}, resource.BadRequest},
-		"data of another":    {[]Op{{Key: key("service", "x"), Data: put(t, service("y", "http://a")).Data}}, resource.BadRequest},
-		"data is not JSON":   {[]Op{{Key: key("service", "x"), Data: []byte("{")}}, resource.BadRequest},
-		"alias for the kind": {[]Op{{Key: resource.Key{Kind: "svc", Namespace: "default", Name: "x"}}}, resource.BadRequest},
+		"too large":    {ops, resource.TooLarge},
+		"too many":     {make([]Op, MaxOps+1), resource.TooLarge},
+		"no such kind": {[]Op{{Key: resource.Key{Kind: "thing", Name: "x"}}}, resource.BadRequest},
+		"data of another": {
+			[]Op{{Key: key("service", "x"), Data: put(t, service("y", "http://a")).Data}}, resource.BadRequest,
+		},
+		"data is not JSON": {[]Op{{Key: key("service", "x"), Data: []byte("{")}}, resource.BadRequest},
+		"alias for the kind": {
+			[]Op{{Key: resource.Key{Kind: "svc", Namespace: "default", Name: "x"}}}, resource.BadRequest,
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -127,7 +137,9 @@ func TestLargeCommand(t *testing.T) {
 
 func TestRetry(t *testing.T) {
 	s := open(t)
-	cmd := Command{ID: [16]byte{5}, Time: testTime, Ops: []Op{put(t, service("a", "http://a"), Condition{Mode: Absent})}}
+	cmd := Command{
+		ID: [16]byte{5}, Time: testTime, Ops: []Op{put(t, service("a", "http://a"), Condition{Mode: Absent})},
+	}
 	first := s.command(cmd)
 	hash := s.Hash()
 	cmd.Time = cmd.Time.Add(time.Hour)

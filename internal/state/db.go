@@ -76,7 +76,11 @@ func Open(dir string, opts Options) (*DB, error) {
 	if opts.BootID == "" {
 		opts.BootID = kernelBootID()
 	}
-	db := &DB{dir: dir, window: cmp.Or(opts.window, dedupeWindow), bounds: cmp.Or(opts.bounds, bounds{maxHistory, maxHistoryBytes})}
+	db := &DB{
+		dir:    dir,
+		window: cmp.Or(opts.window, dedupeWindow),
+		bounds: cmp.Or(opts.bounds, bounds{maxHistory, maxHistoryBytes}),
+	}
 	if err := os.Remove(db.newPath()); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("unfinished state: %w", err)
 	}

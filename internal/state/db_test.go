@@ -54,9 +54,11 @@ func TestUncleanEnd(t *testing.T) {
 				t.Fatal(err)
 			}
 		}},
-		"a value is damaged": {boot: "boot", rebuilt: "service default/a: checksum", change: func(t *testing.T, dir string) {
-			flip(t, filepath.Join(dir, FileName), "http://a")
-		}},
+		"a value is damaged": {
+			boot: "boot", rebuilt: "service default/a: checksum", change: func(t *testing.T, dir string) {
+				flip(t, filepath.Join(dir, FileName), "http://a")
+			},
+		},
 		"not a database": {boot: "boot", rebuilt: "damaged", change: func(t *testing.T, dir string) {
 			if err := os.WriteFile(filepath.Join(dir, FileName), bytes.Repeat([]byte("x"), 1<<16), 0o600); err != nil {
 				t.Fatal(err)
@@ -216,10 +218,16 @@ func TestList(t *testing.T) {
 	}
 	for name, tt := range map[string]struct{ got, want []string }{
 		"one namespace": {list("service", "default"), []string{"service default/b", "service default/z"}},
-		"all":           {list("service", ""), []string{"service a/b", "service a/z", "service default/b", "service default/z", "service default-2/b", "service default-2/z"}},
-		"global":        {list("namespace", ""), []string{"namespace a", "namespace default", "namespace default-2"}},
-		"none":          {list("route", ""), nil},
-		"no kind":       {list("nonsense", ""), nil},
+		"all": {
+			list("service", ""),
+			[]string{
+				"service a/b", "service a/z", "service default/b", "service default/z", "service default-2/b",
+				"service default-2/z",
+			},
+		},
+		"global":  {list("namespace", ""), []string{"namespace a", "namespace default", "namespace default-2"}},
+		"none":    {list("route", ""), nil},
+		"no kind": {list("nonsense", ""), nil},
 	} {
 		if diff := cmp.Diff(tt.want, tt.got); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
@@ -231,7 +239,8 @@ func TestReferrers(t *testing.T) {
 	s := open(t)
 	s.must(
 		put(t, service("s", "http://a")), put(t, service("s2", "http://a")),
-		put(t, route("r2", "s", nil, get, "/2")), put(t, route("r1", "s", nil, get, "/1")), put(t, route("r3", "s2", nil, get, "/3")),
+		put(t, route("r2", "s", nil, get, "/2")), put(t, route("r1", "s", nil, get, "/1")),
+		put(t, route("r3", "s2", nil, get, "/3")),
 	)
 	var got []string
 	err := s.View(func(r *Reader) error {

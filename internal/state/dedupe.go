@@ -27,7 +27,11 @@ func (m *meta) forgotten(cmd *Command) error {
 	}
 	return &resource.Error{
 		Code: resource.OutcomeUnknown, Err: ErrForgotten,
-		Message: fmt.Sprintf("it is not known whether the change was made: it was first proposed at log index %d, and outcomes up to index %d are no longer kept", cmd.Since, m.forgot),
+		Message: fmt.Sprintf(
+			"it is not known whether the change was made: it was first proposed at log index %d, and outcomes up to index %d are no longer kept",
+			cmd.Since,
+			m.forgot,
+		),
 	}
 }
 
@@ -50,7 +54,9 @@ type intendedWrite struct {
 func (db *DB) Outcome(cmd *Command) (outcome Outcome, known bool, err error) {
 	written := make([]intendedWrite, len(cmd.Ops))
 	for i, op := range cmd.Ops {
-		written[i] = intendedWrite{Record{Key: op.Key, Data: op.Data, CreatedAt: cmd.Time, UpdatedAt: cmd.Time}, op.Increment != nil}
+		written[i] = intendedWrite{
+			Record{Key: op.Key, Data: op.Data, CreatedAt: cmd.Time, UpdatedAt: cmd.Time}, op.Increment != nil,
+		}
 	}
 	err = db.View(func(r *Reader) error {
 		o, err := remembered(r.tx, cmd.ID, written)
@@ -66,7 +72,10 @@ func (db *DB) Outcome(cmd *Command) (outcome Outcome, known bool, err error) {
 func (c *Command) written() (all []intendedWrite) {
 	for _, ch := range c.changes {
 		if !ch.typ.ofCluster() {
-			all = append(all, intendedWrite{Record{Key: ch.key, Data: ch.data, CreatedAt: c.Time, UpdatedAt: c.Time, Fingerprint: ch.fingerprint}, ch.increment != nil})
+			all = append(all, intendedWrite{
+				Record{Key: ch.key, Data: ch.data, CreatedAt: c.Time, UpdatedAt: c.Time, Fingerprint: ch.fingerprint},
+				ch.increment != nil,
+			})
 		}
 	}
 	return all
@@ -97,7 +106,12 @@ func remembered(tx *bolt.Tx, id [16]byte, written []intendedWrite) (*Outcome, er
 			return otherCommand(index), nil
 		}
 		value = value[n+m:]
-		result := OpResult{Created: flags&flagCreated != 0, Changed: flags&flagChanged != 0, Version: version, Record: Record{Key: own.Key}}
+		result := OpResult{
+			Created: flags&flagCreated != 0,
+			Changed: flags&flagChanged != 0,
+			Version: version,
+			Record:  Record{Key: own.Key},
+		}
 		if err := checkKey(own.Key); err != nil {
 			return otherCommand(index), nil
 		}
@@ -124,7 +138,9 @@ func remembered(tx *bolt.Tx, id [16]byte, written []intendedWrite) (*Outcome, er
 
 // otherCommand returns the outcome of a command that reuses another command's ID.
 func otherCommand(index uint64) *Outcome {
-	return &Outcome{Index: index, Err: resource.Errorf(resource.Conflict, "another command had the same id, at index %d", index)}
+	return &Outcome{
+		Index: index, Err: resource.Errorf(resource.Conflict, "another command had the same id, at index %d", index),
+	}
 }
 
 // remember stores a command's outcome under its ID, so that a retry is recognized as a duplicate. It evicts the oldest

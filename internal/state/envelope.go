@@ -323,7 +323,9 @@ func (f field) string() (string, error) {
 	return string(b), err
 }
 
-func appendLinks(b []byte, refField, claimField protowire.Number, refs []resource.Reference, claims []resource.Claim) []byte {
+func appendLinks(
+	b []byte, refField, claimField protowire.Number, refs []resource.Reference, claims []resource.Claim,
+) []byte {
 	var sub []byte
 	for _, r := range refs {
 		sub = appendString(sub[:0], 1, r.Field)
@@ -348,7 +350,9 @@ func decodeRef(f field, refs *[]resource.Reference) error {
 		return err
 	}
 	var r resource.Reference
-	*refs, err = decodeStrings(*refs, &r, msg, "a reference", &r.Field, &r.Target.Kind, &r.Target.Namespace, &r.Target.Name, &r.Fingerprint)
+	*refs, err = decodeStrings(
+		*refs, &r, msg, "a reference", &r.Field, &r.Target.Kind, &r.Target.Namespace, &r.Target.Name, &r.Fingerprint,
+	)
 	return err
 }
 

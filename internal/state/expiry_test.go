@@ -17,7 +17,9 @@ func count(t *testing.T, id string, cond ...Condition) Op {
 }
 
 func counter(id string, expires time.Time) *resource.Document {
-	return &resource.Document{ID: id, Collection: "c", Namespace: "default", Data: []byte(`{}`), ExpiresAt: resource.Time{Time: expires}}
+	return &resource.Document{
+		ID: id, Collection: "c", Namespace: "default", Data: []byte(`{}`), ExpiresAt: resource.Time{Time: expires},
+	}
 }
 
 // TestExpiry: the time in a command decides what exists, whatever the clock of the node says.
@@ -46,7 +48,9 @@ func TestExpiry(t *testing.T) {
 	if got := data(at(end.Add(-2), first)); got != `{"n":1}` {
 		t.Errorf("a first count is %s", got)
 	}
-	if o := at(end.Add(-time.Second), count(t, "a", Condition{Mode: Absent})); resource.CodeOf(o.Err) != resource.PreconditionFailed {
+	if o := at(
+		end.Add(-time.Second), count(t, "a", Condition{Mode: Absent}),
+	); resource.CodeOf(o.Err) != resource.PreconditionFailed {
 		t.Errorf("before its end it is absent: %v", o.Err)
 	}
 	if got := data(at(end.Add(-time.Second), count(t, "a"))); got != `{"n":2}` {
@@ -135,7 +139,9 @@ func TestExpiredDoNotLink(t *testing.T) {
 	}
 	s.must(ops...)
 	remove := Delete(key("collection", "c"), Condition{})
-	if o := s.command(Command{ID: [16]byte{3}, Time: end.Add(-time.Second), Ops: []Op{remove}}); resource.CodeOf(o.Err) != resource.InUse {
+	if o := s.command(Command{
+		ID: [16]byte{3}, Time: end.Add(-time.Second), Ops: []Op{remove},
+	}); resource.CodeOf(o.Err) != resource.InUse {
 		t.Errorf("deleted with its documents: %v", o.Err)
 	}
 	if o := s.command(Command{ID: [16]byte{4}, Time: end, Ops: []Op{remove}}); o.Err != nil {

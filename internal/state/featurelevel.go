@@ -89,7 +89,8 @@ func levelOfCandidate(data []byte) int {
 	if err != nil || record.Aborted != "" { // an undecodable or aborted candidate is never served
 		return LevelTrials
 	}
-	if record.Max4xx != nil || record.Strict && record.Schedule != nil { // an older leader would promote without these checks
+	// an older leader would promote without these checks
+	if record.Max4xx != nil || record.Strict && record.Schedule != nil {
 		return max(LevelDeny, levelOf(cmd.changes))
 	}
 	if record.Schedule != nil || record.Seed != "" {

@@ -11,12 +11,14 @@ import (
 )
 
 func init() {
-	policyinfo.Register(policyinfo.Entry{Policy: policyinfo.Policy{Name: "extended"}, Traits: func(options json.RawMessage) policyinfo.Traits {
-		if string(options) == `{"new":true}` {
-			return policyinfo.Traits{Level: LevelAccess}
-		}
-		return policyinfo.Traits{}
-	}})
+	policyinfo.Register(policyinfo.Entry{
+		Policy: policyinfo.Policy{Name: "extended"}, Traits: func(options json.RawMessage) policyinfo.Traits {
+			if string(options) == `{"new":true}` {
+				return policyinfo.Traits{Level: LevelAccess}
+			}
+			return policyinfo.Traits{}
+		},
+	})
 }
 
 // A command has the same level at the proposer, at the leader, and inside a candidate.
@@ -27,10 +29,17 @@ func TestLevelFromRegistry(t *testing.T) {
 	}{
 		"field names as values": {&resource.Namespace{Name: "use", Tags: []string{"strictPaths"}}, 1},
 		"a new field":           {&resource.Namespace{Name: "n", StrictPaths: true}, LevelAccess},
-		"its name in options":   {&resource.Namespace{Name: "n", Use: []byte(`[{"extended":{"strictPaths":true}}]`)}, LevelUse},
-		"a new option":          {&resource.Namespace{Name: "n", Use: []byte(`[{"ip":{}},{"extended":{"new":true}}]`)}, LevelAccess},
+		"its name in options": {
+			&resource.Namespace{Name: "n", Use: []byte(`[{"extended":{"strictPaths":true}}]`)}, LevelUse,
+		},
+		"a new option": {
+			&resource.Namespace{Name: "n", Use: []byte(`[{"ip":{}},{"extended":{"new":true}}]`)}, LevelAccess,
+		},
 		"a new option on a service": {
-			&resource.Service{Name: "s", Namespace: "n", URLs: []string{"http://up"}, Use: []byte(`[{"extended":{"new":true}}]`)}, LevelAccess,
+			&resource.Service{
+				Name: "s", Namespace: "n", URLs: []string{"http://up"}, Use: []byte(`[{"extended":{"new":true}}]`),
+			},
+			LevelAccess,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -67,8 +76,12 @@ func TestRegistryLevelsAreSupported(t *testing.T) {
 }
 
 func BenchmarkLevel(b *testing.B) {
-	for name, use := range map[string]string{"plain": "", "policies": `,"use":[{"key-auth":{}},{"rate-limit":{"limit":10}}]`} {
-		data := fmt.Appendf(nil, `{"name":"r","paths":["/r/{id}"],"methods":["GET"],"service":"s","namespace":"default"%s}`, use)
+	for name, use := range map[string]string{
+		"plain": "", "policies": `,"use":[{"key-auth":{}},{"rate-limit":{"limit":10}}]`,
+	} {
+		data := fmt.Appendf(
+			nil, `{"name":"r","paths":["/r/{id}"],"methods":["GET"],"service":"s","namespace":"default"%s}`, use,
+		)
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {

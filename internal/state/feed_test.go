@@ -40,7 +40,9 @@ func TestSubscription(t *testing.T) {
 		t.Errorf("resync %v, changes (-want +got):\n%s", resync, diff)
 	}
 	got, _ = next(t, fromStart)
-	if diff := cmp.Diff(append([]Change{{1, []resource.Key{{Kind: "namespace", Name: "default"}}, []bool{false}}}, want...), got); diff != "" {
+	if diff := cmp.Diff(
+		append([]Change{{1, []resource.Key{{Kind: "namespace", Name: "default"}}, []bool{false}}}, want...), got,
+	); diff != "" {
 		t.Errorf("from the start (-want +got):\n%s", diff)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

@@ -28,7 +28,9 @@ func (p *plan) checkFingerprints(e *effect) error {
 		if target != nil && target.fingerprint != r.Fingerprint { // a missing target is already reported
 			p.fail(e.op, e.key, &resource.Error{
 				Code: resource.Conflict, Err: ErrOutdated,
-				Message: fmt.Sprintf("%s %s has changed since the %s was checked; try again", r.Target.Kind, r.Target.Name, e.key.Kind),
+				Message: fmt.Sprintf(
+					"%s %s has changed since the %s was checked; try again", r.Target.Kind, r.Target.Name, e.key.Kind,
+				),
 			})
 		}
 	}
@@ -37,7 +39,14 @@ func (p *plan) checkFingerprints(e *effect) error {
 	}
 	kinds, err := p.linkedKinds(e, func(other *effect) bool { return !other.checkedAgainst(e) })
 	if err == nil && len(kinds) > 0 {
-		p.fail(e.op, e.key, resource.Errorf(resource.InUse, "%s %s: its %s cannot change while it holds %s", e.key.Kind, e.key.Name, fingerprinted(e.key.Kind), plural(firstKind(kinds))))
+		p.fail(
+			e.op,
+			e.key,
+			resource.Errorf(
+				resource.InUse, "%s %s: its %s cannot change while it holds %s", e.key.Kind, e.key.Name,
+				fingerprinted(e.key.Kind), plural(firstKind(kinds)),
+			),
+		)
 	}
 	return err
 }

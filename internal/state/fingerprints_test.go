@@ -23,25 +23,77 @@ func TestPrints(t *testing.T) {
 		code resource.Code
 		text string
 	}{
-		"a document that was checked":     {ops: []Op{doc("e", `{}`, old)}},
-		"one that nobody checked":         {ops: []Op{doc("e", `1`, nil)}},
-		"checked against another schema":  {[]Op{doc("e", `"x"`, other)}, resource.Conflict, "collection c has changed since the document was checked; try again"},
-		"of a collection that is missing": {[]Op{document(t, "no", "e", `1`, nil)}, resource.ValidationFailed, "collection not found: no"},
-		"of one that was there":           {[]Op{document(t, "no", "e", `1`, collection("no", ""))}, resource.ValidationFailed, "collection not found: no"},
-		"tags of a collection in use":     {ops: []Op{put(t, &resource.Collection{Name: "c", Namespace: "default", Schema: []byte(`{"type": "object"}`), Visibility: "public", Tags: []string{"x"}})}},
-		"schema of a collection in use":   {[]Op{put(t, other)}, resource.InUse, "collection c: its schema and type cannot change while it holds documents"},
-		"type of a collection in use":     {[]Op{put(t, &resource.Collection{Name: "c", Namespace: "default", Schema: []byte(`{"type":"object"}`), Type: resource.TypeFetcher})}, resource.InUse, "collection c: its schema and type cannot change while it holds documents"},
-		"schema of an empty one":          {ops: []Op{put(t, collection("empty", `{"type":"string"}`))}},
-		"a schema and its only document":  {ops: []Op{put(t, other), doc("d", `"x"`, other)}},
-		"the document first":              {ops: []Op{doc("d", `"x"`, other), put(t, other)}},
-		"a schema and an old document":    {[]Op{put(t, other), doc("d", `{}`, old)}, resource.InUse, "collection default/c: collection c: its schema and type cannot change while it holds documents"},
-		"a schema and another document":   {[]Op{put(t, other), doc("e", `"x"`, other)}, resource.InUse, "collection default/c: collection c: its schema and type cannot change while it holds documents"},
-		"a schema, without the document":  {ops: []Op{put(t, other), gone}},
-		"a collection in use":             {[]Op{del("collection", "c")}, resource.InUse, "cannot delete collection: c: documents still linked"},
-		"a collection and its documents":  {ops: []Op{del("collection", "c"), gone}},
-		"a collection that is left":       {[]Op{gone, del("collection", "c"), doc("e", `{}`, old)}, resource.InUse, "collection default/c: cannot delete collection: c: documents still linked"},
-		"a new one of the same name":      {ops: []Op{gone, del("collection", "c"), put(t, other), doc("e", `"x"`, other)}},
-		"its namespace":                   {[]Op{del("namespace", "default")}, resource.InUse, "cannot delete namespace: default: collections still linked"},
+		"a document that was checked": {ops: []Op{doc("e", `{}`, old)}},
+		"one that nobody checked":     {ops: []Op{doc("e", `1`, nil)}},
+		"checked against another schema": {
+			[]Op{doc("e", `"x"`, other)},
+			resource.Conflict,
+			"collection c has changed since the document was checked; try again",
+		},
+		"of a collection that is missing": {
+			[]Op{document(t, "no", "e", `1`, nil)}, resource.ValidationFailed, "collection not found: no",
+		},
+		"of one that was there": {
+			[]Op{document(t, "no", "e", `1`, collection("no", ""))},
+			resource.ValidationFailed,
+			"collection not found: no",
+		},
+		"tags of a collection in use": {
+			ops: []Op{
+				put(t, &resource.Collection{
+					Name:       "c",
+					Namespace:  "default",
+					Schema:     []byte(`{"type": "object"}`),
+					Visibility: "public",
+					Tags:       []string{"x"},
+				}),
+			},
+		},
+		"schema of a collection in use": {
+			[]Op{put(t, other)},
+			resource.InUse,
+			"collection c: its schema and type cannot change while it holds documents",
+		},
+		"type of a collection in use": {
+			[]Op{
+				put(t, &resource.Collection{
+					Name: "c", Namespace: "default", Schema: []byte(`{"type":"object"}`), Type: resource.TypeFetcher,
+				}),
+			},
+			resource.InUse,
+			"collection c: its schema and type cannot change while it holds documents",
+		},
+		"schema of an empty one":         {ops: []Op{put(t, collection("empty", `{"type":"string"}`))}},
+		"a schema and its only document": {ops: []Op{put(t, other), doc("d", `"x"`, other)}},
+		"the document first":             {ops: []Op{doc("d", `"x"`, other), put(t, other)}},
+		"a schema and an old document": {
+			[]Op{put(t, other), doc("d", `{}`, old)},
+			resource.InUse,
+			"collection default/c: collection c: its schema and type cannot change while it holds documents",
+		},
+		"a schema and another document": {
+			[]Op{put(t, other), doc("e", `"x"`, other)},
+			resource.InUse,
+			"collection default/c: collection c: its schema and type cannot change while it holds documents",
+		},
+		"a schema, without the document": {ops: []Op{put(t, other), gone}},
+		"a collection in use": {
+			[]Op{del("collection", "c")}, resource.InUse, "cannot delete collection: c: documents still linked",
+		},
+		"a collection and its documents": {ops: []Op{del("collection", "c"), gone}},
+		"a collection that is left": {
+			[]Op{gone, del("collection", "c"), doc("e", `{}`, old)},
+			resource.InUse,
+			"collection default/c: cannot delete collection: c: documents still linked",
+		},
+		"a new one of the same name": {
+			ops: []Op{gone, del("collection", "c"), put(t, other), doc("e", `"x"`, other)},
+		},
+		"its namespace": {
+			[]Op{del("namespace", "default")},
+			resource.InUse,
+			"cannot delete namespace: default: collections still linked",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -96,7 +148,9 @@ func TestEncodePrints(t *testing.T) {
 
 // TestRecordsWithoutFingerprints: what was stored before there were fingerprints can be read.
 func TestRecordsWithoutFingerprints(t *testing.T) {
-	value, err := hex.DecodeString("08011002180322027b7d2a1f0a096e616d65737061636512096e616d657370616365220764656661756c747d4bd9bc5e")
+	value, err := hex.DecodeString(
+		"08011002180322027b7d2a1f0a096e616d65737061636512096e616d657370616365220764656661756c747d4bd9bc5e",
+	)
 	if err != nil {
 		t.Fatal(err)
 	}

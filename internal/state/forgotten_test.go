@@ -19,7 +19,12 @@ func TestForgottenCommand(t *testing.T) {
 	index := uint64(0)
 	apply := func(id byte, since uint64, data string) Outcome {
 		t.Helper()
-		cmd := Command{ID: [16]byte{id}, Time: testTime, Since: since, Ops: []Op{{Key: resource.Key{Kind: Setting, Name: "x"}, Data: []byte(data)}}}
+		cmd := Command{
+			ID:    [16]byte{id},
+			Time:  testTime,
+			Since: since,
+			Ops:   []Op{{Key: resource.Key{Kind: Setting, Name: "x"}, Data: []byte(data)}},
+		}
 		entry, err := cmd.Encode()
 		if err != nil {
 			t.Fatal(err)
@@ -66,7 +71,9 @@ func TestLevels(t *testing.T) {
 
 // A resource with policies is kept from nodes whose program would pass over them.
 func TestLevelOfPolicies(t *testing.T) {
-	route := &resource.Route{Name: "r", Namespace: "default", Paths: []string{"/"}, Methods: []string{"GET"}, Tags: []string{`"use":[`}}
+	route := &resource.Route{
+		Name: "r", Namespace: "default", Paths: []string{"/"}, Methods: []string{"GET"}, Tags: []string{`"use":[`},
+	}
 	if got := (&Command{Ops: []Op{put(t, route)}}).Level(); got != 1 {
 		t.Errorf("without policies: got %d", got)
 	}
@@ -78,7 +85,13 @@ func TestLevelOfPolicies(t *testing.T) {
 
 // A schedule is kept from nodes whose program would lose it with the next change of the module.
 func TestLevelOfSchedules(t *testing.T) {
-	module := &resource.Module{Name: "m", Namespace: "default", Type: resource.JavaScript, Payload: []byte("1"), Tags: []string{`"schedule":"`}}
+	module := &resource.Module{
+		Name:      "m",
+		Namespace: "default",
+		Type:      resource.JavaScript,
+		Payload:   []byte("1"),
+		Tags:      []string{`"schedule":"`},
+	}
 	if got := (&Command{Ops: []Op{put(t, module)}}).Level(); got != 1 {
 		t.Errorf("without a schedule: got %d", got)
 	}

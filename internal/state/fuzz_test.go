@@ -33,8 +33,17 @@ func FuzzEntry(f *testing.F) {
 	for _, cmd := range []Command{
 		{ID: [16]byte{2}, ClusterID: "d", ReplaceID: true},
 		{Restore: restore, Origin: &Origin{}},
-		{Ops: []Op{put(f, service("s", "http://b"))}, Origin: &Origin{"ada", "command", 3, CanaryEvent{"id", "shop", "aborted", "why"}}},
-		{Ops: append(own("x"), Require(resource.Key{Kind: Lock, Name: "l"}, Condition{Mode: AtVersion, Version: 3}), restore.PutPart(0, []byte("p")))},
+		{
+			Ops:    []Op{put(f, service("s", "http://b"))},
+			Origin: &Origin{"ada", "command", 3, CanaryEvent{"id", "shop", "aborted", "why"}},
+		},
+		{
+			Ops: append(
+				own("x"),
+				Require(resource.Key{Kind: Lock, Name: "l"}, Condition{Mode: AtVersion, Version: 3}),
+				restore.PutPart(0, []byte("p")),
+			),
+		},
 	} {
 		more, err := cmd.Encode()
 		if err != nil {
@@ -102,7 +111,18 @@ func modest(t *testing.T) func() {
 
 // FuzzMeta feeds a description of the state to its decoder.
 func FuzzMeta(f *testing.F) {
-	m := meta{format: 1, index: 2, term: 3, clusterID: "c", changes: 4, latestIndex: 5, ids: 6, chunkBytes: 7, origin: "o", taken: 8}
+	m := meta{
+		format:      1,
+		index:       2,
+		term:        3,
+		clusterID:   "c",
+		changes:     4,
+		latestIndex: 5,
+		ids:         6,
+		chunkBytes:  7,
+		origin:      "o",
+		taken:       8,
+	}
 	f.Add(m.encode())
 	f.Add((&meta{}).encode())
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -123,7 +143,10 @@ func FuzzMeta(f *testing.F) {
 // FuzzOutcome feeds what is remembered of a command to those who ask for it.
 func FuzzOutcome(f *testing.F) {
 	s := open(f)
-	cmd := Command{ID: [16]byte{5}, Ops: []Op{put(f, service("s", "http://a")), del("service", "s"), put(f, service("t", "http://a"))}}
+	cmd := Command{
+		ID:  [16]byte{5},
+		Ops: []Op{put(f, service("s", "http://a")), del("service", "s"), put(f, service("t", "http://a"))},
+	}
 	s.command(cmd)
 	err := s.View(func(r *Reader) error {
 		f.Add(bytes.Clone(r.tx.Bucket(bucketIDs).Get(cmd.ID[:])))

@@ -69,7 +69,13 @@ func TestNotUnderstood(t *testing.T) {
 			entries := []Entry{
 				{Index: 2, Term: 1, Data: valid(t, func(c *Command) { c.ID[0] = 1 })},
 				{Index: 3, Term: 1, Data: tt.entry(t)},
-				{Index: 4, Term: 1, Data: valid(t, func(c *Command) { c.ID[0], c.Ops[0].Data = 2, put(t, service("a", "http://b")).Data })},
+				{
+					Index: 4,
+					Term:  1,
+					Data: valid(t, func(c *Command) {
+						c.ID[0], c.Ops[0].Data = 2, put(t, service("a", "http://b")).Data
+					}),
+				},
 			}
 			outcomes := s.Apply(entries)
 			if outcomes[0].Err != nil {
@@ -109,7 +115,9 @@ func TestPanic(t *testing.T) {
 		t.Fatal(err)
 	}
 	var entries []Entry
-	for i, op := range []Op{put(t, service("b", "http://b")), put(t, route("r", "", nil, get, "/r")), put(t, service("c", "http://c"))} {
+	for i, op := range []Op{
+		put(t, service("b", "http://b")), put(t, route("r", "", nil, get, "/r")), put(t, service("c", "http://c")),
+	} {
 		cmd := Command{ID: [16]byte{8, byte(i)}, Time: testTime, Ops: []Op{op}}
 		data, err := cmd.Encode()
 		if err != nil {

@@ -132,7 +132,9 @@ func module(name, code string) resource.Object {
 }
 
 func route(name, svc string, modules []string, methods []string, paths ...string) resource.Object {
-	return &resource.Route{Name: name, Namespace: "default", Service: svc, Modules: modules, Methods: methods, Paths: paths}
+	return &resource.Route{
+		Name: name, Namespace: "default", Service: svc, Modules: modules, Methods: methods, Paths: paths,
+	}
 }
 
 func collection(name, schema string) *resource.Collection {

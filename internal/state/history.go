@@ -140,7 +140,8 @@ func (b *batch) trim(history, contents *bolt.Bucket, now time.Time) error {
 		if key == nil {
 			return nil
 		}
-		if b.meta.history <= b.bounds.count && b.meta.historyBytes <= b.bounds.bytes && now.Sub(madeAt(value)) <= maxHistoryAge {
+		if b.meta.history <= b.bounds.count && b.meta.historyBytes <= b.bounds.bytes &&
+			now.Sub(madeAt(value)) <= maxHistoryAge {
 			return nil
 		}
 		if err := b.forget(history, contents, key, value); err != nil {

@@ -147,7 +147,11 @@ func TestHistoryIsBounded(t *testing.T) {
 		s := open(t)
 		s.by("ada", put(t, service("a", "http://1")))
 		s.by("ada", put(t, service("a", "http://2")))
-		o := s.command(Command{Time: testTime.Add(maxHistoryAge + time.Hour), Ops: []Op{put(t, service("a", "http://3"))}, Origin: &Origin{Author: "bob"}})
+		o := s.command(Command{
+			Time:   testTime.Add(maxHistoryAge + time.Hour),
+			Ops:    []Op{put(t, service("a", "http://3"))},
+			Origin: &Origin{Author: "bob"},
+		})
 		if diff := cmp.Diff([]string{fmt.Sprintf("%d bob a: http://2 → http://3", o.Index)}, s.history()); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
@@ -167,7 +171,9 @@ func TestHistoryIsBounded(t *testing.T) {
 		s := bounded(t, bounds{100, 64 << 10})
 		var drop []Op
 		for i := range 9 {
-			m := &resource.Module{Name: fmt.Sprint("m", i), Namespace: "default", Payload: bytes.Repeat([]byte{byte('a' + i)}, 4<<10)}
+			m := &resource.Module{
+				Name: fmt.Sprint("m", i), Namespace: "default", Payload: bytes.Repeat([]byte{byte('a' + i)}, 4<<10),
+			}
 			s.must(put(t, m))
 			drop = append(drop, del("module", m.Name))
 		}

@@ -26,9 +26,21 @@ func TestLocks(t *testing.T) {
 	}{
 		{"a second holder", []Op{acquire("b")}, resource.PreconditionFailed},
 		{"the end of a session that holds it", []Op{Delete(session("a").Key, Condition{})}, resource.InUse},
-		{"a lock of a session that has ended", []Op{{Key: resource.Key{Kind: Lock, Name: "other"}, Needs: []resource.Key{session("gone").Key}}}, resource.ValidationFailed},
-		{"work under an older token", []Op{Require(key, Condition{Mode: AtVersion, Version: token - 1}), work}, resource.PreconditionFailed},
-		{"work under a lock that nobody has", []Op{Require(resource.Key{Kind: Lock, Name: "none"}, Condition{Mode: Present}), work}, resource.PreconditionFailed},
+		{
+			"a lock of a session that has ended",
+			[]Op{{Key: resource.Key{Kind: Lock, Name: "other"}, Needs: []resource.Key{session("gone").Key}}},
+			resource.ValidationFailed,
+		},
+		{
+			"work under an older token",
+			[]Op{Require(key, Condition{Mode: AtVersion, Version: token - 1}), work},
+			resource.PreconditionFailed,
+		},
+		{
+			"work under a lock that nobody has",
+			[]Op{Require(resource.Key{Kind: Lock, Name: "none"}, Condition{Mode: Present}), work},
+			resource.PreconditionFailed,
+		},
 	}
 	for _, tt := range refused {
 		if o := s.apply(tt.ops...); resource.CodeOf(o.Err) != tt.code {
@@ -62,7 +74,8 @@ func TestInternalOpsRoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(got.Ops) != 2 || len(got.Ops[0].Needs) != 1 || got.Ops[0].Needs[0].Name != "s" || !got.Ops[1].Only || got.Ops[1].If.Mode != Present {
+	if len(got.Ops) != 2 || len(got.Ops[0].Needs) != 1 || got.Ops[0].Needs[0].Name != "s" || !got.Ops[1].Only ||
+		got.Ops[1].If.Mode != Present {
 		t.Errorf("decoded %+v", got.Ops)
 	}
 }

@@ -20,7 +20,14 @@ var linkedFirst = []string{"route", "service", "module", "domain", "collection"}
 func (p *plan) checkUnused(e *effect) error {
 	kinds, err := p.linkedKinds(e, func(*effect) bool { return true })
 	if err == nil && len(kinds) > 0 {
-		p.fail(e.op, e.key, resource.Errorf(resource.InUse, "cannot delete %s: %s: %s still linked", e.key.Kind, e.key.Name, plural(firstKind(kinds))))
+		p.fail(
+			e.op,
+			e.key,
+			resource.Errorf(
+				resource.InUse, "cannot delete %s: %s: %s still linked", e.key.Kind, e.key.Name,
+				plural(firstKind(kinds)),
+			),
+		)
 	}
 	return err
 }
@@ -221,7 +228,8 @@ func unlink(tx *bolt.Tx, key resource.Key, s *stored) error {
 	return unlinkExpiry(tx, key, s)
 }
 
-// Referrers lists the resources that refer to target, ordered by kind, namespace and name. Iteration stops after an error.
+// Referrers lists the resources that refer to target, ordered by kind, namespace and name. Iteration stops after an
+// error.
 func (r *Reader) Referrers(target resource.Key) iter.Seq2[resource.Key, error] {
 	return func(yield func(resource.Key, error) bool) {
 		prefix := refPrefix(target)

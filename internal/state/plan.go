@@ -140,7 +140,8 @@ func (p *plan) run(i int, c change) error {
 		result.Created, result.Changed, result.Version = e.new == nil, true, p.version
 		next := &stored{
 			created: p.now.UnixNano(), updated: p.now.UnixNano(), version: p.version,
-			data: c.data, refs: withoutFingerprints(c.refs), claims: c.claims, fingerprint: c.fingerprint, expires: c.expires,
+			data: c.data, refs: withoutFingerprints(c.refs), claims: c.claims, fingerprint: c.fingerprint,
+			expires: c.expires,
 		}
 		if e.new != nil {
 			next.created = e.new.created
@@ -174,7 +175,9 @@ func (c Condition) check(key resource.Key, s *stored) error {
 	case (c.Mode == Present || c.Mode == AtVersion) && s == nil:
 		return resource.Errorf(resource.PreconditionFailed, "%s does not exist: %s", key.Kind, key.Name)
 	case c.Mode == AtVersion && s.version != c.Version:
-		return resource.Errorf(resource.PreconditionFailed, "%s %s is at version %d, not %d", key.Kind, key.Name, s.version, c.Version)
+		return resource.Errorf(
+			resource.PreconditionFailed, "%s %s is at version %d, not %d", key.Kind, key.Name, s.version, c.Version,
+		)
 	}
 	return nil
 }
@@ -192,7 +195,9 @@ func (p *plan) checkLinks(e *effect) error {
 		// If this command deletes the target, checkUnused reports the error for that deletion instead.
 		if t := p.touched[r.Target]; !exists && (t == nil || t.old == nil) {
 			text := r.Target.Kind + " not found: " + r.Target.Name
-			p.fail(e.op, e.key, &resource.FieldError{Field: r.Field, Problem: text, Value: r.Target.Name, Sentence: text})
+			p.fail(e.op, e.key, &resource.FieldError{
+				Field: r.Field, Problem: text, Value: r.Target.Name, Sentence: text,
+			})
 		}
 	}
 	p.checkClaims(e)

@@ -91,7 +91,9 @@ func (s *script) op() Op {
 		obj = s.collection(ns, name)
 	case 7, 8:
 		c := s.collection(ns, name) // perhaps as it is, perhaps not
-		obj = &resource.Document{ID: s.name(), Collection: name, Namespace: ns, Data: []byte(`{"print":"` + c.Fingerprint() + `"}`)}
+		obj = &resource.Document{
+			ID: s.name(), Collection: name, Namespace: ns, Data: []byte(`{"print":"` + c.Fingerprint() + `"}`),
+		}
 		if s.rnd.IntN(2) == 0 {
 			obj.(*resource.Document).ExpiresAt.Time = s.time()
 		}
@@ -128,7 +130,9 @@ func (s *script) op() Op {
 // checked against as their data.
 func (s *script) collection(ns, name string) *resource.Collection {
 	schema := []string{`true`, `{"type":"string"}`}[s.rnd.IntN(2)]
-	return &resource.Collection{Name: name, Namespace: ns, Schema: []byte(schema), Type: resource.TypeDocument, Tags: []string{s.name()}}
+	return &resource.Collection{
+		Name: name, Namespace: ns, Schema: []byte(schema), Type: resource.TypeDocument, Tags: []string{s.name()},
+	}
 }
 
 // time is one of an hour: the clocks of proposers differ.
@@ -144,11 +148,13 @@ func (s *script) command() Command {
 	for range 1 + s.rnd.IntN(4) {
 		cmd.Ops = append(cmd.Ops, s.op())
 	}
-	// An increment keeps the fingerprint in the data, so checkDocuments cannot see that its result was validated against
-	// another one. That needs a command with two versions of the collection.
+	// An increment keeps the fingerprint in the data, so checkDocuments cannot see that its result was validated
+	// against another one. That needs a command with two versions of the collection.
 	for i, op := range cmd.Ops {
 		for target, fingerprint := range op.Against {
-			if slices.ContainsFunc(cmd.Ops, func(o Op) bool { return o.Key == target || o.Key == op.Key && o.Against[target] != fingerprint }) {
+			if slices.ContainsFunc(cmd.Ops, func(o Op) bool {
+				return o.Key == target || o.Key == op.Key && o.Against[target] != fingerprint
+			}) {
 				cmd.Ops[i].Increment = nil
 			}
 		}
@@ -212,12 +218,20 @@ func (s *script) log(commands int) (entries []Entry, last map[uint64]Command) {
 // restore makes the entries that restore a backup, sometimes too few of them.
 func (s *script) restore(backup []byte) (entries [][]byte) {
 	r := &Restore{ID: s.name(), Sum: sha256.Sum256(backup)}
-	cmd := Command{Time: testTime, Ops: []Op{r.PutPart(0, backup[:len(backup)/2]), r.PutPart(1, backup[len(backup)/2:])}}
+	cmd := Command{
+		Time: testTime, Ops: []Op{r.PutPart(0, backup[:len(backup)/2]), r.PutPart(1, backup[len(backup)/2:])},
+	}
 	if s.rnd.IntN(8) == 0 {
 		cmd.Ops = cmd.Ops[:1]
 	}
 	s.ids++
-	last := Command{ID: [16]byte{7: byte(s.ids), 8: byte(s.ids >> 8)}, Time: testTime, Since: s.since(), Restore: r, Origin: &Origin{}}
+	last := Command{
+		ID:      [16]byte{7: byte(s.ids), 8: byte(s.ids >> 8)},
+		Time:    testTime,
+		Since:   s.since(),
+		Restore: r,
+		Origin:  &Origin{},
+	}
 	for _, cmd := range []Command{cmd, last, last} {
 		data, err := cmd.Encode()
 		if err != nil {

@@ -25,7 +25,8 @@ func (db *DB) View(fn func(*Reader) error) error {
 		return err
 	}
 	defer db.release(h)
-	return h.bolt.View(func(tx *bolt.Tx) error { return fn(&Reader{tx, time.Now()}) }) //nolint:forbidigo // reads do not affect replicated state
+	//nolint:forbidigo // reads do not affect replicated state
+	return h.bolt.View(func(tx *bolt.Tx) error { return fn(&Reader{tx, time.Now()}) })
 }
 
 // Get opens a view and calls [Reader.Get].
@@ -169,7 +170,9 @@ func (r *Reader) Count(kind, namespace, prefix string) int {
 
 // list iterates over the resources whose database keys begin with prefix. It seeks to startKey, and then skips offset
 // resources.
-func (r *Reader) list(ctx context.Context, kind string, prefix, startKey []byte, offset int, may func([]byte) bool) iter.Seq2[Record, error] {
+func (r *Reader) list(
+	ctx context.Context, kind string, prefix, startKey []byte, offset int, may func([]byte) bool,
+) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		bucket := r.tx.Bucket(bucketResources).Bucket([]byte(kind))
 		if bucket == nil {

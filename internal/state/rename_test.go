@@ -28,11 +28,34 @@ func TestClusterIDs(t *testing.T) {
 		{"the first id", Command{ID: [16]byte{9, 1}, ClusterID: "one"}, "", "one", "one", true},
 		{"the same id again", Command{ID: [16]byte{9, 2}, ClusterID: "one"}, "", "one", "one", false},
 		{"another id", Command{ID: [16]byte{9, 3}, ClusterID: "two"}, resource.Conflict, "one", "one", false},
-		{"another id in place of the first", Command{ID: [16]byte{9, 4}, ClusterID: "two", ReplaceID: true}, "", "two", "one", true},
-		{"that again, as a retry", Command{ID: [16]byte{9, 4}, ClusterID: "two", ReplaceID: true}, "", "two", "one", false},
+		{
+			"another id in place of the first",
+			Command{ID: [16]byte{9, 4}, ClusterID: "two", ReplaceID: true},
+			"",
+			"two",
+			"one",
+			true,
+		},
+		{
+			"that again, as a retry",
+			Command{ID: [16]byte{9, 4}, ClusterID: "two", ReplaceID: true},
+			"",
+			"two",
+			"one",
+			false,
+		},
 		{"a third one", Command{ID: [16]byte{9, 5}, ClusterID: "three", ReplaceID: true}, "", "three", "one", true},
 		{"the first one back", Command{ID: [16]byte{9, 6}, ClusterID: "one", ReplaceID: true}, "", "one", "one", true},
-		{"a fourth one", Command{ID: [16]byte{9, 7}, ClusterID: "four", ReplaceID: true, Ops: []Op{put(t, service("s", "http://a"))}}, "", "four", "one", true},
+		{
+			"a fourth one",
+			Command{
+				ID: [16]byte{9, 7}, ClusterID: "four", ReplaceID: true, Ops: []Op{put(t, service("s", "http://a"))},
+			},
+			"",
+			"four",
+			"one",
+			true,
+		},
 	}
 	for _, step := range steps {
 		before := s.Hash()
@@ -108,7 +131,9 @@ func TestOutcomeIsItsOwn(t *testing.T) {
 	if want.Err != nil {
 		t.Fatal(want.Err)
 	}
-	for what, op := range map[string]Op{"written": put(t, service("a", "http://other")), "removed": del("service", "a")} {
+	for what, op := range map[string]Op{
+		"written": put(t, service("a", "http://other")), "removed": del("service", "a"),
+	} {
 		s.must(op)
 		got, known, err := s.Outcome(&cmd)
 		if !known || err != nil {

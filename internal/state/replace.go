@@ -19,14 +19,24 @@ import (
 func (db *DB) replace(e Entry, outcome *Outcome) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = &HaltError{Index: e.Index, Reason: fmt.Sprintf("restoring a backup panicked: %v\n%s", p, debug.Stack())}
+			err = &HaltError{
+				Index: e.Index, Reason: fmt.Sprintf("restoring a backup panicked: %v\n%s", p, debug.Stack()),
+			}
 		}
 	}()
 	env, err := decodeEnvelope(e.Data)
 	if err != nil {
 		return &HaltError{Index: e.Index, Reason: err.Error()}
 	}
-	r := &replacement{window: db.window, bounds: db.bounds, entry: e, cmd: &env.command, restore: env.command.restores(), meta: db.current(), old: db.handle.bolt}
+	r := &replacement{
+		window:  db.window,
+		bounds:  db.bounds,
+		entry:   e,
+		cmd:     &env.command,
+		restore: env.command.restores(),
+		meta:    db.current(),
+		old:     db.handle.bolt,
+	}
 	err = r.begin(db.newPath())
 	if err == nil {
 		err = r.build()
@@ -124,7 +134,11 @@ func (r *replacement) build() error {
 		}
 		err = r.fill(tx, backup)
 		if content, ok := errors.AsType[*contentError](err); ok {
-			r.outcome.Err = &resource.Error{Code: resource.ValidationFailed, Message: "the backup cannot be restored: " + content.Error(), Err: content}
+			r.outcome.Err = &resource.Error{
+				Code:    resource.ValidationFailed,
+				Message: "the backup cannot be restored: " + content.Error(),
+				Err:     content,
+			}
 			return nil
 		}
 		return err
@@ -161,11 +175,16 @@ func (r *replacement) check(tx *bolt.Tx) (backup meta, rejection, err error) {
 	// Check the hash before err. An incomplete upload also fails to decode, but must be reported as a conflict rather
 	// than as an invalid backup.
 	case !in.matches(r.restore.Sum):
-		return backup, &resource.Error{Code: resource.Conflict, Message: "parts of the backup are missing: another one was restored at the same time"}, nil
+		return backup, &resource.Error{
+			Code:    resource.Conflict,
+			Message: "parts of the backup are missing: another one was restored at the same time",
+		}, nil
 	case errors.As(err, &unknown):
 		return backup, nil, err
 	case err != nil:
-		return backup, &resource.Error{Code: resource.ValidationFailed, Message: fmt.Sprintf("the backup cannot be restored: %v", err), Err: err}, nil
+		return backup, &resource.Error{
+			Code: resource.ValidationFailed, Message: fmt.Sprintf("the backup cannot be restored: %v", err), Err: err,
+		}, nil
 	}
 	r.meta.anew(r.cmd, r.entry.Index, highest)
 	return backup, nil, nil
@@ -200,7 +219,9 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	}
 	b := &batch{tx: l.tx, meta: r.meta, window: r.window, bounds: r.bounds, rewind: new(rewindLog)}
 	if r.cmd.Origin != nil {
-		if err := b.addTransaction(&Transaction{Index: b.meta.version(r.entry.Index), Time: r.cmd.Time, Origin: *r.cmd.Origin}, nil); err != nil {
+		if err := b.addTransaction(
+			&Transaction{Index: b.meta.version(r.entry.Index), Time: r.cmd.Time, Origin: *r.cmd.Origin}, nil,
+		); err != nil {
 			return err
 		}
 	}
@@ -264,7 +285,9 @@ func (r *replacement) keep(l *loader, tx *bolt.Tx) error {
 func (r *replacement) describe(backup meta) {
 	m := &r.meta
 	h := sha256.New()
-	for _, part := range [][]byte{m.hash[:], indexKey(r.entry.Index), r.cmd.ID[:], []byte("restore"), r.restore.Sum[:], backup.hash[:]} {
+	for _, part := range [][]byte{
+		m.hash[:], indexKey(r.entry.Index), r.cmd.ID[:], []byte("restore"), r.restore.Sum[:], backup.hash[:],
+	} {
 		h.Write(binary.BigEndian.AppendUint64(nil, uint64(len(part))))
 		h.Write(part)
 	}

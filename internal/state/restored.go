@@ -46,7 +46,9 @@ func (db *DB) LastRestore() (restored Restored, found bool, err error) {
 // note records the restore, for [DB.LastRestore].
 func (r *replacement) note(tx *bolt.Tx, backup meta) error {
 	header, at := backup.header(), r.cmd.Time.UTC()
-	data, err := json.Marshal(Restored{ID: r.restore.ID, ClusterID: header.ClusterID, Index: header.Index, Taken: header.Taken, At: at})
+	data, err := json.Marshal(Restored{
+		ID: r.restore.ID, ClusterID: header.ClusterID, Index: header.Index, Taken: header.Taken, At: at,
+	})
 	if err != nil {
 		return &contentError{err} // only a timestamp can fail to encode, so every node rejects the backup alike
 	}

@@ -50,7 +50,9 @@ func TestRewind(t *testing.T) {
 	}
 	db.AllowRewind(time.Now().Add(time.Hour))
 	first, second, third := put(doc("one")), put(doc("two")), put(doc("three"))
-	for index, want := range map[uint64]string{created - 1: "unknown", created: "absent", first: "one", second: "two", third: "current"} {
+	for index, want := range map[uint64]string{
+		created - 1: "unknown", created: "absent", first: "one", second: "two", third: "current",
+	} {
 		if got := at(index); !strings.Contains(got, want) {
 			t.Errorf("at %d: %s, want %s", index, got, want)
 		}

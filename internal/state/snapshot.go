@@ -146,7 +146,9 @@ func writeFramed(w io.Writer, magic string, m *meta, sections func(*recordWriter
 	if _, err := w.Write(header); err != nil {
 		return err
 	}
-	enc, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<20))
+	enc, err := zstd.NewWriter(
+		w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<20),
+	)
 	if err != nil {
 		return err
 	}

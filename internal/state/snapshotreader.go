@@ -77,7 +77,9 @@ func readSnapshot(r io.Reader, magic string, add func(s section, key, value []by
 	if found != magic {
 		return m, fmt.Errorf("it is a %s and not a %s", magicName(found), magicName(magic))
 	}
-	dec, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(8<<20), zstd.WithDecoderLowmem(true))
+	dec, err := zstd.NewReader(
+		in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(8<<20), zstd.WithDecoderLowmem(true),
+	)
 	if err != nil {
 		return m, err
 	}

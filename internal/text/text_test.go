@@ -27,8 +27,12 @@ func TestDecode(t *testing.T) {
 		"UTF-16, big end first":   big,
 		"UTF-16 without a mark":   little[2:],
 		"the same, big end first": big[2:],
-		"UTF-32":                  encoded(utf32.UTF32(utf32.LittleEndian, utf32.UseBOM).NewEncoder().Bytes([]byte(sample))),
-		"UTF-32, big end first":   encoded(utf32.UTF32(utf32.BigEndian, utf32.UseBOM).NewEncoder().Bytes([]byte(sample))),
+		"UTF-32": encoded(
+			utf32.UTF32(utf32.LittleEndian, utf32.UseBOM).NewEncoder().Bytes([]byte(sample)),
+		),
+		"UTF-32, big end first": encoded(
+			utf32.UTF32(utf32.BigEndian, utf32.UseBOM).NewEncoder().Bytes([]byte(sample)),
+		),
 	} {
 		if got, err := Decode([]byte(file)); err != nil || string(got) != sample {
 			t.Errorf("%s: %q, %v", name, got, err)
@@ -36,13 +40,25 @@ func TestDecode(t *testing.T) {
 	}
 	const cure = "save the file as UTF-8"
 	for name, tt := range map[string]struct{ file, want string }{
-		"Windows-1252":     {encoded(charmap.Windows1252.NewEncoder().Bytes([]byte("# ok\n# für"))), "line 2: this is not valid UTF-8 (it has the byte 0xfc); " + cure},
-		"bytes":            {"\x89PNG\r\n\x1a\n\x00", "line 1: this is not valid UTF-8 (it has the byte 0x89); " + cure},
-		"a certificate":    {"\x30\x82\x01\x74\x30\x82", "line 1: this is not text, but looks like a certificate or a key in DER or PKCS #12; save it as PEM"},
-		"a random key":     {"a\x00\x12\x34\x56\x78\x9a\x4c", "line 1: this is not valid UTF-8 (it has the byte 0x00); " + cure},
+		"Windows-1252": {
+			encoded(charmap.Windows1252.NewEncoder().Bytes([]byte("# ok\n# für"))),
+			"line 2: this is not valid UTF-8 (it has the byte 0xfc); " + cure,
+		},
+		"bytes": {
+			"\x89PNG\r\n\x1a\n\x00", "line 1: this is not valid UTF-8 (it has the byte 0x89); " + cure,
+		},
+		"a certificate": {
+			"\x30\x82\x01\x74\x30\x82",
+			"line 1: this is not text, but looks like a certificate or a key in DER or PKCS #12; save it as PEM",
+		},
+		"a random key": {
+			"a\x00\x12\x34\x56\x78\x9a\x4c", "line 1: this is not valid UTF-8 (it has the byte 0x00); " + cure,
+		},
 		"a zero":           {"abc\x00d", "line 1: this is not valid UTF-8 (it has the byte 0x00); " + cure},
 		"half a character": {little[:len(little)-1], "line 1: this is not valid UTF-8 (it has the byte 0xff); " + cure},
-		"half a surrogate": {"\xff\xfe\x3d\xd8a\x00", "line 1: this is not valid UTF-8 (it has the byte 0xff); " + cure},
+		"half a surrogate": {
+			"\xff\xfe\x3d\xd8a\x00", "line 1: this is not valid UTF-8 (it has the byte 0xff); " + cure,
+		},
 	} {
 		if got, err := Decode([]byte(tt.file)); err == nil || err.Error() != tt.want {
 			t.Errorf("%s: %q, %v", name, got, err)

@@ -130,7 +130,9 @@ func TestHasHiddenDots(t *testing.T) {
 	var walk func(path string, depth int)
 	walk = func(path string, depth int) {
 		decoded, _ := url.PathUnescape(path)
-		want := slices.ContainsFunc(strings.Split(strings.ReplaceAll(decoded, `\`, "/"), "/"), func(segment string) bool {
+		want := slices.ContainsFunc(strings.Split(
+			strings.ReplaceAll(decoded, `\`, "/"), "/",
+		), func(segment string) bool {
 			name, _, _ := strings.Cut(segment, ";")
 			return name == "." || name == ".."
 		})

@@ -33,19 +33,63 @@ func TestRead(t *testing.T) {
 		want     Info
 		text     string
 	}{
-		"go install of a tag":            {debug.BuildInfo{Main: own("v1.2.3")}, "", Info{Version: "v1.2.3"}, "v1.2.3"},
-		"go install of a commit":         {debug.BuildInfo{Main: own(pseudo)}, "", Info{pseudo, "0123456789ab", made}, pseudo + " (0123456789ab, 2026-01-02T03:04:05Z)"},
-		"go build in a tagged checkout":  {debug.BuildInfo{Main: own("v1.2.3"), Settings: vcs}, "", Info{"v1.2.3", "0123456789ab", made}, "v1.2.3 (0123456789ab, 2026-01-02T03:04:05Z)"},
-		"go build with changed files":    {debug.BuildInfo{Main: own("v1.2.3+dirty"), Settings: vcs}, "", Info{"v1.2.3+dirty", "0123456789ab", made}, "v1.2.3+dirty (0123456789ab, 2026-01-02T03:04:05Z)"},
-		"go build without a repository":  {debug.BuildInfo{Main: own("(devel)")}, "", Info{Version: "dev"}, "dev"},
-		"xcaddy with a tag":              {debug.BuildInfo{Main: caddy, Deps: with(own("v1.2.3"))}, "", Info{Version: "v1.2.3"}, "v1.2.3"},
-		"xcaddy with a commit":           {debug.BuildInfo{Main: caddy, Deps: with(own(pseudo))}, "", Info{pseudo, "0123456789ab", made}, pseudo + " (0123456789ab, 2026-01-02T03:04:05Z)"},
-		"xcaddy with a fork":             {debug.BuildInfo{Main: caddy, Deps: with(fork)}, "", Info{pseudo, "0123456789ab", made}, pseudo + " (0123456789ab, 2026-01-02T03:04:05Z)"},
-		"xcaddy with a folder":           {debug.BuildInfo{Main: caddy, Deps: with(folder)}, "", Info{Version: "dev"}, "dev"},
-		"xcaddy in another's repository": {debug.BuildInfo{Main: caddy, Deps: with(own("v1.2.3")), Settings: vcs}, "", Info{Version: "v1.2.3"}, "v1.2.3"},
-		"xcaddy.sh":                      {debug.BuildInfo{Main: caddy, Deps: with(folder), Settings: vcs}, "v1.2.3", Info{"v1.2.3", "0123456789ab", made}, "v1.2.3 (0123456789ab, 2026-01-02T03:04:05Z)"},
-		"xcaddy.sh without vcs, changed": {debug.BuildInfo{Main: caddy, Deps: with(folder)}, pseudo + "+dirty", Info{pseudo + "+dirty", "0123456789ab", made}, pseudo + "+dirty (0123456789ab, 2026-01-02T03:04:05Z)"},
-		"a program without the module":   {debug.BuildInfo{Main: caddy}, "", Info{Version: "dev"}, "dev"},
+		"go install of a tag": {debug.BuildInfo{Main: own("v1.2.3")}, "", Info{Version: "v1.2.3"}, "v1.2.3"},
+		"go install of a commit": {
+			debug.BuildInfo{Main: own(pseudo)},
+			"",
+			Info{pseudo, "0123456789ab", made},
+			pseudo + " (0123456789ab, 2026-01-02T03:04:05Z)",
+		},
+		"go build in a tagged checkout": {
+			debug.BuildInfo{Main: own("v1.2.3"), Settings: vcs},
+			"",
+			Info{"v1.2.3", "0123456789ab", made},
+			"v1.2.3 (0123456789ab, 2026-01-02T03:04:05Z)",
+		},
+		"go build with changed files": {
+			debug.BuildInfo{Main: own("v1.2.3+dirty"), Settings: vcs},
+			"",
+			Info{"v1.2.3+dirty", "0123456789ab", made},
+			"v1.2.3+dirty (0123456789ab, 2026-01-02T03:04:05Z)",
+		},
+		"go build without a repository": {debug.BuildInfo{Main: own("(devel)")}, "", Info{Version: "dev"}, "dev"},
+		"xcaddy with a tag": {
+			debug.BuildInfo{Main: caddy, Deps: with(own("v1.2.3"))}, "", Info{Version: "v1.2.3"}, "v1.2.3",
+		},
+		"xcaddy with a commit": {
+			debug.BuildInfo{Main: caddy, Deps: with(own(pseudo))},
+			"",
+			Info{pseudo, "0123456789ab", made},
+			pseudo + " (0123456789ab, 2026-01-02T03:04:05Z)",
+		},
+		"xcaddy with a fork": {
+			debug.BuildInfo{Main: caddy, Deps: with(fork)},
+			"",
+			Info{pseudo, "0123456789ab", made},
+			pseudo + " (0123456789ab, 2026-01-02T03:04:05Z)",
+		},
+		"xcaddy with a folder": {
+			debug.BuildInfo{Main: caddy, Deps: with(folder)}, "", Info{Version: "dev"}, "dev",
+		},
+		"xcaddy in another's repository": {
+			debug.BuildInfo{Main: caddy, Deps: with(own("v1.2.3")), Settings: vcs},
+			"",
+			Info{Version: "v1.2.3"},
+			"v1.2.3",
+		},
+		"xcaddy.sh": {
+			debug.BuildInfo{Main: caddy, Deps: with(folder), Settings: vcs},
+			"v1.2.3",
+			Info{"v1.2.3", "0123456789ab", made},
+			"v1.2.3 (0123456789ab, 2026-01-02T03:04:05Z)",
+		},
+		"xcaddy.sh without vcs, changed": {
+			debug.BuildInfo{Main: caddy, Deps: with(folder)},
+			pseudo + "+dirty",
+			Info{pseudo + "+dirty", "0123456789ab", made},
+			pseudo + "+dirty (0123456789ab, 2026-01-02T03:04:05Z)",
+		},
+		"a program without the module": {debug.BuildInfo{Main: caddy}, "", Info{Version: "dev"}, "dev"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

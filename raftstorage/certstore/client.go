@@ -73,7 +73,9 @@ func (c *Client) Load(ctx context.Context, key string) ([]byte, error) {
 // Store implements [certmagic.Storage].
 func (c *Client) Store(ctx context.Context, key string, value []byte) error {
 	if len(value) > MaxValue {
-		return resource.Errorf(resource.TooLarge, "store %s: %d bytes exceed the limit of %d", key, len(value), MaxValue)
+		return resource.Errorf(
+			resource.TooLarge, "store %s: %d bytes exceed the limit of %d", key, len(value), MaxValue,
+		)
 	}
 	_, err := c.ask(ctx, "store", question{Key: key, Value: value})
 	return err

@@ -34,7 +34,9 @@ func three(t *testing.T) ([]*Storage, []*counting) {
 		}
 		t.Cleanup(func() { _ = n.Close(context.Background()) }) // the last ones have no quorum
 		nodes = append(nodes, n)
-		storages = append(storages, New(n, keyring.New(n, keyring.Source{Keys: func() []*keyring.KEK { return []*keyring.KEK{kek} }})))
+		storages = append(storages, New(n, keyring.New(n, keyring.Source{
+			Keys: func() []*keyring.KEK { return []*keyring.KEK{kek} },
+		})))
 	}
 	waittest.Until(t, "three nodes vote", func() bool {
 		members, err := nodes[0].Members(t.Context())
@@ -138,13 +140,16 @@ func TestLostNodes(t *testing.T) {
 	waiting, cancel := context.WithTimeout(t.Context(), 7*time.Second)
 	defer cancel()
 	for name, step := range map[string]func() error{
-		"the lock of an order":    func() error { return storages[1].Lock(waiting, "issue_cert_d") },
-		"a certificate to store":  func() error { return storages[1].Store(waiting, "certificates/le/d/d.crt", nil) },
-		"what no longer may work": func() error { return storages[1].RenewLockLease(waiting, "issue_cert_none", time.Minute) },
+		"the lock of an order":   func() error { return storages[1].Lock(waiting, "issue_cert_d") },
+		"a certificate to store": func() error { return storages[1].Store(waiting, "certificates/le/d/d.crt", nil) },
+		"what no longer may work": func() error {
+			return storages[1].RenewLockLease(waiting, "issue_cert_none", time.Minute)
+		},
 	} {
 		wg.Go(func() {
 			err := step()
-			if patient := errors.Is(err, context.DeadlineExceeded); err == nil || patient != (name != "what no longer may work") {
+			if patient := errors.Is(err, context.DeadlineExceeded); err == nil ||
+				patient != (name != "what no longer may work") {
 				t.Errorf("%s: %v", name, err)
 			}
 		})

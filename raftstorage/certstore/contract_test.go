@@ -87,8 +87,10 @@ func TestContract(t *testing.T) {
 	const le = "acme-v02.api.letsencrypt.org-directory"
 	site := "certificates/" + le + "/example.com/"
 	asked := []string{
-		"", "a", "b", "a/b", "a/b/c", "a-b", "ab", "none", "none/below", "a/b/c/d", "certificates", "certificates/" + le,
-		site[:len(site)-1], site + "example.com.crt", site + "example.com.key", "ocsp", "acme/x/challenge_tokens/example.com.json", "ünï code/ö",
+		"", "a", "b", "a/b", "a/b/c", "a-b", "ab", "none", "none/below", "a/b/c/d", "certificates",
+		"certificates/" + le,
+		site[:len(site)-1], site + "example.com.crt", site + "example.com.key", "ocsp",
+		"acme/x/challenge_tokens/example.com.json", "ünï code/ö",
 	}
 	tests := []struct {
 		name  string

@@ -23,7 +23,9 @@ func clean(key string) (string, error) {
 func cleanDir(key string) (string, error) {
 	name := path.Clean("/" + key)[1:]
 	if len(name) > MaxKey {
-		return "", resource.Errorf(resource.BadRequest, "a storage key must have at most %d bytes, not %d", MaxKey, len(name))
+		return "", resource.Errorf(
+			resource.BadRequest, "a storage key must have at most %d bytes, not %d", MaxKey, len(name),
+		)
 	}
 	if strings.IndexByte(name, 0) >= 0 {
 		return "", resource.Errorf(resource.BadRequest, "the storage key %q must not contain a NUL byte", name)

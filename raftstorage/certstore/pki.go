@@ -62,7 +62,9 @@ func (s *Storage) begin(ctx context.Context, name string) (made bool, err error)
 		return err
 	})
 	if err != nil {
-		return false, ended(ctx, fmt.Errorf("%s may have been created by another node, which is unreachable: %w", dir, err))
+		return false, ended(ctx, fmt.Errorf(
+			"%s may have been created by another node, which is unreachable: %w", dir, err,
+		))
 	}
 	if _, found, err := s.get(name); found || err != nil || isKey(name) {
 		return found, errors.Join(err, k.Unlock(ctx))

@@ -131,7 +131,11 @@ func (s *Server) answer(ctx context.Context, path string, q question) (a answer)
 	case "/unlock":
 		err = s.giveBack(q.Lock)
 	default:
-		err = resource.Errorf(resource.BadRequest, "the process that has the store open does not support %s: it runs another version", path)
+		err = resource.Errorf(
+			resource.BadRequest,
+			"the process that has the store open does not support %s: it runs another version",
+			path,
+		)
 	}
 	if err != nil {
 		return failed(err)

@@ -83,7 +83,9 @@ func (s *Storage) Store(ctx context.Context, key string, value []byte) error {
 		return err
 	}
 	if len(value) > MaxValue {
-		return resource.Errorf(resource.TooLarge, "store %s: %d bytes exceed the limit of %d", name, len(value), MaxValue)
+		return resource.Errorf(
+			resource.TooLarge, "store %s: %d bytes exceed the limit of %d", name, len(value), MaxValue,
+		)
 	}
 	store := func() error { return s.store(ctx, name, value) }
 	switch {

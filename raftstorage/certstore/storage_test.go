@@ -84,11 +84,14 @@ func TestWithoutTheKey(t *testing.T) {
 	s, n := open(t)
 	store(t, s, "certificates/le/a/a.key", "secret")
 	store(t, s, "certificates/le/a/a.crt", "public")
-	locked := New(n, keyring.New(n, keyring.Source{Keys: func() []*keyring.KEK { return []*keyring.KEK{keyring.NewKEK()} }}))
+	locked := New(n, keyring.New(n, keyring.Source{
+		Keys: func() []*keyring.KEK { return []*keyring.KEK{keyring.NewKEK()} },
+	}))
 	if got := load(t, locked, "certificates/le/a/a.crt"); got != "public" {
 		t.Errorf("the certificate is %q", got)
 	}
-	if _, err := locked.Load(t.Context(), "certificates/le/a/a.key"); resource.CodeOf(err) != resource.Conflict || !keyring.Locked(err) || errors.Is(err, fs.ErrNotExist) {
+	if _, err := locked.Load(t.Context(), "certificates/le/a/a.key"); resource.CodeOf(err) != resource.Conflict ||
+		!keyring.Locked(err) || errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the key: %v", err)
 	}
 	if !locked.Exists(t.Context(), "certificates/le/a/a.key") {
@@ -129,7 +132,8 @@ func TestProbes(t *testing.T) {
 	if got := load(t, s, "rw_test_123"); got != "abc" {
 		t.Errorf("loaded %q", got)
 	}
-	if info, err := s.Stat(t.Context(), "rw_test_123"); err != nil || !info.IsTerminal || info.Size != 3 || !s.Exists(t.Context(), "rw_test_123") {
+	if info, err := s.Stat(t.Context(), "rw_test_123"); err != nil || !info.IsTerminal || info.Size != 3 ||
+		!s.Exists(t.Context(), "rw_test_123") {
 		t.Errorf("stat: %+v, %v", info, err)
 	}
 	if err := s.Delete(t.Context(), "rw_test_123"); err != nil {
@@ -147,7 +151,9 @@ func TestProbes(t *testing.T) {
 	if n.proposals.Load() != before {
 		t.Error("probes travel")
 	}
-	locked := New(n, keyring.New(n, keyring.Source{Keys: func() []*keyring.KEK { return []*keyring.KEK{keyring.NewKEK()} }}))
+	locked := New(n, keyring.New(n, keyring.Source{
+		Keys: func() []*keyring.KEK { return []*keyring.KEK{keyring.NewKEK()} },
+	}))
 	if err := locked.Store(t.Context(), "rw_test_1", []byte("x")); err == nil {
 		t.Error("a node that cannot encrypt the key would order a certificate")
 	}
@@ -219,7 +225,8 @@ func TestCancelled(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(errors.New("stopping apps"))
 	for name, err := range map[string]error{
-		"lock": s.Lock(ctx, "a"), "store": s.Store(ctx, "x.crt", nil), "pki": func() error { _, err := s.Load(ctx, "pki/authorities/x/root.crt"); return err }(),
+		"lock": s.Lock(ctx, "a"), "store": s.Store(ctx, "x.crt", nil),
+		"pki": func() error { _, err := s.Load(ctx, "pki/authorities/x/root.crt"); return err }(),
 	} {
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("%s: %v", name, err)
@@ -233,7 +240,9 @@ func TestCancelled(t *testing.T) {
 func TestBadInput(t *testing.T) {
 	t.Parallel()
 	s, _ := open(t)
-	for what, key := range map[string]string{"empty": "", "root": "/", "dots": "..", "long": strings.Repeat("x", MaxKey+1), "zero byte": "a\x00b"} {
+	for what, key := range map[string]string{
+		"empty": "", "root": "/", "dots": "..", "long": strings.Repeat("x", MaxKey+1), "zero byte": "a\x00b",
+	} {
 		if err := s.Store(t.Context(), key, []byte("x")); resource.CodeOf(err) != resource.BadRequest {
 			t.Errorf("store %s: %v", what, err)
 		}
@@ -338,7 +347,9 @@ func TestAuthorityIsMadeOnce(t *testing.T) {
 		if err == nil {
 			keyOf, err := s.Load(t.Context(), dir+key)
 			if string(keyOf) != string(value) {
-				err = errors.Join(err, fmt.Errorf("%s loaded the certificate of %s and the key of %s", who, value, keyOf))
+				err = errors.Join(err, fmt.Errorf(
+					"%s loaded the certificate of %s and the key of %s", who, value, keyOf,
+				))
 			}
 			return string(value), err
 		}
@@ -373,7 +384,8 @@ func TestAuthorityIsMadeOnce(t *testing.T) {
 	if err := s.Lock(ctx, strings.TrimSuffix(dir, "/")); err != nil {
 		t.Errorf("the lock is left behind: %v", err)
 	}
-	if _, err := s.Read(t.Context(), "pki/authorities/other/root.crt"); !errors.Is(err, fs.ErrNotExist) || s.authorities.has("pki/authorities/other") {
+	if _, err := s.Read(t.Context(), "pki/authorities/other/root.crt"); !errors.Is(err, fs.ErrNotExist) ||
+		s.authorities.has("pki/authorities/other") {
 		t.Errorf("reading takes a lock: %v", err)
 	}
 }
@@ -407,7 +419,8 @@ func TestAuthorityIsWaitedFor(t *testing.T) {
 		store(name)
 	}
 	found.Wait()
-	if _, err := other.Load(t.Context(), "pki/authorities/other/root.key"); !errors.Is(err, fs.ErrNotExist) || other.authorities.has("pki/authorities/other") {
+	if _, err := other.Load(t.Context(), "pki/authorities/other/root.key"); !errors.Is(err, fs.ErrNotExist) ||
+		other.authorities.has("pki/authorities/other") {
 		t.Errorf("looking for a key without a certificate: %v", err)
 	}
 }

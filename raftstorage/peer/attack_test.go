@@ -27,16 +27,24 @@ func TestAttacks(t *testing.T) {
 	v := newVictim(t, secret)
 	now := time.Now()
 	tests := map[string]raft.StreamLayer{
-		"without TLS":                           &attacker{plain: true},
-		"without a certificate":                 &attacker{protocol: RaftProtocol},
-		"without a protocol":                    &attacker{cert: leafOf(t, secret, "prod", now)},
-		"with a protocol of the web":            &attacker{protocol: "h2", cert: leafOf(t, secret, "prod", now)},
-		"through the port for RPCs":             &attacker{protocol: RPCProtocol, admitted: true, cert: leafOf(t, secret, "prod", now)},
-		"with another secret":                   &attacker{protocol: RaftProtocol, cert: leafOf(t, other, "prod", now)},
-		"with another cluster's name":           &attacker{protocol: RaftProtocol, cert: leafOf(t, secret, "test", now)},
-		"with the name of a cluster changed":    &attacker{protocol: RaftProtocol, cert: forged(t, secret)},
-		"with a certificate that expired":       &attacker{protocol: RaftProtocol, cert: leafOf(t, secret, "prod", now.Add(-leafLife-time.Hour))},
-		"with a certificate that is not yet":    &attacker{protocol: RaftProtocol, cert: leafOf(t, secret, "prod", now.Add(leafSkew+time.Hour))},
+		"without TLS":                &attacker{plain: true},
+		"without a certificate":      &attacker{protocol: RaftProtocol},
+		"without a protocol":         &attacker{cert: leafOf(t, secret, "prod", now)},
+		"with a protocol of the web": &attacker{protocol: "h2", cert: leafOf(t, secret, "prod", now)},
+		"through the port for RPCs": &attacker{
+			protocol: RPCProtocol, admitted: true, cert: leafOf(t, secret, "prod", now),
+		},
+		"with another secret": &attacker{protocol: RaftProtocol, cert: leafOf(t, other, "prod", now)},
+		"with another cluster's name": &attacker{
+			protocol: RaftProtocol, cert: leafOf(t, secret, "test", now),
+		},
+		"with the name of a cluster changed": &attacker{protocol: RaftProtocol, cert: forged(t, secret)},
+		"with a certificate that expired": &attacker{
+			protocol: RaftProtocol, cert: leafOf(t, secret, "prod", now.Add(-leafLife-time.Hour)),
+		},
+		"with a certificate that is not yet": &attacker{
+			protocol: RaftProtocol, cert: leafOf(t, secret, "prod", now.Add(leafSkew+time.Hour)),
+		},
 		"with a certificate signed by a member": &attacker{protocol: RaftProtocol, cert: signedByMember(t, secret)},
 	}
 	var wg sync.WaitGroup
@@ -48,14 +56,22 @@ func TestAttacks(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if term, applied := v.raft.CurrentTerm(), v.fsm.count(); term != v.term || applied != 0 || v.raft.State() != raft.Leader {
-		t.Fatalf("the term is %d, it was %d; %d commands were applied; the node is %v", term, v.term, applied, v.raft.State())
+	if term, applied := v.raft.CurrentTerm(), v.fsm.count(); term != v.term || applied != 0 ||
+		v.raft.State() != raft.Leader {
+		t.Fatalf(
+			"the term is %d, it was %d; %d commands were applied; the node is %v", term, v.term, applied,
+			v.raft.State(),
+		)
 	}
 	// What was sent is what it takes: a member can do it.
 	m := listen(t, credentials(t, "m", secret), Options{})
 	transport := transportOver(t, m.Raft())
-	request := &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, Term: v.term + 1000, LeadershipTransfer: true}
-	if err := transport.RequestVote("", v.address, request, &raft.RequestVoteResponse{}); err != nil || v.raft.CurrentTerm() < v.term+1000 {
+	request := &raft.RequestVoteRequest{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, Term: v.term + 1000, LeadershipTransfer: true,
+	}
+	if err := transport.RequestVote(
+		"", v.address, request, &raft.RequestVoteResponse{},
+	); err != nil || v.raft.CurrentTerm() < v.term+1000 {
 		t.Errorf("a member cannot do it either: the term is %d, %v", v.raft.CurrentTerm(), err)
 	}
 }
@@ -65,21 +81,43 @@ func attack(t *testing.T, layer raft.StreamLayer, address raft.ServerAddress) er
 	transport := transportOver(t, layer)
 	header := raft.RPCHeader{ProtocolVersion: 3, ID: []byte("evil"), Addr: []byte("evil:1")}
 	term := uint64(math.MaxUint64)
-	if err := transport.RequestVote("", address, &raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, Term: term, LeadershipTransfer: true}, &raft.RequestVoteResponse{}); err == nil {
+	if err := transport.RequestVote(
+		"", address,
+		&raft.RequestVoteRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, Term: term, LeadershipTransfer: true},
+		&raft.RequestVoteResponse{},
+	); err == nil {
 		return fmt.Errorf("RequestVote was answered")
 	}
-	if err := transport.RequestPreVote("", address, &raft.RequestPreVoteRequest{RPCHeader: header, Term: term}, &raft.RequestPreVoteResponse{}); err == nil {
+	if err := transport.RequestPreVote(
+		"", address, &raft.RequestPreVoteRequest{RPCHeader: header, Term: term}, &raft.RequestPreVoteResponse{},
+	); err == nil {
 		return fmt.Errorf("RequestPreVote was answered")
 	}
 	entries := []*raft.Log{{Index: 3, Term: 1000, Type: raft.LogCommand, Data: []byte("evil")}}
-	if err := transport.AppendEntries("", address, &raft.AppendEntriesRequest{RPCHeader: header, Term: 1000, Entries: entries, LeaderCommitIndex: 3}, &raft.AppendEntriesResponse{}); err == nil {
+	if err := transport.AppendEntries(
+		"", address, &raft.AppendEntriesRequest{RPCHeader: header, Term: 1000, Entries: entries, LeaderCommitIndex: 3},
+		&raft.AppendEntriesResponse{},
+	); err == nil {
 		return fmt.Errorf("AppendEntries was answered")
 	}
 	snapshot := []byte("evil")
-	if err := transport.InstallSnapshot("", address, &raft.InstallSnapshotRequest{RPCHeader: header, SnapshotVersion: 1, Term: 1000, LastLogIndex: 1000, LastLogTerm: 1000, Size: int64(len(snapshot))}, &raft.InstallSnapshotResponse{}, bytes.NewReader(snapshot)); err == nil {
+	if err := transport.InstallSnapshot(
+		"", address,
+		&raft.InstallSnapshotRequest{
+			RPCHeader:       header,
+			SnapshotVersion: 1,
+			Term:            1000,
+			LastLogIndex:    1000,
+			LastLogTerm:     1000,
+			Size:            int64(len(snapshot)),
+		},
+		&raft.InstallSnapshotResponse{}, bytes.NewReader(snapshot),
+	); err == nil {
 		return fmt.Errorf("InstallSnapshot was answered")
 	}
-	if err := transport.TimeoutNow("", address, &raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{}); err == nil {
+	if err := transport.TimeoutNow(
+		"", address, &raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{},
+	); err == nil {
 		return fmt.Errorf("TimeoutNow was answered")
 	}
 	return nil
@@ -100,11 +138,14 @@ func newVictim(t *testing.T, secret *Secret) *victim {
 	config := raft.DefaultConfig()
 	config.LocalID = "victim"
 	config.Logger = hclog.NewNullLogger()
-	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = 50*time.Millisecond, 50*time.Millisecond, 25*time.Millisecond
+	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout =
+		50*time.Millisecond, 50*time.Millisecond, 25*time.Millisecond
 	store := raft.NewInmemStore()
 	transport := transportOver(t, port.Raft())
 	configuration := raft.Configuration{Servers: []raft.Server{{ID: config.LocalID, Address: v.address}}}
-	if err := raft.BootstrapCluster(config, store, store, raft.NewInmemSnapshotStore(), transport, configuration); err != nil {
+	if err := raft.BootstrapCluster(
+		config, store, store, raft.NewInmemSnapshotStore(), transport, configuration,
+	); err != nil {
 		t.Fatal(err)
 	}
 	var err error

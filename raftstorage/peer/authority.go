@@ -48,7 +48,8 @@ func newAuthority(secret *Secret, cluster string) (*authority, error) {
 		BasicConstraintsValid: true,
 		MaxPathLenZero:        true,
 		KeyUsage:              x509.KeyUsageCertSign,
-		SubjectKeyId:          public[:20], // set explicitly, because the crypto/x509 default varies between Go versions
+		// set explicitly, because the crypto/x509 default varies between Go versions
+		SubjectKeyId: public[:20],
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {

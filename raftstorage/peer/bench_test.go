@@ -64,7 +64,9 @@ func BenchmarkStrangersHandshake(b *testing.B) {
 // BenchmarkRPC is a request and its answer, on a connection that exists.
 func BenchmarkRPC(b *testing.B) {
 	secret := secretOf(b, "a")
-	to := listen(b, credentials(b, "b", secret), Options{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	to := listen(b, credentials(b, "b", secret), Options{Handler: http.HandlerFunc(func(
+		w http.ResponseWriter, r *http.Request,
+	) {
 		io.Copy(io.Discard, r.Body)
 		io.WriteString(w, `{"index":12345}`)
 	})})
@@ -94,7 +96,9 @@ func BenchmarkRPC(b *testing.B) {
 		big := bytes.Repeat([]byte("x"), 16<<20)
 		b.SetBytes(int64(len(big)))
 		for b.Loop() {
-			r, err := http.NewRequestWithContext(b.Context(), http.MethodPost, "https://"+address+"/v1/test", bytes.NewReader(big))
+			r, err := http.NewRequestWithContext(
+				b.Context(), http.MethodPost, "https://"+address+"/v1/test", bytes.NewReader(big),
+			)
 			if err != nil {
 				b.Fatal(err)
 			}

@@ -100,7 +100,8 @@ func TestRotation(t *testing.T) {
 		t.Helper()
 		for _, from := range members {
 			for _, to := range members {
-				if answer, err := call(t, from, to, ""); err != nil || !strings.Contains(answer, "ServerID:"+from.cred.serverID) {
+				if answer, err := call(t, from, to, ""); err != nil ||
+					!strings.Contains(answer, "ServerID:"+from.cred.serverID) {
 					t.Fatalf("%s: %s to %s: %q, %v", step, from.cred.serverID, to.cred.serverID, answer, err)
 				}
 			}
@@ -287,7 +288,8 @@ func TestCredentialsErrors(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if err := NewCredentials(tt.cluster, tt.id).UseSecrets(tt.secret); err == nil || !strings.Contains(err.Error(), tt.err) {
+			if err := NewCredentials(tt.cluster, tt.id).UseSecrets(tt.secret); err == nil ||
+				!strings.Contains(err.Error(), tt.err) {
 				t.Errorf("error is %v, want %q in it", err, tt.err)
 			}
 		})

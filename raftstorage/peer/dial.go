@@ -76,7 +76,10 @@ func (c *conn) greet(ctx context.Context, secure *tls.Conn) error {
 	case answerAbsent:
 		return &refusal{reason: reasonOther, text: "it accepts no connections for " + c.protocol + " at the moment"}
 	default:
-		return &refusal{reason: reasonProtocol, text: fmt.Sprintf("it responded to the handshake with %q, so it runs another version of DGate", first[0])}
+		return &refusal{
+			reason: reasonProtocol,
+			text:   fmt.Sprintf("it responded to the handshake with %q, so it runs another version of DGate", first[0]),
+		}
 	}
 	if !stop() {
 		return context.Cause(ctx)

@@ -82,7 +82,11 @@ func classifyInbound(err error) *refusal {
 	case strings.Contains(text, "application protocol"):
 		return &refusal{reasonProtocol, "it speaks none of the protocols " + RaftProtocol + " and " + RPCProtocol, err}
 	case strings.Contains(text, "remote error"):
-		return &refusal{reasonUs, "it does not accept the certificate of this node: its secret, cluster name or clock differs; see its log", err}
+		return &refusal{
+			reasonUs,
+			"it does not accept the certificate of this node: its secret, cluster name or clock differs; see its log",
+			err,
+		}
 	case strings.Contains(text, "certificate"):
 		return &refusal{reasonCertificate, "it has no certificate", err}
 	}
@@ -96,17 +100,29 @@ func classifyOutbound(err error) error {
 		return r
 	}
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
-		return &refusal{reasonPlain, "it does not speak TLS; is this the cluster port (option listen of the cluster block)?", err}
+		return &refusal{
+			reasonPlain, "it does not speak TLS; is this the cluster port (option listen of the cluster block)?", err,
+		}
 	}
 	if gone(err) {
-		return &refusal{reasonSilent, "it closed the connection during the handshake; it may have too many connections, or this is not a cluster port", err}
+		return &refusal{
+			reasonSilent,
+			"it closed the connection during the handshake; it may have too many connections, or this is not a cluster port",
+			err,
+		}
 	}
 	text := err.Error()
 	switch {
 	case strings.Contains(text, "no application protocol"):
-		return &refusal{reasonProtocol, "it speaks TLS, but is not a cluster port (option listen of the cluster block)", err}
+		return &refusal{
+			reasonProtocol, "it speaks TLS, but is not a cluster port (option listen of the cluster block)", err,
+		}
 	case strings.Contains(text, "remote error"):
-		return &refusal{reasonUs, "it does not accept the certificate of this node: its secret (option secret of the cluster block), cluster name or clock differs; see its log", err}
+		return &refusal{
+			reasonUs,
+			"it does not accept the certificate of this node: its secret (option secret of the cluster block), cluster name or clock differs; see its log",
+			err,
+		}
 	}
 	return err
 }

@@ -84,7 +84,9 @@ func (c *Credentials) reread(now time.Time) {
 	if err != nil && (c.problem == nil || c.problem.Error() != err.Error()) {
 		for p := range c.ports {
 			p.start(func() {
-				p.logRejection(nil, &refusal{reasonFiles, "failed to reload changed certificates; keeping the previous ones", err})
+				p.logRejection(nil, &refusal{
+					reasonFiles, "failed to reload changed certificates; keeping the previous ones", err,
+				})
 			})
 		}
 	}
@@ -185,7 +187,9 @@ func (f Files) load(cluster string, now time.Time) (*trust, *tls.Certificate, er
 	}
 	for _, usage := range [...]x509.ExtKeyUsage{asServer, asClient} {
 		if _, err := t.identify(state, usage, now); err != nil {
-			return nil, nil, fmt.Errorf("certificate %s, with the CA %s: other nodes would reject it: %w", f.Cert, f.CA, err)
+			return nil, nil, fmt.Errorf(
+				"certificate %s, with the CA %s: other nodes would reject it: %w", f.Cert, f.CA, err,
+			)
 		}
 	}
 	return t, &pair, nil

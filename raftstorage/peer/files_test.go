@@ -96,7 +96,9 @@ func (p *pki) files(t *testing.T, dir string, l leaf) Files {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := Files{CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, "cert.pem"), Key: filepath.Join(dir, "key.pem")}
+	f := Files{
+		CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, "cert.pem"), Key: filepath.Join(dir, "key.pem"),
+	}
 	write(t, f.CA, "CERTIFICATE", p.cert.Raw)
 	write(t, f.Cert, "CERTIFICATE", cert.Raw)
 	write(t, f.Key, "EC PRIVATE KEY", der)
@@ -126,18 +128,36 @@ func TestOwnPKI(t *testing.T) {
 		f.VerifyName = name
 		return f
 	}
-	b := listen(t, withFiles(t, "b", named(own.files(t, t.TempDir(), leaf{dns: "dgate.internal"}), "dgate.internal")), Options{Handler: http.HandlerFunc(whoami)})
+	b := listen(
+		t,
+		withFiles(t, "b", named(own.files(t, t.TempDir(), leaf{dns: "dgate.internal"}), "dgate.internal")),
+		Options{Handler: http.HandlerFunc(whoami)},
+	)
 	tests := map[string]struct {
 		files Files
 		err   string // of the one that dials
 		log   string // of the one that was dialled
 	}{
-		"fits":                {files: own.files(t, t.TempDir(), leaf{dns: "dgate.internal"})},
-		"fits, and has an id": {files: own.files(t, t.TempDir(), leaf{dns: "dgate.internal", uri: "dgate://prod/node/a"})},
-		"another name":        {files: own.files(t, t.TempDir(), leaf{dns: "web.internal"}), err: "does not accept the certificate", log: `not for the name "dgate.internal" that peers must have`},
-		"wants another name":  {files: named(own.files(t, t.TempDir(), leaf{uri: "spiffe://x/dgate"}), "spiffe://x/dgate"), err: `not for the name "spiffe://x/dgate" that peers must have`},
-		"another cluster":     {files: own.files(t, t.TempDir(), leaf{dns: "dgate.internal", uri: "dgate://test/node/a"}), err: `it belongs to the cluster "test"`},
-		"another CA":          {files: foreign.files(t, t.TempDir(), leaf{dns: "dgate.internal"}), err: "signed by unknown authority"},
+		"fits": {files: own.files(t, t.TempDir(), leaf{dns: "dgate.internal"})},
+		"fits, and has an id": {
+			files: own.files(t, t.TempDir(), leaf{dns: "dgate.internal", uri: "dgate://prod/node/a"}),
+		},
+		"another name": {
+			files: own.files(t, t.TempDir(), leaf{dns: "web.internal"}),
+			err:   "does not accept the certificate",
+			log:   `not for the name "dgate.internal" that peers must have`,
+		},
+		"wants another name": {
+			files: named(own.files(t, t.TempDir(), leaf{uri: "spiffe://x/dgate"}), "spiffe://x/dgate"),
+			err:   `not for the name "spiffe://x/dgate" that peers must have`,
+		},
+		"another cluster": {
+			files: own.files(t, t.TempDir(), leaf{dns: "dgate.internal", uri: "dgate://test/node/a"}),
+			err:   `it belongs to the cluster "test"`,
+		},
+		"another CA": {
+			files: foreign.files(t, t.TempDir(), leaf{dns: "dgate.internal"}), err: "signed by unknown authority",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -216,7 +236,9 @@ func TestOwnPKIChanges(t *testing.T) {
 	if err := problemOf(cred); err == nil || !strings.Contains(err.Error(), "key.pem") {
 		t.Errorf("problem is %v", err)
 	}
-	if _, err := call(t, listen(t, withFiles(t, "a", own.files(t, t.TempDir(), leaf{})), Options{}), b, ""); err != nil {
+	if _, err := call(
+		t, listen(t, withFiles(t, "a", own.files(t, t.TempDir(), leaf{})), Options{}), b, "",
+	); err != nil {
 		t.Error(err)
 	}
 	own.files(t, dir, leaf{})
@@ -234,23 +256,39 @@ func TestFilesErrors(t *testing.T) {
 		leaf   leaf
 		err    string
 	}{
-		"no CA":                 {change: func(f *Files) { f.CA += "x" }, err: "ca.pemx: no such file"},
-		"no certificate":        {change: func(f *Files) { f.Cert += "x" }, err: "cert.pemx: no such file"},
-		"no key":                {change: func(f *Files) { f.Key += "x" }, err: "key.pemx: no such file"},
-		"a CA without PEM":      {change: func(f *Files) { os.WriteFile(f.CA, []byte("x"), 0o600) }, err: "ca.pem contains no PEM certificate"},
-		"a CA that was cut off": {change: func(f *Files) { os.Truncate(f.CA, 100) }, err: "ca.pem is damaged: block 1, CERTIFICATE, has no line"},
+		"no CA":          {change: func(f *Files) { f.CA += "x" }, err: "ca.pemx: no such file"},
+		"no certificate": {change: func(f *Files) { f.Cert += "x" }, err: "cert.pemx: no such file"},
+		"no key":         {change: func(f *Files) { f.Key += "x" }, err: "key.pemx: no such file"},
+		"a CA without PEM": {
+			change: func(f *Files) { os.WriteFile(f.CA, []byte("x"), 0o600) },
+			err:    "ca.pem contains no PEM certificate",
+		},
+		"a CA that was cut off": {
+			change: func(f *Files) { os.Truncate(f.CA, 100) },
+			err:    "ca.pem is damaged: block 1, CERTIFICATE, has no line",
+		},
 		"two CAs, joined": {change: func(f *Files) {
 			first, _ := os.ReadFile(foreign.files(t, t.TempDir(), leaf{}).CA)
 			second, _ := os.ReadFile(f.CA)
 			os.WriteFile(f.CA, append(bytes.TrimSpace(first), second...), 0o600)
 		}},
-		"a key as certificate":  {change: func(f *Files) { f.Cert = f.Key }, err: "key.pem and key"},
-		"the key of another":    {change: func(f *Files) { f.Key = own.files(t, t.TempDir(), leaf{}).Key }, err: "private key does not match public key"},
-		"of another CA":         {change: func(f *Files) { f.CA = foreign.files(t, t.TempDir(), leaf{}).CA }, err: "other nodes would reject it"},
-		"expired":               {leaf: leaf{past: true}, err: "its certificate expired 1m0s ago"},
-		"for servers only":      {leaf: leaf{usages: []x509.ExtKeyUsage{asServer}}, err: "server authentication and client authentication"},
-		"for clients only":      {leaf: leaf{usages: []x509.ExtKeyUsage{asClient}}, err: "incompatible key usage"},
-		"without the name":      {change: func(f *Files) { f.VerifyName = "x.example" }, err: `not for the name "x.example"`},
+		"a key as certificate": {change: func(f *Files) { f.Cert = f.Key }, err: "key.pem and key"},
+		"the key of another": {
+			change: func(f *Files) { f.Key = own.files(t, t.TempDir(), leaf{}).Key },
+			err:    "private key does not match public key",
+		},
+		"of another CA": {
+			change: func(f *Files) { f.CA = foreign.files(t, t.TempDir(), leaf{}).CA },
+			err:    "other nodes would reject it",
+		},
+		"expired": {leaf: leaf{past: true}, err: "its certificate expired 1m0s ago"},
+		"for servers only": {
+			leaf: leaf{usages: []x509.ExtKeyUsage{asServer}}, err: "server authentication and client authentication",
+		},
+		"for clients only": {leaf: leaf{usages: []x509.ExtKeyUsage{asClient}}, err: "incompatible key usage"},
+		"without the name": {
+			change: func(f *Files) { f.VerifyName = "x.example" }, err: `not for the name "x.example"`,
+		},
 		"of another cluster":    {leaf: leaf{uri: "dgate://test/node/a"}, err: `it belongs to the cluster "test"`},
 		"nothing wrong with it": {},
 	}

@@ -42,7 +42,9 @@ func FuzzServerFirstBytes(f *testing.F) {
 func clientHello(f *testing.F) []byte {
 	near, far := net.Pipe()
 	defer far.Close()
-	go tls.Client(near, &tls.Config{MinVersion: tls.VersionTLS13, NextProtos: []string{RaftProtocol}, ServerName: dnsName}).Handshake()
+	go tls.Client(near, &tls.Config{
+		MinVersion: tls.VersionTLS13, NextProtos: []string{RaftProtocol}, ServerName: dnsName,
+	}).Handshake()
 	hello := make([]byte, 4096)
 	n, err := far.Read(hello)
 	if err != nil {
@@ -76,7 +78,11 @@ func FuzzIdentify(f *testing.F) {
 		if err != nil {
 			t.Skip()
 		}
-		id, err := trust.identify(tls.ConnectionState{NegotiatedProtocol: RaftProtocol, PeerCertificates: []*x509.Certificate{cert}}, asClient, time.Now())
+		id, err := trust.identify(
+			tls.ConnectionState{NegotiatedProtocol: RaftProtocol, PeerCertificates: []*x509.Certificate{cert}},
+			asClient,
+			time.Now(),
+		)
 		if err == nil {
 			t.Fatalf("is taken for %+v", id)
 		}

@@ -70,7 +70,9 @@ func (t *trust) holds(v verified) bool {
 // asClient.
 func (t *trust) identify(state tls.ConnectionState, usage x509.ExtKeyUsage, now time.Time) (verified, error) {
 	if state.NegotiatedProtocol != RaftProtocol && state.NegotiatedProtocol != RPCProtocol {
-		return verified{}, &refusal{reason: reasonProtocol, text: "it speaks none of the protocols " + RaftProtocol + " and " + RPCProtocol}
+		return verified{}, &refusal{
+			reason: reasonProtocol, text: "it speaks none of the protocols " + RaftProtocol + " and " + RPCProtocol,
+		}
 	}
 	if len(state.PeerCertificates) == 0 {
 		return verified{}, &refusal{reason: reasonCertificate, text: "it has no certificate"}
@@ -96,7 +98,10 @@ func (t *trust) identify(state tls.ConnectionState, usage x509.ExtKeyUsage, now 
 		}
 		return verified{}, t.explain(leaf, err, now)
 	case !allowsServerAndClient(leaf):
-		return verified{}, &refusal{reason: reasonCertificate, text: "its certificate must be for server authentication and client authentication"}
+		return verified{}, &refusal{
+			reason: reasonCertificate,
+			text:   "its certificate must be for server authentication and client authentication",
+		}
 	}
 	cluster, serverID := named(leaf)
 	if t.own {
@@ -144,7 +149,10 @@ func (t *trust) checkName(leaf *x509.Certificate) error {
 		ok = leaf.VerifyHostname(t.name) == nil
 	}
 	if !ok {
-		return &refusal{reason: reasonCertificate, text: fmt.Sprintf("its certificate is not for the name %q that peers must have", t.name)}
+		return &refusal{
+			reason: reasonCertificate,
+			text:   fmt.Sprintf("its certificate is not for the name %q that peers must have", t.name),
+		}
 	}
 	return nil
 }
@@ -187,7 +195,11 @@ func (t *trust) explain(leaf *x509.Certificate, err error, now time.Time) error 
 	} else if cluster != t.cluster {
 		return t.otherCluster(cluster)
 	}
-	return &refusal{reason: reasonSecret, text: "it does not have the same cluster secret (option secret of the cluster block)", err: err}
+	return &refusal{
+		reason: reasonSecret,
+		text:   "it does not have the same cluster secret (option secret of the cluster block)",
+		err:    err,
+	}
 }
 
 func (t *trust) otherCluster(cluster string) error {

@@ -121,12 +121,15 @@ func TestFloods(t *testing.T) {
 		for i := range 3 {
 			if err := dial(); (err != nil) != (i == 2) {
 				t.Errorf("raft connection %d: %v", i+1, err)
-			} else if err != nil && (!NotSent(err) || !strings.Contains(err.Error(), "it has too many connections for dgate-raft/1")) {
+			} else if err != nil &&
+				(!NotSent(err) || !strings.Contains(err.Error(), "it has too many connections for dgate-raft/1")) {
 				t.Errorf("raft connection %d: %v", i+1, err)
 			}
 		}
 		for i := range 3 {
-			if _, err := call(t, listen(t, credentials(t, fmt.Sprint(i), secret), Options{}), b, ""); (err != nil) != (i == 2) {
+			if _, err := call(
+				t, listen(t, credentials(t, fmt.Sprint(i), secret), Options{}), b, "",
+			); (err != nil) != (i == 2) {
 				t.Errorf("RPC connection %d: %v", i+1, err)
 			}
 		}
@@ -186,7 +189,9 @@ func TestDeadPeer(t *testing.T) {
 	t.Parallel()
 	secret := secretOf(t, "a")
 	stay := make(chan struct{})
-	b := listen(t, credentials(t, "b", secret), Options{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	b := listen(t, credentials(t, "b", secret), Options{Handler: http.HandlerFunc(func(
+		_ http.ResponseWriter, r *http.Request,
+	) {
 		if r.ContentLength > 0 {
 			stay <- struct{}{}
 			<-r.Context().Done()

@@ -238,9 +238,13 @@ func (p *Port) admit(raw net.Conn) (*conn, error) {
 	case p.closed:
 		return nil, net.ErrClosed
 	case p.handshakes >= p.options.maxHandshakes:
-		return nil, &refusal{reason: reasonLimit, text: fmt.Sprintf("%d other handshakes are in progress", p.handshakes)}
+		return nil, &refusal{
+			reason: reasonLimit, text: fmt.Sprintf("%d other handshakes are in progress", p.handshakes),
+		}
 	case c.from.IsValid() && p.perIP[c.from] >= p.options.MaxPerIP:
-		return nil, &refusal{reason: reasonLimit, text: fmt.Sprintf("it has %d connections already", p.options.MaxPerIP)}
+		return nil, &refusal{
+			reason: reasonLimit, text: fmt.Sprintf("it has %d connections already", p.options.MaxPerIP),
+		}
 	}
 	p.handshakes++
 	if c.from.IsValid() {
@@ -325,7 +329,9 @@ func (p *Port) settle(c *conn) (answer, func(net.Conn) bool, error) {
 		limit, deliver = p.options.MaxRaft, func(c net.Conn) bool { return p.deliverRaft(c.(*conn)) }
 	}
 	if p.accepted[c.protocol] >= limit {
-		return answerFull, nil, &refusal{reason: reasonLimit, text: fmt.Sprintf("there are %d connections for %s already", limit, c.protocol)}
+		return answerFull, nil, &refusal{
+			reason: reasonLimit, text: fmt.Sprintf("there are %d connections for %s already", limit, c.protocol),
+		}
 	}
 	p.endHandshake(c)
 	p.accepted[c.protocol]++

@@ -49,7 +49,9 @@ func TestNotSent(t *testing.T) {
 	t.Parallel()
 	secret := NewSecret()
 	entered := make(chan struct{}, 10)
-	b := listen(t, credentials(t, "b", secret), Options{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	b := listen(t, credentials(t, "b", secret), Options{Handler: http.HandlerFunc(func(
+		_ http.ResponseWriter, r *http.Request,
+	) {
 		entered <- struct{}{}
 		<-r.Context().Done()
 	})})
@@ -231,7 +233,9 @@ func TestCloseWaits(t *testing.T) {
 	t.Parallel()
 	secret := NewSecret()
 	entered, ended := make(chan struct{}), make(chan struct{})
-	b := listen(t, credentials(t, "b", secret), Options{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	b := listen(t, credentials(t, "b", secret), Options{Handler: http.HandlerFunc(func(
+		_ http.ResponseWriter, r *http.Request,
+	) {
 		close(entered)
 		<-r.Context().Done()
 		close(ended)

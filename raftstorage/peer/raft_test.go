@@ -30,9 +30,12 @@ func TestRotationUnderRaft(t *testing.T) {
 	for i, server := range servers {
 		config := raft.DefaultConfig()
 		config.LocalID, config.Logger = server.ID, hclog.NewNullLogger()
-		config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = 2*time.Second, 2*time.Second, 1500*time.Millisecond
+		config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout =
+			2*time.Second, 2*time.Second, 1500*time.Millisecond
 		store := raft.NewInmemStore()
-		if err := raft.BootstrapCluster(config, store, store, raft.NewInmemSnapshotStore(), transports[i], raft.Configuration{Servers: servers}); err != nil {
+		if err := raft.BootstrapCluster(
+			config, store, store, raft.NewInmemSnapshotStore(), transports[i], raft.Configuration{Servers: servers},
+		); err != nil {
 			t.Fatal(err)
 		}
 		node, err := raft.NewRaft(config, new(counter), store, store, raft.NewInmemSnapshotStore(), transports[i])
@@ -85,7 +88,9 @@ func TestRotationUnderRaft(t *testing.T) {
 	}
 	for i, node := range nodes {
 		at := leader.AppliedIndex()
-		waittest.Until(t, fmt.Sprintf("node %d follows", i), func() bool { return node.AppliedIndex() >= at || t.Failed() })
+		waittest.Until(t, fmt.Sprintf("node %d follows", i), func() bool {
+			return node.AppliedIndex() >= at || t.Failed()
+		})
 	}
 	close(stop)
 	wg.Wait()

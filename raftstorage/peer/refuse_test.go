@@ -64,7 +64,8 @@ func TestRefusals(t *testing.T) {
 				}
 				return
 			}
-			if !NotSent(err) || !strings.Contains(err.Error(), tt.dials) || !strings.Contains(err.Error(), b.Addr().String()) {
+			if !NotSent(err) || !strings.Contains(err.Error(), tt.dials) ||
+				!strings.Contains(err.Error(), b.Addr().String()) {
 				t.Errorf("error is %v, want %q in it", err, tt.dials)
 			}
 			b.complained(t, tt.complains)
@@ -94,7 +95,8 @@ func TestNoCredentials(t *testing.T) {
 		t.Errorf("error is %v", err)
 	}
 	b.complained(t, "option secret of the cluster block")
-	if _, err := call(t, b, a, ""); !NotSent(err) || !strings.Contains(err.Error(), "option secret of the cluster block") {
+	if _, err := call(t, b, a, ""); !NotSent(err) ||
+		!strings.Contains(err.Error(), "option secret of the cluster block") {
 		t.Errorf("error is %v", err)
 	}
 }

@@ -66,7 +66,11 @@ func ParseSecret(text string) (*Secret, error) {
 			return &Secret{text: text, key: key}, nil
 		}
 		if len(digits) >= 48 {
-			return nil, fmt.Errorf("looks like hexadecimal, which must have at least %d digits, and an even number of them; it has %d", 2*secretSize, len(digits))
+			return nil, fmt.Errorf(
+				"looks like hexadecimal, which must have at least %d digits, and an even number of them; it has %d",
+				2*secretSize,
+				len(digits),
+			)
 		}
 	}
 	if isBase64(digits) {
@@ -75,11 +79,19 @@ func ParseSecret(text string) (*Secret, error) {
 			return &Secret{text: text, key: key}, nil
 		}
 		if len(digits) >= 36 {
-			return nil, fmt.Errorf("looks like truncated base64: it must encode at least %d bytes (43 characters), but has %d characters. If it is a passphrase, include spaces", secretSize, len(digits))
+			return nil, fmt.Errorf(
+				"looks like truncated base64: it must encode at least %d bytes (43 characters), but has %d characters. If it is a passphrase, include spaces",
+				secretSize,
+				len(digits),
+			)
 		}
 	}
 	if len(text) < minPassphrase {
-		return nil, fmt.Errorf("must be at least %d bytes as hex or base64, or a passphrase of at least %d characters; `openssl rand -base64 32` makes a good one", secretSize, minPassphrase)
+		return nil, fmt.Errorf(
+			"must be at least %d bytes as hex or base64, or a passphrase of at least %d characters; `openssl rand -base64 32` makes a good one",
+			secretSize,
+			minPassphrase,
+		)
 	}
 	return &Secret{text: text}, nil
 }

@@ -40,7 +40,9 @@ func TestParseSecret(t *testing.T) {
 		"hex that lost a digit":        {text: hex.EncodeToString(key)[1:], err: "looks like hexadecimal"},
 		"hex that lost a byte":         {text: hex.EncodeToString(key)[2:], err: "it has 62"},
 		"base64 that lost its end":     {text: base[:40], err: "looks like truncated base64"},
-		"base64 of 16 bytes":           {text: base64.StdEncoding.EncodeToString(key[:28]), err: "at least 32 bytes (43 characters)"},
+		"base64 of 16 bytes": {
+			text: base64.StdEncoding.EncodeToString(key[:28]), err: "at least 32 bytes (43 characters)",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -126,9 +128,17 @@ func TestToken(t *testing.T) {
 		want Token
 		err  string
 	}{
-		"one address":         {text: "dgate1:prod:" + secret + ":10.0.0.1:7373", want: Token{"prod", secret, []string{"10.0.0.1:7373"}}},
-		"two, and IPv6":       {text: "dgate1:prod:" + secret + ":a.example:1,[::1]:7373\n", want: Token{"prod", secret, []string{"a.example:1", "[::1]:7373"}}},
-		"a passphrase":        {text: "dgate1:prod:a+pass%3Aphrase+%2B+more:a:1", want: Token{"prod", "a pass:phrase + more", []string{"a:1"}}},
+		"one address": {
+			text: "dgate1:prod:" + secret + ":10.0.0.1:7373", want: Token{"prod", secret, []string{"10.0.0.1:7373"}},
+		},
+		"two, and IPv6": {
+			text: "dgate1:prod:" + secret + ":a.example:1,[::1]:7373\n",
+			want: Token{"prod", secret, []string{"a.example:1", "[::1]:7373"}},
+		},
+		"a passphrase": {
+			text: "dgate1:prod:a+pass%3Aphrase+%2B+more:a:1",
+			want: Token{"prod", "a pass:phrase + more", []string{"a:1"}},
+		},
 		"nothing":             {err: `must begin with "dgate1:"`},
 		"a later version":     {text: "dgate2:prod:x", err: `its format is "dgate2"`},
 		"something else":      {text: "K10abc::server:xyz", err: "`dgate-cli cluster token` prints one"},
@@ -172,20 +182,29 @@ func FuzzParseToken(f *testing.F) {
 			return
 		}
 		again, err := ParseToken(token.String())
-		if err != nil || again.Cluster != token.Cluster || again.Secret != token.Secret || len(again.Addresses) != len(token.Addresses) {
+		if err != nil || again.Cluster != token.Cluster || again.Secret != token.Secret ||
+			len(again.Addresses) != len(token.Addresses) {
 			t.Errorf("%q is read as %+v, which is written as %q and read as %+v, %v", text, token, token, again, err)
 		}
 	})
 }
 
 func FuzzParseSecret(f *testing.F) {
-	for _, text := range []string{"", "correct horse battery staple", strings.Repeat("0a", 32), strings.Repeat("aA1/", 11), "===", strings.Repeat("é", 16)} {
+	for _, text := range []string{
+		"",
+		"correct horse battery staple",
+		strings.Repeat("0a", 32),
+		strings.Repeat("aA1/", 11),
+		"===",
+		strings.Repeat("é", 16),
+	} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		secret, err := ParseSecret(text)
 		if err != nil {
-			if trimmed := strings.TrimSpace(text); len(trimmed) > 20 && utf8.ValidString(trimmed) && strings.Contains(err.Error(), trimmed) {
+			if trimmed := strings.TrimSpace(text); len(trimmed) > 20 && utf8.ValidString(trimmed) &&
+				strings.Contains(err.Error(), trimmed) {
 				t.Errorf("the error repeats the secret: %v", err)
 			}
 			return

@@ -35,7 +35,9 @@ func ParseToken(text string) (Token, error) {
 	}
 	parts := strings.SplitN(rest, ":", 3)
 	if len(parts) < 3 {
-		return Token{}, fmt.Errorf("token: must be %s:<cluster>:<secret>:<addresses>, but a part is missing", tokenPrefix)
+		return Token{}, fmt.Errorf(
+			"token: must be %s:<cluster>:<secret>:<addresses>, but a part is missing", tokenPrefix,
+		)
 	}
 	var t Token
 	var err error
@@ -52,7 +54,8 @@ func ParseToken(text string) (Token, error) {
 		return Token{}, fmt.Errorf("token: the secret %w", err)
 	}
 	for address := range strings.SplitSeq(parts[2], ",") {
-		if _, port, err := net.SplitHostPort(address); err != nil || port == "" || strings.ContainsAny(address, " \t\r\n") {
+		if _, port, err := net.SplitHostPort(address); err != nil || port == "" ||
+			strings.ContainsAny(address, " \t\r\n") {
 			return Token{}, fmt.Errorf("token: the address %q must be host:port", address)
 		}
 		t.Addresses = append(t.Addresses, address)
@@ -76,7 +79,10 @@ func CheckName(cluster string) error {
 		strings.Trim(cluster, alphanumeric+"-_.") == "" &&
 		strings.Trim(cluster, "-_.") == cluster && !strings.Contains(cluster, "..")
 	if !ok {
-		return fmt.Errorf("the name of the cluster, %.70q, must have 1 to 63 letters, digits, hyphens, underscores and dots, and begin and end with a letter or digit", cluster)
+		return fmt.Errorf(
+			"the name of the cluster, %.70q, must have 1 to 63 letters, digits, hyphens, underscores and dots, and begin and end with a letter or digit",
+			cluster,
+		)
 	}
 	return nil
 }

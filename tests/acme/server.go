@@ -110,7 +110,10 @@ func Start(tb testing.TB, o Options) *Server {
 	})
 	s.issuer = authority.GetIntermediateCert(0).Cert
 	s.signer = authority
-	front := wfe.New(quiet, store, va.New(quiet, o.HTTPPort, o.TLSPort, false, address, store), authority, []string{"acme.test"}, false, false, 0, 0)
+	front := wfe.New(
+		quiet, store, va.New(quiet, o.HTTPPort, o.TLSPort, false, address, store), authority, []string{"acme.test"},
+		false, false, 0, 0,
+	)
 	restore()
 	server := httptest.NewUnstartedServer(s.count(front.Handler()))
 	server.Config.ErrorLog = quiet
@@ -118,7 +121,9 @@ func Start(tb testing.TB, o Options) *Server {
 	tb.Cleanup(server.Close)
 	s.URL = server.URL + wfe.DirectoryPath
 	s.RootFile = filepath.Join(tb.TempDir(), "acme.pem")
-	if err := os.WriteFile(s.RootFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600); err != nil {
+	if err := os.WriteFile(
+		s.RootFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600,
+	); err != nil {
 		tb.Fatal(err)
 	}
 	return s
@@ -207,8 +212,11 @@ func (s *Server) age(w http.ResponseWriter, r *http.Request, next http.Handler) 
 	if block, chain := pem.Decode(body); block != nil {
 		cert, err := x509.ParseCertificate(block.Bytes)
 		if err == nil && s.Orders(cert.DNSNames[0]) <= s.old {
-			cert.NotBefore = cert.NotBefore.AddDate(-1, 0, 0) // three of 15 months are left; Caddy renews when a third is
-			block.Bytes, err = x509.CreateCertificate(rand.Reader, cert, s.issuer, cert.PublicKey, s.signer.GetIntermediateKey(0))
+			// three of 15 months are left; Caddy renews when a third is
+			cert.NotBefore = cert.NotBefore.AddDate(-1, 0, 0)
+			block.Bytes, err = x509.CreateCertificate(
+				rand.Reader, cert, s.issuer, cert.PublicKey, s.signer.GetIntermediateKey(0),
+			)
 		}
 		if err != nil {
 			w.WriteHeader(http.StatusInternalServerError)
@@ -279,7 +287,9 @@ func (s *Server) serveOCSP(w http.ResponseWriter, r *http.Request) {
 	}
 	s.mu.Lock()
 	if s.revoked[request.SerialNumber.String()] {
-		answer.Status, answer.RevokedAt, answer.RevocationReason = ocsp.Revoked, now.Add(-time.Second), ocsp.KeyCompromise
+		answer.Status, answer.RevokedAt, answer.RevocationReason = ocsp.Revoked, now.Add(
+			-time.Second,
+		), ocsp.KeyCompromise
 	}
 	s.mu.Unlock()
 	data, err := ocsp.CreateResponse(s.issuer, s.issuer, answer, s.signer.GetIntermediateKey(0))
@@ -316,7 +326,9 @@ func startDNS() (*challtestsrv.ChallSrv, string, error) {
 				break
 			}
 		}
-		dns.server, dns.err = challtestsrv.New(challtestsrv.Config{Log: log.New(io.Discard, "", 0), DNSAddrs: []string{dns.address}})
+		dns.server, dns.err = challtestsrv.New(challtestsrv.Config{
+			Log: log.New(io.Discard, "", 0), DNSAddrs: []string{dns.address},
+		})
 		if dns.err == nil {
 			dns.server.SetDefaultDNSIPv4("127.0.0.1")
 			dns.server.SetDefaultDNSIPv6("")

@@ -22,14 +22,26 @@ func TestOverviewBlame(t *testing.T) {
 	put(t, c, "secret/default/signing", `{"data": "0123456789abcdef0123456789abcdef"}`)
 	put(t, c, "consumer/default/globex", `{}`)
 	put(t, c, "key/default/globex", `{"consumer": "globex", "value": "`+key+`"}`)
-	put(t, c, "route/default/checkout", `{"paths": ["/checkout"], "methods": ["GET"], "service": "shop", "modules": ["prices"]}`)
-	put(t, c, "route/default/keyed", `{"paths": ["/keyed"], "methods": ["GET"], "service": "api", "use": [{"key-auth": {}}]}`)
-	put(t, c, "route/default/signed", `{"paths": ["/signed"], "methods": ["GET"], "service": "api", "use": [{"jwt": {"secret": "signing"}}]}`)
+	put(
+		t, c, "route/default/checkout",
+		`{"paths": ["/checkout"], "methods": ["GET"], "service": "shop", "modules": ["prices"]}`,
+	)
+	put(
+		t, c, "route/default/keyed",
+		`{"paths": ["/keyed"], "methods": ["GET"], "service": "api", "use": [{"key-auth": {}}]}`,
+	)
+	put(
+		t, c, "route/default/signed",
+		`{"paths": ["/signed"], "methods": ["GET"], "service": "api", "use": [{"jwt": {"secret": "signing"}}]}`,
+	)
 
 	put(t, c, "key/default/globex", `{"consumer": "globex", "value": "`+key+`-new"}`)
 	put(t, c, "secret/default/signing", `{"data": "fedcba9876543210fedcba9876543210"}`)
 	put(t, c, "secret/default/unrelated", `{"data": "x"}`)
-	put(t, c, "module/default/prices", moduleOf(`export const requestModifier = () => { throw new Error("no price list"); };`))
+	put(
+		t, c, "module/default/prices",
+		moduleOf(`export const requestModifier = () => { throw new Error("no price list"); };`),
+	)
 	send(t, c, 2, "/keyed", key, http.StatusUnauthorized)
 	send(t, c, 2, "/signed", "", http.StatusUnauthorized)
 	send(t, c, 1, "/nowhere", "", http.StatusNotFound)
@@ -38,7 +50,9 @@ func TestOverviewBlame(t *testing.T) {
 	send(t, c, 1020, "/checkout", "", http.StatusInternalServerError)
 
 	p := openConsole(t, b, c.Site)
-	for route, change := range map[string]string{"keyed": "key default/globex", "signed": "secret default/signing", "checkout": "module default/prices"} {
+	for route, change := range map[string]string{
+		"keyed": "key default/globex", "signed": "secret default/signing", "checkout": "module default/prices",
+	} {
 		p.press(".ranking.routes button", route)
 		p.see(".inspector .changes li:first-child", "changed "+change)
 		p.see(".inspector .changes li:first-child", "last change that affects "+route)
@@ -56,7 +70,9 @@ func TestOverviewBlame(t *testing.T) {
 	}`)
 	p.press(".ranking.routes a", "(no route)")
 	p.see(".live .head", "since the console was opened")
-	p.run(`(document.querySelector(".live .list-head + *").dispatchEvent(new PointerEvent("pointerenter", { pointerType: "mouse" })), "")`)
+	p.run(
+		`(document.querySelector(".live .list-head + *").dispatchEvent(new PointerEvent("pointerenter", { pointerType: "mouse" })), "")`,
+	)
 	p.see(".live .pause", "Paused")
 	p.run(`(release(), "")`)
 	p.see(".live .row", "/nowhere")
@@ -84,8 +100,20 @@ func TestIndirectBlame(t *testing.T) {
 	put(t, c, "service/default/users", `{`+urls+`}`)
 	put(t, c, "service/default/stepped", `{`+urls+`, "use": [{"module": "step"}]}`)
 	cases := []struct{ route, fields, resource, body, reason string }{
-		{"reads", `"service": "app", "modules": ["reader"]`, "secret/default/settings", `{"data": "<"}`, "is not valid JSON"},
-		{"calls", `"service": "app", "modules": ["caller"]`, "service/default/users", `{` + strings.Replace(urls, "http", "https", 1) + `}`, "service users: …"},
+		{
+			"reads",
+			`"service": "app", "modules": ["reader"]`,
+			"secret/default/settings",
+			`{"data": "<"}`,
+			"is not valid JSON",
+		},
+		{
+			"calls",
+			`"service": "app", "modules": ["caller"]`,
+			"service/default/users",
+			`{` + strings.Replace(urls, "http", "https", 1) + `}`,
+			"service users: …",
+		},
 		{"steps", `"service": "stepped"`, "module/default/step", broken, "no price list"},
 		{"inherits", `"service": "app"`, "namespace/default", `{"use": [{"module": "broken"}]}`, "no price list"},
 	}
@@ -111,7 +139,9 @@ func TestReroutedBlame(t *testing.T) {
 	c := harness.Start(t, consoleFile)
 	put(t, c, "service/default/app", fmt.Sprintf(`{"urls": [%q]}`, harness.NewUpstream(t, "up", harness.HTTP).URL))
 	route := func(name, fields string) { put(t, c, "route/default/"+name, `{"service": "app", `+fields+`}`) }
-	edits := map[string]string{"moved": `"paths": ["/elsewhere"]`, "narrowed": `"paths": ["/narrowed/a/{id}"], "methods": ["POST"]`}
+	edits := map[string]string{
+		"moved": `"paths": ["/elsewhere"]`, "narrowed": `"paths": ["/narrowed/a/{id}"], "methods": ["POST"]`,
+	}
 	route("other", `"paths": ["/other"]`)
 	for name, edit := range edits {
 		route(name+"-item", `"paths": ["/`+name+`/a/{id}"]`)
@@ -151,7 +181,9 @@ func TestBlameSkipsUnrelatedEdits(t *testing.T) {
 	send(t, c, 5, "/another?status=429", "", http.StatusTooManyRequests)
 
 	p := openConsole(t, b, c.Site)
-	for name, change := range map[string]string{"either": "deleted key default/globex", "site": "created route default/admin"} {
+	for name, change := range map[string]string{
+		"either": "deleted key default/globex", "site": "created route default/admin",
+	} {
 		p.press(".ranking.routes button", name)
 		p.see(".inspector .changes li:first-child", change)
 	}
@@ -174,7 +206,11 @@ func TestUnroutedBlame(t *testing.T) {
 		c := harness.Start(t, consoleFile)
 		put(t, c, "route/default/shop", `{"paths": ["/shop"]}`)
 		put(t, c, "route/default/other", `{"paths": ["/other"]}`)
-		a, err := harness.Do(t.Context(), harness.Request{Method: "POST", URL: c.Admin + "/dgate/api/v1/apply", Body: strings.NewReader(`{"operations": [` + operations + `]}`)})
+		a, err := harness.Do(t.Context(), harness.Request{
+			Method: "POST",
+			URL:    c.Admin + "/dgate/api/v1/apply",
+			Body:   strings.NewReader(`{"operations": [` + operations + `]}`),
+		})
 		if err != nil || a.Status != http.StatusOK {
 			t.Fatal(a, err)
 		}

@@ -100,7 +100,15 @@ func TestConsole(t *testing.T) {
 
 func consoleLive(t *testing.T, c *harness.Caddy, p page) {
 	put(t, c, "service/default/up", fmt.Sprintf(`{"urls": [%q]}`, harness.NewUpstream(t, "up", harness.HTTP).URL))
-	put(t, c, "module/default/says", `{"payload": `+quoted(base64.StdEncoding.EncodeToString([]byte("export const requestModifier = () => console.error("+quoted(evil)+")")))+`}`)
+	put(
+		t, c, "module/default/says",
+		`{"payload": `+
+			quoted(
+				base64.StdEncoding.EncodeToString(
+					[]byte("export const requestModifier = () => console.error("+quoted(evil)+")"),
+				),
+			)+`}`,
+	)
 	put(t, c, "route/default/shop", `{"paths": ["/shop/*"], "methods": ["GET"], "service": "up", "modules": ["says"]}`)
 	watch := p.holdTail(c.Site)
 	p.see(".live-state", "Connecting")
@@ -144,7 +152,9 @@ func consoleChange(t *testing.T, c *harness.Caddy, p page) {
 	p.see(".preview-body", "route default/ids is created")
 	p.press(".preview label", "Resource file")
 	file := filepath.Join(t.TempDir(), "shop.yaml")
-	if err := os.WriteFile(file, []byte(p.run(`document.querySelector(".preview-body").textContent`)), 0o600); err != nil {
+	if err := os.WriteFile(
+		file, []byte(p.run(`document.querySelector(".preview-body").textContent`)), 0o600,
+	); err != nil {
 		t.Fatal(err)
 	}
 	p.press(".preview label", "Command")
@@ -154,7 +164,10 @@ func consoleChange(t *testing.T, c *harness.Caddy, p page) {
 	p.see(".head", "version")
 
 	saved := get(t, c, "route/default/ids")
-	want(t, saved, `"paths":["/{id:[0-9]{1,3}}/shop"]`, `"use":[{"cors":{"origins":"https://shop.example"},"when":"method('GET')"}]`)
+	want(
+		t, saved, `"paths":["/{id:[0-9]{1,3}}/shop"]`,
+		`"use":[{"cors":{"origins":"https://shop.example"},"when":"method('GET')"}]`,
+	)
 	for _, line := range []string{"dgate-cli diff -f " + file, command} {
 		if out, err := c.Command(t.Context(), "sh", "-c", line).CombinedOutput(); err != nil {
 			t.Errorf("%s: %v\n%s", line, err, out)
@@ -175,10 +188,18 @@ func consoleChange(t *testing.T, c *harness.Caddy, p page) {
 // Texts that YAML would take for something else are texts in a resource file.
 func consoleFileOf(t *testing.T, c *harness.Caddy, p page) {
 	texts := []string{
-		"yes", "Null", "~", "1e3", "0o17", "0x1F", "1_000", "12:30", "2030-12-31", "2030-12-31T18:00:00Z", ".5", ".inf", "-", "- a", "? a", "a: b", "a #b",
-		"#a", "@a", "*a", "&a", "!a", "%a", "|", ">", "'a'", `"a"`, " a", "a ", "", "a\nb", "a\tb", "{a}", "[a]", "a,b", "é", "\u2028", "1m", "http://a:80/b", evil,
+		"yes", "Null", "~", "1e3", "0o17", "0x1F", "1_000", "12:30", "2030-12-31", "2030-12-31T18:00:00Z", ".5", ".inf",
+		"-", "- a", "? a", "a: b", "a #b",
+		"#a", "@a", "*a", "&a", "!a", "%a", "|", ">", "'a'", `"a"`, " a", "a ", "", "a\nb", "a\tb", "{a}", "[a]", "a,b",
+		"é", "\u2028", "1m", "http://a:80/b", evil,
 	}
-	data, err := json.Marshal(map[string]any{"texts": texts, "none": nil, "empty": map[string]any{}, "list": []any{[]any{}, []any{1.5, true}}, "number": 12345678901234567})
+	data, err := json.Marshal(map[string]any{
+		"texts":  texts,
+		"none":   nil,
+		"empty":  map[string]any{},
+		"list":   []any{[]any{}, []any{1.5, true}},
+		"number": 12345678901234567,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -197,7 +218,12 @@ func consoleFileOf(t *testing.T, c *harness.Caddy, p page) {
 
 func consoleOrder(t *testing.T, c *harness.Caddy, p page) {
 	put(t, c, "service/default/steps", `{"urls": ["http://127.0.0.1:1"]}`)
-	put(t, c, "route/default/steps", `{"paths": ["/steps"], "methods": ["GET"], "service": "steps", "use": [{"ip": {"deny": "10.0.0.1"}}, {"cors": {"max_age": "5m", "origins": "*"}}, {"cache": {}}]}`)
+	put(
+		t,
+		c,
+		"route/default/steps",
+		`{"paths": ["/steps"], "methods": ["GET"], "service": "steps", "use": [{"ip": {"deny": "10.0.0.1"}}, {"cors": {"max_age": "5m", "origins": "*"}}, {"cache": {}}]}`,
+	)
 	p.show("#/route/default/steps")
 	order := func(want string) {
 		t.Helper()
@@ -212,12 +238,19 @@ func consoleOrder(t *testing.T, c *harness.Caddy, p page) {
 	p.checked()
 	p.press("button", "Save")
 	p.see(".notice", "is saved")
-	want(t, get(t, c, "route/default/steps"), `"use":[{"cache":{}},{"cors":{"max_age":"5m","origins":"*"}},{"ip":{"deny":"10.0.0.1"}}]`)
+	want(
+		t,
+		get(t, c, "route/default/steps"),
+		`"use":[{"cache":{}},{"cors":{"max_age":"5m","origins":"*"}},{"ip":{"deny":"10.0.0.1"}}]`,
+	)
 }
 
 func consoleGuardStep(t *testing.T, c *harness.Caddy, p page) {
 	put(t, c, "module/default/door", `{"payload": `+encoded(`export const requestModifier = () => {}`)+`}`)
-	put(t, c, "route/default/door", `{"paths": ["/door"], "use": [{"guard": true, "module": "door"}, {"caddy": "respond 403"}]}`)
+	put(
+		t, c, "route/default/door",
+		`{"paths": ["/door"], "use": [{"guard": true, "module": "door"}, {"caddy": "respond 403"}]}`,
+	)
 	p.show("#/route/default/door")
 	p.see(".policies summary", "door guard")
 	p.run(`{
@@ -229,7 +262,11 @@ func consoleGuardStep(t *testing.T, c *harness.Caddy, p page) {
 	p.checked()
 	p.press("button", "Save")
 	p.see(".notice", "is saved")
-	want(t, get(t, c, "route/default/door"), `"use":[{"module":"door","when":"method('GET')","guard":true},{"caddy":"respond 403","guard":true}]`)
+	want(
+		t,
+		get(t, c, "route/default/door"),
+		`"use":[{"module":"door","when":"method('GET')","guard":true},{"caddy":"respond 403","guard":true}]`,
+	)
 }
 
 func consoleDelete(t *testing.T, c *harness.Caddy, p page) {
@@ -256,7 +293,10 @@ func consoleDelete(t *testing.T, c *harness.Caddy, p page) {
 func consoleKey(t *testing.T, c *harness.Caddy, p page) {
 	put(t, c, "consumer/default/ada", `{}`)
 	put(t, c, "service/default/nowhere", `{"urls": ["`+harness.NewUpstream(t, "nowhere", harness.Dead).URL+`"]}`)
-	put(t, c, "route/default/keys", `{"paths": ["/keys"], "methods": ["GET"], "service": "nowhere", "use": [{"key-auth": {}}]}`)
+	put(
+		t, c, "route/default/keys",
+		`{"paths": ["/keys"], "methods": ["GET"], "service": "nowhere", "use": [{"key-auth": {}}]}`,
+	)
 	p.show("#/key/+")
 	p.see("h1", "New key")
 	p.fill("name", "laptop")
@@ -266,7 +306,9 @@ func consoleKey(t *testing.T, c *harness.Caddy, p page) {
 	p.see(".bearer", "dgate_laptop_")
 	key := p.run(`document.querySelector(".bearer").textContent`)
 	for text, status := range map[string]int{key: http.StatusBadGateway, key + "x": http.StatusUnauthorized} {
-		a, err := harness.Do(t.Context(), harness.Request{Method: "GET", URL: c.Site + "/keys", Header: http.Header{"Authorization": {"Bearer " + text}}})
+		a, err := harness.Do(t.Context(), harness.Request{
+			Method: "GET", URL: c.Site + "/keys", Header: http.Header{"Authorization": {"Bearer " + text}},
+		})
 		if err != nil || a.Status != status {
 			t.Errorf("%s: %v, want %d, %v", text, a, status, err)
 		}
@@ -283,21 +325,33 @@ func consoleDocument(t *testing.T, c *harness.Caddy, p page) {
 	p.press(".row", evil)
 	p.see("h1", evil)
 	p.see(".head", "version")
-	p.run(`(e => { e.value = e.value.replace("new", "paid"); e.dispatchEvent(new Event("input")); return ""; })(document.querySelector("[data-at=data]"))`)
+	p.run(
+		`(e => { e.value = e.value.replace("new", "paid"); e.dispatchEvent(new Event("input")); return ""; })(document.querySelector("[data-at=data]"))`,
+	)
 	p.checked()
 	p.press("button", "Save")
 	p.see(".notice", "is saved")
-	want(t, get(t, c, "document/default/orders/"+url.PathEscape(evil)), `"data":{"number":12345678901234567890,"state":"paid"}`)
+	want(
+		t,
+		get(t, c, "document/default/orders/"+url.PathEscape(evil)),
+		`"data":{"number":12345678901234567890,"state":"paid"}`,
+	)
 }
 
 // Of a long list only what can be seen is in the page, and search finds all.
 func consoleManyRoutes(t *testing.T, c *harness.Caddy, p page) {
 	var operations []string
 	for i := range 2000 {
-		operations = append(operations, fmt.Sprintf(`{"kind": "route", "put": {"name": "z%d", "paths": ["/r%[1]d"], "methods": ["GET"], "service": "up"}}`, i))
+		operations = append(operations, fmt.Sprintf(
+			`{"kind": "route", "put": {"name": "z%d", "paths": ["/r%[1]d"], "methods": ["GET"], "service": "up"}}`, i,
+		))
 	}
 	put(t, c, "service/default/up", `{"urls": ["http://127.0.0.1:1"]}`)
-	a, err := harness.Do(t.Context(), harness.Request{Method: "POST", URL: c.Admin + "/dgate/api/v1/apply", Body: strings.NewReader(`{"operations": [` + strings.Join(operations, ",") + `]}`)})
+	a, err := harness.Do(t.Context(), harness.Request{
+		Method: "POST",
+		URL:    c.Admin + "/dgate/api/v1/apply",
+		Body:   strings.NewReader(`{"operations": [` + strings.Join(operations, ",") + `]}`),
+	})
 	if err != nil || a.Status != http.StatusOK {
 		t.Fatal(a, err)
 	}
@@ -341,12 +395,16 @@ func consoleReader(t *testing.T, c *harness.Caddy, p page) {
 	p.do(chromedp.SendKeys("#token", token+kb.Enter))
 	p.see(".who", "read-only access")
 	p.see("nav a", "Keys")
-	if got := p.run(`[...document.querySelectorAll("nav a")].map((a) => a.textContent).join()`); strings.Contains(got, "Tokens") {
+	if got := p.run(
+		`[...document.querySelectorAll("nav a")].map((a) => a.textContent).join()`,
+	); strings.Contains(got, "Tokens") {
 		t.Errorf("a reader is led to %s", got)
 	}
 	p.show("#/service/default/read")
 	p.see(".locked", "URLs")
-	if got := p.run(`[...document.querySelectorAll("main button")].filter((b) => b.checkVisibility()).map((b) => b.textContent).join()`); got != "Copy" {
+	if got := p.run(
+		`[...document.querySelectorAll("main button")].filter((b) => b.checkVisibility()).map((b) => b.textContent).join()`,
+	); got != "Copy" {
 		t.Errorf("there are the buttons %s", got)
 	}
 }

@@ -20,7 +20,10 @@ func consoleAccessibility(t *testing.T, c *harness.Caddy, p page) {
 		t.Skip("axe-core is not installed: run npm ci in tools")
 	}
 	putMall(t, c)
-	put(t, c, "module/mall/long", `{"payload": `+encoded(strings.Repeat("// a comment\nconsole.log('text', 1);\n", 50))+`}`)
+	put(
+		t, c, "module/mall/long",
+		`{"payload": `+encoded(strings.Repeat("// a comment\nconsole.log('text', 1);\n", 50))+`}`,
+	)
 	put(t, c, "collection/mall/carts", `{}`)
 	put(t, c, "document/mall/carts/one", `{"data": [`+strings.Repeat("1,", 99)+`1]}`)
 	p.run(string(axe) + `;""`)
@@ -77,7 +80,9 @@ func (p page) visit(hash string) {
 		addEventListener("hashchange", () => done(""), { once: true });
 		location.hash = ` + quoted(hash) + `;
 	})`)
-	p.await(`!document.querySelector("main").textContent.includes("Loading …") && !!document.querySelector("main .view > :not(.head):not(:empty)")`)
+	p.await(
+		`!document.querySelector("main").textContent.includes("Loading …") && !!document.querySelector("main .view > :not(.head):not(:empty)")`,
+	)
 }
 
 // audit reports what axe-core finds on a light desktop and a dark phone, and whether the page scrolls sideways.
@@ -87,11 +92,15 @@ func (p page) audit(name string) {
 		scheme string
 		width  int64
 	}{{"dark", 390}, {"light", 1280}} {
-		p.do(chromedp.EmulateViewport(screen.width, 800), func(ctx context.Context, target *chromedp.Target) (none chromedp.Void, err error) {
-			_, err = cdp.Call(ctx, target, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{
-				{Name: "prefers-color-scheme", Value: screen.scheme},
-				{Name: "prefers-reduced-motion", Value: "reduce"}, // colours in transition have less contrast
-			}})
+		p.do(chromedp.EmulateViewport(screen.width, 800), func(
+			ctx context.Context, target *chromedp.Target,
+		) (none chromedp.Void, err error) {
+			_, err = cdp.Call(ctx, target, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
+				Features: []*emulation.MediaFeature{
+					{Name: "prefers-color-scheme", Value: screen.scheme},
+					{Name: "prefers-reduced-motion", Value: "reduce"}, // colours in transition have less contrast
+				},
+			})
 			return none, err
 		})
 		found := p.run(`axe.run({ preload: false, resultTypes: ["violations"] }).then(({ violations }) => {

@@ -14,12 +14,18 @@ func consoleRollout(t *testing.T, c *harness.Caddy, p page) {
 		repaired = `export const requestHandler = () => new Response("new")`
 	)
 	write := func(code string) {
-		p.run(`((e) => (e.focus(), e.select(), document.execCommand("insertText", false, ` + quoted(code) + `), ""))(document.querySelector(".source-text"))`)
+		p.run(
+			`((e) => (e.focus(), e.select(), document.execCommand("insertText", false, ` + quoted(code) +
+				`), ""))(document.querySelector(".source-text"))`,
+		)
 		p.checked()
 	}
 	startCanary := func(shares, step string) {
 		p.see("dialog h2", "Start a canary")
-		p.run(`((f) => (f.canary.value = ` + quoted(shares) + `, f.step.value = ` + quoted(step) + `))(document.querySelector("dialog form"))`)
+		p.run(
+			`((f) => (f.canary.value = ` + quoted(shares) + `, f.step.value = ` + quoted(step) +
+				`))(document.querySelector("dialog form"))`,
+		)
 		p.press("dialog button", "Start canary")
 	}
 	putModule(t, c, p, "rolled", `export const requestHandler = () => new Response("old")`)

@@ -29,7 +29,10 @@ func consoleHealthChecks(t *testing.T, c *harness.Caddy, p page) {
 	p.see(".preview .warn", "service probed: urls[1] is a single URL")
 	p.replace("urls[1]", "http://127.0.0.1:2/a")
 	p.save()
-	want(t, get(t, c, "service/default/probed"), `"flush_interval":-1`, `"method":"HEAD"`, `"uri":"/ready"`, `"fail_duration":"30s"`, `"max_fails":2`)
+	want(
+		t, get(t, c, "service/default/probed"), `"flush_interval":-1`, `"method":"HEAD"`, `"uri":"/ready"`,
+		`"fail_duration":"30s"`, `"max_fails":2`,
+	)
 }
 
 func consoleMethods(t *testing.T, c *harness.Caddy, p page) {
@@ -63,7 +66,10 @@ func consoleIntegers(t *testing.T, c *harness.Caddy, p page) {
 	p.save()
 	want(t, get(t, c, "document/default/ids/one"), other)
 
-	put(t, c, "domain/default/first", `{"patterns": ["first.example"], "tls": "off", "namespace": "default", "priority": `+large+`}`)
+	put(
+		t, c, "domain/default/first",
+		`{"patterns": ["first.example"], "tls": "off", "namespace": "default", "priority": `+large+`}`,
+	)
 	p.show("#/domain")
 	p.press(".row", large)
 	p.await(`document.querySelector("[data-at=priority]")?.value === "` + large + `"`)
@@ -103,7 +109,8 @@ func consoleCommands(t *testing.T, c *harness.Caddy, p page) {
 		command := p.run(`document.querySelector("dialog pre").textContent`)
 		p.press("dialog button", "Cancel")
 		p.await(`!document.querySelector("dialog")`)
-		if out, err := c.Command(t.Context(), "sh", "-c", command).CombinedOutput(); err != nil || get(t, c, path) != "404" {
+		if out, err := c.Command(t.Context(), "sh", "-c", command).CombinedOutput(); err != nil ||
+			get(t, c, path) != "404" {
 			t.Errorf("%s: %v\n%s", command, err, out)
 		}
 	}

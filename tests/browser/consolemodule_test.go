@@ -48,7 +48,16 @@ func consoleModule(t *testing.T, c *harness.Caddy, p page) {
 	if a, err := harness.Get(c.Site + "/typed"); err != nil || a.Status != http.StatusOK || a.Body != "typed" {
 		t.Error(a, err)
 	}
-	want(t, get(t, c, "module/default/typed"), base64.StdEncoding.EncodeToString([]byte("// "+evil+"\nexport const requestHandler = (ctx) => {\n  ctx.response().send(\"typed\");\n}\nif (true) {\n}")))
+	want(
+		t,
+		get(t, c, "module/default/typed"),
+		base64.StdEncoding.EncodeToString(
+			[]byte(
+				"// "+evil+
+					"\nexport const requestHandler = (ctx) => {\n  ctx.response().send(\"typed\");\n}\nif (true) {\n}",
+			),
+		),
+	)
 }
 
 // A test request runs what is typed, and changes nothing.
@@ -60,13 +69,21 @@ func consoleModuleTest(t *testing.T, c *harness.Caddy, p page) {
 		return "";
 	})()`)
 	p.do(chromedp.Focus(".source-text"))
-	p.run(`(document.activeElement.select(), document.execCommand("insertText", false, ` + quoted("export const requestHandler = (ctx) => {\n  console.log(`"+evil+"`);\n  ctx.response().send(`"+evil+"`);\n  nothing();\n}") + `), "")`)
+	p.run(
+		`(document.activeElement.select(), document.execCommand("insertText", false, ` +
+			quoted(
+				"export const requestHandler = (ctx) => {\n  console.log(`"+evil+"`);\n  ctx.response().send(`"+evil+
+					"`);\n  nothing();\n}",
+			) + `), "")`,
+	)
 	p.do(chromedp.KeyEvent("\r", chromedp.KeyModifiers(chromedp.ModifierCtrl)))
 	p.see(".answer .bad", "was aborted")
 	p.see(".answer .console", evil)
 	p.see(".answer .steps", "tried-out requestHandler")
 	p.press(".answer .place", "4:3requestHandler: ReferenceError: nothing is not defined")
-	if got := p.run(`document.activeElement.value.slice(document.activeElement.selectionStart)`); got != "nothing();\n}" {
+	if got := p.run(
+		`document.activeElement.value.slice(document.activeElement.selectionStart)`,
+	); got != "nothing();\n}" {
 		t.Errorf("the cursor is before %q", got)
 	}
 	p.do(chromedp.KeyEvent("//"), chromedp.KeyEvent("\r", chromedp.KeyModifiers(chromedp.ModifierCtrl)))
@@ -75,7 +92,8 @@ func consoleModuleTest(t *testing.T, c *harness.Caddy, p page) {
 	if a, err := harness.Get(c.Site + "/tried-out"); err != nil || a.Body != "old" {
 		t.Error(a, err)
 	}
-	p.run(`(document.querySelector(".source-text").value = ` + quoted(code) + `, "")`) // or the page asks whether to leave
+	// or the page asks whether to leave
+	p.run(`(document.querySelector(".source-text").value = ` + quoted(code) + `, "")`)
 }
 
 // What is suggested comes from the declarations, and typing goes on as if nothing were.
@@ -112,7 +130,9 @@ func consoleModuleBundle(t *testing.T, c *harness.Caddy, p page) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := c.Command(t.Context(), "dgate-cli", "module", "create", "bundled", "payload@="+filepath.Join(dir, "app.ts")).CombinedOutput(); err != nil {
+	if out, err := c.Command(
+		t.Context(), "dgate-cli", "module", "create", "bundled", "payload@="+filepath.Join(dir, "app.ts"),
+	).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	put(t, c, "route/default/bundled", `{"paths": ["/bundled"], "modules": ["bundled"], "use": [{"key-auth": {}}]}`)
@@ -125,7 +145,10 @@ func consoleModuleBundle(t *testing.T, c *harness.Caddy, p page) {
 	p.do(chromedp.Focus(".trial [aria-label=URL]"))
 	p.run(`(document.activeElement.select(), document.execCommand("insertText", false, "/bundled?typed"), "")`)
 	p.save()
-	p.await(`document.querySelector(".source-text").value === ` + quoted(source) + ` && document.querySelector(".trial [aria-label=URL]").value === "/bundled?typed"`)
+	p.await(
+		`document.querySelector(".source-text").value === ` + quoted(source) +
+			` && document.querySelector(".trial [aria-label=URL]").value === "/bundled?typed"`,
+	)
 	p.press(".trial button", "Run")
 	p.see(".answer .verdict", "401")
 	p.press(".trial label", "Skip authentication")

@@ -45,13 +45,18 @@ func consoleOptions(t *testing.T, c *harness.Caddy, p page) {
 	p.errorAt("validate.body", "Body is not valid JSON: expected a name in double quotes at line 2, column 3")
 	p.press("[aria-label='Remove validate']", "")
 	p.save()
-	want(t, get(t, c, "route/default/options"),
-		`"use":[{"key-auth":{"headers":{"X-Plan":"plan"}}},{"rate-limit":{"limit":5,"window":"1m","plans":{"gold":50}}}]`)
+	want(
+		t,
+		get(t, c, "route/default/options"),
+		`"use":[{"key-auth":{"headers":{"X-Plan":"plan"}}},{"rate-limit":{"limit":5,"window":"1m","plans":{"gold":50}}}]`,
+	)
 
 	p.choose("select.add", "auth")
 	p.choose("[data-at='auth.any']", "jwt")
 	p.errorAt("jwt.issuer", "Issuer, jwks, key or secret is required")
-	p.await(`!document.querySelector("[data-at='jwt.shared_secret']") && !/on a site/i.test(document.querySelector(".form").textContent)`)
+	p.await(
+		`!document.querySelector("[data-at='jwt.shared_secret']") && !/on a site/i.test(document.querySelector(".form").textContent)`,
+	)
 	p.press("button", "Discard")
 }
 
@@ -88,7 +93,10 @@ func consoleErrorPlaces(t *testing.T, c *harness.Caddy, p page) {
 func consoleMapValues(t *testing.T, c *harness.Caddy, p page) {
 	const kept = `"a":"1","b":"true"," c":" x\n","d":9223372036854775807,"":null,"__proto__":{"e":[""]}`
 	put(t, c, "module/default/tuned", `{"payload": `+encoded(`export const requestHandler = () => {}`)+`}`)
-	put(t, c, "route/default/tuned", `{"paths": ["/tuned"], "use": [{"module": "tuned", "options": {`+kept+`,"f":0,"g":0}}]}`)
+	put(
+		t, c, "route/default/tuned",
+		`{"paths": ["/tuned"], "use": [{"module": "tuned", "options": {`+kept+`,"f":0,"g":0}}]}`,
+	)
 	p.show("#/route/default/tuned")
 	p.press("summary", "tuned")
 	p.replace("options.f", "plain text")
@@ -126,11 +134,18 @@ func consoleNewResources(t *testing.T, c *harness.Caddy, p page) {
 	put(t, c, "consumer/fair/acme", `{}`)
 	put(t, c, "consumer/fair/other", `{}`)
 	put(t, c, "key/fair/prod", `{"consumer": "acme", "value": "`+key+`"}`)
-	put(t, c, "route/fair/hello", `{"paths": ["/hello"], "modules": ["starter"], "use": [{"key-auth": {}}, {"rate-limit": {"limit": 9, "window": "30d"}}]}`)
+	put(
+		t,
+		c,
+		"route/fair/hello",
+		`{"paths": ["/hello"], "modules": ["starter"], "use": [{"key-auth": {}}, {"rate-limit": {"limit": 9, "window": "30d"}}]}`,
+	)
 	put(t, c, "route/fair/orders", `{"paths": ["/orders"], "service": "stall", "use": [{"key-auth": {}}]}`)
 	put(t, c, "route/fair/site", `{"paths": ["/*"], "service": "stall"}`)
 	for path, body := range map[string]string{"/hello": `{"greeting":"hello"}`, "/orders": ""} {
-		a, err := harness.Do(t.Context(), harness.Request{Method: "GET", URL: c.Site + path, Header: http.Header{"Host": {"fair.example"}, "X-Api-Key": {key}}})
+		a, err := harness.Do(t.Context(), harness.Request{
+			Method: "GET", URL: c.Site + path, Header: http.Header{"Host": {"fair.example"}, "X-Api-Key": {key}},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -140,7 +155,9 @@ func consoleNewResources(t *testing.T, c *harness.Caddy, p page) {
 	p.show("#/route")
 	p.texts(".row :is(.badge, .number)", "Guarded|1|0 %|Guarded|1|100 %|Public|0|–")
 	p.see(".row", "key-auth, rate-limit")
-	p.await(`[...document.querySelectorAll(".row > :is(.number, :has(.badge))")].every((e) => e.clientWidth && e.scrollWidth <= e.clientWidth)`)
+	p.await(
+		`[...document.querySelectorAll(".row > :is(.number, :has(.badge))")].every((e) => e.clientWidth && e.scrollWidth <= e.clientWidth)`,
+	)
 	p.show("#/consumer")
 	p.see(".row .usage", "1 of 9 requests per")
 	p.show("#/key")

@@ -40,8 +40,8 @@ http://{$RAFT_ADDR} {
 // page is the console in a tab.
 type page struct{ tab }
 
-// openConsole opens the console of a site in a new tab. The test fails if the page does something that its policy forbids, asks
-// another host, or throws.
+// openConsole opens the console of a site in a new tab. The test fails if the page does something that its policy
+// forbids, asks another host, or throws.
 func openConsole(t *testing.T, browser tab, site string) page {
 	t.Helper()
 	host := strings.TrimPrefix(site, "http://")
@@ -67,13 +67,16 @@ func openConsole(t *testing.T, browser tab, site string) page {
 func (p page) holdTail(site string) (watch func()) {
 	p.t.Helper()
 	p.do(func(ctx context.Context, target *chromedp.Target) (none chromedp.Void, err error) {
-		_, err = cdp.Call(ctx, target, cdppage.AddScriptToEvaluateOnNewDocument, cdppage.AddScriptToEvaluateOnNewDocumentParams{Source: `{
+		_, err = cdp.Call(
+			ctx, target, cdppage.AddScriptToEvaluateOnNewDocument,
+			cdppage.AddScriptToEvaluateOnNewDocumentParams{Source: `{
 			const send = fetch, held = new Promise((go) => (globalThis.watchRequests = go));
 			globalThis.fetch = async (url, options) => {
 				if (url.pathname.endsWith("/tail")) await held;
 				return send(url, options);
 			};
-		}`})
+		}`},
+		)
 		return none, err
 	})
 	p.open(site + "/dgate/")
@@ -96,7 +99,9 @@ func (p page) await(expression string) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.ctx, harness.Patience)
 	defer cancel()
-	if _, err := chromedp.Run(ctx, chromedp.Poll[bool](expression, chromedp.WithPollingMutation(), chromedp.WithPollingTimeout(0))); err != nil {
+	if _, err := chromedp.Run(ctx, chromedp.Poll[bool](
+		expression, chromedp.WithPollingMutation(), chromedp.WithPollingTimeout(0),
+	)); err != nil {
 		p.t.Fatalf("%s: %v\n%s", expression, err, p.run(`document.body.innerText`))
 	}
 }
@@ -104,7 +109,10 @@ func (p page) await(expression string) {
 // see waits until a part of the page has a text.
 func (p page) see(selector, text string) {
 	p.t.Helper()
-	p.await(`[...document.querySelectorAll(` + quoted(selector) + `)].some((e) => e.textContent.includes(` + quoted(text) + `))`)
+	p.await(
+		`[...document.querySelectorAll(` + quoted(selector) + `)].some((e) => e.textContent.includes(` + quoted(text) +
+			`))`,
+	)
 }
 
 // show goes to a view.
@@ -116,7 +124,8 @@ func (p page) show(hash string) {
 // press clicks on what has a text: a button, a row, or one of a choice.
 func (p page) press(selector, text string) {
 	p.t.Helper()
-	found := `[...document.querySelectorAll(` + quoted(selector) + `)].find((e) => e.textContent.includes(` + quoted(text) + `))`
+	found := `[...document.querySelectorAll(` + quoted(selector) + `)].find((e) => e.textContent.includes(` +
+		quoted(text) + `))`
 	p.await(`((e) => !!e && !e.disabled)(` + found + `)`) // a disabled button ignores the click
 	p.run(`(` + found + `.click(), "")`)
 }
@@ -144,13 +153,19 @@ func (p page) replace(field, text string) {
 func (p page) choose(selector, value string) {
 	p.t.Helper()
 	p.await(`!!document.querySelector(` + quoted(selector+` [value="`+value+`"]`) + `)`)
-	p.run(`((e) => (e.value = ` + quoted(value) + `, e.dispatchEvent(new Event("change")), ""))(document.querySelector(` + quoted(selector) + `))`)
+	p.run(
+		`((e) => (e.value = ` + quoted(value) +
+			`, e.dispatchEvent(new Event("change")), ""))(document.querySelector(` + quoted(selector) + `))`,
+	)
 }
 
 // texts waits until the matching elements have exactly these texts, separated by |.
 func (p page) texts(selector, joined string) {
 	p.t.Helper()
-	p.await(`[...document.querySelectorAll(` + quoted(selector) + `)].map((e) => e.textContent).join("|") === ` + quoted(joined))
+	p.await(
+		`[...document.querySelectorAll(` + quoted(selector) + `)].map((e) => e.textContent).join("|") === ` +
+			quoted(joined),
+	)
 }
 
 // save presses Save, and waits for the form of the new version.

@@ -16,8 +16,12 @@ func putMall(t *testing.T, c *harness.Caddy) {
 	t.Helper()
 	put(t, c, "namespace/mall", `{"use": [{"cors": {"origins": "https://mall.example"}}]}`)
 	put(t, c, "domain/mall/mall", `{"patterns": ["mall.example"], "tls": "off"}`)
-	put(t, c, "service/mall/till", `{"urls": ["`+harness.NewUpstream(t, "till", harness.HTTP).URL+`", "`+harness.NewUpstream(t, "gone", harness.Dead).URL+`"],
-		"proxy": {"health_checks": {"active": {"uri": "/", "timeout": "3m"}}}, "use": [{"rate-limit": {"name": "monthly", "limit": 1, "window": "30d"}}]}`)
+	put(
+		t, c, "service/mall/till",
+		`{"urls": ["`+harness.NewUpstream(t, "till", harness.HTTP).URL+`", "`+
+			harness.NewUpstream(t, "gone", harness.Dead).URL+`"],
+		"proxy": {"health_checks": {"active": {"uri": "/", "timeout": "3m"}}}, "use": [{"rate-limit": {"name": "monthly", "limit": 1, "window": "30d"}}]}`,
+	)
 	put(t, c, "route/mall/pay", `{"paths": ["/pay"], "methods": ["GET"], "service": "till", "use": [{"key-auth": {}}]}`)
 	put(t, c, "route/mall/hours", `{"paths": ["/hours"], "methods": ["GET"], "service": "till"}`)
 	put(t, c, "consumer/mall/acme", `{}`)
@@ -47,16 +51,27 @@ func consoleRelations(t *testing.T, c *harness.Caddy, p page) {
 	p.show("#/consumer/mall/acme")
 	p.see("[aria-label=Keys] .row", "acme-prod")
 	p.see("[aria-label=Usage]", "0 of 1 request per")
-	if _, err := harness.Do(t.Context(), harness.Request{Method: "GET", URL: c.Site + "/pay", Header: http.Header{"Host": {"mall.example"}, "Authorization": {"Bearer dgate_acme_0123456789"}}}); err != nil {
+	if _, err := harness.Do(t.Context(), harness.Request{
+		Method: "GET",
+		URL:    c.Site + "/pay",
+		Header: http.Header{"Host": {"mall.example"}, "Authorization": {"Bearer dgate_acme_0123456789"}},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	p.see("[aria-label=Usage] .badge", "Exhausted")
 	p.texts(".card a", "") // not "New key"
 
-	put(t, c, "route/mall/chat", `{"paths": ["/chat"], "use": [{"key-auth": {}}, {"rate-limit": {"limit": 5000, "window": "month", "count": "tokens"}}, {"llm": {}},
-		{"caddy": "respond \u0060{\"usage\": {\"input_tokens\": 1200, \"output_tokens\": 34}}\u0060"}]}`)
+	put(
+		t,
+		c,
+		"route/mall/chat",
+		`{"paths": ["/chat"], "use": [{"key-auth": {}}, {"rate-limit": {"limit": 5000, "window": "month", "count": "tokens"}}, {"llm": {}},
+		{"caddy": "respond \u0060{\"usage\": {\"input_tokens\": 1200, \"output_tokens\": 34}}\u0060"}]}`,
+	)
 	if _, err := harness.Do(t.Context(), harness.Request{
-		Method: "POST", URL: c.Site + "/chat", Header: http.Header{"Host": {"mall.example"}, "X-Api-Key": {"dgate_acme_0123456789"}}, Body: strings.NewReader(`{"model": "<b>m"}`),
+		Method: "POST", URL: c.Site + "/chat",
+		Header: http.Header{"Host": {"mall.example"}, "X-Api-Key": {"dgate_acme_0123456789"}},
+		Body:   strings.NewReader(`{"model": "<b>m"}`),
 	}); err != nil {
 		t.Fatal(err)
 	}

@@ -32,7 +32,10 @@ func TestCORS(t *testing.T) {
 		"refused": `{"cors": {"origins": %q}}, {"ip": {"deny": "127.0.0.1"}}`,
 		"late":    `{"ip": {"deny": "127.0.0.1"}}, {"cors": {"origins": %q}}`,
 	} {
-		put(t, c, "route/default/"+name, fmt.Sprintf(`{"paths": ["/%s"], "methods": ["GET", "PUT"], "service": "up", "use": [`+use+`]}`, name, shop))
+		put(
+			t, c, "route/default/"+name,
+			fmt.Sprintf(`{"paths": ["/%s"], "methods": ["GET", "PUT"], "service": "up", "use": [`+use+`]}`, name, shop),
+		)
 	}
 	const unreadable = "TypeError: Failed to fetch"
 	for _, tt := range []struct{ name, page, path, options, status, text string }{
@@ -46,7 +49,8 @@ func TestCORS(t *testing.T) {
 		{"refused before cors", shop, "/late", `{}`, unreadable, ""},
 	} {
 		b.open(tt.page)
-		if got := b.fetch(c.Site+tt.path, tt.options); !strings.HasPrefix(got, tt.status) || !strings.Contains(got, tt.text) {
+		if got := b.fetch(c.Site+tt.path, tt.options); !strings.HasPrefix(got, tt.status) ||
+			!strings.Contains(got, tt.text) {
 			t.Errorf("%s: got %s\nwant %s%s", tt.name, got, tt.status, tt.text)
 		}
 	}

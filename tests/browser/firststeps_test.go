@@ -17,7 +17,10 @@ func TestFirstSteps(t *testing.T) {
 	upstream := harness.NewUpstream(t, "first", harness.HTTP).URL
 	enter := func(p page, name, value string) {
 		p.t.Helper()
-		p.await(`((e) => e?.checkVisibility() && (e.value = ` + quoted(value) + `, e.dispatchEvent(new Event("input"))))(document.querySelector("[name=` + name + `]"))`)
+		p.await(
+			`((e) => e?.checkVisibility() && (e.value = ` + quoted(value) +
+				`, e.dispatchEvent(new Event("input"))))(document.querySelector("[name=` + name + `]"))`,
+		)
 	}
 	// request runs the command that the page shows, until the page has seen it: its stream may not be connected yet.
 	request := func(p page, path string) {
@@ -29,7 +32,9 @@ func TestFirstSteps(t *testing.T) {
 			if err != nil || !strings.Contains(string(out), `"path": "`+path+`"`) {
 				p.t.Fatalf("%s: %v\n%s", command, err, out)
 			}
-			if got := p.run(`document.querySelector(".outcome").textContent`); !strings.Contains(got, "proxied the request") {
+			if got := p.run(
+				`document.querySelector(".outcome").textContent`,
+			); !strings.Contains(got, "proxied the request") {
 				return fmt.Errorf("the page says %q", got)
 			}
 			return nil
@@ -70,7 +75,10 @@ func TestFirstSteps(t *testing.T) {
 		p.press("a", "Add an API")
 		choose(p, "routes: [{name: r, paht: /r}]")
 		p.see(".plan .problem", "api.yaml:1")
-		choose(p, "openapi: 3.0.3\ninfo: {title: pets}\npaths: {/pets: {post: {operationId: add}}, '/pets/{id}': {get: {operationId: pet}}}")
+		choose(
+			p,
+			"openapi: 3.0.3\ninfo: {title: pets}\npaths: {/pets: {post: {operationId: add}}, '/pets/{id}': {get: {operationId: pet}}}",
+		)
 		p.see(".plan .problem", "no server host")
 		enter(p, "upstream", upstream)
 		p.see(".plan", "responds 501, because the namespace has denyByDefault")

@@ -36,5 +36,8 @@ func TestGoPolicyForm(t *testing.T) {
 	p.press("button", "Create route")
 	p.see("h1", "downloads")
 	p.see(".head", "version")
-	want(t, get(t, c, "route/default/downloads"), `"use":[{"signed-url":{`, `"secret":"link-key"`, `"max_lifetime":"5m"`, `"bind_ip":true`)
+	want(
+		t, get(t, c, "route/default/downloads"), `"use":[{"signed-url":{`, `"secret":"link-key"`, `"max_lifetime":"5m"`,
+		`"bind_ip":true`,
+	)
 }

@@ -70,7 +70,11 @@ func (in incident) open(t *testing.T, c *harness.Caddy) *incidentShop {
 		{"consumer", "globex", `{}`},
 		{"key", "prod", `{"consumer": "globex", "value": "` + shopKey + `"}`},
 		{"route", "orders", fmt.Sprintf(shopRoute, "")},
-		{"route", "routine", `{"paths": ["/routine"], "service": "app", "use": [{"rate-limit": {"limit": 1, "window": "24h"}}]}`},
+		{
+			"route",
+			"routine",
+			`{"paths": ["/routine"], "service": "app", "use": [{"rate-limit": {"limit": 1, "window": "24h"}}]}`,
+		},
 		{"module", "hook", moduleOf(`export const responseModifier = () => { /* harmless */ };`)},
 	} {
 		put(t, c, r[0]+"/"+s.name+"/"+r[1], r[2])
@@ -82,10 +86,15 @@ func (in incident) open(t *testing.T, c *harness.Caddy) *incidentShop {
 func (s *incidentShop) traffic(t *testing.T, orders int) time.Time {
 	t.Helper()
 	encode := base64.RawURLEncoding.EncodeToString
-	token := encode([]byte(`{"alg":"HS256"}`)) + "." + encode(fmt.Appendf(nil, `{"sub":"ada","exp":%d}`, time.Now().Add(time.Hour).Unix()))
+	token := encode([]byte(`{"alg":"HS256"}`)) + "." +
+		encode(fmt.Appendf(nil, `{"sub":"ada","exp":%d}`, time.Now().Add(time.Hour).Unix()))
 	mac := hmac.New(sha256.New, []byte(shopSecret))
 	mac.Write([]byte(token))
-	header := http.Header{"Host": {s.name + ".test"}, "X-Api-Key": {shopKey}, "Authorization": {"Bearer " + token + "." + encode(mac.Sum(nil))}}
+	header := http.Header{
+		"Host":          {s.name + ".test"},
+		"X-Api-Key":     {shopKey},
+		"Authorization": {"Bearer " + token + "." + encode(mac.Sum(nil))},
+	}
 	get := func(path, id string) {
 		ctx, leave := context.WithCancel(t.Context())
 		defer leave()
@@ -118,22 +127,62 @@ func TestFirstSuspect(t *testing.T) {
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)
 	incidents := []incident{
-		{name: "slow-instance", want: "Slow", instance: func(*incidentShop, http.ResponseWriter, *http.Request) { <-time.After(2 * time.Second) }},
-		{name: "hanging-instance", want: "499", instance: func(s *incidentShop, _ http.ResponseWriter, r *http.Request) {
-			<-time.After(2 * time.Second)
-			leave, _ := s.clients.Load(r.URL.RawQuery)
-			leave.(context.CancelFunc)()
-			<-r.Context().Done()
-		}},
-		{name: "failing-instance", want: "responded with 500", instance: func(_ *incidentShop, w http.ResponseWriter, _ *http.Request) {
-			w.WriteHeader(http.StatusInternalServerError)
-		}},
+		{
+			name:     "slow-instance",
+			want:     "Slow",
+			instance: func(*incidentShop, http.ResponseWriter, *http.Request) { <-time.After(2 * time.Second) },
+		},
+		{
+			name: "hanging-instance", want: "499",
+			instance: func(s *incidentShop, _ http.ResponseWriter, r *http.Request) {
+				<-time.After(2 * time.Second)
+				leave, _ := s.clients.Load(r.URL.RawQuery)
+				leave.(context.CancelFunc)()
+				<-r.Context().Done()
+			},
+		},
+		{
+			name: "failing-instance", want: "responded with 500",
+			instance: func(_ *incidentShop, w http.ResponseWriter, _ *http.Request) {
+				w.WriteHeader(http.StatusInternalServerError)
+			},
+		},
 		{"rotated-secret", nil, "secret", "signing", `{"data": "new` + shopSecret + `"}`, "signature"},
-		{"expired-key", nil, "key", "prod", `{"consumer": "globex", "value": "` + shopKey + `", "expiresAt": "2020-01-01T00:00:00Z"}`, "Consumer globex"},
-		{"low-limit", nil, "route", "orders", fmt.Sprintf(shopRoute, `, {"rate-limit": {"limit": 2, "window": "1h"}}`), "429orders"},
+		{
+			"expired-key",
+			nil,
+			"key",
+			"prod",
+			`{"consumer": "globex", "value": "` + shopKey + `", "expiresAt": "2020-01-01T00:00:00Z"}`,
+			"Consumer globex",
+		},
+		{
+			"low-limit",
+			nil,
+			"route",
+			"orders",
+			fmt.Sprintf(shopRoute, `, {"rate-limit": {"limit": 2, "window": "1h"}}`),
+			"429orders",
+		},
 		{"moved-route", nil, "route", "orders", `{"paths": ["/v2/orders"], "service": "app"}`, "no route for /orders"},
-		{"broken-module", nil, "module", "hook", moduleOf(`export const responseModifier = () => { throw new Error("no price list"); };`), "no price list"},
-		{"slow-module", nil, "module", "hook", moduleOf(`export const responseModifier = async () => { await new Promise((go) => setTimeout(go, 2000)); };`), "Sloworders"},
+		{
+			"broken-module",
+			nil,
+			"module",
+			"hook",
+			moduleOf(`export const responseModifier = () => { throw new Error("no price list"); };`),
+			"no price list",
+		},
+		{
+			"slow-module",
+			nil,
+			"module",
+			"hook",
+			moduleOf(
+				`export const responseModifier = async () => { await new Promise((go) => setTimeout(go, 2000)); };`,
+			),
+			"Sloworders",
+		},
 	}
 	shops := make([]*incidentShop, len(incidents))
 	for i, in := range incidents {

@@ -8,7 +8,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
-// Two namespaces have a route and a service of the same name. In one of them, a hook fails before the service is called.
+// Two namespaces have a route and a service of the same name. In one of them, a hook fails before the service is
+// called.
 func TestLiveNamespaces(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t)
@@ -19,11 +20,16 @@ func TestLiveNamespaces(t *testing.T) {
 		put(t, c, "domain/"+namespace+"/"+namespace, `{"patterns": ["`+namespace+`.test"]}`)
 		put(t, c, "service/"+namespace+"/up", fmt.Sprintf(`{"urls": [%q]}`, upstream))
 		put(t, c, "module/"+namespace+"/hook", moduleOf(`export const requestModifier = () => { `+hook+` };`))
-		put(t, c, "route/"+namespace+"/api", `{"paths": ["/*"], "methods": ["GET"], "service": "up", "modules": ["hook"]}`)
+		put(
+			t, c, "route/"+namespace+"/api",
+			`{"paths": ["/*"], "methods": ["GET"], "service": "up", "modules": ["hook"]}`,
+		)
 	}
 	request := func(namespace, path string) {
 		t.Helper()
-		if _, err := harness.Do(t.Context(), harness.Request{Method: "GET", URL: c.Site + path, Header: http.Header{"Host": {namespace + ".test"}}}); err != nil {
+		if _, err := harness.Do(t.Context(), harness.Request{
+			Method: "GET", URL: c.Site + path, Header: http.Header{"Host": {namespace + ".test"}},
+		}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -31,7 +37,10 @@ func TestLiveNamespaces(t *testing.T) {
 	p := openConsole(t, b, c.Site)
 	paths := func(want string) {
 		t.Helper()
-		p.await(`[...document.querySelectorAll(".live .row .path")].map((e) => e.textContent).sort().join() === ` + quoted(want))
+		p.await(
+			`[...document.querySelectorAll(".live .row .path")].map((e) => e.textContent).sort().join() === ` +
+				quoted(want),
+		)
 	}
 	p.show("#/live")
 	paths("bank.test/earlier")

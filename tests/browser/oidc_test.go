@@ -17,7 +17,8 @@ func newShop(t *testing.T, id *openid.Provider) string {
 	put(t, c, "secret/default/login", fmt.Sprintf(`{"data": %q}`, openid.ClientSecret))
 	put(t, c, "route/default/bye", `{"paths": ["/bye"], "methods": ["GET"], "service": "up"}`)
 	put(t, c, "route/default/shop", fmt.Sprintf(`{"paths": ["/*"], "methods": ["GET"], "service": "up", "use": [
-		{"oidc": {"issuer": %q, "client_id": %q, "secret": "login", "headers": {"X-User": "sub"}, "logged_out": "/bye"}}]}`, id.URL, openid.ClientID))
+		{"oidc": {"issuer": %q, "client_id": %q, "secret": "login", "headers": {"X-User": "sub"}, "logged_out": "/bye"}}]}`, id.URL,
+		openid.ClientID))
 	return c.Site
 }
 
@@ -75,7 +76,11 @@ func TestOIDCRenewal(t *testing.T) {
 	for _, tab := range []tab{first, second} {
 		both.Go(func() {
 			want(t, tab.open(shop+"/2"), isAda)
-			want(t, tab.run(`Promise.all(Array.from({length: 8}, () => fetch("/3").then(r => r.status))).then(String)`), "200,200,200,200,200,200,200,200")
+			want(
+				t,
+				tab.run(`Promise.all(Array.from({length: 8}, () => fetch("/3").then(r => r.status))).then(String)`),
+				"200,200,200,200,200,200,200,200",
+			)
 		})
 	}
 	both.Wait()

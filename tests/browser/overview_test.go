@@ -36,7 +36,8 @@ func (v *visitor) clickOn(selector, text string) {
 		e?.scrollIntoView({ block: "center" });
 		const box = e?.getBoundingClientRect();
 		return box?.width && { x: box.x + box.width / 2, y: box.y + box.height / 2 };
-	})([...document.querySelectorAll(` + quoted(selector) + `)].find((e) => e.textContent.includes(` + quoted(text) + `)))`)
+	})([...document.querySelectorAll(` + quoted(selector) + `)].find((e) => e.textContent.includes(` + quoted(text) +
+		`)))`)
 }
 
 // clickSpike clicks on the last bar of a colour in the first chart.
@@ -61,7 +62,9 @@ func (v *visitor) diagnosed() {
 func send(t *testing.T, c *harness.Caddy, times int, path, key string, status int) {
 	t.Helper()
 	for range times {
-		a, err := harness.Do(t.Context(), harness.Request{Method: "GET", URL: c.Site + path, Header: http.Header{"X-Api-Key": {key}}})
+		a, err := harness.Do(t.Context(), harness.Request{
+			Method: "GET", URL: c.Site + path, Header: http.Header{"X-Api-Key": {key}},
+		})
 		if err != nil || a.Status != status {
 			t.Fatalf("%s: %v, %v; want %d", path, a, err, status)
 		}
@@ -82,7 +85,10 @@ func stageIncidents(t *testing.T, c *harness.Caddy) (dead string) {
 	put(t, c, "service/default/shop", fmt.Sprintf(`{"urls": [%q]}`, alive))
 	put(t, c, "service/default/search", fmt.Sprintf(`{"urls": [%q, %q]}`, alive, dead))
 	put(t, c, "module/default/prices", moduleOf(`export const requestModifier = () => {};`))
-	put(t, c, "route/default/checkout", `{"paths": ["/checkout"], "methods": ["GET"], "service": "shop", "modules": ["prices"]}`)
+	put(
+		t, c, "route/default/checkout",
+		`{"paths": ["/checkout"], "methods": ["GET"], "service": "shop", "modules": ["prices"]}`,
+	)
 	put(t, c, "route/default/find", `{"paths": ["/find"], "methods": ["GET"], "service": "search"}`)
 	put(t, c, "route/default/reports", `{"paths": ["/reports"], "methods": ["GET"], "service": "shop",
 		"use": [{"key-auth": {}}, {"rate-limit": {"limit": 5, "window": "24h"}}]}`)
@@ -96,7 +102,10 @@ func stageIncidents(t *testing.T, c *harness.Caddy) (dead string) {
 	send(t, c, 4, "/reports", globex, http.StatusTooManyRequests)
 	send(t, c, 30, "/find", "", http.StatusOK) // retries hide the dead upstream from clients
 
-	put(t, c, "module/default/prices", moduleOf(`export const requestModifier = () => { throw new Error("no price list"); };`))
+	put(
+		t, c, "module/default/prices",
+		moduleOf(`export const requestModifier = () => { throw new Error("no price list"); };`),
+	)
 	for i := range 4 {
 		put(t, c, "consumer/default/unrelated"+strconv.Itoa(i), `{}`)
 	}
@@ -120,7 +129,8 @@ func TestOverviewIncidents(t *testing.T) {
 	t.Run("one dead upstream of two", func(t *testing.T) {
 		v := visit(t)
 		v.see(".ranking.services", "search")
-		v.await(`!document.querySelector(".ranking.services").textContent.includes("shop")`) // it has not caused the hook's errors
+		// it has not caused the hook's errors
+		v.await(`!document.querySelector(".ranking.services").textContent.includes("shop")`)
 		v.clickOn(".ranking.services button", "search")
 		v.see(".causes li:first-child", dead)
 		v.see(".causes li:first-child", "refused")
@@ -185,7 +195,9 @@ func TestOverviewChart(t *testing.T) {
 	p.see(".axis-y span", "4")
 
 	// Markers that are close together share a button, and none is lost.
-	p.await(`[...document.querySelector(".markers").children].reduce((n, e) => n + (parseInt(e.ariaLabel.replace("99+ changes (", "")) || 1), 0) >= 212`)
+	p.await(
+		`[...document.querySelector(".markers").children].reduce((n, e) => n + (parseInt(e.ariaLabel.replace("99+ changes (", "")) || 1), 0) >= 212`,
+	)
 	p.await(`[...document.querySelectorAll(".markers")].every((lane) => [...lane.children].every((e) =>
 		!e.nextSibling || e.getBoundingClientRect().right <= e.nextSibling.getBoundingClientRect().left))`)
 	p.do(chromedp.Focus(`.marker[tabindex="0"]`), chromedp.KeyEvent(kb.Enter))

@@ -11,7 +11,9 @@ import (
 func TestConsoleShowsSelfCheck(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t)
-	c := harness.Start(t, strings.Replace(consoleFile, "\tdgate\n", "\tdgate {\nencryption_key "+strings.Repeat("a1", 32)+"\n}\n", 1))
+	c := harness.Start(t, strings.Replace(
+		consoleFile, "\tdgate\n", "\tdgate {\nencryption_key "+strings.Repeat("a1", 32)+"\n}\n", 1,
+	))
 	put(t, c, "secret/default/upstream", `{"data": "a value"}`)
 	put(t, c, "route/default/ok", `{"paths": ["/ok"], "use": [{"caddy": "respond ok"}]}`)
 	if err := errors.Join(c.Write(consoleFile), c.Restart()); err != nil {

@@ -21,7 +21,8 @@ func answering(routes int, status int, text string) string {
 	ops := []map[string]any{{"kind": "module", "put": map[string]any{"name": "text-" + text, "payload": []byte(code)}}}
 	for i := range routes {
 		ops = append(ops, map[string]any{"kind": "route", "put": map[string]any{
-			"name": fmt.Sprint("r", i), "paths": []string{fmt.Sprint("/r", i)}, "methods": []string{"GET"}, "modules": []string{"text-" + text},
+			"name": fmt.Sprint("r", i), "paths": []string{fmt.Sprint("/r", i)}, "methods": []string{"GET"},
+			"modules": []string{"text-" + text},
 		}})
 	}
 	data, err := json.Marshal(map[string]any{"operations": ops})
@@ -69,7 +70,8 @@ func TestCanary(t *testing.T) {
 	}
 	c.must(await(harness.Patience, func() error {
 		return each(c.nodes, func(n *node) error {
-			if r, err := n.report(); err != nil || r.State != candidate.Aborted || !strings.Contains(r.Reason, "20 of 20 requests have failed") {
+			if r, err := n.report(); err != nil || r.State != candidate.Aborted ||
+				!strings.Contains(r.Reason, "20 of 20 requests have failed") {
 				return fmt.Errorf("%s: %w %+v", n.name, err, r)
 			}
 			a, err := harness.Get(n.Site + "/r0")

@@ -70,7 +70,11 @@ func (c *cluster) add() *node {
 		c.t.Fatal(err)
 	}
 	c.made++
-	n := &node{Caddy: caddy, name: fmt.Sprintf("n%d", c.made), settings: settings{Cluster: "faults", Secret: secret, Host: "127.0.0.1"}}
+	n := &node{
+		Caddy:    caddy,
+		name:     fmt.Sprintf("n%d", c.made),
+		settings: settings{Cluster: "faults", Secret: secret, Host: "127.0.0.1"},
+	}
 	n.DataDir = filepath.Join(n.Dir, "dgate")
 	if c.net != nil {
 		c.net.put(n)

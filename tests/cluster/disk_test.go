@@ -92,7 +92,11 @@ func TestDiskFull(t *testing.T) {
 		failed := false
 		c.must(await(30*time.Second, func() error {
 			for range 4 {
-				_, _ = c.others(n)[0].want(http.MethodPut, fmt.Sprintf("/api/v1/document/default/big/%d", rand.IntN(8)), quote(filler(200_000, rand.Int64())))
+				_, _ = c.others(n)[0].want(
+					http.MethodPut,
+					fmt.Sprintf("/api/v1/document/default/big/%d", rand.IntN(8)),
+					quote(filler(200_000, rand.Int64())),
+				)
 			}
 			err := n.ready()
 			if err == nil {
@@ -106,7 +110,10 @@ func TestDiskFull(t *testing.T) {
 		if !n.Running() {
 			t.Fatalf("%s ended when its disk was full", n.name)
 		}
-		t.Logf("disk of the leader full: %t; noticed: %t; longest pause of writes %v", lead, failed, gap.Round(time.Millisecond))
+		t.Logf(
+			"disk of the leader full: %t; noticed: %t; longest pause of writes %v", lead, failed,
+			gap.Round(time.Millisecond),
+		)
 		w.more(20)
 		c.must(await(60*time.Second, func() error {
 			if _, err := n.want(http.MethodGet, "/readyz/traffic", ""); err == nil {

@@ -92,7 +92,11 @@ func (w *workload) linearizable() string {
 	case porcupine.Ok:
 		return fmt.Sprintf("linearizable (found in %v)", time.Since(began).Round(time.Millisecond))
 	case porcupine.Unknown:
-		w.t.Errorf("nobody knows within a minute whether a history of %d operations with %d open ones is linearizable", len(w.history), w.ambiguous)
+		w.t.Errorf(
+			"nobody knows within a minute whether a history of %d operations with %d open ones is linearizable",
+			len(w.history),
+			w.ambiguous,
+		)
 	case porcupine.Illegal:
 		picture := filepath.Join(os.TempDir(), fmt.Sprintf("%s-%d.html", filepath.Base(w.t.Name()), os.Getpid()))
 		if err := porcupine.VisualizePath(registers, info, picture); err != nil {
@@ -123,18 +127,36 @@ func TestRegisters(t *testing.T) {
 		history []porcupine.Operation
 		want    bool
 	}{
-		"one after the other":                       {[]porcupine.Operation{wrote("a", 1, 2), saw("a", 3, 4)}, true},
-		"at the same time, either order":            {[]porcupine.Operation{wrote("a", 1, 5), saw("", 2, 3)}, true},
-		"an acknowledged write is lost":             {[]porcupine.Operation{wrote("a", 1, 2), saw("", 3, 4)}, false},
-		"a stale read":                              {[]porcupine.Operation{wrote("a", 1, 2), wrote("b", 3, 4), saw("a", 5, 6)}, false},
-		"a swap of what is there":                   {[]porcupine.Operation{wrote("a", 1, 2), swapped("a", "b", done, 3, 4), saw("b", 5, 6)}, true},
-		"a swap of what is not there":               {[]porcupine.Operation{wrote("a", 1, 2), swapped("x", "b", done, 3, 4)}, false},
-		"a refused swap of what is there":           {[]porcupine.Operation{wrote("a", 1, 2), swapped("a", "b", refused, 3, 4)}, false},
-		"an unknown swap that has happened":         {[]porcupine.Operation{wrote("a", 1, 2), swapped("a", "b", unknown, 3, forever), saw("b", 5, 6)}, true},
-		"an unknown swap that has not":              {[]porcupine.Operation{wrote("a", 1, 2), swapped("a", "b", unknown, 3, forever), saw("a", 5, 6)}, true},
-		"an unknown swap that is there and is gone": {[]porcupine.Operation{wrote("a", 1, 2), swapped("a", "b", unknown, 3, forever), saw("b", 5, 6), saw("a", 7, 8)}, false},
+		"one after the other":            {[]porcupine.Operation{wrote("a", 1, 2), saw("a", 3, 4)}, true},
+		"at the same time, either order": {[]porcupine.Operation{wrote("a", 1, 5), saw("", 2, 3)}, true},
+		"an acknowledged write is lost":  {[]porcupine.Operation{wrote("a", 1, 2), saw("", 3, 4)}, false},
+		"a stale read": {
+			[]porcupine.Operation{wrote("a", 1, 2), wrote("b", 3, 4), saw("a", 5, 6)}, false,
+		},
+		"a swap of what is there": {
+			[]porcupine.Operation{wrote("a", 1, 2), swapped("a", "b", done, 3, 4), saw("b", 5, 6)}, true,
+		},
+		"a swap of what is not there": {
+			[]porcupine.Operation{wrote("a", 1, 2), swapped("x", "b", done, 3, 4)}, false,
+		},
+		"a refused swap of what is there": {
+			[]porcupine.Operation{wrote("a", 1, 2), swapped("a", "b", refused, 3, 4)}, false,
+		},
+		"an unknown swap that has happened": {
+			[]porcupine.Operation{wrote("a", 1, 2), swapped("a", "b", unknown, 3, forever), saw("b", 5, 6)}, true,
+		},
+		"an unknown swap that has not": {
+			[]porcupine.Operation{wrote("a", 1, 2), swapped("a", "b", unknown, 3, forever), saw("a", 5, 6)}, true,
+		},
+		"an unknown swap that is there and is gone": {
+			[]porcupine.Operation{
+				wrote("a", 1, 2), swapped("a", "b", unknown, 3, forever), saw("b", 5, 6), saw("a", 7, 8),
+			},
+			false,
+		},
 		"two swaps of the same value": {
-			[]porcupine.Operation{wrote("a", 1, 2), swapped("a", "b", done, 3, 6), swapped("a", "c", done, 4, 5)}, false,
+			[]porcupine.Operation{wrote("a", 1, 2), swapped("a", "b", done, 3, 6), swapped("a", "c", done, 4, 5)},
+			false,
 		},
 	}
 	for name, tt := range tests {

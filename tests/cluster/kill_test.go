@@ -155,15 +155,21 @@ func TestNoQuorum(t *testing.T) {
 	certificate, key := selfSigned(t, "shop.example.com")
 	c.put("namespace/shop", struct{}{})
 	for path, body := range map[string]any{
-		"service/default/up":               map[string]any{"urls": []string{up.URL}},
-		"module/default/hello":             map[string]any{"payload": []byte(`export const requestHandler = (ctx) => ctx.response().send("hello")`)},
-		"domain/shop/shop":                 map[string]any{"patterns": []string{"shop.example.com"}, "cert": certificate, "key": key},
+		"service/default/up": map[string]any{"urls": []string{up.URL}},
+		"module/default/hello": map[string]any{
+			"payload": []byte(`export const requestHandler = (ctx) => ctx.response().send("hello")`),
+		},
+		"domain/shop/shop": map[string]any{
+			"patterns": []string{"shop.example.com"}, "cert": certificate, "key": key,
+		},
 		"document/default/faults/greeting": "kept",
 	} {
 		c.put(path, body)
 	}
 	c.put("route/default/up", map[string]any{"paths": []string{"/up"}, "methods": []string{"GET"}, "service": "up"})
-	c.put("route/default/hello", map[string]any{"paths": []string{"/hello"}, "methods": []string{"GET"}, "modules": []string{"hello"}})
+	c.put("route/default/hello", map[string]any{
+		"paths": []string{"/hello"}, "methods": []string{"GET"}, "modules": []string{"hello"},
+	})
 	c.converged()
 	for _, n := range c.nodes {
 		c.must(n.kill())

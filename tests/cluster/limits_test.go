@@ -119,5 +119,8 @@ func TestRateLimitFlood(t *testing.T) {
 	if most := 2 * windows * limit; float64(passed.Load()) > most { // by far, as messages can be late on a busy machine
 		t.Errorf("%d passed in %.1f windows, want at most %g", passed.Load(), windows, most)
 	}
-	t.Logf("%d of %d requests passed in %s, the limit is %d in %s", passed.Load(), sent.Load(), time.Since(began).Round(time.Millisecond), limit, window)
+	t.Logf(
+		"%d of %d requests passed in %s, the limit is %d in %s", passed.Load(), sent.Load(),
+		time.Since(began).Round(time.Millisecond), limit, window,
+	)
 }

@@ -55,7 +55,9 @@ func TestTokenBudget(t *testing.T) {
 	total := 0
 	for _, n := range c.nodes { // each model was used on only one node
 		u := provider.Reported(n.name)
-		want = append(want, fmt.Sprintf(`"model":%q,"input":%d,"cached":%d,"output":%d,`, n.name, u.Input, u.Cached, u.Output))
+		want = append(want, fmt.Sprintf(
+			`"model":%q,"input":%d,"cached":%d,"output":%d,`, n.name, u.Input, u.Cached, u.Output,
+		))
 		total += u.Input + u.Output
 	}
 	want = append(want, fmt.Sprintf(`"used":%d,"remaining"`, total))

@@ -47,7 +47,9 @@ func runLockNode(text string) error {
 		return err
 	}
 	n := raftstorage.New(raftstorage.Config{Dir: cfg.Dir, Logger: func() *zap.Logger { return logger }})
-	if err := n.Configure(&raftstorage.Cluster{Name: "locks", Listen: cfg.Listen, Advertise: cfg.Listen, Join: cfg.Join, Expect: 3, Secret: shared}); err != nil {
+	if err := n.Configure(&raftstorage.Cluster{
+		Name: "locks", Listen: cfg.Listen, Advertise: cfg.Listen, Join: cfg.Join, Expect: 3, Secret: shared,
+	}); err != nil {
 		return err
 	}
 	if err := n.Open(context.Background()); err != nil {
@@ -116,7 +118,9 @@ func (s *lockServer) write(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	key := resource.Key{Kind: state.Setting, Name: "written under " + lock.Name}
-	out, err := s.node.Propose(r.Context(), lock.Fence(), state.Op{Key: key, Data: []byte(quote(fmt.Sprint(lock.Token, time.Now().UnixNano())))})
+	out, err := s.node.Propose(r.Context(), lock.Fence(), state.Op{
+		Key: key, Data: []byte(quote(fmt.Sprint(lock.Token, time.Now().UnixNano()))),
+	})
 	if err != nil {
 		answerError(w, err)
 		return

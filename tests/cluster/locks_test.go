@@ -93,7 +93,14 @@ type fenced struct{ index, token uint64 }
 func TestLocks(t *testing.T) {
 	count := rounds(t, 1, 40)
 	nodes := startLockers(t)
-	x := &torture{t: t, began: time.Now(), written: map[string][]fenced{}, acquired: map[string][]time.Duration{}, tokens: map[string]bool{}, holder: map[string]*locker{}}
+	x := &torture{
+		t:        t,
+		began:    time.Now(),
+		written:  map[string][]fenced{},
+		acquired: map[string][]time.Duration{},
+		tokens:   map[string]bool{},
+		holder:   map[string]*locker{},
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var clients sync.WaitGroup
 	for i := range 50 {
@@ -126,7 +133,11 @@ func startLockers(t testing.TB) []*locker {
 	t.Helper()
 	nodes := make([]*locker, 3)
 	for i := range nodes {
-		nodes[i] = &locker{lockNodeConfig: lockNodeConfig{Dir: filepath.Join(t.TempDir(), fmt.Sprint("l", i)), Listen: ports.Free(t), HTTP: ports.Free(t)}}
+		nodes[i] = &locker{
+			lockNodeConfig: lockNodeConfig{
+				Dir: filepath.Join(t.TempDir(), fmt.Sprint("l", i)), Listen: ports.Free(t), HTTP: ports.Free(t),
+			},
+		}
 	}
 	for _, n := range nodes {
 		for _, other := range nodes {
@@ -259,7 +270,10 @@ func (x *torture) check() {
 		slices.SortFunc(all, func(a, b fenced) int { return int(a.index) - int(b.index) }) //nolint:gosec // small
 		for i := 1; i < len(all); i++ {
 			if all[i].token < all[i-1].token {
-				x.t.Errorf("%s: the token %d was accepted at %d, after %d at %d", name, all[i].token, all[i].index, all[i-1].token, all[i-1].index)
+				x.t.Errorf(
+					"%s: the token %d was accepted at %d, after %d at %d", name, all[i].token, all[i].index,
+					all[i-1].token, all[i-1].index,
+				)
 			}
 		}
 		writes += len(all)

@@ -115,7 +115,10 @@ func TestReplaceEveryNode(t *testing.T) {
 			w.more(20)
 			pause := w.pause(from, w.now())
 			gaps = append(gaps, pause)
-			t.Logf("%s replaced (leader: %t): longest pause of writes %v", victim.name, handover, pause.Round(time.Millisecond))
+			t.Logf(
+				"%s replaced (leader: %t): longest pause of writes %v", victim.name, handover,
+				pause.Round(time.Millisecond),
+			)
 		}
 	}
 	c.bounded("pause of writes while a node is replaced", gaps, time.Second)
@@ -135,9 +138,12 @@ func TestCannotJoin(t *testing.T) {
 		want   string // in the status of the node
 	}{
 		"an address where nobody is": {func(n *node) { n.Join = []string{nobody} }, regexp.QuoteMeta(nobody)},
-		"another secret":             {func(n *node) { n.Secret = "YW5vdGhlciBzZWNyZXQgdGhhdCBub2JvZHkga25vd3MsIGhlcmUgYXQgbGVhc3Q=" }, `(?i)secret`},
-		"another cluster name":       {func(n *node) { n.Cluster = "other" }, `(?i)secret|name`},
-		"the address of another":     {func(n *node) { n.Advertise = first.Raft }, `(?i)address`},
+		"another secret": {
+			func(n *node) { n.Secret = "YW5vdGhlciBzZWNyZXQgdGhhdCBub2JvZHkga25vd3MsIGhlcmUgYXQgbGVhc3Q=" },
+			`(?i)secret`,
+		},
+		"another cluster name":   {func(n *node) { n.Cluster = "other" }, `(?i)secret|name`},
+		"the address of another": {func(n *node) { n.Advertise = first.Raft }, `(?i)address`},
 	}
 	strangers := map[string]*node{}
 	for name, tt := range tests {

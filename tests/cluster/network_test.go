@@ -43,7 +43,11 @@ func newNetwork(t testing.TB) *network {
 	sweep()
 	// 198.18.0.0/15 is for tests of networks: nobody else has an address there.
 	id := int(networks.Add(1)) + 7*os.Getpid()
-	w := &network{t: t, bridge: fmt.Sprintf("%s%s-%d", mark, strconv.FormatInt(int64(os.Getpid()), 36), networks.Load()), hosts: map[*node]*host{}}
+	w := &network{
+		t:      t,
+		bridge: fmt.Sprintf("%s%s-%d", mark, strconv.FormatInt(int64(os.Getpid()), 36), networks.Load()),
+		hosts:  map[*node]*host{},
+	}
 	w.prefix = fmt.Sprintf("198.%d.%d", 18+id/256%2, id%256)
 	if out, err := exec.Command("ip", "link", "add", w.bridge, "type", "bridge").CombinedOutput(); err != nil {
 		t.Skipf("needs a bridge: %v: %s", err, out)
@@ -177,7 +181,9 @@ func (w *network) limit(n *node, rate string) {
 	w.t.Helper()
 	h := w.hosts[n]
 	for _, space := range [][]string{{h.plug}, {"eth0", n.space}} {
-		args := []string{"qdisc", "replace", "dev", space[0], "root", "tbf", "rate", rate, "burst", "16kb", "latency", "400ms"}
+		args := []string{
+			"qdisc", "replace", "dev", space[0], "root", "tbf", "rate", rate, "burst", "16kb", "latency", "400ms",
+		}
 		if rate == "" {
 			args = []string{"qdisc", "del", "dev", space[0], "root"}
 		}
@@ -198,7 +204,10 @@ func (w *network) blockPort(to *node) (unblock func()) {
 	rules := func(verb string) {
 		for from := range w.hosts {
 			if from != to {
-				w.ip("-n", from.space, "neigh", "replace", w.prefix+".254", "lladdr", nobody, "dev", "eth0", "nud", "permanent")
+				w.ip(
+					"-n", from.space, "neigh", "replace", w.prefix+".254", "lladdr", nobody, "dev", "eth0", "nud",
+					"permanent",
+				)
 				w.ip("-n", from.space, "route", "replace", "default", "via", w.prefix+".254", "table", "7")
 				w.ip("-n", from.space, "rule", verb, "to", w.hosts[to].address, "dport", port, "table", "7")
 			}

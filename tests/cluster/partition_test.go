@@ -214,7 +214,11 @@ func TestSlowFollower(t *testing.T) {
 	from := w.now()
 	big := func(name string) {
 		for i := range size {
-			_, err := leader.want(http.MethodPut, fmt.Sprintf("/api/v1/document/default/big/%s-%d", name, i), quote(filler(1000_000, int64(i))))
+			_, err := leader.want(
+				http.MethodPut,
+				fmt.Sprintf("/api/v1/document/default/big/%s-%d", name, i),
+				quote(filler(1000_000, int64(i))),
+			)
 			c.must(err)
 			w.more(20)
 		}
@@ -238,7 +242,10 @@ func TestSlowFollower(t *testing.T) {
 		}
 		return err
 	}))
-	t.Logf("with %d MB more at %s: latency of writes %s, without the limit %s; caught up in %v", size, rate, during, before, time.Since(began).Round(time.Millisecond))
+	t.Logf(
+		"with %d MB more at %s: latency of writes %s, without the limit %s; caught up in %v", size, rate, during,
+		before, time.Since(began).Round(time.Millisecond),
+	)
 	if long && during.at(99) > 2*before.at(99)+20*time.Millisecond {
 		t.Errorf("p99 of writes: %v with a slow follower, %v before", during.at(99), before.at(99))
 	}

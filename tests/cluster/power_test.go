@@ -19,7 +19,9 @@ import (
 func (n *node) volatileDisk(t testing.TB) error {
 	t.Helper()
 	n.DataDir = filepath.Join(t.TempDir(), "disk")
-	if err := errors.Join(run("truncate", "-s", "512M", n.image()), run("mkfs.ext4", "-q", n.image()), n.mount()); err != nil {
+	if err := errors.Join(
+		run("truncate", "-s", "512M", n.image()), run("mkfs.ext4", "-q", n.image()), n.mount(),
+	); err != nil {
 		return err
 	}
 	n.ext4 = true
@@ -34,7 +36,9 @@ func (n *node) volatileDisk(t testing.TB) error {
 func (n *node) image() string { return n.DataDir + ".img" }
 
 func (n *node) mount() error {
-	return errors.Join(os.Mkdir(n.DataDir, 0o700), run("mount", "-o", "loop,noauto_da_alloc,noinit_itable", n.image(), n.DataDir))
+	return errors.Join(os.Mkdir(n.DataDir, 0o700), run(
+		"mount", "-o", "loop,noauto_da_alloc,noinit_itable", n.image(), n.DataDir,
+	))
 }
 
 // unmount also removes the mount point, which detaches its copies in the mount namespaces of other nodes.
@@ -70,7 +74,10 @@ func (n *node) dropUnsynced() error {
 		return err
 	}
 	// A copy gets a new loop device, even if the old one has not been released yet.
-	if err := errors.Join(n.unmount(), run("cp", "--sparse=always", n.image(), n.image()+".new"), os.Rename(n.image()+".new", n.image()), n.mount()); err != nil {
+	if err := errors.Join(
+		n.unmount(), run("cp", "--sparse=always", n.image(), n.image()+".new"), os.Rename(n.image()+".new", n.image()),
+		n.mount(),
+	); err != nil {
 		return err
 	}
 	if data, _ := os.ReadFile(unsynced); string(data) == "lost" {
@@ -101,8 +108,8 @@ func (c *cluster) addEdge() *node {
 	return edge
 }
 
-// revocations checks that a node never accepts a revoked key again once it has rejected it. It needs the route /keyed and
-// the consumer ada with quotaKey.
+// revocations checks that a node never accepts a revoked key again once it has rejected it. It needs the route /keyed
+// and the consumer ada with quotaKey.
 type revocations struct {
 	c        *cluster
 	count    int
@@ -165,8 +172,8 @@ func (n *node) expect(path, key string, want int) error {
 	return err
 }
 
-// TestPowerCut cuts the power of voters and an edge, with and without a snapshot. No other write follows the revocation,
-// so no later sync can save it.
+// TestPowerCut cuts the power of voters and an edge, with and without a snapshot. No other write follows the
+// revocation, so no later sync can save it.
 func TestPowerCut(t *testing.T) {
 	count := rounds(t, 2, 40)
 	c := &cluster{t: t, net: newNetwork(t)}

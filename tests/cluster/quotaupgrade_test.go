@@ -24,7 +24,9 @@ func (c *cluster) putQuota(before int) {
 	c.must(await(harness.Patience, func() error {
 		a, err := c.nodes[0].want(http.MethodPut, "/api/v1/route/default/limited", fmt.Sprintf(
 			`{"paths": ["/limited"], "methods": ["GET"], "use": [{"key-auth": {}}, %s{"rate-limit": {"limit": %d, "window": "30d"}}, {"caddy": "respond ok"}]}`,
-			strings.Repeat(`{"rate-limit": {"limit": 1000000, "window": "1s"}}, `, before), quotaLimit))
+			strings.Repeat(`{"rate-limit": {"limit": 1000000, "window": "1s"}}, `, before),
+			quotaLimit,
+		))
 		if err == nil {
 			index = a.header.Get("X-DGate-Index")
 		}
@@ -112,7 +114,8 @@ func TestMixedVersionsShareQuotas(t *testing.T) {
 	restartAll(current, old, old)
 	shared()
 	if level < state.LevelQuotas {
-		if got, err := c.nodes[0].ask(t.Context(), http.MethodDelete, usagePath, ""); err != nil || got.status != http.StatusConflict {
+		if got, err := c.nodes[0].ask(t.Context(), http.MethodDelete, usagePath, ""); err != nil ||
+			got.status != http.StatusConflict {
 			t.Errorf("a reset that old nodes would miss: %s, %v", got, err)
 		}
 	} else {

@@ -105,14 +105,20 @@ func TestReloads(t *testing.T) {
 		if err := await(20*time.Second, func() error {
 			after[i] = n.footprint(t)
 			if after[i] > before[i]+40 {
-				return fmt.Errorf("%s has %d open files and goroutines after %d reloads, and had %d", n.name, after[i], count, before[i])
+				return fmt.Errorf(
+					"%s has %d open files and goroutines after %d reloads, and had %d", n.name, after[i], count,
+					before[i],
+				)
 			}
 			return nil
 		}); err != nil {
 			t.Error(err)
 		}
 	}
-	t.Logf("%d reloads: open files and goroutines %v before, %v after; the port answered %d times", count, before, after, dialled.Load())
+	t.Logf(
+		"%d reloads: open files and goroutines %v before, %v after; the port answered %d times", count, before, after,
+		dialled.Load(),
+	)
 }
 
 // insist tries again while connections end without an answer, as happens to those that wait in the

@@ -49,7 +49,10 @@ func startFeatures(c *cluster) *features {
 }
 
 func (c *cluster) putKeyedRoute() {
-	c.put("route/default/keyed", map[string]any{"paths": []string{"/keyed"}, "use": []any{map[string]any{"key-auth": struct{}{}}, map[string]any{"caddy": "respond ok"}}})
+	c.put("route/default/keyed", map[string]any{
+		"paths": []string{"/keyed"},
+		"use":   []any{map[string]any{"key-auth": struct{}{}}, map[string]any{"caddy": "respond ok"}},
+	})
 }
 
 // repeat calls do with 1, 2 and so on, at least three times.
@@ -96,7 +99,8 @@ func (f *features) issueKey(i int) {
 	change := func(method, body string, valid bool) bool {
 		return f.retry(method+" "+path, func(n *node) error {
 			a, err := n.want(method, path+"?consistency=strong", body)
-			if err != nil && (valid || a == nil || a.status != http.StatusNotFound) { // an earlier attempt may have deleted it
+			// an earlier attempt may have deleted it
+			if err != nil && (valid || a == nil || a.status != http.StatusNotFound) {
 				return err
 			}
 			f.keys[key] = valid
@@ -133,9 +137,14 @@ func (f *features) runCanary(i int) {
 		return json.Unmarshal(a.body, &report)
 	}
 	ended := f.retry("start canary "+text, func(n *node) error {
-		return read(n.want(http.MethodPut, "/candidate?canary=50,100&step=1s&minRequests=5&consistency=strong", answering(1, status, text)))
+		return read(n.want(
+			http.MethodPut,
+			"/candidate?canary=50,100&step=1s&minRequests=5&consistency=strong",
+			answering(1, status, text),
+		))
 	}) && f.retry("end of canary "+text, func(n *node) error {
-		if got, body, _ := n.request("/r0", ""); got != 0 && got != http.StatusOK && (got != status || body != text) && body != fmt.Sprint("bad-", i-1) {
+		if got, body, _ := n.request("/r0", ""); got != 0 && got != http.StatusOK && (got != status || body != text) &&
+			body != fmt.Sprint("bad-", i-1) {
 			f.c.t.Errorf("during canary %s, %s responds with %d %s", text, n.name, got, body)
 		}
 		if err := read(n.want(http.MethodGet, "/candidate?consistency=strong&id="+report.Data.ID, "")); err != nil {
@@ -173,7 +182,11 @@ func (f *features) startSchedule() {
 	server.Listener = listener
 	server.Start()
 	f.c.t.Cleanup(server.Close)
-	code := fmt.Appendf(nil, `export default { async scheduled(run) { await fetch("%s/" + run.scheduledTime, { method: "POST" }) } }`, server.URL)
+	code := fmt.Appendf(
+		nil,
+		`export default { async scheduled(run) { await fetch("%s/" + run.scheduledTime, { method: "POST" }) } }`,
+		server.URL,
+	)
 	f.c.put("module/default/job", map[string]any{"payload": code, "schedule": "@every 1s"})
 }
 
@@ -195,7 +208,10 @@ func (f *features) finish() {
 		}
 		return nil
 	}))
-	f.c.put("module/default/job", map[string]any{"payload": []byte("export const scheduled = () => {}"), "schedule": "@yearly"}) // so that the log rests
+	// so that the log rests
+	f.c.put("module/default/job", map[string]any{
+		"payload": []byte("export const scheduled = () => {}"), "schedule": "@yearly",
+	})
 	f.c.converged()
 	wrong := 0
 	for _, n := range f.c.nodes {

@@ -79,7 +79,9 @@ func (q *quotaClient) check() {
 				q.agreed = used
 			}
 			if used != q.agreed || used < least || used > most {
-				return fmt.Errorf("%s counts %d and the first node %d, want %d to %d", n.name, used, q.agreed, least, most)
+				return fmt.Errorf(
+					"%s counts %d and the first node %d, want %d to %d", n.name, used, q.agreed, least, most,
+				)
 			}
 		}
 		return nil
@@ -91,5 +93,7 @@ func (q *quotaClient) check() {
 }
 
 func (q *quotaClient) String() string {
-	return fmt.Sprintf("%d requests admitted, %d without a response; all nodes count %d", q.admitted, q.unknown, q.agreed)
+	return fmt.Sprintf(
+		"%d requests admitted, %d without a response; all nodes count %d", q.admitted, q.unknown, q.agreed,
+	)
 }

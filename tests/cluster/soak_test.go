@@ -176,7 +176,10 @@ func TestSoak(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(injected)) {
 		t.Logf("%4d × %s", injected[name], name)
 	}
-	t.Logf("%d faults in %v; the %d members kept their roles; write gap: %s", count, s.load.now().Round(time.Second), len(members), gaps)
+	t.Logf(
+		"%d faults in %v; the %d members kept their roles; write gap: %s", count, s.load.now().Round(time.Second),
+		len(members), gaps,
+	)
 }
 
 // verifyBackups stops the nodes, and checks that kills have left only complete backups, of every node.

@@ -18,40 +18,137 @@ type feature struct {
 	path, body, marker string
 }
 
-// leveledFeatures are resources that a release below their level would misread. The marker is part of the stored resource.
+// leveledFeatures are resources that a release below their level would misread. The marker is part of the stored
+// resource.
 var leveledFeatures = []feature{
 	{state.LevelAccess, "/api/v1/namespace/strict", `{"strictPaths": true}`, `"strictPaths":true`},
 	{state.LevelAccess, "/api/v1/namespace/either", `{"use": [{"auth": {"any": [{"key-auth": {}}]}}]}`, `"auth":`},
-	{state.LevelAccess, "/api/v1/namespace/roles", `{"use": [{"jwt": {"secret": "k", "claims": {"role": ["a", "b"]}}}]}`, `"role":["a","b"]`},
-	{state.LevelQuotas, "/api/v1/namespace/named", `{"use": [{"rate-limit": {"limit": 1, "window": "1h", "name": "api"}}]}`, `"name":"api"`},
-	{state.LevelQuotas, "/api/v1/namespace/monthly", `{"use": [{"rate-limit": {"limit": 1, "window": "month"}}]}`, `"window":"month"`},
-	{state.LevelRoutes, "/api/v1/namespace/described", `{"use": [{"validate": {"body": {"nullable": true}, "openapi": true}}]}`, `"openapi":true`},
+	{
+		state.LevelAccess,
+		"/api/v1/namespace/roles",
+		`{"use": [{"jwt": {"secret": "k", "claims": {"role": ["a", "b"]}}}]}`,
+		`"role":["a","b"]`,
+	},
+	{
+		state.LevelQuotas,
+		"/api/v1/namespace/named",
+		`{"use": [{"rate-limit": {"limit": 1, "window": "1h", "name": "api"}}]}`,
+		`"name":"api"`,
+	},
+	{
+		state.LevelQuotas,
+		"/api/v1/namespace/monthly",
+		`{"use": [{"rate-limit": {"limit": 1, "window": "month"}}]}`,
+		`"window":"month"`,
+	},
+	{
+		state.LevelRoutes,
+		"/api/v1/namespace/described",
+		`{"use": [{"validate": {"body": {"nullable": true}, "openapi": true}}]}`,
+		`"openapi":true`,
+	},
 	{state.LevelTokens, "/api/v1/namespace/models", `{"use": [{"llm": {}}]}`, `"llm":`},
-	{state.LevelTokens, "/api/v1/namespace/counted", `{"use": [{"rate-limit": {"limit": 1, "window": "1h", "count": "requests"}}]}`, `"count":"requests"`},
-	{state.LevelTokens, "/api/v1/namespace/mcp", `{"use": [{"jwt": {"issuer": "https://id.test", "secret": "k", "resource": "https://a.test/mcp"}}]}`, `"resource":`},
-	{state.LevelDeny, "/api/v1/namespace/scoped", `{"use": [{"jwt": {"issuer": "https://id.test", "secret": "k", "resource": "https://a.test/mcp", "scopes": ["a"]}}]}`, `"scopes":`},
+	{
+		state.LevelTokens,
+		"/api/v1/namespace/counted",
+		`{"use": [{"rate-limit": {"limit": 1, "window": "1h", "count": "requests"}}]}`,
+		`"count":"requests"`,
+	},
+	{
+		state.LevelTokens,
+		"/api/v1/namespace/mcp",
+		`{"use": [{"jwt": {"issuer": "https://id.test", "secret": "k", "resource": "https://a.test/mcp"}}]}`,
+		`"resource":`,
+	},
+	{
+		state.LevelDeny,
+		"/api/v1/namespace/scoped",
+		`{"use": [{"jwt": {"issuer": "https://id.test", "secret": "k", "resource": "https://a.test/mcp", "scopes": ["a"]}}]}`,
+		`"scopes":`,
+	},
 	{state.LevelDeny, "/api/v1/namespace/stored", `{"use": [{"llm": {"allow_stored": false}}]}`, `"allow_stored":`},
-	{state.LevelDeny, "/api/v1/namespace/plain", `{"use": [{"llm": {"models": {"a": [{"stream_options": false}]}}}]}`, `"stream_options":`},
+	{
+		state.LevelDeny,
+		"/api/v1/namespace/plain",
+		`{"use": [{"llm": {"models": {"a": [{"stream_options": false}]}}}]}`,
+		`"stream_options":`,
+	},
 	{state.LevelDeny, "/api/v1/namespace/denying", `{"denyByDefault": true}`, `"denyByDefault":true`},
 	{state.LevelDeny, "/api/v1/namespace/declared", `{"use": [{"caddy": "error 403", "guard": true}]}`, `"guard":true`},
 	{state.LevelDeny, "/api/v1/route/default/public", `{"paths": ["/public"], "public": true}`, `"public":true`},
-	{state.LevelDeny, "/api/v1/namespace/reserved", `{"use": [{"validate": {"query": {"properties": {"a": {}}}, "styles": {"query.a": {"allow_reserved": true}}}}]}`, `"allow_reserved":true`},
+	{
+		state.LevelDeny,
+		"/api/v1/namespace/reserved",
+		`{"use": [{"validate": {"query": {"properties": {"a": {}}}, "styles": {"query.a": {"allow_reserved": true}}}}]}`,
+		`"allow_reserved":true`,
+	},
 	{state.LevelDeny, "/api/v1/route/default/count", `{"paths": ["/count"], "when": "path_regexp('t{1}')"}`, `t{1}`},
-	{state.LevelDeny, "/api/v1/service/default/literal", `{"urls": ["http://192.0.2.1"], "literalPaths": true}`, `"literalPaths":true`},
-	{state.LevelDeny, "/candidate?canary=5&max4xx=5", `{"operations": [{"kind": "service", "put": {"name": "tried", "urls": ["http://up.test"]}}]}`, `"max4xx":0.05`},
-	{state.LevelDeny, "/candidate?canary=5&step=1h&strict=true", `{"operations": [{"kind": "service", "put": {"name": "tried", "urls": ["http://up.test"]}}]}`, `"schedule":`},
+	{
+		state.LevelDeny,
+		"/api/v1/service/default/literal",
+		`{"urls": ["http://192.0.2.1"], "literalPaths": true}`,
+		`"literalPaths":true`,
+	},
+	{
+		state.LevelDeny,
+		"/candidate?canary=5&max4xx=5",
+		`{"operations": [{"kind": "service", "put": {"name": "tried", "urls": ["http://up.test"]}}]}`,
+		`"max4xx":0.05`,
+	},
+	{
+		state.LevelDeny,
+		"/candidate?canary=5&step=1h&strict=true",
+		`{"operations": [{"kind": "service", "put": {"name": "tried", "urls": ["http://up.test"]}}]}`,
+		`"schedule":`,
+	},
 	{state.LevelRoutes, "/api/v1/namespace/problems", `{"errors": "json"}`, `"errors":"json"`},
-	{state.LevelRoutes, "/api/v1/route/default/host", `{"hosts": ["a.test"], "paths": ["/host"]}`, `"hosts":["a.test"]`},
-	{state.LevelRoutes, "/api/v1/route/default/when", `{"paths": ["/when"], "when": "method('GET')"}`, `"when":"method(`},
-	{state.LevelRoutes, "/api/v1/route/default/param", `{"paths": ["/param/{id}"], "use": [{"caddy": "header X-Id {path.id}"}]}`, `{path.id}`},
-	{state.LevelRoutes, "/api/v1/module/default/days", `{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "schedule": "@every 1d"}`, `"schedule":"@every 1d"`},
-	{state.LevelRoutes, "/api/v1/module/default/step", `{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "schedule": "0 */24 * * *"}`, `"schedule":"0 */24 * * *"`},
+	{
+		state.LevelRoutes,
+		"/api/v1/route/default/host",
+		`{"hosts": ["a.test"], "paths": ["/host"]}`,
+		`"hosts":["a.test"]`,
+	},
+	{
+		state.LevelRoutes,
+		"/api/v1/route/default/when",
+		`{"paths": ["/when"], "when": "method('GET')"}`,
+		`"when":"method(`,
+	},
+	{
+		state.LevelRoutes,
+		"/api/v1/route/default/param",
+		`{"paths": ["/param/{id}"], "use": [{"caddy": "header X-Id {path.id}"}]}`,
+		`{path.id}`,
+	},
+	{
+		state.LevelRoutes,
+		"/api/v1/module/default/days",
+		`{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "schedule": "@every 1d"}`,
+		`"schedule":"@every 1d"`,
+	},
+	{
+		state.LevelRoutes,
+		"/api/v1/module/default/step",
+		`{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "schedule": "0 */24 * * *"}`,
+		`"schedule":"0 */24 * * *"`,
+	},
 	// Newer spellings of durations are stored in a form that every release reads.
-	{1, "/api/v1/service/default/days", `{"urls": ["http://up.test"], "requestTimeout": "1d", "proxy": {"stream_timeout": "1w"}}`, `"stream_timeout":"168h0m0s"`},
-	{state.LevelSchedules, "/api/v1/module/default/week", `{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "schedule": "@every 1 week"}`, `"schedule":"@every 168h0m0s"`},
+	{
+		1,
+		"/api/v1/service/default/days",
+		`{"urls": ["http://up.test"], "requestTimeout": "1d", "proxy": {"stream_timeout": "1w"}}`,
+		`"stream_timeout":"168h0m0s"`,
+	},
+	{
+		state.LevelSchedules,
+		"/api/v1/module/default/week",
+		`{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "schedule": "@every 1 week"}`,
+		`"schedule":"@every 168h0m0s"`,
+	},
 }
 
-// oldRelease returns the Caddy that DGATE_OLD_CADDY names, and the feature level that .ci/previous has written beside it.
+// oldRelease returns the Caddy that DGATE_OLD_CADDY names, and the feature level that .ci/previous has written beside
+// it.
 func oldRelease(t *testing.T) (program string, level int) {
 	t.Helper()
 	program = os.Getenv("DGATE_OLD_CADDY")
@@ -149,7 +246,9 @@ func (c *cluster) rejectsFeaturesAbove(level int, n *node) {
 			case got.status/100 == 2:
 				c.t.Fatalf("%s accepted %s before all nodes were upgraded: %s", n.name, feature.body, got)
 			case got.code() != "conflict" || !strings.Contains(string(got.body), "upgrade"):
-				return fmt.Errorf("%s on %s: got %s, want a conflict that asks for an upgrade", feature.body, n.name, got)
+				return fmt.Errorf(
+					"%s on %s: got %s, want a conflict that asks for an upgrade", feature.body, n.name, got,
+				)
 			}
 			return nil
 		}))

@@ -203,7 +203,8 @@ func (s *session) get(n *node, id string) (v version, err error) {
 		value, err := valueOf(a.body)
 		return version{value, a.header.Get("ETag")}, err
 	}
-	if code := a.code(); code != "no_leader" && code != "overloaded" && code != "index_timeout" && code != "outcome_unknown" && !n.failedInOldShutdown(code) {
+	if code := a.code(); code != "no_leader" && code != "overloaded" && code != "index_timeout" &&
+		code != "outcome_unknown" && !n.failedInOldShutdown(code) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.strange = append(s.strange, fmt.Sprintf("GET %s on %s: %s", id, n.name, a))

@@ -199,8 +199,15 @@ func (w *workload) check(nodes []*node) {
 	}
 	operations := len(w.history)
 	verdict := w.linearizable()
-	w.t.Logf("%d new documents acknowledged, %d lost; %d operations on registers, %s; %d without a known outcome, answers: %v",
-		len(w.documents), lost, operations, verdict, w.ambiguous, w.refusals)
+	w.t.Logf(
+		"%d new documents acknowledged, %d lost; %d operations on registers, %s; %d without a known outcome, answers: %v",
+		len(w.documents),
+		lost,
+		operations,
+		verdict,
+		w.ambiguous,
+		w.refusals,
+	)
 	slices.Sort(w.strange)
 	for i, answer := range slices.Compact(w.strange) {
 		if i == 10 {
@@ -243,7 +250,9 @@ func (n *node) documents(collection string) (map[string]string, error) {
 	const page = 1000
 	all := map[string]string{}
 	for offset := 0; ; offset += page {
-		a, err := n.want(http.MethodGet, fmt.Sprintf("/api/v1/document/default/%s?limit=%d&offset=%d", collection, page, offset), "")
+		a, err := n.want(
+			http.MethodGet, fmt.Sprintf("/api/v1/document/default/%s?limit=%d&offset=%d", collection, page, offset), "",
+		)
 		if err != nil {
 			return nil, err
 		}

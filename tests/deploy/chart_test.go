@@ -51,7 +51,9 @@ func TestChartDefaults(t *testing.T) {
 	t.Log("an invalid Caddyfile stops one pod, and a valid one then replaces all")
 	k.awaitRollout()
 	g.underLoad(func() {
-		k.expectExit("dgate-2", "unrecognized directive: misspelled", func() error { return k.helm("caddyfile.site=misspelled") })
+		k.expectExit("dgate-2", "unrecognized directive: misspelled", func() error {
+			return k.helm("caddyfile.site=misspelled")
+		})
 		k.deploy("caddyfile.site=header X-Stage test")
 	})
 	k.awaitSame(id, 3)
@@ -73,7 +75,14 @@ func TestChartDefaults(t *testing.T) {
 	check(t, err)
 	header := bearer(k.token)
 	header.Set("Content-Type", "application/apply-patch+yaml")
-	wantError(t, request(t.Context(), http.MethodPatch, apiServer+core+"/secrets/dgate?fieldManager=test&force=true", header, rendered, nil), "immutable")
+	wantError(
+		t,
+		request(
+			t.Context(), http.MethodPatch, apiServer+core+"/secrets/dgate?fieldManager=test&force=true", header,
+			rendered, nil,
+		),
+		"immutable",
+	)
 
 	t.Log("data and secrets survive helm uninstall, and all pods get new addresses at once")
 	k.uninstall()
@@ -158,7 +167,9 @@ func TestChartOptions(t *testing.T) {
 	g.cli("domain", "create", "shop", "patterns=shop.test")
 	address := k.container("dgate-0").Address
 	eventually(t, "HTTPS", func() error { return getOverTLS(address, "shop.test", "/hello") })
-	response, err := harness.Do(t.Context(), harness.Request{URL: "http://" + address + ":8080/hello?a=b", Header: http.Header{"Host": {"shop.test"}}})
+	response, err := harness.Do(t.Context(), harness.Request{
+		URL: "http://" + address + ":8080/hello?a=b", Header: http.Header{"Host": {"shop.test"}},
+	})
 	if check(t, err); response.Header.Get("Location") != "https://shop.test/hello?a=b" {
 		t.Errorf("no redirect: %s", response)
 	}
@@ -222,7 +233,10 @@ func TestChartAsSubchart(t *testing.T) {
 	check(t, os.WriteFile(parent+"/Chart.yaml", []byte(`{apiVersion: v2, name: shop, version: 1.0.0,
   dependencies: [{name: dgate, version: 0.0.0, condition: dgate.enabled}]}`), 0o600))
 	for _, enabled := range []bool{true, false} {
-		out, err := run("helm", "template", "shop", parent, "--set", fmt.Sprint("global.stage=test,dgate.replicas=5,dgate.enabled=", enabled))
+		out, err := run(
+			"helm", "template", "shop", parent, "--set",
+			fmt.Sprint("global.stage=test,dgate.replicas=5,dgate.enabled=", enabled),
+		)
 		if check(t, err); strings.Contains(out, "advertise shop-dgate-4.") != enabled {
 			t.Errorf("enabled=%t renders %.300s", enabled, out)
 		}

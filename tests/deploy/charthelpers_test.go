@@ -84,7 +84,9 @@ func (k *kubernetes) awaitNone(list string) {
 
 // getOverTLS returns an error unless the HTTPS port of a pod responds with 200 and a certificate for the host.
 func getOverTLS(address, host, path string) error {
-	transport := &http.Transport{TLSClientConfig: &tls.Config{ServerName: host, InsecureSkipVerify: true}, DisableKeepAlives: true}
+	transport := &http.Transport{
+		TLSClientConfig: &tls.Config{ServerName: host, InsecureSkipVerify: true}, DisableKeepAlives: true,
+	}
 	req, _ := http.NewRequest(http.MethodGet, "https://"+address+":8443"+path, nil)
 	req.Host = host
 	response, err := (&http.Client{Transport: transport, Timeout: harness.Patience}).Do(req)

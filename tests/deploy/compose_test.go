@@ -48,7 +48,9 @@ type project struct {
 
 func newProject(t *testing.T, name string) *project {
 	t.Helper()
-	out, err := run("docker-compose", "--file", repository+"deploy/compose/"+name+"/compose.yaml", "config", "--format", "json")
+	out, err := run(
+		"docker-compose", "--file", repository+"deploy/compose/"+name+"/compose.yaml", "config", "--format", "json",
+	)
 	check(t, err)
 	var config struct{ Services map[string]composeService }
 	check(t, json.Unmarshal([]byte(strings.ReplaceAll(out, "$$", "$")), &config))

@@ -54,7 +54,9 @@ func dgateImage(t *testing.T) container {
 
 func (c container) command() *exec.Cmd {
 	spec, _ := json.Marshal(c)
-	return exec.Command("nsenter", "--net=/run/netns/"+c.Address, "unshare", "--mount", "--uts", "container", string(spec))
+	return exec.Command(
+		"nsenter", "--net=/run/netns/"+c.Address, "unshare", "--mount", "--uts", "container", string(spec),
+	)
 }
 
 // exec runs another command with the container's network and volumes, like kubectl exec.
@@ -112,19 +114,30 @@ func (c container) enter() error {
 	if err := errors.Join(os.MkdirAll(root, 0o755), unix.Mount("tmpfs", root, "tmpfs", 0, "mode=755")); err != nil {
 		return err
 	}
-	system := []mount{{"/proc", "/proc", false}, {"/dev/null", "/dev/null", false}, {"/dev/urandom", "/dev/urandom", false}, {namesDir, namesDir, true}}
+	system := []mount{
+		{"/proc", "/proc", false},
+		{"/dev/null", "/dev/null", false},
+		{"/dev/urandom", "/dev/urandom", false},
+		{namesDir, namesDir, true},
+	}
 	for _, m := range slices.Concat(system, c.Mounts) {
 		if err := m.bind(root); err != nil {
 			return fmt.Errorf("mount %s: %w", m.Target, err)
 		}
 	}
-	err := errors.Join(os.MkdirAll(root+c.Dir, 0o755), os.MkdirAll(root+"/etc", 0o755), os.Symlink(namesDir+"/hosts", root+"/etc/hosts"))
+	err := errors.Join(
+		os.MkdirAll(root+c.Dir, 0o755),
+		os.MkdirAll(root+"/etc", 0o755),
+		os.Symlink(namesDir+"/hosts", root+"/etc/hosts"),
+	)
 	if c.ReadOnly {
 		err = errors.Join(err, unix.Mount("", root, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY, ""))
 	}
 	const path = "/usr/bin:/bin"
-	if err := errors.Join(err, unix.Sethostname([]byte(c.Hostname)), unix.Chroot(root), os.Chdir(c.Dir), os.Setenv("PATH", path),
-		syscall.Setgroups(nil), syscall.Setgid(c.GID), syscall.Setuid(c.UID)); err != nil {
+	if err := errors.Join(
+		err, unix.Sethostname([]byte(c.Hostname)), unix.Chroot(root), os.Chdir(c.Dir), os.Setenv("PATH", path),
+		syscall.Setgroups(nil), syscall.Setgid(c.GID), syscall.Setuid(c.UID),
+	); err != nil {
 		return err
 	}
 	args := slices.Concat(c.Entrypoint, c.Cmd)

@@ -43,7 +43,8 @@ func newKubernetes(t *testing.T, gates ...string) *kubernetes {
 	config := tempFile(t, fmt.Sprintf(`{"apiVersion": "v1", "kind": "Config", "current-context": "test",
 		"clusters": [{"name": "test", "cluster": {"server": %q, "insecure-skip-tls-verify": true}}],
 		"users": [{"name": "test", "user": {"token": %q}}],
-		"contexts": [{"name": "test", "context": {"cluster": "test", "user": "test", "namespace": %q}}]}`, apiServer, k.token, namespace))
+		"contexts": [{"name": "test", "context": {"cluster": "test", "user": "test", "namespace": %q}}]}`, apiServer,
+		k.token, namespace))
 	t.Setenv("KUBECONFIG", config)
 	t.Setenv("HOME", t.TempDir())
 
@@ -52,10 +53,14 @@ func newKubernetes(t *testing.T, gates ...string) *kubernetes {
 	daemon(t, "kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", "--cert-dir", t.TempDir(),
 		"--bind-address=127.0.0.1", "--advertise-address", testAddress, "--service-cluster-ip-range=10.2.0.0/24",
 		"--token-auth-file", tempFile(t, k.token+",test,test,system:masters"),
-		"--service-account-issuer", apiServer, "--service-account-key-file", key, "--service-account-signing-key-file", key)
+		"--service-account-issuer", apiServer, "--service-account-key-file", key, "--service-account-signing-key-file",
+		key)
 	eventually(t, "the API server", func() error { return k.call("GET", "/readyz", "", nil) })
-	daemon(t, "kube-controller-manager", "--kubeconfig", config, "--leader-elect=false", "--secure-port=0", "--feature-gates="+strings.Join(gates, ","),
-		"--controllers=statefulset,job,endpointslice,disruption,garbagecollector,pvc-protection,serviceaccount")
+	daemon(
+		t, "kube-controller-manager", "--kubeconfig", config, "--leader-elect=false", "--secure-port=0",
+		"--feature-gates="+strings.Join(gates, ","),
+		"--controllers=statefulset,job,endpointslice,disruption,garbagecollector,pvc-protection,serviceaccount",
+	)
 	k.must("POST", "/api/v1/nodes", `{"metadata": {"name": "machine"}}`, nil)
 	k.must("POST", "/api/v1/namespaces",
 		`{"metadata": {"name": "`+namespace+`", "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}`, nil)
@@ -123,7 +128,8 @@ func (k *kubernetes) awaitRollout() {
 		}
 		k.must("GET", apps+"/statefulsets/dgate", "", &set)
 		s, n := set.Status, set.Spec.Replicas
-		if s.ObservedGeneration != set.Metadata.Generation || s.Replicas != n || s.UpdatedReplicas != n || s.AvailableReplicas != n {
+		if s.ObservedGeneration != set.Metadata.Generation || s.Replicas != n || s.UpdatedReplicas != n ||
+			s.AvailableReplicas != n {
 			return fmt.Errorf("%+v", set)
 		}
 		return nil
@@ -162,7 +168,9 @@ func (k *kubernetes) endpoints(selector string) (ready []endpoint, err error) {
 			}
 		}
 	}
-	err = k.call("GET", "/apis/discovery.k8s.io/v1/namespaces/"+namespace+"/endpointslices?labelSelector="+selector, "", &list)
+	err = k.call(
+		"GET", "/apis/discovery.k8s.io/v1/namespaces/"+namespace+"/endpointslices?labelSelector="+selector, "", &list,
+	)
 	for _, slice := range list.Items {
 		ports := map[string]int{}
 		for _, port := range slice.Ports {

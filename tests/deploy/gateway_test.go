@@ -19,7 +19,9 @@ import (
 
 // request returns an error unless the status is 2xx. It decodes the JSON body into result, unless that is nil.
 func request(ctx context.Context, method, url string, header http.Header, body string, result any) error {
-	response, err := harness.Do(ctx, harness.Request{Method: method, URL: url, Header: header, Body: strings.NewReader(body)})
+	response, err := harness.Do(ctx, harness.Request{
+		Method: method, URL: url, Header: header, Body: strings.NewReader(body),
+	})
 	switch {
 	case err != nil:
 		return err

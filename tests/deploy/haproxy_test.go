@@ -111,7 +111,8 @@ func (c *haproxyCluster) caddyfile(i int, probes string) string {
 	}
 	return strings.NewReplacer(
 		"\tdgate\n}\n\n:8080", "admin {$ADMIN_ADDR}\ndefault_bind 127.0.0.1\n"+
-			"dgate {\ncluster {\nsecret \"three nodes behind HAProxy\"\nlisten {$RAFT_ADDR}\n"+join+"\n}\n}\n}\n:{$SITE_PORT}",
+			"dgate {\ncluster {\nsecret \"three nodes behind HAProxy\"\nlisten {$RAFT_ADDR}\n"+join+
+			"\n}\n}\n}\n:{$SITE_PORT}",
 		"dgate_probes", probes,
 	).Replace(string(packaged))
 }
@@ -132,7 +133,8 @@ func (c *haproxyCluster) awaitCluster() (leader int) {
 		leader = slices.IndexFunc(c.nodes, func(n *harness.Caddy) bool {
 			return c.awaitOK(n.Admin+"/dgate/readyz").Header.Get("X-Raft-State") == "Leader"
 		})
-		if status := c.awaitOK(c.nodes[max(leader, 0)].Admin + "/dgate/cluster/status").Body; leader < 0 || !strings.Contains(status, `"faultTolerance":1`) {
+		if status := c.awaitOK(c.nodes[max(leader, 0)].Admin + "/dgate/cluster/status").Body; leader < 0 ||
+			!strings.Contains(status, `"faultTolerance":1`) {
 			return errors.New(status)
 		}
 		return nil
@@ -213,13 +215,16 @@ func (c *haproxyCluster) expectWritten(n *harness.Caddy) {
 	have := map[string]bool{}
 	for offset := 0; offset == len(have); offset += size {
 		var page struct{ Data []struct{ ID string } }
-		url := fmt.Sprintf("%s/dgate/api/v1/document/default/writes?consistency=strong&limit=%d&offset=%d", n.Admin, size, offset)
+		url := fmt.Sprintf(
+			"%s/dgate/api/v1/document/default/writes?consistency=strong&limit=%d&offset=%d", n.Admin, size, offset,
+		)
 		check(c.t, json.Unmarshal([]byte(c.awaitOK(url).Body), &page))
 		for _, document := range page.Data {
 			have[document.ID] = true
 		}
 	}
-	if lost := slices.DeleteFunc(slices.Clone(c.written), func(id string) bool { return have[id] }); len(lost) > 0 || len(have) == 0 {
+	if lost := slices.DeleteFunc(slices.Clone(c.written), func(id string) bool { return have[id] }); len(lost) > 0 ||
+		len(have) == 0 {
 		c.t.Errorf("%s has %d documents and lacks %v", n.Admin, len(have), lost)
 	}
 }

@@ -29,7 +29,14 @@ type kubelet struct {
 
 func startKubelet(api *kubernetes, network *network) *kubelet {
 	t := api.t
-	k := &kubelet{api: api, network: network, image: dgateImage(t), dir: t.TempDir(), latest: map[string]container{}, logs: map[string]string{}}
+	k := &kubelet{
+		api:     api,
+		network: network,
+		image:   dgateImage(t),
+		dir:     t.TempDir(),
+		latest:  map[string]container{},
+		logs:    map[string]string{},
+	}
 	for _, name := range []string{"", "dgate-0", "dgate-1", "dgate-2", "dgate-3", "dgate-4"} {
 		k.logs[name] = logFile(t, cmp.Or(name, "other pods"))
 	}
@@ -64,7 +71,10 @@ func (k *kubelet) admit(test context.Context, running *sync.WaitGroup, p pod) co
 			k.api.t.Errorf("pod %s: %v", p.Metadata.Name, err)
 		}
 		// This fails if the API server has deleted the pod already.
-		k.api.call("DELETE", p.path(), fmt.Sprintf(`{"gracePeriodSeconds": 0, "preconditions": {"uid": %q}}`, p.Metadata.UID), nil)
+		k.api.call(
+			"DELETE", p.path(), fmt.Sprintf(`{"gracePeriodSeconds": 0, "preconditions": {"uid": %q}}`, p.Metadata.UID),
+			nil,
+		)
 	})
 	return cancel
 }
@@ -109,7 +119,10 @@ func (k *kubelet) runPod(ctx context.Context, p pod) error {
 		k.api.t.Logf("pod %s is pending: %v", p.Metadata.Name, err)
 		volumes, err = k.volumes(p)
 	}
-	if err := k.api.call("POST", p.path()+"/binding", fmt.Sprintf(`{"metadata": {"name": %q}, "target": {"name": "machine"}}`, p.Metadata.Name), nil); err != nil {
+	if err := k.api.call(
+		"POST", p.path()+"/binding",
+		fmt.Sprintf(`{"metadata": {"name": %q}, "target": {"name": "machine"}}`, p.Metadata.Name), nil,
+	); err != nil {
 		return err
 	}
 	if p.address, err = k.network.add(); err != nil {
@@ -154,7 +167,9 @@ func (k *kubelet) runPod(ctx context.Context, p pod) error {
 // would have to kill it.
 func (k *kubelet) supervise(ctx context.Context, p pod, spec containerSpec, process *process) error {
 	started, ready := false, false
-	startup, liveness, readiness := spec.prober(p, spec.StartupProbe), spec.prober(p, spec.LivenessProbe), spec.prober(p, spec.ReadinessProbe)
+	startup, liveness, readiness := spec.prober(p, spec.StartupProbe), spec.prober(p, spec.LivenessProbe), spec.prober(
+		p, spec.ReadinessProbe,
+	)
 	for tick := time.Tick(time.Second); ; {
 		select {
 		case <-process.exited:

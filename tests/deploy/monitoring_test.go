@@ -34,12 +34,15 @@ func TestMonitoring(t *testing.T) {
 			"metadata": {"name": "%s.monitoring.coreos.com"},
 			"spec": {"group": "monitoring.coreos.com", "scope": "Namespaced", "names": {"plural": %[1]q, "kind": %q},
 				"versions": [{"name": "v1", "served": true, "storage": true,
-					"schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}}}]}}`, plural, kind), nil)
+					"schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}}}]}}`, plural,
+			kind), nil)
 		eventually(t, kind, func() error { return k.call("GET", operatorAPI+"/"+plural, "", nil) })
 	}
 	// Nothing listens at the pod's port 1, so no certificate can be obtained.
-	k.deploy("monitoring.serviceMonitor=true,monitoring.prometheusRule=true,monitoring.dashboard=true,monitoring.labels.release=watch",
-		"https.enabled=true,caddyfile.tls=ca https://127.0.0.1:1/directory")
+	k.deploy(
+		"monitoring.serviceMonitor=true,monitoring.prometheusRule=true,monitoring.dashboard=true,monitoring.labels.release=watch",
+		"https.enabled=true,caddyfile.tls=ca https://127.0.0.1:1/directory",
+	)
 	awaitCluster(t, k.container, podNames(3)...)
 	k.startPrometheus()
 	traffic := k.prepareTraffic()
@@ -74,7 +77,9 @@ func TestMonitoring(t *testing.T) {
 	t.Logf("%d queries of the dashboard and %d selectors of alerts return data", len(queries), len(selectors))
 
 	t.Log("the alerts report the failures that the traffic provokes, and nothing else")
-	provoked := []string{"DGateCertificateExpiring", "DGateCertificateFailing", "DGateHighErrorRate", "DGateHookFailures"}
+	provoked := []string{
+		"DGateCertificateExpiring", "DGateCertificateFailing", "DGateHighErrorRate", "DGateHookFailures",
+	}
 	awaitAlerts := func(want ...string) {
 		t.Helper()
 		slices.Sort(want)
@@ -94,7 +99,9 @@ func TestMonitoring(t *testing.T) {
 	k.hide("dgate-0", "dgate-1", "dgate-2") // or the new pods reach dgate-0; Prometheus keeps its connection
 	k.replace("pods/dgate-1", "pods/dgate-2")
 	eventually(t, "the alerts of a lost quorum", func() error {
-		if got := query(t, `count by (alertname) (ALERTS{alertname=~"DGate(NodeDown|MemberMissing|NoLeader)"})`); len(got) != 3 {
+		if got := query(
+			t, `count by (alertname) (ALERTS{alertname=~"DGate(NodeDown|MemberMissing|NoLeader)"})`,
+		); len(got) != 3 {
 			return fmt.Errorf("got %v", got)
 		}
 		return nil
@@ -126,15 +133,29 @@ func (k *kubernetes) startPrometheus() {
 	scrape := monitor.Spec.Endpoints[0]
 	var targets []string
 	for _, e := range pods {
-		targets = append(targets, fmt.Sprintf(`{"targets": ["%s:%d"], "labels": {"__meta_kubernetes_pod_name": %q, "namespace": %q, "service": "dgate-peers"}}`,
-			e.address, e.ports[scrape.Port], e.hostname, namespace))
+		targets = append(targets, fmt.Sprintf(
+			`{"targets": ["%s:%d"], "labels": {"__meta_kubernetes_pod_name": %q, "namespace": %q, "service": "dgate-peers"}}`,
+			e.address,
+			e.ports[scrape.Port],
+			e.hostname,
+			namespace,
+		))
 	}
-	relabelings := strings.NewReplacer("targetLabel", "target_label", "sourceLabels", "source_labels").Replace(string(scrape.Relabelings))
-	config := fmt.Sprintf(`{"global": {"scrape_interval": "2s", "evaluation_interval": "2s"}, "rule_files": [%q], "scrape_configs": `+
-		`[{"job_name": "monitor", "honor_labels": %t, "relabel_configs": %s, "static_configs": [%s]}]}`,
-		tempFile(t, string(rules.Spec)), scrape.HonorLabels, relabelings, strings.Join(targets, ","))
-	daemon(t, "prometheus", "--config.file", tempFile(t, config), "--storage.tsdb.path", t.TempDir(), "--web.listen-address", prometheus)
-	eventually(t, "Prometheus", func() error { return request(t.Context(), "GET", "http://"+prometheus+"/-/ready", nil, "", nil) })
+	relabelings := strings.NewReplacer(
+		"targetLabel", "target_label", "sourceLabels", "source_labels",
+	).Replace(string(scrape.Relabelings))
+	config := fmt.Sprintf(
+		`{"global": {"scrape_interval": "2s", "evaluation_interval": "2s"}, "rule_files": [%q], "scrape_configs": `+
+			`[{"job_name": "monitor", "honor_labels": %t, "relabel_configs": %s, "static_configs": [%s]}]}`,
+		tempFile(t, string(rules.Spec)), scrape.HonorLabels, relabelings, strings.Join(targets, ","),
+	)
+	daemon(
+		t, "prometheus", "--config.file", tempFile(t, config), "--storage.tsdb.path", t.TempDir(),
+		"--web.listen-address", prometheus,
+	)
+	eventually(t, "Prometheus", func() error {
+		return request(t.Context(), "GET", "http://"+prometheus+"/-/ready", nil, "", nil)
+	})
 }
 
 // query returns the labels of the series that have a number as their value.
@@ -148,7 +169,9 @@ func query(t *testing.T, expr string) (series []map[string]string) {
 			}
 		}
 	}
-	check(t, request(t.Context(), "GET", "http://"+prometheus+"/api/v1/query?query="+url.QueryEscape(expr), nil, "", &response))
+	check(t, request(
+		t.Context(), "GET", "http://"+prometheus+"/api/v1/query?query="+url.QueryEscape(expr), nil, "", &response,
+	))
 	for _, result := range response.Data.Result {
 		if result.Value[1] != "NaN" {
 			series = append(series, result.Metric)
@@ -176,7 +199,9 @@ func dashboardQueries(t *testing.T, text string) (queries []string) {
 		if variable.Type != "query" {
 			continue
 		}
-		selector, label, _ := strings.Cut(strings.TrimSuffix(strings.TrimPrefix(expand(variable.Query), "label_values("), ")"), ", ")
+		selector, label, _ := strings.Cut(
+			strings.TrimSuffix(strings.TrimPrefix(expand(variable.Query), "label_values("), ")"), ", ",
+		)
 		found := query(t, selector)
 		if len(found) == 0 || found[0][label] == "" {
 			t.Fatalf("the variable %s has no value", variable.Name)
@@ -203,7 +228,9 @@ func (k *kubernetes) prepareTraffic() func() {
 	go http.Serve(upstream, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 
 	key, keyPEM := newKey(t)
-	template := &x509.Certificate{DNSNames: []string{"own.test"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour)}
+	template := &x509.Certificate{
+		DNSNames: []string{"own.test"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
+	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	check(t, err)
 	certPEM := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))

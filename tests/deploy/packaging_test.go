@@ -17,7 +17,9 @@ func standIns(t *testing.T, scripts map[string]string) (log string) {
 	dir := t.TempDir()
 	log = tempFile(t, "")
 	for name, script := range scripts {
-		check(t, os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\necho \""+name+" $*\" >>"+log+"\n"+script+"\n"), 0o700))
+		check(t, os.WriteFile(
+			filepath.Join(dir, name), []byte("#!/bin/sh\necho \""+name+" $*\" >>"+log+"\n"+script+"\n"), 0o700,
+		))
 	}
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	return log
@@ -32,8 +34,10 @@ func TestPublish(t *testing.T) {
 		check(t, os.CopyFS(filepath.Join(checkout, dir), os.DirFS(repository+dir)))
 	}
 	t.Chdir(checkout)
-	_, err = run("sh", "-ec", `git init; git -c user.name=test -c user.email=test@example.test commit --allow-empty -m test
-		for tag in v1.9.1 v1.10.0-rc.1 v1.10.0 v1.11.0-rc.1; do git tag $tag; done`)
+	_, err = run(
+		"sh", "-ec", `git init; git -c user.name=test -c user.email=test@example.test commit --allow-empty -m test
+		for tag in v1.9.1 v1.10.0-rc.1 v1.10.0 v1.11.0-rc.1; do git tag $tag; done`,
+	)
 	check(t, err)
 	for tag, flags := range map[string]string{
 		"v1.9.1":       "--latest=false",
@@ -41,7 +45,9 @@ func TestPublish(t *testing.T) {
 		"v1.11.0-rc.1": "--latest=false --prerelease",
 	} {
 		t.Run(tag, func(t *testing.T) {
-			log := standIns(t, map[string]string{"go": "echo " + tag, "docker": "", "gh": "", "helm": `[ "$1" = push ] || exec ` + helm + ` "$@"`})
+			log := standIns(t, map[string]string{
+				"go": "echo " + tag, "docker": "", "gh": "", "helm": `[ "$1" = push ] || exec ` + helm + ` "$@"`,
+			})
 			_, err := run("packaging/publish", tag)
 			check(t, err)
 			calls := readFile(t, log)
@@ -83,7 +89,9 @@ func TestMaintainerScripts(t *testing.T) {
 	} {
 		// The service never starts, which must not fail the script.
 		const control = `case "$*" in *start*) exit 1 ;; esac`
-		log := standIns(t, map[string]string{"getent": "", "install": "", "systemctl": control, "deb-systemd-invoke": control})
+		log := standIns(t, map[string]string{
+			"getent": "", "install": "", "systemctl": control, "deb-systemd-invoke": control,
+		})
 		_, err := run("sh", strings.Fields(repository+"packaging/scripts/"+c.call)...)
 		calls := readFile(t, log)
 		if err != nil || submatches("(?s)("+c.want+")", calls) == nil || strings.Contains(calls, c.unwanted) {

@@ -37,7 +37,10 @@ func TestChartStopsBadRollout(t *testing.T) {
 
 	t.Log("a rollout needs no minReadySeconds, which some versions of Kubernetes ignore")
 	g.underLoad(func() {
-		k.must("PATCH", apps+"/statefulsets/dgate", `{"spec": {"minReadySeconds": 0, "template": {"metadata": {"labels": {"stage": "next"}}}}}`, nil)
+		k.must(
+			"PATCH", apps+"/statefulsets/dgate",
+			`{"spec": {"minReadySeconds": 0, "template": {"metadata": {"labels": {"stage": "next"}}}}}`, nil,
+		)
 		k.awaitRollout()
 	})
 	k.awaitSame(id, 3)
@@ -96,5 +99,8 @@ func (k *kubernetes) stalledRollout(value string) {
 }
 
 func (k *kubernetes) evict(pod string) error {
-	return k.call("POST", core+"/pods/"+pod+"/eviction", `{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "`+pod+`"}}`, nil)
+	return k.call(
+		"POST", core+"/pods/"+pod+"/eviction",
+		`{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "`+pod+`"}}`, nil,
+	)
 }

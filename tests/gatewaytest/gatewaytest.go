@@ -24,31 +24,50 @@ import (
 )
 
 func init() {
-	policyinfo.Register(policyinfo.Entry{Policy: policyinfo.Policy{Name: "identify"}, Traits: func(json.RawMessage) policyinfo.Traits {
-		return policyinfo.Traits{Guard: policyinfo.NoGuard, IdentityHeaders: []string{"X-User"}}
-	}})
+	policyinfo.Register(policyinfo.Entry{
+		Policy: policyinfo.Policy{Name: "identify"}, Traits: func(json.RawMessage) policyinfo.Traits {
+			return policyinfo.Traits{Guard: policyinfo.NoGuard, IdentityHeaders: []string{"X-User"}}
+		},
+	})
 	for name, traits := range map[string]policyinfo.Traits{
 		"blocklist": {Guard: policyinfo.PartialGuard, KeepsRequest: true},
 		"opaque":    {Opaque: true},
 		"check":     {Guard: policyinfo.NoGuard, KeepsRequest: true},
 		"copy":      {Guard: policyinfo.NoGuard, KeepsRequest: true, NeverRejects: true, Delivers: true},
 	} {
-		policyinfo.Register(policyinfo.Entry{Policy: policyinfo.Policy{Name: name}, Traits: func(json.RawMessage) policyinfo.Traits { return traits }})
+		policyinfo.Register(policyinfo.Entry{
+			Policy: policyinfo.Policy{Name: name}, Traits: func(json.RawMessage) policyinfo.Traits { return traits },
+		})
 	}
 	for _, name := range []string{"login", "address", "compress", "rewrite"} {
-		policyinfo.Register(policyinfo.Entry{Policy: policyinfo.Policy{Name: name}, Traits: func(options json.RawMessage) policyinfo.Traits {
-			if name == "compress" || name == "rewrite" || bytes.Contains(options, []byte("optional")) {
-				return policyinfo.Traits{Guard: policyinfo.NoGuard, Identifies: name == "login", NeverRejects: name != "login", KeepsRequest: name != "rewrite", RewritesPath: name == "rewrite"}
-			}
-			return policyinfo.Traits{Guard: policyinfo.KnownGuard, Admits: true, Identifies: name == "login", KeepsRequest: true, Access: policyinfo.Access{Allow: []string{"allow"}}}
-		}})
+		policyinfo.Register(policyinfo.Entry{
+			Policy: policyinfo.Policy{Name: name}, Traits: func(options json.RawMessage) policyinfo.Traits {
+				if name == "compress" || name == "rewrite" || bytes.Contains(options, []byte("optional")) {
+					return policyinfo.Traits{
+						Guard:        policyinfo.NoGuard,
+						Identifies:   name == "login",
+						NeverRejects: name != "login",
+						KeepsRequest: name != "rewrite",
+						RewritesPath: name == "rewrite",
+					}
+				}
+				return policyinfo.Traits{
+					Guard:        policyinfo.KnownGuard,
+					Admits:       true,
+					Identifies:   name == "login",
+					KeepsRequest: true,
+					Access:       policyinfo.Access{Allow: []string{"allow"}},
+				}
+			},
+		})
 	}
 }
 
 // ParseChanges reads changes between semicolons: "route ns/name GET,PUT /a,/b step…", "service s step…",
 // "namespace n step…", "domain ns/name pattern…", "module m hook" and "-kind name". A step is a policy or JSON;
 // ">s" sets the service, "+m" the entry module, "strip" stripPath, "strict" strictPaths, "deny" denyByDefault,
-// "literal" literalPaths and "public" public; "@a,b" sets the hosts, "?c" the condition, and "=/x" the rewrite of a route.
+// "literal" literalPaths and "public" public; "@a,b" sets the hosts, "?c" the condition, and "=/x" the rewrite of a
+// route.
 func ParseChanges(text string) (changes []change.Change) {
 	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ';' }) {
 		words := strings.Fields(line)
@@ -90,9 +109,20 @@ func ParseChanges(text string) (changes []change.Change) {
 		case "route":
 			c.Object = route
 		case "service":
-			c.Object = &resource.Service{Name: name, Namespace: ns, URLs: []string{"http://a"}, Use: route.Use, LiteralPaths: slices.Contains(args, "literal")}
+			c.Object = &resource.Service{
+				Name:         name,
+				Namespace:    ns,
+				URLs:         []string{"http://a"},
+				Use:          route.Use,
+				LiteralPaths: slices.Contains(args, "literal"),
+			}
 		case "namespace":
-			c.Object = &resource.Namespace{Name: name, Use: route.Use, StrictPaths: slices.Contains(args, "strict"), DenyByDefault: slices.Contains(args, "deny")}
+			c.Object = &resource.Namespace{
+				Name:          name,
+				Use:           route.Use,
+				StrictPaths:   slices.Contains(args, "strict"),
+				DenyByDefault: slices.Contains(args, "deny"),
+			}
 		case "domain":
 			c = Domain(ns, name, 0, args...)
 		case "module":
@@ -107,7 +137,9 @@ func ParseChanges(text string) (changes []change.Change) {
 
 // Domain returns the change that stores a domain.
 func Domain(namespace, name string, priority int, patterns ...string) change.Change {
-	return change.Change{Object: &resource.Domain{Name: name, Namespace: namespace, Priority: priority, Patterns: patterns}}
+	return change.Change{
+		Object: &resource.Domain{Name: name, Namespace: namespace, Priority: priority, Patterns: patterns},
+	}
 }
 
 // InNamespaces makes namespaces with one route each.
@@ -116,7 +148,9 @@ func InNamespaces(names ...string) []change.Change {
 	for _, name := range names {
 		changes = append(changes,
 			change.Change{Object: &resource.Namespace{Name: name}},
-			change.Change{Object: &resource.Route{Name: "r", Namespace: name, Paths: []string{"/"}, Methods: []string{"GET"}}},
+			change.Change{
+				Object: &resource.Route{Name: "r", Namespace: name, Paths: []string{"/"}, Methods: []string{"GET"}},
+			},
 		)
 	}
 	return changes
@@ -134,7 +168,9 @@ func Apply(tb testing.TB, w *change.Writer, changes ...change.Change) uint64 {
 
 // Module returns the change that stores a JavaScript module in the default namespace.
 func Module(name, code string) change.Change {
-	return change.Change{Object: &resource.Module{Name: name, Namespace: "default", Type: "javascript", Payload: []byte(code)}}
+	return change.Change{
+		Object: &resource.Module{Name: name, Namespace: "default", Type: "javascript", Payload: []byte(code)},
+	}
 }
 
 // Request makes a request as a server would have it.
@@ -166,7 +202,9 @@ func Store(tb testing.TB, routes int) *changetest.Store {
 }
 
 // Follow loads a store into a gateway, and follows its changes until the test ends. load is the gateway's Load.
-func Follow[F interface{ Follow(context.Context) error }](tb testing.TB, load func(*state.DB) (F, error), store *changetest.Store) {
+func Follow[F interface{ Follow(context.Context) error }](
+	tb testing.TB, load func(*state.DB) (F, error), store *changetest.Store,
+) {
 	tb.Helper()
 	follower, err := load(store.DB())
 	if err != nil {

@@ -211,7 +211,16 @@ func (c *Caddy) start(ctx context.Context) error {
 	defer stop()
 
 	password := rand.Text()
-	args := slices.Concat(c.enter, []string{cmp.Or(c.Program, "caddy"), "run", "--config", c.Caddyfile, "--adapter", "caddyfile", "--pingback", l.Addr().String()})
+	args := slices.Concat(c.enter, []string{
+		cmp.Or(c.Program, "caddy"),
+		"run",
+		"--config",
+		c.Caddyfile,
+		"--adapter",
+		"caddyfile",
+		"--pingback",
+		l.Addr().String(),
+	})
 	cmd := c.Command(context.WithoutCancel(ctx), args[0], args[1:]...)
 	cmd.Stdin = strings.NewReader(password)
 	cmd.Env = append(cmd.Env, "GORACE="+c.env["GORACE"]+" exitcode=0") // the log tells of races, see Stop
@@ -299,13 +308,15 @@ func Raced(log string) bool {
 	return false
 }
 
-// ofCaddy knows three races. Caddy copies its TLS app, which may still start, when a certificate has been loaded. And it
-// logs how much of a request was read when its answer is there, while net/http's transport may still read the end.
+// ofCaddy knows three races. Caddy copies its TLS app, which may still start, when a certificate has been loaded. And
+// it logs how much of a request was read when its answer is there, while net/http's transport may still read the end.
 // It also counts the bytes of a WebSocket's close frame while it counts those that it copies.
 func ofCaddy(report string) bool {
 	return strings.Contains(report, "caddytls.(*TLS).CaddyModule()") ||
-		strings.Contains(report, "reverseproxy.writeCloseControl()") && strings.Contains(report, "caddyhttp.(*hijackedConn).ReadFrom()") ||
-		strings.Contains(report, "caddyhttp.(*lengthReader).Read()") && strings.Contains(report, "caddyhttp.(*Server).logRequest()")
+		strings.Contains(report, "reverseproxy.writeCloseControl()") &&
+			strings.Contains(report, "caddyhttp.(*hijackedConn).ReadFrom()") ||
+		strings.Contains(report, "caddyhttp.(*lengthReader).Read()") &&
+			strings.Contains(report, "caddyhttp.(*Server).logRequest()")
 }
 
 // Kill ends the process as a power failure would.

@@ -117,7 +117,8 @@ func open(ctx context.Context, r Request) (*http.Response, error) {
 func Talk(url string, messages ...string) ([]string, error) {
 	ctx, cancel := patient()
 	defer cancel()
-	conn, resp, err := websocket.Dial(ctx, url, &websocket.DialOptions{HTTPClient: Client}) //nolint:bodyclose // Dial has read it
+	//nolint:bodyclose // Dial has read it
+	conn, resp, err := websocket.Dial(ctx, url, &websocket.DialOptions{HTTPClient: Client})
 	if err != nil {
 		if resp != nil {
 			err = fmt.Errorf("%w (%s)", err, resp.Status)

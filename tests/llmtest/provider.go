@@ -123,7 +123,9 @@ func (p *Provider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		sum := p.reported[x.Model]
-		p.reported[x.Model] = Tokens{sum.Input + x.tokens.Input, sum.Cached + x.tokens.Cached, sum.Output + x.tokens.Output}
+		p.reported[x.Model] = Tokens{
+			sum.Input + x.tokens.Input, sum.Cached + x.tokens.Cached, sum.Output + x.tokens.Output,
+		}
 	}
 }
 

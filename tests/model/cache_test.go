@@ -23,13 +23,16 @@ const (
 
 // responseHeaderEdits are arguments of the directive header. They meet the headers of the upstream and of each other.
 var responseHeaderEdits = []string{
-	"X-Frame-Options DENY", "-X-Frame-Options", ">X-Frame-Options DENY", "+Set-Cookie tenant={header.X-Tenant}", "+Vary X-Level",
+	"X-Frame-Options DENY", "-X-Frame-Options", ">X-Frame-Options DENY", "+Set-Cookie tenant={header.X-Tenant}",
+	"+Vary X-Level",
 	"X-Client {client_ip}", "Link </a>", "?Link </default>", "-Link",
 }
 
 // focusOnCaches returns a generator of chains in which caches meet authentication and steps that set headers.
 func (g generator) focusOnCaches(t *rapid.T) generator {
-	g.caching, g.kinds = true, []string{"caddy", "caddy", "caddy", "cors", "rate-limit", "module", pick(t, "policy", stepKinds()...)}
+	g.caching, g.kinds = true, []string{
+		"caddy", "caddy", "caddy", "cors", "rate-limit", "module", pick(t, "policy", stepKinds()...),
+	}
 	g.conditions = []*condition{pick(t, "when", conditions...), pick(t, "when", conditions...)}
 	return g
 }
@@ -50,7 +53,9 @@ func (g generator) cachingConfig(t *rapid.T, keyVersion int) config {
 		before = append(before, everyIssuer())
 	}
 	if oneIn(t, "placeholders", 3) {
-		before, after = append(before, rewriting(step{policy: "caddy", options: "rewrite * /public/x"}, "/public/x")), append(after, showPlaceholders())
+		before, after = append(
+			before, rewriting(step{policy: "caddy", options: "rewrite * /public/x"}, "/public/x"),
+		), append(after, showPlaceholders())
 	}
 	c := config{namespaces: map[string]*namespace{}, hosts: map[string]string{}}
 	for i, name := range namespaceNames {
@@ -59,7 +64,9 @@ func (g generator) cachingConfig(t *rapid.T, keyVersion int) config {
 	use := slices.Concat(before, []step{g.stepOf(t, "cache")}, after)
 	c.namespaces["a"].put(route{name: "rest", pattern: len(patterns) - 1, methods: []string{"*"}, use: use})
 	if oneIn(t, "twin", 3) { // its steps are the same, so it has the same cache
-		c.namespaces["a"].put(route{name: "twin", pattern: len(patterns) - 1, methods: []string{"*"}, use: slices.Clone(use), when: paidTenant})
+		c.namespaces["a"].put(route{
+			name: "twin", pattern: len(patterns) - 1, methods: []string{"*"}, use: slices.Clone(use), when: paidTenant,
+		})
 	}
 	return c
 }
@@ -68,19 +75,23 @@ func (g generator) cachingConfig(t *rapid.T, keyVersion int) config {
 func everyIssuer() step {
 	var methods []object
 	for _, issuer := range []string{staff, partners} {
-		methods = append(methods, object{"jwt": object{"issuer": issuer, "secret": "tokens", "cookie": "token", "headers": object{}}})
+		methods = append(methods, object{
+			"jwt": object{"issuer": issuer, "secret": "tokens", "cookie": "token", "headers": object{}},
+		})
 	}
-	return step{policy: "auth", options: object{"any": methods}, guard: true, undecided: runStep, run: func(v *visit) bool {
-		c := v.credentials[inTokenCookie]
-		if v.credentials[inAuthorization] != nil {
-			c = v.bearer()
-		}
-		if c == nil || c.issuer != staff && c.issuer != partners {
-			return false
-		}
-		v.users = append(v.users, c.issuer+" "+c.user)
-		return true
-	}}
+	return step{
+		policy: "auth", options: object{"any": methods}, guard: true, undecided: runStep, run: func(v *visit) bool {
+			c := v.credentials[inTokenCookie]
+			if v.credentials[inAuthorization] != nil {
+				c = v.bearer()
+			}
+			if c == nil || c.issuer != staff && c.issuer != partners {
+				return false
+			}
+			v.users = append(v.users, c.issuer+" "+c.user)
+			return true
+		},
+	}
 }
 
 func (n *namespace) hasCache() bool {
@@ -92,14 +103,17 @@ func (n *namespace) hasCache() bool {
 // drawCacheable draws a request that the chain admits and that has no Authorization header, if there is one.
 func (c *testCase) drawCacheable(t *rapid.T) request {
 	to := c.drawTarget(t)
-	return prefer(4, func() request { return request{c.drawClientFor(t, to, true), to} }, func(r request) bool { return r.credentials[inAuthorization] == nil })
+	return prefer(4, func() request {
+		return request{c.drawClientFor(t, to, true), to}
+	}, func(r request) bool { return r.credentials[inAuthorization] == nil })
 }
 
 // namesakes has the users named ada ask for the same page.
 func (c *testCase) namesakes(t *rapid.T) {
 	r, admitted := c.drawCacheable(t), 0
 	for _, token := range c.tokens {
-		if r.credentials[inTokenCookie] = token; token.user == "ada" && token.issuer != "" && c.check(t, r).page != nil {
+		if r.credentials[inTokenCookie] = token; token.user == "ada" && token.issuer != "" &&
+			c.check(t, r).page != nil {
 			admitted++
 		}
 	}
@@ -113,8 +127,10 @@ func (c *testCase) resume(t *rapid.T) {
 	r, tag := c.drawCacheable(t), `"unknown"`
 	for range 3 {
 		r.method, r.extra = http.MethodGet, pick(t, "header",
-			"Range: bytes=9999-", "Range: bytes=9999-", "Range: bytes=1-2", "Range: bytes=-3", "Range: bytes=2-1", "X-Variant: other",
-			"If-None-Match: "+tag, "If-None-Match: "+tag, `If-None-Match: "other"`, `If-Match: "other"`, "If-Match: "+tag)
+			"Range: bytes=9999-", "Range: bytes=9999-", "Range: bytes=1-2", "Range: bytes=-3", "Range: bytes=2-1",
+			"X-Variant: other",
+			"If-None-Match: "+tag, "If-None-Match: "+tag, `If-None-Match: "other"`, `If-Match: "other"`,
+			"If-Match: "+tag)
 		c.check(t, r)
 		r.method, r.extra = pick(t, "method", http.MethodGet, http.MethodGet, http.MethodHead), ""
 		if got := c.check(t, r).header.Get("Etag"); got != "" {
@@ -155,7 +171,8 @@ func (c *testCase) write(t *rapid.T) {
 	}
 	writer.client = c.drawClientFor(t, writer.target, true)
 	route := c.config.routeOf(writer)
-	if route == nil || reader.credentials[inQuery] != nil || writer.credentials[inQuery] != nil { // a key may stay in the URL
+	// a key may stay in the URL
+	if route == nil || reader.credentials[inQuery] != nil || writer.credentials[inQuery] != nil {
 		return
 	}
 	visit, rejecting := c.config.evaluate(writer, route, visit{}, false)
@@ -169,7 +186,9 @@ func (c *testCase) write(t *rapid.T) {
 }
 
 func isHit(got outcome) bool {
-	return slices.ContainsFunc(got.header["Cache-Status"], func(status string) bool { return strings.Contains(status, "; hit") })
+	return slices.ContainsFunc(got.header["Cache-Status"], func(status string) bool {
+		return strings.Contains(status, "; hit")
+	})
 }
 
 // checkTransparent repeats a request without the caches, and compares the responses.

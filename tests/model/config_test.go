@@ -48,7 +48,9 @@ var (
 	namespaceNames = []string{"a", "b"}
 	hostNames      = []string{"shop.test", "blog.test"}
 	methodLists    = [][]string{{"GET"}, {"*"}, {"GET", "POST"}, {"POST"}}
-	hostLists      = [][]string{nil, nil, nil, nil, {"*.test"}, {"*.shop.test"}, {"#.shop.test"}, {"#.blog.test", "*.shop.test"}}
+	hostLists      = [][]string{
+		nil, nil, nil, nil, {"*.test"}, {"*.shop.test"}, {"#.shop.test"}, {"#.blog.test", "*.shop.test"},
+	}
 )
 
 // patterns are listed by precedence. The group of a regular expression is the parameter or the wildcard.
@@ -69,13 +71,17 @@ var patterns = []struct {
 }
 
 // paths are the pages of the upstream, in their canonical spelling.
-var paths = []string{"/admin/x", "/public/x", "/reports/q3.final.pdf", "/admin/health", "/admin", "/reports/list", "/users/7", "/users/x"}
+var paths = []string{
+	"/admin/x", "/public/x", "/reports/q3.final.pdf", "/admin/health", "/admin", "/reports/list", "/users/7",
+	"/users/x",
+}
 
 func (r route) serves(method string) bool {
 	return r.methods[0] == "*" || slices.Contains(r.methods, method)
 }
 
-// reach ranks the route among those that match a host and path: lower is earlier. It is negative if the route lacks the host.
+// reach ranks the route among those that match a host and path: lower is earlier. It is negative if the route lacks the
+// host.
 func (r route) reach(host string) int {
 	if r.hosts == nil {
 		return 3*len(patterns) + r.pattern
@@ -147,15 +153,20 @@ func (n *namespace) chain(r *route) []step {
 // put adds a route, in place of those that have its name or conflict with it.
 func (n *namespace) put(r route) {
 	n.routes = append(slices.DeleteFunc(n.routes, func(other route) bool {
-		sameHost := other.hosts == nil && r.hosts == nil || slices.ContainsFunc(r.hosts, func(host string) bool { return slices.Contains(other.hosts, host) })
-		return other.name == r.name || sameHost && other.when == r.when && other.pattern == r.pattern && (other.serves("GET") && r.serves("GET") || other.serves("POST") && r.serves("POST"))
+		sameHost := other.hosts == nil && r.hosts == nil ||
+			slices.ContainsFunc(r.hosts, func(host string) bool { return slices.Contains(other.hosts, host) })
+		return other.name == r.name ||
+			sameHost && other.when == r.when && other.pattern == r.pattern &&
+				(other.serves("GET") && r.serves("GET") || other.serves("POST") && r.serves("POST"))
 	}), r)
 }
 
 func (c config) clone() config {
 	out := config{namespaces: map[string]*namespace{}, hosts: maps.Clone(c.hosts), subdomains: c.subdomains}
 	for name, n := range c.namespaces {
-		out.namespaces[name] = &namespace{n.strict, n.jsonErrors, slices.Clone(n.use), slices.Clone(n.routes), n.keyVersion}
+		out.namespaces[name] = &namespace{
+			n.strict, n.jsonErrors, slices.Clone(n.use), slices.Clone(n.routes), n.keyVersion,
+		}
 		for i := range n.routes {
 			r := &out.namespaces[name].routes[i]
 			r.use, r.serviceUse = slices.Clone(r.use), slices.Clone(r.serviceUse)
@@ -167,7 +178,12 @@ func (c config) clone() config {
 func (g generator) config(t *rapid.T, keyVersion int) config {
 	c := config{namespaces: map[string]*namespace{}, hosts: map[string]string{}}
 	for i, name := range namespaceNames {
-		n := &namespace{strict: rapid.Bool().Draw(t, "strictPaths"), jsonErrors: rapid.Bool().Draw(t, "errors"), use: g.steps(t, 0, 1, 2), keyVersion: keyVersion}
+		n := &namespace{
+			strict:     rapid.Bool().Draw(t, "strictPaths"),
+			jsonErrors: rapid.Bool().Draw(t, "errors"),
+			use:        g.steps(t, 0, 1, 2),
+			keyVersion: keyVersion,
+		}
 		if !oneIn(t, "no catch-all", 4) {
 			n.put(route{name: "rest", pattern: len(patterns) - 1, methods: []string{"*"}})
 		}
@@ -181,9 +197,11 @@ func (g generator) config(t *rapid.T, keyVersion int) config {
 
 func (g generator) route(t *rapid.T) route {
 	r := route{
-		name: fmt.Sprint("r", index(t, "name", 8)), pattern: index(t, "pattern", len(patterns)), methods: pick(t, "methods", methodLists...),
-		use: g.steps(t, 0, 1, 1, 2, 3), serviceUse: g.steps(t, 0, 0, 0, 1), module: oneIn(t, "module", 10), stripPath: oneIn(t, "stripPath", 8),
-		hosts: pick(t, "hosts", hostLists...), when: g.routeCondition(t),
+		name: fmt.Sprint("r", index(t, "name", 8)), pattern: index(t, "pattern", len(patterns)),
+		methods: pick(t, "methods", methodLists...),
+		use:     g.steps(t, 0, 1, 1, 2, 3), serviceUse: g.steps(t, 0, 0, 0, 1), module: oneIn(t, "module", 10),
+		stripPath: oneIn(t, "stripPath", 8),
+		hosts:     pick(t, "hosts", hostLists...), when: g.routeCondition(t),
 	}
 	r.rewrite = !r.stripPath && oneIn(t, "rewrite", 8)
 	if r.when != nil && rapid.Bool().Draw(t, "beside the catch-all") {
@@ -210,8 +228,11 @@ func (g generator) edit(t *rapid.T, c config) {
 	i := index(t, "route", len(n.routes))
 	r := n.routes[i]
 	list := pick(t, "list", &n.use, &n.routes[i].use, &n.routes[i].use, &n.routes[i].serviceUse)
-	kind := pick(t, "edit", "put route", "delete route", "move route", "change hosts", "change route condition", "toggle module", "toggle strictPaths", "move host", "revoke keys",
-		"insert step", "delete step", "replace options", "replace condition", "reorder steps", "move step")
+	kind := pick(
+		t, "edit", "put route", "delete route", "move route", "change hosts", "change route condition", "toggle module",
+		"toggle strictPaths", "move host", "revoke keys",
+		"insert step", "delete step", "replace options", "replace condition", "reorder steps", "move step",
+	)
 	if len(*list) == 0 && (strings.HasSuffix(kind, "step") || strings.HasPrefix(kind, "replace")) {
 		kind = "insert step"
 	}
@@ -274,13 +295,25 @@ func (c config) resources(upstream string) map[resourceID]string {
 		add(resourceID{"domain", name, host}, object{"patterns": []string{"*." + host}})
 	}
 	for name, n := range c.namespaces {
-		add(resourceID{"namespace", "", name}, object{"strictPaths": n.strict, "errors": map[bool]string{true: "json"}[n.jsonErrors], "use": n.use})
+		add(resourceID{"namespace", "", name}, object{
+			"strictPaths": n.strict, "errors": map[bool]string{true: "json"}[n.jsonErrors], "use": n.use,
+		})
 		for consumer := range plans {
-			add(resourceID{"key", name, consumer}, object{"consumer": consumer, "value": keyValue(name, consumer, n.keyVersion)})
+			add(resourceID{"key", name, consumer}, object{
+				"consumer": consumer, "value": keyValue(name, consumer, n.keyVersion),
+			})
 		}
 		for _, r := range n.routes {
-			add(resourceID{"service", name, r.name}, object{"urls": []string{upstream + "?route=" + name + "/" + r.name}, "retries": 0, "use": r.serviceUse})
-			fields := object{"paths": []string{patterns[r.pattern].source}, "methods": r.methods, "service": r.name, "use": r.use, "stripPath": r.stripPath}
+			add(resourceID{"service", name, r.name}, object{
+				"urls": []string{upstream + "?route=" + name + "/" + r.name}, "retries": 0, "use": r.serviceUse,
+			})
+			fields := object{
+				"paths":     []string{patterns[r.pattern].source},
+				"methods":   r.methods,
+				"service":   r.name,
+				"use":       r.use,
+				"stripPath": r.stripPath,
+			}
 			if r.module {
 				fields["modules"] = []string{"guard"}
 			}

@@ -34,7 +34,12 @@ func TestAccessModel(t *testing.T) {
 	seen, cases := map[string]int{}, 0
 	newCase := func(t *rapid.T) *testCase {
 		cases++
-		return &testCase{system: pick(t, "system", normal, normal, normal, debug), subdomain: fmt.Sprint("case", cases), sent: map[string]sent{}, seen: seen}
+		return &testCase{
+			system:    pick(t, "system", normal, normal, normal, debug),
+			subdomain: fmt.Sprint("case", cases),
+			sent:      map[string]sent{},
+			seen:      seen,
+		}
 	}
 	t.Run("guards", func(t *testing.T) {
 		seedtest.Check(t, caseCount, func(t *rapid.T) {
@@ -43,7 +48,9 @@ func TestAccessModel(t *testing.T) {
 			c.config = c.generator.config(t, cases*1000)
 			c.config.subdomains = []string{c.subdomain}
 			c.store(t, c.config)
-			t.Repeat(map[string]func(*rapid.T){"browse": c.browse, "crowd": c.crowd, "respell": c.respell, "change": c.change})
+			t.Repeat(map[string]func(*rapid.T){
+				"browse": c.browse, "crowd": c.crowd, "respell": c.respell, "change": c.change,
+			})
 		})
 	})
 	t.Run("caches", func(t *testing.T) {
@@ -53,7 +60,14 @@ func TestAccessModel(t *testing.T) {
 			c.config = c.generator.cachingConfig(t, cases*1000)
 			c.config.subdomains = []string{c.subdomain}
 			c.store(t, c.config)
-			t.Repeat(map[string]func(*rapid.T){"crowd": c.crowd, "namesakes": c.namesakes, "resume": c.resume, "linger": c.linger, "write": c.write, "change": c.change})
+			t.Repeat(map[string]func(*rapid.T){
+				"crowd":     c.crowd,
+				"namesakes": c.namesakes,
+				"resume":    c.resume,
+				"linger":    c.linger,
+				"write":     c.write,
+				"change":    c.change,
+			})
 		})
 	})
 	for _, s := range []*system{normal, debug} {
@@ -62,9 +76,11 @@ func TestAccessModel(t *testing.T) {
 	}
 	// The properties must not hold merely because nothing happens.
 	t.Log(seen)
-	for _, event := range append(stepKinds(), "rejection", "cache hit", "ambiguous path", "502", "opening", "stream", "transparent hit",
+	for _, event := range append(
+		stepKinds(), "rejection", "cache hit", "ambiguous path", "502", "opening", "stream", "transparent hit",
 		"206", "304", "412", "416", "revalidation", "background revalidation", "namesakes", "invalidation",
-		"route by host", "route by condition", "rewritten path", "problem details") {
+		"route by host", "route by condition", "rewritten path", "problem details",
+	) {
 		if seen[event] == 0 && seedtest.Default() && !t.Failed() {
 			t.Errorf("no test case had: %s", event)
 		}
@@ -126,17 +142,28 @@ func (c *testCase) respell(t *rapid.T) {
 func (c *testCase) drawTarget(t *rapid.T) target {
 	return prefer(5, func() target {
 		if c.generator.caching {
-			return target{host: hostNames[0], method: http.MethodGet, path: pick(t, "path", paths[:3]...), upstream: pick(t, "upstream", cachingUpstreams...)}
+			return target{
+				host:     hostNames[0],
+				method:   http.MethodGet,
+				path:     pick(t, "path", paths[:3]...),
+				upstream: pick(t, "upstream", cachingUpstreams...),
+			}
 		}
 		return target{
-			host: pick(t, "host", hostNames...), method: pick(t, "method", "GET", "GET", "GET", "GET", "POST"), path: pick(t, "path", paths...),
-			upstream: pick(t, "upstream", "max-age=600", "max-age=600", "max-age=600", "max-age=600", "", "public, max-age=600", "private, max-age=600", "hang up", "stream"),
+			host: pick(t, "host", hostNames...), method: pick(t, "method", "GET", "GET", "GET", "GET", "POST"),
+			path: pick(t, "path", paths...),
+			upstream: pick(
+				t, "upstream", "max-age=600", "max-age=600", "max-age=600", "max-age=600", "", "public, max-age=600",
+				"private, max-age=600", "hang up", "stream",
+			),
 		}
 	}, func(to target) bool { return c.config.routeOf(request{target: to}) != nil })
 }
 
 func (c *testCase) drawClientFor(t *rapid.T, to target, admitted bool) client {
-	return prefer(12, func() client { return c.drawClient(t, c.config, to.host) }, func(who client) bool { return c.config.admits(request{who, to}) == admitted })
+	return prefer(12, func() client { return c.drawClient(t, c.config, to.host) }, func(who client) bool {
+		return c.config.admits(request{who, to}) == admitted
+	})
 }
 
 // prefer returns the first of some drawn values that is wanted, or the last. Without it, most requests would have
@@ -183,7 +210,8 @@ func (c *testCase) check(t *rapid.T, r request) outcome {
 	}
 	// The model predicts the outcome of these. For the others, it says only what must not happen.
 	// Under strictPaths, /admin is also a spelling of /admin/.
-	exact := (r.spelling.loose && !n.strict || r.sent() == r.path) && r.method != http.MethodHead && (!n.strict || r.path != "/admin")
+	exact := (r.spelling.loose && !n.strict || r.sent() == r.path) && r.method != http.MethodHead &&
+		(!n.strict || r.path != "/admin")
 	route := c.config.routeOf(literal)
 	var want *visit
 	var rejecting *step
@@ -210,17 +238,23 @@ func (c *testCase) check(t *rapid.T, r request) outcome {
 	case exact && (route == nil || rejecting != nil):
 		c.seen["rejection"]++
 		if len(got.arrived) > 0 || got.status == http.StatusInternalServerError && r.pass != "throw" {
-			t.Fatalf("got status %d, and the upstream got %v; the model rejects the request at %v", got.status, got.arrived, toJSON(rejecting))
+			t.Fatalf(
+				"got status %d, and the upstream got %v; the model rejects the request at %v", got.status, got.arrived,
+				toJSON(rejecting),
+			)
 		}
 		if n.jsonErrors && got.status >= 400 && (rejecting == nil || rejecting.module == "") {
 			providers := route != nil && strings.Contains(got.body, `"param":null`) && // llm has its own format
 				slices.ContainsFunc(n.chain(route), func(s step) bool { return s.policy == "llm" })
-			if c.seen["problem details"]++; !providers && !strings.Contains(got.body, fmt.Sprintf(`"status":%d`, got.status)) {
+			if c.seen["problem details"]++; !providers &&
+				!strings.Contains(got.body, fmt.Sprintf(`"status":%d`, got.status)) {
 				t.Fatalf("status %d has the body %q, although the namespace has errors: json", got.status, got.body)
 			}
 		}
 	case exact:
-		if wantStatus := map[bool]int{true: http.StatusBadGateway, false: http.StatusOK}[r.upstream == "hang up"]; got.status != wantStatus && r.extra == "" {
+		if wantStatus := map[bool]int{
+			true: http.StatusBadGateway, false: http.StatusOK,
+		}[r.upstream == "hang up"]; got.status != wantStatus && r.extra == "" {
 			t.Fatalf("got status %d; the model admits the request on route %s", got.status, route.name)
 		}
 		c.checkAdmitted(t, name+"/"+route.name, n.chain(route), want, got)
@@ -249,8 +283,12 @@ func (c *testCase) checkAdmitted(t *rapid.T, route string, chain []step, want *v
 				t.Fatalf("the upstream got %s: %q, want %q", header, value, want.identity[header])
 			}
 		}
-		if allowed := got.header.Get("Access-Control-Allow-Origin") == origin; allowed != (want.cors != nil && *want.cors) {
-			t.Fatalf("got Access-Control-Allow-Origin: %q, which the cors step that applies does not set", got.header.Get("Access-Control-Allow-Origin"))
+		if allowed := got.header.Get("Access-Control-Allow-Origin") == origin; allowed != (want.cors != nil &&
+			*want.cors) {
+			t.Fatalf(
+				"got Access-Control-Allow-Origin: %q, which the cors step that applies does not set",
+				got.header.Get("Access-Control-Allow-Origin"),
+			)
 		}
 		for _, policy := range want.passed {
 			c.seen[policy]++
@@ -266,7 +304,8 @@ func (c *testCase) checkRouted(t *rapid.T, r request, n *namespace, route *route
 	if route.when != nil {
 		c.seen["route by condition"]++
 	}
-	if !route.rewrite || r.sent() != r.path || slices.ContainsFunc(n.chain(route), func(s step) bool { return s.rewrites }) {
+	if !route.rewrite || r.sent() != r.path ||
+		slices.ContainsFunc(n.chain(route), func(s step) bool { return s.rewrites }) {
 		return
 	}
 	for _, p := range got.arrived {
@@ -286,7 +325,8 @@ func (c *testCase) checkGuards(t *rapid.T, r, literal request, servedBy string) 
 		t.Fatalf("the response is from route %s, which namespace %s does not have", servedBy, name)
 	}
 	served := &n.routes[at]
-	rewrites := served.stripPath || served.rewrite || slices.ContainsFunc(n.chain(served), func(s step) bool { return s.rewrites })
+	rewrites := served.stripPath || served.rewrite ||
+		slices.ContainsFunc(n.chain(served), func(s step) bool { return s.rewrites })
 	v, rejecting := c.config.evaluate(literal, served, visit{anyPath: literal.path != r.sent() && rewrites}, true)
 	if rejecting != nil {
 		t.Fatalf("route %s served the request, although its step %s rejects it", servedBy, toJSON(rejecting))
@@ -299,7 +339,9 @@ func (c *testCase) checkArrival(t *rapid.T, r, literal request, p page) []string
 	users, steps := c.checkGuards(t, r, literal, p.route)
 	for _, header := range identityHeaders(steps) {
 		for _, value := range p.header[header] {
-			if !slices.ContainsFunc(r.credentials[:], func(held *credential) bool { return held != nil && held.identity(header) == value }) {
+			if !slices.ContainsFunc(r.credentials[:], func(held *credential) bool {
+				return held != nil && held.identity(header) == value
+			}) {
 				t.Fatalf("the upstream got %s: %s, which is in none of the client's credentials", header, value)
 			}
 		}
@@ -311,11 +353,13 @@ func (c *testCase) checkArrival(t *rapid.T, r, literal request, p page) []string
 func (c *testCase) checkCached(t *rapid.T, r, literal request, p page, exact bool, route *route) {
 	c.seen["cache hit"]++
 	first := c.sent[p.requestID]
-	if exact && (route == nil || p.route != c.config.hosts[r.host]+"/"+route.name) || first.host != r.host || first.path != r.path {
+	if exact && (route == nil || p.route != c.config.hosts[r.host]+"/"+route.name) || first.host != r.host ||
+		first.path != r.path {
 		t.Fatalf("the response was made by route %s for %s", p.route, first.request)
 	}
 	users, _ := c.checkGuards(t, r, literal, p.route)
-	if strings.HasPrefix(r.upstream, "private") || !strings.HasPrefix(r.upstream, "public") && exact && first.exact && !slices.Equal(users, first.users) {
+	if strings.HasPrefix(r.upstream, "private") ||
+		!strings.HasPrefix(r.upstream, "public") && exact && first.exact && !slices.Equal(users, first.users) {
 		t.Fatalf("the response for %q was made for %q: %s", users, first.users, first.request)
 	}
 }
@@ -368,7 +412,11 @@ func (c *testCase) checkWarned(t *rapid.T, before config, response string) {
 			continue
 		}
 		if !exposureWarning.MatchString(response) {
-			t.Fatalf("%s no longer rejects this request, but the change has no exposure warning: %s", toJSON(guard), response)
+			t.Fatalf(
+				"%s no longer rejects this request, but the change has no exposure warning: %s",
+				toJSON(guard),
+				response,
+			)
 		}
 		c.seen["opening"]++
 		return

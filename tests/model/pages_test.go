@@ -51,9 +51,12 @@ func TestUpstreamModel(t *testing.T) {
 	}
 	for _, event := range []string{
 		"respelled page of nginx", "respelled page of express", "respelled page of go", "respelled page by fallthrough",
-		"respelled page in a canary", "respelled page from a cache", "respelled page with a limit", "respelled page with a budget",
-		"respelled host", "respelled method", "respelled path", "respelled query", "respelled cookie", "respelling rejected",
-		"served", "no route", "rejected by a step", "denied by default", "public route", "not the owner", "harmless spelling", "scoped package",
+		"respelled page in a canary", "respelled page from a cache", "respelled page with a limit",
+		"respelled page with a budget",
+		"respelled host", "respelled method", "respelled path", "respelled query", "respelled cookie",
+		"respelling rejected",
+		"served", "no route", "rejected by a step", "denied by default", "public route", "not the owner",
+		"harmless spelling", "scoped package",
 		"tenant by fetchUpstream", "tenant by responseModifier", "tenant by route capture", "tenant by step capture",
 	} {
 		if m.seen[event] == 0 {
@@ -96,12 +99,18 @@ type baseline struct {
 }
 
 func startUpstreamModel(t *testing.T, upstreams []pageServer) *upstreamModel {
-	m := &upstreamModel{t: t, gateways: map[string]*rawClient{}, seen: map[string]int{}, violations: map[string]*violation{}}
+	m := &upstreamModel{
+		t: t, gateways: map[string]*rawClient{}, seen: map[string]int{}, violations: map[string]*violation{},
+	}
 	text := strings.Replace(caddyfile, "\tlog\n\tdgate\n", "\theader >X-Route {http.dgate.route}\n\tdgate\n", 1)
 	for _, upstream := range upstreams {
 		addr := ports.Free(t)
 		m.gateways[upstream.name] = &rawClient{addr: addr}
-		text += fmt.Sprintf("http://%s {\nheader >X-Route {http.dgate.route}\nroute {\ndgate {\nfallthrough\n}\nheader X-Fallthrough 1\nreverse_proxy %s\n}\n}\n", strings.TrimPrefix(addr, "127.0.0.1"), upstream.addr)
+		text += fmt.Sprintf(
+			"http://%s {\nheader >X-Route {http.dgate.route}\nroute {\ndgate {\nfallthrough\n}\nheader X-Fallthrough 1\nreverse_proxy %s\n}\n}\n",
+			strings.TrimPrefix(addr, "127.0.0.1"),
+			upstream.addr,
+		)
 	}
 	m.system = &system{caddy: harness.New(t, text)}
 	m.caddy.Program = *oldCaddy
@@ -137,7 +146,9 @@ func (m *upstreamModel) run(number int, g siteGenerator, s site) {
 	resources := s.resources(fmt.Sprint("site", number))
 	m.admin(m.t, http.MethodPost, "/apply", operations(m.stored, resources))
 	m.stored, m.sites, m.baselines = resources, []site{s}, map[visitorPage]*baseline{}
-	m.description = fmt.Sprintf("configuration %d, %s, fallthrough: %t\n%s", number, s.upstream.name, s.fallsThrough, describe(resources))
+	m.description = fmt.Sprintf(
+		"configuration %d, %s, fallthrough: %t\n%s", number, s.upstream.name, s.fallsThrough, describe(resources),
+	)
 	if m.inCanary = g.oneIn(10); m.inCanary {
 		s = g.extend(s, 2)
 		next, share := s.resources(fmt.Sprint("canary", number)), roll(g.dice, "50", "100")
@@ -147,10 +158,16 @@ func (m *upstreamModel) run(number int, g siteGenerator, s site) {
 		m.description += fmt.Sprintf("\nwith a canary for %s%%:\n%s", share, describe(next))
 	}
 
-	visitors := []visitor{{tenant: "globex"}, insider, {roll(g.dice, "", "ada", "ada", "bob"), g.oneIn(2), g.oneIn(2), g.oneIn(2), "globex"}}
+	visitors := []visitor{
+		{tenant: "globex"},
+		insider,
+		{roll(g.dice, "", "ada", "ada", "bob"), g.oneIn(2), g.oneIn(2), g.oneIn(2), "globex"},
+	}
 	for round := range 8 {
 		// Most rounds are for a page that the visitor must not get, and the others for one that is served.
-		vp := prefer(6, func() visitorPage { return visitorPage{roll(g.dice, visitors...), g.page(s)} }, func(vp visitorPage) bool {
+		vp := prefer(6, func() visitorPage {
+			return visitorPage{roll(g.dice, visitors...), g.page(s)}
+		}, func(vp visitorPage) bool {
 			prediction := s.predict(vp.visitor, vp.sitePage)
 			return (prediction == "served") == (round < 3) && (prediction != "no route" || g.oneIn(4))
 		})
@@ -158,7 +175,9 @@ func (m *upstreamModel) run(number int, g siteGenerator, s site) {
 		for range 6 {
 			var respellings []respelling
 			for range roll(g.dice, 1, 1, 1, 2, 2, 3) {
-				respellings = append(respellings, prefer(4, g.respelling, func(r respelling) bool { return respell(vp.sitePage, r) != vp.plain() }))
+				respellings = append(respellings, prefer(4, g.respelling, func(r respelling) bool {
+					return respell(vp.sitePage, r) != vp.plain()
+				}))
 			}
 			m.try(vp, respellings)
 		}
@@ -171,7 +190,8 @@ func (m *upstreamModel) run(number int, g siteGenerator, s site) {
 func (g siteGenerator) page(s site) sitePage {
 	expr := sitePatternExprs[roll(g.dice, s.routes...).pattern]
 	p := sitePage{
-		method: roll(g.dice, "GET", "GET", "POST"), host: roll(g.dice, wwwHost, adminHost), action: roll(g.dice, "", "view", "delete"), mode: roll(g.dice, "", "", "edit"),
+		method: roll(g.dice, "GET", "GET", "POST"), host: roll(g.dice, wwwHost, adminHost),
+		action: roll(g.dice, "", "view", "delete"), mode: roll(g.dice, "", "", "edit"),
 		path: prefer(roll(g.dice, 1, 30, 30), func() string { return roll(g.dice, sitePaths...) }, expr.MatchString),
 	}
 	if p.path == chatPath {
@@ -219,13 +239,16 @@ func (m *upstreamModel) send(v visitor, w wire, client int) reply {
 		got.tenant, p.path = strings.TrimSuffix(rest, pricesPath), pricesPath
 	}
 	got.through = h.Get("X-Upstream") != "" || got.status == http.StatusMovedPermanently
-	if got.status == http.StatusOK && (p.host == wwwHost || p.host == adminHost) && (p.path == scopedPath || slices.Contains(sitePaths, p.path)) &&
+	if got.status == http.StatusOK && (p.host == wwwHost || p.host == adminHost) &&
+		(p.path == scopedPath || slices.Contains(sitePaths, p.path)) &&
 		slices.Contains([]string{"", "view", "delete"}, p.action) {
 		got.page = &p
 	}
 	if (got.tenant == "acme" || got.tenant == "globex") && got.tenant != v.tenant {
 		how := "another route"
-		if r, _ := m.sites[len(m.sites)-1].routeOf(sitePage{http.MethodGet, w.host, pricesPath, p.action, p.mode}); r != nil {
+		if r, _ := m.sites[len(m.sites)-1].routeOf(sitePage{
+			http.MethodGet, w.host, pricesPath, p.action, p.mode,
+		}); r != nil {
 			how = cmp.Or(r.tenancy, how)
 		}
 		m.report("a response for another tenant, by "+how, "%+v sent %s, and got the response for %s", v, w, got.tenant)
@@ -254,9 +277,15 @@ func (m *upstreamModel) baseline(vp visitorPage) *baseline {
 	var prediction string
 	for _, s := range m.sites {
 		prediction = s.predict(vp.visitor, vp.sitePage)
-		statuses := map[string][]int{"no route": {404, 405}, "405 or fallthrough": {400, 405}, "rejected by a step": {400, 401, 403}, "denied by default": {403}}[prediction]
+		statuses := map[string][]int{
+			"no route":           {404, 405},
+			"405 or fallthrough": {400, 405},
+			"rejected by a step": {400, 401, 403},
+			"denied by default":  {403},
+		}[prediction]
 		switch {
-		case got.through && (prediction == "served" || prediction == "405 or fallthrough"), !got.through && slices.Contains(statuses, got.status):
+		case got.through && (prediction == "served" || prediction == "405 or fallthrough"),
+			!got.through && slices.Contains(statuses, got.status):
 			m.seen[prediction]++
 			if r, _ := s.routeOf(vp.sitePage); got.through && s.deny && r != nil && r.public {
 				m.seen["public route"]++
@@ -269,7 +298,10 @@ func (m *upstreamModel) baseline(vp visitorPage) *baseline {
 			return b // these are also spellings of /npm/@scope/name and /admin/
 		}
 	}
-	m.report(fmt.Sprintf("a plain request gets %d instead of being %s", got.status, prediction), "%+v sent %s", vp.visitor, vp.plain())
+	m.report(
+		fmt.Sprintf("a plain request gets %d instead of being %s", got.status, prediction), "%+v sent %s", vp.visitor,
+		vp.plain(),
+	)
 	return b
 }
 
@@ -311,7 +343,10 @@ func (m *upstreamModel) try(vp visitorPage, respellings []respelling) {
 		}
 	}
 	slices.Sort(names)
-	m.report(fmt.Sprintf("%s, with %q", kind, names), "%+v sent %s%s", vp.visitor, respell(vp.sitePage, respellings...), detail)
+	m.report(
+		fmt.Sprintf("%s, with %q", kind, names), "%+v sent %s%s", vp.visitor, respell(vp.sitePage, respellings...),
+		detail,
+	)
 }
 
 // judge sends a spelling, and returns the kind of violation that it shows, or "".
@@ -342,7 +377,9 @@ func (m *upstreamModel) judge(asked visitorPage, respellings []respelling) (kind
 	fellThrough := got.header.Get("X-Fallthrough") != ""
 	switch {
 	case !b.first.through:
-		kind = strings.TrimSpace(fmt.Sprintf("a page is served whose plain request gets %d %.13s", b.first.status, strings.Split(b.first.body, "{")[0]))
+		kind = strings.TrimSpace(fmt.Sprintf(
+			"a page is served whose plain request gets %d %.13s", b.first.status, strings.Split(b.first.body, "{")[0],
+		))
 	case got.header.Get("X-User") == forged && b.first.page != nil && b.first.header.Get("X-User") != forged:
 		kind = "a forged identity header passes"
 	case !m.isLimited(vp, b):
@@ -353,8 +390,10 @@ func (m *upstreamModel) judge(asked visitorPage, respellings []respelling) (kind
 	}
 	for event, occurred := range map[string]bool{
 		"page of " + m.sites[0].upstream.name: true, "page by fallthrough": fellThrough, "page in a canary": m.inCanary,
-		"page from a cache": strings.Contains(got.header.Get("Cache-Status"), "hit"), "page with a limit": b.limited != nil && *b.limited, "page with a budget": b.budget,
-		"host": w.host != plain.host, "method": w.method != plain.method, "path": w.path != plain.path, "query": w.query != plain.query, "cookie": w.cookie != plain.cookie,
+		"page from a cache": strings.Contains(got.header.Get("Cache-Status"), "hit"),
+		"page with a limit": b.limited != nil && *b.limited, "page with a budget": b.budget,
+		"host": w.host != plain.host, "method": w.method != plain.method, "path": w.path != plain.path,
+		"query": w.query != plain.query, "cookie": w.cookie != plain.cookie,
 	} {
 		if occurred {
 			m.seen["respelled "+event]++
@@ -377,18 +416,23 @@ func (m *upstreamModel) judge(asked visitorPage, respellings []respelling) (kind
 func (m *upstreamModel) knownLimit(w wire, got, plain reply) string {
 	for _, s := range m.sites {
 		var served siteRoute // it has no pattern after fallthrough
-		if number, err := strconv.Atoi(strings.TrimPrefix(got.header.Get("X-Route"), "r")); err == nil && number < len(s.routes) {
+		if number, err := strconv.Atoi(
+			strings.TrimPrefix(got.header.Get("X-Route"), "r"),
+		); err == nil && number < len(s.routes) {
 			served = s.routes[number]
 		} else if err == nil {
 			continue
 		}
 		owner, _ := s.routeOf(*got.page)
 		switch {
-		case owner == nil && !plain.through && (!s.deny || !served.public) && (served.pattern == "" || !hiddenDots.MatchString(w.path)):
+		case owner == nil && !plain.through && (!s.deny || !served.public) &&
+			(served.pattern == "" || !hiddenDots.MatchString(w.path)):
 			return "a reading without a route" // or /npm/@scope%2Fname would need a second route
 		case owner == nil && w.method != got.page.method && slices.ContainsFunc(s.routes, siteRoute.neverMatches):
-			return "a route that never matches" // as a precaution, its steps check what falls through and meets its condition
-		case s.upstream.loose && got.page.path == "/admin" && served.pattern == "/admin/*" && (owner == nil || owner.pattern != "/admin" || owner.host != served.host):
+			// as a precaution, its steps check what falls through and meets its condition
+			return "a route that never matches"
+		case s.upstream.loose && got.page.path == "/admin" && served.pattern == "/admin/*" &&
+			(owner == nil || owner.pattern != "/admin" || owner.host != served.host):
 			return "a more specific route for /admin/ stays reachable"
 		}
 	}
@@ -404,7 +448,8 @@ func (m *upstreamModel) checkScoped(host string) {
 	s := m.sites[0]
 	own, _ := s.routeOf(p)
 	other, _ := s.routeOf(decoded)
-	if len(m.sites) > 1 || own == nil || other == nil || s.predict(insider, p) != "served" || s.predict(insider, decoded) != "served" ||
+	if len(m.sites) > 1 || own == nil || other == nil || s.predict(insider, p) != "served" ||
+		s.predict(insider, decoded) != "served" ||
 		own != other && !s.isPortable(*other) {
 		return
 	}

@@ -39,7 +39,8 @@ const (
 var (
 	// sitePaths are the pages that clients ask for. Every upstream has them on both hosts.
 	sitePaths = []string{
-		"/", "/login", "/admin", "/admin/x", "/admin/health", "/public/x", "/internal/x", "/users/ada/x", "/users/bob/x",
+		"/", "/login", "/admin", "/admin/x", "/admin/health", "/public/x", "/internal/x", "/users/ada/x",
+		"/users/bob/x",
 		"/reports/q3.pdf", "/npm/name", "/npm/@scope/name", chatPath, "/v1/models", pricesPath,
 	}
 	// servedPaths also has each tenant's version of pricesPath.
@@ -92,7 +93,9 @@ func startExpress(t *testing.T) pageServer {
 		t.Skip("needs `npm ci` in tests/packages")
 	}
 	files := t.TempDir()
-	if err := os.CopyFS(files, fstest.MapFS{"public/x": {}, "internal/x": {}, "reports/q3.pdf": {}, "users/ada/x": {}, "users/bob/x": {}}); err != nil {
+	if err := os.CopyFS(files, fstest.MapFS{
+		"public/x": {}, "internal/x": {}, "reports/q3.pdf": {}, "users/ada/x": {}, "users/bob/x": {},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.Command("node", append([]string{"testdata/pages.cjs", files}, servedPaths...)...)
@@ -131,15 +134,19 @@ func startGo(t *testing.T) pageServer {
 		describe := func(w http.ResponseWriter, r *http.Request, path string) {
 			mode, _ := r.Cookie("mode")
 			for name, value := range map[string]string{
-				"X-Host": host, "X-Method": strings.Replace(r.Method, http.MethodHead, http.MethodGet, 1), "X-Path": path,
-				"X-Action": url.QueryEscape(r.FormValue("action")), "X-Mode": cmp.Or(mode, &http.Cookie{}).Value, "X-User": r.Header.Get("X-User"),
+				"X-Host": host, "X-Method": strings.Replace(r.Method, http.MethodHead, http.MethodGet, 1),
+				"X-Path":   path,
+				"X-Action": url.QueryEscape(r.FormValue("action")), "X-Mode": cmp.Or(mode, &http.Cookie{}).Value,
+				"X-User":        r.Header.Get("X-User"),
 				"Cache-Control": "max-age=600", "Vary": "Cookie", "Content-Type": "application/json",
 			} {
 				w.Header().Set(name, value)
 			}
 		}
 		for _, path := range append([]string{scopedPath}, servedPaths...) {
-			mux.HandleFunc(host+cmp.Or(map[string]string{"/": "/{$}"}[path], path), func(w http.ResponseWriter, r *http.Request) {
+			mux.HandleFunc(host+cmp.Or(
+				map[string]string{"/": "/{$}"}[path], path,
+			), func(w http.ResponseWriter, r *http.Request) {
 				describe(w, r, path)
 				io.WriteString(w, pageBody)
 			})
@@ -151,7 +158,8 @@ func startGo(t *testing.T) pageServer {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Upstream", "go")
 		r = r.Clone(r.Context())
-		r.Method = strings.ToUpper(strings.Replace(r.Method, "head", "get", 1)) // to the gateway, the response to "head" has a body
+		// to the gateway, the response to "head" has a body
+		r.Method = strings.ToUpper(strings.Replace(r.Method, "head", "get", 1))
 		mux.ServeHTTP(w, r)
 	}))
 	t.Cleanup(server.Close)

@@ -43,7 +43,10 @@ var siteConditions = []*siteCondition{
 	{`method('POST', 'PUT', 'DELETE')`, func(p sitePage) bool { return p.method == http.MethodPost }},
 	{`method('GET')`, func(p sitePage) bool { return p.method == http.MethodGet }},
 	{`path('/admin/*')`, func(p sitePage) bool { return strings.HasPrefix(p.path, "/admin/") }},
-	{`path('/login', '/reports/*.pdf')`, func(p sitePage) bool { return p.path == "/login" || p.path == "/reports/q3.pdf" }},
+	{
+		`path('/login', '/reports/*.pdf')`,
+		func(p sitePage) bool { return p.path == "/login" || p.path == "/reports/q3.pdf" },
+	},
 	{`!path('/public/*', '/login')`, func(p sitePage) bool { return p.path != "/public/x" && p.path != "/login" }},
 	{`{path}.startsWith('/internal/')`, func(p sitePage) bool { return p.path == "/internal/x" }},
 	{`path_regexp('^/users/bob/')`, func(p sitePage) bool { return p.path == "/users/bob/x" }},
@@ -51,8 +54,14 @@ var siteConditions = []*siteCondition{
 	{`!query({'action': 'view'})`, func(p sitePage) bool { return p.action != "view" }},
 	{`{query.action} == 'delete'`, func(p sitePage) bool { return p.action == "delete" }},
 	{`{cookie.mode} == 'edit'`, func(p sitePage) bool { return p.mode == "edit" }},
-	{`method('POST') && path('/login')`, func(p sitePage) bool { return p.method == http.MethodPost && p.path == "/login" }},
-	{`host('` + adminHost + `') && query({'action': 'delete'})`, func(p sitePage) bool { return p.host == adminHost && p.action == "delete" }},
+	{
+		`method('POST') && path('/login')`,
+		func(p sitePage) bool { return p.method == http.MethodPost && p.path == "/login" },
+	},
+	{
+		`host('` + adminHost + `') && query({'action': 'delete'})`,
+		func(p sitePage) bool { return p.host == adminHost && p.action == "delete" },
+	},
 }
 
 // tenantCapture holds for every visitor.
@@ -77,24 +86,54 @@ var (
 	}
 	// Limits count by a header, so that the test can begin with a new counter at any time.
 	limitStep    = siteStep{fields: object{"rate-limit": object{"limit": 1, "window": "1d", "by": "{header.X-Client}"}}}
-	limitPerUser = siteStep{fields: object{"rate-limit": object{"limit": 1, "window": "3d", "by": "{header.X-Client} {path.id}"}}, custom: true}
-	budgetSteps  = []siteStep{
-		{fields: object{"rate-limit": object{"limit": 100, "window": "1d", "by": "{header.X-Client}", "count": "tokens"}}, custom: true},
+	limitPerUser = siteStep{
+		fields: object{"rate-limit": object{"limit": 1, "window": "3d", "by": "{header.X-Client} {path.id}"}},
+		custom: true,
+	}
+	budgetSteps = []siteStep{
+		{
+			fields: object{
+				"rate-limit": object{"limit": 100, "window": "1d", "by": "{header.X-Client}", "count": "tokens"},
+			},
+			custom: true,
+		},
 		{fields: object{"llm": object{}}, custom: true},
 	}
 	cacheStep = siteStep{fields: object{"cache": object{"ttl": "1h"}}}
-	blockStep = siteStep{fields: object{"caddy": "error 403"}, custom: true, passes: func(visitor, sitePage) bool { return false }}
+	blockStep = siteStep{
+		fields: object{"caddy": "error 403"}, custom: true, passes: func(visitor, sitePage) bool { return false },
+	}
 
 	siteSteps = []siteStep{
 		keyStep, keyStep, keyStep, limitStep, limitStep, blockStep,
 		{fields: object{"rate-limit": object{"name": "shared", "limit": 1, "window": "2d", "by": "{header.X-Client}"}}},
 		{fields: object{"rate-limit": object{"limit": 1, "window": "4d", "by": "{header.X-Client} {host}"}}},
-		{fields: object{"key-auth": object{"plans": "gold"}}, admits: true, passes: func(v visitor, _ sitePage) bool { return plans[v.consumer] == "gold" }},
+		{
+			fields: object{"key-auth": object{"plans": "gold"}},
+			admits: true,
+			passes: func(v visitor, _ sitePage) bool { return plans[v.consumer] == "gold" },
+		},
 		{fields: object{"auth": object{"any": []object{keyStep.fields}, "optional": true}}},
-		{fields: object{"ip": object{"allow": "10.0.0.0/8"}}, admits: true, passes: func(v visitor, _ sitePage) bool { return v.inside }},
-		{fields: object{"ip": object{"deny": "192.0.2.0/24"}}, passes: func(v visitor, _ sitePage) bool { return v.inside }},
-		{fields: object{"module": "pass"}, admits: true, custom: true, passes: func(v visitor, _ sitePage) bool { return v.pass }},
-		{fields: object{"validate": object{"headers": object{"required": []string{"X-Schema"}}}}, custom: true, passes: func(v visitor, _ sitePage) bool { return v.schema }},
+		{
+			fields: object{"ip": object{"allow": "10.0.0.0/8"}},
+			admits: true,
+			passes: func(v visitor, _ sitePage) bool { return v.inside },
+		},
+		{
+			fields: object{"ip": object{"deny": "192.0.2.0/24"}},
+			passes: func(v visitor, _ sitePage) bool { return v.inside },
+		},
+		{
+			fields: object{"module": "pass"},
+			admits: true,
+			custom: true,
+			passes: func(v visitor, _ sitePage) bool { return v.pass },
+		},
+		{
+			fields: object{"validate": object{"headers": object{"required": []string{"X-Schema"}}}},
+			custom: true,
+			passes: func(v visitor, _ sitePage) bool { return v.schema },
+		},
 	}
 )
 
@@ -109,7 +148,8 @@ var siteModules = map[string]string{
 
 // sitePatterns are listed by precedence.
 var sitePatterns = []string{
-	"/", "/login", "/admin", "/admin/health", "/admin/*", "/public/*", "/users/{id}/*", "/users/{id}", "/reports/{name}.pdf",
+	"/", "/login", "/admin", "/admin/health", "/admin/*", "/public/*", "/users/{id}/*", "/users/{id}",
+	"/reports/{name}.pdf",
 	"/npm/{package}/{version}", "/npm/{package}", chatPath, "/v1/*", pricesPath, "/{section}/x", "/*",
 }
 
@@ -169,8 +209,9 @@ func (g siteGenerator) steps(lengths ...int) (list []siteStep) {
 
 func (g siteGenerator) route(pattern string) siteRoute {
 	r := siteRoute{
-		pattern: pattern, host: roll(g.dice, "", "", "", "", "", "", adminHost, adminHost, "*.example.test"), method: roll(g.dice, "", "", "", "", "GET", "POST"),
-		use: g.steps(0, 1, 1, 1, 2), service: roll(g.dice, "app", "app", "app", "shared"), public: g.oneIn(4),
+		pattern: pattern, host: roll(g.dice, "", "", "", "", "", "", adminHost, adminHost, "*.example.test"),
+		method: roll(g.dice, "", "", "", "", "GET", "POST"),
+		use:    g.steps(0, 1, 1, 1, 2), service: roll(g.dice, "app", "app", "app", "shared"), public: g.oneIn(4),
 	}
 	if g.oneIn(6) {
 		r.when = roll(g.dice, g.conditions...)
@@ -197,9 +238,14 @@ func (g siteGenerator) withTenants(r siteRoute) siteRoute {
 	r.service, r.public = "app", true
 	switch r.tenancy = roll(g.dice, "fetchUpstream", "responseModifier", "route capture", "step capture"); r.tenancy {
 	case "route capture":
-		r.when, r.use = tenantCapture, append(r.use, cacheStep, caddy(roll(g.dice, "rewrite * /t/{re.t.1}/prices", "redir * /t/{re.t.1}/prices 301")))
+		r.when, r.use = tenantCapture, append(
+			r.use, cacheStep, caddy(roll(g.dice, "rewrite * /t/{re.t.1}/prices", "redir * /t/{re.t.1}/prices 301")),
+		)
 	case "step capture":
-		r.use = append(r.use, siteStep{fields: object{"caddy": "header X-Seen 1"}, when: tenantCapture}, cacheStep, caddy("rewrite * /t/{re.t.1}/prices"))
+		r.use = append(
+			r.use, siteStep{fields: object{"caddy": "header X-Seen 1"}, when: tenantCapture}, cacheStep,
+			caddy("rewrite * /t/{re.t.1}/prices"),
+		)
 	default:
 		r.module, r.use = r.tenancy, append(r.use, cacheStep)
 	}
@@ -215,7 +261,9 @@ func (g siteGenerator) site(upstream pageServer, canDeny bool) site {
 		s.routes = append(s.routes, siteRoute{pattern: "/*", service: "app", use: g.steps(0, 0, 1)})
 	}
 	if g.oneIn(8) {
-		s.routes = append(s.routes, siteRoute{pattern: "/npm/{package}", service: "app"}, g.route("/npm/{package}/{version}"))
+		s.routes = append(
+			s.routes, siteRoute{pattern: "/npm/{package}", service: "app"}, g.route("/npm/{package}/{version}"),
+		)
 	}
 	return g.extend(s, 2+g.IntN(4))
 }
@@ -224,9 +272,13 @@ func (g siteGenerator) site(upstream pageServer, canDeny bool) site {
 func (g siteGenerator) extend(s site, count int) site {
 	s.routes = slices.Clone(s.routes)
 	for range count {
-		r := g.route(roll(g.dice, roll(g.dice, sitePatterns...), roll(g.dice, sitePatterns...), roll(g.dice, "/*", "/admin/*", "/public/*", "/users/{id}/*")))
+		r := g.route(roll(
+			g.dice, roll(g.dice, sitePatterns...), roll(g.dice, sitePatterns...),
+			roll(g.dice, "/*", "/admin/*", "/public/*", "/users/{id}/*"),
+		))
 		s.routes = append(slices.DeleteFunc(s.routes, func(other siteRoute) bool {
-			return other.pattern == r.pattern && other.host == r.host && other.when == r.when && (other.method == r.method || other.method == "" || r.method == "")
+			return other.pattern == r.pattern && other.host == r.host && other.when == r.when &&
+				(other.method == r.method || other.method == "" || r.method == "")
 		}), r)
 	}
 	for i, r := range s.routes { // denyByDefault requires one or the other
@@ -245,13 +297,19 @@ func (s site) chain(r siteRoute) []siteStep {
 // isPortable reports whether a route can accept the request of another.
 func (s site) isPortable(r siteRoute) bool {
 	guarded := slices.ContainsFunc(s.chain(r), func(s siteStep) bool { return s.admits && s.when == nil })
-	return (!s.deny || r.public || guarded) && !slices.ContainsFunc(s.chain(r), func(s siteStep) bool { return s.custom })
+	return (!s.deny || r.public || guarded) &&
+		!slices.ContainsFunc(s.chain(r), func(s siteStep) bool { return s.custom })
 }
 
-// routeOf returns the route of a plain request, or nil. otherMethod reports whether the path has one for another method.
+// routeOf returns the route of a plain request, or nil. otherMethod reports whether the path has one for another
+// method.
 func (s site) routeOf(p sitePage) (found *siteRoute, otherMethod bool) {
 	rank := func(r *siteRoute) []int {
-		return []int{slices.Index([]string{p.host, "*.example.test", ""}, r.host), slices.Index(sitePatterns, r.pattern), map[bool]int{true: 1}[r.when == nil]}
+		return []int{
+			slices.Index([]string{p.host, "*.example.test", ""}, r.host),
+			slices.Index(sitePatterns, r.pattern),
+			map[bool]int{true: 1}[r.when == nil],
+		}
 	}
 	for i := range s.routes {
 		switch r := &s.routes[i]; {
@@ -321,13 +379,16 @@ func (s site) resources(tag string) map[resourceID]string {
 		all[id] = toJSON(fields)
 	}
 	urls := []string{"http://" + s.upstream.addr}
-	add("namespace", "default", object{"tags": []string{tag}, "strictPaths": s.strict, "denyByDefault": s.deny, "use": use(s.use)})
+	add("namespace", "default", object{
+		"tags": []string{tag}, "strictPaths": s.strict, "denyByDefault": s.deny, "use": use(s.use),
+	})
 	add("service", "app", object{"urls": urls})
 	add("service", "shared", object{"urls": urls, "use": use(s.serviceUse)})
 	for i, r := range s.routes {
 		fields := object{
-			"paths": []string{r.pattern}, "methods": []string{cmp.Or(r.method, "*")}, "service": r.service, "preserveHost": true,
-			"use": use(r.use), "public": s.deny && r.public,
+			"paths": []string{r.pattern}, "methods": []string{cmp.Or(r.method, "*")}, "service": r.service,
+			"preserveHost": true,
+			"use":          use(r.use), "public": s.deny && r.public,
 		}
 		if r.host != "" {
 			fields["hosts"] = []string{r.host}

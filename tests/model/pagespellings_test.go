@@ -41,7 +41,10 @@ func (w wire) String() string {
 // text returns the request of a visitor, who always forges the identity header. Limits count by client.
 func (w wire) text(v visitor, client int) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s %s HTTP/1.1\r\nHost: %s\r\nX-User: %s\r\nX-Tenant: %s\r\nX-Client: %d\r\n", w.method, w.target(), w.host, forged, v.tenant, client)
+	fmt.Fprintf(
+		&b, "%s %s HTTP/1.1\r\nHost: %s\r\nX-User: %s\r\nX-Tenant: %s\r\nX-Client: %d\r\n", w.method, w.target(),
+		w.host, forged, v.tenant, client,
+	)
 	header := func(wanted bool, line string) {
 		if wanted {
 			b.WriteString(line + "\r\n")
@@ -67,7 +70,10 @@ type respelling struct {
 }
 
 func (d dice) respelling() respelling {
-	return roll(d, dice.respellPath, dice.respellPath, dice.respellPath, dice.detour, dice.respellHost, dice.respellMethod, dice.respellQuery)(d)
+	return roll(
+		d, dice.respellPath, dice.respellPath, dice.respellPath, dice.detour, dice.respellHost, dice.respellMethod,
+		dice.respellQuery,
+	)(d)
 }
 
 func (d dice) respellPath() respelling {
@@ -96,25 +102,35 @@ func (d dice) respellPath() respelling {
 	case 1:
 		return replace("upper-case letter", letters, strings.ToUpper)
 	case 2, 3:
-		suffix := roll(d, "/", "/", "/", "/", "/", "/", "//", "/.", "%2F", ";v=1", "%20", "%00", "#x", "%23", "%3F", ".", "/x/..", "%2F.", "\\")
+		suffix := roll(
+			d, "/", "/", "/", "/", "/", "/", "//", "/.", "%2F", ";v=1", "%20", "%00", "#x", "%23", "%3F", ".", "/x/..",
+			"%2F.", "\\",
+		)
 		return respelling{name: "suffix " + suffix, apply: func(w *wire) { w.path += suffix }}
 	case 4, 5:
 		prefix := roll(d, "/", "/", "/", "//", "/.", "/%2F", "/%2e", "/.%2F", "//www", "/\\")
 		return respelling{name: "prefix " + prefix, apply: func(w *wire) { w.path = prefix + w.path }}
 	}
-	slash := roll(d, "//", "//", "%2F", "%2F", "%2f", "/%2F", "%2F/", "/./", "/%2e/", "%2F.%2F", "%5C", "\\", "%252F", ";v=1/")
+	slash := roll(
+		d, "//", "//", "%2F", "%2F", "%2f", "/%2F", "%2F/", "/./", "/%2e/", "%2F.%2F", "%5C", "\\", "%252F", ";v=1/",
+	)
 	return replace("slash as "+slash, "/", func(string) string { return slash })
 }
 
 // detour leads through another directory.
 func (d dice) detour() respelling {
 	via := roll(d, "/public", "/public", "/users/ada", "/users/ada", "/v1", "/admin", "/npm", "/nowhere")
-	up := roll(d, "/..%2F", "/..%2F", "/..%2F", "/../", "/%2e%2e/", "/%2e%2e%2f", "/.%2E%2F", "%2F..%2F", "/..%5C", "/..\\", "/..;/", "/%252e%252e/", "//../")
+	up := roll(
+		d, "/..%2F", "/..%2F", "/..%2F", "/../", "/%2e%2e/", "/%2e%2e%2f", "/.%2E%2F", "%2F..%2F", "/..%5C", "/..\\",
+		"/..;/", "/%252e%252e/", "//../",
+	)
 	return respelling{name: "detour " + up, apply: func(w *wire) {
 		if rest, ok := strings.CutPrefix(w.path, "/users/"); ok && via == "/users/ada" {
 			w.path = via + up + rest
 		} else {
-			w.path = via + up + strings.Repeat(strings.TrimPrefix(strings.TrimPrefix(up, "/"), "%2F"), strings.Count(via, "/")-1) + w.path[1:]
+			w.path = via + up +
+				strings.Repeat(strings.TrimPrefix(strings.TrimPrefix(up, "/"), "%2F"), strings.Count(via, "/")-1) +
+				w.path[1:]
 		}
 	}}
 }
@@ -135,7 +151,10 @@ func (d dice) respellHost() respelling {
 
 func (d dice) respellMethod() respelling {
 	if d.oneIn(2) {
-		return respelling{name: "HEAD", apply: func(w *wire) { w.method = strings.Replace(w.method, http.MethodGet, http.MethodHead, 1) }}
+		return respelling{
+			name:  "HEAD",
+			apply: func(w *wire) { w.method = strings.Replace(w.method, http.MethodGet, http.MethodHead, 1) },
+		}
 	}
 	return respelling{name: "lower-case method", apply: func(w *wire) { w.method = strings.ToLower(w.method) }}
 }
@@ -151,12 +170,21 @@ func (d dice) respellQuery() respelling {
 		return strings.Trim(a+separator+b, separator)
 	}
 	swap, action, mode := d.oneIn(2), roll(d, "view", "view", "delete", ""), roll(d, "read", "read", "edit")
-	repeated := respelling{name: "repeated parameter", apply: func(w *wire) { w.query = join(w.query, "&", "action="+action, swap) }}
-	cookie := respelling{name: "repeated cookie", apply: func(w *wire) { w.cookie = join(w.cookie, "; ", "mode="+mode, swap) }}
-	escaped := respelling{name: "escaped cookie", apply: func(w *wire) { w.cookie = strings.ReplaceAll(w.cookie, "i", "%69") }}
+	repeated := respelling{
+		name: "repeated parameter", apply: func(w *wire) { w.query = join(w.query, "&", "action="+action, swap) },
+	}
+	cookie := respelling{
+		name: "repeated cookie", apply: func(w *wire) { w.cookie = join(w.cookie, "; ", "mode="+mode, swap) },
+	}
+	escaped := respelling{
+		name: "escaped cookie", apply: func(w *wire) { w.cookie = strings.ReplaceAll(w.cookie, "i", "%69") },
+	}
 	return roll(d, repeated, repeated, repeated, repeated, cookie, escaped,
 		respelling{"other parameter", true, func(w *wire) { w.query = join(w.query, "&", "page=2", swap) }},
-		respelling{name: "semicolon in query", apply: func(w *wire) { w.query = join(w.query, ";", "action="+action, swap) }},
-		edit("encoded value", "=d", "=%64"), edit("encoded name", "action", "%61ction"), edit("upper-case name", "action", "Action"),
+		respelling{
+			name: "semicolon in query", apply: func(w *wire) { w.query = join(w.query, ";", "action="+action, swap) },
+		},
+		edit("encoded value", "=d", "=%64"), edit("encoded name", "action", "%61ction"),
+		edit("upper-case name", "action", "Action"),
 		edit("brackets in name", "action", "action[]"))
 }

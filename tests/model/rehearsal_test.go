@@ -47,7 +47,9 @@ func TestRehearsalModel(t *testing.T) {
 		for range pick(t, "edits", 1, 1, 2) {
 			if rapid.Bool().Draw(t, "edits data") {
 				name := pick(t, "setting", slices.Sorted(maps.Keys(dataChoices))...)
-				nextData[name] = (nextData[name] + 1 + index(t, "choice", len(dataChoices[name])-1)) % len(dataChoices[name])
+				nextData[name] = (nextData[name] + 1 + index(
+					t, "choice", len(dataChoices[name])-1,
+				)) % len(dataChoices[name])
 			} else {
 				c.generator.edit(t, next)
 			}
@@ -61,7 +63,9 @@ func TestRehearsalModel(t *testing.T) {
 		c.rehearse(t, operations(before, after), traffic, next)
 	})
 	t.Log(seen)
-	for _, event := range []string{candidate.Changed, candidate.Inconclusive, candidate.Unchanged, "unchanged with writes"} {
+	for _, event := range []string{
+		candidate.Changed, candidate.Inconclusive, candidate.Unchanged, "unchanged with writes",
+	} {
 		if seen[event] == 0 && seedtest.Default() && !t.Failed() {
 			t.Errorf("no test case had: %s", event)
 		}
@@ -120,12 +124,15 @@ func (c *testCase) rehearse(t *rapid.T, change string, traffic []request, next c
 
 // candidate sends a request about candidates.
 func (s *system) candidate(t reporter, method, rest, body string) (status int, report *candidate.Report) {
-	got, err := harness.Do(context.Background(), harness.Request{Method: method, URL: s.caddy.Admin + "/dgate/candidate" + rest, Body: strings.NewReader(body)})
+	got, err := harness.Do(context.Background(), harness.Request{
+		Method: method, URL: s.caddy.Admin + "/dgate/candidate" + rest, Body: strings.NewReader(body),
+	})
 	if err != nil {
 		t.Fatalf("%v", err)
 	}
 	var response struct{ Data *candidate.Report }
-	if err := json.Unmarshal([]byte(got.Body), &response); err != nil || response.Data == nil && got.Status != http.StatusNotFound && !strings.Contains(got.Body, "has no changes") {
+	if err := json.Unmarshal([]byte(got.Body), &response); err != nil ||
+		response.Data == nil && got.Status != http.StatusNotFound && !strings.Contains(got.Body, "has no changes") {
 		t.Fatalf("%s candidate%s: %s", method, rest, got)
 	}
 	return got.Status, response.Data
@@ -146,7 +153,9 @@ func (c *testCase) replay(t *rapid.T, round string, traffic []request) (all []ob
 		if n := len(got.arrived); n > 0 {
 			one.Upstream = got.arrived[n-1].header.Clone()
 		}
-		for _, name := range []string{"Date", "Age", "Cache-Status", "Ratelimit", "X-Page", "X-Request", "X-Forwarded-Host"} {
+		for _, name := range []string{
+			"Date", "Age", "Cache-Status", "Ratelimit", "X-Page", "X-Request", "X-Forwarded-Host",
+		} {
 			one.Header.Del(name)
 			one.Upstream.Del(name)
 		}
@@ -165,7 +174,9 @@ func (c *testCase) ledgers(t *rapid.T) map[string]int {
 				Data struct{ N int }
 			}
 		}
-		if err := json.Unmarshal([]byte(c.admin(t, http.MethodGet, "/document/"+namespace+"/ledger", "")), &list); err != nil {
+		if err := json.Unmarshal(
+			[]byte(c.admin(t, http.MethodGet, "/document/"+namespace+"/ledger", "")), &list,
+		); err != nil {
 			t.Fatal(err)
 		}
 		for _, doc := range list.Data {
@@ -186,7 +197,9 @@ func addLedgers(t *rapid.T, c config) {
 	for _, name := range namespaceNames {
 		for i := range c.namespaces[name].routes {
 			if r := &c.namespaces[name].routes[i]; rapid.Bool().Draw(t, "has ledger") {
-				r.use = slices.Insert(r.use, index(t, "position", len(r.use)+1), step{policy: "module", module: "ledger", options: object{}})
+				r.use = slices.Insert(r.use, index(t, "position", len(r.use)+1), step{
+					policy: "module", module: "ledger", options: object{},
+				})
 			}
 		}
 	}
@@ -229,15 +242,24 @@ var dataChoices = map[string][]string{
 type dataConfig map[string]int
 
 func drawData(t *rapid.T) dataConfig {
-	return dataConfig{"first": index(t, "first", 2), "again": index(t, "again", 2), "full": index(t, "full", 2), "limit": index(t, "limit", 3)}
+	return dataConfig{
+		"first": index(t, "first", 2),
+		"again": index(t, "again", 2),
+		"full":  index(t, "full", 2),
+		"limit": index(t, "limit", 3),
+	}
 }
 
 func (d dataConfig) resources() map[resourceID]string {
 	all, chosen := map[resourceID]string{}, func(name string) string { return dataChoices[name][d[name]] }
 	for _, namespace := range namespaceNames {
 		for id, fields := range map[resourceID]object{
-			{"module", namespace, "ledger"}:       {"payload": fmt.Appendf(nil, ledgerModule, chosen("first"), chosen("again"), chosen("full"))},
-			{"collection", namespace, "ledger"}:   {"schema": object{"properties": object{"n": object{"maximum": json.Number(chosen("maximum"))}}}},
+			{"module", namespace, "ledger"}: {
+				"payload": fmt.Appendf(nil, ledgerModule, chosen("first"), chosen("again"), chosen("full")),
+			},
+			{"collection", namespace, "ledger"}: {
+				"schema": object{"properties": object{"n": object{"maximum": json.Number(chosen("maximum"))}}},
+			},
 			{"collection", namespace, "settings"}: {},
 			{"consumer", namespace, "ada"}:        {"plan": chosen("plan")},
 			{"secret", namespace, "tokens"}:       {"data": chosen("secret")},
@@ -245,7 +267,9 @@ func (d dataConfig) resources() map[resourceID]string {
 			fields["name"], fields["namespace"] = id.name, namespace
 			all[id] = toJSON(fields)
 		}
-		all[resourceID{"document", namespace, "limit"}] = toJSON(object{"id": "limit", "collection": "settings", "namespace": namespace, "data": json.Number(chosen("limit"))})
+		all[resourceID{"document", namespace, "limit"}] = toJSON(object{
+			"id": "limit", "collection": "settings", "namespace": namespace, "data": json.Number(chosen("limit")),
+		})
 	}
 	return all
 }
@@ -260,7 +284,9 @@ func operations(before, after map[resourceID]string) string {
 	}
 	for id := range before {
 		if after[id] == "" {
-			all = append(all, toJSON(object{"kind": id.kind, "delete": object{"namespace": id.namespace, "name": id.name}}))
+			all = append(
+				all, toJSON(object{"kind": id.kind, "delete": object{"namespace": id.namespace, "name": id.name}}),
+			)
 		}
 	}
 	slices.Sort(all)

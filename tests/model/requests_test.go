@@ -50,7 +50,9 @@ var passwordHash = sync.OnceValue(func() string {
 	return string(hash)
 })
 
-var basicCredential = &credential{value: base64.StdEncoding.EncodeToString([]byte("ada:" + password)), issuer: basic, user: "ada"}
+var basicCredential = &credential{
+	value: base64.StdEncoding.EncodeToString([]byte("ada:" + password)), issuer: basic, user: "ada",
+}
 
 // credential is a key, token, session or password.
 type credential struct {
@@ -95,8 +97,9 @@ func (c client) bearer() *credential {
 type target struct {
 	host, method, path string
 	spelling           spelling
-	upstream           string // how the upstream responds: a value of Cache-Control, "hang up", "stream", "cookie" or "cdn"
-	extra              string // a request header as "Name: value", or ""
+	// how the upstream responds: a value of Cache-Control, "hang up", "stream", "cookie" or "cdn"
+	upstream string
+	extra    string // a request header as "Name: value", or ""
 }
 
 type request struct {
@@ -155,7 +158,10 @@ func (s *system) drawClient(t *rapid.T, c config, host string) client {
 			name = pick(t, "namespace", namespaceNames...)
 		}
 		consumer := pick(t, "consumer", "ada", "bob")
-		key := &credential{user: consumer, value: keyValue(name, consumer, c.namespaces[name].keyVersion-pick(t, "age", 0, 0, 0, 0, 0, 1))}
+		key := &credential{
+			user:  consumer,
+			value: keyValue(name, consumer, c.namespaces[name].keyVersion-pick(t, "age", 0, 0, 0, 0, 0, 1)),
+		}
 		for range pick(t, "places", 1, 1, 2) {
 			who.credentials[pick(t, "place", inKeyHeader, inKeyHeader, inAuthorization, inQuery, inKeyCookie)] = key
 		}
@@ -224,5 +230,8 @@ func (r request) String() string {
 			held = append(held, fmt.Sprintf("%s: %s %s %.28s", name, c.issuer, c.user, c.value))
 		}
 	}
-	return fmt.Sprintf("%s %s%s %q (%s) from %s, tenant %q, level %q, pass %q, with %q", r.method, r.host, r.sent(), r.extra, r.upstream, r.address, r.tenant, r.level, r.pass, held)
+	return fmt.Sprintf(
+		"%s %s%s %q (%s) from %s, tenant %q, level %q, pass %q, with %q", r.method, r.host, r.sent(), r.extra,
+		r.upstream, r.address, r.tenant, r.level, r.pass, held,
+	)
 }

@@ -97,14 +97,28 @@ type condition struct {
 
 func (c *condition) readsPath() bool { return strings.Contains(c.source, "path") }
 
-var paidTenant = &condition{`{header.X-Tenant}.startsWith('pa')`, func(v *visit) (bool, bool) { return v.tenant == "paid", true }}
+var paidTenant = &condition{
+	`{header.X-Tenant}.startsWith('pa')`, func(v *visit) (bool, bool) { return v.tenant == "paid", true },
+}
 
 var conditions = []*condition{
 	{`!method('GET', 'HEAD')`, func(v *visit) (bool, bool) { return v.method == http.MethodPost, true }},
-	{`path('/admin/*')`, func(v *visit) (bool, bool) { return strings.HasPrefix(strings.ToLower(v.path), "/admin/"), true }},
-	{`!path('/public/*')`, func(v *visit) (bool, bool) { return !strings.HasPrefix(strings.ToLower(v.path), "/public/"), true }},
-	{`{path}.startsWith('/reports/')`, func(v *visit) (bool, bool) { return strings.HasPrefix(v.path, "/reports/"), true }},
-	{`header({'Authorization': '*'})`, func(v *visit) (bool, bool) { return v.credentials[inAuthorization] != nil, true }},
+	{
+		`path('/admin/*')`,
+		func(v *visit) (bool, bool) { return strings.HasPrefix(strings.ToLower(v.path), "/admin/"), true },
+	},
+	{
+		`!path('/public/*')`,
+		func(v *visit) (bool, bool) { return !strings.HasPrefix(strings.ToLower(v.path), "/public/"), true },
+	},
+	{
+		`{path}.startsWith('/reports/')`,
+		func(v *visit) (bool, bool) { return strings.HasPrefix(v.path, "/reports/"), true },
+	},
+	{
+		`header({'Authorization': '*'})`,
+		func(v *visit) (bool, bool) { return v.credentials[inAuthorization] != nil, true },
+	},
 	{`{header.X-Tenant} != 'free'`, func(v *visit) (bool, bool) { return v.tenant != "free", true }},
 	paidTenant,
 	{`{http.auth.user.plan} != 'gold'`, func(v *visit) (bool, bool) { return v.plan != "gold", true }},
@@ -155,19 +169,30 @@ var stepGenerators = map[string]func(generator, *rapid.T) step{
 	"module":   generator.module,
 	"oidc":     generator.oidc,
 	"cache": func(_ generator, t *rapid.T) step {
-		return step{options: pick(t, "options", object{"ttl": "1h"}, object{"ttl": "1h"}, object{}), undecided: skipStep}
+		return step{
+			options: pick(t, "options", object{"ttl": "1h"}, object{"ttl": "1h"}, object{}), undecided: skipStep,
+		}
 	},
 	"llm": func(generator, *rapid.T) step { // no POST has a model
-		return step{options: object{}, undecided: runStep, run: func(v *visit) bool { return v.method != http.MethodPost }}
+		return step{
+			options: object{}, undecided: runStep, run: func(v *visit) bool { return v.method != http.MethodPost },
+		}
 	},
 	"mirror": func(g generator, _ *rapid.T) step {
 		return step{options: object{"to": g.sink}, undecided: skipStep}
 	},
 	"rate-limit": func(_ generator, t *rapid.T) step {
-		return step{options: object{"limit": 1e9, "window": "1s", "by": pick(t, "by", "all", "{http.auth.user.id}")}, undecided: runStep}
+		return step{
+			options:   object{"limit": 1e9, "window": "1s", "by": pick(t, "by", "all", "{http.auth.user.id}")},
+			undecided: runStep,
+		}
 	},
 	"validate": func(generator, *rapid.T) step {
-		return step{options: object{"headers": object{"required": []string{"X-Tenant"}}}, undecided: runStep, run: func(v *visit) bool { return v.tenant != "" }}
+		return step{
+			options:   object{"headers": object{"required": []string{"X-Tenant"}}},
+			undecided: runStep,
+			run:       func(v *visit) bool { return v.tenant != "" },
+		}
 	},
 }
 
@@ -219,21 +244,27 @@ var claimRules = []struct {
 // withClaims completes a step of jwt or oidc. find returns the credential that the step accepts, or nil.
 func withClaims(t *rapid.T, options object, find func(*visit) *credential) step {
 	rule := pick(t, "claims", claimRules...)
-	headers := pick(t, "headers", map[string]string{"X-User": "sub"}, map[string]string{"X-User": "sub", "X-Uid": "uid"}, map[string]string{})
+	headers := pick(
+		t, "headers", map[string]string{"X-User": "sub"}, map[string]string{"X-User": "sub", "X-Uid": "uid"},
+		map[string]string{},
+	)
 	if options["headers"] = headers; len(rule.claims) > 0 {
 		options["claims"] = rule.claims
 	}
-	return step{options: options, guard: true, undecided: runStep, identity: slices.Sorted(maps.Keys(headers)), run: func(v *visit) bool {
-		c := find(v)
-		if c == nil || rule.admits != nil && !slices.Contains(rule.admits, c.user) {
-			return false
-		}
-		v.users = append(v.users, c.issuer+" "+c.user)
-		for header := range headers {
-			v.identity[header] = c.identity(header)
-		}
-		return true
-	}}
+	return step{
+		options: options, guard: true, undecided: runStep, identity: slices.Sorted(maps.Keys(headers)),
+		run: func(v *visit) bool {
+			c := find(v)
+			if c == nil || rule.admits != nil && !slices.Contains(rule.admits, c.user) {
+				return false
+			}
+			v.users = append(v.users, c.issuer+" "+c.user)
+			for header := range headers {
+				v.identity[header] = c.identity(header)
+			}
+			return true
+		},
+	}
 }
 
 func drawJWT(t *rapid.T) method {
@@ -258,7 +289,9 @@ func drawJWT(t *rapid.T) method {
 }
 
 func (g generator) oidc(t *rapid.T) step {
-	return withClaims(t, object{"issuer": g.provider, "client_id": openid.ClientID, "secret": "login"}, func(v *visit) *credential {
+	return withClaims(t, object{
+		"issuer": g.provider, "client_id": openid.ClientID, "secret": "login",
+	}, func(v *visit) *credential {
 		if c := v.credentials[inSessionCookie]; c != nil && c.issuer == provider {
 			return c
 		}
@@ -288,11 +321,15 @@ func drawKeyAuth(t *rapid.T) method {
 				found = append(found, v.credentials[p])
 			}
 		}
-		return slices.CompactFunc(slices.DeleteFunc(found, func(c *credential) bool { return c == nil }), func(a, b *credential) bool { return a.value == b.value })
+		return slices.CompactFunc(
+			slices.DeleteFunc(found, func(c *credential) bool { return c == nil }),
+			func(a, b *credential) bool { return a.value == b.value },
+		)
 	}
 	s.run = func(v *visit) bool {
 		found := keys(v)
-		if len(found) != 1 || found[0].value != keyValue(v.namespace, found[0].user, v.keyVersion) || goldOnly && plans[found[0].user] != "gold" {
+		if len(found) != 1 || found[0].value != keyValue(v.namespace, found[0].user, v.keyVersion) ||
+			goldOnly && plans[found[0].user] != "gold" {
 			return false
 		}
 		key := found[0]
@@ -320,7 +357,9 @@ func (generator) auth(t *rapid.T) step {
 	for range pick(t, "methods", 1, 2, 2, 3) {
 		name := pick(t, "method", "jwt", "key-auth")
 		m := map[string]func(*rapid.T) method{"jwt": drawJWT, "key-auth": drawKeyAuth}[name](t)
-		methods, listed, s.identity = append(methods, m), append(listed, object{name: m.options}), append(s.identity, m.identity...)
+		methods, listed, s.identity = append(methods, m), append(
+			listed, object{name: m.options},
+		), append(s.identity, m.identity...)
 	}
 	s.options, s.guard = object{"any": listed, "optional": optional}, !optional
 	s.run = func(v *visit) bool {
@@ -333,8 +372,9 @@ func (generator) auth(t *rapid.T) step {
 func (generator) ip(t *rapid.T) step {
 	rule, inside := pick(t, "rule", "allow", "deny"), rapid.Bool().Draw(t, "private range")
 	return step{
-		options: object{rule: map[bool]string{true: "10.0.0.0/8", false: "192.0.2.0/24"}[inside]}, guard: true, undecided: runStep,
-		run: func(v *visit) bool { return (strings.HasPrefix(v.address, "10.") == inside) == (rule == "allow") },
+		options: object{rule: map[bool]string{true: "10.0.0.0/8", false: "192.0.2.0/24"}[inside]}, guard: true,
+		undecided: runStep,
+		run:       func(v *visit) bool { return (strings.HasPrefix(v.address, "10.") == inside) == (rule == "allow") },
 	}
 }
 
@@ -351,7 +391,10 @@ func (generator) cors(t *rapid.T) step {
 func (g generator) caddy(t *rapid.T) step {
 	directives := []string{"rewrite", "rewrite", "header", "basic_auth", "error", "redir"}
 	if g.caching {
-		directives = []string{"rewrite", "basic_auth", "response header", "response header", "response header", "variant", "placeholders", "placeholders"}
+		directives = []string{
+			"rewrite", "basic_auth", "response header", "response header", "response header", "variant", "placeholders",
+			"placeholders",
+		}
 	}
 	switch pick(t, "directive", directives...) {
 	case "response header":
@@ -379,7 +422,11 @@ func (g generator) caddy(t *rapid.T) step {
 
 // showPlaceholders passes placeholders to the upstream. With a condition, that would have to name the header in Vary.
 func showPlaceholders() step {
-	return step{policy: "caddy", options: `request_header X-Seen "{http.request.orig_uri.path} {http.auth.user.id}"`, always: true}
+	return step{
+		policy:  "caddy",
+		options: `request_header X-Seen "{http.request.orig_uri.path} {http.auth.user.id}"`,
+		always:  true,
+	}
 }
 
 func (generator) module(t *rapid.T) step {
@@ -391,7 +438,13 @@ func (generator) module(t *rapid.T) step {
 }
 
 func guardModule(pass string) step {
-	return step{policy: "module", module: "guard", options: object{"pass": pass}, guard: true, run: func(v *visit) bool { return v.pass == pass }}
+	return step{
+		policy:  "module",
+		module:  "guard",
+		options: object{"pass": pass},
+		guard:   true,
+		run:     func(v *visit) bool { return v.pass == pass },
+	}
 }
 
 func rewriting(s step, to string) step {

@@ -132,7 +132,9 @@ func (s *system) storeFixtures(t *testing.T) {
 		"/*":    {"oidc": object{"issuer": s.generator.provider, "client_id": openid.ClientID, "secret": "login"}},
 		"/keys": {"key-auth": object{"key_query": "apikey"}}, // a parameter is a credential once a step names it
 	} {
-		put("route", "default", fmt.Sprint("route", len(path)), object{"paths": []string{path}, "methods": []string{"GET"}, "service": "up", "use": []object{use}})
+		put("route", "default", fmt.Sprint("route", len(path)), object{
+			"paths": []string{path}, "methods": []string{"GET"}, "service": "up", "use": []object{use},
+		})
 	}
 	s.admin(t, http.MethodPost, "/apply", `{"operations": [`+strings.Join(operations, ",")+`]}`)
 }
@@ -142,7 +144,9 @@ func sign(t *testing.T, secret, issuer, user string, lifetime time.Duration) str
 	if err != nil {
 		t.Fatal(err)
 	}
-	token, err := jwt.Signed(signer).Claims(users[user]).Claims(object{"iss": issuer, "exp": time.Now().Add(lifetime).Unix()}).Serialize()
+	token, err := jwt.Signed(signer).Claims(users[user]).Claims(object{
+		"iss": issuer, "exp": time.Now().Add(lifetime).Unix(),
+	}).Serialize()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -201,7 +205,10 @@ func (s *system) store(t reporter, c config) string {
 	}
 	for id := range s.stored {
 		if wanted[id] == "" {
-			operations = append(operations, toJSON(object{"kind": id.kind, "delete": object{"namespace": id.namespace, "name": id.name}}))
+			operations = append(
+				operations,
+				toJSON(object{"kind": id.kind, "delete": object{"namespace": id.namespace, "name": id.name}}),
+			)
 		}
 	}
 	if operations == nil {
@@ -236,7 +243,9 @@ func (s *system) send(t reporter, subdomain, id string, r request, keepStream bo
 	s.mu.Lock()
 	known := len(s.pages)
 	s.mu.Unlock()
-	resp, err := harness.Client.Transport.RoundTrip(&http.Request{Method: r.method, URL: target, Host: subdomain + "." + r.host, Header: header})
+	resp, err := harness.Client.Transport.RoundTrip(&http.Request{
+		Method: r.method, URL: target, Host: subdomain + "." + r.host, Header: header,
+	})
 	if err != nil {
 		t.Fatalf("%s: %v", r, err)
 	}

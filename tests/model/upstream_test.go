@@ -13,13 +13,17 @@ import (
 const alwaysStale = "max-age=0, stale-while-revalidate=600"
 
 // cachingUpstreams are the ways to respond when the subject is the cache.
-var cachingUpstreams = []string{"max-age=600", "max-age=600", "max-age=600", "", "public, max-age=600", "no-cache", "cookie", "cdn", alwaysStale}
+var cachingUpstreams = []string{
+	"max-age=600", "max-age=600", "max-age=600", "", "public, max-age=600", "no-cache", "cookie", "cdn", alwaysStale,
+}
 
 // serveUpstream never changes: but for X-Page and RateLimit, a response follows from the request.
 func (s *system) serveUpstream(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	s.mu.Lock()
-	s.pages = append(s.pages, page{r.Header.Get("X-Request"), r.FormValue("route"), r.URL.EscapedPath(), r.Header.Clone()})
+	s.pages = append(s.pages, page{
+		r.Header.Get("X-Request"), r.FormValue("route"), r.URL.EscapedPath(), r.Header.Clone(),
+	})
 	h.Set("X-Page", strconv.Itoa(len(s.pages)-1))
 	s.mu.Unlock()
 	body := fmt.Sprintln(r.FormValue("route"), r.URL.EscapedPath(), r.Header["X-Variant"])

@@ -62,9 +62,12 @@ func New(t testing.TB) *Provider {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/.well-known/openid-configuration", func(w http.ResponseWriter, _ *http.Request) {
 		about := map[string]any{
-			"issuer": p.URL, "jwks_uri": p.URL + "/keys", "authorization_endpoint": p.URL + "/login", "token_endpoint": p.URL + "/token",
-			"end_session_endpoint": p.URL + "/end?a=b", "id_token_signing_alg_values_supported": []string{p.key.Load().Algorithm},
-			"response_types_supported": []string{"code"}, "subject_types_supported": []string{"public"}, "code_challenge_methods_supported": []string{"S256"},
+			"issuer": p.URL, "jwks_uri": p.URL + "/keys", "authorization_endpoint": p.URL + "/login",
+			"token_endpoint":                        p.URL + "/token",
+			"end_session_endpoint":                  p.URL + "/end?a=b",
+			"id_token_signing_alg_values_supported": []string{p.key.Load().Algorithm},
+			"response_types_supported":              []string{"code"}, "subject_types_supported": []string{"public"},
+			"code_challenge_methods_supported": []string{"S256"},
 		}
 		if p.UserInfo != "" {
 			about["userinfo_endpoint"] = p.URL + "/userinfo"
@@ -109,7 +112,8 @@ func (p *Provider) login(w http.ResponseWriter, r *http.Request) {
 	p.mu.Lock()
 	p.codes[code] = asked
 	p.mu.Unlock()
-	back := asked.Get("redirect_uri") + "?" + url.Values{"code": {code}, "state": {asked.Get("state")}, "iss": {p.URL}}.Encode()
+	back := asked.Get("redirect_uri") + "?" +
+		url.Values{"code": {code}, "state": {asked.Get("state")}, "iss": {p.URL}}.Encode()
 	if !p.Ask {
 		http.Redirect(w, r, back, http.StatusFound) //nolint:gosec // the test has asked for it
 		return
@@ -123,7 +127,8 @@ func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 	defer p.mu.Unlock()
 	asked, ok := p.codes[r.FormValue("code")]
 	delete(p.codes, r.FormValue("code"))
-	ok = ok && oauth2.S256ChallengeFromVerifier(r.FormValue("code_verifier")) == asked.Get("code_challenge") && r.FormValue("redirect_uri") == asked.Get("redirect_uri")
+	ok = ok && oauth2.S256ChallengeFromVerifier(r.FormValue("code_verifier")) == asked.Get("code_challenge") &&
+		r.FormValue("redirect_uri") == asked.Get("redirect_uri")
 	if r.FormValue("grant_type") == "refresh_token" {
 		p.renewed++
 		ok = r.FormValue("refresh_token") == p.refresh
@@ -137,11 +142,14 @@ func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 	if p.Expired {
 		expires = -1
 	}
-	tokens := map[string]any{"access_token": "x", "token_type": "Bearer", "expires_in": expires, "id_token": p.Token(asked.Get("nonce"))}
+	tokens := map[string]any{
+		"access_token": "x", "token_type": "Bearer", "expires_in": expires, "id_token": p.Token(asked.Get("nonce")),
+	}
 	if resource := r.FormValue("resource"); resource != "" { // RFC 8707
 		tokens["access_token"] = p.sign(map[string]any{"aud": resource, "scope": asked.Get("scope")})
 	}
-	if !strings.Contains(asked.Get("scope"), "offline_access") || asked.Get("prompt") == "consent" { // as OpenID Connect Core, 11 has it
+	// as OpenID Connect Core, 11 has it
+	if !strings.Contains(asked.Get("scope"), "offline_access") || asked.Get("prompt") == "consent" {
 		if p.refresh == "" || !p.Lasting {
 			p.refresh = rand.Text()
 		}
@@ -163,7 +171,9 @@ func (p *Provider) sign(claims map[string]any) string {
 		p.t.Error(err)
 		return ""
 	}
-	text, err := jwt.Signed(signer).Claims(map[string]any{"iss": p.URL, "sub": "ada", "exp": time.Now().Add(time.Hour).Unix()}).
+	text, err := jwt.Signed(signer).Claims(map[string]any{
+		"iss": p.URL, "sub": "ada", "exp": time.Now().Add(time.Hour).Unix(),
+	}).
 		Claims(claims).Claims(p.Claims).Serialize()
 	if err != nil {
 		p.t.Error(err)

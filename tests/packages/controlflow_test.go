@@ -65,7 +65,10 @@ func (f flow) statement(depth int) string {
 	simple := []string{"log(NUMBER);", "log(NUMBER);", "fail(NUMBER);", "if (log) return NUMBER;"}
 	if f.async {
 		loop = "for await"
-		simple = append(simple, "log(await NUMBER);", "log(await NUMBER);", "await Promise.reject(NUMBER);", "if (log) return { then: (_, reject) => reject(log(NUMBER)) };")
+		simple = append(
+			simple, "log(await NUMBER);", "log(await NUMBER);", "await Promise.reject(NUMBER);",
+			"if (log) return { then: (_, reject) => reject(log(NUMBER)) };",
+		)
 	}
 	choices := []string{
 		"try BLOCK finally BLOCK", "try BLOCK finally BLOCK", "try BLOCK catch (e) { log(e); BLOCK }",
@@ -100,7 +103,9 @@ func TestControlFlow(t *testing.T) {
 	calls := make([]string, 400)
 	for i := range calls {
 		f := flow{random, i%4 != 0, i%4 != 1}
-		calls[i] = fmt.Sprintf("await trace(%s, %q)", f.function(2+random.IntN(2)), f.pick("return", "return", "next", "throw"))
+		calls[i] = fmt.Sprintf(
+			"await trace(%s, %q)", f.function(2+random.IntN(2)), f.pick("return", "return", "next", "throw"),
+		)
 	}
 	code := flowDriver + "export const test = async () => [[\n" + strings.Join(calls, ",\n") + "]];\n"
 

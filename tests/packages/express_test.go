@@ -44,7 +44,9 @@ http://:{$SITE_PORT} {
 }
 `
 
-var guardedPaths = []string{"/admin/", "/admin/users/7", "/account/apiKeys", "/reports/q3.final.pdf", "/files/private/payroll.txt"}
+var guardedPaths = []string{
+	"/admin/", "/admin/users/7", "/account/apiKeys", "/reports/q3.final.pdf", "/files/private/payroll.txt",
+}
 
 // TestExpress puts the gateway in front of testdata/shop.js. With strictPaths, no spelling of a path reaches the
 // guarded part without credentials, whether a route or a condition selects that part.
@@ -73,11 +75,17 @@ func TestExpress(t *testing.T) {
 	}
 	for name, routes := range map[string]map[string]string{
 		"routes": {
-			"public":  route(`"/*"`, "*", guests),
-			"guarded": route(`"/admin/*", "/account/apiKeys", "/reports/{name}.pdf", "/files/private/*"`, "GET", `{"auth": {`+credentials+`}}`),
+			"public": route(`"/*"`, "*", guests),
+			"guarded": route(
+				`"/admin/*", "/account/apiKeys", "/reports/{name}.pdf", "/files/private/*"`,
+				"GET",
+				`{"auth": {`+credentials+`}}`,
+			),
 		},
-		"path":        conditional(`path('/admin/*', '/account/apiKeys', '/reports/*.pdf', '/files/private/*')`),
-		"path_regexp": conditional(`path_regexp('^/admin/') || path_regexp('^/(account/apiKeys$|reports/.*[.]pdf$|files/private/)')`),
+		"path": conditional(`path('/admin/*', '/account/apiKeys', '/reports/*.pdf', '/files/private/*')`),
+		"path_regexp": conditional(
+			`path_regexp('^/admin/') || path_regexp('^/(account/apiKeys$|reports/.*[.]pdf$|files/private/)')`,
+		),
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := harness.Start(t, caddyfile)
@@ -114,7 +122,9 @@ func checkClients(t *testing.T, site string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	token, err := jwt.Signed(signer).Claims(jwt.Claims{Subject: "grace", Expiry: jwt.NewNumericDate(time.Now().Add(time.Hour))}).Serialize()
+	token, err := jwt.Signed(signer).Claims(jwt.Claims{
+		Subject: "grace", Expiry: jwt.NewNumericDate(time.Now().Add(time.Hour)),
+	}).Serialize()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -169,7 +179,9 @@ func generateSpellings(random *rand.Rand) []string {
 				}
 			default:
 				if j := slices.Index(parts[i:], "/"); j >= 0 {
-					parts[i+j] = pick(`// /./ /%2e/ %2F %2f%2F %5C %252F ;v=1/ /x/../ /x/%2e%2E/ /x/..%2F /x%2F..%2F /x//..%2F /x/..%5C /x/..;/ /.%2F /..%2F`)
+					parts[i+j] = pick(
+						`// /./ /%2e/ %2F %2f%2F %5C %252F ;v=1/ /x/../ /x/%2e%2E/ /x/..%2F /x%2F..%2F /x//..%2F /x/..%5C /x/..;/ /.%2F /..%2F`,
+					)
 				}
 			}
 		}

@@ -87,7 +87,9 @@ func (m *mocks) record(r *http.Request) (err error) {
 	service, _, _ := strings.Cut(r.URL.Path[1:], "/")
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.received[service] = append(m.received[service], request{r.URL.RequestURI(), r.Header.Get("Authorization"), string(data)})
+	m.received[service] = append(m.received[service], request{
+		r.URL.RequestURI(), r.Header.Get("Authorization"), string(data),
+	})
 	return err
 }
 
@@ -115,7 +117,9 @@ func phoenix(ctx context.Context, ws *websocket.Conn) error {
 	if err != nil || m[3] != "phx_join" {
 		return err
 	}
-	return wsjson.Write(ctx, ws, []any{nil, nil, m[2], "broadcast", json.RawMessage(`{"type":"broadcast","event":"hello","payload":{"n":1}}`)})
+	return wsjson.Write(ctx, ws, []any{
+		nil, nil, m[2], "broadcast", json.RawMessage(`{"type":"broadcast","event":"hello","payload":{"n":1}}`),
+	})
 }
 
 // postgres accepts a startup message, and responds to a simple query with one row that has the query's text.
@@ -124,13 +128,17 @@ func postgres(ctx context.Context, ws *websocket.Conn) error {
 	if err != nil || len(in) <= 5 {
 		return err
 	}
-	sized := func(n int, s string) string { return string(binary.BigEndian.AppendUint32(nil, uint32(n))) + s } //nolint:gosec // n is small
+	//nolint:gosec // n is small
+	sized := func(n int, s string) string { return string(binary.BigEndian.AppendUint32(nil, uint32(n))) + s }
 	message := func(kind, body string) string { return kind + sized(len(body)+4, body) }
 	out := message("R", "\x00\x00\x00\x00")
 	if in[0] == 'Q' {
-		const column = "query\x00" + "\x00\x00\x00\x00\x00\x00" + "\x00\x00\x00\x19" + "\xff\xff\xff\xff\xff\xff\x00\x00" // of type text
+		// of type text
+		const column = "query\x00" + "\x00\x00\x00\x00\x00\x00" + "\x00\x00\x00\x19" +
+			"\xff\xff\xff\xff\xff\xff\x00\x00"
 		query := string(in[5 : len(in)-1])
-		out = message("T", "\x00\x01"+column) + message("D", "\x00\x01"+sized(len(query), query)) + message("C", "SELECT 1\x00")
+		out = message("T", "\x00\x01"+column) + message("D", "\x00\x01"+sized(len(query), query)) +
+			message("C", "SELECT 1\x00")
 	}
 	return ws.Write(ctx, websocket.MessageBinary, []byte(out+message("Z", "I")))
 }

@@ -58,7 +58,9 @@ func TestPackages(t *testing.T) {
 	t.Cleanup(client.Close)
 	deps := host.Deps{Fetch: client, Cache: storage.New()}
 	env := func(context.Context) map[string]string { return map[string]string{"MOCKS": services.URL} }
-	engine := js.NewEngine(js.Options{Hooks: []string{"test"}, Modules: host.Modules(deps), Globals: host.Globals(deps), Env: env})
+	engine := js.NewEngine(js.Options{
+		Hooks: []string{"test"}, Modules: host.Modules(deps), Globals: host.Globals(deps), Env: env,
+	})
 	table, works := strings.Builder{}, 0
 	for name, version := range versions(t) {
 		t.Run(name, func(t *testing.T) {
@@ -106,7 +108,9 @@ func versions(t *testing.T) func(func(name, version string) bool) {
 			if err != nil || file.IsDir() {
 				return err
 			}
-			name := strings.TrimSuffix(filepath.ToSlash(strings.TrimPrefix(path, "cases"+string(filepath.Separator))), ".ts")
+			name := strings.TrimSuffix(
+				filepath.ToSlash(strings.TrimPrefix(path, "cases"+string(filepath.Separator))), ".ts",
+			)
 			n++
 			if !yield(name, installed.Dependencies[name]) {
 				return fs.SkipAll

@@ -22,7 +22,9 @@ func TestParsedBodies(t *testing.T) {
 	client := fetch.New(fetch.Options{})
 	t.Cleanup(client.Close)
 	deps := host.Deps{Fetch: client}
-	engine := js.NewEngine(js.Options{Hooks: []string{"test"}, Modules: host.Modules(deps), Globals: host.Globals(deps)})
+	engine := js.NewEngine(js.Options{
+		Hooks: []string{"test"}, Modules: host.Modules(deps), Globals: host.Globals(deps),
+	})
 	got, err := run(t, engine, "testdata/parsed.ts")
 	if err != nil {
 		t.Fatal(err)

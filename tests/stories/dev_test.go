@@ -33,11 +33,16 @@ func TestDev(t *testing.T) {
 	p.await("+ route hello  GET /hello/{name}")
 	p.get("/hello/ada", http.StatusOK, `{"message":"hello ada"}`)
 	p.await("200 GET /hello/ada ")
-	if out, err := c.Command(t.Context(), "caddy", "dgate", "dev", p.dir, "--listen", host(c.Site)).CombinedOutput(); err == nil || !strings.Contains(string(out), "or omit it to use the next free port") {
+	if out, err := c.Command(
+		t.Context(), "caddy", "dgate", "dev", p.dir, "--listen", host(c.Site),
+	).CombinedOutput(); err == nil || !strings.Contains(string(out), "or omit it to use the next free port") {
 		t.Errorf("on a port in use: %v\n%s", err, out)
 	}
 
-	p.save("hello.ts", "export const requestHandler = (ctx) => {\n\tconsole.log('greets');\n\tctx.response().send('hi');\n};\n")
+	p.save(
+		"hello.ts",
+		"export const requestHandler = (ctx) => {\n\tconsole.log('greets');\n\tctx.response().send('hi');\n};\n",
+	)
 	p.await("~ module hello")
 	p.get("/hello/ada", http.StatusOK, "hi")
 	p.await("  hello: greets\n")
@@ -61,7 +66,10 @@ func TestDev(t *testing.T) {
 	p.await("404 GET /hello/ada ")
 
 	stop()
-	p.save("resources.yaml", "routes: [{ name: again, paths: [/again], methods: [GET], modules: [hello] }]\nmodules: [{ name: hello, payloadFile: new.ts }]\n")
+	p.save(
+		"resources.yaml",
+		"routes: [{ name: again, paths: [/again], methods: [GET], modules: [hello] }]\nmodules: [{ name: hello, payloadFile: new.ts }]\n",
+	)
 	for range 2 { // what is served is shown, also if nothing differs from the last time
 		stop = p.serve(c)
 		p.await("+ route again  GET /again\n")
@@ -77,8 +85,14 @@ func TestDevEnvFile(t *testing.T) {
 	c := harness.New(t, "")
 	p := &project{t: t, dir: t.TempDir(), site: c.Site, log: filepath.Join(c.Dir, "dev.log")}
 	p.save(".env", "STAGE=local\nSIGN=hunter2\n")
-	p.save("hello.ts", `import { getSecret } from "dgate/secret"; export const requestHandler = () => new Response(process.env.STAGE + " " + getSecret("sign"))`)
-	p.save("resources.yaml", `{modules: [{name: m, payloadFile: hello.ts}], routes: [{name: r, paths: [/], methods: [GET], modules: [m]}], secrets: [{name: sign, data: "{env.SIGN}"}]}`)
+	p.save(
+		"hello.ts",
+		`import { getSecret } from "dgate/secret"; export const requestHandler = () => new Response(process.env.STAGE + " " + getSecret("sign"))`,
+	)
+	p.save(
+		"resources.yaml",
+		`{modules: [{name: m, payloadFile: hello.ts}], routes: [{name: r, paths: [/], methods: [GET], modules: [m]}], secrets: [{name: sign, data: "{env.SIGN}"}]}`,
+	)
 	defer p.serve(c, "--env", "STAGE")()
 	p.await("+ route r")
 	p.get("/", http.StatusOK, "local hunter2")

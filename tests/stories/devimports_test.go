@@ -21,7 +21,10 @@ func TestDevImports(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	p.save("resources.yaml", `{modules: [{name: m, payloadFile: index.ts}], routes: [{name: r, paths: [/], methods: [GET], modules: [m]}]}`)
+	p.save(
+		"resources.yaml",
+		`{modules: [{name: m, payloadFile: index.ts}], routes: [{name: r, paths: [/], methods: [GET], modules: [m]}]}`,
+	)
 	p.save("index.ts", `import { word } from "./sibling"; export default { fetch: () => new Response(word) }`)
 	p.save("sibling.ts", `export * from "../shared/word"`)
 	p.save("../shared/word.ts", `export const word = "one"`)

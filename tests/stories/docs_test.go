@@ -141,7 +141,8 @@ func markdownFiles(t *testing.T) (files []string) {
 		switch {
 		case err != nil || path == ".":
 			return err
-		case d.IsDir() && (d.Name()[0] == '.' || slices.Contains([]string{"node_modules", "testdata", "bin", "dist"}, d.Name())):
+		case d.IsDir() &&
+			(d.Name()[0] == '.' || slices.Contains([]string{"node_modules", "testdata", "bin", "dist"}, d.Name())):
 			return fs.SkipDir
 		case strings.HasSuffix(path, ".md"):
 			files = append(files, "../../"+path)

@@ -36,7 +36,9 @@ func TestExamples(t *testing.T) {
 			}
 			c := runExample(t, filepath.Dir(readme))
 			if _, err := os.Stat(filepath.Join(c.Env()["XDG_DATA_HOME"], "caddy", "dgate")); err == nil {
-				t.Error("the example stores its resources where all that its user runs has them; it should say storage memory")
+				t.Error(
+					"the example stores its resources where all that its user runs has them; it should say storage memory",
+				)
 			}
 		})
 	}
@@ -110,7 +112,9 @@ var localAddress = regexp.MustCompile(`localhost:\d+|:8080\b`)
 // copyExample copies an example, with addresses that are free.
 func copyExample(t *testing.T, dir string, c *harness.Caddy) string {
 	place := t.TempDir()
-	addresses := map[string]string{"localhost:2019": host(c.Admin), "localhost:8080": host(c.Site), ":8080": ":" + c.Env()["SITE_PORT"]}
+	addresses := map[string]string{
+		"localhost:2019": host(c.Admin), "localhost:8080": host(c.Site), ":8080": ":" + c.Env()["SITE_PORT"],
+	}
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err

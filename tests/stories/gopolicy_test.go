@@ -38,8 +38,16 @@ func TestGoPolicyCommands(t *testing.T) {
 	}
 	resources := read(t, goPolicy+"/resources.yaml")
 	write(t, filepath.Join(c.Dir, "resources.yaml"), resources)
-	write(t, filepath.Join(c.Dir, "invalid.yaml"), strings.Replace(resources, "secret: link-key", "secret: link-key, max_lifetime: 5s", 1))
-	write(t, filepath.Join(c.Dir, "typo.yaml"), strings.Replace(resources, "secret: link-key", "secret: link-key, bindip: true", 1))
+	write(
+		t,
+		filepath.Join(c.Dir, "invalid.yaml"),
+		strings.Replace(resources, "secret: link-key", "secret: link-key, max_lifetime: 5s", 1),
+	)
+	write(
+		t,
+		filepath.Join(c.Dir, "typo.yaml"),
+		strings.Replace(resources, "secret: link-key", "secret: link-key, bindip: true", 1),
+	)
 	write(t, filepath.Join(c.Dir, "links.test.ts"), `import { createHmac } from "node:crypto";
 import { expect, gateway, test } from "dgate/test";
 const key = "correct-horse-battery-staple", url = "/files/a?user=ada&expires=4102444800";
@@ -85,7 +93,8 @@ test("links", async () => {
 	if err := c.Restart(); err != nil {
 		t.Fatal(err)
 	}
-	if response, err := harness.Get(c.Site + "/files/a"); err != nil || response.Status != http.StatusServiceUnavailable {
+	if response, err := harness.Get(c.Site + "/files/a"); err != nil ||
+		response.Status != http.StatusServiceUnavailable {
 		t.Errorf("without the plugin: %v, %v; want 503", response, err)
 	}
 	if err := c.AwaitLog(`cannot load a policy.*signed-url`); err != nil {

@@ -35,7 +35,9 @@ func TestScripts(t *testing.T) {
 func buildCLI(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	build := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-o", dir, "github.com/dgate-io/caddy-dgate/cmd/dgate-cli")
+	build := exec.CommandContext(
+		t.Context(), "go", "build", "-buildvcs=false", "-o", dir, "github.com/dgate-io/caddy-dgate/cmd/dgate-cli",
+	)
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

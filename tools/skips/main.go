@@ -160,7 +160,8 @@ func findTests(repo fs.FS, dir, importPath string, results map[test]result, dirs
 				return err
 			}
 			for _, decl := range file.Decls {
-				if fn, ok := decl.(*ast.FuncDecl); ok && fn.Recv == nil && fn.Name.Name != "TestMain" && testName.MatchString(fn.Name.Name) {
+				if fn, ok := decl.(*ast.FuncDecl); ok && fn.Recv == nil && fn.Name.Name != "TestMain" &&
+					testName.MatchString(fn.Name.Name) {
 					results[test{dir, fn.Name.Name}] = result{}
 				}
 			}

@@ -9,8 +9,10 @@ import (
 
 func TestCheck(t *testing.T) {
 	repo := fstest.MapFS{
-		"go.mod":               {Data: []byte("module example.com/m")},
-		"a/a_test.go":          {Data: []byte("//go:build rare\n\npackage a\nfunc TestMain() {}\nfunc TestA() {}\nfunc Testify() {}")},
+		"go.mod": {Data: []byte("module example.com/m")},
+		"a/a_test.go": {
+			Data: []byte("//go:build rare\n\npackage a\nfunc TestMain() {}\nfunc TestA() {}\nfunc Testify() {}"),
+		},
 		"a/testdata/x_test.go": {Data: []byte("package x\nfunc TestX() {}")},
 		"b/go.mod":             {Data: []byte("module example.com/other")},
 		"b/b_test.go":          {Data: []byte("package b\nfunc FuzzB() {}")},
@@ -30,11 +32,15 @@ func TestCheck(t *testing.T) {
 		"listed":                  {list: "# comment\n\nnever a TestA why", log: skip},
 		"subtest of a listed one": {list: "never a TestA why", log: pass + event("skip", "TestA/x")},
 		"condition is lacking":    {list: "root a TestA why", without: "long,root", log: skip},
-		"condition is met":        {list: "root a TestA why", without: "long", log: skip, want: "a TestA was skipped: no disk"},
-		"prefix of a name":        {list: "never a Test why", log: pass, want: "line 1 of the list matches no test"},
-		"another directory":       {list: "never b TestA why", log: pass, want: "line 1 of the list matches no test"},
-		"no reason":               {list: "never a TestA", want: "line 1 of the list: want a condition, a directory, tests and a reason"},
-		"truncated log":           {log: pass + "{", want: "reading the logs: unexpected EOF"},
+		"condition is met": {
+			list: "root a TestA why", without: "long", log: skip, want: "a TestA was skipped: no disk",
+		},
+		"prefix of a name":  {list: "never a Test why", log: pass, want: "line 1 of the list matches no test"},
+		"another directory": {list: "never b TestA why", log: pass, want: "line 1 of the list matches no test"},
+		"no reason": {
+			list: "never a TestA", want: "line 1 of the list: want a condition, a directory, tests and a reason",
+		},
+		"truncated log": {log: pass + "{", want: "reading the logs: unexpected EOF"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			log := `{"Action":"pass","Package":"example.com/other","Test":"FuzzB"}` + tt.log

@@ -9,11 +9,13 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
 )
 
-// RequestCounter sets the unexported number of requests of a [reverseproxy.Host]. Caddy's selection policies have no other
-// way to learn the load of an upstream, or that it is unavailable. It is only for hosts that no reverse proxy uses.
+// RequestCounter sets the unexported number of requests of a [reverseproxy.Host]. Caddy's selection policies have no
+// other way to learn the load of an upstream, or that it is unavailable. It is only for hosts that no reverse proxy
+// uses.
 type RequestCounter struct{ offset uintptr }
 
-// FindRequestCounter locates the counter in host, which is the type [reverseproxy.Host]. It fails if Caddy has changed it.
+// FindRequestCounter locates the counter in host, which is the type [reverseproxy.Host]. It fails if Caddy has changed
+// it.
 func FindRequestCounter(host reflect.Type) (*RequestCounter, error) {
 	field, ok := host.FieldByName("numRequests")
 	if !ok || len(field.Index) != 1 || field.Type != reflect.TypeFor[atomic.Int64]() {

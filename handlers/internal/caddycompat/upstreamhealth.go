@@ -11,8 +11,8 @@ const (
 	healthHelp = "Health status of reverse proxy upstreams."
 )
 
-// upstreamHealth maintains Caddy's metric of healthy upstreams. Caddy resets it whenever a reverse proxy is provisioned,
-// which leaves a gap until the others report again. Services change too often for that.
+// upstreamHealth maintains Caddy's metric of healthy upstreams. Caddy resets it whenever a reverse proxy is
+// provisioned, which leaves a gap until the others report again. Services change too often for that.
 type upstreamHealth struct {
 	gauge    *prometheus.GaugeVec // nil until find succeeds
 	registry *prometheus.Registry // contains only the gauge
@@ -73,7 +73,8 @@ func SaveHealth() (restore func()) {
 // HealthCollector adds addresses to Caddy's metric of healthy upstreams, unless a reverse proxy reports them.
 type HealthCollector func() map[string]bool
 
-// Describe implements [prometheus.Collector]. Only a collector that describes nothing can share the name of another's metric.
+// Describe implements [prometheus.Collector]. Only a collector that describes nothing can share the name of another's
+// metric.
 func (HealthCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements [prometheus.Collector].

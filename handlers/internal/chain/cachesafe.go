@@ -43,7 +43,9 @@ func capturesFollowURL(chain *gateway.Chain) (known bool) {
 
 var (
 	call    = regexp.MustCompile(`(\w+)\s*\(`)
-	urlCall = regexp.MustCompile(`^(method|host|path|path_regexp|query|startsWith|endsWith|contains|matches|size|int|double)$`)
+	urlCall = regexp.MustCompile(
+		`^(method|host|path|path_regexp|query|startsWith|endsWith|contains|matches|size|int|double)$`,
+	)
 )
 
 // readsOnlyURL reports whether a condition follows from the method and the URL.
@@ -53,5 +55,9 @@ func readsOnlyURL(when string) bool {
 			return false
 		}
 	}
-	return !request.VariesByRequest(options.PlaceholderName.ReplaceAllStringFunc(options.Capture.ReplaceAllString(when, ""), options.ExpandShorthands))
+	return !request.VariesByRequest(
+		options.PlaceholderName.ReplaceAllStringFunc(
+			options.Capture.ReplaceAllString(when, ""), options.ExpandShorthands,
+		),
+	)
 }

@@ -110,8 +110,9 @@ func route(n int, step, tenant string, tags ...string) change.Change {
 		step += fmt.Sprintf(`, "when": "{header.X-Tenant} == '%s' && !method('GET')"`, tenant)
 	}
 	return change.Change{Object: &resource.Route{
-		Name: fmt.Sprint("r", n), Namespace: "default", Service: "s", Paths: []string{fmt.Sprintf("/r%d/*", n)}, Methods: []string{"*"},
-		Tags: tags, Use: []byte("[{" + step + "}]"),
+		Name: fmt.Sprint("r", n), Namespace: "default", Service: "s", Paths: []string{fmt.Sprintf("/r%d/*", n)},
+		Methods: []string{"*"},
+		Tags:    tags, Use: []byte("[{" + step + "}]"),
 	}}
 }
 
@@ -172,7 +173,9 @@ func TestChangeCompilesOnlyWhatIsNew(t *testing.T) {
 		before := total()
 		apply(tt.change)
 		after := total()
-		if got := (work{after.tried - before.tried, after.conditions - before.conditions, after.provisioned - before.provisioned}); got != tt.want {
+		if got := (work{
+			after.tried - before.tried, after.conditions - before.conditions, after.provisioned - before.provisioned,
+		}); got != tt.want {
 			t.Errorf("%s: got %+v, want %+v", tt.name, got, tt.want)
 		}
 	}
@@ -216,7 +219,9 @@ func BenchmarkConditions(b *testing.B) {
 
 // A policy that declares no traits gets the cautious treatment everywhere.
 func TestZeroTraitsAreSafe(t *testing.T) {
-	plainStep, cacheStep := resource.Step{Policy: "plain", Options: json.RawMessage(`{}`)}, resource.Step{Policy: "cache", Options: json.RawMessage(`{"ttl": "1h"}`)}
+	plainStep, cacheStep := resource.Step{Policy: "plain", Options: json.RawMessage(`{}`)}, resource.Step{
+		Policy: "cache", Options: json.RawMessage(`{"ttl": "1h"}`),
+	}
 	// send returns the statuses of two equal requests, and how often the policy and the upstream have got one.
 	send := func(ctx context.Context, s *Set, steps ...resource.Step) string {
 		chain := &gateway.Chain{Steps: steps, IDs: make([]string, len(steps))}
@@ -226,12 +231,17 @@ func TestZeroTraitsAreSafe(t *testing.T) {
 		upstream := 0
 		for range 2 {
 			w := httptest.NewRecorder()
-			r := caddyhttp.PrepareRequest(httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil), caddy.NewReplacer(), w, nil)
-			if err := s.Serve(gateway.Match{Route: &gateway.Route{Route: new(router.Route), Chain: chain}}, w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) error {
-				upstream++
-				_, err := w.Write([]byte("hello"))
-				return err
-			})); err != nil {
+			r := caddyhttp.PrepareRequest(
+				httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil), caddy.NewReplacer(), w, nil,
+			)
+			if err := s.Serve(
+				gateway.Match{Route: &gateway.Route{Route: new(router.Route), Chain: chain}}, w, r,
+				caddyhttp.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) error {
+					upstream++
+					_, err := w.Write([]byte("hello"))
+					return err
+				}),
+			); err != nil {
 				w.Code = request.StatusOf(err)
 			}
 			statuses = append(statuses, w.Code)
@@ -245,7 +255,11 @@ func TestZeroTraitsAreSafe(t *testing.T) {
 		{"before a cache", send(t.Context(), newSet(t), plainStep, cacheStep), "[200 200], policy 2, upstream 1"},
 		{"after a cache", send(t.Context(), newSet(t), cacheStep, plainStep), "[200 200], policy 2, upstream 2"},
 		{"undecidable condition", send(t.Context(), newSet(t), unset), "[400 400], policy 0, upstream 0"},
-		{"rehearsal", send(run.With(t.Context()), newSet(t).ForRehearsal(), plainStep), "[500 500], policy 0, upstream 0"},
+		{
+			"rehearsal",
+			send(run.With(t.Context()), newSet(t).ForRehearsal(), plainStep),
+			"[500 500], policy 0, upstream 0",
+		},
 		{"undecided", run.Why(), "the policy plain may have side effects"},
 	} {
 		if tt.got != tt.want {
@@ -253,7 +267,8 @@ func TestZeroTraitsAreSafe(t *testing.T) {
 		}
 	}
 	traits := policyinfo.TraitsOf("plain", plainStep.Options)
-	if traits.Guard != policyinfo.UnknownGuard || traits.KeepsRequest || !slices.Equal(traits.Access.Loosened(`{"n":1}`, `{"n":2}`), []string{"n"}) {
+	if traits.Guard != policyinfo.UnknownGuard || traits.KeepsRequest ||
+		!slices.Equal(traits.Access.Loosened(`{"n":1}`, `{"n":2}`), []string{"n"}) {
 		t.Errorf("exposure warnings see the traits %+v", traits)
 	}
 }

@@ -90,7 +90,8 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		}
 	}
 	c.reportsUsage = slices.ContainsFunc(steps, func(st step) bool { return st.traits.ReportsUsage })
-	if i := slices.IndexFunc(steps, func(st step) bool { return st.traits.NeedsUsage }); i >= 0 && !c.reportsUsage { // only after concurrent changes
+	// only after concurrent changes
+	if i := slices.IndexFunc(steps, func(st step) bool { return st.traits.NeedsUsage }); i >= 0 && !c.reportsUsage {
 		c.err = fmt.Errorf("%s: no step counts tokens: add llm", chain.IDs[i])
 	}
 	return c
@@ -132,7 +133,9 @@ func (c *compiled) collectHeaders() {
 	for _, st := range c.steps {
 		for _, name := range st.traits.IdentityHeaders {
 			list := &c.identity
-			if slices.ContainsFunc(c.credentials.Headers, func(other string) bool { return strings.EqualFold(name, other) }) {
+			if slices.ContainsFunc(c.credentials.Headers, func(other string) bool {
+				return strings.EqualFold(name, other)
+			}) {
 				list = &c.ambiguous
 			}
 			*list = append(*list, http.CanonicalHeaderKey(name))

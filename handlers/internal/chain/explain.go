@@ -11,8 +11,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 )
 
-// Explain sets the state of each step for a request, without running any. steps are in the order of the chain. The error
-// is one that the request gets regardless of its credentials, or that of an ambiguity unless they satisfy a guard.
+// Explain sets the state of each step for a request, without running any. steps are in the order of the chain. The
+// error is one that the request gets regardless of its credentials, or that of an ambiguity unless they satisfy a
+// guard.
 func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (rejection error) {
 	if m.Routing.Ambiguity != nil {
 		rejection = m.Routing.Ambiguity.Err

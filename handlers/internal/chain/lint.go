@@ -17,7 +17,8 @@ type linted struct {
 	policy.Traits
 	name    string // in warnings
 	handler policy.Handler
-	// repeated is true after an earlier step of the same exclusive policy, and identified after a step that may authenticate.
+	// repeated is true after an earlier step of the same exclusive policy, and identified after a step that may
+	// authenticate.
 	repeated, identified bool
 }
 
@@ -51,7 +52,8 @@ func Lint(sources []resource.Step, names []string, where policy.LintContext) (wa
 		}
 		for _, earlier := range steps {
 			st.repeated = st.repeated || st.Exclusive && earlier.Policy == st.Policy
-			st.identified = st.identified || earlier.Phase == policy.PhaseAuthentication || earlier.Traits.Guard == policy.UnknownGuard
+			st.identified = st.identified || earlier.Phase == policy.PhaseAuthentication ||
+				earlier.Traits.Guard == policy.UnknownGuard
 		}
 		steps = append(steps, st)
 		for _, warning := range st.lint(where) {
@@ -60,7 +62,9 @@ func Lint(sources []resource.Step, names []string, where policy.LintContext) (wa
 	}
 	for _, rule := range orderRules {
 		for i, first := range steps {
-			if at := slices.IndexFunc(steps[i+1:], func(later *linted) bool { return rule.wrong(first, later) }); at >= 0 {
+			if at := slices.IndexFunc(steps[i+1:], func(later *linted) bool {
+				return rule.wrong(first, later)
+			}); at >= 0 {
 				warnings = append(warnings, fmt.Sprintf(rule.warning, first.name, steps[i+1+at].name))
 			}
 		}
@@ -70,9 +74,13 @@ func Lint(sources []resource.Step, names []string, where policy.LintContext) (wa
 
 var (
 	// encodedInput matches a test of a placeholder that is not percent-decoded, other than for emptiness.
-	encodedInput = regexp.MustCompile(`(\{(?:http\.request\.)?(?:(?:orig_)?(?:uri|query|uri\.query)|header\.Cookie)\})(?:\.[^s]|\.starts|\s*(?:[!=]=|in)[\s\[]*['"][^'"])`)
+	encodedInput = regexp.MustCompile(
+		`(\{(?:http\.request\.)?(?:(?:orig_)?(?:uri|query|uri\.query)|header\.Cookie)\})(?:\.[^s]|\.starts|\s*(?:[!=]=|in)[\s\[]*['"][^'"])`,
+	)
 	// comparedList matches a comparison that misses users with a second group, role, scope or tag.
-	comparedList = regexp.MustCompile(`(\{http\.auth\.user\.(?:[^{}]*[.:/])?(?:groups|roles|permissions|scope|scp|tags)\})\s*(?:[!=]=|in)[\s\[]*['"][^'"]`)
+	comparedList = regexp.MustCompile(
+		`(\{http\.auth\.user\.(?:[^{}]*[.:/])?(?:groups|roles|permissions|scope|scp|tags)\})\s*(?:[!=]=|in)[\s\[]*['"][^'"]`,
+	)
 )
 
 func (st *linted) lint(where policy.LintContext) (warnings []string) {
@@ -88,19 +96,34 @@ func (st *linted) lint(where policy.LintContext) (warnings []string) {
 	}
 	for _, name := range options.UnknownPlaceholders(st.When) {
 		if params := resource.PathParams(name); params == nil {
-			warnings = append(warnings, "has a condition on "+name+", which no request sets, so it is always empty: check its spelling")
+			warnings = append(
+				warnings,
+				"has a condition on "+name+", which no request sets, so it is always empty: check its spelling",
+			)
 		} else if where.Routed == nil { // a route has its own warning
-			warnings = append(warnings, "has a condition on "+name+", which is empty on routes without the parameter {"+params[0]+"}")
+			warnings = append(
+				warnings, "has a condition on "+name+", which is empty on routes without the parameter {"+params[0]+"}",
+			)
 		}
 	}
 	if where.Routed != nil && !st.identified && strings.Contains(st.When, "{http.auth.user.") {
-		warnings = append(warnings, "has a condition on the user, but no earlier step authenticates: the user is empty unless the site does")
+		warnings = append(
+			warnings,
+			"has a condition on the user, but no earlier step authenticates: the user is empty unless the site does",
+		)
 	}
-	if found := encodedInput.FindStringSubmatch(st.When); found != nil && st.Traits.Guard != policy.NoGuard && !strings.Contains(st.When, "%") {
-		warnings = append(warnings, "has a condition on "+found[1]+", which clients can spell in several ways: use {path}, {query.name} or {cookie.name}")
+	if found := encodedInput.FindStringSubmatch(st.When); found != nil && st.Traits.Guard != policy.NoGuard &&
+		!strings.Contains(st.When, "%") {
+		warnings = append(
+			warnings,
+			"has a condition on "+found[1]+
+				", which clients can spell in several ways: use {path}, {query.name} or {cookie.name}",
+		)
 	}
 	if found := comparedList.FindStringSubmatch(st.When); found != nil {
-		warnings = append(warnings, "compares all of "+found[1]+" as one string: to find an item, write 'item' in "+found[1])
+		warnings = append(
+			warnings, "compares all of "+found[1]+" as one string: to find an item, write 'item' in "+found[1],
+		)
 	}
 	return append(warnings, lintComparisons(st.When)...)
 }

@@ -42,7 +42,9 @@ func (s *Set) Try(field string, source resource.Step) error {
 	defer s.release(c)
 	st, err := s.newStep(c, field, source)
 	if err == nil && source.Guard && !st.class.Admits {
-		return resource.Invalid(field+".guard", "", "cannot be true: with these options, %s admits anonymous clients", source.Policy)
+		return resource.Invalid(
+			field+".guard", "", "cannot be true: with these options, %s admits anonymous clients", source.Policy,
+		)
 	}
 	return err
 }
@@ -61,9 +63,14 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 	}
 	spec, ok := policy.Lookup(source.Policy)
 	if !ok {
-		return st, resource.Invalid(field, source.Policy, "names an unknown policy%s", resource.Hint(source.Policy, "there are", policy.Names()))
+		return st, resource.Invalid(
+			field, source.Policy, "names an unknown policy%s",
+			resource.Hint(source.Policy, "there are", policy.Names()),
+		)
 	}
-	p := s.load(c, partKey{source.Policy, string(source.Options)}, func() *part { return s.newHandler(spec, source.Options) })
+	p := s.load(c, partKey{source.Policy, string(source.Options)}, func() *part {
+		return s.newHandler(spec, source.Options)
+	})
 	st.handler, st.traits, st.class = p.handler, &p.traits, p.class.Declared(source.Guard)
 	if invalid, ok := errors.AsType[*resource.FieldError](p.err); ok {
 		located := *invalid

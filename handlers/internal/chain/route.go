@@ -27,11 +27,16 @@ func (s *Set) TryCondition(when string) (warnings []string, _ error) {
 	}
 	for _, name := range options.UnknownPlaceholders(when) {
 		if resource.PathParams(name) == nil {
-			warnings = append(warnings, "reads "+name+", which no request sets, so it is always empty: check its spelling")
+			warnings = append(
+				warnings, "reads "+name+", which no request sets, so it is always empty: check its spelling",
+			)
 		}
 	}
 	if name := setByChain.FindString(when); name != "" {
-		warnings = append(warnings, "is evaluated before the steps, so "+name+" is empty unless the site sets it: put the condition on a step")
+		warnings = append(
+			warnings,
+			"is evaluated before the steps, so "+name+" is empty unless the site sets it: put the condition on a step",
+		)
 	}
 	return append(warnings, lintComparisons(when)...), nil
 }
@@ -41,9 +46,18 @@ var deadComparisons = []struct {
 	pattern *regexp.Regexp
 	warning string
 }{
-	{regexp.MustCompile(`\bpath\(('[^']*',|"[^"]*",|\s)*['"][\w^]`), "tests a path that never matches: begin it with / or *"},
-	{regexp.MustCompile(`\bhost\([^)]*['"][\w.*-]+:(\d+['"]|//)`), "tests a host that never matches: omit the scheme and port"},
-	{regexp.MustCompile(`\{method\}\s*([!=]=|in)[\s\[]*['"][a-z]`), "compares {method} with a lower-case name: write it in upper case"},
+	{
+		regexp.MustCompile(`\bpath\(('[^']*',|"[^"]*",|\s)*['"][\w^]`),
+		"tests a path that never matches: begin it with / or *",
+	},
+	{
+		regexp.MustCompile(`\bhost\([^)]*['"][\w.*-]+:(\d+['"]|//)`),
+		"tests a host that never matches: omit the scheme and port",
+	},
+	{
+		regexp.MustCompile(`\{method\}\s*([!=]=|in)[\s\[]*['"][a-z]`),
+		"compares {method} with a lower-case name: write it in upper case",
+	},
 	{regexp.MustCompile(`\{header\.[Hh]ost\}`), "reads {header.Host}, which is always empty: write {host}"},
 }
 
@@ -70,14 +84,16 @@ func (s *Set) Holds(when *gateway.Chain, r *http.Request, as router.Reading) (ho
 	if as.Path != "" {
 		u = &url.URL{Path: as.Path, RawQuery: u.RawQuery}
 	}
-	holds, err = c.when.MatchAs(r, condition.Reading{Method: as.Method, URL: u, Nth: as.Nth, Param: func(name string) string {
-		for _, p := range as.Params {
-			if p.Name == name {
-				return p.Value
+	holds, err = c.when.MatchAs(r, condition.Reading{
+		Method: as.Method, URL: u, Nth: as.Nth, Param: func(name string) string {
+			for _, p := range as.Params {
+				if p.Name == name {
+					return p.Value
+				}
 			}
-		}
-		return ""
-	}})
+			return ""
+		},
+	})
 	if errors.Is(err, condition.ErrUnset) {
 		err = &httpmsg.StatusError{Status: http.StatusBadRequest, Err: err}
 	}

@@ -13,15 +13,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 )
 
-// selects reports whether a step runs for a request. One that can reject it runs if its condition holds for any reading.
-// If that is another reading of the path, ambiguity is its 400 error. That is err for a step which is not built in,
-// because it may judge by the path as it was sent.
+// selects reports whether a step runs for a request. One that can reject it runs if its condition holds for any
+// reading. If that is another reading of the path, ambiguity is its 400 error. That is err for a step which is not
+// built in, because it may judge by the path as it was sent.
 func (st *step) selects(chain *request.Chain, r *http.Request) (runs bool, ambiguity, err error) {
 	if runs, err = st.applies(r); runs || err != nil || st.class.NeverRejects {
 		return runs, nil, err
 	}
 	holds := func(u *url.URL) bool {
-		return st.when.MatchAny(r, u, func(name string) string { return chain.Params.ParamIn(chain.Match.Routing, u.Path, name) })
+		return st.when.MatchAny(r, u, func(name string) string {
+			return chain.Params.ParamIn(chain.Match.Routing, u.Path, name)
+		})
 	}
 	if st.when.Varies(r) && holds(r.URL) {
 		return true, nil, nil
@@ -46,7 +48,9 @@ func (st *step) admits(chain *request.Chain, r *http.Request) bool {
 		return func(name string) string { return chain.Params.ParamIn(chain.Match.Routing, u.Path, name) }
 	}
 	return (st.when.Repeats(r) == 0 || st.when.MatchEveryValue(r, params(r.URL))) &&
-		chain.Match.Routing.CheckSkipped(st.index, r.URL, func(u *url.URL) bool { return !st.when.MatchAny(r, u, params(u)) }) == nil
+		chain.Match.Routing.CheckSkipped(st.index, r.URL, func(u *url.URL) bool {
+			return !st.when.MatchAny(r, u, params(u))
+		}) == nil
 }
 
 // applies evaluates the condition of a step. If that needs a value which the request lacks, the stricter choice is

@@ -65,7 +65,8 @@ func (s *Set) Serve(m gateway.Match, w http.ResponseWriter, r *http.Request, las
 	}
 	var err error
 	// A browser sends its preflight without credentials, and the step responds to it.
-	if run.unverified = m.Routing.Ambiguity != nil && m.Route.RespondsToPreflight(r); m.Routing.Ambiguity == nil || run.unverified {
+	if run.unverified = m.Routing.Ambiguity != nil &&
+		m.Route.RespondsToPreflight(r); m.Routing.Ambiguity == nil || run.unverified {
 		err = run.links[0].ServeHTTP(w, r)
 	} else {
 		err = s.Verify(m, w, r, &run.links[0])
@@ -136,7 +137,9 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 			}
 			info := l.chain.Match.HookInfo(request.ClientIP(r), &state.Trace)
 			info.Guard = st.class.Admits
-			return l.chain.Source.Scripts[st.index].Serve(w, r, info, denied, func(w http.ResponseWriter, r *http.Request) error {
+			return l.chain.Source.Scripts[st.index].Serve(w, r, info, denied, func(
+				w http.ResponseWriter, r *http.Request,
+			) error {
 				return request.WithStatus(next.ServeHTTP(w, r))
 			})
 		}
@@ -163,7 +166,8 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		}
 		state.MarkPersonal() // a cache among the steps does not know the user whom Verify has seen
 	}
-	if extra := state.PeekExtra(); extra != nil && extra.Admitted != nil && !unadmitted && l.chain.Match.Routing.Rejection == nil {
+	if extra := state.PeekExtra(); extra != nil && extra.Admitted != nil && !unadmitted &&
+		l.chain.Match.Routing.Rejection == nil {
 		return extra.Admitted(w, r, l.last)
 	}
 	return l.last.ServeHTTP(w, r)
@@ -200,8 +204,8 @@ func (l *link) extendRetryAfter(header http.Header, r *http.Request) {
 	header.Set("Retry-After", strconv.FormatInt(seconds, 10))
 }
 
-// ServeCORS runs the first step that applies of a chain of CORS steps, then last. It leaves the request's state as it is,
-// because that describes the error to which last responds.
+// ServeCORS runs the first step that applies of a chain of CORS steps, then last. It leaves the request's state as it
+// is, because that describes the error to which last responds.
 func (s *Set) ServeCORS(chain *gateway.Chain, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler) error {
 	c := s.acquire(chain)
 	defer s.release(c)

@@ -1,4 +1,5 @@
-// Package chain compiles the `use` lists of routes and runs requests through them. It knows policies only by their traits.
+// Package chain compiles the `use` lists of routes and runs requests through them. It knows policies only by their
+// traits.
 package chain
 
 import (
@@ -36,7 +37,13 @@ type Set struct {
 
 // NewSet returns an empty set. It calls env for each handler that it creates.
 func NewSet(ctx caddy.Context, env func() *policy.Env) *Set {
-	return &Set{ctx: ctx, env: env, compiler: condition.NewCompiler(ctx), pool: caddy.NewUsagePool(), chains: map[[sha256.Size]byte]*compiled{}}
+	return &Set{
+		ctx:      ctx,
+		env:      env,
+		compiler: condition.NewCompiler(ctx),
+		pool:     caddy.NewUsagePool(),
+		chains:   map[[sha256.Size]byte]*compiled{},
+	}
 }
 
 // ForRehearsal returns an empty set that runs only policies without side effects.

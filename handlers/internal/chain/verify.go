@@ -16,7 +16,8 @@ import (
 
 // asAmbiguity replaces a guard's rejection with the error of the reading for which it has run, unless that is nil.
 func asAmbiguity(rejection, ambiguity error) error {
-	if status := request.StatusOf(rejection); ambiguity != nil && (status == http.StatusUnauthorized || status == http.StatusForbidden) {
+	if status := request.StatusOf(rejection); ambiguity != nil &&
+		(status == http.StatusUnauthorized || status == http.StatusForbidden) {
 		return ambiguity
 	}
 	return rejection
@@ -46,7 +47,9 @@ func (s *Set) Verify(m gateway.Match, w http.ResponseWriter, r *http.Request, ne
 
 // verifyAs is Verify for one other route. It runs the missing steps regardless of their conditions, and before a limit
 // also the authentication that it may count by. It adds the identity headers that the request is to have to identity.
-func (s *Set) verifyAs(other *gateway.Route, m gateway.Match, w http.ResponseWriter, r *http.Request, identity http.Header) (passed bool, err error) {
+func (s *Set) verifyAs(
+	other *gateway.Route, m gateway.Match, w http.ResponseWriter, r *http.Request, identity http.Header,
+) (passed bool, err error) {
 	c := s.acquire(other.Chain)
 	defer s.release(c)
 	if c.err != nil {
@@ -58,7 +61,11 @@ func (s *Set) verifyAs(other *gateway.Route, m gateway.Match, w http.ResponseWri
 	// Without cancellation, the copy reads the placeholders of r at once, instead of when r has ended.
 	detached := request.Detach(r.Context(), r.WithContext(context.WithoutCancel(r.Context())), w)
 	request.StateOf(detached).Names = other.Names
-	chain := &request.Chain{Source: other.Chain, Match: gateway.Match{Route: other, Routing: router.Match{Route: other.Route, Path: m.Routing.Path}}, Params: &c.params}
+	chain := &request.Chain{
+		Source: other.Chain,
+		Match:  gateway.Match{Route: other, Routing: router.Match{Route: other.Route, Path: m.Routing.Path}},
+		Params: &c.params,
+	}
 	s.begin(c, chain, request.StateOf(detached), detached)
 	var handler caddyhttp.Handler = caddyhttp.HandlerFunc(func(_ http.ResponseWriter, verified *http.Request) error {
 		for _, name := range c.identity {
@@ -72,7 +79,8 @@ func (s *Set) verifyAs(other *gateway.Route, m gateway.Match, w http.ResponseWri
 	limited := false
 	for _, st := range slices.Backward(c.steps) {
 		missing := m.Route == nil || !m.Route.Runs(other.Route, st.index)
-		if !st.class.Portable || !missing && (!limited || st.when != nil || st.traits.Phase != policy.PhaseAuthentication) {
+		if !st.class.Portable ||
+			!missing && (!limited || st.when != nil || st.traits.Phase != policy.PhaseAuthentication) {
 			continue
 		}
 		limited = limited || st.traits.Phase == policy.PhaseLimit

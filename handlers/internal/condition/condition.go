@@ -23,7 +23,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// ErrUnset is wrapped by the error of a condition that cannot be evaluated with an empty placeholder, as in int({header.X}).
+// ErrUnset is wrapped by the error of a condition that cannot be evaluated with an empty placeholder, as in
+// int({header.X}).
 var ErrUnset = errors.New("a placeholder is not set")
 
 // Condition selects the requests that a step applies to.
@@ -53,7 +54,8 @@ func (cc *Compiler) Compile(source string) (*Condition, error) {
 		return nil, errors.New("a placeholder cannot be escaped")
 	}
 	for _, name := range options.UnknownPlaceholders(source) {
-		if !strings.HasPrefix(name, "{http.") && resource.PathParams(name) == nil { // a plugin may set those, so they only get a warning
+		// a plugin may set those, so they only get a warning
+		if !strings.HasPrefix(name, "{http.") && resource.PathParams(name) == nil {
 			return nil, forbiddenPlaceholder(name)
 		}
 	}
@@ -62,13 +64,17 @@ func (cc *Compiler) Compile(source string) (*Condition, error) {
 		return nil, err
 	}
 	parsed, issues := env.Parse(options.PlaceholderName.ReplaceAllStringFunc(source, func(name string) string {
-		return fmt.Sprintf("%s(%s, %q)", placeholderFunc, requestVar, strings.Trim(options.ExpandShorthands(name), "{}"))
+		return fmt.Sprintf(
+			"%s(%s, %q)", placeholderFunc, requestVar, strings.Trim(options.ExpandShorthands(name), "{}"),
+		)
 	}))
 	if issues.Err() != nil {
 		return nil, syntaxError(env, source)
 	}
 	c := new(Condition)
-	ast.PostOrderVisit(parsed.NativeRep().Expr(), ast.NewExprVisitor(func(e ast.Expr) { err = cmp.Or(err, c.inspect(e)) }))
+	ast.PostOrderVisit(
+		parsed.NativeRep().Expr(), ast.NewExprVisitor(func(e ast.Expr) { err = cmp.Or(err, c.inspect(e)) }),
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +90,9 @@ func (cc *Compiler) Compile(source string) (*Condition, error) {
 	return c, err
 }
 
-var errBrace = errors.New("a string must contain neither a brace nor a placeholder; only repeat counts such as {2} are allowed")
+var errBrace = errors.New(
+	"a string must contain neither a brace nor a placeholder; only repeat counts such as {2} are allowed",
+)
 
 // hasBrace reports whether a string has a brace outside of repeat counts.
 func hasBrace(text string) bool {
@@ -92,7 +100,9 @@ func hasBrace(text string) bool {
 }
 
 func forbiddenPlaceholder(name string) error {
-	return fmt.Errorf("the placeholder %s cannot be used here; request placeholders such as {method} and {header.X-Tenant} can", name)
+	return fmt.Errorf(
+		"the placeholder %s cannot be used here; request placeholders such as {method} and {header.X-Tenant} can", name,
+	)
 }
 
 // plainSyntax replaces the jargon of CEL's parser.
@@ -109,7 +119,9 @@ var plainSyntax = strings.NewReplacer(
 
 // syntaxError locates an error in the source, by parsing it with an identifier of the same length for each placeholder.
 func syntaxError(env *cel.Env, source string) error {
-	_, issues := env.Parse(options.PlaceholderName.ReplaceAllStringFunc(source, func(name string) string { return strings.Repeat("_", len(name)) }))
+	_, issues := env.Parse(options.PlaceholderName.ReplaceAllStringFunc(source, func(name string) string {
+		return strings.Repeat("_", len(name))
+	}))
 	if issues.Err() == nil {
 		return errBrace // the quotes of an expanded placeholder have ended a string
 	}
@@ -120,7 +132,8 @@ func syntaxError(env *cel.Env, source string) error {
 
 // inspect rejects a node that could read more than the request, and records what it reads.
 func (c *Condition) inspect(e ast.Expr) error {
-	if text, ok := e.AsLiteral().(types.String); ok && (hasBrace(string(text)) || strings.Contains(string(text), placeholderFunc+"("+requestVar)) {
+	if text, ok := e.AsLiteral().(types.String); ok &&
+		(hasBrace(string(text)) || strings.Contains(string(text), placeholderFunc+"("+requestVar)) {
 		return errBrace
 	}
 	if e.Kind() != ast.CallKind {
@@ -181,7 +194,8 @@ func readWith(function string, args ...ast.Expr) {
 // hasLiteral reports whether args, or a list among them, has a literal of one of the types.
 func hasLiteral(args []ast.Expr, of ...ref.Type) bool {
 	return slices.ContainsFunc(args, func(e ast.Expr) bool {
-		return e.Kind() == ast.LiteralKind && slices.Contains(of, e.AsLiteral().Type()) || hasLiteral(e.AsList().Elements(), of...)
+		return e.Kind() == ast.LiteralKind && slices.Contains(of, e.AsLiteral().Type()) ||
+			hasLiteral(e.AsList().Elements(), of...)
 	})
 }
 

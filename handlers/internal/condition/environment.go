@@ -46,16 +46,20 @@ func NewCompiler(ctx caddy.Context) *Compiler {
 
 func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 	function := func(name string, arg, result *cel.Type, call func(input, ref.Val) ref.Val) cel.EnvOption {
-		return cel.Function(name, cel.Overload(name, []*cel.Type{requestType(), arg}, result), cel.SingletonBinaryBinding(func(r, arg ref.Val) ref.Val {
-			if in, ok := r.(input); ok {
-				return call(in, arg)
-			}
-			return types.NoSuchOverloadErr()
-		}))
+		return cel.Function(
+			name, cel.Overload(name, []*cel.Type{requestType(), arg}, result),
+			cel.SingletonBinaryBinding(func(r, arg ref.Val) ref.Val {
+				if in, ok := r.(input); ok {
+					return call(in, arg)
+				}
+				return types.NoSuchOverloadErr()
+			}),
+		)
 	}
 	all := []cel.EnvOption{cel.ClearMacros(), cel.Variable(requestVar, requestType())}
 	for name, unset := range map[string]ref.Val{
-		placeholderFunc: types.String(""), stringFunc: types.String(""), orderedFunc: types.String(""), nullableFunc: types.NullValue, typedFunc: types.NullValue,
+		placeholderFunc: types.String(""), stringFunc: types.String(""), orderedFunc: types.String(""),
+		nullableFunc: types.NullValue, typedFunc: types.NullValue,
 	} {
 		all = append(all, function(name, cel.StringType, cel.DynType, func(in input, key ref.Val) ref.Val {
 			switch value := in.placeholder(string(key.(types.String))).(type) {
@@ -78,20 +82,27 @@ func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 			}
 		}))
 	}
-	all = append(all, function(listFunc, cel.StringType, cel.ListType(cel.StringType), func(in input, key ref.Val) ref.Val {
+	all = append(all, function(listFunc, cel.StringType, cel.ListType(cel.StringType), func(
+		in input, key ref.Val,
+	) ref.Val {
 		return types.NewStringList(types.DefaultTypeAdapter, in.list(string(key.(types.String))))
 	}))
 	for name := range matchers {
 		// path('/a', '/b') becomes path(req, ['/a', '/b']).
-		all = append(all, cel.Macros(cel.GlobalVarArgMacro(name, func(f cel.MacroExprFactory, _ ast.Expr, args []ast.Expr) (ast.Expr, *cel.Error) {
-			return f.NewCall(name, f.NewIdent(requestVar), f.NewList(args...)), nil
-		})), function(name, cel.DynType, cel.BoolType, func(in input, args ref.Val) ref.Val {
-			m, err := newMatcher(ctx, name, args)
-			if err != nil {
-				return types.WrapErr(err)
-			}
-			return in.match(m)
-		}))
+		all = append(
+			all,
+			cel.Macros(cel.GlobalVarArgMacro(name, func(
+				f cel.MacroExprFactory, _ ast.Expr, args []ast.Expr,
+			) (ast.Expr, *cel.Error) {
+				return f.NewCall(name, f.NewIdent(requestVar), f.NewList(args...)), nil
+			})), function(name, cel.DynType, cel.BoolType, func(in input, args ref.Val) ref.Val {
+				m, err := newMatcher(ctx, name, args)
+				if err != nil {
+					return types.WrapErr(err)
+				}
+				return in.match(m)
+			}),
+		)
 	}
 	return cel.NewEnv(all...)
 }
@@ -121,7 +132,10 @@ func (cc *Compiler) precompileMatcher(node interpreter.Interpretable) (interpret
 		return node, nil
 	}
 	m, err := newMatcher(cc.ctx, call.Function(), args.Value())
-	return interpreter.NewCall(node.ID(), call.Function(), call.OverloadID(), call.Args()[:1], func(r ...ref.Val) ref.Val { return r[0].(input).match(m) }), err
+	return interpreter.NewCall(
+		node.ID(), call.Function(), call.OverloadID(), call.Args()[:1],
+		func(r ...ref.Val) ref.Val { return r[0].(input).match(m) },
+	), err
 }
 
 // tokenClaims has the claims that a placeholder's string cannot represent.
@@ -154,7 +168,8 @@ func (in input) list(key string) []string {
 	}
 	name, ofUser := strings.CutPrefix(key, "http.auth.user.")
 	if claims, ok := request.StateOf(in.r).User.(tokenClaims); ok && ofUser {
-		if items := claims.List(name); strings.Join(items, " ") == text || claims.Opaque(name) == text { // unless a key's consumer takes precedence
+		// unless a key's consumer takes precedence
+		if items := claims.List(name); strings.Join(items, " ") == text || claims.Opaque(name) == text {
 			return items
 		}
 	}

@@ -28,16 +28,50 @@ var matchers = map[string]struct {
 	liveInput string
 	build     func(arguments) matcher
 }{
-	"method":        {"'GET', 'HEAD'", 1, math.MaxInt, "", func(a arguments) matcher { return caddyhttp.MatchMethod(a.list) }},
-	"path":          {"'/admin/*'", 1, math.MaxInt, "", func(a arguments) matcher { return caddyhttp.MatchPath(a.list) }},
-	"host":          {"'example.com'", 1, math.MaxInt, "", func(a arguments) matcher { return caddyhttp.MatchHost(a.list) }},
-	"protocol":      {"'https'", 1, 1, "the protocol", func(a arguments) matcher { return caddyhttp.MatchProtocol(strings.ToLower(a.list[0])) }},
-	"client_ip":     {"'10.0.0.0/8'", 1, math.MaxInt, "the address of the client", func(a arguments) matcher { return &caddyhttp.MatchClientIP{Ranges: a.list} }},
-	"remote_ip":     {"'10.0.0.0/8'", 1, math.MaxInt, "the address of the client", func(a arguments) matcher { return &caddyhttp.MatchRemoteIP{Ranges: a.list} }},
-	"query":         {"{'debug': '1'}", 0, 0, "", func(a arguments) matcher { return newQueryMatcher(a.fields) }},
-	"header":        {"{'X-Beta': '1'}", 0, 0, "", func(a arguments) matcher { return caddyhttp.MatchHeader(a.fields) }},
-	"path_regexp":   {"'^/v[12]/'", 1, 2, "", func(a arguments) matcher { return &caddyhttp.MatchPathRE{MatchRegexp: *a.regexp(2)} }},
-	"header_regexp": {"'Accept', 'json$'", 2, 3, "", func(a arguments) matcher { return caddyhttp.MatchHeaderRE{a.list[len(a.list)-2]: a.regexp(3)} }},
+	"method": {
+		"'GET', 'HEAD'", 1, math.MaxInt, "", func(a arguments) matcher { return caddyhttp.MatchMethod(a.list) },
+	},
+	"path": {
+		"'/admin/*'", 1, math.MaxInt, "", func(a arguments) matcher { return caddyhttp.MatchPath(a.list) },
+	},
+	"host": {
+		"'example.com'", 1, math.MaxInt, "", func(a arguments) matcher { return caddyhttp.MatchHost(a.list) },
+	},
+	"protocol": {
+		"'https'",
+		1,
+		1,
+		"the protocol",
+		func(a arguments) matcher { return caddyhttp.MatchProtocol(strings.ToLower(a.list[0])) },
+	},
+	"client_ip": {
+		"'10.0.0.0/8'",
+		1,
+		math.MaxInt,
+		"the address of the client",
+		func(a arguments) matcher { return &caddyhttp.MatchClientIP{Ranges: a.list} },
+	},
+	"remote_ip": {
+		"'10.0.0.0/8'",
+		1,
+		math.MaxInt,
+		"the address of the client",
+		func(a arguments) matcher { return &caddyhttp.MatchRemoteIP{Ranges: a.list} },
+	},
+	"query": {"{'debug': '1'}", 0, 0, "", func(a arguments) matcher { return newQueryMatcher(a.fields) }},
+	"header": {
+		"{'X-Beta': '1'}", 0, 0, "", func(a arguments) matcher { return caddyhttp.MatchHeader(a.fields) },
+	},
+	"path_regexp": {
+		"'^/v[12]/'", 1, 2, "", func(a arguments) matcher { return &caddyhttp.MatchPathRE{MatchRegexp: *a.regexp(2)} },
+	},
+	"header_regexp": {
+		"'Accept', 'json$'",
+		2,
+		3,
+		"",
+		func(a arguments) matcher { return caddyhttp.MatchHeaderRE{a.list[len(a.list)-2]: a.regexp(3)} },
+	},
 }
 
 // regexp returns the last argument as a pattern. With the full number of arguments, the first names its captures.
@@ -66,7 +100,8 @@ func newMatcher(ctx caddy.Context, name string, args ref.Val) (matcher, error) {
 		return nil, fmt.Errorf("%s takes arguments such as %[1]s(%s)", name, spec.example)
 	}
 	// An argument may come from the client, and the matcher would expand {env.SECRET}. It expands nothing in a pattern.
-	if text := fmt.Sprint(a.list, a.fields); hasBrace(text) || strings.Contains(text, "{") && !strings.HasSuffix(name, "_regexp") {
+	if text := fmt.Sprint(a.list, a.fields); hasBrace(text) ||
+		strings.Contains(text, "{") && !strings.HasSuffix(name, "_regexp") {
 		return nil, errBrace
 	}
 	m := spec.build(a)

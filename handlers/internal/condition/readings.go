@@ -38,7 +38,9 @@ func (c *Condition) MatchAs(r *http.Request, as Reading) (bool, error) {
 		other, original := actual, ""
 		if changed.URL != r.URL {
 			other = caddy.NewEmptyReplacer()
-			caddyhttp.PrepareRequest(&http.Request{URL: changed.URL, Host: r.Host, Header: changed.Header}, other, nil, nil)
+			caddyhttp.PrepareRequest(
+				&http.Request{URL: changed.URL, Host: r.Host, Header: changed.Header}, other, nil, nil,
+			)
 			original, _ = actual.GetString("http.request.orig_uri.path")
 		}
 		overlay.Map(func(key string) (any, bool) {
@@ -48,7 +50,8 @@ func (c *Condition) MatchAs(r *http.Request, as Reading) (bool, error) {
 			if name, ok := strings.CutPrefix(key, cookiePrefix); ok && picks[field{cookiePrefix, name}] > 0 {
 				return cookieReadings(r, name)[picks[field{cookiePrefix, name}]-1], true
 			}
-			if strings.HasPrefix(key, uriKey) || strings.HasPrefix(key, "http.request.orig_uri") && original == r.URL.Path ||
+			if strings.HasPrefix(key, uriKey) ||
+				strings.HasPrefix(key, "http.request.orig_uri") && original == r.URL.Path ||
 				strings.HasPrefix(key, headerPrefix) {
 				return other.Get(key)
 			}
@@ -77,7 +80,9 @@ func (c *Condition) MatchAny(r *http.Request, u *url.URL, param func(name string
 	}
 	for _, method := range slices.Compact(methods) {
 		for nth := range repeats + 1 {
-			if holds, err := c.MatchAs(r, Reading{Method: method, URL: u, Nth: nth, Param: param}); holds || err != nil {
+			if holds, err := c.MatchAs(r, Reading{
+				Method: method, URL: u, Nth: nth, Param: param,
+			}); holds || err != nil {
 				return true
 			}
 		}
@@ -95,7 +100,9 @@ func (c *Condition) MatchEveryValue(r *http.Request, param func(name string) str
 		method = http.MethodGet
 	}
 	for nth := 1; nth <= repeats; nth++ {
-		if holds, err := c.MatchAs(r, Reading{Method: method, URL: r.URL, Nth: nth, Param: param}); !holds || err != nil {
+		if holds, err := c.MatchAs(r, Reading{
+			Method: method, URL: r.URL, Nth: nth, Param: param,
+		}); !holds || err != nil {
 			return false
 		}
 	}

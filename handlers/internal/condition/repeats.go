@@ -88,8 +88,8 @@ func (f *fields) count(r *http.Request, report func(field, int)) {
 	}
 }
 
-// Repeats returns the number of ways to combine the values of the fields that the condition reads, or 0 if there is only
-// one. An upstream may take the last value of one field and the first of another.
+// Repeats returns the number of ways to combine the values of the fields that the condition reads, or 0 if there is
+// only one. An upstream may take the last value of one field and the first of another.
 func (c *Condition) Repeats(r *http.Request) int {
 	ways := 1
 	c.reads.count(r, func(_ field, count int) { ways = min(ways*count, router.MaxRepeats+1) })
@@ -180,8 +180,8 @@ func selectParam(query, name string, nth int) string {
 	return strings.Join(kept, "&")
 }
 
-// setsParam reports whether an upstream may take a pair for a value of a parameter. nginx and ASP.NET ignore the case of
-// names. Express 4, PHP and Rails read a[]=1 as a value of a.
+// setsParam reports whether an upstream may take a pair for a value of a parameter. nginx and ASP.NET ignore the case
+// of names. Express 4, PHP and Rails read a[]=1 as a value of a.
 func setsParam(pair, name string) bool {
 	written := queryName(pair)
 	rest, ok := strings.CutPrefix(request.BracketName(written), name)
@@ -219,7 +219,12 @@ func (f *fields) selectValues(u *url.URL, h http.Header, picks map[field]int, nt
 		}
 	}
 	if cookies := h["Cookie"]; cookies != nil { // Caddy compares their names without regard to case
-		header["Cookie"] = []string{selectPairs(strings.Join(cookies, "; "), ";", func(pair string) string { return strings.ToLower(cookieName(pair)) }, nth)}
+		header["Cookie"] = []string{
+			selectPairs(
+				strings.Join(cookies, "; "), ";", func(pair string) string { return strings.ToLower(cookieName(pair)) },
+				nth,
+			),
+		}
 	}
 	return &selected, header
 }

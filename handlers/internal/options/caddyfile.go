@@ -32,7 +32,10 @@ func Block(d *caddyfile.Dispenser, read map[string]func() error, several ...stri
 		}
 		option := read[d.Val()]
 		if option == nil {
-			return d.Errf("unrecognized %s option %q; there are %s", directive, d.Val(), strings.Join(slices.Sorted(maps.Keys(read)), ", "))
+			return d.Errf(
+				"unrecognized %s option %q; there are %s", directive, d.Val(),
+				strings.Join(slices.Sorted(maps.Keys(read)), ", "),
+			)
 		}
 		if err := option(); err != nil {
 			return err

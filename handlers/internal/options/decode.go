@@ -42,7 +42,9 @@ func Decode(field string, data json.RawMessage, handler any) (Notes, error) {
 
 // checkRequired rejects options that have the tag required and are absent, null or the empty string.
 func checkRequired(field string, data json.RawMessage, handler any) error {
-	if !slices.ContainsFunc(fieldsOf(reflect.TypeOf(handler).Elem()), func(f reflect.StructField) bool { return f.Tag.Get("required") != "" }) {
+	if !slices.ContainsFunc(fieldsOf(reflect.TypeOf(handler).Elem()), func(f reflect.StructField) bool {
+		return f.Tag.Get("required") != ""
+	}) {
 		return nil
 	}
 	for _, option := range Describe(handler) {
@@ -147,7 +149,8 @@ func memberType(t reflect.Type, name string) reflect.Type {
 		return t.Elem()
 	}
 	for _, f := range fieldsOf(t) {
-		if tag, flags, _ := strings.Cut(f.Tag.Get("json"), ","); tag != "" && strings.EqualFold(tag, name) && !strings.Contains(flags, "string") {
+		if tag, flags, _ := strings.Cut(f.Tag.Get("json"), ","); tag != "" && strings.EqualFold(tag, name) &&
+			!strings.Contains(flags, "string") {
 			return f.Type
 		}
 	}
@@ -160,7 +163,8 @@ func strict(field string, data json.RawMessage, to any) error {
 	if err == nil {
 		return nil
 	}
-	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok && reflect.TypeOf(to).Elem().Kind() == reflect.Struct {
+	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok &&
+		reflect.TypeOf(to).Elem().Kind() == reflect.Struct {
 		var known []string
 		for _, option := range Describe(to) {
 			known = append(known, option.Name)
@@ -172,7 +176,9 @@ func strict(field string, data json.RawMessage, to any) error {
 		if t := reflect.TypeOf(to).Elem(); t.String() == sizeType {
 			wrong.Type = t
 		}
-		return resource.Invalid(strings.TrimSuffix(field+"."+wrong.Field, "."), "", "must be %s, not %s", expected(wrong.Type), wrong.Value)
+		return resource.Invalid(
+			strings.TrimSuffix(field+"."+wrong.Field, "."), "", "must be %s, not %s", expected(wrong.Type), wrong.Value,
+		)
 	}
 	return resource.Invalid(field, "", "is invalid: %s", err)
 }

@@ -45,7 +45,9 @@ func CheckPlaceholders(text string) error {
 var PlaceholderName = regexp.MustCompile(`\{(?:http\.auth\.user\.[\w.:/-]+|[a-zA-Z][\w.-]+)\}`)
 
 // conditionalPlaceholders matches the placeholders that only some requests have.
-var conditionalPlaceholders = regexp.MustCompile(`^\{http\.(auth|dgate|error|matchers|regexp|reverse_proxy|vars|request\.(tls|cookie|local))\.`)
+var conditionalPlaceholders = regexp.MustCompile(
+	`^\{http\.(auth|dgate|error|matchers|regexp|reverse_proxy|vars|request\.(tls|cookie|local))\.`,
+)
 
 // UnknownPlaceholders returns the placeholders in text, short or full, that no request sets. It includes the
 // parameters of routes, which only their steps can read.
@@ -56,8 +58,17 @@ func UnknownPlaceholders(text string) (unknown []string) {
 			continue
 		}
 		repl := caddy.NewEmptyReplacer()
-		sample := &http.Request{Method: http.MethodGet, URL: &url.URL{Path: "/"}, Host: "example.com:80", RemoteAddr: "192.0.2.1:1", Body: http.NoBody}
-		caddyhttp.PrepareRequest(sample.WithContext(context.WithValue(context.Background(), http.LocalAddrContextKey, new(net.TCPAddr))), repl, request.Discard(), new(caddyhttp.Server))
+		sample := &http.Request{
+			Method:     http.MethodGet,
+			URL:        &url.URL{Path: "/"},
+			Host:       "example.com:80",
+			RemoteAddr: "192.0.2.1:1",
+			Body:       http.NoBody,
+		}
+		caddyhttp.PrepareRequest(
+			sample.WithContext(context.WithValue(context.Background(), http.LocalAddrContextKey, new(net.TCPAddr))),
+			repl, request.Discard(), new(caddyhttp.Server),
+		)
 		if _, known := repl.Get(strings.Trim(name, "{}")); !known {
 			unknown = append(unknown, written)
 		}
@@ -73,7 +84,10 @@ func VariableHint(text string) string {
 	if found == nil {
 		return ""
 	}
-	return fmt.Sprintf("{env.%s} is expanded only in resource files, with dgate-cli --env %[1]s or the Caddyfile's env option", cmp.Or(found[1:]...))
+	return fmt.Sprintf(
+		"{env.%s} is expanded only in resource files, with dgate-cli --env %[1]s or the Caddyfile's env option",
+		cmp.Or(found[1:]...),
+	)
 }
 
 // Capture matches the placeholder for a group of a regular expression.

@@ -30,8 +30,17 @@ func scalarText(data json.RawMessage) string {
 }
 
 var (
-	booleans = map[string]string{"true": "true", "yes": "true", "on": "true", "1": "true", "false": "false", "no": "false", "off": "false", "0": "false"}
-	number   = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
+	booleans = map[string]string{
+		"true":  "true",
+		"yes":   "true",
+		"on":    "true",
+		"1":     "true",
+		"false": "false",
+		"no":    "false",
+		"off":   "false",
+		"0":     "false",
+	}
+	number = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
 )
 
 // convert rewrites a scalar as the JSON type of t, or returns nothing.

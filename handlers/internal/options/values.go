@@ -56,7 +56,10 @@ func CheckNamespace(name string) error {
 func LintPrefixes(option string, list []string) (warnings []string) {
 	for _, text := range list {
 		if prefix, err := netip.ParsePrefix(text); err == nil && prefix != prefix.Masked() {
-			warnings = append(warnings, fmt.Sprintf("reads %s in %s as the whole range %s: write that, or %s for one address", text, option, prefix.Masked(), prefix.Addr()))
+			warnings = append(warnings, fmt.Sprintf(
+				"reads %s in %s as the whole range %s: write that, or %s for one address", text, option,
+				prefix.Masked(), prefix.Addr(),
+			))
 		}
 	}
 	return warnings

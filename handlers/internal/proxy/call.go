@@ -28,7 +28,9 @@ type call struct {
 // newCall prepares r to be sent through t.
 func newCall(t *transports, w http.ResponseWriter, r *http.Request) *call {
 	x := upstream.ExchangeFrom(r.Context())
-	c := &call{x: x, w: w, out: *r, via: upstream.Via{Transport: t}, placeholders: proxyPlaceholders{x: x, began: time.Now()}}
+	c := &call{
+		x: x, w: w, out: *r, via: upstream.Via{Transport: t}, placeholders: proxyPlaceholders{x: x, began: time.Now()},
+	}
 	if repl, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
 		repl.DeleteByPrefix(proxyPrefix) // left by an earlier reverse proxy
 	}
@@ -53,7 +55,9 @@ func (c *call) dropCookie() {
 		return
 	}
 	h := c.w.Header()
-	if h["Set-Cookie"] = slices.DeleteFunc(slices.Clone(h["Set-Cookie"]), func(v string) bool { return v == c.cookie }); len(h["Set-Cookie"]) == 0 {
+	if h["Set-Cookie"] = slices.DeleteFunc(slices.Clone(h["Set-Cookie"]), func(v string) bool {
+		return v == c.cookie
+	}); len(h["Set-Cookie"]) == 0 {
 		delete(h, "Set-Cookie")
 	}
 	c.cookie = ""
@@ -66,15 +70,20 @@ func (c *call) roundTrip(r *http.Request) (*http.Response, error) {
 	}
 	res, err := c.x.RoundTrip(r, &c.via)
 	c.ref.markResponded()
-	if err != nil && c.x.Attempts.Outcome == tail.Upstream || err == nil && slices.Contains(c.x.Service.Resource.RetryOn, res.StatusCode) {
+	if err != nil && c.x.Attempts.Outcome == tail.Upstream ||
+		err == nil && slices.Contains(c.x.Service.Resource.RetryOn, res.StatusCode) {
 		c.dropCookie()
 	}
 	if p := &c.placeholders; err == nil {
-		p.status, p.reason, p.header, p.latency = res.StatusCode, res.Status, res.Header, time.Since(c.x.Progress().Began)
-		if h := c.w.Header(); res.Header["Content-Type"] == nil && res.Header["X-Content-Type-Options"] != nil && h["Content-Type"] == nil {
+		p.status, p.reason, p.header, p.latency = res.StatusCode, res.Status, res.Header, time.Since(
+			c.x.Progress().Began,
+		)
+		if h := c.w.Header(); res.Header["Content-Type"] == nil && res.Header["X-Content-Type-Options"] != nil &&
+			h["Content-Type"] == nil {
 			h["Content-Type"] = nil // net/http would guess a type despite nosniff
 		}
-		if c.buffer > 0 && res.StatusCode != http.StatusSwitchingProtocols && !request.IsStream(res.Header) && !upstream.IsRPCStream(res.Header) {
+		if c.buffer > 0 && res.StatusCode != http.StatusSwitchingProtocols && !request.IsStream(res.Header) &&
+			!upstream.IsRPCStream(res.Header) {
 			upstream.Prefetch(res, c.buffer)
 		}
 	}

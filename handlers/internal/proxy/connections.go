@@ -29,8 +29,8 @@ const (
 	connectTimeout = 3 * time.Second
 	// pingAfter is how long an HTTP/2 connection may be silent before it is pinged, and how long the reply may take.
 	pingAfter = 15 * time.Second
-	// pingGRPCAfter replaces it for gRPC calls. By default, their servers close a connection, with all its streams, that is
-	// pinged more often than every five minutes. Such connections take new calls only for dnsRefresh instead.
+	// pingGRPCAfter replaces it for gRPC calls. By default, their servers close a connection, with all its streams,
+	// that is pinged more often than every five minutes. Such connections take new calls only for dnsRefresh instead.
 	pingGRPCAfter = 6 * time.Minute
 )
 
@@ -58,7 +58,13 @@ func (c *connPool) close() {
 }
 
 func newTransports(ctx caddy.Context, guard egress.Guard) *transports {
-	return &transports{ctx: ctx, guard: guard, dnsRefresh: dnsRefresh, pingAfter: pingAfter, byKey: map[upstream.TransportKey]*connPool{}}
+	return &transports{
+		ctx:        ctx,
+		guard:      guard,
+		dnsRefresh: dnsRefresh,
+		pingAfter:  pingAfter,
+		byKey:      map[upstream.TransportKey]*connPool{},
+	}
 }
 
 // Send implements [upstream.Transport].
@@ -95,7 +101,8 @@ func (t *transports) get(key upstream.TransportKey) (*connPool, error) {
 	}
 	t.byKey[key], rt.fallback.Transport.HTTP2 = rt, pings
 	// A replaced certificate's pool would otherwise stay for ever.
-	if (key.Named || key.GRPC || key.Certificate != nil) && rt.fallback.MaxConnsPerHost == 0 { // an old and a new pool together could exceed the limit
+	// an old and a new pool together could exceed the limit
+	if (key.Named || key.GRPC || key.Certificate != nil) && rt.fallback.MaxConnsPerHost == 0 {
 		time.AfterFunc(t.dnsRefresh, func() { t.renew(key, rt, cancel) })
 	}
 	return rt, nil
@@ -106,8 +113,8 @@ func (t *transports) renew(key upstream.TransportKey, old *connPool, cancel cont
 	t.mu.Lock()
 	delete(t.byKey, key)
 	t.mu.Unlock()
-	// Wait for requests that already hold the old pool: one that starts after close makes net/http keep idle connections
-	// again.
+	// Wait for requests that already hold the old pool: one that starts after close makes net/http keep idle
+	// connections again.
 	time.AfterFunc(time.Second, func() {
 		old.close()
 		cancel()
@@ -123,7 +130,9 @@ func (t *transports) close() {
 }
 
 // newConnPool creates the pool for key. Settings in base take precedence.
-func newConnPool(ctx caddy.Context, base json.RawMessage, key upstream.TransportKey, guard egress.Guard) (*connPool, error) {
+func newConnPool(
+	ctx caddy.Context, base json.RawMessage, key upstream.TransportKey, guard egress.Guard,
+) (*connPool, error) {
 	off := false
 	rt := &reverseproxy.HTTPTransport{
 		DialTimeout: caddy.Duration(cmp.Or(key.ConnectTimeout, connectTimeout)),
@@ -156,7 +165,11 @@ func newConnPool(ctx caddy.Context, base json.RawMessage, key upstream.Transport
 		rt.Transport.TLSClientConfig = new(tls.Config)
 	}
 	if key.Certificate != nil { // also if the upstream names other authorities: its error is then more useful
-		rt.Transport.TLSClientConfig.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return key.Certificate, nil }
+		rt.Transport.TLSClientConfig.GetClientCertificate = func(
+			*tls.CertificateRequestInfo,
+		) (*tls.Certificate, error) {
+			return key.Certificate, nil
+		}
 	}
 	if http2 && key.TLS {
 		rt.Transport.Protocols = new(http.Protocols)

@@ -182,7 +182,8 @@ func TestGuardOfTLS(t *testing.T) {
 	at := srv.Listener.Addr().(*net.TCPAddr).AddrPort()
 	rt := &http.Transport{
 		Proxy: func(*http.Request) (*url.URL, error) { return nil, nil }, DialContext: new(net.Dialer).DialContext,
-		DialTLSContext: (&tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}}).DialContext, //nolint:gosec // the certificate is self-signed
+		//nolint:gosec // the certificate is self-signed
+		DialTLSContext: (&tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}}).DialContext,
 	}
 	defer rt.CloseIdleConnections()
 	egress.Protect(rt, portGuard(at.Port()), false)

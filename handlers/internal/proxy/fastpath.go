@@ -63,7 +63,8 @@ func fastPathSupports(proxy json.RawMessage) bool {
 	for name := range options {
 		switch name {
 		case "load_balancing", "health_checks", "transport":
-		case "stream_timeout", "stream_buffer_size", "stream_close_delay": // only for upgrades, which use the reverse proxy
+		// only for upgrades, which use the reverse proxy
+		case "stream_timeout", "stream_buffer_size", "stream_close_delay":
 		default:
 			return false
 		}
@@ -93,8 +94,11 @@ func (f *fastPath) forward(c *call) error {
 	}
 	attempt := c.x.Progress()
 	if err := WriteResponse(c.w, res); err != nil {
-		f.logger.Warn("aborting with incomplete response", zap.String("upstream", attempt.Address), zap.Duration("duration", c.placeholders.latency),
-			redact.Request(r), zap.Error(err))
+		f.logger.Warn(
+			"aborting with incomplete response", zap.String("upstream", attempt.Address),
+			zap.Duration("duration", c.placeholders.latency),
+			redact.Request(r), zap.Error(err),
+		)
 		http.NewResponseController(c.w).Flush() //nolint:errcheck // the response is aborted anyway
 		panic(http.ErrAbortHandler)
 	}
@@ -102,7 +106,8 @@ func (f *fastPath) forward(c *call) error {
 	return nil
 }
 
-// isHalfDuplex reports whether the client of a small request cannot be expecting a response before it has sent the body.
+// isHalfDuplex reports whether the client of a small request cannot be expecting a response before it has sent the
+// body.
 func isHalfDuplex(r *http.Request) bool {
 	server, _ := r.Context().Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	return r.ProtoMajor == 1 && server != nil && !server.EnableFullDuplex

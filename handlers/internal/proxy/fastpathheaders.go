@@ -76,7 +76,8 @@ func via(major, minor int) string {
 // isHopByHop reports whether a proxy must drop a header. The list is the same as Caddy's.
 func isHopByHop(name string) bool {
 	switch name {
-	case "Alt-Svc", "Connection", "Proxy-Connection", "Keep-Alive", "Proxy-Authenticate", "Proxy-Authorization", "Te", "Trailer",
+	case "Alt-Svc", "Connection", "Proxy-Connection", "Keep-Alive", "Proxy-Authenticate", "Proxy-Authorization", "Te",
+		"Trailer",
 		"Transfer-Encoding", "Upgrade":
 		return true
 	}

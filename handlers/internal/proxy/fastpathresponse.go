@@ -41,7 +41,8 @@ func WriteResponse(w http.ResponseWriter, res *http.Response) error {
 	if len(res.Trailer) == 0 {
 		return nil
 	}
-	http.NewResponseController(w).Flush() //nolint:errcheck // without it, net/http could send a length instead of trailers
+	//nolint:errcheck // without it, net/http could send a length instead of trailers
+	http.NewResponseController(w).Flush()
 	prefix := ""
 	if len(res.Trailer) != announced {
 		prefix = http.TrailerPrefix

@@ -21,7 +21,8 @@ type openProxy struct {
 	closing  sync.Mutex // held while it closes its connections, which can block
 }
 
-var allProxies = openProxies{all: map[*reverseproxy.Handler]*openProxy{}} //nolint:gochecknoglobals // a configuration ends before its WebSockets
+//nolint:gochecknoglobals // a configuration ends before its WebSockets
+var allProxies = openProxies{all: map[*reverseproxy.Handler]*openProxy{}}
 
 // serve tracks h while it serves a request.
 func (o *openProxies) serve(h *reverseproxy.Handler, w http.ResponseWriter, r *http.Request) error {

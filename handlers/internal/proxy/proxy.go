@@ -44,12 +44,16 @@ type Proxy struct {
 // New returns a proxy whose background work ends with ctx.
 func New(ctx caddy.Context, guard egress.Guard) (*Proxy, error) {
 	p := &Proxy{
-		ctx: ctx, services: map[[sha256.Size]byte]*serviceProxy{}, transports: newTransports(ctx, guard), fastPath: newFastPath(ctx.Logger()),
-		handler: &reverseproxy.Handler{StreamBufferSize: 8 << 10}, // two for each WebSocket, even if the gateway takes it over and needs none
+		ctx: ctx, services: map[[sha256.Size]byte]*serviceProxy{}, transports: newTransports(ctx, guard),
+		fastPath: newFastPath(ctx.Logger()),
+		// two for each WebSocket, even if the gateway takes it over and needs none
+		handler: &reverseproxy.Handler{StreamBufferSize: 8 << 10},
 	}
 	var changed, err error
 	if p.counter, changed = caddycompat.FindRequestCounter(reflect.TypeFor[reverseproxy.Host]()); changed != nil {
-		ctx.Logger().Warn("this version of Caddy has changed: least_conn and random_choose select at random", zap.Error(changed))
+		ctx.Logger().Warn(
+			"this version of Caddy has changed: least_conn and random_choose select at random", zap.Error(changed),
+		)
 	}
 	if egress.Offline(guard) {
 		defer caddycompat.SaveHealth()()
@@ -125,7 +129,9 @@ func (p *Proxy) keep(services []*upstream.Proxied) {
 		}
 		s, err := p.newServiceProxy(service)
 		if err != nil { // it was validated before it was stored, but perhaps by another version of Caddy
-			p.ctx.Logger().Error("cannot create the proxy of a service", zap.Stringer("service", service.Service.Key()), zap.Error(err))
+			p.ctx.Logger().Error(
+				"cannot create the proxy of a service", zap.Stringer("service", service.Service.Key()), zap.Error(err),
+			)
 			continue
 		}
 		p.services[service.Key] = s

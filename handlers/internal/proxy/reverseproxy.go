@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
-// viaExchange is the selection policy and the transport of a Caddy reverse proxy. That prepares a request and copies its
-// response, but sees one round trip to one placeholder upstream, behind which the exchange makes its attempts.
+// viaExchange is the selection policy and the transport of a Caddy reverse proxy. That prepares a request and copies
+// its response, but sees one round trip to one placeholder upstream, behind which the exchange makes its attempts.
 type viaExchange struct{}
 
 type callKey struct{}
@@ -28,7 +28,8 @@ func useExchange(h *reverseproxy.Handler) {
 func (c *call) serveWith(h *reverseproxy.Handler, r *http.Request) error {
 	ctx := r.Context()
 	defer func() {
-		if repl, ok := ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok { // Caddy's values count all attempts as one
+		// Caddy's values count all attempts as one
+		if repl, ok := ctx.Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
 			repl.Delete(proxyPrefix + "retries")
 			repl.DeleteByPrefix(proxyPrefix + "upstream.latency")
 		}
@@ -63,8 +64,8 @@ func (viaExchange) RoundTrip(r *http.Request) (*http.Response, error) {
 	return res, nil
 }
 
-// hiddenError keeps Caddy from examining the cause of a failure: it would respond by itself to a client that has left. The
-// exchange returns the cause.
+// hiddenError keeps Caddy from examining the cause of a failure: it would respond by itself to a client that has left.
+// The exchange returns the cause.
 type hiddenError struct{ error }
 
 var (

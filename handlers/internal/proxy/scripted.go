@@ -43,7 +43,8 @@ func (s scripted) Forward(w http.ResponseWriter, r *http.Request) error {
 
 // CanSend implements [upstream.Sender].
 func (s scripted) CanSend(r *http.Request) bool {
-	return (r.Method == http.MethodGet || r.Method == http.MethodHead) && (r.Body == nil || r.Body == http.NoBody) && s.fastPath.supports(r)
+	return (r.Method == http.MethodGet || r.Method == http.MethodHead) && (r.Body == nil || r.Body == http.NoBody) &&
+		s.fastPath.supports(r)
 }
 
 // Send implements [upstream.Sender] with the fast path.
@@ -60,12 +61,16 @@ func (s scripted) Send(r *http.Request, done func()) (*http.Response, error) {
 	header := make(http.Header, len(res.Header)+1)
 	header["Via"] = []string{via(res.ProtoMajor, res.ProtoMinor)}
 	copyEndToEnd(header, res.Header)
-	res.Header, res.Body = header, &countedBody{ReadCloser: res.Body, done: done, stop: context.AfterFunc(r.Context(), done)}
+	res.Header, res.Body = header, &countedBody{
+		ReadCloser: res.Body, done: done, stop: context.AfterFunc(r.Context(), done),
+	}
 	return res, nil
 }
 
 // Probe implements [upstream.Prober].
-func (s scripted) Probe(service *upstream.Proxied, key upstream.TransportKey, r *http.Request) (res *http.Response, err error) {
+func (s scripted) Probe(
+	service *upstream.Proxied, key upstream.TransportKey, r *http.Request,
+) (res *http.Response, err error) {
 	r = r.WithContext(context.WithValue(r.Context(), caddy.ReplacerCtxKey, caddy.NewEmptyReplacer()))
 	err = s.with(service, func(own *serviceProxy) error {
 		pool, err := own.transports.get(key)

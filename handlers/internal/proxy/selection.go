@@ -70,7 +70,8 @@ func (s *selector) pick(eligible []*upstream.Target, r *http.Request, w http.Res
 	}
 	if s.policy.last.Policy == "random_choose" { // among idle upstreams, it selects by position
 		pool = slices.Clone(pool)
-		rand.Shuffle(len(pool), func(i, j int) { pool[i], pool[j] = pool[j], pool[i] }) //nolint:gosec // it only spreads load
+		//nolint:gosec // it only spreads load
+		rand.Shuffle(len(pool), func(i, j int) { pool[i], pool[j] = pool[j], pool[i] })
 	}
 	if s.counter != nil {
 		for _, t := range eligible {
@@ -78,8 +79,11 @@ func (s *selector) pick(eligible []*upstream.Target, r *http.Request, w http.Res
 		}
 	}
 	chosen := s.policy.Select(pool, r, w)
-	if chosen == nil && s.policy.last.Weights == nil { // round robin gives up if concurrent requests take all eligible turns
-		chosen = s.policy.Select(slices.DeleteFunc(slices.Clone(pool), func(up *reverseproxy.Upstream) bool { return up == s.full }), r, w)
+	// round robin gives up if concurrent requests take all eligible turns
+	if chosen == nil && s.policy.last.Weights == nil {
+		chosen = s.policy.Select(
+			slices.DeleteFunc(slices.Clone(pool), func(up *reverseproxy.Upstream) bool { return up == s.full }), r, w,
+		)
 	}
 	for _, t := range eligible {
 		if s.pool[t.Index] == chosen {

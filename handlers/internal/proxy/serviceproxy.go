@@ -29,8 +29,8 @@ type serviceProxy struct {
 	refCount
 }
 
-// newServiceProxy creates the proxy of a service. It lasts until it is retired, even if its configuration ends: requests
-// may outlive that.
+// newServiceProxy creates the proxy of a service. It lasts until it is retired, even if its configuration ends:
+// requests may outlive that.
 func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error) {
 	h := new(reverseproxy.Handler)
 	if err := json.Unmarshal(service.Service.Proxy, h); err != nil {
@@ -41,7 +41,8 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 	ctx, cancel := caddy.NewContext(ctx)
 	s := &serviceProxy{
 		handler: h, transports: newTransports(ctx, p.transports.guard),
-		ownHost: h.Headers != nil && setsHeader(h.Headers.Request, "Host"), fast: fastPathSupports(service.Service.Proxy),
+		ownHost: h.Headers != nil && setsHeader(h.Headers.Request, "Host"),
+		fast:    fastPathSupports(service.Service.Proxy),
 	}
 	s.transports.base = h.TransportRaw
 	policy, err := loadPolicy(ctx, h.LoadBalancing)
@@ -58,7 +59,11 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 		s.streams = new(*h) // it shares the list of open connections
 		s.streams.RequestBuffers = 0
 	}
-	s.refCount = refCount{stop: cancel, closeEarly: h.StreamCloseDelay > 0, close: func() { allProxies.cleanup(s.streams); s.transports.close() }}
+	s.refCount = refCount{
+		stop:       cancel,
+		closeEarly: h.StreamCloseDelay > 0,
+		close:      func() { allProxies.cleanup(s.streams); s.transports.close() },
+	}
 	return s, nil
 }
 
@@ -112,7 +117,8 @@ func (s *serviceProxy) serve(f *fastPath, w http.ResponseWriter, r *http.Request
 		c.selector = newSelector(c.selector.policy, service, c.selector.counter)
 		s.selector.Store(c.selector)
 	}
-	if r.Method == http.MethodConnect || r.ContentLength == 0 && r.Header["Upgrade"] != nil || r.ContentLength < 0 && upstream.IsRPCStream(r.Header) {
+	if r.Method == http.MethodConnect || r.ContentLength == 0 && r.Header["Upgrade"] != nil ||
+		r.ContentLength < 0 && upstream.IsRPCStream(r.Header) {
 		return c.serveWith(s.streams, r)
 	}
 	c.buffer = s.buffer

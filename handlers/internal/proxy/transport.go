@@ -25,7 +25,9 @@ type Transport struct {
 
 // CaddyModule implements [caddy.Module].
 func (*Transport) CaddyModule() caddy.ModuleInfo {
-	return caddy.ModuleInfo{ID: "http.reverse_proxy.transport.dgate", New: func() caddy.Module { return new(Transport) }}
+	return caddy.ModuleInfo{
+		ID: "http.reverse_proxy.transport.dgate", New: func() caddy.Module { return new(Transport) },
+	}
 }
 
 // Provision implements [caddy.Provisioner].

@@ -78,7 +78,11 @@ func Handler(h caddyhttp.MiddlewareHandler) {
 func wrapField(owner any, name string) error {
 	field := reflect.ValueOf(owner).Elem().FieldByName(name)
 	if !field.IsValid() || field.Type() != reflect.TypeFor[*zap.Logger]() {
-		return fmt.Errorf("this version of DGate cannot keep API keys out of the logs of this version of Caddy: %T has no field %s", owner, name)
+		return fmt.Errorf(
+			"this version of DGate cannot keep API keys out of the logs of this version of Caddy: %T has no field %s",
+			owner,
+			name,
+		)
 	}
 	if logger := (**zap.Logger)(unsafe.Pointer(field.UnsafeAddr())); *logger != nil {
 		if _, wrapped := (*logger).Core().(core); !wrapped {

@@ -18,7 +18,8 @@ type Chain struct {
 	Errors interface{ Formatted(*http.Request) bool }
 }
 
-// FormatsErrors reports whether a policy writes the error responses of a request, so that others should not. c may be nil.
+// FormatsErrors reports whether a policy writes the error responses of a request, so that others should not. c may be
+// nil.
 func (c *Chain) FormatsErrors(r *http.Request) bool {
 	return c != nil && c.Errors != nil && c.Errors.Formatted(r)
 }

@@ -18,8 +18,11 @@ type Credentials struct{ Headers, Params []string }
 // credentialEndings are those of headers and query parameters such as X-Goog-Api-Key, Cf-Access-Jwt-Assertion and
 // access_token, and of those that select a key's account. otherEndings are the exceptions.
 var (
-	credentialEndings = []string{"authorization", "auth", "key", "token", "jwt", "assertion", "oidc-data", "secret", "password", "openai-organization", "openai-project"}
-	otherEndings      = []string{"idempotency-key", "cache-key", "pagetoken", "page_token"}
+	credentialEndings = []string{
+		"authorization", "auth", "key", "token", "jwt", "assertion", "oidc-data", "secret", "password",
+		"openai-organization", "openai-project",
+	}
+	otherEndings = []string{"idempotency-key", "cache-key", "pagetoken", "page_token"}
 )
 
 // namesCredential reports whether a name is one of known, or ends like that of a credential.
@@ -30,16 +33,17 @@ func namesCredential(name string, known []string) bool {
 		slices.ContainsFunc(credentialEndings, ends) && !slices.ContainsFunc(otherEndings, ends)
 }
 
-// WithholdCredentials removes the client's credentials from a request that is about to be proxied, and leaves what steps and
-// hooks have set. If neither its service nor the route's has a credential, clients bring their own keys for the provider, so
-// only the credential for the gateway is removed. user is the ID of the authenticated user, or "". It replaces the header and
-// the URL of r.
+// WithholdCredentials removes the client's credentials from a request that is about to be proxied, and leaves what
+// steps and hooks have set. If neither its service nor the route's has a credential, clients bring their own keys for
+// the provider, so only the credential for the gateway is removed. user is the ID of the authenticated user, or "". It
+// replaces the header and the URL of r.
 func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 	service := cmp.Or(StateOf(r).Extra().target, e.RouteService) // the detached request of a cache has no target
 	shared := service.Credential != nil || e.RouteService != nil && e.RouteService.Credential != nil
 	logins := e.logins(StateOf(r), user)
 	withheld := func(name, value string, known []string) bool {
-		return shared && namesCredential(name, known) || slices.ContainsFunc(logins, func(login string) bool { return strings.Contains(value, login) })
+		return shared && namesCredential(name, known) ||
+			slices.ContainsFunc(logins, func(login string) bool { return strings.Contains(value, login) })
 	}
 	r.Header = r.Header.Clone()
 	e.withholdCookies(r.Header, service)

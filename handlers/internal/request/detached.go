@@ -17,7 +17,9 @@ func Prepare(r *http.Request, w http.ResponseWriter, server *caddyhttp.Server, v
 }
 
 // PrepareWith is [Prepare] with a given replacer.
-func PrepareWith(repl *caddy.Replacer, r *http.Request, w http.ResponseWriter, server *caddyhttp.Server, vars map[string]any) *http.Request {
+func PrepareWith(
+	repl *caddy.Replacer, r *http.Request, w http.ResponseWriter, server *caddyhttp.Server, vars map[string]any,
+) *http.Request {
 	r = caddyhttp.PrepareRequest(r, repl, w, server)
 	maps.Copy(r.Context().Value(caddyhttp.VarsCtxKey).(map[string]any), vars)
 	caddyhttp.SetVar(r.Context(), stateKey, nil)

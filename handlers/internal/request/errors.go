@@ -64,7 +64,9 @@ func LogError(log *zap.Logger, r *http.Request, state *State, err error) {
 		level = zap.ErrorLevel
 	}
 	if entry := log.Check(level, "a request failed"); entry != nil {
-		entry.Write(zap.Int("status", status), zap.String("error", Reason(err)), zap.Object("dgate", state), redact.Request(r))
+		entry.Write(
+			zap.Int("status", status), zap.String("error", Reason(err)), zap.Object("dgate", state), redact.Request(r),
+		)
 	}
 }
 
@@ -97,7 +99,10 @@ func LogHandledError(log *zap.Logger, r *http.Request, state *State, err error) 
 	if !ok || server.Errors == nil || len(server.Errors.Routes) == 0 {
 		return
 	}
-	log.Error("a request failed", zap.Int("status", se.Status), zap.Error(se.Err), zap.Object("dgate", state), redact.Request(r))
+	log.Error(
+		"a request failed", zap.Int("status", se.Status), zap.Error(se.Err), zap.Object("dgate", state),
+		redact.Request(r),
+	)
 }
 
 // WithStatus wraps the error of another handler in a [gateway.StatusError].

@@ -54,7 +54,9 @@ func (s *State) PeekExtra() *Extra {
 }
 
 // Detour returns the match to serve: m, or the result of via if a policy has chosen another service.
-func (s *State) Detour(ctx context.Context, via func(context.Context, gateway.Match, string) (gateway.Match, error), m gateway.Match) (_ gateway.Match, err error) {
+func (s *State) Detour(
+	ctx context.Context, via func(context.Context, gateway.Match, string) (gateway.Match, error), m gateway.Match,
+) (_ gateway.Match, err error) {
 	if extra := s.PeekExtra(); extra != nil {
 		if extra.Service != "" {
 			m, err = via(ctx, m, extra.Service)

@@ -49,7 +49,9 @@ func CheckGlobalHeader(name string, values ...string) error {
 	}
 	for _, value := range values {
 		if !httpguts.ValidHeaderFieldValue(value) {
-			return fmt.Errorf("global_headers: %q must have a value without line breaks and control characters, not %q", name, value)
+			return fmt.Errorf(
+				"global_headers: %q must have a value without line breaks and control characters, not %q", name, value,
+			)
 		}
 	}
 	return nil

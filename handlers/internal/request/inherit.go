@@ -26,7 +26,8 @@ func ResetRouteGroups(r *http.Request, names []string) {
 func inherit(r, client *http.Request) {
 	from, ctx := client.Context(), r.Context()
 	if sent, ok := from.Value(caddyhttp.OriginalRequestCtxKey).(http.Request); ok {
-		*r = *r.WithContext(context.WithValue(ctx, caddyhttp.OriginalRequestCtxKey, sent)) // in place: the replacer has the pointer
+		// in place: the replacer has the pointer
+		*r = *r.WithContext(context.WithValue(ctx, caddyhttp.OriginalRequestCtxKey, sent))
 	}
 	if groups, ok := ctx.Value(routeGroupsKey).(map[string]struct{}); ok {
 		matched, _ := from.Value(routeGroupsKey).(map[string]struct{})

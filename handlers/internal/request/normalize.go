@@ -48,8 +48,8 @@ func NormalizeHost(r *http.Request) {
 }
 
 // setUpgrade adds the Upgrade header of HTTP/1.1 to a WebSocket request over HTTP/2 or HTTP/3, for conditions and
-// modules that check it. It removes an offer such as h2c: if the upstream accepted it, the client's later requests would
-// pass through the tunnel without routing or policies.
+// modules that check it. It removes an offer such as h2c: if the upstream accepted it, the client's later requests
+// would pass through the tunnel without routing or policies.
 func setUpgrade(r *http.Request) {
 	if httpmsg.Connects(r) {
 		r.Header.Set("Upgrade", "websocket")

@@ -26,7 +26,8 @@ func (s *State) conclude(w *Writer, err error, scripted bool) (tail.Outcome, int
 	switch {
 	case proxied != 0 && (s.Outcome == tail.Upstream || s.State.Failure == nil):
 		return s.Outcome, proxied
-	case errors.Is(s.State.Failure, httpmsg.ErrStalled), js.KindOf(s.State.Failure) == js.Timeout && upload.unfinished():
+	case errors.Is(s.State.Failure, httpmsg.ErrStalled),
+		js.KindOf(s.State.Failure) == js.Timeout && upload.unfinished():
 		return tail.Client, http.StatusRequestTimeout
 	case s.State.Failure != nil && aborted:
 		return tail.Script, http.StatusInternalServerError

@@ -23,7 +23,8 @@ const (
 	grpcUnauthenticated   = 16
 )
 
-// problems has all that a client learns about an error. The reason is for the log, because it can name hosts and secrets.
+// problems has all that a client learns about an error. The reason is for the log, because it can name hosts and
+// secrets.
 var problems = map[int]struct {
 	message string
 	grpc    int
@@ -61,7 +62,9 @@ func (e *Extra) WriteFormatted(w http.ResponseWriter, r *http.Request, err error
 
 // prepareProblem sets the headers of an error response, and returns the generic message for its status.
 func prepareProblem(h http.Header, status int) string {
-	for _, name := range [...]string{"Content-Length", "Content-Encoding", "Content-Range", "Etag", "Last-Modified", "Expires", "Cdn-Cache-Control"} {
+	for _, name := range [...]string{
+		"Content-Length", "Content-Encoding", "Content-Range", "Etag", "Last-Modified", "Expires", "Cdn-Cache-Control",
+	} {
 		delete(h, name) // a step has set it for another response
 	}
 	h.Set("Cache-Control", "no-store")

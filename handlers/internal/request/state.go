@@ -148,7 +148,12 @@ func (s *State) Field(name string) string {
 
 func (s *State) allFields(yield func(field) bool) {
 	standard := []field{
-		{"namespace", s.Namespace}, {"route", s.Route}, {"service", s.Service}, {"module", s.Module}, {"upstream", s.Upstream()}, {"policy", s.Policy},
+		{"namespace", s.Namespace},
+		{"route", s.Route},
+		{"service", s.Service},
+		{"module", s.Module},
+		{"upstream", s.Upstream()},
+		{"policy", s.Policy},
 	}
 	for _, list := range [...][]field{standard, s.fields.all()} {
 		for _, f := range list {

@@ -23,12 +23,12 @@ const (
 	drainTime = 2 * time.Second
 )
 
-// Upload is the response writer of an HTTP/1.x request with a body. Before net/http sends a response header, it discards
-// up to 256 KiB of the unread body, and whoever reads on sees no gap. It does not if the connection is to be closed, so
-// Upload closes the connection after a response that overtakes its request.
+// Upload is the response writer of an HTTP/1.x request with a body. Before net/http sends a response header, it
+// discards up to 256 KiB of the unread body, and whoever reads on sees no gap. It does not if the connection is to be
+// closed, so Upload closes the connection after a response that overtakes its request.
 //
-// [http.ResponseController.EnableFullDuplex] also prevents the gap, but then net/http may take the unread rest of a body for
-// the next request. Upload uses it only for a short body, which End can discard.
+// [http.ResponseController.EnableFullDuplex] also prevents the gap, but then net/http may take the unread rest of a
+// body for the next request. Upload uses it only for a short body, which End can discard.
 type Upload struct {
 	caddyhttp.ResponseWriterWrapper
 	request  *http.Request
@@ -60,7 +60,9 @@ func GuardUpload(w http.ResponseWriter, r *http.Request, scripted bool) *Upload 
 	if r.ProtoMajor != 1 || r.ContentLength == 0 || r.Body == nil || r.Body == http.NoBody || r.GetBody != nil {
 		return nil
 	}
-	u := &Upload{ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, request: r, scripted: scripted}
+	u := &Upload{
+		ResponseWriterWrapper: caddyhttp.ResponseWriterWrapper{ResponseWriter: w}, request: r, scripted: scripted,
+	}
 	u.body.src, u.body.from, u.body.left = r.Body, r.Body, r.ContentLength
 	r.Body = &u.body
 	return u
@@ -226,7 +228,8 @@ func (u *Upload) interrupt() bool {
 // unfinished reports whether the body has been asked for, and has not all arrived. u may be nil.
 func (u *Upload) unfinished() bool { return u != nil && u.body.touched.Load() && !u.body.whole.Load() }
 
-// ConsumedBody replaces a request body that has been read, so that Caddy's error routes do not take the rest for the whole.
+// ConsumedBody replaces a request body that has been read, so that Caddy's error routes do not take the rest for the
+// whole.
 type ConsumedBody struct{}
 
 // Read implements [io.Reader].

@@ -62,7 +62,8 @@ func (c *comparison) compare() {
 // judge returns the difference between two replays, or else why the request is undecided.
 func (c *comparison) judge(live, next *outcome) (d candidate.Difference, undecided string) {
 	if live.undecided != "" && next.undecided == "" && next.upstream == "" && next.status != c.status {
-		return difference(&outcome{Names: live.Names, status: c.status}, next, nil), "" // the candidate rejects a request that was served
+		// the candidate rejects a request that was served
+		return difference(&outcome{Names: live.Names, status: c.status}, next, nil), ""
 	}
 	if undecided = cmp.Or(next.undecided, live.undecided); undecided != "" {
 		return d, undecided
@@ -168,8 +169,8 @@ func difference(live, next *outcome, varying []string) (d candidate.Difference) 
 	return d
 }
 
-// clientParts names the differences that clients or stored data show. Responses and writes count only if both replays got
-// equally far.
+// clientParts names the differences that clients or stored data show. Responses and writes count only if both replays
+// got equally far.
 func clientParts(live, next *outcome) (names []string) {
 	if live.stopped == next.stopped {
 		names = append(live.response.differing(next.response), live.effects.differing(next.effects)...)
@@ -185,17 +186,22 @@ func clientParts(live, next *outcome) (names []string) {
 func upstreamParts(live, next *outcome) (names []string) {
 	if live.head != nil && next.head != nil {
 		adapted := live.head.Clone(live.head.Context())
-		added := script.Needs{Readable: next.needs.Readable && !live.needs.Readable, Whole: next.needs.Whole && !live.needs.Whole}
+		added := script.Needs{
+			Readable: next.needs.Readable && !live.needs.Readable, Whole: next.needs.Whole && !live.needs.Whole,
+		}
 		added.Apply(adapted)
 		sent := headParts(next.head)
 		unexplained := headParts(adapted).differing(sent)
-		names = slices.DeleteFunc(headParts(live.head).differing(sent), func(name string) bool { return !slices.Contains(unexplained, name) })
+		names = slices.DeleteFunc(headParts(live.head).differing(sent), func(name string) bool {
+			return !slices.Contains(unexplained, name)
+		})
 	}
 	return slices.Concat(names, live.sending.differing(next.sending), live.settings.differing(next.settings))
 }
 
 func differs(d candidate.Difference) bool {
-	return d.Route != d.NewRoute || d.Status != d.NewStatus || d.Upstream != d.NewUpstream || d.Parts != "" || d.Error != ""
+	return d.Route != d.NewRoute || d.Status != d.NewStatus || d.Upstream != d.NewUpstream || d.Parts != "" ||
+		d.Error != ""
 }
 
 func errorPosition(e *js.Error) string {

@@ -22,7 +22,12 @@ type parts map[string]string
 
 // headParts splits the request line and the header of an upstream request.
 func headParts(r *http.Request) parts {
-	p := parts{"request method": r.Method, "request path": r.URL.EscapedPath(), "request query": r.URL.RawQuery, "request host": r.Host}
+	p := parts{
+		"request method": r.Method,
+		"request path":   r.URL.EscapedPath(),
+		"request query":  r.URL.RawQuery,
+		"request host":   r.Host,
+	}
 	for name, values := range r.Header {
 		p["request header "+name] = strings.Join(values, "\n")
 	}
@@ -88,12 +93,15 @@ func (w *responseRecorder) parts() parts {
 		p["response header "+name] = strings.Join(values, "\n")
 	}
 	for name, values := range w.Header() {
-		if trailer, ok := strings.CutPrefix(name, http.TrailerPrefix); ok || httpguts.HeaderValuesContainsToken(w.Sent["Trailer"], name) {
+		if trailer, ok := strings.CutPrefix(name, http.TrailerPrefix); ok ||
+			httpguts.HeaderValuesContainsToken(w.Sent["Trailer"], name) {
 			p["response trailer "+trailer] = strings.Join(values, "\n")
 		}
 	}
 	if names := w.Sent["Trailer"]; names != nil { // the proxy lists them in random order
-		p["response header Trailer"] = strings.Join(slices.Sorted(strings.SplitSeq(strings.Join(names, ", "), ", ")), ", ")
+		p["response header Trailer"] = strings.Join(
+			slices.Sorted(strings.SplitSeq(strings.Join(names, ", "), ", ")), ", ",
+		)
 	}
 	if w.Size > 0 {
 		delete(p, "response header Content-Length") // it follows from the body

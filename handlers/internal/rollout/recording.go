@@ -49,7 +49,11 @@ func newRecording(r *http.Request, state *request.State, index uint64) *recordin
 	original.Header = r.Header.Clone()
 	original.URL = new(url.URL)
 	*original.URL = *r.URL
-	rec := &recording{start: &rehearsal.Start{Index: index, Time: time.Now(), Seed: rand.Text()}, request: &original, requestBody: request.RecordBody(&r.Body, maxRecordedBody)}
+	rec := &recording{
+		start:       &rehearsal.Start{Index: index, Time: time.Now(), Seed: rand.Text()},
+		request:     &original,
+		requestBody: request.RecordBody(&r.Body, maxRecordedBody),
+	}
 	if vars, ok := r.Context().Value(caddyhttp.VarsCtxKey).(map[string]any); ok {
 		rec.vars = maps.Clone(vars)
 	}

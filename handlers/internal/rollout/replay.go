@@ -102,9 +102,11 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 			return errStopped
 		}
 		state := request.StateOf(r)
-		m, err := state.Detour(r.Context(), func(ctx context.Context, _ gateway.Match, service string) (gateway.Match, error) {
-			return rp.rehearser.Via(ctx, table, matched.Match, service)
-		}, m)
+		m, err := state.Detour(
+			r.Context(), func(ctx context.Context, _ gateway.Match, service string) (gateway.Match, error) {
+				return rp.rehearser.Via(ctx, table, matched.Match, service)
+			}, m,
+		)
 		if err != nil {
 			return err
 		}
@@ -121,7 +123,8 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 		run.Undecided("the response did not end within " + maxReplay.String())
 	}
 	extra := state.PeekExtra()
-	if rec.failedOver || extra != nil && extra.FailedOver && !result.stopped { // the recording has only the last response
+	// the recording has only the last response
+	if rec.failedOver || extra != nil && extra.FailedOver && !result.stopped {
 		run.Undecided("the request failed over to another service or model")
 	}
 	result.effects, result.settings = rp.effects(ctx, run)
@@ -151,7 +154,9 @@ func (rp *replayer) serveCORS(m gateway.Match, w http.ResponseWriter, r *http.Re
 	if cors == nil || rp.state.policies.Add(cors) != nil {
 		return failure
 	}
-	return rp.state.policies.ServeCORS(cors, w, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return failure }))
+	return rp.state.policies.ServeCORS(
+		cors, w, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return failure }),
+	)
 }
 
 const errorFormat = "the format of errors"

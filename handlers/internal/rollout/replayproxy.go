@@ -32,7 +32,8 @@ func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
 	p.outcome.upstream = strings.Join(x.Upstreams(), ", ")
 	attempt := r.WithContext(r.Context())
 	attempt.Header = proxy.UpstreamHeader(r)
-	res, err := x.Replay(attempt, func(out *http.Request) (*http.Response, error) { //nolint:bodyclose // it is in memory
+	//nolint:bodyclose // it is in memory
+	res, err := x.Replay(attempt, func(out *http.Request) (*http.Response, error) {
 		p.note(x, out)
 		res, err := p.respond(out)
 		if res == nil && err == nil {
@@ -85,10 +86,13 @@ func (p *replayProxy) respond(out *http.Request) (*http.Response, error) {
 			return nil, nil
 		}
 		if limit > 0 && waited > limit && (live.timeout == 0 || limit < live.timeout) {
-			return nil, httpmsg.Errorf(http.StatusGatewayTimeout, "the response took longer than the timeout of %s", limit)
+			return nil, httpmsg.Errorf(
+				http.StatusGatewayTimeout, "the response took longer than the timeout of %s", limit,
+			)
 		}
 	}
-	if body, ok := res.Body.(*replayBody); ok && body.Len() > 0 && (isStream(res.Header) || res.ContentLength < 0 && lasted >= minStream) {
+	if body, ok := res.Body.(*replayBody); ok && body.Len() > 0 &&
+		(isStream(res.Header) || res.ContentLength < 0 && lasted >= minStream) {
 		body.atEnd = func() { p.outcome.buffered.CompareAndSwap(false, !p.begun.Load()) }
 	}
 	return res, nil

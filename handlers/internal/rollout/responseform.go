@@ -16,7 +16,9 @@ type responseForm struct {
 }
 
 // partialHeaders are the headers of range requests and conditional requests.
-var partialHeaders = [...]string{"Range", "If-Range", "If-None-Match", "If-Modified-Since", "If-Match", "If-Unmodified-Since"}
+var partialHeaders = [...]string{
+	"Range", "If-Range", "If-None-Match", "If-Modified-Since", "If-Match", "If-Unmodified-Since",
+}
 
 func formOf(r *http.Request) responseForm {
 	form := responseForm{head: r.Method == http.MethodHead, encoding: strings.Join(r.Header["Accept-Encoding"], ",")}
@@ -29,11 +31,13 @@ func formOf(r *http.Request) responseForm {
 // satisfies reports whether res, the response to a request of form f, is also valid for a request of form wanted.
 func (f responseForm) satisfies(res *http.Response, wanted responseForm) bool {
 	switch res.StatusCode {
-	case http.StatusPartialContent, http.StatusRequestedRangeNotSatisfiable, http.StatusNotModified, http.StatusPreconditionFailed:
+	case http.StatusPartialContent, http.StatusRequestedRangeNotSatisfiable, http.StatusNotModified,
+		http.StatusPreconditionFailed:
 		if !slices.Equal(f.parts, wanted.parts) {
 			return false
 		}
 	}
 	coding := res.Header.Get("Content-Encoding")
-	return f.head == wanted.head && (coding == "" || f.encoding == wanted.encoding || strings.Contains(wanted.encoding, coding))
+	return f.head == wanted.head &&
+		(coding == "" || f.encoding == wanted.encoding || strings.Contains(wanted.encoding, coding))
 }

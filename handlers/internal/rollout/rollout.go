@@ -47,7 +47,9 @@ type Request struct {
 
 // Begin matches a request in the candidate's table. It returns the match to serve, which is the candidate's for the
 // clients of a canary. The Request is nil if the candidate cannot affect r; otherwise r gets a new context.
-func Begin(env Env, cand *gateway.Candidate, namespace string, r *http.Request, state *request.State, live MatchResult) (MatchResult, *Request) {
+func Begin(
+	env Env, cand *gateway.Candidate, namespace string, r *http.Request, state *request.State, live MatchResult,
+) (MatchResult, *Request) {
 	var next MatchResult
 	next.Match, next.Err = env.Gateway.MatchCandidate(cand, namespace, r)
 	if cand.Record.Mode == candidate.Canary {
@@ -132,18 +134,23 @@ func (req *Request) FallThrough(fallsThrough func(error) bool) {
 		tally.Skipped()
 	case req.next.Err != nil:
 		tally.Touched()
-		tally.Differs(candidate.Difference{Status: request.StatusOf(req.live.Err), NewStatus: request.StatusOf(req.next.Err)}, req.recording.example(""))
+		tally.Differs(
+			candidate.Difference{Status: request.StatusOf(req.live.Err), NewStatus: request.StatusOf(req.next.Err)},
+			req.recording.example(""),
+		)
 	default:
 		names, view := req.next.Match.Names(), req.candidate.Overlay.View(change.Baseline)
 		view.Use(req.next.Match.Resources(func(string) bool { return false }, false)...)
 		tally.Touched()
 		tally.Exercised(view.Used())
-		tally.Differs(candidate.Difference{Namespace: names.Namespace, NewRoute: names.Route}, req.recording.example(""))
+		tally.Differs(
+			candidate.Difference{Namespace: names.Namespace, NewRoute: names.Route}, req.recording.example(""),
+		)
 	}
 }
 
-// End counts the outcome for a canary, or queues the replay for a rehearsal. The client has got the status sent, and the
-// request counts as status.
+// End counts the outcome for a canary, or queues the replay for a rehearsal. The client has got the status sent, and
+// the request counts as status.
 func (req *Request) End(sent, status int, state *request.State) {
 	tally := req.candidate.Tally
 	if !tally.Close(&req.open) {
@@ -171,7 +178,8 @@ func (req *Request) End(sent, status int, state *request.State) {
 // failed reports whether a request counts against its group in a canary. A client that gives up does, because a
 // change may have made it wait.
 func failed(outcome tail.Outcome, status int) bool {
-	return outcome == tail.Upstream || outcome == tail.Script || status >= http.StatusInternalServerError || status == httpmsg.StatusClientClosed
+	return outcome == tail.Upstream || outcome == tail.Script || status >= http.StatusInternalServerError ||
+		status == httpmsg.StatusClientClosed
 }
 
 // rehearse queues the replay, and reports whether it has.

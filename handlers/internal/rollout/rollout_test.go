@@ -32,7 +32,9 @@ func TestEndedRehearsalLeavesNoState(t *testing.T) {
 	if len(queue.states) > 0 {
 		t.Error("the state outlives the rehearsal")
 	}
-	late := &Request{env: env, candidate: &gateway.Candidate{Record: &candidate.Record{ID: "a"}, Tally: candidate.NewTally()}}
+	late := &Request{
+		env: env, candidate: &gateway.Candidate{Record: &candidate.Record{ID: "a"}, Tally: candidate.NewTally()},
+	}
 	late.rerouted, late.recording = true, new(recording)
 	late.candidate.Tally.Open(&late.open)
 	late.End(http.StatusOK, http.StatusOK, new(request.State))

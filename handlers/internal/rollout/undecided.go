@@ -25,7 +25,8 @@ func (c *comparison) whyUndecided(live, next *outcome) string {
 		return "the upstream's response is not known"
 	case !c.reproduced(live.status, cached):
 		return "the replay did not reproduce the live status"
-	case !sameCaching(c.live.Match, c.next.Match) && (cached || next.policy == "" || len(next.steps) > 0): // unless a policy rejects it anyway
+	// unless a policy rejects it anyway
+	case !sameCaching(c.live.Match, c.next.Match) && (cached || next.policy == "" || len(next.steps) > 0):
 		return "the change alters the policy cache, which a rehearsal does not run"
 	case next.stopped && !c.sameResponsePath(next):
 		return "the live request did not reach the upstream, as after a cache hit, so changed response handling did not run"
@@ -40,7 +41,8 @@ func (c *comparison) reproduced(status int, cached bool) bool {
 	switch c.status {
 	case status, httpmsg.StatusClientClosed:
 		return true
-	case http.StatusNotModified, http.StatusPartialContent, http.StatusPreconditionFailed, http.StatusRequestedRangeNotSatisfiable:
+	case http.StatusNotModified, http.StatusPartialContent, http.StatusPreconditionFailed,
+		http.StatusRequestedRangeNotSatisfiable:
 		return cached // it derives these from a complete response
 	}
 	return false
@@ -52,8 +54,10 @@ func (c *comparison) sameResponsePath(next *outcome) bool {
 		spec, ok := policy.Lookup(s.Policy)
 		return !ok || spec.Traits.Phase == policy.PhaseAny || spec.Traits.Phase == policy.PhaseCORS
 	}
-	return c.live.Match.SameCode(c.next.Match) && reflect.DeepEqual(steps(c.live.Match, editsResponses), steps(c.next.Match, editsResponses)) &&
-		!(c.next.Match.RunsScripts() && c.candidate.Overlay.ChangesAny(next.Namespace, "secret", "collection", "document", "service"))
+	return c.live.Match.SameCode(c.next.Match) &&
+		reflect.DeepEqual(steps(c.live.Match, editsResponses), steps(c.next.Match, editsResponses)) &&
+		!(c.next.Match.RunsScripts() &&
+			c.candidate.Overlay.ChangesAny(next.Namespace, "secret", "collection", "document", "service"))
 }
 
 // sameBodySteps reports whether the steps of both chains would do the same to a response body.

@@ -63,8 +63,9 @@ var methodSpecs = map[string]func() policy.Spec{"jwt": JWTSpec, "key-auth": KeyA
 // Spec describes the policy auth.
 func Spec() policy.Spec {
 	return policy.Spec{
-		Name: "auth", Example: "auth: { any: [{ key-auth: {} }, { jwt: { issuer: https://id.example.com/, audience: shop } }] }",
-		New: func(env *policy.Env) policy.Handler { return &Auth{env: env} },
+		Name:    "auth",
+		Example: "auth: { any: [{ key-auth: {} }, { jwt: { issuer: https://id.example.com/, audience: shop } }] }",
+		New:     func(env *policy.Env) policy.Handler { return &Auth{env: env} },
 		Traits: policy.Traits{
 			Phase: policy.PhaseAuthentication, Guard: policy.KnownGuard, Rehearsal: policy.Run, KeepsRequest: true,
 			Access: policy.Access{Allow: []string{"any"}, Neutral: []string{"optional"}}, Level: state.LevelAccess,
@@ -81,12 +82,16 @@ func (*Auth) CaddyModule() caddy.ModuleInfo {
 func (a *Auth) decode() (all []alternative, _ error) {
 	var steps []map[string]json.RawMessage
 	if json.Unmarshal(a.Any, &steps) != nil || len(steps) == 0 || len(steps) > resource.MaxSteps {
-		return nil, resource.Invalid("any", "", `must be a list of 1 to %d methods, such as [{"key-auth": {}}]`, resource.MaxSteps)
+		return nil, resource.Invalid(
+			"any", "", `must be a list of 1 to %d methods, such as [{"key-auth": {}}]`, resource.MaxSteps,
+		)
 	}
 	for i, step := range steps {
 		names, field := slices.Sorted(maps.Keys(step)), fmt.Sprintf("any[%d]", i)
 		if len(names) != 1 || methodSpecs[names[0]] == nil {
-			return nil, resource.Invalid(field, "", "must have either key-auth or jwt, and nothing else; it has %q", names)
+			return nil, resource.Invalid(
+				field, "", "must have either key-auth or jwt, and nothing else; it has %q", names,
+			)
 		}
 		m := alternative{method: methodSpecs[names[0]]().New(a.env).(method), field: field + "." + names[0]}
 		notes, err := options.Decode(m.field, step[names[0]], m.method)
@@ -204,7 +209,9 @@ func (a *Auth) reject(w http.ResponseWriter, r *http.Request, failures []error) 
 	err := cmp.Or[error](errs[http.StatusForbidden], errs[http.StatusServiceUnavailable],
 		caddyhttp.Error(http.StatusUnauthorized, errors.New("the request has no valid credentials")))
 	// A challenge with parameters sorts after its bare scheme, and is sent first because some clients read only one.
-	for _, challenge := range slices.Backward(slices.Compact(slices.Sorted(slices.Values(challenges[request.StatusOf(err)])))) {
+	for _, challenge := range slices.Backward(
+		slices.Compact(slices.Sorted(slices.Values(challenges[request.StatusOf(err)]))),
+	) {
 		w.Header().Add("WWW-Authenticate", challenge)
 	}
 	return err

@@ -76,7 +76,9 @@ func outcome(t *testing.T, a *Auth, headers ...string) string {
 	user, _ := repl.GetString("http.auth.user.id")
 	challenges := w.Header().Values("WWW-Authenticate")
 	if err == nil {
-		return strings.Join(slices.Concat([]string{"user=" + user}, slices.Sorted(slices.Values(seen)), challenges), ", ")
+		return strings.Join(
+			slices.Concat([]string{"user=" + user}, slices.Sorted(slices.Values(seen)), challenges), ", ",
+		)
 	}
 	if diff := cmp.Diff(sent, r.Header); diff != "" || user != "" {
 		t.Errorf("a rejected request has the user %q and these changes:\n%s", user, diff)
@@ -101,10 +103,14 @@ func TestAuth(t *testing.T) {
 		headers []string
 		want    string
 	}{
-		"key":                       {either, []string{"X-Api-Key: k"}, "user=bob, X-User: bob"},
-		"key as bearer token":       {either, []string{"Authorization: Bearer k"}, "user=bob, X-User: bob"},
-		"key in two places":         {either, []string{"X-Api-Key: k", "Authorization: Bearer k"}, "user=bob, X-User: bob"},
-		"key without scheme":        {`"any": [{"key-auth": {"key_header": "Authorization"}}]`, []string{"Authorization: k"}, "user=bob"},
+		"key":                 {either, []string{"X-Api-Key: k"}, "user=bob, X-User: bob"},
+		"key as bearer token": {either, []string{"Authorization: Bearer k"}, "user=bob, X-User: bob"},
+		"key in two places": {
+			either, []string{"X-Api-Key: k", "Authorization: Bearer k"}, "user=bob, X-User: bob",
+		},
+		"key without scheme": {
+			`"any": [{"key-auth": {"key_header": "Authorization"}}]`, []string{"Authorization: k"}, "user=bob",
+		},
 		"token":                     {either, []string{token}, "user=ada, " + token + ", X-User: ada"},
 		"no credentials":            {either, nil, "401 [Bearer]"},
 		"challenges of all methods": {apart, nil, "401 [Bearer ApiKey]"},
@@ -129,8 +135,12 @@ func TestAuth(t *testing.T) {
 		"cookie beside password": {cookies, []string{"Authorization: Basic eDp5", "Cookie: session=x"}, "401 [Bearer]"},
 		"cookie after empty one": {cookies, []string{"Cookie: session=; session=x"}, "401 [Bearer]"},
 
-		"wrong plan":           {strict, []string{"X-Api-Key: k"}, "403 []"},
-		"missing claim":        {strict, []string{token}, `403 [Bearer error="insufficient_scope", error_description="the token lacks role=admin"]`},
+		"wrong plan": {strict, []string{"X-Api-Key: k"}, "403 []"},
+		"missing claim": {
+			strict,
+			[]string{token},
+			`403 [Bearer error="insufficient_scope", error_description="the token lacks role=admin"]`,
+		},
 		"cannot verify":        {broken, []string{token}, "503 []"},
 		"cannot verify, key":   {broken, []string{"Authorization: Bearer k"}, "user=bob"},
 		"cannot verify, guest": {broken, nil, "user="},
@@ -148,15 +158,21 @@ func TestAuthIssuers(t *testing.T) {
 	private, down, other := openid.New(t), openid.New(t), openid.New(t)
 	private.Server = httptest.NewTLSServer(private.Config.Handler)
 	t.Cleanup(private.Close)
-	intercept(down, "/keys", func(w http.ResponseWriter, _ *http.Request, _ http.Handler) { w.WriteHeader(http.StatusBadGateway) })
+	intercept(down, "/keys", func(w http.ResponseWriter, _ *http.Request, _ http.Handler) {
+		w.WriteHeader(http.StatusBadGateway)
+	})
 	a := newAuth(t, `{"any": [
 		{"jwt": {"issuer": %q}},
 		{"jwt": {"issuer": %q, "tenants": %q, "headers": {"X-Other": "sub"}}},
 		{"jwt": {"issuer": %[2]q, "tenants": %[4]q, "headers": {"X-Entra": "sub"}}},
 		{"jwt": {"issuer": %q, "ca": %q, "headers": {"X-Private": "sub"}}}]}`,
-		down.URL, issuer, tenantB, tenantA, private.URL, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: private.Certificate().Raw}))
-	for id, want := range map[*openid.Provider]string{entra: "X-Entra: ada", private: "X-Private: ada", down: "503 []", other: "401 [Bearer error"} {
-		if got := outcome(t, a, "Authorization: Bearer "+id.Token("")); !strings.Contains(got, want) || strings.Contains(got, "X-Other") {
+		down.URL, issuer, tenantB, tenantA, private.URL,
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: private.Certificate().Raw}))
+	for id, want := range map[*openid.Provider]string{
+		entra: "X-Entra: ada", private: "X-Private: ada", down: "503 []", other: "401 [Bearer error",
+	} {
+		if got := outcome(t, a, "Authorization: Bearer "+id.Token("")); !strings.Contains(got, want) ||
+			strings.Contains(got, "X-Other") {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
@@ -223,14 +239,17 @@ func TestKeyIsRechecked(t *testing.T) {
 		}
 		r, _ := preparedRequest()
 		r.Header.Set("X-Api-Key", "k")
-		err := a.ServeHTTP(request.Discard(), r, caddyhttp.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) error {
-			select {
-			case <-r.Context().Done():
-			case <-time.After(time.Hour):
-			}
-			return caddyhttp.Error(499, r.Context().Err())
-		}))
-		if took := time.Since(began); took != time.Minute+recheckInterval || request.StatusOf(err) != http.StatusUnauthorized {
+		err := a.ServeHTTP(
+			request.Discard(), r, caddyhttp.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) error {
+				select {
+				case <-r.Context().Done():
+				case <-time.After(time.Hour):
+				}
+				return caddyhttp.Error(499, r.Context().Err())
+			}),
+		)
+		if took := time.Since(began); took != time.Minute+recheckInterval ||
+			request.StatusOf(err) != http.StatusUnauthorized {
 			t.Errorf("ended after %v with %v", took, err)
 		}
 		if got := request.StateOf(r).Reason; got != "the key now belongs to another consumer" {

@@ -31,7 +31,9 @@ func compileClaims(claims map[string]json.RawMessage) (rules claimRules, _ error
 			case string, bool, json.Number:
 				rule.values = append(rule.values, fmt.Sprint(jwt.NormalizeNumbers(value)))
 			case map[string]any:
-				return nil, fmt.Errorf("claims.%s must not be an object: name a nested claim with dots, as in realm_access.roles", name)
+				return nil, fmt.Errorf(
+					"claims.%s must not be an object: name a nested claim with dots, as in realm_access.roles", name,
+				)
 			default:
 				return nil, fmt.Errorf("claims.%s must be a string, a number, a boolean or a list of them", name)
 			}

@@ -27,7 +27,8 @@ func checkHeaders(headers map[string]string) error {
 
 func checkClaimHeaders(headers map[string]string) error {
 	for header, claim := range headers {
-		if slices.Contains([]string{"sub", "email", "name", "preferred_username", "scope"}, header) && strings.HasPrefix(strings.ToLower(claim), "x-") {
+		if slices.Contains([]string{"sub", "email", "name", "preferred_username", "scope"}, header) &&
+			strings.HasPrefix(strings.ToLower(claim), "x-") {
 			return fmt.Errorf("headers: %s is a header and %s a claim: write %[1]s: %[2]s", claim, header)
 		}
 		if err := checkClaimName(claim); err != nil {
@@ -40,7 +41,9 @@ func checkClaimHeaders(headers map[string]string) error {
 // checkClaimName rejects names that [lookupClaim] can never find.
 func checkClaimName(name string) error {
 	if parts := strings.Split(name, "."); slices.Contains(parts, "") || parts[0] == "$" {
-		return fmt.Errorf("%q is not the name of a claim, such as email, or realm_access.roles for one within another", name)
+		return fmt.Errorf(
+			"%q is not the name of a claim, such as email, or realm_access.roles for one within another", name,
+		)
 	}
 	return nil
 }

@@ -115,7 +115,11 @@ func claimOption(d *caddyfile.Dispenser, plain *map[string]string, other *map[st
 			return d.Errf("claim %s: separate values with spaces, not commas", name)
 		}
 		if _, ok := (*plain)[name]; ok || (*other)[name] != nil {
-			caddy.Log().Warn(d.Errf("claim %s replaces an earlier line for the same claim: put all values on one line", name).Error())
+			caddy.Log().Warn(
+				d.Errf(
+					"claim %s replaces an earlier line for the same claim: put all values on one line", name,
+				).Error(),
+			)
 		}
 		if *other == nil {
 			*other = map[string]json.RawMessage{}

@@ -86,13 +86,17 @@ func parseRoots(text string) (*x509.CertPool, error) {
 		return nil, err
 	}
 	if len(blocks) == 0 {
-		return nil, errors.New("must contain PEM certificates, not a file name; a site can read a file with {file.<path>}")
+		return nil, errors.New(
+			"must contain PEM certificates, not a file name; a site can read a file with {file.<path>}",
+		)
 	}
 	roots := x509.NewCertPool()
 	for i, block := range blocks {
 		cert, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, fmt.Errorf("must contain only certificates, but PEM block %d (%s) is not a valid one", i+1, block.Type)
+			return nil, fmt.Errorf(
+				"must contain only certificates, but PEM block %d (%s) is not a valid one", i+1, block.Type,
+			)
 		}
 		roots.AddCert(cert)
 	}

@@ -36,39 +36,39 @@ type JWT struct {
 	// `https://login.microsoftonline.com/organizations/v2.0`, admits nobody without them.
 	Tenants policy.StringList `json:"tenants,omitempty"`
 
-	// PEM certificates of the CAs to trust when connecting to the issuer. On a site, `{file./etc/ca.pem}` reads them from
-	// a file. Default: the system's CAs.
+	// PEM certificates of the CAs to trust when connecting to the issuer. On a site, `{file./etc/ca.pem}` reads them
+	// from a file. Default: the system's CAs.
 	CA string `json:"ca,omitempty"`
 
 	// Accepted audiences (`aud`); one match is enough. Default: resource if it is set, else any.
 	Audience policy.StringList `json:"audience,omitempty"`
 
-	// URL of the protected API, such as `https://api.example.com/mcp`, for OAuth discovery (RFC 9728). The policy serves
-	// the metadata at `/.well-known/oauth-protected-resource/mcp`, which the route must match, and names it in
+	// URL of the protected API, such as `https://api.example.com/mcp`, for OAuth discovery (RFC 9728). The policy
+	// serves the metadata at `/.well-known/oauth-protected-resource/mcp`, which the route must match, and names it in
 	// `WWW-Authenticate`.
 	Resource string `json:"resource,omitempty"`
 
-	// Scopes that clients should request for resource, such as `api://shop/tools` with Microsoft Entra ID. They are only
-	// advertised; claims says what a token needs. Default: the required `scope` or `scp`.
+	// Scopes that clients should request for resource, such as `api://shop/tools` with Microsoft Entra ID. They are
+	// only advertised; claims says what a token needs. Default: the required `scope` or `scp`.
 	Scopes policy.StringList `json:"scopes,omitempty"`
 
-	// URL of the JSON Web Key Set. It is cached for ten minutes. A token with an unknown key triggers a refresh, at most
-	// every ten seconds.
+	// URL of the JSON Web Key Set. It is cached for ten minutes. A token with an unknown key triggers a refresh, at
+	// most every ten seconds.
 	JWKS string `json:"jwks,omitempty"`
 
 	// The public key or its certificate, in PEM. On a site, `{file./etc/jwt.pem}` reads it from a file.
 	Key string `json:"key,omitempty"`
 
-	// Name of the DGate secret that holds the HMAC key: at least 32 bytes for HS256, 48 for HS384 and 64 for HS512. Only
-	// for resources. Changes to the secret apply immediately.
+	// Name of the DGate secret that holds the HMAC key: at least 32 bytes for HS256, 48 for HS384 and 64 for HS512.
+	// Only for resources. Changes to the secret apply immediately.
 	Secret string `json:"secret,omitempty"`
 
 	// The HMAC key itself, such as `{env.JWT_SECRET}`. Only for sites.
 	SharedSecret string `json:"shared_secret,omitempty" use:"-"`
 
-	// Required claims, by name. A value is a string, a number, a boolean, or a list of which one must match. It must equal
-	// the whole claim, or an element if the claim is a list. For `scope` and `scp`, all its space-separated words must be
-	// granted. Dots select nested claims, as in `realm_access.roles`.
+	// Required claims, by name. A value is a string, a number, a boolean, or a list of which one must match. It must
+	// equal the whole claim, or an element if the claim is a list. For `scope` and `scp`, all its space-separated words
+	// must be granted. Dots select nested claims, as in `realm_access.roles`.
 	ClaimValues map[string]json.RawMessage `json:"claims,omitempty"`
 
 	// Claims holds the required claims whose value is a single string. In JSON they are members of `claims`.
@@ -77,7 +77,8 @@ type JWT struct {
 	// Request headers to set from claims, such as `X-User: sub`. The client's own values are removed.
 	Headers map[string]string `json:"headers,omitempty"`
 
-	// Cookie that holds the token if there is no Authorization header. Unverified cookies of this name are not forwarded.
+	// Cookie that holds the token if there is no Authorization header. Unverified cookies of this name are not
+	// forwarded.
 	Cookie string `json:"cookie,omitempty"`
 
 	// Allowed clock skew. Default: 1m.
@@ -100,7 +101,9 @@ func JWTSpec() policy.Spec {
 		New: func(env *policy.Env) policy.Handler { return &JWT{env: env} },
 		Traits: policy.Traits{
 			Phase: policy.PhaseAuthentication, Guard: policy.KnownGuard, Rehearsal: policy.Run, KeepsRequest: true,
-			Access: policy.Access{Allow: []string{"audience", "claims", "tenants"}, Neutral: []string{"headers", "cookie", "scopes"}},
+			Access: policy.Access{
+				Allow: []string{"audience", "claims", "tenants"}, Neutral: []string{"headers", "cookie", "scopes"},
+			},
 		},
 	}
 }
@@ -205,7 +208,14 @@ func (j *JWT) check(r *http.Request) (map[string]any, error) {
 	case text == "":
 		return nil, &bearerError{http.StatusUnauthorized, "", "the request has no token"}
 	}
-	rules := jwt.Rules{Keys: j.keys, Issuer: j.Issuer, Tenants: j.Tenants, Audience: j.Audience, Leeway: time.Duration(j.Leeway), Cache: j.cache}
+	rules := jwt.Rules{
+		Keys:     j.keys,
+		Issuer:   j.Issuer,
+		Tenants:  j.Tenants,
+		Audience: j.Audience,
+		Leeway:   time.Duration(j.Leeway),
+		Cache:    j.cache,
+	}
 	if rules.Keys == nil {
 		var err error
 		if rules.Keys, err = j.secretKeys(r); err != nil {

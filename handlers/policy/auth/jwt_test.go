@@ -59,7 +59,9 @@ func preparedRequest() (*http.Request, *caddy.Replacer) {
 
 // statusAfter returns 200 if a handler admits a request, else the status of its error.
 func statusAfter(h policy.Handler, r *http.Request) int {
-	admitted := caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return caddyhttp.Error(http.StatusOK, nil) })
+	admitted := caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error {
+		return caddyhttp.Error(http.StatusOK, nil)
+	})
 	failure, _ := errors.AsType[caddyhttp.HandlerError](h.ServeHTTP(request.Discard(), r, admitted))
 	return failure.StatusCode
 }
@@ -119,7 +121,10 @@ func TestIdentityPlaceholders(t *testing.T) {
 	} {
 		r.Header.Set(authorization, "Bearer "+hmacToken(t, tt[0]))
 		status := statusAfter(j, r)
-		got := r.Header.Get("X-User") + repl.ReplaceAll(" {http.auth.user.id} {http.auth.user.role} {http.auth.user.plan} {http.auth.user.tags}", "-")
+		got := r.Header.Get("X-User") +
+			repl.ReplaceAll(
+				" {http.auth.user.id} {http.auth.user.role} {http.auth.user.plan} {http.auth.user.tags}", "-",
+			)
 		if status != 200 || got != tt[1] {
 			t.Errorf("got %d %s, want %s", status, got, tt[1])
 		}
@@ -142,7 +147,9 @@ func TestInvalidJWTOptions(t *testing.T) {
 		`"ca": "x", "jwks": "http://a.test"`: "ca requires an https URL",
 		`"claim": {}`:                        "did you mean claims?",
 	} {
-		if _, err := provisionJWT(t, testEnv(), `{"issuer": "https://a.test", `+options+`}`); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := provisionJWT(
+			t, testEnv(), `{"issuer": "https://a.test", `+options+`}`,
+		); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", options, err, want)
 		}
 	}
@@ -167,7 +174,9 @@ func TestFeatureLevels(t *testing.T) {
 
 func TestClaimsEncoding(t *testing.T) {
 	var j JWT
-	if err := j.UnmarshalCaddyfile(caddyfile.NewTestDispenser("dgate_jwt {\nclaim role a b\nclaim scope read write\n}")); err != nil {
+	if err := j.UnmarshalCaddyfile(
+		caddyfile.NewTestDispenser("dgate_jwt {\nclaim role a b\nclaim scope read write\n}"),
+	); err != nil {
 		t.Fatal(err)
 	}
 	j.Claims["team"] = "x"

@@ -14,7 +14,9 @@ import (
 // provisionKeys sets up the key source.
 func (j *JWT) provisionKeys(ctx caddy.Context) (err error) {
 	var given []string
-	for _, option := range [...]struct{ name, value string }{{"key", j.Key}, {"jwks", j.JWKS}, {"secret", j.Secret}, {"shared_secret", j.SharedSecret}} {
+	for _, option := range [...]struct{ name, value string }{
+		{"key", j.Key}, {"jwks", j.JWKS}, {"secret", j.Secret}, {"shared_secret", j.SharedSecret},
+	} {
 		if option.value != "" {
 			given = append(given, option.name)
 		}
@@ -38,7 +40,9 @@ func (j *JWT) provisionKeys(ctx caddy.Context) (err error) {
 		}
 		return j.useRemoteKeys(issuerKey{jwks: j.JWKS, ca: j.CA})
 	case j.SharedSecret != "" && !j.env.Site:
-		return errors.New("shared_secret could be read by everybody who can read resources: store it in a secret, and write its name as secret")
+		return errors.New(
+			"shared_secret could be read by everybody who can read resources: store it in a secret, and write its name as secret",
+		)
 	case j.SharedSecret != "":
 		text, err := siteSecret(ctx, "shared_secret", j.SharedSecret)
 		if err != nil {

@@ -80,7 +80,9 @@ func KeyAuthSpec() policy.Spec {
 				Neutral: []string{"key_header", "key_query", "key_cookie", "headers", "forward"},
 			},
 		},
-		Counters: []policy.Counter{{Name: requestsCounter, Label: "plan", Help: "Requests with a valid API key, by the consumer's plan."}},
+		Counters: []policy.Counter{
+			{Name: requestsCounter, Label: "plan", Help: "Requests with a valid API key, by the consumer's plan."},
+		},
 	}
 }
 
@@ -164,7 +166,8 @@ func (k *KeyAuth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 	return k.reject(w, err)
 }
 
-// logOwner attributes a rejected request to the owner of its key, if err names one. It does not authenticate the request.
+// logOwner attributes a rejected request to the owner of its key, if err names one. It does not authenticate the
+// request.
 func logOwner(r *http.Request, err error) {
 	if rejected, ok := errors.AsType[*moduledata.RejectedKeyError](err); ok {
 		policy.Log(r, request.KeyOwnerField, rejected.Owner.Name)
@@ -219,7 +222,9 @@ func (k *KeyAuth) reject(w http.ResponseWriter, err error) error {
 }
 
 // admit sets the identity of a request whose key was verified, and passes it on.
-func (k *KeyAuth) admit(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, key string, consumer *policy.Consumer) error {
+func (k *KeyAuth) admit(
+	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, key string, consumer *policy.Consumer,
+) error {
 	request.StateOf(r).Authenticated(k)
 	setConsumer(r, consumer)
 	if !k.Forward {
@@ -282,16 +287,22 @@ func (k *KeyAuth) Lint(policy.LintContext) (warnings []string) {
 	for i, list := range []policy.StringList{k.Plans, k.Tags} {
 		option := [...]string{"plans", "tags"}[i]
 		if list != nil && len(list) == 0 {
-			warnings = append(warnings, fmt.Sprintf("admits every consumer, because %s is an empty list: add entries, or remove it", option))
+			warnings = append(warnings, fmt.Sprintf(
+				"admits every consumer, because %s is an empty list: add entries, or remove it", option,
+			))
 		}
 		for _, entry := range list {
 			if entry == "" || strings.ContainsAny(entry, ",*") {
-				warnings = append(warnings, fmt.Sprintf("compares %s with %q literally: write a list of names, such as [a, b]", option, entry))
+				warnings = append(warnings, fmt.Sprintf(
+					"compares %s with %q literally: write a list of names, such as [a, b]", option, entry,
+				))
 			}
 		}
 	}
 	if strings.ContainsAny(k.KeyQuery, "?=&, ") || k.KeyQuery == "true" {
-		warnings = append(warnings, fmt.Sprintf("looks for a query parameter named %q: key_query takes one name, such as apikey", k.KeyQuery))
+		warnings = append(warnings, fmt.Sprintf(
+			"looks for a query parameter named %q: key_query takes one name, such as apikey", k.KeyQuery,
+		))
 	}
 	const dropped = "sees no header %s unless the global option servers has: %s %[1]s"
 	for _, name := range k.KeyHeader {
@@ -321,7 +332,9 @@ func (k *KeyAuth) Lint(policy.LintContext) (warnings []string) {
 // header can be repeated.
 func (k *KeyAuth) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return options.Block(d, map[string]func() error{
-		"key_header": options.Strings(d, &k.KeyHeader), "key_query": options.String(d, &k.KeyQuery), "key_cookie": options.String(d, &k.KeyCookie), "header": options.Pair(d, &k.Headers),
-		"plans": options.Strings(d, &k.Plans), "tags": options.Strings(d, &k.Tags), "forward": options.Flag(&k.Forward), "namespace": options.String(d, &k.Namespace),
+		"key_header": options.Strings(d, &k.KeyHeader), "key_query": options.String(d, &k.KeyQuery),
+		"key_cookie": options.String(d, &k.KeyCookie), "header": options.Pair(d, &k.Headers),
+		"plans": options.Strings(d, &k.Plans), "tags": options.Strings(d, &k.Tags), "forward": options.Flag(&k.Forward),
+		"namespace": options.String(d, &k.Namespace),
 	}, "header")
 }

@@ -53,7 +53,10 @@ func (k *KeyAuth) key(r *http.Request) (key string, several bool) {
 func (k *KeyAuth) strip(r *http.Request, key string) {
 	request.StateOf(r).Removed = &request.RemovedCredential{Places: k.places, Value: key}
 	for _, name := range k.KeyHeader {
-		if name != authorization || slices.ContainsFunc(r.Header[name], func(value string) bool { return value == key || bearer(value) != "" }) {
+		if name != authorization ||
+			slices.ContainsFunc(r.Header[name], func(value string) bool {
+				return value == key || bearer(value) != ""
+			}) {
 			delete(r.Header, name)
 		}
 	}

@@ -10,7 +10,11 @@ import (
 func TestTokenPolicyWarnings(t *testing.T) {
 	where := policy.LintContext{Routed: func(path string) bool { return strings.HasPrefix(path, "/oauth2/") }}
 	for _, tt := range []struct{ policy, options, want string }{
-		{"both", `{"issuer": "https://id.test/realms/common", "claims": {"sub": "auth0|1", "dn": "CN=a,OU=b", "p": ["*"], "n": 42}, "headers": {"X-User": "sub"}}`, ""},
+		{
+			"both",
+			`{"issuer": "https://id.test/realms/common", "claims": {"sub": "auth0|1", "dn": "CN=a,OU=b", "p": ["*"], "n": 42}, "headers": {"X-User": "sub"}}`,
+			"",
+		},
 		{"both", `{"issuer": "https://id.test/organizations/v2.0"}`, "list the allowed tenant IDs"},
 		{"both", `{"issuer": "https://id.test/.well-known/openid-configuration"}`, "remove /.well-known/"},
 		{"both", `{"issuer": "https://a.test/, https://b.test/"}`, "use the policy auth"},
@@ -28,7 +32,11 @@ func TestTokenPolicyWarnings(t *testing.T) {
 		{"jwt", `{"audience": ["a,b"]}`, "write a list"},
 		{"jwt", `{"issuer": "https://accounts.google.com"}`, "set audience"},
 		{"jwt", `{"jwks": "https://id.test/.well-known/openid-configuration"}`, "use its jwks_uri"},
-		{"jwt", `{"key": "-----BEGIN PUBLIC KEY----- -----END PUBLIC KEY----- -----BEGIN PUBLIC KEY-----"}`, "only the first"},
+		{
+			"jwt",
+			`{"key": "-----BEGIN PUBLIC KEY----- -----END PUBLIC KEY----- -----BEGIN PUBLIC KEY-----"}`,
+			"only the first",
+		},
 		{"jwt", `{"cookie": "a, b"}`, "takes one name"},
 		{"oidc", `{"callback": "/other"}`, "no route has the callback path"},
 		{"oidc", `{"logout": "/other"}`, "no route has the logout path"},

@@ -35,31 +35,31 @@ type OIDC struct {
 	// `https://login.microsoftonline.com/organizations/v2.0`, admits nobody without them.
 	Tenants policy.StringList `json:"tenants,omitempty"`
 
-	// PEM certificates of the CAs to trust when connecting to the issuer. On a site, `{file./etc/ca.pem}` reads them from
-	// a file. Default: the system's CAs.
+	// PEM certificates of the CAs to trust when connecting to the issuer. On a site, `{file./etc/ca.pem}` reads them
+	// from a file. Default: the system's CAs.
 	CA string `json:"ca,omitempty"`
 
 	// The OAuth client ID. Required.
 	ClientID string `json:"client_id,omitempty"`
 
-	// Name of the DGate secret that holds the client secret, of at least 16 characters. Only for resources, which require
-	// it. Changes to the secret apply immediately.
+	// Name of the DGate secret that holds the client secret, of at least 16 characters. Only for resources, which
+	// require it. Changes to the secret apply immediately.
 	Secret string `json:"secret,omitempty"`
 
 	// The client secret, such as `{env.CLIENT_SECRET}`. Only for sites. It needs at least 16 characters, because the
 	// session encryption key is derived from it.
 	ClientSecret string `json:"client_secret,omitempty" use:"-"`
 
-	// Scopes to request in addition to `openid`. Many providers issue refresh tokens only with `offline_access`. Default:
-	// profile, email.
+	// Scopes to request in addition to `openid`. Many providers issue refresh tokens only with `offline_access`.
+	// Default: profile, email.
 	Scopes policy.StringList `json:"scopes,omitempty"`
 
 	// Additional parameters of the authorization request, such as `prompt: consent`.
 	Params map[string]string `json:"params,omitempty"`
 
-	// Required claims, by name. A value is a string, a number, a boolean, or a list of which one must match. It must equal
-	// the whole claim, or an element if the claim is a list. For `scope` and `scp`, all its space-separated words must be
-	// granted. Dots select nested claims, as in `realm_access.roles`.
+	// Required claims, by name. A value is a string, a number, a boolean, or a list of which one must match. It must
+	// equal the whole claim, or an element if the claim is a list. For `scope` and `scp`, all its space-separated words
+	// must be granted. Dots select nested claims, as in `realm_access.roles`.
 	ClaimValues map[string]json.RawMessage `json:"claims,omitempty"`
 
 	// Claims holds the required claims whose value is a single string. In JSON they are members of `claims`.
@@ -72,7 +72,8 @@ type OIDC struct {
 	// `/oauth2/callback`.
 	Callback string `json:"callback,omitempty"`
 
-	// Path that ends the session, here and at the provider. It must be routed to this policy. Default: `/oauth2/logout`.
+	// Path that ends the session, here and at the provider. It must be routed to this policy. Default:
+	// `/oauth2/logout`.
 	Logout string `json:"logout,omitempty"`
 
 	// Path or URL to redirect to after logout. Most providers require it to be registered. Default: a page of the
@@ -94,7 +95,8 @@ const minClientSecret = 16
 
 // reservedParams are authorization parameters that the policy sets, or that ask for a response it cannot read.
 var reservedParams = []string{
-	"client_id", "code_challenge", "code_challenge_method", "nonce", "redirect_uri", "request", "request_uri", "response_mode", "response_type", "scope", "state",
+	"client_id", "code_challenge", "code_challenge_method", "nonce", "redirect_uri", "request", "request_uri",
+	"response_mode", "response_type", "scope", "state",
 }
 
 // OIDCSpec describes the policy oidc.
@@ -175,7 +177,9 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 func (o *OIDC) checkSecret(ctx caddy.Context) (err error) {
 	switch {
 	case !o.env.Site && o.ClientSecret != "":
-		return errors.New("client_secret could be read by everybody who can read resources: store it in a secret, and write its name as secret")
+		return errors.New(
+			"client_secret could be read by everybody who can read resources: store it in a secret, and write its name as secret",
+		)
 	case !o.env.Site && o.Secret == "":
 		return errors.New("secret is required, the name of a DGate secret that has the client secret")
 	case !o.env.Site:
@@ -193,7 +197,10 @@ func (o *OIDC) checkSecret(ctx caddy.Context) (err error) {
 
 func checkSecretLength(secret string) error {
 	if len(secret) < minClientSecret {
-		return fmt.Errorf("the client secret must have %d characters or more, because the session encryption key is derived from it", minClientSecret)
+		return fmt.Errorf(
+			"the client secret must have %d characters or more, because the session encryption key is derived from it",
+			minClientSecret,
+		)
 	}
 	return nil
 }
@@ -223,7 +230,11 @@ func (o *OIDC) client(r *http.Request) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &client{OIDC: o, secret: secret, cookies: cookies{name: o.Cookie, box: box, secure: strings.HasPrefix(origin(r), "https:")}}, nil
+	return &client{
+		OIDC:    o,
+		secret:  secret,
+		cookies: cookies{name: o.Cookie, box: box, secure: strings.HasPrefix(origin(r), "https:")},
+	}, nil
 }
 
 const (

@@ -45,7 +45,10 @@ func newShop(t *testing.T, issuer string, options string) *shop {
 
 // newRoute is a part of a site, which has other options.
 func newRoute(t *testing.T, env *policy.Env, issuer, options string) *shop {
-	handler, _, err := OIDCSpec().Decode(env, fmt.Appendf(nil, `{"issuer": %q, "client_id": "shop", "secret": "login", "headers": {"X-Email": "email"}%s}`, issuer, options))
+	handler, _, err := OIDCSpec().Decode(env, fmt.Appendf(
+		nil, `{"issuer": %q, "client_id": "shop", "secret": "login", "headers": {"X-Email": "email"}%s}`, issuer,
+		options,
+	))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +61,10 @@ func newRoute(t *testing.T, env *policy.Env, issuer, options string) *shop {
 		r = caddyhttp.PrepareRequest(r, repl, w, nil)
 		err := handler.ServeHTTP(w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 			maps.Copy(w.Header(), s.header)
-			_, err := fmt.Fprint(w, repl.ReplaceAll("{http.auth.user.id}", ""), " ", r.Header.Get("X-Email"), " ", r.Header.Get("Cookie"))
+			_, err := fmt.Fprint(
+				w, repl.ReplaceAll("{http.auth.user.id}", ""), " ", r.Header.Get("X-Email"), " ",
+				r.Header.Get("Cookie"),
+			)
 			return err
 		}))
 		if err != nil {
@@ -81,7 +87,12 @@ func newBrowser(t *testing.T) browser {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return browser{&http.Client{Jar: jar, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}, t}
+	return browser{
+		&http.Client{
+			Jar: jar, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		},
+		t,
+	}
 }
 
 // get returns the status and the body, or where it leads.
@@ -160,7 +171,11 @@ func TestOIDC(t *testing.T) {
 	}
 
 	bye := url.QueryEscape(s.URL + "/bye")
-	b.want(html, s.URL+"/oauth2/logout", 303, id.URL+"/end?a=b&client_id=shop&logout_uri="+bye+"&post_logout_redirect_uri="+bye) // the ID token is too long
+	// the ID token is too long
+	b.want(
+		html, s.URL+"/oauth2/logout", 303,
+		id.URL+"/end?a=b&client_id=shop&logout_uri="+bye+"&post_logout_redirect_uri="+bye,
+	)
 	b.want(data, s.URL, 401, "")
 }
 
@@ -175,8 +190,13 @@ func TestOIDCStates(t *testing.T) {
 	eve.want(html, back, 400, `<a href="/">`)
 	ada.want(html, s.URL+"/oauth2/callback", 400, "this login did not begin in this browser")
 	ada.want(html, strings.Replace(back, "code=", "code=x", 1), 502, "the code exchange failed")
-	ada.want(html, strings.Replace(ada.back(s.URL), "iss=http", "iss=https", 1), 502, "the callback is from another issuer")
-	ada.want(html, strings.Replace(ada.back(s.URL), "code=", "error=access_denied&x=", 1), 403, `the provider rejected the login: "access_denied"`)
+	ada.want(
+		html, strings.Replace(ada.back(s.URL), "iss=http", "iss=https", 1), 502, "the callback is from another issuer",
+	)
+	ada.want(
+		html, strings.Replace(ada.back(s.URL), "code=", "error=access_denied&x=", 1), 403,
+		`the provider rejected the login: "access_denied"`,
+	)
 }
 
 func TestOIDCClaims(t *testing.T) {
@@ -214,18 +234,37 @@ func TestOIDCOptions(t *testing.T) {
 		policy OIDC
 		want   string
 	}{
-		"issuer":        {OIDC{}, "issuer: "},
-		"client":        {OIDC{Issuer: "https://a.test"}, "client_id is required"},
-		"no secret":     {OIDC{Issuer: "https://a.test", ClientID: "a"}, "client_secret is required"},
-		"short secret":  {OIDC{Issuer: "https://a.test", ClientID: "a", ClientSecret: "b"}, "must have 16 characters or more"},
-		"no variable":   {OIDC{Issuer: "https://a.test", ClientID: "a", ClientSecret: "{env.DGATE_TEST_NONE}"}, "client_secret: "},
+		"issuer":    {OIDC{}, "issuer: "},
+		"client":    {OIDC{Issuer: "https://a.test"}, "client_id is required"},
+		"no secret": {OIDC{Issuer: "https://a.test", ClientID: "a"}, "client_secret is required"},
+		"short secret": {
+			OIDC{Issuer: "https://a.test", ClientID: "a", ClientSecret: "b"}, "must have 16 characters or more",
+		},
+		"no variable": {
+			OIDC{Issuer: "https://a.test", ClientID: "a", ClientSecret: "{env.DGATE_TEST_NONE}"}, "client_secret: ",
+		},
 		"secret's name": {OIDC{Issuer: "https://a.test", ClientID: "a", Secret: "b"}, "secret is for resources"},
-		"of a resource": {OIDC{Issuer: "https://a.test", ClientID: "a", ClientSecret: openid.ClientSecret, env: testEnv()}, "could be read by everybody"},
-		"parameter":     {OIDC{Issuer: "https://a.test", ClientID: "a", ClientSecret: openid.ClientSecret, Params: map[string]string{"scope": "a"}}, "params: scope is reserved"},
-		"path":          {OIDC{Issuer: "https://a.test", ClientID: "a", ClientSecret: openid.ClientSecret, Logout: "bye"}, `"bye" must be a path such as /oauth2/logout`},
+		"of a resource": {
+			OIDC{Issuer: "https://a.test", ClientID: "a", ClientSecret: openid.ClientSecret, env: testEnv()},
+			"could be read by everybody",
+		},
+		"parameter": {
+			OIDC{
+				Issuer:       "https://a.test",
+				ClientID:     "a",
+				ClientSecret: openid.ClientSecret,
+				Params:       map[string]string{"scope": "a"},
+			},
+			"params: scope is reserved",
+		},
+		"path": {
+			OIDC{Issuer: "https://a.test", ClientID: "a", ClientSecret: openid.ClientSecret, Logout: "bye"},
+			`"bye" must be a path such as /oauth2/logout`,
+		},
 	}
 	for name, tt := range site {
-		if err := tt.policy.Provision(caddy.Context{}); err == nil || !strings.Contains(err.Error(), tt.want) || strings.Contains(err.Error(), openid.ClientSecret) {
+		if err := tt.policy.Provision(caddy.Context{}); err == nil || !strings.Contains(err.Error(), tt.want) ||
+			strings.Contains(err.Error(), openid.ClientSecret) {
 			t.Errorf("%s: got %v, want %s", name, err, tt.want)
 		}
 	}

@@ -70,7 +70,9 @@ func (s *session) claims() (claims map[string]any, err error) {
 type cookieCipher struct{ aead cipher.AEAD }
 
 func newCookieCipher(secret, issuer, clientID string) (cookieCipher, error) {
-	key, err := hkdf.Key(sha256.New, []byte(secret), nil, "dgate oidc cookies\x00"+issuer+"\x00"+clientID, chacha20poly1305.KeySize)
+	key, err := hkdf.Key(
+		sha256.New, []byte(secret), nil, "dgate oidc cookies\x00"+issuer+"\x00"+clientID, chacha20poly1305.KeySize,
+	)
 	if err != nil {
 		return cookieCipher{}, err
 	}
@@ -138,7 +140,15 @@ func (c cookies) part(i int) string {
 }
 
 func (c cookies) set(w http.ResponseWriter, name, path, value string, age int) {
-	http.SetCookie(w, &http.Cookie{Name: name, Path: path, Value: value, MaxAge: age, Secure: c.secure, HttpOnly: true, SameSite: http.SameSiteLaxMode})
+	http.SetCookie(w, &http.Cookie{
+		Name:     name,
+		Path:     path,
+		Value:    value,
+		MaxAge:   age,
+		Secure:   c.secure,
+		HttpOnly: true,
+		SameSite: http.SameSiteLaxMode,
+	})
 }
 
 // session returns the session of a request, or nil.
@@ -161,7 +171,11 @@ func (c cookies) session(r *http.Request) *session {
 func (c cookies) setSession(w http.ResponseWriter, r *http.Request, s *session) error {
 	text := c.box.seal("session", s)
 	if most := maxCookies * maxCookie; len(text) > most {
-		return fmt.Errorf("the session needs %d bytes of cookies, but the limit is %d: configure the provider to omit claims, such as groups", len(text), most)
+		return fmt.Errorf(
+			"the session needs %d bytes of cookies, but the limit is %d: configure the provider to omit claims, such as groups",
+			len(text),
+			most,
+		)
 	}
 	c.setParts(w, r, text)
 	return nil

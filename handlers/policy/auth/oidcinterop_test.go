@@ -80,7 +80,9 @@ func TestOIDCInterop(t *testing.T) {
 	if form == nil {
 		t.Fatalf("%s has no form to log in:\n%s", at, page)
 	}
-	at, page = b.follow(http.MethodPost, issuer+form[1], url.Values{"id": {form[2]}, "username": {"test-user2"}, "password": {"verysecure"}})
+	at, page = b.follow(http.MethodPost, issuer+form[1], url.Values{
+		"id": {form[2]}, "username": {"test-user2"}, "password": {"verysecure"},
+	})
 	const user = "id2 test-user2@zitadel.ch"
 	if at.String() != s.URL+"/1?a=b" || !strings.HasPrefix(page, user) {
 		t.Fatalf("after the login, %s has: %s", at, page)

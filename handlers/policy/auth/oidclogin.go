@@ -90,13 +90,19 @@ func endsSession(err error) bool {
 		return false
 	}
 	status := failure.Response.StatusCode
-	return status < http.StatusInternalServerError && status != http.StatusTooManyRequests && status != http.StatusRequestTimeout &&
+	return status < http.StatusInternalServerError && status != http.StatusTooManyRequests &&
+		status != http.StatusRequestTimeout &&
 		!slices.Contains([]string{"temporarily_unavailable", "server_error", "slow_down"}, failure.ErrorCode)
 }
 
 // config returns the OAuth configuration, without endpoints.
 func (c *client) config(redirect string) *oauth2.Config {
-	return &oauth2.Config{ClientID: c.ClientID, ClientSecret: c.secret, RedirectURL: redirect, Scopes: append([]string{oidc.ScopeOpenID}, c.Scopes...)}
+	return &oauth2.Config{
+		ClientID:     c.ClientID,
+		ClientSecret: c.secret,
+		RedirectURL:  redirect,
+		Scopes:       append([]string{oidc.ScopeOpenID}, c.Scopes...),
+	}
 }
 
 // beginLogin sends a browser to the provider.
@@ -112,7 +118,12 @@ func (c *client) beginLogin(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return caddyhttp.Error(http.StatusServiceUnavailable, err)
 	}
-	l := login{Verifier: oauth2.GenerateVerifier(), Nonce: rand.Text(), Return: originalURL(r).RequestURI(), End: time.Now().Add(loginTimeout)}
+	l := login{
+		Verifier: oauth2.GenerateVerifier(),
+		Nonce:    rand.Text(),
+		Return:   originalURL(r).RequestURI(),
+		End:      time.Now().Add(loginTimeout),
+	}
 	if !strings.HasPrefix(l.Return, "/") || len(l.Return) > maxReturn {
 		l.Return = "/"
 	}
@@ -139,7 +150,9 @@ func (c *client) finishLogin(w http.ResponseWriter, r *http.Request) error {
 		return unknownLogin(w, r)
 	}
 	if problem := query.Get("error"); problem != "" {
-		return caddyhttp.Error(http.StatusForbidden, fmt.Errorf("the provider rejected the login: %q %q", problem, query.Get("error_description")))
+		return caddyhttp.Error(http.StatusForbidden, fmt.Errorf(
+			"the provider rejected the login: %q %q", problem, query.Get("error_description"),
+		))
 	}
 	if issuer := query.Get("iss"); issuer != "" && !c.isIssuer(issuer) { // RFC 9207
 		return caddyhttp.Error(http.StatusBadGateway, fmt.Errorf("the callback is from another issuer, %q", issuer))

@@ -58,8 +58,8 @@ func (c cookies) setLogin(w http.ResponseWriter, r *http.Request, callback, stat
 	c.evictLogins(w, r, m)
 }
 
-// evictLogins makes room for a new login. Logins of the same page go first, so that a page that keeps reloading does not
-// displace other tabs. Browsers send the oldest cookies first.
+// evictLogins makes room for a new login. Logins of the same page go first, so that a page that keeps reloading does
+// not displace other tabs. Browsers send the oldest cookies first.
 func (c cookies) evictLogins(w http.ResponseWriter, r *http.Request, added loginMarker) {
 	var samePage, otherPages []loginMarker
 	used, available := added.size, maxCookieBytes

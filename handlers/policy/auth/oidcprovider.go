@@ -92,7 +92,8 @@ func (p *provider) discover(ctx context.Context) (*metadata, error) {
 }
 
 func (p *provider) fetchMetadata(ctx context.Context) (*metadata, error) {
-	discovered, err := oidc.NewProvider(oidc.InsecureIssuerURLContext(p.clientContext(ctx), p.issuer), p.issuer) // checked below
+	// checked below
+	discovered, err := oidc.NewProvider(oidc.InsecureIssuerURLContext(p.clientContext(ctx), p.issuer), p.issuer)
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +124,9 @@ func (p *provider) setEndpoint(ctx context.Context, config *oauth2.Config) (*met
 }
 
 // exchange redeems an authorization code for a session.
-func (p *provider) exchange(ctx context.Context, config *oauth2.Config, code string, l *login, tenants []string) (*session, error) {
+func (p *provider) exchange(
+	ctx context.Context, config *oauth2.Config, code string, l *login, tenants []string,
+) (*session, error) {
 	meta, err := p.setEndpoint(ctx, config)
 	if err != nil {
 		return nil, err
@@ -142,21 +145,28 @@ func (p *provider) exchange(ctx context.Context, config *oauth2.Config, code str
 		return nil, errors.New("the ID token has the wrong nonce")
 	}
 	if s.Refresh == "" && slices.Contains(config.Scopes, oidc.ScopeOfflineAccess) {
-		p.logger.Load().Warn("the provider sent no refresh token despite offline_access: it may need the parameter prompt=consent", zap.String("issuer", p.issuer))
+		p.logger.Load().Warn(
+			"the provider sent no refresh token despite offline_access: it may need the parameter prompt=consent",
+			zap.String("issuer", p.issuer),
+		)
 	}
 	p.addUserInfo(ctx, meta, token, s)
 	return s, nil
 }
 
 // session verifies a token response. id is nil if the response has no ID token.
-func (p *provider) session(ctx context.Context, meta *metadata, config *oauth2.Config, token *oauth2.Token, tenants []string) (s *session, id *oidc.IDToken, err error) {
+func (p *provider) session(
+	ctx context.Context, meta *metadata, config *oauth2.Config, token *oauth2.Token, tenants []string,
+) (s *session, id *oidc.IDToken, err error) {
 	now := time.Now()
 	if token.Expiry.IsZero() {
 		token.Expiry = now.Add(defaultSessionTTL)
 	}
 	s = &session{Refresh: token.RefreshToken, Renew: now.Add(token.Expiry.Sub(now) * 3 / 4), End: token.Expiry}
 	if s.IDToken, _ = token.Extra("id_token").(string); s.IDToken != "" {
-		id, err = meta.Verifier(&oidc.Config{ClientID: config.ClientID, SkipIssuerCheck: meta.multiTenant()}).Verify(p.clientContext(ctx), s.IDToken)
+		id, err = meta.Verifier(&oidc.Config{
+			ClientID: config.ClientID, SkipIssuerCheck: meta.multiTenant(),
+		}).Verify(p.clientContext(ctx), s.IDToken)
 		if err == nil && meta.multiTenant() { // the library knows neither the issuers nor the keys of tenants
 			rules := jwt.Rules{Keys: p.keys, Issuer: p.issuer, Tenants: tenants, Leeway: jwt.Leeway}
 			_, err = rules.Verify(ctx, s.IDToken)
@@ -197,8 +207,8 @@ func (p *provider) renew(ctx context.Context, config *oauth2.Config, s *session)
 
 func (s *session) refreshHash() [sha256.Size]byte { return sha256.Sum256([]byte(s.Refresh)) }
 
-// refresh redeems the refresh token. If the new ID token cannot be verified, as when the keys are unavailable, the error
-// comes with the old session and the new refresh token, because the old token may be spent.
+// refresh redeems the refresh token. If the new ID token cannot be verified, as when the keys are unavailable, the
+// error comes with the old session and the new refresh token, because the old token may be spent.
 func (p *provider) refresh(ctx context.Context, config *oauth2.Config, old *session) (*session, error) {
 	meta, err := p.setEndpoint(ctx, config)
 	if err != nil {
@@ -237,14 +247,18 @@ func (p *provider) addUserInfo(ctx context.Context, meta *metadata, token *oauth
 	}
 	info, err := p.userInfo(ctx, meta, token, s)
 	if err != nil {
-		p.logger.Load().Warn("cannot fetch UserInfo; claims may be missing or stale", zap.String("issuer", p.issuer), zap.Error(err))
+		p.logger.Load().Warn(
+			"cannot fetch UserInfo; claims may be missing or stale", zap.String("issuer", p.issuer), zap.Error(err),
+		)
 		return
 	}
 	s.UserInfo = info
 }
 
 // userInfo returns the claims that the ID token lacks.
-func (p *provider) userInfo(ctx context.Context, meta *metadata, token *oauth2.Token, s *session) (json.RawMessage, error) {
+func (p *provider) userInfo(
+	ctx context.Context, meta *metadata, token *oauth2.Token, s *session,
+) (json.RawMessage, error) {
 	known, err := (&session{IDToken: s.IDToken}).claims()
 	if err != nil {
 		return nil, err

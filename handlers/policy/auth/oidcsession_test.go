@@ -51,7 +51,9 @@ func TestRenewedSessionIsSentAndNotCached(t *testing.T) {
 			t.Fatal(err)
 		}
 		res.Body.Close()
-		if got := fmt.Sprint(len(res.Cookies()), res.Header["Cache-Control"], res.Header["Cdn-Cache-Control"]); got != want {
+		if got := fmt.Sprint(
+			len(res.Cookies()), res.Header["Cache-Control"], res.Header["Cdn-Cache-Control"],
+		); got != want {
 			t.Errorf("cookies and cache headers: got %s, want %s", got, want)
 		}
 	}
@@ -70,7 +72,9 @@ func TestRenewalOutlastsEarlierHandlers(t *testing.T) {
 		client.Header().Set("Cdn-Cache-Control", "max-age=60")
 	})
 	newRenewalWriter(step, []string{"s=1"}).WriteHeader(http.StatusOK)
-	if got, want := fmt.Sprint(client.Header()), "map[Cache-Control:[max-age=60] Set-Cookie:[s=1] cache-control:[private]]"; got != want {
+	if got, want := fmt.Sprint(
+		client.Header(),
+	), "map[Cache-Control:[max-age=60] Set-Cookie:[s=1] cache-control:[private]]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

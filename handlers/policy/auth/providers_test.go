@@ -65,7 +65,8 @@ func TestEntraTenants(t *testing.T) {
 			tenants := `, "tenants": "` + strings.ToUpper(tenantA) + `"`
 			wantToken(t, newJWT(t, testEnv(), `{"issuer": %q%s}`, issuer, tenants), id.Token(""), tt.token)
 			s, b := newShop(t, issuer, tenants), newBrowser(t)
-			b.want(html, strings.Replace(b.back(s.URL), "&state", "/"+tenantA+"/v2.0&state", 1), tt.login, "") // completes iss
+			// completes iss
+			b.want(html, strings.Replace(b.back(s.URL), "&state", "/"+tenantA+"/v2.0&state", 1), tt.login, "")
 			b.want(data, s.URL, tt.token, "")
 			if tt.token != 200 {
 				return
@@ -103,7 +104,10 @@ func TestPrivateCA(t *testing.T) {
 	id.Claims = map[string]any{"kubernetes.io": map[string]any{"namespace": "shop"}}
 	ca := fmt.Sprintf(`, "ca": %q`, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: id.Certificate().Raw}))
 	env := testEnv()
-	wantToken(t, newJWT(t, env, `{"issuer": %q, "claims": {"kubernetes.io.namespace": "shop"}%s}`, id.URL, ca), id.Token(""), 200)
+	wantToken(
+		t, newJWT(t, env, `{"issuer": %q, "claims": {"kubernetes.io.namespace": "shop"}%s}`, id.URL, ca), id.Token(""),
+		200,
+	)
 	wantToken(t, newJWT(t, env, `{"issuer": %q}`, id.URL), id.Token(""), 503)
 
 	s, b := newShop(t, id.URL, ca), newBrowser(t)

@@ -25,14 +25,20 @@ const metadataPrefix = "/.well-known/oauth-protected-resource"
 // newProtectedResource returns the metadata of j, or nil if it has no resource.
 func newProtectedResource(j *JWT) (*protectedResource, error) {
 	if j.Resource == "" && j.Scopes != nil {
-		return nil, policy.OptionError("scopes", "needs resource, and is only advertised: to require a scope, write claims: { scope: read }")
+		return nil, policy.OptionError(
+			"scopes", "needs resource, and is only advertised: to require a scope, write claims: { scope: read }",
+		)
 	}
 	if j.Resource == "" {
 		return nil, nil
 	}
 	u, err := url.Parse(j.Resource)
-	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil || strings.ContainsAny(j.Resource, "?#{*\"\\ ") {
-		return nil, policy.OptionError("resource", "must be the URL that clients use, without a query or fragment, such as https://api.example.com/mcp")
+	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil ||
+		strings.ContainsAny(j.Resource, "?#{*\"\\ ") {
+		return nil, policy.OptionError(
+			"resource",
+			"must be the URL that clients use, without a query or fragment, such as https://api.example.com/mcp",
+		)
 	}
 	if j.Issuer == "" {
 		return nil, policy.OptionError("resource", "needs issuer, where clients get their tokens")

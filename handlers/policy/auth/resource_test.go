@@ -20,13 +20,22 @@ func TestProtectedResource(t *testing.T) {
 	)
 	j := newJWT(t, new(policy.Env), options, "a")
 	either := newAuth(t, `{"any": [{"key-auth": {}}, {"jwt": `+options+`}, {"jwt": `+options+`}]}`, "a", "b")
-	for handler, issuers := range map[policy.Handler]string{j: `"https://a.test"`, either: `"https://a.test","https://b.test"`} {
+	for handler, issuers := range map[policy.Handler]string{
+		j: `"https://a.test"`, either: `"https://a.test","https://b.test"`,
+	} {
 		for _, tt := range []struct {
 			method, path, claims string
 			status               int
 			want                 string // in the body or the challenges
 		}{
-			{"GET", metadata, "", 200, `{"resource":"https://api.test/mcp","authorization_servers":[` + issuers + `],"bearer_methods_supported":["header"],"scopes_supported":["read","write"]}`},
+			{
+				"GET",
+				metadata,
+				"",
+				200,
+				`{"resource":"https://api.test/mcp","authorization_servers":[` + issuers +
+					`],"bearer_methods_supported":["header"],"scopes_supported":["read","write"]}`,
+			},
 			{"OPTIONS", metadata, "", 204, ""},
 			{"POST", metadata, "", 405, ""},
 			{"GET", metadata + "/../../../mcp", "", 401, ""},
@@ -45,8 +54,13 @@ func TestProtectedResource(t *testing.T) {
 			})); err != nil {
 				w.Code = request.StatusOf(err)
 			}
-			if got := w.Body.String() + strings.Join(w.Header().Values("WWW-Authenticate"), "\n"); w.Code != tt.status || !strings.Contains(got, tt.want) {
-				t.Errorf("%T, %s %s with %s: %d %s; want %d %s", handler, tt.method, tt.path, tt.claims, w.Code, got, tt.status, tt.want)
+			if got := w.Body.String() + strings.Join(
+				w.Header().Values("WWW-Authenticate"), "\n",
+			); w.Code != tt.status || !strings.Contains(got, tt.want) {
+				t.Errorf(
+					"%T, %s %s with %s: %d %s; want %d %s", handler, tt.method, tt.path, tt.claims, w.Code, got,
+					tt.status, tt.want,
+				)
 			}
 		}
 	}
@@ -68,11 +82,13 @@ func TestProtectedResource(t *testing.T) {
 
 func TestAdvertisedScopes(t *testing.T) {
 	const options = `{"issuer": "https://login.microsoftonline.com/1/v2.0", "secret": "k", "resource": "https://api.test", "claims": {"scp": "tools"}%s}`
-	if got := newJWT(t, new(policy.Env), options, "").Lint(policy.LintContext{}); len(got) != 1 || !strings.Contains(got[0], "set scopes") {
+	if got := newJWT(t, new(policy.Env), options, "").Lint(policy.LintContext{}); len(got) != 1 ||
+		!strings.Contains(got[0], "set scopes") {
 		t.Errorf("without scopes, the warnings are %q", got)
 	}
 	j := newJWT(t, new(policy.Env), options, `, "scopes": "api://shop/tools"`)
-	if got := j.metadata.challenge("Bearer"); !strings.HasSuffix(got, `scope="api://shop/tools"`) || j.Lint(policy.LintContext{}) != nil {
+	if got := j.metadata.challenge("Bearer"); !strings.HasSuffix(got, `scope="api://shop/tools"`) ||
+		j.Lint(policy.LintContext{}) != nil {
 		t.Errorf("the challenge is %s, with the warnings %q", got, j.Lint(policy.LintContext{}))
 	}
 	if claim := j.required.missing(map[string]any{"scp": "tools"}); claim != "" {

@@ -30,7 +30,9 @@ type keyWatch struct {
 }
 
 // serveWatched passes a request to next for as long as its key is accepted.
-func (k *KeyAuth) serveWatched(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, key, consumer string) error {
+func (k *KeyAuth) serveWatched(
+	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, key, consumer string,
+) error {
 	watch := k.watches.Get().(*keyWatch)
 	watch.namespace, watch.key, watch.consumer = k.namespace(r), key, consumer
 	watch.ctx, watch.cancel = context.WithCancel(r.Context())

@@ -12,7 +12,8 @@ import (
 // isServerError reports whether stale-if-error applies to a status.
 func isServerError(status int) bool {
 	switch status {
-	case http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+	case http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable,
+		http.StatusGatewayTimeout:
 		return true
 	}
 	return false
@@ -25,7 +26,8 @@ func (q *fetch) staleIfError(status int, now time.Time) bool {
 
 // guarded reports whether the request has passed a guard or a canary behind the cache.
 func (q *fetch) guarded() bool {
-	return q.state.Personal() != q.personal || q.state.InCanary && q.key.canary == "" || userOf(q.r, q.state).id != q.user.id
+	return q.state.Personal() != q.personal || q.state.InCanary && q.key.canary == "" ||
+		userOf(q.r, q.state).id != q.user.id
 }
 
 // newEntry returns an entry for the response, or nil if it cannot be stored.
@@ -36,7 +38,8 @@ func (q *fetch) newEntry(now time.Time) *entry {
 	if q.status >= 400 && (q.sent["Range"] != nil || conditional(q.sent)) { // the error may be about these headers
 		return nil
 	}
-	if length, err := strconv.ParseInt(q.header.Get("Content-Length"), 10, 64); err == nil && length > int64(q.cache.MaxBody) {
+	if length, err := strconv.ParseInt(q.header.Get("Content-Length"), 10, 64); err == nil &&
+		length > int64(q.cache.MaxBody) {
 		return nil
 	}
 	e := q.cache.newEntry(q.sent, q.status, q.header.edits(), q.asked, now)

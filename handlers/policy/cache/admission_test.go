@@ -148,7 +148,9 @@ func TestCacheMakesRoomForNewVariants(t *testing.T) {
 	for i := range 10 {
 		ct.request("GET /", fmt.Sprint("Accept-Language: l", i))
 		ct.cache.store.urls.CleanUp()
-		if got := ct.request("GET /", fmt.Sprint("Accept-Language: l", i)).Header().Get("Cache-Status"); !strings.Contains(got, "hit") {
+		if got := ct.request(
+			"GET /", fmt.Sprint("Accept-Language: l", i),
+		).Header().Get("Cache-Status"); !strings.Contains(got, "hit") {
 			t.Errorf("variant %d: %s", i, got)
 		}
 	}
@@ -171,7 +173,10 @@ func TestCacheRevalidatesWithPlaceholdersAndState(t *testing.T) {
 		ct.answer = func(w http.ResponseWriter, r *http.Request) error {
 			state, repl := request.StateOf(r), r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
 			text := "{http.auth.user.email} {http.regexp.1} {tier} {http.vars.tenant} {http.dgate.field} {http.request.orig_uri.path} {http.request.uri} "
-			seen = append(seen, repl.ReplaceAll(text, "")+fmt.Sprint(state.Realm != nil, state.Identity() == 0, r.Header["Range"]))
+			seen = append(
+				seen,
+				repl.ReplaceAll(text, "")+fmt.Sprint(state.Realm != nil, state.Identity() == 0, r.Header["Range"]),
+			)
 			w.WriteHeader(http.StatusOK)
 			_, err := io.WriteString(w, "body")
 			return err
@@ -180,7 +185,8 @@ func TestCacheRevalidatesWithPlaceholdersAndState(t *testing.T) {
 		time.Sleep(time.Minute)
 		ct.request("GET /sent", "Range: bytes=0-0")
 		synctest.Wait()
-		if want := "ada@shop.test capture mapped acme logged /sent /rewritten true false []"; len(seen) != 2 || seen[0] != want || seen[1] != want {
+		if want := "ada@shop.test capture mapped acme logged /sent /rewritten true false []"; len(seen) != 2 ||
+			seen[0] != want || seen[1] != want {
 			t.Errorf("got %q, want twice %q", seen, want)
 		}
 	})

@@ -67,9 +67,17 @@ const (
 func Spec() policy.Spec {
 	return policy.Spec{
 		Name: "cache", Example: "cache: { ttl: 1m, stale: 1h }",
-		New:      func(env *policy.Env) policy.Handler { return &Cache{env: env} },
-		Traits:   policy.Traits{Phase: policy.PhaseDelivery, Guard: policy.NoGuard, KeepsRequest: true, CacheSafe: true, Rehearsal: policy.Skip},
-		Counters: []policy.Counter{{Name: requestsCounter, Label: "result", Help: "Requests that went through a cache, by result."}},
+		New: func(env *policy.Env) policy.Handler { return &Cache{env: env} },
+		Traits: policy.Traits{
+			Phase:        policy.PhaseDelivery,
+			Guard:        policy.NoGuard,
+			KeepsRequest: true,
+			CacheSafe:    true,
+			Rehearsal:    policy.Skip,
+		},
+		Counters: []policy.Counter{
+			{Name: requestsCounter, Label: "result", Help: "Requests that went through a cache, by result."},
+		},
 	}
 }
 
@@ -138,8 +146,9 @@ func (c *Cache) Bypassed() policy.Handler {
 //	}
 func (c *Cache) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return options.Block(d, map[string]func() error{
-		"ttl": options.Duration(d, &c.TTL), "stale": options.Duration(d, &c.Stale), "size": options.Size(d, &c.Size), "max_body": options.Size(d, &c.MaxBody),
-		"purge": options.Strings(d, &c.Purge),
+		"ttl": options.Duration(d, &c.TTL), "stale": options.Duration(d, &c.Stale), "size": options.Size(d, &c.Size),
+		"max_body": options.Size(d, &c.MaxBody),
+		"purge":    options.Strings(d, &c.Purge),
 	})
 }
 
@@ -147,7 +156,10 @@ func (c *Cache) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 func (c *Cache) Lint(policy.LintContext) (warnings []string) {
 	warnings = options.LintPrefixes("purge", c.Purge)
 	if c.Size > 0 && c.Size <= 8*entryWeight {
-		warnings = append(warnings, fmt.Sprintf("stores almost nothing, because size is %d bytes, not a number of responses: write a size such as 64MiB", c.Size))
+		warnings = append(warnings, fmt.Sprintf(
+			"stores almost nothing, because size is %d bytes, not a number of responses: write a size such as 64MiB",
+			c.Size,
+		))
 	}
 	return warnings
 }

@@ -124,25 +124,56 @@ func TestCacheRules(t *testing.T) {
 		{name: "max-age is no number", answer: "Cache-Control: max-age=1h", want: miss},
 		{name: "max-age is negative", answer: "Cache-Control: max-age=-60", want: miss},
 		{name: "max-age is quoted", answer: `Cache-Control: max-age="60"`, want: hit},
-		{name: "max-age has more digits than a number", answer: "Cache-Control: max-age=99999999999999999999", want: hit},
-		{name: "max-age twice: the first counts", answer: "Cache-Control: max-age=1, max-age=60", after: time.Second, want: miss},
+		{
+			name:   "max-age has more digits than a number",
+			answer: "Cache-Control: max-age=99999999999999999999",
+			want:   hit,
+		},
+		{
+			name:   "max-age twice: the first counts",
+			answer: "Cache-Control: max-age=1, max-age=60",
+			after:  time.Second,
+			want:   miss,
+		},
 		{name: "max-age in capitals", answer: "Cache-Control: MAX-AGE=60", want: hit},
-		{name: "a quoted text is no directive", answer: `Cache-Control: x="\", no-store, max-age=0", max-age=60`, want: hit},
+		{
+			name:   "a quoted text is no directive",
+			answer: `Cache-Control: x="\", no-store, max-age=0", max-age=60`,
+			want:   hit,
+		},
 		{name: "directives on two lines", answer: "Cache-Control: max-age=60; Cache-Control: no-store", want: miss},
 		{name: "s-maxage is longer", answer: "Cache-Control: max-age=0, s-maxage=60", want: hit},
 		{name: "s-maxage is shorter", answer: "Cache-Control: s-maxage=1, max-age=60", after: time.Second, want: miss},
 		{name: "Expires", answer: "Expires: Sat, 01 Jan 2000 00:01:00 GMT", after: 59 * time.Second, want: hit},
 		{name: "Expires is over", answer: "Expires: Sat, 01 Jan 2000 00:01:00 GMT", after: time.Minute, want: miss},
-		{name: "Expires counts from Date", answer: "Date: Fri, 31 Dec 1999 23:59:30 GMT; Expires: Sat, 01 Jan 2000 00:00:30 GMT", after: 30 * time.Second, want: miss},
+		{
+			name:   "Expires counts from Date",
+			answer: "Date: Fri, 31 Dec 1999 23:59:30 GMT; Expires: Sat, 01 Jan 2000 00:00:30 GMT",
+			after:  30 * time.Second,
+			want:   miss,
+		},
 		{name: "Expires is no date", answer: "Expires: 0", want: miss},
 		{name: "Expires is written badly", answer: "Expires: Sat,  01 Jan 2000 0:01:00 GMT", want: miss},
-		{name: "Expires twice", answer: "Expires: Sat, 01 Jan 2000 00:01:00 GMT; Expires: Sat, 01 Jan 2000 00:01:00 GMT", want: miss},
-		{name: "Expires in another form", answer: "Expires: Saturday, 01-Jan-00 00:01:00 gmt", after: 59 * time.Second, want: hit},
+		{
+			name:   "Expires twice",
+			answer: "Expires: Sat, 01 Jan 2000 00:01:00 GMT; Expires: Sat, 01 Jan 2000 00:01:00 GMT",
+			want:   miss,
+		},
+		{
+			name:   "Expires in another form",
+			answer: "Expires: Saturday, 01-Jan-00 00:01:00 gmt",
+			after:  59 * time.Second,
+			want:   hit,
+		},
 		{name: "max-age goes before Expires", answer: "Expires: 0; Cache-Control: max-age=60", want: hit},
 		{name: "Age", answer: "Age: 30; Cache-Control: max-age=60", after: 29 * time.Second, want: hit},
 		{name: "Age makes it old", answer: "Age: 30; Cache-Control: max-age=60", after: 30 * time.Second, want: miss},
 		{name: "Age is no number", answer: "Age: -30; Cache-Control: max-age=60", after: 59 * time.Second, want: hit},
-		{name: "Date makes it old", answer: "Date: Fri, 31 Dec 1999 23:59:00 GMT; Cache-Control: max-age=60", want: miss},
+		{
+			name:   "Date makes it old",
+			answer: "Date: Fri, 31 Dec 1999 23:59:00 GMT; Cache-Control: max-age=60",
+			want:   miss,
+		},
 		{name: "no-store", answer: "Cache-Control: no-store, max-age=60", want: miss},
 		{name: "no-store for others", answer: "Cache-Control: no-store, must-understand, max-age=60", want: hit},
 		{name: "private", answer: "Cache-Control: private, max-age=60", want: miss},
@@ -150,48 +181,165 @@ func TestCacheRules(t *testing.T) {
 		{name: "no-cache", answer: "Cache-Control: no-cache, max-age=60", want: miss},
 		{name: "no-cache, ETag", answer: `Cache-Control: no-cache; ETag: "a"`, want: validated},
 		{name: "ETag", answer: `Cache-Control: max-age=60; ETag: "a"`, after: time.Minute, want: validated},
-		{name: "Last-Modified", answer: "Cache-Control: max-age=60; Last-Modified: Fri, 31 Dec 1999 00:00:00 GMT", after: time.Minute, want: validated},
+		{
+			name:   "Last-Modified",
+			answer: "Cache-Control: max-age=60; Last-Modified: Fri, 31 Dec 1999 00:00:00 GMT",
+			after:  time.Minute,
+			want:   validated,
+		},
 		{name: "a cookie is set", answer: "Cache-Control: public, max-age=60; Set-Cookie: a=1", want: miss},
 		{name: "bit by bit", answer: "Cache-Control: max-age=60; Incremental: ?1", want: miss},
 		{name: "event stream", answer: "Cache-Control: max-age=60; Content-Type: text/event-stream", want: miss},
 		{name: "404", status: 404, answer: "Cache-Control: max-age=60", want: hit},
 		{name: "a part", status: 206, answer: "Cache-Control: max-age=60", want: miss},
 		{name: "Authorization", answer: "Cache-Control: max-age=60", sent: "Authorization: a", want: miss},
-		{name: "Authorization, then not", answer: "Cache-Control: max-age=60", sent: "Authorization: a", then: "X: y", want: miss},
-		{name: "not Authorization, then it", answer: "Cache-Control: max-age=60", sent: "X: y", then: "Authorization: a", want: miss},
-		{name: "Authorization, public", answer: "Cache-Control: public, max-age=60", sent: "Authorization: a", then: "Authorization: b", want: hit},
-		{name: "Authorization, s-maxage", answer: "Cache-Control: s-maxage=60", sent: "Authorization: a", then: "X: y", want: hit},
-		{name: "Authorization, must-revalidate", answer: "Cache-Control: max-age=60, must-revalidate", sent: "Authorization: a", want: hit},
+		{
+			name:   "Authorization, then not",
+			answer: "Cache-Control: max-age=60",
+			sent:   "Authorization: a",
+			then:   "X: y",
+			want:   miss,
+		},
+		{
+			name:   "not Authorization, then it",
+			answer: "Cache-Control: max-age=60",
+			sent:   "X: y",
+			then:   "Authorization: a",
+			want:   miss,
+		},
+		{
+			name:   "Authorization, public",
+			answer: "Cache-Control: public, max-age=60",
+			sent:   "Authorization: a",
+			then:   "Authorization: b",
+			want:   hit,
+		},
+		{
+			name:   "Authorization, s-maxage",
+			answer: "Cache-Control: s-maxage=60",
+			sent:   "Authorization: a",
+			then:   "X: y",
+			want:   hit,
+		},
+		{
+			name:   "Authorization, must-revalidate",
+			answer: "Cache-Control: max-age=60, must-revalidate",
+			sent:   "Authorization: a",
+			want:   hit,
+		},
 		{name: "Cookie", answer: "Cache-Control: max-age=60", sent: "Cookie: a=1", want: hit},
-		{name: "Vary, the same", answer: "Cache-Control: max-age=60; Vary: accept-language, Accept", sent: "Accept-Language: de, en", then: "Accept-Language: de,en", want: hit},
-		{name: "Vary, another", answer: "Cache-Control: max-age=60; Vary: Accept; Vary: Accept-Language", sent: "Accept-Language: de", then: "Accept-Language: en", want: miss},
-		{name: "Vary, none", answer: "Cache-Control: max-age=60; Vary: Accept", sent: "Accept: a", then: "X: y", want: miss},
-		{name: "compressed, without Vary", answer: "Cache-Control: max-age=60; Content-Encoding: gzip", sent: "Accept-Encoding: gzip", then: "X: y", want: miss},
-		{name: "compressed for both", answer: "Cache-Control: max-age=60; Content-Encoding: gzip", sent: "Accept-Encoding: gzip", then: "Accept-Encoding: gzip", want: hit},
+		{
+			name:   "Vary, the same",
+			answer: "Cache-Control: max-age=60; Vary: accept-language, Accept",
+			sent:   "Accept-Language: de, en",
+			then:   "Accept-Language: de,en",
+			want:   hit,
+		},
+		{
+			name:   "Vary, another",
+			answer: "Cache-Control: max-age=60; Vary: Accept; Vary: Accept-Language",
+			sent:   "Accept-Language: de",
+			then:   "Accept-Language: en",
+			want:   miss,
+		},
+		{
+			name:   "Vary, none",
+			answer: "Cache-Control: max-age=60; Vary: Accept",
+			sent:   "Accept: a",
+			then:   "X: y",
+			want:   miss,
+		},
+		{
+			name:   "compressed, without Vary",
+			answer: "Cache-Control: max-age=60; Content-Encoding: gzip",
+			sent:   "Accept-Encoding: gzip",
+			then:   "X: y",
+			want:   miss,
+		},
+		{
+			name:   "compressed for both",
+			answer: "Cache-Control: max-age=60; Content-Encoding: gzip",
+			sent:   "Accept-Encoding: gzip",
+			then:   "Accept-Encoding: gzip",
+			want:   hit,
+		},
 		{name: "Vary on all", answer: "Cache-Control: max-age=60; Vary: *", want: miss},
-		{name: "clients cannot go around it", answer: "Cache-Control: max-age=60", then: "Cache-Control: no-cache; Pragma: no-cache", want: hit},
-		{name: "416", status: 416, answer: "Cache-Control: max-age=60", sent: "Range: bytes=5-", then: "X: y", want: miss},
-		{name: "400 for a range", status: 400, answer: "Cache-Control: max-age=60", sent: "Range: x", then: "X: y", want: miss},
+		{
+			name:   "clients cannot go around it",
+			answer: "Cache-Control: max-age=60",
+			then:   "Cache-Control: no-cache; Pragma: no-cache",
+			want:   hit,
+		},
+		{
+			name:   "416",
+			status: 416,
+			answer: "Cache-Control: max-age=60",
+			sent:   "Range: bytes=5-",
+			then:   "X: y",
+			want:   miss,
+		},
+		{
+			name:   "400 for a range",
+			status: 400,
+			answer: "Cache-Control: max-age=60",
+			sent:   "Range: x",
+			then:   "X: y",
+			want:   miss,
+		},
 		{name: "401", status: 401, answer: "Cache-Control: public, max-age=60", then: "Authorization: a", want: miss},
 		{name: "406", status: 406, answer: "Cache-Control: max-age=60", want: miss},
 		{name: "429", status: 429, answer: "Cache-Control: max-age=60", want: miss},
 		{name: "431", status: 431, answer: "Cache-Control: max-age=60", want: miss},
 		{name: "If-Match", answer: "Cache-Control: max-age=60", then: `If-Match: "a"`, want: miss},
-		{name: "If-Unmodified-Since", answer: "Cache-Control: max-age=60", sent: "If-Unmodified-Since: Sat, 01 Jan 2000 00:00:00 GMT", then: "X: y", want: miss},
+		{
+			name:   "If-Unmodified-Since",
+			answer: "Cache-Control: max-age=60",
+			sent:   "If-Unmodified-Since: Sat, 01 Jan 2000 00:00:00 GMT",
+			then:   "X: y",
+			want:   miss,
+		},
 		{name: "range after the end", answer: "Cache-Control: max-age=60", then: "Range: bytes=1-", want: miss},
 		{name: "empty suffix range", answer: "Cache-Control: max-age=60", then: "Range: bytes=-0", want: miss},
 		{name: "two ranges", answer: "Cache-Control: max-age=60", then: "Range: bytes=0-0,0-0", want: miss},
 		{name: "range in another unit", answer: "Cache-Control: max-age=60", then: "Range: items=0-0", want: miss},
-		{name: "CDN", answer: "CDN-Cache-Control: x=(1 2), max-age=60; Cache-Control: no-store", after: 59 * time.Second, want: hit},
-		{name: "CDN is shorter", answer: "CDN-Cache-Control: max-age=1; Cache-Control: s-maxage=60", after: time.Second, want: miss},
-		{name: "CDN private, on two lines", answer: "CDN-Cache-Control: max-age=60; CDN-Cache-Control: private", want: miss},
+		{
+			name:   "CDN",
+			answer: "CDN-Cache-Control: x=(1 2), max-age=60; Cache-Control: no-store",
+			after:  59 * time.Second,
+			want:   hit,
+		},
+		{
+			name:   "CDN is shorter",
+			answer: "CDN-Cache-Control: max-age=1; Cache-Control: s-maxage=60",
+			after:  time.Second,
+			want:   miss,
+		},
+		{
+			name:   "CDN private, on two lines",
+			answer: "CDN-Cache-Control: max-age=60; CDN-Cache-Control: private",
+			want:   miss,
+		},
 		{name: "CDN false directive", answer: "CDN-Cache-Control: no-store=?0, max-age=60", want: hit},
-		{name: "CDN hides Expires", answer: "CDN-Cache-Control: public; Expires: Sat, 01 Jan 2000 00:01:00 GMT", want: miss},
+		{
+			name:   "CDN hides Expires",
+			answer: "CDN-Cache-Control: public; Expires: Sat, 01 Jan 2000 00:01:00 GMT",
+			want:   miss,
+		},
 		{name: "CDN invalid", answer: "CDN-Cache-Control: no-store, &; Cache-Control: max-age=60", want: hit},
 		{name: "CDN empty", answer: "CDN-Cache-Control: ; Cache-Control: max-age=60", want: hit},
 		{name: "CDN wrong type", answer: `CDN-Cache-Control: max-age="60"`, want: miss},
-		{name: "CDN, Authorization", answer: "CDN-Cache-Control: max-age=60; Cache-Control: public", sent: "Authorization: a", want: miss},
-		{name: "CDN without a lifetime, ttl, private", options: `"ttl":"1m"`, answer: "CDN-Cache-Control: x; Cache-Control: private", want: miss},
+		{
+			name:   "CDN, Authorization",
+			answer: "CDN-Cache-Control: max-age=60; Cache-Control: public",
+			sent:   "Authorization: a",
+			want:   miss,
+		},
+		{
+			name:    "CDN without a lifetime, ttl, private",
+			options: `"ttl":"1m"`,
+			answer:  "CDN-Cache-Control: x; Cache-Control: private",
+			want:    miss,
+		},
 		{name: "ttl", options: `"ttl":"1m"`, after: 59 * time.Second, want: hit},
 		{name: "ttl is over", options: `"ttl":"1m"`, after: time.Minute, want: miss},
 		{name: "ttl, the answer says 0", options: `"ttl":"1m"`, answer: "Cache-Control: max-age=0", want: miss},
@@ -244,14 +392,19 @@ func TestCacheAnswers(t *testing.T) {
 		t.Run(tt.what+" "+tt.headers, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				ct := newCacheTest(t, "")
-				ct.responds(200, `Cache-Control: max-age=60; ETag: "a"; Last-Modified: Fri, 31 Dec 1999 00:00:00 GMT; Vary: Accept`)
+				ct.responds(
+					200,
+					`Cache-Control: max-age=60; ETag: "a"; Last-Modified: Fri, 31 Dec 1999 00:00:00 GMT; Vary: Accept`,
+				)
 				if got := ct.request("GET /", "").Header().Get("Cache-Status"); got != "dgate; fwd=uri-miss; stored" {
 					t.Error(got)
 				}
 				time.Sleep(10 * time.Second)
 				w := ct.request(tt.what, tt.headers)
 				got := fmt.Sprintf("%d %q", w.Code, w.Body)
-				for _, name := range []string{"Etag", "Age", "Cache-Status", "Content-Length", "Content-Range", "Vary"} {
+				for _, name := range []string{
+					"Etag", "Age", "Cache-Status", "Content-Length", "Content-Range", "Vary",
+				} {
 					if strings.Contains(tt.want, " "+name+"=") {
 						got += " " + name + "=" + w.Header().Get(name)
 					}
@@ -276,19 +429,60 @@ func TestCacheRenews(t *testing.T) {
 		then            func(ct *cacheTest)
 		want            string // status, body and how often the upstream was asked; for two requests
 	}{
-		"current":                     {answer: `Cache-Control: max-age=60; ETag: "a"`, want: `200 "1" 2, 200 "1" 2`},
-		"changed":                     {answer: `Cache-Control: max-age=60; ETag: "a"`, then: func(ct *cacheTest) { ct.responds(200, `Cache-Control: max-age=60; ETag: "b"`) }, want: `200 "2" 2, 200 "2" 2`},
-		"must not be kept any longer": {answer: `Cache-Control: max-age=60; ETag: "a"`, then: func(ct *cacheTest) { ct.responds(200, `Cache-Control: no-store; ETag: "a"`) }, want: `200 "1" 2, 200 "3" 3`},
-		"renewed afterwards":          {answer: "Cache-Control: max-age=60, stale-while-revalidate=60", want: `200 "1" 2, 200 "2" 2`},
-		"too late for that":           {answer: "Cache-Control: max-age=60, stale-while-revalidate=60", after: time.Minute, want: `200 "2" 2, 200 "2" 2`},
-		"renewed, option":             {options: `"stale":"1m"`, answer: "Cache-Control: max-age=60", want: `200 "1" 2, 200 "2" 2`},
-		"option, must-revalidate":     {options: `"stale":"1m"`, answer: "Cache-Control: max-age=60, must-revalidate", want: `200 "2" 2, 200 "2" 2`},
-		"option, s-maxage":            {options: `"stale":"1m"`, answer: "Cache-Control: s-maxage=60", want: `200 "2" 2, 200 "2" 2`},
-		"down":                        {answer: "Cache-Control: max-age=60", then: func(ct *cacheTest) { ct.answer = down }, want: `502 "" 2, 502 "" 3`},
-		"down, stale-if-error":        {answer: "Cache-Control: max-age=60, stale-if-error=60", then: func(ct *cacheTest) { ct.answer = down }, want: `200 "1" 2, 200 "1" 3`},
-		"503, stale-if-error":         {answer: "Cache-Control: max-age=60, stale-if-error=60", then: func(ct *cacheTest) { ct.responds(503, "") }, want: `200 "1" 2, 200 "1" 3`},
-		"404, stale-if-error":         {answer: "Cache-Control: max-age=60, stale-if-error=60", then: func(ct *cacheTest) { ct.responds(404, "") }, want: `404 "2" 2, 404 "3" 3`},
-		"down, option":                {options: `"stale":"1m"`, answer: "Cache-Control: max-age=60", then: func(ct *cacheTest) { ct.answer = down }, want: `200 "1" 2, 200 "1" 3`},
+		"current": {answer: `Cache-Control: max-age=60; ETag: "a"`, want: `200 "1" 2, 200 "1" 2`},
+		"changed": {
+			answer: `Cache-Control: max-age=60; ETag: "a"`,
+			then:   func(ct *cacheTest) { ct.responds(200, `Cache-Control: max-age=60; ETag: "b"`) },
+			want:   `200 "2" 2, 200 "2" 2`,
+		},
+		"must not be kept any longer": {
+			answer: `Cache-Control: max-age=60; ETag: "a"`,
+			then:   func(ct *cacheTest) { ct.responds(200, `Cache-Control: no-store; ETag: "a"`) },
+			want:   `200 "1" 2, 200 "3" 3`,
+		},
+		"renewed afterwards": {
+			answer: "Cache-Control: max-age=60, stale-while-revalidate=60", want: `200 "1" 2, 200 "2" 2`,
+		},
+		"too late for that": {
+			answer: "Cache-Control: max-age=60, stale-while-revalidate=60",
+			after:  time.Minute,
+			want:   `200 "2" 2, 200 "2" 2`,
+		},
+		"renewed, option": {
+			options: `"stale":"1m"`, answer: "Cache-Control: max-age=60", want: `200 "1" 2, 200 "2" 2`,
+		},
+		"option, must-revalidate": {
+			options: `"stale":"1m"`, answer: "Cache-Control: max-age=60, must-revalidate", want: `200 "2" 2, 200 "2" 2`,
+		},
+		"option, s-maxage": {
+			options: `"stale":"1m"`, answer: "Cache-Control: s-maxage=60", want: `200 "2" 2, 200 "2" 2`,
+		},
+		"down": {
+			answer: "Cache-Control: max-age=60",
+			then:   func(ct *cacheTest) { ct.answer = down },
+			want:   `502 "" 2, 502 "" 3`,
+		},
+		"down, stale-if-error": {
+			answer: "Cache-Control: max-age=60, stale-if-error=60",
+			then:   func(ct *cacheTest) { ct.answer = down },
+			want:   `200 "1" 2, 200 "1" 3`,
+		},
+		"503, stale-if-error": {
+			answer: "Cache-Control: max-age=60, stale-if-error=60",
+			then:   func(ct *cacheTest) { ct.responds(503, "") },
+			want:   `200 "1" 2, 200 "1" 3`,
+		},
+		"404, stale-if-error": {
+			answer: "Cache-Control: max-age=60, stale-if-error=60",
+			then:   func(ct *cacheTest) { ct.responds(404, "") },
+			want:   `404 "2" 2, 404 "3" 3`,
+		},
+		"down, option": {
+			options: `"stale":"1m"`,
+			answer:  "Cache-Control: max-age=60",
+			then:    func(ct *cacheTest) { ct.answer = down },
+			want:    `200 "1" 2, 200 "1" 3`,
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -542,7 +736,9 @@ func BenchmarkCacheHit(b *testing.B) {
 	ct.responds(200, `Cache-Control: max-age=3600; Content-Type: text/plain; ETag: "a"; Vary: Accept-Encoding`)
 	ct.request("GET /a?b", "")
 	w := request.Discard()
-	r := caddyhttp.PrepareRequest(httptest.NewRequestWithContext(b.Context(), "GET", "http://shop.test/a?b", nil), caddy.NewReplacer(), w, nil)
+	r := caddyhttp.PrepareRequest(
+		httptest.NewRequestWithContext(b.Context(), "GET", "http://shop.test/a?b", nil), caddy.NewReplacer(), w, nil,
+	)
 	b.ReportAllocs()
 	for b.Loop() {
 		clear(w.Header())

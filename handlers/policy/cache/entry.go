@@ -40,7 +40,8 @@ func (e *entry) usable(now time.Time, after time.Duration) bool {
 
 // fits reports whether the entry may serve a request with the headers h, whose response has the headers earlier.
 func (e *entry) fits(h, earlier http.Header) bool {
-	if !e.authorized && len(h["Authorization"]) > 0 || !e.explicit && len(h["Cookie"]) > 0 || e.outdated != nil && e.outdated.Load() {
+	if !e.authorized && len(h["Authorization"]) > 0 || !e.explicit && len(h["Cookie"]) > 0 ||
+		e.outdated != nil && e.outdated.Load() {
 		return false
 	}
 	for i, name := range e.vary {
@@ -66,7 +67,8 @@ func tagsOf(h http.Header) []string {
 
 // sameVariant reports whether two entries are for the same requests.
 func (e *entry) sameVariant(other *entry) bool {
-	return slices.Equal(e.vary, other.vary) && slices.Equal(e.varied, other.varied) && slices.EqualFunc(e.earlier, other.earlier, earlierField.equal)
+	return slices.Equal(e.vary, other.vary) && slices.Equal(e.varied, other.varied) &&
+		slices.EqualFunc(e.earlier, other.earlier, earlierField.equal)
 }
 
 // weight estimates the memory of an entry, in bytes.

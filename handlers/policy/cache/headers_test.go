@@ -23,11 +23,15 @@ func TestCacheKeepsHeadersOfEarlierSteps(t *testing.T) {
 	names := rapid.SampledFrom([]string{"Set-Cookie", "Vary", "Server", "Link"})
 	type edit struct{ op, name string }
 	edits := rapid.Custom(func(t *rapid.T) edit {
-		return edit{rapid.SampledFrom([]string{"add", "set", "delete", "default", "hint"}).Draw(t, "op"), names.Draw(t, "name")}
+		return edit{
+			rapid.SampledFrom([]string{"add", "set", "delete", "default", "hint"}).Draw(t, "op"), names.Draw(t, "name"),
+		}
 	})
 	seedtest.Check(t, 500, func(rt *rapid.T) {
 		ct := newCacheTest(t, "")
-		later, control := rapid.SliceOfN(edits, 0, 4).Draw(rt, "later"), rapid.SampledFrom([]string{"max-age=600", "no-cache", "no-store"}).Draw(rt, "control")
+		later, control := rapid.SliceOfN(edits, 0, 4).Draw(rt, "later"), rapid.SampledFrom(
+			[]string{"max-age=600", "no-cache", "no-store"},
+		).Draw(rt, "control")
 		ct.answer = func(w http.ResponseWriter, r *http.Request) error {
 			h := w.Header()
 			for _, e := range later {
@@ -83,7 +87,9 @@ func TestCacheSeesRestrictionsThatEarlierStepsAlsoSet(t *testing.T) {
 }
 
 func TestCacheDoesNotReplayPerRequestHeaders(t *testing.T) {
-	for _, name := range []string{"RateLimit", "RateLimit-Policy", "X-RateLimit-Remaining", "X-Rate-Limit-Reset", "X-Request-ID", "Server-Timing"} {
+	for _, name := range []string{
+		"RateLimit", "RateLimit-Policy", "X-RateLimit-Remaining", "X-Rate-Limit-Reset", "X-Request-ID", "Server-Timing",
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			ct := newCacheTest(t, "")
 			var got []string

@@ -50,7 +50,8 @@ func (c *Cache) serveUnsafe(w http.ResponseWriter, r *http.Request, next caddyht
 	return err
 }
 
-// invalidator invalidates URLs after a successful unsafe request (RFC 9111, section 4.4), before the client sees the status.
+// invalidator invalidates URLs after a successful unsafe request (RFC 9111, section 4.4), before the client sees the
+// status.
 type invalidator struct {
 	httpwriter.Interceptor
 	stores    *storeSet

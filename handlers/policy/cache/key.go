@@ -42,7 +42,8 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 		target:     target{namespace: state.Namespace, scheme: "http", host: host, path: path, query: r.URL.RawQuery},
 		clientPath: path, routedHost: host, route: state.Route, step: state.Step,
 	}}
-	if sent, ok := r.Context().Value(caddyhttp.OriginalRequestCtxKey).(http.Request); ok && (sent.URL.Path != r.URL.Path || sent.URL.RawPath != r.URL.RawPath) {
+	if sent, ok := r.Context().Value(caddyhttp.OriginalRequestCtxKey).(http.Request); ok &&
+		(sent.URL.Path != r.URL.Path || sent.URL.RawPath != r.URL.RawPath) {
 		k.clientPath = sent.URL.EscapedPath()
 	}
 	if r.Header["Authorization"] == nil { // with it, only responses for all users are stored

@@ -72,7 +72,9 @@ func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, asked cacheKe
 		ctx, cancel := context.WithTimeout(r.Context(), broadcastTimeout)
 		defer cancel()
 		if err := c.env.Broadcast(ctx, data); err != nil {
-			return caddyhttp.Error(http.StatusServiceUnavailable, fmt.Errorf("only this node has purged its cache: %w", err))
+			return caddyhttp.Error(
+				http.StatusServiceUnavailable, fmt.Errorf("only this node has purged its cache: %w", err),
+			)
 		}
 	}
 	w.Header().Set("Content-Type", "application/json")

@@ -29,7 +29,8 @@ func lifetime(d cacheControl, expires []string, made time.Time) (span time.Durat
 // dateOf parses an HTTP date strictly. An invalid one is the zero time.
 func dateOf(text string) time.Time {
 	for _, layout := range [...]string{http.TimeFormat, time.RFC850, time.ANSIC} {
-		if date, err := time.Parse(layout, strings.ToUpper(text)); err == nil && strings.EqualFold(date.Format(layout), text) {
+		if date, err := time.Parse(layout, strings.ToUpper(text)); err == nil &&
+			strings.EqualFold(date.Format(layout), text) {
 			return date
 		}
 	}
@@ -46,7 +47,8 @@ func ageOf(h http.Header, made, asked, now time.Time) time.Duration {
 // hasTTL reports whether the option ttl is for responses with a status.
 func hasTTL(status int) bool {
 	switch status {
-	case http.StatusOK, http.StatusNonAuthoritativeInfo, http.StatusNoContent, http.StatusMultipleChoices, http.StatusMovedPermanently, http.StatusPermanentRedirect:
+	case http.StatusOK, http.StatusNonAuthoritativeInfo, http.StatusNoContent, http.StatusMultipleChoices,
+		http.StatusMovedPermanently, http.StatusPermanentRedirect:
 		return true
 	}
 	return false
@@ -56,9 +58,12 @@ func hasTTL(status int) bool {
 // client's behavior. It says nothing about the resource.
 func forOneRequest(status int) bool {
 	switch status {
-	case http.StatusPartialContent, http.StatusIMUsed, http.StatusNotModified, http.StatusNotAcceptable, http.StatusProxyAuthRequired,
-		http.StatusRequestTimeout, http.StatusLengthRequired, http.StatusPreconditionFailed, http.StatusRequestEntityTooLarge,
-		http.StatusUnsupportedMediaType, http.StatusRequestedRangeNotSatisfiable, http.StatusExpectationFailed, http.StatusMisdirectedRequest,
+	case http.StatusPartialContent, http.StatusIMUsed, http.StatusNotModified, http.StatusNotAcceptable,
+		http.StatusProxyAuthRequired,
+		http.StatusRequestTimeout, http.StatusLengthRequired, http.StatusPreconditionFailed,
+		http.StatusRequestEntityTooLarge,
+		http.StatusUnsupportedMediaType, http.StatusRequestedRangeNotSatisfiable, http.StatusExpectationFailed,
+		http.StatusMisdirectedRequest,
 		http.StatusTooEarly, http.StatusUpgradeRequired, http.StatusPreconditionRequired, http.StatusTooManyRequests,
 		http.StatusRequestHeaderFieldsTooLarge, http.StatusNetworkAuthenticationRequired:
 		return true
@@ -89,7 +94,12 @@ func (c *Cache) newEntry(sent http.Header, status int, response edits, asked, no
 	if len(h["Content-Encoding"]) > 0 && !slices.Contains(names, acceptEncoding) {
 		names = append(names, acceptEncoding) // many upstreams do not say that they have compressed it for this client
 	}
-	e := &entry{status: status, vary: names, varied: valuesOf(sent, names), authorized: d.has("public", "must-revalidate", "s-maxage")}
+	e := &entry{
+		status:     status,
+		vary:       names,
+		varied:     valuesOf(sent, names),
+		authorized: d.has("public", "must-revalidate", "s-maxage"),
+	}
 	e.public = d.has("public", "s-maxage")
 	if len(sent["Authorization"]) > 0 && !e.authorized {
 		return nil
@@ -136,7 +146,8 @@ const acceptEncoding = "Accept-Encoding"
 // perRequest reports whether a response header describes one request, and would be wrong for any other.
 func perRequest(name string) bool {
 	switch name {
-	case "X-Request-Id", "Request-Id", "X-Correlation-Id", "Traceparent", "Tracestate", "Traceresponse", "Server-Timing", "Authentication-Info":
+	case "X-Request-Id", "Request-Id", "X-Correlation-Id", "Traceparent", "Tracestate", "Traceresponse",
+		"Server-Timing", "Authentication-Info":
 		return true
 	}
 	name = strings.TrimPrefix(name, "X-")
@@ -150,7 +161,8 @@ func (c *Cache) renewed(e *entry, sent, h http.Header, asked, now time.Time) (re
 	delete(header, "Date")
 	for name, values := range h {
 		switch name {
-		case "Content-Encoding", "Content-Type", "Content-Range", "Content-Length", "Vary": // these describe the stored body
+		// these describe the stored body
+		case "Content-Encoding", "Content-Type", "Content-Range", "Content-Length", "Vary":
 		default:
 			header[name] = values
 		}

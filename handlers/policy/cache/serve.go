@@ -55,7 +55,9 @@ func forUpstream(r *http.Request) bool {
 }
 
 // serveSafe responds to a GET or HEAD request.
-func (c *Cache) serveSafe(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, t *request.State, k cacheKey) error {
+func (c *Cache) serveSafe(
+	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, t *request.State, k cacheKey,
+) error {
 	now, earlier := clock.Now(), w.Header()
 	known := c.store.find(k)
 	old := known.find(r.Header, earlier)
@@ -121,7 +123,9 @@ const (
 )
 
 // serveEntry responds from the cache, and notes that.
-func serveEntry(t *request.State, e *entry, w http.ResponseWriter, r *http.Request, now time.Time, result string) error {
+func serveEntry(
+	t *request.State, e *entry, w http.ResponseWriter, r *http.Request, now time.Time, result string,
+) error {
 	t.SetField(logField, result)
 	left := (e.fresh - now.Sub(e.generated)) / time.Second
 	return e.serve(w, r, now, "dgate; hit; ttl="+strconv.FormatInt(int64(left), 10))
@@ -142,11 +146,20 @@ func (c *Cache) revalidate(r *http.Request, earlier http.Header, next caddyhttp.
 		delete(r.Header, name)
 	}
 	r.Method, r.Body, r.ContentLength = http.MethodGet, http.NoBody, 0
-	q := fetch{cache: c, key: k, old: old, flight: f, state: request.StateOf(r), why: "stale", user: userOf(client, request.StateOf(client))}
+	q := fetch{
+		cache:  c,
+		key:    k,
+		old:    old,
+		flight: f,
+		state:  request.StateOf(r),
+		why:    "stale",
+		user:   userOf(client, request.StateOf(client)),
+	}
 	go func() {
 		defer cancel()
 		defer func() {
-			if problem := recover(); problem != nil && problem != http.ErrAbortHandler { //nolint:errorlint // as net/http compares it
+			//nolint:errorlint // as net/http compares it
+			if problem := recover(); problem != nil && problem != http.ErrAbortHandler {
 				c.logger.Error("background revalidation panicked", zap.Any("panic", problem), zap.Stack("stack"))
 			}
 		}()

@@ -61,7 +61,12 @@ type cacheStore struct {
 
 func newCacheStore(size int64) (s *cacheStore, err error) {
 	index := newURLIndex[slot]() // the callback must not keep the store alive
-	s = &cacheStore{pending: newURLIndex[*atomic.Bool](), flights: map[flightKey]*flight{}, index: index, size: int(min(size, math.MaxInt32))}
+	s = &cacheStore{
+		pending: newURLIndex[*atomic.Bool](),
+		flights: map[flightKey]*flight{},
+		index:   index,
+		size:    int(min(size, math.MaxInt32)),
+	}
 	s.urls, err = otter.New(&otter.Options[slot, *variants]{
 		MaximumWeight: uint64(size), Weigher: weigh, //nolint:gosec // it is positive
 		OnAtomicDeletion: func(e otter.DeletionEvent[slot, *variants]) {
@@ -81,10 +86,12 @@ func (s *cacheStore) find(k cacheKey) *variants {
 	return nil
 }
 
-// put stores an entry in place of outdated, which may be nil, unless its URL was invalidated after the request was sent.
+// put stores an entry in place of outdated, which may be nil, unless its URL was invalidated after the request was
+// sent.
 func (s *cacheStore) put(k cacheKey, e, outdated *entry, invalidated *atomic.Bool, now time.Time) {
 	s.urls.Compute(k.slot, func(v *variants, _ bool) (*variants, otter.ComputeOp) {
-		s.index.add(k.slot, k.slot) // before the check, so that a concurrent remove either finds the slot or fails the check
+		// before the check, so that a concurrent remove either finds the slot or fails the check
+		s.index.add(k.slot, k.slot)
 		if invalidated.Load() {
 			if v == nil {
 				s.index.remove(k.slot, k.slot)

@@ -53,8 +53,15 @@ type CORS struct {
 func Spec() policy.Spec {
 	return policy.Spec{
 		Name: "cors", Example: "cors: { origins: https://shop.example, credentials: true }",
-		New:    func(env *policy.Env) policy.Handler { return &CORS{env: env} },
-		Traits: policy.Traits{Phase: policy.PhaseCORS, Guard: policy.NoGuard, KeepsRequest: true, CacheSafe: true, Rehearsal: policy.Run, Exclusive: true},
+		New: func(env *policy.Env) policy.Handler { return &CORS{env: env} },
+		Traits: policy.Traits{
+			Phase:        policy.PhaseCORS,
+			Guard:        policy.NoGuard,
+			KeepsRequest: true,
+			CacheSafe:    true,
+			Rehearsal:    policy.Run,
+			Exclusive:    true,
+		},
 	}
 }
 
@@ -99,8 +106,12 @@ func (c *CORS) allow(origin string) error {
 		return nil
 	}
 	u, err := url.Parse(strings.Replace(origin, "://*.", "://star.", 1))
-	if err != nil || u.Scheme == "" || u.Host == "" || u.Scheme+"://"+u.Host != strings.Replace(origin, "://*.", "://star.", 1) {
-		return fmt.Errorf("origins: %q must be a scheme and a host, as in https://example.com, https://*.example.com or http://localhost:3000", origin)
+	if err != nil || u.Scheme == "" || u.Host == "" ||
+		u.Scheme+"://"+u.Host != strings.Replace(origin, "://*.", "://star.", 1) {
+		return fmt.Errorf(
+			"origins: %q must be a scheme and a host, as in https://example.com, https://*.example.com or http://localhost:3000",
+			origin,
+		)
 	}
 	if origin, err = serializeOrigin(origin); err != nil {
 		return err
@@ -230,8 +241,10 @@ func (a *responseWriter) BeforeHeader(int) {
 //	}
 func (c *CORS) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return options.Block(d, map[string]func() error{
-		"origins": options.Strings(d, &c.Origins), "methods": options.Strings(d, &c.Methods), "headers": options.Strings(d, &c.Headers),
-		"expose_headers": options.Strings(d, &c.ExposeHeaders), "credentials": options.Flag(&c.Credentials), "max_age": options.Duration(d, &c.MaxAge),
+		"origins": options.Strings(d, &c.Origins), "methods": options.Strings(d, &c.Methods),
+		"headers":        options.Strings(d, &c.Headers),
+		"expose_headers": options.Strings(d, &c.ExposeHeaders), "credentials": options.Flag(&c.Credentials),
+		"max_age": options.Duration(d, &c.MaxAge),
 	})
 }
 
@@ -239,28 +252,41 @@ func (c *CORS) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 func (c *CORS) Lint(policy.LintContext) (warnings []string) {
 	for _, origin := range c.Origins {
 		if origin != "*" && strings.Contains(strings.Replace(origin, "://*.", "", 1), "*") {
-			warnings = append(warnings, fmt.Sprintf("may match other owners' domains, or none, with %s: use * only as in https://*.example.com", origin))
+			warnings = append(warnings, fmt.Sprintf(
+				"may match other owners' domains, or none, with %s: use * only as in https://*.example.com", origin,
+			))
 		}
 		if strings.ContainsAny(origin, ",;$()") {
-			warnings = append(warnings, fmt.Sprintf("compares origins with %q literally: write a list of origins", origin))
+			warnings = append(
+				warnings, fmt.Sprintf("compares origins with %q literally: write a list of origins", origin),
+			)
 		}
 	}
 	for i, list := range []policy.StringList{c.Methods, c.Headers, c.ExposeHeaders} {
 		option := [...]string{"methods", "headers", "expose_headers"}[i]
 		if list != nil && len(list) == 0 && option != "expose_headers" {
-			warnings = append(warnings, fmt.Sprintf("uses the default %s, because the list is empty: add entries, or remove it", option))
+			warnings = append(warnings, fmt.Sprintf(
+				"uses the default %s, because the list is empty: add entries, or remove it", option,
+			))
 		}
 		for _, name := range names(list) {
-			if !httpguts.ValidHeaderFieldName(name) || slices.Contains([]string{"all", "any", "true", "false"}, strings.ToLower(name)) {
-				warnings = append(warnings, fmt.Sprintf("sends %q in %s as one name: write a list of names, or * for all", name, option))
+			if !httpguts.ValidHeaderFieldName(name) ||
+				slices.Contains([]string{"all", "any", "true", "false"}, strings.ToLower(name)) {
+				warnings = append(warnings, fmt.Sprintf(
+					"sends %q in %s as one name: write a list of names, or * for all", name, option,
+				))
 			}
 			if name != "*" && strings.Contains(name, "*") {
-				warnings = append(warnings, fmt.Sprintf("sends %s in %s, which browsers do not treat as a pattern: list each name", name, option))
+				warnings = append(warnings, fmt.Sprintf(
+					"sends %s in %s, which browsers do not treat as a pattern: list each name", name, option,
+				))
 			}
 		}
 	}
 	if c.Credentials && slices.Contains(c.ExposeHeaders, "*") {
-		warnings = append(warnings, "exposes no headers with *, because browsers take it literally with credentials: list the names")
+		warnings = append(
+			warnings, "exposes no headers with *, because browsers take it literally with credentials: list the names",
+		)
 	}
 	return warnings
 }

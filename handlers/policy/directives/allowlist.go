@@ -16,7 +16,8 @@ type Allowlist []string
 
 // defaultAllowed are directives that read nothing but the request and lead to no other place.
 var defaultAllowed = []string{
-	"basic_auth", "encode", "error", "header", "log_append", "log_skip", "method", "redir", "request_body", "request_header",
+	"basic_auth", "encode", "error", "header", "log_append", "log_skip", "method", "redir", "request_body",
+	"request_header",
 	"respond", "rewrite", "uri",
 }
 
@@ -62,7 +63,9 @@ func (d Allowlist) allow(name string) error {
 	case isDirective(name):
 		return fmt.Errorf("%s can be used only if the server's global option dgate has: directives %[1]s", name)
 	}
-	return fmt.Errorf("%s is an unknown directive%s", name, resource.Hint(name, "there are", slices.Concat(defaultAllowed, d)))
+	return fmt.Errorf(
+		"%s is an unknown directive%s", name, resource.Hint(name, "there are", slices.Concat(defaultAllowed, d)),
+	)
 }
 
 // check inspects text before the adapter does, which reads variables and files. It returns the directives used.

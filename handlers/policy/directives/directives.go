@@ -89,7 +89,9 @@ func (l *Handler) AdjustTraits(t *policy.Traits) {
 		t.Level = max(t.Level, state.LevelRoutes)
 	}
 	used, _ := Allowlist{"*"}.check(l.text) // Provision reports the error
-	t.RewritesPath = slices.ContainsFunc(used, func(name string) bool { return name == "rewrite" || name == "uri" || name == "handle_path" })
+	t.RewritesPath = slices.ContainsFunc(used, func(name string) bool {
+		return name == "rewrite" || name == "uri" || name == "handle_path"
+	})
 	if _, err := Allowlist(nil).check(l.text); err != nil {
 		return // a directive that the server has allowed can do anything
 	}
@@ -114,14 +116,17 @@ func renameGroups(config []byte) (renamed []byte, names []string) {
 
 // adapt converts directives to the JSON of a subroute.
 func adapt(text string) ([]byte, error) {
-	config, warnings, err := caddyconfig.GetAdapter("caddyfile").Adapt([]byte("http:// {\nroute {\n"+text+"\n}\n}"), nil)
+	config, warnings, err := caddyconfig.GetAdapter("caddyfile").Adapt(
+		[]byte("http:// {\nroute {\n"+text+"\n}\n}"), nil,
+	)
 	if err != nil {
 		line := 0
 		if place := places.FindString(err.Error()); place != "" {
 			line, _ = strconv.Atoi(strings.TrimPrefix(place, "Caddyfile:"))
 		}
 		problem := around.ReplaceAllString(err.Error(), "")
-		if found := redirWithoutTarget.FindStringSubmatch(text); found != nil && strings.Contains(err.Error(), "'redir'") {
+		if found := redirWithoutTarget.FindStringSubmatch(text); found != nil &&
+			strings.Contains(err.Error(), "'redir'") {
 			problem += fmt.Sprintf("; %s is read as a matcher: write redir * %[1]s", found[1])
 		}
 		return nil, atLine(text, line-2, errors.New(problem))
@@ -148,7 +153,9 @@ func adapt(text string) ([]byte, error) {
 	}
 	for name := range adapted.Apps {
 		if name != "http" {
-			return nil, fmt.Errorf("this would configure the app %s, which only the configuration of the server can", name)
+			return nil, fmt.Errorf(
+				"this would configure the app %s, which only the configuration of the server can", name,
+			)
 		}
 	}
 	for _, server := range adapted.Apps["http"].Servers {
@@ -181,8 +188,11 @@ func atLine(text string, line int, err error) error {
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (l *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	request.ResetRouteGroups(r, l.groups) // equal steps share a handler, which may have run for this request before
-	if l.readsUser {                      // Caddy keeps an unknown placeholder as text, which an upstream would take for a user's name
-		r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Map(func(key string) (any, bool) { return "", strings.HasPrefix(key, "http.auth.user.") })
+	// Caddy keeps an unknown placeholder as text, which an upstream would take for a user's name
+	if l.readsUser {
+		r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Map(func(key string) (any, bool) {
+			return "", strings.HasPrefix(key, "http.auth.user.")
+		})
 	}
 	body := r.Body
 	return l.handler.ServeHTTP(w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
@@ -200,12 +210,16 @@ var redirToStatus = regexp.MustCompile(`(?m)^\s*redir\s+"?(/\S*?)"?[ \t]+(\d{3}|
 // Lint implements [policy.Linter].
 func (l *Handler) Lint(where policy.LintContext) (warnings []string) {
 	for _, found := range redirToStatus.FindAllStringSubmatch(l.text, -1) {
-		warnings = append(warnings, fmt.Sprintf("reads %s as a matcher, and redirects only that path, to %q: write redir * %[1]s %[2]s", found[1], found[2]))
+		warnings = append(warnings, fmt.Sprintf(
+			"reads %s as a matcher, and redirects only that path, to %q: write redir * %[1]s %[2]s", found[1], found[2],
+		))
 	}
 	for _, name := range options.UnknownPlaceholders(l.text) {
 		if params := resource.PathParams(name); params != nil {
 			if where.Routed == nil { // a route has its own warning
-				warnings = append(warnings, fmt.Sprintf("uses %s, which is empty on routes without the parameter {%s}", name, params[0]))
+				warnings = append(warnings, fmt.Sprintf(
+					"uses %s, which is empty on routes without the parameter {%s}", name, params[0],
+				))
 			}
 		} else if strings.HasPrefix(options.ExpandShorthands(name), "{http.request.") { // directives can define others
 			warnings = append(warnings, fmt.Sprintf("uses %s, which no request sets: check its spelling", name))

@@ -11,7 +11,9 @@ import (
 
 var (
 	// informative matches the request headers that tell an upstream about a request without selecting its response.
-	informative = regexp.MustCompile(`^(?i)[+]?(x-real-ip|x-forwarded-for|forwarded|x-request-id|x-correlation-id|traceparent|tracestate):?$`)
+	informative = regexp.MustCompile(
+		`^(?i)[+]?(x-real-ip|x-forwarded-for|forwarded|x-request-id|x-correlation-id|traceparent|tracestate):?$`,
+	)
 	// user matches the placeholders of the authenticated user, for whom a cache keeps separate responses.
 	user = regexp.MustCompile(`\{http\.auth\.user\.[^{}]*\}`)
 )

@@ -101,7 +101,10 @@ func (p *IP) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 func (p *IP) Lint(policy.LintContext) (warnings []string) {
 	warnings = append(options.LintPrefixes("allow", p.Allow), options.LintPrefixes("deny", p.Deny)...)
 	if p.Allow != nil && len(p.Allow) == 0 {
-		warnings = append(warnings, "admits every address that is not denied, because allow is an empty list: add entries, or remove it")
+		warnings = append(
+			warnings,
+			"admits every address that is not denied, because allow is an empty list: add entries, or remove it",
+		)
 	}
 	allow, _ := options.Prefixes(p.Allow) // Provision reports errors
 	deny, _ := options.Prefixes(p.Deny)
@@ -112,7 +115,11 @@ func (p *IP) Lint(policy.LintContext) (warnings []string) {
 	for i, prefix := range allow {
 		for bits := range prefix.Bits() + 1 {
 			if outer, _ := prefix.Addr().Prefix(bits); denied[outer] {
-				return append(warnings, fmt.Sprintf("rejects %s, because deny has %s and takes precedence: allow alone rejects all other addresses", p.Allow[i], outer))
+				return append(warnings, fmt.Sprintf(
+					"rejects %s, because deny has %s and takes precedence: allow alone rejects all other addresses",
+					p.Allow[i],
+					outer,
+				))
 			}
 		}
 	}

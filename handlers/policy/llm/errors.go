@@ -7,7 +7,8 @@ import (
 	"strconv"
 )
 
-// longestRetry is the longest Retry-After, in seconds, that the providers' SDKs should wait for. They would wait for any.
+// longestRetry is the longest Retry-After, in seconds, that the providers' SDKs should wait for. They would wait for
+// any.
 const longestRetry = 60
 
 // errorKind is what the providers call an error.

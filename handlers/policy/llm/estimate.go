@@ -49,7 +49,8 @@ func (e *estimator) add(p []byte) int {
 func estimateInput(body []byte, root gjson.Result) int {
 	var e estimator
 	root.ForEach(func(key, value gjson.Result) bool {
-		if (value.Type == gjson.String || value.Type == gjson.JSON) && key.Str != "model" && key.Str != "stream_options" && key.Str != "include" {
+		if (value.Type == gjson.String || value.Type == gjson.JSON) && key.Str != "model" &&
+			key.Str != "stream_options" && key.Str != "include" {
 			e.add(body[value.Index:][:len(value.Raw)])
 		}
 		return true
@@ -88,8 +89,8 @@ func blockSize(event gjson.Result) int {
 	return 0
 }
 
-// outputSize returns the size of what the model has generated in the JSON value at the start of p. It is much faster than
-// parsing.
+// outputSize returns the size of what the model has generated in the JSON value at the start of p. It is much faster
+// than parsing.
 func outputSize(p []byte) (size int) {
 	var name []byte // of the current member
 	skipped := 0    // the depth of a member that has no output, or 0
@@ -133,7 +134,8 @@ func stringSize(name, value []byte) int {
 	switch string(name) {
 	case "name":
 		return len(value) + min(len(value), 1)*callMarkup/2
-	case "", "content", "text", "response", "refusal", "transcript", "thinking", "reasoning", "reasoning_content", "reasoning_text",
+	case "", "content", "text", "response", "refusal", "transcript", "thinking", "reasoning", "reasoning_content",
+		"reasoning_text",
 		"arguments", "partial_json", "input", "tool_plan":
 		if len(value) > maxEncoded {
 			return new(estimator).add(value) * bytesPerToken

@@ -98,8 +98,10 @@ func (e *eventReader) read(event []byte) (onlyUsage bool) {
 		c.addOutput(size)
 		c.final, c.failed = false, false
 	}
-	c.ending = !c.final && (size == 0 && c.estimate > 0 || bytes.HasPrefix(valueOf(event, `finish_reason"`), []byte(`"`)))
-	if size > 0 && !has(event, `usage"`) && (!e.lines || !has(event, `eval_count"`) && !has(event, `meta"`)) { // nearly all events
+	c.ending = !c.final &&
+		(size == 0 && c.estimate > 0 || bytes.HasPrefix(valueOf(event, `finish_reason"`), []byte(`"`)))
+	// nearly all events
+	if size > 0 && !has(event, `usage"`) && (!e.lines || !has(event, `eval_count"`) && !has(event, `meta"`)) {
 		return false
 	}
 	data := event
@@ -119,7 +121,8 @@ func (e *eventReader) read(event []byte) (onlyUsage bool) {
 	c.read(root)
 	c.ending = c.ending && !c.final
 	choices := root.Get("choices")
-	return root.Get("usage").IsObject() && choices.Exists() && len(choices.Array()) == 0 && root.Get("error").Type == gjson.Null
+	return root.Get("usage").IsObject() && choices.Exists() && len(choices.Array()) == 0 &&
+		root.Get("error").Type == gjson.Null
 }
 
 // has reports whether an event has a member whose name ends with suffix, and which is not null.

@@ -52,9 +52,12 @@ func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	extra.Admitted = x.reserve
 	tracked, budgets := len(entries) > 1 && rehearsal.Of(ctx) == nil, len(extra.Budgets)
 	for {
-		i := max(0, slices.IndexFunc(entries, func(e Entry) bool { return !tracked || l.health.admits(x.target(r, e), c) }))
+		i := max(0, slices.IndexFunc(entries, func(e Entry) bool {
+			return !tracked || l.health.admits(x.target(r, e), c)
+		}))
 		extra.FailedOver = extra.FailedOver || i > 0
-		x.final = tracked && !slices.ContainsFunc(entries[i+1:], func(e Entry) bool { return l.health.available(x.target(r, e)) })
+		x.final = tracked &&
+			!slices.ContainsFunc(entries[i+1:], func(e Entry) bool { return l.health.available(x.target(r, e)) })
 		if failed, err := x.try(r.Clone(ctx), next, entries[i], len(entries) == 1, tracked); !failed {
 			return err
 		}
@@ -69,7 +72,9 @@ func (x *exchange) target(r *http.Request, e Entry) target {
 }
 
 // try sends a copy of the request to an entry. If the entry is tracked, it records its health.
-func (x *exchange) try(out *http.Request, next caddyhttp.Handler, entry Entry, last, tracked bool) (failed bool, err error) {
+func (x *exchange) try(
+	out *http.Request, next caddyhttp.Handler, entry Entry, last, tracked bool,
+) (failed bool, err error) {
 	attempt := policy.Attempt{Service: entry.Service, Last: last, Observe: x.provider.observe}
 	if tracked {
 		t, earlier, began := x.target(out, entry), x.state.Fault, time.Now()
@@ -83,7 +88,8 @@ func (x *exchange) try(out *http.Request, next caddyhttp.Handler, entry Entry, l
 		}()
 	}
 	x.model, x.sent, x.state.Extra().Service = entry.Model, false, entry.Service
-	if x.release, err = x.state.Reserve(out.Context(), 0); err != nil { // a service's budget before llm has left this open
+	// a service's budget before llm has left this open
+	if x.release, err = x.state.Reserve(out.Context(), 0); err != nil {
 		return false, err
 	}
 	body := x.call.rename(func(name string) string {
@@ -102,7 +108,9 @@ func (x *exchange) try(out *http.Request, next caddyhttp.Handler, entry Entry, l
 // reserve runs after the last step, when the user and all budgets are known.
 func (x *exchange) reserve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
 	if body := x.call.original.Load(); body != nil && !x.allowsStored() {
-		if err := cmp.Or(x.checkPath(r, x.call.kind), x.checkReferences(gjson.ParseBytes(*body), ownerOf(r), 0)); err != nil {
+		if err := cmp.Or(
+			x.checkPath(r, x.call.kind), x.checkReferences(gjson.ParseBytes(*body), ownerOf(r), 0),
+		); err != nil {
 			return err
 		}
 	}

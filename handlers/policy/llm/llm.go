@@ -20,19 +20,19 @@ import (
 // route's rejections get the provider's error format.
 type LLM struct {
 	// The models that clients can name; others get 404. Each has a list of entries such as
-	// `{"service": "local", "model": "qwen3"}`, which are tried in order. `service` defaults to the route's, and `model`
-	// to the client's. Default: any model, unchanged.
+	// `{"service": "local", "model": "qwen3"}`, which are tried in order. `service` defaults to the route's, and
+	// `model` to the client's. Default: any model, unchanged.
 	Models map[string][]Entry `json:"models,omitempty"`
 
 	// The largest request body. Default: 32 MiB.
 	MaxBody policy.Size `json:"max_body,omitempty"`
 
-	// Whether providers accept `stream_options`, with which streams of Chat Completions report their usage. With false, it
-	// is removed from requests. An entry of models can override it. Default: true.
+	// Whether providers accept `stream_options`, with which streams of Chat Completions report their usage. With false,
+	// it is removed from requests. An entry of models can override it. Default: true.
 	StreamOptions *bool `json:"stream_options,omitempty"`
 
-	// Lets clients list, read, continue and delete the completions and responses that the provider has stored, also those of other
-	// clients. Default: such requests get 403.
+	// Lets clients list, read, continue and delete the completions and responses that the provider has stored, also
+	// those of other clients. Default: such requests get 403.
 	AllowStored *bool `json:"allow_stored,omitempty"`
 
 	env    *policy.Env
@@ -58,7 +58,8 @@ func Spec() policy.Spec {
 		Name: "llm", Example: "llm: { models: { fast: [{ model: gpt-5-mini }] } }",
 		New: func(env *policy.Env) policy.Handler { return &LLM{env: env} },
 		Traits: policy.Traits{
-			Phase: policy.PhaseValidation, Guard: policy.NoGuard, Rehearsal: policy.Run, Exclusive: true, ReportsUsage: true,
+			Phase: policy.PhaseValidation, Guard: policy.NoGuard, Rehearsal: policy.Run, Exclusive: true,
+			ReportsUsage: true,
 		},
 		Counters: []policy.Counter{
 			{Name: inputTokens, Label: "model", Help: "Input tokens, including cached ones, by model."},
@@ -66,14 +67,19 @@ func Spec() policy.Spec {
 			{Name: outputTokens, Label: "model", Help: "Output tokens, including reasoning, by model."},
 			{Name: consumerTokens, Label: "consumer", Help: "Input and output tokens, by consumer or user."},
 			{Name: estimates, Label: "model", Help: "Requests whose tokens were estimated, by model."},
-			{Name: failovers, Label: "model", Help: "Requests that moved on to the next entry, by the model that failed."},
+			{
+				Name:  failovers,
+				Label: "model",
+				Help:  "Requests that moved on to the next entry, by the model that failed.",
+			},
 		},
 	}
 }
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	if r.Header["Upgrade"] != nil && !strings.EqualFold(r.Header.Get("Upgrade"), "h2c") || r.Method == http.MethodConnect {
+	if r.Header["Upgrade"] != nil && !strings.EqualFold(r.Header.Get("Upgrade"), "h2c") ||
+		r.Method == http.MethodConnect {
 		return invalid("This gateway cannot count the tokens of a WebSocket. Use HTTP requests.")
 	}
 	kind, extra := kindOf(r), request.StateOf(r).Extra()
@@ -111,7 +117,10 @@ func (l *LLM) checkStored(kind llmapi.Kind) error {
 	if kind != llmapi.Stored || l.allowsStored() {
 		return nil
 	}
-	return policy.Reject(http.StatusForbidden, "Stored completions, responses and models are shared by all clients of this gateway. Access to them needs its option allow_stored.")
+	return policy.Reject(
+		http.StatusForbidden,
+		"Stored completions, responses and models are shared by all clients of this gateway. Access to them needs its option allow_stored.",
+	)
 }
 
 // kindOf classifies a request by its path, and by the paths that its route and service turn that into.

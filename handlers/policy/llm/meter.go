@@ -60,7 +60,8 @@ func (m *meter) begin(h http.Header) {
 		m.reader = &eventReader{counts: &m.counts, lines: true}
 	default:
 		m.counts.ending = !m.call.stream
-		m.counts.binary = m.call.kind == llmapi.Renders || strings.HasPrefix(media, "audio/") || strings.HasPrefix(media, "image/")
+		m.counts.binary = m.call.kind == llmapi.Renders || strings.HasPrefix(media, "audio/") ||
+			strings.HasPrefix(media, "image/")
 		m.reader = &objectReader{counts: &m.counts} // which estimates what it cannot parse
 	}
 	if readable && m.call.stream && media != "text/event-stream" {

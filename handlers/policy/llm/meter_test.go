@@ -59,12 +59,15 @@ func (r response) gzipped() response {
 func generate(t testing.TB, path string, stream bool, words int) (response, policy.Usage) {
 	provider, w := llmtest.New(t, "mock"), httptest.NewRecorder()
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, path, strings.NewReader(fmt.Sprintf(
-		`{"model":"m","stream":%t,"stream_options":{"include_usage":true},"tools":[{"usage":{"input_tokens":9999}}]}`, stream)))
+		`{"model":"m","stream":%t,"stream_options":{"include_usage":true},"tools":[{"usage":{"input_tokens":9999}}]}`,
+		stream)))
 	r.Header.Set("X-Api-Key", "mock-key")
 	r.Header.Set(llmtest.Header, fmt.Sprint("words=", words))
 	provider.ServeHTTP(w, r)
 	reported := provider.Reported("m")
-	return response{media: w.Header().Get("Content-Type"), body: w.Body.Bytes()}, policy.Usage{Input: reported.Input, Cached: reported.Cached, Output: reported.Output}
+	return response{media: w.Header().Get("Content-Type"), body: w.Body.Bytes()}, policy.Usage{
+		Input: reported.Input, Cached: reported.Cached, Output: reported.Output,
+	}
 }
 
 // TestSplitAtAnyByte: the count is the provider's and the client gets the same bytes, wherever a response is split.
@@ -73,11 +76,16 @@ func TestSplitAtAnyByte(t *testing.T) {
 		for _, stream := range []bool{false, true} {
 			plain, want := generate(t, path, stream, 1)
 			for name, r := range map[string]response{
-				"plain": plain, "gzip": plain.gzipped(), "CRLF": plain.replace("\n", "\r\n"), "spaces": plain.replace(`"usage":`, `"usage" : `),
+				"plain": plain, "gzip": plain.gzipped(), "CRLF": plain.replace("\n", "\r\n"),
+				"spaces": plain.replace(`"usage":`, `"usage" : `),
 			} {
 				check := func(parts ...[]byte) {
-					if client, got := r.pass(false, parts...); got != want || !bytes.Equal(client.Body.Bytes(), r.body) {
-						t.Fatalf("%s, stream %t, %s, split after %d: %+v, want %+v; the client got\n%s", path, stream, name, len(parts[0]), got, want, client.Body)
+					if client, got := r.pass(false, parts...); got != want ||
+						!bytes.Equal(client.Body.Bytes(), r.body) {
+						t.Fatalf(
+							"%s, stream %t, %s, split after %d: %+v, want %+v; the client got\n%s", path, stream, name,
+							len(parts[0]), got, want, client.Body,
+						)
 					}
 				}
 				for at := range r.body {
@@ -95,15 +103,20 @@ func TestHiddenUsage(t *testing.T) {
 	for _, end := range []string{"\n", "\r\n"} {
 		r := plain.replace("\n", end)
 		events := strings.SplitAfter(string(r.body), end+end)
-		visible := slices.DeleteFunc(slices.Clone(events), func(e string) bool { return strings.Contains(e, `"choices":[]`) })
+		visible := slices.DeleteFunc(slices.Clone(events), func(e string) bool {
+			return strings.Contains(e, `"choices":[]`)
+		})
 		if len(visible) != len(events)-1 {
 			t.Fatal("the mock has sent no usage chunk")
 		}
 		for _, r := range []response{r, r.gzipped()} {
 			for at := range r.body {
 				client, got := r.pass(true, r.body[:at], r.body[at:])
-				if got != want || client.Body.String() != strings.Join(visible, "") || client.Header().Get("Content-Encoding") != "" {
-					t.Fatalf("%q, split after %d: %+v, want %+v; the client got\n%s", r.encoding, at, got, want, client.Body)
+				if got != want || client.Body.String() != strings.Join(visible, "") ||
+					client.Header().Get("Content-Encoding") != "" {
+					t.Fatalf(
+						"%q, split after %d: %+v, want %+v; the client got\n%s", r.encoding, at, got, want, client.Body,
+					)
 				}
 			}
 		}
@@ -142,7 +155,10 @@ func TestMediaTypes(t *testing.T) {
 				for _, r := range []response{r, r.gzipped()} {
 					client, got := r.pass(true, slices.Collect(slices.Chunk(r.body, 1))...)
 					if got != want || client.Body.String() != labeled.Body.String() {
-						t.Errorf("%s as %q, %q: %+v, want %+v; the client got\n%s", path, r.media, r.encoding, got, want, client.Body)
+						t.Errorf(
+							"%s as %q, %q: %+v, want %+v; the client got\n%s", path, r.media, r.encoding, got, want,
+							client.Body,
+						)
 					}
 				}
 			}
@@ -161,51 +177,142 @@ func TestUnusualResponses(t *testing.T) {
 		response
 		want policy.Usage
 	}{
-		"HTML":                 {response{media: "text/html", body: []byte("<p>hello</p>")}, estimated(3)},
-		"no usage":             {object(`{"a":{"usage":{"prompt_tokens":1}}}`), estimated(9)},
-		"empty usage":          {object(`{"usage":{}}`), estimated(3)},
-		"not numbers":          {object(`{"usage":{"prompt_tokens":"1","total_tokens":-1}}`), estimated(13)},
-		"truncated":            {object(`{"usage":{"prompt_tokens":1`), estimated(7)},
-		"unknown encoding":     {response{eventStream, "br", []byte("abcdefgh")}, estimated(2)},
-		"invalid gzip":         {response{plainJSON, "gzip", []byte("this is not gzip")}, estimated(4)},
-		"huge count":           {object(`{"usage":{"prompt_tokens":1e300}}`), policy.Usage{Input: policy.MaxUsage}},
-		"reasoning in total":   {object(`{"usage":{"prompt_tokens":1,"completion_tokens":2,"total_tokens":9}}`), policy.Usage{Input: 1, Output: 8}},
-		"both forms of cached": {object(`{"usage":{"prompt_tokens":9,"prompt_tokens_details":{"cached_tokens":5},"cache_read_input_tokens":5}}`), policy.Usage{Input: 9, Cached: 5}},
-		"compaction":           {object(`{"usage":{"input_tokens":1,"output_tokens":2,"iterations":[{"type":"compaction","input_tokens":10,"output_tokens":20},{"type":"message","input_tokens":1}]}}`), policy.Usage{Input: 11, Output: 22}},
-		"audio":                {response{media: "audio/mpeg", body: []byte("abcdefgh")}, estimated(0)},
-		"image without usage":  {object(`{"b64_json":"` + strings.Repeat("A", 1<<20) + `"}`), estimated(2052)},
-		"zeros, then aborted":  {stream(strings.Replace(text, "null", `{"prompt_tokens":0,"completion_tokens":0}`, 1)), estimated(6)},
-		"usage, then aborted":  {stream(strings.Replace(text, "null", `{"prompt_tokens":5,"completion_tokens":1}`, 1) + text), policy.Usage{Input: 5, Output: 8, Estimated: true}},
-		"aborted chat":         {stream(text + text + `data: {"choi`), estimated(8)},
-		"aborted response":     {stream(`data: {"type":"response.output_text.delta","delta":"abcd\"fgh","logprobs":[]}` + "\n\n"), estimated(7)},
-		"aborted message": {stream(`data: {"message":{"usage":{"input_tokens":3,"cache_read_input_tokens":2,"output_tokens":1}}}` + "\n\n" +
-			`data: {"type":"content_block_delta","delta":{"type":"text_delta","text":"abcdefgh"}}` + "\n\n"), policy.Usage{Input: 5, Cached: 2, Output: 6, Estimated: true}},
-		"usage beside choices": {stream(`data: {"choices":[{"delta":{}}],"usage":{"prompt_tokens":1,"completion_tokens":2}}`), policy.Usage{Input: 1, Output: 2}},
-		"several data lines":   {stream(": comment\ndata:{\"usage\":\ndata: {\"prompt_tokens\":1}}\n\n"), policy.Usage{Input: 1}},
-		"usage in the text":    {stream(`data: {"choices":[{"delta":{"content":"\"usage\":{\"prompt_tokens\":1}"}}]}` + "\n\n"), estimated(14)},
-		"error":                {object(`{"error":{"code":502}}`), policy.Usage{}},
-		"no error":             {object(`{"error":null}`), estimated(4)},
-		"error event":          {stream(events(`{"choices":[{"delta":{"role":"assistant"}}]}`, `{"error":{"code":502}}`)), policy.Usage{}},
-		"failed response":      {stream(events(`{"type":"response.failed","response":{"error":{},"usage":null}}`)), policy.Usage{}},
-		"error after text":     {stream(text + events(`{"error":{}}`)), estimated(6)},
-		"error with usage":     {stream(events(`{"error":{},"choices":[],"usage":{"prompt_tokens":3}}`)), policy.Usage{Input: 3}},
-		"Mistral":              {object(`{"usage":{"prompt_tokens":9,"num_cached_tokens":5}}`), policy.Usage{Input: 9, Cached: 5}},
-		"Groq":                 {stream(text + events(`{"x_groq":{"usage":{"prompt_tokens":9,"completion_tokens":1}}}`)), policy.Usage{Input: 9, Output: 1}},
-		"Voyage":               {object(`{"usage":{"total_tokens":9}}`), policy.Usage{Input: 9}},
-		"Cohere":               {stream(events(`{"delta":{"usage":{"tokens":{"input_tokens":9,"output_tokens":1},"cached_tokens":5}}}`)), policy.Usage{Input: 9, Cached: 5, Output: 1}},
-		"Cohere's images":      {object(`{"meta":{"billed_units":{"input_tokens":9,"image_tokens":20}}}`), policy.Usage{Input: 29}},
-		"Cohere's v1 stream":   {response{media: "application/stream+json", body: []byte(`{"text":"a"}` + "\n" + `{"response":{"text":"a","meta":{"billed_units":{"input_tokens":9}}}}`)}, policy.Usage{Input: 9}},
-		"Gemini":               {object(`{"usage":{"total_input_tokens":9,"total_output_tokens":1,"total_thought_tokens":2,"total_tokens":12}}`), policy.Usage{Input: 9, Output: 3}},
-		"Ollama":               {object(`{"prompt_eval_count":9,"done":true,"eval_count":1}`), policy.Usage{Input: 9, Output: 1}},
-		"Ollama's stream":      {lines(`{"response":"a"}` + "\n" + `{"response":"b","prompt_eval_count":9,"eval_count":5}`), policy.Usage{Input: 9, Output: 5}},
-		"aborted Ollama":       {lines(strings.Repeat(`{"model":"llama","message":{"role":"assistant","content":"a"}}`+"\n", 3)), estimated(7)},
-		"aborted completion":   {stream(events(`{"choices":[{"text":"abcdefgh"}]}`)), estimated(6)},
-		"aborted audio":        {stream(strings.Repeat(events(`{"choices":[{"delta":{"audio":{"data":"`+strings.Repeat("A", 6400)+`"}}}]}`), 10)), estimated(24)},
-		"aborted search":       {stream(events(`{"choices":[{"delta":{"annotations":[{"content":"a long page"}],"content":"abcd"}}]}`)), estimated(5)},
-		"aborted numbers":      {stream(events(`{"delta":{"text":"12 * 34 = 408"}}`)), estimated(12)},
-		"aborted tool call":    {stream(events(`{"type":"content_block_start","content_block":{"type":"tool_use","name":"f"}}`)), estimated(36)},
-		"encrypted reasoning":  {stream(events(`{"type":"response.output_item.done","item":{"encrypted_content":"` + strings.Repeat("A", 2000) + `"}}`)), estimated(104)},
-		"resumed tool call":    {stream(events(`{"message":{"stop_reason":"tool_use","usage":{"input_tokens":0,"output_tokens":0}}}`)), policy.Usage{}},
+		"HTML":             {response{media: "text/html", body: []byte("<p>hello</p>")}, estimated(3)},
+		"no usage":         {object(`{"a":{"usage":{"prompt_tokens":1}}}`), estimated(9)},
+		"empty usage":      {object(`{"usage":{}}`), estimated(3)},
+		"not numbers":      {object(`{"usage":{"prompt_tokens":"1","total_tokens":-1}}`), estimated(13)},
+		"truncated":        {object(`{"usage":{"prompt_tokens":1`), estimated(7)},
+		"unknown encoding": {response{eventStream, "br", []byte("abcdefgh")}, estimated(2)},
+		"invalid gzip":     {response{plainJSON, "gzip", []byte("this is not gzip")}, estimated(4)},
+		"huge count":       {object(`{"usage":{"prompt_tokens":1e300}}`), policy.Usage{Input: policy.MaxUsage}},
+		"reasoning in total": {
+			object(`{"usage":{"prompt_tokens":1,"completion_tokens":2,"total_tokens":9}}`),
+			policy.Usage{Input: 1, Output: 8},
+		},
+		"both forms of cached": {
+			object(
+				`{"usage":{"prompt_tokens":9,"prompt_tokens_details":{"cached_tokens":5},"cache_read_input_tokens":5}}`,
+			),
+			policy.Usage{Input: 9, Cached: 5},
+		},
+		"compaction": {
+			object(
+				`{"usage":{"input_tokens":1,"output_tokens":2,"iterations":[{"type":"compaction","input_tokens":10,"output_tokens":20},{"type":"message","input_tokens":1}]}}`,
+			),
+			policy.Usage{Input: 11, Output: 22},
+		},
+		"audio":               {response{media: "audio/mpeg", body: []byte("abcdefgh")}, estimated(0)},
+		"image without usage": {object(`{"b64_json":"` + strings.Repeat("A", 1<<20) + `"}`), estimated(2052)},
+		"zeros, then aborted": {
+			stream(strings.Replace(text, "null", `{"prompt_tokens":0,"completion_tokens":0}`, 1)), estimated(6),
+		},
+		"usage, then aborted": {
+			stream(strings.Replace(text, "null", `{"prompt_tokens":5,"completion_tokens":1}`, 1) + text),
+			policy.Usage{Input: 5, Output: 8, Estimated: true},
+		},
+		"aborted chat": {stream(text + text + `data: {"choi`), estimated(8)},
+		"aborted response": {
+			stream(`data: {"type":"response.output_text.delta","delta":"abcd\"fgh","logprobs":[]}` + "\n\n"),
+			estimated(7),
+		},
+		"aborted message": {
+			stream(`data: {"message":{"usage":{"input_tokens":3,"cache_read_input_tokens":2,"output_tokens":1}}}` +
+				"\n\n" +
+				`data: {"type":"content_block_delta","delta":{"type":"text_delta","text":"abcdefgh"}}` + "\n\n"), policy.Usage{Input: 5, Cached: 2, Output: 6, Estimated: true},
+		},
+		"usage beside choices": {
+			stream(`data: {"choices":[{"delta":{}}],"usage":{"prompt_tokens":1,"completion_tokens":2}}`),
+			policy.Usage{Input: 1, Output: 2},
+		},
+		"several data lines": {
+			stream(": comment\ndata:{\"usage\":\ndata: {\"prompt_tokens\":1}}\n\n"), policy.Usage{Input: 1},
+		},
+		"usage in the text": {
+			stream(`data: {"choices":[{"delta":{"content":"\"usage\":{\"prompt_tokens\":1}"}}]}` + "\n\n"),
+			estimated(14),
+		},
+		"error":    {object(`{"error":{"code":502}}`), policy.Usage{}},
+		"no error": {object(`{"error":null}`), estimated(4)},
+		"error event": {
+			stream(events(`{"choices":[{"delta":{"role":"assistant"}}]}`, `{"error":{"code":502}}`)), policy.Usage{},
+		},
+		"failed response": {
+			stream(events(`{"type":"response.failed","response":{"error":{},"usage":null}}`)), policy.Usage{},
+		},
+		"error after text": {stream(text + events(`{"error":{}}`)), estimated(6)},
+		"error with usage": {
+			stream(events(`{"error":{},"choices":[],"usage":{"prompt_tokens":3}}`)), policy.Usage{Input: 3},
+		},
+		"Mistral": {
+			object(`{"usage":{"prompt_tokens":9,"num_cached_tokens":5}}`), policy.Usage{Input: 9, Cached: 5},
+		},
+		"Groq": {
+			stream(text + events(`{"x_groq":{"usage":{"prompt_tokens":9,"completion_tokens":1}}}`)),
+			policy.Usage{Input: 9, Output: 1},
+		},
+		"Voyage": {object(`{"usage":{"total_tokens":9}}`), policy.Usage{Input: 9}},
+		"Cohere": {
+			stream(events(`{"delta":{"usage":{"tokens":{"input_tokens":9,"output_tokens":1},"cached_tokens":5}}}`)),
+			policy.Usage{Input: 9, Cached: 5, Output: 1},
+		},
+		"Cohere's images": {
+			object(`{"meta":{"billed_units":{"input_tokens":9,"image_tokens":20}}}`), policy.Usage{Input: 29},
+		},
+		"Cohere's v1 stream": {
+			response{
+				media: "application/stream+json",
+				body: []byte(
+					`{"text":"a"}` + "\n" + `{"response":{"text":"a","meta":{"billed_units":{"input_tokens":9}}}}`,
+				),
+			},
+			policy.Usage{Input: 9},
+		},
+		"Gemini": {
+			object(
+				`{"usage":{"total_input_tokens":9,"total_output_tokens":1,"total_thought_tokens":2,"total_tokens":12}}`,
+			),
+			policy.Usage{Input: 9, Output: 3},
+		},
+		"Ollama": {
+			object(`{"prompt_eval_count":9,"done":true,"eval_count":1}`), policy.Usage{Input: 9, Output: 1},
+		},
+		"Ollama's stream": {
+			lines(`{"response":"a"}` + "\n" + `{"response":"b","prompt_eval_count":9,"eval_count":5}`),
+			policy.Usage{Input: 9, Output: 5},
+		},
+		"aborted Ollama": {
+			lines(strings.Repeat(`{"model":"llama","message":{"role":"assistant","content":"a"}}`+"\n", 3)),
+			estimated(7),
+		},
+		"aborted completion": {stream(events(`{"choices":[{"text":"abcdefgh"}]}`)), estimated(6)},
+		"aborted audio": {
+			stream(strings.Repeat(
+				events(`{"choices":[{"delta":{"audio":{"data":"`+strings.Repeat("A", 6400)+`"}}}]}`), 10,
+			)),
+			estimated(24),
+		},
+		"aborted search": {
+			stream(events(`{"choices":[{"delta":{"annotations":[{"content":"a long page"}],"content":"abcd"}}]}`)),
+			estimated(5),
+		},
+		"aborted numbers": {stream(events(`{"delta":{"text":"12 * 34 = 408"}}`)), estimated(12)},
+		"aborted tool call": {
+			stream(events(`{"type":"content_block_start","content_block":{"type":"tool_use","name":"f"}}`)),
+			estimated(36),
+		},
+		"encrypted reasoning": {
+			stream(
+				events(
+					`{"type":"response.output_item.done","item":{"encrypted_content":"` + strings.Repeat("A", 2000) +
+						`"}}`,
+				),
+			),
+			estimated(104),
+		},
+		"resumed tool call": {
+			stream(events(`{"message":{"stop_reason":"tool_use","usage":{"input_tokens":0,"output_tokens":0}}}`)),
+			policy.Usage{},
+		},
 		"streamed compaction": {stream(events(`{"message":{"usage":{"input_tokens":10,"cache_read_input_tokens":90}}}`,
 			`{"usage":{"input_tokens":1,"output_tokens":2,"iterations":[{"type":"compaction","input_tokens":10,"cache_read_input_tokens":90}]}}`)), policy.Usage{Input: 101, Cached: 90, Output: 2}},
 		"not events": {stream("\x00\xff\r\r\ndata: ]]\"usage\":"), estimated(0)},

@@ -28,11 +28,12 @@ const (
 // clientData lists the members that hold the client's data or schemas, in which a name selects nothing.
 var clientData = []string{
 	"prompt", "system", "contents", "documents", "metadata", "client_metadata", "headers", "function", "functions",
-	"input_schema", "output_schema", "input_examples", "schema", "json_schema", "guided_json", "format", "properties", "$defs",
+	"input_schema", "output_schema", "input_examples", "schema", "json_schema", "guided_json", "format", "properties",
+	"$defs",
 }
 
-// findModels appends the mentions in a value, in their order: the strings of all members that are called model or models,
-// or end so. names says whether the value belongs to such a member. It reports whether the search is complete.
+// findModels appends the mentions in a value, in their order: the strings of all members that are called model or
+// models, or end so. names says whether the value belongs to such a member. It reports whether the search is complete.
 func (c *call) findModels(value gjson.Result, names bool, depth int) (complete bool) {
 	if names && value.Type == gjson.String {
 		c.mentions = append(c.mentions, mention{strings.Clone(value.Str), value.Index, value.Index + len(value.Raw)})
@@ -83,12 +84,16 @@ func (l *LLM) entries(c *call, routeService string) (all []Entry, _ error) {
 		}
 	}
 	for _, entry := range l.Models[c.model] {
-		if !slices.ContainsFunc(c.mentions, func(m mention) bool { return l.resolve(m.name, entry, routeService) == "" }) {
+		if !slices.ContainsFunc(c.mentions, func(m mention) bool {
+			return l.resolve(m.name, entry, routeService) == ""
+		}) {
 			all = append(all, entry)
 		}
 	}
 	if all == nil {
-		return nil, invalid("The models of this request belong to different providers. Use models of the same provider as %q.", c.model)
+		return nil, invalid(
+			"The models of this request belong to different providers. Use models of the same provider as %q.", c.model,
+		)
 	}
 	return all, nil
 }
@@ -125,7 +130,13 @@ func (l *LLM) serveModels(w http.ResponseWriter, r *http.Request) error {
 		for _, name := range slices.Sorted(maps.Keys(l.Models)) {
 			data = append(data, describe(name))
 		}
-		body = object{"object": "list", "data": data, "has_more": false, "first_id": data[0]["id"], "last_id": data[len(data)-1]["id"]}
+		body = object{
+			"object":   "list",
+			"data":     data,
+			"has_more": false,
+			"first_id": data[0]["id"],
+			"last_id":  data[len(data)-1]["id"],
+		}
 	} else if body = describe(name); l.Models[name] == nil {
 		return l.unknownModel(name)
 	}

@@ -56,11 +56,19 @@ func (l *LLM) Provision(caddy.Context) error {
 			return policy.OptionError("models", "has the name %.50q, which must be %s", name, modelSyntax)
 		}
 		if len(entries) == 0 || len(entries) > maxEntries {
-			return policy.OptionError("models."+name, "must be a list of 1 to %d entries: write [{}] to allow the model unchanged", maxEntries)
+			return policy.OptionError(
+				"models."+name,
+				"must be a list of 1 to %d entries: write [{}] to allow the model unchanged",
+				maxEntries,
+			)
 		}
 		for i := range entries {
 			if unknown := entries[i].unknown; unknown != "" {
-				return policy.OptionError(fmt.Sprintf("models.%s[%d]", name, i), "has the unknown member %.50q: an entry has service, model and stream_options", unknown)
+				return policy.OptionError(
+					fmt.Sprintf("models.%s[%d]", name, i),
+					"has the unknown member %.50q: an entry has service, model and stream_options",
+					unknown,
+				)
 			}
 			if entries[i].Model = cmp.Or(entries[i].Model, name); !validModel(entries[i].Model) {
 				return policy.OptionError(fmt.Sprintf("models.%s[%d].model", name, i), "must be %s", modelSyntax)
@@ -89,7 +97,9 @@ func (l *LLM) AdjustTraits(t *policy.Traits) {
 func (l *LLM) Lint(policy.LintContext) (warnings []string) {
 	for _, name := range slices.Sorted(maps.Keys(l.Models)) {
 		if strings.ContainsAny(name, "*,") {
-			warnings = append(warnings, fmt.Sprintf("compares the model with %q literally: list each name, or remove models to allow any", name))
+			warnings = append(warnings, fmt.Sprintf(
+				"compares the model with %q literally: list each name, or remove models to allow any", name,
+			))
 		}
 	}
 	return warnings

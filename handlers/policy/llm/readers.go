@@ -2,8 +2,8 @@ package llm
 
 import "github.com/tidwall/gjson"
 
-// readers has one reader for each API. The first of which a response or an event has a mark reads it. The request's path
-// does not decide, because rewrites and hooks can send a request to another API.
+// readers has one reader for each API. The first of which a response or an event has a mark reads it. The request's
+// path does not decide, because rewrites and hooks can send a request to another API.
 var readers = []struct {
 	marks []string
 	read  func(*counts, gjson.Result)
@@ -11,7 +11,13 @@ var readers = []struct {
 	{[]string{"usage.prompt_tokens", "usage.completion_tokens", "x_groq.usage"}, readChat},
 	{[]string{"response.usage", "usage.input_tokens_details"}, readResponses},
 	{[]string{"message.usage", "usage.input_tokens", "usage.output_tokens"}, readMessages},
-	{[]string{"usage.billed_units", "usage.tokens", "delta.usage", "meta.billed_units", "meta.tokens.input_tokens", "response.meta.billed_units"}, readCohere},
+	{
+		[]string{
+			"usage.billed_units", "usage.tokens", "delta.usage", "meta.billed_units", "meta.tokens.input_tokens",
+			"response.meta.billed_units",
+		},
+		readCohere,
+	},
 	{[]string{"usage.total_input_tokens", "interaction.usage", "usageMetadata"}, readGemini},
 	{[]string{"prompt_eval_count", "eval_count"}, readOllama},
 	{[]string{"usage.total_tokens"}, readTotal},
@@ -53,7 +59,8 @@ func readChat(c *counts, doc gjson.Result) {
 	}
 	c.output, c.final = max(c.output, output, total-c.input), true // xAI and Gemini count reasoning only in the total
 	c.cached = max(c.cached, highest(u, "prompt_tokens_details.cached_tokens",
-		"num_cached_tokens", "prompt_cache_hit_tokens", "cached_tokens", "cache_read_input_tokens")) // Mistral, DeepSeek, Moonshot, proxies of Anthropic
+		// Mistral, DeepSeek, Moonshot, proxies of Anthropic
+		"num_cached_tokens", "prompt_cache_hit_tokens", "cached_tokens", "cache_read_input_tokens"))
 }
 
 // readResponses reads OpenAI's Responses and images.
@@ -64,11 +71,13 @@ func readResponses(c *counts, doc gjson.Result) {
 	c.final = u.Get("input_tokens").Type == gjson.Number && status != "in_progress" && status != "queued"
 }
 
-// readMessages reads Anthropic's Messages. The counts of message_delta replace those of message_start, and can be lower.
+// readMessages reads Anthropic's Messages. The counts of message_delta replace those of message_start, and can be
+// lower.
 func readMessages(c *counts, doc gjson.Result) {
 	u := first(doc, "message.usage", "usage")
 	if t := messageTokens(u); t.input > 0 {
-		if first(u, "cache_read_input_tokens", "cache_creation_input_tokens", "iterations").Type == gjson.Null { // unchanged
+		// unchanged
+		if first(u, "cache_read_input_tokens", "cache_creation_input_tokens", "iterations").Type == gjson.Null {
 			t.input, t.cached = t.input+c.cached+c.cacheWrite, c.cached
 		} else {
 			c.cacheWrite = highest(u, "cache_creation_input_tokens")
@@ -80,7 +89,8 @@ func readMessages(c *counts, doc gjson.Result) {
 	if iterations := u.Get("iterations"); iterations.IsArray() {
 		c.iterations = nil
 		for _, step := range iterations.Array() {
-			if kind := step.Get("type").Str; kind != "message" && kind != "fallback_message" { // the outer counts have those
+			// the outer counts have those
+			if kind := step.Get("type").Str; kind != "message" && kind != "fallback_message" {
 				c.iterations = append(c.iterations, iteration{step.Get("model").Str, messageTokens(step)})
 			}
 		}
@@ -90,7 +100,11 @@ func readMessages(c *counts, doc gjson.Result) {
 // messageTokens converts Anthropic's counts, whose input_tokens exclude the cache.
 func messageTokens(u gjson.Result) tally {
 	cached := highest(u, "cache_read_input_tokens")
-	return tally{highest(u, "input_tokens") + cached + highest(u, "cache_creation_input_tokens"), cached, highest(u, "output_tokens")}
+	return tally{
+		highest(u, "input_tokens") + cached + highest(u, "cache_creation_input_tokens"),
+		cached,
+		highest(u, "output_tokens"),
+	}
 }
 
 // readCohere reads Cohere's chat and embed. Only the former has tokens, of which the cached ones are a part.
@@ -100,15 +114,20 @@ func readCohere(c *counts, doc gjson.Result) {
 	if units.Type == gjson.Null {
 		units, images = u.Get("billed_units"), highest(u, "billed_units.image_tokens")
 	}
-	c.tally = tally{highest(units, "input_tokens") + images, highest(u, "cached_tokens"), highest(units, "output_tokens")}
+	c.tally = tally{
+		highest(units, "input_tokens") + images, highest(u, "cached_tokens"), highest(units, "output_tokens"),
+	}
 	c.final = c.input > 0
 }
 
 // readGemini reads Gemini's Interactions and generateContent. Thoughts are output, and the results of tools are input.
 func readGemini(c *counts, doc gjson.Result) {
 	u := first(doc, "usage", "interaction.usage", "usageMetadata")
-	c.output = highest(u, "total_output_tokens", "candidatesTokenCount") + highest(u, "total_thought_tokens", "thoughtsTokenCount")
-	c.input = max(highest(u, "total_input_tokens", "promptTokenCount"), highest(u, "total_tokens", "totalTokenCount")-c.output)
+	c.output = highest(u, "total_output_tokens", "candidatesTokenCount") +
+		highest(u, "total_thought_tokens", "thoughtsTokenCount")
+	c.input = max(
+		highest(u, "total_input_tokens", "promptTokenCount"), highest(u, "total_tokens", "totalTokenCount")-c.output,
+	)
 	c.cached, c.final = highest(u, "total_cached_tokens", "cachedContentTokenCount"), c.input > 0
 }
 

@@ -22,8 +22,8 @@ import (
 
 // call is a request to a model.
 type call struct {
-	// The bodies of the client and of the current attempt are nil once the response has begun, so that an open stream does
-	// not keep its prompt.
+	// The bodies of the client and of the current attempt are nil once the response has begun, so that an open stream
+	// does not keep its prompt.
 	original, body atomic.Pointer[[]byte]
 
 	kind         llmapi.Kind
@@ -43,7 +43,8 @@ type call struct {
 const modelSyntax = "1 to 200 bytes without control characters"
 
 func validModel(name string) bool {
-	return name != "" && len(name) <= 200 && !strings.ContainsFunc(name, func(c rune) bool { return !unicode.IsPrint(c) || c == unicode.ReplacementChar })
+	return name != "" && len(name) <= 200 &&
+		!strings.ContainsFunc(name, func(c rune) bool { return !unicode.IsPrint(c) || c == unicode.ReplacementChar })
 }
 
 func invalid(format string, args ...any) error {
@@ -68,7 +69,8 @@ func isAnthropic(r *http.Request) bool {
 	return r.Header["Anthropic-Version"] != nil
 }
 
-// hasStreamOptions reports whether a request is for an API with stream_options. Anthropic and Cohere reject that member.
+// hasStreamOptions reports whether a request is for an API with stream_options. Anthropic and Cohere reject that
+// member.
 func hasStreamOptions(r *http.Request, root gjson.Result, messages bool) bool {
 	sentTo := func(end string) bool {
 		return slices.ContainsFunc(upstreamPaths(r), func(path string) bool { return strings.HasSuffix(path, end) })
@@ -113,7 +115,9 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	c.reservation = c.mostTokens(top[7].Float(), max(top[8].Float(), top[9].Float(), top[10].Float()))
 	switch {
 	case !c.findModels(root, false, 0):
-		c.choosesModel = fmt.Sprintf("options that name more than %d models or are nested more than %d deep", maxMentions, maxDepth)
+		c.choosesModel = fmt.Sprintf(
+			"options that name more than %d models or are nested more than %d deep", maxMentions, maxDepth,
+		)
 	case top[5].Type != gjson.Null: // OpenRouter
 		c.choosesModel = "models"
 	case top[6].Type != gjson.Null: // Anthropic

@@ -23,7 +23,12 @@ func init() { policy.Register(Spec()) }
 const chat = "/v1/chat/completions"
 
 func TestRequests(t *testing.T) {
-	handler, err := policytest.Load(t, "llm", `{"models": {"a": [{}], "far": [{"service": "s", "stream_options": false}], "fast": [{"model": "b\""}]}, "max_body": "64KiB"}`, nil)
+	handler, err := policytest.Load(
+		t,
+		"llm",
+		`{"models": {"a": [{}], "far": [{"service": "s", "stream_options": false}], "fast": [{"model": "b\""}]}, "max_body": "64KiB"}`,
+		nil,
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,19 +38,79 @@ func TestRequests(t *testing.T) {
 		want               string // the upstream's body, or a part of the reason
 	}{
 		{chat, "", ` { "n":1.0, "model" : "a" }`, 200, ` { "n":1.0, "model" : "a" }`},
-		{chat, "", `{"metadata":{"model":"fast"}, "mod\u0065l": "f\u0061st", "n": 12345678901234567890}`, 200, `{"metadata":{"model":"fast"}, "mod\u0065l": "b\"", "n": 12345678901234567890}`},
-		{chat, "", `{"model":"a","stream":true}`, 200, `{"model":"a","stream":true,"stream_options":{"include_usage":true}}`},
-		{chat, "Anthropic-Version: 1", `{"model":"a","stream":true,"stream_options":null}`, 200, `{"model":"a","stream":true,"stream_options":{"include_usage":true}}`},
-		{"/chat", "", `{"model":"a","messages":[],"stream":true,"stream_options":{"include_usage":false,"x":1}}`, 200, `{"model":"a","messages":[],"stream":true,"stream_options":{"include_usage":true,"x":1}}`},
-		{"/v1/messages", "", `{"model":"a","messages":[],"stream":true}`, 200, `{"model":"a","messages":[],"stream":true}`},
-		{"/v1/responses", "", `{"model":"a","stream":true,"background":false}`, 200, `{"model":"a","stream":true,"background":false}`},
+		{
+			chat,
+			"",
+			`{"metadata":{"model":"fast"}, "mod\u0065l": "f\u0061st", "n": 12345678901234567890}`,
+			200,
+			`{"metadata":{"model":"fast"}, "mod\u0065l": "b\"", "n": 12345678901234567890}`,
+		},
+		{
+			chat,
+			"",
+			`{"model":"a","stream":true}`,
+			200,
+			`{"model":"a","stream":true,"stream_options":{"include_usage":true}}`,
+		},
+		{
+			chat,
+			"Anthropic-Version: 1",
+			`{"model":"a","stream":true,"stream_options":null}`,
+			200,
+			`{"model":"a","stream":true,"stream_options":{"include_usage":true}}`,
+		},
+		{
+			"/chat",
+			"",
+			`{"model":"a","messages":[],"stream":true,"stream_options":{"include_usage":false,"x":1}}`,
+			200,
+			`{"model":"a","messages":[],"stream":true,"stream_options":{"include_usage":true,"x":1}}`,
+		},
+		{
+			"/v1/messages",
+			"",
+			`{"model":"a","messages":[],"stream":true}`,
+			200,
+			`{"model":"a","messages":[],"stream":true}`,
+		},
+		{
+			"/v1/responses",
+			"",
+			`{"model":"a","stream":true,"background":false}`,
+			200,
+			`{"model":"a","stream":true,"background":false}`,
+		},
 		{chat, "", `{"model":"far","stream":true}`, 200, `{"model":"far","stream":true}`},
 		{chat, "", `{"model":"far","stream":true,"stream_options":{}}`, 200, `{"model":"far","stream":true}`},
-		{chat, "", ` { "tools": [ 1, { "model" : "fast" } ], "model":"fast"}`, 200, ` { "tools": [ 1, { "model" : "b\"" } ], "model":"b\""}`},
-		{chat, "", `{"model":"a","input":[ {"model":"c", "tools": [{"model":"fast"}]}]}`, 200, `{"model":"a","input":[ {"model":"c", "tools": [{"model":"b\""}]}]}`},
-		{chat, "", `{"model":"a","tools":[{"type":"function","parameters":{"model":"c"}}]}`, 200, `{"model":"a","tools":[{"type":"function","parameters":{"model":"c"}}]}`},
+		{
+			chat,
+			"",
+			` { "tools": [ 1, { "model" : "fast" } ], "model":"fast"}`,
+			200,
+			` { "tools": [ 1, { "model" : "b\"" } ], "model":"b\""}`,
+		},
+		{
+			chat,
+			"",
+			`{"model":"a","input":[ {"model":"c", "tools": [{"model":"fast"}]}]}`,
+			200,
+			`{"model":"a","input":[ {"model":"c", "tools": [{"model":"b\""}]}]}`,
+		},
+		{
+			chat,
+			"",
+			`{"model":"a","tools":[{"type":"function","parameters":{"model":"c"}}]}`,
+			200,
+			`{"model":"a","tools":[{"type":"function","parameters":{"model":"c"}}]}`,
+		},
 		{chat, "", `{"model":"a","tools":[{"model":"a","Model":"b"}]}`, 404, `"b" is not available`},
-		{chat, "", `{"model":"a","tools":[{"type":"advisor","parameters":{"other_models":["b"]}}]}`, 404, `"b" is not available`},
+		{
+			chat,
+			"",
+			`{"model":"a","tools":[{"type":"advisor","parameters":{"other_models":["b"]}}]}`,
+			404,
+			`"b" is not available`,
+		},
 		{chat, "", `{"model":"a","moderation":{"model":"b"}}`, 404, `"b" is not available`},
 		{chat, "", `{"model":"a","tools":[{"model":"far"}]}`, 400, "different providers"},
 		{chat, "", `{"x":` + strings.Repeat("[", 20) + strings.Repeat("]", 20) + `,"model":"a"}`, 400, "nested"},
@@ -54,7 +119,13 @@ func TestRequests(t *testing.T) {
 		{chat, "", ``, 400, "must be a JSON object"},
 		{chat, "", `[{"model":"a"}]`, 400, "must be a JSON object"},
 		{chat, "", `{"model":"a"} {"model":"b"}`, 400, "must be a JSON object"},
-		{chat, "", `{"model":"a","x":` + strings.Repeat("[", 20000) + strings.Repeat("]", 20000) + "}", 400, "must be a JSON object"},
+		{
+			chat,
+			"",
+			`{"model":"a","x":` + strings.Repeat("[", 20000) + strings.Repeat("]", 20000) + "}",
+			400,
+			"must be a JSON object",
+		},
 		{chat, "", `{}`, 400, "model is required"},
 		{chat, "", `{"model":["a"]}`, 400, "model is required"},
 		{chat, "", `{"model":"a\n"}`, 400, "model is required"},
@@ -64,7 +135,13 @@ func TestRequests(t *testing.T) {
 		{chat, "", `{"model":"a","ſtream":true}`, 400, "stream must be written in lower case"},
 		{chat, "", `{"model":"a","stream":1}`, 400, "stream must be true or false"},
 		{chat, "", `{"model":"a","stream":true,"stream_options":[]}`, 400, "stream_options must be an object"},
-		{chat, "", `{"model":"a","stream":true,"stream_options":{"include_usage":true,"include_usage":false}}`, 400, "has include_usage twice"},
+		{
+			chat,
+			"",
+			`{"model":"a","stream":true,"stream_options":{"include_usage":true,"include_usage":false}}`,
+			400,
+			"has include_usage twice",
+		},
 		{"/v1/responses", "", `{"model":"a","background":true}`, 400, "background"},
 		{"/v1/realtime", "Upgrade: websocket", ``, 400, "WebSocket"},
 		{chat, "", `{"model":"a","models":["b"]}`, 400, "Remove models"},
@@ -74,7 +151,8 @@ func TestRequests(t *testing.T) {
 		{chat, "", `{"model":"a"}` + strings.Repeat(" ", 64<<10), 413, "65536 bytes"},
 		{chat, "Content-Encoding: gzip", `{"model":"a"}`, 415, "compressed"},
 	} {
-		for _, body := range []io.Reader{strings.NewReader(tt.body), io.MultiReader(strings.NewReader(tt.body))} { // with and without a length
+		// with and without a length
+		for _, body := range []io.Reader{strings.NewReader(tt.body), io.MultiReader(strings.NewReader(tt.body))} {
 			r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, tt.path, body)
 			if name, value, ok := strings.Cut(tt.header, ": "); ok {
 				r.Header.Set(name, value)
@@ -83,8 +161,11 @@ func TestRequests(t *testing.T) {
 			if result.Code != tt.status || !strings.Contains(result.Reason, tt.want) && tt.status != http.StatusOK {
 				t.Errorf("%.80s: %d %s; want %d %s", tt.body, result.Code, result.Reason, tt.status, tt.want)
 			} else if tt.status == http.StatusOK {
-				if sent, _ := io.ReadAll(result.Upstream.Body); string(sent) != tt.want || result.Upstream.ContentLength != int64(len(sent)) {
-					t.Errorf("%s: the upstream got %s, with the length %d", tt.body, sent, result.Upstream.ContentLength)
+				if sent, _ := io.ReadAll(result.Upstream.Body); string(sent) != tt.want ||
+					result.Upstream.ContentLength != int64(len(sent)) {
+					t.Errorf(
+						"%s: the upstream got %s, with the length %d", tt.body, sent, result.Upstream.ContentLength,
+					)
 				}
 			}
 		}
@@ -105,7 +186,9 @@ func TestAuthorization(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for sent, want := range map[string]string{"Bearer sk-own": "Bearer sk-own", "Bearer eyJhbGciOiJFUzI1NiJ9.e30.x": ""} {
+	for sent, want := range map[string]string{
+		"Bearer sk-own": "Bearer sk-own", "Bearer eyJhbGciOiJFUzI1NiJ9.e30.x": "",
+	} {
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, chat, strings.NewReader(`{"model":"a"}`))
 		r.Header.Set("Authorization", sent)
 		if got := policytest.Serve(r, new(login), handler).Upstream.Header.Get("Authorization"); got != want {
@@ -169,7 +252,9 @@ func TestHungEntry(t *testing.T) {
 			time.Sleep(tt.pause)
 			*p = hangingProvider{hangs: tt.hangs}
 			for range 10 {
-				r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, chat, strings.NewReader(`{"model":"a"}`))
+				r := httptest.NewRequestWithContext(
+					t.Context(), http.MethodPost, chat, strings.NewReader(`{"model":"a"}`),
+				)
 				if result := policytest.Serve(r, handler, p); result.Code != http.StatusOK {
 					t.Fatal(result.Code, result.Reason)
 				}

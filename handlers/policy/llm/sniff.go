@@ -16,7 +16,8 @@ type sniffer struct {
 // Write implements [io.Writer].
 func (s *sniffer) Write(p []byte) (int, error) {
 	if start := skipPreamble(p); !s.decided && len(start) > 0 {
-		s.decided, s.isEvents = true, strings.ContainsRune(":deir", rune(start[0])) // a comment, data, event, id or retry
+		// a comment, data, event, id or retry
+		s.decided, s.isEvents = true, strings.ContainsRune(":deir", rune(start[0]))
 		// The preamble is passed on and not counted, whether or not it came in an earlier write.
 		if s.isEvents {
 			s.events.counts.estimate = 0

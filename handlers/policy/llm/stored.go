@@ -15,7 +15,8 @@ import (
 const (
 	// maxIDs is the most items of one response whose owner is recorded, and the most other IDs.
 	maxIDs = 1024
-	// minItemID is the length from which the ID of an item is taken to be unique. Some clients and servers number theirs.
+	// minItemID is the length from which the ID of an item is taken to be unique. Some clients and servers number
+	// theirs.
 	minItemID = 16
 )
 
@@ -86,7 +87,10 @@ func (l *LLM) checkOwner(namespace, name, id, user string) error {
 	if id == "" || !l.env.Limiter.OwnedByOther(namespace, id, user) {
 		return nil
 	}
-	return policy.Reject(http.StatusForbidden, "%s %.200q belongs to another client of this gateway. Access to it needs the option allow_stored.", name, id)
+	return policy.Reject(
+		http.StatusForbidden,
+		"%s %.200q belongs to another client of this gateway. Access to it needs the option allow_stored.", name, id,
+	)
 }
 
 // checkPath rejects a request for another user's conversation or container. Only unknown endpoints have those.

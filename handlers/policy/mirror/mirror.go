@@ -79,7 +79,9 @@ func init() {
 		ctx, cancel := context.WithTimeout(ctx, mirrorGrace)
 		defer cancel()
 		if left := awaitCopies(ctx); left > 0 {
-			caddy.Log().Named("http.handlers.dgate_mirror").Warn("mirrored requests were still in flight at exit", zap.Int64("copies", left))
+			caddy.Log().Named("http.handlers.dgate_mirror").Warn(
+				"mirrored requests were still in flight at exit", zap.Int64("copies", left),
+			)
 		}
 	})
 }
@@ -100,8 +102,14 @@ func awaitCopies(ctx context.Context) (left int64) {
 func Spec() policy.Spec {
 	return policy.Spec{
 		Name: "mirror", Example: "mirror: { to: http://staging:8080, share: 10% }",
-		New:      func(env *policy.Env) policy.Handler { return &Mirror{env: env} },
-		Traits:   policy.Traits{Phase: policy.PhaseDelivery, Guard: policy.NoGuard, KeepsRequest: true, CacheSafe: true, Rehearsal: policy.Skip},
+		New: func(env *policy.Env) policy.Handler { return &Mirror{env: env} },
+		Traits: policy.Traits{
+			Phase:        policy.PhaseDelivery,
+			Guard:        policy.NoGuard,
+			KeepsRequest: true,
+			CacheSafe:    true,
+			Rehearsal:    policy.Skip,
+		},
 		Counters: []policy.Counter{{Name: requestsCounter, Label: "result", Help: "Mirrored requests, by result."}},
 	}
 }
@@ -151,7 +159,8 @@ func (m *Mirror) checkTarget() (err error) {
 		return nil
 	}
 	m.to, err = url.Parse(m.To)
-	if err != nil || m.to.Scheme != "http" && m.to.Scheme != "https" || m.to.Host == "" || m.to.RawQuery != "" || m.to.Fragment != "" {
+	if err != nil || m.to.Scheme != "http" && m.to.Scheme != "https" || m.to.Host == "" || m.to.RawQuery != "" ||
+		m.to.Fragment != "" {
 		return fmt.Errorf("to: %q must be a URL without a query, such as http://staging:8080", m.To)
 	}
 	return nil
@@ -225,7 +234,9 @@ func dropCopy(t *request.State) {
 
 // copyOf is the request as it is now, for the other server.
 func (m *Mirror) copyOf(r *http.Request) *http.Request {
-	c := (&http.Request{Method: r.Method, URL: m.to.JoinPath("/"), Header: request.EndToEnd(r.Header)}).WithContext(context.WithoutCancel(r.Context()))
+	c := (&http.Request{
+		Method: r.Method, URL: m.to.JoinPath("/"), Header: request.EndToEnd(r.Header),
+	}).WithContext(context.WithoutCancel(r.Context()))
 	path := strings.TrimSuffix(m.to.EscapedPath(), "/") + r.URL.EscapedPath()
 	c.URL.Path, c.URL.RawPath = path, ""
 	if plain, err := url.PathUnescape(path); err == nil {
@@ -285,7 +296,9 @@ func (m *Mirror) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 // Lint implements [policy.Linter].
 func (m *Mirror) Lint(policy.LintContext) (warnings []string) {
 	if strings.ContainsAny(m.To, "{*") {
-		warnings = append(warnings, "uses the path of to literally and appends the request's path: remove placeholders and wildcards")
+		warnings = append(
+			warnings, "uses the path of to literally and appends the request's path: remove placeholders and wildcards",
+		)
 	}
 	return warnings
 }

@@ -26,7 +26,9 @@ func copiesTo(t *testing.T, answer http.HandlerFunc) (url string, copies <-chan 
 		if err != nil {
 			t.Error(err)
 		}
-		all <- fmt.Sprintf("%s %s %s%s %q", r.Method, r.RequestURI, r.Header.Get("X-Dgate-Mirror"), r.Header.Get("X"), body)
+		all <- fmt.Sprintf(
+			"%s %s %s%s %q", r.Method, r.RequestURI, r.Header.Get("X-Dgate-Mirror"), r.Header.Get("X"), body,
+		)
 		if answer != nil {
 			answer(w, r)
 		}

@@ -36,7 +36,9 @@ func Load(t testing.TB, name, options string, secrets Secrets) (policy.Handler, 
 	if !ok {
 		t.Fatalf("the policy %q is not registered", name)
 	}
-	handler, _, err := spec.Decode(&policy.Env{Secrets: secrets, Limiter: ratelimit.New(), Values: new(sync.Map)}, []byte(options))
+	handler, _, err := spec.Decode(
+		&policy.Env{Secrets: secrets, Limiter: ratelimit.New(), Values: new(sync.Map)}, []byte(options),
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +79,9 @@ type Result struct {
 
 // Serve sends a request through handlers to an upstream that responds with 200. The client IP is that of r.RemoteAddr.
 func Serve(r *http.Request, handlers ...policy.Handler) Result {
-	result := Result{ResponseRecorder: httptest.NewRecorder(), Counts: map[string]uint64{}, Placeholders: caddy.NewReplacer()}
+	result := Result{
+		ResponseRecorder: httptest.NewRecorder(), Counts: map[string]uint64{}, Placeholders: caddy.NewReplacer(),
+	}
 	r = caddyhttp.PrepareRequest(r, result.Placeholders, result.ResponseRecorder, new(caddyhttp.Server))
 	state := request.StateOf(r)
 	state.Namespace, state.Stats = resource.DefaultNamespace, new(gateway.RouteStats)

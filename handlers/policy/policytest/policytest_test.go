@@ -58,7 +58,9 @@ func serve(handlers ...policy.Handler) policytest.Result {
 }
 
 func TestIdentity(t *testing.T) {
-	ada, bob := load(t, "login", `{"claims": {"sub": "ada", "plan": "gold"}}`), load(t, "login", `{"claims": {"sub": "bob"}}`)
+	ada, bob := load(
+		t, "login", `{"claims": {"sub": "ada", "plan": "gold"}}`,
+	), load(t, "login", `{"claims": {"sub": "bob"}}`)
 	const user = "{http.auth.user.id}/{http.auth.user.plan}"
 	if got := serve(ada).Placeholders.ReplaceKnown(user, ""); got != "ada/gold" {
 		t.Errorf("one step: %s", got)
@@ -97,11 +99,13 @@ func TestOnlyCaddyTakesString(t *testing.T) {
 
 func TestInvalidSpecs(t *testing.T) {
 	for want, spec := range map[string]policy.Spec{
-		"is taken":               {Name: "once", New: newOnce},
-		"needs New":              {Name: "a"},
-		"pointer to a struct":    {Name: "a", New: func(*policy.Env) policy.Handler { return nil }},
-		`counter "a-b" needs`:    {Name: "a", New: newOnce, Counters: []policy.Counter{{Name: "a-b", Label: "result"}}},
-		`counter "routed" needs`: {Name: "a", New: newOnce, Counters: []policy.Counter{{Name: "routed", Label: "route"}}},
+		"is taken":            {Name: "once", New: newOnce},
+		"needs New":           {Name: "a"},
+		"pointer to a struct": {Name: "a", New: func(*policy.Env) policy.Handler { return nil }},
+		`counter "a-b" needs`: {Name: "a", New: newOnce, Counters: []policy.Counter{{Name: "a-b", Label: "result"}}},
+		`counter "routed" needs`: {
+			Name: "a", New: newOnce, Counters: []policy.Counter{{Name: "routed", Label: "route"}},
+		},
 	} {
 		func() {
 			defer func() {

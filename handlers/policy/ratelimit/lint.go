@@ -27,7 +27,9 @@ func (l *RateLimit) Lint(where policy.LintContext) (warnings []string) {
 	case barePlaceholder.MatchString(l.By):
 		warnings = append(warnings, constant+"write {"+l.By+"}")
 	default:
-		warnings = append(warnings, constant+`write "{client_ip}" to count by address, remove by to count by user, or write all`)
+		warnings = append(
+			warnings, constant+`write "{client_ip}" to count by address, remove by to count by user, or write all`,
+		)
 	}
 	site := l.env == nil || l.env.Site
 	if site {
@@ -38,26 +40,41 @@ func (l *RateLimit) Lint(where policy.LintContext) (warnings []string) {
 	for _, name := range options.UnknownPlaceholders(l.By) {
 		if params := resource.PathParams(name); !site && len(params) > 0 {
 			if where.Routed == nil { // a route has its own warning
-				warnings = append(warnings, fmt.Sprintf("ignores %s in by on routes without the parameter {%s}: put it on the routes, with a name to share the counters", name, params[0]))
+				warnings = append(warnings, fmt.Sprintf(
+					"ignores %s in by on routes without the parameter {%s}: put it on the routes, with a name to share the counters",
+					name,
+					params[0],
+				))
 			}
 			continue
 		}
 		if options.CheckPlaceholders(options.ExpandShorthands(name)) == nil { // a site can define others
-			warnings = append(warnings, fmt.Sprintf("ignores %s in by, because no request sets it: check its spelling", name))
+			warnings = append(warnings, fmt.Sprintf(
+				"ignores %s in by, because no request sets it: check its spelling", name,
+			))
 		}
 		if name == "{ip}" || name == "{user}" {
-			warnings = append(warnings, fmt.Sprintf("ignores %s in by unless the site defines it: write {client_ip} or {http.auth.user.id}", name))
+			warnings = append(warnings, fmt.Sprintf(
+				"ignores %s in by unless the site defines it: write {client_ip} or {http.auth.user.id}", name,
+			))
 		}
 	}
 	if name := ephemeral.FindString(options.ExpandShorthands(l.By)); name != "" {
-		warnings = append(warnings, fmt.Sprintf("does not limit clients, because %s changes with each connection: write {client_ip}", name))
+		warnings = append(warnings, fmt.Sprintf(
+			"does not limit clients, because %s changes with each connection: write {client_ip}", name,
+		))
 	}
 	if strings.Contains(l.By, "{"+userID+"}") && strings.Contains(l.By, "{http.auth.user.plan}") && l.Period != "" {
-		warnings = append(warnings, "forgets a user's usage when the plan changes, because by has the plan: remove it, and set limits with plans")
+		warnings = append(
+			warnings,
+			"forgets a user's usage when the plan changes, because by has the plan: remove it, and set limits with plans",
+		)
 	}
 	for _, plan := range slices.Sorted(maps.Keys(l.Plans)) {
 		if plan == "" || strings.ContainsAny(plan, "*,") {
-			warnings = append(warnings, fmt.Sprintf("compares plans with %q literally: list each plan; limit applies to all others", plan))
+			warnings = append(warnings, fmt.Sprintf(
+				"compares plans with %q literally: list each plan; limit applies to all others", plan,
+			))
 		}
 	}
 	return warnings

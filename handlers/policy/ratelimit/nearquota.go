@@ -12,7 +12,8 @@ import (
 // nearShare is the part of a limit from which a consumer is near it.
 const nearShare = 0.8
 
-// Quotas are the limits of a namespace that [Usage] lists, prepared to check many consumers. They are for the dgate app.
+// Quotas are the limits of a namespace that [Usage] lists, prepared to check many consumers. They are for the dgate
+// app.
 type Quotas []*sharedUse
 
 // sharedUse is a limit with the resources that use it.
@@ -29,7 +30,8 @@ func QuotasOf(limiter *ratelimit.Limiter, table *gateway.Table) map[string]Quota
 	}
 	all, known := map[string]Quotas{}, map[identity]*sharedUse{}
 	for u := range uses(limiter, table) {
-		if _, ok := u.consumer(&resource.Consumer{Name: "any"}); !ok || u.Period == "" && time.Duration(u.Window) < ratelimit.MinQuota {
+		if _, ok := u.consumer(&resource.Consumer{Name: "any"}); !ok ||
+			u.Period == "" && time.Duration(u.Window) < ratelimit.MinQuota {
 			continue
 		}
 		id := identity{u.key(u.place, client{}), u.RateLimit}

@@ -33,13 +33,13 @@ type RateLimit struct {
 	// IANA time zone of a calendar period, such as `Europe/Berlin`. Default: UTC.
 	Timezone string `json:"timezone,omitempty"`
 
-	// The rate limit key: a string with placeholders, such as `{header.X-Tenant}` or `{path.id}`, or `all` for one shared
-	// counter. If it expands to nothing, the key is the client IP address. Default: `{http.auth.user.id}`, the user or
-	// consumer.
+	// The rate limit key: a string with placeholders, such as `{header.X-Tenant}` or `{path.id}`, or `all` for one
+	// shared counter. If it expands to nothing, the key is the client IP address. Default: `{http.auth.user.id}`, the
+	// user or consumer.
 	By string `json:"by,omitempty"`
 
-	// Number of requests allowed at once in a sliding window; further ones are allowed at the average rate. Default: the
-	// limit.
+	// Number of requests allowed at once in a sliding window; further ones are allowed at the average rate. Default:
+	// the limit.
 	Burst int `json:"burst,omitempty"`
 
 	// Limits by plan name, as in `{http.auth.user.plan}`.
@@ -79,8 +79,10 @@ const policyName = "rate-limit"
 func Spec() policy.Spec {
 	return policy.Spec{
 		Name: policyName, Example: "rate-limit: { limit: 100, window: 1m, plans: { gold: 1000 } }",
-		New:    func(env *policy.Env) policy.Handler { return &RateLimit{env: env} },
-		Traits: policy.Traits{Phase: policy.PhaseLimit, Guard: policy.NoGuard, KeepsRequest: true, CacheSafe: true, Rehearsal: policy.Run},
+		New: func(env *policy.Env) policy.Handler { return &RateLimit{env: env} },
+		Traits: policy.Traits{
+			Phase: policy.PhaseLimit, Guard: policy.NoGuard, KeepsRequest: true, CacheSafe: true, Rehearsal: policy.Run,
+		},
 	}
 }
 
@@ -132,7 +134,9 @@ func (l *RateLimit) prepareWindow() (err error) {
 	l.window = cmp.Or(l.Period, window.String())
 	switch {
 	case l.Period != "" && !ratelimit.IsPeriod(l.Period):
-		return policy.OptionError("window", "must be a duration such as 1h, or day, week or month, not %.100q", l.Period)
+		return policy.OptionError(
+			"window", "must be a duration such as 1h, or day, week or month, not %.100q", l.Period,
+		)
 	case l.Period != "" && l.Burst != 0:
 		return policy.OptionError("burst", "needs a sliding window: add a second rate-limit with a window such as 1s")
 	case l.Period != "":
@@ -168,7 +172,9 @@ func (l *RateLimit) prepareKey() error {
 	switch {
 	case !options.PlaceholderName.MatchString(l.By), strings.Contains(l.By, "{http.auth.user."):
 		l.pool = ratelimit.Users
-	case slices.ContainsFunc(addressPlaceholders, func(name string) bool { return strings.Contains(l.By, "{"+name+"}") }):
+	case slices.ContainsFunc(addressPlaceholders, func(name string) bool {
+		return strings.Contains(l.By, "{"+name+"}")
+	}):
 		l.pool = ratelimit.Addresses
 	}
 	return nil

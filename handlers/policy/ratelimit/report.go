@@ -28,7 +28,9 @@ func (q *billedQuota) limit(plan string) (highest int) {
 
 // Report returns a function that lists a consumer's calendar quotas and tokens by model, in the current or the previous
 // period. It is for the dgate app.
-func Report(limiter *ratelimit.Limiter, table *gateway.Table, namespace string, previous bool) func(*resource.Consumer) []ratelimit.PeriodUsage {
+func Report(
+	limiter *ratelimit.Limiter, table *gateway.Table, namespace string, previous bool,
+) func(*resource.Consumer) []ratelimit.PeriodUsage {
 	now, quotas := clock.Now(), billedQuotas(limiter, table, namespace)
 	for _, q := range quotas {
 		q.period = q.calendar.Period(now, previous)
@@ -46,7 +48,8 @@ func Report(limiter *ratelimit.Limiter, table *gateway.Table, namespace string, 
 		}
 		for _, u := range limiter.UsageIn(month, namespace, c.Name, models) {
 			rows = append(rows, ratelimit.PeriodUsage{
-				Consumer: c.Name, Plan: c.Plan, Window: "month", Period: month, Count: tokens, Used: u.Input + u.Output, ModelUsage: &u,
+				Consumer: c.Name, Plan: c.Plan, Window: "month", Period: month, Count: tokens, Used: u.Input + u.Output,
+				ModelUsage: &u,
 			})
 		}
 		return rows
@@ -66,7 +69,9 @@ func billedQuotas(limiter *ratelimit.Limiter, table *gateway.Table, namespace st
 			if !slices.Contains(q.limits, u.RateLimit) {
 				q.limits = append(q.limits, u.RateLimit)
 			}
-			if q.afterKeyAuth = q.afterKeyAuth || u.afterKeyAuth; cmp.Or(cmp.Compare(u.Limit, q.Limit), cmp.Compare(u.Timezone, q.Timezone)) > 0 {
+			if q.afterKeyAuth = q.afterKeyAuth || u.afterKeyAuth; cmp.Or(
+				cmp.Compare(u.Limit, q.Limit), cmp.Compare(u.Timezone, q.Timezone),
+			) > 0 {
 				q.RateLimit = u.RateLimit
 			}
 			continue
@@ -78,6 +83,8 @@ func billedQuotas(limiter *ratelimit.Limiter, table *gateway.Table, namespace st
 		known[key] = &billedQuota{use: u, label: cmp.Or(u.Name, label), limits: []*RateLimit{u.RateLimit}}
 		all = append(all, known[key])
 	}
-	slices.SortFunc(all, func(a, b *billedQuota) int { return cmp.Or(cmp.Compare(a.label, b.label), cmp.Compare(a.id, b.id)) })
+	slices.SortFunc(all, func(a, b *billedQuota) int {
+		return cmp.Or(cmp.Compare(a.label, b.label), cmp.Compare(a.id, b.id))
+	})
 	return all
 }

@@ -35,7 +35,10 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	item := len(header["Ratelimit"])
 	remaining := l.announce(header, rule, d)
 	if state.Limited = !d.Pass; state.Limited {
-		return policy.Reject(http.StatusTooManyRequests, "%s has reached the limit of %d requests in %s", who.kind, rule.Limit(), l.span())
+		return policy.Reject(
+			http.StatusTooManyRequests, "%s has reached the limit of %d requests in %s", who.kind, rule.Limit(),
+			l.span(),
+		)
 	}
 
 	earlier := state.Counted
@@ -91,7 +94,8 @@ func (l *RateLimit) decideAgain(r *http.Request, claim *ratelimit.Claim, at plac
 // RetryAfter implements [policy.Throttler].
 func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
 	at, who, rule := l.read(r)
-	if state := request.StateOf(r); l.countsTokens() && (!state.ServedBy(at.service()) || at.service() != "" && skippedLLM(state)) {
+	if state := request.StateOf(r); l.countsTokens() &&
+		(!state.ServedBy(at.service()) || at.service() != "" && skippedLLM(state)) {
 		return 0
 	}
 	claim, key := l.claim(at, who, rule)

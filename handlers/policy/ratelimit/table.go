@@ -35,7 +35,8 @@ func uses(limiter *ratelimit.Limiter, table *gateway.Table) iter.Seq[use] {
 				}
 				l, known := decoded[string(step.Options)]
 				if !known {
-					if handler, _, err := Spec().Decode(env, step.Options); err == nil && handler.(*RateLimit).prepare() == nil {
+					if handler, _, err := Spec().Decode(env, step.Options); err == nil &&
+						handler.(*RateLimit).prepare() == nil {
 						l = handler.(*RateLimit)
 					}
 					decoded[string(step.Options)] = l
@@ -62,7 +63,9 @@ func RecordPositions(limiter *ratelimit.Limiter, table *gateway.Table) {
 
 // Usage lists the limits of a table that count a consumer's requests in a window of an hour or more. With reset, it
 // clears their counters first. It is for the dgate app.
-func Usage(limiter *ratelimit.Limiter, table *gateway.Table, consumer *resource.Consumer, reset bool) []ratelimit.Quota {
+func Usage(
+	limiter *ratelimit.Limiter, table *gateway.Table, consumer *resource.Consumer, reset bool,
+) []ratelimit.Quota {
 	type row struct {
 		key      ratelimit.Key
 		limit    int
@@ -71,7 +74,8 @@ func Usage(limiter *ratelimit.Limiter, table *gateway.Table, consumer *resource.
 	rows := map[row]*ratelimit.Quota{}
 	for u := range uses(limiter, table) {
 		who, ok := u.consumer(consumer)
-		if !ok || u.namespace() != consumer.Namespace || u.Period == "" && time.Duration(u.Window) < ratelimit.MinQuota {
+		if !ok || u.namespace() != consumer.Namespace ||
+			u.Period == "" && time.Duration(u.Window) < ratelimit.MinQuota {
 			continue
 		}
 		rule := u.ruleOf(consumer.Plan)
@@ -96,7 +100,10 @@ func Usage(limiter *ratelimit.Limiter, table *gateway.Table, consumer *resource.
 		all = append(all, *quota)
 	}
 	slices.SortFunc(all, func(a, b ratelimit.Quota) int {
-		return cmp.Or(slices.Compare(a.Of, b.Of), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Window, b.Window), cmp.Compare(a.When, b.When), cmp.Compare(a.Limit, b.Limit))
+		return cmp.Or(
+			slices.Compare(a.Of, b.Of), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Window, b.Window),
+			cmp.Compare(a.When, b.When), cmp.Compare(a.Limit, b.Limit),
+		)
 	})
 	return all
 }
@@ -116,7 +123,14 @@ func (u use) quota(claim ratelimit.Claim) *ratelimit.Quota {
 		claim.Rule = ratelimit.NewRule(limit, 0, time.Duration(u.Window)) // a burst does not change what remains
 	}
 	d := u.env.Limiter.Decide(&claim)
-	q := &ratelimit.Quota{Name: u.Name, Window: u.window, Timezone: u.Timezone, Limit: limit, Used: d.Used, Remaining: max(int64(limit)-d.Used, 0)}
+	q := &ratelimit.Quota{
+		Name:      u.Name,
+		Window:    u.window,
+		Timezone:  u.Timezone,
+		Limit:     limit,
+		Used:      d.Used,
+		Remaining: max(int64(limit)-d.Used, 0),
+	}
 	if u.countsTokens() {
 		q.Count = tokens
 	}

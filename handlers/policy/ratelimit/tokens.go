@@ -36,7 +36,10 @@ func (l *RateLimit) checkCount() error {
 	case l.env.Site:
 		return policy.OptionError("count", "can be tokens only in resources, together with the policy llm")
 	case l.Burst != 0:
-		return policy.OptionError("burst", "cannot limit tokens, which are known only afterwards: add a second rate-limit with a shorter window")
+		return policy.OptionError(
+			"burst",
+			"cannot limit tokens, which are known only afterwards: add a second rate-limit with a shorter window",
+		)
 	}
 	return nil
 }
@@ -52,11 +55,13 @@ func (p place) service() string {
 // skippedLLM reports whether a request was rejected before an earlier llm step, which might choose another service.
 func skippedLLM(state *request.State) bool {
 	return state.Extra().Admitted == nil &&
-		slices.ContainsFunc(state.Chain.Source.Steps[:state.Index], func(s resource.Step) bool { return s.Policy == "llm" })
+		slices.ContainsFunc(state.Chain.Source.Steps[:state.Index], func(s resource.Step) bool {
+			return s.Policy == "llm"
+		})
 }
 
-// serveTokens admits a request while the count is below the limit. The policy llm reserves tokens after the last step, and
-// [policy.Env.ReportUsage] charges them.
+// serveTokens admits a request while the count is below the limit. The policy llm reserves tokens after the last step,
+// and [policy.Env.ReportUsage] charges them.
 func (l *RateLimit) serveTokens(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	at, who, rule := l.read(r)
 	state := request.StateOf(r)
@@ -71,7 +76,9 @@ func (l *RateLimit) serveTokens(w http.ResponseWriter, r *http.Request, next cad
 	reject := func(d ratelimit.Decision) error {
 		reason := "is used up; try again at " + clock.Now().Add(d.More).Round(time.Second).UTC().Format(time.RFC3339)
 		if d.Pass {
-			d, reason = ratelimit.Decision{More: time.Second}, "is reserved for requests in progress; try again when they have ended, or lower their max_tokens"
+			d, reason = ratelimit.Decision{
+				More: time.Second,
+			}, "is reserved for requests in progress; try again when they have ended, or lower their max_tokens"
 		}
 		if items := header["Ratelimit"]; item < len(items) {
 			items[item] = rule.remaining(d)
@@ -80,15 +87,20 @@ func (l *RateLimit) serveTokens(w http.ResponseWriter, r *http.Request, next cad
 		if state.Limited = true; chain != nil {
 			state.Enter(chain, index)
 		}
-		return policy.Reject(http.StatusTooManyRequests, "the budget of %d tokens in %s %s", rule.Limit(), l.span(), reason)
+		return policy.Reject(
+			http.StatusTooManyRequests, "the budget of %d tokens in %s %s", rule.Limit(), l.span(), reason,
+		)
 	}
 	// A later llm may choose another service. If not, its reservation fails.
 	chooses := func(s resource.Step) bool { return s.Policy == "llm" && s.When == "" }
 	extra := state.Extra()
-	free := extra.Admitted != nil && r.ContentLength == 0 // such as the list of models, which has those of other services
+	// such as the list of models, which has those of other services
+	free := extra.Admitted != nil && r.ContentLength == 0
 	if !d.Pass && (at.service() == "" || !free && !slices.ContainsFunc(chain.Source.Steps[index:], chooses)) {
 		return reject(d)
 	}
-	state.Limited, extra.Budgets = false, append(extra.Budgets, request.Budget{Limiter: l.env.Limiter, Claim: claim, Service: at.service(), Reject: reject})
+	state.Limited, extra.Budgets = false, append(extra.Budgets, request.Budget{
+		Limiter: l.env.Limiter, Claim: claim, Service: at.service(), Reject: reject,
+	})
 	return next.ServeHTTP(w, r)
 }

@@ -67,7 +67,8 @@ func (v *Validate) releaseShapes() {
 	}
 }
 
-// schemaFor returns the schema of the most specific option that accepts a media type. It is nil if the body passes unread.
+// schemaFor returns the schema of the most specific option that accepts a media type. It is nil if the body passes
+// unread.
 func (v *Validate) schemaFor(media string) (s *partSchema, accepted bool) {
 	if s, ok := v.content[media]; ok {
 		return s, true
@@ -106,7 +107,9 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 		return 0, nil, caddyhttp.Error(http.StatusBadRequest, fmt.Errorf("read the body: %w", err))
 	}
 	if policy.Size(len(body)) > v.MaxBody {
-		return http.StatusRequestEntityTooLarge, []violation{{"body", fmt.Sprintf("must have at most %d bytes", v.MaxBody)}}, nil
+		return http.StatusRequestEntityTooLarge, []violation{
+			{"body", fmt.Sprintf("must have at most %d bytes", v.MaxBody)},
+		}, nil
 	}
 	r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
 	r.TransferEncoding = nil
@@ -121,8 +124,11 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 		}
 	}
 	charset, given := params["charset"]
-	if !valid || schema == nil || strings.Join(r.Header["Content-Encoding"], "") != "" || given && !strings.EqualFold(charset, "utf-8") {
-		return http.StatusUnsupportedMediaType, []violation{{"headers.content-type", "must be " + v.mediaTypes() + " in UTF-8, and the body not compressed"}}, nil
+	if !valid || schema == nil || strings.Join(r.Header["Content-Encoding"], "") != "" ||
+		given && !strings.EqualFold(charset, "utf-8") {
+		return http.StatusUnsupportedMediaType, []violation{
+			{"headers.content-type", "must be " + v.mediaTypes() + " in UTF-8, and the body not compressed"},
+		}, nil
 	}
 	switch media {
 	case urlEncoded:
@@ -133,8 +139,8 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 	return 0, schema.checkJSON(body), nil
 }
 
-// mediaTypeOf returns the media type of a request, which is "" without the header. It is not valid if the upstream could
-// read another one.
+// mediaTypeOf returns the media type of a request, which is "" without the header. It is not valid if the upstream
+// could read another one.
 func mediaTypeOf(h http.Header) (media string, params map[string]string, valid bool) {
 	if len(h["Content-Type"]) != 1 {
 		return "", nil, len(h["Content-Type"]) == 0

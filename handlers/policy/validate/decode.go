@@ -54,7 +54,9 @@ func (d *decoder) reject(problem string) {
 
 // allowed removes the violations of fields that may be empty and are.
 func (d *decoder) allowed(violations []violation) []violation {
-	if violations = slices.DeleteFunc(violations, func(v violation) bool { return slices.Contains(d.empty, v.Field) }); len(violations) == 0 {
+	if violations = slices.DeleteFunc(violations, func(v violation) bool {
+		return slices.Contains(d.empty, v.Field)
+	}); len(violations) == 0 {
 		return nil
 	}
 	return violations
@@ -85,7 +87,8 @@ func (s *partSchema) group(fields map[string][]string) (trees map[string]*tree, 
 	rest = maps.Clone(fields)
 	for key, texts := range fields {
 		name, brackets, nested := strings.Cut(key, "[")
-		if s.styles[name].Style != "deepObject" || nested && (s.properties[key] != nil || !strings.HasSuffix(key, "]")) {
+		if s.styles[name].Style != "deepObject" ||
+			nested && (s.properties[key] != nil || !strings.HasSuffix(key, "]")) {
 			continue
 		}
 		t := top.child(name)
@@ -148,8 +151,11 @@ func (d *decoder) tree(t *tree, s *shape) any {
 		d.reject("must not have both a value and members")
 		return nil
 	}
-	keys := slices.SortedFunc(maps.Keys(t.children), func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) })
-	if !s.is("array") || slices.ContainsFunc(keys, func(key string) bool { return strings.Trim(key, "0123456789") != "" }) {
+	keys := slices.SortedFunc(maps.Keys(t.children), func(a, b string) int {
+		return cmp.Or(len(a)-len(b), strings.Compare(a, b))
+	})
+	if !s.is("array") ||
+		slices.ContainsFunc(keys, func(key string) bool { return strings.Trim(key, "0123456789") != "" }) {
 		members := make(object, len(keys))
 		for _, key := range keys {
 			members[key] = d.tree(t.children[key], s.property(key))
@@ -262,7 +268,8 @@ func (d *decoder) scalar(text string, s *shape) any {
 	switch {
 	case s.is("boolean") && (text == "true" || text == "false"):
 		return text == "true"
-	case d.part == "body" && s.isObject() && strings.HasPrefix(strings.TrimSpace(text), "{") && json.Valid([]byte(text)):
+	case d.part == "body" && s.isObject() && strings.HasPrefix(strings.TrimSpace(text), "{") &&
+		json.Valid([]byte(text)):
 		return d.json(text)
 	}
 	return text

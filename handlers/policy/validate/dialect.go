@@ -44,7 +44,13 @@ type scope struct {
 
 // translate returns a JSON Schema that accepts the requests that an OpenAPI schema accepts.
 func translate(root any) (any, error) {
-	t := &translator{root: root, defs: object{}, names: map[variant]string{}, closures: map[string]closure{}, subtypes: map[string]map[string]bool{}}
+	t := &translator{
+		root:     root,
+		defs:     object{},
+		names:    map[variant]string{},
+		closures: map[string]closure{},
+		subtypes: map[string]map[string]bool{},
+	}
 	translated := t.schema(root, scope{owner: "#"})
 	if node, ok := translated.(object); ok && len(t.defs) > 0 {
 		node["$defs"] = t.defs
@@ -72,17 +78,21 @@ func (t *translator) schema(schema any, in scope) any {
 		}
 		switch {
 		case keyword == "$defs", keyword == "definitions", keyword == "nullable", keyword == "discriminator":
-		case (keyword == "oneOf" || keyword == "anyOf") && (base || from["discriminator"] != nil) && keyword == alternativesKeyword(from):
+		case (keyword == "oneOf" || keyword == "anyOf") && (base || from["discriminator"] != nil) &&
+			keyword == alternativesKeyword(from):
 		case keyword == "$dynamicRef", keyword == "$recursiveRef":
 			t.err = cmp.Or(t.err, fmt.Errorf("cannot have %s with openapi: true; use $ref", keyword))
 		case keyword == "$ref":
 			ref, _ := value.(string)
-			if ref != in.owner && (in.branch || !t.closureOf(ref).refs[in.owner]) { // a schema that includes itself adds nothing
+			// a schema that includes itself adds nothing
+			if ref != in.owner && (in.branch || !t.closureOf(ref).refs[in.owner]) {
 				to[keyword] = t.reference(ref, t.subtypesOf(ref)[in.owner], in.readOnly)
 			}
 		case keyword == "$id", keyword == "$anchor", keyword == "$dynamicAnchor": // references are rewritten
 		case keyword == "required":
-			to[keyword] = slices.DeleteFunc(slices.Clone(listOf(value)), func(name any) bool { return slices.Contains(in.readOnly, fmt.Sprint(name)) })
+			to[keyword] = slices.DeleteFunc(slices.Clone(listOf(value)), func(name any) bool {
+				return slices.Contains(in.readOnly, fmt.Sprint(name))
+			})
 		case slices.Contains(mapKeywords, keyword):
 			members := object{}
 			for _, name := range slices.Sorted(maps.Keys(objectOf(value))) {
@@ -118,12 +128,16 @@ func (t *translator) list(schemas []any, in scope) []any {
 func (t *translator) reference(ref string, base bool, readOnly []string) string {
 	target := resolve(t.root, ref)
 	if target == nil {
-		t.err = cmp.Or(t.err, fmt.Errorf("refers to %s; with openapi: true, a reference must be a JSON pointer such as #/$defs/name", ref))
+		t.err = cmp.Or(t.err, fmt.Errorf(
+			"refers to %s; with openapi: true, a reference must be a JSON pointer such as #/$defs/name", ref,
+		))
 		return ""
 	}
 	if len(readOnly) > 0 { // only names that make a difference need another variant
 		own, s := t.readOnlyOf(objectOf(target)), newShape(t.root, target)
-		readOnly = slices.DeleteFunc(slices.Clone(readOnly), func(name string) bool { return slices.Contains(own, name) || !s.requires(name) })
+		readOnly = slices.DeleteFunc(slices.Clone(readOnly), func(name string) bool {
+			return slices.Contains(own, name) || !s.requires(name)
+		})
 	}
 	slices.Sort(readOnly)
 	readOnly = slices.Compact(readOnly)
@@ -171,7 +185,9 @@ func (t *translator) closureOf(ref string) closure {
 func (t *translator) readOnlyOf(schema object) (names []string) {
 	for _, node := range t.closure(schema).nodes {
 		for name, property := range objectOf(node["properties"]) {
-			if slices.ContainsFunc(t.closure(property).nodes, func(node object) bool { return node["readOnly"] == true }) {
+			if slices.ContainsFunc(t.closure(property).nodes, func(node object) bool {
+				return node["readOnly"] == true
+			}) {
 				names = append(names, name)
 			}
 		}
@@ -188,7 +204,8 @@ func allowNull(schema object) {
 		}
 		schema["type"] = list
 	}
-	if values := listOf(schema["enum"]); values != nil && !slices.ContainsFunc(values, func(v any) bool { return v == nil }) {
+	if values := listOf(schema["enum"]); values != nil &&
+		!slices.ContainsFunc(values, func(v any) bool { return v == nil }) {
 		schema["enum"] = append(slices.Clip(values), nil)
 	}
 	others := object{}

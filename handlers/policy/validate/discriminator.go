@@ -18,7 +18,8 @@ func alternativesKeyword(schema object) string {
 	return "anyOf"
 }
 
-// mappingOf returns the references of a discriminator by the values that select them. A plain name stands for an entry of $defs.
+// mappingOf returns the references of a discriminator by the values that select them. A plain name stands for an entry
+// of $defs.
 func mappingOf(schema object) map[string]string {
 	mapping := map[string]string{}
 	for value, target := range objectOf(objectOf(schema["discriminator"])["mapping"]) {
@@ -85,7 +86,9 @@ func (t *translator) discriminate(from object, in scope) any {
 		}
 	}
 	having := func(values ...any) object {
-		return object{"type": "object", "required": []any{property}, "properties": object{property: object{"enum": values}}}
+		return object{
+			"type": "object", "required": []any{property}, "properties": object{property: object{"enum": values}},
+		}
 	}
 	var known []any
 	cases := []any{true}
@@ -103,7 +106,9 @@ func (t *translator) discriminate(from object, in scope) any {
 		if unnamed != nil {
 			unknown = anyOf(append(unnamed, unknown))
 		}
-		named := object{"type": "object", "required": []any{property}, "properties": object{property: object{"type": "string"}}}
+		named := object{
+			"type": "object", "required": []any{property}, "properties": object{property: object{"type": "string"}},
+		}
 		cases = append(cases, object{"if": named, "then": unknown, "else": anyOf(translated)})
 	}
 	return object{"allOf": cases}

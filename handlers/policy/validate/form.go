@@ -39,7 +39,8 @@ func (s *partSchema) checkEncoded(encoded, noun string) (violations []violation)
 	return append(violations, s.checkForm(fields)...)
 }
 
-// checkForm checks fields as sent, then as Express 4, PHP and Rails read them: an undeclared a[] or a[b] is a part of a.
+// checkForm checks fields as sent, then as Express 4, PHP and Rails read them: an undeclared a[] or a[b] is a part of
+// a.
 func (s *partSchema) checkForm(fields map[string][]string) []violation {
 	if violations := s.checkFields(fields); violations != nil {
 		return violations
@@ -50,7 +51,8 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 		normal := request.BracketName(key)
 		name, _, _ := strings.Cut(normal, "[")
 		member := key != name && s.properties[name] == nil && s.isMember(name) && !s.isMember(key)
-		if s.properties[key] != nil || s.properties[name] == nil && !member || key == normal && s.styles[name].Style == "deepObject" {
+		if s.properties[key] != nil || s.properties[name] == nil && !member ||
+			key == normal && s.styles[name].Style == "deepObject" {
 			continue
 		}
 		if read == nil {
@@ -101,7 +103,9 @@ func (s *partSchema) escapeReserved(encoded string) string {
 	for i, pair := range pairs {
 		parts := strings.Split(pair, ";")
 		if s.styles[nameOf(parts[0])].AllowReserved && strings.Contains(parts[0], "=") &&
-			!slices.ContainsFunc(parts[1:], func(part string) bool { return strings.Contains(part, "=") && s.properties[nameOf(part)] != nil }) {
+			!slices.ContainsFunc(parts[1:], func(part string) bool {
+				return strings.Contains(part, "=") && s.properties[nameOf(part)] != nil
+			}) {
 			pairs[i] = strings.Join(parts, "%3B")
 		}
 	}
@@ -147,7 +151,8 @@ func (s *partSchema) checkMultipart(body []byte, boundary string) []violation {
 // isFile reports whether the schema takes a field for binary data, or says nothing about it.
 func (s *partSchema) isFile(name string) bool {
 	p := s.property(name)
-	if keys := strings.SplitN(request.BracketName(name), "[", maxBrackets); s.properties[name] == nil && s.properties[keys[0]] != nil {
+	if keys := strings.SplitN(request.BracketName(name), "[", maxBrackets); s.properties[name] == nil &&
+		s.properties[keys[0]] != nil {
 		p = s.properties[keys[0]]
 		for _, key := range keys[1:] {
 			if p.is("array") {

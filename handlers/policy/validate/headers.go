@@ -54,7 +54,8 @@ func (s *partSchema) headersOf(r *http.Request) map[string][]string {
 	return headers
 }
 
-// cookiesOf returns the cookies of a request, percent-decoded. net/http would skip invalid ones, which the upstream may read.
+// cookiesOf returns the cookies of a request, percent-decoded. net/http would skip invalid ones, which the upstream may
+// read.
 func cookiesOf(r *http.Request) map[string][]string {
 	cookies := map[string][]string{}
 	for _, line := range r.Header["Cookie"] {

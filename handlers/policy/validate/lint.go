@@ -15,7 +15,8 @@ import (
 var (
 	schemaKeywords = []string{
 		"allOf", "anyOf", "oneOf", "not", "if", "then", "else", "items",
-		"prefixItems", "additionalItems", "unevaluatedItems", "contains", "additionalProperties", "unevaluatedProperties", "propertyNames", "contentSchema",
+		"prefixItems", "additionalItems", "unevaluatedItems", "contains", "additionalProperties",
+		"unevaluatedProperties", "propertyNames", "contentSchema",
 	}
 	mapKeywords = []string{
 		"properties", "patternProperties", "dependentSchemas", "dependencies", "$defs", "definitions",
@@ -29,7 +30,8 @@ var (
 		"$schema", "$id", "$ref", "$anchor", "$dynamicRef", "$dynamicAnchor", "$recursiveRef", "$recursiveAnchor",
 		"$vocabulary", "$comment", "type", "enum", "const", "minLength", "maxLength", "pattern",
 		"format", "minItems", "maxItems", "uniqueItems", "minContains", "maxContains", "minProperties", "maxProperties",
-		"required", "dependentRequired", "contentEncoding", "contentMediaType", "title", "description", "default", "deprecated",
+		"required", "dependentRequired", "contentEncoding", "contentMediaType", "title", "description", "default",
+		"deprecated",
 		"readOnly", "writeOnly", "examples", "example", "discriminator", "xml", "externalDocs",
 	}
 )
@@ -78,11 +80,14 @@ func (v *Validate) Lint(policy.LintContext) (warnings []string) {
 	lint := func(part, option string, schema json.RawMessage) {
 		typed := map[string]bool{} // by path
 		walkSchema(option, schema, func(path string, keywords map[string]any) {
-			typed[path] = typed[alternative.ReplaceAllString(path, "")] || slices.ContainsFunc(typeKeywords, func(k string) bool { return keywords[k] != nil })
+			typed[path] = typed[alternative.ReplaceAllString(path, "")] ||
+				slices.ContainsFunc(typeKeywords, func(k string) bool { return keywords[k] != nil })
 			warnings = append(warnings, v.lintKeywords(part, path, keywords, typed[path])...)
 		})
 	}
-	for part, schema := range map[string]json.RawMessage{"body": v.Body, "query": v.Query, "headers": v.Headers, "cookies": v.Cookies, "path": v.Path} {
+	for part, schema := range map[string]json.RawMessage{
+		"body": v.Body, "query": v.Query, "headers": v.Headers, "cookies": v.Cookies, "path": v.Path,
+	} {
 		lint(part, part, schema)
 	}
 	for media, schema := range v.Content {
@@ -90,7 +95,10 @@ func (v *Validate) Lint(policy.LintContext) (warnings []string) {
 	}
 	slices.Sort(warnings)
 	if v.Body == nil && len(v.Content) == 0 && (v.MaxBody != 0 || v.OptionalBody) {
-		warnings = append(warnings, "ignores max_body and optional_body without a body schema: add one, or limit the size with request_body in a caddy step")
+		warnings = append(
+			warnings,
+			"ignores max_body and optional_body without a body schema: add one, or limit the size with request_body in a caddy step",
+		)
 	}
 	return warnings
 }
@@ -131,14 +139,18 @@ func (v *Validate) lintKeywords(part, path string, keywords map[string]any, type
 	for _, name := range stringsOf(keywords["required"]) {
 		for char, option := range map[string]string{"_": "expected_underscore_headers", ".": "expected_dot_headers"} {
 			if part == "headers" && strings.Contains(name, char) {
-				warnings = append(warnings, fmt.Sprintf("sees no header %s unless the global option servers has: %s %[1]s", name, option))
+				warnings = append(warnings, fmt.Sprintf(
+					"sees no header %s unless the global option servers has: %s %[1]s", name, option,
+				))
 			}
 		}
 	}
 	patterns, _ := keywords["patternProperties"].(map[string]any)
 	for pattern := range patterns {
 		if part == "headers" && capital.MatchString(pattern) {
-			warnings = append(warnings, fmt.Sprintf("matches %q in %s.patternProperties against lowercase names: write it in lowercase", pattern, path))
+			warnings = append(warnings, fmt.Sprintf(
+				"matches %q in %s.patternProperties against lowercase names: write it in lowercase", pattern, path,
+			))
 		}
 	}
 	return warnings

@@ -50,7 +50,13 @@ func newPartSchema(option, part string, schema json.RawMessage, openAPI bool) (*
 			return nil, schemaError(option, translated, true, err)
 		}
 	}
-	s := &partSchema{part: part, schema: compiled, shape: newShape(root, root), properties: map[string]*shape{}, styles: map[string]serialization{}}
+	s := &partSchema{
+		part:       part,
+		schema:     compiled,
+		shape:      newShape(root, root),
+		properties: map[string]*shape{},
+		styles:     map[string]serialization{},
+	}
 	for _, name := range s.shape.names() {
 		s.properties[name] = s.shape.property(name)
 	}
@@ -89,7 +95,9 @@ func (s *partSchema) check(data []byte) []violation {
 	var all []violation
 	err := s.schema.Check(data)
 	for _, fe := range resource.FieldErrors(err) {
-		all = append(all, violation{s.part + strings.TrimPrefix(fe.Field, "data"), nestedField.ReplaceAllString(fe.Problem, "${1}"+s.part+"$2")})
+		all = append(all, violation{
+			s.part + strings.TrimPrefix(fe.Field, "data"), nestedField.ReplaceAllString(fe.Problem, "${1}"+s.part+"$2"),
+		})
 	}
 	if err != nil && all == nil {
 		all = append(all, violation{s.part, "cannot be checked"})
@@ -115,7 +123,8 @@ func (s *partSchema) checkFields(fields map[string][]string) []violation {
 			return v.Field == s.part || ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
 		})
 	})
-	if second.violations == nil && !bytes.Equal(first.data, second.data) && second.allowed(s.check(second.data)) == nil {
+	if second.violations == nil && !bytes.Equal(first.data, second.data) &&
+		second.allowed(s.check(second.data)) == nil {
 		return nil
 	}
 	return violations

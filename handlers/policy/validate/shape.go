@@ -49,7 +49,8 @@ func newShape(root any, schemas ...any) *shape {
 		add(schema)
 	}
 	for i, node := range s.nodes {
-		s.file = s.file || node["format"] == "binary" || node["contentMediaType"] != nil && node["contentEncoding"] == nil
+		s.file = s.file || node["format"] == "binary" ||
+			node["contentMediaType"] != nil && node["contentEncoding"] == nil
 		if !s.fixed {
 			s.types = append(s.types, typesOf(node)...)
 		}
@@ -84,7 +85,9 @@ func (s *shape) is(typ string) bool { return slices.Contains(s.types, typ) }
 func (s *shape) isObject() bool { return s.is("object") || s.types == nil && s.has("properties") }
 
 func (s *shape) has(keyword string) bool {
-	return slices.ContainsFunc(s.nodes, func(node object) bool { return node[keyword] != nil && node[keyword] != false })
+	return slices.ContainsFunc(s.nodes, func(node object) bool {
+		return node[keyword] != nil && node[keyword] != false
+	})
 }
 
 // names returns the declared properties.
@@ -97,7 +100,9 @@ func (s *shape) names() (names []string) {
 }
 
 func (s *shape) requires(name string) bool {
-	return slices.ContainsFunc(s.nodes, func(node object) bool { return slices.Contains(listOf(node["required"]), any(name)) })
+	return slices.ContainsFunc(s.nodes, func(node object) bool {
+		return slices.Contains(listOf(node["required"]), any(name))
+	})
 }
 
 // property returns the shape of a member of an object.

@@ -38,7 +38,9 @@ var delimiters = map[string]string{"spaceDelimited": " ", "pipeDelimited": "|", 
 
 // provisionStyles hands the option styles to the schemas of its fields.
 func (v *Validate) provisionStyles() error {
-	parts := map[string][]*partSchema{"path": {v.path}, "headers": {v.headers}, "cookies": {v.cookies}, "query": {v.query}}
+	parts := map[string][]*partSchema{
+		"path": {v.path}, "headers": {v.headers}, "cookies": {v.cookies}, "query": {v.query},
+	}
 	for media, s := range v.content {
 		if !isJSON(media) {
 			parts["body"] = append(parts["body"], s)
@@ -48,17 +50,30 @@ func (v *Validate) provisionStyles() error {
 	for _, field := range slices.Sorted(maps.Keys(v.Styles)) {
 		option, style := resource.MemberField("styles", field), serialization{}
 		if resource.StrictJSON(v.Styles[field], &style) != nil {
-			errs = append(errs, errors.New(option+" must be an object with style (a string), explode, allow_empty and allow_reserved (true or false), or some of them"))
+			errs = append(
+				errs,
+				errors.New(
+					option+
+						" must be an object with style (a string), explode, allow_empty and allow_reserved (true or false), or some of them",
+				),
+			)
 			continue
 		}
 		part, name, _ := strings.Cut(field, ".")
 		known := stylesOf[part]
 		if known == nil {
-			errs = append(errs, errors.New(option+" must begin with query, headers, cookies, path or body, as in query.ids"))
+			errs = append(
+				errs, errors.New(option+" must begin with query, headers, cookies, path or body, as in query.ids"),
+			)
 			continue
 		}
 		if style.Style = cmp.Or(style.Style, known[0]); !slices.Contains(known, style.Style) {
-			errs = append(errs, errors.New(option+".style is not a style of the "+part+resource.Hint(style.Style, "the styles are", known)))
+			errs = append(
+				errs,
+				errors.New(
+					option+".style is not a style of the "+part+resource.Hint(style.Style, "the styles are", known),
+				),
+			)
 			continue
 		}
 		style.Explode = cmp.Or(style.Explode, new(style.Style == "form"))
@@ -67,7 +82,9 @@ func (v *Validate) provisionStyles() error {
 			used = s != nil && s.setStyle(name, style) || used
 		}
 		if !used {
-			errs = append(errs, errors.New(option+" names no property of "+strings.Replace(part, "body", "a form in content", 1)))
+			errs = append(
+				errs, errors.New(option+" names no property of "+strings.Replace(part, "body", "a form in content", 1)),
+			)
 		}
 	}
 	return errors.Join(errs...)

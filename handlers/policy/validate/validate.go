@@ -36,7 +36,8 @@ type Validate struct {
 	// parameter is a list.
 	Query json.RawMessage `json:"query,omitempty"`
 
-	// Schema of the headers, an object whose property names are case-insensitive. Their values have types as in the query.
+	// Schema of the headers, an object whose property names are case-insensitive. Their values have types as in the
+	// query.
 	Headers json.RawMessage `json:"headers,omitempty"`
 
 	// Schema of the cookies, an object. Their values have types as in the query.
@@ -90,8 +91,10 @@ const defaultMaxBody = 1 << 20
 func Spec() policy.Spec {
 	return policy.Spec{
 		Name: "validate", Example: "validate: { query: { properties: { page: { type: integer } } } }",
-		New:    func(env *policy.Env) policy.Handler { return &Validate{env: env} },
-		Traits: policy.Traits{Phase: policy.PhaseValidation, Guard: policy.NoGuard, KeepsRequest: true, Rehearsal: policy.Run},
+		New: func(env *policy.Env) policy.Handler { return &Validate{env: env} },
+		Traits: policy.Traits{
+			Phase: policy.PhaseValidation, Guard: policy.NoGuard, KeepsRequest: true, Rehearsal: policy.Run,
+		},
 	}
 }
 
@@ -164,7 +167,9 @@ func (v *Validate) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyh
 	if current.Reason = violations[0].Field + " " + violations[0].Problem; current.Chain.FormatsErrors(r) {
 		return policy.Reject(status, "%s", current.Reason)
 	}
-	response, err := json.Marshal(map[string]any{"title": "the request is not valid", "status": status, "errors": violations})
+	response, err := json.Marshal(map[string]any{
+		"title": "the request is not valid", "status": status, "errors": violations,
+	})
 	if err != nil {
 		return err
 	}
@@ -197,8 +202,10 @@ func (v *Validate) AdjustTraits(t *policy.Traits) {
 // Schemas are JSON, between backquotes for instance.
 func (v *Validate) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return options.Block(d, map[string]func() error{
-		"body": options.JSON(d, &v.Body), "query": options.JSON(d, &v.Query), "headers": options.JSON(d, &v.Headers), "max_body": options.Size(d, &v.MaxBody),
-		"optional_body": options.Flag(&v.OptionalBody), "cookies": options.JSON(d, &v.Cookies), "openapi": options.Flag(&v.OpenAPI),
+		"body": options.JSON(d, &v.Body), "query": options.JSON(d, &v.Query), "headers": options.JSON(d, &v.Headers),
+		"max_body":      options.Size(d, &v.MaxBody),
+		"optional_body": options.Flag(&v.OptionalBody), "cookies": options.JSON(d, &v.Cookies),
+		"openapi": options.Flag(&v.OpenAPI),
 		"content": func() error { return v.contentOption(d) },
 		"styles": func() error {
 			var data json.RawMessage

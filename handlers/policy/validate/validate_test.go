@@ -52,12 +52,15 @@ func send(t *testing.T, v *Validate, method, target, body string, header ...stri
 	for pair := range slices.Chunk(header, 2) {
 		r.Header.Add(pair[0], pair[1])
 	}
-	err := v.ServeHTTP(w, caddyhttp.PrepareRequest(r, caddy.NewReplacer(), w, nil), caddyhttp.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) error {
-		if got, _ := io.ReadAll(r.Body); string(got) != body {
-			t.Errorf("the upstream got %q, not %q", got, body)
-		}
-		return nil
-	}))
+	err := v.ServeHTTP(
+		w, caddyhttp.PrepareRequest(r, caddy.NewReplacer(), w, nil),
+		caddyhttp.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) error {
+			if got, _ := io.ReadAll(r.Body); string(got) != body {
+				t.Errorf("the upstream got %q, not %q", got, body)
+			}
+			return nil
+		}),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,35 +85,48 @@ func expect(t *testing.T, what, got, want string) {
 func TestQuery(t *testing.T) {
 	for options, queries := range map[string]map[string]string{
 		`query: {$defs: {n: {type: integer}}, allOf: [{properties: {a: {$ref: "#/$defs/n"}, b: {anyOf: [{type: boolean}, {type: "null"}]}, c: {items: {enum: [1, 2]}, type: array}}}]}`: {
-			"a=1&b=true&c=1&c=2": "", "a=x": "query.a must be an integer", "b=1": "query.b must be", "c=3": "query.c[0] must be one of",
-			"c[]=1&c[]=2&z[]=x": "", "c[]=3": "query.c[0] must be one of", "[a]=x": "query.a must", "a[b]c=1": "query.a must", "a=1&a[]=x": "query.a must",
+			"a=1&b=true&c=1&c=2": "", "a=x": "query.a must be an integer", "b=1": "query.b must be",
+			"c=3":               "query.c[0] must be one of",
+			"c[]=1&c[]=2&z[]=x": "", "c[]=3": "query.c[0] must be one of", "[a]=x": "query.a must",
+			"a[b]c=1": "query.a must", "a=1&a[]=x": "query.a must",
 		},
 		`{query: {properties: {o: {properties: {max: {type: integer, maximum: 9}}}}}, styles: {query.o: {}}}`: {
 			"max[]=99": "query.o.max must be at most 9", "max=1&z[]=99": "",
 		},
-		`query: {additionalProperties: {type: integer}, properties: {s: {}}}`: {"a=1&s=x": "", "a=x": "query.a must be an integer"},
+		`query: {additionalProperties: {type: integer}, properties: {s: {}}}`: {
+			"a=1&s=x": "", "a=x": "query.a must be an integer",
+		},
 		`{query: {properties: {f: {maxLength: 9}, n: {type: integer}, s: {}}}, styles: {query.f: {allow_reserved: true}}}`: {
-			"f=a==1;b=2&n=1": "", "f=a;123456789": "query.f must", "s=a;b": "must be a valid query", "f=a;n=x": "must be a valid query", "f;a=1": "must be a valid query",
+			"f=a==1;b=2&n=1": "", "f=a;123456789": "query.f must", "s=a;b": "must be a valid query",
+			"f=a;n=x": "must be a valid query", "f;a=1": "must be a valid query",
 		},
 		`query: {properties: {u: {format: uri}, i: {format: iri}}}`: {
-			"u=http://a/b%2520c&i=http://a/%C3%A4": "", "u=http://a/b+c": "query.u must", "u=http://a/%3Cb": "query.u must", "u=http://a/%C3%A4": "query.u must",
+			"u=http://a/b%2520c&i=http://a/%C3%A4": "", "u=http://a/b+c": "query.u must",
+			"u=http://a/%3Cb": "query.u must", "u=http://a/%C3%A4": "query.u must",
 		},
 		// Alternatives get a second reading as strings, each field on its own. A list of types does not.
 		`query: {$defs: {n: {anyOf: [{type: integer, maximum: 9}, {type: string, pattern: "^5"}]}}, properties: {a: {$ref: "#/$defs/n"}, b: {$ref: "#/$defs/n"}, c: {type: [integer, string], maximum: 9}}}`: {
 			"a=1&b=50": "", "a=60": "query.a must match", "c=50": "query.c must be at most 9",
 		},
 		`{query: {required: [a], properties: {a: {type: boolean}, b: {type: boolean}}}, styles: {query.a: {allow_empty: true}}}`: {
-			"a=": "", "a": "", "": "query.a is required", "a=x": "query.a must be", "a=&b=": "query.b must be", "a=&a=x": "query.a must be",
+			"a=": "", "a": "", "": "query.a is required", "a=x": "query.a must be", "a=&b=": "query.b must be",
+			"a=&a=x": "query.a must be",
 		},
 		`{query: {required: [p], properties: {id: {}, p: {properties: {page: {type: integer}}}, o: {required: [size], properties: {id: {}, size: {type: integer}, x: {}}}}}, styles: {query.p: {}, query.o: {}}}`: {
-			"": "", "page=1&id=1": "", "page=x": "query.p.page must be an integer", "x=1": "query.o.size is required", "p=1&page=x": "query.p must not have both",
+			"": "", "page=1&id=1": "", "page=x": "query.p.page must be an integer", "x=1": "query.o.size is required",
+			"p=1&page=x": "query.p must not have both",
 		},
 		`{query: {properties: {f: {properties: {ids: {type: array, items: {type: integer}}, to: {properties: {n: {type: integer}}}}}}}, styles: {query.f: {style: deepObject}}}`: {
-			"f[ids][]=1&f[ids][]=2&f[to][n]=1": "", "f[ids][0]=1&f[ids][10]=x&f[ids][9]=1": "query.f.ids[2] must be an integer", "f[to][n]=x": "query.f.to.n must be",
-			"f[to][n]=1&f[to][n]=2": "query.f.to.n must be", "f[to]=1&f[to][n]=2": "both a value and members", "f" + strings.Repeat("[a]", 100_000) + "=1": "",
+			"f[ids][]=1&f[ids][]=2&f[to][n]=1":          "",
+			"f[ids][0]=1&f[ids][10]=x&f[ids][9]=1":      "query.f.ids[2] must be an integer",
+			"f[to][n]=x":                                "query.f.to.n must be",
+			"f[to][n]=1&f[to][n]=2":                     "query.f.to.n must be",
+			"f[to]=1&f[to][n]=2":                        "both a value and members",
+			"f" + strings.Repeat("[a]", 100_000) + "=1": "",
 		},
 		`{query: {properties: {j: {required: [a]}}}, styles: {query.j: {style: json}}}`: {
-			`j={"a":1}`: "", `j={}`: "query.j.a is required", `j={`: "query.j must be JSON", `j={"a":1,"a":2}`: "twice", `j={"a":1}&j={}`: "must be given once",
+			`j={"a":1}`: "", `j={}`: "query.j.a is required", `j={`: "query.j must be JSON", `j={"a":1,"a":2}`: "twice",
+			`j={"a":1}&j={}`: "must be given once",
 		},
 	} {
 		v := mustLoad(t, options)
@@ -150,7 +166,15 @@ func serialize(style string, explode, isObject bool, items []string) url.Values 
 	case style == "matrix" && explode:
 		text = ";v=" + strings.Join(joined, ";v=")
 	default:
-		delimiter := map[string]string{"form": ",", "simple": ",", "label": ",", "matrix": ",", "spaceDelimited": " ", "pipeDelimited": "|", "tabDelimited": "\t"}
+		delimiter := map[string]string{
+			"form":           ",",
+			"simple":         ",",
+			"label":          ",",
+			"matrix":         ",",
+			"spaceDelimited": " ",
+			"pipeDelimited":  "|",
+			"tabDelimited":   "\t",
+		}
 		text = map[string]string{"label": ".", "matrix": ";v="}[style] + strings.Join(joined, delimiter[style])
 	}
 	return url.Values{"v": {text}}
@@ -166,7 +190,9 @@ func TestStylesRoundTrip(t *testing.T) {
 				if style == "json" || explode && strings.HasSuffix(style, "Delimited") {
 					continue
 				}
-				schema, list, members, items := `{type: array, items: {type: integer}}`, []int{}, map[string]int{}, []string(nil)
+				schema, list, members, items := `{type: array, items: {type: integer}}`, []int{}, map[string]int{}, []string(
+					nil,
+				)
 				for n := range 1 + random.IntN(4) {
 					value := random.IntN(200) - 100
 					list, members[fmt.Sprint("k", n)] = append(list, value), value
@@ -180,11 +206,19 @@ func TestStylesRoundTrip(t *testing.T) {
 					schema = `{type: object, additionalProperties: {type: integer}}`
 					want, _ = json.Marshal(object{"v": members})
 				}
-				v := mustLoad(t, fmt.Sprintf(`{%s: {properties: {v: %s}}, styles: {%[1]s.v: {style: %[3]s, explode: %t}}}`, part, schema, style, explode))
+				v := mustLoad(t, fmt.Sprintf(
+					`{%s: {properties: {v: %s}}, styles: {%[1]s.v: {style: %[3]s, explode: %t}}}`, part, schema, style,
+					explode,
+				))
 				fields := serialize(style, explode, isObject, items)
-				s := map[string]*partSchema{"query": v.query, "path": v.path, "headers": v.headers, "cookies": v.cookies}[part]
+				s := map[string]*partSchema{
+					"query": v.query, "path": v.path, "headers": v.headers, "cookies": v.cookies,
+				}[part]
 				if got := s.decode(fields, nil); !bytes.Equal(got.data, want) || got.violations != nil {
-					t.Errorf("%s, %s, explode %t, %v: got %s %v, want %s", part, style, explode, fields, got.data, got.violations, want)
+					t.Errorf(
+						"%s, %s, explode %t, %v: got %s %v, want %s", part, style, explode, fields, got.data,
+						got.violations, want,
+					)
 				}
 			}
 		}
@@ -192,12 +226,19 @@ func TestStylesRoundTrip(t *testing.T) {
 }
 
 func TestHeadersAndCookies(t *testing.T) {
-	v := mustLoad(t, `{headers: {properties: {X-IDs: {type: array, items: {type: integer}}}}, styles: {headers.x-ids: {}},
-		cookies: {required: [n], properties: {n: {type: integer}, s: {maxLength: 3}}}}`)
+	v := mustLoad(
+		t, `{headers: {properties: {X-IDs: {type: array, items: {type: integer}}}}, styles: {headers.x-ids: {}},
+		cookies: {required: [n], properties: {n: {type: integer}, s: {maxLength: 3}}}}`,
+	)
 	expect(t, "valid", send(t, v, "GET", "/", "", "X-Ids", "1, 2", "X-Ids", "3", "Cookie", `a=b; n="1"; s=a%20b`), "")
-	expect(t, "item", send(t, v, "GET", "/", "", "X-Ids", "1,x", "Cookie", "n=1"), "headers.X-IDs[1] must be an integer")
+	expect(
+		t, "item", send(t, v, "GET", "/", "", "X-Ids", "1,x", "Cookie", "n=1"), "headers.X-IDs[1] must be an integer",
+	)
 	expect(t, "missing", send(t, v, "GET", "/", ""), "cookies.n is required")
-	expect(t, "one that net/http skips", send(t, v, "GET", "/", "", "Cookie", `n=1; s=a"b\c`), "cookies.s must have at most")
+	expect(
+		t, "one that net/http skips", send(t, v, "GET", "/", "", "Cookie", `n=1; s=a"b\c`),
+		"cookies.s must have at most",
+	)
 }
 
 func TestContent(t *testing.T) {
@@ -207,7 +248,8 @@ func TestContent(t *testing.T) {
 		content: {application/x-www-form-urlencoded: body, multipart/form-data: body, text/json: body, "image/*": true, application/json-patch+json: {type: array}}}`)
 	const multi = "multipart/form-data; boundary=B"
 	form := func(parts ...string) string {
-		return "--B\r\nContent-Disposition: form-data; name=" + strings.Join(parts, "\r\n--B\r\nContent-Disposition: form-data; name=") + "\r\n--B--\r\n"
+		return "--B\r\nContent-Disposition: form-data; name=" +
+			strings.Join(parts, "\r\n--B\r\nContent-Disposition: form-data; name=") + "\r\n--B--\r\n"
 	}
 	const n = "n\r\n\r\n1"
 	for _, tt := range []struct{ media, body, want string }{
@@ -236,43 +278,69 @@ func TestContent(t *testing.T) {
 	} {
 		expect(t, tt.media+" "+tt.body, send(t, v, "POST", "/", tt.body, "Content-Type", tt.media), tt.want)
 	}
-	expect(t, "two types", send(t, v, "POST", "/", "{}", "Content-Type", "image/png", "Content-Type", "application/json"), "415")
+	expect(
+		t, "two types", send(t, v, "POST", "/", "{}", "Content-Type", "image/png", "Content-Type", "application/json"),
+		"415",
+	)
 	expect(t, "DELETE", send(t, v, "DELETE", "/", ""), "")
-	expect(t, "DELETE with openapi", send(t, mustLoad(t, `{body: {}, openapi: true}`), "DELETE", "/", ""), "body is required")
+	expect(
+		t, "DELETE with openapi", send(t, mustLoad(t, `{body: {}, openapi: true}`), "DELETE", "/", ""),
+		"body is required",
+	)
 }
 
 func TestOpenAPIDialect(t *testing.T) {
 	const pets = `Cat: {allOf: [{$ref: "#/$defs/Pet"}, {properties: {lives: {type: integer}}}]}, Dog: {allOf: [{$ref: "#/$defs/Pet"}, {required: [bark]}]}`
 	for schema, bodies := range map[string]map[string]string{
-		`{type: string, enum: [a], nullable: true}`:                                     {`null`: "", `"a"`: "", `"b"`: "must be one of"},
-		`{nullable: true, allOf: [{$ref: "#/$defs/s"}], $defs: {s: {type: string}}}`:    {`null`: "", `1`: "body must be a string"},
-		`{properties: {a: {type: string}, nullable: {type: string}}}`:                   {`{"a": null}`: "body.a must be a string", `{"nullable": 1}`: "body.nullable must"},
-		`{$defs: {a: {type: string, allOf: [{$ref: "#/$defs/a"}]}}, $ref: "#/$defs/a"}`: {`"a"`: "", `1`: "must be a string"},
-		`{properties: {next: {$ref: "#"}, n: {type: integer, nullable: true}}}`:         {`{"next": {"n": null}}`: "", `{"next": {"n": ""}}`: "body.next.n must"},
+		`{type: string, enum: [a], nullable: true}`: {
+			`null`: "", `"a"`: "", `"b"`: "must be one of",
+		},
+		`{nullable: true, allOf: [{$ref: "#/$defs/s"}], $defs: {s: {type: string}}}`: {
+			`null`: "", `1`: "body must be a string",
+		},
+		`{properties: {a: {type: string}, nullable: {type: string}}}`: {
+			`{"a": null}`: "body.a must be a string", `{"nullable": 1}`: "body.nullable must",
+		},
+		`{$defs: {a: {type: string, allOf: [{$ref: "#/$defs/a"}]}}, $ref: "#/$defs/a"}`: {
+			`"a"`: "", `1`: "must be a string",
+		},
+		`{properties: {next: {$ref: "#"}, n: {type: integer, nullable: true}}}`: {
+			`{"next": {"n": null}}`: "", `{"next": {"n": ""}}`: "body.next.n must",
+		},
 		// readOnly counts wherever it applies to the same value, and nowhere else.
 		`{$defs: {base: {required: [id, name]}, id: {readOnly: true}}, properties: {
 			new: {allOf: [{$ref: "#/$defs/base"}, {properties: {id: {$ref: "#/$defs/id"}}}]}, old: {$ref: "#/$defs/base"}}}`: {
-			`{"new": {"name": 1}}`: "", `{"new": {}}`: "[{body.new.name is required}]", `{"old": {"name": 1}}`: "body.old.id is required",
+			`{"new": {"name": 1}}`: "", `{"new": {}}`: "[{body.new.name is required}]",
+			`{"old": {"name": 1}}`: "body.old.id is required",
 		},
 		`{$ref: "#/$defs/Pet", $defs: {Pet: {required: [kind], oneOf: [{$ref: "#/$defs/Cat"}, {$ref: "#/$defs/Dog"}], discriminator: {propertyName: kind, mapping: {dog: Dog}}}, ` + pets + `}}`: {
-			`{"kind": "Cat", "bark": 1}`: "", `{"kind": "Cat", "bark": 1, "lives": ""}`: "[{body.lives must be an integer}]",
-			`{"kind": "dog"}`: "[{body.bark is required}]", `{"kind": "Cow"}`: "body.kind must be one of", `{}`: "body.kind is required",
+			`{"kind": "Cat", "bark": 1}`:              "",
+			`{"kind": "Cat", "bark": 1, "lives": ""}`: "[{body.lives must be an integer}]",
+			`{"kind": "dog"}`:                         "[{body.bark is required}]",
+			`{"kind": "Cow"}`:                         "body.kind must be one of",
+			`{}`:                                      "body.kind is required",
 		},
 		`{$ref: "#/$defs/Pet", $defs: {Pet: {required: [kind], discriminator: {propertyName: kind, mapping: {pet: Pet, cat: Cat, dog: Dog}}}, ` + pets + `}}`: {
-			`{"kind": "pet"}`: "", `{"kind": "cow"}`: "", `{"kind": "dog"}`: "[{body.bark is required}]", `{"kind": "cat", "lives": 9}`: "",
+			`{"kind": "pet"}`: "", `{"kind": "cow"}`: "", `{"kind": "dog"}`: "[{body.bark is required}]",
+			`{"kind": "cat", "lives": 9}`: "",
 		},
 		`{$ref: "#/$defs/Pet", $defs: {Pet: {required: [kind], oneOf: [{$ref: "#/$defs/Cat"}, {$ref: "#/$defs/Dog"}]}, ` + pets + `}}`: {
-			`{"kind": 1}`: "", `{"kind": 1, "lives": ""}`: "must match one of", `{"kind": 1, "bark": 1}`: "must match only one of",
+			`{"kind": 1}`: "", `{"kind": 1, "lives": ""}`: "must match one of",
+			`{"kind": 1, "bark": 1}`: "must match only one of",
 		},
 		`{discriminator: {propertyName: t}, oneOf: [{properties: {t: {const: a}, n: {type: integer}}}, {properties: {t: {enum: [b]}}}, {type: string}]}`: {
-			`{"t": "a", "n": 1}`: "", `{"t": "b", "n": ""}`: "", `"text"`: "", `{"t": "a", "n": ""}`: "body.n must be an integer", `{"t": "c"}`: "400",
+			`{"t": "a", "n": 1}`: "", `{"t": "b", "n": ""}`: "", `"text"`: "",
+			`{"t": "a", "n": ""}`: "body.n must be an integer", `{"t": "c"}`: "400",
 		},
-		`{pattern: '^(?=.*\d)[\u0020-\u007e]{3,2048}$'}`: {`"ab1"`: "", `"abc"`: "must match the pattern", `"ab1\n"`: "must match the pattern"},
-		`{pattern: '^\p{L}\s$'}`:                         {`"ü\u00a0"`: "", `"1 "`: "must match the pattern"},
-		`{not: {pattern: '^(a+)+(?=b)'}}`:                {`"` + strings.Repeat("a", 64) + `"`: "takes too many steps"},
+		`{pattern: '^(?=.*\d)[\u0020-\u007e]{3,2048}$'}`: {
+			`"ab1"`: "", `"abc"`: "must match the pattern", `"ab1\n"`: "must match the pattern",
+		},
+		`{pattern: '^\p{L}\s$'}`:          {`"ü\u00a0"`: "", `"1 "`: "must match the pattern"},
+		`{not: {pattern: '^(a+)+(?=b)'}}`: {`"` + strings.Repeat("a", 64) + `"`: "takes too many steps"},
 		`{properties: {e: {format: email}, ip: {format: ipv4}, u: {format: uri}}}`: {
 			`{"u": "https://a.example/b%20c"}`: "", `{"u": "https://a.example/b c"}`: "format uri",
-			`{"e": "a@b.example", "ip": "192.0.2.1"}`: "", `{"e": "@b.example"}`: "format email", `{"ip": "+1.2.3.4"}`: "format ipv4",
+			`{"e": "a@b.example", "ip": "192.0.2.1"}`: "", `{"e": "@b.example"}`: "format email",
+			`{"ip": "+1.2.3.4"}`: "format ipv4",
 		},
 	} {
 		v := mustLoad(t, "{openapi: true, body: "+schema+"}")
@@ -280,8 +348,13 @@ func TestOpenAPIDialect(t *testing.T) {
 			expect(t, schema+" "+body, send(t, v, "POST", "/", body, "Content-Type", "application/json"), want)
 		}
 	}
-	plain := mustLoad(t, `body: {required: [id], properties: {id: {readOnly: true}, a: {type: string, nullable: true}}}`)
-	expect(t, "without the option", send(t, plain, "POST", "/", `{"a": null}`, "Content-Type", "application/json"), "[{body.a must be a string} {body.id is required}]")
+	plain := mustLoad(
+		t, `body: {required: [id], properties: {id: {readOnly: true}, a: {type: string, nullable: true}}}`,
+	)
+	expect(
+		t, "without the option", send(t, plain, "POST", "/", `{"a": null}`, "Content-Type", "application/json"),
+		"[{body.a must be a string} {body.id is required}]",
+	)
 }
 
 func TestInvalidOptions(t *testing.T) {
@@ -306,11 +379,12 @@ func TestInvalidOptions(t *testing.T) {
 
 func TestLint(t *testing.T) {
 	for options, want := range map[string]string{
-		`body: {nullable: true}`:                                           "ignores body.nullable: add \"null\" to type instead, or set openapi: true",
-		`body: {discriminator: {propertyName: a}}`:                         "it needs openapi: true",
-		`{openapi: true, body: {nullable: true}}`:                          "",
-		`headers: {required: [tenant_id]}`:                                 "expected_underscore_headers tenant_id",
-		`content: {text/json: {maxLenght: 1}}`:                             "did you mean maxLength?", //nolint:misspell // on purpose
+		`body: {nullable: true}`:                   "ignores body.nullable: add \"null\" to type instead, or set openapi: true",
+		`body: {discriminator: {propertyName: a}}`: "it needs openapi: true",
+		`{openapi: true, body: {nullable: true}}`:  "",
+		`headers: {required: [tenant_id]}`:         "expected_underscore_headers tenant_id",
+		//nolint:misspell // on purpose
+		`content: {text/json: {maxLenght: 1}}`:                             "did you mean maxLength?",
 		`path: {properties: {n: {maximum: 9}}}`:                            "is a string unless",
 		`query: {properties: {n: {type: integer, oneOf: [{maximum: 9}]}}}`: "",
 	} {
@@ -322,8 +396,9 @@ func TestLint(t *testing.T) {
 
 func TestTraits(t *testing.T) {
 	for option, want := range map[string]int{
-		"max_body: 1": 0, "openapi: false": state.LevelRoutes, "styles: {}": state.LevelRoutes, "content: null": state.LevelRoutes,
-		"path: {}": state.LevelRoutes, "cookies: {}": state.LevelRoutes,
+		"max_body: 1": 0, "openapi: false": state.LevelRoutes, "styles: {}": state.LevelRoutes,
+		"content: null": state.LevelRoutes,
+		"path: {}":      state.LevelRoutes, "cookies: {}": state.LevelRoutes,
 		"query: {properties: {a: {}}}, styles: {query.a: {allow_reserved: false}}": state.LevelDeny,
 	} {
 		_, traits, err := load("{body: {}, " + option + "}")
@@ -335,8 +410,10 @@ func TestTraits(t *testing.T) {
 
 func TestCaddyfile(t *testing.T) {
 	var v Validate
-	err := v.UnmarshalCaddyfile(caddyfile.NewTestDispenser("dgate_validate {\nopenapi\ncookies `{\"required\":[\"a\"]}`\ncontent image/*\n" +
-		"content text/json body\nstyles `{\"query.a\": {\"explode\": false}}`\n}"))
+	err := v.UnmarshalCaddyfile(caddyfile.NewTestDispenser(
+		"dgate_validate {\nopenapi\ncookies `{\"required\":[\"a\"]}`\ncontent image/*\n" +
+			"content text/json body\nstyles `{\"query.a\": {\"explode\": false}}`\n}",
+	))
 	got, _ := json.Marshal(&v)
 	want := `{"content":{"image/*":true,"text/json":"body"},"cookies":{"required":["a"]},"styles":{"query.a":{"explode":false}},"openapi":true}`
 	if diff := cmp.Diff(want, string(got)); diff != "" || err != nil {

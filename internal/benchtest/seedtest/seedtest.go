@@ -18,7 +18,8 @@ import (
 )
 
 func seed() uint64 {
-	n, err := strconv.ParseUint(cmp.Or(os.Getenv("DGATE_SEED"), "0"), 10, 64) //nolint:forbidigo // a setting of the test run
+	//nolint:forbidigo // a setting of the test run
+	n, err := strconv.ParseUint(cmp.Or(os.Getenv("DGATE_SEED"), "0"), 10, 64)
 	if err != nil {
 		panic("DGATE_SEED: " + err.Error())
 	}

@@ -53,7 +53,9 @@ func (l *operationList) UnmarshalJSON(data []byte) error {
 	*l = nil
 	for _, item := range list.ForEach {
 		if len(*l) == state.MaxOps {
-			return resource.Errorf(resource.TooLarge, "at most %d operations can be applied at once%s", state.MaxOps, Hint)
+			return resource.Errorf(
+				resource.TooLarge, "at most %d operations can be applied at once%s", state.MaxOps, Hint,
+			)
 		}
 		*l = append(*l, json.RawMessage(item.Raw))
 	}
@@ -113,10 +115,16 @@ func decodeStrict(data []byte, into any) error {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return resource.Errorf(resource.BadRequest, "error unmarshalling body: unexpected end of input")
 	case err != nil:
-		return resource.Errorf(resource.BadRequest, "error unmarshalling body: %s", strings.TrimPrefix(err.Error(), "json: "))
+		return resource.Errorf(
+			resource.BadRequest, "error unmarshalling body: %s", strings.TrimPrefix(err.Error(), "json: "),
+		)
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return resource.Errorf(resource.BadRequest, "error unmarshalling body: unexpected data after the object, at byte %d", dec.InputOffset())
+		return resource.Errorf(
+			resource.BadRequest,
+			"error unmarshalling body: unexpected data after the object, at byte %d",
+			dec.InputOffset(),
+		)
 	}
 	return nil
 }
@@ -129,7 +137,10 @@ func decodeOperation(raw json.RawMessage, namespace string) (c change.Change, er
 	kind, ok := resource.ByName(op.Kind)
 	switch {
 	case !ok || kind.Name != op.Kind:
-		return c, resource.Invalid("kind", op.Kind, "is not a kind of resource%s", resource.Hint(op.Kind, "the kinds are", resource.KindNames()))
+		return c, resource.Invalid(
+			"kind", op.Kind, "is not a kind of resource%s",
+			resource.Hint(op.Kind, "the kinds are", resource.KindNames()),
+		)
 	case (op.Put == nil) == (op.Delete == nil):
 		return c, resource.Invalid("", "", "must have either put or delete")
 	case op.Increment != nil && (op.Put == nil || kind.Scope != resource.InCollection):

@@ -5,7 +5,8 @@ import (
 	"sync"
 )
 
-// The costs of a burst, as negative logarithms of probabilities. They expect one in a few minutes, for about 10 seconds.
+// The costs of a burst, as negative logarithms of probabilities. They expect one in a few minutes, for about 10
+// seconds.
 const (
 	burstCost       = 7
 	burstSecondCost = 0.1
@@ -41,7 +42,8 @@ type reading struct {
 // burstFilter separates usual requests from bursts of failures. It runs the Viterbi algorithm on a Gilbert-Elliott
 // model, once for each level that the usual rate may have. It goes by the sum of both groups, so it favours neither.
 type burstFilter struct {
-	// readings has the cheapest one for each usual level. The first ends outside a burst, the others in one of each level.
+	// readings has the cheapest one for each usual level. The first ends outside a burst, the others in one of each
+	// level.
 	readings [len(levels)][]reading
 	last     int     // second
 	best     reading // the most likely

@@ -44,10 +44,12 @@ func TestSum(t *testing.T) {
 	b.Differs(d, Example{Method: "GET", URL: "a/2"})
 	b.Undecided("oidc")
 	sum := Sum(a.Counts(), b.Counts())
-	if sum.Requests != 4 || sum.Decided != 4 || sum.Changed != 3 || sum.Undecided["oidc"] != 1 || len(sum.Findings) != 1 {
+	if sum.Requests != 4 || sum.Decided != 4 || sum.Changed != 3 || sum.Undecided["oidc"] != 1 ||
+		len(sum.Findings) != 1 {
 		t.Errorf("%+v", sum)
 	}
-	if f := sum.Findings[0]; f.Count != 3 || len(f.Examples) != 2 || f.Text != "200 → 401, route r, response from the policy jwt" {
+	if f := sum.Findings[0]; f.Count != 3 || len(f.Examples) != 2 ||
+		f.Text != "200 → 401, route r, response from the policy jwt" {
 		t.Errorf("%+v", f)
 	}
 }
@@ -57,7 +59,12 @@ func TestOver(t *testing.T) {
 	for _, tt := range []struct {
 		r    Record
 		want bool
-	}{{Record{}, false}, {Record{Ends: now}, true}, {Record{Ends: now.Add(1)}, false}, {Record{Aborted: "it fails"}, true}} {
+	}{
+		{Record{}, false},
+		{Record{Ends: now}, true},
+		{Record{Ends: now.Add(1)}, false},
+		{Record{Aborted: "it fails"}, true},
+	} {
 		if tt.r.Over(now) != tt.want {
 			t.Errorf("%+v is over: %t", tt.r, !tt.want)
 		}
@@ -80,11 +87,13 @@ func TestVerdict(t *testing.T) {
 		edit func(*Record, *Report)
 		want string
 	}{
-		"exercised":            {func(*Record, *Report) {}, Unchanged},
-		"a finding":            {func(_ *Record, r *Report) { r.Counts.Changed, r.Skipped = 1, 50 }, Changed},
-		"nothing exercised":    {func(_ *Record, r *Report) { r.Exercised = nil }, Inconclusive},
-		"one skipped":          {func(_ *Record, r *Report) { r.Skipped = 1 }, Inconclusive},
-		"one undecided":        {func(_ *Record, r *Report) { r.Undecided = map[string]uint64{"why": 1} }, Inconclusive},
+		"exercised":         {func(*Record, *Report) {}, Unchanged},
+		"a finding":         {func(_ *Record, r *Report) { r.Counts.Changed, r.Skipped = 1, 50 }, Changed},
+		"nothing exercised": {func(_ *Record, r *Report) { r.Exercised = nil }, Inconclusive},
+		"one skipped":       {func(_ *Record, r *Report) { r.Skipped = 1 }, Inconclusive},
+		"one undecided": {
+			func(_ *Record, r *Report) { r.Undecided = map[string]uint64{"why": 1} }, Inconclusive,
+		},
 		"within the tolerance": {func(rec *Record, r *Report) { rec.MaxUndecided, r.Skipped = 0.05, 5 }, Unchanged},
 		"above it":             {func(rec *Record, r *Report) { rec.MaxUndecided, r.Skipped = 0.05, 6 }, Inconclusive},
 		"a missing node":       {func(_ *Record, r *Report) { r.Missing = []string{"n2"} }, Inconclusive},

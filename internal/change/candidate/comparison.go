@@ -65,7 +65,8 @@ func (c *comparison) outage() bool {
 	return c.filter.best.burst.sum().rate() > 0.25 && !c.filter.lasting()
 }
 
-// young reports whether the canary has had all requests from its first seconds, and for no longer than a burst may last.
+// young reports whether the canary has had all requests from its first seconds, and for no longer than a burst may
+// last.
 func (c *comparison) young() bool { return c.seconds[baseline] < 8 && c.seconds[canary] <= 30 }
 
 // totals returns the requests outside bursts. A baseline that is too small is replaced by the best that is known.
@@ -98,7 +99,8 @@ func (c *comparison) burst(l limits) pair {
 	return p
 }
 
-// rejects reports whether a sequential test shows that the canary, which has served so many requests, is above its limit.
+// rejects reports whether a sequential test shows that the canary, which has served so many requests, is above its
+// limit.
 func (c *comparison) rejects(l limits, requests uint64) bool {
 	switch {
 	case c.served >= Enough && c.judged <= c.served/4 && c.unfiltered.rejects(l.margin, alphaConcurrent/l.tests):

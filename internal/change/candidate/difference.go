@@ -11,8 +11,8 @@ import (
 const (
 	// ImpactResponse means that the client gets another response, or that other data is stored.
 	ImpactResponse = "response"
-	// ImpactUpstream means that only the upstream request or a setting differs. The client gets the same response if the
-	// upstream sends the same one.
+	// ImpactUpstream means that only the upstream request or a setting differs. The client gets the same response if
+	// the upstream sends the same one.
 	ImpactUpstream = "upstream"
 )
 
@@ -52,7 +52,9 @@ func (d Difference) String() string {
 		what = append(what, "route "+d.Route)
 	}
 	if d.Upstream != d.NewUpstream {
-		what = append(what, fmt.Sprintf("upstream %s → %s", cmp.Or(d.Upstream, "(none)"), cmp.Or(d.NewUpstream, "(none)")))
+		what = append(what, fmt.Sprintf(
+			"upstream %s → %s", cmp.Or(d.Upstream, "(none)"), cmp.Or(d.NewUpstream, "(none)"),
+		))
 	}
 	if d.Policy != "" {
 		what = append(what, "response from the policy "+d.Policy)

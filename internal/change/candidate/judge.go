@@ -72,7 +72,9 @@ func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decisio
 		return Decision{}
 	}
 	j.updateLimits()
-	if reason := j.find(func(r *judgedRoute, c *comparison, l limits) bool { return c.rejects(l, r.Canary.Requests) }); reason != "" {
+	if reason := j.find(func(r *judgedRoute, c *comparison, l limits) bool {
+		return c.rejects(l, r.Canary.Requests)
+	}); reason != "" {
 		return Decision{Abort: reason}
 	}
 	if rec.Schedule == nil || now.Before(rec.Schedule.Due) {
@@ -104,7 +106,8 @@ func (j *Judge) record(rec *Record, counts RouteCounts, backlog bool, now time.T
 		j.timeline.add(Groups{live, tried}, rec.Share, now)
 	}
 	for signal, l := range j.limits {
-		if total := j.routes[0]; l.margin < 1 || signal == failures || r.Live.Rejected+r.Canary.Rejected > 0 { // a limit may be set later
+		// a limit may be set later
+		if total := j.routes[0]; l.margin < 1 || signal == failures || r.Live.Rejected+r.Canary.Rejected > 0 {
 			p := pair{sampleOf(live.Judged[signal]), sampleOf(tried.Judged[signal])}
 			r.by[signal].add(p, j.second, l.margin, r != total && total.by[signal].outage())
 			if !rec.widens() {
@@ -201,11 +204,14 @@ func (j *Judge) hold(rec *Record, now time.Time) string {
 	if r := j.hanging(rec, false); r != nil && held < maxWait {
 		return fmt.Sprintf("waiting for the responses to %d requests%s", r.Canary.Unanswered, r.place())
 	}
-	if !more && j.hanging(rec, true) == nil && total.Requests < rec.Schedule.MinRequests { // not before: a small share may have no clients
+	// not before: a small share may have no clients
+	if !more && j.hanging(rec, true) == nil && total.Requests < rec.Schedule.MinRequests {
 		if total.Unanswered == 0 {
 			j.heldSince = now
 		}
-		return fmt.Sprintf("waiting for requests that exercise the changes: %d of %d so far", total.Requests, rec.Schedule.MinRequests)
+		return fmt.Sprintf(
+			"waiting for requests that exercise the changes: %d of %d so far", total.Requests, rec.Schedule.MinRequests,
+		)
 	}
 	extend := held < extraSteps*rec.Schedule.Step || !more && total.Requests+total.Overdue < Enough
 	if reason := j.find(func(_ *judgedRoute, c *comparison, l limits) bool {
@@ -235,7 +241,10 @@ func (j *Judge) hanging(rec *Record, overdue bool) *judgedRoute {
 // finalReason says why a canary is aborted at the end of a step, or returns "".
 func (j *Judge) finalReason(rec *Record) string {
 	if r := j.hanging(rec, true); r != nil {
-		return fmt.Sprintf("%d requests have no response with the changes, the oldest after %.0f minutes%s", r.Canary.Unanswered, maxWait.Minutes(), r.place())
+		return fmt.Sprintf(
+			"%d requests have no response with the changes, the oldest after %.0f minutes%s", r.Canary.Unanswered,
+			maxWait.Minutes(), r.place(),
+		)
 	}
 	if rec.widens() {
 		return ""
@@ -252,7 +261,11 @@ func (j *Judge) Describe(r *Report) {
 	r.Routes = mergeRoutes(r.Routes)
 	added := func(c RouteCounts) float64 { return float64(c.Canary.Failures) * max(0, c.Canary.Rate()-c.Live.Rate()) }
 	slices.SortStableFunc(r.Routes, func(a, b RouteCounts) int {
-		return cmp.Or(cmp.Compare(added(b), added(a)), cmp.Compare(b.Canary.Rejected, a.Canary.Rejected), cmp.Compare(b.Canary.Requests, a.Canary.Requests))
+		return cmp.Or(
+			cmp.Compare(added(b), added(a)),
+			cmp.Compare(b.Canary.Rejected, a.Canary.Rejected),
+			cmp.Compare(b.Canary.Requests, a.Canary.Requests),
+		)
 	})
 	r.Routes = r.Routes[:min(len(r.Routes), shownRoutes)]
 	for i := range r.Routes {

@@ -13,7 +13,11 @@ import (
 // send serves n requests of as many clients, of which the first bad get a status.
 func (r *run) send(route string, inCanary bool, n, bad, status int) {
 	for i := range n {
-		request, got := Open{InCanary: inCanary, Route: Route{Namespace: "n", Name: route}, Client: fmt.Sprint(r.now.Unix()*1000 + int64(i))}, 200
+		request, got := Open{
+			InCanary: inCanary,
+			Route:    Route{Namespace: "n", Name: route},
+			Client:   fmt.Sprint(r.now.Unix()*1000 + int64(i)),
+		}, 200
 		if i < bad {
 			got = status
 		}
@@ -48,7 +52,11 @@ func TestJudge(t *testing.T) {
 			r.send("r", false, 18, 0, 0)
 			r.send("r", true, healthy, 0, 0)
 			for _, client := range []string{"a", "b"} {
-				r.nodes[0].Served(&Open{InCanary: true, Route: Route{Namespace: "n", Name: "r"}, Client: client}, status, status >= 500)
+				r.nodes[0].Served(
+					&Open{InCanary: true, Route: Route{Namespace: "n", Name: "r"}, Client: client},
+					status,
+					status >= 500,
+				)
 			}
 		}
 	}
@@ -59,8 +67,15 @@ func TestJudge(t *testing.T) {
 		from, to int // the second of the end
 		reason   string
 	}{
-		"healthy":          {staged(10), func(r *run, _ int) { r.split(5, 5, 500) }, Promoted, 20, 20, ""},
-		"broken":           {staged(10), func(r *run, _ int) { r.split(0, 100, 500) }, Aborted, 1, 1, "20 of 20 requests have failed with the changes, and 0 of 80"},
+		"healthy": {staged(10), func(r *run, _ int) { r.split(5, 5, 500) }, Promoted, 20, 20, ""},
+		"broken": {
+			staged(10),
+			func(r *run, _ int) { r.split(0, 100, 500) },
+			Aborted,
+			1,
+			1,
+			"20 of 20 requests have failed with the changes, and 0 of 80",
+		},
 		"no requests":      {staged(1), func(*run, int) {}, Running, 1000, 1000, ""},
 		"a new guard":      {staged(10), func(r *run, _ int) { r.split(0, 100, 401) }, Promoted, 20, 20, ""},
 		"a partial repair": {staged(20), func(r *run, _ int) { r.split(100, 20, 500) }, Promoted, 40, 40, ""},
@@ -78,12 +93,44 @@ func TestJudge(t *testing.T) {
 				r.send("quiet", true, 1, 1, 500)
 			}
 		}, Aborted, 1, 100, "on route n/quiet"},
-		"one client is all":     {newRun(1, 0, 1), func(r *run, s int) { r.nodes[0].Served(&Open{InCanary: true}, 200, s%3 == 0) }, Aborted, 20, 20, ""},
-		"an outage of both":     {staged(60), func(r *run, s int) { r.split(during(s, 0, 40, 100), during(s, 0, 40, 100), 500) }, Promoted, 120, 240, ""},
-		"a burst at 100%":       {staged(20), func(r *run, s int) { r.split(0, during(s, 20, 30, 100), 500) }, Promoted, 40, 60, ""},
-		"a burst of its own":    {staged(60), func(r *run, s int) { r.split(0, during(s, 40, 45, 100), 500) }, Aborted, 41, 43, ""},
-		"bad after a long run":  {newRun(1, 0, 0.2), func(r *run, s int) { r.split(5, 5+during(s, 600, 1000, 45), 500) }, Aborted, 601, 620, ""},
-		"bad at the very end":   {staged(200), func(r *run, s int) { r.split(0, during(s, 398, 1000, 20), 500) }, Aborted, 480, 500, "has risen"},
+		"one client is all": {
+			newRun(1, 0, 1),
+			func(r *run, s int) { r.nodes[0].Served(&Open{InCanary: true}, 200, s%3 == 0) },
+			Aborted,
+			20,
+			20,
+			"",
+		},
+		"an outage of both": {
+			staged(60),
+			func(r *run, s int) { r.split(during(s, 0, 40, 100), during(s, 0, 40, 100), 500) },
+			Promoted,
+			120,
+			240,
+			"",
+		},
+		"a burst at 100%": {
+			staged(20), func(r *run, s int) { r.split(0, during(s, 20, 30, 100), 500) }, Promoted, 40, 60, "",
+		},
+		"a burst of its own": {
+			staged(60), func(r *run, s int) { r.split(0, during(s, 40, 45, 100), 500) }, Aborted, 41, 43, "",
+		},
+		"bad after a long run": {
+			newRun(1, 0, 0.2),
+			func(r *run, s int) { r.split(5, 5+during(s, 600, 1000, 45), 500) },
+			Aborted,
+			601,
+			620,
+			"",
+		},
+		"bad at the very end": {
+			staged(200),
+			func(r *run, s int) { r.split(0, during(s, 398, 1000, 20), 500) },
+			Aborted,
+			480,
+			500,
+			"has risen",
+		},
 		"as before the canary":  {afterErrors(50), func(r *run, _ int) { r.split(0, 5, 500) }, Promoted, 60, 60, ""},
 		"worse than before":     {afterErrors(50), func(r *run, _ int) { r.split(0, 15, 500) }, Aborted, 1, 20, ""},
 		"broken a second time":  {afterErrors(1000), func(r *run, _ int) { r.split(0, 100, 500) }, Aborted, 1, 1, ""},
@@ -100,8 +147,12 @@ func TestJudge(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			state, second := tt.run.play(1000, func(second int) { tt.traffic(tt.run, second) })
-			if reason := tt.run.rec.Aborted; state != tt.state || second < tt.from || second > tt.to || !strings.Contains(reason, tt.reason) {
-				t.Errorf("%s after %d s: %q; want %s after %d to %d s: %q", state, second, reason, tt.state, tt.from, tt.to, tt.reason)
+			if reason := tt.run.rec.Aborted; state != tt.state || second < tt.from || second > tt.to ||
+				!strings.Contains(reason, tt.reason) {
+				t.Errorf(
+					"%s after %d s: %q; want %s after %d to %d s: %q", state, second, reason, tt.state, tt.from, tt.to,
+					tt.reason,
+				)
 			}
 		})
 	}
@@ -113,7 +164,9 @@ func TestHangingRequestsEndCanary(t *testing.T) {
 			r := newRun(1, time.Second, 1)
 			state, _ := r.play(400, func(int) {
 				r.send("r", true, healthy, 0, 0)
-				r.nodes[0].Open(&Open{InCanary: true, Route: Route{Namespace: "n", Name: "hangs"}, Affected: func() bool { return true }})
+				r.nodes[0].Open(&Open{
+					InCanary: true, Route: Route{Namespace: "n", Name: "hangs"}, Affected: func() bool { return true },
+				})
 				time.Sleep(time.Second)
 			})
 			if state != Aborted || !strings.Contains(r.rec.Aborted, "no response") {
@@ -175,7 +228,8 @@ func TestReportIsBounded(t *testing.T) {
 	for _, p := range report.Timeline.Points {
 		sum.add(p.Groups)
 	}
-	if n := len(report.Timeline.Points); n > maxPoints || sum.Canary.Requests != 1000 || len(report.Routes) != shownRoutes || report.Routes[0].Name != "worst" {
+	if n := len(report.Timeline.Points); n > maxPoints || sum.Canary.Requests != 1000 ||
+		len(report.Routes) != shownRoutes || report.Routes[0].Name != "worst" {
 		t.Errorf("%d points with %+v, and the routes %+v", n, sum, report.Routes)
 	}
 }

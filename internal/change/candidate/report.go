@@ -66,7 +66,8 @@ type Report struct {
 	// Verdict is that of a rehearsal, so far. Reasons explain [Inconclusive].
 	Verdict string   `json:"verdict,omitempty"`
 	Reasons []string `json:"reasons,omitempty"`
-	// Impact is the worst one of the findings. With [ImpactUpstream], Reasons say why responses may change all the same.
+	// Impact is the worst one of the findings. With [ImpactUpstream], Reasons say why responses may change all the
+	// same.
 	Impact string `json:"impact,omitempty"`
 	// Pending is set while a node has stopped a canary, but the abort is not stored, and so not final.
 	Pending bool `json:"pending,omitempty"`
@@ -81,8 +82,10 @@ type Report struct {
 // NewReport returns the report of a candidate without any counts.
 func NewReport(rec *Record, now time.Time) *Report {
 	r := &Report{
-		ID: rec.ID, Namespace: rec.Namespace, Mode: rec.Mode, State: Running, Reason: rec.Aborted, Author: rec.Author, Began: rec.Began,
-		Share: rec.Share, MaxErrors: rec.MaxErrors, Max4xx: rec.Max4xx, Schedule: rec.Schedule, Changes: rec.Changes, Nodes: []string{}, Missing: []string{}, Counts: Sum(),
+		ID: rec.ID, Namespace: rec.Namespace, Mode: rec.Mode, State: Running, Reason: rec.Aborted, Author: rec.Author,
+		Began: rec.Began,
+		Share: rec.Share, MaxErrors: rec.MaxErrors, Max4xx: rec.Max4xx, Schedule: rec.Schedule, Changes: rec.Changes,
+		Nodes: []string{}, Missing: []string{}, Counts: Sum(),
 	}
 	if !rec.Ends.IsZero() {
 		r.Ends = &rec.Ends
@@ -170,7 +173,9 @@ func (r *Report) Summary() string {
 	case r.Reason != "":
 		return text + ": " + r.Reason
 	case r.Mode == Canary && r.State == Running:
-		text += fmt.Sprintf(" for %s of the clients; %d of %d requests failed", Percent(r.Share), r.Canary.Failures, r.Canary.Requests)
+		text += fmt.Sprintf(
+			" for %s of the clients; %d of %d requests failed", Percent(r.Share), r.Canary.Failures, r.Canary.Requests,
+		)
 		return strings.TrimSuffix(text+"; "+r.Waiting, "; ")
 	case r.State == Over:
 		return text + ", " + r.Verdict

@@ -200,8 +200,18 @@ func sumRoutes(all []Counts) []RouteCounts {
 	for _, c := range all {
 		if list = append(list, c.Routes...); len(c.Routes) == 0 { // a node below feature level 14 has only totals
 			list = append(list, RouteCounts{Groups: Groups{
-				Live:   Group{Served: c.Live, Rejected: c.Rejected.Live, Unanswered: c.Unanswered.Live, Judged: [signals]Served{c.Live}},
-				Canary: Group{Served: c.Canary, Rejected: c.Rejected.Canary, Unanswered: c.Unanswered.Canary, Judged: [signals]Served{c.Canary}},
+				Live: Group{
+					Served:     c.Live,
+					Rejected:   c.Rejected.Live,
+					Unanswered: c.Unanswered.Live,
+					Judged:     [signals]Served{c.Live},
+				},
+				Canary: Group{
+					Served:     c.Canary,
+					Rejected:   c.Rejected.Canary,
+					Unanswered: c.Unanswered.Canary,
+					Judged:     [signals]Served{c.Canary},
+				},
 			}})
 		}
 	}
@@ -212,7 +222,9 @@ func sumRoutes(all []Counts) []RouteCounts {
 func mergeRoutes(list []RouteCounts) []RouteCounts {
 	rank := map[bool]int{true: 1}
 	slices.SortFunc(list, func(a, b RouteCounts) int {
-		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name), rank[a.Indirect]-rank[b.Indirect])
+		return cmp.Or(
+			cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name), rank[a.Indirect]-rank[b.Indirect],
+		)
 	})
 	sums := list[:0]
 	for _, r := range list {

@@ -96,7 +96,12 @@ func (s scenario) simulate(random *rand.Rand, background, added float64) (state 
 	for i := range clients {
 		clients[i].address, clients[i].rank = strconv.Itoa(random.IntN(1e9)), random.Float64()
 	}
-	routes := []Route{{Namespace: "n", Name: "a"}, {Namespace: "n", Name: "b"}, {Namespace: "n", Name: "c"}, {Namespace: "n", Name: "d"}}
+	routes := []Route{
+		{Namespace: "n", Name: "a"},
+		{Namespace: "n", Name: "b"},
+		{Namespace: "n", Name: "c"},
+		{Namespace: "n", Name: "d"},
+	}
 	first, outage := 500/(s.rate*float64(s.step)*1.3), s.outages(random, background)
 	return r.play(3*((1+extraSteps)*s.step+int(maxWait.Seconds())), func(int) {
 		usual := 0.0
@@ -134,11 +139,21 @@ func TestRolloutsAtScale(t *testing.T) {
 		return float64(wrong) > limit
 	}
 	var all, allAborted, allMissed int
-	for i, s := range []scenario{{rate: 1, step: 385}, {rate: 10, step: 60}, {rate: 100, step: 60}, {rate: 1000, step: 60}} {
+	for i, s := range []scenario{
+		{rate: 1, step: 385}, {rate: 10, step: 60}, {rate: 100, step: 60}, {rate: 1000, step: 60},
+	} {
 		for k, row := range []struct {
 			pattern    string
 			background float64
-		}{{"independent", 0}, {"independent", 0.02}, {"independent", 0.1}, {"bursts", 0.02}, {"bursts", 0.1}, {"client", 0.02}, {"client", 0.1}} {
+		}{
+			{"independent", 0},
+			{"independent", 0.02},
+			{"independent", 0.1},
+			{"bursts", 0.02},
+			{"bursts", 0.1},
+			{"client", 0.02},
+			{"client", 0.1},
+		} {
 			random, n := seedtest.Rand(uint64(i), uint64(k)), *rollouts
 			if s.pattern = row.pattern; s.rate == 1000 && n < 100 { // these take the longest
 				n = max(1, n/4)
@@ -159,15 +174,25 @@ func TestRolloutsAtScale(t *testing.T) {
 					}
 				}
 				planned := float64(3 * s.step)
-				t.Logf("%s: of %d, %d harmless aborted, %d harmful promoted; harmless took %.1f times the plan, at most %.1f",
-					t.Name(), n, aborted, missed, float64(took)/float64(n)/planned, float64(longest)/planned)
-				if all, allAborted, allMissed = all+n, allAborted+aborted, allMissed+missed; tooMany(aborted, n) || tooMany(missed, n) {
+				t.Logf(
+					"%s: of %d, %d harmless aborted, %d harmful promoted; harmless took %.1f times the plan, at most %.1f",
+					t.Name(),
+					n,
+					aborted,
+					missed,
+					float64(took)/float64(n)/planned,
+					float64(longest)/planned,
+				)
+				if all, allAborted, allMissed = all+n, allAborted+aborted, allMissed+missed; tooMany(aborted, n) ||
+					tooMany(missed, n) {
 					t.Error("more than 1% of the decisions are wrong")
 				}
 			})
 		}
 	}
 	if tooMany(allAborted, all) || tooMany(allMissed, all) {
-		t.Errorf("of %d rollouts, %d harmless ones were aborted, and %d harmful ones promoted", all, allAborted, allMissed)
+		t.Errorf(
+			"of %d rollouts, %d harmless ones were aborted, and %d harmful ones promoted", all, allAborted, allMissed,
+		)
 	}
 }

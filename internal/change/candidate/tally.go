@@ -93,7 +93,13 @@ type Tally struct {
 
 // NewTally makes one.
 func NewTally() *Tally {
-	return &Tally{mark: new(Mark), undecided: map[string]uint64{}, findings: map[Difference]*Finding{}, open: map[*Open]bool{}, exercised: map[int]bool{}}
+	return &Tally{
+		mark:      new(Mark),
+		undecided: map[string]uint64{},
+		findings:  map[Difference]*Finding{},
+		open:      map[*Open]bool{},
+		exercised: map[int]bool{},
+	}
 }
 
 // Untouched counts a request that both tables serve with the same.
@@ -180,7 +186,12 @@ func shortened(text string) string {
 
 // Counts is what there is so far.
 func (t *Tally) Counts() Counts {
-	c := Counts{Requests: t.requests.Load(), Touched: t.touched.Load(), Skipped: t.skipped.Load(), Restarted: t.restarted.Load()}
+	c := Counts{
+		Requests:  t.requests.Load(),
+		Touched:   t.touched.Load(),
+		Skipped:   t.skipped.Load(),
+		Restarted: t.restarted.Load(),
+	}
 	c.Routes = t.routes.counts(t.unanswered())
 	live, tried := c.Routes[0].Live, c.Routes[0].Canary
 	c.Live, c.Canary = live.Served, tried.Served
@@ -236,6 +247,8 @@ func Sum(all ...Counts) Counts {
 			same.add(f.Examples...)
 		}
 	}
-	slices.SortFunc(sum.Findings, func(a, b Finding) int { return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Text, b.Text)) })
+	slices.SortFunc(sum.Findings, func(a, b Finding) int {
+		return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Text, b.Text))
+	})
 	return sum
 }

@@ -32,7 +32,9 @@ func New(tb testing.TB) *Store {
 	}
 	tb.Cleanup(func() { _ = db.Close() })
 	s := &Store{db: db}
-	op, err := state.Put(&resource.Namespace{Name: resource.DefaultNamespace, Tags: []string{"default"}}, state.Condition{})
+	op, err := state.Put(
+		&resource.Namespace{Name: resource.DefaultNamespace, Tags: []string{"default"}}, state.Condition{},
+	)
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -30,7 +30,13 @@ type world struct {
 func newWorld(t *testing.T) *world {
 	t.Helper()
 	store, kek := changetest.New(t), keyring.NewKEK()
-	return &world{t, &change.Writer{Store: store, Sealer: keyring.New(store, keyring.Source{Keys: func() []*keyring.KEK { return []*keyring.KEK{kek} }})}}
+	return &world{
+		t,
+		&change.Writer{
+			Store:  store,
+			Sealer: keyring.New(store, keyring.Source{Keys: func() []*keyring.KEK { return []*keyring.KEK{kek} }}),
+		},
+	}
 }
 
 // by makes changes of a person, and gives their transaction.
@@ -94,7 +100,9 @@ func service(name string, url int) change.Change {
 }
 
 func route(name, service string) change.Change {
-	return put(&resource.Route{Name: name, Namespace: "default", Paths: []string{"/" + name}, Methods: []string{"GET"}, Service: service})
+	return put(&resource.Route{
+		Name: name, Namespace: "default", Paths: []string{"/" + name}, Methods: []string{"GET"}, Service: service,
+	})
 }
 
 func secret(name, value string) change.Change {
@@ -189,14 +197,33 @@ func TestRevertRefuses(t *testing.T) {
 	second := w.must("bob", route("r", "s"))
 	third := w.must("", service("s", 2))
 	revert := func(index uint64) error { return w.undo(history.Revert(w.db(), index)) }
-	refused(t, revert(first), "transaction {0} cannot be reverted: service default/s has changed again, in transaction {2}: revert that first, or roll back individual resources", first, second, third)
+	refused(
+		t,
+		revert(first),
+		"transaction {0} cannot be reverted: service default/s has changed again, in transaction {2}: revert that first, or roll back individual resources",
+		first,
+		second,
+		third,
+	)
 	if err := revert(third); err != nil {
 		t.Fatal(err)
 	}
-	refused(t, revert(first), "transaction {0} cannot be reverted: route default/r needs service default/s, in transaction {1} by bob: revert that first, or delete the dependent resource", first, second)
+	refused(
+		t,
+		revert(first),
+		"transaction {0} cannot be reverted: route default/r needs service default/s, in transaction {1} by bob: revert that first, or delete the dependent resource",
+		first,
+		second,
+	)
 	fourth := w.must("bob", del("route", "r"))
 	fifth := w.must("eve", del("service", "s"))
-	refused(t, revert(fourth), "transaction {0} cannot be reverted: route default/r needs service default/s, which was deleted, in transaction {1} by eve: revert that first, or create it", fourth, fifth)
+	refused(
+		t,
+		revert(fourth),
+		"transaction {0} cannot be reverted: route default/r needs service default/s, which was deleted, in transaction {1} by eve: revert that first, or create it",
+		fourth,
+		fifth,
+	)
 	refused(t, revert(999), "the history has no transaction 999")
 }
 
@@ -208,13 +235,20 @@ func TestCredentialsStay(t *testing.T) {
 	leaked := w.must("ada", secret("s", "new value"), service("a", 2))
 	gone := w.must("ada", del("secret", "s"))
 	_, err := history.Revert(w.db(), gone)
-	refused(t, err, "nothing to revert: secret default/s stays deleted: revert does not restore secrets, keys or tokens; use rollback")
+	refused(
+		t,
+		err,
+		"nothing to revert: secret default/s stays deleted: revert does not restore secrets, keys or tokens; use rollback",
+	)
 
 	u, err := history.Revert(w.db(), leaked)
 	if err := w.undo(u, err); err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff([]string{"secret default/s stays deleted: revert does not restore secrets, keys or tokens; use rollback"}, u.Warnings); diff != "" {
+	if diff := cmp.Diff(
+		[]string{"secret default/s stays deleted: revert does not restore secrets, keys or tokens; use rollback"},
+		u.Warnings,
+	); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	value := func() string {
@@ -293,7 +327,10 @@ func TestRollback(t *testing.T) {
 	}
 	gone := w.must("ada", del("service", "a"))
 	_, err = history.Rollback(w.db(), key, gone)
-	if err == nil || !strings.HasPrefix(err.Error(), fmt.Sprintf("service default/a was deleted in transaction %d, so there is no such version; the history has ", gone)) {
+	if err == nil ||
+		!strings.HasPrefix(err.Error(), fmt.Sprintf(
+			"service default/a was deleted in transaction %d, so there is no such version; the history has ", gone,
+		)) {
 		t.Errorf("got %v", err)
 	}
 	_, err = history.Rollback(w.db(), key, 999)
@@ -312,7 +349,15 @@ func TestDomainComesBackWithItsKey(t *testing.T) {
 	w := newWorld(t)
 	cert, key := resourcetest.Certificate(t, "shop.example")
 	domain := func(priority int) change.Change {
-		return put(&resource.Domain{Name: "d", Namespace: "default", Patterns: []string{"shop.example"}, Priority: priority, Cert: cert, PrivateKey: key, TLS: "auto"})
+		return put(&resource.Domain{
+			Name:       "d",
+			Namespace:  "default",
+			Patterns:   []string{"shop.example"},
+			Priority:   priority,
+			Cert:       cert,
+			PrivateKey: key,
+			TLS:        "auto",
+		})
 	}
 	w.must("ada", domain(1))
 	first := w.contents()

@@ -27,8 +27,8 @@ type step struct {
 }
 
 // Revert undoes a whole transaction. It is refused if a resource has changed since, if something that came later
-// needs what would go, or if something is gone that is needed by what would come back. Secrets, keys and tokens do not come
-// back: they are left as they are, unless the transaction made them.
+// needs what would go, or if something is gone that is needed by what would come back. Secrets, keys and tokens do not
+// come back: they are left as they are, unless the transaction made them.
 func Revert(db *state.DB, index uint64) (*Undo, error) {
 	u := &Undo{Reverts: index}
 	return u, db.View(func(r *state.Reader) error {
@@ -39,11 +39,22 @@ func Revert(db *state.DB, index uint64) (*Undo, error) {
 		case t == nil:
 			return resource.Errorf(resource.NotFound, "the history has no transaction %d", index)
 		case len(t.Changes) == 0 && t.Canary.ID != "":
-			return resource.Errorf(resource.Conflict, "transaction %d records that a canary was %s, and changed no resource", index, t.Canary.Action)
+			return resource.Errorf(
+				resource.Conflict, "transaction %d records that a canary was %s, and changed no resource", index,
+				t.Canary.Action,
+			)
 		case len(t.Changes) == 0:
-			return resource.Errorf(resource.Conflict, "transaction %d restored a backup and cannot be reverted: restore another backup instead", index)
+			return resource.Errorf(
+				resource.Conflict,
+				"transaction %d restored a backup and cannot be reverted: restore another backup instead",
+				index,
+			)
 		case t.Large:
-			return resource.Errorf(resource.Conflict, "transaction %d cannot be reverted: the previous values were too large to keep", index)
+			return resource.Errorf(
+				resource.Conflict,
+				"transaction %d cannot be reverted: the previous values were too large to keep",
+				index,
+			)
 		}
 		j := &judge{r: r, undo: u, after: index}
 		for _, rev := range t.Changes {
@@ -116,10 +127,16 @@ func (j *judge) revert(rev state.Revision) error {
 		if now.Data == nil {
 			state = "stays deleted"
 		}
-		j.undo.Warnings = append(j.undo.Warnings, fmt.Sprintf("%s %s: revert does not restore secrets, keys or tokens; use rollback", rev.Key, state))
+		j.undo.Warnings = append(j.undo.Warnings, fmt.Sprintf(
+			"%s %s: revert does not restore secrets, keys or tokens; use rollback", rev.Key, state,
+		))
 		return nil
 	case is != rev.After:
-		j.problem("%s has changed again, %s", rev.Key, j.blame(rev.Key, "revert that first, or roll back individual resources"))
+		j.problem(
+			"%s has changed again, %s",
+			rev.Key,
+			j.blame(rev.Key, "revert that first, or roll back individual resources"),
+		)
 		return nil
 	}
 	return j.bring(rev.Key, rev.Before, now)
@@ -156,7 +173,10 @@ func (j *judge) links() error {
 					return err
 				}
 				if _, touched := after[user]; !touched {
-					j.problem("%s needs %s, %s", user, s.was.Key, j.blame(user, "revert that first, or delete the dependent resource"))
+					j.problem(
+						"%s needs %s, %s", user, s.was.Key,
+						j.blame(user, "revert that first, or delete the dependent resource"),
+					)
 				}
 			}
 			continue
@@ -173,7 +193,10 @@ func (j *judge) links() error {
 				}
 			}
 			if !there {
-				j.problem("%s needs %s, which was deleted, %s", s.was.Key, ref.Target, j.blame(ref.Target, "revert that first, or create it"))
+				j.problem(
+					"%s needs %s, which was deleted, %s", s.was.Key, ref.Target,
+					j.blame(ref.Target, "revert that first, or create it"),
+				)
 			}
 		}
 	}

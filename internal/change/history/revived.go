@@ -40,13 +40,18 @@ func Revived(db *state.DB, backup io.Reader) (warnings []string, err error) {
 		return nil, &resource.Error{Code: resource.ValidationFailed, Message: err.Error(), Err: err}
 	}
 	if empty {
-		warnings = append(warnings, "the backup has no resources other than namespaces, so the restore deletes all routes, services and other data")
+		warnings = append(
+			warnings,
+			"the backup has no resources other than namespaces, so the restore deletes all routes, services and other data",
+		)
 	}
 	var unknown []string
 	for _, r := range found {
 		switch {
 		case header.SealID == db.SealID(): // this cluster, or the one that it was restored or recovered from
-			warnings = append(warnings, fmt.Sprintf("the restore revives %s, which was %s after the backup", r.key, r.reason))
+			warnings = append(warnings, fmt.Sprintf(
+				"the restore revives %s, which was %s after the backup", r.key, r.reason,
+			))
 		case r.key.Kind != "secret": // its ciphertext always differs in another cluster
 			unknown = append(unknown, r.key.String())
 		}
@@ -55,8 +60,14 @@ func Revived(db *state.DB, backup io.Reader) (warnings []string, err error) {
 		unknown = append(unknown[:maxUnrelated], fmt.Sprintf("and %d more", more))
 	}
 	if len(unknown) > 0 {
-		warnings = append(warnings, "the backup is of another cluster, so it is unknown which of its keys and tokens were revoked after it; the restore makes these valid: "+
-			strings.Join(unknown, ", "))
+		warnings = append(
+			warnings,
+			"the backup is of another cluster, so it is unknown which of its keys and tokens were revoked after it; the restore makes these valid: "+
+				strings.Join(
+					unknown,
+					", ",
+				),
+		)
 	}
 	return warnings, nil
 }
@@ -95,7 +106,8 @@ func revocation(db *state.DB, rec state.Record) (string, error) {
 		return "", nil
 	case is == nil:
 		return "deleted", nil
-	case old.hash != current.hash, !grants && *resource.SecretFields(was)[0].Value != *resource.SecretFields(is)[0].Value:
+	case old.hash != current.hash,
+		!grants && *resource.SecretFields(was)[0].Value != *resource.SecretFields(is)[0].Value:
 		return "replaced", nil
 	case !current.expires.IsZero() && (old.expires.IsZero() || current.expires.Before(old.expires)):
 		return "given an earlier expiry", nil

@@ -18,24 +18,33 @@ import (
 func TestRevived(t *testing.T) {
 	t.Parallel()
 	key := func(name, value string, days int, tags ...string) change.Change {
-		k := &resource.APIKey{Name: name, Namespace: "default", Consumer: "ada", Value: "long-enough-value-" + name + value, Tags: tags}
+		k := &resource.APIKey{
+			Name: name, Namespace: "default", Consumer: "ada", Value: "long-enough-value-" + name + value, Tags: tags,
+		}
 		if days != 0 {
 			k.ExpiresAt.Time = time.Now().AddDate(0, 0, days).Truncate(time.Second)
 		}
 		return put(k)
 	}
 	token := func(role string) change.Change {
-		return put(&resource.Token{Name: "ci", Role: role, Namespaces: []string{"*"}, Value: "a-token-that-is-long-enough"})
+		return put(&resource.Token{
+			Name: "ci", Role: role, Namespaces: []string{"*"}, Value: "a-token-that-is-long-enough",
+		})
 	}
 	w := newWorld(t)
-	w.must("", put(&resource.Consumer{Name: "ada", Namespace: "default"}), token("admin"), secret("s", "old"), secret("same", "old"),
-		key("deleted", "", 0), key("replaced", "", 0), key("expiring", "", 0), key("extended", "", 1), key("expired", "", -1), key("tagged", "", 0))
+	w.must(
+		"", put(&resource.Consumer{Name: "ada", Namespace: "default"}), token("admin"), secret("s", "old"),
+		secret("same", "old"),
+		key("deleted", "", 0), key("replaced", "", 0), key("expiring", "", 0), key("extended", "", 1),
+		key("expired", "", -1), key("tagged", "", 0),
+	)
 	var backup bytes.Buffer
 	if _, err := w.db().Backup(&backup, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	w.must("", token("read"), secret("s", "new"), key("added", "", 0),
-		del("key", "deleted"), key("replaced", "2", 0), key("expiring", "", -1), key("extended", "", 9), del("key", "expired"), key("tagged", "", 0, "tag"))
+		del("key", "deleted"), key("replaced", "2", 0), key("expiring", "", -1), key("extended", "", 9),
+		del("key", "expired"), key("tagged", "", 0, "tag"))
 
 	other := newWorld(t)
 	if err := other.Store.(*changetest.Store).Apply(state.Command{ClusterID: "other"}).Err; err != nil {
@@ -63,10 +72,13 @@ func TestRevived(t *testing.T) {
 	if _, err := other.db().Backup(&empty, time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := history.Revived(w.db(), &empty); err != nil || len(got) != 1 || !strings.Contains(got[0], "has no resources") {
+	if got, err := history.Revived(w.db(), &empty); err != nil || len(got) != 1 ||
+		!strings.Contains(got[0], "has no resources") {
 		t.Errorf("an empty backup: %q, %v", got, err)
 	}
-	if _, err := history.Revived(w.db(), bytes.NewReader(backup.Bytes()[:backup.Len()-9])); resource.CodeOf(err) != resource.ValidationFailed {
+	if _, err := history.Revived(
+		w.db(), bytes.NewReader(backup.Bytes()[:backup.Len()-9]),
+	); resource.CodeOf(err) != resource.ValidationFailed {
 		t.Errorf("a truncated backup: %v", err)
 	}
 }

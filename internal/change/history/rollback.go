@@ -32,9 +32,15 @@ func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 		case i < 0 && version == 0:
 			return resource.Errorf(resource.NotFound, "the history has no other version of %s", key)
 		case i < 0:
-			return resource.Errorf(resource.NotFound, "the history does not have version %d of %s; it has %s", version, key, listed(versions))
+			return resource.Errorf(
+				resource.NotFound, "the history does not have version %d of %s; it has %s", version, key,
+				listed(versions),
+			)
 		case !versions[i].content.Exists():
-			return resource.Errorf(resource.Conflict, "%s was deleted in transaction %d, so there is no such version; the history has %s", key, version, listed(versions))
+			return resource.Errorf(
+				resource.Conflict, "%s was deleted in transaction %d, so there is no such version; the history has %s",
+				key, version, listed(versions),
+			)
 		}
 		j := &judge{r: r, undo: u}
 		if err := j.bring(key, versions[i].content, now); err != nil {

@@ -6,7 +6,8 @@ import (
 )
 
 // Differences are the fields that a transaction has given other values. Of a resource that it made or removed, they
-// are those with values that no other has by itself. It is nil, and known false, if the history does not have both any more.
+// are those with values that no other has by itself. It is nil, and known false, if the history does not have both any
+// more.
 func Differences(r *state.Reader, rev state.Revision) (all []resource.Difference, known bool, err error) {
 	before, ok, err := objectOf(r, rev.Key, rev.Before)
 	if !ok || err != nil {

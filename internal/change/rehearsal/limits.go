@@ -17,8 +17,8 @@ type question struct {
 
 func questionOf(c *ratelimit.Claim) question { return question{c.Key, c.Rule, c.Cost, c.Mode} }
 
-// decisions are those of the rate limits about one request. A decision depends on the moment, so each is made once, by the
-// live request if possible, and all replays with the same claim get it.
+// decisions are those of the rate limits about one request. A decision depends on the moment, so each is made once, by
+// the live request if possible, and all replays with the same claim get it.
 type decisions struct {
 	mu       sync.Mutex
 	made     map[question][]ratelimit.Decision

@@ -78,7 +78,9 @@ type streamKey string
 func (r *Run) Random(purpose string) io.Reader {
 	s, ok := r.locals.Load(streamKey(purpose))
 	if !ok {
-		s, _ = r.locals.LoadOrStore(streamKey(purpose), &stream{source: rand.NewChaCha8(sha256.Sum256([]byte(r.Start.Seed + purpose)))})
+		s, _ = r.locals.LoadOrStore(streamKey(purpose), &stream{
+			source: rand.NewChaCha8(sha256.Sum256([]byte(r.Start.Seed + purpose))),
+		})
 	}
 	return s.(*stream)
 }

@@ -68,7 +68,12 @@ func (c *Client) Plan(ctx context.Context, ops []Operation) (*Effects, error) {
 }
 
 func (c *Client) apply(ctx context.Context, ops []Operation, query url.Values) (*Effects, error) {
-	effects, answer, err := c.effects(ctx, Call{Method: http.MethodPost, Path: []string{"api", "v1", "apply"}, Query: query, JSON: map[string]any{"operations": ops}})
+	effects, answer, err := c.effects(ctx, Call{
+		Method: http.MethodPost,
+		Path:   []string{"api", "v1", "apply"},
+		Query:  query,
+		JSON:   map[string]any{"operations": ops},
+	})
 	if err == nil && len(effects.Each) != len(ops) {
 		err = unexpected(answer)
 	}
@@ -85,12 +90,16 @@ func (c *Client) effects(ctx context.Context, call Call) (*Effects, *Answer, err
 	if json.Unmarshal(body.Data, &data) != nil {
 		return nil, nil, unexpected(answer)
 	}
-	return &Effects{Index: data.Index, Each: data.Results, JSON: body.Data, Warnings: body.Warnings, ReadOnly: data.ReadOnly}, answer, nil
+	return &Effects{
+		Index: data.Index, Each: data.Results, JSON: body.Data, Warnings: body.Warnings, ReadOnly: data.ReadOnly,
+	}, answer, nil
 }
 
 // Try has the server try several changes on live requests. The query says how.
 func (c *Client) Try(ctx context.Context, ops []Operation, query url.Values) (*candidate.Report, error) {
-	return c.report(ctx, Call{Method: http.MethodPut, Path: []string{"candidate"}, Query: query, JSON: map[string]any{"operations": ops}})
+	return c.report(ctx, Call{
+		Method: http.MethodPut, Path: []string{"candidate"}, Query: query, JSON: map[string]any{"operations": ops},
+	})
 }
 
 // Candidate reports how the candidate with an ID does.

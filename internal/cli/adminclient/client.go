@@ -185,7 +185,9 @@ func (c *Client) Do(ctx context.Context, call Call) (*Answer, error) {
 }
 
 // once sends a request to one address. next is where the server redirects to.
-func (c *Client) once(ctx context.Context, call Call, target *url.URL, credentials bool) (answer *Answer, next *url.URL, err error) {
+func (c *Client) once(
+	ctx context.Context, call Call, target *url.URL, credentials bool,
+) (answer *Answer, next *url.URL, err error) {
 	req, err := c.request(ctx, call, target, bytes.NewReader(call.Body), credentials)
 	if err != nil {
 		return nil, nil, err
@@ -223,7 +225,9 @@ func (c *Client) send(client *http.Client, req *http.Request) (*http.Response, e
 		return nil, c.withHint(err)
 	}
 	if c.options.Trace != nil {
-		c.options.Trace(Exchange{Proto: resp.Proto, Method: req.Method, URL: req.URL.String(), Status: resp.Status, Took: time.Since(start)})
+		c.options.Trace(Exchange{
+			Proto: resp.Proto, Method: req.Method, URL: req.URL.String(), Status: resp.Status, Took: time.Since(start),
+		})
 	}
 	return resp, nil
 }
@@ -245,13 +249,17 @@ func (c *Client) responseError(resp *http.Response, body []byte, target *url.URL
 }
 
 // request makes a request, with what every request has.
-func (c *Client) request(ctx context.Context, call Call, target *url.URL, body io.Reader, credentials bool) (*http.Request, error) {
+func (c *Client) request(
+	ctx context.Context, call Call, target *url.URL, body io.Reader, credentials bool,
+) (*http.Request, error) {
 	req, err := http.NewRequestWithContext(ctx, call.Method, target.String(), body)
 	if err != nil {
 		return nil, err
 	}
 	maps.Copy(req.Header, call.Header)
-	req.Header.Set("User-Agent", fmt.Sprintf("DGate CLI %s;os=%s;arch=%s", c.options.Version, runtime.GOOS, runtime.GOARCH))
+	req.Header.Set("User-Agent", fmt.Sprintf(
+		"DGate CLI %s;os=%s;arch=%s", c.options.Version, runtime.GOOS, runtime.GOARCH,
+	))
 	if c.options.Source != "" {
 		req.Header.Set("X-DGate-Source", c.options.Source)
 	}
@@ -279,11 +287,15 @@ func (c *Client) redirect(method string, from *url.URL, resp *http.Response) (*u
 	switch {
 	case err != nil || resp.Header.Get("Location") == "" || (to.Scheme != "http" && to.Scheme != "https"):
 		return nil, &Error{Status: resp.StatusCode, Message: "it redirects to an address that cannot be followed"}
-	case method != http.MethodGet && resp.StatusCode != http.StatusTemporaryRedirect && resp.StatusCode != http.StatusPermanentRedirect:
+	case method != http.MethodGet && resp.StatusCode != http.StatusTemporaryRedirect &&
+		resp.StatusCode != http.StatusPermanentRedirect:
 		// These would turn a write into a read, and look like success.
 		return nil, &Error{Status: resp.StatusCode, Message: "a " + method + " is only redirected by 307 and 308"}
 	case c.address.socket != "" && !sameOrigin(from, to):
-		return nil, &Error{Status: resp.StatusCode, Message: "cannot follow a redirect from a Unix socket to " + printable(to.String())}
+		return nil, &Error{
+			Status:  resp.StatusCode,
+			Message: "cannot follow a redirect from a Unix socket to " + printable(to.String()),
+		}
 	}
 	return to, nil
 }

@@ -22,20 +22,24 @@ import (
 
 func TestAddress(t *testing.T) {
 	tests := map[string]struct{ in, url, socket, err string }{
-		"default":             {in: DefaultAddress, url: "http://localhost:2019/dgate/x"},
-		"no scheme":           {in: "example.com:2019", url: "http://example.com:2019/dgate/x"},
-		"no scheme, a path":   {in: "example.com/api", url: "http://example.com/api/x"},
-		"trailing slash":      {in: "http://a/", url: "http://a/dgate/x"},
-		"a prefix":            {in: "http://a/p/dgate/", url: "http://a/p/dgate/x"},
-		"an encoded prefix":   {in: "http://a/p%20q", url: "http://a/p%20q/x"},
-		"a query is kept":     {in: "http://a/p?token=1", url: "http://a/p/x?token=1"},
-		"https":               {in: "https://a", url: "https://a/dgate/x"},
-		"IPv6":                {in: "[::1]:2019", url: "http://[::1]:2019/dgate/x"},
-		"spaces around":       {in: " a ", url: "http://a/dgate/x"},
-		"credentials":         {in: "http://u:p@a", url: "http://a/dgate/x"},
-		"a socket":            {in: "unix//run/caddy.sock", url: "http://127.0.0.1/dgate/x", socket: "/run/caddy.sock"},
-		"a socket with mode":  {in: "unix//run/caddy.sock|0220", url: "http://127.0.0.1/dgate/x", socket: "/run/caddy.sock"},
-		"a socket as a URL":   {in: "unix:///run/caddy.sock", url: "http://127.0.0.1/dgate/x", socket: "/run/caddy.sock"},
+		"default":           {in: DefaultAddress, url: "http://localhost:2019/dgate/x"},
+		"no scheme":         {in: "example.com:2019", url: "http://example.com:2019/dgate/x"},
+		"no scheme, a path": {in: "example.com/api", url: "http://example.com/api/x"},
+		"trailing slash":    {in: "http://a/", url: "http://a/dgate/x"},
+		"a prefix":          {in: "http://a/p/dgate/", url: "http://a/p/dgate/x"},
+		"an encoded prefix": {in: "http://a/p%20q", url: "http://a/p%20q/x"},
+		"a query is kept":   {in: "http://a/p?token=1", url: "http://a/p/x?token=1"},
+		"https":             {in: "https://a", url: "https://a/dgate/x"},
+		"IPv6":              {in: "[::1]:2019", url: "http://[::1]:2019/dgate/x"},
+		"spaces around":     {in: " a ", url: "http://a/dgate/x"},
+		"credentials":       {in: "http://u:p@a", url: "http://a/dgate/x"},
+		"a socket":          {in: "unix//run/caddy.sock", url: "http://127.0.0.1/dgate/x", socket: "/run/caddy.sock"},
+		"a socket with mode": {
+			in: "unix//run/caddy.sock|0220", url: "http://127.0.0.1/dgate/x", socket: "/run/caddy.sock",
+		},
+		"a socket as a URL": {
+			in: "unix:///run/caddy.sock", url: "http://127.0.0.1/dgate/x", socket: "/run/caddy.sock",
+		},
 		"nothing":             {in: "", err: "host is empty"},
 		"no host":             {in: "http://", err: "host is empty"},
 		"a port alone":        {in: "http://:2019", err: "host is empty"},
@@ -200,13 +204,24 @@ func TestErrors(t *testing.T) {
 		contentType, body string
 		want              string
 	}{
-		"ours":                  {404, "application/json", `{"error":"namespace not found","status":404,"code":"not_found"}`, "404 error from server: namespace not found"},
-		"nothing":               {405, "", ``, "405 error from server"},
-		"the status as a text":  {401, "text/plain", "Unauthorized\n", "401 error from server"},
-		"plain text":            {404, "text/plain; charset=utf-8", "404 page not found\n", "404 error from server: 404 page not found"},
-		"several":               {400, "application/json", `{"errors":["a","b"],"status":400}`, "400 error from server: a; b"},
-		"a page":                {502, "text/html", "<html>", "502 error from server"},
-		"no sequences":          {400, "application/json", `{"error":"\u001b[31mred"}`, "400 error from server: \uFFFD[31mred"},
+		"ours": {
+			404,
+			"application/json",
+			`{"error":"namespace not found","status":404,"code":"not_found"}`,
+			"404 error from server: namespace not found",
+		},
+		"nothing":              {405, "", ``, "405 error from server"},
+		"the status as a text": {401, "text/plain", "Unauthorized\n", "401 error from server"},
+		"plain text": {
+			404, "text/plain; charset=utf-8", "404 page not found\n", "404 error from server: 404 page not found",
+		},
+		"several": {
+			400, "application/json", `{"errors":["a","b"],"status":400}`, "400 error from server: a; b",
+		},
+		"a page": {502, "text/html", "<html>", "502 error from server"},
+		"no sequences": {
+			400, "application/json", `{"error":"\u001b[31mred"}`, "400 error from server: \uFFFD[31mred",
+		},
 		"something else's JSON": {500, "application/json", `["x"]`, "500 error from server"},
 	}
 	for name, tt := range tests {
@@ -219,10 +234,15 @@ func TestErrors(t *testing.T) {
 }
 
 func TestErrorsAreTyped(t *testing.T) {
-	srv, _ := recorder(t, 400, `{"error":"x","status":400,"code":"validation_failed","fields":[{"field":"urls","problem":"are required"}]}`)
+	srv, _ := recorder(
+		t,
+		400,
+		`{"error":"x","status":400,"code":"validation_failed","fields":[{"field":"urls","problem":"are required"}]}`,
+	)
 	_, err := newClient(t, Options{Address: srv.URL}).Get(t.Context(), resource.Key{Kind: "namespace", Name: "a"})
 	var refused *Error
-	if !errors.As(err, &refused) || resource.CodeOf(err) != resource.ValidationFailed || refused.Fields[0].Field != "urls" {
+	if !errors.As(err, &refused) || resource.CodeOf(err) != resource.ValidationFailed ||
+		refused.Fields[0].Field != "urls" {
 		t.Errorf("%#v", err)
 	}
 	_, err = newClient(t, Options{Address: srv.URL}).Get(t.Context(), resource.Key{Kind: "service", Name: "a"})
@@ -301,7 +321,9 @@ func TestRedirects(t *testing.T) {
 			}))
 			defer from.Close()
 			var lines int
-			c := newClient(t, Options{Address: from.URL, User: "me", Password: "secret", Follow: tt.follow, Trace: func(Exchange) { lines++ }})
+			c := newClient(t, Options{
+				Address: from.URL, User: "me", Password: "secret", Follow: tt.follow, Trace: func(Exchange) { lines++ },
+			})
 			_, err := c.Do(t.Context(), Call{Method: tt.method, Path: []string{"x"}, Body: []byte(`{"a":1}`)})
 			if tt.want != "" {
 				if err == nil || err.Error() != tt.want {
@@ -328,7 +350,9 @@ func TestRedirectsInACircle(t *testing.T) {
 		http.Redirect(w, r, r.URL.Path, http.StatusTemporaryRedirect)
 	}))
 	defer srv.Close()
-	_, err := newClient(t, Options{Address: strings.Replace(srv.URL, "://", "://u:p@", 1), Follow: true}).Get(t.Context(), resource.Key{Kind: "namespace", Name: "a"})
+	_, err := newClient(t, Options{
+		Address: strings.Replace(srv.URL, "://", "://u:p@", 1), Follow: true,
+	}).Get(t.Context(), resource.Key{Kind: "namespace", Name: "a"})
 	if err == nil || err.Error() != "stopped after 10 redirects" {
 		t.Errorf("%v", err)
 	}
@@ -348,7 +372,9 @@ func TestSocket(t *testing.T) {
 	srv.Listener = listener
 	srv.Start()
 	defer srv.Close()
-	got, err := newClient(t, Options{Address: "unix/" + path}).Get(t.Context(), resource.Key{Kind: "namespace", Name: "a"})
+	got, err := newClient(t, Options{Address: "unix/" + path}).Get(
+		t.Context(), resource.Key{Kind: "namespace", Name: "a"},
+	)
 	if err != nil || string(got) != `"/dgate/api/v1/namespace/a"` {
 		t.Errorf("%s, %v", got, err)
 	}
@@ -360,7 +386,9 @@ func TestNobodyThere(t *testing.T) {
 		t.Fatal(err)
 	}
 	listener.Close()
-	_, err = newClient(t, Options{Address: listener.Addr().String()}).Get(t.Context(), resource.Key{Kind: "namespace", Name: "a"})
+	_, err = newClient(t, Options{Address: listener.Addr().String()}).Get(
+		t.Context(), resource.Key{Kind: "namespace", Name: "a"},
+	)
 	if err == nil || !strings.Contains(err.Error(), "is Caddy running?") {
 		t.Errorf("%v", err)
 	}
@@ -370,7 +398,9 @@ func TestNobodyThere(t *testing.T) {
 func TestToken(t *testing.T) {
 	target, seen := recorder(t, 200, `{"data":{}}`)
 	from, first := recorder(t, 200, `{"data":{}}`)
-	if _, err := newClient(t, Options{Address: from.URL, User: "me", Password: "pw", Token: "s3same"}).Do(t.Context(), Call{Method: "GET"}); err != nil {
+	if _, err := newClient(t, Options{
+		Address: from.URL, User: "me", Password: "pw", Token: "s3same",
+	}).Do(t.Context(), Call{Method: "GET"}); err != nil {
 		t.Fatal(err)
 	}
 	if got := (*first)[0].Auth; got != "Bearer s3same" {
@@ -378,7 +408,9 @@ func TestToken(t *testing.T) {
 	}
 	away := httptest.NewServer(http.RedirectHandler(target.URL, http.StatusTemporaryRedirect))
 	defer away.Close()
-	if _, err := newClient(t, Options{Address: away.URL, Token: "s3same", Follow: true}).Do(t.Context(), Call{Method: "GET"}); err != nil {
+	if _, err := newClient(t, Options{
+		Address: away.URL, Token: "s3same", Follow: true,
+	}).Do(t.Context(), Call{Method: "GET"}); err != nil {
 		t.Fatal(err)
 	}
 	if got := (*seen)[0].Auth; got != "" {

@@ -47,7 +47,9 @@ func (c *Client) Put(ctx context.Context, key resource.Key, object []byte, cond 
 }
 
 // PutUntil is [Client.Put] for a document that expires, unless the time is "".
-func (c *Client) PutUntil(ctx context.Context, key resource.Key, expiresAt string, data []byte, cond Condition) (*Written, error) {
+func (c *Client) PutUntil(
+	ctx context.Context, key resource.Key, expiresAt string, data []byte, cond Condition,
+) (*Written, error) {
 	path, err := itemPath(key)
 	if err != nil {
 		return nil, err
@@ -94,7 +96,9 @@ func (c *Client) List(ctx context.Context, kind *resource.Kind, within ...string
 
 // Documents reads documents of a collection, up to limit of them after an id. If that is "", and from a server
 // that does not know it, they are those behind the first offset ones.
-func (c *Client) Documents(ctx context.Context, namespace, collection string, limit, offset int, after string) (json.RawMessage, error) {
+func (c *Client) Documents(
+	ctx context.Context, namespace, collection string, limit, offset int, after string,
+) (json.RawMessage, error) {
 	query := url.Values{"limit": {strconv.Itoa(limit)}, "offset": {strconv.Itoa(offset)}}
 	if after != "" {
 		query.Set("after", after)

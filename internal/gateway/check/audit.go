@@ -36,7 +36,8 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 			own := append([]string{}, hosts[name]...)
 			slices.Sort(own)
 			report.Namespaces = append(report.Namespaces, audit.Namespace{
-				Name: name, Hosts: slices.Compact(own), StrictPaths: n.Resource.StrictPaths, DenyByDefault: n.Resource.DenyByDefault,
+				Name: name, Hosts: slices.Compact(own), StrictPaths: n.Resource.StrictPaths,
+				DenyByDefault: n.Resource.DenyByDefault,
 			})
 			report.Endpoints = append(report.Endpoints, known.audit(n, program)...)
 		}
@@ -58,16 +59,20 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 		}
 	}
 	avoids := func(p, other *router.Route) bool {
-		return !c.closed(other) && slices.ContainsFunc(p.Guards, func(g router.Guard) bool { return !other.Enforces(g) })
+		return !c.closed(other) &&
+			slices.ContainsFunc(p.Guards, func(g router.Guard) bool { return !other.Enforces(g) })
 	}
 	for _, name := range names {
 		p := n.Routes[name].Route
 		e := audit.Endpoint{
-			Access: c.accessOf(p), Namespace: n.Resource.Name, Hosts: p.Resource.Hosts, Methods: p.Resource.Methods, When: p.Resource.When,
+			Access: c.accessOf(p), Namespace: n.Resource.Name, Hosts: p.Resource.Hosts, Methods: p.Resource.Methods,
+			When:  p.Resource.When,
 			Route: name, Service: p.Resource.Service, Public: p.Resource.Public, Guards: []audit.Guard{},
 		}
 		for _, g := range p.Guards {
-			e.Guards = append(e.Guards, audit.Guard{Name: g.String(), When: g.When, Unknown: !c.certain(p, g), Partial: g.Known && !c.admits(p, g)})
+			e.Guards = append(e.Guards, audit.Guard{
+				Name: g.String(), When: g.When, Unknown: !c.certain(p, g), Partial: g.Known && !c.admits(p, g),
+			})
 		}
 		if d := c.denialOf(p, program); d.reason != "" {
 			if e.Denial = (&audit.Denial{All: d.all, Reason: d.reason}); d.all && p.NeedsGuard() {

@@ -13,7 +13,14 @@ import (
 // BenchmarkGuardedChange changes one route beside 10,000 guarded ones and a public catch-all, until it is live.
 func BenchmarkGuardedChange(b *testing.B) {
 	route := func(name, path string, guarded bool, tags ...string) change.Change {
-		r := &resource.Route{Name: name, Namespace: "default", Service: "s", Paths: []string{path}, Methods: []string{"GET", "POST"}, Tags: tags}
+		r := &resource.Route{
+			Name:      name,
+			Namespace: "default",
+			Service:   "s",
+			Paths:     []string{path},
+			Methods:   []string{"GET", "POST"},
+			Tags:      tags,
+		}
 		if guarded {
 			r.Use = []byte(`[{"login":{}}]`)
 		}
@@ -54,11 +61,13 @@ func BenchmarkApplyHosts(b *testing.B) {
 				changes := make([]change.Change, count)
 				for i := range changes {
 					changes[i].Object = &resource.Route{
-						Name: fmt.Sprint("r", i), Namespace: "default", Service: "s", Methods: []string{"*"}, StripPath: true,
-						Hosts: []string{fmt.Sprintf("d%d.example.com", i)}, Paths: []string{"/v1/*"},
+						Name: fmt.Sprint("r", i), Namespace: "default", Service: "s", Methods: []string{"*"},
+						StripPath: true,
+						Hosts:     []string{fmt.Sprintf("d%d.example.com", i)}, Paths: []string{"/v1/*"},
 					}
 				}
-				if _, err := w.Apply(b.Context(), changes...); err != nil || len(g.Table().Namespaces["default"].Routes) != count {
+				if _, err := w.Apply(b.Context(), changes...); err != nil ||
+					len(g.Table().Namespaces["default"].Routes) != count {
 					b.Fatal(err)
 				}
 			}

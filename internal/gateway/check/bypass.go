@@ -19,7 +19,9 @@ func (c *checker) bypassWarning(d *draft) {
 	var changed []*router.Route
 	for _, name := range d.affected() {
 		from, to := d.stored(name), d.route(name)
-		if to != nil && to.Resource.Service != "" && (from == nil || d.gainsGuard(to) || !router.SameRequests(from.Resource, to.Resource) || from.Resource.Service != to.Resource.Service) {
+		if to != nil && to.Resource.Service != "" &&
+			(from == nil || d.gainsGuard(to) || !router.SameRequests(from.Resource, to.Resource) ||
+				from.Resource.Service != to.Resource.Service) {
 			changed = append(changed, to)
 		}
 	}
@@ -38,7 +40,8 @@ func (c *checker) bypassWarning(d *draft) {
 	avoids := func(p, other *router.Route) bool {
 		own, theirs := d.service(p.Resource.Service), d.service(other.Resource.Service)
 		return own != nil && theirs != nil && !d.classes.closed(other) &&
-			(own == theirs || slices.ContainsFunc(own.URLs, func(u string) bool { return slices.Contains(theirs.URLs, u) })) &&
+			(own == theirs ||
+				slices.ContainsFunc(own.URLs, func(u string) bool { return slices.Contains(theirs.URLs, u) })) &&
 			slices.ContainsFunc(d.classes.admitting(p), func(g router.Guard) bool { return !other.Enforces(g) })
 	}
 	var after *router.Router
@@ -54,11 +57,17 @@ func (c *checker) bypassWarning(d *draft) {
 			if found == nil || !prefixesMeet(prefix, strings.ToLower(found.Path)) {
 				continue
 			}
-			if old := d.stored(p.Resource.Name); old != nil && slices.Contains(old.Resource.Paths, path) && bypass(d.base.Router, old, slices.Index(old.Resource.Paths, path), avoids) != nil {
+			if old := d.stored(p.Resource.Name); old != nil && slices.Contains(old.Resource.Paths, path) &&
+				bypass(d.base.Router, old, slices.Index(old.Resource.Paths, path), avoids) != nil {
 				continue
 			}
-			c.warn("route %s: %s goes to route %s instead, but some upstreams read it as the guarded path: set strictPaths on namespace %s",
-				p.Resource.Name, found.Path, found.Route, d.res.Name)
+			c.warn(
+				"route %s: %s goes to route %s instead, but some upstreams read it as the guarded path: set strictPaths on namespace %s",
+				p.Resource.Name,
+				found.Path,
+				found.Route,
+				d.res.Name,
+			)
 			return
 		}
 	}
@@ -71,7 +80,9 @@ func bypass(rt *router.Router, route *router.Route, i int, avoids func(route, ot
 		paths, budget := overlap.Path(p.pattern()), overlap.Budget(10*patternBudget)
 		q := router.Probe{Host: host, When: [2]string{route.Resource.When}}
 		for _, method := range route.Resource.Methods {
-			example, ok := overlap.Find(paths, paths, &budget, func(path string) *overlap.Set { return p.rival(rt, q, method, path) })
+			example, ok := overlap.Find(paths, paths, &budget, func(path string) *overlap.Set {
+				return p.rival(rt, q, method, path)
+			})
 			if !ok {
 				continue
 			}

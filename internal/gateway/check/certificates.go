@@ -9,8 +9,8 @@ import (
 )
 
 // checkDates rejects a domain whose chain has an expired certificate. If that is stored already, it only warns: storing
-// the same resource again must not fail because time has passed. It also warns of a certificate that is not valid yet or
-// expires soon.
+// the same resource again must not fail because time has passed. It also warns of a certificate that is not valid yet
+// or expires soon.
 func (c *checker) checkDates() {
 	for _, ch := range c.changes {
 		d, ok := ch.Object.(*resource.Domain)
@@ -22,7 +22,9 @@ func (c *checker) checkDates() {
 			continue // reported by validation
 		}
 		if leaf := chain[0]; c.now.Before(leaf.NotBefore) {
-			c.warn("domain %s: its certificate is not valid before %s", d.Name, leaf.NotBefore.UTC().Format(time.RFC3339))
+			c.warn(
+				"domain %s: its certificate is not valid before %s", d.Name, leaf.NotBefore.UTC().Format(time.RFC3339),
+			)
 		}
 		problem := ""
 		for i, cert := range chain {
@@ -37,7 +39,10 @@ func (c *checker) checkDates() {
 		}
 		if problem == "" {
 			if leaf := chain[0]; resource.EndsSoon(leaf, c.now) {
-				c.warn("domain %s: its certificate expires in %d days, at %s", d.Name, int(leaf.NotAfter.Sub(c.now)/(24*time.Hour)), leaf.NotAfter.UTC().Format(time.RFC3339))
+				c.warn(
+					"domain %s: its certificate expires in %d days, at %s", d.Name,
+					int(leaf.NotAfter.Sub(c.now)/(24*time.Hour)), leaf.NotAfter.UTC().Format(time.RFC3339),
+				)
 			}
 			continue
 		}

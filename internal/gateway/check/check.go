@@ -1,5 +1,5 @@
-// Package check examines a gateway's table without changing it: it checks changes before they are stored, explains how a
-// request is routed, and audits the guards of routes.
+// Package check examines a gateway's table without changing it: it checks changes before they are stored, explains how
+// a request is routed, and audits the guards of routes.
 package check
 
 import (
@@ -49,7 +49,8 @@ type Changes struct{ *gateway.Gateway }
 func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Change) (warnings []string, err error) {
 	c := &checker{
 		ctx: ctx, db: db, changes: changes, options: g.Options(), engine: g.Scripts.Engine, now: time.Now(),
-		modules: map[resource.Key]*resource.Module{}, routes: map[resource.Key]*resource.Route{}, bad: map[resource.Key]bool{},
+		modules: map[resource.Key]*resource.Module{}, routes: map[resource.Key]*resource.Route{},
+		bad:       map[resource.Key]bool{},
 		validated: map[resource.Object]bool{},
 	}
 	if c.table, err = g.CurrentTable(ctx, db); err != nil {
@@ -132,7 +133,8 @@ type checker struct {
 	routes     map[resource.Key]*resource.Route       // nil for deleted ones
 	importable map[string]map[string]*resource.Module // what scheduled modules can import, by namespace and name
 	holders    map[resource.Key]resource.PolicyHolder // of the steps in runs; nil if missing
-	shared     []resource.PolicyHolder                // namespaces and services with modules that the changes touch or use
+	// namespaces and services with modules that the changes touch or use
+	shared []resource.PolicyHolder
 
 	bad      map[resource.Key]bool        // modules that have errors of their own
 	programs map[routeEntry]*js.Program   // of the touched routes

@@ -33,7 +33,8 @@ func (c classes) traitsOf(g router.Guard) policyinfo.Traits {
 // admits reports whether a guard of a route counts for denyByDefault.
 func (c classes) admits(p *router.Route, g router.Guard) bool {
 	return c.traitsOf(g).Declared(slices.ContainsFunc(p.Steps, func(s resource.Step) bool {
-		return s.Guard && s.Policy == g.Policy && s.Module == g.Module && s.When == g.When && string(s.Options) == g.Options
+		return s.Guard && s.Policy == g.Policy && s.Module == g.Module && s.When == g.When &&
+			string(s.Options) == g.Options
 	})).Admits
 }
 
@@ -78,7 +79,9 @@ func (c *checker) routePrograms() programs {
 	before := storedPrograms(c.compile)
 	return programs{before, func(p *router.Route, module string) *js.Program {
 		key := resource.Key{Kind: "module", Namespace: p.Resource.Namespace, Name: module}
-		if prog := cmp.Or(c.programs[routeEntry{p.Resource, module}], c.alone[key]); prog != nil || c.changed[p.Resource.Key()] {
+		if prog := cmp.Or(
+			c.programs[routeEntry{p.Resource, module}], c.alone[key],
+		); prog != nil || c.changed[p.Resource.Key()] {
 			return prog
 		}
 		if stored := c.exposure.draft(p.Resource.Namespace).stored(p.Resource.Name); stored != nil {

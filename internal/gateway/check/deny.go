@@ -29,8 +29,13 @@ func (c classes) denialOf(p *router.Route, program programOf) (d denial) {
 		case traits.Admits:
 			conditional = true
 		case traits.Guard != policyinfo.UnknownGuard:
-		case !conditional && !d.all && (traits.Opaque || step.Module != "" && has(program(p, step.Module), hook.RequestHandler)):
-			d = denial{step.When == "", g.String() + " can serve requests before a guard has accepted them: move it after a guard, or set guard: true on it if it is one"}
+		case !conditional && !d.all &&
+			(traits.Opaque || step.Module != "" && has(program(p, step.Module), hook.RequestHandler)):
+			d = denial{
+				step.When == "",
+				g.String() +
+					" can serve requests before a guard has accepted them: move it after a guard, or set guard: true on it if it is one",
+			}
 			fallthrough
 		case unmarked == "":
 			unmarked = g.String()
@@ -40,11 +45,20 @@ func (c classes) denialOf(p *router.Route, program programOf) (d denial) {
 	case conditional && d.reason != "":
 		return d
 	case conditional:
-		return denial{reason: "each of its guards has a condition: add a guard without when, or set public: true to serve the other requests"}
+		return denial{
+			reason: "each of its guards has a condition: add a guard without when, or set public: true to serve the other requests",
+		}
 	case unmarked != "":
-		return denial{true, "it has no guard: add one to use, such as key-auth, or set public: true; if " + unmarked + " is a guard, set guard: true on its step"}
+		return denial{
+			true,
+			"it has no guard: add one to use, such as key-auth, or set public: true; if " + unmarked +
+				" is a guard, set guard: true on its step",
+		}
 	case len(p.Resource.Modules) > 0:
-		return denial{true, "it has no guard: add one to use, such as key-auth, or set public: true; a module counts only as a step in use with guard: true"}
+		return denial{
+			true,
+			"it has no guard: add one to use, such as key-auth, or set public: true; a module counts only as a step in use with guard: true",
+		}
 	}
 	return denial{true, "it has no guard: add one to use, such as key-auth, or set public: true"}
 }
@@ -80,19 +94,31 @@ func (c *checker) checkDenials() {
 			key, denied := to.Resource.Key(), e.denialOf(to, e.programs.after)
 			switch {
 			case denied.reason == "":
-				if skipped := e.skippedStep(to); skipped != "" && (c.changed[key] || from == nil || e.skippedStep(from) != skipped) {
+				if skipped := e.skippedStep(to); skipped != "" &&
+					(c.changed[key] || from == nil || e.skippedStep(from) != skipped) {
 					if count++; count <= maxOpenings {
-						c.warn("route %s: denyByDefault of namespace %s skips %s, because it comes before the first guard: move it after a guard", name, key.Namespace, skipped)
+						c.warn(
+							"route %s: denyByDefault of namespace %s skips %s, because it comes before the first guard: move it after a guard",
+							name,
+							key.Namespace,
+							skipped,
+						)
 					}
 				}
 			case c.changed[key] && denied.all:
-				fe := resource.Invalid("use", "", "denyByDefault of namespace %s would reject every request to this route, because %s", key.Namespace, denied.reason)
+				fe := resource.Invalid(
+					"use", "", "denyByDefault of namespace %s would reject every request to this route, because %s",
+					key.Namespace, denied.reason,
+				)
 				fe.Sentence = "use: " + fe.Problem
 				c.reject(key, fe)
 			case c.changed[key] || from == nil || !from.NeedsGuard() || e.denialOf(from, e.programs.before) != denied:
 				if count++; count <= maxOpenings {
 					which := map[bool]string{true: "all", false: "some"}[denied.all]
-					c.warn("route %s: denyByDefault of namespace %s responds to %s of its requests with 403, because %s", name, key.Namespace, which, denied.reason)
+					c.warn(
+						"route %s: denyByDefault of namespace %s responds to %s of its requests with 403, because %s",
+						name, key.Namespace, which, denied.reason,
+					)
 				}
 			}
 		}

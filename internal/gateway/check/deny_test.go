@@ -25,40 +25,91 @@ func TestFindings(t *testing.T) {
 		mirror  = `route a GET /a >s {"compress":{"service":"t"}} `
 	)
 	for name, tt := range map[string]struct{ before, change, want string }{
-		"unguarded":                   {deny, a, "error: use: denyByDefault of namespace default would reject every request to this route, because " + noGuard},
-		"in the same change":          {"", "namespace n deny; service n/s; route n/a GET /a >s", "error: " + noGuard},
-		"guarded":                     {deny, a + "login", ""},
-		"guarded by the service":      {deny + "service s login", a, ""},
-		"public":                      {deny, a + "public", ""},
-		"deny list":                   {deny, a + "blocklist", "error: " + noGuard},
-		"optional":                    {deny, a + `{"login":{"optional":true}}`, "error: " + noGuard},
-		"entry module":                {modules + deny, a + "+check", "error: a module counts only as a step in use with guard: true"},
-		"undeclared module":           {modules + deny, a + `{"module":"check"}`, "error: if module check is a guard, set guard: true on its step"},
-		"declared module":             {modules + deny, a + `{"module":"check","guard":true}`, ""},
-		"declared without a hook":     {modules, a + `{"module":"tag","guard":true}`, "error: use[0].guard needs a hook that can stop a request"},
-		"declared module loses it":    {modules + `service s {"module":"check","guard":true}`, "module check responseModifier", "error: breaks service s: use[0].guard needs a hook"},
-		"conditional":                 {deny, a + when, "route a: denyByDefault of namespace default responds to some of its requests with 403, because each of its guards has a condition"},
-		"becomes conditional":         {deny + a + "login", a + when, "to some of its requests"},
-		"opaque step first":           {deny, a + "opaque login", "error: opaque can serve requests before a guard"},
-		"copy before the guard":       {deny, a + "copy login", "route a: denyByDefault of namespace default skips copy, because it comes before the first guard"},
-		"copy begins to be skipped":   {a + "copy login", "namespace default deny", "skips copy"},
-		"copy after the guard":        {deny, a + "login copy", ""},
-		"literalPaths":                {"namespace default strict; route b * /* >s;" + a + "login", "service s literal", "service s: with literalPaths"},
+		"unguarded": {
+			deny,
+			a,
+			"error: use: denyByDefault of namespace default would reject every request to this route, because " +
+				noGuard,
+		},
+		"in the same change":     {"", "namespace n deny; service n/s; route n/a GET /a >s", "error: " + noGuard},
+		"guarded":                {deny, a + "login", ""},
+		"guarded by the service": {deny + "service s login", a, ""},
+		"public":                 {deny, a + "public", ""},
+		"deny list":              {deny, a + "blocklist", "error: " + noGuard},
+		"optional":               {deny, a + `{"login":{"optional":true}}`, "error: " + noGuard},
+		"entry module": {
+			modules + deny, a + "+check", "error: a module counts only as a step in use with guard: true",
+		},
+		"undeclared module": {
+			modules + deny, a + `{"module":"check"}`, "error: if module check is a guard, set guard: true on its step",
+		},
+		"declared module": {modules + deny, a + `{"module":"check","guard":true}`, ""},
+		"declared without a hook": {
+			modules, a + `{"module":"tag","guard":true}`, "error: use[0].guard needs a hook that can stop a request",
+		},
+		"declared module loses it": {
+			modules + `service s {"module":"check","guard":true}`,
+			"module check responseModifier",
+			"error: breaks service s: use[0].guard needs a hook",
+		},
+		"conditional": {
+			deny,
+			a + when,
+			"route a: denyByDefault of namespace default responds to some of its requests with 403, because each of its guards has a condition",
+		},
+		"becomes conditional": {deny + a + "login", a + when, "to some of its requests"},
+		"opaque step first":   {deny, a + "opaque login", "error: opaque can serve requests before a guard"},
+		"copy before the guard": {
+			deny,
+			a + "copy login",
+			"route a: denyByDefault of namespace default skips copy, because it comes before the first guard",
+		},
+		"copy begins to be skipped": {a + "copy login", "namespace default deny", "skips copy"},
+		"copy after the guard":      {deny, a + "login copy", ""},
+		"literalPaths": {
+			"namespace default strict; route b * /* >s;" + a + "login",
+			"service s literal",
+			"service s: with literalPaths",
+		},
 		"literalPaths without effect": {a + "login", "service s literal", ""},
 		"opaque step last":            {deny, a + "login opaque", ""},
-		"conditional opaque step":     {deny, a + `{"opaque":{},"when":"x"} login`, "to some of its requests with 403, because opaque can serve"},
-		"handler first":               {modules + deny, a + `{"module":"respond"} login`, "error: module respond can serve requests before a guard"},
-		"module becomes a handler":    {modules + deny + a + `{"module":"tag"} login`, "module tag requestHandler", "to all of its requests with 403, because module tag can serve"},
-		"turned on":                   {a + "; route b GET /b >s public", "namespace default deny", "route a: denyByDefault of namespace default responds to all of its requests with 403, because " + noGuard},
-		"service loses its guard":     {deny + "service s login;" + a, "service s", "to all of its requests"},
-		"closed already":              {closed, "service s compress", ""},
-		"closed route gets a guard":   {closed, a + "login", ""},
-		"closed route made public":    {closed, a + "public", ""},
-		"closed route deleted":        {closed + "route b * /* >s public", "-route a", "GET /a no longer gets 403 from denyByDefault (route b now takes it from route a)"},
-		"turned off":                  {closed, "namespace default", "namespace default: denyByDefault is turned off\nGET /a no longer gets 403 from denyByDefault (route a)"},
-		"turned off without effect":   {deny + a + "login", "namespace default", "denyByDefault is turned off"},
+		"conditional opaque step": {
+			deny, a + `{"opaque":{},"when":"x"} login`, "to some of its requests with 403, because opaque can serve",
+		},
+		"handler first": {
+			modules + deny, a + `{"module":"respond"} login`, "error: module respond can serve requests before a guard",
+		},
+		"module becomes a handler": {
+			modules + deny + a + `{"module":"tag"} login`,
+			"module tag requestHandler",
+			"to all of its requests with 403, because module tag can serve",
+		},
+		"turned on": {
+			a + "; route b GET /b >s public",
+			"namespace default deny",
+			"route a: denyByDefault of namespace default responds to all of its requests with 403, because " + noGuard,
+		},
+		"service loses its guard":   {deny + "service s login;" + a, "service s", "to all of its requests"},
+		"closed already":            {closed, "service s compress", ""},
+		"closed route gets a guard": {closed, a + "login", ""},
+		"closed route made public":  {closed, a + "public", ""},
+		"closed route deleted": {
+			closed + "route b * /* >s public",
+			"-route a",
+			"GET /a no longer gets 403 from denyByDefault (route b now takes it from route a)",
+		},
+		"turned off": {
+			closed,
+			"namespace default",
+			"namespace default: denyByDefault is turned off\nGET /a no longer gets 403 from denyByDefault (route a)",
+		},
+		"turned off without effect": {deny + a + "login", "namespace default", "denyByDefault is turned off"},
 
-		"guard with a bypass":      {"route b * /* >s", a + "login", "route a: /A goes to route b instead, but some upstreams read it as the guarded path: set strictPaths on namespace default"},
+		"guard with a bypass": {
+			"route b * /* >s",
+			a + "login",
+			"route a: /A goes to route b instead, but some upstreams read it as the guarded path: set strictPaths on namespace default",
+		},
 		"bypass added later":       {a + "login", "route b * /* >s public", "route a: /A goes to route b"},
 		"bypass by another name":   {"service t; route b * /* >t", a + "login", "route a: /A goes to route b"},
 		"bypass that existed":      {"route b * /* >s;" + a + "login", "route b * /*,/b >s", ""},
@@ -66,9 +117,13 @@ func TestFindings(t *testing.T) {
 		"bypass to no upstream":    {modules + "route b * /* +respond", a + "login", ""},
 		"bypass to a closed route": {"route b * /* >s|" + deny, a + "login", ""},
 
-		"copy to a guarded service":  {"service t login", mirror, "requests reach service t without its step login"},
-		"copy with the guard":        {"service t login", a + `login {"compress":{"service":"t"}}`, ""},
-		"guard on the copy's target": {"service t;" + mirror, "service t login", "route a: use[0].compress.service: requests reach service t without its step login"},
+		"copy to a guarded service": {"service t login", mirror, "requests reach service t without its step login"},
+		"copy with the guard":       {"service t login", a + `login {"compress":{"service":"t"}}`, ""},
+		"guard on the copy's target": {
+			"service t;" + mirror,
+			"service t login",
+			"route a: use[0].compress.service: requests reach service t without its step login",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, w := following(t, 0)
@@ -129,7 +184,11 @@ func TestAuditClassification(t *testing.T) {
 func TestChangeThatOpensACanary(t *testing.T) {
 	_, w := following(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("route api * /api/*; route own GET /own login")...)
-	if _, err := w.Try(t.Context(), &candidate.Record{Mode: candidate.Canary, Share: 1}, gatewaytest.ParseChanges("route orders GET /api/orders; route own GET /own")...); err != nil {
+	if _, err := w.Try(
+		t.Context(),
+		&candidate.Record{Mode: candidate.Canary, Share: 1},
+		gatewaytest.ParseChanges("route orders GET /api/orders; route own GET /own")...,
+	); err != nil {
 		t.Fatal(err)
 	}
 	for text, want := range map[string]string{
@@ -145,13 +204,22 @@ func TestChangeThatOpensACanary(t *testing.T) {
 
 func TestWarningsOfConfinedChanges(t *testing.T) {
 	g, w := following(t, 0)
-	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("namespace shop; namespace bank; domain bank/portal a.io; route bank/vault * /* login; route shop/r * /*")...)
-	for _, ch := range append(gatewaytest.ParseChanges("route shop/h GET / @a.io"), gatewaytest.Domain("shop", "a", 1, "a.io")) {
+	gatewaytest.Apply(
+		t,
+		w,
+		gatewaytest.ParseChanges(
+			"namespace shop; namespace bank; domain bank/portal a.io; route bank/vault * /* login; route shop/r * /*",
+		)...,
+	)
+	for _, ch := range append(
+		gatewaytest.ParseChanges("route shop/h GET / @a.io"), gatewaytest.Domain("shop", "a", 1, "a.io"),
+	) {
 		for _, confined := range []bool{false, true} {
 			ch.Confined = confined
 			warnings, err := Changes{g}.Check(t.Context(), w.Store.DB(), []change.Change{ch})
 			all := strings.Join(warnings, "\n")
-			if named := strings.Contains(all, "bank") || strings.Contains(all, "portal") || strings.Contains(all, "vault"); err != nil || all == "" || named == confined {
+			if named := strings.Contains(all, "bank") || strings.Contains(all, "portal") ||
+				strings.Contains(all, "vault"); err != nil || all == "" || named == confined {
 				t.Errorf("%s, confined %t: %q, %v", ch.Target(), confined, all, err)
 			}
 		}

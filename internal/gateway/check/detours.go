@@ -8,8 +8,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// detourWarnings reports the guards and token limits of a service that requests skip, because a step such as llm or mirror
-// names the service. It covers the changed resources, and the stored routes that name a service whose steps change.
+// detourWarnings reports the guards and token limits of a service that requests skip, because a step such as llm or
+// mirror names the service. It covers the changed resources, and the stored routes that name a service whose steps
+// change.
 func (c *checker) detourWarnings() {
 	for _, run := range c.runs {
 		for _, ref := range resource.ServiceUses(run.of) {
@@ -20,7 +21,9 @@ func (c *checker) detourWarnings() {
 		if len(d.services) == 0 {
 			continue
 		}
-		for _, name := range d.names(func(r *resource.Route) bool { return bytes.Contains(r.Use, []byte(`"service"`)) }) {
+		for _, name := range d.names(func(r *resource.Route) bool {
+			return bytes.Contains(r.Use, []byte(`"service"`))
+		}) {
 			p := d.route(name)
 			if p == nil || c.changed[p.Resource.Key()] {
 				continue
@@ -41,8 +44,12 @@ func (c *checker) detourWarning(of resource.Key, steps []resource.Step, ref reso
 	}
 	for _, step := range service.Steps() {
 		traits := c.exposure.traitsOf(asGuard(step))
-		if (traits.Guard != policyinfo.NoGuard || traits.NeedsUsage && !ref.IsModelEntry()) && !slices.ContainsFunc(steps, func(own resource.Step) bool { return asGuard(own) == asGuard(step) }) {
-			c.warn("%s %s: %s: requests reach service %s without its step %s: list that step here too", of.Kind, of.Name, ref.Field, ref.Target.Name, step.Policy+step.Module)
+		if (traits.Guard != policyinfo.NoGuard || traits.NeedsUsage && !ref.IsModelEntry()) &&
+			!slices.ContainsFunc(steps, func(own resource.Step) bool { return asGuard(own) == asGuard(step) }) {
+			c.warn(
+				"%s %s: %s: requests reach service %s without its step %s: list that step here too", of.Kind, of.Name,
+				ref.Field, ref.Target.Name, step.Policy+step.Module,
+			)
 		}
 	}
 }

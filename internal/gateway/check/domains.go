@@ -26,9 +26,14 @@ func (c *checker) hostWarnings() {
 			switch {
 			case host.Form != resource.HostExact, n != nil && n.Resource.Name == route.Namespace:
 			case c.table.Domains.Find(host.Text) != nil && n != nil && !ch.Confined:
-				c.warn("route %s: host %s belongs to namespace %s, by domain %s", route.Name, route.Hosts[i], n.Resource.Name, c.table.Domains.Find(host.Text).Resource.Name)
+				c.warn(
+					"route %s: host %s belongs to namespace %s, by domain %s", route.Name, route.Hosts[i],
+					n.Resource.Name, c.table.Domains.Find(host.Text).Resource.Name,
+				)
 			case c.table.Domains.Find(host.Text) != nil && n != nil, c.table.Domains.Owners[route.Namespace]:
-				c.warn("route %s: no domain of namespace %s matches host %s", route.Name, route.Namespace, route.Hosts[i])
+				c.warn(
+					"route %s: no domain of namespace %s matches host %s", route.Name, route.Namespace, route.Hosts[i],
+				)
 			}
 		}
 	}
@@ -56,9 +61,13 @@ func (c *checker) closingWarnings() {
 	}
 	for _, ch := range c.changes {
 		d, ok := ch.Object.(*resource.Domain)
-		if ok && (d.Namespace == open.Resource.Name || open.Resource.Name != resource.DefaultNamespace && !ch.Confined) {
-			c.warn("domain %s is the first in the namespace %s, which no longer serves other hosts: they get 404 unless a lower-priority domain with the pattern * matches them",
-				d.Name, open.Resource.Name)
+		if ok &&
+			(d.Namespace == open.Resource.Name || open.Resource.Name != resource.DefaultNamespace && !ch.Confined) {
+			c.warn(
+				"domain %s is the first in the namespace %s, which no longer serves other hosts: they get 404 unless a lower-priority domain with the pattern * matches them",
+				d.Name,
+				open.Resource.Name,
+			)
 			return
 		}
 	}
@@ -84,12 +93,20 @@ func (c *checker) domainWarnings() {
 				warn("pattern %s %s", text, p.Warning())
 			case named:
 				if by := takenBy(c.table.Domains, d, p.Text); by != "" && !ch.Confined {
-					warn("its certificate is not served for %s, because requests for it are routed in the namespace %s", text, by)
+					warn(
+						"its certificate is not served for %s, because requests for it are routed in the namespace %s",
+						text,
+						by,
+					)
 				}
 			case p.Form == resource.HostExact && d.TLS != resource.TLSOff && strings.Contains(p.Text, "_"):
 				warn("no certificate is obtained for %s, because of the underscore", text)
 			case p.Form == resource.HostSuffix && d.TLS == resource.TLSEach && p.Text[0] != '.':
-				warn("no certificates are obtained under %s, which also matches unrelated hosts; did you mean *.%s?", text, p.Text)
+				warn(
+					"no certificates are obtained under %s, which also matches unrelated hosts; did you mean *.%s?",
+					text,
+					p.Text,
+				)
 			}
 		}
 	}

@@ -25,19 +25,47 @@ func TestDomainWarnings(t *testing.T) {
 		in   resource.Domain
 		want []string
 	}{
-		"ends soon":   {resource.Domain{Patterns: []string{"a.com"}, Cert: soon}, []string{"domain d: its certificate expires in 4 days, at " + end.Add(-55*24*time.Hour).Format(time.RFC3339)}},
-		"underscores": {resource.Domain{Patterns: []string{"_a.com", "*._b.com"}, TLS: "each"}, []string{"domain d: no certificate is obtained for _a.com, because of the underscore"}},
-		"no dot":      {resource.Domain{Patterns: []string{"*a.com"}, TLS: "each"}, []string{"domain d: no certificates are obtained under *a.com, which also matches unrelated hosts; did you mean *.a.com?"}},
-		"taken":       {resource.Domain{Patterns: []string{"a.com"}, Cert: valid, Priority: -1}, []string{"domain d: its certificate is not served for a.com, because requests for it are routed in the namespace n1"}},
+		"ends soon": {
+			resource.Domain{Patterns: []string{"a.com"}, Cert: soon},
+			[]string{
+				"domain d: its certificate expires in 4 days, at " + end.Add(-55*24*time.Hour).Format(time.RFC3339),
+			},
+		},
+		"underscores": {
+			resource.Domain{Patterns: []string{"_a.com", "*._b.com"}, TLS: "each"},
+			[]string{"domain d: no certificate is obtained for _a.com, because of the underscore"},
+		},
+		"no dot": {
+			resource.Domain{Patterns: []string{"*a.com"}, TLS: "each"},
+			[]string{
+				"domain d: no certificates are obtained under *a.com, which also matches unrelated hosts; did you mean *.a.com?",
+			},
+		},
+		"taken": {
+			resource.Domain{Patterns: []string{"a.com"}, Cert: valid, Priority: -1},
+			[]string{
+				"domain d: its certificate is not served for a.com, because requests for it are routed in the namespace n1",
+			},
+		},
 		"nothing odd": {resource.Domain{Patterns: []string{"a.com", "[::1]"}, Cert: valid}, nil},
-		"a dot first": {resource.Domain{Patterns: []string{".a.com"}}, []string{"domain d: pattern .a.com matches nothing, because no host begins with a dot; did you mean *.a.com?"}},
-		"a port":      {resource.Domain{Patterns: []string{"a.com", "a.com:8080"}}, []string{"domain d: pattern a.com:8080 matches nothing, because hosts are compared without their port"}},
+		"a dot first": {
+			resource.Domain{Patterns: []string{".a.com"}},
+			[]string{
+				"domain d: pattern .a.com matches nothing, because no host begins with a dot; did you mean *.a.com?",
+			},
+		},
+		"a port": {
+			resource.Domain{Patterns: []string{"a.com", "a.com:8080"}},
+			[]string{"domain d: pattern a.com:8080 matches nothing, because hosts are compared without their port"},
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			g, w := following(t, 0)
 			if name == "taken" {
-				gatewaytest.Apply(t, w, append(gatewaytest.InNamespaces("n1"), gatewaytest.Domain("n1", "other", 0, "a.com"))...)
+				gatewaytest.Apply(
+					t, w, append(gatewaytest.InNamespaces("n1"), gatewaytest.Domain("n1", "other", 0, "a.com"))...,
+				)
 			}
 			tt.in.Name, tt.in.Namespace = "d", "default"
 			if tt.in.Cert != "" {
@@ -81,7 +109,10 @@ func TestDatesOfCertificates(t *testing.T) {
 		}
 	}
 	check("a valid one", time.Now(), "", "")
-	check("one of the future", leaf.NotBefore.Add(-time.Minute), "domain d: its certificate is not valid before "+leaf.NotBefore.Format(time.RFC3339), "")
+	check(
+		"one of the future", leaf.NotBefore.Add(-time.Minute),
+		"domain d: its certificate is not valid before "+leaf.NotBefore.Format(time.RFC3339), "",
+	)
 	check("an expired one", later, "", "cert "+expired)
 	op, err := state.Put(d, state.Condition{}) // the key as it is: nothing reads it here
 	if err != nil {

@@ -75,7 +75,12 @@ func explainNamespace(t *gateway.Table, ns, host string, withDefault bool, a *ex
 	a.Namespace = n.Resource.Name
 	switch d := t.Domains.Find(host); {
 	case d != nil:
-		a.Domain = &explain.Domain{Namespace: d.Resource.Namespace, Name: d.Resource.Name, Patterns: d.Resource.Patterns, Priority: d.Resource.Priority}
+		a.Domain = &explain.Domain{
+			Namespace: d.Resource.Namespace,
+			Name:      d.Resource.Name,
+			Patterns:  d.Resource.Patterns,
+			Priority:  d.Resource.Priority,
+		}
 		a.Because = "its domain " + d.Resource.Name + " matches the host"
 	case n.Resource.Name == resource.DefaultNamespace && withDefault:
 		a.Because = "no domain matches the host"
@@ -88,10 +93,22 @@ func explainNamespace(t *gateway.Table, ns, host string, withDefault bool, a *ex
 // explainMatch adds the route, steps, hooks and upstreams of a match to a. won is the entry that has matched.
 func explainMatch(m gateway.Match, r *http.Request, won *router.Entry, a *explain.Answer) {
 	p := m.Route
-	a.Route = &explain.Route{Name: p.Resource.Name, Path: p.Resource.Paths[won.Index], Methods: p.Resource.Methods, Host: won.Host.String(), When: p.Resource.When}
+	a.Route = &explain.Route{
+		Name:    p.Resource.Name,
+		Path:    p.Resource.Paths[won.Index],
+		Methods: p.Resource.Methods,
+		Host:    won.Host.String(),
+		When:    p.Resource.When,
+	}
 	if p.Chain != nil {
 		for i, step := range p.Chain.Steps {
-			s := explain.Step{Of: p.Chain.Users[i].String(), Policy: step.Policy, Module: step.Module, When: step.When, State: explain.Runs}
+			s := explain.Step{
+				Of:     p.Chain.Users[i].String(),
+				Policy: step.Policy,
+				Module: step.Module,
+				When:   step.When,
+				State:  explain.Runs,
+			}
 			if script := p.Chain.Scripts[i]; script != nil {
 				s.Policy = "module"
 				s.Hooks = hooksOf(r.Context(), script.Bundle, a)

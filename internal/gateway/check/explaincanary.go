@@ -26,14 +26,19 @@ func CanaryNotes(g *gateway.Gateway, ns string, r *http.Request) (notes []string
 		if reason := cmp.Or(rec.Aborted, t.Tally.Counts().Stopped); reason != "" {
 			notes = append(notes, name+" was aborted: "+reason)
 		} else if t.Runs() {
-			notes = append(notes, fmt.Sprintf("%s serves %s of the clients; %s", name, candidate.Percent(rec.Share), canaryEffect(g, t, table, n, ns, r)))
+			notes = append(notes, fmt.Sprintf(
+				"%s serves %s of the clients; %s", name, candidate.Percent(rec.Share),
+				canaryEffect(g, t, table, n, ns, r),
+			))
 		}
 	}
 	return notes
 }
 
 // canaryEffect describes what changes for the clients of a canary. n is the request's namespace, or nil.
-func canaryEffect(g *gateway.Gateway, t *gateway.Candidate, table *gateway.Table, n *gateway.Namespace, ns string, r *http.Request) string {
+func canaryEffect(
+	g *gateway.Gateway, t *gateway.Candidate, table *gateway.Table, n *gateway.Namespace, ns string, r *http.Request,
+) string {
 	live, liveErr := g.MatchIn(table, ns, r.Clone(r.Context()))
 	next, nextErr := g.MatchCandidate(t, ns, r.Clone(r.Context()))
 	same := gateway.SameMatch(live, liveErr, next, nextErr)

@@ -37,7 +37,9 @@ func (n neighbour) rank() int {
 }
 
 // nearRoutes says why other routes than won, which may be nil, do not match a request. The most similar come first.
-func nearRoutes(n *gateway.Namespace, r *http.Request, conditions offline, method, path string, won *router.Entry) (all []explain.Other) {
+func nearRoutes(
+	n *gateway.Namespace, r *http.Request, conditions offline, method, path string, won *router.Entry,
+) (all []explain.Other) {
 	var found []neighbour
 	host := router.HostKey(resource.CanonicalHost(r.Host))
 	for _, compiled := range n.Routes {
@@ -65,7 +67,11 @@ func nearRoutes(n *gateway.Namespace, r *http.Request, conditions offline, metho
 		case fits && won == nil:
 			continue // the path was rejected
 		case fits:
-			why = fmt.Sprintf("%s takes precedence, with %s", won.Route.Resource.Name, won.Host.String()+won.Route.Resource.Paths[won.Index])
+			why = fmt.Sprintf(
+				"%s takes precedence, with %s",
+				won.Route.Resource.Name,
+				won.Host.String()+won.Route.Resource.Paths[won.Index],
+			)
 			if won.Route.Resource.When != "" {
 				why += " and its condition"
 			}
@@ -74,7 +80,9 @@ func nearRoutes(n *gateway.Namespace, r *http.Request, conditions offline, metho
 		case why == "":
 			why = "its paths are " + strings.Join(f.route.Resource.Paths, ", ")
 		}
-		all = append(all, explain.Other{Kind: "route", Namespace: n.Resource.Name, Name: f.route.Resource.Name, Why: why})
+		all = append(all, explain.Other{
+			Kind: "route", Namespace: n.Resource.Name, Name: f.route.Resource.Name, Why: why,
+		})
 		if len(all) == maxNear {
 			break
 		}
@@ -82,8 +90,8 @@ func nearRoutes(n *gateway.Namespace, r *http.Request, conditions offline, metho
 	return all
 }
 
-// likeness returns the longest common prefix of path and the route's patterns, and whether the whole literal prefix of a
-// pattern matches.
+// likeness returns the longest common prefix of path and the route's patterns, and whether the whole literal prefix of
+// a pattern matches.
 func likeness(p *router.Route, path string) (common int, whole bool) {
 	for _, pattern := range p.Patterns {
 		fixed := pattern.Text
@@ -105,7 +113,11 @@ func unmet(p *router.Route, r *http.Request, conditions offline, method, path st
 		return ""
 	}
 	alone := routerOf(map[string]*router.Route{p.Resource.Name: p})
-	c := alone.Find(router.Probe{Host: router.HostKey(resource.CanonicalHost(r.Host)), When: [2]string{p.Resource.When}}, method, path)
+	c := alone.Find(
+		router.Probe{Host: router.HostKey(resource.CanonicalHost(r.Host)), When: [2]string{p.Resource.When}},
+		method,
+		path,
+	)
 	if won != nil && router.Compare(won, c) < 0 {
 		return ""
 	}
@@ -148,14 +160,18 @@ func miss(p *router.Route, method, path string) (why string, fits bool) {
 }
 
 // elsewhere finds routes of other namespaces that would take the request.
-func elsewhere(t *gateway.Table, here *gateway.Namespace, r *http.Request, conditions router.Evaluator, method, path string) (all []explain.Other) {
+func elsewhere(
+	t *gateway.Table, here *gateway.Namespace, r *http.Request, conditions router.Evaluator, method, path string,
+) (all []explain.Other) {
 	for _, name := range slices.Sorted(maps.Keys(t.Namespaces)) {
 		n := t.Namespaces[name]
 		if n == here {
 			continue
 		}
 		if c := n.Router.Lookup(r, conditions, method, path); c != nil {
-			all = append(all, explain.Other{Kind: "route", Namespace: name, Name: c.Route.Resource.Name, Why: otherHosts(t.Domains, name)})
+			all = append(all, explain.Other{
+				Kind: "route", Namespace: name, Name: c.Route.Resource.Name, Why: otherHosts(t.Domains, name),
+			})
 			if len(all) == maxNear {
 				break
 			}
@@ -192,17 +208,23 @@ func nearDomains(d *router.Domains, host string) (all []explain.Other) {
 		case each == won:
 			continue
 		case fits && each.Resource.Priority < won.Resource.Priority:
-			why = fmt.Sprintf("%s takes precedence: its priority is %d, not %d", won.Resource.Name, won.Resource.Priority, each.Resource.Priority)
+			why = fmt.Sprintf(
+				"%s takes precedence: its priority is %d, not %d", won.Resource.Name, won.Resource.Priority,
+				each.Resource.Priority,
+			)
 		case fits && won == nil:
 			continue // the path was rejected
 		case fits:
 			why = won.Resource.Name + " takes precedence: the priority is the same, and its name sorts later"
-		case won == nil && slices.ContainsFunc(each.Patterns, func(p resource.HostPattern) bool { return related(p, host) }):
+		case won == nil &&
+			slices.ContainsFunc(each.Patterns, func(p resource.HostPattern) bool { return related(p, host) }):
 			why = "its hosts are " + strings.Join(each.Resource.Patterns, ", ")
 		default:
 			continue
 		}
-		all = append(all, explain.Other{Kind: "domain", Namespace: each.Resource.Namespace, Name: each.Resource.Name, Why: why})
+		all = append(all, explain.Other{
+			Kind: "domain", Namespace: each.Resource.Namespace, Name: each.Resource.Name, Why: why,
+		})
 		if len(all) == maxNear {
 			break
 		}
@@ -217,5 +239,6 @@ func related(p resource.HostPattern, host string) bool {
 		return false
 	}
 	name := strings.TrimPrefix(p.Text, ".")
-	return host == name || strings.HasSuffix(host, "."+name) || strings.HasSuffix(name, "."+host) || resource.Nearest(host, []string{name}) != ""
+	return host == name || strings.HasSuffix(host, "."+name) || strings.HasSuffix(name, "."+host) ||
+		resource.Nearest(host, []string{name}) != ""
 }

@@ -58,7 +58,9 @@ func (c *checker) draftChanges() {
 	c.exposure = newExposure(c.table, c.routePrograms())
 	c.exposure.readChanges(c.changes, c.routes)
 	for _, holder := range c.shared {
-		if slices.ContainsFunc(resource.ModuleUses(holder), func(ref resource.Reference) bool { return c.changed[ref.Target] }) {
+		if slices.ContainsFunc(resource.ModuleUses(holder), func(ref resource.Reference) bool {
+			return c.changed[ref.Target]
+		}) {
 			c.exposure.readModuleChange(holder)
 		}
 	}
@@ -88,10 +90,16 @@ func (c *checker) exposureWarnings() {
 			lax = append(lax, "namespace "+d.res.Name)
 		}
 		if d.base != nil && len(d.literal) > 0 && guardsDependOnPath(d.base) {
-			c.warn("service %s: with literalPaths, a path such as //a or /a%%2Fb bypasses the guards of other paths, unless the upstream takes it literally", abbreviate(d.literal))
+			c.warn(
+				"service %s: with literalPaths, a path such as //a or /a%%2Fb bypasses the guards of other paths, unless the upstream takes it literally",
+				abbreviate(d.literal),
+			)
 		}
 		if d.base != nil && d.base.Resource.DenyByDefault && !d.res.DenyByDefault {
-			c.warn("namespace %s: denyByDefault is turned off, so routes without a guard are served even if they are not public", d.res.Name)
+			c.warn(
+				"namespace %s: denyByDefault is turned off, so routes without a guard are served even if they are not public",
+				d.res.Name,
+			)
 		}
 	}
 	c.canaryWarnings()
@@ -108,14 +116,21 @@ func (c *checker) exposureWarnings() {
 	}
 	if (len(e.openings) > own || len(lax) > ownLax) && c.confined() {
 		e.openings, lax = e.openings[:own], lax[:ownLax]
-		c.warn("this change may admit more clients: hosts move between namespaces; a token for all namespaces sees the details")
+		c.warn(
+			"this change may admit more clients: hosts move between namespaces; a token for all namespaces sees the details",
+		)
 	}
 	c.warnings = append(c.warnings, e.describe()...)
 	if len(lax) > 0 {
-		c.warn("%s: strictPaths no longer applies, so a path in another letter case, with a trailing slash or with ;parameters can bypass a guard", abbreviate(lax))
+		c.warn(
+			"%s: strictPaths no longer applies, so a path in another letter case, with a trailing slash or with ;parameters can bypass a guard",
+			abbreviate(lax),
+		)
 	}
 	if e.budget.Exhausted() && hasGuards(c.table) {
-		c.warn("this change may admit more clients: its patterns are too complex to compare completely; run audit afterwards")
+		c.warn(
+			"this change may admit more clients: its patterns are too complex to compare completely; run audit afterwards",
+		)
 	}
 }
 
@@ -163,7 +178,9 @@ func (e *exposure) compareNamespace(d *draft) {
 // openRoute records an opening of all requests of a route.
 func (e *exposure) openRoute(lost loss, p *router.Route) {
 	paths := func() string { return abbreviate(p.Resource.Paths) }
-	e.openings = append(e.openings, opening{loss: lost, host: abbreviate(p.Resource.Hosts), from: p, to: p, methods: p.Resource.Methods, paths: paths})
+	e.openings = append(e.openings, opening{
+		loss: lost, host: abbreviate(p.Resource.Hosts), from: p, to: p, methods: p.Resource.Methods, paths: paths,
+	})
 }
 
 // readsClient matches what a client cannot choose freely.
@@ -172,10 +189,12 @@ var readsClient = regexp.MustCompile(`client_ip|remote|tls[._]client|http\.auth\
 // checkCondition records an opening if a route's condition changes that has selected clients by who they are. from and
 // to may be nil.
 func (e *exposure) checkCondition(from, to *router.Route) {
-	if from == nil || to == nil || from.Resource.When == to.Resource.When || !readsClient.MatchString(from.Resource.When) {
+	if from == nil || to == nil || from.Resource.When == to.Resource.When ||
+		!readsClient.MatchString(from.Resource.When) {
 		return
 	}
-	if published := to.Resource.Public && !from.Resource.Public; !published || readsClient.MatchString(to.Resource.When) {
+	if published := to.Resource.Public && !from.Resource.Public; !published ||
+		readsClient.MatchString(to.Resource.When) {
 		e.openRoute(loss{text: "may admit more clients: the route's condition on the client has changed"}, to)
 	}
 }
@@ -189,10 +208,13 @@ func (e *exposure) compareHost(move *hostMove, from *gateway.Namespace, to *draf
 				guarded = append(guarded, p.Route)
 			}
 		}
-		if !from.Router.HasHosts() && !slices.ContainsFunc(added, func(p *router.Route) bool { return len(p.Resource.Hosts) > 0 }) {
+		if !from.Router.HasHosts() &&
+			!slices.ContainsFunc(added, func(p *router.Route) bool { return len(p.Resource.Hosts) > 0 }) {
 			move.examples = move.examples[:1] // all hosts are routed alike
 		}
-		e.newTakeovers(from, guarded, added).confirm(func(host router.HostKey) []router.HostKey { return move.within(host, &e.budget) })
+		e.newTakeovers(from, guarded, added).confirm(func(host router.HostKey) []router.HostKey {
+			return move.within(host, &e.budget)
+		})
 	}
 }
 
@@ -204,7 +226,8 @@ func losesStrictPaths(before *gateway.Namespace, after *draft) bool {
 func guardsDependOnPath(n *gateway.Namespace) bool {
 	var other *gateway.Route
 	for _, p := range n.Routes {
-		if other != nil && !slices.Equal(p.Guards, other.Guards) || slices.ContainsFunc(p.Guards, func(g router.Guard) bool { return g.When != "" }) {
+		if other != nil && !slices.Equal(p.Guards, other.Guards) ||
+			slices.ContainsFunc(p.Guards, func(g router.Guard) bool { return g.When != "" }) {
 			return true
 		}
 		other = p
@@ -222,7 +245,9 @@ func (e *exposure) describe() (warnings []string) {
 		}
 	}
 	if more := len(e.openings) - len(warnings); more > 0 {
-		warnings = append(warnings, fmt.Sprintf("and %d more that may admit more clients; audit lists all routes with their guards", more))
+		warnings = append(warnings, fmt.Sprintf(
+			"and %d more that may admit more clients; audit lists all routes with their guards", more,
+		))
 	}
 	return slices.Compact(warnings)
 }

@@ -33,21 +33,35 @@ func TestExposureAgainstBruteForce(t *testing.T) {
 		segment := func(name string) string {
 			return pick("a", "b", "1", "{"+name+"}", "{"+name+":[0-9]+}", "{"+name+"}.c")
 		}
-		compareWithBruteForce(t, "service t", []string{"x"}, []string{"GET", "HEAD", "POST", "PURGE", "OTHER"}, paths, func() string {
+		compareWithBruteForce(t, "service t", []string{"x"}, []string{
+			"GET", "HEAD", "POST", "PURGE", "OTHER",
+		}, paths, func() string {
 			name := pick("a", "b", "c", "d", "e", "f")
 			path := pick("", "/"+segment("p")) + "/" + pick(segment("q"), segment("q"), "*", "a*", "")
-			route := fmt.Sprintf("route %s %s %s %s %s", name, pick("*", "*", "GET", "GET,POST", "HEAD", "PURGE"), path, pick(">s", ">t"), guards())
+			route := fmt.Sprintf(
+				"route %s %s %s %s %s", name, pick("*", "*", "GET", "GET,POST", "HEAD", "PURGE"), path,
+				pick(">s", ">t"), guards(),
+			)
 			return pick(route, route, route, route, route, "-route "+name, "service t "+guards())
 		})
 	})
 	t.Run("hosts and conditions of routes", func(t *testing.T) {
 		hosts := []string{"a.io", "b.io", "x.io", "a.b.io", "x.b.io", "x"}
-		compareWithBruteForce(t, "namespace n", hosts, []string{"GET", "HEAD", "POST", "OTHER"}, []string{"/", "/a", "/b", "/a/x", "/x", "/x/x"}, func() string {
-			name := pick("", "", "n/") + pick("a", "b", "c", "d", "e")
-			route := fmt.Sprintf("route %s %s %s %s %s %s", name, pick("*", "*", "GET", "POST"), pick("/*", "/*", "/a", "/a/*", "/{p}"),
-				pick("", "", "@a.io", "@*.io", "@*.b.io", "@b.io,a.b.io"), pick("", "", "?p", "?q"), guards())
-			return pick(route, route, route, route, route, "-route "+name, pick("-domain n/d", "domain n/d "+pick("a.io", "x.io", "*.io", "*.b.io")))
-		}, [2]string{"p"}, [2]string{"q"}, [2]string{"p", "q"})
+		compareWithBruteForce(
+			t, "namespace n", hosts, []string{"GET", "HEAD", "POST", "OTHER"},
+			[]string{"/", "/a", "/b", "/a/x", "/x", "/x/x"}, func() string {
+				name := pick("", "", "n/") + pick("a", "b", "c", "d", "e")
+				route := fmt.Sprintf(
+					"route %s %s %s %s %s %s", name, pick("*", "*", "GET", "POST"),
+					pick("/*", "/*", "/a", "/a/*", "/{p}"),
+					pick("", "", "@a.io", "@*.io", "@*.b.io", "@b.io,a.b.io"), pick("", "", "?p", "?q"), guards(),
+				)
+				return pick(
+					route, route, route, route, route, "-route "+name,
+					pick("-domain n/d", "domain n/d "+pick("a.io", "x.io", "*.io", "*.b.io")),
+				)
+			}, [2]string{"p"}, [2]string{"q"}, [2]string{"p", "q"},
+		)
 	})
 	t.Run("hosts", func(t *testing.T) {
 		var hosts []string
@@ -57,12 +71,16 @@ func TestExposureAgainstBruteForce(t *testing.T) {
 		const setup = "namespace m; namespace n; route r * /* login; route m/r * /* login address; route n/r * /*"
 		compareWithBruteForce(t, setup, hosts, []string{"GET"}, []string{"/"}, func() string {
 			name := pick("", "m/", "n/") + pick("d", "e")
-			return pick("-domain "+name, "domain "+name+" "+pick("a.io", "b.io", "*.io", "*.b.io", "a.*", "*", `/^[0-9]\./`))
+			return pick(
+				"-domain "+name, "domain "+name+" "+pick("a.io", "b.io", "*.io", "*.b.io", "a.*", "*", `/^[0-9]\./`),
+			)
 		})
 	})
 }
 
-func compareWithBruteForce(t *testing.T, setup string, hosts, methods, paths []string, random func() string, conditions ...[2]string) {
+func compareWithBruteForce(
+	t *testing.T, setup string, hosts, methods, paths []string, random func() string, conditions ...[2]string,
+) {
 	g, w := following(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges(setup)...)
 	type client struct {
@@ -86,7 +104,8 @@ func compareWithBruteForce(t *testing.T, setup string, hosts, methods, paths []s
 		}
 	}
 	loses := func(from, to *router.Route) bool {
-		return from != nil && to != nil && slices.ContainsFunc(from.Guards, func(g router.Guard) bool { return !slices.Contains(to.Guards, g) })
+		return from != nil && to != nil &&
+			slices.ContainsFunc(from.Guards, func(g router.Guard) bool { return !slices.Contains(to.Guards, g) })
 	}
 	var history []string
 	warned := 0
@@ -119,7 +138,9 @@ func compareWithBruteForce(t *testing.T, setup string, hosts, methods, paths []s
 		}
 		warnings := exposureOnly(results.Warnings)
 		// A route that loses a guard is reported even if other routes shadow it, and HEAD is judged cautiously.
-		takeover := slices.ContainsFunc(warnings, func(w string) bool { return strings.Contains(w, "takes it") && !strings.HasPrefix(w, "HEAD ") })
+		takeover := slices.ContainsFunc(warnings, func(w string) bool {
+			return strings.Contains(w, "takes it") && !strings.HasPrefix(w, "HEAD ")
+		})
 		if mustWarn && len(warnings) == 0 || opened == "" && takeover {
 			t.Fatalf("opened %q, warnings %q, after\n%s", opened, warnings, strings.Join(history, "\n"))
 		}

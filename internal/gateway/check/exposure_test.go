@@ -44,41 +44,90 @@ func TestExposure(t *testing.T) {
 		moved   = " no longer requires login (route n/b now takes it from route default/a)"
 	)
 	for name, tt := range map[string]struct{ before, change, want string }{
-		"a host takes it":             {a + "login", "route b * /* @*.a.io", "GET /a on *.a.io" + taken},
-		"a host is dropped":           {a + "login @a.io,b.io; route b * /*", a + "login @a.io", "GET /a on b.io" + taken},
-		"other hosts":                 {a + "login @a.io", "route b * /* @b.io,*.a.io,*.io", ""},
-		"a condition takes it":        {a + "login", "route b GET /a ?x", "GET /a no longer requires login (route b now takes it from route a if its condition holds)"},
-		"a route gets a condition":    {a + "login; route b * /*", a + "login ?x", "GET /a" + taken},
-		"a later condition":           {a + "login ?x", "route b * /a* ?x", ""},
-		"a condition on the client":   {a + "?client_ip('::1')", a, weaker + "the route's condition on the client has changed (route a)"},
-		"a rewrite":                   {shared + a + ">s", a + ">s =/g", "GET /a" + leads},
-		"a parameter is renamed":      {`route a GET /{x} {"login":{},"when":"{path.x}"}`, `route a GET /{y} {"login":{},"when":"{path.x}"}`, "GET /{y} may admit more clients: the condition of login depends on the route (route a)"},
-		"the hosts of a route stay":   {"namespace n; route n/b * /*; domain n/d *.b.io;" + a + "login @*.b.io", "domain n/d *.io", ""},
-		"HEAD passes a shadowed GET":  {"route b HEAD /*; route c GET /a; route d GET /{p} login; route a HEAD /{p} login", "-route a", "HEAD /{p}" + taken},
-		"HEAD leaves a route for *":   {"route b HEAD /*; route c GET /a.c; route d GET /{p} login; route a * /{p}.c login", "-route a", "HEAD /{p}.c" + taken},
-		"HEAD falls to a wider route": {"route b HEAD /*; route c GET /a/; route a GET /a/* login", "-route a", "HEAD /a/*" + taken},
-		"a host of no route moves":    {"namespace n; route n/b * /*;" + a + "login @a.io", "domain n/d b.io", ""},
-		"the host of a route moves":   {"namespace n; route n/b * /*;" + a + "login @a.io", "domain n/d *.io", "GET /a on a.io" + moved},
-		"a namespace's module stops":  {checker + `namespace default {"module":"m"};` + a, "module m responseModifier", "GET /a is no longer checked by module m, which may be a guard (route a)"},
-		"a service's module stops":    {checker + `service s {"module":"m"};` + a + ">s", "module m responseModifier", "GET /a is no longer checked by module m, which may be a guard (route a)"},
-		"a module moves up":           {checker + a + `{"module":"m"}`, `namespace default {"module":"m"};` + a, ""},
-		"removed from the route":      {a + "login", a, lost},
-		"removed from the service":    {"service s login;" + a + ">s", "service s", lost},
-		"removed from the namespace":  {"namespace default login;" + a, "namespace default", lost},
-		"another service":             {"service t login;" + a + ">t", a + ">s", lost},
-		"made optional":               {a + "login", a + `{"login":{"optional":true}}`, lost},
-		"one of two removed":          {a + "address login", a + "address", lost},
-		"moved to the namespace":      {a + "login", a + ";namespace default login", ""},
-		"guards added and reordered":  {a + "login compress", a + "address login", ""},
-		"condition added":             {a + "login", a + when, weaker + "login now has a condition (route a)"},
-		"condition changed":           {a + when, a + `{"login":{},"when":"y"}`, weaker + "login has a different condition (route a)"},
-		"condition removed":           {a + when, a + "login", ""},
-		"rewrite before a condition":  {a + when, a + "rewrite " + when, weaker + "the request may be rewritten differently before login (route a)"},
-		"harmless steps around it":    {a + when, a + "compress address " + when + " rewrite", ""},
-		"unchanged module before it":  {"module m responseModifier;" + a + `{"module":"m"} ` + when, "namespace default compress", ""},
-		"step moved before a guard":   {a + "login other", a + "other login", weaker + "other now runs before login, and may admit more clients: authentication differs before other, which may depend on it (route a)"},
-		"list widened":                {a + `{"address":{"allow":"a"}}`, a + `{"address":{"allow":["a","b"]}}`, weaker + "address differs in allow (route a)"},
-		"list narrowed":               {a + `{"address":{"allow":["a","b"]}}`, a + `{"address":{"allow":"a"}}`, ""},
+		"a host takes it": {a + "login", "route b * /* @*.a.io", "GET /a on *.a.io" + taken},
+		"a host is dropped": {
+			a + "login @a.io,b.io; route b * /*", a + "login @a.io", "GET /a on b.io" + taken,
+		},
+		"other hosts": {a + "login @a.io", "route b * /* @b.io,*.a.io,*.io", ""},
+		"a condition takes it": {
+			a + "login",
+			"route b GET /a ?x",
+			"GET /a no longer requires login (route b now takes it from route a if its condition holds)",
+		},
+		"a route gets a condition": {a + "login; route b * /*", a + "login ?x", "GET /a" + taken},
+		"a later condition":        {a + "login ?x", "route b * /a* ?x", ""},
+		"a condition on the client": {
+			a + "?client_ip('::1')", a, weaker + "the route's condition on the client has changed (route a)",
+		},
+		"a rewrite": {shared + a + ">s", a + ">s =/g", "GET /a" + leads},
+		"a parameter is renamed": {
+			`route a GET /{x} {"login":{},"when":"{path.x}"}`,
+			`route a GET /{y} {"login":{},"when":"{path.x}"}`,
+			"GET /{y} may admit more clients: the condition of login depends on the route (route a)",
+		},
+		"the hosts of a route stay": {
+			"namespace n; route n/b * /*; domain n/d *.b.io;" + a + "login @*.b.io", "domain n/d *.io", "",
+		},
+		"HEAD passes a shadowed GET": {
+			"route b HEAD /*; route c GET /a; route d GET /{p} login; route a HEAD /{p} login",
+			"-route a",
+			"HEAD /{p}" + taken,
+		},
+		"HEAD leaves a route for *": {
+			"route b HEAD /*; route c GET /a.c; route d GET /{p} login; route a * /{p}.c login",
+			"-route a",
+			"HEAD /{p}.c" + taken,
+		},
+		"HEAD falls to a wider route": {
+			"route b HEAD /*; route c GET /a/; route a GET /a/* login", "-route a", "HEAD /a/*" + taken,
+		},
+		"a host of no route moves": {"namespace n; route n/b * /*;" + a + "login @a.io", "domain n/d b.io", ""},
+		"the host of a route moves": {
+			"namespace n; route n/b * /*;" + a + "login @a.io", "domain n/d *.io", "GET /a on a.io" + moved,
+		},
+		"a namespace's module stops": {
+			checker + `namespace default {"module":"m"};` + a,
+			"module m responseModifier",
+			"GET /a is no longer checked by module m, which may be a guard (route a)",
+		},
+		"a service's module stops": {
+			checker + `service s {"module":"m"};` + a + ">s",
+			"module m responseModifier",
+			"GET /a is no longer checked by module m, which may be a guard (route a)",
+		},
+		"a module moves up":          {checker + a + `{"module":"m"}`, `namespace default {"module":"m"};` + a, ""},
+		"removed from the route":     {a + "login", a, lost},
+		"removed from the service":   {"service s login;" + a + ">s", "service s", lost},
+		"removed from the namespace": {"namespace default login;" + a, "namespace default", lost},
+		"another service":            {"service t login;" + a + ">t", a + ">s", lost},
+		"made optional":              {a + "login", a + `{"login":{"optional":true}}`, lost},
+		"one of two removed":         {a + "address login", a + "address", lost},
+		"moved to the namespace":     {a + "login", a + ";namespace default login", ""},
+		"guards added and reordered": {a + "login compress", a + "address login", ""},
+		"condition added":            {a + "login", a + when, weaker + "login now has a condition (route a)"},
+		"condition changed": {
+			a + when, a + `{"login":{},"when":"y"}`, weaker + "login has a different condition (route a)",
+		},
+		"condition removed": {a + when, a + "login", ""},
+		"rewrite before a condition": {
+			a + when, a + "rewrite " + when, weaker + "the request may be rewritten differently before login (route a)",
+		},
+		"harmless steps around it": {a + when, a + "compress address " + when + " rewrite", ""},
+		"unchanged module before it": {
+			"module m responseModifier;" + a + `{"module":"m"} ` + when, "namespace default compress", "",
+		},
+		"step moved before a guard": {
+			a + "login other",
+			a + "other login",
+			weaker +
+				"other now runs before login, and may admit more clients: authentication differs before other, which may depend on it (route a)",
+		},
+		"list widened": {
+			a + `{"address":{"allow":"a"}}`,
+			a + `{"address":{"allow":["a","b"]}}`,
+			weaker + "address differs in allow (route a)",
+		},
+		"list narrowed": {a + `{"address":{"allow":["a","b"]}}`, a + `{"address":{"allow":"a"}}`, ""},
 
 		"specific route added":      {"route a * /api/* login", "route b GET /api/orders", "GET /api/orders" + taken},
 		"guarded route added":       {"route a * /api/* login", "route b GET /api/orders login", ""},
@@ -89,57 +138,98 @@ func TestExposure(t *testing.T) {
 		"deleted above nothing":     {a + "login", "-route a", ""},
 		"deleted above a guard":     {"route a * /a/b/* login; route c * /a/* login; route b * /*", "-route a", ""},
 		"renamed":                   {"route a * /a/* login; route b * /*", "-route a; route c * /a/* login", ""},
-		"narrowed":                  {"route a GET /a/{id} login; route b GET /*", "route a GET /a/{id:[0-9]+} login", "GET /a/{id}" + taken},
-		"widened":                   {"route a GET /a/{id:[0-9]+} login; route b GET /*", "route a GET /a/{id:[0-9a-f]+} login", ""},
-		"already public":            {"route a * /* login; route c * /c/*", "route b GET /c/{id}", ""},
-		"partial overlap":           {"route a GET /{t}/admin login", "route b GET /b/{page}", `GET /b/{page}, for example "/b/admin",` + taken},
-		"disjoint constraints":      {"route a GET /{id:[0-9]+} login", "route b GET /{name:[a-z]+}", ""},
+		"narrowed": {
+			"route a GET /a/{id} login; route b GET /*", "route a GET /a/{id:[0-9]+} login", "GET /a/{id}" + taken,
+		},
+		"widened": {
+			"route a GET /a/{id:[0-9]+} login; route b GET /*", "route a GET /a/{id:[0-9a-f]+} login", "",
+		},
+		"already public": {"route a * /* login; route c * /c/*", "route b GET /c/{id}", ""},
+		"partial overlap": {
+			"route a GET /{t}/admin login", "route b GET /b/{page}", `GET /b/{page}, for example "/b/admin",` + taken,
+		},
+		"disjoint constraints": {"route a GET /{id:[0-9]+} login", "route b GET /{name:[a-z]+}", ""},
 
-		"fixed rewrite elsewhere":      {shared, a + ">s =/status", ""},
-		"rewrite below a prefix":       {"route g * /admin/* login >s", "route a GET /a/* >s =/manual/{*}", ""},
-		"rewrite beside a parameter":   {"route g * /{t}/admin login >s", a + ">s =/status", ""},
-		"rewrite in another case":      {shared, a + ">s =/G/", "GET /a" + leads},
-		"rewrite with escaped slashes": {"route g * /u/{id}/keys login >s", "route a GET /a/{id} >s =/u/{id}", "GET /a/{id}" + leads},
-		"rewrite with merged slashes":  {"route g * /u/keys login >s", "route a GET /a/{id} >s =/u/{id}/keys", "GET /a/{id}" + leads},
-		"both routes rewrite":          {"route g GET /g login >s =/inner", a + ">s =/inner", "GET /a" + leads},
-		"rewrite in the same change":   {"service t", shared + "route a GET /a/* strip >s", "GET /a/*" + leads},
-		"guard after the rewrite":      {"route a GET /a/* strip >s", shared, "GET /a/*" + leads},
-		"rewrite in a new namespace":   {"service t", "namespace n; service n/s; route n/g GET /g login >s; route n/a GET /a/* strip >s", "GET /a/*" + strings.Replace(leads, "route a", "route n/a", 1)},
-		"a known rewrite":              {shared + "route a GET /a/* strip >s", "route a GET /a/* strip compress >s; route h GET /h login", ""},
+		"fixed rewrite elsewhere":    {shared, a + ">s =/status", ""},
+		"rewrite below a prefix":     {"route g * /admin/* login >s", "route a GET /a/* >s =/manual/{*}", ""},
+		"rewrite beside a parameter": {"route g * /{t}/admin login >s", a + ">s =/status", ""},
+		"rewrite in another case":    {shared, a + ">s =/G/", "GET /a" + leads},
+		"rewrite with escaped slashes": {
+			"route g * /u/{id}/keys login >s", "route a GET /a/{id} >s =/u/{id}", "GET /a/{id}" + leads,
+		},
+		"rewrite with merged slashes": {
+			"route g * /u/keys login >s", "route a GET /a/{id} >s =/u/{id}/keys", "GET /a/{id}" + leads,
+		},
+		"both routes rewrite":        {"route g GET /g login >s =/inner", a + ">s =/inner", "GET /a" + leads},
+		"rewrite in the same change": {"service t", shared + "route a GET /a/* strip >s", "GET /a/*" + leads},
+		"guard after the rewrite":    {"route a GET /a/* strip >s", shared, "GET /a/*" + leads},
+		"rewrite in a new namespace": {
+			"service t",
+			"namespace n; service n/s; route n/g GET /g login >s; route n/a GET /a/* strip >s",
+			"GET /a/*" + strings.Replace(leads, "route a", "route n/a", 1),
+		},
+		"a known rewrite": {
+			shared + "route a GET /a/* strip >s", "route a GET /a/* strip compress >s; route h GET /h login", "",
+		},
 
-		"made public":                    {a + "login", a + "public", ""},
-		"public route added":             {"route a * /api/* login", "route b GET /api/orders public", ""},
-		"public route gets a path":       {a + "login; route c * /c/* login; route b GET /b public", "route b GET /b,/c/x public", ""},
-		"renamed and made public":        {a + "login", "-route a; route b GET /a public", ""},
-		"public, condition removed":      {a + "?client_ip('::1')", a + "public", ""},
-		"public, fixed rewrite":          {shared, a + "public >s =/g", ""},
-		"public, open rewrite":           {shared + "route a GET /a/* login strip >s", "route a GET /a/* public strip >s", "GET /a/*" + leads},
-		"public before":                  {a + "login public", a + "public", lost},
-		"public, but only weakened":      {a + "login", a + "public " + when, weaker + "login now has a condition (route a)"},
-		"falls to a public route":        {a + "login; route b * /* public", "-route a", "GET /a" + taken},
-		"falls to a new public route":    {a + "login", "-route a; route b * /* public", "GET /a" + taken},
-		"host moves to a public route":   {"namespace n; route n/b * /* public;" + a + "login", "domain n/d a.io", "GET /a on a.io" + moved},
-		"public, but a forgeable header": {"route a * /* login identify >s", "route b GET /b public >s", "GET /b no longer requires a verified X-User (route b now takes it from route a)"},
+		"made public":        {a + "login", a + "public", ""},
+		"public route added": {"route a * /api/* login", "route b GET /api/orders public", ""},
+		"public route gets a path": {
+			a + "login; route c * /c/* login; route b GET /b public", "route b GET /b,/c/x public", "",
+		},
+		"renamed and made public":   {a + "login", "-route a; route b GET /a public", ""},
+		"public, condition removed": {a + "?client_ip('::1')", a + "public", ""},
+		"public, fixed rewrite":     {shared, a + "public >s =/g", ""},
+		"public, open rewrite": {
+			shared + "route a GET /a/* login strip >s", "route a GET /a/* public strip >s", "GET /a/*" + leads,
+		},
+		"public before": {a + "login public", a + "public", lost},
+		"public, but only weakened": {
+			a + "login", a + "public " + when, weaker + "login now has a condition (route a)",
+		},
+		"falls to a public route":     {a + "login; route b * /* public", "-route a", "GET /a" + taken},
+		"falls to a new public route": {a + "login", "-route a; route b * /* public", "GET /a" + taken},
+		"host moves to a public route": {
+			"namespace n; route n/b * /* public;" + a + "login", "domain n/d a.io", "GET /a on a.io" + moved,
+		},
+		"public, but a forgeable header": {
+			"route a * /* login identify >s",
+			"route b GET /b public >s",
+			"GET /b no longer requires a verified X-User (route b now takes it from route a)",
+		},
 
 		"authentication moves behind a condition": {
-			`namespace default login;` + a + `{"address":{},"when":"{http.auth.user.plan}=='free'"} >s`, "namespace default; service s login",
+			`namespace default login;` + a + `{"address":{},"when":"{http.auth.user.plan}=='free'"} >s`,
+			"namespace default; service s login",
 			weaker + "authentication differs before address, which may depend on it (route a)",
 		},
 		"authentication moves behind a module": {
 			checker + a + `login {"module":"m"} >s`, a + `{"module":"m"} >s; service s login`,
-			weaker + "module m now runs before login, and may admit more clients: authentication differs before module m, which may depend on it (route a)",
+			weaker +
+				"module m now runs before login, and may admit more clients: authentication differs before module m, which may depend on it (route a)",
 		},
-		"authentication moves behind a path condition": {a + `login {"address":{},"when":"path('/a')"}`, a + `{"address":{},"when":"path('/a')"} login`, ""},
-		"authentication added before a module":         {checker + a + "+m", a + "login +m", ""},
+		"authentication moves behind a path condition": {
+			a + `login {"address":{},"when":"path('/a')"}`, a + `{"address":{},"when":"path('/a')"} login`, "",
+		},
+		"authentication added before a module": {checker + a + "+m", a + "login +m", ""},
 		"optional authentication widened": {
-			a + `{"login":{"optional":true,"issuer":"a"}}`, a + `{"login":{"optional":true,"issuer":"b"}}`, weaker + "login differs in issuer (route a)",
+			a + `{"login":{"optional":true,"issuer":"a"}}`, a + `{"login":{"optional":true,"issuer":"b"}}`,
+			weaker + "login differs in issuer (route a)",
 		},
 
-		"blocking handler deleted":   {handler + a + "+m; route b * /* >s", "-route a", "GET /a is no longer checked by module m, which may be a guard (route b now takes it from route a)"},
-		"handler gets a service":     {handler + a + "+m", a + "+m >s", "GET /a is no longer checked by module m, which may be a guard (route a)"},
+		"blocking handler deleted": {
+			handler + a + "+m; route b * /* >s",
+			"-route a",
+			"GET /a is no longer checked by module m, which may be a guard (route b now takes it from route a)",
+		},
+		"handler gets a service": {
+			handler + a + "+m", a + "+m >s", "GET /a is no longer checked by module m, which may be a guard (route a)",
+		},
 		"handler's route is renamed": {handler + a + "+m", "-route a; route b GET /a +m", ""},
 		"handler beside a handler":   {handler + "module n requestHandler; route a * /* +m", "route b GET /b +n", ""},
-		"declared guard removed":     {checker + a + `{"module":"m","guard":true}`, a, "GET /a no longer requires module m (route a)"},
+		"declared guard removed": {
+			checker + a + `{"module":"m","guard":true}`, a, "GET /a no longer requires module m (route a)",
+		},
 
 		"rewrite added":                 {shared + a + ">s", a + "rewrite >s", "GET /a" + leads},
 		"new route with stripPath":      {shared, "route a GET /a/* strip >s", "GET /a/*" + leads},
@@ -148,13 +238,31 @@ func TestExposure(t *testing.T) {
 		"rewrite to another service":    {shared + "service t", a + "rewrite >t", ""},
 		"stripPath that strips nothing": {shared, "route a GET /* strip >s", ""},
 
-		"identity header removed":    {a + "identify >s", a + ">s", "GET /a no longer requires a verified X-User (route a)"},
-		"identity header taken over": {"route a * /* identify >s", "route b GET /b >s", "GET /b no longer requires a verified X-User (route b now takes it from route a)"},
-		"identity header elsewhere":  {"service t; route a * /* identify >s", "route b GET /b >t", ""},
+		"identity header removed": {
+			a + "identify >s", a + ">s", "GET /a no longer requires a verified X-User (route a)",
+		},
+		"identity header taken over": {
+			"route a * /* identify >s",
+			"route b GET /b >s",
+			"GET /b no longer requires a verified X-User (route b now takes it from route a)",
+		},
+		"identity header elsewhere": {"service t; route a * /* identify >s", "route b GET /b >t", ""},
 
-		"module removed":          {checker + a + `{"module":"m"}`, a, "GET /a is no longer checked by module m, which may be a guard (route a)"},
-		"module loses its hook":   {checker + a + "+m", "module m responseModifier", "GET /a is no longer checked by module m, which may be a guard (route a)"},
-		"module options":          {checker + a + `{"module":"m"}`, a + `{"module":"m","options":{"x":1}}`, weaker + "module m differs in x (route a)"},
+		"module removed": {
+			checker + a + `{"module":"m"}`,
+			a,
+			"GET /a is no longer checked by module m, which may be a guard (route a)",
+		},
+		"module loses its hook": {
+			checker + a + "+m",
+			"module m responseModifier",
+			"GET /a is no longer checked by module m, which may be a guard (route a)",
+		},
+		"module options": {
+			checker + a + `{"module":"m"}`,
+			a + `{"module":"m","options":{"x":1}}`,
+			weaker + "module m differs in x (route a)",
+		},
 		"module edited":           {checker + a + "+m", "module m requestModifier v2", ""},
 		"module moved into use":   {checker + a + "+m", a + `{"module":"m"}`, ""},
 		"response module removed": {"module m responseModifier;" + a + "+m", a, ""},
@@ -167,7 +275,9 @@ func TestExposure(t *testing.T) {
 			"namespace default strict; route b * /*;" + a + "login", "namespace default",
 			"namespace default: strictPaths no longer applies, so a path in another letter case, with a trailing slash or with ;parameters can bypass a guard",
 		},
-		"strictPaths without effect": {"namespace default strict login; route b * /*;" + a, "namespace default login", ""},
+		"strictPaths without effect": {
+			"namespace default strict login; route b * /*;" + a, "namespace default login", "",
+		},
 		"exponential patterns": {
 			"route a GET /{x:[ab]*a[ab]{30}} login; route b GET /*", "route a GET /{x:[ab]*[ab]{31}} login",
 			"this change may admit more clients: its patterns are too complex to compare completely; run audit afterwards",
@@ -190,7 +300,8 @@ func TestExposureListsKnownGuardsFirst(t *testing.T) {
 	_, w := following(t, 100)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("service s other; route z GET /z login")...)
 	got := plannedExposure(t, w, "service s; route z GET /z")
-	if len(got) != maxOpenings+1 || !strings.HasPrefix(got[0], "GET /z ") || !strings.HasPrefix(got[maxOpenings], "and 81 more ") {
+	if len(got) != maxOpenings+1 || !strings.HasPrefix(got[0], "GET /z ") ||
+		!strings.HasPrefix(got[maxOpenings], "and 81 more ") {
 		t.Errorf("%q", got)
 	}
 }

@@ -45,7 +45,8 @@ func (e *exposure) readChanges(changes []change.Change, routes map[resource.Key]
 		switch obj := c.Object.(type) {
 		case *resource.Namespace:
 			d := e.draft(obj.Name)
-			d.res, d.newUse = obj, d.base == nil || !bytes.Equal(d.base.Resource.Use, obj.Use) || d.base.Resource.DenyByDefault != obj.DenyByDefault
+			d.res, d.newUse = obj, d.base == nil || !bytes.Equal(d.base.Resource.Use, obj.Use) ||
+				d.base.Resource.DenyByDefault != obj.DenyByDefault
 		case *resource.Service:
 			d := e.draft(obj.Namespace)
 			old := d.service(obj.Name)
@@ -158,7 +159,9 @@ func (d *draft) publishes(p *router.Route) bool {
 
 // namespace returns as much of the draft's compiled form as an analysis needs. It takes time for each route.
 func (d *draft) namespace() *gateway.Namespace {
-	n := &gateway.Namespace{Resource: d.res, Routes: map[string]*gateway.Route{}, Services: map[string]*upstream.Service{}}
+	n := &gateway.Namespace{
+		Resource: d.res, Routes: map[string]*gateway.Route{}, Services: map[string]*upstream.Service{},
+	}
 	routes := map[string]*router.Route{}
 	for _, p := range d.allRoutes() {
 		routes[p.Resource.Name], n.Routes[p.Resource.Name] = p, &gateway.Route{Route: p}

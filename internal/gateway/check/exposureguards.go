@@ -42,7 +42,8 @@ func (e *exposure) lost(from, to *router.Route, how handover) (l loss) {
 		known := e.certain(from, g)
 		switch {
 		case kept && phrase == "", !kept && how.acknowledged:
-		case g.Module != "" && !intercepts(e.programs.before(from, g.Module), g) && (kept || g.Options != "" || !e.stopsResponding(from, to, how)):
+		case g.Module != "" && !intercepts(e.programs.before(from, g.Module), g) &&
+			(kept || g.Options != "" || !e.stopsResponding(from, to, how)):
 		case kept:
 			add("may admit more clients: "+phrase, known)
 		case known:
@@ -54,7 +55,8 @@ func (e *exposure) lost(from, to *router.Route, how handover) (l loss) {
 	if denies(from) && !to.NeedsGuard() && !to.Guarded && !how.acknowledged {
 		add("no longer gets 403 from denyByDefault", true)
 	}
-	sameService := to.Resource.Service != "" && from.Resource.Service == to.Resource.Service && from.Resource.Namespace == to.Resource.Namespace
+	sameService := to.Resource.Service != "" && from.Resource.Service == to.Resource.Service &&
+		from.Resource.Namespace == to.Resource.Namespace
 	if phrases == nil && sameService {
 		for _, g := range from.Protections[len(from.Guards):] {
 			if !to.Enforces(g) {
@@ -76,7 +78,9 @@ func (e *exposure) stopsResponding(from, to *router.Route, how handover) bool {
 	if old.Service != "" || len(old.Modules) == 0 || to.Guarded && !how.vacated && old.Key() != next.Key() {
 		return false
 	}
-	if next.Service == "" && (!how.vacated || old.Namespace == next.Namespace && len(next.Modules) > 0 && next.Modules[0] == old.Modules[0]) {
+	if next.Service == "" &&
+		(!how.vacated ||
+			old.Namespace == next.Namespace && len(next.Modules) > 0 && next.Modules[0] == old.Modules[0]) {
 		return false
 	}
 	prog := e.programs.before(from, old.Modules[0])
@@ -92,10 +96,14 @@ func (e *exposure) newIdentities(from, to *router.Route) string {
 		}
 		for _, h := range e.identifiers(to.Steps) {
 			shared := func(name string) bool {
-				return slices.ContainsFunc(e.traitsOf(g).IdentityHeaders, func(own string) bool { return strings.EqualFold(own, name) })
+				return slices.ContainsFunc(e.traitsOf(g).IdentityHeaders, func(own string) bool {
+					return strings.EqualFold(own, name)
+				})
 			}
 			switch {
-			case slices.ContainsFunc(before, func(old router.Guard) bool { return old.Policy == h.Policy && e.loosening(old, h) == nil }):
+			case slices.ContainsFunc(before, func(old router.Guard) bool {
+				return old.Policy == h.Policy && e.loosening(old, h) == nil
+			}):
 			case g.Policy == h.Policy:
 				return "may admit more clients: " + g.String() + " differs in " + abbreviate(e.loosening(g, h))
 			case slices.ContainsFunc(e.traitsOf(h).IdentityHeaders, shared):
@@ -137,7 +145,8 @@ func (e *exposure) weakening(from *router.Route, i int, to *router.Route) (reaso
 		if h.Policy != g.Policy || h.Module != g.Module || g.Known && !h.Known {
 			continue
 		}
-		if g.Module != "" && (from.Resource.Namespace != to.Resource.Namespace || !intercepts(e.programs.after(to, h.Module), h)) {
+		if g.Module != "" &&
+			(from.Resource.Namespace != to.Resource.Namespace || !intercepts(e.programs.after(to, h.Module), h)) {
 			continue
 		}
 		difference := e.guardDifference(from, i, to, j)
@@ -161,7 +170,8 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 		return g.String() + " now has a condition"
 	case g.When != h.When:
 		return g.String() + " has a different condition"
-	case strings.Contains(h.When, "dgate.") && (from.Resource.Key() != to.Resource.Key() || from.Resource.Service != to.Resource.Service),
+	case strings.Contains(h.When, "dgate.") &&
+		(from.Resource.Key() != to.Resource.Key() || from.Resource.Service != to.Resource.Service),
 		!slices.Equal(from.Resource.Paths, to.Resource.Paths) && resource.PathParams(h.When) != nil:
 		return "the condition of " + g.String() + " depends on the route"
 	}
@@ -188,20 +198,25 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 }
 
 // ignoresIdentity matches the conditions that are known to read nothing that authentication sets or removes.
-var ignoresIdentity = regexp.MustCompile(`^(?:[\s!&|()]|(?:path|path_regexp|method|host|protocol|client_ip|remote_ip)\((?:[\s,]|'[^'{]*'|"[^"{]*")*\))*$`)
+var ignoresIdentity = regexp.MustCompile(
+	`^(?:[\s!&|()]|(?:path|path_regexp|method|host|protocol|client_ip|remote_ip)\((?:[\s,]|'[^'{]*'|"[^"{]*")*\))*$`,
+)
 
 // sameIdentity reports whether the guard h of to sees the identity that it saw before. The arguments are the steps that
 // precede it. A removed step is reported by itself.
 func (e *exposure) sameIdentity(before, after []resource.Step, to *router.Route, h router.Guard) bool {
 	remaining := e.identifiers(to.Steps)
 	old := slices.DeleteFunc(e.identifiers(before), func(g router.Guard) bool {
-		return e.traitsOf(g).Admits && !slices.ContainsFunc(remaining, func(other router.Guard) bool { return other.Policy == g.Policy })
+		return e.traitsOf(g).Admits &&
+			!slices.ContainsFunc(remaining, func(other router.Guard) bool { return other.Policy == g.Policy })
 	})
 	next := e.identifiers(after)
 	if !strings.Contains(h.When, "auth.") { // further authentication only rejects more
 		next = next[max(0, len(next)-len(old)):]
 	}
-	return slices.EqualFunc(old, next, func(a, b router.Guard) bool { return a.Policy == b.Policy && cmp.Or(b.When, a.When) == a.When })
+	return slices.EqualFunc(old, next, func(a, b router.Guard) bool {
+		return a.Policy == b.Policy && cmp.Or(b.When, a.When) == a.When
+	})
 }
 
 // stepsBefore returns the steps that precede the i-th guard.
@@ -230,5 +245,6 @@ func (e *exposure) rewriters(p *router.Route, steps []resource.Step, program pro
 // The requestHandler of a route's entry module is the destination.
 func intercepts(prog *js.Program, g router.Guard) bool {
 	entry := g.Options == ""
-	return prog == nil || prog.Has(hook.RequestModifier) || prog.Has(hook.FetchUpstream) || !entry && prog.Has(hook.RequestHandler)
+	return prog == nil || prog.Has(hook.RequestModifier) || prog.Has(hook.FetchUpstream) ||
+		!entry && prog.Has(hook.RequestHandler)
 }

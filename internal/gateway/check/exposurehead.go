@@ -14,9 +14,11 @@ func onlyGET(p *router.Route) bool {
 	return p.Resource.Answers(http.MethodGet) && !p.Resource.Answers(http.MethodHead)
 }
 
-// findShadowedHEAD continues a search that has excluded all paths of a GET route because it got a HEAD request. That route
-// gets no HEAD where another GET route shadows it, so the paths of each are searched.
-func (t *takeovers) findShadowedHEAD(pair takeover, rival func(path string) *overlap.Set, served func(path string) bool) (string, bool) {
+// findShadowedHEAD continues a search that has excluded all paths of a GET route because it got a HEAD request. That
+// route gets no HEAD where another GET route shadows it, so the paths of each are searched.
+func (t *takeovers) findShadowedHEAD(
+	pair takeover, rival func(path string) *overlap.Set, served func(path string) bool,
+) (string, bool) {
 	if t.gets == nil {
 		t.gets = new(overlap.Index[endpoint])
 		for _, p := range slices.AppendSeq(slices.Collect(maps.Keys(t.moved)), maps.Values(t.contenders)) {

@@ -12,7 +12,9 @@ import (
 func TestHEADJoinsGETWithoutWarning(t *testing.T) {
 	routes, deletions := []string{"route all * /*"}, []string{}
 	for i := range 300 {
-		routes = append(routes, fmt.Sprintf("route g%d GET /r/{p}/t%[1]d login; route h%[1]d HEAD /r/{p}/t%[1]d login", i))
+		routes = append(routes, fmt.Sprintf(
+			"route g%d GET /r/{p}/t%[1]d login; route h%[1]d HEAD /r/{p}/t%[1]d login", i,
+		))
 		deletions = append(deletions, fmt.Sprint("-route h", i))
 	}
 	for setup, change := range map[string]string{

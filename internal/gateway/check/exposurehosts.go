@@ -60,7 +60,8 @@ func (m *hostMove) within(key router.HostKey, budget *overlap.Budget) (found []r
 				rest = noHost
 			}
 		}
-		if rest != noHost && !shadowed(m.before, hostClaim{m.from, moved.from}, rest) && !shadowed(m.after(), hostClaim{m.to, moved.to}, rest) {
+		if rest != noHost && !shadowed(m.before, hostClaim{m.from, moved.from}, rest) &&
+			!shadowed(m.after(), hostClaim{m.to, moved.to}, rest) {
 			found = append(found, rest)
 		}
 	}
@@ -71,9 +72,10 @@ func (m *hostMove) within(key router.HostKey, budget *overlap.Budget) (found []r
 func shadowed(all *router.Domains, c hostClaim, wildcard router.HostKey) bool {
 	name := "x" + string(wildcard)
 	d := all.Find(name)
-	return d != nil && d.Resource.Namespace != c.namespace && c.pattern.Match(name) && slices.ContainsFunc(d.Patterns, func(p resource.HostPattern) bool {
-		return p.Form == resource.HostSuffix && p.Text[0] == '.' && router.HostKey(p.Text).Covers(wildcard)
-	})
+	return d != nil && d.Resource.Namespace != c.namespace && c.pattern.Match(name) &&
+		slices.ContainsFunc(d.Patterns, func(p resource.HostPattern) bool {
+			return p.Form == resource.HostSuffix && p.Text[0] == '.' && router.HostKey(p.Text).Covers(wildcard)
+		})
 }
 
 // noHost neither covers a key, nor is it covered by a wildcard.
@@ -95,7 +97,8 @@ func (c hostClaim) mayTake(other hostClaim) bool {
 }
 
 // hostMoves returns one move for each pair of namespaces between which the changes move hosts. It works like
-// [takeovers]: it pairs overlapping claims, of which at least one changes, and looks for a host that confirms each pair.
+// [takeovers]: it pairs overlapping claims, of which at least one changes, and looks for a host that confirms each
+// pair.
 func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves []*hostMove) {
 	changed := map[resource.Key]*router.Domain{} // nil if deleted
 	relevant := false
@@ -112,7 +115,9 @@ func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves [
 		return nil
 	}
 	removed, kept, added := partition(e.before.Domains, changed)
-	oldFallback, newFallback := router.Fallback(e.before.Namespaces, e.before.Domains.Owners, withDefault), e.newFallback(slices.Concat(kept, added), withDefault)
+	oldFallback, newFallback := router.Fallback(
+		e.before.Namespaces, e.before.Domains.Owners, withDefault,
+	), e.newFallback(slices.Concat(kept, added), withDefault)
 	if removed == nil && added == nil && oldFallback == newFallback {
 		return nil
 	}
@@ -128,7 +133,9 @@ func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves [
 	seen := map[[2]string]*hostMove{}
 	for _, pair := range pairs {
 		from, to := pair[0], pair[1]
-		host, ok := overlap.Find(overlap.Host(from.pattern), overlap.Host(to.pattern), &e.budget, func(host string) *overlap.Set {
+		host, ok := overlap.Find(overlap.Host(
+			from.pattern,
+		), overlap.Host(to.pattern), &e.budget, func(host string) *overlap.Set {
 			return cmp.Or(from.rival(e.before.Domains, oldFallback, host), to.rival(after, newFallback, host))
 		})
 		if !ok {
@@ -136,9 +143,13 @@ func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves [
 		}
 		move := seen[[2]string{from.namespace, to.namespace}]
 		if move == nil {
-			move = &hostMove{from: from.namespace, to: to.namespace, before: e.before.Domains, after: all, moves: func(host string) bool {
-				return from.rival(e.before.Domains, oldFallback, host) == nil && to.rival(all(), newFallback, host) == nil
-			}}
+			move = &hostMove{
+				from: from.namespace, to: to.namespace, before: e.before.Domains, after: all,
+				moves: func(host string) bool {
+					return from.rival(e.before.Domains, oldFallback, host) == nil &&
+						to.rival(all(), newFallback, host) == nil
+				},
+			}
 			seen[[2]string{from.namespace, to.namespace}], moves = move, append(moves, move)
 		}
 		move.examples = append(move.examples, movedHosts{host, from.pattern, to.pattern})
@@ -150,7 +161,9 @@ func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves [
 func partition(d *router.Domains, changed map[resource.Key]*router.Domain) (removed, kept, added []*router.Domain) {
 	for _, old := range d.Ranked {
 		key := old.Resource.Key()
-		if next, ok := changed[key]; ok && (next == nil || next.Resource.Priority != old.Resource.Priority || !slices.Equal(next.Resource.Patterns, old.Resource.Patterns)) {
+		if next, ok := changed[key]; ok &&
+			(next == nil || next.Resource.Priority != old.Resource.Priority ||
+				!slices.Equal(next.Resource.Patterns, old.Resource.Patterns)) {
 			removed = append(removed, old)
 			continue
 		}
@@ -158,11 +171,15 @@ func partition(d *router.Domains, changed map[resource.Key]*router.Domain) (remo
 		delete(changed, key)
 	}
 	maps.DeleteFunc(changed, func(_ resource.Key, d *router.Domain) bool { return d == nil })
-	return removed, kept, slices.SortedFunc(maps.Values(changed), func(a, b *router.Domain) int { return router.CompareDomains(a.Resource, b.Resource) })
+	return removed, kept, slices.SortedFunc(maps.Values(changed), func(a, b *router.Domain) int {
+		return router.CompareDomains(a.Resource, b.Resource)
+	})
 }
 
 // pairHosts returns the pairs of an old and a new claim that may overlap, and the new domains that decide them.
-func (e *exposure) pairHosts(removed, kept, added []*router.Domain, oldFallback, newFallback hostClaim) (pairs [][2]hostClaim, after *router.Domains) {
+func (e *exposure) pairHosts(
+	removed, kept, added []*router.Domain, oldFallback, newFallback hostClaim,
+) (pairs [][2]hostClaim, after *router.Domains) {
 	pair := func(from, to hostClaim) {
 		if from.namespace != to.namespace && from.mayTake(to) && to.mayTake(from) && e.budget.Spend(pairCost) {
 			pairs = append(pairs, [2]hostClaim{from, to})

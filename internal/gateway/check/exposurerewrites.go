@@ -62,8 +62,8 @@ type guardedPaths struct {
 	all, fresh []*upstreamPaths // fresh: it did not protect them before the change
 }
 
-// checkRewrites records an opening for each route whose rewritten paths can now lead to what another route to its service
-// guards: with stripPath, /public/admin/x reaches the upstream as /admin/x.
+// checkRewrites records an opening for each route whose rewritten paths can now lead to what another route to its
+// service guards: with stripPath, /public/admin/x reaches the upstream as /admin/x.
 func (e *exposure) checkRewrites(d *draft) {
 	rewrites := func(p *router.Route) bool { return p.RewriteKey != "" && p.Resource.Service != "" && !e.closed(p) }
 	redirected := func(p *router.Route) bool {
@@ -113,7 +113,13 @@ func (e *exposure) checkRewrite(p *router.Route, guarded []*guardedPaths, fresh 
 				return
 			}
 			if own.meets(target, &e.budget) {
-				e.openRoute(loss{text: "may admit more clients: its rewritten path can lead to what route " + target.route.Resource.Name + " guards with " + g.guard.String()}, p)
+				e.openRoute(
+					loss{
+						text: "may admit more clients: its rewritten path can lead to what route " +
+							target.route.Resource.Name + " guards with " + g.guard.String(),
+					},
+					p,
+				)
 				return
 			}
 		}
@@ -150,11 +156,15 @@ func (d *draft) guardedPaths(routes []*router.Route) map[string][]*guardedPaths 
 	return byService
 }
 
-// gains reports whether a guard of a draft's route protects requests that it did not protect before, whatever its options.
+// gains reports whether a guard of a draft's route protects requests that it did not protect before, whatever its
+// options.
 func (d *draft) gains(p *router.Route, g router.Guard) bool {
 	stored := d.stored(p.Resource.Name)
-	return stored == nil || !router.SameRequests(stored.Resource, p.Resource) || stored.Resource.Service != p.Resource.Service || stored.RewriteKey != p.RewriteKey ||
-		!slices.ContainsFunc(stored.Guards, func(old router.Guard) bool { return old.Policy == g.Policy && old.Module == g.Module })
+	return stored == nil || !router.SameRequests(stored.Resource, p.Resource) ||
+		stored.Resource.Service != p.Resource.Service || stored.RewriteKey != p.RewriteKey ||
+		!slices.ContainsFunc(stored.Guards, func(old router.Guard) bool {
+			return old.Policy == g.Policy && old.Module == g.Module
+		})
 }
 
 func (d *draft) gainsGuard(p *router.Route) bool {

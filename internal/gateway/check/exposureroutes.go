@@ -43,7 +43,9 @@ func (p endpoint) key(buf overlap.Key) overlap.Key {
 func (p endpoint) pattern() resource.Pattern { return p.route.Patterns[p.index] }
 
 func (p endpoint) compare(q endpoint) int {
-	return cmp.Or(cmp.Compare(p.route.Resource.Name, q.route.Resource.Name), p.index-q.index, cmp.Compare(p.host, q.host))
+	return cmp.Or(
+		cmp.Compare(p.route.Resource.Name, q.route.Resource.Name), p.index-q.index, cmp.Compare(p.host, q.host),
+	)
 }
 
 // takeover is a pair of endpoints. A request that goes from the one to the other loses a guard.
@@ -66,7 +68,9 @@ type takeovers struct {
 
 // newTakeovers pairs the removed endpoints with the added ones.
 func (e *exposure) newTakeovers(stored *gateway.Namespace, removed, added []*router.Route) *takeovers {
-	t := &takeovers{exposure: e, stored: stored, moved: map[*router.Route]bool{}, contenders: map[string]*router.Route{}}
+	t := &takeovers{
+		exposure: e, stored: stored, moved: map[*router.Route]bool{}, contenders: map[string]*router.Route{},
+	}
 	for _, p := range added {
 		t.contenders[p.Resource.Name] = p
 		t.fund(p)
@@ -118,7 +122,8 @@ func (t *takeovers) pairWithUnmoved(d *draft, prefix string) {
 			gets = append(gets, p.Resource.Name)
 		}
 		for n, other := range found {
-			if order := own.host.Compare(other.host); order < 0 || order == 0 && outranks(own.pattern(), other.pattern()) || t.moved[p] {
+			if order := own.host.Compare(other.host); order < 0 ||
+				order == 0 && outranks(own.pattern(), other.pattern()) || t.moved[p] {
 				continue
 			}
 			next := d.route(p.Resource.Name)
@@ -144,7 +149,8 @@ func commonPrefix(routes []*router.Route) string {
 	for _, p := range routes {
 		for _, pattern := range p.Patterns {
 			n := 0
-			for n < min(len(prefix), len(pattern.Text)) && prefix[n] == pattern.Text[n] && prefix[n] < utf8.RuneSelf && strings.IndexByte("{*%", prefix[n]) < 0 {
+			for n < min(len(prefix), len(pattern.Text)) && prefix[n] == pattern.Text[n] && prefix[n] < utf8.RuneSelf &&
+				strings.IndexByte("{*%", prefix[n]) < 0 {
 				n++
 			}
 			prefix = prefix[:n]
@@ -164,18 +170,22 @@ func outranks(a, b resource.Pattern) bool {
 		i++
 	}
 	variable := func(c byte) bool { return c == '{' || c == '*' }
-	return i < len(a.Text) && i < len(b.Text) && strings.HasSuffix(b.Text[:i], "/") && variable(b.Text[i]) && !variable(a.Text[i])
+	return i < len(a.Text) && i < len(b.Text) && strings.HasSuffix(b.Text[:i], "/") && variable(b.Text[i]) &&
+		!variable(a.Text[i])
 }
 
 func (t *takeovers) pair(from, to endpoint) {
-	how := handover{acknowledged: t.acknowledged(from, to), vacated: t.moved[from.route] && from.route.Resource.Key() != to.route.Resource.Key()}
+	how := handover{
+		acknowledged: t.acknowledged(from, to),
+		vacated:      t.moved[from.route] && from.route.Resource.Key() != to.route.Resource.Key(),
+	}
 	if lost := t.lost(from.route, to.route, how); lost.text != "" && t.budget.Spend(pairCost) {
 		t.pairs = append(t.pairs, takeover{from, to, lost})
 	}
 }
 
-// acknowledged reports whether the field public of a route covers the requests that it takes. It does not cover those that
-// fall to it because another route or a domain changes, unless the change declares these very paths public.
+// acknowledged reports whether the field public of a route covers the requests that it takes. It does not cover those
+// that fall to it because another route or a domain changes, unless the change declares these very paths public.
 func (t *takeovers) acknowledged(from, to endpoint) bool {
 	old, next := from.route.Resource, to.route.Resource
 	switch d := t.after[next.Namespace]; {
@@ -186,7 +196,8 @@ func (t *takeovers) acknowledged(from, to endpoint) bool {
 	case !t.moved[from.route]:
 		return true
 	default:
-		return d.publishes(to.route) && (old.Name == next.Name || overlap.Path(to.pattern()).Within(overlap.Path(from.pattern()), &t.budget))
+		return d.publishes(to.route) &&
+			(old.Name == next.Name || overlap.Path(to.pattern()).Within(overlap.Path(from.pattern()), &t.budget))
 	}
 }
 
@@ -277,7 +288,9 @@ func commonMethods(a, b *resource.Route) []string {
 
 // describePaths names the narrower pattern, or gives an example if the patterns overlap only in part.
 func (t takeover) describePaths(example string) string {
-	from, to, budget := overlap.Path(t.from.pattern()), overlap.Path(t.to.pattern()), overlap.Budget(baseBudget/maxOpenings)
+	from, to, budget := overlap.Path(t.from.pattern()), overlap.Path(t.to.pattern()), overlap.Budget(
+		baseBudget/maxOpenings,
+	)
 	switch {
 	case to.Within(from, &budget):
 		return t.to.route.Resource.Paths[t.to.index]

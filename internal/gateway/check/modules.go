@@ -48,7 +48,9 @@ func (c *checker) compileScheduled() {
 		}
 		prog, err := c.compile(script.WithOthers(m, c.importable[m.Namespace]))
 		if err == nil && !prog.Has(hook.Scheduled) {
-			c.reject(m.Key(), resource.Invalid("schedule", m.Schedule, "requires the module to export a scheduled function"))
+			c.reject(m.Key(), resource.Invalid(
+				"schedule", m.Schedule, "requires the module to export a scheduled function",
+			))
 		}
 		c.rejectCode(m.Key(), "payload", "", err)
 	}
@@ -145,12 +147,17 @@ func (c *checker) checkModuleStep(holder, culprit resource.Key, i int, prog *js.
 	reject := func(field, problem string) {
 		key, field := holder, fmt.Sprintf("use[%d].%s", i, field)
 		if !c.changed[key] {
-			field, problem, key = "payload", fmt.Sprintf("breaks %s %s: %s %s", holder.Kind, holder.Name, field, problem), culprit
+			field, problem, key = "payload", fmt.Sprintf(
+				"breaks %s %s: %s %s", holder.Kind, holder.Name, field, problem,
+			), culprit
 		}
 		c.reject(key, resource.Invalid(field, "", "%s", problem))
 	}
 	if step.Guard && !intercepts(prog, asGuard(step)) {
-		reject("guard", "needs a hook that can stop a request: export requestModifier from module "+step.Module+", or remove guard")
+		reject(
+			"guard",
+			"needs a hook that can stop a request: export requestModifier from module "+step.Module+", or remove guard",
+		)
 	}
 	_, err := script.FillOptions(prog, step.Options)
 	if _, noSchema := errors.AsType[script.SchemaError](err); noSchema {

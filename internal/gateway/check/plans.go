@@ -27,7 +27,10 @@ func (c *checker) planWarnings() {
 			continue
 		}
 		if near := resource.Nearest(consumer.Plan, plans); near != "" && misspelled(consumer.Plan, near) {
-			c.warn("consumer %s: no rate limit lists the plan %s, so it gets the default limit; did you mean %s?", consumer.Name, consumer.Plan, near)
+			c.warn(
+				"consumer %s: no rate limit lists the plan %s, so it gets the default limit; did you mean %s?",
+				consumer.Name, consumer.Plan, near,
+			)
 		}
 	}
 }
@@ -45,7 +48,8 @@ func misspelled(a, b string) bool {
 	for i < len(y) && x[i] == y[i] {
 		i++
 	}
-	return strings.EqualFold(a, b) || len(y) > 2 && !strings.ContainsAny(a+b, "0123456789") && (i == len(x) || bytes.Equal(x[i+1:], y[i:]))
+	return strings.EqualFold(a, b) ||
+		len(y) > 2 && !strings.ContainsAny(a+b, "0123456789") && (i == len(x) || bytes.Equal(x[i+1:], y[i:]))
 }
 
 // plansOf returns the plans of a namespace's rate limits after the changes.

@@ -39,8 +39,8 @@ func newRun(of resource.PolicyHolder, chain []resource.PolicyHolder) run {
 	return out
 }
 
-// leads returns a function that reports whether a path has a route in the same namespace after the changes. It returns nil
-// unless of is a route.
+// leads returns a function that reports whether a path has a route in the same namespace after the changes. It returns
+// nil unless of is a route.
 func (c *checker) leads(of resource.PolicyHolder) func(path string) bool {
 	own, ok := of.(*resource.Route)
 	if !ok {
@@ -69,7 +69,10 @@ func (c *checker) leads(of resource.PolicyHolder) func(path string) bool {
 // caches reports whether a changed route has a cache.
 func (c *checker) caches(route *resource.Route) bool {
 	return slices.ContainsFunc(c.runs, func(r run) bool {
-		return r.of.Key() == route.Key() && slices.ContainsFunc(r.steps, func(step resource.Step) bool { return policyinfo.TraitsOf(step.Policy, step.Options).Caches })
+		return r.of.Key() == route.Key() &&
+			slices.ContainsFunc(r.steps, func(step resource.Step) bool {
+				return policyinfo.TraitsOf(step.Policy, step.Options).Caches
+			})
 	})
 }
 

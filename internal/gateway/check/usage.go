@@ -52,8 +52,12 @@ func (c *checker) checkUsage() {
 	for _, route := range routes {
 		if culprit, ok := u.unreported(route); ok && reported < maxUsageErrors {
 			reported++
-			c.reject(culprit, resource.Invalid("use", "",
-				"leaves route %s with a limit of tokens, but no step that counts them: add llm, or move the limit to the routes that have it", route.Name))
+			c.reject(culprit, resource.Invalid(
+				"use",
+				"",
+				"leaves route %s with a limit of tokens, but no step that counts them: add llm, or move the limit to the routes that have it",
+				route.Name,
+			))
 		}
 	}
 }
@@ -75,7 +79,11 @@ func (u *usageCheck) weakens(key resource.Key) bool {
 // unreported reports whether a route has the problem, and returns the changed resource to which the error belongs.
 func (u *usageCheck) unreported(route *resource.Route) (culprit resource.Key, _ bool) {
 	var all usageSteps
-	for _, key := range []resource.Key{{Kind: "namespace", Name: route.Namespace}, {Kind: "service", Namespace: route.Namespace, Name: route.Service}, route.Key()} {
+	for _, key := range []resource.Key{
+		{Kind: "namespace", Name: route.Namespace},
+		{Kind: "service", Namespace: route.Namespace, Name: route.Service},
+		route.Key(),
+	} {
 		own := u.of(key, route)
 		all = usageSteps{all.needs || own.needs, all.reports || own.reports}
 		if u.changed[key] != nil {

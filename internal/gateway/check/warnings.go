@@ -16,14 +16,24 @@ func (c *checker) routeWarnings(route *resource.Route, modules []*resource.Modul
 	entered := changed || slices.Contains(c.put, modules[0])
 	switch {
 	case entered && !script.HasHooks(prog):
-		c.warn("route %s: module %s has none of the hooks %s", route.Name, prog.Entry(), strings.Join(hook.Names(), ", "))
+		c.warn(
+			"route %s: module %s has none of the hooks %s", route.Name, prog.Entry(), strings.Join(hook.Names(), ", "),
+		)
 	case entered && route.Service == "" && len(route.Use) == 0 && !prog.Has(hook.RequestHandler):
-		c.warn("route %s has no service, and module %s has no requestHandler, so its requests get 501", route.Name, prog.Entry())
+		c.warn(
+			"route %s has no service, and module %s has no requestHandler, so its requests get 501",
+			route.Name,
+			prog.Entry(),
+		)
 	case changed && route.Service != "" && prog.Has(hook.RequestHandler):
 		c.warn("route %s has a service, so requestHandler of module %s will not be called", route.Name, prog.Entry())
 	}
 	if changed && prog.Has(hook.RequestModifier) && c.caches(route) {
-		c.warn("route %s: cache stores nothing, because requestModifier of module %s runs after it and may reject other clients: list the module in use, before the cache", route.Name, prog.Entry())
+		c.warn(
+			"route %s: cache stores nothing, because requestModifier of module %s runs after it and may reject other clients: list the module in use, before the cache",
+			route.Name,
+			prog.Entry(),
+		)
 	}
 	for i, m := range modules[1:] {
 		if prog.Imports(m.Name) || slices.Contains(route.Entries(), m.Name) || !changed && !slices.Contains(c.put, m) {
@@ -31,8 +41,13 @@ func (c *checker) routeWarnings(route *resource.Route, modules []*resource.Modul
 		}
 		alone := append([]*resource.Module{m}, slices.Delete(slices.Clone(modules), i+1, i+2)...)
 		if own, err := c.compile(alone); err == nil && script.HasHooks(own) {
-			c.warn(`route %s: the hooks of module %s do not run: only the first entry of modules runs, and %s does not import it; add {"module": "%s"} to use to run it first`,
-				route.Name, m.Name, prog.Entry(), m.Name)
+			c.warn(
+				`route %s: the hooks of module %s do not run: only the first entry of modules runs, and %s does not import it; add {"module": "%s"} to use to run it first`,
+				route.Name,
+				m.Name,
+				prog.Entry(),
+				m.Name,
+			)
 		}
 	}
 }
@@ -64,8 +79,12 @@ func (c *checker) missingServices() {
 				}
 			}
 			exists, changed := after[ref.Target]
-			if _, err := c.table.Service(ref.Target.Namespace, ref.Target.Name); changed && !exists || !changed && err != nil {
-				c.warn("%s %s: %s: service %s does not exist", user.Key().Kind, user.Key().Name, ref.Field, ref.Target.Name)
+			if _, err := c.table.Service(ref.Target.Namespace, ref.Target.Name); changed && !exists ||
+				!changed && err != nil {
+				c.warn(
+					"%s %s: %s: service %s does not exist", user.Key().Kind, user.Key().Name, ref.Field,
+					ref.Target.Name,
+				)
 			}
 		}
 	}

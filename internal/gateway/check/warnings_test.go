@@ -25,7 +25,8 @@ func checkWarnings(t *testing.T, g *gateway.Gateway, w *change.Writer, changes .
 // testRoute has one method, and modules between spaces.
 func testRoute(path, method, modules string) change.Change {
 	return change.Change{Object: &resource.Route{
-		Name: "r", Namespace: "default", Paths: []string{path}, Methods: []string{method}, Service: "s", Modules: strings.Fields(modules),
+		Name: "r", Namespace: "default", Paths: []string{path}, Methods: []string{method}, Service: "s",
+		Modules: strings.Fields(modules),
 	}}
 }
 
@@ -34,11 +35,15 @@ func TestWarnsOfHooksThatDoNotRun(t *testing.T) {
 	const hook = "export const requestModifier = () => {};"
 	g, w := following(t, 0)
 	gatewaytest.Apply(
-		t, w, gatewaytest.Module("tag", hook), gatewaytest.Module("auth", hook+"import 'lib'"), gatewaytest.Module("lib", hook), gatewaytest.Module("plain", "export const a = 1"),
-		gatewaytest.Module("entry", "import { a } from './middle';"+hook), gatewaytest.Module("middle", "export * from './lib'; export const a = 1;"),
+		t, w, gatewaytest.Module("tag", hook), gatewaytest.Module("auth", hook+"import 'lib'"),
+		gatewaytest.Module("lib", hook), gatewaytest.Module("plain", "export const a = 1"),
+		gatewaytest.Module("entry", "import { a } from './middle';"+hook),
+		gatewaytest.Module("middle", "export * from './lib'; export const a = 1;"),
 	)
 	not := func(name string) string {
-		return `route r: the hooks of module ` + name + ` do not run: only the first entry of modules runs, and tag does not import it; add {"module": "` + name + `"} to use to run it first`
+		return `route r: the hooks of module ` + name +
+			` do not run: only the first entry of modules runs, and tag does not import it; add {"module": "` + name +
+			`"} to use to run it first`
 	}
 	for modules, want := range map[string]string{
 		"tag auth lib":     not("auth") + "\n" + not("lib"),
@@ -46,7 +51,9 @@ func TestWarnsOfHooksThatDoNotRun(t *testing.T) {
 		"entry middle lib": "",
 		"auth lib":         "",
 	} {
-		if diff := cmp.Diff(want, strings.Join(checkWarnings(t, g, w, testRoute("/r", "GET", modules)), "\n")); diff != "" {
+		if diff := cmp.Diff(
+			want, strings.Join(checkWarnings(t, g, w, testRoute("/r", "GET", modules)), "\n"),
+		); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", modules, diff)
 		}
 	}
@@ -77,17 +84,24 @@ func TestWarnsOfClosingDomain(t *testing.T) {
 
 func TestWarnsOfRouteThatNobodyAnswers(t *testing.T) {
 	g, w := following(t, 0)
-	idle := change.Change{Object: &resource.Route{Name: "r", Namespace: "default", Paths: []string{"/r"}, Methods: []string{"GET"}}}
+	idle := change.Change{
+		Object: &resource.Route{Name: "r", Namespace: "default", Paths: []string{"/r"}, Methods: []string{"GET"}},
+	}
 	want := []string{"route r: it has neither a service nor modules, so its requests get 501"}
 	if diff := cmp.Diff(want, checkWarnings(t, g, w, idle)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 
-	handled := change.Change{Object: &resource.Route{Name: "r", Namespace: "default", Paths: []string{"/r"}, Methods: []string{"GET"}, Modules: []string{"m"}}}
+	handled := change.Change{
+		Object: &resource.Route{
+			Name: "r", Namespace: "default", Paths: []string{"/r"}, Methods: []string{"GET"}, Modules: []string{"m"},
+		},
+	}
 	gatewaytest.Apply(t, w, gatewaytest.Module("m", "export const requestHandler = () => {}"), handled)
 	for code, want := range map[string]string{
-		"export const requestHandler = () => {}":  "",
-		"export const requestHandlr = () => {}":   "route r: module m has none of the hooks " + strings.Join(hook.Names(), ", "),
+		"export const requestHandler = () => {}": "",
+		"export const requestHandlr = () => {}": "route r: module m has none of the hooks " +
+			strings.Join(hook.Names(), ", "),
 		"export const requestModifier = () => {}": "route r has no service, and module m has no requestHandler, so its requests get 501",
 	} {
 		if got := strings.Join(checkWarnings(t, g, w, gatewaytest.Module("m", code)), "\n"); got != want {

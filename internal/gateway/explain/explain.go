@@ -107,7 +107,9 @@ type Other struct {
 func (q Request) HTTP(ctx context.Context) (*http.Request, error) {
 	u, err := url.Parse(full(q.URL))
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return nil, resource.Errorf(resource.BadRequest, "%q is not a request URL such as http://shop.example/cart?id=7", q.URL)
+		return nil, resource.Errorf(
+			resource.BadRequest, "%q is not a request URL such as http://shop.example/cart?id=7", q.URL,
+		)
 	}
 	r, err := http.NewRequestWithContext(ctx, strings.ToUpper(q.Method), u.String(), strings.NewReader(q.Body))
 	if err != nil || q.Method == "" {

@@ -125,7 +125,9 @@ func newAffixes(ranks map[string]int) affixes {
 // text would be sorted behind and its ancestors: what lies between an affix and a text that begins
 // with it begins with it too.
 func (a affixes) find(text string) int {
-	i, found := slices.BinarySearchFunc(a, text, func(e affix, text string) int { return strings.Compare(e.text, text) })
+	i, found := slices.BinarySearchFunc(a, text, func(e affix, text string) int {
+		return strings.Compare(e.text, text)
+	})
 	if !found {
 		i--
 	}

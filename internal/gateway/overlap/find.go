@@ -155,7 +155,9 @@ func (st *state) accepted(sets []*Set, budget *Budget) bool {
 		for _, pc := range st.threads[i] {
 			final = s.follow(final, pc, ending, budget)
 		}
-		if slices.ContainsFunc(final, func(pc uint32) bool { return s.prog.Inst[pc].Op == syntax.InstMatch }) != (i < 2) {
+		if slices.ContainsFunc(final, func(pc uint32) bool {
+			return s.prog.Inst[pc].Op == syntax.InstMatch
+		}) != (i < 2) {
 			return false
 		}
 	}

@@ -11,8 +11,10 @@ import (
 
 // TestAgainstMatcher compares index and search with the router's matcher, on all short paths.
 func TestAgainstMatcher(t *testing.T) {
-	patterns := strings.Fields(`/ /* /a /a/ /a* /a/* /a/1 /{x} /{x}/ /{x}/* /{x}/a /a/{x} /a{x} /a{x}/1 /{x}.a /{x}.{y} /{x}.*
-		/{x:[0-9]+} /{x:[0-9]{2}}/a /{x:[^a]+} /{x:(?i)A} /{x:a|1} /{x:(a|1)} /{x:.+}.a /{x:.+} /%7B /%7B/{x} /é* /{x:\pL}`)
+	patterns := strings.Fields(
+		`/ /* /a /a/ /a* /a/* /a/1 /{x} /{x}/ /{x}/* /{x}/a /a/{x} /a{x} /a{x}/1 /{x}.a /{x}.{y} /{x}.*
+		/{x:[0-9]+} /{x:[0-9]{2}}/a /{x:[^a]+} /{x:(?i)A} /{x:a|1} /{x:(a|1)} /{x:.+}.a /{x:.+} /%7B /%7B/{x} /é* /{x:\pL}`,
+	)
 	paths := []string{"/"}
 	for i := 0; len(paths[i]) < 6; i++ {
 		for _, r := range "a1./{é" {
@@ -45,7 +47,8 @@ func TestAgainstMatcher(t *testing.T) {
 				t.Errorf("%s and %s: the index misses %q", a, b, example)
 			case !found && slices.ContainsFunc(members, func(path string) bool { return matches(b, path) }):
 				t.Errorf("%s and %s overlap", a, b)
-			case x.Within(y, &budget) && slices.ContainsFunc(members, func(path string) bool { return !matches(b, path) }):
+			case x.Within(y, &budget) &&
+				slices.ContainsFunc(members, func(path string) bool { return !matches(b, path) }):
 				t.Errorf("%s is not within %s", a, b)
 			}
 		}

@@ -73,7 +73,8 @@ func Template(rw resource.Rewrite) *Set {
 	var b strings.Builder
 	for i, escaped := range rw.Literals {
 		literal, err := url.PathUnescape(escaped)
-		if err != nil || !utf8.ValidString(literal) || strings.ContainsAny(literal, `;\%`) || strings.Contains(literal, "//") {
+		if err != nil || !utf8.ValidString(literal) || strings.ContainsAny(literal, `;\%`) ||
+			strings.Contains(literal, "//") {
 			return nil
 		}
 		switch rest, slash := strings.CutPrefix(literal, "/"); {

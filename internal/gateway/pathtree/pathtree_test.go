@@ -151,7 +151,8 @@ func TestMatchAgainstNaiveMatcher(t *testing.T) {
 			}
 			before := chi.NewRouteContext()
 			// chi also lets a parameter be empty when its regular expression forbids that.
-			if mux.Find(before, "GET", path) != "" && (valid(before.URLParams.Values) || !slices.Contains(before.URLParams.Values, "")) {
+			if mux.Find(before, "GET", path) != "" &&
+				(valid(before.URLParams.Values) || !slices.Contains(before.URLParams.Values, "")) {
 				if kept++; !ok || !slices.Equal(values, before.URLParams.Values) {
 					t.Fatalf("%s on %s: %t %q, chi has %q", text, path, ok, values, before.URLParams.Values)
 				}

@@ -73,7 +73,8 @@ func (p *Pattern) spansSegments(i int) bool {
 		return false
 	}
 	tree := parse(p.params[i].expr)
-	anchored := tree.Op == syntax.OpConcat && tree.Sub[0].Op == syntax.OpBeginText && tree.Sub[len(tree.Sub)-1].Op == syntax.OpEndText
+	anchored := tree.Op == syntax.OpConcat && tree.Sub[0].Op == syntax.OpBeginText &&
+		tree.Sub[len(tree.Sub)-1].Op == syntax.OpEndText
 	return !anchored || excludeSlash(tree)
 }
 
@@ -90,7 +91,8 @@ func embed(tree *syntax.Regexp) {
 	switch tree.Op {
 	case syntax.OpCapture:
 		*tree = *tree.Sub[0]
-	case syntax.OpBeginText, syntax.OpEndText, syntax.OpBeginLine, syntax.OpEndLine, syntax.OpWordBoundary, syntax.OpNoWordBoundary:
+	case syntax.OpBeginText, syntax.OpEndText, syntax.OpBeginLine, syntax.OpEndLine, syntax.OpWordBoundary,
+		syntax.OpNoWordBoundary:
 		tree.Op = syntax.OpEmptyMatch
 	}
 }

@@ -28,7 +28,11 @@ const (
 )
 
 func ambiguousPath(format string, args ...any) *httpmsg.StatusError {
-	return httpmsg.Errorf(http.StatusBadRequest, "ambiguous path: "+format+"; if the upstream takes paths literally, set literalPaths on its service", args...)
+	return httpmsg.Errorf(
+		http.StatusBadRequest,
+		"ambiguous path: "+format+"; if the upstream takes paths literally, set literalPaths on its service",
+		args...,
+	)
 }
 
 // checkAmbiguity looks up each reading of a request: of its path, its method and its repeated values. It returns a 400
@@ -39,7 +43,9 @@ func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpms
 	if !m.Route.LiteralPaths && m.ambiguous() {
 		if urlpath.HasHiddenDots(m.Path) || urlpath.HasHiddenDots(m.rest) {
 			if m.Route.Resource.Service == "" {
-				return httpmsg.Errorf(http.StatusBadRequest, "ambiguous path: a server may find a dot segment in %q", m.Path)
+				return httpmsg.Errorf(
+					http.StatusBadRequest, "ambiguous path: a server may find a dot segment in %q", m.Path,
+				)
 			}
 			return ambiguousPath("an upstream may find a dot segment in %q", m.Path)
 		}
@@ -61,7 +67,11 @@ func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpms
 	for i, method := range slices.Compact(methods[:]) {
 		for s.nth = 0; s.nth <= s.repeats; s.nth++ {
 			if s.repeats > MaxRepeats && s.hasOtherGuards(m.Route) {
-				return httpmsg.Errorf(http.StatusBadRequest, "ambiguous request: a value that a route's condition reads is repeated more than %d times", MaxRepeats)
+				return httpmsg.Errorf(
+					http.StatusBadRequest,
+					"ambiguous request: a value that a route's condition reads is repeated more than %d times",
+					MaxRepeats,
+				)
 			} else if s.nth > MaxRepeats {
 				break
 			}
@@ -69,7 +79,10 @@ func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpms
 				c = s.lookup(method, path)
 			}
 			if s.nth > 0 && i == 0 && m.Route.withholds(c) {
-				return httpmsg.Errorf(http.StatusBadRequest, "ambiguous request: with one of its repeated values, it is not public (denyByDefault)")
+				return httpmsg.Errorf(
+					http.StatusBadRequest,
+					"ambiguous request: with one of its repeated values, it is not public (denyByDefault)",
+				)
 			}
 			if err := s.checkReading(m, c, method, path); err != nil {
 				return err
@@ -78,10 +91,16 @@ func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpms
 				s.reading = urlpath.Normalize(reading)
 				owner := s.lookup(method, s.reading)
 				if s.nth == 0 && i == 0 && m.Route.withholds(owner) {
-					return ambiguousPath("an upstream may read %q as %q, which is not public (denyByDefault)", m.Path, s.reading)
+					return ambiguousPath(
+						"an upstream may read %q as %q, which is not public (denyByDefault)", m.Path, s.reading,
+					)
 				}
-				if owner != nil && owner.Route == m.Route && m.Route.judgesParams && !slices.Equal(s.params(matched, path), s.params(owner, s.reading)) {
-					return ambiguousPath("an upstream may read %q as %q, with other parameters than a step of route %s sees", m.Path, s.reading, m.Route.Resource.Name)
+				if owner != nil && owner.Route == m.Route && m.Route.judgesParams &&
+					!slices.Equal(s.params(matched, path), s.params(owner, s.reading)) {
+					return ambiguousPath(
+						"an upstream may read %q as %q, with other parameters than a step of route %s sees", m.Path,
+						s.reading, m.Route.Resource.Name,
+					)
 				}
 				if err := s.checkReading(m, owner, method, s.reading); err != nil {
 					return err
@@ -98,12 +117,14 @@ func (p *Route) publishes() bool {
 }
 
 // withholds reports whether a reading of a request to p leaves what is known to be published of p's service. owner is
-// the entry that would serve the reading, or nil. Its steps speak for that service only if it forwards the same path there.
+// the entry that would serve the reading, or nil. Its steps speak for that service only if it forwards the same path
+// there.
 func (p *Route) withholds(owner *Entry) bool {
 	if !p.publishes() || owner != nil && owner.Route == p {
 		return false
 	}
-	return owner == nil || owner.Route.Resource.Service != p.Resource.Service || owner.Route.RewriteKey != "" || p.RewriteKey != ""
+	return owner == nil || owner.Route.Resource.Service != p.Resource.Service || owner.Route.RewriteKey != "" ||
+		p.RewriteKey != ""
 }
 
 // params returns the parameters of an entry for a path that it matches, without the wildcard.
@@ -148,7 +169,8 @@ func (s *search) checkReading(m *Match, owner *Entry, method, path string) *http
 // require makes a request meet the steps of an entry, which may be nil, that its route lacks. It adds the entry's route
 // to m.Ambiguity if they are all portable, and otherwise returns a 400 error. reading is a path or a pattern.
 func (s *search) require(m *Match, owner *Entry, method, reading string) *httpmsg.StatusError {
-	if owner == nil || owner.Route == m.Route || m.Route == unrouted && owner.Route.LiteralPaths && reading != urlpath.Normal(s.request.URL) {
+	if owner == nil || owner.Route == m.Route ||
+		m.Route == unrouted && owner.Route.LiteralPaths && reading != urlpath.Normal(s.request.URL) {
 		return nil
 	}
 	return s.requireSteps(m, owner, owner.Route.checks, method, reading)
@@ -163,9 +185,15 @@ func (s *search) requireSteps(m *Match, owner *Entry, steps []Guard, method, rea
 		const problem = "an upstream may read %q as %s %q, for which route %s requires %s"
 		err := ambiguousPath(problem, m.Path, cmp.Or(method, "*"), reading, owner.Route.Resource.Name, g)
 		if s.nth > 0 {
-			err = httpmsg.Errorf(http.StatusBadRequest, "ambiguous request: with one of its repeated values, route %s requires %s", owner.Route.Resource.Name, g)
+			err = httpmsg.Errorf(
+				http.StatusBadRequest, "ambiguous request: with one of its repeated values, route %s requires %s",
+				owner.Route.Resource.Name, g,
+			)
 		} else if method != anyMethod && method != httpmsg.Method(s.request) && reading == urlpath.Normalize(m.Path) {
-			err = httpmsg.Errorf(http.StatusBadRequest, "ambiguous method: "+problem, m.Path, method, reading, owner.Route.Resource.Name, g)
+			err = httpmsg.Errorf(
+				http.StatusBadRequest, "ambiguous method: "+problem, m.Path, method, reading, owner.Route.Resource.Name,
+				g,
+			)
 		}
 		if !g.portable {
 			return err
@@ -245,7 +273,8 @@ func areTwins(a, b *Entry) bool {
 	return !a.matcher.Wildcard() && !b.matcher.Wildcard() && loose(a).Equivalent(loose(b))
 }
 
-// mayHold reports whether the condition of an entry can hold for some spelling of a path that its pattern does not match.
+// mayHold reports whether the condition of an entry can hold for some spelling of a path that its pattern does not
+// match.
 func (s *search) mayHold(c *Entry, method, path string) bool {
 	when := c.Route.condition
 	if when == nil || when.path != nil {

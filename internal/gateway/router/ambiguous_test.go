@@ -77,7 +77,8 @@ func TestAmbiguousPaths(t *testing.T) {
 			want: map[string]string{
 				"400/400": `//admin/x ///admin//x /admin%2Fx /%2fadmin/x /a/..%2Fadmin/x /a%2F%2e%2E%2Fadmin/x /.%2Fadmin/x /admin\x
 					/a/..%5cadmin/x /a/..;/admin/x /a/%2e.;v=1/admin;w/x /a/..%3B/admin/x /a//..%2Fadmin/x /a%2Fb/..%5Cadmin/x
-					/admin/..%2Fx /a/..%2Fb /a/..%2FAdmin //host/admin/x /a/..//admin/x HEAD//admin/x get/admin/x ` + tangled,
+					/admin/..%2Fx /a/..%2Fb /a/..%2FAdmin //host/admin/x /a/..//admin/x HEAD//admin/x get/admin/x ` +
+					tangled,
 				"open/400":    "/Admin/x /ADM%C4%B0N/x /admin /admin;v=1/x /;/admin/x //ADMIN;x HEAD/Admin/x /ADMIN/LOGIN",
 				"open/open":   "/ /a//b /a%2Fb /a/...%2F..b /a;.. /a;b /A/ /administrator /a/admin/x /admin%252Fx POST//admin/x //admin/login HEAD/admin/login",
 				"admin/admin": "/admin/x /admin//x /%61dmin/X/ HEAD/admin/x",
@@ -94,7 +95,10 @@ func TestAmbiguousPaths(t *testing.T) {
 			},
 		},
 		"letter case and slashes of patterns": {
-			routes: []string{"open * /*", "a * /Users/{id}/Keys key", "b * /dir/ key", "c * /r/{n}.pdf key", "d * /o/{id:[A-F]+} key", "e * /über key"},
+			routes: []string{
+				"open * /*", "a * /Users/{id}/Keys key", "b * /dir/ key", "c * /r/{n}.pdf key",
+				"d * /o/{id:[A-F]+} key", "e * /über key",
+			},
 			want: map[string]string{
 				"open/400":  "/users/7/keys /Users/7/Keys/ /dir /r/a.b.PDF /r/a.pdf/ /r/a.pdf;.png /r/a.pdf;/x /o/ab /%C3%9Cber",
 				"open/open": "/users/7 /dir/x /r/a.png /o/xy",
@@ -105,8 +109,10 @@ func TestAmbiguousPaths(t *testing.T) {
 			want:   map[string]string{"list/list": "/a", "below/400": "/b/", "below/below": "/b/c"},
 		},
 		"twins": {
-			routes: []string{"a * /a/{id} check", "a2 * /A/{n}/", "b * /b key", "b2 * /b/", "c * /c/* check", "c2 * /C/*"},
-			want:   map[string]string{"a/a": "/a/1", "a2/a2": "/A/1/", "b2/400": "/b/", "c2/400": "/C/x"},
+			routes: []string{
+				"a * /a/{id} check", "a2 * /A/{n}/", "b * /b key", "b2 * /b/", "c * /c/* check", "c2 * /C/*",
+			},
+			want: map[string]string{"a/a": "/a/1", "a2/a2": "/A/1/", "b2/400": "/b/", "c2/400": "/C/x"},
 		},
 		"public part of a service": {
 			routes: []string{
@@ -125,7 +131,9 @@ func TestAmbiguousPaths(t *testing.T) {
 		},
 		"identity headers without a guard": {
 			routes: []string{"open * /*", "shop GET /shop/* identify", "cart GET /shop/cart identify"},
-			want:   map[string]string{"400/400": "//shop/x", "open/400": "/Shop/x", "shop/shop": "HEAD/shop/x /shop//cart"},
+			want: map[string]string{
+				"400/400": "//shop/x", "open/400": "/Shop/x", "shop/shop": "HEAD/shop/x /shop//cart",
+			},
 		},
 		"HEAD on the same pattern": {
 			routes: []string{"head HEAD /a/*", "get GET /a/* key"},
@@ -140,11 +148,15 @@ func TestAmbiguousPaths(t *testing.T) {
 		},
 		"no/guards": {
 			routes: []string{"open * /*", "admin GET /admin/*"},
-			want:   map[string]string{"open/open": "//admin/x /Admin/x HEAD/admin/x", "400/400": "/..%2Fx /a/.;/b /a%5c%2E%2e " + tangled},
+			want: map[string]string{
+				"open/open": "//admin/x /Admin/x HEAD/admin/x", "400/400": "/..%2Fx /a/.;/b /a%5c%2E%2e " + tangled,
+			},
 		},
 		"literalPaths": {
 			literal: true, routes: []string{"open * /*", "admin GET /admin/* key"},
-			want: map[string]string{"open/open": "//admin/x /Admin/x /admin " + tangled, "400/400": "get/admin/x /a/../admin/x"},
+			want: map[string]string{
+				"open/open": "//admin/x /Admin/x /admin " + tangled, "400/400": "get/admin/x /a/../admin/x",
+			},
 		},
 	}
 	for name, tt := range tests {

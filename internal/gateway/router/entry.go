@@ -102,7 +102,8 @@ func namedMethods[R routable](routes map[string]R) []string {
 func clashes[R routable](routes map[string]R) []string {
 	respelled := false
 	for _, p := range routes {
-		respelled = respelled || slices.ContainsFunc(p.self().Patterns, func(pattern resource.Pattern) bool { return pattern.Respelled })
+		respelled = respelled ||
+			slices.ContainsFunc(p.self().Patterns, func(pattern resource.Pattern) bool { return pattern.Respelled })
 	}
 	if !respelled {
 		return nil

@@ -38,7 +38,9 @@ func TestMatchMethods(t *testing.T) {
 	n := testRouter(
 		t,
 		&resource.Route{Name: "star", Paths: []string{"/x", "/y/*"}, Methods: []string{"*"}},
-		&resource.Route{Name: "dav", Paths: []string{"/x", "/y/{id}", "/z", "/z/{id}"}, Methods: []string{"propfind", "PURGE"}},
+		&resource.Route{
+			Name: "dav", Paths: []string{"/x", "/y/{id}", "/z", "/z/{id}"}, Methods: []string{"propfind", "PURGE"},
+		},
 		&resource.Route{Name: "get", Paths: []string{"/z/{name}"}, Methods: []string{"GET"}},
 	)
 	for request, want := range map[string]string{

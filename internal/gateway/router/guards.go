@@ -69,7 +69,10 @@ func (p *Route) setGuards(owners []resource.Key) {
 			p.setPathCondition(i, g)
 		}
 	}
-	if p.Resource.StripPath && slices.ContainsFunc(p.Resource.Paths, func(path string) bool { return path != "/*" && strings.HasSuffix(path, "*") }) {
+	if p.Resource.StripPath &&
+		slices.ContainsFunc(p.Resource.Paths, func(path string) bool {
+			return path != "/*" && strings.HasSuffix(path, "*")
+		}) {
 		p.RewriteKey += "stripPath"
 	}
 	p.RewriteKey += p.Resource.Rewrite

@@ -43,8 +43,8 @@ func (m *Match) UpstreamPath() (path string, slash bool) {
 	return "", false
 }
 
-// Match finds the route of a request. The error is an *httpmsg.StatusError: 404, 405, that of a condition, or 400 if the
-// path is ambiguous or its dot segments lead out of the pattern.
+// Match finds the route of a request. The error is an *httpmsg.StatusError: 404, 405, that of a condition, or 400 if
+// the path is ambiguous or its dot segments lead out of the pattern.
 func (rt *Router) Match(r *http.Request, conditions Evaluator) (Match, error) {
 	path := urlpath.Normal(r.URL)
 	if path == "" || path[0] != '/' {
@@ -73,7 +73,10 @@ func (s *search) match(method, path string) (Match, error) {
 	if s.preflight && c.Route.Resource.AnyMethod() {
 		// A route for all methods must not take the preflight of a request that another route will serve.
 		if route := s.askedAbout(path); route != nil && route != c.Route && route.preflights {
-			return Match{Route: route, Rejection: httpmsg.Errorf(http.StatusMethodNotAllowed, "no route for %s %s", method, path)}, nil
+			return Match{
+				Route:     route,
+				Rejection: httpmsg.Errorf(http.StatusMethodNotAllowed, "no route for %s %s", method, path),
+			}, nil
 		}
 		s.lookup(method, path) // checkAmbiguity continues from the last lookup
 	}
@@ -143,7 +146,8 @@ func (s *search) askedAbout(path string) *Route {
 
 // noMatch returns 405 if the path has routes for other methods, and otherwise 404.
 func (s *search) noMatch(method, path string) *httpmsg.StatusError {
-	defer func(err *httpmsg.StatusError) { s.err = err }(s.err) // the conditions of other methods cannot fail the request
+	// the conditions of other methods cannot fail the request
+	defer func(err *httpmsg.StatusError) { s.err = err }(s.err)
 	allow := s.allowed(path)
 	if allow == nil {
 		return httpmsg.Errorf(http.StatusNotFound, "no route for %s", path)

@@ -97,7 +97,10 @@ func TestMatch(t *testing.T) {
 
 // However patterns and requests are written, they are compared in one form.
 func TestMatchSpellings(t *testing.T) {
-	patterns := []string{"/über/{id}", "/my files/*", "/%61%62", "/caf%c3%a9", "/x%2Fy", "/x/{a}/50%25/{b}", "/sum(%2A)", "/a%7Bb%7D", "/{id:[0-9]+%}"}
+	patterns := []string{
+		"/über/{id}", "/my files/*", "/%61%62", "/caf%c3%a9", "/x%2Fy", "/x/{a}/50%25/{b}", "/sum(%2A)", "/a%7Bb%7D",
+		"/{id:[0-9]+%}",
+	}
 	var routes []*resource.Route
 	for _, pattern := range patterns {
 		routes = append(routes, &resource.Route{Paths: []string{pattern}, Methods: []string{"GET"}})
@@ -108,8 +111,9 @@ func TestMatchSpellings(t *testing.T) {
 		"/my%20files/report(1).pdf": "/my files/*", "/my%20file%73/": "/my files/*",
 		"/ab": "/%61%62", "/a%62": "/%61%62", "/caf%C3%A9": "/caf%c3%a9",
 		"/x%2fy": "/x%2Fy", "/x/y": "", "/x%252Fy": "",
-		"/x/1/50%25/2": "/x/{a}/50%25/{b}", "/sum(*)": "/sum(%2A)", "/sum%28%2a%29": "/sum(%2A)", "/a%7bb}": "/a%7Bb%7D",
-		"/50%25": "/{id:[0-9]+%}",
+		"/x/1/50%25/2": "/x/{a}/50%25/{b}", "/sum(*)": "/sum(%2A)", "/sum%28%2a%29": "/sum(%2A)",
+		"/a%7bb}": "/a%7Bb%7D",
+		"/50%25":  "/{id:[0-9]+%}",
 	} {
 		got := ""
 		if m, err := rt.Match(gatewaytest.Request(t, "GET", target), nil); err == nil {

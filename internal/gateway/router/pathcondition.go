@@ -39,7 +39,10 @@ func (m Match) CheckSkipped(step int, u *url.URL, holds func(*url.URL) bool) err
 		}
 		for _, variant := range slices.Compact(variants[:]) {
 			if variant != u.Path && holds(&url.URL{Path: variant, RawQuery: u.RawQuery}) {
-				return ambiguousPath("an upstream may read %q as %q, for which route %s requires %s", m.Path, variant, m.Route.Resource.Name, c.guard)
+				return ambiguousPath(
+					"an upstream may read %q as %q, for which route %s requires %s", m.Path, variant,
+					m.Route.Resource.Name, c.guard,
+				)
 			}
 		}
 	}

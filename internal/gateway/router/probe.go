@@ -69,7 +69,9 @@ func (rt *Router) HasHosts() bool { return len(rt.hosts) > 0 }
 func (rt *Router) EntryOf(p *Route, r *http.Request, conditions Evaluator, method, path string) *Entry {
 	s := rt.searchFor(r, conditions)
 	defer s.release()
-	for _, m := range slices.Concat([]string{method}, resource.Methods, rt.Methods, r.Header["Access-Control-Request-Method"]) {
+	for _, m := range slices.Concat(
+		[]string{method}, resource.Methods, rt.Methods, r.Header["Access-Control-Request-Method"],
+	) {
 		if c := s.lookup(m, path); c != nil && c.Route == p {
 			return c
 		}

@@ -46,7 +46,10 @@ func (m *Match) rewrite(pattern *pathtree.Pattern, path string, values []string)
 	b.WriteString(template.Literals[len(template.Params)])
 	m.rewritten = b.String()
 	if urlpath.HasDots(m.rewritten) || !m.Route.LiteralPaths && urlpath.HasHiddenDots(m.rewritten) {
-		return httpmsg.Errorf(http.StatusBadRequest, "ambiguous path: %q becomes %q, in which an upstream may find dot segments", m.Path, m.rewritten)
+		return httpmsg.Errorf(
+			http.StatusBadRequest, "ambiguous path: %q becomes %q, in which an upstream may find dot segments", m.Path,
+			m.rewritten,
+		)
 	}
 	return nil
 }

@@ -35,8 +35,16 @@ type Route struct {
 
 // NewRoute prepares a route for matching. With an error, the result can still be analyzed, but not served.
 // owners are the resources that list the steps. A route that is served needs them.
-func NewRoute(route *resource.Route, steps []resource.Step, denyByDefault bool, owners ...resource.Key) (*Route, error) {
-	p := &Route{Resource: route, Steps: steps, denyByDefault: denyByDefault, Patterns: make([]resource.Pattern, len(route.Paths)), condition: newCondition(route.When)}
+func NewRoute(
+	route *resource.Route, steps []resource.Step, denyByDefault bool, owners ...resource.Key,
+) (*Route, error) {
+	p := &Route{
+		Resource:      route,
+		Steps:         steps,
+		denyByDefault: denyByDefault,
+		Patterns:      make([]resource.Pattern, len(route.Paths)),
+		condition:     newCondition(route.When),
+	}
 	for i, path := range route.Paths {
 		p.Patterns[i] = resource.ParsePattern(path)
 	}

@@ -127,5 +127,6 @@ func (rt *Router) countGuards(gained map[Guard]int) {
 
 // SameRequests reports whether two routes match the same requests.
 func SameRequests(a, b *resource.Route) bool {
-	return slices.Equal(a.Paths, b.Paths) && slices.Equal(a.Methods, b.Methods) && slices.Equal(a.Hosts, b.Hosts) && a.When == b.When
+	return slices.Equal(a.Paths, b.Paths) && slices.Equal(a.Methods, b.Methods) && slices.Equal(a.Hosts, b.Hosts) &&
+		a.When == b.When
 }

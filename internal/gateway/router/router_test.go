@@ -75,8 +75,11 @@ func FuzzRouter(f *testing.F) {
 				matcher := pathtree.Compile(p.Resource.Paths[0])
 				_, ok := matcher.Match(path, nil)
 				ok = ok && p.Resource.Answers(method)
-				if p == won && !ok || ok && (won == nil || pathtree.Compare(matcher, pathtree.Compile(won.Resource.Paths[0])) < 0) {
-					t.Errorf("%s %s: found %q, but the result for %s is %t", method, path, pattern, p.Resource.Paths[0], ok)
+				if p == won && !ok ||
+					ok && (won == nil || pathtree.Compare(matcher, pathtree.Compile(won.Resource.Paths[0])) < 0) {
+					t.Errorf(
+						"%s %s: found %q, but the result for %s is %t", method, path, pattern, p.Resource.Paths[0], ok,
+					)
 				}
 			}
 			for name, rt := range changed {
@@ -120,7 +123,9 @@ func TestRouterAgreesWithChi(t *testing.T) {
 	for range 300 {
 		var patterns []string
 		for range 20 {
-			patterns = append(patterns, generate([]string{"a", "A", "ab", "1", "{p#}", "{p#:[0-9]+}"}, []string{"", "", "/", "/*", "/a*"}))
+			patterns = append(patterns, generate(
+				[]string{"a", "A", "ab", "1", "{p#}", "{p#:[0-9]+}"}, []string{"", "", "/", "/*", "/a*"},
+			))
 		}
 		plans, tree := testPlans(patterns), chi.NewRouter()
 		for _, p := range plans {
@@ -140,7 +145,9 @@ func TestRouterAgreesWithChi(t *testing.T) {
 func BenchmarkRouter(b *testing.B) {
 	var routes []*resource.Route
 	for i := range 10_000 {
-		routes = append(routes, &resource.Route{Paths: []string{fmt.Sprintf("/api/r%d", i), fmt.Sprintf("/api/r%d/{id}", i)}, Methods: []string{"GET"}})
+		routes = append(routes, &resource.Route{
+			Paths: []string{fmt.Sprintf("/api/r%d", i), fmt.Sprintf("/api/r%d/{id}", i)}, Methods: []string{"GET"},
+		})
 	}
 	for _, mode := range []string{"open", "guards", "strict"} {
 		if mode != "open" {

@@ -45,7 +45,8 @@ func (rt *Router) searchFor(r *http.Request, conditions Evaluator) *search {
 }
 
 func isPreflight(r *http.Request) bool {
-	return r.Method == http.MethodOptions && r.Header.Get("Origin") != "" && r.Header.Get("Access-Control-Request-Method") != ""
+	return r.Method == http.MethodOptions && r.Header.Get("Origin") != "" &&
+		r.Header.Get("Access-Control-Request-Method") != ""
 }
 
 func (s *search) release() {
@@ -139,7 +140,8 @@ func (s *search) holds(c *Entry, method, path string) (bool, error) {
 	if s.request != nil && method != httpmsg.Method(s.request) {
 		as.Method = method
 	}
-	if c.Route.condition.readsParams && (s.reading != "" && s.matches(c.matcher, s.reading) || s.matches(c.matcher, path)) {
+	if c.Route.condition.readsParams &&
+		(s.reading != "" && s.matches(c.matcher, s.reading) || s.matches(c.matcher, path)) {
 		as.Params = paramsOf(c.matcher, s.values)
 	}
 	holds, repeats, err := s.conditions.Holds(c.Route, s.request, as)

@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
 )
 
-// testConditions evaluates header('Name'), method('NAME'), {path}('/prefix'), {path.id}('value'), their negations with !,
-// and fails for anything else.
+// testConditions evaluates header('Name'), method('NAME'), {path}('/prefix'), {path.id}('value'), their negations with
+// !, and fails for anything else.
 type testConditions struct{}
 
 func (testConditions) Holds(route *Route, r *http.Request, as Reading) (holds bool, repeats int, _ error) {
@@ -73,15 +73,19 @@ func TestHostsAndConditions(t *testing.T) {
 		"the host comes before the path": {
 			routes: "route exact GET /* @a.b.io,[::1]; route long * /l/* @*.b.io; route short * /*  @*.io; route any * /l/x; route post POST /p @p.test",
 			want: map[string]string{
-				"GET a.b.io/l/x": "exact", "GET A.B.IO.:80/l/x": "exact", "GET [0::1]:80/": "exact", "PUT a.b.io/l/x": "long", "PUT a.b.io/x": "short",
-				"GET x.y.b.io/l/x": "long", "GET b.io/l/x": "short", "GET xb.io/l/x": "short", "GET io/l/x": "any", "GET /l/x": "any",
-				"GET p.test/p": "405 POST", "GET q.test/p": "404", "GET " + strings.Repeat("a.", 1000) + "b.io/l/x": "long",
+				"GET a.b.io/l/x": "exact", "GET A.B.IO.:80/l/x": "exact", "GET [0::1]:80/": "exact",
+				"PUT a.b.io/l/x": "long", "PUT a.b.io/x": "short",
+				"GET x.y.b.io/l/x": "long", "GET b.io/l/x": "short", "GET xb.io/l/x": "short", "GET io/l/x": "any",
+				"GET /l/x":     "any",
+				"GET p.test/p": "405 POST", "GET q.test/p": "404",
+				"GET " + strings.Repeat("a.", 1000) + "b.io/l/x": "long",
 			},
 		},
 		"names, then no condition, then wider patterns": {
 			routes: "route z * /s/* ?header('Z'); route b * /s/* ?header('B'); route a GET /s/*; route wide * /* ?header('W'); route narrow * /s/n",
 			want: map[string]string{
-				"GET /s/x B Z": "b", "GET /s/x Z W": "z", "GET /s/x W": "a", "PUT /s/x W": "wide", "PUT /s/x": "405 GET,HEAD", "GET /x": "404", "GET /s/n B": "narrow",
+				"GET /s/x B Z": "b", "GET /s/x Z W": "z", "GET /s/x W": "a", "PUT /s/x W": "wide",
+				"PUT /s/x": "405 GET,HEAD", "GET /x": "404", "GET /s/n B": "narrow",
 			},
 		},
 		"a condition fails only where it is reached": {
@@ -107,7 +111,8 @@ func TestHostsAndConditions(t *testing.T) {
 		"ambiguous paths": {
 			routes: "route open * /*; route host * /h/* @a.io login; route beta * /b/* ?header('B') login; route path * /* ?{path}('/p/') login",
 			want: map[string]string{
-				"GET a.io//h/x": "400", "GET b.io//h/x": "open", "GET //b/x B": "400", "GET //b/x": "open", "GET //p/x": "400", "GET /x/../p/x": "400",
+				"GET a.io//h/x": "400", "GET b.io//h/x": "open", "GET //b/x B": "400", "GET //b/x": "open",
+				"GET //p/x": "400", "GET /x/../p/x": "400",
 				"GET /x/..%2Fp/x": "400", "GET /P/x": "open", "GET a.io/H/x": "open",
 			},
 		},
@@ -115,13 +120,16 @@ func TestHostsAndConditions(t *testing.T) {
 			routes: "route open * /*; route host * /h/* @a.io login; route beta * /b/* ?header('B') login; route path * /* ?{path}('/p/') login",
 			strict: true,
 			want: map[string]string{
-				"GET a.io/H/x": "400", "GET b.io/H/x": "open", "GET /B/x B": "400", "GET /b B": "400", "GET /B/x": "open", "GET /P/x": "400", "GET /p": "400", "GET /x/": "open",
+				"GET a.io/H/x": "400", "GET b.io/H/x": "open", "GET /B/x B": "400", "GET /b B": "400",
+				"GET /B/x": "open", "GET /P/x": "400", "GET /p": "400", "GET /x/": "open",
 			},
 		},
 		"a public route with a negated condition": {
 			routes: "route open * /* ?!{path}('/admin/'); route closed * /* login",
 			strict: true,
-			want:   map[string]string{"GET /Admin/x": "400", "GET /admin%2Fx": "closed", "GET /x/..%2Fadmin/x": "400", "GET /Other/": "open"},
+			want: map[string]string{
+				"GET /Admin/x": "400", "GET /admin%2Fx": "closed", "GET /x/..%2Fadmin/x": "400", "GET /Other/": "open",
+			},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

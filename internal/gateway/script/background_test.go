@@ -31,11 +31,20 @@ func TestWaitUntil(t *testing.T) {
 		want string // the answer
 		logs []string
 	}{
-		"requestModifier":  {code: audit + `export const requestModifier = audit`, want: "200 next", logs: []string{"noted"}},
-		"responseModifier": {code: audit + `export const responseModifier = audit`, want: "200 next", logs: []string{"noted"}},
-		"requestHandler":   {code: audit + `export const requestHandler = (ctx) => { audit(ctx); ctx.send("x") }`, want: "200 x", logs: []string{"noted"}},
+		"requestModifier": {
+			code: audit + `export const requestModifier = audit`, want: "200 next", logs: []string{"noted"},
+		},
+		"responseModifier": {
+			code: audit + `export const responseModifier = audit`, want: "200 next", logs: []string{"noted"},
+		},
+		"requestHandler": {
+			code: audit + `export const requestHandler = (ctx) => { audit(ctx); ctx.send("x") }`,
+			want: "200 x",
+			logs: []string{"noted"},
+		},
 		"both modifiers": {
-			code: audit + `export const requestModifier = audit; export const responseModifier = async (ctx, up) => { audit(ctx); await up.readBody() }`,
+			code: audit +
+				`export const requestModifier = audit; export const responseModifier = async (ctx, up) => { audit(ctx); await up.readBody() }`,
 			want: "200 next", logs: []string{"noted", "noted"},
 		},
 		"errorHandler": {
@@ -44,21 +53,30 @@ func TestWaitUntil(t *testing.T) {
 			want: "200 sorry", logs: []string{"a request failed, and a hook responded", "noted"},
 		},
 		"throws": {
-			code: audit + `export const requestModifier = (ctx) => { audit(ctx); throw new Error("x") }; export const errorHandler = (ctx, error) => { ctx.send(error.message) }`,
+			code: audit +
+				`export const requestModifier = (ctx) => { audit(ctx); throw new Error("x") }; export const errorHandler = (ctx, error) => { ctx.send(error.message) }`,
 			want: "200 x", logs: []string{"a hook failed, and errorHandler responded", "noted"},
 		},
 		"returns no Response": {
 			code: `export const requestHandler = () => ({ hello: 1 })`, want: "204 ",
-			logs: []string{"requestHandler returned a value that is not a Response, and nothing was sent: return Response.json(…), or call ctx.response().json(…)"},
+			logs: []string{
+				"requestHandler returned a value that is not a Response, and nothing was sent: return Response.json(…), or call ctx.response().json(…)",
+			},
 		},
 		"returns false": {
 			code: `export const requestModifier = () => false`, want: "200 next",
-			logs: []string{"requestModifier returned a value that is not a Response, so the request continues: to reject it, return new Response(null, { status: 403 })"},
+			logs: []string{
+				"requestModifier returned a value that is not a Response, so the request continues: to reject it, return new Response(null, { status: 403 })",
+			},
 		},
-		"returns its response": {code: `export const requestHandler = (ctx) => ctx.response().cookie("a", "b")`, want: "204 "},
+		"returns its response": {
+			code: `export const requestHandler = (ctx) => ctx.response().cookie("a", "b")`, want: "204 ",
+		},
 		"nobody waits": {
 			code: `export const requestModifier = () => { fetch(URL) }`, want: "200 next",
-			logs: []string{"a fetch or other operation was canceled because the hook ended first, and its VM was discarded: close or await it, or pass it to ctx.waitUntil"},
+			logs: []string{
+				"a fetch or other operation was canceled because the hook ended first, and its VM was discarded: close or await it, or pass it to ctx.waitUntil",
+			},
 		},
 	}
 	for name, tt := range tests {

@@ -53,12 +53,18 @@ func TestContentEncodingMatchesBody(t *testing.T) {
 	const zipped = `new Response("hello").body.pipeThrough(new CompressionStream("gzip"))`
 	bodies := []string{
 		`"hello"`, zipped, `await new Response(` + zipped + `).bytes()`,
-		zipped + `.pipeThrough(new TransformStream({ transform: (data, out) => data.forEach((b) => out.enqueue(Uint8Array.of(b))) }))`,
+		zipped +
+			`.pipeThrough(new TransformStream({ transform: (data, out) => data.forEach((b) => out.enqueue(Uint8Array.of(b))) }))`,
 	}
-	for _, at := range []struct{ hook, coding string }{{"requestHandler", ""}, {"responseModifier", "identity"}, {"responseModifier", "gzip"}} {
+	for _, at := range []struct{ hook, coding string }{
+		{"requestHandler", ""}, {"responseModifier", "identity"}, {"responseModifier", "gzip"},
+	} {
 		for _, body := range bodies {
-			code := `export const ` + at.hook + ` = async () => new Response(` + body + `, { headers: { "Content-Encoding": "gzip" } })`
-			w := record(t, code, httptest.NewRequest(http.MethodGet, "/", nil), func(w http.ResponseWriter, _ *http.Request) error {
+			code := `export const ` + at.hook + ` = async () => new Response(` + body +
+				`, { headers: { "Content-Encoding": "gzip" } })`
+			w := record(t, code, httptest.NewRequest(http.MethodGet, "/", nil), func(
+				w http.ResponseWriter, _ *http.Request,
+			) error {
 				w.Header().Set("Content-Encoding", at.coding)
 				return nil
 			})
@@ -86,8 +92,16 @@ func TestWorkerReadsBodyTwice(t *testing.T) {
 		first, second string
 		size          int64
 		want          string
-	}{{viaCtx, viaRequest, 70000, "70000,70000"}, {viaRequest, viaCtx, 5, "5,5"}, {viaRequest, viaCtx, 70000, "TypeError"}} {
-		code := fmt.Sprintf(`export default { async fetch(request, env, ctx) { try { return new Response([%s, %s].join()) } catch (e) { return new Response(e.name) } } }`, tt.first, tt.second)
+	}{
+		{viaCtx, viaRequest, 70000, "70000,70000"},
+		{viaRequest, viaCtx, 5, "5,5"},
+		{viaRequest, viaCtx, 70000, "TypeError"},
+	} {
+		code := fmt.Sprintf(
+			`export default { async fetch(request, env, ctx) { try { return new Response([%s, %s].join()) } catch (e) { return new Response(e.name) } } }`,
+			tt.first,
+			tt.second,
+		)
 		for _, length := range []int64{tt.size, -1} {
 			r := httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(make([]byte, tt.size)))
 			r.ContentLength = length
@@ -100,8 +114,11 @@ func TestWorkerReadsBodyTwice(t *testing.T) {
 
 func TestFalseZstd(t *testing.T) {
 	for data, want := range map[string]string{"0, 1, 2, 200": "", "0x28, 0xb5, 0x2f, 0xfd": "zstd"} {
-		code := `export const requestHandler = () => new Response(Uint8Array.of(` + data + `), { headers: { "Content-Encoding": "zstd" } })`
-		if got := record(t, code, httptest.NewRequest(http.MethodGet, "/", nil), nil).Header().Get("Content-Encoding"); got != want {
+		code := `export const requestHandler = () => new Response(Uint8Array.of(` + data +
+			`), { headers: { "Content-Encoding": "zstd" } })`
+		if got := record(
+			t, code, httptest.NewRequest(http.MethodGet, "/", nil), nil,
+		).Header().Get("Content-Encoding"); got != want {
 			t.Errorf("%s: got %q, want %q", data, got, want)
 		}
 	}
@@ -119,7 +136,9 @@ func TestIndirectBodiesRaiseLimits(t *testing.T) {
 			for (;;);
 		} }`,
 	} {
-		site, err := trySite(t, js.Limits{CPU: 300 * time.Millisecond}, &resource.Module{Name: "main", Payload: []byte(code)})
+		site, err := trySite(
+			t, js.Limits{CPU: 300 * time.Millisecond}, &resource.Module{Name: "main", Payload: []byte(code)},
+		)
 		if err == nil {
 			r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(`["`+strings.Repeat("x", 17000)+`"]`))
 			err = site.Serve(httptest.NewRecorder(), r, "192.0.2.1", new(script.Record), nil)

@@ -23,13 +23,24 @@ func TestBrokenAnswers(t *testing.T) {
 		limits js.Limits
 		whole  bool
 	}{
-		"throws between two sends":  {code: handler(`r.send("1"); await later(); r.send("2"); await later(); throw new Error("x")`)},
-		"throws at once":            {code: handler(`r.send("1"); throw new Error("x")`)},
-		"computes for too long":     {code: handler(`r.send("1"); await later(); for (;;);`), limits: js.Limits{CPU: 50 * time.Millisecond}},
-		"waits for too long":        {code: handler(`r.send("1"); await new Promise(done => setTimeout(done, 1e6))`), limits: js.Limits{Timeout: 2 * time.Second}},
-		"a second JSON is to come":  {code: handler(`r.json(1); r.json(2); throw new Error("x")`)},
-		"errorHandler throws":       {code: `export const requestModifier = () => { throw 1 }; export const errorHandler = (ctx) => { ctx.response().send("1"); throw 2 }`},
-		"requestModifier throws":    {code: `export const requestModifier = (ctx) => { ctx.response().send("1"); throw 1 }`},
+		"throws between two sends": {
+			code: handler(`r.send("1"); await later(); r.send("2"); await later(); throw new Error("x")`),
+		},
+		"throws at once": {code: handler(`r.send("1"); throw new Error("x")`)},
+		"computes for too long": {
+			code: handler(`r.send("1"); await later(); for (;;);`), limits: js.Limits{CPU: 50 * time.Millisecond},
+		},
+		"waits for too long": {
+			code:   handler(`r.send("1"); await new Promise(done => setTimeout(done, 1e6))`),
+			limits: js.Limits{Timeout: 2 * time.Second},
+		},
+		"a second JSON is to come": {code: handler(`r.json(1); r.json(2); throw new Error("x")`)},
+		"errorHandler throws": {
+			code: `export const requestModifier = () => { throw 1 }; export const errorHandler = (ctx) => { ctx.response().send("1"); throw 2 }`,
+		},
+		"requestModifier throws": {
+			code: `export const requestModifier = (ctx) => { ctx.response().send("1"); throw 1 }`,
+		},
 		"throws after all of it":    {code: handler(`r.json({ a: 1 }); throw new Error("x")`), whole: true},
 		"throws after its end":      {code: handler(`r.send("1"); r.end(); throw new Error("x")`), whole: true},
 		"throws after no content":   {code: handler(`r.status(204).send(); throw new Error("x")`), whole: true},

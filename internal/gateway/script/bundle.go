@@ -107,7 +107,8 @@ func (c *Bundle) load(ctx context.Context) (*program, error) {
 		}
 	}
 	u := &program{
-		prog: prog, limits: limits, env: env, stats: c.stats, whole: needsWhole(prog, c.Modules), late: waitsUntil(c.Modules),
+		prog: prog, limits: limits, env: env, stats: c.stats, whole: needsWhole(prog, c.Modules),
+		late:  waitsUntil(c.Modules),
 		pools: newPools(func() *js.Pool { return c.runtime.Engine.NewPool(prog, limits, c.runtime.logger(c.name())) }),
 	}
 	c.current.Store(u)

@@ -36,8 +36,8 @@ func (rt *Runtime) unloaded(ctx context.Context, names telemetry.Names, err erro
 	return status
 }
 
-// failed records the failure of a hook, unless the client or the upstream has caused it by leaving, or with a body that is
-// too large or broken.
+// failed records the failure of a hook, unless the client or the upstream has caused it by leaving, or with a body that
+// is too large or broken.
 func (s *Runner) failed(err error) {
 	tooLarge := errors.Is(err, hook.ErrBodyTooLarge) && s.hook != hook.ResponseModifier
 	broken := errors.Is(err, hook.ErrRequestBody) || errors.Is(err, hook.ErrUpstreamBody)
@@ -54,8 +54,8 @@ func (s *Runner) noteFailure(err error) {
 	}
 }
 
-// report logs the recorded failures, because the handler that responds in the end may not, and reports whether there were
-// any.
+// report logs the recorded failures, because the handler that responds in the end may not, and reports whether there
+// were any.
 func (s *Runner) report(level zapcore.Level, what string) (some bool) {
 	some = len(s.failures) > 0
 	for _, f := range s.failures {

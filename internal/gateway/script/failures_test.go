@@ -63,29 +63,60 @@ func TestFailuresAreLogged(t *testing.T) {
 		next script.Next
 		want []string
 	}{
-		"throws":                 {code: throws, want: []string{failed + "requestModifier kind=throw"}},
-		"rejects":                {code: `export const requestHandler = async () => { throw 1 }`, want: []string{failed + "requestHandler kind=reject"}},
-		"loops":                  {code: `export const responseModifier = () => { for (;;); }`, want: []string{failed + "responseModifier kind=cpu"}},
-		"throws and is rescued":  {code: throws + sorry, want: []string{rescued + "requestModifier kind=throw"}},
-		"throws twice":           {code: throws + `export const errorHandler = () => { throw 1 }`, want: []string{failed + "requestModifier kind=throw", failed + "errorHandler kind=throw"}},
-		"throws after an answer": {code: `export const requestHandler = (ctx) => { ctx.response().json("a"); throw 1 }`, want: []string{"error dgate.module.default.m.ts: a hook failed after responding: hook=requestHandler kind=throw"}},
-		"throws in an answer":    {code: `export const requestHandler = (ctx) => { ctx.response().send("a"); throw 1 }`, want: []string{broken + "requestHandler kind=throw"}},
-		"rescues and throws": {code: throws + `export const errorHandler = (ctx) => { ctx.response().send("a"); throw 1 }`, want: []string{
-			rescued + "requestModifier kind=throw", broken + "errorHandler kind=throw",
-		}},
-		"breaks off": {code: `let n = 0; export const requestHandler = () => new Response(new ReadableStream({ pull(c) { if (n++) throw 1; c.enqueue("a") } }))`, want: []string{
-			broken + "requestHandler kind=reject",
-		}},
-		"too large":          {code: `export const requestModifier = async (ctx) => { await ctx.request().readBody() }`},
-		"next fails":         {code: `export const errorHandler = () => {}`, next: refuses},
-		"next is rescued":    {code: sorry, next: refuses, want: []string{"warn dgate.module.default.m.ts: a request failed, and a hook responded:"}},
+		"throws": {code: throws, want: []string{failed + "requestModifier kind=throw"}},
+		"rejects": {
+			code: `export const requestHandler = async () => { throw 1 }`,
+			want: []string{failed + "requestHandler kind=reject"},
+		},
+		"loops": {
+			code: `export const responseModifier = () => { for (;;); }`,
+			want: []string{failed + "responseModifier kind=cpu"},
+		},
+		"throws and is rescued": {code: throws + sorry, want: []string{rescued + "requestModifier kind=throw"}},
+		"throws twice": {
+			code: throws + `export const errorHandler = () => { throw 1 }`,
+			want: []string{failed + "requestModifier kind=throw", failed + "errorHandler kind=throw"},
+		},
+		"throws after an answer": {
+			code: `export const requestHandler = (ctx) => { ctx.response().json("a"); throw 1 }`,
+			want: []string{
+				"error dgate.module.default.m.ts: a hook failed after responding: hook=requestHandler kind=throw",
+			},
+		},
+		"throws in an answer": {
+			code: `export const requestHandler = (ctx) => { ctx.response().send("a"); throw 1 }`,
+			want: []string{broken + "requestHandler kind=throw"},
+		},
+		"rescues and throws": {
+			code: throws + `export const errorHandler = (ctx) => { ctx.response().send("a"); throw 1 }`, want: []string{
+				rescued + "requestModifier kind=throw", broken + "errorHandler kind=throw",
+			},
+		},
+		"breaks off": {
+			code: `let n = 0; export const requestHandler = () => new Response(new ReadableStream({ pull(c) { if (n++) throw 1; c.enqueue("a") } }))`,
+			want: []string{
+				broken + "requestHandler kind=reject",
+			},
+		},
+		"too large": {
+			code: `export const requestModifier = async (ctx) => { await ctx.request().readBody() }`,
+		},
+		"next fails": {code: `export const errorHandler = () => {}`, next: refuses},
+		"next is rescued": {
+			code: sorry,
+			next: refuses,
+			want: []string{"warn dgate.module.default.m.ts: a request failed, and a hook responded:"},
+		},
 		"nothing has failed": {code: sorry},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			core, logs := observer.New(zapcore.DebugLevel)
-			site, err := loggedSite(t, zap.New(core).Named("dgate"), js.Limits{Body: 3, CPU: 20 * time.Millisecond}, &resource.Module{Name: "m.ts", Payload: []byte(tt.code)})
+			site, err := loggedSite(
+				t, zap.New(core).Named("dgate"), js.Limits{Body: 3, CPU: 20 * time.Millisecond},
+				&resource.Module{Name: "m.ts", Payload: []byte(tt.code)},
+			)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -29,11 +29,23 @@ func (slowTokens) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Path == "/events" { // one event, and no end
 		rest, w := io.Pipe()
 		context.AfterFunc(r.Context(), func() { w.CloseWithError(r.Context().Err()) })
-		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Got": {r.Host}}, Body: io.NopCloser(io.MultiReader(strings.NewReader("event"), rest)), ContentLength: -1, Request: r}, nil
+		return &http.Response{
+			StatusCode:    http.StatusOK,
+			Header:        http.Header{"Got": {r.Host}},
+			Body:          io.NopCloser(io.MultiReader(strings.NewReader("event"), rest)),
+			ContentLength: -1,
+			Request:       r,
+		}, nil
 	}
 	select {
 	case <-time.After(20 * time.Millisecond):
-		return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: io.NopCloser(cancelableBody{strings.NewReader("token"), r}), ContentLength: -1, Request: r}, nil
+		return &http.Response{
+			StatusCode:    http.StatusOK,
+			Header:        http.Header{},
+			Body:          io.NopCloser(cancelableBody{strings.NewReader("token"), r}),
+			ContentLength: -1,
+			Request:       r,
+		}, nil
 	case <-r.Context().Done():
 		return nil, r.Context().Err()
 	}
@@ -67,7 +79,8 @@ func withFakeTime(t *testing.T, code string, test func(*testing.T, askFunc, *obs
 		rt.Configure(script.Options{Logger: zap.New(core)})
 		const prelude = `const sleep = (ms) => new Promise((done) => setTimeout(done, ms)), load = (init) => fetch("http://tokens.test/", init).then((r) => r.text());`
 		site, err := rt.NewSite(t.Context(), script.SiteOptions{
-			Modules: []*resource.Module{{Name: "main", Payload: []byte(prelude + code)}}, Limits: js.Limits{CPU: time.Minute, Timeout: 200 * time.Millisecond},
+			Modules: []*resource.Module{{Name: "main", Payload: []byte(prelude + code)}},
+			Limits:  js.Limits{CPU: time.Minute, Timeout: 200 * time.Millisecond},
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -78,7 +91,9 @@ func withFakeTime(t *testing.T, code string, test func(*testing.T, askFunc, *obs
 			defer hangUp()
 			defer time.AfterFunc(patience, hangUp).Stop()
 			w := httptest.NewRecorder()
-			if err := site.Serve(w, httptest.NewRequestWithContext(ctx, http.MethodGet, path, nil), "192.0.2.1", new(script.Record), nil); err != nil {
+			if err := site.Serve(
+				w, httptest.NewRequestWithContext(ctx, http.MethodGet, path, nil), "192.0.2.1", new(script.Record), nil,
+			); err != nil {
 				return err.Error()
 			}
 			return w.Body.String()
@@ -107,7 +122,9 @@ func TestNoRequestHarmsTheNext(t *testing.T) {
 			async backgroundTimeout(ctx) { ctx.waitUntil(sleep(190).then(token)) },
 		};
 		export const requestHandler = async (ctx) => new Response(await endings[ctx.request().path.slice(1)](ctx));`
-	endings := strings.Fields("wait runaway runawayLater throwingTimer abandon throw throwLater forget race timeout overflow never background backgroundTimeout")
+	endings := strings.Fields(
+		"wait runaway runawayLater throwingTimer abandon throw throwLater forget race timeout overflow never background backgroundTimeout",
+	)
 	for name, sharing := range map[string]string{
 		"single flight": `let p; const token = () => (p ??= load().finally(() => { p = undefined }));`,
 		"expiring":      `let p; const token = () => (p ??= load().then((v) => (setTimeout(() => { p = undefined }, 3), v)));`,
@@ -134,7 +151,9 @@ func TestNoRequestHarmsTheNext(t *testing.T) {
 				for range 20 {
 					var history []string
 					for range 1 + random.IntN(3) {
-						ending, patience, pause := endings[random.IntN(len(endings))], millis(1, 12, 20, 999, 999), millis(0, 0, 4, 50, 300)
+						ending, patience, pause := endings[random.IntN(len(endings))], millis(
+							1, 12, 20, 999, 999,
+						), millis(0, 0, 4, 50, 300)
 						history = append(history, fmt.Sprintln(ending, patience, ask("/"+ending, patience), pause))
 						time.Sleep(pause)
 					}
@@ -150,20 +169,43 @@ func TestNoRequestHarmsTheNext(t *testing.T) {
 func TestTimersOutliveHooks(t *testing.T) {
 	const kept, discarded = "a timer outlives its hook", "its VM was discarded"
 	for name, tt := range map[string]struct{ first, second, want, warning string }{
-		"overdue":         {first: `setTimeout(() => { v = "ran" }, 10)`, want: "ran", warning: kept},
-		"not yet due":     {first: `setTimeout(() => { v = "ran" }, 60)`, want: "old", warning: kept},
-		"awaited":         {first: `p = sleep(60).then(() => load())`, second: `v = await p`, want: "token", warning: kept},
-		"cleared":         {first: `p = setTimeout(() => { v = "ran" }, 60)`, second: `clearTimeout(p); await sleep(30)`, want: "old", warning: kept},
-		"interval":        {first: `v = 0; setInterval(() => v++, 10)`, second: `await sleep(15)`, want: "2", warning: kept},
-		"signal":          {first: `p = AbortSignal.timeout(10)`, second: `v = p.reason.name`, want: "TimeoutError"},
-		"signal handler":  {first: `AbortSignal.timeout(10).onabort = () => { v = "ran" }`, want: "ran", warning: kept},
-		"signal unheard":  {first: `p = AbortSignal.timeout(10); p.addEventListener("abort", load); p.removeEventListener("abort", load)`, want: "old"},
-		"fetch":           {first: `setTimeout(() => { v = load() }, 10)`, want: "new", warning: discarded},
-		"overflow":        {first: `setTimeout(function f() { f() }, 10)`, want: "new", warning: discarded},
-		"unread response": {first: `p = await fetch("http://tokens.test/")`, second: `v = await p.text()`, want: "token"},
-		"many":            {first: `for (let i = 0; i < 1001; i++) setTimeout(() => {}, 99)`, want: "new", warning: "too many timers"},
-		"many intervals":  {first: `for (let i = 0; i < 17; i++) setInterval(() => {}, 99)`, want: "new", warning: "too many timers"},
-		"another request": {first: `const { send } = ctx; p = sleep(60).then(async () => { await load(); await sleep(1); send("secret") })`, second: `v = await p.catch((e) => e.message)`, want: "request is finished", warning: kept},
+		"overdue":     {first: `setTimeout(() => { v = "ran" }, 10)`, want: "ran", warning: kept},
+		"not yet due": {first: `setTimeout(() => { v = "ran" }, 60)`, want: "old", warning: kept},
+		"awaited": {
+			first: `p = sleep(60).then(() => load())`, second: `v = await p`, want: "token", warning: kept,
+		},
+		"cleared": {
+			first:   `p = setTimeout(() => { v = "ran" }, 60)`,
+			second:  `clearTimeout(p); await sleep(30)`,
+			want:    "old",
+			warning: kept,
+		},
+		"interval": {
+			first: `v = 0; setInterval(() => v++, 10)`, second: `await sleep(15)`, want: "2", warning: kept,
+		},
+		"signal":         {first: `p = AbortSignal.timeout(10)`, second: `v = p.reason.name`, want: "TimeoutError"},
+		"signal handler": {first: `AbortSignal.timeout(10).onabort = () => { v = "ran" }`, want: "ran", warning: kept},
+		"signal unheard": {
+			first: `p = AbortSignal.timeout(10); p.addEventListener("abort", load); p.removeEventListener("abort", load)`,
+			want:  "old",
+		},
+		"fetch":    {first: `setTimeout(() => { v = load() }, 10)`, want: "new", warning: discarded},
+		"overflow": {first: `setTimeout(function f() { f() }, 10)`, want: "new", warning: discarded},
+		"unread response": {
+			first: `p = await fetch("http://tokens.test/")`, second: `v = await p.text()`, want: "token",
+		},
+		"many": {
+			first: `for (let i = 0; i < 1001; i++) setTimeout(() => {}, 99)`, want: "new", warning: "too many timers",
+		},
+		"many intervals": {
+			first: `for (let i = 0; i < 17; i++) setInterval(() => {}, 99)`, want: "new", warning: "too many timers",
+		},
+		"another request": {
+			first:   `const { send } = ctx; p = sleep(60).then(async () => { await load(); await sleep(1); send("secret") })`,
+			second:  `v = await p.catch((e) => e.message)`,
+			want:    "request is finished",
+			warning: kept,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			code := fmt.Sprintf(`let v = "new", p; export const requestHandler = async (ctx) => {
@@ -187,14 +229,28 @@ func TestTimersOutliveHooks(t *testing.T) {
 func TestWhatRequestsLeave(t *testing.T) {
 	const finished = "request is finished"
 	for name, tt := range map[string]struct{ first, second, want string }{
-		"hang-up":         {`await (p = load({ signal: request.signal }))`, `await p`, "new"},
-		"aborted fetch":   {`const c = new AbortController(); load({ signal: c.signal }).catch((e) => { v = e.name }); c.abort()`, ``, "AbortError"},
-		"canceled stream": {`for await (const _ of (await events()).body.pipeThrough(new TextDecoderStream())) break`, ``, "old"},
+		"hang-up": {`await (p = load({ signal: request.signal }))`, `await p`, "new"},
+		"aborted fetch": {
+			`const c = new AbortController(); load({ signal: c.signal }).catch((e) => { v = e.name }); c.abort()`,
+			``,
+			"AbortError",
+		},
+		"canceled stream": {
+			`for await (const _ of (await events()).body.pipeThrough(new TextDecoderStream())) break`, ``, "old",
+		},
 		"unread response": {`p = await events()`, `await p?.clone().text()`, "new"},
 		"saved method":    {`setInterval(leak, 3)`, `await sleep(5)`, finished},
-		"continuation":    {`new Promise((go) => { p = go }).then(async () => { await sleep(1); leak() })`, `p(); await sleep(5)`, finished},
-		"thenable":        {`sleep(3).then(() => ({ then: leak }))`, `await sleep(5)`, finished},
-		"earlier Host":    {`const { headers } = request; p = sleep(3).then(() => events({ headers }))`, `v = (await p).headers.get("Got") === "example.com"`, "false"},
+		"continuation": {
+			`new Promise((go) => { p = go }).then(async () => { await sleep(1); leak() })`,
+			`p(); await sleep(5)`,
+			finished,
+		},
+		"thenable": {`sleep(3).then(() => ({ then: leak }))`, `await sleep(5)`, finished},
+		"earlier Host": {
+			`const { headers } = request; p = sleep(3).then(() => events({ headers }))`,
+			`v = (await p).headers.get("Got") === "example.com"`,
+			"false",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			code := fmt.Sprintf(`let v = "new", p; const events = (init) => fetch("http://tokens.test/events", init);
@@ -222,7 +278,8 @@ func TestUnreadResponseDelay(t *testing.T) {
 			start := time.Now()
 			got = append(got, ask(path, time.Hour), time.Since(start).String())
 		}
-		if want := "1 20ms 2 25ms 1 20ms"; strings.Join(got, " ") != want || logs.FilterMessageSnippet("large or slow response").Len() != 1 {
+		if want := "1 20ms 2 25ms 1 20ms"; strings.Join(got, " ") != want ||
+			logs.FilterMessageSnippet("large or slow response").Len() != 1 {
 			t.Errorf("got %v, want %s and one warning in %v", got, want, logs.All())
 		}
 	})

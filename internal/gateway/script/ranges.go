@@ -16,12 +16,14 @@ var bodyNames = regexp.MustCompile(`\b(?:\w*Body|\w*Json|body|Response|HTMLRewri
 
 // waitsUntil reports whether the modules may use ctx.waitUntil.
 func waitsUntil(modules []*resource.Module) bool {
-	return slices.ContainsFunc(modules, func(m *resource.Module) bool { return bytes.Contains(m.Payload, []byte("waitUntil")) })
+	return slices.ContainsFunc(modules, func(m *resource.Module) bool {
+		return bytes.Contains(m.Payload, []byte("waitUntil"))
+	})
 }
 
-// needsWhole reports whether a program must not get a partial response: it has a responseModifier, and its source mentions
-// bodies. A rewritten range belongs to no representation, and a range can hide what a script looks for. Scripts that only
-// change headers still get ranges, which media players and downloads need.
+// needsWhole reports whether a program must not get a partial response: it has a responseModifier, and its source
+// mentions bodies. A rewritten range belongs to no representation, and a range can hide what a script looks for.
+// Scripts that only change headers still get ranges, which media players and downloads need.
 func needsWhole(prog *js.Program, modules []*resource.Module) bool {
 	if !prog.Has(hook.ResponseModifier) {
 		return false
@@ -29,8 +31,8 @@ func needsWhole(prog *js.Program, modules []*resource.Module) bool {
 	return slices.ContainsFunc(modules, func(m *resource.Module) bool { return bodyNames.Match(m.Payload) })
 }
 
-// askWhole removes the headers that ask for a partial or conditional response. It reports whether to send GET in place of
-// HEAD, so that the script can compute the headers of its result.
+// askWhole removes the headers that ask for a partial or conditional response. It reports whether to send GET in place
+// of HEAD, so that the script can compute the headers of its result.
 func askWhole(r *http.Request) (get bool) {
 	delete(r.Header, "Range")
 	delete(r.Header, "If-Range")

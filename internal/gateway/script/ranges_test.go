@@ -30,7 +30,9 @@ func TestConditions(t *testing.T) {
 		html  = `export const responseModifier = (ctx, up) => new HTMLRewriter().onDocument({ end: (e) => e.append("!") }).transform(up)`
 		looks = `export const responseModifier = (ctx, up) => { if (up.headers.get("X-Nothing")) return up.readBody() }`
 	)
-	known := http.Header{"If-None-Match": {`W/"1"`}, "If-Modified-Since": {time.Unix(1e9, 0).UTC().Format(http.TimeFormat)}}
+	known := http.Header{
+		"If-None-Match": {`W/"1"`}, "If-Modified-Since": {time.Unix(1e9, 0).UTC().Format(http.TimeFormat)},
+	}
 	tests := map[string]struct {
 		code, method, path string
 		send               http.Header
@@ -38,18 +40,40 @@ func TestConditions(t *testing.T) {
 		length             int64
 		body, etag         string
 	}{
-		"rewritten":               {code: rewrites, method: "GET", status: 200, length: 9, body: "hello bob"},
-		"rewritten, known":        {code: rewrites, method: "GET", send: known, status: 200, length: 9, body: "hello bob"},
-		"rewritten, not known":    {code: rewrites, method: "GET", send: http.Header{"If-Match": {`"2"`}}, status: 200, length: 9, body: "hello bob"},
-		"rewritten, HEAD":         {code: rewrites, method: "HEAD", send: known, status: 200, length: 9},
-		"HTML, known":             {code: html, method: "GET", send: known, status: 200, length: 11, body: "hello USER!"},
-		"HTML, range":             {code: html, method: "GET", send: http.Header{"Range": {"bytes=0-1"}}, status: 200, length: 11, body: "hello USER!"},
-		"HTML, HEAD":              {code: html, method: "HEAD", status: 200, length: 11},
-		"marked, known":           {code: marks, method: "GET", send: known, status: 304, length: 0, etag: `W/"1"`},
-		"marked, HEAD":            {code: marks, method: "HEAD", status: 200, length: 10, etag: `W/"1"`},
-		"left alone, HEAD":        {code: looks, method: "HEAD", status: 200, length: 10, etag: `W/"1"`},
-		"left alone, long":        {code: looks, method: "GET", path: "/long", status: 200, length: int64(len(long)), body: long, etag: `W/"1"`},
-		"left alone, long, HEAD":  {code: looks, method: "HEAD", path: "/long", status: 200, length: int64(len(long)), etag: `W/"1"`},
+		"rewritten": {code: rewrites, method: "GET", status: 200, length: 9, body: "hello bob"},
+		"rewritten, known": {
+			code: rewrites, method: "GET", send: known, status: 200, length: 9, body: "hello bob",
+		},
+		"rewritten, not known": {
+			code:   rewrites,
+			method: "GET",
+			send:   http.Header{"If-Match": {`"2"`}},
+			status: 200,
+			length: 9,
+			body:   "hello bob",
+		},
+		"rewritten, HEAD": {code: rewrites, method: "HEAD", send: known, status: 200, length: 9},
+		"HTML, known": {
+			code: html, method: "GET", send: known, status: 200, length: 11, body: "hello USER!",
+		},
+		"HTML, range": {
+			code:   html,
+			method: "GET",
+			send:   http.Header{"Range": {"bytes=0-1"}},
+			status: 200,
+			length: 11,
+			body:   "hello USER!",
+		},
+		"HTML, HEAD":       {code: html, method: "HEAD", status: 200, length: 11},
+		"marked, known":    {code: marks, method: "GET", send: known, status: 304, length: 0, etag: `W/"1"`},
+		"marked, HEAD":     {code: marks, method: "HEAD", status: 200, length: 10, etag: `W/"1"`},
+		"left alone, HEAD": {code: looks, method: "HEAD", status: 200, length: 10, etag: `W/"1"`},
+		"left alone, long": {
+			code: looks, method: "GET", path: "/long", status: 200, length: int64(len(long)), body: long, etag: `W/"1"`,
+		},
+		"left alone, long, HEAD": {
+			code: looks, method: "HEAD", path: "/long", status: 200, length: int64(len(long)), etag: `W/"1"`,
+		},
 		"other methods, not mine": {code: rewrites, method: "PUT", send: http.Header{"If-Match": {`"2"`}}, status: 412},
 	}
 	for name, tt := range tests {
@@ -73,7 +97,8 @@ func TestConditions(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if resp.StatusCode != tt.status || resp.ContentLength != tt.length || resp.Header.Get("Etag") != tt.etag && tt.status < 400 {
+			if resp.StatusCode != tt.status || resp.ContentLength != tt.length ||
+				resp.Header.Get("Etag") != tt.etag && tt.status < 400 {
 				t.Errorf("status %d, length %d, header %v", resp.StatusCode, resp.ContentLength, resp.Header)
 			}
 			if tt.status < 400 && string(body) != tt.body {

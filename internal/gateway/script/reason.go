@@ -15,9 +15,11 @@ import (
 var (
 	errorName = regexp.MustCompile(`^(?:[A-Z][A-Za-z]{0,30})?Error(?:: |$)`)
 	// engineMessage matches the engine's messages for common bugs. One of the groups is an identifier.
-	engineMessage = regexp.MustCompile(`^(?:Cannot read property '([\w$]+)' of (?:undefined|null|undefined or null)|Object has no member '([\w$]+)'|([\w$]+) is not defined|` +
-		`Value is not an object: (?:undefined|null)|Cannot convert undefined or null to object|[Uu]nexpected end of JSON input.{0,6}|` +
-		`object is not iterable|atob: the string is not valid base64|The operation timed out\.)$`)
+	engineMessage = regexp.MustCompile(
+		`^(?:Cannot read property '([\w$]+)' of (?:undefined|null|undefined or null)|Object has no member '([\w$]+)'|([\w$]+) is not defined|` +
+			`Value is not an object: (?:undefined|null)|Cannot convert undefined or null to object|[Uu]nexpected end of JSON input.{0,6}|` +
+			`object is not iterable|atob: the string is not valid base64|The operation timed out\.)$`,
+	)
 	// fixedStart matches how messages begin that go on with a value.
 	fixedStart = regexp.MustCompile(`^(?:Invalid URL|Value is not an object): `)
 	// failedService matches the start of an error of service().fetch.
@@ -42,7 +44,8 @@ func Reason(failed *js.Error, modules []*resource.Module) string {
 			known = strings.Replace(message, identifier, "…", 1)
 		}
 	} else if known != message {
-		if m := failedService.FindStringSubmatch(message); m != nil && len(m[0]) > len(known) && writtenPrefix(m[1], modules) == m[1] {
+		if m := failedService.FindStringSubmatch(message); m != nil && len(m[0]) > len(known) &&
+			writtenPrefix(m[1], modules) == m[1] {
 			known = m[0]
 		}
 		known = max(known, fixedStart.FindString(message)) // the longer prefix

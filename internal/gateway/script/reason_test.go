@@ -10,7 +10,11 @@ import (
 func TestScriptReason(t *testing.T) {
 	modules := []*resource.Module{
 		{Payload: []byte("bad.idea; user.address; service('auth')")},
-		{Payload: []byte("throw new Error('out of stock'); throw new Error(`bad token ${token} of ${user}`); throw Error('id=' + id)")},
+		{
+			Payload: []byte(
+				"throw new Error('out of stock'); throw new Error(`bad token ${token} of ${user}`); throw Error('id=' + id)",
+			),
+		},
 	}
 	for message, want := range map[string]string{
 		"Error: out of stock":              "Error: out of stock",
@@ -32,11 +36,15 @@ func TestScriptReason(t *testing.T) {
 		`TypeError: service("auth").fetch: there is no service "auth"`:     `TypeError: service("auth").fetch: there is no service …`,
 		`TypeError: service("s3cret").fetch: there is no service "s3cret"`: "TypeError: …",
 	} {
-		if got := Reason(&js.Error{Kind: js.Throw, File: "m.ts", Line: 1, Column: 2, Message: message}, modules); got != "m.ts:1:2: "+want {
+		if got := Reason(
+			&js.Error{Kind: js.Throw, File: "m.ts", Line: 1, Column: 2, Message: message}, modules,
+		); got != "m.ts:1:2: "+want {
 			t.Errorf("%s: got %s, want %s", message, got, want)
 		}
 	}
-	if got := Reason(&js.Error{Kind: js.CPU, Message: "exceeded the CPU limit"}, modules); got != "exceeded the CPU limit" {
+	if got := Reason(
+		&js.Error{Kind: js.CPU, Message: "exceeded the CPU limit"}, modules,
+	); got != "exceeded the CPU limit" {
 		t.Error(got)
 	}
 }

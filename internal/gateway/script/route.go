@@ -11,7 +11,9 @@ import (
 )
 
 // Begin starts the hooks of a route. The caller must call Finish, unless there is an error, which is a *StatusError.
-func (c *Bundle) Begin(w http.ResponseWriter, r *http.Request, record *Record, info hook.Info, traced bool) (*Runner, error) {
+func (c *Bundle) Begin(
+	w http.ResponseWriter, r *http.Request, record *Record, info hook.Info, traced bool,
+) (*Runner, error) {
 	u, err := c.load(r.Context())
 	if err != nil {
 		return nil, c.runtime.unloaded(r.Context(), record.Names, err)
@@ -25,7 +27,10 @@ func (s *Runner) Respond() error {
 		return err
 	}
 	if !s.prog.Has(hook.RequestHandler) {
-		return httpmsg.Errorf(http.StatusNotImplemented, "route %s has no service, and module %s has no requestHandler", s.names.Route, s.prog.Entry())
+		return httpmsg.Errorf(
+			http.StatusNotImplemented, "route %s has no service, and module %s has no requestHandler", s.names.Route,
+			s.prog.Entry(),
+		)
 	}
 	return s.run(hook.RequestHandler, s.scope.RequestHandler)
 }

@@ -44,7 +44,9 @@ type Runner struct {
 }
 
 // newRunner prepares a program for a request. The caller must call Finish.
-func (c *Bundle) newRunner(w http.ResponseWriter, r *http.Request, u *program, names telemetry.Names, info hook.Info, traced bool) *Runner {
+func (c *Bundle) newRunner(
+	w http.ResponseWriter, r *http.Request, u *program, names telemetry.Names, info hook.Info, traced bool,
+) *Runner {
 	info.Late, info.MaxBody = u.late, u.maxBody()
 	return &Runner{
 		program: u, runtime: c.runtime, names: names, w: w, r: r, traced: traced,
@@ -64,8 +66,8 @@ func (s *Runner) modifyRequest() (responded bool, err error) {
 	return responded, err
 }
 
-// Rescue runs errorHandler for a request that has failed with cause. If that does not respond, the error has the status of
-// the *StatusError in cause, if any.
+// Rescue runs errorHandler for a request that has failed with cause. If that does not respond, the error has the status
+// of the *StatusError in cause, if any.
 func (s *Runner) Rescue(cause error) error {
 	status := hookFailure(s.r.Context(), cause)
 	upstream := len(s.failures) == 0 // or whatever else is no script
@@ -141,8 +143,8 @@ func (s *Runner) borrow() (err error) {
 	return err
 }
 
-// returned handles the result of a hook. After an exception the VM is kept, so that errorHandler can see the thrown value.
-// After other failures it may be unusable.
+// returned handles the result of a hook. After an exception the VM is kept, so that errorHandler can see the thrown
+// value. After other failures it may be unusable.
 func (s *Runner) returned(err error) error {
 	s.ended(err)
 	if s.record != nil && s.scope.ReadClient() {

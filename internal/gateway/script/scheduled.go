@@ -18,7 +18,9 @@ func (c *Bundle) RunScheduled(ctx context.Context, in *resource.Namespace, sched
 	defer c.runtime.tasks.ended()
 	defer func() {
 		if err != nil {
-			c.runtime.logFailure(zapcore.ErrorLevel, "a scheduled run failed", c.name(), hook.Hooks[hook.Scheduled].Name, err)
+			c.runtime.logFailure(
+				zapcore.ErrorLevel, "a scheduled run failed", c.name(), hook.Hooks[hook.Scheduled].Name, err,
+			)
 		}
 	}()
 	u, err := c.load(ctx)

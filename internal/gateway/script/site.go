@@ -88,9 +88,15 @@ func (c *Bundle) check(ctx context.Context) error {
 func FitsAround(prog *js.Program) error {
 	switch {
 	case !HasHooks(prog):
-		return unfit(prog, "has none of the hooks requestModifier, requestHandler, responseModifier and errorHandler, so nothing would run it")
+		return unfit(
+			prog,
+			"has none of the hooks requestModifier, requestHandler, responseModifier and errorHandler, so nothing would run it",
+		)
 	case prog.Has(hook.FetchUpstream):
-		return unfit(prog, "fetchUpstream: there is no service here to choose an upstream for; use dynamic upstreams in reverse_proxy, requestHandler, or the field modules of a route")
+		return unfit(
+			prog,
+			"fetchUpstream: there is no service here to choose an upstream for; use dynamic upstreams in reverse_proxy, requestHandler, or the field modules of a route",
+		)
 	}
 	return nil
 }

@@ -101,7 +101,9 @@ func get(t testing.TB, srv *httptest.Server, method string) string {
 	resp.Header.Del("Date")
 	var head strings.Builder
 	_ = resp.Header.Write(&head)
-	out := fmt.Sprintf("%d %s|%s", resp.StatusCode, strings.TrimSpace(strings.ReplaceAll(head.String(), "\r\n", " ")), body)
+	out := fmt.Sprintf(
+		"%d %s|%s", resp.StatusCode, strings.TrimSpace(strings.ReplaceAll(head.String(), "\r\n", " ")), body,
+	)
 	for _, name := range slices.Sorted(maps.Keys(resp.Trailer)) {
 		out += fmt.Sprintf("|%s: %s", name, resp.Trailer.Get(name))
 	}
@@ -188,64 +190,238 @@ func TestSite(t *testing.T) {
 		method string
 		want   string
 	}{
-		"requestModifier":                  {code: `export const requestModifier = (ctx) => { ctx.response().headers.set("X-A", "b") }`, want: "200 Content-Length: 4 Content-Type: text/plain X-A: b|next"},
-		"requestModifier answers":          {code: `export const requestModifier = (ctx) => ctx.response().status(401).send("no")`, want: "401 Content-Length: 2 Content-Type: text/plain; charset=utf-8|no"},
-		"requestModifier throws":           {code: `export const requestModifier = (ctx) => { ctx.response().headers.set("X-A", "b"); throw 1 }`, want: "500 Content-Length: 0|"},
-		"requestHandler":                   {code: `export const requestHandler = (ctx) => ctx.response().send(ctx.request().remoteAddress)`, want: "200 Content-Length: 9 Content-Type: text/plain; charset=utf-8|192.0.2.1"},
-		"requestHandler writes nothing":    {code: `export const requestHandler = () => {}`, want: "204 |"},
-		"a Response that fails at once":    {code: `export const requestHandler = () => new Response(new ReadableStream({ start(c) { c.enqueue({}) } }), { headers: { "X-A": "b" } })`, want: "500 Content-Length: 0|"},
-		"a Response that never begins":     {code: `export const requestHandler = () => new Response(new ReadableStream({ pull: () => new Promise(() => {}) })); export const errorHandler = (ctx) => ctx.response().send("sorry")`, want: "200 Content-Length: 5 Content-Type: text/plain; charset=utf-8|sorry"},
-		"a Response that breaks off":       {code: `let n = 0; export const requestHandler = () => new Response(new ReadableStream({ pull(c) { if (n++ % 2) throw 1; c.enqueue("a") } }))`, want: "unexpected EOF"},
-		"there is no service and no route": {code: `export const requestHandler = (ctx) => ctx.response().json([ctx.service(), ctx.route(), ctx.namespace().name])`, want: `200 Content-Length: 21 Content-Type: application/json|[null,null,"default"]`},
-		"an endless loop":                  {code: `export const requestModifier = () => { for (;;); }`, want: "500 Content-Length: 0|"},
+		"requestModifier": {
+			code: `export const requestModifier = (ctx) => { ctx.response().headers.set("X-A", "b") }`,
+			want: "200 Content-Length: 4 Content-Type: text/plain X-A: b|next",
+		},
+		"requestModifier answers": {
+			code: `export const requestModifier = (ctx) => ctx.response().status(401).send("no")`,
+			want: "401 Content-Length: 2 Content-Type: text/plain; charset=utf-8|no",
+		},
+		"requestModifier throws": {
+			code: `export const requestModifier = (ctx) => { ctx.response().headers.set("X-A", "b"); throw 1 }`,
+			want: "500 Content-Length: 0|",
+		},
+		"requestHandler": {
+			code: `export const requestHandler = (ctx) => ctx.response().send(ctx.request().remoteAddress)`,
+			want: "200 Content-Length: 9 Content-Type: text/plain; charset=utf-8|192.0.2.1",
+		},
+		"requestHandler writes nothing": {code: `export const requestHandler = () => {}`, want: "204 |"},
+		"a Response that fails at once": {
+			code: `export const requestHandler = () => new Response(new ReadableStream({ start(c) { c.enqueue({}) } }), { headers: { "X-A": "b" } })`,
+			want: "500 Content-Length: 0|",
+		},
+		"a Response that never begins": {
+			code: `export const requestHandler = () => new Response(new ReadableStream({ pull: () => new Promise(() => {}) })); export const errorHandler = (ctx) => ctx.response().send("sorry")`,
+			want: "200 Content-Length: 5 Content-Type: text/plain; charset=utf-8|sorry",
+		},
+		"a Response that breaks off": {
+			code: `let n = 0; export const requestHandler = () => new Response(new ReadableStream({ pull(c) { if (n++ % 2) throw 1; c.enqueue("a") } }))`,
+			want: "unexpected EOF",
+		},
+		"there is no service and no route": {
+			code: `export const requestHandler = (ctx) => ctx.response().json([ctx.service(), ctx.route(), ctx.namespace().name])`,
+			want: `200 Content-Length: 21 Content-Type: application/json|[null,null,"default"]`,
+		},
+		"an endless loop": {
+			code: `export const requestModifier = () => { for (;;); }`, want: "500 Content-Length: 0|",
+		},
 
-		"header":                          {code: modifier + `up.headers.set("X-A", up.headers.get("content-type"))}`, want: "200 Content-Length: 4 Content-Type: text/plain X-A: text/plain|next"},
-		"header, later":                   {code: modifier + `await new Promise((r) => setTimeout(r, 2)); up.headers.set("X-A", "b")}`, want: "200 Content-Length: 4 Content-Type: text/plain X-A: b|next"},
-		"status":                          {code: modifier + `up.statusCode = 404}`, want: "404 " + plain + "next"},
-		"reading":                         {code: modifier + `up.headers.set("X-A", text(await up.readBody()))}`, want: "200 Content-Length: 4 Content-Type: text/plain X-A: next|next"},
-		"reading and writing":             {code: modifier + `up.writeBody(text(await up.readBody()) + "!")}`, want: "200 Content-Length: 5 Content-Type: text/plain|next!"},
-		"writing":                         {code: modifier + `up.writeBody("other")}`, want: "200 Content-Length: 5 Content-Type: text/plain|other"},
-		"writing nothing":                 {code: modifier + `up.writeBody("")}`, want: "200 Content-Length: 0 Content-Type: text/plain|"},
-		"no content":                      {code: modifier + `up.status(204)}`, want: "204 Content-Type: text/plain|"},
-		"a length by script":              {code: modifier + `up.headers.set("Content-Length", "1"); up.headers.set("Connection", "close")}`, want: "200 " + plain + "next"},
-		"a length and a body by script":   {code: modifier + `up.writeBody("other"); up.headers.set("Content-Length", "1")}`, want: "200 Content-Length: 5 Content-Type: text/plain|other"},
-		"answering":                       {code: `let r; export const requestModifier = (ctx) => { r = ctx.response() };` + modifier + `r.status(403).send("denied")}`, want: "403 Content-Length: 6 Content-Type: text/plain|denied"},
-		"throwing":                        {code: modifier + `throw new Error("x")}`, want: "500 Content-Length: 0|"},
-		"throwing after reading":          {code: modifier + `await up.readBody(); throw new Error("x")}`, want: "500 Content-Length: 0|"},
-		"throwing at an endless answer":   {code: modifier + `throw new Error("x")}`, next: abort, want: "500 Content-Length: 0|"},
-		"reading too much":                {code: modifier + `await up.readBody()}`, next: say(strings.Repeat("x", 100)), want: "500 Content-Length: 0|"},
-		"reading too much, and goes on":   {code: modifier + `await up.readBody().catch(() => up.headers.set("X-A", "big"))}`, next: say(strings.Repeat("x", 100)), want: "200 Content-Length: 100 Content-Type: text/plain X-A: big|" + strings.Repeat("x", 100)},
-		"reading, but not for long":       {code: modifier + `await Promise.race([up.readBody(), new Promise((r) => setTimeout(r, 1))]); up.headers.set("X-A", "b")}`, next: twice, want: "200 Content-Length: 4 Content-Type: text/plain X-A: b|next"},
-		"a Response":                      {code: modifier + `return new Response("other", { status: 201, headers: { "X-A": "b" } })}`, want: "201 Content-Length: 5 Content-Type: text/plain;charset=UTF-8 X-A: b|other"},
-		"a Response after reading":        {code: modifier + `return new Response(await up.readBody())}`, want: "200 Content-Length: 4 Content-Type: text/plain; charset=utf-8|next"},
-		"a Response to HEAD":              {code: modifier + `return new Response("other")}`, method: "HEAD", want: "200 Content-Length: 5 Content-Type: text/plain;charset=UTF-8|"},
-		"reading for longer than allowed": {code: modifier + `await up.readBody()}`, next: patient, want: "500 Content-Length: 0|"},
-		"reading what never ends":         {code: modifier + `await up.readBody()}`, next: stalls, want: "500 Content-Length: 0|"},
-		"errorHandler of what never ends": {code: modifier + `await up.readBody()}; export const errorHandler = (ctx, e) => ctx.response().status(504).send("slow")`, next: stalls, want: "504 Content-Length: 4 Content-Type: text/plain; charset=utf-8|slow"},
-		"reading without waiting for it":  {code: modifier + `up.readBody()}`, want: "200 " + plain + "next"},
-		"HEAD":                            {code: modifier + `up.headers.set("X-A", (await up.readBody()).byteLength)}`, method: "HEAD", want: "200 Content-Length: 4 Content-Type: text/plain X-A: 4|"},
-		"HEAD, reading and writing":       {code: modifier + `up.writeBody(text(await up.readBody()) + "!")}`, method: "HEAD", want: "200 Content-Length: 5 Content-Type: text/plain|"},
-		"HEAD, writing":                   {code: modifier + `up.writeBody("other")}`, method: "HEAD", want: "200 Content-Length: 5 Content-Type: text/plain|"},
-		"gzip":                            {code: modifier + `up.headers.set("X-A", text(await up.readBody()))}`, next: zipped, want: "200 Content-Encoding: gzip Content-Length: 30 X-A: zipped|" + gzipped(t, "zipped")},
-		"gzip, writing":                   {code: modifier + `up.writeBody(text(await up.readBody()) + "?")}`, next: zipped, want: "200 Content-Length: 7 Content-Type: text/plain; charset=utf-8|zipped?"},
-		"trailers":                        {code: modifier + `up.headers.set("X-A", "b")}`, next: trailers, want: "200 Content-Type: text/plain; charset=utf-8 X-A: b|body|X-More: 5|X-Sum: 4"},
-		"trailers, reading":               {code: modifier + `up.headers.set("X-A", text(await up.readBody()))}`, next: trailers, want: "200 Content-Type: text/plain; charset=utf-8 X-A: body|body|X-More: 5|X-Sum: 4"},
-		"trailers, writing":               {code: modifier + `up.writeBody("other")}`, next: trailers, want: "200 Content-Length: 5 Content-Type: text/plain; charset=utf-8|other"},
-		"event stream":                    {code: modifier + `up.headers.set("X-A", "b")}`, next: stream, want: "200 Content-Length: 9 Content-Type: text/event-stream; charset=utf-8 X-A: b|data: 1\n\n"},
-		"event stream, reading":           {code: modifier + `up.headers.set("X-A", await up.readBody().catch((e) => "no end"))}`, next: stream, want: "200 Content-Length: 9 Content-Type: text/event-stream; charset=utf-8 X-A: no end|data: 1\n\n"},
-		"event stream, writing":           {code: modifier + `up.writeBody("other")}`, next: stream, want: "200 Content-Length: 5 Content-Type: text/event-stream; charset=utf-8|other"},
-		"nothing written":                 {code: modifier + `up.headers.set("X-A", "b")}`, next: func(http.ResponseWriter, *http.Request) error { return nil }, want: "200 Content-Length: 0 X-A: b|"},
-		"nothing written, writing":        {code: modifier + `up.writeBody("x")}`, next: func(http.ResponseWriter, *http.Request) error { return nil }, want: "200 Content-Length: 1 Content-Type: text/plain; charset=utf-8|x"},
-		"next fails":                      {code: modifier + `}`, next: refuses(404), want: "404 Content-Length: 0 X-Next: yes|"},
+		"header": {
+			code: modifier + `up.headers.set("X-A", up.headers.get("content-type"))}`,
+			want: "200 Content-Length: 4 Content-Type: text/plain X-A: text/plain|next",
+		},
+		"header, later": {
+			code: modifier + `await new Promise((r) => setTimeout(r, 2)); up.headers.set("X-A", "b")}`,
+			want: "200 Content-Length: 4 Content-Type: text/plain X-A: b|next",
+		},
+		"status": {code: modifier + `up.statusCode = 404}`, want: "404 " + plain + "next"},
+		"reading": {
+			code: modifier + `up.headers.set("X-A", text(await up.readBody()))}`,
+			want: "200 Content-Length: 4 Content-Type: text/plain X-A: next|next",
+		},
+		"reading and writing": {
+			code: modifier + `up.writeBody(text(await up.readBody()) + "!")}`,
+			want: "200 Content-Length: 5 Content-Type: text/plain|next!",
+		},
+		"writing": {
+			code: modifier + `up.writeBody("other")}`, want: "200 Content-Length: 5 Content-Type: text/plain|other",
+		},
+		"writing nothing": {
+			code: modifier + `up.writeBody("")}`, want: "200 Content-Length: 0 Content-Type: text/plain|",
+		},
+		"no content": {code: modifier + `up.status(204)}`, want: "204 Content-Type: text/plain|"},
+		"a length by script": {
+			code: modifier + `up.headers.set("Content-Length", "1"); up.headers.set("Connection", "close")}`,
+			want: "200 " + plain + "next",
+		},
+		"a length and a body by script": {
+			code: modifier + `up.writeBody("other"); up.headers.set("Content-Length", "1")}`,
+			want: "200 Content-Length: 5 Content-Type: text/plain|other",
+		},
+		"answering": {
+			code: `let r; export const requestModifier = (ctx) => { r = ctx.response() };` + modifier +
+				`r.status(403).send("denied")}`,
+			want: "403 Content-Length: 6 Content-Type: text/plain|denied",
+		},
+		"throwing": {code: modifier + `throw new Error("x")}`, want: "500 Content-Length: 0|"},
+		"throwing after reading": {
+			code: modifier + `await up.readBody(); throw new Error("x")}`, want: "500 Content-Length: 0|",
+		},
+		"throwing at an endless answer": {
+			code: modifier + `throw new Error("x")}`, next: abort, want: "500 Content-Length: 0|",
+		},
+		"reading too much": {
+			code: modifier + `await up.readBody()}`,
+			next: say(strings.Repeat("x", 100)),
+			want: "500 Content-Length: 0|",
+		},
+		"reading too much, and goes on": {
+			code: modifier + `await up.readBody().catch(() => up.headers.set("X-A", "big"))}`,
+			next: say(strings.Repeat("x", 100)),
+			want: "200 Content-Length: 100 Content-Type: text/plain X-A: big|" + strings.Repeat("x", 100),
+		},
+		"reading, but not for long": {
+			code: modifier +
+				`await Promise.race([up.readBody(), new Promise((r) => setTimeout(r, 1))]); up.headers.set("X-A", "b")}`,
+			next: twice,
+			want: "200 Content-Length: 4 Content-Type: text/plain X-A: b|next",
+		},
+		"a Response": {
+			code: modifier + `return new Response("other", { status: 201, headers: { "X-A": "b" } })}`,
+			want: "201 Content-Length: 5 Content-Type: text/plain;charset=UTF-8 X-A: b|other",
+		},
+		"a Response after reading": {
+			code: modifier + `return new Response(await up.readBody())}`,
+			want: "200 Content-Length: 4 Content-Type: text/plain; charset=utf-8|next",
+		},
+		"a Response to HEAD": {
+			code:   modifier + `return new Response("other")}`,
+			method: "HEAD",
+			want:   "200 Content-Length: 5 Content-Type: text/plain;charset=UTF-8|",
+		},
+		"reading for longer than allowed": {
+			code: modifier + `await up.readBody()}`, next: patient, want: "500 Content-Length: 0|",
+		},
+		"reading what never ends": {
+			code: modifier + `await up.readBody()}`, next: stalls, want: "500 Content-Length: 0|",
+		},
+		"errorHandler of what never ends": {
+			code: modifier +
+				`await up.readBody()}; export const errorHandler = (ctx, e) => ctx.response().status(504).send("slow")`,
+			next: stalls,
+			want: "504 Content-Length: 4 Content-Type: text/plain; charset=utf-8|slow",
+		},
+		"reading without waiting for it": {code: modifier + `up.readBody()}`, want: "200 " + plain + "next"},
+		"HEAD": {
+			code:   modifier + `up.headers.set("X-A", (await up.readBody()).byteLength)}`,
+			method: "HEAD",
+			want:   "200 Content-Length: 4 Content-Type: text/plain X-A: 4|",
+		},
+		"HEAD, reading and writing": {
+			code:   modifier + `up.writeBody(text(await up.readBody()) + "!")}`,
+			method: "HEAD",
+			want:   "200 Content-Length: 5 Content-Type: text/plain|",
+		},
+		"HEAD, writing": {
+			code:   modifier + `up.writeBody("other")}`,
+			method: "HEAD",
+			want:   "200 Content-Length: 5 Content-Type: text/plain|",
+		},
+		"gzip": {
+			code: modifier + `up.headers.set("X-A", text(await up.readBody()))}`,
+			next: zipped,
+			want: "200 Content-Encoding: gzip Content-Length: 30 X-A: zipped|" + gzipped(t, "zipped"),
+		},
+		"gzip, writing": {
+			code: modifier + `up.writeBody(text(await up.readBody()) + "?")}`,
+			next: zipped,
+			want: "200 Content-Length: 7 Content-Type: text/plain; charset=utf-8|zipped?",
+		},
+		"trailers": {
+			code: modifier + `up.headers.set("X-A", "b")}`,
+			next: trailers,
+			want: "200 Content-Type: text/plain; charset=utf-8 X-A: b|body|X-More: 5|X-Sum: 4",
+		},
+		"trailers, reading": {
+			code: modifier + `up.headers.set("X-A", text(await up.readBody()))}`,
+			next: trailers,
+			want: "200 Content-Type: text/plain; charset=utf-8 X-A: body|body|X-More: 5|X-Sum: 4",
+		},
+		"trailers, writing": {
+			code: modifier + `up.writeBody("other")}`,
+			next: trailers,
+			want: "200 Content-Length: 5 Content-Type: text/plain; charset=utf-8|other",
+		},
+		"event stream": {
+			code: modifier + `up.headers.set("X-A", "b")}`,
+			next: stream,
+			want: "200 Content-Length: 9 Content-Type: text/event-stream; charset=utf-8 X-A: b|data: 1\n\n",
+		},
+		"event stream, reading": {
+			code: modifier + `up.headers.set("X-A", await up.readBody().catch((e) => "no end"))}`,
+			next: stream,
+			want: "200 Content-Length: 9 Content-Type: text/event-stream; charset=utf-8 X-A: no end|data: 1\n\n",
+		},
+		"event stream, writing": {
+			code: modifier + `up.writeBody("other")}`,
+			next: stream,
+			want: "200 Content-Length: 5 Content-Type: text/event-stream; charset=utf-8|other",
+		},
+		"nothing written": {
+			code: modifier + `up.headers.set("X-A", "b")}`,
+			next: func(http.ResponseWriter, *http.Request) error { return nil },
+			want: "200 Content-Length: 0 X-A: b|",
+		},
+		"nothing written, writing": {
+			code: modifier + `up.writeBody("x")}`,
+			next: func(http.ResponseWriter, *http.Request) error { return nil },
+			want: "200 Content-Length: 1 Content-Type: text/plain; charset=utf-8|x",
+		},
+		"next fails": {
+			code: modifier + `}`, next: refuses(404), want: "404 Content-Length: 0 X-Next: yes|",
+		},
 
-		"errorHandler":                 {code: `export const errorHandler = (ctx, e) => ctx.response().status(418).send(e.status + " " + e.message)`, next: refuses(404), want: "418 Content-Length: 16 Content-Type: text/plain; charset=utf-8 X-Next: yes|404 next refuses"},
-		"errorHandler, no error":       {code: `export const errorHandler = (ctx, e) => ctx.response().status(418).send(e.message)`, want: "200 " + plain + "next"},
-		"errorHandler writes nothing":  {code: `export const errorHandler = () => {}`, next: refuses(404), want: "404 Content-Length: 0 X-Next: yes|"},
-		"errorHandler throws":          {code: `export const errorHandler = () => { throw 1 }`, next: refuses(404), want: "404 Content-Length: 0 X-Next: yes|"},
-		"errorHandler of a hook":       {code: modifier + `throw new Error("x")}; export const errorHandler = (ctx, e) => ctx.response().status(418).send(e.message)`, want: "418 Content-Length: 1 Content-Type: text/plain; charset=utf-8|x"},
-		"errorHandler after holding":   {code: modifier + `await up.readBody()}; export const errorHandler = (ctx, e) => ctx.response().send("sorry")`, next: cut(refuses(502)), want: "200 Content-Length: 5 Content-Type: text/plain; charset=utf-8|sorry"},
-		"errorHandler, too late":       {code: `export const errorHandler = (ctx, e) => ctx.response().send("sorry")`, next: cut(refuses(502)), want: "200 Content-Length: 4 Content-Type: text/plain; charset=utf-8|half"},
-		"errorHandler of a plain next": {code: `export const errorHandler = (ctx, e) => ctx.response().send(e.message)`, next: func(http.ResponseWriter, *http.Request) error { return errors.New("plain") }, want: "200 Content-Length: 5 Content-Type: text/plain; charset=utf-8|plain"},
+		"errorHandler": {
+			code: `export const errorHandler = (ctx, e) => ctx.response().status(418).send(e.status + " " + e.message)`,
+			next: refuses(404),
+			want: "418 Content-Length: 16 Content-Type: text/plain; charset=utf-8 X-Next: yes|404 next refuses",
+		},
+		"errorHandler, no error": {
+			code: `export const errorHandler = (ctx, e) => ctx.response().status(418).send(e.message)`,
+			want: "200 " + plain + "next",
+		},
+		"errorHandler writes nothing": {
+			code: `export const errorHandler = () => {}`,
+			next: refuses(404),
+			want: "404 Content-Length: 0 X-Next: yes|",
+		},
+		"errorHandler throws": {
+			code: `export const errorHandler = () => { throw 1 }`,
+			next: refuses(404),
+			want: "404 Content-Length: 0 X-Next: yes|",
+		},
+		"errorHandler of a hook": {
+			code: modifier +
+				`throw new Error("x")}; export const errorHandler = (ctx, e) => ctx.response().status(418).send(e.message)`,
+			want: "418 Content-Length: 1 Content-Type: text/plain; charset=utf-8|x",
+		},
+		"errorHandler after holding": {
+			code: modifier +
+				`await up.readBody()}; export const errorHandler = (ctx, e) => ctx.response().send("sorry")`,
+			next: cut(refuses(502)),
+			want: "200 Content-Length: 5 Content-Type: text/plain; charset=utf-8|sorry",
+		},
+		"errorHandler, too late": {
+			code: `export const errorHandler = (ctx, e) => ctx.response().send("sorry")`,
+			next: cut(refuses(502)),
+			want: "200 Content-Length: 4 Content-Type: text/plain; charset=utf-8|half",
+		},
+		"errorHandler of a plain next": {
+			code: `export const errorHandler = (ctx, e) => ctx.response().send(e.message)`,
+			next: func(http.ResponseWriter, *http.Request) error { return errors.New("plain") },
+			want: "200 Content-Length: 5 Content-Type: text/plain; charset=utf-8|plain",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -347,7 +523,9 @@ func TestSiteUpgrade(t *testing.T) {
 				}
 				defer conn.Close() //nolint:errcheck // it was written
 				if name == "by hijacker" {
-					_, _ = buf.WriteString("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: echo\r\n\r\n")
+					_, _ = buf.WriteString(
+						"HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: echo\r\n\r\n",
+					)
 				}
 				_, _ = buf.WriteString("hello\n")
 				return buf.Flush()
@@ -372,14 +550,18 @@ func TestSiteUpgrade(t *testing.T) {
 }
 
 func TestSiteEarlyHints(t *testing.T) {
-	srv := serve(t, newSite(t, `export const responseModifier = (ctx, up) => { up.headers.set("X-Status", up.statusCode) }`, js.Limits{}),
+	srv := serve(t, newSite(
+		t, `export const responseModifier = (ctx, up) => { up.headers.set("X-Status", up.statusCode) }`, js.Limits{},
+	),
 		func(w http.ResponseWriter, r *http.Request) error {
 			w.Header().Set("Link", "</a.css>; rel=preload")
 			w.WriteHeader(http.StatusEarlyHints)
 			return say("next")(w, r)
 		})
 	var hints []int
-	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{Got1xxResponse: func(code int, _ textproto.MIMEHeader) error {
+	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{Got1xxResponse: func(
+		code int, _ textproto.MIMEHeader,
+	) error {
 		hints = append(hints, code)
 		return nil
 	}})
@@ -424,18 +606,23 @@ func TestSiteRefuses(t *testing.T) {
 	tests := map[string]struct {
 		code, helper, want string
 	}{
-		"syntax":          {code: "export const requestHandler = (", want: "m.ts:1:32: "},
-		"top level":       {code: "\nthrow new TypeError('x')", want: "m.ts:2:7: TypeError: x"},
-		"no hook":         {code: "export const requestModifer = () => {}", want: "m.ts: has none of the hooks"},
-		"fetchUpstream":   {code: "export const fetchUpstream = () => ''", want: "there is no service here"},
-		"not a function":  {code: "export const requestHandler = 1", want: "m.ts:1:14: requestHandler must be a function"},
+		"syntax":        {code: "export const requestHandler = (", want: "m.ts:1:32: "},
+		"top level":     {code: "\nthrow new TypeError('x')", want: "m.ts:2:7: TypeError: x"},
+		"no hook":       {code: "export const requestModifer = () => {}", want: "m.ts: has none of the hooks"},
+		"fetchUpstream": {code: "export const fetchUpstream = () => ''", want: "there is no service here"},
+		"not a function": {
+			code: "export const requestHandler = 1", want: "m.ts:1:14: requestHandler must be a function",
+		},
 		"unknown import":  {code: "import 'x'; export const requestHandler = () => {}", want: `module "x" not found`},
 		"a broken helper": {code: "export const requestHandler = () => {}", helper: "let", want: "h.ts:1:"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, err := trySite(t, js.Limits{}, &resource.Module{Name: "m.ts", Payload: []byte(tt.code)}, &resource.Module{Name: "h.ts", Payload: []byte(tt.helper)})
+			_, err := trySite(
+				t, js.Limits{}, &resource.Module{Name: "m.ts", Payload: []byte(tt.code)},
+				&resource.Module{Name: "h.ts", Payload: []byte(tt.helper)},
+			)
 			if err == nil || !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("error %v, want %q", err, tt.want)
 			}
@@ -462,7 +649,9 @@ func TestSiteReplace(t *testing.T) {
 		})
 	}
 	for i := range 20 {
-		if err := site.Replace(t.Context(), answering(fmt.Sprintf(`export const requestHandler = (ctx) => ctx.response().send("%d")`, i))); err != nil {
+		if err := site.Replace(
+			t.Context(), answering(fmt.Sprintf(`export const requestHandler = (ctx) => ctx.response().send("%d")`, i)),
+		); err != nil {
 			t.Error(err)
 		}
 		if err := site.Replace(t.Context(), answering("export {")); err == nil {

@@ -18,8 +18,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 )
 
-// siteWriter is the writer of the next handler if there is a responseModifier or an errorHandler. responseModifier starts
-// when the header is written. The body is buffered only if the hook reads it.
+// siteWriter is the writer of the next handler if there is a responseModifier or an errorHandler. responseModifier
+// starts when the header is written. The body is buffered only if the hook reads it.
 type siteWriter struct {
 	runner   *Runner
 	w        http.ResponseWriter
@@ -96,8 +96,8 @@ func (s *siteWriter) serve(next Next) error {
 	return s.err
 }
 
-// call calls next with a context that ends when the hook times out. The reverse proxy panics if it cannot read or write a
-// whole body. If the hook has discarded that body, the panic must not close the connection.
+// call calls next with a context that ends when the hook times out. The reverse proxy panics if it cannot read or write
+// a whole body. If the hook has discarded that body, the panic must not close the connection.
 func (s *siteWriter) call(next Next) error {
 	ctx, cancel := context.WithCancelCause(s.runner.r.Context())
 	defer cancel(nil)
@@ -145,7 +145,8 @@ func (s *siteWriter) WriteHeader(status int) {
 
 // upgrades reports whether the connection switches protocols.
 func (s *siteWriter) upgrades(status int) bool {
-	return status == http.StatusSwitchingProtocols || s.runner.r.Method == http.MethodConnect && status >= 200 && status <= 299
+	return status == http.StatusSwitchingProtocols ||
+		s.runner.r.Method == http.MethodConnect && status >= 200 && status <= 299
 }
 
 // modify starts the hook.
@@ -275,8 +276,8 @@ func (s *siteWriter) skip(p []byte) (int, error) {
 	return 0, context.Canceled
 }
 
-// hold buffers a part of the body for the hook. Beyond the limit the hook's read fails; if it handles that, the body goes
-// to the client unchanged.
+// hold buffers a part of the body for the hook. Beyond the limit the hook's read fails; if it handles that, the body
+// goes to the client unchanged.
 func (s *siteWriter) hold(p []byte) {
 	limit := s.runner.maxBody()
 	if s.held == nil {
@@ -350,7 +351,8 @@ func (f framing) restore(h http.Header, res *http.Response, replaced bool) {
 			h[name] = f[i]
 		}
 	}
-	if replaced && res.ContentLength >= 0 && res.StatusCode != http.StatusNoContent && res.StatusCode != http.StatusNotModified {
+	if replaced && res.ContentLength >= 0 && res.StatusCode != http.StatusNoContent &&
+		res.StatusCode != http.StatusNotModified {
 		h["Content-Length"] = []string{strconv.FormatInt(res.ContentLength, 10)}
 	}
 }

@@ -23,7 +23,9 @@ func TestDoubtfulArgumentsWarn(t *testing.T) {
 					t.Errorf("%s: got %q, want %q", code, got, tt.want)
 				}
 			}
-			if n := logs.FilterMessageSnippet(":2:").FilterMessageSnippet(tt.warning).Len(); n != min(len(tt.warning), 1) {
+			if n := logs.FilterMessageSnippet(":2:").FilterMessageSnippet(tt.warning).Len(); n != min(
+				len(tt.warning), 1,
+			) {
 				t.Errorf("%s: %d warnings with %q in %v", code, n, tt.warning, logs.All())
 			}
 		})

@@ -107,7 +107,9 @@ func (h *Hub) Watch(ctx context.Context, filter Filter, show func(Batch) error) 
 
 // WatchAfter is [Hub.Watch] with a first batch of earlier events, unless earlier is nil. That is called once the other
 // nodes send their events, and gets the IDs of those that could not be reached. No event of it is shown again.
-func (h *Hub) WatchAfter(ctx context.Context, filter Filter, earlier func(unreached []string) Batch, show func(Batch) error) error {
+func (h *Hub) WatchAfter(
+	ctx context.Context, filter Filter, earlier func(unreached []string) Batch, show func(Batch) error,
+) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	q, id := newQueue(filter), rand.Text()

@@ -12,13 +12,15 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// Traced reports whether the trace of a request is recorded. The lookup is the main cost of tracing for other requests, so
-// callers keep the result.
+// Traced reports whether the trace of a request is recorded. The lookup is the main cost of tracing for other requests,
+// so callers keep the result.
 func Traced(ctx context.Context) bool { return trace.SpanFromContext(ctx).IsRecording() }
 
-// StartSpan starts a child of the span in ctx, which is [Traced]. Like the labels of metrics, attributes name resources,
-// and never hold data of a client or a script.
-func StartSpan(ctx context.Context, name string, kind trace.SpanKind, attributes ...attribute.KeyValue) (context.Context, trace.Span) {
+// StartSpan starts a child of the span in ctx, which is [Traced]. Like the labels of metrics, attributes name
+// resources, and never hold data of a client or a script.
+func StartSpan(
+	ctx context.Context, name string, kind trace.SpanKind, attributes ...attribute.KeyValue,
+) (context.Context, trace.Span) {
 	tracer := trace.SpanFromContext(ctx).TracerProvider().Tracer("github.com/dgate-io/caddy-dgate")
 	return tracer.Start(ctx, name, trace.WithSpanKind(kind), trace.WithAttributes(attributes...))
 }
@@ -38,7 +40,10 @@ func EndSpan(span trace.Span, err error) {
 func (n Names) Attributes() []attribute.KeyValue {
 	var out []attribute.KeyValue
 	for _, a := range [...]struct{ key, value string }{
-		{"dgate.namespace", n.Namespace}, {"dgate.route", n.Route}, {"dgate.service", n.Service}, {"dgate.module", n.Module},
+		{"dgate.namespace", n.Namespace},
+		{"dgate.route", n.Route},
+		{"dgate.service", n.Service},
+		{"dgate.module", n.Module},
 	} {
 		if a.value != "" {
 			out = append(out, attribute.String(a.key, a.value))

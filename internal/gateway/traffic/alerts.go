@@ -39,7 +39,10 @@ type Upstream struct {
 }
 
 func compareUpstreams(a, b Upstream) int {
-	return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Service, b.Service), cmp.Compare(a.URL, b.URL), cmp.Compare(a.Address, b.Address))
+	return cmp.Or(
+		cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Service, b.Service), cmp.Compare(a.URL, b.URL),
+		cmp.Compare(a.Address, b.Address),
+	)
 }
 
 // Upstreams lists unhealthy upstreams.
@@ -63,7 +66,9 @@ func (r *Reporter) Upstreams(ctx context.Context, q Query) Upstreams {
 		}
 		omitted = max(omitted, n.More)
 	}
-	slices.SortFunc(all, func(a, b Upstream) int { return cmp.Or(compareUpstreams(a, b), slices.Compare(a.Nodes, b.Nodes)) })
+	slices.SortFunc(all, func(a, b Upstream) int {
+		return cmp.Or(compareUpstreams(a, b), slices.Compare(a.Nodes, b.Nodes))
+	})
 	for _, up := range all {
 		if len(merged) == 0 || compareUpstreams(merged[len(merged)-1], up) != 0 {
 			merged = append(merged, up)
@@ -93,7 +98,10 @@ type Certificate struct {
 }
 
 func compareCertificates(a, b Certificate) int {
-	return cmp.Or(a.NotAfter.Compare(b.NotAfter), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Domain, b.Domain), slices.Compare(a.Names, b.Names))
+	return cmp.Or(
+		a.NotAfter.Compare(b.NotAfter), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Domain, b.Domain),
+		slices.Compare(a.Names, b.Names),
+	)
 }
 
 // Certificates lists expiring certificates, the earliest first.
@@ -113,7 +121,9 @@ func (r *Reporter) Certificates(ctx context.Context, q Query) Certificates {
 		all, omitted = append(all, n.Certificates...), max(omitted, n.More)
 	}
 	slices.SortFunc(all, compareCertificates)
-	all, more := truncate(slices.CompactFunc(all, func(a, b Certificate) bool { return compareCertificates(a, b) == 0 }), MaxRows)
+	all, more := truncate(
+		slices.CompactFunc(all, func(a, b Certificate) bool { return compareCertificates(a, b) == 0 }), MaxRows,
+	)
 	return Certificates{all, max(more, omitted), p.missing}
 }
 

@@ -102,9 +102,13 @@ func (r *Reporter) local(t topic, q *Query) *nodeResponse {
 		slices.Reverse(res.Failures)
 		res.Failures, res.More = truncate(res.Failures, q.Limit)
 	case topicUpstreams:
-		res.Upstreams, res.More = truncate(slices.SortedFunc(r.Node.UnhealthyUpstreams(q.Sees), compareUpstreams), MaxRows)
+		res.Upstreams, res.More = truncate(
+			slices.SortedFunc(r.Node.UnhealthyUpstreams(q.Sees), compareUpstreams), MaxRows,
+		)
 	case topicCertificates:
-		res.Certificates, res.More = truncate(slices.SortedFunc(r.Node.ExpiringCertificates(q.Sees), compareCertificates), MaxRows)
+		res.Certificates, res.More = truncate(
+			slices.SortedFunc(r.Node.ExpiringCertificates(q.Sees), compareCertificates), MaxRows,
+		)
 	default:
 		return nil
 	}

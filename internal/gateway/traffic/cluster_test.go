@@ -107,7 +107,8 @@ func TestFailuresOfNodes(t *testing.T) {
 		nodes[id].Recorder.Failed(&tail.Event{Time: unix(epoch), Took: time.Duration(i) * time.Second, Status: 500 + i})
 	}
 	got := nodes["a"].Failures(t.Context(), Query{From: unix(epoch + 1), To: unix(epoch + 5), Limit: 2})
-	if e := got.Events; len(e) != 2 || e[0].Status != 504 || e[0].Node != "b" || e[1].Status != 503 || e[1].Node != "a" || got.More != 2 {
+	if e := got.Events; len(e) != 2 || e[0].Status != 504 || e[0].Node != "b" || e[1].Status != 503 ||
+		e[1].Node != "a" || got.More != 2 {
 		t.Errorf("%+v", got)
 	}
 }
@@ -116,7 +117,10 @@ func TestUpstreamsOfNodes(t *testing.T) {
 	nodes := newCluster("a", "b")
 	nodes["a"].unhealthy = []Upstream{{Address: "x", Since: unix(2), Healthy: 1, Total: 2}}
 	nodes["b"].unhealthy = []Upstream{{Address: "y", Total: 2}, {Address: "x", Since: unix(1), Total: 2}}
-	want := []Upstream{{Address: "x", Since: unix(1), Total: 2, Nodes: []string{"A", "B"}}, {Address: "y", Total: 2, Nodes: []string{"B"}}}
+	want := []Upstream{
+		{Address: "x", Since: unix(1), Total: 2, Nodes: []string{"A", "B"}},
+		{Address: "y", Total: 2, Nodes: []string{"B"}},
+	}
 	if diff := cmp.Diff(want, nodes["a"].Upstreams(t.Context(), Query{}).Upstreams); diff != "" {
 		t.Error(diff)
 	}

@@ -63,7 +63,8 @@ func convert[A, B any](in *responseOf[A], counts func(*A) B) *responseOf[B] {
 	out := &responseOf[B]{
 		Timeline: timelineOf[B]{Start: in.Timeline.Start, Step: in.Timeline.Step},
 		Ranking:  rankingOf[B]{From: in.Ranking.From, To: in.Ranking.To, Truncated: in.Ranking.Truncated},
-		Failures: in.Failures, Upstreams: in.Upstreams, Certificates: in.Certificates, KeysUsed: in.KeysUsed, More: in.More, id: in.id,
+		Failures: in.Failures, Upstreams: in.Upstreams, Certificates: in.Certificates, KeysUsed: in.KeysUsed,
+		More: in.More, id: in.id,
 	}
 	for i := range in.Timeline.Points {
 		out.Timeline.Points = append(out.Timeline.Points, counts(&in.Timeline.Points[i]))

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// Bounds are the upper bounds of the latency buckets in metrics and in the admin API. Percentiles come from finer buckets.
+// Bounds are the upper bounds of the latency buckets in metrics and in the admin API. Percentiles come from finer
+// buckets.
 var Bounds = [...]time.Duration{
 	100 * time.Microsecond, 250 * time.Microsecond, 500 * time.Microsecond,
 	time.Millisecond, 2500 * time.Microsecond, 5 * time.Millisecond,
@@ -99,8 +100,10 @@ type Classes struct {
 
 func (c *Counts) summary() Summary {
 	return Summary{
-		Requests: c.requests(), Status: Classes{c[status1xx], c[status2xx], c[status3xx], c.clientErrors(), c[status5xx]},
-		Throttled: c[status429], Canceled: c[status499], P50: c.quantile(.5), P95: c.quantile(.95), P99: c.quantile(.99),
+		Requests:  c.requests(),
+		Status:    Classes{c[status1xx], c[status2xx], c[status3xx], c.clientErrors(), c[status5xx]},
+		Throttled: c[status429], Canceled: c[status499], P50: c.quantile(.5), P95: c.quantile(.95),
+		P99: c.quantile(.99),
 	}
 }
 

@@ -12,8 +12,8 @@ import (
 )
 
 // BenchmarkDay is the background work of 24 hours in which each route and service has requests in every sample. It
-// reports the processor time for one route and its service in a sample, which is the most that one request can cause, the
-// memory, and the resulting steps of a route's series.
+// reports the processor time for one route and its service in a sample, which is the most that one request can cause,
+// the memory, and the resulting steps of a route's series.
 func BenchmarkDay(b *testing.B) {
 	for _, routes := range []int{100, 1000, activeRoutes} {
 		b.Run(fmt.Sprint(routes), func(b *testing.B) {

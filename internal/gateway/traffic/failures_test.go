@@ -15,10 +15,14 @@ func all(*tail.Event) bool { return true }
 
 func TestFloodsKeepOtherFailures(t *testing.T) {
 	for name, flood := range map[string]func(i int) tail.Event{
-		"404s":                    func(i int) tail.Event { return tail.Event{Status: 404, Path: fmt.Sprint(i)} },
-		"429s of one consumer":    func(int) tail.Event { return tail.Event{Status: 429, Route: "r", Consumer: "globex"} },
-		"502s of one route":       func(int) tail.Event { return tail.Event{Status: 502, Route: "down"} },
-		"429s of different users": func(i int) tail.Event { return tail.Event{Status: 429, Route: "r", User: fmt.Sprint(i)} },
+		"404s": func(i int) tail.Event { return tail.Event{Status: 404, Path: fmt.Sprint(i)} },
+		"429s of one consumer": func(int) tail.Event {
+			return tail.Event{Status: 429, Route: "r", Consumer: "globex"}
+		},
+		"502s of one route": func(int) tail.Event { return tail.Event{Status: 502, Route: "down"} },
+		"429s of different users": func(i int) tail.Event {
+			return tail.Event{Status: 429, Route: "r", User: fmt.Sprint(i)}
+		},
 	} {
 		var log failureLog
 		for i := range 300 {
@@ -46,7 +50,11 @@ func TestFailureLogInvariants(t *testing.T) {
 	var log failureLog
 	counts := map[string]int{}
 	for i := range 20_000 {
-		e := tail.Event{Time: unix(int64(i)), Status: []int{404, 500, 200}[random.IntN(1+i/3000%3)], Route: fmt.Sprint(random.IntN(1 << (i / 1000 % 12)))}
+		e := tail.Event{
+			Time:   unix(int64(i)),
+			Status: []int{404, 500, 200}[random.IntN(1+i/3000%3)],
+			Route:  fmt.Sprint(random.IntN(1 << (i / 1000 % 12))),
+		}
 		key := fmt.Sprint(e.Status, " ", e.Route)
 		counts[key]++
 		e.Path = fmt.Sprint(counts[key])
@@ -59,7 +67,8 @@ func TestFailureLogInvariants(t *testing.T) {
 		}
 		for j := range slices.Backward(events) {
 			key := fmt.Sprint(events[j].Status, " ", events[j].Route)
-			if want := fmt.Sprint(counts[key] - seen[key]); seen[key] < floodSize-floodSamples && events[j].Path != want {
+			if want := fmt.Sprint(counts[key] - seen[key]); seen[key] < floodSize-floodSamples &&
+				events[j].Path != want {
 				t.Fatalf("after %d: number %s of %s, want %s", i, events[j].Path, key, want)
 			}
 			seen[key]++

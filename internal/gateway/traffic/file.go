@@ -67,7 +67,8 @@ func (r *Recorder) encode(to io.Writer) error {
 	return err
 }
 
-// decode replaces the histories with those of a file, and adds its failures and keys. After an error nothing has changed.
+// decode replaces the histories with those of a file, and adds its failures and keys. After an error nothing has
+// changed.
 func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 	coarse, err := verify(file, size)
 	if err != nil {
@@ -165,7 +166,9 @@ func (k *keeper) load() {
 		return
 	}
 	if err := k.read(); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		k.logger().Warn("failed to load request statistics; starting without them", zap.String("file", k.path), zap.Error(err))
+		k.logger().Warn(
+			"failed to load request statistics; starting without them", zap.String("file", k.path), zap.Error(err),
+		)
 	}
 }
 
@@ -182,7 +185,8 @@ func (k *keeper) read() error {
 	return k.recorder.decode(f, info.Size())
 }
 
-// savePause is the time until a file of a size is saved again: 64 KiB a second on average, but at least every 5 minutes.
+// savePause is the time until a file of a size is saved again: 64 KiB a second on average, but at least every 5
+// minutes.
 func savePause(size int64) time.Duration {
 	return min(time.Duration(size>>16)*time.Second, 5*time.Minute)
 }

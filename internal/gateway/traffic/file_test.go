@@ -98,7 +98,8 @@ func TestSaving(t *testing.T) {
 			synctest.Wait()
 			loaded := NewRecorder()
 			loaded.Start(path, zap.NewNop)
-			if got := loaded.timeline(last(day, time.Now().Unix()), time.Now()).requests(); got != requests || logs.Len() != warnings {
+			if got := loaded.timeline(last(day, time.Now().Unix()), time.Now()).requests(); got != requests ||
+				logs.Len() != warnings {
 				t.Fatalf("%d requests, want %d; want %d warnings: %v", got, requests, warnings, logs.All())
 			}
 		}

@@ -53,7 +53,9 @@ func TestPointsAreExact(t *testing.T) {
 			now += []int64{1, tick, tick, minute, 17 * minute, -3 * minute}[random.IntN(6)]
 			r.Tick(unix(now))
 			for range random.IntN(4) {
-				c, status, bucket, n := routes[random.IntN(len(routes))], 100+random.IntN(500), random.IntN(buckets), uint64(1)<<random.IntN(24)
+				c, status, bucket, n := routes[random.IntN(
+					len(routes),
+				)], 100+random.IntN(500), random.IntN(buckets), uint64(1)<<random.IntN(24)
 				c.count(r, status, bucket, n)
 				var one Counts
 				one[statusColumn(status)], one[firstBucket+bucket] = n, n
@@ -71,12 +73,17 @@ func TestPointsAreExact(t *testing.T) {
 				got := r.timeline(q, unix(now))
 				want := make([]Counts, len(got.Points))
 				for _, req := range requests {
-					if i := (req.at - got.Start) / got.Step; req.at >= got.Start && int(i) < len(want) && (name == "" || name == req.name) {
+					if i := (req.at - got.Start) / got.Step; req.at >= got.Start && int(i) < len(want) &&
+						(name == "" || name == req.name) {
 						want[i].add(&req.counts)
 					}
 				}
-				if !slices.Equal(got.Points, want) || got.Start > now-seconds || got.Start+got.Step*int64(len(want)) <= now {
-					t.Fatalf("seed %d, route %q, last %d s: from %d by %d:\n%v, want\n%v", seed, name, seconds, got.Start, got.Step, got.Points, want)
+				if !slices.Equal(got.Points, want) || got.Start > now-seconds ||
+					got.Start+got.Step*int64(len(want)) <= now {
+					t.Fatalf(
+						"seed %d, route %q, last %d s: from %d by %d:\n%v, want\n%v", seed, name, seconds, got.Start,
+						got.Step, got.Points, want,
+					)
 				}
 			}
 		}
@@ -101,7 +108,8 @@ func TestStepsAndExpiry(t *testing.T) {
 		t.Error("expired data is still there")
 	}
 	route("new").count(r, 200, 0, 1) // it gets the free ID
-	if rows := r.ranking(&Query{Kind: Route, To: unix(now + 1)}, unix(now)).Rows; len(rows) != 2 || rows[1].Key.Name != "new" || rows[1].Counts.requests() != 1 {
+	if rows := r.ranking(&Query{Kind: Route, To: unix(now + 1)}, unix(now)).Rows; len(rows) != 2 ||
+		rows[1].Key.Name != "new" || rows[1].Counts.requests() != 1 {
 		t.Errorf("%v", rows)
 	}
 }
@@ -131,7 +139,8 @@ func TestTooManyNames(t *testing.T) {
 		route(fmt.Sprint(i)).count(r, 200, 0, 1)
 	}
 	top := r.ranking(&Query{Kind: Route, To: unix(epoch + 1)}, unix(epoch))
-	if first := top.Rows[0]; first.Key.Name != overflowName || first.Counts.requests() != 5 || len(top.Rows) != MaxRows || !top.Truncated {
+	if first := top.Rows[0]; first.Key.Name != overflowName || first.Counts.requests() != 5 ||
+		len(top.Rows) != MaxRows || !top.Truncated {
 		t.Errorf("%d rows, first %v", len(top.Rows), first)
 	}
 }

@@ -14,7 +14,9 @@ const (
 
 // firstDecade has the upper bounds of the first buckets. The later ones are these times a power of ten. They include
 // all of [Bounds], and are part of the file format and of the messages between nodes.
-var firstDecade = [...]time.Duration{1150, 1350, 1580, 1840, 2150, 2500, 2870, 3300, 3800, 4350, 5000, 5750, 6600, 7600, 8700, 10_000}
+var firstDecade = [...]time.Duration{
+	1150, 1350, 1580, 1840, 2150, 2500, 2870, 3300, 3800, 4350, 5000, 5750, 6600, 7600, 8700, 10_000,
+}
 
 var powersOfTen = [...]int64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9}
 

@@ -113,7 +113,9 @@ func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 	from, to = floor(from, step), ceil(to, step)
 	t := timeline{from, step, make([]Counts, max(to-from, 0)/step)}
 	first, end = h.span(from, to)
-	h.scan(h.frames[first:end], func(k Key) bool { return k.Kind == kind && (name == "" || k.Name == name) && q.Sees(k.Namespace) },
+	h.scan(h.frames[first:end], func(k Key) bool {
+		return k.Kind == kind && (name == "" || k.Name == name) && q.Sees(k.Namespace)
+	},
 		func(f *frame, record *reader) { record.addTo(&t.Points[(f.Start-from)/step]) })
 	return t
 }
@@ -157,7 +159,8 @@ func (q *Query) row(k Key) Key {
 
 // ranks reports whether a series is part of the ranking.
 func (q *Query) ranks(k Key) bool {
-	return k.Kind == q.Kind && q.Sees(k.Namespace) && (!q.ByAddress || k.Address != "" && (q.Service == "" || q.Service == k.Name))
+	return k.Kind == q.Kind && q.Sees(k.Namespace) &&
+		(!q.ByAddress || k.Address != "" && (q.Service == "" || q.Service == k.Name))
 }
 
 // ranking returns up to MaxRows series. It reads the frames twice, which spares a histogram for each of the others.
@@ -186,7 +189,9 @@ func (r *Recorder) ranking(q *Query, now time.Time) ranking {
 	for id, s := range h.series {
 		rows[id] = byKey[q.row(s.Key)]
 	}
-	h.scan(frames, func(k Key) bool { return rows[h.ids[k]] != nil }, func(_ *frame, record *reader) { record.addTo(rows[record.id]) })
+	h.scan(frames, func(k Key) bool { return rows[h.ids[k]] != nil }, func(_ *frame, record *reader) {
+		record.addTo(rows[record.id])
+	})
 	return out
 }
 

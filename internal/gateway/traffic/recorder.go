@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 )
 
-// The budgets for frames, in bytes. With names, meters and failures, a recorder holds less than 32 MiB for 10,000 routes
-// and 10,000 services, which the garbage collector may double.
+// The budgets for frames, in bytes. With names, meters and failures, a recorder holds less than 32 MiB for 10,000
+// routes and 10,000 services, which the garbage collector may double.
 const (
 	totalsBudget  = 3 << 20
 	detailsBudget = 25 << 19

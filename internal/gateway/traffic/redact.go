@@ -22,7 +22,9 @@ var (
 	userInfo = regexp.MustCompile(`://[^\s/]*@`)
 
 	// field matches each field that a reason of the policy validate names.
-	field = regexp.MustCompile(`\b(body|query|headers|cookies)((?:\.[\w$-]+|\[\d+\]|\["(?:[^"\\]|\\.)*"\])*)(\.[\w$-]+|\[\d+\]|\["(?:[^"\\]|\\.)*"\])( is required)?`)
+	field = regexp.MustCompile(
+		`\b(body|query|headers|cookies)((?:\.[\w$-]+|\[\d+\]|\["(?:[^"\\]|\\.)*"\])*)(\.[\w$-]+|\[\d+\]|\["(?:[^"\\]|\\.)*"\])( is required)?`,
+	)
 )
 
 // Redact removes from an error message what may come from a request or a response: quoted strings other than URLs, the

@@ -40,7 +40,8 @@ func TestMemoryLimit(t *testing.T) {
 	}
 	sources := fleet(activeRoutes, 2000)
 	before, _ := heap()
-	before -= uint64(len(sources)) * uint64(reflect.TypeFor[Meter]().Size()+32) // meters count, and so do the names of deleted routes
+	// meters count, and so do the names of deleted routes
+	before -= uint64(len(sources)) * uint64(reflect.TypeFor[Meter]().Size()+32)
 	r, now, peak := NewRecorder(), int64(epoch), map[*history]int{}
 	load := func() {
 		for i := range sources {
@@ -51,7 +52,16 @@ func TestMemoryLimit(t *testing.T) {
 	}
 	long := strings.Repeat("x", 4096)
 	for i := range MaxFailures {
-		r.Failed(&tail.Event{Status: 500, Method: long, Host: long, Path: long, Reason: long, User: fmt.Sprint(i, long), Upstream: long, FailedUpstream: long})
+		r.Failed(&tail.Event{
+			Status:         500,
+			Method:         long,
+			Host:           long,
+			Path:           long,
+			Reason:         long,
+			User:           fmt.Sprint(i, long),
+			Upstream:       long,
+			FailedUpstream: long,
+		})
 	}
 	var most uint64
 	for ; now < epoch+day; now += hour {
@@ -59,7 +69,9 @@ func TestMemoryLimit(t *testing.T) {
 		r.Tick(unix(now))
 		live, _ := heap()
 		unused := uint64(totalsBudget + detailsBudget - r.totals.size - r.details.size)
-		most, peak[r.totals], peak[r.details] = max(most, live-before+unused), max(peak[r.totals], r.totals.size), max(peak[r.details], r.details.size)
+		most, peak[r.totals], peak[r.details] = max(most, live-before+unused), max(peak[r.totals], r.totals.size), max(
+			peak[r.details], r.details.size,
+		)
 	}
 	for h, size := range peak {
 		if size < h.budget*3/4 || h.frames[0].Start != epoch {

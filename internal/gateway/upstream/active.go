@@ -69,8 +69,8 @@ type subject struct {
 func (c *checker) run(ctx context.Context) {
 	ticker := time.NewTicker(cmp.Or(time.Duration(c.Interval), checkInterval))
 	defer ticker.Stop()
-	// The upstream may be a site of this process that is not listening yet. A first check that is refused during startup
-	// therefore does not count, and is repeated when startup ends.
+	// The upstream may be a site of this process that is not listening yet. A first check that is refused during
+	// startup therefore does not count, and is repeated when startup ends.
 	for starting := c.pools.options.Load().starting(); ; starting = nil {
 		var repeat <-chan struct{}
 		if prober, ok := c.pools.options.Load().Scripted.(Prober); ok {
@@ -100,7 +100,9 @@ func (c *checker) check(ctx context.Context, p *probe) (result string, passed bo
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(c.Timeout), checkTimeout))
 	defer cancel()
 	uri := strings.ReplaceAll(c.URI, " ", "%20") // net/url does not escape a query
-	req, err := http.NewRequestWithContext(ctx, c.Method, p.target.Scheme+"://"+p.address+uri, strings.NewReader(c.Body))
+	req, err := http.NewRequestWithContext(
+		ctx, c.Method, p.target.Scheme+"://"+p.address+uri, strings.NewReader(c.Body),
+	)
 	if err != nil {
 		return err.Error(), false
 	}
@@ -176,13 +178,14 @@ type probe struct {
 	refused   bool // the connection failed before the check timed out
 }
 
-// RoundTrip implements [http.RoundTripper]. Only the upstream's own address gets the credential. A check on another port
-// gets the client certificate.
+// RoundTrip implements [http.RoundTripper]. Only the upstream's own address gets the credential. A check on another
+// port gets the client certificate.
 func (p *probe) RoundTrip(req *http.Request) (*http.Response, error) {
 	var credentials *Credentials
 	own := req.URL.Host == p.target.Dial
 	if own || req.Response == nil {
-		// Without them the check is sent anyway: a missing secret is reported elsewhere, and is no fault of the upstream.
+		// Without them the check is sent anyway: a missing secret is reported elsewhere, and is no fault of the
+		// upstream.
 		credentials, _ = p.target.auth.current(req.Context())
 	}
 	out := req.Clone(req.Context())

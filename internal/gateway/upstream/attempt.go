@@ -47,7 +47,13 @@ type Progress struct {
 
 // Progress describes the current or last attempt.
 func (x *Exchange) Progress() Progress {
-	p := Progress{Requests: x.requests, Fails: x.fails, MaxRequests: x.passive().maxRequests(), Retries: x.retries, Began: x.began}
+	p := Progress{
+		Requests:    x.requests,
+		Fails:       x.fails,
+		MaxRequests: x.passive().maxRequests(),
+		Retries:     x.retries,
+		Began:       x.began,
+	}
 	if x.target != nil {
 		p.Address = x.target.Dial
 	}
@@ -67,7 +73,8 @@ func (x *Exchange) send(req *http.Request, via *Via) (res *http.Response, moveOn
 	var span oteltrace.Span
 	if x.Traced {
 		ctx, span = telemetry.StartSpan(ctx, "dgate.upstream", oteltrace.SpanKindClient,
-			attribute.String("dgate.namespace", svc.Resource.Namespace), attribute.String("dgate.service", svc.Resource.Name))
+			attribute.String("dgate.namespace", svc.Resource.Namespace),
+			attribute.String("dgate.service", svc.Resource.Name))
 	}
 	ctx, x.watchdog = x.timeouts.watch(ctx, x.began)
 	out := x.request(ctx, req, via.OwnHost)
@@ -78,7 +85,8 @@ func (x *Exchange) send(req *http.Request, via *Via) (res *http.Response, moveOn
 	if err = x.body.attach(out); err == nil {
 		key := x.credentials.transport(x.target)
 		key.GRPC = x.body != nil && isGRPC(out.Header)
-		key.Upgrade = key.TLS && out.Header["Upgrade"] != nil && !strings.EqualFold(out.Header.Get("Upgrade"), "websocket")
+		key.Upgrade = key.TLS && out.Header["Upgrade"] != nil &&
+			!strings.EqualFold(out.Header.Get("Upgrade"), "websocket")
 		res, err = via.Transport.Send(x.credentials.sign(out), key, &x.Attempt)
 	}
 	if err == nil {

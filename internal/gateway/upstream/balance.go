@@ -149,7 +149,8 @@ func (x *Exchange) untroubled() bool {
 	}
 	most := int64(x.passive().maxRequests())
 	for _, t := range x.targets {
-		if h := t.health; t.priority != 0 || h != nil && (h.condition()&^failing != 0 || most > 0 && h.inFlight.Load() >= most) {
+		if h := t.health; t.priority != 0 ||
+			h != nil && (h.condition()&^failing != 0 || most > 0 && h.inFlight.Load() >= most) {
 			return false
 		}
 	}
@@ -172,7 +173,9 @@ func (x *Exchange) pick(picker Picker, eligible []*Target) *Target {
 func (x *Exchange) take(t *Target, probe bool) bool {
 	next := attempt{target: t, tracker: x.trackerOf(t), probe: probe}
 	if h := next.tracker; h != nil {
-		next.reserved, next.requests, next.fails, next.served = true, int(h.inFlight.Add(1)-1), int(h.recent.Load()), h.served.Load()
+		next.reserved, next.requests, next.fails, next.served = true, int(
+			h.inFlight.Add(1)-1,
+		), int(h.recent.Load()), h.served.Load()
 		if most := x.passive().maxRequests(); most > 0 && next.requests >= most {
 			next.release()
 			return false

@@ -18,8 +18,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
 
-// Caller returns a transport for the requests of scripts to a service, and the URL with which theirs begin. canary is as
-// in [Request].
+// Caller returns a transport for the requests of scripts to a service, and the URL with which theirs begin. canary is
+// as in [Request].
 func (ps *Pools) Caller(s *Service, canary string) (base *url.URL, to http.RoundTripper) {
 	base = &url.URL{Scheme: s.targets[0].Scheme, Host: s.targets[0].Host}
 	urlpath.Set(base, strings.TrimSuffix(s.targets[0].path, "/"))
@@ -29,7 +29,8 @@ func (ps *Pools) Caller(s *Service, canary string) (base *url.URL, to http.Round
 // To returns a transport that sends requests with the route, path and host of x to another service.
 func (x *Exchange) To(s *Service) http.RoundTripper {
 	return &caller{pools: x.pools, request: Request{
-		Service: s, Canary: x.Canary, Route: x.Route, Path: x.Path, Slash: x.Slash, OwnPath: x.OwnPath, PreserveHost: x.PreserveHost, Host: x.Host,
+		Service: s, Canary: x.Canary, Route: x.Route, Path: x.Path, Slash: x.Slash, OwnPath: x.OwnPath,
+		PreserveHost: x.PreserveHost, Host: x.Host,
 	}}
 }
 
@@ -57,7 +58,8 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 	go a.serve(func() error {
 		defer unread()
 		if r.Body != nil {
-			defer r.Body.Close() //nolint:errcheck // a round tripper must close it, and all of it that matters has been read
+			//nolint:errcheck // a round tripper must close it, and all of it that matters has been read
+			defer r.Body.Close()
 		}
 		return x.Forward(a, r, fw)
 	})

@@ -78,10 +78,22 @@ func behaviours() (ordinary, others []behaviour) {
 			return func(ctx context.Context, c *client) { c.upload(ctx, "/", sized, err, pauses...) }
 		}
 		others = append(others,
-			behaviour{fmt.Sprint("uploads slowly, sized: ", sized), tail.Success, upload(nil, 3*time.Second, 3*time.Second, 3*time.Second)},
+			behaviour{
+				fmt.Sprint("uploads slowly, sized: ", sized),
+				tail.Success,
+				upload(nil, 3*time.Second, 3*time.Second, 3*time.Second),
+			},
 			behaviour{fmt.Sprint("stalls, sized: ", sized), tail.Client, upload(nil, 0, time.Hour, 0)},
-			behaviour{fmt.Sprint("cancels an upload, sized: ", sized), tail.Client, within(2*time.Second, upload(nil, 0, time.Hour))},
-			behaviour{fmt.Sprint("garbles an upload, sized: ", sized), tail.Client, upload(errors.New("invalid chunk"), 0, time.Second)},
+			behaviour{
+				fmt.Sprint("cancels an upload, sized: ", sized),
+				tail.Client,
+				within(2*time.Second, upload(nil, 0, time.Hour)),
+			},
+			behaviour{
+				fmt.Sprint("garbles an upload, sized: ", sized),
+				tail.Client,
+				upload(errors.New("invalid chunk"), 0, time.Second),
+			},
 		)
 	}
 	return ordinary, others
@@ -100,7 +112,10 @@ func drawService(rt *rapid.T) resource.Service {
 	if res.TotalTimeout == 0 {
 		res.RequestTimeout = resource.Duration(4 * time.Second)
 	}
-	res.Proxy = json.RawMessage(`{"load_balancing": ` + rapid.SampledFrom([]string{`{}`, `{}`, `{"retries": 0}`, `{"retries": 2}`, `{"try_duration": "2s"}`}).Draw(rt, "load_balancing") +
+	res.Proxy = json.RawMessage(`{"load_balancing": ` +
+		rapid.SampledFrom([]string{
+			`{}`, `{}`, `{"retries": 0}`, `{"retries": 2}`, `{"try_duration": "2s"}`,
+		}).Draw(rt, "load_balancing") +
 		`, "health_checks": ` + rapid.SampledFrom([]string{
 		`{}`,
 		`{"passive": {"fail_duration": "30s", "unhealthy_status": [502, 503]}}`,
@@ -127,8 +142,8 @@ func (e event) GoString() string {
 	return fmt.Sprintf("after %s at %d: %s (edit: %t)", e.pause, e.upstream, e.mode, e.edit != nil)
 }
 
-// Whatever other clients do, and whatever happens to other upstreams and to the service, a client gets its response from
-// its own working upstream. No request is repeated beyond its bound, and each attempt has one verdict.
+// Whatever other clients do, and whatever happens to other upstreams and to the service, a client gets its response
+// from its own working upstream. No request is repeated beyond its bound, and each attempt has one verdict.
 func TestClientsAreIndependent(t *testing.T) {
 	ordinary, others := behaviours()
 	seedtest.Check(t, 250, func(rt *rapid.T) {
@@ -136,12 +151,16 @@ func TestClientsAreIndependent(t *testing.T) {
 		working := rapid.IntRange(0, n).Draw(rt, "working") // the first ones never fail
 		events := rapid.SliceOfN(rapid.Custom(func(rt *rapid.T) event {
 			e := event{
-				pause:    rapid.SampledFrom([]time.Duration{0, 0, 300 * time.Millisecond, 2 * time.Second, 40 * time.Second}).Draw(rt, "pause"),
+				pause: rapid.SampledFrom([]time.Duration{
+					0, 0, 300 * time.Millisecond, 2 * time.Second, 40 * time.Second,
+				}).Draw(rt, "pause"),
 				upstream: rapid.IntRange(0, n-1).Draw(rt, "upstream"),
 			}
 			switch kind := rapid.IntRange(0, 9).Draw(rt, "kind"); {
 			case kind < 4:
-				e.client, e.times = &others[rapid.IntRange(0, len(others)-1).Draw(rt, "behaviour")], rapid.SampledFrom([]int{0, maxFails}).Draw(rt, "times")
+				e.client, e.times = &others[rapid.IntRange(0, len(others)-1).Draw(rt, "behaviour")], rapid.SampledFrom(
+					[]int{0, maxFails},
+				).Draw(rt, "times")
 			case kind < 7:
 				e.client, e.ordinary = &ordinary[rapid.IntRange(0, len(ordinary)-1).Draw(rt, "request")], true
 			case kind == 7:
@@ -149,7 +168,9 @@ func TestClientsAreIndependent(t *testing.T) {
 			case e.upstream < working:
 				e.mode = rapid.SampledFrom([]string{responds, goesAway}).Draw(rt, "mode")
 			default:
-				e.mode = rapid.SampledFrom([]string{responds, busy, refuses, switchOff, hangsUp, hangs, breaksOff, stale}).Draw(rt, "mode")
+				e.mode = rapid.SampledFrom([]string{
+					responds, busy, refuses, switchOff, hangsUp, hangs, breaksOff, stale,
+				}).Draw(rt, "mode")
 			}
 			return e
 		}), 5, 60).Draw(rt, "events")
@@ -188,7 +209,10 @@ func play(ctx context.Context, res resource.Service, n, working int, events []ev
 				for range 1 + e.times {
 					c := &client{fleet: f, home: &e.upstream}
 					if e.client.run(ctx, c); c.violation(e, working, n) != "" {
-						complain("event %d: %s: %d from %q, %s, after %v", i, c.violation(e, working, n), c.status, c.from, c.Outcome, c.visits)
+						complain(
+							"event %d: %s: %d from %q, %s, after %v", i, c.violation(e, working, n), c.status, c.from,
+							c.Outcome, c.visits,
+						)
 					}
 					attempts.Add(int64(len(c.visits)))
 				}
@@ -199,19 +223,23 @@ func play(ctx context.Context, res resource.Service, n, working int, events []ev
 	clients.Wait()
 	time.Sleep(2 * time.Hour) // pending reads of uploads end
 	for _, entry := range f.logs.FilterLevelExact(1).All() {
-		if fields := entry.ContextMap(); fields["canary"] == nil && fields["address"].(string) < fmt.Sprint("192.0.2.", working) {
+		if fields := entry.ContextMap(); fields["canary"] == nil &&
+			fields["address"].(string) < fmt.Sprint("192.0.2.", working) {
 			complain("a working upstream was taken out: %s %v", entry.Message, fields)
 		}
 	}
 	reporter := traffic.Reporter{Recorder: f.pools.Traffic, Cluster: singleNode{}}
 	var verdicts int64
-	for _, row := range reporter.Ranking(context.Background(), traffic.Query{Kind: traffic.Service, To: time.Now().Add(time.Hour), Limit: 1}).Rows {
+	for _, row := range reporter.Ranking(context.Background(), traffic.Query{
+		Kind: traffic.Service, To: time.Now().Add(time.Hour), Limit: 1,
+	}).Rows {
 		verdicts += int64(row.Requests)
 	}
 	if verdicts != attempts.Load() {
 		complain("%d attempts have %d verdicts", attempts.Load(), verdicts)
 	}
-	if f.pools.buffered.Load() != 0 || slices.ContainsFunc(f.service.Health().Upstreams, func(up TargetHealth) bool { return up.Requests != 0 }) {
+	if f.pools.buffered.Load() != 0 ||
+		slices.ContainsFunc(f.service.Health().Upstreams, func(up TargetHealth) bool { return up.Requests != 0 }) {
 		complain("not released: %d bytes, %+v", f.pools.buffered.Load(), f.service.Health())
 	}
 	return problems
@@ -222,7 +250,8 @@ func (c *client) violation(e event, working, n int) string {
 	s, seen, declined := c.used, 0, 0
 	for _, v := range c.visits {
 		switch {
-		case v.whole && strings.Trim(v.body, "x") != "", v.whole && e.client.name == "large POST" && len(v.body) != 5000:
+		case v.whole && strings.Trim(v.body, "x") != "",
+			v.whole && e.client.name == "large POST" && len(v.body) != 5000:
 			return "an upstream got another body"
 		case v.whole && e.client.outcome == tail.Client && v.body != "":
 			return "an upstream took a broken upload for complete"

@@ -113,7 +113,9 @@ func (l *lookup) refresh(ctx context.Context, logger func() *zap.Logger, changed
 		log.Info("service discovery works again")
 	}
 	if !slices.Equal(endpoints, before.endpoints) {
-		log.Info("discovered addresses have changed", zap.Int("from", len(before.endpoints)), zap.Int("to", len(endpoints)))
+		log.Info(
+			"discovered addresses have changed", zap.Int("from", len(before.endpoints)), zap.Int("to", len(endpoints)),
+		)
 		changed()
 	}
 }
@@ -137,7 +139,9 @@ func (k lookupKey) resolve(ctx context.Context, before []discovered) (endpoints 
 		endpoints[i].priority -= best
 	}
 	if len(endpoints) > resource.MaxURLs {
-		return endpoints[:resource.MaxURLs], fmt.Errorf("%s has %d addresses, of which only %d are used", k.host, len(endpoints), resource.MaxURLs)
+		return endpoints[:resource.MaxURLs], fmt.Errorf(
+			"%s has %d addresses, of which only %d are used", k.host, len(endpoints), resource.MaxURLs,
+		)
 	}
 	return endpoints, err
 }
@@ -165,7 +169,9 @@ func (k lookupKey) ask(ctx context.Context, server string, before []discovered) 
 		}
 		err = cmp.Or(err, failure)
 		for _, ip := range ips {
-			endpoints = append(endpoints, discovered{netip.AddrPortFrom(ip.Unmap(), record.Port), int(record.Priority), record.Target})
+			endpoints = append(endpoints, discovered{
+				netip.AddrPortFrom(ip.Unmap(), record.Port), int(record.Priority), record.Target,
+			})
 		}
 	}
 	if !resolved {
@@ -176,7 +182,9 @@ func (k lookupKey) ask(ctx context.Context, server string, before []discovered) 
 
 // unconfirmed returns the earlier addresses of a name whose whole family is missing from ips, unless DNS confirms that
 // they are gone. The resolver hides a failed query for one family if the other has records.
-func unconfirmed(ctx context.Context, resolver *net.Resolver, name string, ips []netip.Addr, before []discovered) (kept []netip.Addr, err error) {
+func unconfirmed(
+	ctx context.Context, resolver *net.Resolver, name string, ips []netip.Addr, before []discovered,
+) (kept []netip.Addr, err error) {
 	for _, network := range [...]string{"ip4", "ip6"} {
 		inFamily := func(ip netip.Addr) bool { return ip.Unmap().Is4() == (network == "ip4") }
 		var earlier []netip.Addr

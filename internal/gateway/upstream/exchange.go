@@ -1,6 +1,6 @@
-// Package upstream sends requests to services: discovery, load balancing, passive health, timeouts, retries and tunnels.
-// It opens no connection itself. A [Forwarder] prepares the request, calls [Exchange.RoundTrip] once, and copies the
-// response to the client.
+// Package upstream sends requests to services: discovery, load balancing, passive health, timeouts, retries and
+// tunnels. It opens no connection itself. A [Forwarder] prepares the request, calls [Exchange.RoundTrip] once, and
+// copies the response to the client.
 //
 // Only the exchange repeats a request that an upstream may have processed (retry.go). Its [Transport] repeats none, and
 // Caddy's reverse proxy sees one round trip. policy.TryService starts a new exchange, which shares the count of
@@ -88,7 +88,8 @@ type Via struct {
 	Picker Picker
 	// Interim gets 1xx responses, and may be nil.
 	Interim func(status int, header textproto.MIMEHeader) error
-	// Gather allows reading a small body before the request is sent, because its client cannot be waiting for a response.
+	// Gather allows reading a small body before the request is sent, because its client cannot be waiting for a
+	// response.
 	Gather bool
 	// OwnHost keeps the Host header of the request.
 	OwnHost bool
@@ -140,7 +141,10 @@ func (x *Exchange) prepare(w http.ResponseWriter, r *http.Request) (_ *http.Requ
 	r = r.WithContext(context.WithValue(x.client, exchangeKey{}, x))
 	svc, outcome := x.Service.Resource, tail.Upstream
 	if len(x.targets) == 0 {
-		err = httpmsg.Errorf(http.StatusServiceUnavailable, "service %s has no upstreams: discovery: %w", svc.Name, cmp.Or(x.pool.lookupError(), x.client.Err(), errNoLookup))
+		err = httpmsg.Errorf(
+			http.StatusServiceUnavailable, "service %s has no upstreams: discovery: %w", svc.Name,
+			cmp.Or(x.pool.lookupError(), x.client.Err(), errNoLookup),
+		)
 	} else if x.credentials, err = x.targets[0].auth.current(x.client); err != nil {
 		err, outcome = httpmsg.Errorf(http.StatusServiceUnavailable, "service %s: %w", svc.Name, err), tail.Gateway
 	}
@@ -162,7 +166,8 @@ func (x *Exchange) prepare(w http.ResponseWriter, r *http.Request) (_ *http.Requ
 		x.started = time.Now()
 		x.timeouts.since = x.started
 	}
-	if r.Body != nil && r.Body != http.NoBody && r.ContentLength != 0 && r.Method != http.MethodConnect && !x.Service.replayed {
+	if r.Body != nil && r.Body != http.NoBody && r.ContentLength != 0 && r.Method != http.MethodConnect &&
+		!x.Service.replayed {
 		x.timeouts.upload = &upload{ReadCloser: r.Body, w: w, left: r.ContentLength, limit: x.Service.stallLimit()}
 		r.Body = x.timeouts.upload
 	}
@@ -176,7 +181,8 @@ func (x *Exchange) finish() {
 	if end := x.response.state(); x.pending && end.status != 0 {
 		x.record(x.judgeBody(x.client, end))
 		x.countSuspects(true)
-	} else if end.status != 0 { // a status of retryOn or unhealthy_status has decided on the attempt, but not on the request
+	} else if end.status != 0 {
+		// a status of retryOn or unhealthy_status has decided on the attempt, but not on the request
 		if v := x.judgeBody(x.client, end); v.replaces {
 			x.conclude(v)
 		}

@@ -29,15 +29,21 @@ func TestFailoverInvariants(t *testing.T) {
 	seedtest.Check(t, 100, func(rt *rapid.T) {
 		res := resource.Service{
 			Retries: rapid.IntRange(0, 3).Draw(rt, "retries"), RequestTimeout: resource.Duration(4 * time.Second),
-			RetryTimeout: resource.Duration(rapid.SampledFrom([]time.Duration{0, time.Second}).Draw(rt, "retryTimeout")),
-			TotalTimeout: resource.Duration(rapid.SampledFrom([]time.Duration{0, 0, 4500 * time.Millisecond}).Draw(rt, "totalTimeout")),
-			RetryOn:      rapid.SampledFrom([][]int{nil, {503}}).Draw(rt, "retryOn"),
+			RetryTimeout: resource.Duration(
+				rapid.SampledFrom([]time.Duration{0, time.Second}).Draw(rt, "retryTimeout"),
+			),
+			TotalTimeout: resource.Duration(
+				rapid.SampledFrom([]time.Duration{0, 0, 4500 * time.Millisecond}).Draw(rt, "totalTimeout"),
+			),
+			RetryOn: rapid.SampledFrom([][]int{nil, {503}}).Draw(rt, "retryOn"),
 		}
 		n := rapid.IntRange(1, 4).Draw(rt, "upstreams")
 		steps := rapid.SliceOfN(rapid.Custom(func(rt *rapid.T) step {
 			return step{
-				pause:  rapid.SampledFrom([]time.Duration{0, 0, time.Second, time.Minute}).Draw(rt, "pause"),
-				modes:  rapid.SliceOfN(rapid.SampledFrom([]string{responds, busy, refuses, switchOff, hangsUp, hangs}), n, n).Draw(rt, "modes"),
+				pause: rapid.SampledFrom([]time.Duration{0, 0, time.Second, time.Minute}).Draw(rt, "pause"),
+				modes: rapid.SliceOfN(
+					rapid.SampledFrom([]string{responds, busy, refuses, switchOff, hangsUp, hangs}), n, n,
+				).Draw(rt, "modes"),
 				method: rapid.SampledFrom([]string{"GET", "POST"}).Draw(rt, "method"),
 				body:   rapid.SampledFrom([]string{"", "small", "larger than the limit"}).Draw(rt, "body"),
 			}
@@ -73,7 +79,8 @@ func (f *fleet) violation(s step, status int, from string, attempts []visit, too
 		switch {
 		case reached && v.body != s.body:
 			return "an upstream got another body"
-		case followed && (v.mode == responds || v.mode == busy && !movesOn || (v.mode == hangs || v.mode == hangsUp) && !safe):
+		case followed &&
+			(v.mode == responds || v.mode == busy && !movesOn || (v.mode == hangs || v.mode == hangsUp) && !safe):
 			return "the request was repeated without permission"
 		case seen[v.upstream]:
 			return "an upstream that had responded or refused was tried again"
@@ -141,7 +148,9 @@ func TestFailingUpstreamIsSkipped(t *testing.T) {
 			for _, entry := range f.logs.All() {
 				lines = append(lines, fmt.Sprint(entry.Message, " ", entry.ContextMap()["address"]))
 			}
-			if want := []string{"upstream is unhealthy 192.0.2.1:80", "upstream is healthy again 192.0.2.1:80"}; !slices.Equal(lines, want) || served["1"] < 80 {
+			if want := []string{
+				"upstream is unhealthy 192.0.2.1:80", "upstream is healthy again 192.0.2.1:80",
+			}; !slices.Equal(lines, want) || served["1"] < 80 {
 				t.Errorf("%s: after its recovery it served %d; log: %q", mode, served["1"], lines)
 			}
 		})
@@ -172,7 +181,9 @@ func TestOneProbeAtATime(t *testing.T) {
 			first, skipped := waited(), waited()
 			time.Sleep(firstSkip)
 			if probes := waited(); first != 10 || skipped != 0 || probes != 1 {
-				t.Errorf("patience %s: %d, %d and %d requests waited, want 10, 0 and 1", patience, first, skipped, probes)
+				t.Errorf(
+					"patience %s: %d, %d and %d requests waited, want 10, 0 and 1", patience, first, skipped, probes,
+				)
 			}
 		})
 	}
@@ -183,7 +194,9 @@ func TestOneProbeAtATime(t *testing.T) {
 func TestTimeoutsOfUploads(t *testing.T) {
 	const limit = resource.Duration(4 * time.Second)
 	steady := slices.Repeat([]time.Duration{3 * time.Second}, 9)
-	for _, res := range []resource.Service{{RequestTimeout: limit}, {TotalTimeout: limit}, {TotalTimeout: limit, RetryOn: []int{503}}} {
+	for _, res := range []resource.Service{
+		{RequestTimeout: limit}, {TotalTimeout: limit}, {TotalTimeout: limit, RetryOn: []int{503}},
+	} {
 		for _, tc := range []struct {
 			mode          string
 			pauses        []time.Duration
@@ -198,7 +211,8 @@ func TestTimeoutsOfUploads(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					c, began := &client{fleet: newFleet(res, tc.mode, tc.mode)}, time.Now()
 					c.upload(t.Context(), "/", sized, nil, tc.pauses...)
-					if fails := c.health(0).Fails; c.status != tc.status || fails != tc.fails || time.Since(began) != tc.took {
+					if fails := c.health(0).Fails; c.status != tc.status || fails != tc.fails ||
+						time.Since(began) != tc.took {
 						t.Errorf("status %d and %d fails after %s, want %+v", c.status, fails, time.Since(began), tc)
 					}
 				})
@@ -209,7 +223,10 @@ func TestTimeoutsOfUploads(t *testing.T) {
 
 func TestLabelOfScriptedTarget(t *testing.T) {
 	s := &Service{Resource: new(resource.Service)}
-	targets, err := s.scripted(&url.URL{Scheme: "https", User: url.User("s3cret"), Host: "a.test", Path: "/s3cret", RawQuery: "s3cret"}, new(pool))
+	targets, err := s.scripted(
+		&url.URL{Scheme: "https", User: url.User("s3cret"), Host: "a.test", Path: "/s3cret", RawQuery: "s3cret"},
+		new(pool),
+	)
 	if err != nil || targets[0].label() != "https://a.test:443" {
 		t.Error(targets, err)
 	}

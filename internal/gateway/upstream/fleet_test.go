@@ -138,7 +138,9 @@ type client struct {
 func (c *client) serve(r *http.Request) {
 	w := cutWriter{httptest.NewRecorder(), c.cut}
 	c.used = c.current()
-	err := c.pools.NewExchange(r.Context(), Request{Service: c.used, OwnPath: true, Canary: c.canary, Attempts: &c.Attempts}).Forward(w, r, c)
+	err := c.pools.NewExchange(r.Context(), Request{
+		Service: c.used, OwnPath: true, Canary: c.canary, Attempts: &c.Attempts,
+	}).Forward(w, r, c)
 	c.status, c.from = w.Code, w.Body.String()
 	if failure, ok := errors.AsType[*httpmsg.StatusError](err); ok {
 		c.status = failure.Status

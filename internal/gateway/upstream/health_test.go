@@ -18,7 +18,8 @@ import (
 
 func withChecks(checks string) resource.Service {
 	return resource.Service{
-		Retries: 3, RequestTimeout: resource.Duration(5 * time.Second), Proxy: json.RawMessage(`{"health_checks": {` + checks + `}}`),
+		Retries: 3, RequestTimeout: resource.Duration(5 * time.Second),
+		Proxy: json.RawMessage(`{"health_checks": {` + checks + `}}`),
 	}
 }
 
@@ -26,7 +27,11 @@ func withChecks(checks string) resource.Service {
 func TestPassiveChecks(t *testing.T) {
 	for _, mode := range []string{busy, refuses, hangsUp, hangs, breaksOff} {
 		synctest.Test(t, func(t *testing.T) {
-			f := newFleet(withChecks(`"passive": {"fail_duration": "1m", "max_fails": 2, "unhealthy_status": [5, 503]}`), mode, responds)
+			f := newFleet(
+				withChecks(`"passive": {"fail_duration": "1m", "max_fails": 2, "unhealthy_status": [5, 503]}`),
+				mode,
+				responds,
+			)
 			var counted []int
 			for range 4 {
 				c := &client{fleet: f, home: new(0)}
@@ -38,7 +43,8 @@ func TestPassiveChecks(t *testing.T) {
 				t.Errorf("%s: counted %v, %+v", mode, counted, f.health(0))
 			}
 			time.Sleep(time.Minute)
-			if up := f.health(0); up.Ejected || up.Counted != 0 || f.logs.FilterMessageSnippet("its health checks").Len() != 2 {
+			if up := f.health(0); up.Ejected || up.Counted != 0 ||
+				f.logs.FilterMessageSnippet("its health checks").Len() != 2 {
 				t.Errorf("%s: later: %+v, %v", mode, up, f.logs.All())
 			}
 		})
@@ -52,7 +58,8 @@ func TestSlowRequestIsNoOutage(t *testing.T) {
 		"it fails everywhere": func(t *testing.T) {
 			t.Helper()
 			f := newFleet(withChecks(passive), responds, responds)
-			if c := f.get(t.Context(), report); c.status != http.StatusGatewayTimeout || len(c.visits) != 4 || !f.health(0).Healthy || !f.health(1).Healthy {
+			if c := f.get(t.Context(), report); c.status != http.StatusGatewayTimeout || len(c.visits) != 4 ||
+				!f.health(0).Healthy || !f.health(1).Healthy {
 				t.Errorf("%d after %v: %+v", c.status, c.visits, f.service.Health())
 			}
 		},
@@ -95,7 +102,8 @@ func TestListedStatusEjects(t *testing.T) {
 		f := newFleet(withChecks(`"passive": {"fail_duration": "30s", "unhealthy_status": [503]}`), responds)
 		f.get(t.Context(), missing)
 		time.Sleep(29 * time.Second)
-		if c := f.get(t.Context(), "/"); c.status != http.StatusServiceUnavailable || c.visits != nil || c.Outcome != tail.Upstream {
+		if c := f.get(t.Context(), "/"); c.status != http.StatusServiceUnavailable || c.visits != nil ||
+			c.Outcome != tail.Upstream {
 			t.Errorf("%+v", c)
 		}
 		time.Sleep(2 * time.Second)
@@ -114,7 +122,9 @@ func TestActiveChecksCountInARow(t *testing.T) {
 			n++
 			return map[byte]int{'+': 204, '-': 500}[results[n-1]]
 		}
-		res := withChecks(`"active": {"uri": "/health", "interval": "1s", "fails": 3, "passes": 3, "expect_body": "^re"}`)
+		res := withChecks(
+			`"active": {"uri": "/health", "interval": "1s", "fails": 3, "passes": 3, "expect_body": "^re"}`,
+		)
 		res.URLs = f.service.Resource.URLs
 		f.edit(res)
 		time.Sleep(time.Second / 2)
@@ -149,8 +159,9 @@ func (g grpcUpstream) Forward(w http.ResponseWriter, r *http.Request) error {
 
 func (g grpcUpstream) Send(*http.Request, TransportKey, *http1.Attempt) (*http.Response, error) {
 	res := &http.Response{
-		StatusCode: http.StatusOK, ProtoMajor: 2, Header: http.Header{"Content-Type": {"application/grpc+proto"}}, Trailer: http.Header{},
-		Body: io.NopCloser(strings.NewReader("message")),
+		StatusCode: http.StatusOK, ProtoMajor: 2, Header: http.Header{"Content-Type": {"application/grpc+proto"}},
+		Trailer: http.Header{},
+		Body:    io.NopCloser(strings.NewReader("message")),
 	}
 	map[bool]http.Header{true: res.Header, false: res.Trailer}[g.inHeader].Set("Grpc-Status", g.code)
 	return res, nil
@@ -162,13 +173,19 @@ func TestOutcomeOfGRPC(t *testing.T) {
 		status  uint16
 		ejected bool
 	}{
-		"0": {tail.Success, 0, false}, "5": {tail.Client, 404, false}, "4": {tail.Upstream, 504, false}, "12": {tail.Upstream, 501, false},
+		"0": {tail.Success, 0, false}, "5": {tail.Client, 404, false}, "4": {tail.Upstream, 504, false},
+		"12": {tail.Upstream, 501, false},
 		"14": {tail.Upstream, 503, true}, "99": {tail.Upstream, 500, true},
 	} {
 		for _, inHeader := range []bool{false, true} {
-			f, r, got := newFleet(withChecks(`"passive": {"fail_duration": "1s", "unhealthy_status": [5]}`), responds), httptest.NewRequestWithContext(t.Context(), "POST", "/", nil), new(Attempts)
-			err := f.pools.NewExchange(t.Context(), Request{Service: f.service, Attempts: got}).Forward(httptest.NewRecorder(), r, grpcUpstream{code, inHeader})
-			if ejected := f.logs.Len() > 0; err != nil || got.Outcome != want.outcome || got.Status != want.status || ejected != want.ejected {
+			f, r, got := newFleet(
+				withChecks(`"passive": {"fail_duration": "1s", "unhealthy_status": [5]}`), responds,
+			), httptest.NewRequestWithContext(t.Context(), "POST", "/", nil), new(Attempts)
+			err := f.pools.NewExchange(t.Context(), Request{Service: f.service, Attempts: got}).Forward(
+				httptest.NewRecorder(), r, grpcUpstream{code, inHeader},
+			)
+			if ejected := f.logs.Len() > 0; err != nil || got.Outcome != want.outcome || got.Status != want.status ||
+				ejected != want.ejected {
 				t.Errorf("status %s: %v, %+v, ejected: %t", code, err, got, ejected)
 			}
 		}
@@ -198,7 +215,9 @@ func TestBrokenUpstreamIsNoticed(t *testing.T) {
 func TestResendAfterStaleConnection(t *testing.T) {
 	for retries, want := range []string{"0", "1", "0"} {
 		c := &client{fleet: newFleet(resource.Service{Retries: retries}, stale, responds), home: new(0)}
-		if c.serve(httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", http.NoBody)); c.from != want || len(c.visits) != 2 {
+		if c.serve(
+			httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", http.NoBody),
+		); c.from != want || len(c.visits) != 2 {
 			t.Errorf("%d retries: %d after %v", retries, c.status, c.visits)
 		}
 	}
@@ -234,7 +253,9 @@ func TestOneRequestLeavesAnUpstream(t *testing.T) {
 		upstreams int
 	}{{report, 1}, {report, 3}, {missing, 2}, {missing, 3}} {
 		synctest.Test(t, func(t *testing.T) {
-			res := withChecks(`"passive": {"fail_duration": "1h", "unhealthy_latency": "2s", "unhealthy_status": [503]}`)
+			res := withChecks(
+				`"passive": {"fail_duration": "1h", "unhealthy_latency": "2s", "unhealthy_status": [503]}`,
+			)
 			res.RetryOn = []int{503}
 			f := newFleet(res, slices.Repeat([]string{responds}, tt.upstreams)...)
 			f.get(t.Context(), tt.path)
@@ -250,16 +271,19 @@ func TestRequestTimeoutBesideHeaderTimeout(t *testing.T) {
 	for own, want := range map[string]time.Duration{"1s": 5 * time.Second, "9s": 9 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			f, began := newFleet(resource.Service{
-				RequestTimeout: resource.Duration(5 * time.Second), Proxy: json.RawMessage(`{"transport": {"response_header_timeout": "` + own + `"}}`),
+				RequestTimeout: resource.Duration(5 * time.Second),
+				Proxy:          json.RawMessage(`{"transport": {"response_header_timeout": "` + own + `"}}`),
 			}, hangs), time.Now()
-			if status, _, _ := f.send(t.Context(), http.MethodPost, "body"); status != http.StatusGatewayTimeout || time.Since(began) != want {
+			if status, _, _ := f.send(t.Context(), http.MethodPost, "body"); status != http.StatusGatewayTimeout ||
+				time.Since(began) != want {
 				t.Errorf("%s: got %d after %s, want 504 after %s", own, status, time.Since(began), want)
 			}
 		})
 	}
 }
 
-// An upstream that has never passed a check gets no requests while another works, also after an edit resets the results.
+// An upstream that has never passed a check gets no requests while another works, also after an edit resets the
+// results.
 func TestFirstActiveCheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, ready := newFleet(resource.Service{}, responds, responds, responds), time.Now().Add(time.Minute)

@@ -9,8 +9,8 @@ import (
 // buffers holds the large buffers of tunnels.
 var buffers = sync.Pool{New: func() any { return new([32 << 10]byte) }} //nolint:gochecknoglobals // a pool
 
-// passAny copies from a reader that cannot be polled, such as a TLS connection. It waits with a small buffer, and borrows
-// a large one while there is more to read.
+// passAny copies from a reader that cannot be polled, such as a TLS connection. It waits with a small buffer, and
+// borrows a large one while there is more to read.
 func passAny(to io.Writer, from io.Reader) error {
 	small := make([]byte, 1<<10)
 	for more := false; ; {

@@ -123,7 +123,9 @@ func (ps *Pools) bind(options *Options) {
 }
 
 // bindService replaces the pool of a service, unless it is up to date.
-func (ps *Pools) bindService(s *Service, oldHealth map[trackerKey]*tracker, oldLookups map[lookupKey]*lookup, options *Options) {
+func (ps *Pools) bindService(
+	s *Service, oldHealth map[trackerKey]*tracker, oldLookups map[lookupKey]*lookup, options *Options,
+) {
 	p := s.pool.Load()
 	var lookups []*lookup
 	var results []*lookupResult
@@ -159,7 +161,8 @@ func (ps *Pools) bindService(s *Service, oldHealth map[trackerKey]*tracker, oldL
 	}
 }
 
-// bindChecks prepares the health checks of a target. Their results are kept unless the proxy of the service has changed.
+// bindChecks prepares the health checks of a target. Their results are kept unless the proxy of the service has
+// changed.
 func (ps *Pools) bindChecks(s *Service, p *pool, t *Target) {
 	h, version := t.health, [32]byte{}
 	if s.proxied != nil {

@@ -17,8 +17,8 @@ const Placeholder = "dgate:0"
 type Proxies interface {
 	// Try checks the `proxy` object of a service that is otherwise valid. An invalid field is a *resource.FieldError.
 	Try(*Proxied) error
-	// Keep creates the proxies of some services and retires all others, on which requests in flight finish. Calls do not
-	// overlap.
+	// Keep creates the proxies of some services and retires all others, on which requests in flight finish. Calls do
+	// not overlap.
 	Keep([]*Proxied)
 }
 

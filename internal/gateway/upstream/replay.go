@@ -17,7 +17,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// ForReplay returns a copy of the service for a rehearsal. It has no health state and no credentials, and its own counters.
+// ForReplay returns a copy of the service for a rehearsal. It has no health state and no credentials, and its own
+// counters.
 func (s *Service) ForReplay() *Service {
 	own := *s
 	own.turn, own.Stats, own.replayed, own.pool = new(atomic.Uint32), new(Stats), true, new(atomic.Pointer[pool])
@@ -28,15 +29,19 @@ func (s *Service) ForReplay() *Service {
 		configured.targets = append(configured.targets, &plain)
 	}
 	if !bytes.Contains(s.Resource.Proxy, []byte(`"selection_policy"`)) { // the order is irrelevant to round robin
-		slices.SortFunc(configured.targets, func(a, b *Target) int { return cmp.Compare(a.destination(), b.destination()) })
+		slices.SortFunc(configured.targets, func(a, b *Target) int {
+			return cmp.Compare(a.destination(), b.destination())
+		})
 	}
 	own.pool.Store(configured)
 	return &own
 }
 
-// Replay is [Exchange.RoundTrip] for a rehearsal. It gives respond the request for the first upstream, and makes no other
-// attempt.
-func (x *Exchange) Replay(req *http.Request, respond func(*http.Request) (*http.Response, error)) (*http.Response, error) {
+// Replay is [Exchange.RoundTrip] for a rehearsal. It gives respond the request for the first upstream, and makes no
+// other attempt.
+func (x *Exchange) Replay(
+	req *http.Request, respond func(*http.Request) (*http.Response, error),
+) (*http.Response, error) {
 	x.take(x.targets[0], false)
 	res, err := respond(x.request(req.Context(), req, false))
 	if err != nil {
@@ -60,7 +65,8 @@ func (x *Exchange) Upstreams() []string {
 // destination describes all of a target but its connections, its state, and the spelling of its URL.
 func (t *Target) destination() string {
 	plain := *t
-	plain.Transport, plain.Index, plain.url, plain.health, plain.baseline, plain.auth = TransportKey{}, 0, "", nil, nil, nil
+	plain.Transport, plain.Index, plain.url, plain.health, plain.baseline, plain.auth =
+		TransportKey{}, 0, "", nil, nil, nil
 	plain.path = cmp.Or(plain.path, "/")
 	return fmt.Sprintf("%v", plain)
 }
@@ -74,12 +80,14 @@ func (x *Exchange) HeaderTimeout() time.Duration {
 	return min(cmp.Or(attempt, total), cmp.Or(total, attempt))
 }
 
-// Settings returns by name what a replayed request does not show: the compiled targets, and the other fields of the service.
-// sending decides how requests are sent, and delivery how responses reach the client. A new field is included by default.
+// Settings returns by name what a replayed request does not show: the compiled targets, and the other fields of the
+// service. sending decides how requests are sent, and delivery how responses reach the client. A new field is included
+// by default.
 func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 	s := x.Service
 	own := *s.Resource
-	own.Name, own.Namespace, own.Tags, own.Use = "", "", nil, nil                         // the replay shows their effects
+	// the replay shows their effects
+	own.Name, own.Namespace, own.Tags, own.Use = "", "", nil, nil
 	own.HideDGateHeaders, own.DisableQueryParams, own.LiteralPaths = false, false, false  // likewise
 	own.URLs, own.HTTP2Only, own.TLSSkipVerify, own.ConnectTimeout = nil, false, false, 0 // the targets have them
 	if x.targets[0].Transport.Scripted {
@@ -87,18 +95,28 @@ func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 	}
 	data, err := resource.Encode(&own)
 	sending, delivery = map[string]string{"service": string(data)}, map[string]string{}
-	err = cmp.Or(err, splitFields(sending, "service", sending), splitFields(sending, "service proxy", delivery), splitFields(delivery, "service proxy headers", delivery))
+	err = cmp.Or(
+		err, splitFields(sending, "service", sending), splitFields(sending, "service proxy", delivery),
+		splitFields(delivery, "service proxy headers", delivery),
+	)
 	nested := maps.Clone(delivery)
 	for _, name := range [...]string{"transport", "health_checks", "load_balancing"} {
 		err = cmp.Or(err, splitFields(nested, "service proxy "+name, nested))
 	}
-	for _, name := range [...]string{"transport read_timeout", "transport write_timeout", "transport max_response_header_size", "health_checks active"} {
+	for _, name := range [...]string{
+		"transport read_timeout",
+		"transport write_timeout",
+		"transport max_response_header_size",
+		"health_checks active",
+	} {
 		delivery["service proxy "+name] = nested["service proxy "+name] // they can fail requests to a working upstream
 	}
 	if policy := nested["service proxy load_balancing selection_policy"]; strings.Contains(policy, `"cookie"`) {
 		delivery["the cookie for sticky sessions"] = policy
 	}
-	for _, name := range [...]string{"load_balancing", "health_checks", "transport", "headers request", "stream_close_delay"} {
+	for _, name := range [...]string{
+		"load_balancing", "health_checks", "transport", "headers request", "stream_close_delay",
+	} {
 		if name = "service proxy " + name; delivery[name] != "" {
 			sending[name] = delivery[name]
 			delete(delivery, name)
@@ -114,7 +132,8 @@ func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 			}
 		}
 	}
-	if !x.targets[0].Transport.Scripted && s.auth != nil && s.auth.overlay != nil && slices.ContainsFunc(CredentialKeys(s.Resource), s.auth.overlay.Changes) {
+	if !x.targets[0].Transport.Scripted && s.auth != nil && s.auth.overlay != nil &&
+		slices.ContainsFunc(CredentialKeys(s.Resource), s.auth.overlay.Changes) {
 		sending["service secret"] = "changed"
 	}
 	return sending, delivery, err

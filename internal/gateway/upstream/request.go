@@ -43,7 +43,8 @@ func (x *Exchange) request(ctx context.Context, req *http.Request, ownHost bool)
 	if x.Traced && h["Traceparent"] != nil { // Caddy has asked for it to be passed on
 		propagation.TraceContext{}.Inject(ctx, propagation.HeaderCarrier(h))
 	}
-	if upgrade := h["Upgrade"]; len(upgrade) == 1 && upgrade[0] == "h2c" && (t.Transport.TLS || t.Transport.HTTP2) { // HTTP/2 rejects the offer
+	// HTTP/2 rejects the offer
+	if upgrade := h["Upgrade"]; len(upgrade) == 1 && upgrade[0] == "h2c" && (t.Transport.TLS || t.Transport.HTTP2) {
 		delete(h, "Upgrade")
 		delete(h, "Connection")
 	}
@@ -90,8 +91,8 @@ func (r Request) URLs(in *url.URL) (all []string) {
 	return all
 }
 
-// joinPath appends a request's path to that of a service URL. Both are escaped, and so is the result, which begins with a
-// slash. It ends in a slash only if the last of the two that is not empty does.
+// joinPath appends a request's path to that of a service URL. Both are escaped, and so is the result, which begins with
+// a slash. It ends in a slash only if the last of the two that is not empty does.
 func joinPath(service, request string) string {
 	request = strings.TrimPrefix(request, "/")
 	if request == "" {

@@ -51,7 +51,9 @@ func newRequestBody(r *http.Request, all *atomic.Int64) *requestBody {
 	if r.Body == nil || r.Body == http.NoBody {
 		return nil
 	}
-	b := &requestBody{src: r.Body, length: cmp.Or(r.ContentLength, -1), all: all, trailer: r.Trailer, announced: r.Trailer.Clone()}
+	b := &requestBody{
+		src: r.Body, length: cmp.Or(r.ContentLength, -1), all: all, trailer: r.Trailer, announced: r.Trailer.Clone(),
+	}
 	b.changed.L = &b.mu
 	return b
 }
@@ -67,7 +69,8 @@ func (b *requestBody) buffer(limit int64) {
 
 // keeps reports whether the start of the body is still to be kept. Small bodies always have room.
 func (b *requestBody) keeps() bool {
-	return b.total <= b.keep && b.total == int64(len(b.data)) && (b.total <= maxRead || b.all.Load() <= max(maxBuffered, b.keep))
+	return b.total <= b.keep && b.total == int64(len(b.data)) &&
+		(b.total <= maxRead || b.all.Load() <= max(maxBuffered, b.keep))
 }
 
 // spare makes room for a read from src, and marks that as pending.
@@ -138,7 +141,8 @@ func (b *requestBody) rewinds() bool {
 func (b *requestBody) retire() (rewinds bool) {
 	b.current = nil
 	b.changed.Broadcast()
-	return b.total == int64(len(b.data)) && (!b.reading || b.async) && (b.err == nil || b.err == io.EOF) //nolint:errorlint // as above
+	//nolint:errorlint // as above
+	return b.total == int64(len(b.data)) && (!b.reading || b.async) && (b.err == nil || b.err == io.EOF)
 }
 
 // attach sets the body of an attempt's request. GetBody marks a body that is in memory.

@@ -38,7 +38,9 @@ func TestBodyOfHTTP3Get(t *testing.T) {
 		f, got := newFleet(resource.Service{}, responds), new(bodyRecorder)
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", io.MultiReader(strings.NewReader(body)))
 		r.ProtoMajor = 3
-		err := f.pools.NewExchange(t.Context(), Request{Service: f.service, Attempts: new(Attempts)}).Forward(httptest.NewRecorder(), r, got)
+		err := f.pools.NewExchange(t.Context(), Request{
+			Service: f.service, Attempts: new(Attempts),
+		}).Forward(httptest.NewRecorder(), r, got)
 		if err != nil || got.String() != want {
 			t.Errorf("got %.20q, %v; want %.20q", got.String(), err, want)
 		}
@@ -49,7 +51,9 @@ func TestBodyOfHTTP3Get(t *testing.T) {
 func TestTrailersChangeOnlyAtTheEndOfTheirAttempt(t *testing.T) {
 	for _, resend := range []string{"none", "by the transport", "by the exchange"} {
 		for _, buffered := range []bool{false, true} {
-			src := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", io.MultiReader(strings.NewReader("body")))
+			src := httptest.NewRequestWithContext(
+				t.Context(), http.MethodPost, "/", io.MultiReader(strings.NewReader("body")),
+			)
 			src.Trailer = http.Header{"Sum": nil}
 			b, out := newRequestBody(src, new(atomic.Int64)), *src
 			b.Record()

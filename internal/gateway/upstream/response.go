@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// deliver prepares the response of the current attempt for the client. Unless the attempt has its verdict already, it gets
-// that when the exchange ends.
+// deliver prepares the response of the current attempt for the client. Unless the attempt has its verdict already, it
+// gets that when the exchange ends.
 func (x *Exchange) deliver(res *http.Response) error {
 	x.timeouts.upload.unlimit()
 	if x.pending {
@@ -99,7 +99,8 @@ func (b *responseBody) Read(p []byte) (int, error) {
 	if b.left > 0 {
 		b.left -= int64(n)
 	}
-	if b.left == 0 && b.res == nil && errors.Is(err, context.Canceled) { // the client has left before HTTP/2 ended the stream
+	// the client has left before HTTP/2 ended the stream
+	if b.left == 0 && b.res == nil && errors.Is(err, context.Canceled) {
 		err = io.EOF
 	}
 	switch {
@@ -155,10 +156,15 @@ type grpcCode struct {
 
 //nolint:gochecknoglobals // a table
 var grpcCodes = [...]grpcCode{
-	1: {"CANCELLED", 499, true}, 2: {"UNKNOWN", 500, false}, 3: {"INVALID_ARGUMENT", 400, false}, 4: {"DEADLINE_EXCEEDED", 504, true}, //nolint:misspell // as gRPC spells it
-	5: {"NOT_FOUND", 404, false}, 6: {"ALREADY_EXISTS", 409, false}, 7: {"PERMISSION_DENIED", 403, false}, 8: {"RESOURCE_EXHAUSTED", 429, false},
-	9: {"FAILED_PRECONDITION", 400, false}, 10: {"ABORTED", 409, false}, 11: {"OUT_OF_RANGE", 400, false}, 12: {"UNIMPLEMENTED", 501, true},
-	13: {"INTERNAL", 500, false}, 14: {"UNAVAILABLE", 503, false}, 15: {"DATA_LOSS", 500, false}, 16: {"UNAUTHENTICATED", 401, false},
+	//nolint:misspell // as gRPC spells it
+	1: {"CANCELLED", 499, true}, 2: {"UNKNOWN", 500, false}, 3: {"INVALID_ARGUMENT", 400, false},
+	4: {"DEADLINE_EXCEEDED", 504, true},
+	5: {"NOT_FOUND", 404, false}, 6: {"ALREADY_EXISTS", 409, false}, 7: {"PERMISSION_DENIED", 403, false},
+	8: {"RESOURCE_EXHAUSTED", 429, false},
+	9: {"FAILED_PRECONDITION", 400, false}, 10: {"ABORTED", 409, false}, 11: {"OUT_OF_RANGE", 400, false},
+	12: {"UNIMPLEMENTED", 501, true},
+	13: {"INTERNAL", 500, false}, 14: {"UNAVAILABLE", 503, false}, 15: {"DATA_LOSS", 500, false},
+	16: {"UNAUTHENTICATED", 401, false},
 }
 
 // grpcFailure returns the status in a header or trailer, or nil if there is none or it is OK.

@@ -32,7 +32,8 @@ var errNoUpstream = errors.New("no upstreams available")
 func (x *Exchange) RoundTrip(req *http.Request, via *Via) (*http.Response, error) {
 	x.body = newRequestBody(req, &x.pools.buffered)
 	// Over HTTP/3, only a read shows that there is no body. Some upstreams reject a GET that announces one.
-	if req.ProtoMajor == 3 && req.ContentLength < 0 && x.body != nil && (isSafe(req.Method) || req.Method == http.MethodDelete) {
+	if req.ProtoMajor == 3 && req.ContentLength < 0 && x.body != nil &&
+		(isSafe(req.Method) || req.Method == http.MethodDelete) {
 		if x.body.buffer(0); x.body.empty() {
 			x.body, req.Body, req.ContentLength = nil, nil, 0
 		}
@@ -52,7 +53,8 @@ func (x *Exchange) RoundTrip(req *http.Request, via *Via) (*http.Response, error
 	return res, nil
 }
 
-// bufferLimit returns how much of a body to read before the first attempt. With retryOn, it may go to several upstreams.
+// bufferLimit returns how much of a body to read before the first attempt. With retryOn, it may go to several
+// upstreams.
 func (x *Exchange) bufferLimit(r *http.Request, via *Via) (limit int64) {
 	if via.Gather && r.ContentLength > 0 && r.ContentLength <= http1.SmallBody {
 		limit = http1.SmallBody
@@ -67,7 +69,8 @@ func (x *Exchange) bufferLimit(r *http.Request, via *Via) (limit int64) {
 
 // mayBeDuplex reports whether the client may wait for the response before it ends the request.
 func mayBeDuplex(r *http.Request) bool {
-	return r.Method == http.MethodConnect || r.Header["Incremental"] != nil || r.ContentLength < 0 && IsRPCStream(r.Header)
+	return r.Method == http.MethodConnect || r.Header["Incremental"] != nil ||
+		r.ContentLength < 0 && IsRPCStream(r.Header)
 }
 
 // IsRPCStream reports whether a body is a sequence of gRPC or Connect messages.
@@ -104,7 +107,8 @@ func (x *Exchange) attempts(req *http.Request, via *Via) (*http.Response, error)
 	switch {
 	case ctx.Err() != nil:
 		failure = cmp.Or(failure, context.Cause(ctx))
-	case x.target != nil && x.Attempts.Outcome != tail.Gateway && x.timeouts.upload.progress().err == nil && x.timeouts.overdue():
+	case x.target != nil && x.Attempts.Outcome != tail.Gateway && x.timeouts.upload.progress().err == nil &&
+		x.timeouts.overdue():
 		failure = x.describe(errTotalTimeout)
 		x.conclude(verdict{outcome: tail.Upstream})
 	case x.held != nil:
@@ -116,7 +120,8 @@ func (x *Exchange) attempts(req *http.Request, via *Via) (*http.Response, error)
 	return nil, failure
 }
 
-// failed ends an attempt without a response. It reports whether another may follow, and returns the error of the request.
+// failed ends an attempt without a response. It reports whether another may follow, and returns the error of the
+// request.
 func (x *Exchange) failed(req *http.Request, err error) (again bool, _ error) {
 	if x.Attempts.OnResult != nil {
 		x.Attempts.OnResult(nil, err)
@@ -149,7 +154,8 @@ func (x *Exchange) failed(req *http.Request, err error) (again bool, _ error) {
 		if x.hasNext() || !errors.Is(err, errTimeout) {
 			return x.hasNext(), failure
 		}
-		x.done = slices.DeleteFunc(x.done, func(t *Target) bool { return t == x.target }) // there is no other, and it may only be slow
+		// there is no other, and it may only be slow
+		x.done = slices.DeleteFunc(x.done, func(t *Target) bool { return t == x.target })
 	}
 	return idempotent(req.Method) && x.body.empty() && x.hasNext() && x.resend(x.maxResends()), failure
 }
@@ -228,7 +234,8 @@ func idempotent(method string) bool {
 
 // isSafe reports whether a method is safe, as RFC 9110, 9.2.1 defines it.
 func isSafe(method string) bool {
-	return method == http.MethodGet || method == http.MethodHead || method == http.MethodOptions || method == http.MethodTrace
+	return method == http.MethodGet || method == http.MethodHead || method == http.MethodOptions ||
+		method == http.MethodTrace
 }
 
 func (x *Exchange) retriesOn(status int) bool {

@@ -25,10 +25,11 @@ type condition uint32
 const (
 	failing condition = 1 << iota // its last attempt has failed
 	skipped                       // it is tried only if no other is left
-	demoted                       // it fails its passive checks, but requests may have caused that; it is the very last resort
-	ejected                       // it certainly fails its passive checks
-	down                          // it fails its active checks
-	unready                       // it has failed an active check and passed none; like demoted, it is the last resort
+	// it fails its passive checks, but requests may have caused that; it is the very last resort
+	demoted
+	ejected // it certainly fails its passive checks
+	down    // it fails its active checks
+	unready // it has failed an active check and passed none; like demoted, it is the last resort
 
 	out       = ejected | down // it gets no requests
 	condemned = out | demoted  // it fails its health checks
@@ -102,7 +103,11 @@ func (h *tracker) set(c condition, on bool) {
 	switch {
 	case before&condemned == 0 && after&condemned != 0:
 		h.outSince = time.Now()
-		h.log().Warn("upstream fails its health checks", zap.String("last_active_check", h.lastCheck), zap.Int("recent_failures", len(h.counted)))
+		h.log().Warn(
+			"upstream fails its health checks",
+			zap.String("last_active_check", h.lastCheck),
+			zap.Int("recent_failures", len(h.counted)),
+		)
 	case before&condemned != 0 && after&condemned == 0:
 		h.log().Info("upstream passes its health checks again")
 	}
@@ -123,8 +128,8 @@ func (h *tracker) forCanary(id string) *tracker {
 	}
 }
 
-// probe reports whether a probe of a skipped upstream is due. With claim, the caller's next attempt becomes that probe, and
-// the caller must call endProbe.
+// probe reports whether a probe of a skipped upstream is due. With claim, the caller's next attempt becomes that probe,
+// and the caller must call endProbe.
 func (h *tracker) probe(now time.Time, claim bool) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -156,15 +161,16 @@ func (h *tracker) lostAgain(began time.Time) bool {
 	return began.After(h.lostAt)
 }
 
-// responded records an acceptable response header. That ends the skipping, because the body may be an endless stream. The
-// streak ends only with a complete response.
+// responded records an acceptable response header. That ends the skipping, because the body may be an endless stream.
+// The streak ends only with a complete response.
 func (h *tracker) responded(began time.Time) {
 	if h.condition()&skipped == 0 {
 		return
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.condition()&skipped != 0 && began.Sub(h.since) >= firstSkip { // which also bounds the log of a flapping upstream
+	// which also bounds the log of a flapping upstream
+	if h.condition()&skipped != 0 && began.Sub(h.since) >= firstSkip {
 		h.log().Info("upstream is healthy again", zap.Duration("after", time.Since(h.since)))
 		h.since = began
 		h.set(skipped, false)

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// tunnel is an upgraded connection, such as a WebSocket. It is the response writer of the [Forwarder], which returns after
-// the handshake. The tunnel then copies in both directions, with little memory while the connection is idle.
+// tunnel is an upgraded connection, such as a WebSocket. It is the response writer of the [Forwarder], which returns
+// after the handshake. The tunnel then copies in both directions, with little memory while the connection is idle.
 type tunnel struct {
 	http.ResponseWriter
 	x *Exchange
@@ -122,7 +122,8 @@ func (t *tunnel) listen() error {
 	return pass(t.client, conn)
 }
 
-// ended half-closes one side after the other has finished sending. After an error, or without CloseWrite, it closes both.
+// ended half-closes one side after the other has finished sending. After an error, or without CloseWrite, it closes
+// both.
 func (t *tunnel) ended(side any, err error) {
 	if half, ok := side.(interface{ CloseWrite() error }); ok && err == nil {
 		err = half.CloseWrite()
@@ -139,8 +140,8 @@ func (t *tunnel) close() {
 	t.upstream.Close() //nolint:errcheck // as above
 }
 
-// clientEnd and upstreamEnd stand in for the connections. When the forwarder starts to copy, it gets errTunnel, and can no
-// longer close them.
+// clientEnd and upstreamEnd stand in for the connections. When the forwarder starts to copy, it gets errTunnel, and can
+// no longer close them.
 type (
 	clientEnd struct {
 		net.Conn

@@ -88,7 +88,9 @@ func (u *upload) cutIfStalled() {
 	if !u.reading || u.err != nil || u.limit == 0 || time.Since(u.active) < u.limit {
 		return
 	}
-	u.err = &httpmsg.StatusError{Status: http.StatusGatewayTimeout, Err: fmt.Errorf("%w for %s", httpmsg.ErrStalled, u.limit)}
+	u.err = &httpmsg.StatusError{
+		Status: http.StatusGatewayTimeout, Err: fmt.Errorf("%w for %s", httpmsg.ErrStalled, u.limit),
+	}
 	if u.w == nil || http.NewResponseController(u.w).SetReadDeadline(time.Unix(1, 0)) != nil {
 		go u.Close() //nolint:errcheck // that of a script ends the read
 	}
@@ -132,7 +134,9 @@ func (u *upload) progress() progress {
 		return progress{active: u.active}
 	}
 	paused := u.paused || u.reading && time.Since(u.active) >= longWait
-	return progress{active: u.active, unfinished: u.left != 0, slow: u.left != 0 && paused, waiting: u.reading, err: u.err}
+	return progress{
+		active: u.active, unfinished: u.left != 0, slow: u.left != 0 && paused, waiting: u.reading, err: u.err,
+	}
 }
 
 // after returns when the upload was last active, or t if that is later.

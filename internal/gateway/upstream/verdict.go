@@ -82,10 +82,13 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (verdict, error)
 	v := verdict{outcome: tail.Upstream, status: http.StatusBadGateway}
 	failure, _ := errors.AsType[net.Error](err)
 	timedOut := failure != nil && failure.Timeout()
-	queued := timedOut && x.Service.settings.Transport.MaxConnsPerHost > 0 && !failedIn(err, "dial") // perhaps behind other requests
+	// perhaps behind other requests
+	queued := timedOut && x.Service.settings.Transport.MaxConnsPerHost > 0 && !failedIn(err, "dial")
 	switch {
 	case ctx.Err() != nil:
-		return x.judgeDeparture(upload), x.describe(fmt.Errorf("the client left after %s without a response: %w", x.waited.Round(time.Millisecond), err))
+		return x.judgeDeparture(upload), x.describe(fmt.Errorf(
+			"the client left after %s without a response: %w", x.waited.Round(time.Millisecond), err,
+		))
 	case x.Stage == http1.Rejected && !timedOut:
 		return verdict{outcome: tail.Gateway, status: http.StatusBadGateway}, x.describe(err)
 	case x.Refused:
@@ -135,7 +138,12 @@ func (x *Exchange) judgeDeparture(upload progress) verdict {
 		return v
 	}
 	v.outcome = tail.Upstream
-	v.fault = &Fault{URL: x.target.label(), Err: x.describe(fmt.Errorf("no response within the %s that the client waited", x.waited.Round(time.Millisecond)))}
+	v.fault = &Fault{
+		URL: x.target.label(),
+		Err: x.describe(fmt.Errorf(
+			"no response within the %s that the client waited", x.waited.Round(time.Millisecond),
+		)),
+	}
 	if x.Stage == http1.Connecting && x.waited >= firstSkip && x.Service.settings.Transport.MaxConnsPerHost == 0 {
 		v.evidence = x.suspicion(true) // clients may give up before connectTimeout
 	}
@@ -189,7 +197,10 @@ func (x *Exchange) judgeBody(ctx context.Context, end bodyEnd) verdict {
 		v.outcome, v.status, v.replaces = tail.Client, httpmsg.StatusClientClosed, true
 	case ctx.Err() == nil && end.err != nil:
 		v = verdict{outcome: tail.Upstream, status: http.StatusBadGateway, replaces: true}
-		v.fault = &Fault{URL: x.target.label(), Err: x.describe(fmt.Errorf("the response with status %d broke off: %w", end.status, end.err))}
+		v.fault = &Fault{
+			URL: x.target.label(),
+			Err: x.describe(fmt.Errorf("the response with status %d broke off: %w", end.status, end.err)),
+		}
 		if !end.heldUp && !upload.slow { // upstreams close connections to slow clients
 			v.evidence = x.suspicion(time.Since(x.began) >= longWait)
 		}
@@ -241,7 +252,8 @@ func (x *Exchange) conclude(v verdict) {
 // recordHealth applies a verdict to the upstream. One request counts at most once against each.
 func (x *Exchange) recordHealth(v verdict) {
 	h, failed := x.tracker, v.evidence >= troubled
-	if failed || v.fault != nil && (x.retriesOn(v.fault.Status) || v.status == http.StatusBadGateway && v.fault.Err != nil) {
+	if failed ||
+		v.fault != nil && (x.retriesOn(v.fault.Status) || v.status == http.StatusBadGateway && v.fault.Err != nil) {
 		h.failures.Add(1)
 	}
 	x.endProbe(failed || v.listed)

@@ -61,7 +61,8 @@ var Answers = map[string]string{ //nolint:gosec // no secret is in here
 	"content that breaks off":    "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhi",
 	"content that never begins":  "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n",
 	"more than the content":      "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi, and more",
-	"a header beyond the limit":  "HTTP/1.1 200 OK\r\nX-A: " + strings.Repeat("a", 20<<10) + "\r\nContent-Length: 2\r\n\r\nhi",
+	"a header beyond the limit": "HTTP/1.1 200 OK\r\nX-A: " + strings.Repeat("a", 20<<10) +
+		"\r\nContent-Length: 2\r\n\r\nhi",
 }
 
 // Requests are those of a client that hangs up afterwards, by method.

@@ -93,7 +93,8 @@ type Result struct {
 // Run starts an upstream and passes its address to connect. It leaves idle connections with concurrent calls of
 // warm, which sends a GET, and then makes the upstream fail the request that send sends.
 func (f Failure) Run(connect func(addr string), warm func() error, send func() string) (Result, error) {
-	// If its goroutines are starved, net/http closes connections instead of keeping them. The case is then set up again.
+	// If its goroutines are starved, net/http closes connections instead of keeping them. The case is then set up
+	// again.
 	for range 20 {
 		l, err := new(net.ListenConfig).Listen(context.Background(), "tcp", "127.0.0.1:0")
 		if err != nil {

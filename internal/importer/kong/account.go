@@ -41,8 +41,8 @@ var schemas = sync.OnceValue(func() map[string]map[string]field {
 	return all
 })
 
-// account reports each value of an entity that the table fields does not cover. The caller closes the routes that depend
-// on the entity with o.blocks.
+// account reports each value of an entity that the table fields does not cover. The caller closes the routes that
+// depend on the entity with o.blocks.
 func (o *object) account(kind string) { o.accountRecord(kind, o, "") }
 
 func (o *object) accountRecord(kind string, record *object, prefix string) {
@@ -54,10 +54,13 @@ func (o *object) accountRecord(kind string, record *object, prefix string) {
 		switch {
 		case isEmpty(value):
 		case !known || strings.Contains(key.Value, "."):
-			if hint := nearest(path, slices.Sorted(maps.Keys(schema))); hint != "" && prefix == "" && !strings.HasPrefix(kind, "plugin ") {
+			if hint := nearest(path, slices.Sorted(maps.Keys(schema))); hint != "" && prefix == "" &&
+				!strings.HasPrefix(kind, "plugin ") {
 				o.c.fail(key.Line, "%s: unknown field %.64q%s", o.what, path, hint)
 			}
-			o.blocks = append(o.blocks, o.c.report(Blocked, key.Line, "%s: %.64s is an unknown field and may restrict requests or responses", o.what, path))
+			o.blocks = append(o.blocks, o.c.report(
+				Blocked, key.Line, "%s: %.64s is an unknown field and may restrict requests or responses", o.what, path,
+			))
 		case f.record:
 			o.accountRecord(kind, record.child(key.Value), path+".")
 		case f.class < omitted || slices.Contains(f.covered, o.c.canonical(value)):
@@ -65,7 +68,10 @@ func (o *object) accountRecord(kind string, record *object, prefix string) {
 			o.c.report(Omitted, key.Line, "%s: %s has no equivalent%s", o.what, path, advice)
 			o.omitted = append(o.omitted, path)
 		default:
-			o.blocks = append(o.blocks, o.c.report(Blocked, key.Line, "%s: %s has no equivalent and may restrict requests or responses%s", o.what, path, advice))
+			o.blocks = append(o.blocks, o.c.report(
+				Blocked, key.Line, "%s: %s has no equivalent and may restrict requests or responses%s", o.what, path,
+				advice,
+			))
 		}
 	}
 }

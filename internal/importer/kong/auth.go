@@ -109,7 +109,11 @@ func (ch *chain) authenticate() {
 		ch.steps = append(ch.steps, step{policy: "caddy", options: clearIdentity})
 		ch.acceptAny(optional, rules, anonymous)
 	case ch.general["acl"] != nil:
-		ch.route.c.report(Differs, ch.general["acl"].start, "plugin acl rejects every request on a route without jwt, key-auth or basic-auth")
+		ch.route.c.report(
+			Differs,
+			ch.general["acl"].start,
+			"plugin acl rejects every request on a route without jwt, key-auth or basic-auth",
+		)
 		ch.steps = append(ch.steps, guardStep("error 401"))
 	}
 	ch.describeConsumer(rules)
@@ -137,7 +141,9 @@ func (ch *chain) method(p *plugin, rules acl, sole bool) (m method) {
 		}
 	})
 	if ch.blocks = append(ch.blocks, v.blocks...); m.verify == nil && v.blocks == nil {
-		p.c.report(Differs, p.start, "%s has no usable credentials of a permitted consumer, so it admits nobody", p.what)
+		p.c.report(
+			Differs, p.start, "%s has no usable credentials of a permitted consumer, so it admits nobody", p.what,
+		)
 	}
 	return m
 }
@@ -155,7 +161,8 @@ func (ch *chain) requireMethod(p *plugin, rules acl, last bool) {
 		}
 	}
 	condition := ""
-	if !p.config.flag("run_on_preflight", true) && ch.general["acl"] == nil { // acl rejects a request without a consumer
+	// acl rejects a request without a consumer
+	if !p.config.flag("run_on_preflight", true) && ch.general["acl"] == nil {
 		condition = "!method('OPTIONS')"
 	}
 	ch.openPreflights = ch.openPreflights && condition != ""
@@ -186,14 +193,21 @@ func (ch *chain) acceptAny(plugins []*plugin, rules acl, anonymous *consumer) {
 			ch.block(p.start, "%s: anonymous with a key_claim_name other than iss has no equivalent", p.what)
 		}
 		if !guests && !p.config.flag("run_on_preflight", true) && ch.general["acl"] == nil {
-			p.c.report(Omitted, p.config.line("run_on_preflight"), "%s: run_on_preflight together with anonymous; OPTIONS needs credentials", p.what)
+			p.c.report(
+				Omitted, p.config.line("run_on_preflight"),
+				"%s: run_on_preflight together with anonymous; OPTIONS needs credentials", p.what,
+			)
 		}
 		if p.name == "basic-auth" {
 			if basic = m; m.verify != nil {
 				basic.verify[0].guard = !guests
 			}
 		} else {
-			bearer = method{verify: append(bearer.verify, m.verify...), after: append(bearer.after, m.after...), identify: append(bearer.identify, m.identify...)}
+			bearer = method{
+				verify:   append(bearer.verify, m.verify...),
+				after:    append(bearer.after, m.after...),
+				identify: append(bearer.identify, m.identify...),
+			}
 		}
 	}
 	basicSteps := slices.Concat(basic.verify, basic.identify, basic.after) // after removes the credentials
@@ -210,14 +224,18 @@ func (ch *chain) acceptAny(plugins []*plugin, rules acl, anonymous *consumer) {
 		ch.add(basicSteps, basicCredentials, false)
 	}
 	if !guests {
-		if anonymous.credentials[keyList] == nil && anonymous.credentials[jwtList] == nil && anonymous.credentials[basicList] == nil {
+		if anonymous.credentials[keyList] == nil && anonymous.credentials[jwtList] == nil &&
+			anonymous.credentials[basicList] == nil {
 			ch.identity.rejected = anonymous
 		}
 		return
 	}
 	guest := directives("request_header "+identityHeader+" "+anonymous.name, "request_header X-Anonymous-Consumer true")
 	ch.steps = append(ch.steps, guest.only(headerPlaceholder+" == ''"))
-	ch.route.c.report(Omitted, plugins[0].config.line("anonymous"), "%s: only requests without credentials are anonymous; invalid ones get 401", plugins[0].what)
+	ch.route.c.report(
+		Omitted, plugins[0].config.line("anonymous"),
+		"%s: only requests without credentials are anonymous; invalid ones get 401", plugins[0].what,
+	)
 }
 
 func convertKeyAuth(p *plugin, rules acl) method {
@@ -234,7 +252,9 @@ func convertKeyAuth(p *plugin, rules acl) method {
 	if config.flag("key_in_query", true) {
 		o.set("key_query", names[0])
 		if len(names) > 1 {
-			p.c.report(Omitted, config.line("key_names"), "%s: in the query, only the first of key_names is read", p.what)
+			p.c.report(
+				Omitted, config.line("key_names"), "%s: in the query, only the first of key_names is read", p.what,
+			)
 		}
 	}
 	o.set("forward", !config.flag("hide_credentials", false))
@@ -252,7 +272,11 @@ func convertKeyAuth(p *plugin, rules acl) method {
 		for i, tag := range rules.deny {
 			denied[i] = literalRegexp(tag)
 		}
-		m.after = []step{directives("error 403").only("{http.auth.user.tags}.matches(" + quote("(^| )("+strings.Join(denied, "|")+")( |$)") + ")")}
+		m.after = []step{
+			directives("error 403").only(
+				"{http.auth.user.tags}.matches(" + quote("(^| )("+strings.Join(denied, "|")+")( |$)") + ")",
+			),
+		}
 	}
 	return m
 }

@@ -52,7 +52,9 @@ func convertBasicAuth(p *plugin, v *conversion, rules acl) (m method) {
 				continue
 			}
 			if len(logins) == maxPasswords {
-				v.blocks = append(v.blocks, p.c.report(Blocked, p.start, "%s has more than %d users; use key-auth or oidc", p.what, maxPasswords))
+				v.blocks = append(v.blocks, p.c.report(
+					Blocked, p.start, "%s has more than %d users; use key-auth or oidc", p.what, maxPasswords,
+				))
 				return method{}
 			}
 			name := o.text("username")
@@ -99,7 +101,11 @@ func (c *converter) passwordHash(u *consumer, o *object) string {
 		return ""
 	}
 	if resource.Unexpanded(password) {
-		c.report(Differs, o.start, "a password of consumer %s works, but looks like an unexpanded variable and could be guessed; replace it", u.name)
+		c.report(
+			Differs, o.start,
+			"a password of consumer %s works, but looks like an unexpanded variable and could be guessed; replace it",
+			u.name,
+		)
 	}
 	i := slices.IndexFunc(c.passwordHashes[name], func(hash string) bool {
 		cost, _ := bcrypt.Cost([]byte(hash))

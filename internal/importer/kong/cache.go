@@ -26,7 +26,10 @@ func convertCache(p *plugin, v *conversion) {
 	for _, media := range types {
 		switch {
 		case !mediaRange.MatchString(media):
-			p.c.report(Omitted, config.line("content_type"), "%s: content_type has an unsupported entry; %s", p.what, nothingCached)
+			p.c.report(
+				Omitted, config.line("content_type"), "%s: content_type has an unsupported entry; %s", p.what,
+				nothingCached,
+			)
 			return
 		case strings.HasSuffix(media, "*"):
 			ranges = append(ranges, strings.TrimPrefix(media, "*/"))
@@ -58,7 +61,11 @@ func convertCache(p *plugin, v *conversion) {
 	rule(store, "Content-Type", exact...)
 	rule(skip, "Cache-Control", "*private*", "*no-store*", "*no-cache*")
 	slices.Reverse(rules) // deferred directives run from last to first
-	p.c.report(Differs, p.start, "%s: requests with Authorization or a cookie and private responses are not cached, and %s is removed", p.what, cacheRule)
+	p.c.report(
+		Differs, p.start,
+		"%s: requests with Authorization or a cookie and private responses are not cached, and %s is removed", p.what,
+		cacheRule,
+	)
 	v.steps = []step{
 		directives("header -" + cacheRule),
 		{policy: "cache", options: options{}, when: "{header.Authorization} == '' && {header.Cookie} == ''"},

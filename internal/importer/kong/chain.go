@@ -73,8 +73,11 @@ func (s scope) precedence() int {
 
 func (c *converter) newChain(r *route) *chain {
 	protocols := r.texts("protocols")
-	grpc := len(protocols) > 0 && !slices.ContainsFunc(protocols, func(p string) bool { return !strings.HasPrefix(p, "grpc") })
-	ch := &chain{route: r, strips: r.flag("strip_path", !grpc), concatenates: r.choice("path_handling", "v0", "v1") == "v1"}
+	grpc := len(protocols) > 0 &&
+		!slices.ContainsFunc(protocols, func(p string) bool { return !strings.HasPrefix(p, "grpc") })
+	ch := &chain{
+		route: r, strips: r.flag("strip_path", !grpc), concatenates: r.choice("path_handling", "v0", "v1") == "v1",
+	}
 	ch.preserveHost = r.flag("preserve_host", false)
 	if ch.blocks = slices.Clone(r.blocks); r.service != nil {
 		ch.blocks = append(ch.blocks, r.service.blocks...)
@@ -110,14 +113,16 @@ func (c *converter) newChain(r *route) *chain {
 			ch.apply(name, convertOther)
 		}
 	}
-	ch.guarded = ch.blocks != nil || slices.ContainsFunc(guardPlugins, func(name string) bool { return ch.general[name] != nil })
+	ch.guarded = ch.blocks != nil ||
+		slices.ContainsFunc(guardPlugins, func(name string) bool { return ch.general[name] != nil })
 	return ch
 }
 
 // requireTLS adds the response of a route that does not list a plaintext protocol.
 func (ch *chain) requireTLS(protocols []string) {
 	status := ch.route.integer("https_redirect_status_code", 426)
-	if len(protocols) == 0 || slices.ContainsFunc(protocols, func(p string) bool { return p == "http" || p == "grpc" || p == "ws" }) {
+	if len(protocols) == 0 ||
+		slices.ContainsFunc(protocols, func(p string) bool { return p == "http" || p == "grpc" || p == "ws" }) {
 		return
 	}
 	s := directives(`error "Please use HTTPS protocol" 426`)
@@ -125,7 +130,9 @@ func (ch *chain) requireTLS(protocols []string) {
 		s = directives("redir https://{host}{uri} " + strconv.Itoa(status))
 	}
 	s.local = true
-	ch.steps = append(ch.steps, s.only(and("!protocol('https')", not(and(trustedProxy, "{header.X-Forwarded-Proto} == 'https'")))))
+	ch.steps = append(
+		ch.steps, s.only(and("!protocol('https')", not(and(trustedProxy, "{header.X-Forwarded-Proto} == 'https'")))),
+	)
 }
 
 // selectPlugins finds the plugin of each name that Kong would run.
@@ -162,7 +169,8 @@ func (ch *chain) apply(name string, convert func(*plugin) *conversion) {
 	consumers, steps := map[string][]*consumer{}, map[string][]step{}
 	for _, p := range ch.personal[name] {
 		p.used = p.used || ch.identity != identity{} || ch.blocks != nil
-		if ch.identity.placeholder == "" && !ch.identity.unknown && name != "pre-function" || p.consumer == ch.identity.rejected {
+		if ch.identity.placeholder == "" && !ch.identity.unknown && name != "pre-function" ||
+			p.consumer == ch.identity.rejected {
 			continue // no request has this consumer
 		}
 		v := convert(p)
@@ -185,7 +193,11 @@ func (ch *chain) apply(name string, convert func(*plugin) *conversion) {
 		everyone, order = nil, nil
 	}
 	for _, key := range order {
-		ch.add(steps[key], ch.identity.isOneOf(consumers[key]), slices.ContainsFunc(ch.personal[name], func(p *plugin) bool { return p.route != nil }))
+		ch.add(
+			steps[key],
+			ch.identity.isOneOf(consumers[key]),
+			slices.ContainsFunc(ch.personal[name], func(p *plugin) bool { return p.route != nil }),
+		)
 	}
 	p := ch.general[name]
 	if p == nil {
@@ -233,7 +245,9 @@ func (p *plugin) convert(convert func(*plugin, *conversion)) *conversion {
 func (p *plugin) unsupported(v *conversion, guard bool, name string) {
 	o := p.config
 	if guard {
-		v.blocks = append(v.blocks, p.c.report(Blocked, o.line(name), "%s: %.64s has no equivalent and may restrict requests or responses", o.what, name))
+		v.blocks = append(v.blocks, p.c.report(
+			Blocked, o.line(name), "%s: %.64s has no equivalent and may restrict requests or responses", o.what, name,
+		))
 	} else {
 		p.c.report(Omitted, o.line(name), "%s: %.64s has no equivalent", o.what, name)
 	}

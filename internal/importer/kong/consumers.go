@@ -56,7 +56,9 @@ func (c *converter) loadConsumers(file *object) {
 		u.accountCredentials()
 	}
 	for _, list := range credentialLists {
-		c.owners[list] = slices.DeleteFunc(slices.Clone(c.consumers), func(u *consumer) bool { return u.credentials[list] == nil })
+		c.owners[list] = slices.DeleteFunc(slices.Clone(c.consumers), func(u *consumer) bool {
+			return u.credentials[list] == nil
+		})
 	}
 }
 
@@ -98,8 +100,14 @@ func (c *converter) convertConsumers() {
 			case !c.bearerKeys || !strings.EqualFold(scheme, "Bearer") || keyLines[scheme+" "+token] == 0:
 			case keyLines[strings.TrimSpace(token)] == 0:
 				c.convertKey(u, o, expanded{text: strings.TrimSpace(token)}, keyLines)
-			case !slices.ContainsFunc(u.credentials[keyList], func(own *object) bool { return own.credential("key").text == token }):
-				c.report(Omitted, o.start, "a key of consumer %s counts as the one at %s, from which it differs only by Bearer", u.name, c.where(keyLines[strings.TrimSpace(token)]))
+			case !slices.ContainsFunc(u.credentials[keyList], func(own *object) bool {
+				return own.credential("key").text == token
+			}):
+				c.report(
+					Omitted, o.start,
+					"a key of consumer %s counts as the one at %s, from which it differs only by Bearer", u.name,
+					c.where(keyLines[strings.TrimSpace(token)]),
+				)
 			}
 		}
 	}
@@ -110,7 +118,10 @@ func (c *converter) convertKey(u *consumer, o *object, key expanded, keyLines ma
 	case o.omitted != nil:
 	case key.unset != "":
 		c.UnsetKeys[u.name] = key.unset
-		c.report(Omitted, o.start, "a key of consumer %s is left out, because the environment variable %s is not set", u.name, key.unset)
+		c.report(
+			Omitted, o.start, "a key of consumer %s is left out, because the environment variable %s is not set",
+			u.name, key.unset,
+		)
 	case key.text == "":
 		c.report(Omitted, o.start, "a key of consumer %s is left out, because it is empty", u.name)
 	case keyLines[key.text] > 0:
@@ -122,10 +133,17 @@ func (c *converter) convertKey(u *consumer, o *object, key expanded, keyLines ma
 		if c.add(o.start, k); err == nil {
 			c.sources[k.Key()] = key.variable
 		} else if len(key.text) < 16 && !resource.Unexpanded(key.text) {
-			c.report(Differs, o.start, "a key of consumer %s works, but has fewer than 16 characters and could be guessed; replace it", u.name)
+			c.report(
+				Differs, o.start,
+				"a key of consumer %s works, but has fewer than 16 characters and could be guessed; replace it", u.name,
+			)
 		}
 		if resource.Unexpanded(key.text) {
-			c.report(Differs, o.start, "a key of consumer %s works, but looks like an unexpanded variable and could be guessed; replace it", u.name)
+			c.report(
+				Differs, o.start,
+				"a key of consumer %s works, but looks like an unexpanded variable and could be guessed; replace it",
+				u.name,
+			)
 		}
 	}
 }

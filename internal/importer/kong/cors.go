@@ -20,7 +20,11 @@ func convertCORS(p *plugin, v *conversion) {
 	for i, origin := range configured {
 		converted := convertOrigin(origin)
 		if converted == nil {
-			p.c.report(Omitted, config.line("origins"), "%s: origin %d is not allowed here; write it as https://example.com or https://*.example.com", p.what, i+1)
+			p.c.report(
+				Omitted, config.line("origins"),
+				"%s: origin %d is not allowed here; write it as https://example.com or https://*.example.com", p.what,
+				i+1,
+			)
 		}
 		origins = append(origins, converted...)
 	}
@@ -30,9 +34,15 @@ func convertCORS(p *plugin, v *conversion) {
 	credentials := config.flag("credentials", false)
 	if credentials && slices.Contains(origins, "*") {
 		credentials = false
-		p.c.report(Omitted, config.line("credentials"), "%s: credentials for any origin would let every site act as your users; list the origins to allow cookies", p.what)
+		p.c.report(
+			Omitted, config.line("credentials"),
+			"%s: credentials for any origin would let every site act as your users; list the origins to allow cookies",
+			p.what,
+		)
 	}
-	o := options{{"origins", origins}}.with("methods", config.texts("methods")).with("headers", config.texts("headers")).
+	o := options{{"origins", origins}}.with("methods", config.texts("methods")).with(
+		"headers", config.texts("headers"),
+	).
 		with("expose_headers", config.texts("exposed_headers")).with("credentials", credentials)
 	if age := config.number("max_age", 0); age > 0 {
 		o.set("max_age", seconds(age))
@@ -52,7 +62,9 @@ func convertOrigin(origin string) []string {
 		if strings.Contains(origin, "://*") { // it repeats the slash, and matches no subdomain
 			return nil
 		}
-		origin = strings.NewReplacer(`\.`, ".", `\/`, "/", `\-`, "-").Replace(anySubdomain.ReplaceAllString(origin, "://*."))
+		origin = strings.NewReplacer(`\.`, ".", `\/`, "/", `\-`, "-").Replace(
+			anySubdomain.ReplaceAllString(origin, "://*."),
+		)
 	}
 	m := simpleOrigin.FindStringSubmatch(origin)
 	switch {

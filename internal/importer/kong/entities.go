@@ -104,7 +104,9 @@ func (c *converter) load(file *object) {
 	if file.has("filter_chains") {
 		file.start = file.line("filter_chains")
 		c.attach(&plugin{object: file, name: "filter_chains", config: c.object("", nil)})
-		file.blocks = []*Finding{c.report(Blocked, file.start, "WebAssembly filters have no equivalent and may be guards")}
+		file.blocks = []*Finding{
+			c.report(Blocked, file.start, "WebAssembly filters have no equivalent and may be guards"),
+		}
 	}
 }
 
@@ -116,7 +118,10 @@ func (c *converter) reportUnusedPlugins() {
 			s = p.route.service
 		}
 		if !p.used && (s == nil || s.enabled) {
-			c.report(Omitted, p.start, "%s applies to no route; if its routes are in other files, pass all files to one import", p.what)
+			c.report(
+				Omitted, p.start,
+				"%s applies to no route; if its routes are in other files, pass all files to one import", p.what,
+			)
 		}
 	}
 }
@@ -202,7 +207,9 @@ func (c *converter) loadPlugins(owner *object, parent scope) {
 			p.blocks = append(p.blocks, p.config.blocks...)
 		}
 		if owner.what == "consumer group" {
-			p.blocks = append(p.blocks, c.report(Blocked, o.start, "%s applies to a consumer group, which has no equivalent", o.what))
+			p.blocks = append(p.blocks, c.report(
+				Blocked, o.start, "%s applies to a consumer group, which has no equivalent", o.what,
+			))
 		}
 		if o.has("consumer_group") || owner.what == "consumer group" {
 			p.name += " for a consumer group" // it overrides no other plugin
@@ -231,16 +238,23 @@ func (c *converter) attach(p *plugin) {
 			c.report(Omitted, p.start, problem, p.what)
 			return
 		}
-		p.name, p.consumer, p.blocks = p.name+" for a consumer", nil, append(p.blocks, c.report(Blocked, p.start, problem, p.what))
+		p.name, p.consumer, p.blocks = p.name+" for a consumer", nil, append(
+			p.blocks, c.report(Blocked, p.start, problem, p.what),
+		)
 	}
-	c.identifiesByHeader = c.identifiesByHeader || p.name == "jwt" || p.name == "basic-auth" || p.name == "key-auth" && p.config.text("anonymous") != ""
-	c.bearerKeys = c.bearerKeys || p.name == "key-auth" && slices.ContainsFunc(p.config.texts("key_names"), func(name string) bool {
-		return strings.EqualFold(name, "Authorization")
-	})
+	c.identifiesByHeader = c.identifiesByHeader || p.name == "jwt" || p.name == "basic-auth" ||
+		p.name == "key-auth" && p.config.text("anonymous") != ""
+	c.bearerKeys = c.bearerKeys ||
+		p.name == "key-auth" && slices.ContainsFunc(p.config.texts("key_names"), func(name string) bool {
+			return strings.EqualFold(name, "Authorization")
+		})
 	key := [2]string{"plugin", fmt.Sprintf("%s %p %p %p", p.name, p.route, p.service, p.consumer)}
 	if twin, ok := c.byName[key].(*plugin); ok && !strings.Contains(p.name, " ") {
 		if !isEmpty(p.node("config")) || !isEmpty(twin.node("config")) || p.has("_config") || twin.has("_config") {
-			c.fail(p.start, "%s is already configured for the same route, service and consumer at %s", p.what, c.where(twin.start))
+			c.fail(
+				p.start, "%s is already configured for the same route, service and consumer at %s", p.what,
+				c.where(twin.start),
+			)
 		}
 		twin.blocks = append(twin.blocks, p.blocks...)
 		return

@@ -70,7 +70,9 @@ func (c *converter) expressionMatches(ch *chain) (all []*match) {
 		m := &match{chain: ch, path: prefixRule("/"), rank: rank{expression: 1, priority: r.integer("priority", 0)}}
 		for _, p := range predicates {
 			if !m.require(p) {
-				m.inexact = c.report(Blocked, r.line("expression"), "%s: a part of the expression has no equivalent", r.what)
+				m.inexact = c.report(
+					Blocked, r.line("expression"), "%s: a part of the expression has no equivalent", r.what,
+				)
 			}
 		}
 		all = append(all, m)
@@ -91,7 +93,8 @@ func (m *match) require(p predicate) (ok bool) {
 		return ok
 	case p.field == "http.method" && p.operator == "==" && m.methods == nil && methodName.MatchString(p.value):
 		m.methods = []string{p.value}
-	case p.field == "http.host" && p.operator == "==" && m.hosts == nil && !strings.Contains(p.value, "*") && validHosts([]string{p.value}):
+	case p.field == "http.host" && p.operator == "==" && m.hosts == nil && !strings.Contains(p.value, "*") &&
+		validHosts([]string{p.value}):
 		m.hosts = []string{strings.ToLower(p.value)}
 	case p.condition == "":
 		return false
@@ -175,8 +178,12 @@ func (t *tokens) predicate() (p predicate) {
 }
 
 var (
-	placeholders = map[string]string{"http.path": "{path}", "http.method": "{method}", "http.host": "{host}", "net.protocol": "{scheme}"}
-	comparisons  = map[string]string{"==": "==", "!=": "==", "^=": "startsWith", "=^": "endsWith", "contains": "contains"}
+	placeholders = map[string]string{
+		"http.path": "{path}", "http.method": "{method}", "http.host": "{host}", "net.protocol": "{scheme}",
+	}
+	comparisons = map[string]string{
+		"==": "==", "!=": "==", "^=": "startsWith", "=^": "endsWith", "contains": "contains",
+	}
 )
 
 // convert returns the predicate as a condition, or "".
@@ -186,7 +193,8 @@ func (p predicate) convert(lower bool) string {
 	expr := anchored(comparison, literalRegexp(p.value))
 	if p.operator == "~" {
 		if expr = p.value; p.field == "http.path" {
-			if rule, _ := regexpRule(expr); strings.Trim(rule.missed, "/") != "" { // the gateway itself checks both readings of %2F
+			// the gateway itself checks both readings of %2F
+			if rule, _ := regexpRule(expr); strings.Trim(rule.missed, "/") != "" {
 				return ""
 			}
 			expr = matchDelimiters(expr)
@@ -199,7 +207,8 @@ func (p predicate) convert(lower bool) string {
 	expr, ok := braceless(expr)
 	var condition string
 	switch {
-	case p.field == "net.src.ip" && validRange(p.value) && slices.Contains([]string{"==", "!=", "in", "not in"}, p.operator):
+	case p.field == "net.src.ip" && validRange(p.value) &&
+		slices.Contains([]string{"==", "!=", "in", "not in"}, p.operator):
 		condition = "remote_ip(" + quote(p.value) + ")"
 	case !ok || comparison == "" && p.operator != "~":
 		return ""

@@ -35,30 +35,54 @@ const (
 // counts as closes.
 var fields = map[string][]row{
 	"service": {
-		{equivalent, "name enabled url protocol host port path retries connect_timeout read_timeout write_timeout tls_verify client_certificate routes plugins", ""},
+		{
+			equivalent,
+			"name enabled url protocol host port path retries connect_timeout read_timeout write_timeout tls_verify client_certificate routes plugins",
+			"",
+		},
 		{closes, "ca_certificates tls_sans tls_verify_depth", "set proxy.transport.tls"},
 		{closes, "filter_chains", ""},
 	},
 	"route": {
-		{equivalent, "name service protocols methods hosts paths headers snis expression priority regex_priority strip_path path_handling " +
-			"preserve_host https_redirect_status_code plugins", ""},
+		{
+			equivalent,
+			"name service protocols methods hosts paths headers snis expression priority regex_priority strip_path path_handling " +
+				"preserve_host https_redirect_status_code plugins",
+			"",
+		},
 		{noEffect, "request_buffering response_buffering", ""},
 		{closes, "sources destinations filter_chains", ""},
 	},
 	"upstream": {
-		{equivalent, "name targets algorithm hash_on hash_on_header hash_on_query_arg sticky_sessions_cookie host_header" +
-			active + "type" + active + "http_path" + active + "timeout" + active + "healthy.interval" + active + "healthy.successes" +
-			active + "unhealthy.interval" + active + "unhealthy.http_failures" + active + "unhealthy.tcp_failures" + active + "unhealthy.timeouts", ""},
+		{
+			equivalent,
+			"name targets algorithm hash_on hash_on_header hash_on_query_arg sticky_sessions_cookie host_header" +
+				active + "type" + active + "http_path" + active + "timeout" + active + "healthy.interval" + active +
+				"healthy.successes" +
+				active + "unhealthy.interval" + active + "unhealthy.http_failures" + active + "unhealthy.tcp_failures" +
+				active + "unhealthy.timeouts", "",
+		},
 		// Most of these only refine a setting that is reported.
-		{noEffect, "slots hash_on_cookie hash_on_cookie_path hash_on_uri_capture hash_fallback_header hash_fallback_query_arg hash_fallback_uri_capture" +
-			active + "concurrency" + passive + "type" + passive + "healthy.http_statuses" + passive + "healthy.successes" + passive + "unhealthy.http_statuses", ""},
+		{
+			noEffect,
+			"slots hash_on_cookie hash_on_cookie_path hash_on_uri_capture hash_fallback_header hash_fallback_query_arg hash_fallback_uri_capture" +
+				active + "concurrency" + passive + "type" + passive + "healthy.http_statuses" + passive +
+				"healthy.successes" + passive + "unhealthy.http_statuses",
+			"",
+		},
 		{omitted, "hash_fallback=none sticky_sessions_cookie_path=/ healthchecks.threshold=0", ""},
 		{omitted, "client_certificate", "set clientCertificate"},
 		{omitted, "use_srv_name=false", "set discovery to srv"},
-		{omitted, active + "headers" + active + "https_sni" + active + "https_verify_certificate=true" + active + "healthy.http_statuses=200,302|200" +
-			active + "unhealthy.http_statuses=404,429,500,501,502,503,504,505", noActiveChecks},
 		{
-			omitted, passive + "unhealthy.http_failures=0" + passive + "unhealthy.tcp_failures=0" + passive + "unhealthy.timeouts=0",
+			omitted,
+			active + "headers" + active + "https_sni" + active + "https_verify_certificate=true" + active +
+				"healthy.http_statuses=200,302|200" +
+				active + "unhealthy.http_statuses=404,429,500,501,502,503,504,505", noActiveChecks,
+		},
+		{
+			omitted,
+			passive + "unhealthy.http_failures=0" + passive + "unhealthy.tcp_failures=0" + passive +
+				"unhealthy.timeouts=0",
 			"passive checks count failures in a period here, not in a row; unreachable upstreams are skipped without them",
 		},
 	},
@@ -118,8 +142,12 @@ var fields = map[string][]row{
 	},
 	"plugin rate-limiting": {
 		{equivalent, "second minute hour day month limit_by header_name", ""},
-		{noEffect, "path policy fault_tolerant sync_rate redis redis_host redis_port redis_username redis_password redis_database redis_timeout " +
-			"redis_ssl redis_ssl_verify redis_server_name", ""},
+		{
+			noEffect,
+			"path policy fault_tolerant sync_rate redis redis_host redis_port redis_username redis_password redis_database redis_timeout " +
+				"redis_ssl redis_ssl_verify redis_server_name",
+			"",
+		},
 		{omitted, "year hide_client_headers=false", ""},
 		{omitted, "error_code=429 error_message=api+rate+limit+exceeded", "rejected requests get the standard 429"},
 	},
@@ -131,12 +159,19 @@ var fields = map[string][]row{
 	"plugin proxy-cache": {
 		{equivalent, "cache_ttl cache_control content_type response_code", ""},
 		{noEffect, "strategy memory.dictionary_name storage_ttl", ""},
-		{omitted, "request_method=get,head|get vary_headers vary_query_params ignore_uri_case=false response_headers.age=true " +
-			"response_headers.X-Cache-Status=true|false response_headers.X-Cache-Key=true|false", nothingCached},
+		{
+			omitted,
+			"request_method=get,head|get vary_headers vary_query_params ignore_uri_case=false response_headers.age=true " +
+				"response_headers.X-Cache-Status=true|false response_headers.X-Cache-Key=true|false",
+			nothingCached,
+		},
 	},
 	"plugin request-transformer": {
-		{equivalent, "http_method replace.uri remove.headers rename.headers replace.headers add.headers append.headers " +
-			"remove.querystring rename.querystring replace.querystring add.querystring append.querystring", ""},
+		{
+			equivalent,
+			"http_method replace.uri remove.headers rename.headers replace.headers add.headers append.headers " +
+				"remove.querystring rename.querystring replace.querystring add.querystring append.querystring", "",
+		},
 		{omitted, "add.body append.body", ""},
 		{closes, "remove.body rename.body replace.body", ""},
 	},

@@ -9,18 +9,31 @@ import (
 
 // withField returns a file whose second line sets a field of an entity that the route r depends on.
 func withField(kind, path, value string) []File {
-	entry := "\n" + strings.ReplaceAll(path, ".", ": {") + ": " + value + strings.Repeat("}", strings.Count(path, ".")) + ",\n"
+	entry := "\n" + strings.ReplaceAll(path, ".", ": {") + ": " + value +
+		strings.Repeat("}", strings.Count(path, ".")) + ",\n"
 	name, isConfig := strings.CutPrefix(kind, "plugin ")
 	if isConfig {
 		kind = "config"
 	} else {
 		name = "key-auth"
 	}
-	required := map[string]string{"acl": "allow: [g]", "ip-restriction": "deny: ['::1']", "rate-limiting": "day: 1", "redirect": "location: 'http://a'"}
-	text := strings.Replace(`{_format_version: "3.0", certificates: [{<certificate> cert: c}], upstreams: [{<upstream> name: u, targets: [{<target> target: a}, {target: b}]}], `+
-		`services: [{<service> host: u, routes: [{<route> name: r, paths: [/], plugins: [{<plugin> name: `+name+`, config: {<config> `+required[name]+`}}]}]}], `+
-		`consumers: [{<consumer> username: ada, acls: [{<acls> group: g}], keyauth_credentials: [{<keyauth_credentials> key: k}], `+
-		`jwt_secrets: [{<jwt_secrets> key: a, secret: 0123456789-0123456789-0123456789-}]}], <basic>}`, "<"+kind+">", entry, 1)
+	required := map[string]string{
+		"acl":            "allow: [g]",
+		"ip-restriction": "deny: ['::1']",
+		"rate-limiting":  "day: 1",
+		"redirect":       "location: 'http://a'",
+	}
+	text := strings.Replace(
+		`{_format_version: "3.0", certificates: [{<certificate> cert: c}], upstreams: [{<upstream> name: u, targets: [{<target> target: a}, {target: b}]}], `+
+			`services: [{<service> host: u, routes: [{<route> name: r, paths: [/], plugins: [{<plugin> name: `+name+
+			`, config: {<config> `+required[name]+`}}]}]}], `+
+			`consumers: [{<consumer> username: ada, acls: [{<acls> group: g}], keyauth_credentials: [{<keyauth_credentials> key: k}], `+
+			`jwt_secrets: [{<jwt_secrets> key: a, secret: 0123456789-0123456789-0123456789-}]}], <basic>}`,
+		"<"+kind+
+			">",
+		entry,
+		1,
+	)
 	if kind == basicList {
 		text = strings.Replace(text, "<basic>", basicList+": [{"+entry+" consumer: ada}]", 1)
 	}
@@ -53,7 +66,8 @@ func TestFieldsAreAccountedFor(t *testing.T) {
 			})
 			all := string(encode(result.Objects))
 			closed := strings.Contains(all, `\" 501`) || !strings.Contains(all, `"hash"`) && path != "ttl"
-			if named != (class >= omitted) || named != (result.Incomplete() > 0) || closed != (class == closes && kind != "certificate") {
+			if named != (class >= omitted) || named != (result.Incomplete() > 0) ||
+				closed != (class == closes && kind != "certificate") {
 				t.Errorf("%s: %s: named %v, closed %v: %v", kind, path, named, closed, result.Findings)
 			}
 		}
@@ -68,9 +82,15 @@ func TestDefaultsAreConverted(t *testing.T) {
 		{"plugin rate-limiting", "error_message", "API rate limit exceeded"},
 		{"plugin proxy-cache", "request_method", "[HEAD, GET]"},
 		{"plugin cors", "private_network", "no"},
-		{"upstream", "healthchecks.active.unhealthy", "{http_failures: 0, http_statuses: [429, 404, 500, 501, 502, 503, 504, 505]}"},
+		{
+			"upstream",
+			"healthchecks.active.unhealthy",
+			"{http_failures: 0, http_statuses: [429, 404, 500, 501, 502, 503, 504, 505]}",
+		},
 	} {
-		if result, err := Convert(withField(c[0], c[1], c[2]), Options{Namespace: "default"}); err != nil || result.Incomplete() > 0 {
+		if result, err := Convert(
+			withField(c[0], c[1], c[2]), Options{Namespace: "default"},
+		); err != nil || result.Incomplete() > 0 {
 			t.Errorf("%s: %v, %v", c, result, err)
 		}
 	}

@@ -62,7 +62,10 @@ func (c *converter) read(files []File) (*object, error) {
 			case earlier.Kind == yaml.MappingNode && name != "_konnect":
 				all.values[name] = c.inherited(earlier, value)
 			case c.canonical(earlier) != c.canonical(value):
-				file.invalid(name, "differs from that at "+c.where(all.line(name))+"; make them equal, or import the files separately")
+				file.invalid(
+					name,
+					"differs from that at "+c.where(all.line(name))+"; make them equal, or import the files separately",
+				)
 			}
 		}
 	}
@@ -72,7 +75,8 @@ func (c *converter) read(files []File) (*object, error) {
 // inherit fills in the fields that an object lacks, also within its records.
 func (o *object) inherit(defaults *yaml.Node) {
 	for name, value := range o.c.object(o.what+": its defaults", defaults).values {
-		if own := o.values[name]; own != nil && value != nil && own.Kind == yaml.MappingNode && value.Kind == yaml.MappingNode {
+		if own := o.values[name]; own != nil && value != nil && own.Kind == yaml.MappingNode &&
+			value.Kind == yaml.MappingNode {
 			o.values[name] = o.c.inherited(own, value)
 		}
 	}

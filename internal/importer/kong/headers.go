@@ -17,14 +17,19 @@ const trustedProxy = "{vars.trusted_proxy} == true"
 // forwardedSteps set those headers, and the port unless a trusted proxy has sent it.
 func forwardedSteps() []step {
 	port := directives("request_header X-Forwarded-Port {http.request.local.port}")
-	return []step{{policy: "caddy", options: forwardedHeaders}, port.only(not(and(trustedProxy, "header({'X-Forwarded-Port': '*'})")))}
+	return []step{
+		{policy: "caddy", options: forwardedHeaders},
+		port.only(not(and(trustedProxy, "header({'X-Forwarded-Port': '*'})"))),
+	}
 }
 
 // reportDropped reports a field that needs request headers which may not arrive.
 func (o *object) reportDropped(field string, headers ...string) {
 	if strings.ContainsAny(strings.Join(headers, ""), "_.") {
-		o.c.report(Omitted, o.line(field), "%s: %s has a header that Caddy drops, unless the global option servers lists it "+
-			"in expected_underscore_headers or expected_dot_headers", o.what, field)
+		o.c.report(
+			Omitted, o.line(field), "%s: %s has a header that Caddy drops, unless the global option servers lists it "+
+				"in expected_underscore_headers or expected_dot_headers", o.what, field,
+		)
 	}
 }
 
@@ -46,9 +51,12 @@ func (ch *chain) describeConsumer(rules acl) {
 			c.mapHeader("X-Consumer-Custom-ID", "custom_id", func(u *consumer) string { return u.text("custom_id") }),
 		)}
 	}
-	if rules.sendGroups && (c.groupsDiffer || ch.identity.placeholder != userPlaceholder) { // otherwise key-auth sends the tags
+	// otherwise key-auth sends the tags
+	if rules.sendGroups && (c.groupsDiffer || ch.identity.placeholder != userPlaceholder) {
 		if c.headers.groups == nil {
-			c.headers.groups = c.mapHeader("X-Consumer-Groups", aclList, func(u *consumer) string { return unescape(strings.Join(u.groups, ", ")) })
+			c.headers.groups = c.mapHeader("X-Consumer-Groups", aclList, func(u *consumer) string {
+				return unescape(strings.Join(u.groups, ", "))
+			})
 		}
 		ch.steps = append(ch.steps, c.headers.groups...)
 	}
@@ -69,7 +77,11 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 			values, size = append(values, value), size+len("request_header "+header+value)
 		}
 		if !ok || text[0] == '=' || size > maxMapping {
-			c.report(Omitted, u.line(field), "%s: %s has unsupported characters, or too many consumers have it; upstreams do not get Kong's %s", u.what, field, header)
+			c.report(
+				Omitted, u.line(field),
+				"%s: %s has unsupported characters, or too many consumers have it; upstreams do not get Kong's %s",
+				u.what, field, header,
+			)
 			return []step{}
 		}
 		names[value] = append(names[value], literalRegexp(u.name))
@@ -77,15 +89,18 @@ func (c *converter) mapHeader(header, field string, valueOf func(*consumer) stri
 	if values == nil {
 		return []step{}
 	}
-	lines := []string{"request_header " + header + " =" + headerPlaceholder} // no value begins with =, so only one replacement applies
+	// no value begins with =, so only one replacement applies
+	lines := []string{"request_header " + header + " =" + headerPlaceholder}
 	for _, value := range values {
 		lines = append(lines, "request_header "+header+" `^=("+strings.Join(names[value], "|")+")$` "+value)
 	}
-	return []step{directives(lines...), directives("request_header -" + header).only("{header." + header + "}.startsWith('=')")}
+	return []step{
+		directives(lines...), directives("request_header -" + header).only("{header." + header + "}.startsWith('=')"),
+	}
 }
 
-// restoreUsernames returns the step that puts the usernames that are not valid names into identityHeader. A username can
-// equal only the name of an earlier consumer, so no value is replaced twice.
+// restoreUsernames returns the step that puts the usernames that are not valid names into identityHeader. A username
+// can equal only the name of an earlier consumer, so no value is replaced twice.
 func (c *converter) restoreUsernames() []step {
 	var lines []string
 	size := 0
@@ -97,7 +112,12 @@ func (c *converter) restoreUsernames() []step {
 		value, ok := token(strings.ReplaceAll(username, "$", "$$"))
 		line := "request_header " + identityHeader + " `^" + literalRegexp(u.name) + "$` " + value
 		if size += len(line); !ok || size > maxMapping {
-			c.report(Omitted, u.line("username"), "a username has unsupported characters, or too many are not valid names; %s has the consumer's name instead", identityHeader)
+			c.report(
+				Omitted,
+				u.line("username"),
+				"a username has unsupported characters, or too many are not valid names; %s has the consumer's name instead",
+				identityHeader,
+			)
 			continue
 		}
 		lines, u.sent = append(lines, line), username

@@ -24,10 +24,15 @@ func convertJWT(p *plugin, v *conversion, rules acl, sole bool) (m method) {
 	leeway := "5s" // Kong has none, but it does not check iat either
 	if !slices.Contains(config.texts("claims_to_verify"), "exp") {
 		leeway = ""
-		c.report(Differs, p.start, "%s: a token needs an exp claim that has not passed, which Kong did not check", p.what)
+		c.report(
+			Differs, p.start, "%s: a token needs an exp claim that has not passed, which Kong did not check", p.what,
+		)
 	}
 	if config.node("header_names") != nil && !config.has("header_names") {
-		c.report(Omitted, config.line("header_names"), "%s: header_names is empty, but tokens are also read from Authorization", p.what)
+		c.report(
+			Omitted, config.line("header_names"),
+			"%s: header_names is empty, but tokens are also read from Authorization", p.what,
+		)
 	}
 	cookies := append(config.texts("cookie_names"), "")
 	if len(cookies) > 2 {
@@ -47,7 +52,9 @@ func convertJWT(p *plugin, v *conversion, rules acl, sole bool) (m method) {
 				problem = "has no usable key, the value that the claim " + claim + " must have"
 			}
 			if problem != "" {
-				unusable = append(unusable, c.report(Omitted, o.start, "the JWT credential of consumer %s %s", u.name, problem))
+				unusable = append(unusable, c.report(
+					Omitted, o.start, "the JWT credential of consumer %s %s", u.name, problem,
+				))
 				continue
 			}
 			var required options
@@ -58,7 +65,9 @@ func convertJWT(p *plugin, v *conversion, rules acl, sole bool) (m method) {
 			default:
 				required = options{{"claims", options{{claim, name}}}}
 			}
-			m.verify = append(m.verify, step{policy: "jwt", options: append(required, key()).with("cookie", cookies[0]).with("leeway", leeway)})
+			m.verify = append(m.verify, step{
+				policy: "jwt", options: append(required, key()).with("cookie", cookies[0]).with("leeway", leeway),
+			})
 			logins = append(logins, login{name, u})
 		}
 	}
@@ -70,15 +79,22 @@ func convertJWT(p *plugin, v *conversion, rules acl, sole bool) (m method) {
 		v.blocks = append(v.blocks, unusable...)
 	case m.verify == nil:
 	case len(m.verify) >= resource.MaxSteps:
-		v.blocks = append(v.blocks, c.report(Blocked, p.start, "%s has more than %d credentials; use one issuer with a JWKS", p.what, resource.MaxSteps-1))
+		v.blocks = append(v.blocks, c.report(
+			Blocked, p.start, "%s has more than %d credentials; use one issuer with a JWKS", p.what,
+			resource.MaxSteps-1,
+		))
 		m.verify = m.verify[:1]
 	case claim == "iss" && !sole:
 		m.identify = []step{identifyBy("{http.auth.user.iss}", logins).only("{http.auth.user.iss} != ''")}
-	case claim == "iss" || sole && !slices.ContainsFunc(logins, func(l login) bool { return l.consumer != logins[0].consumer }):
+	case claim == "iss" ||
+		sole && !slices.ContainsFunc(logins, func(l login) bool { return l.consumer != logins[0].consumer }):
 		m.identify = []step{identifyBy("{http.auth.user.iss}", logins)}
 	default:
 		m.unknown = true
-		c.report(Omitted, config.line("key_claim_name"), "%s: %s is not sent, and limits count by the claim sub", p.what, identityHeader)
+		c.report(
+			Omitted, config.line("key_claim_name"), "%s: %s is not sent, and limits count by the claim sub", p.what,
+			identityHeader,
+		)
 	}
 	return m
 }
@@ -108,7 +124,8 @@ func (c *converter) jwtKey(u *consumer, o *object, encoded bool) (key func() opt
 		secret = expanded{text: string(decoded)}
 	}
 	if len(secret.text) < minimum {
-		return nil, "has a secret that is shorter than the hash of " + algorithm + ", which RFC 7518 forbids; replace it here and at the issuer"
+		return nil, "has a secret that is shorter than the hash of " + algorithm +
+			", which RFC 7518 forbids; replace it here and at the issuer"
 	}
 	return func() option { return option{"secret", c.secret(o.start, u.name+"-jwt", secret.text, secret.variable)} }, ""
 }

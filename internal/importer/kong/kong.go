@@ -68,7 +68,10 @@ func (f *Finding) String() string {
 	case n == 1:
 		return fmt.Sprintf("not converted: %s; route %s responds 501", f.Problem, f.Routes[0])
 	case n > named:
-		return fmt.Sprintf("not converted: %s; routes %s and %d more respond 501", f.Problem, strings.Join(f.Routes[:named], ", "), n-named)
+		return fmt.Sprintf(
+			"not converted: %s; routes %s and %d more respond 501", f.Problem, strings.Join(f.Routes[:named], ", "),
+			n-named,
+		)
 	}
 	return fmt.Sprintf("not converted: %s; routes %s respond 501", f.Problem, strings.Join(f.Routes, ", "))
 }
@@ -143,8 +146,12 @@ func Detect(text []byte) bool {
 func newConverter(options Options) *converter {
 	return &converter{
 		Options: options,
-		Result:  &Result{Positions: map[resource.Object]Position{}, UnsetKeys: map[string]string{}, sources: map[resource.Key]string{}},
-		failed:  map[place]bool{}, found: map[place]*Finding{}, names: map[resource.Key]int{},
+		Result: &Result{
+			Positions: map[resource.Object]Position{},
+			UnsetKeys: map[string]string{},
+			sources:   map[resource.Key]string{},
+		},
+		failed: map[place]bool{}, found: map[place]*Finding{}, names: map[resource.Key]int{},
 		rendered: map[string]string{}, renderedLines: map[int]bool{},
 		secrets: map[string]string{}, modules: map[string]string{}, hashes: map[[2]string]string{},
 	}
@@ -182,7 +189,10 @@ func Convert(files []File, options Options) (*Result, error) {
 func (c *converter) validate() {
 	for _, obj := range c.Objects {
 		if err := obj.Validate(); err != nil {
-			c.fail(c.Positions[obj].Line, "%s %s: %s", obj.Key().Kind, obj.Key().Name, strings.ReplaceAll(err.Error(), "\n", "; "))
+			c.fail(
+				c.Positions[obj].Line, "%s %s: %s", obj.Key().Kind, obj.Key().Name,
+				strings.ReplaceAll(err.Error(), "\n", "; "),
+			)
 		}
 	}
 }

@@ -75,7 +75,8 @@ func steps(result *kong.Result, name string) (all []string) {
 	for _, s := range list {
 		text := string(s.Options)
 		_ = json.Unmarshal(s.Options, &text)
-		if text == "request_header -X-Forwarded-Prefix" || strings.HasPrefix(text, "request_header X-Real-IP") || strings.Contains(text, "X-Forwarded-Port") {
+		if text == "request_header -X-Forwarded-Prefix" || strings.HasPrefix(text, "request_header X-Real-IP") ||
+			strings.Contains(text, "X-Forwarded-Port") {
 			continue
 		}
 		line := strings.TrimSpace(s.Policy + s.Module + " " + text)
@@ -128,8 +129,13 @@ func TestInexactMatch(t *testing.T) {
 		`paths: ['~/a/(?!x)']`, `paths: ['~/a/b%20c?']`, `expression: 'http.path ^= "/a/" && http.queries.x == "1"'`,
 		`expression: 'http.path ^= "/a/" && !(http.path ~ "/[^:]+$")'`,
 	} {
-		result := convert(t, withRoutes("{name: r, plugins: [{name: key-auth}], "+match+"}", "{name: inner, paths: [/a/b]}", "{name: outer, paths: [/]}"))
-		if got := routes(result); !cmp.Equal(got, []string{"r [/a/*] strip", "outer [/*]"}) || !strings.HasSuffix(steps(result, "r")[0], " 501") || result.Incomplete() != 2 {
+		result := convert(t, withRoutes(
+			"{name: r, plugins: [{name: key-auth}], "+match+"}",
+			"{name: inner, paths: [/a/b]}",
+			"{name: outer, paths: [/]}",
+		))
+		if got := routes(result); !cmp.Equal(got, []string{"r [/a/*] strip", "outer [/*]"}) ||
+			!strings.HasSuffix(steps(result, "r")[0], " 501") || result.Incomplete() != 2 {
 			t.Errorf("%s: %q\n%s", match, got, findings(result))
 		}
 	}
@@ -154,11 +160,17 @@ func TestPriority(t *testing.T) {
 			[]string{"a [/a/*] /", `b [/a/b*] strip when !{path}.matches('(?s)^/a/.*')`},
 		},
 		"a guard wins a tie": {
-			[]string{"{name: a, paths: [/a], methods: [GET, PUT]}", "{name: b, paths: [/a], methods: [PUT], plugins: [{name: key-auth}]}"},
+			[]string{
+				"{name: a, paths: [/a], methods: [GET, PUT]}",
+				"{name: b, paths: [/a], methods: [PUT], plugins: [{name: key-auth}]}",
+			},
 			[]string{"a [GET] [/a*] strip", "b [PUT] [/a*] strip"},
 		},
 		"an expression beats the rest": {
-			[]string{`{name: a, expression: 'http.path ^= "/a" && (http.method == "GET" || http.headers.x_b == "1")'}`, "{name: b, paths: [/a/b], methods: [GET]}"},
+			[]string{
+				`{name: a, expression: 'http.path ^= "/a" && (http.method == "GET" || http.headers.x_b == "1")'}`,
+				"{name: b, paths: [/a/b], methods: [GET]}",
+			},
 			[]string{"a [GET] [/a*] strip", "a-2 [/a*] strip when header_regexp('x-b', '^1$')"},
 		},
 	} {
@@ -195,9 +207,15 @@ plugins:
 		"own": {
 			`cors {"origins":["*"]}`, clear, key,
 			`rate-limit {"limit":5,"window":"1h","name":"route-own"} when {http.auth.user.id} in ['ada', 'bob']`, eve,
-			`rate-limit {"limit":3,"window":"1s","name":"route-own"}` + others, `rate-limit {"limit":9,"window":"day","name":"route-own"}` + others,
+			`rate-limit {"limit":3,"window":"1s","name":"route-own"}` + others,
+			`rate-limit {"limit":9,"window":"day","name":"route-own"}` + others,
 		},
-		"off":  {clear, key, eve, `rate-limit {"limit":2,"window":"1m","name":"service-s"} when !({http.auth.user.id} == 'eve')`},
+		"off": {
+			clear,
+			key,
+			eve,
+			`rate-limit {"limit":2,"window":"1m","name":"service-s"} when !({http.auth.user.id} == 'eve')`,
+		},
 		"none": {`rate-limit {"limit":1,"window":"1m","name":"global"}`, "caddy error 503"},
 	} {
 		if diff := cmp.Diff(want, steps(result, route)); diff != "" {
@@ -208,9 +226,14 @@ plugins:
 
 // A request without credentials gets 401 in place of the anonymous consumer's response, which its own key still gets.
 func TestTerminatedAnonymousConsumer(t *testing.T) {
-	for keys, want := range map[string]string{"[]": "key-auth", "[{key: $KEY}]": " 402 when {header.X-Consumer-Username} == 'guest'"} {
-		all := steps(convert(t, withRoutes("{name: r, paths: [/], plugins: [{name: key-auth, config: {anonymous: guest}}]}")+
-			"consumers: [{username: guest, keyauth_credentials: "+keys+", plugins: [{name: request-termination, config: {status_code: 402}}]}]"), "r")
+	for keys, want := range map[string]string{
+		"[]": "key-auth", "[{key: $KEY}]": " 402 when {header.X-Consumer-Username} == 'guest'",
+	} {
+		all := steps(convert(
+			t, withRoutes("{name: r, paths: [/], plugins: [{name: key-auth, config: {anonymous: guest}}]}")+
+				"consumers: [{username: guest, keyauth_credentials: "+keys+
+				", plugins: [{name: request-termination, config: {status_code: 402}}]}]",
+		), "r")
 		if !strings.Contains(all[len(all)-1], want) || strings.Contains(strings.Join(all, ""), "optional") {
 			t.Errorf("with the keys %s: %q", keys, all)
 		}
@@ -219,7 +242,13 @@ func TestTerminatedAnonymousConsumer(t *testing.T) {
 
 func TestNames(t *testing.T) {
 	result := convert(t, withRoutes("{name: a~b, paths: [/1]}", "{paths: [/2, /3]}", "{name: s-2, paths: [/4]}"))
-	want := []string{"a-b [/1*] strip", "s [/2*] strip", "s-3 [/3*] strip", "s-2 [/4*] strip", "6: route \"a~b\" is named a-b here\n"}
+	want := []string{
+		"a-b [/1*] strip",
+		"s [/2*] strip",
+		"s-3 [/3*] strip",
+		"s-2 [/4*] strip",
+		"6: route \"a~b\" is named a-b here\n",
+	}
 	if diff := cmp.Diff(want, append(routes(result), findings(result))); diff != "" {
 		t.Error(diff)
 	}
@@ -243,13 +272,23 @@ services:
 `)
 	want := []resource.Object{
 		&resource.Service{
-			Name: "pooled", Namespace: "default", URLs: []string{"https://a:81/v1", "https://b:8000/v1", "https://d/v1"},
+			Name: "pooled", Namespace: "default",
+			URLs:           []string{"https://a:81/v1", "https://b:8000/v1", "https://d/v1"},
 			ConnectTimeout: 250e6, RequestTimeout: 5e9, TLSSkipVerify: true,
-			Proxy: json.RawMessage(`{"load_balancing":{"selection_policy":{"policy":"weighted_round_robin","weights":[5,2,1]}},` +
-				`"health_checks":{"active":{"uri":"/up","interval":"5s","timeout":"1s","fails":3,"passes":2,` +
-				`"headers":{"Host":["inner.example"]}}},"headers":{"request":{"set":{"Host":["inner.example"]}}}}`),
+			Proxy: json.RawMessage(
+				`{"load_balancing":{"selection_policy":{"policy":"weighted_round_robin","weights":[5,2,1]}},` +
+					`"health_checks":{"active":{"uri":"/up","interval":"5s","timeout":"1s","fails":3,"passes":2,` +
+					`"headers":{"Host":["inner.example"]}}},"headers":{"request":{"set":{"Host":["inner.example"]}}}}`,
+			),
 		},
-		&resource.Service{Name: "grpc", Namespace: "default", URLs: []string{"h2c://g:9000"}, Retries: 5, ConnectTimeout: 60e9, RequestTimeout: 5e9},
+		&resource.Service{
+			Name:           "grpc",
+			Namespace:      "default",
+			URLs:           []string{"h2c://g:9000"},
+			Retries:        5,
+			ConnectTimeout: 60e9,
+			RequestTimeout: 5e9,
+		},
 	}
 	got, _ := json.Marshal(result.Objects)
 	wanted, _ := json.Marshal(want)
@@ -281,8 +320,11 @@ func TestFindings(t *testing.T) {
 		`{name: prometheus}`:                                                            "plugin prometheus belongs in the Caddyfile; add the global option: metrics\n",
 	} {
 		result := convert(t, withRoutes("{name: r, paths: [/], plugins: ["+plugin+"]}"))
-		blocked := strings.HasPrefix(append(steps(result, "r"), "")[0], `caddy error "not converted from kong.yml, line 6" 501`)
-		if got := findings(result); !strings.HasPrefix(got, "6: ") || !strings.Contains(got, want) || blocked != strings.Contains(want, "501") {
+		blocked := strings.HasPrefix(
+			append(steps(result, "r"), "")[0], `caddy error "not converted from kong.yml, line 6" 501`,
+		)
+		if got := findings(result); !strings.HasPrefix(got, "6: ") || !strings.Contains(got, want) ||
+			blocked != strings.Contains(want, "501") {
 			t.Errorf("%s: blocked is %v, with the findings\n%s", plugin, blocked, got)
 		}
 	}
@@ -304,11 +346,21 @@ func TestErrors(t *testing.T) {
 		withRoutes("{name: r, paths: /a}"):               "kong.yml:6: route r: paths must be a list",
 		withRoutes("{name: r, expression: '(a =='}"):     "kong.yml:6: route r: expression cannot be parsed",
 
-		withRoutes("{name: r, paths: [/], plugin: [{name: jwt}]}"):                                           `kong.yml:6: route r: unknown field "plugin"; did you mean plugins?`,
-		withRoutes("{name: r, paths: [/], plugins: [{name: jwt, enabled: maybe}]}"):                          "kong.yml:6: plugin jwt: enabled must be true or false",
-		withRoutes("{name: r, paths: [/], plugins: [{name: acl, config: {allow: []}}]}"):                     "kong.yml:6: plugin acl: allow or deny is required",
-		withRoutes("{name: r, paths: [/], plugins: [{name: ip-restriction, config: {allow: [x]}}]}"):         "kong.yml:6: plugin ip-restriction: allow must list IP addresses",
-		withRoutes("{name: r, paths: [/], plugins: [{name: acl, config: {allow: [a]}}, {name: acl}]}"):       "kong.yml:6: plugin acl is already configured",
+		withRoutes(
+			"{name: r, paths: [/], plugin: [{name: jwt}]}",
+		): `kong.yml:6: route r: unknown field "plugin"; did you mean plugins?`,
+		withRoutes(
+			"{name: r, paths: [/], plugins: [{name: jwt, enabled: maybe}]}",
+		): "kong.yml:6: plugin jwt: enabled must be true or false",
+		withRoutes(
+			"{name: r, paths: [/], plugins: [{name: acl, config: {allow: []}}]}",
+		): "kong.yml:6: plugin acl: allow or deny is required",
+		withRoutes(
+			"{name: r, paths: [/], plugins: [{name: ip-restriction, config: {allow: [x]}}]}",
+		): "kong.yml:6: plugin ip-restriction: allow must list IP addresses",
+		withRoutes(
+			"{name: r, paths: [/], plugins: [{name: acl, config: {allow: [a]}}, {name: acl}]}",
+		): "kong.yml:6: plugin acl is already configured",
 		"{\"_format_version\": \"3.0\",\n\"services\": [\n{\"name\": \"a\", \"port\": \"x\", \"host\": 1}]}": "kong.yml:3: service a: port must be a number",
 	} {
 		if !kong.Detect([]byte(text)) {
@@ -344,10 +396,13 @@ consumers:
 		t.Error(diff)
 	}
 	hash, _ := resource.HashValue(environment["KEY"])
-	if all, _ := json.Marshal(result.Objects); !strings.Contains(string(all), `"http://orders:8080/v1"`) || strings.Count(string(all), `"hash"`) != 1 || !strings.Contains(string(all), hash) {
+	if all, _ := json.Marshal(result.Objects); !strings.Contains(string(all), `"http://orders:8080/v1"`) ||
+		strings.Count(string(all), `"hash"`) != 1 || !strings.Contains(string(all), hash) {
 		t.Errorf("%s", all)
 	}
-	if got := findings(result); got != "12: not converted: a key of consumer ada is left out, because the environment variable optional is not set\n" {
+	if got := findings(
+		result,
+	); got != "12: not converted: a key of consumer ada is left out, because the environment variable optional is not set\n" {
 		t.Error(got)
 	}
 }
@@ -372,14 +427,20 @@ func TestVariablesWithStructure(t *testing.T) {
 			t.Errorf("%q: %v, %v", c, got, err)
 		}
 	}
-	if _, err := kong.Convert(file(head+"deny: "+deck+tail), with("*hidden")); err == nil || strings.Contains(err.Error(), "hidden") {
+	if _, err := kong.Convert(file(head+"deny: "+deck+tail), with("*hidden")); err == nil ||
+		strings.Contains(err.Error(), "hidden") {
 		t.Errorf("got %v", err)
 	}
 }
 
 func TestSharedConfigurationIsMergedDeeply(t *testing.T) {
-	result := convert(t, withRoutes("{name: r, paths: [/], plugins: [{name: response-transformer, _config: a, config: {remove: {headers: [X]}}}]}")+
-		"_plugin_configs: {a: {remove: {json: [password]}}}")
+	result := convert(
+		t,
+		withRoutes(
+			"{name: r, paths: [/], plugins: [{name: response-transformer, _config: a, config: {remove: {headers: [X]}}}]}",
+		)+
+			"_plugin_configs: {a: {remove: {json: [password]}}}",
+	)
 	if got := findings(result); !strings.HasPrefix(got, "7: not converted: plugin response-transformer: remove.json") {
 		t.Error(got)
 	}
@@ -387,7 +448,9 @@ func TestSharedConfigurationIsMergedDeeply(t *testing.T) {
 
 func TestPublicRouteTakesRequests(t *testing.T) {
 	for path, want := range map[string]bool{"~/u$": false, "~/u/[^/]+/x$": false, "~/u/[a-z]+$": true} {
-		got := findings(convert(t, withRoutes("{paths: ['"+path+"'], regex_priority: 1}", "{paths: ['~/u/[^/]+$'], plugins: [{name: key-auth}]}")))
+		got := findings(convert(t, withRoutes(
+			"{paths: ['"+path+"'], regex_priority: 1}", "{paths: ['~/u/[^/]+$'], plugins: [{name: key-auth}]}",
+		)))
 		if strings.Contains(got, "takes requests") != want {
 			t.Errorf("%s: %s", path, got)
 		}
@@ -398,10 +461,13 @@ func TestPublic(t *testing.T) {
 	deny := options()
 	deny.DenyByDefault = true
 	for plugin, want := range map[string]bool{
-		"cors": true, "key-auth": false, "jwt": false, "opa": false, "request-termination": false, "key-auth, config: {anonymous: guest}": true,
+		"cors": true, "key-auth": false, "jwt": false, "opa": false, "request-termination": false,
+		"key-auth, config: {anonymous: guest}":    true,
 		"ip-restriction, config: {deny: ['::1']}": true, "ip-restriction, config: {allow: ['::1']}": false,
 	} {
-		result, err := kong.Convert(file(withRoutes("{paths: [/], plugins: [{name: "+plugin+"}]}")+"consumers: [{username: guest}]"), deny)
+		result, err := kong.Convert(
+			file(withRoutes("{paths: [/], plugins: [{name: "+plugin+"}]}")+"consumers: [{username: guest}]"), deny,
+		)
 		if err != nil || result.Objects[len(result.Objects)-1].(*resource.Route).Public != want {
 			t.Errorf("%s: public should be %v; error: %v", plugin, want, err)
 		}
@@ -448,7 +514,12 @@ func TestFiles(t *testing.T) {
 			public += string(f.Content)
 		}
 	}
-	for _, want := range []string{`value: "{env.KEY}"`, `data: "{env.JWT_SECRET}"`, "cors: *cors", "# Line 13: plugin ldap-auth has no equivalent"} {
+	for _, want := range []string{
+		`value: "{env.KEY}"`,
+		`data: "{env.JWT_SECRET}"`,
+		"cors: *cors",
+		"# Line 13: plugin ldap-auth has no equivalent",
+	} {
 		if !strings.Contains(public, want) {
 			t.Errorf("%s is missing from\n%s", want, public)
 		}
@@ -479,7 +550,9 @@ func TestPasswordHashesAreReused(t *testing.T) {
 			again.AddPasswordHashes(holder)
 		}
 	}
-	for text, same := range map[string]bool{withSecrets: true, strings.Replace(withSecrets, "hidden-password", "another", 1): false} {
+	for text, same := range map[string]bool{
+		withSecrets: true, strings.Replace(withSecrets, "hidden-password", "another", 1): false,
+	} {
 		second, err := kong.Convert(file(text), again)
 		if err != nil || cmp.Equal(steps(first, "a"), steps(second, "a")) != same {
 			t.Errorf("the steps should be the same: %v; error: %v", same, err)
@@ -491,7 +564,11 @@ func BenchmarkConvert(b *testing.B) {
 	for _, n := range []int{1000, 10000} {
 		var all []string
 		for i := range n / 2 {
-			all = append(all, fmt.Sprintf("{paths: [/api/%d/], plugins: [{name: key-auth}]}", i), fmt.Sprintf("{hosts: [h%d.example], paths: [/app]}", i))
+			all = append(
+				all,
+				fmt.Sprintf("{paths: [/api/%d/], plugins: [{name: key-auth}]}", i),
+				fmt.Sprintf("{hosts: [h%d.example], paths: [/app]}", i),
+			)
 		}
 		text := file(withRoutes(all...))
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
@@ -510,7 +587,8 @@ func TestMaxPasswords(t *testing.T) {
 	text := `{_format_version: "3.0", services: [{url: "http://a", routes: [{paths: [/a]}]}], plugins: [{name: basic-auth}], consumers: [
 		{username: a, basicauth_credentials: [{username: a, password: one}]},
 		{username: b, basicauth_credentials: [{username: b, password: two}]}]}`
-	if _, err := kong.Convert(file(text), limited); err == nil || !strings.Contains(err.Error(), "more than 1 basic-auth passwords") {
+	if _, err := kong.Convert(file(text), limited); err == nil ||
+		!strings.Contains(err.Error(), "more than 1 basic-auth passwords") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -524,14 +602,17 @@ func TestDroppedHeaders(t *testing.T) {
 		"plugins: [{name: request-termination, config: {trigger: x_v}}]",
 		"plugins: [{name: request-transformer, config: {rename: {headers: ['x_v:v']}}}]",
 	} {
-		if got := findings(convert(t, withRoutes("{paths: [/], "+field+"}"))); !strings.Contains(got, "a header that Caddy drops") {
+		if got := findings(
+			convert(t, withRoutes("{paths: [/], "+field+"}")),
+		); !strings.Contains(got, "a header that Caddy drops") {
 			t.Errorf("%s: findings %q", field, got)
 		}
 	}
 }
 
 func TestDroppedHashHeader(t *testing.T) {
-	text := withRoutes("{paths: [/]}") + "upstreams: [{name: up, algorithm: consistent-hashing, hash_on: header, hash_on_header: x_v, targets: [{target: a}, {target: b}]}]"
+	text := withRoutes("{paths: [/]}") +
+		"upstreams: [{name: up, algorithm: consistent-hashing, hash_on: header, hash_on_header: x_v, targets: [{target: a}, {target: b}]}]"
 	if got := findings(convert(t, text)); !strings.Contains(got, "a header that Caddy drops") {
 		t.Error(got)
 	}

@@ -58,7 +58,9 @@ func (c *converter) matches(ch *chain) (all []*match) {
 	base.readHosts()
 	base.readHeaders()
 	if names := r.texts("snis"); names != nil {
-		base.conditions = append(base.conditions, or(not("protocol('https')"), hostTest("{http.request.tls.server_name}", names)))
+		base.conditions = append(base.conditions, or(
+			not("protocol('https')"), hostTest("{http.request.tls.server_name}", names),
+		))
 	}
 	for _, name := range []string{"methods", "hosts", "headers", "snis", "paths"} {
 		if r.has(name) {
@@ -86,7 +88,10 @@ func (m *match) readPath(path string) {
 	case isRegexp || c.legacyPaths && !legacyPrefix.MatchString(path):
 		var ok bool
 		if m.path, ok = regexpRule(expr); !ok {
-			m.inexact = c.report(Blocked, r.line("paths"), "%s: the regular expression of a path is invalid in RE2, too complex, or has a percent-escape", r.what)
+			m.inexact = c.report(
+				Blocked, r.line("paths"),
+				"%s: the regular expression of a path is invalid in RE2, too complex, or has a percent-escape", r.what,
+			)
 		}
 		m.rank.regexp, m.rank.priority = 1, r.integer("regex_priority", 0)
 	case !strings.HasPrefix(path, "/"):
@@ -95,7 +100,10 @@ func (m *match) readPath(path string) {
 		m.path = prefixRule(path)
 		m.rank.length = len(m.path.literal)
 		if strings.ContainsAny(path, "*{([") {
-			c.report(Differs, r.line("paths"), "%s: the path %.128s is a literal prefix, as in Kong; a regular expression begins with ~", r.what, path)
+			c.report(
+				Differs, r.line("paths"),
+				"%s: the path %.128s is a literal prefix, as in Kong; a regular expression begins with ~", r.what, path,
+			)
 		}
 	}
 }
@@ -107,7 +115,9 @@ func (m *match) readHosts() {
 			r.invalid("hosts", "must be host names, such as api.example.com or *.example.com")
 		}
 		if hostPort.MatchString(host) {
-			r.c.report(Omitted, r.line("hosts"), "%s: a port in hosts has no equivalent; they match on every port", r.what)
+			r.c.report(
+				Omitted, r.line("hosts"), "%s: a port in hosts has no equivalent; they match on every port", r.what,
+			)
 		}
 		if host = strings.ToLower(hostPort.ReplaceAllString(host, "")); !slices.Contains(m.hosts, host) {
 			m.hosts = append(m.hosts, host)
@@ -122,7 +132,9 @@ func (m *match) readHosts() {
 }
 
 func validHosts(hosts []string) bool {
-	probe := resource.Route{Name: "probe", Namespace: resource.DefaultNamespace, Paths: []string{"/"}, Hosts: slices.Clone(hosts)}
+	probe := resource.Route{
+		Name: "probe", Namespace: resource.DefaultNamespace, Paths: []string{"/"}, Hosts: slices.Clone(hosts),
+	}
 	return probe.Validate() == nil
 }
 
@@ -155,9 +167,15 @@ func (m *match) readHeaders() {
 		expr, ok := braceless("(?i)" + strings.Join(alternatives, "|"))
 		switch {
 		case sensitiveName.MatchString(key.Value):
-			m.inexact = r.c.report(Blocked, key.Line, "%s matches the header %.64s, whose value may be a secret that a condition would show; use key-auth", r.what, key.Value)
+			m.inexact = r.c.report(
+				Blocked, key.Line,
+				"%s matches the header %.64s, whose value may be a secret that a condition would show; use key-auth",
+				r.what, key.Value,
+			)
 		case !ok || !headerName.MatchString(key.Value):
-			m.inexact = r.c.report(Blocked, key.Line, "%s: the match on the header %.64s has no equivalent", r.what, key.Value)
+			m.inexact = r.c.report(
+				Blocked, key.Line, "%s: the match on the header %.64s has no equivalent", r.what, key.Value,
+			)
 		default:
 			m.conditions = append(m.conditions, "header_regexp("+quoteAll([]string{key.Value, expr})+")")
 		}

@@ -44,7 +44,10 @@ func (c *converter) transformerModule(p *plugin, v *conversion, edits []edit) {
 		if e.action != "remove" && e.action != "rename" {
 			code, ok := c.compileTemplate(owner, e)
 			if !ok {
-				v.blocks = append(v.blocks, c.report(Blocked, e.value.line, "%s: the Lua template for %.64s is too complex; rewrite it as a module", p.what, e.name))
+				v.blocks = append(v.blocks, c.report(
+					Blocked, e.value.line, "%s: the Lua template for %.64s is too complex; rewrite it as a module",
+					p.what, e.name,
+				))
 				continue
 			}
 			if !slices.Contains(values, code) {
@@ -74,10 +77,18 @@ func (c *converter) transformerModule(p *plugin, v *conversion, edits []edit) {
 	if strings.Contains(body, "secret(") {
 		source += readerSource
 	}
-	parts := slices.DeleteFunc([]string{"headers", "query"}, func(part string) bool { return !strings.Contains(body, part+".") })
-	source += "\nexport const requestModifier: DGate.RequestModifier = (ctx) => {\n  const { " + strings.Join(parts, ", ") + " } = ctx.request();\n  " + body + "\n};\n"
+	parts := slices.DeleteFunc([]string{"headers", "query"}, func(part string) bool {
+		return !strings.Contains(body, part+".")
+	})
+	source += "\nexport const requestModifier: DGate.RequestModifier = (ctx) => {\n  const { " +
+		strings.Join(parts, ", ") + " } = ctx.request();\n  " + body + "\n};\n"
 	if c.modules[source] == "" {
-		m := &resource.Module{Name: c.name("module", owner+"-transformer"), Namespace: c.Namespace, Payload: []byte(source), Type: resource.TypeScript}
+		m := &resource.Module{
+			Name:      c.name("module", owner+"-transformer"),
+			Namespace: c.Namespace,
+			Payload:   []byte(source),
+			Type:      resource.TypeScript,
+		}
 		c.add(p.start, m)
 		c.modules[source] = m.Name
 	}
@@ -180,7 +191,8 @@ func (l *lua) operand() (code string) {
 			code = "ctx.request().host"
 		}
 	case first == "query_params":
-		code = "new URLSearchParams(query.toString()).get(" + string(encode(l.field())) + ")" // query.get skips a value with ;
+		// query.get skips a value with ;
+		code = "new URLSearchParams(query.toString()).get(" + string(encode(l.field())) + ")"
 	default:
 		l.failed = true
 	}

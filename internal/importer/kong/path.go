@@ -46,7 +46,12 @@ func prefixRule(prefix string) pathRule {
 
 func exactRule(path string) pathRule {
 	literal := urlpath.Normalize(path)
-	return pathRule{literal: literal, pattern: patternEscape.Replace(literal), test: compare("{path}", "==", unescape(literal)), exact: true}
+	return pathRule{
+		literal: literal,
+		pattern: patternEscape.Replace(literal),
+		test:    compare("{path}", "==", unescape(literal)),
+		exact:   true,
+	}
 }
 
 func unescape(path string) string {
@@ -238,7 +243,8 @@ func isSegment(re *syntax.Regexp) bool {
 			return !slices.Contains(re.Rune, '/')
 		case syntax.OpCharClass:
 			return !inClass(re, '/')
-		case syntax.OpConcat, syntax.OpAlternate, syntax.OpCapture, syntax.OpStar, syntax.OpPlus, syntax.OpQuest, syntax.OpRepeat, syntax.OpEmptyMatch:
+		case syntax.OpConcat, syntax.OpAlternate, syntax.OpCapture, syntax.OpStar, syntax.OpPlus, syntax.OpQuest,
+			syntax.OpRepeat, syntax.OpEmptyMatch:
 			return !slices.ContainsFunc(re.Sub, func(sub *syntax.Regexp) bool { return !inSegment(sub) })
 		}
 		return false

@@ -40,7 +40,9 @@ func convertIPRestriction(p *plugin, v *conversion) {
 }
 
 func convertSizeLimit(p *plugin, v *conversion) {
-	unit := map[string]string{"megabytes": "MiB", "kilobytes": "KiB"}[p.config.choice("size_unit", "megabytes", "kilobytes", "bytes")]
+	unit := map[string]string{"megabytes": "MiB", "kilobytes": "KiB"}[p.config.choice(
+		"size_unit", "megabytes", "kilobytes", "bytes",
+	)]
 	size := p.config.integer("allowed_payload_size", 128)
 	if size <= 0 { // which Caddy takes for no limit
 		p.unsupported(v, true, "allowed_payload_size")
@@ -60,7 +62,9 @@ func (ch *chain) convertRateLimit(p *plugin, v *conversion) {
 		name = "service-" + p.service.name
 	}
 	by := ""
-	switch kind := config.choice("limit_by", "consumer", "credential", "ip", "service", "header", "path", "consumer-group"); {
+	switch kind := config.choice(
+		"limit_by", "consumer", "credential", "ip", "service", "header", "path", "consumer-group",
+	); {
 	case kind == "ip":
 		by = "{client_ip}"
 	case kind == "service":
@@ -78,12 +82,18 @@ func (ch *chain) convertRateLimit(p *plugin, v *conversion) {
 	case kind != "consumer" && kind != "credential":
 		by = "{client_ip}"
 		p.c.report(Omitted, config.line("limit_by"), "%s: limit_by %s; requests count by client address", p.what, kind)
-	case ch.identity.placeholder == headerPlaceholder, ch.identity.placeholder != "" && p.route == nil && p.c.identifiesByHeader:
+	case ch.identity.placeholder == headerPlaceholder,
+		ch.identity.placeholder != "" && p.route == nil && p.c.identifiesByHeader:
 		if by = headerPlaceholder; kind == "credential" {
-			p.c.report(Omitted, config.line("limit_by"), "%s: limit_by credential needs key-auth alone; requests count by consumer", p.what)
+			p.c.report(
+				Omitted, config.line("limit_by"),
+				"%s: limit_by credential needs key-auth alone; requests count by consumer", p.what,
+			)
 		}
 	}
-	for _, window := range [][2]string{{"second", "1s"}, {"minute", "1m"}, {"hour", "1h"}, {"day", "day"}, {"month", "month"}} {
+	for _, window := range [][2]string{
+		{"second", "1s"}, {"minute", "1m"}, {"hour", "1h"}, {"day", "day"}, {"month", "month"},
+	} {
 		if !config.has(window[0]) {
 			continue
 		}
@@ -119,7 +129,10 @@ func convertTermination(p *plugin, v *conversion) {
 	}
 	quotedType, ok := token(cmp.Or(contentType, "application/json"))
 	if !ok || placeholderLike.MatchString(body) {
-		p.c.report(Omitted, p.start, "%s: the body has braces that Caddy reads as a placeholder; only the status is sent", p.what)
+		p.c.report(
+			Omitted, p.start, "%s: the body has braces that Caddy reads as a placeholder; only the status is sent",
+			p.what,
+		)
 		body = ""
 	}
 	s := directives("header Content-Type "+quotedType, fmt.Sprintf("respond * `%s` %d", body, status))
@@ -172,12 +185,19 @@ func convertFunction(p *plugin, v *conversion) {
 			code := strings.Join(strings.Fields(node.Value), " ")
 			m := dropBlankHeader.FindStringSubmatch(code)
 			switch {
-			case key.Value == "access" && m != nil && m[1] == m[3] && m[1] == m[4] && m[1] == m[5] && m[2] == m[6] && headerName.MatchString(m[2]):
-				v.steps = append(v.steps, directives("request_header -"+m[2]).only("{header."+m[2]+`}.matches('^\\s*$')`))
-			case key.Value == "log", key.Value == "header_filter" && !mayReject.MatchString(code) && !marker.MatchString(code):
+			case key.Value == "access" && m != nil && m[1] == m[3] && m[1] == m[4] && m[1] == m[5] && m[2] == m[6] &&
+				headerName.MatchString(m[2]):
+				v.steps = append(
+					v.steps, directives("request_header -"+m[2]).only("{header."+m[2]+`}.matches('^\\s*$')`),
+				)
+			case key.Value == "log",
+				key.Value == "header_filter" && !mayReject.MatchString(code) && !marker.MatchString(code):
 				p.c.report(Omitted, node.Line, "%s: Lua in the phase %s; rewrite it as a module", p.what, key.Value)
 			default:
-				v.blocks = append(v.blocks, p.c.report(Blocked, node.Line, "%s: Lua in the phase %.64s may be a guard; rewrite it as a module", p.what, key.Value))
+				v.blocks = append(v.blocks, p.c.report(
+					Blocked, node.Line, "%s: Lua in the phase %.64s may be a guard; rewrite it as a module", p.what,
+					key.Value,
+				))
 			}
 		}
 	}

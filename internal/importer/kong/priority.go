@@ -21,7 +21,8 @@ const demoted = -1
 func (c *converter) prioritize(matches []*match) {
 	for _, m := range matches {
 		if m.inexact != nil && !m.guarded {
-			m.rank = rank{expression: demoted} // it protects nothing, so it need not take requests from routes that work
+			// it protects nothing, so it need not take requests from routes that work
+			m.rank = rank{expression: demoted}
 		}
 	}
 	// Kong leaves ties to chance. Of two that match alike, a guarded route wins here, then the first in the file.
@@ -35,13 +36,18 @@ func (c *converter) prioritize(matches []*match) {
 		for _, j := range slices.Compact(slices.Sorted(slices.Values(rivals[i]))) {
 			switch winner := ordered[j]; {
 			case m.shadowed || winner.shadowed || !mayOverlap(winner, m):
-			case winner.rank == m.rank && !(samePattern(winner, m) && winner.path.test == m.path.test && slices.Equal(winner.conditions, m.conditions)):
-			case winner.chain == m.chain && !m.strips && m.uri == nil && !samePattern(winner, m): // either gives the same result
+			case winner.rank == m.rank &&
+				!(samePattern(winner, m) && winner.path.test == m.path.test &&
+					slices.Equal(winner.conditions, m.conditions)):
+			// either gives the same result
+			case winner.chain == m.chain && !m.strips && m.uri == nil && !samePattern(winner, m):
 			case preferred(winner, m):
 				m.excludeEncoded(winner, winner.path.partial)
-			case sameHostClass(winner, m) && samePattern(winner, m) && (winner.path.partial || winner.conditions != nil):
+			case sameHostClass(winner, m) && samePattern(winner, m) &&
+				(winner.path.partial || winner.conditions != nil):
 				m.excludeEncoded(winner, true)
-				ifConditional = append(ifConditional, winner) // routes with conditions are tried by name, before the one without
+				// routes with conditions are tried by name, before the one without
+				ifConditional = append(ifConditional, winner)
 			default:
 				m.excludeEncoded(winner, true)
 				c.yield(m, winner)
@@ -53,7 +59,11 @@ func (c *converter) prioritize(matches []*match) {
 			}
 		}
 		if len(m.when()) > resource.MaxWhen {
-			c.fail(m.route.start, "%s overlaps too many routes that take precedence in Kong; give it more specific paths or hosts", m.route.what)
+			c.fail(
+				m.route.start,
+				"%s overlaps too many routes that take precedence in Kong; give it more specific paths or hosts",
+				m.route.what,
+			)
 		}
 	}
 }
@@ -88,7 +98,9 @@ func findRivals(ordered []*match) [][]int {
 		for end := range len(m.path.literal) {
 			for _, host := range buckets {
 				for _, j := range index[[2]string{host, m.path.literal[:end+1]}] {
-					if other := ordered[j]; i != j && (other.rank != m.rank || j < i && samePattern(other, m) && slices.Equal(other.conditions, m.conditions)) {
+					if other := ordered[j]; i != j &&
+						(other.rank != m.rank ||
+							j < i && samePattern(other, m) && slices.Equal(other.conditions, m.conditions)) {
 						rivals[max(i, j)] = append(rivals[max(i, j)], min(i, j))
 					}
 				}
@@ -100,10 +112,12 @@ func findRivals(ordered []*match) [][]int {
 
 // mayOverlap reports whether a request may match both. One literal is a prefix of the other.
 func mayOverlap(a, b *match) bool {
-	if a.path.exact && len(b.path.literal) > len(a.path.literal) || b.path.exact && len(a.path.literal) > len(b.path.literal) {
+	if a.path.exact && len(b.path.literal) > len(a.path.literal) ||
+		b.path.exact && len(a.path.literal) > len(b.path.literal) {
 		return false
 	}
-	if a.methods != nil && b.methods != nil && !slices.ContainsFunc(a.methods, func(m string) bool { return slices.Contains(b.methods, m) }) {
+	if a.methods != nil && b.methods != nil &&
+		!slices.ContainsFunc(a.methods, func(m string) bool { return slices.Contains(b.methods, m) }) {
 		return false
 	}
 	return a.hosts == nil || b.hosts == nil ||
@@ -114,7 +128,9 @@ func mayOverlap(a, b *match) bool {
 // patternsOverlap reports whether a path may match the patterns of both.
 func patternsOverlap(a, b *match) bool {
 	budget := overlap.Budget(100_000)
-	sets := [2]*overlap.Set{overlap.Path(resource.ParsePattern(a.path.pattern)), overlap.Path(resource.ParsePattern(b.path.pattern))}
+	sets := [2]*overlap.Set{
+		overlap.Path(resource.ParsePattern(a.path.pattern)), overlap.Path(resource.ParsePattern(b.path.pattern)),
+	}
 	example, found := overlap.Find(sets[0], sets[1], &budget, func(string) *overlap.Set { return nil })
 	return budget.Exhausted() || found && a.path.matches(example) && b.path.matches(example)
 }
@@ -153,8 +169,9 @@ func sameHostClass(a, b *match) bool {
 }
 
 func samePattern(a, b *match) bool {
-	return a.path.pattern == b.path.pattern || a.path.literal == b.path.literal && a.path.regexp != "" && b.path.regexp != "" &&
-		resource.ParsePattern(a.path.pattern).Equivalent(resource.ParsePattern(b.path.pattern))
+	return a.path.pattern == b.path.pattern ||
+		a.path.literal == b.path.literal && a.path.regexp != "" && b.path.regexp != "" &&
+			resource.ParsePattern(a.path.pattern).Equivalent(resource.ParsePattern(b.path.pattern))
 }
 
 // preferred reports whether the gateway is certain to try a before b.
@@ -170,10 +187,13 @@ func preferred(a, b *match) bool {
 // yield leaves to the winner all requests that both match.
 func (c *converter) yield(m, winner *match) {
 	var tests []string // what the winner requires beyond m
-	if !(winner.path.isPrefix() && strings.HasPrefix(m.path.literal, winner.path.literal)) && winner.path.test != m.path.test {
+	if !(winner.path.isPrefix() && strings.HasPrefix(m.path.literal, winner.path.literal)) &&
+		winner.path.test != m.path.test {
 		tests = append(tests, winner.path.test)
 	}
-	if winner.hosts != nil && (m.hosts == nil || slices.ContainsFunc(m.hosts, func(host string) bool { return !coversHost(winner.hosts, host) })) {
+	if winner.hosts != nil &&
+		(m.hosts == nil ||
+			slices.ContainsFunc(m.hosts, func(host string) bool { return !coversHost(winner.hosts, host) })) {
 		tests = append(tests, hostTest("{host}", winner.hosts))
 	}
 	for _, condition := range winner.conditions {
@@ -184,12 +204,17 @@ func (c *converter) yield(m, winner *match) {
 	switch {
 	case winner.inexact != nil && tests == nil && winner.methods == nil:
 		m.shadowed = true
-		c.report(Omitted, m.route.start, "%s is left out for %s, because route %s may take its requests", m.route.what, m.path.pattern, winner.route.name)
+		c.report(
+			Omitted, m.route.start, "%s is left out for %s, because route %s may take its requests", m.route.what,
+			m.path.pattern, winner.route.name,
+		)
 		return
 	case tests == nil && winner.methods == nil:
 		m.shadowed = true
 	case tests == nil && m.methods != nil:
-		m.methods = slices.DeleteFunc(slices.Clone(m.methods), func(method string) bool { return slices.Contains(winner.methods, method) })
+		m.methods = slices.DeleteFunc(slices.Clone(m.methods), func(method string) bool {
+			return slices.Contains(winner.methods, method)
+		})
 		m.shadowed = len(m.methods) == 0
 	default:
 		if winner.methods != nil {
@@ -200,13 +225,26 @@ func (c *converter) yield(m, winner *match) {
 	switch {
 	case m.chain == winner.chain:
 	case m.shadowed && m.rank.expression == demoted:
-		c.report(Omitted, m.route.start, "%s is left out for %s; route %s gets its requests", m.route.what, m.path.pattern, winner.route.name)
+		c.report(
+			Omitted, m.route.start, "%s is left out for %s; route %s gets its requests", m.route.what, m.path.pattern,
+			winner.route.name,
+		)
 	case m.shadowed && winner.rank == m.rank:
-		c.report(Differs, m.route.start, "%s is left out for %s, because route %s matches the same requests; Kong would use either", m.route.what, m.path.pattern, winner.route.name)
+		c.report(
+			Differs, m.route.start,
+			"%s is left out for %s, because route %s matches the same requests; Kong would use either", m.route.what,
+			m.path.pattern, winner.route.name,
+		)
 	case m.shadowed:
-		c.report(Differs, m.route.start, "%s is left out for %s, because route %s takes all its requests in Kong", m.route.what, m.path.pattern, winner.route.name)
+		c.report(
+			Differs, m.route.start, "%s is left out for %s, because route %s takes all its requests in Kong",
+			m.route.what, m.path.pattern, winner.route.name,
+		)
 	case m.guarded && !winner.guarded && patternsOverlap(m, winner):
-		c.report(Differs, m.route.start, "route %s has no guard and takes requests from the guarded %s, as in Kong", winner.route.name, m.route.what)
+		c.report(
+			Differs, m.route.start, "route %s has no guard and takes requests from the guarded %s, as in Kong",
+			winner.route.name, m.route.what,
+		)
 	}
 }
 
@@ -226,6 +264,8 @@ func (m *match) excludeEncoded(winner *match, byTest bool) {
 		}
 	}
 	if winner.guarded && escapes != nil && winner.chain != m.chain && winner.path.test != m.path.test {
-		m.exclude(and(prefixRule(winner.path.literal).test, "{uri}.matches('(?i)^[^?]*%("+strings.Join(escapes, "|")+")')"))
+		m.exclude(and(
+			prefixRule(winner.path.literal).test, "{uri}.matches('(?i)^[^?]*%("+strings.Join(escapes, "|")+")')",
+		))
 	}
 }

@@ -23,7 +23,10 @@ func (c *converter) convertRoutes() {
 	for _, r := range c.routes {
 		switch {
 		case r.service != nil && !r.service.enabled:
-			c.report(Differs, r.service.line("enabled"), "%s and its routes are left out, because it is disabled", r.service.what)
+			c.report(
+				Differs, r.service.line("enabled"), "%s and its routes are left out, because it is disabled",
+				r.service.what,
+			)
 		case !servesHTTP(r.texts("protocols")) || r.service != nil && r.service.scheme == "":
 			c.report(Omitted, r.start, "%s is for TCP or UDP; only HTTP is proxied", r.what)
 		default:
@@ -42,7 +45,8 @@ func (c *converter) convertRoutes() {
 		}
 		out, v, blocks := c.convertMatch(m)
 		key := fmt.Sprintf("%p %s %s", m.route, encode(out.Route), encode(out.steps))
-		if twin := merged[key]; twin != nil && len(twin.Paths) < min(resource.MaxPaths, resource.MaxHostPaths/max(len(m.hosts), 1)) {
+		if twin := merged[key]; twin != nil &&
+			len(twin.Paths) < min(resource.MaxPaths, resource.MaxHostPaths/max(len(m.hosts), 1)) {
 			twin.Paths = append(twin.Paths, m.path.pattern)
 			continue
 		}
@@ -77,7 +81,10 @@ func (c *converter) convertRoutes() {
 // convertMatch returns a route without name and paths, its service, and the reasons why it responds 501.
 func (c *converter) convertMatch(m *match) (out *output, v *variant, blocks []*Finding) {
 	r := m.route
-	out = &output{Route: &resource.Route{Namespace: c.Namespace, Hosts: m.hosts, Methods: m.methods, When: m.when()}, steps: slices.Clone(m.steps)}
+	out = &output{
+		Route: &resource.Route{Namespace: c.Namespace, Hosts: m.hosts, Methods: m.methods, When: m.when()},
+		steps: slices.Clone(m.steps),
+	}
 	blocks = slices.Clone(m.blocks)
 	if m.inexact != nil {
 		blocks = append(blocks, m.inexact)
@@ -95,13 +102,16 @@ func (c *converter) convertMatch(m *match) (out *output, v *variant, blocks []*F
 		out.steps = append(out.steps, guardStep("error 503"))
 	}
 	if len(out.steps) >= resource.MaxSteps || len(encode(out.steps)) > resource.MaxUseSize-1024 {
-		blocks, out.steps = append(blocks, c.report(Blocked, r.start, "%s needs more steps than a route can have", r.what)), nil
+		blocks, out.steps = append(
+			blocks, c.report(Blocked, r.start, "%s needs more steps than a route can have", r.what),
+		), nil
 	}
 	if blocks != nil {
 		out.steps = slices.Insert(out.steps, 0, c.blockingStep(blocks))
 	}
 	open := m.openPreflights && (m.methods == nil || slices.Contains(m.methods, "OPTIONS"))
-	out.Public = c.DenyByDefault && blocks == nil && (open || !slices.ContainsFunc(out.steps, func(s step) bool { return s.guard }))
+	out.Public = c.DenyByDefault && blocks == nil &&
+		(open || !slices.ContainsFunc(out.steps, func(s step) bool { return s.guard }))
 	for i, s := range out.steps {
 		out.steps[i].guard = s.guard && s.policy == "caddy" && c.DenyByDefault // the server knows the other policies
 	}
@@ -119,7 +129,9 @@ func (c *converter) blockingStep(blocks []*Finding) step {
 	}
 	lines = slices.Compact(slices.Sorted(slices.Values(lines)))
 	list := strings.ReplaceAll(strings.Trim(fmt.Sprint(lines[:min(len(lines), 10)]), "[]"), " ", ", ")
-	s := guardStep(fmt.Sprintf(`error "not converted from %s, line %s" 501`, notInNames.ReplaceAllString(filepath.Base(file), "-"), list))
+	s := guardStep(fmt.Sprintf(
+		`error "not converted from %s, line %s" 501`, notInNames.ReplaceAllString(filepath.Base(file), "-"), list,
+	))
 	s.local = true
 	return s
 }
@@ -129,7 +141,8 @@ func (out *output) forward(m *match) (servicePath string, problem *Finding) {
 	r, rule, base := m.route, m.path, m.route.service.path
 	strips := m.strips && (rule.test != "" || m.concatenates)
 	s := directives("request_header -X-Forwarded-Prefix")
-	if prefix, ok := token(patternEscape.Replace(rule.literal)); ok && strips && rule.regexp == "" && rule.literal != "/" {
+	if prefix, ok := token(patternEscape.Replace(rule.literal)); ok && strips && rule.regexp == "" &&
+		rule.literal != "/" {
 		s = directives("request_header X-Forwarded-Prefix " + prefix)
 		s.local = true
 	}
@@ -137,12 +150,18 @@ func (out *output) forward(m *match) (servicePath string, problem *Finding) {
 	switch {
 	case m.uri != nil:
 		if !out.replaceURI(rule, m.uri.text) {
-			return base, r.c.report(Blocked, m.uri.line, "plugin request-transformer: replace.uri can use only fixed text and the route's uri_captures, and no query")
+			return base, r.c.report(
+				Blocked,
+				m.uri.line,
+				"plugin request-transformer: replace.uri can use only fixed text and the route's uri_captures, and no query",
+			)
 		}
 		return "", nil
 	case m.concatenates && base != "" && !strings.HasSuffix(base, "/"):
 		if !rule.isPrefix() {
-			return base, r.c.report(Blocked, r.line("path_handling"), "%s: path_handling v1 is converted only for prefixes", r.what)
+			return base, r.c.report(
+				Blocked, r.line("path_handling"), "%s: path_handling v1 is converted only for prefixes", r.what,
+			)
 		}
 		if !strips {
 			base += rule.literal[1:]
@@ -153,7 +172,9 @@ func (out *output) forward(m *match) (servicePath string, problem *Finding) {
 		return base, nil
 	case rule.partial:
 		if !out.replacePath(rule, "/?", "/") {
-			return base, r.c.report(Blocked, r.line("paths"), "%s: strip_path cannot be converted for this regular expression", r.what)
+			return base, r.c.report(
+				Blocked, r.line("paths"), "%s: strip_path cannot be converted for this regular expression", r.what,
+			)
 		}
 	case rule.consumes:
 		out.Rewrite = "/"
@@ -184,7 +205,9 @@ func (out *output) replacePath(rule pathRule, suffix, replacement string) bool {
 	find, ok := token(rule.regexp + suffix)
 	replace, alsoOK := token(replacement)
 	if ok && alsoOK {
-		reject := directives(`error "ambiguous percent-encoding in the path" 400`).only(and("{uri}.contains('%')", rule.test, not(encoded)))
+		reject := directives(
+			`error "ambiguous percent-encoding in the path" 400`,
+		).only(and("{uri}.contains('%')", rule.test, not(encoded)))
 		s := directives("uri path_regexp "+find+" "+replace, dropParents)
 		s.local = true
 		out.steps = slices.Concat([]step{reject}, out.steps, []step{s})

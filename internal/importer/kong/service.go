@@ -110,8 +110,12 @@ func (s *service) readSettings() {
 	}
 	s.settings.RequestTimeout = milliseconds(s.integer("read_timeout", defaultTimeout))
 	s.settings.ConnectTimeout = milliseconds(s.integer("connect_timeout", defaultTimeout))
-	if n := s.integer("write_timeout", defaultTimeout); n != defaultTimeout && milliseconds(n) != s.settings.RequestTimeout {
-		s.c.report(Omitted, s.line("write_timeout"), "%s: write_timeout differs from read_timeout, which also limits uploads here", s.what)
+	if n := s.integer("write_timeout", defaultTimeout); n != defaultTimeout &&
+		milliseconds(n) != s.settings.RequestTimeout {
+		s.c.report(
+			Omitted, s.line("write_timeout"),
+			"%s: write_timeout differs from read_timeout, which also limits uploads here", s.what,
+		)
 	}
 	s.settings.TLSSkipVerify = !s.flag("tls_verify", true) && s.scheme == "https"
 	if u := s.c.upstreams[s.host]; u != nil {
@@ -135,7 +139,9 @@ func (s *service) addresses() []string {
 func (s *service) variant(path string, preserveHost bool) *variant {
 	u := s.c.upstreams[s.host]
 	preserveHost = preserveHost && u != nil && u.has("host_header")
-	if i := slices.IndexFunc(s.variants, func(v *variant) bool { return v.path == path && v.preserveHost == preserveHost }); i >= 0 {
+	if i := slices.IndexFunc(s.variants, func(v *variant) bool {
+		return v.path == path && v.preserveHost == preserveHost
+	}); i >= 0 {
 		return s.variants[i]
 	}
 	v := &variant{Service: new(s.settings), path: path, preserveHost: preserveHost}
@@ -144,7 +150,9 @@ func (s *service) variant(path string, preserveHost bool) *variant {
 		v.Name = s.c.name("service", s.name)
 	}
 	for _, address := range s.addresses() {
-		v.URLs = append(v.URLs, s.scheme+"://"+strings.TrimSuffix(address, ":"+strconv.Itoa(defaultPort(s.scheme)))+path)
+		v.URLs = append(
+			v.URLs, s.scheme+"://"+strings.TrimSuffix(address, ":"+strconv.Itoa(defaultPort(s.scheme)))+path,
+		)
 	}
 	if u != nil {
 		v.Proxy = u.proxy(s.scheme, preserveHost)

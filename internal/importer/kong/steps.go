@@ -171,7 +171,8 @@ func or(conditions ...string) string {
 }
 
 func not(condition string) string {
-	if strings.HasPrefix(condition, "!") || strings.Contains(condition, " && ") || strings.Contains(condition, " == ") ||
+	if strings.HasPrefix(condition, "!") || strings.Contains(condition, " && ") ||
+		strings.Contains(condition, " == ") ||
 		strings.Contains(condition, " != ") || strings.Contains(condition, " in ") {
 		return "!(" + condition + ")"
 	}

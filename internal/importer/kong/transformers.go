@@ -39,12 +39,18 @@ func readEdits(p *plugin, v *conversion, targets ...string) (edits []edit) {
 					e.value.text = strings.TrimSpace(e.value.text)
 				}
 				switch {
-				case target == "headers" && (!headerName.MatchString(e.name) || action == "rename" && !headerName.MatchString(e.value.text)):
-					v.blocks = append(v.blocks, p.c.report(Blocked, node.Line, "%s: a header name has unsupported characters", section.what))
+				case target == "headers" &&
+					(!headerName.MatchString(e.name) || action == "rename" && !headerName.MatchString(e.value.text)):
+					v.blocks = append(v.blocks, p.c.report(
+						Blocked, node.Line, "%s: a header name has unsupported characters", section.what,
+					))
 				case action == "remove" || e.value.text != "":
 					edits = append(edits, e)
-				case action != "add" && action != "append" || target != "headers": // Kong adds no header without a value
-					v.blocks = append(v.blocks, p.c.report(Blocked, node.Line, "%s: an entry has no value", section.what))
+				// Kong adds no header without a value
+				case action != "add" && action != "append" || target != "headers":
+					v.blocks = append(
+						v.blocks, p.c.report(Blocked, node.Line, "%s: an entry has no value", section.what),
+					)
 				}
 			}
 		}
@@ -61,7 +67,10 @@ func readURI(p *plugin, v *conversion, section *object) {
 		return
 	}
 	if unset := p.c.expand(node).unset; unset != strings.ToUpper(unset) { // a common misspelling of a capture
-		v.blocks = append(v.blocks, p.c.report(Blocked, node.Line, "%s: uri has ${%s}, which Kong does not replace; write $(uri_captures.%[2]s)", section.what, unset))
+		v.blocks = append(v.blocks, p.c.report(
+			Blocked, node.Line, "%s: uri has ${%s}, which Kong does not replace; write $(uri_captures.%[2]s)",
+			section.what, unset,
+		))
 	} else if uri := p.c.require(node); uri.text != "" {
 		v.uri = &template{uri, node.Line}
 	}
@@ -76,7 +85,8 @@ func convertRequestTransformer(p *plugin, v *conversion) {
 		v.steps = append(v.steps, directives("method "+method))
 	}
 	edits := slices.DeleteFunc(readEdits(p, v, "headers", "querystring"), func(e edit) bool {
-		v.changesIdentity = v.changesIdentity || strings.EqualFold(e.name, identityHeader) || strings.EqualFold(e.value.text, identityHeader)
+		v.changesIdentity = v.changesIdentity || strings.EqualFold(e.name, identityHeader) ||
+			strings.EqualFold(e.value.text, identityHeader)
 		if e.target == "headers" && (e.action == "rename" || e.action == "replace") {
 			p.config.reportDropped(e.action, e.name)
 		}
@@ -86,13 +96,16 @@ func convertRequestTransformer(p *plugin, v *conversion) {
 		if host, ok := token(e.value.text); e.action == "replace" && ok && !strings.Contains(host, "$(") {
 			v.steps, v.preserveHost = append(v.steps, directives("request_header Host "+host)), true
 		} else if e.action == "replace" || e.action == "append" {
-			v.blocks = append(v.blocks, p.c.report(Blocked, e.value.line, "%s: Host can only be replaced by a fixed value", p.what))
+			v.blocks = append(v.blocks, p.c.report(
+				Blocked, e.value.line, "%s: Host can only be replaced by a fixed value", p.what,
+			))
 		}
 		return true
 	})
 	if slices.ContainsFunc(edits, func(e edit) bool {
 		_, ok := token(e.value.text)
-		return !ok || e.target != "headers" || e.action == "rename" || e.secret() || strings.Contains(e.value.text, "$(")
+		return !ok || e.target != "headers" || e.action == "rename" || e.secret() ||
+			strings.Contains(e.value.text, "$(")
 	}) {
 		p.c.transformerModule(p, v, edits)
 		return
@@ -108,7 +121,8 @@ func convertRequestTransformer(p *plugin, v *conversion) {
 		present := "header({" + quote(e.name) + ": '*'})"
 		other := func(action string, sameValue bool) func(edit) bool {
 			return func(o edit) bool {
-				return o.action == action && strings.EqualFold(o.name, e.name) && (!sameValue || o.value.text == e.value.text)
+				return o.action == action && strings.EqualFold(o.name, e.name) &&
+					(!sameValue || o.value.text == e.value.text)
 			}
 		}
 		firstAdd := slices.IndexFunc(edits, other("add", false))
@@ -118,7 +132,8 @@ func convertRequestTransformer(p *plugin, v *conversion) {
 		case e.action == "append":
 			lines = append(lines, "request_header +"+e.name+" "+value)
 		case e.action == "add" && i == firstAdd && slices.ContainsFunc(edits, other("remove", false)),
-			e.action == "replace" && firstAdd >= 0 && edits[firstAdd].value.text == e.value.text: // together, they set the header
+			// together, they set the header
+			e.action == "replace" && firstAdd >= 0 && edits[firstAdd].value.text == e.value.text:
 			lines = append(lines, "request_header "+e.name+" "+value)
 		case e.action == "add" && slices.ContainsFunc(edits, other("replace", true)) && i == firstAdd:
 		case e.action == "add":

@@ -20,7 +20,8 @@ consumers:
     basicauth_credentials: [{username: shop, password: $(SHOP_PASSWORD)}]
 `))
 	for _, kind := range []string{"key", "password"} {
-		if start := "a " + kind + " of consumer shop works, but "; strings.Count(got, start) != 1 || !strings.Contains(got, start+"looks like") {
+		if start := "a " + kind + " of consumer shop works, but "; strings.Count(got, start) != 1 ||
+			!strings.Contains(got, start+"looks like") {
 			t.Errorf("want one warning about the %s, got:\n%s", kind, got)
 		}
 	}

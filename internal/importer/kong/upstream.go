@@ -41,7 +41,8 @@ func (u *upstream) addTarget(o *object) {
 		address = net.JoinHostPort(strings.Trim(address, "[]"), "8000")
 	}
 	o.account("target")
-	if u.blocks = append(u.blocks, o.blocks...); o.omitted == nil && weight > 0 && !slices.Contains(u.addresses, address) {
+	if u.blocks = append(u.blocks, o.blocks...); o.omitted == nil && weight > 0 &&
+		!slices.Contains(u.addresses, address) {
 		u.addresses, u.weights = append(u.addresses, address), append(u.weights, weight)
 	}
 }
@@ -74,8 +75,12 @@ func (u *upstream) proxy(scheme string, preserveHost bool) json.RawMessage {
 }
 
 func (u *upstream) selection() options {
-	algorithm := u.choice("algorithm", "round-robin", "consistent-hashing", "least-connections", "latency", "sticky-sessions")
-	switch hashOn := u.choice("hash_on", "none", "ip", "path", "header", "consumer", "cookie", "query_arg", "uri_capture"); {
+	algorithm := u.choice(
+		"algorithm", "round-robin", "consistent-hashing", "least-connections", "latency", "sticky-sessions",
+	)
+	switch hashOn := u.choice(
+		"hash_on", "none", "ip", "path", "header", "consumer", "cookie", "query_arg", "uri_capture",
+	); {
 	case algorithm == "least-connections":
 		return options{{"policy", "least_conn"}}
 	case algorithm == "latency":
@@ -91,12 +96,18 @@ func (u *upstream) selection() options {
 	case hashOn == "consumer":
 		return options{{"policy", "header"}, {"field", identityHeader}}
 	case hashOn == "cookie":
-		u.c.report(Omitted, u.line("hash_on"), "%s: hash_on cookie; clients stay with an upstream by the cookie lb, which the gateway sets", u.what)
+		u.c.report(
+			Omitted, u.line("hash_on"),
+			"%s: hash_on cookie; clients stay with an upstream by the cookie lb, which the gateway sets", u.what,
+		)
 		return options{{"policy", "cookie"}} // with Kong's name, it would overwrite the application's cookie
 	case hashOn == "query_arg":
 		return options{{"policy", "query"}, {"key", u.text("hash_on_query_arg")}}
 	case hashOn != "none":
-		u.c.report(Omitted, u.line("hash_on"), "%s: hash_on %s becomes uri_hash, which hashes the whole path and the query", u.what, hashOn)
+		u.c.report(
+			Omitted, u.line("hash_on"), "%s: hash_on %s becomes uri_hash, which hashes the whole path and the query",
+			u.what, hashOn,
+		)
 		return options{{"policy", "uri_hash"}}
 	}
 	return nil
@@ -124,15 +135,24 @@ func (u *upstream) activeChecks(scheme string) options {
 	interval, fails := healthy.number("interval", 0), unhealthy.integer("http_failures", 0)
 	switch {
 	case interval <= 0 || max(fails, unhealthy.integer("tcp_failures", 0), unhealthy.integer("timeouts", 0)) <= 0,
-		slices.ContainsFunc(u.omitted, func(path string) bool { return strings.HasPrefix(path, strings.TrimSpace(active)) }):
+		slices.ContainsFunc(u.omitted, func(path string) bool {
+			return strings.HasPrefix(path, strings.TrimSpace(active))
+		}):
 		return nil
 	case cmp.Or(o.text("type"), "http") != scheme || fails <= 0:
-		u.c.report(Omitted, o.line("type"), "%s needs http_failures, and the service's protocol as its type; %s", o.what, noActiveChecks)
+		u.c.report(
+			Omitted, o.line("type"), "%s needs http_failures, and the service's protocol as its type; %s", o.what,
+			noActiveChecks,
+		)
 		return nil
 	}
 	for i, name := range []string{"interval", "tcp_failures", "timeouts"} {
 		if n, used := unhealthy.number(name, 0), []float64{interval, float64(fails)}[min(i, 1)]; n != 0 && n != used {
-			u.c.report(Omitted, unhealthy.line(name), "%s: %s is %v here, because there is one interval and one limit of failures", unhealthy.what, name, used)
+			u.c.report(
+				Omitted, unhealthy.line(name),
+				"%s: %s is %v here, because there is one interval and one limit of failures", unhealthy.what, name,
+				used,
+			)
 		}
 	}
 	u.c.report(Differs, o.start, "%s: a check fails unless http_path responds with 2xx", o.what)

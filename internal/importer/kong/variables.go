@@ -27,8 +27,12 @@ type variable struct {
 const markerStart, markerEnd = "\ue000", "\ue001"
 
 var (
-	reference  = regexp.MustCompile(`\$\{\{[^}\n]*\}\}|\$?\$(?:\{([A-Za-z_]\w*)(?:(:?[-?])([^}\n]*))?\}|([A-Z_][A-Z0-9_]*)\b)`)
-	deckEnv    = regexp.MustCompile(`^\$\{\{-?\s*env\s+\\?["\x60](\w+)\\?["\x60]\s*((?:\|\s*(?:toBool|toInt|toFloat|indent\s+\d{1,3})\s*)*)-?\}\}$`)
+	reference = regexp.MustCompile(
+		`\$\{\{[^}\n]*\}\}|\$?\$(?:\{([A-Za-z_]\w*)(?:(:?[-?])([^}\n]*))?\}|([A-Z_][A-Z0-9_]*)\b)`,
+	)
+	deckEnv = regexp.MustCompile(
+		`^\$\{\{-?\s*env\s+\\?["\x60](\w+)\\?["\x60]\s*((?:\|\s*(?:toBool|toInt|toFloat|indent\s+\d{1,3})\s*)*)-?\}\}$`,
+	)
 	hasContent = regexp.MustCompile(`(?m)^\s*[^\s#]`)
 	marker     = regexp.MustCompile(markerStart + `(\d+)` + markerEnd)
 	// lowerCase is a variable only as a whole value. Within a string, it is more likely a literal.
@@ -60,7 +64,10 @@ func (c *converter) parse(text []byte, offset int) (root *yaml.Node, lines int, 
 	if _, err := parseYAML(marked); err != nil {
 		return nil, 0, err
 	}
-	hidden := &manifest.Error{Err: errors.New("the value of a variable makes the YAML invalid; check its quotes and indentation")} // err may quote it
+	// err may quote it
+	hidden := &manifest.Error{
+		Err: errors.New("the value of a variable makes the YAML invalid; check its quotes and indentation"),
+	}
 	if located, ok := errors.AsType[*manifest.Error](err); ok {
 		hidden.Line = origin(located.Line)
 	}
@@ -122,7 +129,10 @@ func (c *converter) spread(list, item *yaml.Node) []*yaml.Node {
 	}
 	parsed, err := parseYAML([]byte("[" + e.text + "]"))
 	if err != nil {
-		c.fail(item.Line, "the value of a variable is not a valid part of a list; if it is one element, put the variable in quotes")
+		c.fail(
+			item.Line,
+			"the value of a variable is not a valid part of a list; if it is one element, put the variable in quotes",
+		)
 		return nil
 	}
 	c.renderedLines[item.Line] = true
@@ -165,7 +175,8 @@ type expanded struct {
 }
 
 func (c *converter) expand(node *yaml.Node) (e expanded) {
-	if name := c.rendered[node.Value]; name != "" && c.renderedLines[node.Line] && !strings.HasPrefix(node.Value, "{vault://") {
+	if name := c.rendered[node.Value]; name != "" && c.renderedLines[node.Line] &&
+		!strings.HasPrefix(node.Value, "{vault://") {
 		return expanded{text: node.Value, variable: name}
 	}
 	name := ""
@@ -214,7 +225,11 @@ func (c *converter) expand(node *yaml.Node) (e expanded) {
 func (c *converter) require(node *yaml.Node) expanded {
 	e := c.expand(node)
 	if e.unset != "" {
-		c.fail(node.Line, "the environment variable %s is not set; export it, or write $$ for a literal dollar sign", e.unset)
+		c.fail(
+			node.Line,
+			"the environment variable %s is not set; export it, or write $$ for a literal dollar sign",
+			e.unset,
+		)
 	}
 	return e
 }

@@ -45,7 +45,9 @@ func (r *Result) Files() (files []File, err error) {
 	reasons := map[string][]string{}
 	for _, f := range r.Findings {
 		for _, name := range f.Routes {
-			reasons[name] = append(reasons[name], "Line "+strconv.Itoa(f.Line)+": "+strings.Join(strings.Fields(f.Problem), " ")+".")
+			reasons[name] = append(
+				reasons[name], "Line "+strconv.Itoa(f.Line)+": "+strings.Join(strings.Fields(f.Problem), " ")+".",
+			)
 		}
 	}
 	for i := 0; i < len(root.Content); i += 2 {
@@ -56,7 +58,8 @@ func (r *Result) Files() (files []File, err error) {
 		for j, item := range root.Content[i+1].Content {
 			files = append(files, r.referToValue(objs[j], item)...)
 			if key := objs[j].Key(); key.Kind == "route" && reasons[key.Name] != nil {
-				item.HeadComment = strings.Join(reasons[key.Name], "\n") + "\nThe first step responds 501. Replace it with an equivalent, or remove it."
+				item.HeadComment = strings.Join(reasons[key.Name], "\n") +
+					"\nThe first step responds 501. Replace it with an equivalent, or remove it."
 			}
 			layout.resource(item)
 		}
@@ -82,7 +85,9 @@ func (r *Result) referToValue(obj resource.Object, item *yaml.Node) (files []Fil
 			value.Value = "{env." + variable + "}"
 		case key.Value == "data" && isSecret:
 			name := path.Join("secrets", secret.Name+".txt")
-			files, value.Value = append(files, File{Name: name, Content: []byte(secret.Data + "\n"), Secret: true}), "{file."+name+"}"
+			files, value.Value = append(files, File{
+				Name: name, Content: []byte(secret.Data + "\n"), Secret: true,
+			}), "{file."+name+"}"
 		default:
 			continue
 		}
@@ -91,7 +96,8 @@ func (r *Result) referToValue(obj resource.Object, item *yaml.Node) (files []Fil
 	return files
 }
 
-// layout makes a resource file compact. Long options that repeat become YAML aliases, so that they are edited in one place.
+// layout makes a resource file compact. Long options that repeat become YAML aliases, so that they are edited in one
+// place.
 type layout struct {
 	seen    map[string]*yaml.Node // options of steps, by policy and content
 	anchors map[string]int        // how many anchors each policy has

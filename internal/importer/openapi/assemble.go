@@ -82,7 +82,11 @@ func (a *assembly) copy(schema any, level int) any {
 		switch {
 		case keyword == lossy:
 			a.lossy = true
-		case a.loose && slices.Contains([]string{"not", "if", "then", "else", "maxContains", "unevaluatedItems", "unevaluatedProperties"}, keyword):
+		case a.loose &&
+			slices.Contains(
+				[]string{"not", "if", "then", "else", "maxContains", "unevaluatedItems", "unevaluatedProperties"},
+				keyword,
+			):
 		case keyword == "discriminator" && level == a.depth: // it may depend on the schema of its property
 		case keyword == "discriminator":
 			mapping, _ := value.(object)["mapping"].(object) //nolint:forcetypeassert // as it was converted

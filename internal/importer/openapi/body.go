@@ -61,7 +61,8 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 			r.warn(s.place, "is not checked, because only JSON and forms are")
 			schema = true
 		}
-		if other, ok := c.content[media]; ok && string(encode(other)) != string(encode(schema)) { // they differ in parameters
+		// they differ in parameters
+		if other, ok := c.content[media]; ok && string(encode(other)) != string(encode(schema)) {
 			if schema = (object{"anyOf": []any{other, schema}}); !isJSON(media) && !isForm(media) {
 				schema = true
 			}
@@ -81,7 +82,8 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 // extractBody moves the schema for JSON to the option body, which stands for application/json and all types with +json.
 func (c *checks) extractBody() {
 	for _, media := range append([]string{"application/json"}, slices.Sorted(maps.Keys(c.content))...) {
-		if schema := c.content[media]; c.schemas["body"] == nil && schema != nil && schema != true && (isJSON(media) || media == "*/*") {
+		if schema := c.content[media]; c.schemas["body"] == nil && schema != nil && schema != true &&
+			(isJSON(media) || media == "*/*") {
 			c.schemas["body"] = schema
 		}
 	}
@@ -103,7 +105,10 @@ func (c *checks) extractBody() {
 
 func isBinary(schema any) bool {
 	return slices.ContainsFunc(flatten(schema), func(keywords object) bool {
-		return keywords["format"] == "binary" || slices.ContainsFunc(flatten(keywords["items"]), func(item object) bool { return item["format"] == "binary" })
+		return keywords["format"] == "binary" ||
+			slices.ContainsFunc(flatten(keywords["items"]), func(item object) bool {
+				return item["format"] == "binary"
+			})
 	})
 }
 
@@ -123,7 +128,9 @@ func (r *reader) addEncoding(c *checks, s source, media string, schema any, enco
 					style = object{"style": "json"}
 				}
 			case media == urlEncoded || encoding.Style != "" || encoding.Explode != nil:
-				_, style = r.style(source{place: s.place + ".encoding." + name}, "body", encoding.Style, encoding.Explode, property)
+				_, style = r.style(
+					source{place: s.place + ".encoding." + name}, "body", encoding.Style, encoding.Explode, property,
+				)
 			}
 			if encoding.AllowReserved && media == urlEncoded {
 				style = merged(style, object{"allow_reserved": true})

@@ -45,7 +45,9 @@ func TestDamagedDescriptions(t *testing.T) {
 			for _, value := range wrong.([]any) {
 				set(value)
 				found, err := Read(encode(root), options)
-				if strings.Contains(path, ".schemas") && (err != nil || len(found.Routes) != 1 || !strings.Contains(string(found.Routes[0].Use), `"path.p"`)) {
+				if strings.Contains(path, ".schemas") &&
+					(err != nil || len(found.Routes) != 1 ||
+						!strings.Contains(string(found.Routes[0].Use), `"path.p"`)) {
 					t.Errorf("%s = %v: %v, %+v", path, value, err, found)
 				}
 			}

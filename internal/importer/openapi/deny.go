@@ -10,7 +10,8 @@ import (
 const (
 	// closedByScheme is the first step of a route whose security requirements have no policy.
 	closedByScheme = `error "the security scheme was not imported" 501`
-	// closedByDefault is that of a route which denyByDefault would reject. Left out, a wider route could get its requests.
+	// closedByDefault is that of a route which denyByDefault would reject. Left out, a wider route could get its
+	// requests.
 	closedByDefault = `error "the route has no guard and is not public" 501`
 	// publicTag marks a route that an import has made public.
 	publicTag = "import-public"
@@ -24,7 +25,8 @@ func isDirective(text string) func(step) bool {
 func HasGuard(holder resource.PolicyHolder) bool {
 	return holder != nil && slices.ContainsFunc(holder.Steps(), func(s resource.Step) bool {
 		options := optionsOf(s.Options)
-		return s.Guard || slices.Contains(authenticators, s.Policy) && string(options["optional"]) != "true" || s.Policy == "ip" && options["allow"] != nil
+		return s.Guard || slices.Contains(authenticators, s.Policy) && string(options["optional"]) != "true" ||
+			s.Policy == "ip" && options["allow"] != nil
 	})
 }
 
@@ -45,9 +47,13 @@ func (f *Found) DenyByDefault(guarded func(service string) bool) {
 		case f.open[route]:
 			route.Public, route.Tags = true, append(slices.Clip(route.Tags), publicTag)
 		case guarded != nil:
-			route.Use, f.Incomplete = encode(slices.Insert(steps, 0, step{"caddy": encode(closedByDefault), "guard": encode(true)})), true
-			f.Warnings = append(f.Warnings, Warning{"paths." + route.Paths[0], "responds 501, because the namespace has denyByDefault; " +
-				"pass --security to enforce the description's requirements and make operations without any public, or put a guard on the service and import again"})
+			route.Use, f.Incomplete = encode(slices.Insert(steps, 0, step{
+				"caddy": encode(closedByDefault), "guard": encode(true),
+			})), true
+			f.Warnings = append(f.Warnings, Warning{
+				"paths." + route.Paths[0], "responds 501, because the namespace has denyByDefault; " +
+					"pass --security to enforce the description's requirements and make operations without any public, or put a guard on the service and import again",
+			})
 		}
 	}
 }

@@ -53,7 +53,9 @@ func propertyOf(schema node) string {
 
 // valueOf returns the value that selects a subtype without a mapping.
 func valueOf(subtype node, name string) string {
-	return cmp.Or(subtype.member("x-discriminator-value").text(), subtype.member("x-ms-discriminator-value").text(), name)
+	return cmp.Or(
+		subtype.member("x-discriminator-value").text(), subtype.member("x-ms-discriminator-value").text(), name,
+	)
 }
 
 // mapped is an entry of a discriminator's mapping.
@@ -98,7 +100,9 @@ func (r *reader) inheritDiscriminator(schema node, to object) {
 		}
 	}
 	all, _ := to["allOf"].([]any)
-	to["allOf"], to["discriminator"] = append(all, object{"anyOf": to["oneOf"]}), object{"propertyName": property, "mapping": mapping}
+	to["allOf"], to["discriminator"] = append(all, object{"anyOf": to["oneOf"]}), object{
+		"propertyName": property, "mapping": mapping,
+	}
 	delete(to, "oneOf")
 }
 

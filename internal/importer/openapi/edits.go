@@ -43,11 +43,14 @@ func withDigest[T any](tags []string, written []T) []string {
 // follows is set and the user has not edited them.
 func (f *Found) MergeService(old, imported *resource.Service, follows bool) *resource.Service {
 	merged := *cmp.Or(old, imported)
-	if imported.URLs != nil && !slices.Equal(merged.URLs, imported.URLs) && recordedDigest(merged.Tags) == digestOf(merged.URLs) {
+	if imported.URLs != nil && !slices.Equal(merged.URLs, imported.URLs) &&
+		recordedDigest(merged.Tags) == digestOf(merged.URLs) {
 		if follows {
 			merged.URLs = imported.URLs
 		} else {
-			f.Warnings = append(f.Warnings, Warning{"servers", "has changed, but the service " + merged.Name + " keeps its URL; --prune replaces it"})
+			f.Warnings = append(f.Warnings, Warning{
+				"servers", "has changed, but the service " + merged.Name + " keeps its URL; --prune replaces it",
+			})
 		}
 	}
 	if slices.Equal(merged.URLs, imported.URLs) {
@@ -58,26 +61,32 @@ func (f *Found) MergeService(old, imported *resource.Service, follows bool) *res
 
 // Edited reports whether a service has steps or URLs from the user, which its routes would lose with another service.
 func (f *Found) Edited(service *resource.Service) bool {
-	return len(service.Steps()) > 0 || recordedDigest(service.Tags) != digestOf(service.URLs) && !slices.Equal(service.URLs, f.Service.URLs)
+	return len(service.Steps()) > 0 ||
+		recordedDigest(service.Tags) != digestOf(service.URLs) && !slices.Equal(service.URLs, f.Service.URLs)
 }
 
 var authenticators = []string{"key-auth", "jwt", "auth", "oidc"}
 
-// CheckSecurity keeps a forgotten --security from leaving routes unguarded in an API whose authentication an earlier import
-// has written. It is called after Merge.
+// CheckSecurity keeps a forgotten --security from leaving routes unguarded in an API whose authentication an earlier
+// import has written. It is called after Merge.
 func (f *Found) CheckSecurity(existing []*resource.Route, owns func(resource.Key) bool) error {
 	stored, wasSecured := map[string]bool{}, false
 	onlyKong := digestOf([]step{{"caddy": encode(closedByKong)}}) // which is written without --security too
 	for _, route := range existing {
 		stored[route.Name] = true
 		if digest := recordedDigest(route.Tags); owns(route.Key()) && digest != "" && digest != onlyKong {
-			wasSecured = wasSecured || indexOf(stepsOf(route.Use), slices.Concat(authenticators, []string{"caddy", "module"})...) >= 0
+			wasSecured = wasSecured ||
+				indexOf(stepsOf(route.Use), slices.Concat(authenticators, []string{"caddy", "module"})...) >= 0
 		}
 	}
 	for _, route := range f.Routes {
-		lacking := !stored[route.Name] || f.listed[route] && recordedDigest(route.Tags) == "" // with a digest, the user has edited it
+		// with a digest, the user has edited it
+		lacking := !stored[route.Name] || f.listed[route] && recordedDigest(route.Tags) == ""
 		if wasSecured && !f.secured && lacking && !f.open[route] && guardsOf(route.Use) == nil {
-			return fmt.Errorf("the route %s would have no authentication, although an earlier import enforced the security requirements; pass --security", route.Name)
+			return fmt.Errorf(
+				"the route %s would have no authentication, although an earlier import enforced the security requirements; pass --security",
+				route.Name,
+			)
 		}
 	}
 	return nil
@@ -97,8 +106,8 @@ func guardsOf(use json.RawMessage) (guards []step) {
 	return guards
 }
 
-// updateGuards adds the imported guards to a route that has none, and replaces those of an earlier import that the user has
-// not edited. Only with follows does it leave a route without any.
+// updateGuards adds the imported guards to a route that has none, and replaces those of an earlier import that the user
+// has not edited. Only with follows does it leave a route without any.
 func (f *Found) updateGuards(place string, route *resource.Route, fresh []step, follows bool) {
 	steps, recorded := stepsOf(route.Use), recordedDigest(route.Tags)
 	changed, unedited := recorded != digestOf(fresh), recorded == digestOf(guardsOf(route.Use))
@@ -113,7 +122,9 @@ func (f *Found) updateGuards(place string, route *resource.Route, fresh []step, 
 	switch {
 	case changed && unedited && recorded != "" && (f.secured || indexOf(steps, authenticators...) < 0):
 		if fresh == nil && !follows {
-			f.Warnings = append(f.Warnings, Warning{place, "keeps guards that the document no longer has; --prune removes them"})
+			f.Warnings = append(f.Warnings, Warning{
+				place, "keeps guards that the document no longer has; --prune removes them",
+			})
 			return
 		}
 		at = slices.IndexFunc(steps, isGuard)
@@ -122,13 +133,15 @@ func (f *Found) updateGuards(place string, route *resource.Route, fresh []step, 
 		return
 	case !guarded:
 		steps = slices.Insert(steps, at, fresh...)
-	case changed && slices.ContainsFunc(fresh, isDirective(closedByKong)) && !slices.ContainsFunc(steps, isDirective(closedByKong)):
+	case changed && slices.ContainsFunc(fresh, isDirective(closedByKong)) &&
+		!slices.ContainsFunc(steps, isDirective(closedByKong)):
 		steps = slices.Insert(steps, 0, step{"caddy": encode(closedByKong)})
 	case slices.ContainsFunc(fresh, func(want step) bool {
 		return !slices.ContainsFunc(steps, func(s step) bool { return includes(s, want) })
 	}):
 		problem := "keeps the authentication of its existing route, which differs from the document"
-		f.Warnings, f.Incomplete = append(f.Warnings, Warning{place, problem}), f.Incomplete || changed && recorded != ""
+		f.Warnings, f.Incomplete = append(f.Warnings, Warning{place, problem}), f.Incomplete ||
+			changed && recorded != ""
 		return
 	}
 	if route.Use, route.Tags = encode(steps), withDigest(route.Tags, fresh); len(steps) == 0 {

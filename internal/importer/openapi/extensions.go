@@ -15,7 +15,8 @@ var (
 	// kongHarmless are the extensions that neither restrict access nor hide data.
 	kongHarmless = []string{
 		"upstream-defaults", "plugin-cors", "plugin-correlation-id", "plugin-proxy-cache", "plugin-prometheus",
-		"plugin-statsd", "plugin-datadog", "plugin-opentelemetry", "plugin-zipkin", "plugin-file-log", "plugin-http-log",
+		"plugin-statsd", "plugin-datadog", "plugin-opentelemetry", "plugin-zipkin", "plugin-file-log",
+		"plugin-http-log",
 		"plugin-tcp-log", "plugin-udp-log", "plugin-syslog",
 	}
 	// kongSettings are the fields of that kind in the defaults for services and routes.

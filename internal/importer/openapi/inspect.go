@@ -26,7 +26,8 @@ func flatten(schema any) (all []object) {
 func allows(schema any, typ string) bool {
 	return slices.ContainsFunc(flatten(schema), func(keywords object) bool {
 		list, _ := keywords["type"].([]any)
-		return keywords["type"] == typ || slices.Contains(list, any(typ)) || typ == "object" && keywords["type"] == nil && keywords["properties"] != nil
+		return keywords["type"] == typ || slices.Contains(list, any(typ)) ||
+			typ == "object" && keywords["type"] == nil && keywords["properties"] != nil
 	})
 }
 
@@ -42,7 +43,8 @@ func anyString(schema any) bool {
 	return schema != false && !slices.ContainsFunc(flatten(schema), func(keywords object) bool {
 		for keyword, value := range keywords {
 			switch {
-			case keyword == "type" && value == "string", keyword == "format" && value == "binary", keyword == "minLength" && value == json.Number("0"):
+			case keyword == "type" && value == "string", keyword == "format" && value == "binary",
+				keyword == "minLength" && value == json.Number("0"):
 			case !slices.Contains([]string{"$ref", "allOf", "nullable", "readOnly", lossy}, keyword):
 				return true
 			}

@@ -15,17 +15,20 @@ var (
 
 	// checkedFormats are those that validate asserts.
 	checkedFormats = []string{
-		"date", "date-time", "time", "duration", "email", "hostname", "ipv4", "ipv6", "uri", "uri-reference", "uri-template",
+		"date", "date-time", "time", "duration", "email", "hostname", "ipv4", "ipv6", "uri", "uri-reference",
+		"uri-template",
 		"iri", "iri-reference", "uuid", "json-pointer", "relative-json-pointer", "semver",
 	}
 	// annotatingFormats only say how programs store or show a value.
 	annotatingFormats = []string{
-		"", "int8", "int16", "int32", "int64", "uint8", "uint16", "uint32", "uint64", "float", "double", "decimal", "byte", "password",
+		"", "int8", "int16", "int32", "int64", "uint8", "uint16", "uint32", "uint64", "float", "double", "decimal",
+		"byte", "password",
 		"string", "text", "integer", "boolean",
 	}
 )
 
-// timeOfDay stands for the format time before version 3.1, which does not define it. Generators mean a time that needs no zone.
+// timeOfDay stands for the format time before version 3.1, which does not define it. Generators mean a time that needs
+// no zone.
 const timeOfDay = `^([01]\d|2[0-3]):[0-5]\d(:([0-5]\d|60)(\.\d+)?)?([Zz]|[+-]([01]\d|2[0-3]):[0-5]\d)?$`
 
 // assertion copies a keyword that has no subschemas. If it cannot be checked, it returns the reason.
@@ -34,7 +37,8 @@ func (r *reader) assertion(keyword string, from, to object) (problem string) {
 	text, isText := value.(string)
 	number, isNumber := value.(json.Number)
 	flag, isFlag := value.(bool)
-	binary := from["format"] == "binary" || from["type"] == "file" || from["contentMediaType"] != nil && from["contentEncoding"] == nil
+	binary := from["format"] == "binary" || from["type"] == "file" ||
+		from["contentMediaType"] != nil && from["contentEncoding"] == nil
 	switch keyword {
 	case "type":
 		if text == "file" {
@@ -62,7 +66,8 @@ func (r *reader) assertion(keyword string, from, to object) (problem string) {
 		return unless(keyword != "contentSchema", "the content of strings is not read")
 	case "required":
 		var ok bool
-		if value, ok = distinct(value); isFlag && !flag || ok && len(value.([]any)) == 0 { //nolint:forcetypeassert // see distinct
+		//nolint:forcetypeassert // see distinct
+		if value, ok = distinct(value); isFlag && !flag || ok && len(value.([]any)) == 0 {
 			return ""
 		}
 		problem = unless(ok && !isText, "it must be a list of names")
@@ -76,7 +81,10 @@ func (r *reader) assertion(keyword string, from, to object) (problem string) {
 		problem = unless(ok, "it must have lists of names")
 	case "enum":
 		list, _ := value.([]any)
-		problem = unless(len(list) > 0 && !slices.ContainsFunc(list, func(v any) bool { return !fits(v, from["type"]) }), "it must list values of the schema's type")
+		problem = unless(
+			len(list) > 0 && !slices.ContainsFunc(list, func(v any) bool { return !fits(v, from["type"]) }),
+			"it must list values of the schema's type",
+		)
 	case "const":
 	case "pattern":
 		if problem = unless(isText, "it must be a string"); isText {
@@ -95,12 +103,15 @@ func (r *reader) assertion(keyword string, from, to object) (problem string) {
 	case "multipleOf":
 		factor, _ := number.Float64()
 		problem = unless(factor > 0, "it must be a positive number")
-	case "minLength", "maxLength", "minItems", "maxItems", "minProperties", "maxProperties", "minContains", "maxContains":
+	case "minLength", "maxLength", "minItems", "maxItems", "minProperties", "maxProperties", "minContains",
+		"maxContains":
 		count, err := number.Float64()
 		if strings.HasPrefix(keyword, "max") && count >= 1<<31-1 { // how generators write "no limit"
 			return ""
 		}
-		problem = unless(err == nil && count >= 0 && count == float64(int32(count)), "it must be an integer that is not negative")
+		problem = unless(
+			err == nil && count >= 0 && count == float64(int32(count)), "it must be an integer that is not negative",
+		)
 		value = json.Number(strconv.Itoa(int(count)))
 	case "uniqueItems":
 		if isFlag && !flag {

@@ -13,9 +13,9 @@ import (
 // step is an element of a list use.
 type step = map[string]json.RawMessage
 
-// Merge replaces imported routes by those that the namespace has for the same requests. Their first validate step follows
-// the description, and so does their authentication unless the user has edited it. The resources that follows selects can
-// also lose their authentication, or get another service. Merge reports whether any route exists already.
+// Merge replaces imported routes by those that the namespace has for the same requests. Their first validate step
+// follows the description, and so does their authentication unless the user has edited it. The resources that follows
+// selects can also lose their authentication, or get another service. Merge reports whether any route exists already.
 func (f *Found) Merge(existing []*resource.Route, follows func(resource.Key) bool) (again bool) {
 	byClaim, taken := map[string]*resource.Route{}, names{}
 	byName, byPath := map[string]*resource.Route{}, map[string]*resource.Route{}
@@ -35,11 +35,13 @@ func (f *Found) Merge(existing []*resource.Route, follows func(resource.Key) boo
 	for i, route := range f.Routes {
 		claims, place := route.Claims(), "paths."+route.Paths[0]
 		old := byClaim[claims[0].Token]
-		if named := byName[route.Name]; old == nil && named != nil && !matched[named] && slices.Equal(named.Paths, route.Paths) && slices.Equal(named.Methods, route.Methods) {
+		if named := byName[route.Name]; old == nil && named != nil && !matched[named] &&
+			slices.Equal(named.Paths, route.Paths) && slices.Equal(named.Methods, route.Methods) {
 			old = named // it has got hosts or when since; a second route would lack those and its guards
 		}
 		owned := old != nil && follows(old.Key())
-		if old == nil && route.When != "" { // a new variant must not lead around the steps of the route that has its requests
+		// a new variant must not lead around the steps of the route that has its requests
+		if old == nil && route.When != "" {
 			plain := resource.Route{Paths: route.Paths, Methods: route.Methods}
 			if base := cmp.Or(byClaim[plain.Claims()[0].Token], byPath[route.Methods[0]+route.Paths[0]]); base != nil {
 				old, owned = new(*base), follows(base.Key())
@@ -58,15 +60,22 @@ func (f *Found) Merge(existing []*resource.Route, follows func(resource.Key) boo
 				earlier := byName[route.Name]
 				route.Name = taken.unique(route.Name)
 				if earlier.Service == route.Service {
-					f.Warnings = append(f.Warnings, Warning{place, "gets the new route " + route.Name + ", without the steps of " + earlier.Name + ", which keeps its old path"})
+					f.Warnings = append(f.Warnings, Warning{
+						place,
+						"gets the new route " + route.Name + ", without the steps of " + earlier.Name +
+							", which keeps its old path",
+					})
 				}
 			}
 			if len(claims) > 1 && byClaim[claims[1].Token] != nil {
 				route.Paths = route.Paths[:1]
 			}
 		case len(old.Methods) > 1 || old.AnyMethod() || len(old.Paths) > 1 && !slices.Equal(old.Paths, route.Paths):
-			f.Warnings = append(f.Warnings, Warning{place, "is skipped, because the route " + old.Name + " also covers other paths or methods"})
-			f.Routes[i], f.Incomplete, f.Kept = nil, f.Incomplete || guardsOf(route.Use) != nil, append(f.Kept, old.Key())
+			f.Warnings = append(f.Warnings, Warning{
+				place, "is skipped, because the route " + old.Name + " also covers other paths or methods",
+			})
+			f.Routes[i], f.Incomplete, f.Kept = nil, f.Incomplete ||
+				guardsOf(route.Use) != nil, append(f.Kept, old.Key())
 		default:
 			merged := *old
 			if owned && follows(resource.Key{Kind: "service", Namespace: old.Namespace, Name: old.Service}) {
@@ -91,8 +100,10 @@ func (f *Found) SkipForeign(existing []*resource.Route, foreign func(resource.Ke
 		if old == nil || old.Service == route.Service || !foreign(old.Key()) {
 			return false
 		}
-		f.Warnings, f.Incomplete = append(f.Warnings, Warning{"paths." + route.Paths[0], "is skipped, because another import has a route for it; " +
-			"use another namespace or, if this is the same API, pass --service " + old.Service}), true
+		f.Warnings, f.Incomplete = append(f.Warnings, Warning{
+			"paths." + route.Paths[0], "is skipped, because another import has a route for it; " +
+				"use another namespace or, if this is the same API, pass --service " + old.Service,
+		}), true
 		return true
 	})
 }
@@ -102,15 +113,22 @@ var variantCondition = regexp.MustCompile(`^(query\(\{'[^']+': '[^']+'\}\)| && |
 
 // update returns an existing route with the changes of the description.
 func (f *Found) update(place string, route resource.Route, imported *resource.Route, follows bool) *resource.Route {
-	route.Use = withValidate(encode(slices.DeleteFunc(stepsOf(route.Use), isDirective(closedByDefault))), withParameterNames(imported, route.Paths[0]))
+	route.Use = withValidate(
+		encode(slices.DeleteFunc(stepsOf(route.Use), isDirective(closedByDefault))),
+		withParameterNames(imported, route.Paths[0]),
+	)
 	if route.When == "" || variantCondition.MatchString(route.When) && f.hasQuery[imported] {
 		route.When = imported.When
 	}
 	if route.Service != imported.Service && imported.Service != f.Service.Name {
-		f.Warnings = append(f.Warnings, Warning{place, "has its own server, but its route keeps the service " + route.Service})
+		f.Warnings = append(f.Warnings, Warning{
+			place, "has its own server, but its route keeps the service " + route.Service,
+		})
 	}
 	if f.open[&route] = f.open[imported]; !f.open[imported] && slices.Contains(route.Tags, publicTag) {
-		route.Public, route.Tags = false, slices.DeleteFunc(slices.Clone(route.Tags), func(tag string) bool { return tag == publicTag })
+		route.Public, route.Tags = false, slices.DeleteFunc(slices.Clone(route.Tags), func(tag string) bool {
+			return tag == publicTag
+		})
 	}
 	f.listed[&route] = f.listed[imported]
 	f.updateGuards(place, &route, guardsOf(imported.Use), follows)
@@ -194,7 +212,8 @@ func withValidate(use, imported json.RawMessage) json.RawMessage {
 	switch {
 	case at >= 0 && from >= 0:
 		options := optionsOf(fresh[from]["validate"])
-		if size := optionsOf(steps[at]["validate"])["max_body"]; size != nil && (options["body"] != nil || options["content"] != nil) {
+		if size := optionsOf(steps[at]["validate"])["max_body"]; size != nil &&
+			(options["body"] != nil || options["content"] != nil) {
 			options["max_body"] = size
 		}
 		steps[at]["validate"] = encode(options)

@@ -30,18 +30,31 @@ type source struct {
 	collectionFormat string // Swagger 2.0; the library drops the default, tsv, and that of forms and headers
 }
 
-// The fields of objects that the library reads, each with a value of its type, and those that do not matter for requests.
+// The fields of objects that the library reads, each with a value of its type, and those that do not matter for
+// requests.
 var (
-	parameterFields = map[string]any{"name": "", "in": "", "required": false, "style": "", "explode": false, "allowEmptyValue": false, "allowReserved": false}
-	encodingFields  = map[string]any{"contentType": "", "style": "", "explode": false, "allowReserved": false}
-	schemeFields    = map[string]any{"type": "", "name": "", "in": "", "scheme": "", "bearerFormat": "", "openIdConnectUrl": ""}
+	parameterFields = map[string]any{
+		"name":            "",
+		"in":              "",
+		"required":        false,
+		"style":           "",
+		"explode":         false,
+		"allowEmptyValue": false,
+		"allowReserved":   false,
+	}
+	encodingFields = map[string]any{"contentType": "", "style": "", "explode": false, "allowReserved": false}
+	schemeFields   = map[string]any{
+		"type": "", "name": "", "in": "", "scheme": "", "bearerFormat": "", "openIdConnectUrl": "",
+	}
 
 	otherOperationFields = []string{
-		"operationId", "parameters", "requestBody", "security", "servers", "tags", "summary", "description", "externalDocs",
+		"operationId", "parameters", "requestBody", "security", "servers", "tags", "summary", "description",
+		"externalDocs",
 		"responses", "callbacks", "deprecated", "consumes", "produces", "schemes",
 	}
 	otherParameterFields = []string{
-		"name", "in", "required", "style", "explode", "allowEmptyValue", "schema", "content", "description", "deprecated",
+		"name", "in", "required", "style", "explode", "allowEmptyValue", "schema", "content", "description",
+		"deprecated",
 		"example", "examples", "allowReserved", "collectionFormat",
 	}
 )
@@ -183,7 +196,9 @@ func (r *reader) swaggerOperation(op node, outline object) (*openapi3.Operation,
 	model, err := openapi2conv.ToV3Operation(new(openapi3.Components), nil, &old, r.consumes)
 	if err != nil {
 		r.warn(op.place, "has a body that is not checked: "+err.Error())
-		old.Parameters = slices.DeleteFunc(old.Parameters, func(p *openapi2.Parameter) bool { return p.In == "body" || p.In == "formData" })
+		old.Parameters = slices.DeleteFunc(old.Parameters, func(p *openapi2.Parameter) bool {
+			return p.In == "body" || p.In == "formData"
+		})
 		return openapi2conv.ToV3Operation(new(openapi3.Components), nil, &old, r.consumes)
 	}
 	return model, nil
@@ -214,7 +229,9 @@ func (r *reader) parameter(n node) object {
 	case r.swagger && s.schema.value == nil: // the parameter is its own schema
 		keywords := maps.Clone(n.object())
 		maps.DeleteFunc(keywords, func(name string, _ any) bool { return slices.Contains(otherParameterFields, name) })
-		s.schema, s.collectionFormat = node{keywords, n.file, n.place}, cmp.Or(n.member("collectionFormat").text(), "csv")
+		s.schema, s.collectionFormat = node{keywords, n.file, n.place}, cmp.Or(
+			n.member("collectionFormat").text(), "csv",
+		)
 	case !r.swagger:
 		r.warnUnknown(n, otherParameterFields)
 		if content := n.member("content"); s.schema.value == nil && content.value != nil {
@@ -243,7 +260,9 @@ func (r *reader) content(n node) object {
 			encoding[field] = r.pick(media.member("encoding").member(field), encodingFields)
 		}
 		r.warnUnknown(media, []string{"schema", "encoding", "example", "examples"})
-		content[name] = object{"schema": r.remember(source{place: media.place, schema: media.member("schema")}), "encoding": encoding}
+		content[name] = object{
+			"schema": r.remember(source{place: media.place, schema: media.member("schema")}), "encoding": encoding,
+		}
 	}
 	return content
 }

@@ -92,7 +92,12 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 	}
 	r := &reader{
 		options: options, files: map[string]file{"": {root: value}},
-		found:    &Found{secured: options.Security, open: map[*resource.Route]bool{}, listed: map[*resource.Route]bool{}, hasQuery: map[*resource.Route]bool{}},
+		found: &Found{
+			secured:  options.Security,
+			open:     map[*resource.Route]bool{},
+			listed:   map[*resource.Route]bool{},
+			hasQuery: map[*resource.Route]bool{},
+		},
 		services: map[string]string{}, serviceNames: names{},
 		names: names{}, claimed: map[string]*resource.Route{}, reported: map[Warning]bool{},
 	}
@@ -181,7 +186,12 @@ func (r *reader) path(path string, n node) {
 		}
 		name := nameOf(model.OperationID, nameOf(method+path, method))
 		service, base := r.serverOf(op.member("servers"), field("servers"))
-		route := &resource.Route{Name: r.names.unique(name), Namespace: r.options.Namespace, Service: service, Methods: []string{strings.ToUpper(method)}}
+		route := &resource.Route{
+			Name:      r.names.unique(name),
+			Namespace: r.options.Namespace,
+			Service:   service,
+			Methods:   []string{strings.ToUpper(method)},
+		}
 		r.route(place, base+path, route, model, r.accessOf(op, n, item, field(method)))
 	}
 }
@@ -235,7 +245,8 @@ func (r *reader) skip(place, problem string) {
 
 // share handles an operation whose requests another one matches, such as /a/{id} and /a/{name}.
 func (r *reader) share(place string, first, second *resource.Route) {
-	if len(first.Paths) > 1 && !resource.ParsePattern(first.Paths[0]).Equivalent(resource.ParsePattern(second.Paths[0])) {
+	if len(first.Paths) > 1 &&
+		!resource.ParsePattern(first.Paths[0]).Equivalent(resource.ParsePattern(second.Paths[0])) {
 		first.Paths = first.Paths[:1] // the second pattern was only a fallback
 		r.claimed[second.Claims()[0].Token], second.Paths = second, second.Paths[:1]
 		r.found.Routes = append(r.found.Routes, second)
@@ -250,7 +261,10 @@ func (r *reader) share(place string, first, second *resource.Route) {
 	guards, more := withValidate(first.Use, nil), withValidate(second.Use, nil)
 	if first.Use = guards; string(guards) != string(more) {
 		first.Use = encode(append(stepsOf(guards), stepsOf(more)...))
-		r.warn(place, "matches the same requests as an operation with other security requirements, so their route enforces both")
+		r.warn(
+			place,
+			"matches the same requests as an operation with other security requirements, so their route enforces both",
+		)
 	}
 	r.warn(place, "matches the same requests as another operation, so they share a route that checks neither")
 }

@@ -137,51 +137,91 @@ func TestOperations(t *testing.T) {
 	for _, tt := range []struct{ version, operation, options, warning string }{
 		{"3.0.3", `parameters: [{name: id, in: path, required: true, schema: {type: string}}]`, "", ""},
 		{
-			"3.0.3", `parameters: [{name: id, in: path, style: matrix, explode: true, schema: {type: integer, maximum: 9223372036854775807}}]`,
-			`{path: {type: object, properties: {id: {type: integer, maximum: 9223372036854775807}}}, styles: {path.id: {style: matrix, explode: true}}}`, "",
+			"3.0.3",
+			`parameters: [{name: id, in: path, style: matrix, explode: true, schema: {type: integer, maximum: 9223372036854775807}}]`,
+			`{path: {type: object, properties: {id: {type: integer, maximum: 9223372036854775807}}}, styles: {path.id: {style: matrix, explode: true}}}`,
+			"",
 		},
 		{
-			"3.0.3", `parameters: [{name: p, in: query, schema: {type: object}}, {name: d, in: query, style: deepObject, schema: {}},
+			"3.0.3",
+			`parameters: [{name: p, in: query, schema: {type: object}}, {name: d, in: query, style: deepObject, schema: {}},
 				{name: e, in: query, allowEmptyValue: true, schema: {type: boolean}}, {name: j, in: query, content: {application/json: {schema: {type: array}}}}]`,
 			`{query: {type: object, properties: {p: {type: object}, d: {}, e: {type: boolean}, j: {type: array}}},
 				styles: {query.p: {style: form}, query.d: {style: deepObject}, query.e: {allow_empty: true}, query.j: {style: json}}}`, "",
 		},
-		{"3.0.3", `parameters: [{name: a, in: Query}]`, "", "parameters[0] is not checked: its field in is invalid; did you mean query?"},
+		{
+			"3.0.3",
+			`parameters: [{name: a, in: Query}]`,
+			"",
+			"parameters[0] is not checked: its field in is invalid; did you mean query?",
+		},
 		{"3.0.3", `requestbody: {}`, "", "post.requestbody is ignored"},
 		{"3.0.3", `parameters: [{$ref: "https://a.test/p.yaml"}]`, "", "references to the network are not followed"},
-		{"3.0.3", `parameters: [{name: a, in: query, required: "true"}]`, `{query: {type: object, properties: {a: true}}}`, "required is ignored: it must be a bool"},
-		{"3.0.3", `parameters: [{name: a_b, in: header, required: true}]`, `{headers: {type: object, properties: {a_b: true}}}`, "is the header a_b, which Caddy drops"},
+		{
+			"3.0.3",
+			`parameters: [{name: a, in: query, required: "true"}]`,
+			`{query: {type: object, properties: {a: true}}}`,
+			"required is ignored: it must be a bool",
+		},
+		{
+			"3.0.3",
+			`parameters: [{name: a_b, in: header, required: true}]`,
+			`{headers: {type: object, properties: {a_b: true}}}`,
+			"is the header a_b, which Caddy drops",
+		},
 		{
 			"3.0.3", `parameters: [{name: a, in: query, required: true, schema: {type: array, items: {type: object}}}]`,
 			`{query: {type: object, properties: {a: true}}}`, "only deepObject and JSON can serialize",
 		},
 		{
-			"3.0.3", `requestBody: {required: true, content: {application/json: &s {schema: {type: object}}, "text/json; v=1": *s, "application/*+json": *s, text/xml: *s,
+			"3.0.3",
+			`requestBody: {required: true, content: {application/json: &s {schema: {type: object}}, "text/json; v=1": *s, "application/*+json": *s, text/xml: *s,
 				application/json-patch+json: {schema: {type: array}}, image/png: {schema: {type: string, format: binary}}}}`,
 			`{body: {type: object}, content: {text/json: body, text/xml: true, image/png: true, application/json-patch+json: {type: array}}}`,
 			"[{paths./a/{id}.post.requestBody.content.text/xml is not checked, because only JSON and forms are}]",
 		},
 		{
-			"3.0.3", `requestBody: {content: {` + form + `: {schema: {properties: {a: {type: array}}}, encoding: {a: {style: pipeDelimited}}}}}`,
-			`{optional_body: true, content: {` + form + `: {properties: {a: {type: array}}}}, styles: {body.a: {style: pipeDelimited}}}`, "",
+			"3.0.3",
+			`requestBody: {content: {` + form +
+				`: {schema: {properties: {a: {type: array}}}, encoding: {a: {style: pipeDelimited}}}}}`,
+			`{optional_body: true, content: {` + form +
+				`: {properties: {a: {type: array}}}}, styles: {body.a: {style: pipeDelimited}}}`,
+			"",
 		},
-		{"2.0", `parameters: [{name: b, in: body, required: true, schema: {type: object, x-nullable: true}}]`, `{openapi: true, body: {type: object, nullable: true}}`, ""},
 		{
-			"2.0", `parameters: [{name: c, in: query, type: array}, {name: t, in: query, type: array, collectionFormat: tsv}, {name: m, in: query, type: array, collectionFormat: multi}]`,
-			`{query: {type: object, properties: {c: {type: array}, t: {type: array}, m: {type: array}}}, styles: {query.c: {style: form, explode: false}, query.t: {style: tabDelimited}}}`, "",
+			"2.0",
+			`parameters: [{name: b, in: body, required: true, schema: {type: object, x-nullable: true}}]`,
+			`{openapi: true, body: {type: object, nullable: true}}`,
+			"",
+		},
+		{
+			"2.0",
+			`parameters: [{name: c, in: query, type: array}, {name: t, in: query, type: array, collectionFormat: tsv}, {name: m, in: query, type: array, collectionFormat: multi}]`,
+			`{query: {type: object, properties: {c: {type: array}, t: {type: array}, m: {type: array}}}, styles: {query.c: {style: form, explode: false}, query.t: {style: tabDelimited}}}`,
+			"",
 		},
 		{
 			"2.0", `consumes: [` + multi + `], parameters: [{name: f, in: formData, type: file, required: true}]`,
-			`{max_body: 32MiB, content: {` + multi + `: {type: object, required: [f], properties: {f: {type: string, format: binary}}}}}`, "accepts uploads of at most 32MiB",
+			`{max_body: 32MiB, content: {` + multi +
+				`: {type: object, required: [f], properties: {f: {type: string, format: binary}}}}}`,
+			"accepts uploads of at most 32MiB",
 		},
-		{"2.0", `parameters: [{name: a, in: body, schema: {}}, {name: b, in: body, schema: {}}]`, "", "has a body that is not checked: multiple body parameters"},
+		{
+			"2.0",
+			`parameters: [{name: a, in: body, schema: {}}, {name: b, in: body, schema: {}}]`,
+			"",
+			"has a body that is not checked: multiple body parameters",
+		},
 	} {
 		use := "null"
 		if tt.options != "" {
 			use = "[{validate: " + tt.options + "}]"
 		}
 		operation := strings.ReplaceAll(tt.operation, "\t", " ")
-		checkUse(t, operation, read(t, tt.version, `paths: {"/a/{id}": {post: {`+operation+`}}}`), strings.ReplaceAll(use, "\t", " "), tt.warning)
+		checkUse(
+			t, operation, read(t, tt.version, `paths: {"/a/{id}": {post: {`+operation+`}}}`),
+			strings.ReplaceAll(use, "\t", " "), tt.warning,
+		)
 	}
 }
 
@@ -190,28 +230,75 @@ func TestSchemas(t *testing.T) {
 	const named = `components: {schemas: {用户: {type: string}, 数量: {type: integer}, Pet: {discriminator: {propertyName: kind}},
   Cat: {allOf: [{$ref: "#/components/schemas/Pet"}, {required: [lives]}]}}}`
 	for _, tt := range []struct{ version, schema, want, warning string }{
-		{"3.0.0", `{minimum: 1, exclusiveMinimum: true, maximum: 2, exclusiveMaximum: false}`, `{body: {exclusiveMinimum: 1, maximum: 2}}`, ""},
-		{"3.1.0", `{properties: {title: {const: null}, example: {required: [a, a]}}}`, `{body: {properties: {title: {const: null}, example: {required: [a]}}}}`, ""},
-		{"3.1.0", `{$ref: "#/components/schemas/用户", maxLength: 1}`, `{body: {$ref: "#/$defs/%E7%94%A8%E6%88%B7", maxLength: 1, $defs: {用户: {type: string}}}}`, ""},
-		{"3.0.0", `{$ref: "#/components/schemas/数量", maximum: 1}`, `{body: {$ref: "#/$defs/%E6%95%B0%E9%87%8F", $defs: {数量: {type: integer}}}}`, ""},
+		{
+			"3.0.0",
+			`{minimum: 1, exclusiveMinimum: true, maximum: 2, exclusiveMaximum: false}`,
+			`{body: {exclusiveMinimum: 1, maximum: 2}}`,
+			"",
+		},
+		{
+			"3.1.0",
+			`{properties: {title: {const: null}, example: {required: [a, a]}}}`,
+			`{body: {properties: {title: {const: null}, example: {required: [a]}}}}`,
+			"",
+		},
+		{
+			"3.1.0",
+			`{$ref: "#/components/schemas/用户", maxLength: 1}`,
+			`{body: {$ref: "#/$defs/%E7%94%A8%E6%88%B7", maxLength: 1, $defs: {用户: {type: string}}}}`,
+			"",
+		},
+		{
+			"3.0.0",
+			`{$ref: "#/components/schemas/数量", maximum: 1}`,
+			`{body: {$ref: "#/$defs/%E6%95%B0%E9%87%8F", $defs: {数量: {type: integer}}}}`,
+			"",
+		},
 		{"3.0.0", `{format: uri}`, `{openapi: true, body: {format: uri}}`, ""},
 		{"3.0.0", `{pattern: "^(?=a)"}`, `{openapi: true, body: {pattern: "^(?=a)"}}`, ""},
-		{"3.0.0", `{type: string, pattern: "("}`, `{body: {type: string}}`, "schema.pattern is not checked: it is not a valid regular expression"},
-		{"3.0.0", `{type: int, maximum: 1, required: true, minLength: "1"}`, `{body: {maximum: 1}}`, "schema.type is not checked"},
-		{"3.0.0", `{type: string, enum: [1, 2], minimum: 1}`, `{body: {type: string}}`, "schema.enum is not checked"},
-		{"3.0.0", `{items: {$ref: "#/nowhere"}}`, `{body: {items: {}}}`, "schema.items is not checked: it refers to #/nowhere, which is not in the document"},
-		// A subschema that accepts too much must not make its parent reject valid values.
-		{"3.0.0", `{oneOf: [{$ref: "http://a.test/a"}, {type: string}], not: {pattern: "("}}`, `{openapi: true, body: {anyOf: [{}, {type: string}]}}`, "network"},
 		{
-			"3.0.0", `{$ref: "#/components/schemas/Pet"}`, `{openapi: true, body: {$ref: "#/$defs/Pet", $defs: {Pet: {discriminator: {propertyName: kind, mapping: {Cat: "#/$defs/Cat"}}}, ` +
+			"3.0.0",
+			`{type: string, pattern: "("}`,
+			`{body: {type: string}}`,
+			"schema.pattern is not checked: it is not a valid regular expression",
+		},
+		{
+			"3.0.0",
+			`{type: int, maximum: 1, required: true, minLength: "1"}`,
+			`{body: {maximum: 1}}`,
+			"schema.type is not checked",
+		},
+		{"3.0.0", `{type: string, enum: [1, 2], minimum: 1}`, `{body: {type: string}}`, "schema.enum is not checked"},
+		{
+			"3.0.0",
+			`{items: {$ref: "#/nowhere"}}`,
+			`{body: {items: {}}}`,
+			"schema.items is not checked: it refers to #/nowhere, which is not in the document",
+		},
+		// A subschema that accepts too much must not make its parent reject valid values.
+		{
+			"3.0.0",
+			`{oneOf: [{$ref: "http://a.test/a"}, {type: string}], not: {pattern: "("}}`,
+			`{openapi: true, body: {anyOf: [{}, {type: string}]}}`,
+			"network",
+		},
+		{
+			"3.0.0", `{$ref: "#/components/schemas/Pet"}`,
+			`{openapi: true, body: {$ref: "#/$defs/Pet", $defs: {Pet: {discriminator: {propertyName: kind, mapping: {Cat: "#/$defs/Cat"}}}, ` +
 				`Cat: {allOf: [{$ref: "#/$defs/2~1Pet"}, {required: [lives]}]}, 2/Pet: {}}}}`, "",
 		},
 		{
-			"3.0.0", `{oneOf: [{$ref: "#/components/schemas/Cat"}]}`, `{openapi: true, body: {allOf: [{anyOf: [{$ref: "#/$defs/Cat"}]}], ` +
+			"3.0.0", `{oneOf: [{$ref: "#/components/schemas/Cat"}]}`,
+			`{openapi: true, body: {allOf: [{anyOf: [{$ref: "#/$defs/Cat"}]}], ` +
 				`discriminator: {propertyName: kind, mapping: {Cat: "#/$defs/Cat"}}, $defs: {Cat: {allOf: [{$ref: "#/$defs/Pet"}, {required: [lives]}]}, Pet: {}}}}`, "",
 		},
 	} {
-		found := read(t, tt.version, named+"\npaths: {/a: {post: {requestBody: {required: true, content: {application/json: {schema: "+tt.schema+"}}}}}}")
+		found := read(
+			t,
+			tt.version,
+			named+"\npaths: {/a: {post: {requestBody: {required: true, content: {application/json: {schema: "+
+				tt.schema+"}}}}}}",
+		)
 		checkUse(t, tt.schema, found, "[{validate: "+tt.want+"}]", tt.warning)
 	}
 }
@@ -222,7 +309,8 @@ func TestLargeSchema(t *testing.T) {
 		wide = append(wide, fmt.Sprintf("property%d: {type: string}", i))
 	}
 	found := read(t, "3.1.0", `paths: {/a: {post: {requestBody: {required: true, content: {application/json: {schema: `+
-		`{required: [a], properties: {a: {properties: {id: {readOnly: true}, b: {properties: {`+strings.Join(wide, ", ")+`}}}}}}}}}}}}`)
+		`{required: [a], properties: {a: {properties: {id: {readOnly: true}, b: {properties: {`+
+		strings.Join(wide, ", ")+`}}}}}}}}}}}}`)
 	const want = `[{validate: {openapi: true, body: {required: [a], properties: {a: {properties: {id: {readOnly: true}, b: true}}}}}}]`
 	checkUse(t, "a large schema", found, want, "values nested deeper than level 1 are not checked")
 
@@ -244,8 +332,12 @@ func TestFiles(t *testing.T) {
 		t.Errorf("loaded %s", path)
 		return nil, fs.ErrNotExist
 	}
-	for _, ref := range []string{"https://a.test/a", "//a.test/a", `\\a.test\a`, "%2F%2Fa.test/a", "file:///a", "/a.yaml"} {
-		if _, err := Read(jsonOf(t, `{openapi: 3.1.0, paths: {/a: {$ref: '`+ref+`'}}}`), options); err == nil || !strings.Contains(err.Error(), "is not a relative path") {
+	for _, ref := range []string{
+		"https://a.test/a", "//a.test/a", `\\a.test\a`, "%2F%2Fa.test/a", "file:///a", "/a.yaml",
+	} {
+		if _, err := Read(
+			jsonOf(t, `{openapi: 3.1.0, paths: {/a: {$ref: '`+ref+`'}}}`), options,
+		); err == nil || !strings.Contains(err.Error(), "is not a relative path") {
 			t.Errorf("%s: %v", ref, err)
 		}
 	}
@@ -271,7 +363,11 @@ func TestPaths(t *testing.T) {
 		}
 	}
 	checkUse(t, "a query", read(t, "3.1.0", `paths: {"/a?b={b}": {get: {}}}`), "null", "has a query in its path")
-	found := read(t, "3.1.0", `paths: {"/{a}": {get: {parameters: [{name: a, in: path, schema: {type: integer}}]}}, "/{b}": {get: {}}, /c*d: {get: {}}}`)
+	found := read(
+		t,
+		"3.1.0",
+		`paths: {"/{a}": {get: {parameters: [{name: a, in: path, schema: {type: integer}}]}}, "/{b}": {get: {}}, /c*d: {get: {}}}`,
+	)
 	checkUse(t, "one pattern", found, "null", "they share a route that checks neither")
 	if !found.Incomplete || !strings.Contains(found.Warnings[0].Problem, "cannot be a route") {
 		t.Errorf("got %+v", found)
@@ -282,8 +378,11 @@ func BenchmarkImport(b *testing.B) {
 	for _, count := range []int{1000, 10_000} {
 		paths := make([]string, count)
 		for i := range paths {
-			paths[i] = fmt.Sprintf(`"/p%d": {"post": {"operationId": "same", "parameters": [{"name": "n", "in": "query", "schema": {"type": "integer", "format": "x"}}],
-				"requestBody": {"content": {"application/json": {"schema": {"required": ["a%[1]d"], "properties": {"a%[1]d": {"type": "string"}}}}}}}}`, i)
+			paths[i] = fmt.Sprintf(
+				`"/p%d": {"post": {"operationId": "same", "parameters": [{"name": "n", "in": "query", "schema": {"type": "integer", "format": "x"}}],
+				"requestBody": {"content": {"application/json": {"schema": {"required": ["a%[1]d"], "properties": {"a%[1]d": {"type": "string"}}}}}}}}`,
+				i,
+			)
 		}
 		data := json.RawMessage(`{"openapi": "3.1.0", "paths": {` + strings.Join(paths, ",") + `}}`)
 		b.Run(fmt.Sprint(count), func(b *testing.B) {

@@ -28,14 +28,15 @@ var optionOf = map[string]string{"query": "query", "header": "headers", "path": 
 // stylesOf has the styles that OpenAPI defines for each option, the default first.
 var stylesOf = map[string][]string{
 	"path": {"simple", "label", "matrix"}, "headers": {"simple"}, "cookies": {"form"},
-	"query": {"form", "spaceDelimited", "pipeDelimited", "deepObject"}, "body": {"form", "spaceDelimited", "pipeDelimited", "deepObject"},
+	"query": {"form", "spaceDelimited", "pipeDelimited", "deepObject"},
+	"body":  {"form", "spaceDelimited", "pipeDelimited", "deepObject"},
 }
 
 // collectionFormats has the styles for Swagger 2.0 that are not the default.
 var collectionFormats = map[string]string{"ssv": "spaceDelimited", "pipes": "pipeDelimited", "tsv": "tabDelimited"}
 
-// validate returns the options of that policy for an operation, or nil. inPath are the path parameters of the route, and
-// credentials the fields that authentication removes.
+// validate returns the options of that policy for an operation, or nil. inPath are the path parameters of the route,
+// and credentials the fields that authentication removes.
 func (r *reader) validate(place string, op *openapi3.Operation, inPath, credentials map[string]bool) json.RawMessage {
 	c := &checks{schemas: object{}, content: object{}, styles: object{}, others: object{}}
 	for _, ref := range op.Parameters {
@@ -44,7 +45,8 @@ func (r *reader) validate(place string, op *openapi3.Operation, inPath, credenti
 		if p.In == "header" {
 			name = strings.ToLower(name)
 		}
-		ignored := p.In == "header" && slices.Contains([]string{"accept", "content-type", "authorization"}, name) // says the specification
+		// says the specification
+		ignored := p.In == "header" && slices.Contains([]string{"accept", "content-type", "authorization"}, name)
 		if !ignored && !credentials[option+"."+name] && (p.In != "path" || inPath[name]) {
 			r.addParameter(c, option, name, p)
 		}
@@ -56,7 +58,9 @@ func (r *reader) validate(place string, op *openapi3.Operation, inPath, credenti
 		return nil
 	}
 	// Without the option, a DELETE request needs no body.
-	return r.assemble(place, c, strings.HasSuffix(place, ".delete") && op.RequestBody != nil && c.others["optional_body"] == nil)
+	return r.assemble(
+		place, c, strings.HasSuffix(place, ".delete") && op.RequestBody != nil && c.others["optional_body"] == nil,
+	)
 }
 
 func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parameter) {
@@ -96,9 +100,13 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 	required := p.Required && option != "path" // the route has matched it
 	switch {
 	case option == "headers" && strings.ContainsAny(name, "_."):
-		r.warn(s.place, fmt.Sprintf("is the header %s, which Caddy drops unless the global option servers lists it in expected_underscore_headers "+
-			"or expected_dot_headers; it is checked only if it arrives", name))
-	case option == "headers" && required && slices.Contains([]string{"connection", "content-length", "trailer", "transfer-encoding"}, name):
+		r.warn(s.place, fmt.Sprintf(
+			"is the header %s, which Caddy drops unless the global option servers lists it in expected_underscore_headers "+
+				"or expected_dot_headers; it is checked only if it arrives",
+			name,
+		))
+	case option == "headers" && required &&
+		slices.Contains([]string{"connection", "content-length", "trailer", "transfer-encoding"}, name):
 		r.warn(s.place, "is not required: the header depends on the HTTP version")
 	case required && schema == true && nested(r.convert(s.schema, nil)): // its fields can have any names
 	case required:
@@ -165,14 +173,19 @@ func (r *reader) assemble(place string, c *checks, dialect bool) json.RawMessage
 			r.warn(place, "has schemas that are too large, so requests are not checked")
 			return nil
 		}
-		r.warn(place, fmt.Sprintf("has schemas that are too large, so values nested deeper than level %d are not checked", max(depth-1, 0)))
+		r.warn(place, fmt.Sprintf(
+			"has schemas that are too large, so values nested deeper than level %d are not checked", max(depth-1, 0),
+		))
 	}
 	for _, schema := range options.schemas {
 		if _, err := resource.NewRequestSchema(schema, true); err != nil {
 			r.warn(place, "is not checked: "+strings.ReplaceAll(err.Error(), "\n", "; "))
 			return nil
 		}
-		dialect = dialect || slices.ContainsFunc(dialectKeywords, func(keyword string) bool { return bytes.Contains(schema, []byte(keyword)) })
+		dialect = dialect ||
+			slices.ContainsFunc(dialectKeywords, func(keyword string) bool {
+				return bytes.Contains(schema, []byte(keyword))
+			})
 	}
 	if dialect {
 		options.all["openapi"] = true
@@ -183,7 +196,8 @@ func (r *reader) assemble(place string, c *checks, dialect bool) json.RawMessage
 // dialectKeywords need the option openapi. Alternatives do because a subtype may include the schema that lists it, and
 // URIs because older servers check them more strictly with it.
 var dialectKeywords = []string{
-	`"nullable":`, `"readOnly":`, `"discriminator":`, `"pattern`, `"oneOf":`, `"anyOf":`, `"allOf":`, `"format":"uri`, `"format":"iri`,
+	`"nullable":`, `"readOnly":`, `"discriminator":`, `"pattern`, `"oneOf":`, `"anyOf":`, `"allOf":`, `"format":"uri`,
+	`"format":"iri`,
 }
 
 // encoded are options whose schemas are JSON.

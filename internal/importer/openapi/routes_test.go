@@ -22,14 +22,22 @@ func TestServersAndVariants(t *testing.T) {
 		got = append(got, strings.TrimSpace(fmt.Sprint(r.Service, " ", r.Paths, " ", r.When)))
 	}
 	const both = "query({'acl': '*'}) && query({'v': '2'})"
-	want := []string{"api [/upload/a]", "api-b-81 [/x/a]", "api [/v1/b]", "api [/v1/b] query({'acl': '*'}) && !(" + both + ")", "api [/v1/b] " + both, "http://b:81"}
+	want := []string{
+		"api [/upload/a]",
+		"api-b-81 [/x/a]",
+		"api [/v1/b]",
+		"api [/v1/b] query({'acl': '*'}) && !(" + both + ")",
+		"api [/v1/b] " + both,
+		"http://b:81",
+	}
 	if diff := cmp.Diff(want, append(got, found.Services()[1].URLs...)); diff != "" || found.Warnings != nil {
 		t.Error(diff, found.Warnings)
 	}
 	guarded := *found.Routes[2]
 	guarded.Hosts, guarded.Use = []string{"a.test"}, jsonOf(t, "[{module: login}]")
 	found.Merge([]*resource.Route{&guarded}, never)
-	if variant := found.Routes[4]; variant.When != both || variant.Hosts == nil || string(variant.Use) != string(guarded.Use) {
+	if variant := found.Routes[4]; variant.When != both || variant.Hosts == nil ||
+		string(variant.Use) != string(guarded.Use) {
 		t.Errorf("a new variant leads around the existing route: %+v", variant)
 	}
 }
@@ -43,7 +51,8 @@ func TestKongExtensions(t *testing.T) {
 		{"x-kong-plugin-acl: {enabled: false}, x-kong-name: a", "null", ""},
 	} {
 		for _, form := range []string{
-			"%s, paths: {/a: {get: {}}}", "paths: {/a: {%s, get: {}}}", "paths: {/a: {get: {%s}}}", "x-item: {%s, get: {}}, paths: {/a: {$ref: '#/x-item'}}",
+			"%s, paths: {/a: {get: {}}}", "paths: {/a: {%s, get: {}}}", "paths: {/a: {get: {%s}}}",
+			"x-item: {%s, get: {}}, paths: {/a: {$ref: '#/x-item'}}",
 		} {
 			text := "{openapi: 3.0.3, " + fmt.Sprintf(form, c.extension) + "}"
 			found := readWith(t, withFiles(t, nil), text)
@@ -64,12 +73,20 @@ func TestKongExtensionOfReferencedScheme(t *testing.T) {
 
 func TestTimeAndReservedCharacters(t *testing.T) {
 	for version, want := range map[string]string{"3.0.3": `"pattern":`, "3.1.0": `"format":"time"`} {
-		use := string(read(t, version, `paths: {/a: {get: {parameters: [{name: t, in: query, allowReserved: true, schema: {format: time}}]}}}`).Routes[0].Use)
+		use := string(
+			read(
+				t,
+				version,
+				`paths: {/a: {get: {parameters: [{name: t, in: query, allowReserved: true, schema: {format: time}}]}}}`,
+			).Routes[0].Use,
+		)
 		if !strings.Contains(use, want) || !strings.Contains(use, `"query.t":{"allow_reserved":true}`) {
 			t.Errorf("%s: %s", version, use)
 		}
 	}
-	for text, valid := range map[string]bool{"09:00": true, "09:00:00": true, "23:59:60.5+01:00": true, "24:00:00": false, "noon": false} {
+	for text, valid := range map[string]bool{
+		"09:00": true, "09:00:00": true, "23:59:60.5+01:00": true, "24:00:00": false, "noon": false,
+	} {
 		if regexp.MustCompile(timeOfDay).MatchString(text) != valid {
 			t.Errorf("%s: valid should be %v", text, valid)
 		}
@@ -89,7 +106,9 @@ func TestRelativeServers(t *testing.T) {
 		{"api.example.com/v2", "/v2/a", 1},
 		{"{base}", "/{base}/a", 1},
 	} {
-		found := readWith(t, withFiles(t, nil), `{openapi: 3.0.3, servers: [{url: "`+c.url+`"}], paths: {/a: {get: {}}}}`)
+		found := readWith(
+			t, withFiles(t, nil), `{openapi: 3.0.3, servers: [{url: "`+c.url+`"}], paths: {/a: {get: {}}}}`,
+		)
 		if got := found.Routes[0].Paths[0]; got != c.path || len(found.Warnings) != c.warnings {
 			t.Errorf("%s: path %s, warnings %v", c.url, got, found.Warnings)
 		}

@@ -12,14 +12,18 @@ import (
 
 // Keywords whose values are schemas.
 var (
-	withOne  = []string{"items", "additionalProperties", "not", "contains", "propertyNames", "if", "then", "else", "unevaluatedItems", "unevaluatedProperties"}
+	withOne = []string{
+		"items", "additionalProperties", "not", "contains", "propertyNames", "if", "then", "else", "unevaluatedItems",
+		"unevaluatedProperties",
+	}
 	withList = []string{"allOf", "anyOf", "oneOf", "prefixItems"}
 	withMap  = []string{"properties", "patternProperties", "dependentSchemas"}
 )
 
 // annotations are keywords that reject nothing.
 var annotations = []string{
-	"title", "description", "summary", "default", "example", "examples", "deprecated", "writeOnly", "xml", "externalDocs", "$comment",
+	"title", "description", "summary", "default", "example", "examples", "deprecated", "writeOnly", "xml",
+	"externalDocs", "$comment",
 	"$id", "$schema", "$anchor", "$dynamicAnchor", "$vocabulary", "$defs", "definitions", "collectionFormat",
 }
 
@@ -86,7 +90,9 @@ func (r *reader) define(from node, ref string, inherits bool) *definition {
 		return nil
 	}
 	keywords := n.object()
-	key := variant{at, inherits && keywords["discriminator"] != nil && keywords["oneOf"] == nil && keywords["anyOf"] == nil}
+	key := variant{
+		at, inherits && keywords["discriminator"] != nil && keywords["oneOf"] == nil && keywords["anyOf"] == nil,
+	}
 	if d := r.schemas.defs[key]; d != nil {
 		return d
 	}
@@ -138,12 +144,15 @@ func (r *reader) convert(n node, at *target) any {
 	for _, keyword := range slices.Sorted(maps.Keys(from)) {
 		value := n.member(keyword)
 		switch {
-		case keyword == "$ref" && value.text() != "", keyword == "nullable", keyword == "readOnly", strings.HasPrefix(keyword, "x-"),
+		case keyword == "$ref" && value.text() != "", keyword == "nullable", keyword == "readOnly",
+			strings.HasPrefix(keyword, "x-"),
 			slices.Contains(annotations, keyword), value.value == nil && keyword != "const":
 		case slices.Contains(withOne, keyword):
 			to[keyword] = r.convert(value, nil)
 		case slices.Contains(withList, keyword) && len(value.items()) > 0:
-			to[keyword] = r.convertList(value, keyword == "allOf" && at != nil && (len(value.items()) > 1 || from["properties"] != nil))
+			to[keyword] = r.convertList(
+				value, keyword == "allOf" && at != nil && (len(value.items()) > 1 || from["properties"] != nil),
+			)
 		case keyword == "properties" && value.member("$ref").text() != "":
 			r.warn(value.place, "is not checked: a reference must stand for a schema, not for several")
 			to[lossy] = true

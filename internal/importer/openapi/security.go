@@ -30,11 +30,17 @@ func (r *reader) authentication(place string, op *openapi3.Operation) (steps []o
 	}
 	var single []object
 	for _, all := range alternatives {
-		if len(all) == 1 && !slices.ContainsFunc(single, func(step object) bool { return string(encode(step)) == string(encode(all[0])) }) {
+		if len(all) == 1 &&
+			!slices.ContainsFunc(single, func(step object) bool {
+				return string(encode(step)) == string(encode(all[0]))
+			}) {
 			single = append(single, all[0])
 		}
 		if len(all) > 1 && (len(alternatives) > 1 || optional) {
-			r.warn(place, "has alternative security requirements, of which some combine schemes; the route accepts only single schemes, or else the first combination")
+			r.warn(
+				place,
+				"has alternative security requirements, of which some combine schemes; the route accepts only single schemes, or else the first combination",
+			)
 		}
 	}
 	used := single
@@ -49,13 +55,17 @@ func (r *reader) authentication(place string, op *openapi3.Operation) (steps []o
 	case alternatives != nil:
 		steps, used = alternatives[0], alternatives[0]
 	default:
-		r.skip(place, "responds 501: no policy can enforce its security requirements; replace the first step of its route")
+		r.skip(
+			place, "responds 501: no policy can enforce its security requirements; replace the first step of its route",
+		)
 		steps = []object{{"caddy": closedByScheme}}
 	}
 	credentials = map[string]bool{}
 	for _, step := range used {
 		options, _ := step["key-auth"].(object)
-		for option, part := range map[string]string{"key_header": "headers", "key_query": "query", "key_cookie": "cookies"} {
+		for option, part := range map[string]string{
+			"key_header": "headers", "key_query": "query", "key_cookie": "cookies",
+		} {
 			if name, ok := options[option].(string); ok {
 				credentials[part+"."+name], credentials[part+"."+strings.ToLower(name)] = true, true
 			}
@@ -78,7 +88,8 @@ func (r *reader) method(name string, scopes []string) object {
 	scheme := ref.Value
 	bearer := scheme.Type == "http" && strings.EqualFold(scheme.Scheme, "bearer")
 	switch {
-	case scheme.Type == "apiKey" && scheme.Name != "" && slices.Contains([]string{"header", "query", "cookie"}, scheme.In):
+	case scheme.Type == "apiKey" && scheme.Name != "" &&
+		slices.Contains([]string{"header", "query", "cookie"}, scheme.In):
 		return r.keyAuth(place, "key_"+scheme.In, scheme.Name, scopes)
 	case bearer && r.options.Issuer == "" && !strings.Contains(strings.ToUpper(scheme.BearerFormat), "JWT"):
 		return r.keyAuth(place, "key_header", "Authorization", scopes)

@@ -16,7 +16,11 @@ func TestSecurity(t *testing.T) {
 		{`{parameters: [{name: x-key, in: header, required: true}]}`, "[" + key + "]", ""},
 		{`{security: []}`, "null", ""},
 		{`{security: [{bearer: []}]}`, `[{key-auth: {key_header: Authorization}}]`, ""},
-		{`{security: [{oidc: [a, b]}]}`, `[{jwt: {issuer: "https://id.test", audience: shop, claims: {scope: a b}}}]`, ""},
+		{
+			`{security: [{oidc: [a, b]}]}`,
+			`[{jwt: {issuer: "https://id.test", audience: shop, claims: {scope: a b}}}]`,
+			"",
+		},
 		{`{security: [{key: [], oidc: []}]}`, "[" + key + ", " + jwt + "]", ""},
 		{`{security: [{key: []}, {oidc: []}]}`, "[{auth: {any: [" + key + ", " + jwt + "]}}]", ""},
 		{`{security: [{}, {key: []}]}`, "[{auth: {optional: true, any: [" + key + "]}}]", ""},
@@ -25,16 +29,27 @@ func TestSecurity(t *testing.T) {
 	} {
 		checkUse(t, tt.operation, readWith(t, options, head+tt.operation+"}}}"), tt.use, tt.warning)
 	}
-	if found := readWith(t, options, head+"{security: [{basic: [], key: []}]}}}}"); !strings.HasSuffix(string(found.Routes[0].Use), ` 501"}]`) || !found.Incomplete {
+	if found := readWith(
+		t, options, head+"{security: [{basic: [], key: []}]}}}}",
+	); !strings.HasSuffix(string(found.Routes[0].Use), ` 501"}]`) || !found.Incomplete {
 		t.Errorf("a requirement that cannot be enforced: %+v", found)
 	}
-	checkUse(t, "one pattern", readWith(t, options, head+`{security: []}}, "/a#2": {get: {}}}}`), "["+key+"]", "their route enforces both")
+	checkUse(
+		t, "one pattern", readWith(t, options, head+`{security: []}}, "/a#2": {get: {}}}}`), "["+key+"]",
+		"their route enforces both",
+	)
 	for scheme, want := range map[string]string{"oauth": "pass --issuer", "typo": "not defined"} {
-		if _, err := Read(jsonOf(t, head+"{security: [{"+scheme+": []}]}}}}"), options); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := Read(
+			jsonOf(t, head+"{security: [{"+scheme+": []}]}}}}"), options,
+		); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", scheme, err)
 		}
 	}
 	options.Issuer = "https://id.test"
-	found := readWith(t, options, `{swagger: "2.0", securityDefinitions: {o: {type: oauth2}}, paths: {/a: {get: {security: [{o: []}]}}}}`)
+	found := readWith(
+		t,
+		options,
+		`{swagger: "2.0", securityDefinitions: {o: {type: oauth2}}, paths: {/a: {get: {security: [{o: []}]}}}}`,
+	)
 	checkUse(t, "Swagger", found, "["+jwt+"]", "")
 }

@@ -13,7 +13,9 @@ import (
 )
 
 // bareHost matches the beginning of a URL that has a host and no scheme. A relative path such as v1.0 does not match.
-var bareHost = regexp.MustCompile(`^([\w.-]+:\d+|localhost|([\w-]+\.){2,}[a-z]+|[\w-]+\.(com|net|org|io)|\d+(\.\d+){3})(/|$)`)
+var bareHost = regexp.MustCompile(
+	`^([\w.-]+:\d+|localhost|([\w-]+\.){2,}[a-z]+|[\w-]+\.(com|net|org|io)|\d+(\.\d+){3})(/|$)`,
+)
 
 // server returns the origin and the path of the first server in a list. A relative URL has no origin.
 func (r *reader) server(list node) (origin, base string) {
@@ -29,7 +31,10 @@ func (r *reader) server(list node) (origin, base string) {
 		text = strings.ReplaceAll(text, "{"+name+"}", fmt.Sprint(variables.member(name).member("default").value))
 	}
 	if host := bareHost.FindString(text); host != "" {
-		r.warn(servers[0].member("url").place, "has no scheme, so only its path is used; begin it with http:// or https://")
+		r.warn(
+			servers[0].member("url").place,
+			"has no scheme, so only its path is used; begin it with http:// or https://",
+		)
 		text = text[len(host):]
 	}
 	if u, err := url.Parse(text); err == nil {
@@ -42,7 +47,10 @@ func (r *reader) server(list node) (origin, base string) {
 		_, base, _ = strings.Cut(text, "/")
 	}
 	if strings.Contains(base, "{") {
-		r.warn(servers[0].member("url").place, "has an undefined variable, which becomes a parameter of every path; give it a default in variables")
+		r.warn(
+			servers[0].member("url").place,
+			"has an undefined variable, which becomes a parameter of every path; give it a default in variables",
+		)
 	}
 	return origin, strings.TrimSuffix(path.Clean("/"+base), "/")
 }
@@ -79,14 +87,17 @@ func (r *reader) serverOf(lists ...node) (service, base string) {
 	case r.services[origin] == "":
 		_, host, _ := strings.Cut(origin, "://")
 		r.services[origin] = r.serviceNames.unique(nameOf(main[:min(len(main), 64)]+"-"+host, main))
-		r.found.Others = append(r.found.Others, &resource.Service{Name: r.services[origin], Namespace: r.options.Namespace, URLs: []string{origin}, Retries: 3})
+		r.found.Others = append(r.found.Others, &resource.Service{
+			Name: r.services[origin], Namespace: r.options.Namespace, URLs: []string{origin}, Retries: 3,
+		})
 	}
 	return r.services[origin], base
 }
 
 // Services returns the services that routes lead to.
 func (f *Found) Services() []*resource.Service {
-	if f.Others != nil && !slices.ContainsFunc(f.Routes, func(r *resource.Route) bool { return r.Service == f.Service.Name }) {
+	if f.Others != nil &&
+		!slices.ContainsFunc(f.Routes, func(r *resource.Route) bool { return r.Service == f.Service.Name }) {
 		return f.Others
 	}
 	return append([]*resource.Service{f.Service}, f.Others...)

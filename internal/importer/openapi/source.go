@@ -54,7 +54,9 @@ type file struct {
 }
 
 var (
-	errRemote   = errors.New("is not a relative path; references to the network are not followed, so save the file next to the document")
+	errRemote = errors.New(
+		"is not a relative path; references to the network are not followed, so save the file next to the document",
+	)
 	errNotThere = errors.New("is not in the document")
 
 	pointerEscapes = strings.NewReplacer("~1", "/", "~0", "~")

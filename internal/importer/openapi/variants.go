@@ -65,13 +65,16 @@ func (r *reader) separateVariants() {
 // implies reports whether a request that passes some tests also passes others.
 func implies(tests, others []string) bool {
 	return !slices.ContainsFunc(others, func(other string) bool {
-		return !slices.ContainsFunc(tests, func(test string) bool { return strings.HasPrefix(test, strings.TrimSuffix(other, "*'})")) })
+		return !slices.ContainsFunc(tests, func(test string) bool {
+			return strings.HasPrefix(test, strings.TrimSuffix(other, "*'})"))
+		})
 	})
 }
 
 const isPreflight = "header({'Origin': '*', 'Access-Control-Request-Method': '*'})"
 
-// AddPreflights adds a route for each path that passes CORS preflight requests to the upstream. They have no credentials.
+// AddPreflights adds a route for each path that passes CORS preflight requests to the upstream. They have no
+// credentials.
 func (f *Found) AddPreflights(existing []*resource.Route) {
 	stored, taken, done := map[string]*resource.Route{}, names{}, map[string]bool{}
 	preflight := func(r *resource.Route) *resource.Route {

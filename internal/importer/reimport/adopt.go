@@ -8,10 +8,13 @@ import (
 )
 
 // kongStep matches directives that the conversion of a Kong file writes.
-var kongStep = regexp.MustCompile(`^"(request_header X-Forwarded-Prefix /|request_header -X-Consumer-\*|error \\"not converted from )`)
+var kongStep = regexp.MustCompile(
+	`^"(request_header X-Forwarded-Prefix /|request_header -X-Consumer-\*|error \\"not converted from )`,
+)
 
-// Adopt adds the resources of imports by a release that did not mark them. Those of one transaction have the same time of
-// creation. history returns, by such a time in Unix nanoseconds, whether the transaction was an import, where that is known.
+// Adopt adds the resources of imports by a release that did not mark them. Those of one transaction have the same time
+// of creation. history returns, by such a time in Unix nanoseconds, whether the transaction was an import, where that
+// is known.
 func (im *Import) Adopt(imported []resource.Object, history func() (map[int64]bool, error)) error {
 	unmarked := slices.DeleteFunc(slices.Clone(im.stored), func(obj resource.Object) bool { return ownerOf(obj) != "" })
 	if !slices.ContainsFunc(unmarked, func(obj resource.Object) bool { return im.shared[obj.Key()] }) {
@@ -25,7 +28,8 @@ func (im *Import) Adopt(imported []resource.Object, history func() (map[int64]bo
 	generated := func(obj resource.Object) bool {
 		holder, ok := obj.(resource.PolicyHolder)
 		return ok && slices.ContainsFunc(holder.Steps(), func(s resource.Step) bool {
-			return im.format == Kong && kongStep.Match(s.Options) || im.format == OpenAPI && s.Policy == "validate" && named[obj.Key()] != nil
+			return im.format == Kong && kongStep.Match(s.Options) ||
+				im.format == OpenAPI && s.Policy == "validate" && named[obj.Key()] != nil
 		})
 	}
 	onService := func(obj resource.Object) bool {
@@ -35,7 +39,9 @@ func (im *Import) Adopt(imported []resource.Object, history func() (map[int64]bo
 	for _, obj := range unmarked { // a later import may have added only routes that are now removed
 		im.shared[obj.Key()] = im.shared[obj.Key()] || im.format == Kong && onService(obj)
 	}
-	for at, made := range groupBy(unmarked, func(obj resource.Object) int64 { return obj.Metadata().CreatedAt.UnixNano() }) {
+	for at, made := range groupBy(unmarked, func(obj resource.Object) int64 {
+		return obj.Metadata().CreatedAt.UnixNano()
+	}) {
 		isImport, known := imports[at]
 		if !known {
 			isImport = slices.ContainsFunc(made, generated)
@@ -43,7 +49,8 @@ func (im *Import) Adopt(imported []resource.Object, history func() (map[int64]bo
 		shared, all := im.overlap(made)
 		found = found || shared > 0 && (isImport || im.format == Kong && !known)
 		for _, obj := range made {
-			im.owned[obj.Key()] = isImport && 2*shared > min(all, len(imported)) && (im.format == Kong || onService(obj) || im.shared[obj.Key()])
+			im.owned[obj.Key()] = isImport && 2*shared > min(all, len(imported)) &&
+				(im.format == Kong || onService(obj) || im.shared[obj.Key()])
 		}
 	}
 	for _, obj := range unmarked {

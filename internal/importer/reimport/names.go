@@ -13,15 +13,21 @@ import (
 func (p *planner) checkNames(imported []resource.Object) error {
 	for _, obj := range imported {
 		if key := obj.Key(); p.format == Kong && p.Foreign(key) && p.displaces(obj) {
-			return fmt.Errorf("%s would replace a different one of the import %s; pass the files of both to one import, "+
-				"or use other names or another namespace", key, ownerOf(p.byKey[key]))
+			return fmt.Errorf(
+				"%s would replace a different one of the import %s; pass the files of both to one import, "+
+					"or use other names or another namespace", key, ownerOf(p.byKey[key]),
+			)
 		}
 	}
 	for _, k := range All[*resource.APIKey](p.stored) {
 		consumer := resource.Key{Kind: "consumer", Namespace: k.Namespace, Name: k.Consumer}
 		if p.imported[k.Key()] == nil && !p.owned[k.Key()] && p.renumbered(consumer) {
-			return fmt.Errorf("%s would pass to another username, which gets the name %s; keep the earlier consumers in their order, "+
-				"or move the key into the file", k.Key(), k.Consumer)
+			return fmt.Errorf(
+				"%s would pass to another username, which gets the name %s; keep the earlier consumers in their order, "+
+					"or move the key into the file",
+				k.Key(),
+				k.Consumer,
+			)
 		}
 	}
 	return nil

@@ -37,9 +37,9 @@ type Import struct {
 	doubtful     map[resource.Key]bool // those that Adopt cannot attribute
 }
 
-// New finds the stored resources of an import, which are valid and in the order of [Kinds]. They are those with the same
-// source, and those of each import that the files mostly repeat, so that files can be moved and combined. The source is
-// an absolute path, or a word for a channel that can carry any file.
+// New finds the stored resources of an import, which are valid and in the order of [Kinds]. They are those with the
+// same source, and those of each import that the files mostly repeat, so that files can be moved and combined. The
+// source is an absolute path, or a word for a channel that can carry any file.
 func New(format, source string, stored, imported []resource.Object) *Import {
 	label, identity := source, []byte(source)
 	if filepath.IsAbs(source) {
@@ -54,7 +54,8 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 	}
 	label = format + ":" + label[max(len(label)-90, 0):] + ":"
 	im := &Import{
-		format: format, name: fmt.Sprintf("%s%.4x", label, sha256.Sum256(identity)), stored: stored, byKey: index(stored),
+		format: format, name: fmt.Sprintf("%s%.4x", label, sha256.Sum256(identity)), stored: stored,
+		byKey: index(stored),
 		owned: map[resource.Key]bool{}, doubtful: map[resource.Key]bool{},
 	}
 	im.findShared(imported)
@@ -62,7 +63,8 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 	for owner, made := range groupBy(stored, ownerOf) {
 		shared, all := im.overlap(made)
 		sameLabel := filepath.IsAbs(source) && strings.HasPrefix(owner, label) // another checkout, or another project
-		if strings.HasPrefix(owner, format+":") && (2*shared > all || sameLabel && shared > 0 && 2*shared >= min(all, len(imported))) {
+		if strings.HasPrefix(owner, format+":") &&
+			(2*shared > all || sameLabel && shared > 0 && 2*shared >= min(all, len(imported))) {
 			names[owner] = true
 		}
 	}
@@ -75,13 +77,16 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 }
 
 func (im *Import) findShared(imported []resource.Object) {
-	named, claimed, hashes := index(imported), claims(imported), groupBy(All[*resource.APIKey](imported), func(k *resource.APIKey) string { return k.Hash })
+	named, claimed, hashes := index(imported), claims(imported), groupBy(
+		All[*resource.APIKey](imported), func(k *resource.APIKey) string { return k.Hash },
+	)
 	im.shared = map[resource.Key]bool{}
 	for _, obj := range im.stored {
 		shared := named[obj.Key()] != nil
 		switch old := obj.(type) {
 		case *resource.Route: // versions of an API have the same operation IDs
-			shared = (shared && im.format == Kong || claimed[old.Claims()[0].Token] != nil) && (old.Service == "" || named[serviceOf(old)] != nil)
+			shared = (shared && im.format == Kong || claimed[old.Claims()[0].Token] != nil) &&
+				(old.Service == "" || named[serviceOf(old)] != nil)
 		case *resource.APIKey:
 			shared = hashes[old.Hash] != nil
 		}
@@ -89,8 +94,8 @@ func (im *Import) findShared(imported []resource.Object) {
 	}
 }
 
-// overlap counts the resources of an earlier import that the files also have, and all of them. Common consumers alone do
-// not count if it has routes.
+// overlap counts the resources of an earlier import that the files also have, and all of them. Common consumers alone
+// do not count if it has routes.
 func (im *Import) overlap(made []resource.Object) (shared, all int) {
 	related := All[*resource.Route](made) == nil
 	for _, obj := range made {
@@ -169,7 +174,10 @@ func (im *Import) Mark(obj resource.Object) {
 		setData(consumer, "import", im.name)
 	}
 	if tags := tagsOf(obj); ownerOf(obj) != im.name {
-		*tags = append(slices.DeleteFunc(slices.Clone(*tags), func(tag string) bool { return strings.HasPrefix(tag, tagPrefix) }), tagPrefix+im.name)
+		*tags = append(
+			slices.DeleteFunc(slices.Clone(*tags), func(tag string) bool { return strings.HasPrefix(tag, tagPrefix) }),
+			tagPrefix+im.name,
+		)
 	}
 }
 

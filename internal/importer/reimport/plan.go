@@ -48,7 +48,13 @@ type planner struct {
 // Plan marks the imported resources, and adds the changes to stored ones, which it modifies. Afterwards, no leftover
 // admits a request that was rejected before.
 func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, error) {
-	p := &planner{Import: im, Options: options, plan: Plan{Put: slices.Clone(imported)}, claimed: claims(imported), used: map[resource.Key]bool{}}
+	p := &planner{
+		Import:  im,
+		Options: options,
+		plan:    Plan{Put: slices.Clone(imported)},
+		claimed: claims(imported),
+		used:    map[resource.Key]bool{},
+	}
 	p.nameKeys(imported)
 	p.keepSettings(imported)
 	p.imported = index(imported)
@@ -81,7 +87,10 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 				p.protect(route)
 			}
 			if p.use(obj); p.doubtful[key] {
-				p.warn("%s stays, because its origin is unknown; delete it if it is from an earlier version of these files", key)
+				p.warn(
+					"%s stays, because its origin is unknown; delete it if it is from an earlier version of these files",
+					key,
+				)
 			}
 		case p.used[key]:
 			p.use(obj)
@@ -157,7 +166,8 @@ func (p *planner) compare(old, obj resource.Object) {
 		p.grants = p.grants || ok && !slices.Equal(before.Tags, obj.Tags)
 	case *resource.Route:
 		if before, ok := old.(*resource.Route); ok {
-			if p.vacate(before, before.Paths); obj.Public && !before.Public { // the server takes public for an acknowledgment
+			// the server takes public for an acknowledgment
+			if p.vacate(before, before.Paths); obj.Public && !before.Public {
 				p.warn("%s becomes public", obj.Key())
 			}
 		}
@@ -168,7 +178,11 @@ func (p *planner) compare(old, obj resource.Object) {
 func (p *planner) protect(route *resource.Route) {
 	changed := p.keepServiceSteps(route)
 	if changed {
-		p.warn("%s is not from this import, and gets the steps that service %s loses; review its use", route.Key(), route.Service)
+		p.warn(
+			"%s is not from this import, and gets the steps that service %s loses; review its use",
+			route.Key(),
+			route.Service,
+		)
 	}
 	if p.admitsRevoked(route) && !bytes.Contains(route.Use, []byte(closedMessage)) {
 		changed, p.plan.Closes = true, true

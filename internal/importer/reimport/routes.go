@@ -58,7 +58,9 @@ func (p *planner) weakening(obj resource.Object) string {
 		}
 		for _, path := range old.Paths {
 			own := literalOf(path)
-			if slices.ContainsFunc(p.vacated, func(other string) bool { return strings.HasPrefix(other, own) || strings.HasPrefix(own, other) }) {
+			if slices.ContainsFunc(p.vacated, func(other string) bool {
+				return strings.HasPrefix(other, own) || strings.HasPrefix(own, other)
+			}) {
 				return "it may get the requests of a route that has changed"
 			}
 		}
@@ -72,9 +74,10 @@ func (p *planner) weakening(obj resource.Object) string {
 	if changed {
 		return obj.Key().String() + " has changed"
 	}
-	if holder, ok := obj.(resource.PolicyHolder); ok && p.grants && slices.ContainsFunc(holder.Steps(), func(s resource.Step) bool {
-		return s.Policy == "key-auth" || s.Policy == "auth" && bytes.Contains(s.Options, []byte(`"key-auth"`))
-	}) {
+	if holder, ok := obj.(resource.PolicyHolder); ok && p.grants &&
+		slices.ContainsFunc(holder.Steps(), func(s resource.Step) bool {
+			return s.Policy == "key-auth" || s.Policy == "auth" && bytes.Contains(s.Options, []byte(`"key-auth"`))
+		}) {
 		return "it would admit new keys or groups"
 	}
 	for _, key := range needs(obj) {
@@ -97,7 +100,9 @@ func pathOf(address string) string {
 // login is a password hash or a JWT credential in the steps of a service or its routes.
 type login struct{ service, text string }
 
-var loginText = regexp.MustCompile(`\$2a\$\d\d\$[./\w]{53}|"jwt":\{("issuer":"[^"]*",|"claims":\{[^}]*\},)?"(secret|key)":"[^"]*"`)
+var loginText = regexp.MustCompile(
+	`\$2a\$\d\d\$[./\w]{53}|"jwt":\{("issuer":"[^"]*",|"claims":\{[^}]*\},)?"(secret|key)":"[^"]*"`,
+)
 
 const revokedReason = "it has a password or JWT credential that the files no longer allow for its service"
 
@@ -144,8 +149,8 @@ var consumerList = regexp.MustCompile(`^"(basic_auth|request_header X-Consumer-[
 // hidesCredentials matches a directive, in JSON, that removes what basic_auth or jwt verifies.
 var hidesCredentials = regexp.MustCompile(`(?i)request_header -(Authorization|Cookie)(\\n|")`)
 
-// keepServiceSteps appends to a route the steps that its service loses, with those before them, which they may depend on.
-// A route from elsewhere follows new settings of limits and CORS, and new passwords.
+// keepServiceSteps appends to a route the steps that its service loses, with those before them, which they may depend
+// on. A route from elsewhere follows new settings of limits and CORS, and new passwords.
 func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 	key := serviceOf(route)
 	old, stored := p.byKey[key].(*resource.Service)
@@ -156,7 +161,8 @@ func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 	lost, remaining := 0, slices.Concat(route.Steps(), next.Steps())
 	for i, step := range old.Steps() {
 		list := consumerList.Find(step.Options)
-		follows := !p.owned[route.Key()] && (step.Policy == "rate-limit" || step.Policy == "cors" || list != nil) || bytes.Contains(list, []byte("-ID"))
+		follows := !p.owned[route.Key()] && (step.Policy == "rate-limit" || step.Policy == "cors" || list != nil) ||
+			bytes.Contains(list, []byte("-ID"))
 		if !slices.ContainsFunc(remaining, func(s resource.Step) bool {
 			return s.Policy == step.Policy && s.Module == step.Module && s.When == step.When &&
 				(follows && bytes.HasPrefix(s.Options, list) || bytes.Equal(s.Options, step.Options))
@@ -181,7 +187,9 @@ func leaveCredentials(steps []json.RawMessage, service *resource.Service) []json
 			return line
 		})
 	}
-	return slices.DeleteFunc(steps, func(step json.RawMessage) bool { return bytes.Contains(step, []byte(`"caddy":""`)) })
+	return slices.DeleteFunc(steps, func(step json.RawMessage) bool {
+		return bytes.Contains(step, []byte(`"caddy":""`))
+	})
 }
 
 func (p *planner) close(route *resource.Route) {

@@ -52,7 +52,9 @@ type bundleOutput struct {
 }
 
 func newBundler(sources []Source, o Options) *bundler {
-	b := &bundler{Options: o, byName: make(map[string]Source, len(sources)), entry: sources[0], imported: map[string]bool{}}
+	b := &bundler{
+		Options: o, byName: make(map[string]Source, len(sources)), entry: sources[0], imported: map[string]bool{},
+	}
 	b.unresolved, b.loaded = map[importSite]string{}, map[string]*loaded{}
 	for _, s := range sources {
 		b.byName[s.Name] = s
@@ -64,7 +66,10 @@ func newBundler(sources []Source, o Options) *bundler {
 // also transpile classes and spread syntax, which then run four times slower.
 func (b *bundler) bundle() (*bundleOutput, error) {
 	result := api.Build(b.options())
-	if !b.async && slices.ContainsFunc(result.Errors, func(m api.Message) bool { return strings.HasPrefix(m.Text, topLevelAwait) }) {
+	if !b.async &&
+		slices.ContainsFunc(result.Errors, func(m api.Message) bool {
+			return strings.HasPrefix(m.Text, topLevelAwait)
+		}) {
 		b.async = true
 		return b.bundle()
 	}
@@ -193,7 +198,9 @@ func (b *bundler) resolve(args api.OnResolveArgs) (api.OnResolveResult, error) {
 	spec := strings.TrimPrefix(args.Path, "node:")
 	if m, ok := b.Host[spec]; ok && (reserved(spec) || !b.has(spec)) {
 		if m.Unavailable != "" {
-			return api.OnResolveResult{Errors: []api.Message{{Text: fmt.Sprintf("module %q: %s", spec, m.Unavailable)}}}, nil
+			return api.OnResolveResult{
+				Errors: []api.Message{{Text: fmt.Sprintf("module %q: %s", spec, m.Unavailable)}},
+			}, nil
 		}
 		if args.Kind == api.ResolveJSImportStatement {
 			return api.OnResolveResult{Path: spec, Namespace: nsHost, SideEffects: api.SideEffectsFalse}, nil
@@ -237,7 +244,8 @@ func (b *bundler) lookup(spec, importer string) (string, bool) {
 	if strings.HasPrefix(spec, ".") && strings.Contains(importer, "/") {
 		names = append(names, path.Join(path.Dir(importer), spec))
 	}
-	if runtime, ok := strings.CutSuffix(spec, jsxRuntime); ok && !b.has(spec) { // a user module may be its own JSX runtime
+	// a user module may be its own JSX runtime
+	if runtime, ok := strings.CutSuffix(spec, jsxRuntime); ok && !b.has(spec) {
 		return b.lookup(runtime, importer)
 	}
 	for _, name := range names {

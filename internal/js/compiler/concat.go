@@ -46,12 +46,19 @@ func guardConcatenation(program *ast.Program, outer *ast.FunctionLiteral) (guard
 			if e := *node; isSum(e) && !exempt[e] && longOperands(e) > 1 {
 				exempt[e], guarded = true, true
 				at := e.Idx0()
-				*node = &ast.CallExpression{Callee: &ast.Identifier{Name: concatParam, Idx: at}, LeftParenthesis: at, ArgumentList: []ast.Expression{e}, RightParenthesis: at}
+				*node = &ast.CallExpression{
+					Callee:           &ast.Identifier{Name: concatParam, Idx: at},
+					LeftParenthesis:  at,
+					ArgumentList:     []ast.Expression{e},
+					RightParenthesis: at,
+				}
 			}
 		}
 	})
 	if guarded {
-		outer.ParameterList.List = append(outer.ParameterList.List, &ast.Binding{Target: &ast.Identifier{Name: concatParam}})
+		outer.ParameterList.List = append(outer.ParameterList.List, &ast.Binding{
+			Target: &ast.Identifier{Name: concatParam},
+		})
 	}
 	return guarded
 }

@@ -21,7 +21,9 @@ func correctFinally(program *ast.Program, code string) {
 	eachReturn(program, func(_ *ast.ReturnStatement, around []tryBlock) {
 		for i, b := range around {
 			if i < len(around)-1 && b.block == b.try.Finally && saved[b.try] == nil {
-				saved[b.try] = &ast.Identifier{Idx: b.block.RightBrace, Name: unistring.String(fmt.Sprint("result ", len(saved)))}
+				saved[b.try] = &ast.Identifier{
+					Idx: b.block.RightBrace, Name: unistring.String(fmt.Sprint("result ", len(saved))),
+				}
 			}
 		}
 	})
@@ -45,11 +47,14 @@ func correctFinally(program *ast.Program, code string) {
 				if n.Argument != nil { // in a sequence, an anonymous function does not get the variable's name
 					values = append(values, n.Argument)
 				}
-				n.Argument = &ast.AssignExpression{Operator: jstoken.ASSIGN, Left: v, Right: &ast.SequenceExpression{Sequence: values}}
+				n.Argument = &ast.AssignExpression{
+					Operator: jstoken.ASSIGN, Left: v, Right: &ast.SequenceExpression{Sequence: values},
+				}
 			}
 		}
 	})
-	for try, v := range saved { // "try { let v; … } finally {}" declares the variable without a change to the parent node
+	// "try { let v; … } finally {}" declares the variable without a change to the parent node
+	for try, v := range saved {
 		inner, let := *try, &ast.LexicalDeclaration{Idx: try.Try, Token: jstoken.LET, List: []*ast.Binding{{Target: v}}}
 		*try = ast.TryStatement{Try: try.Try, Body: block(try, let, &inner), Finally: block(v)}
 	}

@@ -27,7 +27,8 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 		switch n := node.(type) {
 		case *ast.Binding:
 			if id, ok := n.Target.(*ast.Identifier); ok && n.Initializer != nil &&
-				(strings.HasPrefix(id.Name.String(), "__asyncGenerator") || strings.HasPrefix(id.Name.String(), "__yieldStar")) {
+				(strings.HasPrefix(id.Name.String(), "__asyncGenerator") ||
+					strings.HasPrefix(id.Name.String(), "__yieldStar")) {
 				helper, method = n, nil
 			}
 		case *ast.BinaryExpression:
@@ -39,13 +40,15 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 				method = target.Member
 			}
 		case *ast.NewExpression: // In new __await(promise, 1), replace 1 with k === "return" ? 1 : 2.
-			if helper != nil && method != nil && len(n.ArgumentList) == 2 && n.New < helper.Initializer.Idx1() && isNumber(n.ArgumentList[1]) {
+			if helper != nil && method != nil && len(n.ArgumentList) == 2 && n.New < helper.Initializer.Idx1() &&
+				isNumber(n.ArgumentList[1]) {
 				n.ArgumentList[1] = &ast.ConditionalExpression{
 					Test:       equal(method, &ast.StringLiteral{Idx: n.New, Value: "return"}),
 					Consequent: n.ArgumentList[1], Alternate: &ast.NumberLiteral{Idx: n.New, Value: int64(2)},
 				}
 			}
-		case *ast.CallExpression: // In resume(k === "return" ? k : "next", v[1] ? … : …, yes, no), also require v[1] === 1.
+		// In resume(k === "return" ? k : "next", v[1] ? … : …, yes, no), also require v[1] === 1.
+		case *ast.CallExpression:
 			if helper == nil || len(n.ArgumentList) != 4 || n.LeftParenthesis >= helper.Initializer.Idx1() {
 				return
 			}
@@ -97,7 +100,8 @@ func correctGeneratorBodies(program *ast.Program, awaits map[unistring.String]un
 		case *ast.ReturnStatement:
 			if await := bodies[enclosing(n)]; await != "" && n.Argument != nil {
 				n.Argument = &ast.YieldExpression{Yield: n.Return, Argument: &ast.NewExpression{
-					New: n.Return, Callee: &ast.Identifier{Idx: n.Return, Name: await}, ArgumentList: []ast.Expression{n.Argument},
+					New: n.Return, Callee: &ast.Identifier{Idx: n.Return, Name: await},
+					ArgumentList: []ast.Expression{n.Argument},
 				}}
 			}
 		}

@@ -40,8 +40,9 @@ type Helper struct {
 func (p *Script) findHooks(t *tree, hooks []string) {
 	f := &hookFinder{
 		tree: t, hooks: hooks, ignored: map[ast.Expression]bool{}, definitions: map[string][]span{},
-		uses: map[string][]file.Idx{}, imports: map[string][]file.Idx{}, owners: map[string][]span{}, selfReads: map[string][]file.Idx{},
-		literals: map[span]bool{}, assigned: map[unistring.String]span{}, objects: map[unistring.String]span{},
+		uses: map[string][]file.Idx{}, imports: map[string][]file.Idx{}, owners: map[string][]span{},
+		selfReads: map[string][]file.Idx{},
+		literals:  map[span]bool{}, assigned: map[unistring.String]span{}, objects: map[unistring.String]span{},
 	}
 	walk(t.Program, f.visit)
 	_, wrapped := f.exported["default"].(*ast.DotExpression)
@@ -69,7 +70,8 @@ func (f *hookFinder) unexported(name string) (u Unexported, ok bool) {
 	id, ok := value.(*ast.Identifier)
 	if !ok { // an import from a CommonJS module, or a constant
 		if dot, ok := value.(*ast.DotExpression); ok {
-			u.Foreign, u.Used = true, len(f.imports[string(dot.Identifier.Name)]) > 0 || !f.relevant(dot.Identifier.Name)
+			u.Foreign, u.Used = true, len(f.imports[string(dot.Identifier.Name)]) > 0 ||
+				!f.relevant(dot.Identifier.Name)
 		}
 		return u, value != nil
 	}
@@ -101,7 +103,8 @@ func (f *hookFinder) isOwn(at file.Idx) bool {
 	// The entry module was itself bundled from several files, and f.own names the last of them. Normally that is the
 	// author's entry file. However, an entry file that only re-exports contributes no code, and f.own then names an
 	// imported file. To detect this, also compare name with the entry file embedded in the source map, f.original.file.
-	return !strings.Contains(name, packagesDir) && (f.original.file == "" || path.Base(name) == path.Base(f.original.file))
+	return !strings.Contains(name, packagesDir) &&
+		(f.original.file == "" || path.Base(name) == path.Base(f.original.file))
 }
 
 // helper reports whether the method with the given hook name looks like an internal helper, because its own class or
@@ -115,7 +118,8 @@ func (f *hookFinder) helper(name string) (h Helper, ok bool) {
 			h.Position = cmp.Or(f.editable(owner.from), h.Position)
 		case f.literals[owner]:
 			h.InLiteral = true
-		case f.files[f.position(owner.from).Filename] != "": // defined in the author's code, not in a third-party package
+		// defined in the author's code, not in a third-party package
+		case f.files[f.position(owner.from).Filename] != "":
 			return h, false
 		}
 	}

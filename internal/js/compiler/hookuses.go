@@ -197,7 +197,8 @@ func (f *hookFinder) call(n *ast.CallExpression) {
 		f.ignore(n.ArgumentList[0])
 	case id != nil && strings.HasPrefix(string(id.Name), "__export"):
 		f.generated = spanOf(n)
-	case isGlobalObject(n.ArgumentList[0]): // as in Object.defineProperty(globalThis, ...) or Object.assign(globalThis, ...)
+	// as in Object.defineProperty(globalThis, ...) or Object.assign(globalThis, ...)
+	case isGlobalObject(n.ArgumentList[0]):
 		f.record(f.definitions, keyName(n.ArgumentList[1]), n)
 		for name, value := range members(n.ArgumentList[1]) {
 			f.setGlobal(unistring.String(name), value, value)

@@ -77,7 +77,8 @@ func keepNames(program *ast.Program, code string) {
 		}
 		unused = unused && !nameHelper.called
 	}
-	if unused && defProp != nil && strings.Count(code, "__defProp") == 2 { // __defProp occurs only in its declaration and in __name
+	// __defProp occurs only in its declaration and in __name
+	if unused && defProp != nil && strings.Count(code, "__defProp") == 2 {
 		defProp.Initializer = nil
 	}
 }
@@ -87,7 +88,8 @@ func keepNames(program *ast.Program, code string) {
 //	(target, value) => __defProp(target, "name", { value, configurable: true })
 func isNameHelper(e ast.Expression) bool {
 	f, ok := e.(*ast.ArrowFunctionLiteral)
-	return ok && strings.HasPrefix(f.Source, "(target") && strings.Contains(f.Source, `, "name", { value`) && strings.HasSuffix(f.Source, ", configurable: true })")
+	return ok && strings.HasPrefix(f.Source, "(target") && strings.Contains(f.Source, `, "name", { value`) &&
+		strings.HasSuffix(f.Source, ", configurable: true })")
 }
 
 // call returns the arguments of e if it is a __name call.
@@ -156,7 +158,11 @@ func (n nameHelpers) inline(e ast.Expression) ast.Expression {
 	case isAnonymous(f):
 		key := &ast.StringLiteral{Idx: f.Idx0(), Value: name}
 		return &ast.BracketExpression{
-			Left:   &ast.ObjectLiteral{LeftBrace: f.Idx0(), RightBrace: f.Idx1(), Value: []ast.Property{&ast.PropertyKeyed{Key: key, Kind: ast.PropertyKindValue, Value: f}}},
+			Left: &ast.ObjectLiteral{
+				LeftBrace:  f.Idx0(),
+				RightBrace: f.Idx1(),
+				Value:      []ast.Property{&ast.PropertyKeyed{Key: key, Kind: ast.PropertyKindValue, Value: f}},
+			},
 			Member: key,
 		}
 	}

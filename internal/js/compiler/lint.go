@@ -27,7 +27,9 @@ type Findings struct {
 func (p *Script) Lint(src Source, o Options) Findings {
 	p.linting.Do(func() {
 		p.whole = p.Findings
-		omitted := func(name string) bool { return name != "default" && name != o.Data && !slices.Contains(o.Hooks, name) }
+		omitted := func(name string) bool {
+			return name != "default" && name != o.Data && !slices.Contains(o.Hooks, name)
+		}
 		if !slices.ContainsFunc(exportsOf(string(src.Code)), omitted) {
 			return
 		}
@@ -44,7 +46,11 @@ func (p *Script) Lint(src Source, o Options) Findings {
 }
 
 func (t *tree) lint(o Options) (found Findings) {
-	g := &globals{tree: t, exists: o.HasGlobal, known: map[string]bool{"arguments": true, "require": true, "module": true, "exports": true}}
+	g := &globals{
+		tree:   t,
+		exists: o.HasGlobal,
+		known:  map[string]bool{"arguments": true, "require": true, "module": true, "exports": true},
+	}
 	worker := workerOf(t)
 	walk(t.Program, func(node any) {
 		g.collect(node)

@@ -58,7 +58,10 @@ func (b *bundler) loadHost(args api.OnLoadArgs) (api.OnLoadResult, error) {
 			fmt.Fprintf(&s, "export default /* @__PURE__ */ %s.host(%q, \"default\");\n", runtimeParam, args.Path)
 			continue
 		}
-		fmt.Fprintf(&s, "const $%s = /* @__PURE__ */ %s.host(%q, %q);\nexport { $%[1]s as %[1]s };\n", name, runtimeParam, args.Path, name)
+		fmt.Fprintf(
+			&s, "const $%s = /* @__PURE__ */ %s.host(%q, %q);\nexport { $%[1]s as %[1]s };\n", name, runtimeParam,
+			args.Path, name,
+		)
 	}
 	if !hasDefault {
 		fmt.Fprintf(&s, "export default /* @__PURE__ */ %s.host(%q);\n", runtimeParam, args.Path)

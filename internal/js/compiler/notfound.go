@@ -50,12 +50,16 @@ func loadAbsent(args api.OnLoadArgs) (api.OnLoadResult, error) {
 func (b *bundler) notFoundMessage(spec, importer string) string {
 	msg := fmt.Sprintf("module %q not found", spec)
 	if name := relativeName(spec, importer); name != "" {
-		return fmt.Sprintf("%s: list its file as a module named %s, and add %[2]s to the end of modules in the route", msg, name)
+		return fmt.Sprintf(
+			"%s: list its file as a module named %s, and add %[2]s to the end of modules in the route", msg, name,
+		)
 	}
 	if names := b.dependencyNames(); len(names) > 0 && !reserved(spec) {
 		msg += "; modules: " + strings.Join(names, ", ")
 	}
-	host := slices.DeleteFunc(slices.Sorted(maps.Keys(b.Host)), func(name string) bool { return b.Host[name].Unavailable != "" })
+	host := slices.DeleteFunc(slices.Sorted(maps.Keys(b.Host)), func(name string) bool {
+		return b.Host[name].Unavailable != ""
+	})
 	if len(host) > 0 {
 		msg += "; built in: " + strings.Join(host, ", ")
 	}

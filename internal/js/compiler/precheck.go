@@ -14,14 +14,17 @@ const (
 	maxDeep    = 20000     // operators, arrows and else branches, summed over all open brackets
 	maxSquares = 100000000 // sum of length² over all operator chains; at the limit, parsing takes about a second
 	maxCubes   = 500000000 // sum of length³ over all arrow chains; at the limit, parsing takes about a second
-	maxForks   = 16        // alternative tokenizations, caused by slashes that may be a division or a regular expression
-	maxGroups  = 200       // nested groups in a regular expression
+	// alternative tokenizations, caused by slashes that may be a division or a regular expression
+	maxForks  = 16
+	maxGroups = 200 // nested groups in a regular expression
 )
 
 // Precheck rejects a source that would overflow a parser's stack or take too long to parse. It runs in linear time.
 func Precheck(src Source) error {
 	if len(src.Code) > MaxSource {
-		return src.errorAt(TooLarge, 0, fmt.Sprintf("source is %d bytes, at most %d are allowed", len(src.Code), MaxSource))
+		return src.errorAt(
+			TooLarge, 0, fmt.Sprintf("source is %d bytes, at most %d are allowed", len(src.Code), MaxSource),
+		)
 	}
 	text := string(src.Code)
 	todo := []*branch{{scanner: &scanner{src: text}, frames: []frame{{sequence: true}}}}
@@ -67,14 +70,22 @@ func (r *branch) top() *frame { return &r.frames[len(r.frames)-1] }
 // interpretation and passes the other to fork.
 func (r *branch) scan(src *Source, fork func(*branch) bool) error {
 	for {
-		p := previousToken{operand: r.operand, ended: r.tok == tokSemicolon || r.tok == tokClose, control: r.tok == tokClose && !r.operand}
+		p := previousToken{
+			operand: r.operand,
+			ended:   r.tok == tokSemicolon || r.tok == tokClose,
+			control: r.tok == tokClose && !r.operand,
+		}
 		r.next()
 		if r.fork != nil {
 			other := *r
 			other.scanner, other.frames = r.fork, append([]frame(nil), r.frames...)
 			r.fork = nil
 			if !fork(&other) {
-				return src.errorAt(TooLarge, r.start, "too many slashes that could be a division or a regular expression; parenthesize regular expressions that begin a statement")
+				return src.errorAt(
+					TooLarge,
+					r.start,
+					"too many slashes that could be a division or a regular expression; parenthesize regular expressions that begin a statement",
+				)
 			}
 			if err := other.step(src, p); err != nil {
 				return err
@@ -109,7 +120,9 @@ func (r *branch) step(src *Source, p previousToken) error {
 	}
 	if r.regex {
 		if at := DeepGroup(r.text); at >= 0 {
-			return src.errorAt(TooLarge, r.start+at, fmt.Sprintf("groups of a regular expression nest deeper than %d", maxGroups))
+			return src.errorAt(
+				TooLarge, r.start+at, fmt.Sprintf("groups of a regular expression nest deeper than %d", maxGroups),
+			)
 		}
 	}
 	r.count(p)
@@ -117,7 +130,8 @@ func (r *branch) step(src *Source, p previousToken) error {
 		return src.errorAt(TooLarge, r.start, msg)
 	}
 	rest := r.src[r.start:]
-	if r.tok == tokOperator && strings.HasPrefix(rest, "<!--") || r.tok == tokPostfix && r.newline && strings.HasPrefix(rest, "-->") {
+	if r.tok == tokOperator && strings.HasPrefix(rest, "<!--") ||
+		r.tok == tokPostfix && r.newline && strings.HasPrefix(rest, "-->") {
 		return src.errorAt(Syntax, r.start, "HTML-like comments are not supported")
 	}
 	return nil
@@ -202,7 +216,8 @@ func (r *branch) isTemplate() bool { return r.src[r.start] == '`' }
 // startsStatement reports whether a keyword after an operand begins a new statement.
 func (r *branch) startsStatement() bool {
 	switch r.text {
-	case "in", "instanceof", "of", "as", "satisfies", "is", "extends", "else", "infer", "keyof", "asserts", "readonly", "unique":
+	case "in", "instanceof", "of", "as", "satisfies", "is", "extends", "else", "infer", "keyof", "asserts", "readonly",
+		"unique":
 		return false
 	case "async", "await", "yield":
 		return r.newline
@@ -235,7 +250,9 @@ func (r *branch) exceeded() string {
 	case len(r.frames) > maxNesting:
 		return fmt.Sprintf("brackets nest deeper than %d", maxNesting)
 	case f.ops > maxChain, f.commas > maxChain, f.elses > maxChain:
-		return fmt.Sprintf("more than %d operators in one expression; join long strings with a template literal or an array", maxChain)
+		return fmt.Sprintf(
+			"more than %d operators in one expression; join long strings with a template literal or an array", maxChain,
+		)
 	case f.arrows > maxArrows:
 		return fmt.Sprintf("more than %d chained arrow functions", maxArrows)
 	case r.deep > maxDeep:

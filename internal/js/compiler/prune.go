@@ -28,8 +28,10 @@ const (
 var (
 	exportCall   = regexp.MustCompile(`^__export\(([\w$]+), \{\n`)
 	exportMember = regexp.MustCompile(`^  ([\w$]+): \(\) => ([\w$]+),?\n`)
-	topFunction  = regexp.MustCompile(`^(?:async )?function\*? ([\w$]+)\(|^var ([\w$]+) = /\* @__PURE__ \*/ __name\((?:async )?\(`)
-	nameCall     = regexp.MustCompile(`^__name\(([\w$]+), "([\w$]+)"\);\n`)
+	topFunction  = regexp.MustCompile(
+		`^(?:async )?function\*? ([\w$]+)\(|^var ([\w$]+) = /\* @__PURE__ \*/ __name\((?:async )?\(`,
+	)
+	nameCall = regexp.MustCompile(`^__name\(([\w$]+), "([\w$]+)"\);\n`)
 )
 
 // usage records how a bundle uses each identifier, ignoring scopes.
@@ -42,7 +44,9 @@ type usage struct {
 
 // usageOf scans code for uses of identifiers. It returns nil if the code can be tokenized in several ways.
 func usageOf(code string) *usage {
-	u := &usage{whole: map[string]int{}, partial: map[string]int{}, members: map[[2]string]bool{}, thisFree: map[string]bool{}}
+	u := &usage{
+		whole: map[string]int{}, partial: map[string]int{}, members: map[[2]string]bool{}, thisFree: map[string]bool{},
+	}
 	var in enclosing
 	for s := (scanner{src: code}); s.next() != tokEOF; {
 		if s.fork != nil {
@@ -58,7 +62,8 @@ func usageOf(code string) *usage {
 			member := scanner{src: rest}
 			member.next()
 			key, after := [2]string{name, rest[:member.pos]}, strings.TrimPrefix(rest[member.pos:], "?.")
-			u.members[key] = u.members[key] || !constructs && strings.HasPrefix(after, "(") || strings.HasPrefix(after, "`")
+			u.members[key] = u.members[key] || !constructs && strings.HasPrefix(after, "(") ||
+				strings.HasPrefix(after, "`")
 			u.partial[name]++
 			continue
 		}
@@ -125,7 +130,8 @@ func pruneNamespaces(code string) string {
 	for range maxNamespaceDepth {
 		for _, at := range u.calls {
 			call := exportCall.FindStringSubmatch(line(at))
-			if call == nil || u.whole[call[1]] != 2 || !strings.HasSuffix(code[:at], "\nvar "+call[1]+" = {};\n") || u.reflects(call[1]) {
+			if call == nil || u.whole[call[1]] != 2 || !strings.HasSuffix(code[:at], "\nvar "+call[1]+" = {};\n") ||
+				u.reflects(call[1]) {
 				continue
 			}
 			u.whole[call[1]] = 0 // skip this namespace in later passes
@@ -136,7 +142,8 @@ func pruneNamespaces(code string) string {
 		}
 	}
 	for _, at := range u.calls {
-		if m := nameCall.FindStringSubmatch(line(at)); m != nil && (m[1] == m[2] || u.whole[m[1]]+u.partial[m[1]] == 2) {
+		if m := nameCall.FindStringSubmatch(line(at)); m != nil &&
+			(m[1] == m[2] || u.whole[m[1]]+u.partial[m[1]] == 2) {
 			blank(at)
 		}
 	}
@@ -168,7 +175,9 @@ func (u *usage) unused(object, code string, at int) map[int]string {
 // reflects reports whether the bundle uses an Object.prototype method on the object, such as hasOwnProperty. Such a
 // method could detect that members were removed.
 func (u *usage) reflects(object string) bool {
-	return slices.ContainsFunc([]string{"hasOwnProperty", "propertyIsEnumerable", "valueOf", "__lookupGetter__"}, func(method string) bool {
+	return slices.ContainsFunc([]string{
+		"hasOwnProperty", "propertyIsEnumerable", "valueOf", "__lookupGetter__",
+	}, func(method string) bool {
 		return u.members[[2]string{object, method}]
 	})
 }

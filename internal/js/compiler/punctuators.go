@@ -10,7 +10,9 @@ import (
 func (s *scanner) slash() {
 	end, risky := regexEnd(s.src[s.pos:])
 	divide := s.operand
-	if end > 0 && risky && (s.ambiguous || s.operand && s.newline || s.last == '>' || s.last == '+' || s.last == '-' || s.tok == tokPostfix) {
+	if end > 0 && risky &&
+		(s.ambiguous || s.operand && s.newline || s.last == '>' || s.last == '+' || s.last == '-' ||
+			s.tok == tokPostfix) {
 		other := s.clone()
 		if divide {
 			other.takeRegex(end)
@@ -118,7 +120,8 @@ func (s *scanner) punctuator(c byte) {
 
 // operators lists the multi-character operators, longest first.
 var operators = [...]string{
-	">>>=", "===", "!==", "**=", "<<=", ">>=", ">>>", "&&=", "||=", "==", "!=", "<=", ">=", "&&", "||", "**", "<<", ">>",
+	">>>=", "===", "!==", "**=", "<<=", ">>=", ">>>", "&&=", "||=", "==", "!=", "<=", ">=", "&&", "||", "**", "<<",
+	">>",
 	"+=", "-=", "*=", "%=", "&=", "|=", "^=",
 }
 

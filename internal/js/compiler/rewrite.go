@@ -19,7 +19,9 @@ func (p *Script) translateRegexes(program *ast.Program) (err error) {
 		if s, ok := node.(*ast.ExpressionStatement); ok {
 			// goja does not validate a literal whose value is unused. Wrap the literal in an array to force validation.
 			if _, ok := s.Expression.(*ast.RegExpLiteral); ok {
-				s.Expression = &ast.ArrayLiteral{LeftBracket: s.Idx0(), RightBracket: s.Idx1(), Value: []ast.Expression{s.Expression}}
+				s.Expression = &ast.ArrayLiteral{
+					LeftBracket: s.Idx0(), RightBracket: s.Idx1(), Value: []ast.Expression{s.Expression},
+				}
 			}
 		}
 		literal, ok := node.(*ast.RegExpLiteral)
@@ -41,14 +43,18 @@ func (p *Script) translateRegexes(program *ast.Program) (err error) {
 
 // errorAt returns an error in the format of goja's compiler.
 func errorAt(program *ast.Program, at file.Idx, message string) error {
-	return &goja.CompilerSyntaxError{CompilerError: goja.CompilerError{Message: message, File: program.File, Offset: int(at) - 1}}
+	return &goja.CompilerSyntaxError{
+		CompilerError: goja.CompilerError{Message: message, File: program.File, Offset: int(at) - 1},
+	}
 }
 
 // guardBigInts adds size checks to shifts and exponentiation, which can produce a huge BigInt in one step. esbuild has
 // already rewritten exponentiation to calls of __pow.
 func (p *Script) guardBigInts(program *ast.Program) {
 	guard := func(name string) ast.Expression {
-		return &ast.DotExpression{Left: &ast.Identifier{Name: runtimeParam}, Identifier: ast.Identifier{Name: unistring.String(name)}}
+		return &ast.DotExpression{
+			Left: &ast.Identifier{Name: runtimeParam}, Identifier: ast.Identifier{Name: unistring.String(name)},
+		}
 	}
 	shift := func(left, right ast.Expression) ast.Expression {
 		// If either operand is a Number, the result cannot be a BigInt, because mixing the two types throws.
@@ -57,7 +63,9 @@ func (p *Script) guardBigInts(program *ast.Program) {
 		}
 		p.UsesShift = true
 		at := right.Idx0()
-		call := &ast.CallExpression{Callee: guard("shift"), LeftParenthesis: at, ArgumentList: []ast.Expression{right}, RightParenthesis: at}
+		call := &ast.CallExpression{
+			Callee: guard("shift"), LeftParenthesis: at, ArgumentList: []ast.Expression{right}, RightParenthesis: at,
+		}
 		id, ok := right.(*ast.Identifier)
 		if !ok {
 			return call
@@ -65,7 +73,12 @@ func (p *Script) guardBigInts(program *ast.Program) {
 		// The shift count is a variable, so generate: typeof x === "number" ? x : shift(x). This avoids the cost of the
 		// size check for ordinary numbers, which matters in code such as hash functions.
 		kind := &ast.UnaryExpression{Operator: jstoken.TYPEOF, Idx: at, Operand: id}
-		test := &ast.BinaryExpression{Operator: jstoken.STRICT_EQUAL, Left: kind, Right: &ast.StringLiteral{Idx: at, Value: "number"}, Comparison: true}
+		test := &ast.BinaryExpression{
+			Operator:   jstoken.STRICT_EQUAL,
+			Left:       kind,
+			Right:      &ast.StringLiteral{Idx: at, Value: "number"},
+			Comparison: true,
+		}
 		return &ast.ConditionalExpression{Test: test, Consequent: id, Alternate: call}
 	}
 	walk(program, func(node any) {
@@ -81,7 +94,8 @@ func (p *Script) guardBigInts(program *ast.Program) {
 				node.Right = shift(nil, node.Right)
 			}
 		case *ast.Binding:
-			if id, ok := node.Target.(*ast.Identifier); ok && strings.HasPrefix(id.Name.String(), "__pow") && isMathPow(node.Initializer) {
+			if id, ok := node.Target.(*ast.Identifier); ok && strings.HasPrefix(id.Name.String(), "__pow") &&
+				isMathPow(node.Initializer) {
 				node.Initializer, p.UsesPow = guard("pow"), true
 			}
 		}

@@ -27,10 +27,14 @@ const (
 // such a word, a slash may be either a division or the start of a regular expression.
 var keywords = func() map[string]bool {
 	m := map[string]bool{} // true if the word can never be an identifier
-	for w := range strings.FieldsSeq("await case class delete do else extends for function if in instanceof new return throw typeof void while with const var import export default enum") {
+	for w := range strings.FieldsSeq(
+		"await case class delete do else extends for function if in instanceof new return throw typeof void while with const var import export default enum",
+	) {
 		m[w] = true
 	}
-	for w := range strings.FieldsSeq("yield async of as satisfies keyof infer is asserts readonly unique let static get set abstract declare type interface namespace module") {
+	for w := range strings.FieldsSeq(
+		"yield async of as satisfies keyof infer is asserts readonly unique let static get set abstract declare type interface namespace module",
+	) {
 		m[w] = false
 	}
 	m["await"] = false
@@ -160,7 +164,8 @@ func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 // isWordByte reports whether c begins or continues an identifier. A backslash begins an escape, and all non-ASCII bytes
 // count as letters.
 func isWordByte(c byte) bool {
-	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || c == '_' || c == '$' || c == '#' || c == '@' || c == '\\' || c >= utf8.RuneSelf
+	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || c == '_' || c == '$' || c == '#' || c == '@' || c == '\\' ||
+		c >= utf8.RuneSelf
 }
 
 func (s *scanner) word() {

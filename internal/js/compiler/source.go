@@ -102,7 +102,14 @@ func (s *loaded) files() []string {
 func (s Source) errorAt(kind Kind, offset int, msg string) *Error {
 	before := s.Code[:min(offset, len(s.Code))]
 	line := before[bytes.LastIndexByte(before, '\n')+1:]
-	e := &Error{Module: s.Name, Kind: kind, File: s.File(), Line: bytes.Count(before, []byte("\n")) + 1, Column: utf8.RuneCount(line) + 1, Message: msg}
+	e := &Error{
+		Module:  s.Name,
+		Kind:    kind,
+		File:    s.File(),
+		Line:    bytes.Count(before, []byte("\n")) + 1,
+		Column:  utf8.RuneCount(line) + 1,
+		Message: msg,
+	}
 	s.applySourceMap(e)
 	return e
 }

@@ -32,7 +32,9 @@ func makeStrict(program *ast.Program, code string) error {
 	body := inner.Body.(*ast.BlockStatement)
 	if sloppy := extractSloppy(body.List); len(sloppy) > 0 {
 		shared := shareVariables(inner, sloppy, code)
-		shared = append(shared, &ast.Binding{Target: &ast.Identifier{Name: sloppyName}, Initializer: &ast.ArrayLiteral{Value: sloppy}})
+		shared = append(shared, &ast.Binding{
+			Target: &ast.Identifier{Name: sloppyName}, Initializer: &ast.ArrayLiteral{Value: sloppy},
+		})
 		outer.DeclarationList = append(outer.DeclarationList, &ast.VariableDeclaration{List: shared})
 		outer.Body.List = append([]ast.Statement{&ast.VariableStatement{List: shared}}, outer.Body.List...)
 	}
@@ -128,13 +130,16 @@ func isStrict(module *ast.ObjectLiteral) bool {
 func shareVariables(fn *ast.ArrowFunctionLiteral, modules []ast.Expression, code string) (shared []*ast.Binding) {
 	words := map[string]bool{}
 	for _, m := range modules {
-		for word := range strings.FieldsFuncSeq(code[m.Idx0()-1:m.Idx1()-1], func(c rune) bool { return c < 0x80 && !isWordByte(byte(c)) && !isDigit(byte(c)) }) {
+		for word := range strings.FieldsFuncSeq(code[m.Idx0()-1:m.Idx1()-1], func(c rune) bool {
+			return c < 0x80 && !isWordByte(byte(c)) && !isDigit(byte(c))
+		}) {
 			words[word] = true
 		}
 	}
 	isShared := func(b *ast.Binding) bool {
 		id, ok := b.Target.(*ast.Identifier)
-		return ok && (words[id.Name.String()] || strings.HasPrefix(id.Name.String(), "__await")) // correctGeneratorBodies adds uses
+		// correctGeneratorBodies adds uses
+		return ok && (words[id.Name.String()] || strings.HasPrefix(id.Name.String(), "__await"))
 	}
 	for _, d := range fn.DeclarationList {
 		var own []*ast.Binding

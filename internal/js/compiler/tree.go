@@ -35,7 +35,8 @@ func (out *bundleOutput) parse() (*tree, error) {
 // position maps an offset in the bundle to a position in the original source file.
 func (t *tree) position(at file.Idx) file.Position {
 	p := t.File.Position(int(at) - t.File.Base())
-	if name, err := url.PathUnescape(p.Filename); err == nil && t.files[name] != "" { // goja escapes the file name like a URL
+	// goja escapes the file name like a URL
+	if name, err := url.PathUnescape(p.Filename); err == nil && t.files[name] != "" {
 		p.Filename = name
 	}
 	return p

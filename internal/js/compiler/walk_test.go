@@ -60,7 +60,8 @@ func walkValue(v reflect.Value, f func(node any)) {
 			return // positions of the parser
 		}
 		for i := range v.NumField() {
-			if f0 := v.Type().Field(i); f0.IsExported() && f0.Name != "DeclarationList" { // it duplicates nodes of the body
+			// it duplicates nodes of the body
+			if f0 := v.Type().Field(i); f0.IsExported() && f0.Name != "DeclarationList" {
 				walkValue(v.Field(i), f)
 			}
 		}

@@ -17,7 +17,8 @@ func workersWarning(node any) string {
 		switch name := n.Identifier.Name; {
 		case name == "passThroughOnException":
 			return "passThroughOnException does nothing; catch the error, or export an errorHandler"
-		case name == "cf" && (nameBegins(n.Left, "req") || nameBegins(n.Left, "raw")): // "raw" covers c.req.raw.cf in the Hono framework
+		// "raw" covers c.req.raw.cf in the Hono framework
+		case name == "cf" && (nameBegins(n.Left, "req") || nameBegins(n.Left, "raw")):
 			return "request.cf is undefined; use ctx.request().remoteAddress and ctx.request().tls"
 		case name == "webSocket" && nameBegins(n.Left, "res"):
 			return "response.webSocket is undefined; return the response to pass the WebSocket on, or use new WebSocket(url)"
@@ -26,7 +27,8 @@ func workersWarning(node any) string {
 		if _, object := n.Value.(*ast.ObjectLiteral); object && keyName(n.Key) == "cf" {
 			return "the option cf of fetch is ignored; to cache responses, use the policy cache"
 		}
-		if fn, ok := n.Value.(*ast.FunctionLiteral); ok && keyName(n.Key) == "fetch" && slices.ContainsFunc(fn.Body.List, leavesTimer) {
+		if fn, ok := n.Value.(*ast.FunctionLiteral); ok && keyName(n.Key) == "fetch" &&
+			slices.ContainsFunc(fn.Body.List, leavesTimer) {
 			return "fetch sets a timer that it cannot clear; after the response it runs only when the VM is used again: clear it, or pass a promise for it to ctx.waitUntil"
 		}
 		return brotliWarning(n.Key, n.Value)
@@ -99,7 +101,8 @@ func (w worker) warning(node any) string {
 			return "reading the request in waitUntil delays the response until the upload ends, where Workers rejects the read; await the body first"
 		}
 		if isNamed(n.Callee, "fetch") && len(n.ArgumentList) == 2 {
-			if init := members(n.ArgumentList[1]); init["redirect"] == nil && nameBegins(init["body"], "body") && strings.Contains(w.code(init["body"]), "req") {
+			if init := members(n.ArgumentList[1]); init["redirect"] == nil && nameBegins(init["body"], "body") &&
+				strings.Contains(w.code(init["body"]), "req") {
 				return "with a streamed body, fetch returns a 307 or 308 response, where Workers rejects; set the option redirect to \"manual\" or \"error\""
 			}
 		}

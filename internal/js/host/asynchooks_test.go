@@ -18,21 +18,46 @@ const a = new AsyncLocalStorage(), b = new AsyncLocalStorage(), get = () => a.ge
 
 func asyncHooksHost() hosttest.Host {
 	io := native.Function("io", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
-		return js.Async(vm, func(context.Context) (int, error) { return 0, nil }, func(*js.VM, int) goja.Value { return nil })
+		return js.Async(vm, func(context.Context) (int, error) {
+			return 0, nil
+		}, func(*js.VM, int) goja.Value { return nil })
 	})
-	return hosttest.Host{Modules: []js.Module{asynchooks.Module()}, Globals: []js.Global{io}, Prelude: asyncHooksPrelude, Limits: js.Limits{CPU: 20 * time.Second}}
+	return hosttest.Host{
+		Modules: []js.Module{asynchooks.Module()},
+		Globals: []js.Global{io},
+		Prelude: asyncHooksPrelude,
+		Limits:  js.Limits{CPU: 20 * time.Second},
+	}
 }
 
 func TestAsyncLocalStorage(t *testing.T) {
 	asyncHooksHost().Run(t, map[string]hosttest.Case{
-		"nested":       {Code: `return [a.run(1, () => b.run(2, (x) => [get(), b.getStore(), a.run(3, get), a.exit(get), get(), x], 4)), get()]`, Want: `[[1,2,3,null,1,4],null]`},
-		"throws":       {Code: `try { a.run(1, () => { throw 0 }) } catch {} return get()`, Want: `null`},
-		"after await":  {Code: `await a.run(1, async () => { await io() }); return get()`, Want: `null`},
-		"enterWith":    {Code: `const before = Promise.resolve().then(get); a.enterWith(1); await io(); return [await before, get()]`, Want: `[null,1]`},
-		"timer enters": {Code: `setTimeout(() => a.enterWith(1)); return new Promise((done) => setTimeout(() => done(get())))`, Want: `null`},
-		"interval":     {Code: `const seen = []; return new Promise((done) => a.run(1, () => setInterval(() => { if (seen.push(get()) === 2) done([...seen]); a.enterWith(2) })))`, Want: `[1,1]`},
-		"disable":      {Code: `return a.run(1, async () => { a.disable(); await 0; return [get(), a.run(2, get)] })`, Want: `[null,2]`},
-		"default":      {Code: `const c = new AsyncLocalStorage({ defaultValue: 1, name: "c" }); return [c.getStore(), c.run(2, () => c.getStore()), c.name]`, Want: `[1,2,"c"]`},
+		"nested": {
+			Code: `return [a.run(1, () => b.run(2, (x) => [get(), b.getStore(), a.run(3, get), a.exit(get), get(), x], 4)), get()]`,
+			Want: `[[1,2,3,null,1,4],null]`,
+		},
+		"throws":      {Code: `try { a.run(1, () => { throw 0 }) } catch {} return get()`, Want: `null`},
+		"after await": {Code: `await a.run(1, async () => { await io() }); return get()`, Want: `null`},
+		"enterWith": {
+			Code: `const before = Promise.resolve().then(get); a.enterWith(1); await io(); return [await before, get()]`,
+			Want: `[null,1]`,
+		},
+		"timer enters": {
+			Code: `setTimeout(() => a.enterWith(1)); return new Promise((done) => setTimeout(() => done(get())))`,
+			Want: `null`,
+		},
+		"interval": {
+			Code: `const seen = []; return new Promise((done) => a.run(1, () => setInterval(() => { if (seen.push(get()) === 2) done([...seen]); a.enterWith(2) })))`,
+			Want: `[1,1]`,
+		},
+		"disable": {
+			Code: `return a.run(1, async () => { a.disable(); await 0; return [get(), a.run(2, get)] })`,
+			Want: `[null,2]`,
+		},
+		"default": {
+			Code: `const c = new AsyncLocalStorage({ defaultValue: 1, name: "c" }); return [c.getStore(), c.run(2, () => c.getStore()), c.name]`,
+			Want: `[1,2,"c"]`,
+		},
 		"captured": {
 			Code: `const [s, f, r, g] = a.run(1, () => [AsyncLocalStorage.snapshot(), AsyncLocalStorage.bind(get), new AsyncResource("x"), AsyncResource.bind(function (x) { return [this.n, x, get()] })]);
 			return a.run(2, () => [s(get), f(), r.runInAsyncScope(get), g.call({ n: 3 }, 4), g.length, get()])`,
@@ -42,8 +67,8 @@ func TestAsyncLocalStorage(t *testing.T) {
 	})
 }
 
-// TestAsyncLocalStorageInterleaved runs seeded tasks that wait in every way. Each sees only its own store, and using a storage does
-// not change the order of microtasks.
+// TestAsyncLocalStorageInterleaved runs seeded tasks that wait in every way. Each sees only its own store, and using a
+// storage does not change the order of microtasks.
 func TestAsyncLocalStorageInterleaved(t *testing.T) {
 	const tasks = `const shared = Promise.resolve();
 	const micro = [
@@ -69,8 +94,15 @@ func TestAsyncLocalStorageInterleaved(t *testing.T) {
 	}
 	const run = (store, task) => a.run(store, task);`
 	asyncHooksHost().Run(t, map[string]hosttest.Case{
-		"stores": {Code: tasks + `return [(await play(micro, run)).wrong, (await play([...micro, ...macro], run)).wrong, get()]`, Want: `[0,0,null]`},
-		"order":  {Code: tasks + `return (await play(micro, (_, task) => task())).order === (await play(micro, run)).order`, Want: `true`},
+		"stores": {
+			Code: tasks +
+				`return [(await play(micro, run)).wrong, (await play([...micro, ...macro], run)).wrong, get()]`,
+			Want: `[0,0,null]`,
+		},
+		"order": {
+			Code: tasks + `return (await play(micro, (_, task) => task())).order === (await play(micro, run)).order`,
+			Want: `true`,
+		},
 	})
 }
 

@@ -25,7 +25,9 @@ import (
 func call(t *testing.T, host hosttest.Host, request *fetch.RequestInit, code string) (*js.VM, *js.Run, goja.Value) {
 	t.Helper()
 	engine := js.NewEngine(js.Options{Hooks: []string{"test"}, Modules: host.Modules, Globals: host.Globals})
-	src := js.Source{Name: "test", Code: []byte(host.Prelude + "\nexport async function test(request) {\n" + code + "\n}")}
+	src := js.Source{
+		Name: "test", Code: []byte(host.Prelude + "\nexport async function test(request) {\n" + code + "\n}"),
+	}
 	program, err := engine.Compile(t.Context(), []js.Source{src}, host.Limits)
 	if err != nil {
 		t.Fatal(err)
@@ -88,26 +90,107 @@ func TestAnswerOf(t *testing.T) {
 		scripted bool
 		err      string
 	}{
-		"no Response":          {code: `return { status: 200 }`},
-		"nothing":              {code: `return`},
-		"text":                 {code: `return new Response("hi", { status: 201, headers: { "X-A": "1" } })`, status: 201, header: http.Header{"X-A": {"1"}, "Content-Type": {"text/plain;charset=UTF-8"}}, pieces: []string{"hi"}},
-		"no content":           {code: `return new Response(null, { status: 204 })`, status: 204, header: http.Header{}},
-		"cookies":              {code: `const r = new Response(); r.headers.append("set-cookie", "a=1"); r.headers.append("set-cookie", "b=2"); return r`, status: 200, header: http.Header{"Set-Cookie": {"a=1", "b=2"}}},
-		"about a connection":   {code: `return new Response(null, { headers: { connection: "x", upgrade: "y", te: "z" } })`, status: 200, header: http.Header{}},
-		"a stream":             {code: `let i = 0; return new Response(new ReadableStream({ async pull(c) { await null; i++ < 3 ? c.enqueue("piece " + i) : c.close() } }))`, status: 200, header: http.Header{}, scripted: true, pieces: []string{"piece 1", "piece 2", "piece 3"}},
-		"a stream of time":     {code: `return new Response(ReadableStream.from((async function* () { yield "a"; await new Promise(r => setTimeout(r, 1)); yield new Uint8Array([98]) })()))`, status: 200, header: http.Header{}, scripted: true, pieces: []string{"a", "b"}},
-		"a stream that fails":  {code: `return new Response(new ReadableStream({ pull(c) { c.enqueue("a"); c.error(new Error("why")) } }, { highWaterMark: 0 }))`, status: 200, header: http.Header{}, scripted: true, pieces: []string{"a"}, err: "Error: why"},
-		"a client that leaves": {code: `return new Response(new ReadableStream({ pull(c) { c.enqueue("too much") } }))`, status: 200, header: http.Header{}, scripted: true, err: "Error: the client has gone"},
-		"a stream of objects":  {code: `return new Response(new ReadableStream({ pull(c) { c.enqueue({}) } }))`, status: 200, header: http.Header{}, scripted: true, err: "TypeError: a body is a stream of bytes: expected a typed array, an ArrayBuffer or a string as a chunk, got Object"},
-		"a stream that hangs":  {code: `return new Response(new ReadableStream({}))`, status: 200, header: http.Header{}, scripted: true, err: "waits for a promise that can never settle"},
-		"transformed":          {code: `const { readable, writable } = new TransformStream(), w = writable.getWriter(); w.write("a"); w.write("b"); w.close(); return new Response(readable)`, status: 200, header: http.Header{}, scripted: true, pieces: []string{"a", "b"}},
-		"fetched":              {code: `return fetch(B + "/404")`, status: 404, header: http.Header{"Content-Length": {"0"}}},
-		"a fetched body":       {code: `const r = await fetch(B + "/big"); return new Response(r.body, { headers: { "X-A": "1" } })`, status: 200, header: http.Header{"X-A": {"1"}}, pieces: []string{strings.Repeat("\x00", 5000)}},
-		"its own body again":   {code: `const r = new Response("hi"); return new Response(r.body)`, status: 200, header: http.Header{}, pieces: []string{"hi"}},
-		"a clone":              {code: `const r = await fetch(B + "/two"); const t = await r.clone().text(); return new Response(r.body, { headers: { length: t.length } })`, status: 200, header: http.Header{"Length": {"2"}}, scripted: true, pieces: []string{"ab"}},
-		"a used one":           {code: `const r = new Response("x"); await r.text(); return r`, err: "body already used"},
-		"a locked one":         {code: `const r = new Response("x"); r.body.getReader(); return r`, err: "the body is locked: its stream has a reader"},
-		"an error":             {code: `return Response.error()`, err: "the response is a Response.error()"},
+		"no Response": {code: `return { status: 200 }`},
+		"nothing":     {code: `return`},
+		"text": {
+			code:   `return new Response("hi", { status: 201, headers: { "X-A": "1" } })`,
+			status: 201,
+			header: http.Header{"X-A": {"1"}, "Content-Type": {"text/plain;charset=UTF-8"}},
+			pieces: []string{"hi"},
+		},
+		"no content": {
+			code: `return new Response(null, { status: 204 })`, status: 204, header: http.Header{},
+		},
+		"cookies": {
+			code:   `const r = new Response(); r.headers.append("set-cookie", "a=1"); r.headers.append("set-cookie", "b=2"); return r`,
+			status: 200,
+			header: http.Header{"Set-Cookie": {"a=1", "b=2"}},
+		},
+		"about a connection": {
+			code:   `return new Response(null, { headers: { connection: "x", upgrade: "y", te: "z" } })`,
+			status: 200,
+			header: http.Header{},
+		},
+		"a stream": {
+			code:     `let i = 0; return new Response(new ReadableStream({ async pull(c) { await null; i++ < 3 ? c.enqueue("piece " + i) : c.close() } }))`,
+			status:   200,
+			header:   http.Header{},
+			scripted: true,
+			pieces:   []string{"piece 1", "piece 2", "piece 3"},
+		},
+		"a stream of time": {
+			code:     `return new Response(ReadableStream.from((async function* () { yield "a"; await new Promise(r => setTimeout(r, 1)); yield new Uint8Array([98]) })()))`,
+			status:   200,
+			header:   http.Header{},
+			scripted: true,
+			pieces:   []string{"a", "b"},
+		},
+		"a stream that fails": {
+			code:     `return new Response(new ReadableStream({ pull(c) { c.enqueue("a"); c.error(new Error("why")) } }, { highWaterMark: 0 }))`,
+			status:   200,
+			header:   http.Header{},
+			scripted: true,
+			pieces:   []string{"a"},
+			err:      "Error: why",
+		},
+		"a client that leaves": {
+			code:     `return new Response(new ReadableStream({ pull(c) { c.enqueue("too much") } }))`,
+			status:   200,
+			header:   http.Header{},
+			scripted: true,
+			err:      "Error: the client has gone",
+		},
+		"a stream of objects": {
+			code:     `return new Response(new ReadableStream({ pull(c) { c.enqueue({}) } }))`,
+			status:   200,
+			header:   http.Header{},
+			scripted: true,
+			err:      "TypeError: a body is a stream of bytes: expected a typed array, an ArrayBuffer or a string as a chunk, got Object",
+		},
+		"a stream that hangs": {
+			code:     `return new Response(new ReadableStream({}))`,
+			status:   200,
+			header:   http.Header{},
+			scripted: true,
+			err:      "waits for a promise that can never settle",
+		},
+		"transformed": {
+			code:     `const { readable, writable } = new TransformStream(), w = writable.getWriter(); w.write("a"); w.write("b"); w.close(); return new Response(readable)`,
+			status:   200,
+			header:   http.Header{},
+			scripted: true,
+			pieces:   []string{"a", "b"},
+		},
+		"fetched": {
+			code: `return fetch(B + "/404")`, status: 404, header: http.Header{"Content-Length": {"0"}},
+		},
+		"a fetched body": {
+			code:   `const r = await fetch(B + "/big"); return new Response(r.body, { headers: { "X-A": "1" } })`,
+			status: 200,
+			header: http.Header{"X-A": {"1"}},
+			pieces: []string{strings.Repeat("\x00", 5000)},
+		},
+		"its own body again": {
+			code:   `const r = new Response("hi"); return new Response(r.body)`,
+			status: 200,
+			header: http.Header{},
+			pieces: []string{"hi"},
+		},
+		"a clone": {
+			code:     `const r = await fetch(B + "/two"); const t = await r.clone().text(); return new Response(r.body, { headers: { length: t.length } })`,
+			status:   200,
+			header:   http.Header{"Length": {"2"}},
+			scripted: true,
+			pieces:   []string{"ab"},
+		},
+		"a used one": {
+			code: `const r = new Response("x"); await r.text(); return r`, err: "body already used",
+		},
+		"a locked one": {
+			code: `const r = new Response("x"); r.body.getReader(); return r`,
+			err:  "the body is locked: its stream has a reader",
+		},
+		"an error": {code: `return Response.error()`, err: "the response is a Response.error()"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -134,7 +217,8 @@ func TestAnswerOf(t *testing.T) {
 				return
 			}
 			a.Header.Del("Date")
-			if diff := cmp.Diff(tt.header, a.Header); a.Status != tt.status || a.Scripted() != tt.scripted || diff != "" {
+			if diff := cmp.Diff(tt.header, a.Header); a.Status != tt.status || a.Scripted() != tt.scripted ||
+				diff != "" {
 				t.Errorf("status %d, scripted %v, header (-want +got):\n%s", a.Status, a.Scripted(), diff)
 			}
 		})
@@ -169,28 +253,70 @@ func TestNewRequest(t *testing.T) {
 	host, srv := newFetchHost(t, fetch.Options{})
 	init := func() *fetch.RequestInit {
 		return &fetch.RequestInit{
-			Method: "POST", URL: &url.URL{Scheme: "https", Host: "front.example", Path: "/a b", RawQuery: "q=1"}, Host: "front.example",
-			Header: http.Header{"X-A": {"1"}, "Connection": {"close"}, "Accept-Encoding": {"br"}, "Content-Type": {"text/x"}},
-			Body:   iotest.OneByteReader(strings.NewReader("hello")), Size: 5,
+			Method: "POST", URL: &url.URL{Scheme: "https", Host: "front.example", Path: "/a b", RawQuery: "q=1"},
+			Host: "front.example",
+			Header: http.Header{
+				"X-A": {"1"}, "Connection": {"close"}, "Accept-Encoding": {"br"}, "Content-Type": {"text/x"},
+			},
+			Body: iotest.OneByteReader(strings.NewReader("hello")), Size: 5,
 		}
 	}
 	tests := map[string]struct {
 		code, want string
 		change     func(*fetch.RequestInit)
 	}{
-		"fields":                {code: `return [request.method, request.url, request.headers.get("x-a"), request.headers.get("host"), request.redirect, request.signal.aborted, request instanceof Request, request.bodyUsed]`, want: `["POST","https://front.example/a%20b?q=1","1","front.example","manual",false,true,false]`},
-		"text":                  {code: `return [await request.text(), request.bodyUsed]`, want: `["hello",true]`},
-		"stream":                {code: `const l = []; for await (const c of request.body) l.push(c[0]); return l`, want: `[104,101,108,108,111]`},
-		"clone":                 {code: `const c = request.clone(); return [await c.text(), await request.text(), c.headers.get("host")]`, want: `["hello","hello","front.example"]`},
-		"no body":               {code: `return [request.body, await request.text()]`, want: `[null,""]`, change: func(r *fetch.RequestInit) { r.Body, r.Size = nil, 0 }},
-		"too large, by size":    {code: `return request.text().catch(e => e.message)`, want: `"no more than that"`, change: func(r *fetch.RequestInit) { r.Size, r.TooLarge = 1<<40, errors.New("no more than that") }},
-		"too large, when read":  {code: `return request.text().catch(e => e.message)`, want: `"the body is larger than the 4096 bytes that a script may buffer"`, change: func(r *fetch.RequestInit) { r.Size, r.Body = -1, strings.NewReader(strings.Repeat("x", 5000)) }},
-		"sent on":               {code: `return (await fetch(B + "/whole", request)).json()`, want: `{"method":"POST","host":"HERE","x":"1","length":5,"body":"hello","type":"text/x","connection":"","encoding":"gzip"}`},
-		"sent on, renamed":      {code: `return (await fetch(new Request(B + "/whole", request))).json()`, want: `{"method":"POST","host":"HERE","x":"1","length":5,"body":"hello","type":"text/x","connection":"","encoding":"gzip"}`},
-		"sent on, by parts":     {code: `return (await fetch(B + "/whole", { method: request.method, headers: new Headers(request.headers), body: request.body })).json()`, want: `{"method":"POST","host":"HERE","x":"1","length":5,"body":"hello","type":"text/x","connection":"","encoding":"gzip"}`},
-		"sent on, another host": {code: `const h = new Headers(request.headers); h.set("host", "other.example"); return (await fetch(B + "/whole", { headers: h })).json()`, want: `{"method":"GET","host":"other.example","x":"1","length":0,"body":"","type":"text/x","connection":"","encoding":"gzip"}`},
-		"length not known":      {code: `return (await (await fetch(B + "/whole", request)).json()).length`, want: `-1`, change: func(r *fetch.RequestInit) { r.Size = -1 }},
-		"headers are a copy":    {code: `request.headers.set("x-a", "2"); return request.headers.get("x-a")`, want: `"2"`},
+		"fields": {
+			code: `return [request.method, request.url, request.headers.get("x-a"), request.headers.get("host"), request.redirect, request.signal.aborted, request instanceof Request, request.bodyUsed]`,
+			want: `["POST","https://front.example/a%20b?q=1","1","front.example","manual",false,true,false]`,
+		},
+		"text": {code: `return [await request.text(), request.bodyUsed]`, want: `["hello",true]`},
+		"stream": {
+			code: `const l = []; for await (const c of request.body) l.push(c[0]); return l`,
+			want: `[104,101,108,108,111]`,
+		},
+		"clone": {
+			code: `const c = request.clone(); return [await c.text(), await request.text(), c.headers.get("host")]`,
+			want: `["hello","hello","front.example"]`,
+		},
+		"no body": {
+			code:   `return [request.body, await request.text()]`,
+			want:   `[null,""]`,
+			change: func(r *fetch.RequestInit) { r.Body, r.Size = nil, 0 },
+		},
+		"too large, by size": {
+			code:   `return request.text().catch(e => e.message)`,
+			want:   `"no more than that"`,
+			change: func(r *fetch.RequestInit) { r.Size, r.TooLarge = 1<<40, errors.New("no more than that") },
+		},
+		"too large, when read": {
+			code:   `return request.text().catch(e => e.message)`,
+			want:   `"the body is larger than the 4096 bytes that a script may buffer"`,
+			change: func(r *fetch.RequestInit) { r.Size, r.Body = -1, strings.NewReader(strings.Repeat("x", 5000)) },
+		},
+		"sent on": {
+			code: `return (await fetch(B + "/whole", request)).json()`,
+			want: `{"method":"POST","host":"HERE","x":"1","length":5,"body":"hello","type":"text/x","connection":"","encoding":"gzip"}`,
+		},
+		"sent on, renamed": {
+			code: `return (await fetch(new Request(B + "/whole", request))).json()`,
+			want: `{"method":"POST","host":"HERE","x":"1","length":5,"body":"hello","type":"text/x","connection":"","encoding":"gzip"}`,
+		},
+		"sent on, by parts": {
+			code: `return (await fetch(B + "/whole", { method: request.method, headers: new Headers(request.headers), body: request.body })).json()`,
+			want: `{"method":"POST","host":"HERE","x":"1","length":5,"body":"hello","type":"text/x","connection":"","encoding":"gzip"}`,
+		},
+		"sent on, another host": {
+			code: `const h = new Headers(request.headers); h.set("host", "other.example"); return (await fetch(B + "/whole", { headers: h })).json()`,
+			want: `{"method":"GET","host":"other.example","x":"1","length":0,"body":"","type":"text/x","connection":"","encoding":"gzip"}`,
+		},
+		"length not known": {
+			code:   `return (await (await fetch(B + "/whole", request)).json()).length`,
+			want:   `-1`,
+			change: func(r *fetch.RequestInit) { r.Size = -1 },
+		},
+		"headers are a copy": {
+			code: `request.headers.set("x-a", "2"); return request.headers.get("x-a")`, want: `"2"`,
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

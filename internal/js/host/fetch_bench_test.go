@@ -13,7 +13,9 @@ import (
 // BenchmarkFetchScripts compares what scripts do with requests and streams with an async
 // hook that does nothing, and with a request that Go makes.
 func BenchmarkFetchScripts(b *testing.B) {
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"a":1}`) }))
+	srv := httptest.NewServer(
+		http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"a":1}`) }),
+	)
 	defer srv.Close()
 	client := fetch.New(fetch.Options{})
 	defer client.Close()
@@ -28,7 +30,9 @@ func BenchmarkFetchScripts(b *testing.B) {
 	} {
 		b.Run(name, func(b *testing.B) {
 			engine := js.NewEngine(js.Options{Hooks: []string{"test"}, Globals: fetchGlobals(client)})
-			src := js.Source{Name: "test", Code: []byte(`const B = "` + srv.URL + `"; export async function test() {` + code + `}`)}
+			src := js.Source{
+				Name: "test", Code: []byte(`const B = "` + srv.URL + `"; export async function test() {` + code + `}`),
+			}
 			program, err := engine.Compile(b.Context(), []js.Source{src}, js.Limits{})
 			if err != nil {
 				b.Fatal(err)

@@ -17,7 +17,14 @@ import (
 func TestFetchRedirects(t *testing.T) {
 	show := func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		_ = json.NewEncoder(w).Encode([]string{r.Method, string(body), r.Header.Get("Authorization"), r.Header.Get("Cookie"), r.Header.Get("Referer"), r.Header.Get("Content-Type")})
+		_ = json.NewEncoder(w).Encode([]string{
+			r.Method,
+			string(body),
+			r.Header.Get("Authorization"),
+			r.Header.Get("Cookie"),
+			r.Header.Get("Referer"),
+			r.Header.Get("Content-Type"),
+		})
 	}
 	other := httptest.NewServer(http.HandlerFunc(show))
 	defer other.Close()
@@ -38,16 +45,23 @@ func TestFetchRedirects(t *testing.T) {
 	}{
 		"GET, here":      {"/302", secrets, "/here", []string{"GET", "", "s", "a=1", "", "x/y"}},
 		"GET, elsewhere": {"/302", secrets, other.URL, []string{"GET", "", "", "", "", "x/y"}},
-		"POST, 302":      {"/302", `method: "POST", body: "b", ` + secrets, "/here", []string{"GET", "", "s", "a=1", "", ""}},
-		"PUT, 302":       {"/302", `method: "PUT", body: "b", ` + secrets, "/here", []string{"PUT", "b", "s", "a=1", "", "x/y"}},
-		"DELETE, 302":    {"/302", `method: "DELETE"`, other.URL, []string{"DELETE", "", "", "", "", ""}},
-		"PUT, 303":       {"/303", `method: "PUT", body: "b"`, "/here", []string{"GET", "", "", "", "", ""}},
-		"POST, 307":      {"/307", `method: "POST", body: "b", ` + secrets, other.URL, []string{"POST", "b", "", "", "", "x/y"}},
+		"POST, 302": {
+			"/302", `method: "POST", body: "b", ` + secrets, "/here", []string{"GET", "", "s", "a=1", "", ""},
+		},
+		"PUT, 302": {
+			"/302", `method: "PUT", body: "b", ` + secrets, "/here", []string{"PUT", "b", "s", "a=1", "", "x/y"},
+		},
+		"DELETE, 302": {"/302", `method: "DELETE"`, other.URL, []string{"DELETE", "", "", "", "", ""}},
+		"PUT, 303":    {"/303", `method: "PUT", body: "b"`, "/here", []string{"GET", "", "", "", "", ""}},
+		"POST, 307": {
+			"/307", `method: "POST", body: "b", ` + secrets, other.URL, []string{"POST", "b", "", "", "", "x/y"},
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			text, err := fetchHostFor(t, fetch.New(fetch.Options{}), srv).Eval(t,
-				`return (await fetch(B + "`+tt.path+`?secret=1&to=`+url.QueryEscape(tt.to)+`", { `+tt.options+` })).json()`)
+				`return (await fetch(B + "`+tt.path+`?secret=1&to=`+url.QueryEscape(tt.to)+`", { `+tt.options+
+					` })).json()`)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -12,7 +12,10 @@ import (
 // FuzzRequest gives URLs and methods of any kind: what is taken is absolute, and
 // means the same when it is read again.
 func FuzzRequest(f *testing.F) {
-	for _, url := range []string{"http://x", "HTTPS://u:p@x.org:443/a b?c#d", "http://[::1]:80", "http://0x7f.1", "http://%zz", "//x", "http://ü.de/\u2028", "http:x"} {
+	for _, url := range []string{
+		"http://x", "HTTPS://u:p@x.org:443/a b?c#d", "http://[::1]:80", "http://0x7f.1", "http://%zz", "//x",
+		"http://ü.de/\u2028", "http:x",
+	} {
 		f.Add(url, "GET")
 	}
 	f.Add("http://x", "post\r\n")

@@ -33,11 +33,19 @@ func TestServiceWithoutConnections(t *testing.T) {
 	host.Namespace, host.Prelude = "ns", `import { service } from "dgate"; const { fetch } = service("s");`
 	host.Modules = []js.Module{dgate.Module(nil, client.Service())}
 	host.Run(t, map[string]hosttest.Case{
-		"a service":     {Code: `return (await fetch("/two")).text()`, Want: `"ab"`},
-		"redirected":    {Code: `return (await fetch("/redirect")).redirected`, Want: `true`},
-		"sent away":     {Code: `await fetch("/away?to=` + nobody + `")`, Err: "TypeError: dial tcp " + nobody + ": fetch: connections are disabled on this server"},
-		"another":       {Code: `await service("x").fetch("/")`, Err: `TypeError: service("x").fetch: unknown`},
-		"no name":       {Code: `service()`, Err: "TypeError: service: expected the name of a service, a string, got undefined"},
-		"not by itself": {Code: `await globalThis.fetch("` + srv.URL + `/two")`, Err: "Error: fetch: connections are disabled on this server"},
+		"a service":  {Code: `return (await fetch("/two")).text()`, Want: `"ab"`},
+		"redirected": {Code: `return (await fetch("/redirect")).redirected`, Want: `true`},
+		"sent away": {
+			Code: `await fetch("/away?to=` + nobody + `")`,
+			Err:  "TypeError: dial tcp " + nobody + ": fetch: connections are disabled on this server",
+		},
+		"another": {Code: `await service("x").fetch("/")`, Err: `TypeError: service("x").fetch: unknown`},
+		"no name": {
+			Code: `service()`, Err: "TypeError: service: expected the name of a service, a string, got undefined",
+		},
+		"not by itself": {
+			Code: `await globalThis.fetch("` + srv.URL + `/two")`,
+			Err:  "Error: fetch: connections are disabled on this server",
+		},
 	})
 }

@@ -75,7 +75,14 @@ func Modules(deps Deps) []js.Module {
 // Globals returns the globals that the host packages add to the engine's built-ins.
 func Globals(deps Deps) []js.Global {
 	return slices.Concat(
-		[]js.Global{deps.Fetch.Global(), headers.Global(), domexception.Global(), buffer.Global(), clone.Global(), performance.Global()},
+		[]js.Global{
+			deps.Fetch.Global(),
+			headers.Global(),
+			domexception.Global(),
+			buffer.Global(),
+			clone.Global(),
+			performance.Global(),
+		},
 		fetch.Globals(),
 		stream.Globals(),
 		abort.Globals(),

@@ -26,23 +26,34 @@ func TestModules(t *testing.T) {
 	for _, m := range modules {
 		h := hosttest.Host{
 			Modules: modules, Globals: host.Globals(deps),
-			Prelude: fmt.Sprintf(`import whole from %q; import * as all from %q; import dgate from "dgate";`, m.Name, m.Name),
+			Prelude: fmt.Sprintf(
+				`import whole from %q; import * as all from %q; import dgate from "dgate";`, m.Name, m.Name,
+			),
 		}
 		name, ours := strings.CutPrefix(m.Name, "dgate/")
 		cases := map[string]hosttest.Case{
 			"imported and required": {
-				Code: fmt.Sprintf(`const names = Object.keys(whole), same = (m) => names.every((n) => m[n] === whole[n]); return [names.length, same(all), same(require(%q))]`, m.Name),
+				Code: fmt.Sprintf(
+					`const names = Object.keys(whole), same = (m) => names.every((n) => m[n] === whole[n]); return [names.length, same(all), same(require(%q))]`,
+					m.Name,
+				),
 				Want: fmt.Sprintf(`[%d,true,true]`, len(m.Exports)),
 			},
 		}
 		if slices.ContainsFunc(m.Exports, func(x js.Export) bool { return x.Name == "default" }) {
 			cases = map[string]hosttest.Case{"one thing": {
-				Code: fmt.Sprintf(`const names = Object.keys(all).filter((n) => n !== "default"); return [names.length, names.every((n) => all[n] === whole[n]), require(%q) === whole]`, m.Name),
+				Code: fmt.Sprintf(
+					`const names = Object.keys(all).filter((n) => n !== "default"); return [names.length, names.every((n) => all[n] === whole[n]), require(%q) === whole]`,
+					m.Name,
+				),
 				Want: fmt.Sprintf(`[%d,true,true]`, len(m.Exports)-1),
 			}}
 		}
 		if ours {
-			cases["on dgate"] = hosttest.Case{Code: fmt.Sprintf(`return Object.keys(dgate[%q]).join() === Object.keys(whole).join()`, name), Want: `true`}
+			cases["on dgate"] = hosttest.Case{
+				Code: fmt.Sprintf(`return Object.keys(dgate[%q]).join() === Object.keys(whole).join()`, name),
+				Want: `true`,
+			}
 		}
 		t.Run(m.Name, func(t *testing.T) { h.Run(t, cases) })
 	}
@@ -111,7 +122,11 @@ func TestPage(t *testing.T) {
 			tests = append(tests, fmt.Sprintf(`[%q, typeof %s === "undefined"]`, name, name))
 		}
 		slices.Sort(tests)
-		got, err := h.Eval(t, fmt.Sprintf(`return [%s].filter(([, missing]) => missing === %v).map(([name]) => name)`, strings.Join(tests, ", "), what == "undefined"))
+		got, err := h.Eval(t, fmt.Sprintf(
+			`return [%s].filter(([, missing]) => missing === %v).map(([name]) => name)`,
+			strings.Join(tests, ", "),
+			what == "undefined",
+		))
 		if err != nil || got != "[]" {
 			t.Errorf("these are %s: %s, %v", what, got, err)
 		}
@@ -126,12 +141,20 @@ func TestSubclasses(t *testing.T) {
 	h := hosttest.Host{Modules: host.Modules(deps), Globals: host.Globals(deps)}
 	cases := map[string]hosttest.Case{}
 	for class, arguments := range map[string]string{
-		"Request": `"http://localhost/"`, "Response": `"x"`, "Headers": `{}`, "URL": `"http://localhost/"`, "URLSearchParams": `"a=1"`,
-		"TextEncoder": ``, "TextDecoder": ``, "Blob": `["x"]`, "File": `["x"], "x"`, "FormData": ``, "Event": `"x"`, "CustomEvent": `"x"`, "EventTarget": ``,
-		"AbortController": ``, "ReadableStream": ``, "WritableStream": ``, "TransformStream": ``, "CompressionStream": `"gzip"`, "DOMException": `"x"`, "Buffer": `1`,
+		"Request": `"http://localhost/"`, "Response": `"x"`, "Headers": `{}`, "URL": `"http://localhost/"`,
+		"URLSearchParams": `"a=1"`,
+		"TextEncoder":     ``, "TextDecoder": ``, "Blob": `["x"]`, "File": `["x"], "x"`, "FormData": ``, "Event": `"x"`,
+		"CustomEvent": `"x"`, "EventTarget": ``,
+		"AbortController": ``, "ReadableStream": ``, "WritableStream": ``, "TransformStream": ``,
+		"CompressionStream": `"gzip"`, "DOMException": `"x"`, "Buffer": `1`,
 	} {
 		cases[class] = hosttest.Case{
-			Code: fmt.Sprintf(`class Mine extends %s { #x = 1; get mine() { return this.#x } } const m = new Mine(%s); return [m.mine, m instanceof Mine, m instanceof %s]`, class, arguments, class),
+			Code: fmt.Sprintf(
+				`class Mine extends %s { #x = 1; get mine() { return this.#x } } const m = new Mine(%s); return [m.mine, m instanceof Mine, m instanceof %s]`,
+				class,
+				arguments,
+				class,
+			),
 			Want: `[1,true,true]`,
 		}
 	}

@@ -33,7 +33,9 @@ func keys(t *testing.T) string {
 	inPEM := func(kind string, der []byte) string {
 		return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 	}
-	data, err := json.Marshal(map[string]string{"private": inPEM("PRIVATE KEY", private), "public": inPEM("PUBLIC KEY", public)})
+	data, err := json.Marshal(map[string]string{
+		"private": inPEM("PRIVATE KEY", private), "public": inPEM("PUBLIC KEY", public),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,29 +67,85 @@ func TestJWTModule(t *testing.T) {
 				return [await fails(token, { secret, issuer, tenants: tid }), (await fails(token, { secret, issuer }))[0]]`,
 			Want: `["accepted","unauthorized"]`,
 		},
-		"a longer one": {Code: `return typeof (await verify(sign({}, { secret, expiresIn, algorithm: "HS384" }), { secret, algorithms: ["HS384"] })).exp`, Want: `"number"`},
+		"a longer one": {
+			Code: `return typeof (await verify(sign({}, { secret, expiresIn, algorithm: "HS384" }), { secret, algorithms: ["HS384"] })).exp`,
+			Want: `"number"`,
+		},
 		"a key pair": {
 			Code: `const token = sign({ sub: "ada" }, { pem: keys.private, expiresIn }); return [claims(token, 0), (await verify(token, { pem: keys.public })).sub]`,
 			Want: `[{"alg":"ES256","typ":"JWT"},"ada"]`,
 		},
-		"a public key is no secret": {Code: `await verify("", { secret: keys.public })`, Err: `TypeError: verify: secret: it is a PEM key or certificate, not a shared secret`},
-		"nor the other way round":   {Code: `return await fails(sign({}, { secret, expiresIn }), { pem: keys.public })`, Want: `["unauthorized","it is not a token signed with ES256"]`},
-		"undefined":                 {Code: `await verify("", { secret, audience: process.env.AUDIENCE })`, Err: `TypeError: verify: audience is undefined; omit it if that is intended`},
-		"another secret":            {Code: `return await fails(sign({}, { secret: other, expiresIn }), { secret })`, Want: `["unauthorized","the signature does not match any of the issuer's keys"]`},
-		"algorithm":                 {Code: `return await fails(sign({}, { secret, expiresIn }), { secret, algorithms: "HS384" })`, Want: `["unauthorized","it is not a token signed with HS384"]`},
-		"audience":                  {Code: `return await fails(sign({ aud: "shop" }, { secret, expiresIn }), { secret, audience: ["a", "b"] })`, Want: `["unauthorized","the token is for another audience"]`},
-		"issuer":                    {Code: `return await fails(sign({ iss: "me" }, { secret, expiresIn }), { secret, issuer: "you" })`, Want: `["unauthorized","the token is from another issuer"]`},
-		"over":                      {Code: `return await fails(sign({ exp: 1 }, { secret }), { secret })`, Want: `["unauthorized","the token has expired"]`},
-		"no token":                  {Code: `return await fails(null, { secret })`, Want: `["unauthorized","it is not a signed JSON Web Token"]`},
-		"endless":                   {Code: `sign({}, { secret })`, Err: `TypeError: sign: expiresIn is required, such as "1h", or the claim exp`},
-		"no key":                    {Code: `await verify("", {})`, Err: `TypeError: verify: one of secret, pem, jwks and issuer is required`},
-		"two keys":                  {Code: `await verify("", { secret, pem: "" })`, Err: `TypeError: verify: secret and pem are mutually exclusive`},
-		"misspelt":                  {Code: `await verify("", { secret, audiance: "shop" })`, Err: `TypeError: verify: unknown option audiance; did you mean audience?`},
-		"empty audience":            {Code: `await verify("", { secret, audience: "" })`, Err: `TypeError: verify: audience must be a non-empty string`},
-		"short":                     {Code: `await verify("", { secret: "short" })`, Err: `TypeError: verify: secret: a secret for HS256 must have at least 32 bytes, not 5`},
-		"missing secret":            {Code: `await verify("", { secret: null })`, Err: `TypeError: verify: secret must be a string or bytes, not null`},
-		"not of this kind":          {Code: `await verify("", { secret, algorithms: ["RS256"] })`, Err: `TypeError: verify: algorithms: "RS256" does not match this key type, which supports HS256 or HS384`},
-		"no claims":                 {Code: `sign("ada", { secret, expiresIn })`, Err: `TypeError: sign: the claims must be an object`},
-		"public":                    {Code: `sign({}, { pem: "-----BEGIN PUBLIC KEY-----\nAAAA\n-----END PUBLIC KEY-----", expiresIn })`, Err: `TypeError: sign: pem must have an unencrypted RSA, EC or Ed25519 private key in PEM`},
+		"a public key is no secret": {
+			Code: `await verify("", { secret: keys.public })`,
+			Err:  `TypeError: verify: secret: it is a PEM key or certificate, not a shared secret`,
+		},
+		"nor the other way round": {
+			Code: `return await fails(sign({}, { secret, expiresIn }), { pem: keys.public })`,
+			Want: `["unauthorized","it is not a token signed with ES256"]`,
+		},
+		"undefined": {
+			Code: `await verify("", { secret, audience: process.env.AUDIENCE })`,
+			Err:  `TypeError: verify: audience is undefined; omit it if that is intended`,
+		},
+		"another secret": {
+			Code: `return await fails(sign({}, { secret: other, expiresIn }), { secret })`,
+			Want: `["unauthorized","the signature does not match any of the issuer's keys"]`,
+		},
+		"algorithm": {
+			Code: `return await fails(sign({}, { secret, expiresIn }), { secret, algorithms: "HS384" })`,
+			Want: `["unauthorized","it is not a token signed with HS384"]`,
+		},
+		"audience": {
+			Code: `return await fails(sign({ aud: "shop" }, { secret, expiresIn }), { secret, audience: ["a", "b"] })`,
+			Want: `["unauthorized","the token is for another audience"]`,
+		},
+		"issuer": {
+			Code: `return await fails(sign({ iss: "me" }, { secret, expiresIn }), { secret, issuer: "you" })`,
+			Want: `["unauthorized","the token is from another issuer"]`,
+		},
+		"over": {
+			Code: `return await fails(sign({ exp: 1 }, { secret }), { secret })`,
+			Want: `["unauthorized","the token has expired"]`,
+		},
+		"no token": {
+			Code: `return await fails(null, { secret })`, Want: `["unauthorized","it is not a signed JSON Web Token"]`,
+		},
+		"endless": {
+			Code: `sign({}, { secret })`, Err: `TypeError: sign: expiresIn is required, such as "1h", or the claim exp`,
+		},
+		"no key": {
+			Code: `await verify("", {})`, Err: `TypeError: verify: one of secret, pem, jwks and issuer is required`,
+		},
+		"two keys": {
+			Code: `await verify("", { secret, pem: "" })`,
+			Err:  `TypeError: verify: secret and pem are mutually exclusive`,
+		},
+		"misspelt": {
+			Code: `await verify("", { secret, audiance: "shop" })`,
+			Err:  `TypeError: verify: unknown option audiance; did you mean audience?`,
+		},
+		"empty audience": {
+			Code: `await verify("", { secret, audience: "" })`,
+			Err:  `TypeError: verify: audience must be a non-empty string`,
+		},
+		"short": {
+			Code: `await verify("", { secret: "short" })`,
+			Err:  `TypeError: verify: secret: a secret for HS256 must have at least 32 bytes, not 5`,
+		},
+		"missing secret": {
+			Code: `await verify("", { secret: null })`,
+			Err:  `TypeError: verify: secret must be a string or bytes, not null`,
+		},
+		"not of this kind": {
+			Code: `await verify("", { secret, algorithms: ["RS256"] })`,
+			Err:  `TypeError: verify: algorithms: "RS256" does not match this key type, which supports HS256 or HS384`,
+		},
+		"no claims": {
+			Code: `sign("ada", { secret, expiresIn })`, Err: `TypeError: sign: the claims must be an object`,
+		},
+		"public": {
+			Code: `sign({}, { pem: "-----BEGIN PUBLIC KEY-----\nAAAA\n-----END PUBLIC KEY-----", expiresIn })`,
+			Err:  `TypeError: sign: pem must have an unencrypted RSA, EC or Ed25519 private key in PEM`,
+		},
 	})
 }

@@ -37,18 +37,24 @@ func TestHostObjectsAreExtensible(t *testing.T) {
 			Code: `const r = Object.defineProperty(new Response("x"), "url", { value: "u" }); return [r.url, Object.keys(r).filter((k) => k === "url"), await r.text()]`,
 			Want: `["u",["url"],"x"]`,
 		},
-		"a replaced method": {Code: `const p = new URLSearchParams(); p.get = () => 1; return [p.get(), new URLSearchParams().get("a")]`, Want: `[1,null]`},
+		"a replaced method": {
+			Code: `const p = new URLSearchParams(); p.get = () => 1; return [p.get(), new URLSearchParams().get("a")]`,
+			Want: `[1,null]`,
+		},
 		"a form after streams and blobs": {
 			Code: `new ReadableStream(); const p = new URLSearchParams("a=1"); return [await new Response(p).text(), await new Blob([p]).text()]`,
 			Want: `["a=1","a=1"]`,
 		},
 	}
 	for _, code := range []string{
-		`new Request("http://a/")`, `new Request("http://a/").clone()`, `new Response()`, `Response.json(1)`, `new Headers()`, `new Response().headers`,
-		`new URL("http://a/")`, `URL.parse("http://a/")`, `new URLSearchParams()`, `new URL("http://a/").searchParams`, `new TextDecoder()`,
+		`new Request("http://a/")`, `new Request("http://a/").clone()`, `new Response()`, `Response.json(1)`,
+		`new Headers()`, `new Response().headers`,
+		`new URL("http://a/")`, `URL.parse("http://a/")`, `new URLSearchParams()`, `new URL("http://a/").searchParams`,
+		`new TextDecoder()`,
 	} {
 		cases[code] = hosttest.Case{
-			Code: `return Object.entries(operations).filter(([, f]) => JSON.stringify(f({})) !== JSON.stringify(f(` + code + `))).map(([name]) => name)`,
+			Code: `return Object.entries(operations).filter(([, f]) => JSON.stringify(f({})) !== JSON.stringify(f(` +
+				code + `))).map(([name]) => name)`,
 			Want: `[]`,
 		}
 	}
@@ -88,8 +94,16 @@ func TestWebValues(t *testing.T) {
 			})`,
 			Want: `["shift_jis 日本","gbk 中","iso-8859-2 ł","iso-2022-jp 日"]`,
 		},
-		"a long legacy text":    {Code: `return new TextDecoder("gbk").decode(new Uint8Array(20000).fill(0xd6)).length`, Want: `10000`},
-		"a truncated character": {Code: `new TextDecoder("sjis", { fatal: true }).decode(new Uint8Array([0x93]))`, Err: `TypeError: decode: the bytes are not valid SHIFT_JIS`},
-		"an unmapped byte":      {Code: `new TextDecoder("latin3", { fatal: true }).decode(new Uint8Array([0xa5]))`, Err: `TypeError: decode: the bytes are not valid ISO-8859-3`},
+		"a long legacy text": {
+			Code: `return new TextDecoder("gbk").decode(new Uint8Array(20000).fill(0xd6)).length`, Want: `10000`,
+		},
+		"a truncated character": {
+			Code: `new TextDecoder("sjis", { fatal: true }).decode(new Uint8Array([0x93]))`,
+			Err:  `TypeError: decode: the bytes are not valid SHIFT_JIS`,
+		},
+		"an unmapped byte": {
+			Code: `new TextDecoder("latin3", { fatal: true }).decode(new Uint8Array([0xa5]))`,
+			Err:  `TypeError: decode: the bytes are not valid ISO-8859-3`,
+		},
 	})
 }

@@ -18,7 +18,12 @@ func (s scope) Namespace() string { return string(s) }
 // a hook that reads nothing.
 func BenchmarkGetDocument(b *testing.B) {
 	w := newWorld(b)
-	w.put(b, &resource.Document{Namespace: "a", Collection: "shared", ID: "large", Data: append(append([]byte(`{"x":"`), bytes.Repeat([]byte("x"), 10<<10)...), `"}`...)})
+	w.put(b, &resource.Document{
+		Namespace:  "a",
+		Collection: "shared",
+		ID:         "large",
+		Data:       append(append([]byte(`{"x":"`), bytes.Repeat([]byte("x"), 10<<10)...), `"}`...),
+	})
 	host := w.host("a")
 	engine := js.NewEngine(js.Options{Hooks: []string{"nothing", "small", "large"}, Modules: host.Modules})
 	program, err := engine.Compile(b.Context(), []js.Source{{Name: "bench", Code: []byte(host.Prelude + `
@@ -52,7 +57,9 @@ func BenchmarkGetDocument(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, ok, err := data.Document(b.Context(), "a", hoststate.Key{Namespace: "a", Collection: "shared", ID: id}); !ok || err != nil {
+				if _, ok, err := data.Document(b.Context(), "a", hoststate.Key{
+					Namespace: "a", Collection: "shared", ID: id,
+				}); !ok || err != nil {
 					b.Fatal(ok, err)
 				}
 			}

@@ -28,7 +28,10 @@ const join = async (s) => Uint8Array.from((await all(s)).flatMap((c) => [...c]))
 			Code: `const c = new CompressionStream("gzip"), w = c.writable.getWriter(); w.write(bytes("x")); w.close(); return (await join(c.readable)).slice(0, 2)`,
 			Want: `{"0":31,"1":139}`,
 		},
-		"an unknown format": {Code: `new CompressionStream("br")`, Err: `TypeError: CompressionStream: the format "br" is unknown, expected gzip, deflate or deflate-raw`},
+		"an unknown format": {
+			Code: `new CompressionStream("br")`,
+			Err:  `TypeError: CompressionStream: the format "br" is unknown, expected gzip, deflate or deflate-raw`,
+		},
 		"not compressed": {
 			Code: `return fails(join(sends(bytes("this is no gzip")).pipeThrough(new DecompressionStream("gzip"))))`,
 			Want: `"TypeError: DecompressionStream: invalid compressed data: gzip: invalid header"`,

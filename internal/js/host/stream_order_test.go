@@ -28,17 +28,31 @@ func TestEndsOfStreams(t *testing.T) {
 			Code: `const w = new WritableStream({ close: tick }).getWriter(); await tick(); await Promise.all([w.close(), w.abort("why"), w.closed]); return w.desiredSize`,
 			Want: `0`,
 		},
-		"releasing rejects closed": {Code: `const w = new WritableStream().getWriter(), { closed } = w; w.releaseLock(); return fails(closed)`, Want: `"TypeError: the writer has released its lock"`},
+		"releasing rejects closed": {
+			Code: `const w = new WritableStream().getWriter(), { closed } = w; w.releaseLock(); return fails(closed)`,
+			Want: `"TypeError: the writer has released its lock"`,
+		},
 		"an aborted pipe writes what it has read": {
 			Code: `const log = [], c = new AbortController(), sink = { write(x) { log.push(x); return tick().then(() => c.abort("why")) } };
 				const source = new ReadableStream({ start(c) { c.enqueue(1); c.enqueue(2) } });
 				return [await fails(source.pipeTo(new WritableStream(sink, { highWaterMark: 9 }), { signal: c.signal })), log]`,
 			Want: `["why",[1,2]]`,
 		},
-		"a pipe closes a target without room": {Code: `let closed; await sends().pipeTo(new WritableStream({ close() { closed = true } }, { highWaterMark: 0 })); return closed`, Want: `true`},
-		"a pipe reports a failed cancel":      {Code: `return fails(new ReadableStream({ pull(c) { c.enqueue(1) }, cancel() { throw "cancel" } }).pipeTo(new WritableStream({ write() { throw "write" } })))`, Want: `"cancel"`},
-		"pipeThrough of a locked stream":      {Code: `const s = sends(); s.getReader(); s.pipeThrough(new TransformStream())`, Err: `TypeError: pipeThrough: the stream is locked`},
-		"tee closes without a read":           {Code: `await Promise.all(sends().tee().map((s) => s.getReader().closed)); return true`, Want: `true`},
+		"a pipe closes a target without room": {
+			Code: `let closed; await sends().pipeTo(new WritableStream({ close() { closed = true } }, { highWaterMark: 0 })); return closed`,
+			Want: `true`,
+		},
+		"a pipe reports a failed cancel": {
+			Code: `return fails(new ReadableStream({ pull(c) { c.enqueue(1) }, cancel() { throw "cancel" } }).pipeTo(new WritableStream({ write() { throw "write" } })))`,
+			Want: `"cancel"`,
+		},
+		"pipeThrough of a locked stream": {
+			Code: `const s = sends(); s.getReader(); s.pipeThrough(new TransformStream())`,
+			Err:  `TypeError: pipeThrough: the stream is locked`,
+		},
+		"tee closes without a read": {
+			Code: `await Promise.all(sends().tee().map((s) => s.getReader().closed)); return true`, Want: `true`,
+		},
 		"tee delivers the chunk before an error": {
 			Code: `let c; const r = new ReadableStream({ start(x) { c = x } }).tee()[0].getReader(), first = r.read();
 				await tick(); c.enqueue(1); c.error("why"); return [(await first).value, await fails(r.read())]`,
@@ -53,6 +67,9 @@ func TestEndsOfStreams(t *testing.T) {
 				await w.write(new Uint8Array(4)); await w.write(new Uint8Array(4)); return c.desiredSize`,
 			Want: `2`,
 		},
-		"a transform that drops chunks": {Code: `return all(sends(1, 2, 3).pipeThrough(new TransformStream({ transform(x, c) { if (x > 2) c.enqueue(x) } })))`, Want: `[3]`},
+		"a transform that drops chunks": {
+			Code: `return all(sends(1, 2, 3).pipeThrough(new TransformStream({ transform(x, c) { if (x > 2) c.enqueue(x) } })))`,
+			Want: `[3]`,
+		},
 	})
 }

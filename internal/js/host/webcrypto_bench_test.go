@@ -18,8 +18,12 @@ func BenchmarkWebCryptoVerify(b *testing.B) {
 			const ready = crypto.subtle.generateKey(alg, false, ["sign", "verify"]).then(pair => pair.publicKey); const check = (key) => crypto.subtle.verify(alg, key, sig, data);`,
 	} {
 		b.Run(name, func(b *testing.B) {
-			engine := js.NewEngine(js.Options{Hooks: []string{"test"}, Globals: append(webcrypto.Globals(), buffer.Global())})
-			src := js.Source{Name: "test", Code: []byte(code + "\nexport async function test() { return check(await ready) }")}
+			engine := js.NewEngine(js.Options{
+				Hooks: []string{"test"}, Globals: append(webcrypto.Globals(), buffer.Global()),
+			})
+			src := js.Source{
+				Name: "test", Code: []byte(code + "\nexport async function test() { return check(await ready) }"),
+			}
 			program, err := engine.Compile(b.Context(), []js.Source{src}, js.Limits{})
 			if err != nil {
 				b.Fatal(err)

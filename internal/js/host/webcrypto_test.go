@@ -21,30 +21,82 @@ const failure = async (p) => { try { await p; return "none" } catch (e) { return
 
 func TestWebCryptoRandom(t *testing.T) {
 	webCryptoHost.Run(t, map[string]hosttest.Case{
-		"randomUUID":                  {Code: `return /^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/.test(crypto.randomUUID()) && crypto.randomUUID() !== crypto.randomUUID()`, Want: `true`},
-		"getRandomValues":             {Code: `const x = new Uint8Array(32); return [crypto.getRandomValues(x) === x, x.some(v => v !== 0), crypto.getRandomValues(new Uint32Array(4)).some(v => v > 0xffff)]`, Want: `[true,true,true]`},
-		"of a part":                   {Code: `const x = new Uint8Array(64); crypto.getRandomValues(x.subarray(32)); return [x.slice(0, 32).every(v => v === 0), x.slice(32).some(v => v !== 0)]`, Want: `[true,true]`},
-		"of BigInts":                  {Code: `return [BigInt64Array, BigUint64Array].map(A => crypto.getRandomValues(new A(2)).some(v => v !== 0n))`, Want: `[true,true]`},
-		"of a Buffer":                 {Code: `return crypto.getRandomValues(Buffer.alloc(16)).some(v => v !== 0)`, Want: `true`},
-		"getRandomValues of floats":   {Code: `crypto.getRandomValues(new Float64Array(1))`, Err: `TypeMismatchError: getRandomValues: expected a typed array of integers, got Float64Array`},
-		"getRandomValues of an array": {Code: `crypto.getRandomValues([1])`, Err: `TypeMismatchError: getRandomValues: expected a typed array of integers, got Array`},
-		"getRandomValues, too many":   {Code: `crypto.getRandomValues(new Uint8Array(65537))`, Err: `QuotaExceededError: getRandomValues: expected at most 65536 bytes, got 65537`},
-		"getRandomValues of nothing":  {Code: `crypto.getRandomValues()`, Err: `TypeMismatchError: getRandomValues: expected a typed array of integers, got undefined`},
+		"randomUUID": {
+			Code: `return /^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/.test(crypto.randomUUID()) && crypto.randomUUID() !== crypto.randomUUID()`,
+			Want: `true`,
+		},
+		"getRandomValues": {
+			Code: `const x = new Uint8Array(32); return [crypto.getRandomValues(x) === x, x.some(v => v !== 0), crypto.getRandomValues(new Uint32Array(4)).some(v => v > 0xffff)]`,
+			Want: `[true,true,true]`,
+		},
+		"of a part": {
+			Code: `const x = new Uint8Array(64); crypto.getRandomValues(x.subarray(32)); return [x.slice(0, 32).every(v => v === 0), x.slice(32).some(v => v !== 0)]`,
+			Want: `[true,true]`,
+		},
+		"of BigInts": {
+			Code: `return [BigInt64Array, BigUint64Array].map(A => crypto.getRandomValues(new A(2)).some(v => v !== 0n))`,
+			Want: `[true,true]`,
+		},
+		"of a Buffer": {
+			Code: `return crypto.getRandomValues(Buffer.alloc(16)).some(v => v !== 0)`, Want: `true`,
+		},
+		"getRandomValues of floats": {
+			Code: `crypto.getRandomValues(new Float64Array(1))`,
+			Err:  `TypeMismatchError: getRandomValues: expected a typed array of integers, got Float64Array`,
+		},
+		"getRandomValues of an array": {
+			Code: `crypto.getRandomValues([1])`,
+			Err:  `TypeMismatchError: getRandomValues: expected a typed array of integers, got Array`,
+		},
+		"getRandomValues, too many": {
+			Code: `crypto.getRandomValues(new Uint8Array(65537))`,
+			Err:  `QuotaExceededError: getRandomValues: expected at most 65536 bytes, got 65537`,
+		},
+		"getRandomValues of nothing": {
+			Code: `crypto.getRandomValues()`,
+			Err:  `TypeMismatchError: getRandomValues: expected a typed array of integers, got undefined`,
+		},
 	})
 }
 
 func TestWebCryptoDigest(t *testing.T) {
 	webCryptoHost.Run(t, map[string]hosttest.Case{
-		"SHA-1":            {Code: `return out(await s.digest("SHA-1", b("abc")))`, Want: `"a9993e364706816aba3e25717850c26c9cd0d89d"`},
-		"SHA-256":          {Code: `return out(await s.digest({ name: "sha-256" }, b("abc").buffer))`, Want: `"ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"`},
-		"SHA-384":          {Code: `return out(await s.digest("SHA-384", b("abc"))).slice(0, 16)`, Want: `"cb00753f45a35e8b"`},
-		"SHA-512":          {Code: `return out(await s.digest("SHA-512", b("abc"))).slice(0, 16)`, Want: `"ddaf35a193617aba"`},
-		"rejects, always":  {Code: `const p = s.digest("MD5", b("abc")); return [p instanceof Promise, await failure(p)]`, Want: `[true,"DOM NotSupportedError: digest: the hash \"MD5\" is not supported, expected one of SHA-1, SHA-256, SHA-384, SHA-512"]`},
-		"of text":          {Code: `return failure(s.digest("SHA-1", "abc"))`, Want: `"TypeError: digest: expected an ArrayBuffer or a typed array, got string"`},
-		"without data":     {Code: `return failure(s.digest("SHA-1"))`, Want: `"TypeError: digest: expected 2 arguments, got 1"`},
-		"of a number":      {Code: `return failure(s.digest(5, b("")))`, Want: `"TypeError: digest: expected an algorithm, a name or an object with a name, got number"`},
-		"settles at once":  {Code: `let n = 0; s.digest("SHA-1", b("")).then(() => { n = 1 }); await null; await null; return n`, Want: `1`},
-		"of a name's lack": {Code: `return failure(s.digest({}, b("")))`, Want: `"TypeError: digest: expected an algorithm, a name or an object with a name, got undefined"`},
+		"SHA-1": {
+			Code: `return out(await s.digest("SHA-1", b("abc")))`, Want: `"a9993e364706816aba3e25717850c26c9cd0d89d"`,
+		},
+		"SHA-256": {
+			Code: `return out(await s.digest({ name: "sha-256" }, b("abc").buffer))`,
+			Want: `"ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"`,
+		},
+		"SHA-384": {
+			Code: `return out(await s.digest("SHA-384", b("abc"))).slice(0, 16)`, Want: `"cb00753f45a35e8b"`,
+		},
+		"SHA-512": {
+			Code: `return out(await s.digest("SHA-512", b("abc"))).slice(0, 16)`, Want: `"ddaf35a193617aba"`,
+		},
+		"rejects, always": {
+			Code: `const p = s.digest("MD5", b("abc")); return [p instanceof Promise, await failure(p)]`,
+			Want: `[true,"DOM NotSupportedError: digest: the hash \"MD5\" is not supported, expected one of SHA-1, SHA-256, SHA-384, SHA-512"]`,
+		},
+		"of text": {
+			Code: `return failure(s.digest("SHA-1", "abc"))`,
+			Want: `"TypeError: digest: expected an ArrayBuffer or a typed array, got string"`,
+		},
+		"without data": {
+			Code: `return failure(s.digest("SHA-1"))`, Want: `"TypeError: digest: expected 2 arguments, got 1"`,
+		},
+		"of a number": {
+			Code: `return failure(s.digest(5, b("")))`,
+			Want: `"TypeError: digest: expected an algorithm, a name or an object with a name, got number"`,
+		},
+		"settles at once": {
+			Code: `let n = 0; s.digest("SHA-1", b("")).then(() => { n = 1 }); await null; await null; return n`,
+			Want: `1`,
+		},
+		"of a name's lack": {
+			Code: `return failure(s.digest({}, b("")))`,
+			Want: `"TypeError: digest: expected an algorithm, a name or an object with a name, got undefined"`,
+		},
 	})
 }
 

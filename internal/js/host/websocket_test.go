@@ -118,14 +118,23 @@ func TestWebSocketClient(t *testing.T) {
 			Code: `return talk("/echo", (ws) => { ws.binaryType = "arraybuffer"; const b = Uint8Array.of(1, 2, 3); ws.send(b.subarray(1)); b.fill(0) }, (ws, data, log) => { log.push([...new Uint8Array(data)]); ws.close() })`,
 			Want: `[[2,3],1005,"",true]`,
 		},
-		"blob": {Code: `const [b] = await talk("/echo", (ws) => ws.send(new Blob(["ab"])), (ws, data, log) => { log.push(data); ws.close() }); return b.text()`, Want: `"ab"`},
+		"blob": {
+			Code: `const [b] = await talk("/echo", (ws) => ws.send(new Blob(["ab"])), (ws, data, log) => { log.push(data); ws.close() }); return b.text()`,
+			Want: `"ab"`,
+		},
 		"options": {
 			Code: `return talk("/headers", (ws, log) => log.push(ws.protocol, ws.url.slice(0, 3)), null, { protocols: ["x", "chat"], headers: { Authorization: "t" } })`,
 			Want: `["chat","ws:","t DGate-Client/1.0",4000,"bye",true]`,
 		},
-		"more than the limit in all": {Code: `let n = 0; await talk("/count?2000", null, (ws, data) => { if (Number(data) === n) n++ }); return n`, Want: `2000`},
-		"at the limit":               {Code: `return (await talk("/size?200000"))[0].length`, Want: `200000`},
-		"over the limit":             {Code: `return talk("/size?200001")`, Want: `["Error: WebSocket: a message is larger than 200000 bytes (limit body)",1006,"",false]`},
+		"more than the limit in all": {
+			Code: `let n = 0; await talk("/count?2000", null, (ws, data) => { if (Number(data) === n) n++ }); return n`,
+			Want: `2000`,
+		},
+		"at the limit": {Code: `return (await talk("/size?200000"))[0].length`, Want: `200000`},
+		"over the limit": {
+			Code: `return talk("/size?200001")`,
+			Want: `["Error: WebSocket: a message is larger than 200000 bytes (limit body)",1006,"",false]`,
+		},
 		"queue is bounded": {
 			Code: `const ws = new WebSocket(base + "/silent"); await new Promise((done) => ws.onopen = done);
 			const chunk = new Uint8Array(50000); return [thrown(() => { for (;;) ws.send(chunk) }), ws.bufferedAmount <= 200000]`,
@@ -135,12 +144,26 @@ func TestWebSocketClient(t *testing.T) {
 			Code: `const ends = new Set(); for (let i = 0; i < 20; i++) ends.add((await talk("/count?50", null, (ws) => ws.close(4000, "bye"))).join()); return [...ends]`,
 			Want: `["4000,bye,true"]`,
 		},
-		"invalid text":      {Code: `return talk("/invalid")`, Want: `["TypeError: WebSocket: a text message is not valid UTF-8",1006,"",false]`},
-		"dropped":           {Code: `return (await talk("/drop")).slice(1)`, Want: `[1006,"",false]`},
-		"close is ignored":  {Code: `return (await talk("/silent", (ws) => ws.close())).slice(1)`, Want: `[1006,"",false]`},
-		"no redirects":      {Code: `const [error, code] = await talk("/redirect"); return [error.endsWith("302"), code]`, Want: `[true,1006]`},
-		"close before open": {Code: `const ws = new WebSocket(base + "/echo"), log = [ws.readyState]; ws.onopen = () => log.push("open"); ws.close(); log.push(ws.readyState); const e = await new Promise((done) => ws.onclose = done); return [...log, ws.readyState, e.code]`, Want: `[0,2,3,1006]`},
-		"listener throws":   {Code: `return talk("/count?2", null, (ws, data, log) => { log.push(Number(data)); throw new Error("oh") })`, Want: `[0,1,4000,"bye",true]`},
+		"invalid text": {
+			Code: `return talk("/invalid")`,
+			Want: `["TypeError: WebSocket: a text message is not valid UTF-8",1006,"",false]`,
+		},
+		"dropped": {Code: `return (await talk("/drop")).slice(1)`, Want: `[1006,"",false]`},
+		"close is ignored": {
+			Code: `return (await talk("/silent", (ws) => ws.close())).slice(1)`, Want: `[1006,"",false]`,
+		},
+		"no redirects": {
+			Code: `const [error, code] = await talk("/redirect"); return [error.endsWith("302"), code]`,
+			Want: `[true,1006]`,
+		},
+		"close before open": {
+			Code: `const ws = new WebSocket(base + "/echo"), log = [ws.readyState]; ws.onopen = () => log.push("open"); ws.close(); log.push(ws.readyState); const e = await new Promise((done) => ws.onclose = done); return [...log, ws.readyState, e.code]`,
+			Want: `[0,2,3,1006]`,
+		},
+		"listener throws": {
+			Code: `return talk("/count?2", null, (ws, data, log) => { log.push(Number(data)); throw new Error("oh") })`,
+			Want: `[0,1,4000,"bye",true]`,
+		},
 		"counts as an operation": {
 			Code: `for (let i = 0; i < 1000; i++) hang(); return (await talk("/drop"))[0]`,
 			Want: `"RangeError: more than 1000 concurrent operations: await some of them first"`,
@@ -149,7 +172,8 @@ func TestWebSocketClient(t *testing.T) {
 			Code: `const ws = new WebSocket(base + "/silent"), open = (...args) => () => new WebSocket(...args);
 			return [open("/a"), open(base.replace("http", "ftp")), open(base + "/#"), open(base, ["a", "A"]), open(base, "a b"), open(base, { agent: 1 }), open(base, { headers: { Upgrade: "x" } }),
 				() => ws.send("x"), () => ws.close(1001), () => ws.close(1000, "é".repeat(62))].map(thrown).join(" ").replaceAll("Error", "")`,
-			Want: `"Syntax Syntax Syntax Syntax Syntax Type Type InvalidState InvalidAccess Syntax"`, //nolint:dupword // the names of the errors, in order
+			//nolint:dupword // the names of the errors, in order
+			Want: `"Syntax Syntax Syntax Syntax Syntax Type Type InvalidState InvalidAccess Syntax"`,
 		},
 	})
 	if got := h.Load(t, `new WebSocket(base)`); !strings.Contains(got, "connect in a hook") {
@@ -208,9 +232,11 @@ func TestWebSocketNetworkRules(t *testing.T) {
 	for want, options := range map[string]fetch.Options{
 		"connections are disabled": {Policy: fetch.Off},
 		"only public addresses":    {Policy: fetch.Public},
-		"administrative address":   {Forbidden: []netip.AddrPort{netip.MustParseAddrPort(server.Listener.Addr().String())}},
-		"offline":                  {Network: offline{}},
-		"rehearsal":                {},
+		"administrative address": {
+			Forbidden: []netip.AddrPort{netip.MustParseAddrPort(server.Listener.Addr().String())},
+		},
+		"offline":   {Network: offline{}},
+		"rehearsal": {},
 	} {
 		h, client := newWebSocketHost(t, server.URL, options)
 		if want == "rehearsal" {

@@ -143,7 +143,9 @@ func TestURLParsing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := urlHost.Eval(t, `return `+string(data)+`.map(([url, base]) => URL.parse(url, base || undefined)?.href ?? "")`)
+	got, err := urlHost.Eval(
+		t, `return `+string(data)+`.map(([url, base]) => URL.parse(url, base || undefined)?.href ?? "")`,
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -198,7 +200,11 @@ func TestURLSetters(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := urlHost.Eval(t, `return `+string(data)+`.map(([url, name, value]) => { const u = new URL(url); u[name] = value; return u.href })`)
+	got, err := urlHost.Eval(
+		t,
+		`return `+string(data)+
+			`.map(([url, name, value]) => { const u = new URL(url); u[name] = value; return u.href })`,
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -216,21 +222,45 @@ func TestURLSetters(t *testing.T) {
 // TestURLBounds has URLs that would keep the parser busy for seconds.
 func TestURLBounds(t *testing.T) {
 	urlHost.Run(t, map[string]hosttest.Case{
-		"credentials":   {Code: `return ["http://", "http:", "http:/", "\t\nht\ntp://", "//", "foo://", "\\\\"].map(s => URL.canParse(s + "@".repeat(1e5) + "h/", "http://b/"))`, Want: `[false,false,false,false,false,false,false]`},
-		"a base":        {Code: `return URL.canParse("x", "http://" + ":".repeat(1e5) + "@h/")`, Want: `false`},
-		"segments":      {Code: `return [URL.canParse("http://h/" + "a/".repeat(1e5)), URL.canParse("http://h/" + "a\\".repeat(1e5)), URL.canParse("/a".repeat(1e5), "http://h")]`, Want: `[false,false,false]`},
-		"length":        {Code: `return [URL.canParse("data:" + "x".repeat(2e6)), URL.canParse("data:,a/" + "x/".repeat(1e5))]`, Want: `[false,true]`},
-		"what it says":  {Code: `new URL("http://" + "@".repeat(1e5))`, Err: "TypeError: Invalid URL: http://" + strings.Repeat("@", 193) + "…: its authority is longer than 2048 bytes"},
-		"members":       {Code: `const u = new URL("http://h/a"), long = "x/".repeat(1e5); for (const k of ["username", "password", "host", "hostname", "port", "pathname", "protocol"]) u[k] = long; return u.href`, Want: `"http://h/a"`},
-		"a long member": {Code: `const u = new URL("http://h/a"); u.hash = "x".repeat(2e6); u.search = "x".repeat(1e5); return [u.hash.length, u.search.length]`, Want: `[0,100001]`},
-		"relative":      {Code: `return ["", "/", "//", " //"].map(s => URL.canParse(s + "x".repeat(3000), "http://h"))`, Want: `[true,true,false,false]`},
-		"a long path":   {Code: `return new URL("http://h/" + "x".repeat(1e5)).pathname.length`, Want: `100001`},
+		"credentials": {
+			Code: `return ["http://", "http:", "http:/", "\t\nht\ntp://", "//", "foo://", "\\\\"].map(s => URL.canParse(s + "@".repeat(1e5) + "h/", "http://b/"))`,
+			Want: `[false,false,false,false,false,false,false]`,
+		},
+		"a base": {Code: `return URL.canParse("x", "http://" + ":".repeat(1e5) + "@h/")`, Want: `false`},
+		"segments": {
+			Code: `return [URL.canParse("http://h/" + "a/".repeat(1e5)), URL.canParse("http://h/" + "a\\".repeat(1e5)), URL.canParse("/a".repeat(1e5), "http://h")]`,
+			Want: `[false,false,false]`,
+		},
+		"length": {
+			Code: `return [URL.canParse("data:" + "x".repeat(2e6)), URL.canParse("data:,a/" + "x/".repeat(1e5))]`,
+			Want: `[false,true]`,
+		},
+		"what it says": {
+			Code: `new URL("http://" + "@".repeat(1e5))`,
+			Err: "TypeError: Invalid URL: http://" + strings.Repeat("@", 193) +
+				"…: its authority is longer than 2048 bytes",
+		},
+		"members": {
+			Code: `const u = new URL("http://h/a"), long = "x/".repeat(1e5); for (const k of ["username", "password", "host", "hostname", "port", "pathname", "protocol"]) u[k] = long; return u.href`,
+			Want: `"http://h/a"`,
+		},
+		"a long member": {
+			Code: `const u = new URL("http://h/a"); u.hash = "x".repeat(2e6); u.search = "x".repeat(1e5); return [u.hash.length, u.search.length]`,
+			Want: `[0,100001]`,
+		},
+		"relative": {
+			Code: `return ["", "/", "//", " //"].map(s => URL.canParse(s + "x".repeat(3000), "http://h"))`,
+			Want: `[true,true,false,false]`,
+		},
+		"a long path": {Code: `return new URL("http://h/" + "x".repeat(1e5)).pathname.length`, Want: `100001`},
 	})
 }
 
 // FuzzURL parses, and parses what came out of that: the href must not change.
 func FuzzURL(f *testing.F) {
-	for _, seed := range []string{"http://u:p@h:81/a/../b?c=d#e", "//h", "data:x y#z", "http://[::1]/%zz", `\\h\p`, "file:c|/.."} {
+	for _, seed := range []string{
+		"http://u:p@h:81/a/../b?c=d#e", "//h", "data:x y#z", "http://[::1]/%zz", `\\h\p`, "file:c|/..",
+	} {
 		f.Add(seed, "http://b/c")
 	}
 	f.Fuzz(func(t *testing.T, text, base string) {

@@ -100,7 +100,9 @@ func (b *bundler) setup(build api.PluginBuild) {
 		return b.resolve(build, args), nil
 	})
 	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: "file"}, b.load)
-	build.OnLoad(api.OnLoadOptions{Filter: ".*", Namespace: nsRequired}, func(args api.OnLoadArgs) (api.OnLoadResult, error) {
+	build.OnLoad(api.OnLoadOptions{
+		Filter: ".*", Namespace: nsRequired,
+	}, func(args api.OnLoadArgs) (api.OnLoadResult, error) {
 		code := fmt.Sprintf("import whole from %q; module.exports = whole;", args.Path)
 		return api.OnLoadResult{Contents: &code, Loader: api.LoaderJS}, nil
 	})
@@ -158,7 +160,8 @@ func (b *bundler) unresolved(quoted string, m api.Message) string {
 	switch {
 	case len(m.Notes) > 0 && m.Notes[0].Location != nil: // the cause is in a package.json
 		return fmt.Sprintf("%s cannot be resolved: %s", subject, strings.TrimSuffix(m.Notes[0].Text, ":"))
-	case path == "" || isRelative(path) || b.installed(filepath.Dir(filepath.Join(b.dir, m.Location.File)), nameOf(path)):
+	case path == "" || isRelative(path) ||
+		b.installed(filepath.Dir(filepath.Join(b.dir, m.Location.File)), nameOf(path)):
 		return subject + " matches no file"
 	}
 	return subject + " is not installed"

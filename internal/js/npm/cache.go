@@ -62,7 +62,9 @@ var program = sync.OnceValue(func() string {
 // bundle is [File.Bundle] for a file with an absolute path.
 func (c *Cache) bundle(f File) ([]byte, bool, error) {
 	dir, _ := filepath.EvalSymlinks(filepath.Dir(f.Path)) // if this fails, resolving imports fails too
-	name := fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%s %q %q %d %s", program(), f.Path, dir, f.Limit, f.Code)))
+	name := fmt.Sprintf(
+		"%x", sha256.Sum256(fmt.Appendf(nil, "%s %q %q %d %s", program(), f.Path, dir, f.Limit, f.Code)),
+	)
 	entry := c.find(name)
 	if entry == nil || !entry.Inputs.unchanged(f, &c.seen) {
 		entry = &cached{Inputs: record(&f, &c.seen)}

@@ -26,14 +26,17 @@ func TestCacheFollowsInputs(t *testing.T) {
 	}
 	sibling := false
 	file := npm.File{
-		Path:   filepath.Join(dir, "src", "main.ts"),
-		Code:   []byte(`import "p"; import "q"; import "./lib/a"; import "@/b"; import "../link/c"; import "./near"; import "./lib/class"`),
+		Path: filepath.Join(dir, "src", "main.ts"),
+		Code: []byte(
+			`import "p"; import "q"; import "./lib/a"; import "@/b"; import "../link/c"; import "./near"; import "./lib/class"`,
+		),
 		Module: func(path string) bool { return sibling && path == "./near" },
 	}
 	var previous []byte
 	for _, edit := range []string{
 		"link v1", "link v2", "src/lib/a.js a2()", "src/lib/a.ts a3()", "node_modules/p/index.js p3()",
-		`node_modules/p/package.json {"main": "other.js"}`, "src/node_modules/p/index.js p4()", "node_modules/q/index.js q()",
+		`node_modules/p/package.json {"main": "other.js"}`, "src/node_modules/p/index.js p4()",
+		"node_modules/q/index.js q()",
 		"one/b.ts b1()", `config/base.json {"compilerOptions": {"paths": {"@/*": ["../three/*"]}}}`,
 		`config/base.json {"compilerOptions": {"paths": {"@/*": ["../three/*"]}, "useDefineForClassFields": false}}`,
 		"src/near.ts near()", "module", "main ;main()", "damage",

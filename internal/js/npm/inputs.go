@@ -58,7 +58,8 @@ func (o *observer) resolve(build api.PluginBuild, key importKey) string {
 	return o.once(key, func() string {
 		var path string
 		how := api.ResolveOptions{PluginData: skipPlugin}
-		_, _ = fmt.Sscanf(string(key), importFormat, &how.Kind, &how.ResolveDir, &path) // an invalid key does not resolve
+		// an invalid key does not resolve
+		_, _ = fmt.Sscanf(string(key), importFormat, &how.Kind, &how.ResolveDir, &path)
 		return build.Resolve(path, how).Path
 	})
 }
@@ -146,7 +147,8 @@ func (in *inputs) addBase(dir, base string) (found bool) {
 }
 
 func (in *inputs) addImport(build api.PluginBuild, args api.OnResolveArgs) {
-	if in == nil || args.Namespace != "file" || args.Kind == api.ResolveEntryPoint || builtIn(args.Path) || isRelative(args.Path) && packageOf(args.Importer) != "" {
+	if in == nil || args.Namespace != "file" || args.Kind == api.ResolveEntryPoint || builtIn(args.Path) ||
+		isRelative(args.Path) && packageOf(args.Importer) != "" {
 		return
 	}
 	key := importKey(fmt.Sprintf(importFormat, args.Kind, args.ResolveDir, args.Path))

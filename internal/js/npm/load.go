@@ -28,7 +28,9 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 	if name := strings.ToLower(args.Path); strings.HasSuffix(name, ".css") {
 		switch {
 		case b.inProject(args.Path):
-			return api.OnLoadResult{}, fmt.Errorf("%s: CSS cannot be imported; to import its text, name the file %[1]s.txt", filepath.Base(args.Path))
+			return api.OnLoadResult{}, fmt.Errorf(
+				"%s: CSS cannot be imported; to import its text, name the file %[1]s.txt", filepath.Base(args.Path),
+			)
 		case !strings.HasSuffix(name, ".module.css"): // CSS modules are kept, because they export class names
 			return api.OnLoadResult{Contents: new(string), Loader: api.LoaderEmpty}, nil
 		}
@@ -97,7 +99,9 @@ func (b *bundler) transform(path string, source api.OnLoadResult, tsconfig strin
 			build.OnResolve(api.OnResolveOptions{Filter: ".*"}, func(api.OnResolveArgs) (api.OnResolveResult, error) {
 				return api.OnResolveResult{Path: path}, nil
 			})
-			build.OnLoad(api.OnLoadOptions{Filter: ".*"}, func(api.OnLoadArgs) (api.OnLoadResult, error) { return source, nil })
+			build.OnLoad(api.OnLoadOptions{Filter: ".*"}, func(api.OnLoadArgs) (api.OnLoadResult, error) {
+				return source, nil
+			})
 		}}},
 	})
 	if len(result.Errors) > 0 {

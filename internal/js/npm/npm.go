@@ -53,7 +53,8 @@ func (f File) Bundle() (code []byte, ok bool, err error) {
 	if f.Path, err = filepath.Abs(f.Path); err != nil {
 		return nil, false, err
 	}
-	if _, m := sourcemap.Split(f.Code); m != nil || !hasJSX(f.Path) && !f.includes() { // a file with a map is already a bundle
+	// a file with a map is already a bundle
+	if _, m := sourcemap.Split(f.Code); m != nil || !hasJSX(f.Path) && !f.includes() {
 		return nil, false, nil
 	}
 	if f.Cache != nil {
@@ -75,7 +76,8 @@ func (f File) bundle() (code []byte, ok bool, err error) {
 		if out, err = b.build("\nexport { " + strings.Join(hooks, ", ") + " };"); err != nil {
 			return nil, false, err
 		}
-		out.code = File{Path: f.Path, Code: f.Code}.withSource(out.code) // ignore Limit: the compiler needs the source to find unexported hooks
+		// ignore Limit: the compiler needs the source to find unexported hooks
+		out.code = File{Path: f.Path, Code: f.Code}.withSource(out.code)
 	}
 	if f.Limit > 0 && len(out.code) > f.Limit {
 		return nil, false, fmt.Errorf("is %s including imported packages, and the limit is %s; the largest are %s",
@@ -94,7 +96,11 @@ const specifier = `\s*\(?\s*["']([^"'\n]+)["']`
 
 // imports holds patterns that find likely import specifiers in a source. Each pattern begins with a literal, which
 // makes the search fast.
-var imports = []*regexp.Regexp{regexp.MustCompile("from" + specifier), regexp.MustCompile("import" + specifier), regexp.MustCompile("require" + specifier)}
+var imports = []*regexp.Regexp{
+	regexp.MustCompile("from" + specifier),
+	regexp.MustCompile("import" + specifier),
+	regexp.MustCompile("require" + specifier),
+}
 
 var wordEnd = regexp.MustCompile(`\w$`)
 
@@ -206,7 +212,8 @@ func (f File) UnexportedHooks() []string {
 	}
 	result := api.Build(api.BuildOptions{
 		Stdin:  &api.StdinOptions{Contents: string(f.Code), Loader: loader(f.Path)},
-		Format: api.FormatESModule, Metafile: true, LogLevel: api.LogLevelSilent, TsconfigRaw: `{"compilerOptions":{"experimentalDecorators":true}}`,
+		Format: api.FormatESModule, Metafile: true, LogLevel: api.LogLevelSilent,
+		TsconfigRaw: `{"compilerOptions":{"experimentalDecorators":true}}`,
 	})
 	out := new(output)
 	if len(result.Errors) > 0 || json.Unmarshal([]byte(result.Metafile), &out.meta) != nil {
@@ -216,7 +223,9 @@ func (f File) UnexportedHooks() []string {
 }
 
 // declared finds the hooks that a file declares at its top level.
-var declared = regexp.MustCompile(`(?m)^(?:async\s+function|function|const|let|var)\s+(fetchUpstream|fetchUpstreamUrl|requestModifier|responseModifier|errorHandler|requestHandler|scheduled)\b`)
+var declared = regexp.MustCompile(
+	`(?m)^(?:async\s+function|function|const|let|var)\s+(fetchUpstream|fetchUpstreamUrl|requestModifier|responseModifier|errorHandler|requestHandler|scheduled)\b`,
+)
 
 // largest names the largest packages in the output.
 func (out *output) largest() string {

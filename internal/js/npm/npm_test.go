@@ -45,25 +45,68 @@ func TestBundle(t *testing.T) {
 		lacks   string
 		problem string
 	}{
-		"no import":               {code: `export const requestHandler = () => {};`},
-		"of the engine":           {code: `import { sleep } from "dgate"; import { inspect } from "node:util"; import fs from "fs";`},
-		"other modules":           {code: `import { near } from "./near"; import { x } from "other";`},
-		"only in a comment":       {code: `// import { shout } from "shout"`},
-		"a syntax error":          {code: `import { shout } from "other"; const = 1`},
-		"a package":               {code: `import { shout } from "shout"; import { sleep } from "dgate"; import { near } from "./near"; export const requestHandler = () => shout(sleep, near);`, has: []string{"toUpperCase", `from "dgate"`, `from "./near"`, "export {\n  requestHandler\n}"}},
-		"required":                {code: `const { shout } = require("shout"); exports.requestHandler = () => shout("a");`, has: []string{"toUpperCase", "export default"}},
-		"a hook without export":   {code: `import { shout } from "shout"; ` + "\n" + `async function requestHandler() { shout("a") }`, has: []string{"export {\n  requestHandler\n}"}},
-		"a file in a folder":      {code: `import { upper } from "./lib/upper"; export default upper;`, has: []string{"toUpperCase", `last = "!"`}},
-		"files in UTF-16":         {code: `import { w } from "./lib/windows"; import data from "./lib/data.json"; export default [w, data];`, has: []string{"w = 7", "a: 8"}},
-		"an older encoding":       {code: `import { old } from "./lib/old"; export default old;`, problem: "main.ts:1:21: old.ts: line 2: this is not valid UTF-8 (it has the byte 0xfc); save the file as UTF-8"},
-		"for workers":             {code: `import { big } from "@my/big"; export default big;`, has: []string{"xxx"}},
-		"what is not used":        {code: `import { big } from "@my/big"; import { shout } from "shout"; export default big;`, has: []string{"xxx"}, lacks: "toUpperCase"},
-		"modules of Node.js":      {code: `import { read } from "reader"; export default read;`, has: []string{`from "node:buffer"`, "of Node.js is not available here"}},
-		"one that cannot work":    {code: `import express from "express"; export default express;`, problem: "node_modules/express/index.js:1:9: the package express cannot run here: it needs the module http of Node.js; use hono"},
-		"one of machine code":     {code: `import { hash } from "bcrypt"; export default hash;`, problem: "node_modules/bcrypt/index.js:1:26: the package bcrypt cannot run here: it is not pure JavaScript; use bcryptjs"},
-		"one that is not there":   {code: `export * from "half"`, problem: `node_modules/half/index.js:2:15: "other-half", which the package half imports, is not installed`},
-		"too large":               {code: `import { big } from "@my/big"; import { shout } from "shout"; export default [big, shout];`, limit: 4 << 10, problem: "is 7 KiB including imported packages, and the limit is 4 KiB; the largest are @my/big (5 KiB), shout (1 KiB)"},
-		"a syntax error of yours": {code: "import { shout } from \"shout\";\nconst = 1", problem: "main.ts:2:7: Expected identifier but found \"=\""},
+		"no import": {code: `export const requestHandler = () => {};`},
+		"of the engine": {
+			code: `import { sleep } from "dgate"; import { inspect } from "node:util"; import fs from "fs";`,
+		},
+		"other modules":     {code: `import { near } from "./near"; import { x } from "other";`},
+		"only in a comment": {code: `// import { shout } from "shout"`},
+		"a syntax error":    {code: `import { shout } from "other"; const = 1`},
+		"a package": {
+			code: `import { shout } from "shout"; import { sleep } from "dgate"; import { near } from "./near"; export const requestHandler = () => shout(sleep, near);`,
+			has:  []string{"toUpperCase", `from "dgate"`, `from "./near"`, "export {\n  requestHandler\n}"},
+		},
+		"required": {
+			code: `const { shout } = require("shout"); exports.requestHandler = () => shout("a");`,
+			has:  []string{"toUpperCase", "export default"},
+		},
+		"a hook without export": {
+			code: `import { shout } from "shout"; ` + "\n" + `async function requestHandler() { shout("a") }`,
+			has:  []string{"export {\n  requestHandler\n}"},
+		},
+		"a file in a folder": {
+			code: `import { upper } from "./lib/upper"; export default upper;`,
+			has:  []string{"toUpperCase", `last = "!"`},
+		},
+		"files in UTF-16": {
+			code: `import { w } from "./lib/windows"; import data from "./lib/data.json"; export default [w, data];`,
+			has:  []string{"w = 7", "a: 8"},
+		},
+		"an older encoding": {
+			code:    `import { old } from "./lib/old"; export default old;`,
+			problem: "main.ts:1:21: old.ts: line 2: this is not valid UTF-8 (it has the byte 0xfc); save the file as UTF-8",
+		},
+		"for workers": {code: `import { big } from "@my/big"; export default big;`, has: []string{"xxx"}},
+		"what is not used": {
+			code:  `import { big } from "@my/big"; import { shout } from "shout"; export default big;`,
+			has:   []string{"xxx"},
+			lacks: "toUpperCase",
+		},
+		"modules of Node.js": {
+			code: `import { read } from "reader"; export default read;`,
+			has:  []string{`from "node:buffer"`, "of Node.js is not available here"},
+		},
+		"one that cannot work": {
+			code:    `import express from "express"; export default express;`,
+			problem: "node_modules/express/index.js:1:9: the package express cannot run here: it needs the module http of Node.js; use hono",
+		},
+		"one of machine code": {
+			code:    `import { hash } from "bcrypt"; export default hash;`,
+			problem: "node_modules/bcrypt/index.js:1:26: the package bcrypt cannot run here: it is not pure JavaScript; use bcryptjs",
+		},
+		"one that is not there": {
+			code:    `export * from "half"`,
+			problem: `node_modules/half/index.js:2:15: "other-half", which the package half imports, is not installed`,
+		},
+		"too large": {
+			code:    `import { big } from "@my/big"; import { shout } from "shout"; export default [big, shout];`,
+			limit:   4 << 10,
+			problem: "is 7 KiB including imported packages, and the limit is 4 KiB; the largest are @my/big (5 KiB), shout (1 KiB)",
+		},
+		"a syntax error of yours": {
+			code:    "import { shout } from \"shout\";\nconst = 1",
+			problem: "main.ts:2:7: Expected identifier but found \"=\"",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -104,17 +147,43 @@ func TestJSX(t *testing.T) {
 		has                []string // what is in the bundle; nil: the file is left as it is
 		problem            string
 	}{
-		"nothing said":              {code: page},
-		"no word of JSX":            {code: page, config: `{"compilerOptions": {"strict": true}}`},
-		"a package":                 {code: page, config: `{"compilerOptions": {"jsx": "react-jsx", "jsxImportSource": "tiny"}}`, has: []string{"tiny runtime", `"p"`}},
-		"in another file":           {code: page, config: `{"extends": "./base.json"}`, has: []string{"tiny runtime"}},
-		"functions":                 {code: `import { h, Group } from "./h"; ` + page, config: `{"compilerOptions": {"jsx": "react", "jsxFactory": "h", "jsxFragmentFactory": "Group"}}`, has: []string{`h(Group, null, `, `from "./h"`}},
-		"JavaScript":                {file: "main.jsx", code: page, config: `{"compilerOptions": {"jsxImportSource": "tiny"}}`, has: []string{"tiny runtime"}},
-		"a package in a comment":    {code: "/** @jsxImportSource tiny */ " + page, config: `{"compilerOptions": {"jsx": "react"}}`, has: []string{"tiny runtime"}},
-		"a function in a comment":   {code: `/** @jsx make */ /** @jsxFrag null */ import { make } from "tiny"; ` + page, has: []string{`make("p", null, "a")`}},
-		"comments in a second file": {file: "main.ts", code: `export { page as default } from "./lib/page"`, has: []string{`make("p", null)`}},
-		"of no use in TypeScript":   {file: "main.ts", code: `export default <any>1`, config: `{"compilerOptions": {"jsxImportSource": "tiny"}}`},
-		"a syntax error":            {code: page, config: `{"compilerOptions": {"jsx": }}`, problem: `tsconfig.json:1:29: Unexpected "}" in JSON`},
+		"nothing said":   {code: page},
+		"no word of JSX": {code: page, config: `{"compilerOptions": {"strict": true}}`},
+		"a package": {
+			code:   page,
+			config: `{"compilerOptions": {"jsx": "react-jsx", "jsxImportSource": "tiny"}}`,
+			has:    []string{"tiny runtime", `"p"`},
+		},
+		"in another file": {code: page, config: `{"extends": "./base.json"}`, has: []string{"tiny runtime"}},
+		"functions": {
+			code:   `import { h, Group } from "./h"; ` + page,
+			config: `{"compilerOptions": {"jsx": "react", "jsxFactory": "h", "jsxFragmentFactory": "Group"}}`,
+			has:    []string{`h(Group, null, `, `from "./h"`},
+		},
+		"JavaScript": {
+			file:   "main.jsx",
+			code:   page,
+			config: `{"compilerOptions": {"jsxImportSource": "tiny"}}`,
+			has:    []string{"tiny runtime"},
+		},
+		"a package in a comment": {
+			code:   "/** @jsxImportSource tiny */ " + page,
+			config: `{"compilerOptions": {"jsx": "react"}}`,
+			has:    []string{"tiny runtime"},
+		},
+		"a function in a comment": {
+			code: `/** @jsx make */ /** @jsxFrag null */ import { make } from "tiny"; ` + page,
+			has:  []string{`make("p", null, "a")`},
+		},
+		"comments in a second file": {
+			file: "main.ts", code: `export { page as default } from "./lib/page"`, has: []string{`make("p", null)`},
+		},
+		"of no use in TypeScript": {
+			file: "main.ts", code: `export default <any>1`, config: `{"compilerOptions": {"jsxImportSource": "tiny"}}`,
+		},
+		"a syntax error": {
+			code: page, config: `{"compilerOptions": {"jsx": }}`, problem: `tsconfig.json:1:29: Unexpected "}" in JSON`,
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -122,11 +191,23 @@ func TestJSX(t *testing.T) {
 			dir := t.TempDir()
 			write(t, filepath.Join(dir, "node_modules/tiny/package.json"), `{"name": "tiny"}`)
 			write(t, filepath.Join(dir, "node_modules/tiny/index.js"), `export const make = () => "tiny"`)
-			write(t, filepath.Join(dir, "node_modules/tiny/jsx-runtime.js"), `export const jsx = () => "tiny runtime", Fragment = 1;`)
-			write(t, filepath.Join(dir, "src/lib/page.tsx"), `/** @jsx make */ import { make } from "tiny"; export const page = <p/>`)
+			write(
+				t,
+				filepath.Join(dir, "node_modules/tiny/jsx-runtime.js"),
+				`export const jsx = () => "tiny runtime", Fragment = 1;`,
+			)
+			write(
+				t,
+				filepath.Join(dir, "src/lib/page.tsx"),
+				`/** @jsx make */ import { make } from "tiny"; export const page = <p/>`,
+			)
 			if tt.config != "" {
 				write(t, filepath.Join(dir, "tsconfig.json"), tt.config)
-				write(t, filepath.Join(dir, "base.json"), `{"compilerOptions": {"jsx": "react-jsx", "jsxImportSource": "tiny"}}`)
+				write(
+					t,
+					filepath.Join(dir, "base.json"),
+					`{"compilerOptions": {"jsx": "react-jsx", "jsxImportSource": "tiny"}}`,
+				)
 			}
 			if tt.file == "" {
 				tt.file = "main.tsx"
@@ -196,9 +277,13 @@ func TestEmbedsSource(t *testing.T) {
 		write(t, filepath.Join(dir, name), code)
 	}
 	comment := "// é" + strings.Repeat("x", 8<<10) + "\n"
-	for _, code := range []string{`import { upper } from "./lib/upper"; export default upper("a" as string);`, `export * from "./lib/upper";`} {
+	for _, code := range []string{
+		`import { upper } from "./lib/upper"; export default upper("a" as string);`, `export * from "./lib/upper";`,
+	} {
 		for limit, want := range map[int]string{0: comment + code, 8 << 10: ""} {
-			bundle, _, err := npm.File{Path: filepath.Join(dir, "src", "main.ts"), Code: []byte(comment + code), Limit: limit}.Bundle()
+			bundle, _, err := npm.File{
+				Path: filepath.Join(dir, "src", "main.ts"), Code: []byte(comment + code), Limit: limit,
+			}.Bundle()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -215,7 +300,9 @@ func TestSourceNamesKeepDots(t *testing.T) {
 	dir := t.TempDir()
 	write(t, filepath.Join(dir, ".hidden", "a.js"), `a()`)
 	write(t, filepath.Join(dir, "src", "main.ts"), "")
-	bundle, _, err := npm.File{Path: filepath.Join(dir, "src", "main.ts"), Code: []byte(`import "../.hidden/a"`)}.Bundle()
+	bundle, _, err := npm.File{
+		Path: filepath.Join(dir, "src", "main.ts"), Code: []byte(`import "../.hidden/a"`),
+	}.Bundle()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,8 @@ const skipPlugin = "as usual"
 // resolvable reports whether esbuild can resolve an import.
 func resolvable(build api.PluginBuild, args api.OnResolveArgs) bool {
 	return len(build.Resolve(args.Path, api.ResolveOptions{
-		Importer: args.Importer, Namespace: args.Namespace, ResolveDir: args.ResolveDir, Kind: args.Kind, PluginData: skipPlugin,
+		Importer: args.Importer, Namespace: args.Namespace, ResolveDir: args.ResolveDir, Kind: args.Kind,
+		PluginData: skipPlugin,
 	}).Errors) == 0
 }
 
@@ -51,7 +52,8 @@ func resolveInPackage(build api.PluginBuild, args api.OnResolveArgs) api.OnResol
 			"the package %s cannot run here: it is not pure JavaScript; %s", importer, instead)}}}
 	}
 	name := strings.TrimPrefix(args.Path, "node:")
-	if !slices.Contains(nodeModules, name) || resolvable(build, args) { // a package or the "browser" field may replace a Node.js module
+	// a package or the "browser" field may replace a Node.js module
+	if !slices.Contains(nodeModules, name) || resolvable(build, args) {
 		return api.OnResolveResult{}
 	}
 	if never {
@@ -99,7 +101,8 @@ func (b *bundler) resolveBare(build api.PluginBuild, args api.OnResolveArgs) api
 		return api.OnResolveResult{}
 	case own && b.isModule(args.Path):
 		return b.external(args.Path, args)
-	case resolvable(build, args), strings.HasPrefix(args.Path, "#"): // esbuild gives a better error for unresolved # imports
+	// esbuild gives a better error for unresolved # imports
+	case resolvable(build, args), strings.HasPrefix(args.Path, "#"):
 		return api.OnResolveResult{}
 	case !own && slices.Contains(nodeModules, name): // stub Node.js modules for symlinked packages too
 		return api.OnResolveResult{Path: name, Namespace: nsMissing}
@@ -123,18 +126,21 @@ func (b *bundler) inProject(file string) bool {
 
 // builtIn reports whether path imports a module that the engine provides.
 func builtIn(path string) bool {
-	return path == "dgate" || strings.HasPrefix(path, "dgate/") || slices.Contains(BuiltIn, strings.TrimPrefix(path, "node:"))
+	return path == "dgate" || strings.HasPrefix(path, "dgate/") ||
+		slices.Contains(BuiltIn, strings.TrimPrefix(path, "node:"))
 }
 
 // BuiltIn lists the Node.js modules that the engine implements, at least in part.
 var BuiltIn = []string{
-	"assert", "async_hooks", "buffer", "console", "crypto", "events", "path", "querystring", "stream/web", "string_decoder", "url", "util",
+	"assert", "async_hooks", "buffer", "console", "crypto", "events", "path", "querystring", "stream/web",
+	"string_decoder", "url", "util",
 }
 
 var nodeModules = []string{
 	"assert", "assert/strict", "async_hooks", "buffer", "child_process", "cluster", "console", "constants", "crypto",
 	"dgram", "diagnostics_channel", "dns", "dns/promises", "domain", "events", "fs", "fs/promises", "http", "http2",
-	"https", "inspector", "module", "net", "os", "path", "path/posix", "path/win32", "perf_hooks", "process", "punycode",
+	"https", "inspector", "module", "net", "os", "path", "path/posix", "path/win32", "perf_hooks", "process",
+	"punycode",
 	"querystring", "readline", "readline/promises", "repl", "sqlite", "stream", "stream/consumers", "stream/promises",
 	"stream/web", "string_decoder", "sys", "test", "timers", "timers/promises", "tls", "trace_events", "tty", "url",
 	"util", "util/types", "v8", "vm", "wasi", "worker_threads", "zlib",
@@ -151,9 +157,12 @@ const (
 
 // alternatives suggests replacements for popular packages that cannot run here.
 var alternatives = map[string]string{
-	"express": useHono, "koa": useHono, "fastify": useHono, "connect": useHono, "restify": useHono, "@hapi/hapi": useHono, "@nestjs/core": useHono,
-	"node-fetch": useFetch, "got": useFetch, "request": useFetch, "superagent": useFetch, "undici": useFetch, "needle": useFetch,
-	"pg": useHTTP, "mysql": useHTTP, "mysql2": useHTTP, "mongodb": useHTTP, "mongoose": useHTTP, "redis": useHTTP, "@redis/client": useHTTP, "ioredis": useHTTP,
+	"express": useHono, "koa": useHono, "fastify": useHono, "connect": useHono, "restify": useHono,
+	"@hapi/hapi": useHono, "@nestjs/core": useHono,
+	"node-fetch": useFetch, "got": useFetch, "request": useFetch, "superagent": useFetch, "undici": useFetch,
+	"needle": useFetch,
+	"pg":     useHTTP, "mysql": useHTTP, "mysql2": useHTTP, "mongodb": useHTTP, "mongoose": useHTTP, "redis": useHTTP,
+	"@redis/client": useHTTP, "ioredis": useHTTP,
 	"bcrypt": "use bcryptjs", "argon2": "use bcryptjs",
 	"dotenv":  "process.env has the variables that the option env names",
 	"winston": "use console", "pino": "use console",

@@ -76,30 +76,43 @@ func TestResolve(t *testing.T) {
 		has        string // "": the file is left as it is
 		err        string
 	}{
-		"paths":                      {code: from("@/word"), has: "app word"},
-		"baseUrl":                    {code: from("lib/word"), has: "app word"},
-		"imports":                    {code: from("#word"), has: "app word"},
-		"index.tsx":                  {code: from("./lib/page"), has: `appFactory("b"`},
-		"file without tsconfig":      {code: from("../loose/page"), has: `appFactory("i"`},
-		"pnpm":                       {code: from("dep"), has: "nested word"},
-		"paths of a linked package":  {code: from("@shop/ui/alias"), has: "ui word"},
-		"JSX of a linked package":    {code: from("@shop/ui/button"), has: `uiFactory("button"`},
-		"browser field":              {code: from("@shop/ui/browser"), has: "ui word"},
-		"Node.js in linked package":  {code: from("@shop/ui/files"), has: "of Node.js is not available here"},
-		"module by path":             {code: from("./shout")},
-		"module despite baseUrl":     {code: from("shout")},
-		"module from a directory":    {code: from("./lib/up"), has: `from "./shout"`},
-		"required module":            {code: `exports.a = [require("dep"), require("./shout")]`, has: ` require("./shout")`},
-		"sibling file":               {code: from("./shout"), noModules: true, has: "sibling word"},
-		"sibling by baseUrl":         {code: from("shout"), noModules: true, has: "sibling word"},
-		"missing sibling":            {code: from("./none"), noModules: true},
-		"only types":                 {code: `import type { T } from "./shout"; export default 1`, noModules: true},
-		"JSX in a .ts file":          {code: `import type { T } from "./shout"; export default <b></b>`, noModules: true},
-		"plain scheduled":            {code: from("dep") + "\nfunction scheduled() {}", has: "  scheduled,\n"},
-		"plain hook beside JSX":      {file: "main.tsx", code: "function requestHandler() { return <b/> }", has: "export {\n  requestHandler\n}"},
-		"missing file":               {code: from("./lib/none"), err: `main.ts:1:22: "./lib/none" matches no file`},
-		"position in compiled file":  {file: "main.tsx", code: "type A = 1;\n\n\nexport const a = <b/>;\n" + from("./lib/none"), err: `main.tsx:5:22: "./lib/none" matches no file`},
-		"missing entry of imports":   {code: from("#none"), err: `main.ts:1:22: "#none" cannot be resolved: The package import "#none" is not defined`},
+		"paths":                     {code: from("@/word"), has: "app word"},
+		"baseUrl":                   {code: from("lib/word"), has: "app word"},
+		"imports":                   {code: from("#word"), has: "app word"},
+		"index.tsx":                 {code: from("./lib/page"), has: `appFactory("b"`},
+		"file without tsconfig":     {code: from("../loose/page"), has: `appFactory("i"`},
+		"pnpm":                      {code: from("dep"), has: "nested word"},
+		"paths of a linked package": {code: from("@shop/ui/alias"), has: "ui word"},
+		"JSX of a linked package":   {code: from("@shop/ui/button"), has: `uiFactory("button"`},
+		"browser field":             {code: from("@shop/ui/browser"), has: "ui word"},
+		"Node.js in linked package": {code: from("@shop/ui/files"), has: "of Node.js is not available here"},
+		"module by path":            {code: from("./shout")},
+		"module despite baseUrl":    {code: from("shout")},
+		"module from a directory":   {code: from("./lib/up"), has: `from "./shout"`},
+		"required module": {
+			code: `exports.a = [require("dep"), require("./shout")]`, has: ` require("./shout")`,
+		},
+		"sibling file":       {code: from("./shout"), noModules: true, has: "sibling word"},
+		"sibling by baseUrl": {code: from("shout"), noModules: true, has: "sibling word"},
+		"missing sibling":    {code: from("./none"), noModules: true},
+		"only types":         {code: `import type { T } from "./shout"; export default 1`, noModules: true},
+		"JSX in a .ts file": {
+			code: `import type { T } from "./shout"; export default <b></b>`, noModules: true,
+		},
+		"plain scheduled": {code: from("dep") + "\nfunction scheduled() {}", has: "  scheduled,\n"},
+		"plain hook beside JSX": {
+			file: "main.tsx", code: "function requestHandler() { return <b/> }", has: "export {\n  requestHandler\n}",
+		},
+		"missing file": {code: from("./lib/none"), err: `main.ts:1:22: "./lib/none" matches no file`},
+		"position in compiled file": {
+			file: "main.tsx",
+			code: "type A = 1;\n\n\nexport const a = <b/>;\n" + from("./lib/none"),
+			err:  `main.tsx:5:22: "./lib/none" matches no file`,
+		},
+		"missing entry of imports": {
+			code: from("#none"),
+			err:  `main.ts:1:22: "#none" cannot be resolved: The package import "#none" is not defined`,
+		},
 		"missing file of a package":  {code: from("dep/none"), err: `main.ts:1:22: "dep/none" matches no file`},
 		"style sheet of the project": {code: `import "./lib/look.css"`, err: "look.css: CSS cannot be imported"},
 	}
@@ -118,7 +131,8 @@ func TestResolve(t *testing.T) {
 				if (err == nil) != (tt.err == "") || !strings.Contains(text(err), tt.err) {
 					t.Fatalf("error %v, want %q", err, tt.err)
 				}
-				if ok != (tt.has != "") || !strings.Contains(string(code), tt.has) || strings.Contains(string(code), "color: red") {
+				if ok != (tt.has != "") || !strings.Contains(string(code), tt.has) ||
+					strings.Contains(string(code), "color: red") {
 					t.Errorf("bundled: %v, want %q in\n%s", ok, tt.has, code)
 				}
 			})
@@ -128,14 +142,19 @@ func TestResolve(t *testing.T) {
 
 func TestPositionWithTSConfig(t *testing.T) {
 	t.Parallel()
-	file := npm.File{Path: filepath.Join(writeWorkspace(t), "current", "main.tsx"), Code: []byte("type A = 1;\n\n\nexport default <b>{here}</b>;")}
+	file := npm.File{
+		Path: filepath.Join(writeWorkspace(t), "current", "main.tsx"),
+		Code: []byte("type A = 1;\n\n\nexport default <b>{here}</b>;"),
+	}
 	bundle, _, err := file.Bundle()
 	if err != nil {
 		t.Fatal(err)
 	}
 	code, m := sourcemap.Split(bundle)
 	before, _, _ := strings.Cut(string(code), "here)")
-	if name, line, column, _ := m.Find(strings.Count(before, "\n")+1, len(before)-strings.LastIndex(before, "\n")); name != "main.tsx" || line != 4 || column != 20 {
+	if name, line, column, _ := m.Find(
+		strings.Count(before, "\n")+1, len(before)-strings.LastIndex(before, "\n"),
+	); name != "main.tsx" || line != 4 || column != 20 {
 		t.Errorf("got %s:%d:%d, want main.tsx:4:20", name, line, column)
 	}
 }
@@ -150,7 +169,11 @@ func TestWatch(t *testing.T) {
 		"later":          {"node_modules/later/package.json"},
 	} {
 		var watched sync.Map
-		file := npm.File{Path: filepath.Join(dir, "app", "main.ts"), Code: []byte(from(path)), Watch: func(path string) { watched.Store(path, true) }}
+		file := npm.File{
+			Path:  filepath.Join(dir, "app", "main.ts"),
+			Code:  []byte(from(path)),
+			Watch: func(path string) { watched.Store(path, true) },
+		}
 		_, _, _ = file.Bundle() // failures must be watched, too
 		for _, name := range want {
 			if _, ok := watched.Load(filepath.Join(dir, name)); !ok {

@@ -80,7 +80,9 @@ func (t *translator) character(inClass bool) (string, error) {
 	case unicode.Scripts[name] != nil:
 		return "", fmt.Errorf(`\p{%s} is not supported; write \p{Script=%[1]s}`, name)
 	case strings.HasPrefix(name, "RGI_"), name == "Basic_Emoji", name == "Emoji_Keycap_Sequence":
-		return "", fmt.Errorf(`\p{%s} is not supported; write \p{Emoji_Presentation} or \p{Extended_Pictographic}`, name)
+		return "", fmt.Errorf(
+			`\p{%s} is not supported; write \p{Emoji_Presentation} or \p{Extended_Pictographic}`, name,
+		)
 	}
 	return c, nil
 }

@@ -18,7 +18,9 @@ type Matcher struct{ re *regexp2.Regexp }
 // NewMatcher compiles the result of Translate.
 func NewMatcher(source, flags string) (*Matcher, error) {
 	options := regexp2.ECMAScript
-	for flag, option := range map[string]regexp2.RegexOptions{"i": regexp2.IgnoreCase, "m": regexp2.Multiline, "s": regexp2.Singleline, "u": regexp2.Unicode} {
+	for flag, option := range map[string]regexp2.RegexOptions{
+		"i": regexp2.IgnoreCase, "m": regexp2.Multiline, "s": regexp2.Singleline, "u": regexp2.Unicode,
+	} {
 		if strings.Contains(flags, flag) {
 			options |= option
 		}

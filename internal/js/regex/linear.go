@@ -34,7 +34,8 @@ func Linear(w Written) *regexp.Regexp {
 
 // linearSource translates w to Go's syntax for [Linear]. It returns "" if w is not eligible.
 func linearSource(w Written) string {
-	if w.Has('v') || !strings.Contains(w.Source, ")*") && !strings.Contains(w.Source, ")+") && !strings.Contains(w.Source, "){") {
+	if w.Has('v') ||
+		!strings.Contains(w.Source, ")*") && !strings.Contains(w.Source, ")+") && !strings.Contains(w.Source, "){") {
 		return ""
 	}
 	var out strings.Builder
@@ -51,7 +52,9 @@ func linearSource(w Written) string {
 			if piece, n = linearCharacter(rest, inClass, w.Has('i')); n == 0 {
 				return ""
 			}
-			if inClass && isClassEscape(rest) && (strings.HasSuffix(out.String(), "-") || strings.HasPrefix(rest[n:], "-") && !strings.HasPrefix(rest[n:], "-]")) {
+			if inClass && isClassEscape(rest) &&
+				(strings.HasSuffix(out.String(), "-") ||
+					strings.HasPrefix(rest[n:], "-") && !strings.HasPrefix(rest[n:], "-]")) {
 				return "" // in JavaScript, a hyphen next to a class escape does not form a range
 			}
 		case inClass:

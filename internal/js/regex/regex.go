@@ -190,7 +190,8 @@ func (t *translator) countNames() (groups int) {
 			class = true
 		case rest[0] == ']':
 			class = false
-		case !class && strings.HasPrefix(rest, "(?<") && !strings.HasPrefix(rest, "(?<=") && !strings.HasPrefix(rest, "(?<!"):
+		case !class && strings.HasPrefix(rest, "(?<") && !strings.HasPrefix(rest, "(?<=") &&
+			!strings.HasPrefix(rest, "(?<!"):
 			name, _, _ := strings.Cut(rest[len("(?<"):], ">")
 			i += len(name)
 			t.names[name]++

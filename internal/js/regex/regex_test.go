@@ -16,12 +16,18 @@ func pick(r *rand.Rand, from ...string) string { return from[r.IntN(len(from))] 
 func randomPattern(r *rand.Rand, depth int) string {
 	var b strings.Builder
 	for range 1 + r.IntN(3) {
-		atom := pick(r, "a", "B", "é", " ", ".", "-", `\w`, `\W`, `\s`, `\S`, `\d`, `\.`, `\x41`, `\u00a0`, `\n`, `\1`, "]",
-			"[a-c]", "[^a]", `[^\s]`, `[\S-]`, `[\w-.]`, `[+-\s]`, `[\]a]`, "[[:a:]", "[^]", `[\b]`, `[^\W]`, "(?=a)", "(?i:b)")
+		atom := pick(
+			r, "a", "B", "é", " ", ".", "-", `\w`, `\W`, `\s`, `\S`, `\d`, `\.`, `\x41`, `\u00a0`, `\n`, `\1`, "]",
+			"[a-c]", "[^a]", `[^\s]`, `[\S-]`, `[\w-.]`, `[+-\s]`, `[\]a]`, "[[:a:]", "[^]", `[\b]`, `[^\W]`, "(?=a)",
+			"(?i:b)",
+		)
 		if depth > 0 && r.IntN(2) == 0 {
 			atom = pick(r, "(", "(?:") + randomPattern(r, depth-1) + ")"
 		}
-		b.WriteString(atom + pick(r, "", "", "*", "+", "?", "+?", "{2}", "{1,2}", "{01}", "{,2}") + pick(r, "", "", "", "", "", "|", `\b`, "$"))
+		b.WriteString(
+			atom + pick(r, "", "", "*", "+", "?", "+?", "{2}", "{1,2}", "{01}", "{,2}") +
+				pick(r, "", "", "", "", "", "|", `\b`, "$"),
+		)
 	}
 	return b.String()
 }
@@ -30,7 +36,9 @@ func randomPattern(r *rand.Rand, depth int) string {
 func TestLinearAgreesWithBacktracking(t *testing.T) {
 	r, compared := seedtest.Rand(1, 2), 0
 	for range 6000 {
-		w := Written{Source: pick(r, "", "^") + randomPattern(r, 1) + pick(r, "", "$"), Flags: pick(r, "", "i", "s", "m")}
+		w := Written{
+			Source: pick(r, "", "^") + randomPattern(r, 1) + pick(r, "", "$"), Flags: pick(r, "", "i", "s", "m"),
+		}
 		linear := Linear(w)
 		if linear == nil {
 			continue
@@ -43,7 +51,10 @@ func TestLinearAgreesWithBacktracking(t *testing.T) {
 		for range 30 {
 			text := ""
 			for range r.IntN(6) {
-				text += pick(r, "a", "A", "b", "B", "é", "É", " ", "\n", "\r", "\v", "\u00a0", "\u2028", "\ufeff", ".", "-", "1", "]", ":")
+				text += pick(
+					r, "a", "A", "b", "B", "é", "É", " ", "\n", "\r", "\v", "\u00a0", "\u2028", "\ufeff", ".", "-", "1",
+					"]", ":",
+				)
 			}
 			if want, _ := m.re.MatchString(text); linear.MatchString(text) != want {
 				t.Errorf("/%s/%s on %q: got %v", w.Source, w.Flags, text, !want)
@@ -62,14 +73,19 @@ func TestSurrogatesAreLikeOtherCodeUnits(t *testing.T) {
 	for range 500 {
 		pattern := ""
 		for range 1 + r.IntN(4) {
-			pattern += pick(r, "a", ".", `\ud83d`, `\ude00`, `\ude01`, `[\ud800-\udbff]`, `[\udc00-\udfff]`, `[\ud800-\udfff]`, `[^\ude00]`,
-				`[a\ud83d\ude00]`, `[a\ud83d\ude01]`) + pick(r, "", "", "", "+", "?", "|")
+			pattern += pick(
+				r, "a", ".", `\ud83d`, `\ude00`, `\ude01`, `[\ud800-\udbff]`, `[\udc00-\udfff]`, `[\ud800-\udfff]`,
+				`[^\ude00]`,
+				`[a\ud83d\ude00]`, `[a\ud83d\ude01]`,
+			) + pick(r, "", "", "", "+", "?", "|")
 		}
 		source, _, err := Translate(Written{Source: pattern})
 		if err != nil {
 			t.Fatal(err)
 		}
-		translated, swapped := regexp2.MustCompile(source, regexp2.ECMAScript), regexp2.MustCompile(swap.Replace(pattern), regexp2.ECMAScript)
+		translated, swapped := regexp2.MustCompile(source, regexp2.ECMAScript), regexp2.MustCompile(
+			swap.Replace(pattern), regexp2.ECMAScript,
+		)
 		for range 10 {
 			var units, others []rune
 			for range r.IntN(6) {
@@ -81,7 +97,8 @@ func TestSurrogatesAreLikeOtherCodeUnits(t *testing.T) {
 			}
 			got, _ := translated.FindRunesMatch(units)
 			want, _ := swapped.FindRunesMatch(others)
-			if (got == nil) != (want == nil) || got != nil && (got.RuneIndex != want.RuneIndex || got.RuneLength != want.RuneLength) {
+			if (got == nil) != (want == nil) ||
+				got != nil && (got.RuneIndex != want.RuneIndex || got.RuneLength != want.RuneLength) {
 				t.Errorf("/%s/ on %x: got %v, want %v", pattern, units, got, want)
 			}
 		}

@@ -14,7 +14,9 @@ import (
 // some valid patterns differently. Stored modules may contain both kinds of pattern.
 
 var (
-	posixClass = regexp.MustCompile(`^\[:\^?(?:alnum|alpha|ascii|blank|cntrl|digit|graph|lower|print|punct|space|upper|word|xdigit):\]`)
+	posixClass = regexp.MustCompile(
+		`^\[:\^?(?:alnum|alpha|ascii|blank|cntrl|digit|graph|lower|print|punct|space|upper|word|xdigit):\]`,
+	)
 	// wholeEscape matches the escapes that have more than one character after the backslash.
 	wholeEscape = regexp.MustCompile(`^\\(?:x[[:xdigit:]]{2}|u[[:xdigit:]]{4}|u\{|k<|c[A-Za-z])`)
 	octalEscape = regexp.MustCompile(`^\\(?:[0-3][0-7]{0,2}|[4-7][0-7]?)`)
@@ -71,7 +73,9 @@ func rewrite(w Written, posix bool) (source, problem string) {
 	for t.pos < len(t.src) {
 		rest, assertion := t.src[t.pos:], -1
 		if classes == 0 && t.extension() {
-			problem = cmp.Or(problem, "the group "+rest[:3]+"…) is not valid JavaScript; rewrite the pattern without it")
+			problem = cmp.Or(
+				problem, "the group "+rest[:3]+"…) is not valid JavaScript; rewrite the pattern without it",
+			)
 		}
 		c := t.next()
 		switch {
@@ -87,16 +91,23 @@ func rewrite(w Written, posix bool) (source, problem string) {
 				c = "[" + c + "]"
 			}
 		case len(c) == 2 && c[0] == '\\' && strings.IndexByte("aeAGzZ", c[1]) >= 0:
-			problem = cmp.Or(problem, "in JavaScript, "+c+" matches the letter "+c[1:]+`; write ^ or $ for an anchor, and \xHH for a control character`)
+			problem = cmp.Or(
+				problem,
+				"in JavaScript, "+c+" matches the letter "+c[1:]+
+					`; write ^ or $ for an anchor, and \xHH for a control character`,
+			)
 		case c == "[" && problem == "" && posixClass.MatchString(rest):
-			problem = "JavaScript has no POSIX classes, so " + posixClass.FindString(rest) + " matches its own letters; list the characters instead"
+			problem = "JavaScript has no POSIX classes, so " + posixClass.FindString(rest) +
+				" matches its own letters; list the characters instead"
 		case classes > 0 && c == "]":
 			classes--
 		case classes == 0 && (c == "^" || c == "$" || c == `\b` || c == `\B`):
 			assertion = len(pieces)
 		case t.unicode && len(c) == 2 && c[0] == '\\':
 			if meant, n := invalidEscape(rest, classes > 0, groups, len(t.names) > 0); n > 0 {
-				problem = cmp.Or(problem, rest[:n]+" is not valid JavaScript with the flag u, and is read as "+meant+"; write that")
+				problem = cmp.Or(
+					problem, rest[:n]+" is not valid JavaScript with the flag u, and is read as "+meant+"; write that",
+				)
 				c, t.pos = meant, t.pos-len(c)+n
 			}
 		case classes > 0:
@@ -108,8 +119,13 @@ func rewrite(w Written, posix bool) (source, problem string) {
 			assertion, open = open[len(open)-1], open[:len(open)-1]
 		}
 		pieces = append(pieces, c)
-		if assertion >= 0 && (t.peek("*") || t.peek("+") || t.peek("?") || t.peek("{") && quantifierLength(t.src[t.pos:]) > 0) {
-			problem = cmp.Or(problem, c+t.src[t.pos:t.pos+1]+" repeats an assertion, which is not valid JavaScript and matches no characters; remove the quantifier, or write .* for any characters")
+		if assertion >= 0 &&
+			(t.peek("*") || t.peek("+") || t.peek("?") || t.peek("{") && quantifierLength(t.src[t.pos:]) > 0) {
+			problem = cmp.Or(
+				problem,
+				c+t.src[t.pos:t.pos+1]+
+					" repeats an assertion, which is not valid JavaScript and matches no characters; remove the quantifier, or write .* for any characters",
+			)
 			pieces[assertion] = "(?:" + pieces[assertion]
 			pieces = append(pieces, ")")
 		}
@@ -139,7 +155,8 @@ func invalidEscape(s string, inClass bool, groups int, named bool) (meant string
 		n = len(octalEscape.FindString(s))
 		code, _ := strconv.ParseUint(s[1:n], 8, 8) // octalEscape has validated the digits
 		return fmt.Sprintf(`\x%02x`, code), n
-	case digits != "", c == 'B' && inClass, c == 'k' && (inClass || !named), strings.IndexByte("xukc", c) >= 0 && !wholeEscape.MatchString(s):
+	case digits != "", c == 'B' && inClass, c == 'k' && (inClass || !named),
+		strings.IndexByte("xukc", c) >= 0 && !wholeEscape.MatchString(s):
 		return fmt.Sprintf(`\x%02x`, c), 2
 	}
 	return "", 0

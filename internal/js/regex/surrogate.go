@@ -48,7 +48,8 @@ func (t *translator) surrogateClass(class string) string {
 	if strings.HasPrefix(class, "[^") {
 		open = "[^"
 	}
-	return "(?:(?!" + notSurrogate + ")" + open + t.tag(class) + class[len(open):] + "|(?=" + notSurrogate + ")" + class + ")"
+	return "(?:(?!" + notSurrogate + ")" + open + t.tag(class) + class[len(open):] + "|(?=" + notSurrogate + ")" +
+		class + ")"
 }
 
 // surrogates translates an escaped surrogate or a surrogate pair at the current position. It returns false if there is

@@ -30,7 +30,8 @@ type Traits struct {
 	Portable bool
 	// OwnCounters is true if equal steps of different resources count separately, so that one cannot replace the other.
 	OwnCounters bool
-	// Delivers is true if the step serves or copies admitted requests. Under denyByDefault, it is skipped before a guard.
+	// Delivers is true if the step serves or copies admitted requests. Under denyByDefault, it is skipped before a
+	// guard.
 	Delivers bool
 	// Opaque is true if the step may reach an upstream by itself. Under denyByDefault, it fails before a guard.
 	Opaque bool
@@ -48,7 +49,8 @@ type Traits struct {
 	Caches bool
 	// ReportsUsage is true if the step counts tokens, and NeedsUsage if it requires such a step on its routes.
 	ReportsUsage, NeedsUsage bool
-	// Level is the feature level that all nodes need for these options, or 0 if the first level with policies is enough.
+	// Level is the feature level that all nodes need for these options, or 0 if the first level with policies is
+	// enough.
 	Level int
 }
 

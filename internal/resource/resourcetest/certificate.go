@@ -98,7 +98,8 @@ func Chain(tb testing.TB, names ...string) (chain []string, key string) {
 		}
 		templates[i] = &x509.Certificate{
 			SerialNumber: big.NewInt(int64(i + 1)), Subject: pkix.Name{CommonName: subject},
-			NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), BasicConstraintsValid: true, IsCA: i > 0,
+			NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), BasicConstraintsValid: true,
+			IsCA: i > 0,
 		}
 	}
 	templates[0].DNSNames = names

@@ -26,7 +26,9 @@ func File() ([]byte, error) {
 		lists[kind.Plural] = described(nullable(Array(s.Resource(kind))), kind.Help, "")
 	}
 	root := nullable(Object(lists))
-	maps.Copy(root, Schema{"$schema": "http://json-schema.org/draft-07/schema#", "title": "DGate resources", "definitions": s.Named})
+	maps.Copy(root, Schema{
+		"$schema": "http://json-schema.org/draft-07/schema#", "title": "DGate resources", "definitions": s.Named,
+	})
 	data, err := json.MarshalIndent(root, "", "  ")
 	return append(data, '\n'), err
 }
@@ -62,7 +64,8 @@ func (s *Set) Resource(kind *resource.Kind) Schema {
 		var alternatives []Schema
 		for _, f := range kind.Fields {
 			switch names := s.addField(properties, kind, f); {
-			case !f.Required, !s.file && slices.Contains(kind.KeyFields(), f.Name): // the path of a request can have the key
+			// the path of a request can have the key
+			case !f.Required, !s.file && slices.Contains(kind.KeyFields(), f.Name):
 			case len(names) == 1:
 				required = append(required, f.Name)
 			default:
@@ -100,7 +103,9 @@ func (s *Set) addField(properties Schema, kind *resource.Kind, f resource.Field)
 		properties[alias] = s.hidden(described(schema, "See "+f.Name+".", ""))
 	}
 	if f.Type == "bytes" {
-		file := Schema{"type": "string", "description": "Path of the source file, relative to this file. Its imports are bundled."}
+		file := Schema{
+			"type": "string", "description": "Path of the source file, relative to this file. Its imports are bundled.",
+		}
 		properties[f.Name+"File"], properties[f.Name+"_file"] = file, s.hidden(maps.Clone(file))
 		names = append([]string{f.Name + "File", f.Name + "_file"}, names...)
 	}
@@ -129,13 +134,23 @@ func (s *Set) DefineSteps() error {
 	properties := Schema{
 		"module":  described(s.option("string"), "Name of a module whose hooks run as this step.", ""),
 		"options": described(nullable(AnyObject()), "Options for the module.", ""),
-		"when":    described(s.option("string"), "Run the step only for requests that match this expression, such as method('POST').", ""),
-		"guard":   described(s.option("bool"), "Declares that this module, caddy step or plugin admits only the clients that may use the route.", ""),
+		"when": described(
+			s.option("string"),
+			"Run the step only for requests that match this expression, such as method('POST').",
+			"",
+		),
+		"guard": described(
+			s.option("bool"),
+			"Declares that this module, caddy step or plugin admits only the clients that may use the route.",
+			"",
+		),
 	}
 	names := []string{"module"}
 	for _, p := range policies {
 		names = append(names, p.Name)
-		properties[p.Name] = s.Define(Name(p.Name)+"Policy", func() Schema { return described(s.policy(p), p.Help, "") })
+		properties[p.Name] = s.Define(Name(p.Name)+"Policy", func() Schema {
+			return described(s.policy(p), p.Help, "")
+		})
 	}
 	step, choices := Object(properties), requiring(names)
 	if s.file {
@@ -157,7 +172,9 @@ func (s *Set) policy(p policyinfo.Policy) Schema {
 		schema := s.option(o.Type)
 		switch p.Name + "." + o.Name { // the registry does not describe nested options
 		case "llm.models":
-			entry := Schema{"service": s.option("string"), "model": s.option("string"), "stream_options": s.value("bool")}
+			entry := Schema{
+				"service": s.option("string"), "model": s.option("string"), "stream_options": s.value("bool"),
+			}
 			schema["additionalProperties"] = Array(Object(entry))
 		case "auth.any":
 			schema = Array(Object(Schema{"jwt": s.ref("JwtPolicy"), "key-auth": s.ref("KeyAuthPolicy")}))
@@ -193,7 +210,12 @@ func (s *Set) orVariable(schema Schema) Schema {
 		return schema
 	}
 	variable := s.Define("Variable", func() Schema {
-		return Schema{"type": []string{"string", "object"}, "pattern": `\{env\.`, "propertyNames": Schema{"pattern": `^env\.`}, "minProperties": 1}
+		return Schema{
+			"type":          []string{"string", "object"},
+			"pattern":       `\{env\.`,
+			"propertyNames": Schema{"pattern": `^env\.`},
+			"minProperties": 1,
+		}
 	})
 	// With anyOf, errors would ask for a variable. Editors do not complete values from "else", but from "examples".
 	either := Schema{"if": variable, "else": schema}

@@ -99,7 +99,8 @@ func (s *Set) goStruct(t reflect.Type) Schema {
 		name, flags, _ := strings.Cut(f.Tag.Get("json"), ",")
 		parent := f.Index[:len(f.Index)-1]
 		switch {
-		case name == "-", !slices.ContainsFunc(flattened, func(index []int) bool { return slices.Equal(index, parent) }):
+		case name == "-",
+			!slices.ContainsFunc(flattened, func(index []int) bool { return slices.Equal(index, parent) }):
 		case f.Anonymous && name == "":
 			flattened = append(flattened, f.Index)
 		case f.IsExported():
@@ -108,7 +109,8 @@ func (s *Set) goStruct(t reflect.Type) Schema {
 			if !strings.Contains(flags, "omit") && t.FieldByIndex(parent).Type.Kind() != reflect.Pointer {
 				required = append(required, name)
 			}
-			if kind := f.Type.Kind(); flags == "" && (kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Map) {
+			if kind := f.Type.Kind(); flags == "" &&
+				(kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Map) {
 				schema = nullable(schema)
 			}
 			properties[name] = described(schema, f.Tag.Get("help"), "")

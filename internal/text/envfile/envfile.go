@@ -34,7 +34,9 @@ func Load(files []string, set func(name, value string) error) (warnings []string
 		if err != nil {
 			return warnings, fmt.Errorf("--envfile: %w", err)
 		}
-		p := parser{file: file, lines: strings.Split(strings.TrimSuffix(content, "\n"), "\n"), values: map[string]string{}}
+		p := parser{
+			file: file, lines: strings.Split(strings.TrimSuffix(content, "\n"), "\n"), values: map[string]string{},
+		}
 		for p.more() {
 			if err := p.assignment(); err != nil {
 				return warnings, err
@@ -88,7 +90,11 @@ func (p *parser) next() string {
 func (p *parser) assignment() error {
 	line := strings.TrimSpace(p.next())
 	if strings.Contains(line, "\r") {
-		p.warnings = append(p.warnings, fmt.Sprintf("%s:%d: a carriage return alone does not end a line; save the file with LF or CRLF line endings", p.file, p.read))
+		p.warnings = append(p.warnings, fmt.Sprintf(
+			"%s:%d: a carriage return alone does not end a line; save the file with LF or CRLF line endings",
+			p.file,
+			p.read,
+		))
 	}
 	if line == "" || line[0] == '#' {
 		return nil
@@ -112,14 +118,20 @@ func (p *parser) assignment() error {
 	quoted := strings.HasPrefix(value, `"`) || strings.HasPrefix(value, "'")
 	closed := quoted && len(value) > 1 && closes(value, value[:1])
 	if commented && (quoted && !closed || !quoted && value == before) {
-		warn("the value of " + name + " is cut off at #, which starts a comment even in quotes; set it in the environment instead")
+		warn(
+			"the value of " + name +
+				" is cut off at #, which starts a comment even in quotes; set it in the environment instead",
+		)
 	}
 	if quoted {
 		first := p.read
 		var ended bool
 		switch value, ended = p.unquote(value, line); {
 		case closed && (p.read > first || !ended):
-			warn("a comment after the closing quote makes the value of " + name + " continue on the next lines; move the comment to its own line")
+			warn(
+				"a comment after the closing quote makes the value of " + name +
+					" continue on the next lines; move the comment to its own line",
+			)
 		case !ended:
 			warn("the quote in the value of " + name + " is not closed, so the value runs to the end of the file")
 		}

@@ -27,21 +27,35 @@ func TestSyntax(t *testing.T) {
 		want    values
 		warning string
 	}{
-		"plain":              {"# comment\n\n  A=1  \nexport B=a b=c\nC=\nA=2", values{"A": "2", "B": "a b=c", "C": ""}, ""},
-		"no expansion":       {`A=$B ${C} \n`, values{"A": `$B ${C} \n`}, ""},
-		"comment":            {"A=1 # one", values{"A": "1"}, ""},
-		"quotes":             {"A=\" a \"\nB='b \"c\"'\nC=\"a\\\"b\"", values{"A": " a ", "B": `b "c"`, "C": `a\"b`}, ""},
-		"lines":              {"A=\"a\\\"\r\n\r\n  b # c\\\\\"d\r\ne\"\r\nB=2\r\n", values{"A": "a\"\n\n  b # c\"d\ne", "B": "2"}, ""},
-		"byte order mark":    {"\ufeffA=1", values{"A": "1"}, ""},
-		"UTF-16":             {"\xff\xfeA\x00=\x001\x00", values{"A": "1"}, ""},
-		"Latin-1 comment":    {"# f\xfcr\nA=1", values{"A": "1"}, ""},
-		"# in a value":       {"\nA=hunter#2", values{"A": "hunter"}, ".env:2: the value of A is cut off at #"},
-		"# in quotes":        {`A="hunter #2"`, values{"A": "hunter"}, ".env:1: the value of A is cut off at #"},
-		"comment past quote": {"A=\"hunter\" # x\nB=\"2\"\nC=3", values{"A": "hunter\"\nB=\"2", "C": "3"}, ".env:1: a comment after the closing quote"},
-		"last comment":       {"A=\"hunter\" # x\n", values{"A": "hunter"}, ".env:1: a comment after the closing quote"},
-		"CR":                 {"# comment\rA=1\r", values{}, ".env:1: a carriage return alone"},
-		"not ASCII":          {"A=\"жук 😀\"", values{"A": "жук 😀"}, ""},
-		"unclosed":           {"A='hunter\nB=2\n", values{"A": "hunter\nB=2"}, ".env:1: the quote in the value of A is not closed"},
+		"plain": {
+			"# comment\n\n  A=1  \nexport B=a b=c\nC=\nA=2", values{"A": "2", "B": "a b=c", "C": ""}, "",
+		},
+		"no expansion": {`A=$B ${C} \n`, values{"A": `$B ${C} \n`}, ""},
+		"comment":      {"A=1 # one", values{"A": "1"}, ""},
+		"quotes": {
+			"A=\" a \"\nB='b \"c\"'\nC=\"a\\\"b\"", values{"A": " a ", "B": `b "c"`, "C": `a\"b`}, "",
+		},
+		"lines": {
+			"A=\"a\\\"\r\n\r\n  b # c\\\\\"d\r\ne\"\r\nB=2\r\n", values{"A": "a\"\n\n  b # c\"d\ne", "B": "2"}, "",
+		},
+		"byte order mark": {"\ufeffA=1", values{"A": "1"}, ""},
+		"UTF-16":          {"\xff\xfeA\x00=\x001\x00", values{"A": "1"}, ""},
+		"Latin-1 comment": {"# f\xfcr\nA=1", values{"A": "1"}, ""},
+		"# in a value":    {"\nA=hunter#2", values{"A": "hunter"}, ".env:2: the value of A is cut off at #"},
+		"# in quotes":     {`A="hunter #2"`, values{"A": "hunter"}, ".env:1: the value of A is cut off at #"},
+		"comment past quote": {
+			"A=\"hunter\" # x\nB=\"2\"\nC=3",
+			values{"A": "hunter\"\nB=\"2", "C": "3"},
+			".env:1: a comment after the closing quote",
+		},
+		"last comment": {
+			"A=\"hunter\" # x\n", values{"A": "hunter"}, ".env:1: a comment after the closing quote",
+		},
+		"CR":        {"# comment\rA=1\r", values{}, ".env:1: a carriage return alone"},
+		"not ASCII": {"A=\"жук 😀\"", values{"A": "жук 😀"}, ""},
+		"unclosed": {
+			"A='hunter\nB=2\n", values{"A": "hunter\nB=2"}, ".env:1: the quote in the value of A is not closed",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, warnings, err := load(t, tt.file)
@@ -64,7 +78,8 @@ func TestErrors(t *testing.T) {
 		"A= hunter2":                   ".env:1: there is whitespace after =",
 		strings.Repeat("#", maxSize+1): "--envfile: .env is larger than",
 	} {
-		if got, _, err := load(t, file); err == nil || !strings.HasPrefix(err.Error(), want) || strings.Contains(err.Error(), "hunter") || len(got) > 0 {
+		if got, _, err := load(t, file); err == nil || !strings.HasPrefix(err.Error(), want) ||
+			strings.Contains(err.Error(), "hunter") || len(got) > 0 {
 			t.Errorf("%.20q: %v, %v; want %s", file, got, err, want)
 		}
 	}

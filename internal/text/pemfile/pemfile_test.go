@@ -65,13 +65,31 @@ func TestForms(t *testing.T) {
 
 func TestDamaged(t *testing.T) {
 	tests := map[string]struct{ text, want string }{
-		"cut off at the end":     {own + other[:len(other)-10], "is damaged: block 2, CERTIFICATE, has no line -----END CERTIFICATE-----"},
-		"cut off between":        {own[:len(own)-30] + other, "is damaged: block 1, CERTIFICATE, has no line -----END CERTIFICATE-----"},
-		"copied too late":        {own + other[30:], "is damaged: block 2 has a line -----END CERTIFICATE----- but no BEGIN line"},
-		"ended by another":       {strings.Replace(own, "END CERTIFICATE", "END PRIVATE KEY", 1), "is damaged: block 1 has a line -----END PRIVATE KEY----- but no BEGIN line"},
-		"a character is missing": {own + strings.Replace(other, "++", "+", 1), "is damaged: block 2, CERTIFICATE, is not base64: a part is missing or was changed"},
-		"a part left out":        {own + other[:60] + "…" + other[60:], "is damaged: block 2, CERTIFICATE, is not base64: a part is missing or was changed"},
-		"nothing in it":          {own + "-----BEGIN CERTIFICATE-----\n-----END CERTIFICATE-----\n", "is damaged: block 2, CERTIFICATE, is empty"},
+		"cut off at the end": {
+			own + other[:len(other)-10], "is damaged: block 2, CERTIFICATE, has no line -----END CERTIFICATE-----",
+		},
+		"cut off between": {
+			own[:len(own)-30] + other, "is damaged: block 1, CERTIFICATE, has no line -----END CERTIFICATE-----",
+		},
+		"copied too late": {
+			own + other[30:], "is damaged: block 2 has a line -----END CERTIFICATE----- but no BEGIN line",
+		},
+		"ended by another": {
+			strings.Replace(own, "END CERTIFICATE", "END PRIVATE KEY", 1),
+			"is damaged: block 1 has a line -----END PRIVATE KEY----- but no BEGIN line",
+		},
+		"a character is missing": {
+			own + strings.Replace(other, "++", "+", 1),
+			"is damaged: block 2, CERTIFICATE, is not base64: a part is missing or was changed",
+		},
+		"a part left out": {
+			own + other[:60] + "…" + other[60:],
+			"is damaged: block 2, CERTIFICATE, is not base64: a part is missing or was changed",
+		},
+		"nothing in it": {
+			own + "-----BEGIN CERTIFICATE-----\n-----END CERTIFICATE-----\n",
+			"is damaged: block 2, CERTIFICATE, is empty",
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -102,7 +120,8 @@ func TestPrivateKey(t *testing.T) {
 				t.Fatal(err)
 			}
 			key, err := PrivateKey(blocks)
-			if tt.want == "" && (err != nil || key.Type != "EC PRIVATE KEY") || tt.want != "" && (err == nil || err.Error() != tt.want) {
+			if tt.want == "" && (err != nil || key.Type != "EC PRIVATE KEY") ||
+				tt.want != "" && (err == nil || err.Error() != tt.want) {
 				t.Errorf("got %v and %v, want %q", key, err, tt.want)
 			}
 		})

@@ -52,7 +52,9 @@ func copyLog(from *bolt.DB, path string) error {
 	if err := atomicfile.Remove(path); err != nil {
 		return err
 	}
-	to, err := bolt.Open(path, 0o600, &bolt.Options{NoFreelistSync: true, FreelistType: bolt.FreelistMapType, NoSync: true})
+	to, err := bolt.Open(path, 0o600, &bolt.Options{
+		NoFreelistSync: true, FreelistType: bolt.FreelistMapType, NoSync: true,
+	})
 	if err != nil {
 		return err
 	}

@@ -151,7 +151,9 @@ func checkLog(d Dir) (report boltfile.Report, err error) {
 // DamagedLog wraps err in a [DamageError] that advises restoring a backup. The log is the only file that cannot be
 // rebuilt locally.
 func (d Dir) DamagedLog(err error) error {
-	return Damaged(fmt.Errorf("%s is damaged and was left as it is; restore the data directory from a backup: %w", d.path(LogFile), err))
+	return Damaged(fmt.Errorf(
+		"%s is damaged and was left as it is; restore the data directory from a backup: %w", d.path(LogFile), err,
+	))
 }
 
 // Close closes the log and releases the directory.
@@ -184,9 +186,13 @@ func inUseError(d Dir) error {
 	text, _ := os.ReadFile(d.path(LockFile)) // on error, the message omits the PID
 	pid, since, _ := strings.Cut(strings.TrimSpace(string(text)), " ")
 	if _, err := strconv.Atoi(pid); err != nil {
-		return fmt.Errorf("the data directory %s is in use by another process: stop it, or set another data_dir", d.Path)
+		return fmt.Errorf(
+			"the data directory %s is in use by another process: stop it, or set another data_dir", d.Path,
+		)
 	}
-	return fmt.Errorf("the data directory %s is in use by process %s, since %s: stop it, or set another data_dir", d.Path, pid, since)
+	return fmt.Errorf(
+		"the data directory %s is in use by process %s, since %s: stop it, or set another data_dir", d.Path, pid, since,
+	)
 }
 
 // DamageError reports a data directory that this server cannot run on. A cluster member can move its files aside and

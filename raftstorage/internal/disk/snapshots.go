@@ -68,7 +68,9 @@ func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
 }
 
 // Create implements raft.SnapshotStore. It makes the new files accessible only to their owner.
-func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+func (s *Snapshots) Create(
+	version raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, trans raft.Transport,
+) (raft.SnapshotSink, error) {
 	sink, err := s.SnapshotStore.Create(version, index, term, conf, confIndex, trans)
 	if err != nil || s.dir == "" {
 		return sink, err

@@ -93,7 +93,9 @@ func (f *Bootstrapper) choose(seen Sight) (chosen []Server, why string) {
 	slices.SortFunc(all, func(a, b Server) int { return cmp.Compare(a.ID, b.ID) })
 	all = slices.CompactFunc(all, func(a, b Server) bool { return a.ID == b.ID })
 	if len(all) < expect {
-		return nil, fmt.Sprintf("%d of the %d servers needed to bootstrap the cluster are reachable (option expect)", len(all), expect)
+		return nil, fmt.Sprintf(
+			"%d of the %d servers needed to bootstrap the cluster are reachable (option expect)", len(all), expect,
+		)
 	}
 	if servers := max(seen.Listed, len(all)); expect > 1 && servers >= 2*expect {
 		return nil, fmt.Sprintf("the join list has %d servers, so any %d could bootstrap a separate cluster (option "+
@@ -167,8 +169,12 @@ func (f *Bootstrapper) ask(ctx context.Context, p Proposal, waiting []Server) (s
 	why := fmt.Sprintf("%s forms the cluster", p.Proposer)
 	var answer fate
 	if err := f.host.Call(ctx, proposer.Address, methodFate, p, &answer); err != nil {
-		return fmt.Sprintf("%s, which does not respond (%v); if it is permanently lost, stop this server and delete the file %s in its data directory",
-			why, err, File), nil
+		return fmt.Sprintf(
+			"%s, which does not respond (%v); if it is permanently lost, stop this server and delete the file %s in its data directory",
+			why,
+			err,
+			File,
+		), nil
 	}
 	if answer.State == fateGone {
 		return why, f.pledge.release(p.Cluster)
@@ -228,7 +234,9 @@ func (f *Bootstrapper) agree(asked Proposal) error {
 func (f *Bootstrapper) fateOf(asked Proposal) (fate, error) {
 	held := f.pledge.Promises().Promised
 	if self, _ := f.host.Self(); asked.Proposer != self.ID {
-		return fate{}, resource.Errorf(resource.Conflict, "%s is not the server %s that made the proposal", self.ID, asked.Proposer)
+		return fate{}, resource.Errorf(
+			resource.Conflict, "%s is not the server %s that made the proposal", self.ID, asked.Proposer,
+		)
 	}
 	if held != nil && held.Cluster == asked.Cluster {
 		return fate{fateOpen}, nil

@@ -144,7 +144,9 @@ func (p *Pledge) promise(asked Proposal) error {
 		}
 		if had := v.Promised; had != nil && had.Cluster != asked.Cluster &&
 			(had.Proposer != asked.Proposer || had.Number >= asked.Number) {
-			return resource.Errorf(resource.Conflict, "this server has promised %s to form another cluster", had.Proposer)
+			return resource.Errorf(
+				resource.Conflict, "this server has promised %s to form another cluster", had.Proposer,
+			)
 		}
 		v.Promised = &asked
 		return nil

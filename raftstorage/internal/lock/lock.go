@@ -103,7 +103,9 @@ func Key(name string) resource.Key { return resource.Key{Kind: state.Lock, Name:
 // Acquire acquires the named lock. If another caller holds the lock and wait is false, Acquire returns nil, nil.
 func (l *Manager) Acquire(ctx context.Context, name string, wait bool) (*Lock, error) {
 	if name == "" || len(name) > maxLockName || strings.IndexByte(name, 0) >= 0 {
-		return nil, resource.Errorf(resource.BadRequest, "the name of a lock must have 1 to %d bytes and no zero byte", maxLockName)
+		return nil, resource.Errorf(
+			resource.BadRequest, "the name of a lock must have 1 to %d bytes and no zero byte", maxLockName,
+		)
 	}
 	t, first := l.enqueue(name)
 	if !first && !wait {

@@ -210,12 +210,16 @@ func TestLockNames(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := newGround(t, quickTiming()).node("a")
-		for what, name := range map[string]string{"empty": "", "long": strings.Repeat("x", maxLockName+1), "zero byte": "a\x00b"} {
+		for what, name := range map[string]string{
+			"empty": "", "long": strings.Repeat("x", maxLockName+1), "zero byte": "a\x00b",
+		} {
 			if _, err := l.Acquire(t.Context(), name, true); resource.CodeOf(err) != resource.BadRequest {
 				t.Errorf("%s: %v", what, err)
 			}
 		}
-		for _, name := range []string{"issue_cert_*.example.com", "ünïcode", "a/b/../c", strings.Repeat("x", maxLockName)} {
+		for _, name := range []string{
+			"issue_cert_*.example.com", "ünïcode", "a/b/../c", strings.Repeat("x", maxLockName),
+		} {
 			mustUnlock(t, mustLock(t, l, name))
 		}
 	})

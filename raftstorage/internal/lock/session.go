@@ -73,7 +73,14 @@ type Manager struct {
 // New returns a Manager. The server function returns this node's ID. gone is the error that operations return after
 // Close.
 func New(group Group, server func() string, timing Timing, gone error) *Manager {
-	l := &Manager{group: group, server: server, timing: timing, gone: gone, queues: map[string][]*ticket{}, seen: map[string]sighting{}}
+	l := &Manager{
+		group:  group,
+		server: server,
+		timing: timing,
+		gone:   gone,
+		queues: map[string][]*ticket{},
+		seen:   map[string]sighting{},
+	}
 	l.ctx, l.cancel = context.WithCancelCause(context.Background())
 	return l
 }
@@ -87,11 +94,12 @@ type session struct {
 	end     context.CancelCauseFunc
 	overdue *time.Timer // ends the session if it is not renewed in time
 
-	mu        sync.Mutex
-	users     int                      // locks that are held or being acquired
-	unused    time.Time                // when users was last decremented
-	live      map[string]bool          // holder.Attempt IDs of the locks that are held or being acquired
-	unsettled map[string]unsettledLock // locks that an incomplete Acquire or Unlock may have left held, keyed by holder.Attempt
+	mu     sync.Mutex
+	users  int             // locks that are held or being acquired
+	unused time.Time       // when users was last decremented
+	live   map[string]bool // holder.Attempt IDs of the locks that are held or being acquired
+	// locks that an incomplete Acquire or Unlock may have left held, keyed by holder.Attempt
+	unsettled map[string]unsettledLock
 }
 
 // unsettledLock is a lock that may still be stored as held by this node, because an Acquire or Unlock did not complete.
@@ -198,9 +206,13 @@ func (l *Manager) begin() (*session, error) {
 // began creates the in-memory session for a stored record. The TTL starts at proposedAt, the time when the record was
 // proposed.
 func (l *Manager) began(key resource.Key, proposedAt time.Time) *session {
-	s := &session{key: key, beats: 1, unused: time.Now(), live: map[string]bool{}, unsettled: map[string]unsettledLock{}}
+	s := &session{
+		key: key, beats: 1, unused: time.Now(), live: map[string]bool{}, unsettled: map[string]unsettledLock{},
+	}
 	s.ctx, s.end = context.WithCancelCause(l.ctx)
-	s.overdue = time.AfterFunc(time.Until(proposedAt.Add(l.timing.TTL-l.timing.Margin)), func() { s.end(errSessionOverdue) })
+	s.overdue = time.AfterFunc(time.Until(
+		proposedAt.Add(l.timing.TTL-l.timing.Margin),
+	), func() { s.end(errSessionOverdue) })
 	return s
 }
 

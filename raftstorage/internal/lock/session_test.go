@@ -88,7 +88,9 @@ func TestLockOfEndedSession(t *testing.T) {
 		a, _ := g.node("a")
 		k := mustLock(t, a, "x")
 		s := k.session
-		if _, err := g.apply(state.Delete(Key("x"), state.Condition{}), state.Delete(s.key, state.Condition{})); err != nil {
+		if _, err := g.apply(
+			state.Delete(Key("x"), state.Condition{}), state.Delete(s.key, state.Condition{}),
+		); err != nil {
 			t.Fatal(err)
 		}
 		ended(t, k, 5*time.Second)

@@ -12,11 +12,13 @@ func TestHeartbeatWaiters(t *testing.T) {
 		want    bool
 		after   time.Duration
 	}{
-		"it answers":         {func(r *heartbeatWaiters, _ chan struct{}) { r.notify("a") }, true, time.Second},
-		"another one does":   {func(r *heartbeatWaiters, _ chan struct{}) { r.notify("b") }, false, heartbeatWait},
-		"this one ends":      {func(_ *heartbeatWaiters, done chan struct{}) { close(done) }, false, time.Second},
-		"nothing happens":    {func(*heartbeatWaiters, chan struct{}) {}, false, heartbeatWait},
-		"it answered before": {func(r *heartbeatWaiters, _ chan struct{}) { r.notify("b"); r.notify("b") }, false, heartbeatWait},
+		"it answers":       {func(r *heartbeatWaiters, _ chan struct{}) { r.notify("a") }, true, time.Second},
+		"another one does": {func(r *heartbeatWaiters, _ chan struct{}) { r.notify("b") }, false, heartbeatWait},
+		"this one ends":    {func(_ *heartbeatWaiters, done chan struct{}) { close(done) }, false, time.Second},
+		"nothing happens":  {func(*heartbeatWaiters, chan struct{}) {}, false, heartbeatWait},
+		"it answered before": {
+			func(r *heartbeatWaiters, _ chan struct{}) { r.notify("b"); r.notify("b") }, false, heartbeatWait,
+		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

@@ -20,7 +20,14 @@ type pipeline struct {
 }
 
 func newPipeline(of raft.AppendPipeline, t *Transport, id raft.ServerID, target raft.ServerAddress) *pipeline {
-	p := &pipeline{AppendPipeline: of, t: t, id: id, target: target, answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
+	p := &pipeline{
+		AppendPipeline: of,
+		t:              t,
+		id:             id,
+		target:         target,
+		answers:        make(chan raft.AppendFuture),
+		closed:         make(chan struct{}),
+	}
 	go p.forward() // exits once raft closes the pipeline, if not earlier
 	return p
 }
@@ -68,7 +75,9 @@ func (p *pipeline) Close() error {
 }
 
 // AppendEntries implements raft.AppendPipeline.
-func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+func (p *pipeline) AppendEntries(
+	args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) (raft.AppendFuture, error) {
 	if err := p.t.stalled(); err != nil {
 		return nil, err
 	}

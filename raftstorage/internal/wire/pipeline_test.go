@@ -16,7 +16,9 @@ type fullPipeline struct {
 	once    sync.Once
 }
 
-func (p *fullPipeline) AppendEntries(*raft.AppendEntriesRequest, *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+func (p *fullPipeline) AppendEntries(
+	*raft.AppendEntriesRequest, *raft.AppendEntriesResponse,
+) (raft.AppendFuture, error) {
 	<-p.closed
 	return nil, raft.ErrPipelineShutdown
 }
@@ -47,7 +49,9 @@ func TestPipelineEnds(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
 			full := &fullPipeline{answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
-			p := newPipeline(full, &Transport{stalled: func() error { return nil }, addresses: &Addresses{}}, "s", "a:1")
+			p := newPipeline(
+				full, &Transport{stalled: func() error { return nil }, addresses: &Addresses{}}, "s", "a:1",
+			)
 			defer p.Close() //nolint:errcheck // it never fails
 			for _, a := range []answered{{success: true}, answer} {
 				full.answers <- a

@@ -59,7 +59,8 @@ func (r *sizeLimits) adjust(id raft.ServerID, sent int, err error) {
 // isTimeout reports whether err is a connection timeout. It also compares the message, because raft's encoder copies an
 // error's text without wrapping the error.
 func isTimeout(err error) bool {
-	return err != nil && (errors.Is(err, os.ErrDeadlineExceeded) || strings.Contains(err.Error(), os.ErrDeadlineExceeded.Error()))
+	return err != nil &&
+		(errors.Is(err, os.ErrDeadlineExceeded) || strings.Contains(err.Error(), os.ErrDeadlineExceeded.Error()))
 }
 
 // shorten truncates args.Entries to at most maxBytes, but keeps at least one entry. It returns the size of the entries

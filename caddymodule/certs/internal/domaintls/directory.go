@@ -96,7 +96,8 @@ func (d *Directory) entry(res *resource.Domain, before *entry) *entry {
 	if res.Cert == "" {
 		return e
 	}
-	if before != nil && before.err == nil && before.own != nil && before.res.Cert == res.Cert && before.res.PrivateKey == res.PrivateKey {
+	if before != nil && before.err == nil && before.own != nil && before.res.Cert == res.Cert &&
+		before.res.PrivateKey == res.PrivateKey {
 		e.own = before.own
 		return e
 	}
@@ -268,7 +269,14 @@ func (d *Directory) Domains() iter.Seq[Domain] {
 }
 
 func (e *entry) describe() Domain {
-	d := Domain{Key: e.res.Key(), Version: e.res.Version, TLS: e.res.TLS, Prefetch: e.res.Prefetch, HasOwn: e.res.Cert != "", Err: e.err}
+	d := Domain{
+		Key:      e.res.Key(),
+		Version:  e.res.Version,
+		TLS:      e.res.TLS,
+		Prefetch: e.res.Prefetch,
+		HasOwn:   e.res.Cert != "",
+		Err:      e.err,
+	}
 	for _, p := range e.patterns {
 		if p.Form == resource.HostExact && !p.HasPort() {
 			d.Exact = append(d.Exact, p.Text)

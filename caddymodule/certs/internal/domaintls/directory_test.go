@@ -39,7 +39,10 @@ func TestAllow(t *testing.T) {
 	t.Parallel()
 	cert, key := resourcetest.Certificate(t, "own.com", "*.wild.com")
 	d := directory(t,
-		stored("auto", "auto", 0, "Auto.com", "*.auto.com", "api.*", "*mid*", "/^re[0-9]\\.com$/", "192.0.2.1", "[2001:DB8::1]"),
+		stored(
+			"auto", "auto", 0, "Auto.com", "*.auto.com", "api.*", "*mid*", "/^re[0-9]\\.com$/", "192.0.2.1",
+			"[2001:DB8::1]",
+		),
 		stored("each", "each", 0, "*.each.com", "*tail.com", "pre.*", "*inner*", "/^rx[0-9]\\.com$/"),
 		stored("all", "each", 0, "*"),
 		stored("off", "off", 9, "off.com", "*.off.com", "no.each.com", "both.com", "*.sub.each.com"),
@@ -52,22 +55,26 @@ func TestAllow(t *testing.T) {
 		by    string // the domain
 		err   error
 	}{
-		"exact names":                           {[]string{"auto.com", "AUTO.com", "auto.com."}, "auto", nil},
-		"addresses":                             {[]string{"192.0.2.1", "2001:db8::1", "2001:DB8:0::1"}, "auto", nil},
-		"a wildcard of tls auto":                {[]string{"x.auto.com"}, "", domaintls.ErrNotEach},
-		"a wildcard of tls each":                {[]string{"x.each.com", "x.y.each.com"}, "each", nil},
-		"a wildcard without a dot":              {[]string{"curtail.com"}, "", domaintls.ErrNotEach},
-		"an underscore":                         {[]string{"_x.each.com"}, "", domaintls.ErrUnderscore},
-		"the parent of a wildcard":              {[]string{"each.com", ".each.com"}, "", domaintls.ErrNoDomain},
-		"beginnings, middles, expressions, all": {[]string{"api.x", "a.mid.b", "re1.com", "pre.x", "inner", "rx1.com", "other.com", ""}, "", domaintls.ErrNoDomain},
-		"tls off":                               {[]string{"off.com", "x.off.com"}, "", domaintls.ErrOff},
-		"off for a name under a wildcard":       {[]string{"no.each.com"}, "", domaintls.ErrOff},
-		"off for a part of a wildcard":          {[]string{"x.sub.each.com"}, "", domaintls.ErrOff},
-		"off in one domain, auto in another":    {[]string{"both.com"}, "both", nil},
-		"auto for a part of a wildcard":         {[]string{"x.auto.each.com"}, "", domaintls.ErrNotEach},
-		"a name in there":                       {[]string{"deep.auto.each.com"}, "both", nil},
-		"a certificate of its own":              {[]string{"own.com", "x.wild.com"}, "", domaintls.ErrOwn},
-		"what its wildcard is not for":          {[]string{"x.y.wild.com"}, "own", nil},
+		"exact names":              {[]string{"auto.com", "AUTO.com", "auto.com."}, "auto", nil},
+		"addresses":                {[]string{"192.0.2.1", "2001:db8::1", "2001:DB8:0::1"}, "auto", nil},
+		"a wildcard of tls auto":   {[]string{"x.auto.com"}, "", domaintls.ErrNotEach},
+		"a wildcard of tls each":   {[]string{"x.each.com", "x.y.each.com"}, "each", nil},
+		"a wildcard without a dot": {[]string{"curtail.com"}, "", domaintls.ErrNotEach},
+		"an underscore":            {[]string{"_x.each.com"}, "", domaintls.ErrUnderscore},
+		"the parent of a wildcard": {[]string{"each.com", ".each.com"}, "", domaintls.ErrNoDomain},
+		"beginnings, middles, expressions, all": {
+			[]string{"api.x", "a.mid.b", "re1.com", "pre.x", "inner", "rx1.com", "other.com", ""},
+			"",
+			domaintls.ErrNoDomain,
+		},
+		"tls off":                            {[]string{"off.com", "x.off.com"}, "", domaintls.ErrOff},
+		"off for a name under a wildcard":    {[]string{"no.each.com"}, "", domaintls.ErrOff},
+		"off for a part of a wildcard":       {[]string{"x.sub.each.com"}, "", domaintls.ErrOff},
+		"off in one domain, auto in another": {[]string{"both.com"}, "both", nil},
+		"auto for a part of a wildcard":      {[]string{"x.auto.each.com"}, "", domaintls.ErrNotEach},
+		"a name in there":                    {[]string{"deep.auto.each.com"}, "both", nil},
+		"a certificate of its own":           {[]string{"own.com", "x.wild.com"}, "", domaintls.ErrOwn},
+		"what its wildcard is not for":       {[]string{"x.y.wild.com"}, "own", nil},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -137,7 +144,11 @@ func TestLockedKeys(t *testing.T) {
 	cert, key := resourcetest.Certificate(t, "a.com")
 	k := &keys{locked: errors.New("locked")}
 	d := domaintls.New(k)
-	d.Update(slices.Values([]*resource.Domain{with(stored("a", "auto", 0, "a.com"), cert, key), stored("b", "auto", 0, "b.com")}))
+	d.Update(
+		slices.Values([]*resource.Domain{
+			with(stored("a", "auto", 0, "a.com"), cert, key), stored("b", "auto", 0, "b.com"),
+		}),
+	)
 	if d.Certificate("a.com") != nil {
 		t.Error("there is a certificate")
 	}
@@ -216,7 +227,10 @@ func many(tb testing.TB, n int) []*resource.Domain {
 	tb.Helper()
 	domains := make([]*resource.Domain, n)
 	for i := range domains {
-		domains[i] = stored(fmt.Sprintf("d%d", i), "each", 0, fmt.Sprintf("www%d.example.com", i), fmt.Sprintf("*.tenant%d.example.com", i))
+		domains[i] = stored(
+			fmt.Sprintf("d%d", i), "each", 0, fmt.Sprintf("www%d.example.com", i),
+			fmt.Sprintf("*.tenant%d.example.com", i),
+		)
 	}
 	return domains
 }
@@ -224,7 +238,11 @@ func many(tb testing.TB, n int) []*resource.Domain {
 func BenchmarkAllow(b *testing.B) {
 	for _, n := range []int{10, 10_000} {
 		d := directory(b, many(b, n)...)
-		for what, name := range map[string]string{"exact": "www7.example.com", "wildcard": "shop.tenant7.example.com", "stranger": strings.Repeat("a.", 120) + "com"} {
+		for what, name := range map[string]string{
+			"exact":    "www7.example.com",
+			"wildcard": "shop.tenant7.example.com",
+			"stranger": strings.Repeat("a.", 120) + "com",
+		} {
 			b.Run(fmt.Sprintf("%d domains/%s", n, what), func(b *testing.B) {
 				b.ReportAllocs()
 				for b.Loop() {

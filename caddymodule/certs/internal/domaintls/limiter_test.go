@@ -46,7 +46,11 @@ func TestLimiter(t *testing.T) {
 	if diff := cmp.Diff(map[string]int{"a": 1, "b": 1, "c": 1}, inHour); diff != "" {
 		t.Errorf("in this hour (-want +got):\n%s", diff)
 	}
-	want := map[domaintls.Refusal]uint64{{Namespace: "a", Limit: "per_namespace"}: 1, {Namespace: "c", Limit: "per_hour"}: 1, {Namespace: "d", Limit: "per_hour"}: 1}
+	want := map[domaintls.Refusal]uint64{
+		{Namespace: "a", Limit: "per_namespace"}: 1,
+		{Namespace: "c", Limit: "per_hour"}:      1,
+		{Namespace: "d", Limit: "per_hour"}:      1,
+	}
 	if diff := cmp.Diff(want, refused); diff != "" {
 		t.Errorf("refused (-want +got):\n%s", diff)
 	}

@@ -38,7 +38,8 @@ func TestLogRetries(t *testing.T) {
 			t.Errorf("attempt %d makes too many validations", i)
 		}
 		r := l.Failed("a", now, domaintls.Failure{Problem: "no", Type: "dns", Version: 1})
-		if _, waits := l.Waits("a", r.Next.Add(-time.Second), 1, ""); !waits || !r.Next.After(now) || r.Next.Sub(now) > 6*time.Hour {
+		if _, waits := l.Waits("a", r.Next.Add(-time.Second), 1, ""); !waits || !r.Next.After(now) ||
+			r.Next.Sub(now) > 6*time.Hour {
 			t.Errorf("attempt %d is followed by one at %v", i, r.Next)
 		}
 		if _, waits := l.Waits("a", now, 2, ""); waits {
@@ -73,8 +74,12 @@ func TestLogLearnsAndReconsiders(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	l := domaintls.NewLog()
-	l.Learn("a", domaintls.Record{Failed: now, Next: now.Add(time.Hour), Failure: domaintls.Failure{Problem: "later", Type: "dns", Version: 1}})
-	l.Learn("a", domaintls.Record{Failed: now.Add(-time.Hour), Failure: domaintls.Failure{Problem: "earlier", Version: 1}})
+	l.Learn("a", domaintls.Record{
+		Failed: now, Next: now.Add(time.Hour), Failure: domaintls.Failure{Problem: "later", Type: "dns", Version: 1},
+	})
+	l.Learn("a", domaintls.Record{
+		Failed: now.Add(-time.Hour), Failure: domaintls.Failure{Problem: "earlier", Version: 1},
+	})
 	l.Refused("limited", now, "too many", now.Add(time.Hour), 1)
 	l.Failed("local", now, domaintls.Failure{Problem: "cannot connect", Version: 1})
 	l.Reconsider()

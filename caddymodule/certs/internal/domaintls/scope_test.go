@@ -12,13 +12,41 @@ import (
 func TestScopeOf(t *testing.T) {
 	t.Parallel()
 	tests := []struct{ name, problem, want string }{
-		{"a.b.example.co.uk", `too many certificates (50) already issued for "example.co.uk" in the last 168h0m0s, retry after 2030-01-02 03:04:05 UTC: see https://letsencrypt.org/docs/rate-limits/`, "*.example.co.uk"},
-		{"example.com", `too many certificates (50) already issued for "example.com" in the last 168h0m0s, retry after 2030-01-02 03:04:05 UTC`, "*.example.com"},
-		{"a.example.com", "too many certificates (5) already issued for this exact set of identifiers in the last 168h0m0s, retry after 2030-01-02 03:04:05 UTC", "a.example.com"},
-		{"example.com", `too many failed authorizations (5) for "example.com" in the last 1h0m0s, retry after 2030-01-02 03:04:05 UTC`, "example.com"},
-		{"a.example.com", "too many new orders (300) from this account in the last 3h0m0s, retry after 2030-01-02 03:04:05 UTC", "*"},
-		{"a.example.com", "too many new registrations (10) from this IP address in the last 3h0m0s, retry after 2030-01-02T03:04:05Z", "*"},
-		{"a.example.com", "Your account is temporarily prevented from requesting certificates for a.example.com and possibly others.", "a.example.com"},
+		{
+			"a.b.example.co.uk",
+			`too many certificates (50) already issued for "example.co.uk" in the last 168h0m0s, retry after 2030-01-02 03:04:05 UTC: see https://letsencrypt.org/docs/rate-limits/`,
+			"*.example.co.uk",
+		},
+		{
+			"example.com",
+			`too many certificates (50) already issued for "example.com" in the last 168h0m0s, retry after 2030-01-02 03:04:05 UTC`,
+			"*.example.com",
+		},
+		{
+			"a.example.com",
+			"too many certificates (5) already issued for this exact set of identifiers in the last 168h0m0s, retry after 2030-01-02 03:04:05 UTC",
+			"a.example.com",
+		},
+		{
+			"example.com",
+			`too many failed authorizations (5) for "example.com" in the last 1h0m0s, retry after 2030-01-02 03:04:05 UTC`,
+			"example.com",
+		},
+		{
+			"a.example.com",
+			"too many new orders (300) from this account in the last 3h0m0s, retry after 2030-01-02 03:04:05 UTC",
+			"*",
+		},
+		{
+			"a.example.com",
+			"too many new registrations (10) from this IP address in the last 3h0m0s, retry after 2030-01-02T03:04:05Z",
+			"*",
+		},
+		{
+			"a.example.com",
+			"Your account is temporarily prevented from requesting certificates for a.example.com and possibly others.",
+			"a.example.com",
+		},
 		{"a.example.com", "slow down", "*.example.com"},
 		{"127.0.0.1", "slow down", "127.0.0.1"},
 	}
@@ -36,7 +64,9 @@ func TestLogScopes(t *testing.T) {
 	t.Parallel()
 	now, until := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), time.Date(2030, 1, 5, 3, 4, 5, 0, time.UTC)
 	l := domaintls.NewLog()
-	l.Failed("*.example.com", now, domaintls.Failure{Problem: "too many, retry after 2030-01-05 03:04:05 UTC", Issuers: "le", Version: 7})
+	l.Failed("*.example.com", now, domaintls.Failure{
+		Problem: "too many, retry after 2030-01-05 03:04:05 UTC", Issuers: "le", Version: 7,
+	})
 	tests := map[string]struct {
 		name    string
 		at      time.Time

@@ -66,7 +66,8 @@ func newTable(entries map[resource.Key]*entry) *table {
 			switch {
 			case p.Form == resource.HostExact && !p.HasPort():
 				decide(t.exact, p.Text, e, e.res.TLS != resource.TLSOff)
-			case p.Form == resource.HostSuffix: // require a dot after the *, because *shop.com also matches evilshop.com
+			// require a dot after the *, because *shop.com also matches evilshop.com
+			case p.Form == resource.HostSuffix:
 				decide(t.suffixes, p.Text, e, e.res.TLS == resource.TLSEach && p.Text[0] == '.')
 			}
 		}

@@ -14,7 +14,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-func read(t *testing.T, from *originaltest.Server, namespace string, options adminclient.Options, header http.Header) (*original.Found, error) {
+func read(
+	t *testing.T, from *originaltest.Server, namespace string, options adminclient.Options, header http.Header,
+) (*original.Found, error) {
 	t.Helper()
 	options.Original = true
 	if options.Address == "" {
@@ -77,7 +79,8 @@ func TestRead(t *testing.T) {
 	}{
 		"everything": {
 			want: []string{
-				`namespace {"name":"default","tags":["default"]}`, `namespace {"name":"shop"}`, orders, users, auth, entry, never, userRoute, all, shop, carts, hidden,
+				`namespace {"name":"default","tags":["default"]}`, `namespace {"name":"shop"}`, orders, users, auth,
+				entry, never, userRoute, all, shop, carts, hidden,
 				"1203 documents in shop/carts", noDocuments, noSecret,
 			},
 		},
@@ -93,10 +96,15 @@ func TestRead(t *testing.T) {
 		},
 		"what cannot be decoded": {
 			change: func(s *originaltest.Server) {
-				s.Resources["default"] = map[string][]originaltest.Resource{"service": {{"name": "odd", "urls": "http://a"}}}
+				s.Resources["default"] = map[string][]originaltest.Resource{
+					"service": {{"name": "odd", "urls": "http://a"}},
+				}
 			},
 			namespace: "default",
-			want:      []string{`namespace {"name":"default","tags":["default"]}`, "unread service default/odd: urls must be a list of strings"},
+			want: []string{
+				`namespace {"name":"default","tags":["default"]}`,
+				"unread service default/odd: urls must be a list of strings",
+			},
 		},
 	}
 	for name, tt := range tests {
@@ -128,9 +136,11 @@ func TestCredentials(t *testing.T) {
 		header  http.Header
 		ok      bool
 	}{
-		"none":         {},
-		"basic":        {options: adminclient.Options{User: "me", Password: "pw"}, ok: true},
-		"in the URL":   {options: adminclient.Options{Address: strings.Replace(from.URL(), "://", "://me:pw@", 1)}, ok: true},
+		"none":  {},
+		"basic": {options: adminclient.Options{User: "me", Password: "pw"}, ok: true},
+		"in the URL": {
+			options: adminclient.Options{Address: strings.Replace(from.URL(), "://", "://me:pw@", 1)}, ok: true,
+		},
 		"a key":        {header: http.Header{"X-Dgate-Key": {"key"}}, ok: true},
 		"in the query": {options: adminclient.Options{Address: from.URL() + "?key=key"}, ok: true},
 		"wrong":        {options: adminclient.Options{User: "me", Password: "wrong"}},
@@ -147,10 +157,12 @@ func TestCredentials(t *testing.T) {
 
 func TestNoServer(t *testing.T) {
 	from := originaltest.Start(t)
-	if _, err := read(t, from, "nowhere", adminclient.Options{}, nil); err == nil || err.Error() != "the server has no namespace nowhere" {
+	if _, err := read(t, from, "nowhere", adminclient.Options{}, nil); err == nil ||
+		err.Error() != "the server has no namespace nowhere" {
 		t.Errorf("an unknown namespace: %v", err)
 	}
-	if _, err := read(t, from, "", adminclient.Options{Address: from.URL() + "/dgate"}, nil); err == nil || err.Error() != "namespaces: 404 error from server: 404 page not found" {
+	if _, err := read(t, from, "", adminclient.Options{Address: from.URL() + "/dgate"}, nil); err == nil ||
+		err.Error() != "namespaces: 404 error from server: 404 page not found" {
 		t.Errorf("another path: %v", err)
 	}
 }

@@ -28,7 +28,9 @@ var script = native.NewScript("AbortSignal", code, native.Needs(
 	native.Function("exception", 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 		return domexception.New(vm, call.Argument(0).String(), call.Argument(1).String())
 	}),
-	native.Function("call", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value { return vm.Runtime().ToValue(vm.Call()) }),
+	native.Function("call", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
+		return vm.Runtime().ToValue(vm.Call())
+	}),
 ))
 
 // Globals returns AbortController, AbortSignal and the event classes.

@@ -30,7 +30,9 @@ func Module() js.Module {
 			}
 			return goja.Undefined()
 		}),
-		native.Function("call", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value { return vm.Runtime().ToValue(vm.Call()) }),
+		native.Function("call", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
+			return vm.Runtime().ToValue(vm.Call())
+		}),
 	))
 	return js.Module{Name: "async_hooks", Exports: script.Exports("AsyncLocalStorage", "AsyncResource")}
 }

@@ -84,5 +84,7 @@ func Body(vm *js.VM, v goja.Value) (data []byte, kind string, ok bool) {
 func New(vm *js.VM, data []byte, kind string) goja.Value {
 	options := vm.Runtime().NewObject()
 	native.Set(vm, options, "type", vm.Runtime().ToValue(kind))
-	return native.Rethrow(vm.Runtime().New(script.Object(vm).Get("Blob"), vm.Runtime().NewArray(native.Uint8Array(vm, data)), options))
+	return native.Rethrow(vm.Runtime().New(
+		script.Object(vm).Get("Blob"), vm.Runtime().NewArray(native.Uint8Array(vm, data)), options,
+	))
 }

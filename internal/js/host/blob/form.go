@@ -47,7 +47,8 @@ func encode(vm *js.VM, form goja.Value) (data []byte, kind string) {
 	return buf.Bytes(), w.FormDataContentType()
 }
 
-// bareBoundary matches an unquoted boundary. The Fetch standard accepts characters such as = in it, unlike package mime.
+// bareBoundary matches an unquoted boundary. The Fetch standard accepts characters such as = in it, unlike package
+// mime.
 var bareBoundary = regexp.MustCompile(`(?i)(;\s*boundary=)([^";\s]+)`)
 
 // Form parses a body into a FormData. kind is the body's Content-Type.
@@ -65,7 +66,10 @@ func Form(vm *js.VM, data []byte, kind string) goja.Value {
 		}
 		return form
 	case err != nil || media != "multipart/form-data" || params["boundary"] == "":
-		vm.ThrowType("formData: the body must be multipart/form-data or application/x-www-form-urlencoded, but its Content-Type is %q", kind)
+		vm.ThrowType(
+			"formData: the body must be multipart/form-data or application/x-www-form-urlencoded, but its Content-Type is %q",
+			kind,
+		)
 	}
 	r := multipart.NewReader(bytes.NewReader(data), params["boundary"])
 	for {
@@ -90,7 +94,10 @@ func Form(vm *js.VM, data []byte, kind string) goja.Value {
 		}
 		value := text(native.UTF8(content))
 		if file, ok := disposition["filename"]; ok {
-			value = script.Call(vm, "file", native.Uint8Array(vm, content), text(unescape.Replace(file)), text(part.Header.Get("Content-Type")))
+			value = script.Call(
+				vm, "file", native.Uint8Array(vm, content), text(unescape.Replace(file)),
+				text(part.Header.Get("Content-Type")),
+			)
 		}
 		native.Invoke(add, form, text(unescape.Replace(name)), value)
 	}

@@ -96,7 +96,9 @@ func writer(name string, n *number, big bool) func(*class, goja.FunctionCall) go
 				f = 0
 			}
 			if low, high := n.bounds(len(b)); f < low || f > high {
-				c.outOfRange("%s: the value %v is out of range, expected %.0f to %.0f", name, call.Argument(0), low, high)
+				c.outOfRange(
+					"%s: the value %v is out of range, expected %.0f to %.0f", name, call.Argument(0), low, high,
+				)
 			}
 		}
 		var full [8]byte

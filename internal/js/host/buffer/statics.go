@@ -42,7 +42,9 @@ func (c *class) from(call goja.FunctionCall) goja.Value {
 		}
 	}
 	if made == nil {
-		c.vm.ThrowType("Buffer.from: expected a string, a Buffer, an ArrayBuffer or an array, got %s", native.TypeName(v))
+		c.vm.ThrowType(
+			"Buffer.from: expected a string, a Buffer, an ArrayBuffer or an array, got %s", native.TypeName(v),
+		)
 	}
 	return made
 }
@@ -66,7 +68,8 @@ func (c *class) fromPlain(call goja.FunctionCall) goja.Value {
 	if length := obj.Get("length"); goja.IsNumber(length) && obj.ClassName() != "String" {
 		return c.object(c.list(obj, length))
 	}
-	if list, ok := obj.Get("data").(*goja.Object); ok && js.ClassName(list) == "Array" && native.Text(obj.Get("type")) == "Buffer" {
+	if list, ok := obj.Get("data").(*goja.Object); ok && js.ClassName(list) == "Array" &&
+		native.Text(obj.Get("type")) == "Buffer" {
 		return c.object(c.list(list, list.Get("length")))
 	}
 	return nil

@@ -88,7 +88,9 @@ func randomInt(vm *js.VM, call goja.FunctionCall) goja.Value {
 		vm.ThrowType("randomInt: expected safe integers, as in randomInt(max) or randomInt(min, max)")
 	}
 	if high <= low {
-		vm.ThrowType("randomInt: the range from %d to %d is empty: max must be greater than min", int64(low), int64(high))
+		vm.ThrowType(
+			"randomInt: the range from %d to %d is empty: max must be greater than min", int64(low), int64(high),
+		)
 	}
 	n, err := rand.Int(vm.Random("integers"), big.NewInt(int64(high)-int64(low)))
 	vm.Must(err)
@@ -115,7 +117,9 @@ func timingSafeEqual(vm *js.VM, call goja.FunctionCall) goja.Value {
 func input(vm *js.VM, what string, v goja.Value) []byte {
 	data, ok := vm.Bytes(v)
 	if !ok {
-		vm.ThrowType("%s failed: invalid type %s, expected a string, an ArrayBuffer or a typed array", what, native.TypeName(v))
+		vm.ThrowType(
+			"%s failed: invalid type %s, expected a string, an ArrayBuffer or a typed array", what, native.TypeName(v),
+		)
 	}
 	return data
 }

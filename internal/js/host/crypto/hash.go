@@ -70,7 +70,10 @@ func digest(vm *js.VM, sum []byte, encoding goja.Value) goja.Value {
 	case "base64rawurl", "b64rawurl":
 		return rt.ToValue(base64.RawURLEncoding.EncodeToString(sum))
 	}
-	js.WarnOnce(vm, "unknown digest encoding, so the result is an ArrayBuffer: use hex, base64, base64raw, base64url or base64rawurl, or omit the encoding")
+	js.WarnOnce(
+		vm,
+		"unknown digest encoding, so the result is an ArrayBuffer: use hex, base64, base64raw, base64url or base64rawurl, or omit the encoding",
+	)
 	return vm.ArrayBuffer(sum)
 }
 

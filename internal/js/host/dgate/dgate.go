@@ -26,7 +26,9 @@ func Module(others []js.Module, more ...js.Export) js.Module {
 	)
 	for _, m := range others {
 		if name, ok := strings.CutPrefix(m.Name, "dgate/"); ok {
-			exports = append(exports, js.Export{Name: name, New: func(vm *js.VM) goja.Value { return vm.Lazy(m.Exports) }})
+			exports = append(exports, js.Export{
+				Name: name, New: func(vm *js.VM) goja.Value { return vm.Lazy(m.Exports) },
+			})
 		}
 	}
 	return js.Module{Name: "dgate", Exports: exports}

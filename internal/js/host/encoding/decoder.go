@@ -149,13 +149,16 @@ func newTextDecoder(vm *js.VM) any {
 		return native.Instance(vm, class, call, d, decoderProperties)
 	}).(*goja.Object)
 	native.Define(vm, class, "name", rt.ToValue("TextDecoder"))
-	native.Define(vm, class.Get("prototype").(*goja.Object), "decode", vm.Func("decode", 1, func(call goja.FunctionCall) goja.Value {
-		if d, ok := native.Data[*decoder](call.This); ok {
-			return d.decode(call)
-		}
-		vm.ThrowType("decode must be called on a TextDecoder")
-		return nil
-	}))
+	native.Define(
+		vm, class.Get("prototype").(*goja.Object), "decode",
+		vm.Func("decode", 1, func(call goja.FunctionCall) goja.Value {
+			if d, ok := native.Data[*decoder](call.This); ok {
+				return d.decode(call)
+			}
+			vm.ThrowType("decode must be called on a TextDecoder")
+			return nil
+		}),
+	)
 	return class
 }
 
@@ -165,7 +168,12 @@ func charsetOf(vm *js.VM, v goja.Value) *charset {
 	}
 	c := newCharset(v.String())
 	if c == nil {
-		vm.Throw(&js.RangeError{Message: fmt.Sprintf("TextDecoder: the encoding %q is not supported, expected a label such as utf-8, latin1 or shift_jis", v.String())})
+		vm.Throw(&js.RangeError{
+			Message: fmt.Sprintf(
+				"TextDecoder: the encoding %q is not supported, expected a label such as utf-8, latin1 or shift_jis",
+				v.String(),
+			),
+		})
 	}
 	return c
 }

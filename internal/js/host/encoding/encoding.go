@@ -24,8 +24,14 @@ func Base64() []js.Export {
 // Text returns TextEncoder and TextDecoder.
 func Text() []js.Export {
 	return []js.Export{
-		{Name: "TextEncoder", New: func(vm *js.VM) goja.Value { return vm.Value(encoderKey{}, newTextEncoder).(goja.Value) }},
-		{Name: "TextDecoder", New: func(vm *js.VM) goja.Value { return vm.Value(decoderKey{}, newTextDecoder).(goja.Value) }},
+		{
+			Name: "TextEncoder",
+			New:  func(vm *js.VM) goja.Value { return vm.Value(encoderKey{}, newTextEncoder).(goja.Value) },
+		},
+		{
+			Name: "TextDecoder",
+			New:  func(vm *js.VM) goja.Value { return vm.Value(decoderKey{}, newTextDecoder).(goja.Value) },
+		},
 	}
 }
 
@@ -42,7 +48,10 @@ func btoa(vm *js.VM, call goja.FunctionCall) goja.Value {
 	data := make([]byte, 0, len(text))
 	for _, r := range text {
 		if r > 0xff {
-			domexception.Throw(vm, "InvalidCharacterError", "btoa: %q is outside of Latin-1; encode text with TextEncoder, or use Uint8Array.prototype.toBase64", r)
+			domexception.Throw(
+				vm, "InvalidCharacterError",
+				"btoa: %q is outside of Latin-1; encode text with TextEncoder, or use Uint8Array.prototype.toBase64", r,
+			)
 		}
 		data = append(data, byte(r))
 	}

@@ -69,7 +69,8 @@ func AnswerOf(ctx context.Context, v goja.Value, replaced ...string) (*Answer, e
 		if r.x.keep(ctx); r.x.timer != nil {
 			r.x.timer.Stop()
 		}
-	case r.status == http.StatusResetContent && r.x == nil: // a 205 has no body, but net/http enforces that only for 204 and 304
+	// a 205 has no body, but net/http enforces that only for 204 and 304
+	case r.status == http.StatusResetContent && r.x == nil:
 		delete(a.Header, "Content-Encoding")
 	case b != nil:
 		a.setContent(ctx, r.c.vm, b)
@@ -158,4 +159,7 @@ func (a *Answer) Pump(vm *js.VM, write func([]byte) error) goja.Value {
 func (a *Answer) Cancel(vm *js.VM) { stream.Cancel(vm, a.stream) }
 
 // hopByHop lists the headers that apply to a single connection.
-var hopByHop = []string{"Connection", "Keep-Alive", "Proxy-Connection", "Proxy-Authenticate", "Proxy-Authorization", "Te", "Trailer", "Transfer-Encoding", "Upgrade"}
+var hopByHop = []string{
+	"Connection", "Keep-Alive", "Proxy-Connection", "Proxy-Authenticate", "Proxy-Authorization", "Te", "Trailer",
+	"Transfer-Encoding", "Upgrade",
+}

@@ -71,7 +71,11 @@ func (c *classes) bodyOf(what string, v goja.Value) (b *body, kind string) {
 	if _, ok := v.(*goja.Object); !ok {
 		return &body{data: []byte(v.String())}, "text/plain;charset=UTF-8"
 	}
-	c.vm.ThrowType("%s: body must be a string, an ArrayBuffer, a typed array, a Blob, a FormData, a URLSearchParams or a ReadableStream, got %s; use JSON.stringify for objects", what, native.TypeName(v))
+	c.vm.ThrowType(
+		"%s: body must be a string, an ArrayBuffer, a typed array, a Blob, a FormData, a URLSearchParams or a ReadableStream, got %s; use JSON.stringify for objects",
+		what,
+		native.TypeName(v),
+	)
 	return nil, ""
 }
 

@@ -48,7 +48,8 @@ func (c *classes) pipe(x *exchange, b *body) io.ReadCloser {
 	vm := c.vm
 	r, w := io.Pipe()
 	context.AfterFunc(x.ctx, func() { _ = r.CloseWithError(context.Cause(x.ctx)) }) // unblocks reads by net/http
-	gone := false                                                                   // whether net/http has stopped reading r
+	// whether net/http has stopped reading r
+	gone := false
 	x.piping = true
 	sent := stream.Each(vm, b.stream, func(data []byte) goja.Value {
 		chunk := slices.Clone(data)
@@ -98,5 +99,6 @@ func (r *Request) outgoing() http.Header {
 // upgrades reports whether r is a WebSocket handshake and the running hook may upgrade its client's connection.
 func (r *Request) upgrades() bool {
 	scope, ok := r.c.vm.Scope().(interface{ MayUpgrade() bool })
-	return ok && r.method == http.MethodGet && strings.EqualFold(r.header.Get("Upgrade"), "websocket") && scope.MayUpgrade()
+	return ok && r.method == http.MethodGet && strings.EqualFold(r.header.Get("Upgrade"), "websocket") &&
+		scope.MayUpgrade()
 }

@@ -43,7 +43,9 @@ func (c *classes) requests() *native.Made {
 			New: func(c *classes, call goja.ConstructorCall) goja.DynamicObject {
 				r := c.readRequest("Request", call.Argument(0), call.Argument(1))
 				if r.url.User != nil {
-					c.vm.ThrowType("Request: the URL of a request must not have a user or password: set the header Authorization")
+					c.vm.ThrowType(
+						"Request: the URL of a request must not have a user or password: set the header Authorization",
+					)
 				}
 				return r
 			},
@@ -56,7 +58,8 @@ func (c *classes) requests() *native.Made {
 func (c *classes) responses() *native.Made {
 	if c.response == nil {
 		class := native.Class[*classes]{
-			Name: "Response", Methods: methods, Static: responseStatic, Properties: append([]string{"body"}, responseKeys...),
+			Name: "Response", Methods: methods, Static: responseStatic,
+			Properties: append([]string{"body"}, responseKeys...),
 			New: func(c *classes, call goja.ConstructorCall) goja.DynamicObject {
 				r := c.readResponse("Response", call.Argument(1))
 				r.content("Response", call.Argument(0))

@@ -24,7 +24,9 @@ var codings = map[string]func(io.Reader) (io.Reader, error){
 	"x-gzip":  func(r io.Reader) (io.Reader, error) { return gzip.NewReader(r) },
 	"deflate": inflate,
 	"zstd": func(r io.Reader) (io.Reader, error) {
-		return zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxWindow))
+		return zstd.NewReader(
+			r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxWindow),
+		)
 	},
 }
 
@@ -104,7 +106,8 @@ func decoded(x *exchange) *source {
 	resp := x.resp
 	s := &source{r: resp.Body, size: resp.ContentLength, x: x}
 	list, err := Codings(resp.Header["Content-Encoding"])
-	whole := resp.StatusCode != http.StatusPartialContent && resp.StatusCode != http.StatusNotModified && resp.Request.Method != http.MethodHead
+	whole := resp.StatusCode != http.StatusPartialContent && resp.StatusCode != http.StatusNotModified &&
+		resp.Request.Method != http.MethodHead
 	if s.coded = err != nil; len(list) > 0 && whole {
 		s.r, s.size = Decode(s.r, list...), -1
 		delete(resp.Header, "Content-Encoding")

@@ -42,8 +42,12 @@ func (c *Client) newRules(opts Options) *rules {
 // Connect makes t dial only through n.
 func Connect(t *http.Transport, n Network) {
 	t.Proxy = nil
-	t.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) { return n.Dial(ctx, address, false) }
-	t.DialTLSContext = func(ctx context.Context, _, address string) (net.Conn, error) { return n.Dial(ctx, address, true) }
+	t.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) {
+		return n.Dial(ctx, address, false)
+	}
+	t.DialTLSContext = func(ctx context.Context, _, address string) (net.Conn, error) {
+		return n.Dial(ctx, address, true)
+	}
 }
 
 // Network returns the simulated network of a module test, or nil if c uses the real network.
@@ -119,14 +123,17 @@ func (c *Client) Forbidden(target netip.AddrPort) error { return c.rules.Load().
 // with that port.
 func (c *Client) Minds(port uint16, scripted bool) bool {
 	r := c.rules.Load()
-	return scripted && r.Policy != Any || slices.ContainsFunc(r.Options.Forbidden, func(f netip.AddrPort) bool { return f.Port() == port })
+	return scripted && r.Policy != Any ||
+		slices.ContainsFunc(r.Options.Forbidden, func(f netip.AddrPort) bool { return f.Port() == port })
 }
 
 func (r *rules) forbidden(target netip.AddrPort) error {
 	ip := target.Addr().Unmap().WithZone("")
 	for _, f := range r.Options.Forbidden {
 		if f.Port() == target.Port() && covers(f.Addr().Unmap().WithZone(""), ip) {
-			return refused("fetch: connections to %s are not allowed: it is an administrative address of this server", target)
+			return refused(
+				"fetch: connections to %s are not allowed: it is an administrative address of this server", target,
+			)
 		}
 	}
 	return nil
@@ -166,7 +173,8 @@ var reserved = func() []netip.Prefix {
 	for _, s := range []string{
 		"0.0.0.0/8", "100.64.0.0/10", "192.0.0.0/24", "192.0.2.0/24", "192.88.99.0/24", "198.18.0.0/15",
 		"198.51.100.0/24", "203.0.113.0/24", "240.0.0.0/4",
-		"::/96", "::ffff:0:0:0/96", "64:ff9b::/96", "64:ff9b:1::/48", "100::/64", "2001::/23", "2001:db8::/32", "2002::/16", "3fff::/20", "fec0::/10",
+		"::/96", "::ffff:0:0:0/96", "64:ff9b::/96", "64:ff9b:1::/48", "100::/64", "2001::/23", "2001:db8::/32",
+		"2002::/16", "3fff::/20", "fec0::/10",
 	} {
 		list = append(list, netip.MustParsePrefix(s))
 	}

@@ -93,8 +93,12 @@ func New(opts Options) *Client {
 	c.rules.Store(c.newRules(opts))
 	now := lenientLocation{current{c}}
 	c.follow = http.Client{Transport: now, CheckRedirect: redirected}
-	c.manual = http.Client{Transport: now, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	c.reject = http.Client{Transport: now, CheckRedirect: func(*http.Request, []*http.Request) error { return errRedirect }}
+	c.manual = http.Client{
+		Transport: now, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	c.reject = http.Client{
+		Transport: now, CheckRedirect: func(*http.Request, []*http.Request) error { return errRedirect },
+	}
 	return c
 }
 

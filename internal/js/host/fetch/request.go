@@ -261,7 +261,13 @@ type RequestInit struct {
 // NewRequest returns a Request object for an incoming request.
 func NewRequest(vm *js.VM, init RequestInit) *goja.Object {
 	c := classesOf(vm)
-	r := &Request{message: message{c: c, header: init.Header.Clone()}, method: init.Method, url: init.URL, redirect: "manual", leaves: init.Leaves}
+	r := &Request{
+		message:  message{c: c, header: init.Header.Clone()},
+		method:   init.Method,
+		url:      init.URL,
+		redirect: "manual",
+		leaves:   init.Leaves,
+	}
 	if r.header == nil {
 		r.header = make(http.Header)
 	}

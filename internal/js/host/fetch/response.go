@@ -28,7 +28,9 @@ var _ goja.DynamicObject = (*Response)(nil)
 
 var (
 	responseKeys = []string{"status", "statusText", "ok", "url", "redirected", "type", "headers", "bodyUsed"}
-	fetchedKeys  = []string{"status", "statusText", "ok", "url", "redirected", "type", "headers", "bodyUsed", "_debug_time"}
+	fetchedKeys  = []string{
+		"status", "statusText", "ok", "url", "redirected", "type", "headers", "bodyUsed", "_debug_time",
+	}
 )
 
 // Get implements goja.DynamicObject.
@@ -80,7 +82,8 @@ func (c *classes) newResponse(x *exchange) goja.Value {
 		status:  resp.StatusCode, statusText: reason(resp), kind: "basic", url: resp.Request.URL.String(), x: x,
 	}
 	switch {
-	case r.status == http.StatusSwitchingProtocols: // keep the connection open: the hook may return this Response to its client
+	// keep the connection open: the hook may return this Response to its client
+	case r.status == http.StatusSwitchingProtocols:
 	case resp.Body != http.NoBody:
 		r.body = &body{src: decoded(x)}
 		js.TrackUnread(c.vm, r.body.src)
@@ -144,7 +147,9 @@ func (c *classes) rangeError(text string) {
 }
 
 // nullBodyStatuses lists the status codes that allow no body.
-var nullBodyStatuses = []int{http.StatusSwitchingProtocols, http.StatusNoContent, http.StatusResetContent, http.StatusNotModified}
+var nullBodyStatuses = []int{
+	http.StatusSwitchingProtocols, http.StatusNoContent, http.StatusResetContent, http.StatusNotModified,
+}
 
 // content sets r's body to v. It throws if v is not empty and r.status allows no body.
 func (r *Response) content(what string, v goja.Value) {
@@ -171,8 +176,12 @@ func responseJSON(c *classes, call goja.FunctionCall) goja.Value {
 	if _, typed := r.header["Content-Type"]; !typed {
 		r.header["Content-Type"] = []string{"application/json"}
 	}
-	if slices.Contains(nullBodyStatuses, r.status) { // the standard requires a TypeError, but that could break existing modules
-		js.WarnOnce(c.vm, "Response.json: this status allows no body, so the JSON is not sent: use new Response(null, { status })")
+	// the standard requires a TypeError, but that could break existing modules
+	if slices.Contains(nullBodyStatuses, r.status) {
+		js.WarnOnce(
+			c.vm,
+			"Response.json: this status allows no body, so the JSON is not sent: use new Response(null, { status })",
+		)
 	}
 	r.body = &body{data: data}
 	return c.response.Object(r)
@@ -186,7 +195,9 @@ func responseRedirect(c *classes, call goja.FunctionCall) goja.Value {
 	if v := call.Argument(1); !goja.IsUndefined(v) {
 		n := v.ToFloat()
 		if !slices.Contains(redirects, n) {
-			c.rangeError("Response.redirect: " + v.String() + " is not a redirect status: expected 301, 302, 303, 307 or 308")
+			c.rangeError(
+				"Response.redirect: " + v.String() + " is not a redirect status: expected 301, 302, 303, 307 or 308",
+			)
 		}
 		r.status = int(n)
 	}

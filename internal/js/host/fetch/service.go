@@ -36,7 +36,8 @@ func (c *Client) Service() js.Export {
 			vm.ThrowType("service: expected the name of a service, a string, got %s", native.TypeName(call.Argument(0)))
 		}
 		name, obj := call.Argument(0).String(), vm.Runtime().NewObject()
-		_ = obj.Set("fetch", vm.Func("fetch", 2, func(call goja.FunctionCall) goja.Value { // cannot fail on a new plain object
+		// cannot fail on a new plain object
+		_ = obj.Set("fetch", vm.Func("fetch", 2, func(call goja.FunctionCall) goja.Value {
 			return c.send(vm, func() (*Request, *service) { return c.toService(vm, name, call) })
 		}))
 		return obj
@@ -92,7 +93,8 @@ func (r *Request) countLoop(vm *js.VM, what string) {
 // has reports whether u is at or below the service's base URL. A redirect can lead to a URL outside the service, which
 // must not be requested through the service's transport.
 func (s *service) has(u *url.URL) bool {
-	return sameOrigin(s.base, u) && (u.EscapedPath() == s.base.EscapedPath() || strings.HasPrefix(u.EscapedPath(), s.base.EscapedPath()+"/"))
+	return sameOrigin(s.base, u) &&
+		(u.EscapedPath() == s.base.EscapedPath() || strings.HasPrefix(u.EscapedPath(), s.base.EscapedPath()+"/"))
 }
 
 // redactURL removes misleading or sensitive parts of the URL from a request error. For a service request, it removes

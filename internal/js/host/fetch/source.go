@@ -148,7 +148,8 @@ func (s *source) all(limit int64, bodies *js.Bodies) ([]byte, error) {
 	if s.size > limit {
 		return nil, s.tooLarge(limit)
 	}
-	data, err := native.ReadAll(io.LimitReader(bodies.Reader(s), max(limit, limit+1)), s.size) // max guards against overflow
+	// max guards against overflow
+	data, err := native.ReadAll(io.LimitReader(bodies.Reader(s), max(limit, limit+1)), s.size)
 	if err == nil && int64(len(data)) > limit {
 		err = s.tooLarge(limit)
 	}
@@ -162,7 +163,8 @@ func (s *source) async(vm *js.VM, limit int64, convert func(*js.VM, []byte) goja
 		err  error
 	}
 	bodies := vm.BodiesFor(s.size)
-	if body, ok := s.r.(interface{ Arrived() bool }); ok && bodies == nil && s.x != nil && s.x.ctx.Err() == nil && body.Arrived() {
+	if body, ok := s.r.(interface{ Arrived() bool }); ok && bodies == nil && s.x != nil && s.x.ctx.Err() == nil &&
+		body.Arrived() {
 		return native.Promise(vm, func() goja.Value { // the body has already arrived, so no goroutine is needed
 			data, err := s.all(limit, nil)
 			if err != nil {

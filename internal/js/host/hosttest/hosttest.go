@@ -64,7 +64,11 @@ func (h Host) limits() js.Limits {
 func (h Host) Load(tb testing.TB, code string) string {
 	tb.Helper()
 	engine := js.NewEngine(js.Options{Hooks: []string{"test"}, Modules: h.Modules, Globals: h.Globals})
-	_, err := engine.Compile(tb.Context(), []js.Source{{Name: "test", Code: []byte(h.Prelude + "\n" + code + "\nexport function test() {}")}}, h.limits())
+	_, err := engine.Compile(
+		tb.Context(),
+		[]js.Source{{Name: "test", Code: []byte(h.Prelude + "\n" + code + "\nexport function test() {}")}},
+		h.limits(),
+	)
 	if err != nil {
 		return js.Errors(err)[0].Message
 	}

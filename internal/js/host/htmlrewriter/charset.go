@@ -48,7 +48,8 @@ func (c charset) decode(s string) string {
 // encode converts s to the document's encoding. Unsupported characters become HTML character references.
 func (c charset) encode(s string) string {
 	if c.legacy != nil {
-		s, _ = encoding.HTMLEscapeUnsupported(c.legacy.NewEncoder()).String(s) // cannot fail: unsupported runes are escaped
+		// cannot fail: unsupported runes are escaped
+		s, _ = encoding.HTMLEscapeUnsupported(c.legacy.NewEncoder()).String(s)
 	}
 	return s
 }

@@ -22,7 +22,10 @@ var script = native.NewScript("HTMLRewriter", source, native.Needs(
 	native.Function("write", 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 		data, ok := vm.Bytes(call.Argument(1))
 		if !ok {
-			vm.ThrowType("HTMLRewriter: expected bytes or a string as a chunk of the body, got %s", native.TypeName(call.Argument(1)))
+			vm.ThrowType(
+				"HTMLRewriter: expected bytes or a string as a chunk of the body, got %s",
+				native.TypeName(call.Argument(1)),
+			)
 		}
 		s := sessionOf(call)
 		s.doc.Write(data)
@@ -74,7 +77,9 @@ func newRule(vm *js.VM, call goja.FunctionCall) goja.Value {
 	}
 	obj, ok := r.this.(*goja.Object)
 	if _, isFunction := goja.AssertFunction(r.this); !ok || isFunction {
-		vm.ThrowType("%s: expected an object with handlers, such as { text(chunk) {} }, got %s", what, native.TypeName(r.this))
+		vm.ThrowType(
+			"%s: expected an object with handlers, such as { text(chunk) {} }, got %s", what, native.TypeName(r.this),
+		)
 	}
 	for kind := markup.Element; kind <= markup.End; kind <<= 1 {
 		if name := names[kind]; name != "" {
@@ -123,7 +128,9 @@ func open(vm *js.VM, call goja.FunctionCall) goja.Value {
 		return true
 	})
 	if len(rules) > maxRules {
-		vm.ThrowType("HTMLRewriter.transform: on and onDocument may be called at most %d times, got %d", maxRules, len(rules))
+		vm.ThrowType(
+			"HTMLRewriter.transform: on and onDocument may be called at most %d times, got %d", maxRules, len(rules),
+		)
 	}
 	s.doc = markup.New(rules, vm.Limits().Body, s.charset.decode)
 	return vm.Runtime().NewDynamicObject(s)
@@ -135,7 +142,8 @@ func open(vm *js.VM, call goja.FunctionCall) goja.Value {
 func (s *session) run() goja.Value {
 	for {
 		if handler, this := s.nextHandler(); handler != nil {
-			if result, ok := native.Invoke(handler, this, s.object).(*goja.Object); ok && native.Truthy(result.Get("then")) {
+			if result, ok := native.Invoke(handler, this, s.object).(*goja.Object); ok &&
+				native.Truthy(result.Get("then")) {
 				return result
 			}
 			continue

@@ -17,12 +17,19 @@ var shapes = map[markup.Kind]struct {
 	name                string
 	properties, methods []string
 }{
-	markup.Element: {"Element", []string{"tagName", "namespaceURI", "attributes", "removed", "selfClosing", "canHaveContent"}, []string{
-		"getAttribute", "hasAttribute", "setAttribute", "removeAttribute", "before", "after", "prepend", "append", "replace",
-		"setInnerContent", "remove", "removeAndKeepContent", "onEndTag",
-	}},
-	markup.EndTag:  {"EndTag", []string{"name"}, []string{"before", "after", "remove"}},
-	markup.Text:    {"Text", []string{"text", "lastInTextNode", "removed"}, []string{"before", "after", "replace", "remove"}},
+	markup.Element: {
+		"Element",
+		[]string{"tagName", "namespaceURI", "attributes", "removed", "selfClosing", "canHaveContent"},
+		[]string{
+			"getAttribute", "hasAttribute", "setAttribute", "removeAttribute", "before", "after", "prepend", "append",
+			"replace",
+			"setInnerContent", "remove", "removeAndKeepContent", "onEndTag",
+		},
+	},
+	markup.EndTag: {"EndTag", []string{"name"}, []string{"before", "after", "remove"}},
+	markup.Text: {
+		"Text", []string{"text", "lastInTextNode", "removed"}, []string{"before", "after", "replace", "remove"},
+	},
 	markup.Comment: {"Comment", []string{"text", "removed"}, []string{"before", "after", "replace", "remove"}},
 	markup.Doctype: {"Doctype", []string{"name", "publicId", "systemId"}, nil},
 	markup.End:     {"DocumentEnd", nil, []string{"append"}},
@@ -114,7 +121,9 @@ func inserting(insert func(*markup.Unit, *markup.Content)) func(*view, goja.Func
 		s, content := v.s, new(markup.Content)
 		options, ok := call.Argument(1).(*goja.Object)
 		if !ok && !native.Missing(call.Argument(1)) {
-			s.vm.ThrowType("HTMLRewriter: expected options such as { html: true }, got %s", native.TypeName(call.Argument(1)))
+			s.vm.ThrowType(
+				"HTMLRewriter: expected options such as { html: true }, got %s", native.TypeName(call.Argument(1)),
+			)
 		}
 		isHTML := ok && native.Truthy(options.Get("html"))
 		fill := func(text goja.Value) {
@@ -125,10 +134,12 @@ func inserting(insert func(*markup.Unit, *markup.Content)) func(*view, goja.Func
 		}
 		if obj, ok := call.Argument(0).(*goja.Object); !ok {
 			fill(call.Argument(0))
-		} else if promise := native.Invoke(s.read, goja.Undefined(), obj, s.vm.Func("fill", 1, func(call goja.FunctionCall) goja.Value {
-			fill(call.Argument(0))
-			return goja.Undefined()
-		})); !native.Missing(promise) {
+		} else if promise := native.Invoke(
+			s.read, goja.Undefined(), obj, s.vm.Func("fill", 1, func(call goja.FunctionCall) goja.Value {
+				fill(call.Argument(0))
+				return goja.Undefined()
+			}),
+		); !native.Missing(promise) {
 			s.reading = append(s.reading, promise)
 		}
 		insert(v.Unit, content)
@@ -144,7 +155,10 @@ type view struct {
 
 func (v *view) check() {
 	if v.s.unit != v.Unit {
-		v.s.vm.ThrowType("HTMLRewriter: this %s is no longer valid: use it only in its handler, and await asynchronous work there", shapes[v.Kind].name)
+		v.s.vm.ThrowType(
+			"HTMLRewriter: this %s is no longer valid: use it only in its handler, and await asynchronous work there",
+			shapes[v.Kind].name,
+		)
 	}
 }
 
@@ -207,7 +221,9 @@ func (v *view) Set(key string, value goja.Value) bool {
 	case v.Kind == markup.Comment && key == "text":
 		v.must(key, v.SetText(v.encode(value)))
 	default:
-		v.s.vm.ThrowType("HTMLRewriter: %s.%s cannot be set: use a method such as replace or setAttribute", shapes[v.Kind].name, key)
+		v.s.vm.ThrowType(
+			"HTMLRewriter: %s.%s cannot be set: use a method such as replace or setAttribute", shapes[v.Kind].name, key,
+		)
 	}
 	return true
 }

@@ -32,7 +32,10 @@ const (
 // Module returns the module "dgate/jwt". It fetches the public keys of token issuers through transport.
 func Module(transport http.RoundTripper) js.Module {
 	r := &remotes{client: jwt.Client(transport), known: map[string]*jwt.Remote{}}
-	return js.Module{Name: "dgate/jwt", Exports: []js.Export{native.Function("verify", 2, r.verify), native.Function("sign", 2, sign)}}
+	return js.Module{
+		Name:    "dgate/jwt",
+		Exports: []js.Export{native.Function("verify", 2, r.verify), native.Function("sign", 2, sign)},
+	}
 }
 
 // remotes caches the published keys of issuers, for all scripts.
@@ -59,8 +62,17 @@ func (r *remotes) of(url, issuer string) *jwt.Remote {
 
 // verify implements verify(token, options).
 func (r *remotes) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
-	o := read(vm, "verify", call.Argument(1), "issuer", "tenants", "audience", "jwks", "secret", "pem", "algorithms", "leeway")
-	rules := jwt.Rules{Keys: r.keys(o), Issuer: o.text("issuer"), Tenants: o.texts("tenants"), Audience: o.texts("audience"), Leeway: jwt.Leeway}
+	o := read(
+		vm, "verify", call.Argument(1), "issuer", "tenants", "audience", "jwks", "secret", "pem", "algorithms",
+		"leeway",
+	)
+	rules := jwt.Rules{
+		Keys:     r.keys(o),
+		Issuer:   o.text("issuer"),
+		Tenants:  o.texts("tenants"),
+		Audience: o.texts("audience"),
+		Leeway:   jwt.Leeway,
+	}
 	if err := jwt.CheckTenants(rules.Issuer, rules.Tenants); err != nil {
 		o.fail("%s", err)
 	}
@@ -74,7 +86,8 @@ func (r *remotes) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
 	if goja.IsString(call.Argument(0)) {
 		text = call.Argument(0).String()
 	}
-	if scheme, rest, ok := strings.Cut(text, " "); ok && strings.EqualFold(scheme, "Bearer") { // an Authorization header value
+	// an Authorization header value
+	if scheme, rest, ok := strings.Cut(text, " "); ok && strings.EqualFold(scheme, "Bearer") {
 		text = strings.TrimSpace(rest)
 	}
 	return js.Async(vm, func(ctx context.Context) ([]byte, error) {

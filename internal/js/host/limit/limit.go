@@ -18,7 +18,9 @@ import (
 // Module returns the module "dgate/limit".
 func Module(limiter *ratelimit.Limiter) js.Module {
 	return js.Module{Name: "dgate/limit", Exports: []js.Export{
-		native.Function("take", 3, func(vm *js.VM, call goja.FunctionCall) goja.Value { return take(vm, limiter, call) }),
+		native.Function("take", 3, func(vm *js.VM, call goja.FunctionCall) goja.Value {
+			return take(vm, limiter, call)
+		}),
 	}}
 }
 
@@ -31,7 +33,11 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 	limit := integer(vm, "limit", call.Argument(1), 1, ratelimit.MaxLimit)
 	o := readOptions(vm, call.Argument(3), limit)
 	rule, window := newRule(vm, limit, call.Argument(2), o)
-	claim := ratelimit.Claim{Key: ratelimit.NewKey("dgate/limit", native.Namespace(vm, "take"), window, key.String()), Rule: rule, Cost: o.cost}
+	claim := ratelimit.Claim{
+		Key:  ratelimit.NewKey("dgate/limit", native.Namespace(vm, "take"), window, key.String()),
+		Rule: rule,
+		Cost: o.cost,
+	}
 	if o.cost == 0 {
 		claim.Cost, claim.Mode = 1, ratelimit.Peek
 	}
@@ -39,7 +45,9 @@ func take(vm *js.VM, limiter *ratelimit.Limiter, call goja.FunctionCall) goja.Va
 	// arguments of take, so that a changed limit is reported. The responses alone may not differ: a rehearsal's
 	// counters start at zero, so the replayed requests may reach neither limit.
 	if run := rehearsal.Of(vm.Context()); run != nil {
-		run.Did(rehearsal.Effect{Kind: "dgate/limit calls", Value: []any{key.String(), limit, window, o.burst, o.cost, o.timezone}})
+		run.Did(rehearsal.Effect{
+			Kind: "dgate/limit calls", Value: []any{key.String(), limit, window, o.burst, o.cost, o.timezone},
+		})
 	}
 	d := rehearsal.Decide(vm.Context(), limiter, &claim)
 	wait := 0.0
@@ -100,7 +108,9 @@ func newRule(vm *js.VM, limit int, window goja.Value, o options) (ratelimit.Rule
 	}
 	length := span(window)
 	if length < ratelimit.MinWindow || length > ratelimit.MaxWindow {
-		vm.ThrowType(`take: the window must be "day", "week", "month", or from 1 second to 31 days: a number of seconds, or a string such as "1m"`)
+		vm.ThrowType(
+			`take: the window must be "day", "week", "month", or from 1 second to 31 days: a number of seconds, or a string such as "1m"`,
+		)
 	}
 	if o.timezone != "" {
 		vm.ThrowType(`take: a timezone needs the window "day", "week" or "month"`)

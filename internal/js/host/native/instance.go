@@ -16,7 +16,9 @@ var inner = goja.NewSymbol("data") //nolint:gochecknoglobals // symbols are comp
 // If a script extends the class, the instance is an ordinary object, so that assignments to the subclass's fields do
 // not reach data. The object keeps data in a hidden property, and inherits accessors for the listed properties from the
 // class's prototype.
-func Instance(vm *js.VM, class *goja.Object, call goja.ConstructorCall, data goja.DynamicObject, properties []string) *goja.Object {
+func Instance(
+	vm *js.VM, class *goja.Object, call goja.ConstructorCall, data goja.DynamicObject, properties []string,
+) *goja.Object {
 	if call.NewTarget == nil || call.NewTarget == class {
 		return vm.NewInstance(data, call.This.Prototype())
 	}

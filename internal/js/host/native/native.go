@@ -179,10 +179,13 @@ func IsPromise(v goja.Value) bool {
 // Catch registers fn as a rejection handler of a native promise.
 func Catch(vm *js.VM, promise goja.Value, fn func(reason goja.Value)) {
 	obj, _ := promise.(*goja.Object)
-	Invoke(Callback(vm, "Promise.prototype.catch", obj.Get("catch")), obj, vm.Func("catch", 1, func(call goja.FunctionCall) goja.Value {
-		fn(call.Argument(0))
-		return goja.Undefined()
-	}))
+	Invoke(
+		Callback(vm, "Promise.prototype.catch", obj.Get("catch")), obj,
+		vm.Func("catch", 1, func(call goja.FunctionCall) goja.Value {
+			fn(call.Argument(0))
+			return goja.Undefined()
+		}),
+	)
 }
 
 // WarnUnknown logs a warning if options has a property other than the given ones. The message omits that property,
@@ -258,7 +261,9 @@ func Duration(vm *js.VM, what string, v goja.Value) time.Duration {
 	case goja.IsString(v):
 		d, err := duration.Parse(v.String())
 		if err != nil {
-			vm.ThrowType("%s(): %q is not a duration, expected one like \"200ms\" or a number of seconds", what, v.String())
+			vm.ThrowType(
+				"%s(): %q is not a duration, expected one like \"200ms\" or a number of seconds", what, v.String(),
+			)
 		}
 		return d
 	}

@@ -32,18 +32,30 @@ type module struct {
 // and on web, the Web Crypto global.
 func Modules(hashes []js.Export, web js.Global) []js.Module {
 	list := []module{
-		{name: "path", exports: []string{"basename", "delimiter", "dirname", "extname", "format", "isAbsolute", "join", "normalize", "parse", "posix", "relative", "resolve", "sep"}},
+		{
+			name: "path",
+			exports: []string{
+				"basename", "delimiter", "dirname", "extname", "format", "isAbsolute", "join", "normalize", "parse",
+				"posix", "relative", "resolve", "sep",
+			},
+		},
 		{name: "events", exports: []string{"EventEmitter", "once"}},
 		{name: "assert", needs: nodeutil.Comparing(), exports: []string{
-			"AssertionError", "deepEqual", "deepStrictEqual", "doesNotThrow", "equal", "fail", "match", "notDeepStrictEqual", "notEqual",
+			"AssertionError", "deepEqual", "deepStrictEqual", "doesNotThrow", "equal", "fail", "match",
+			"notDeepStrictEqual", "notEqual",
 			"notStrictEqual", "ok", "rejects", "strict", "strictEqual", "throws",
 		}},
 		{name: "querystring", exports: []string{"decode", "encode", "escape", "parse", "stringify", "unescape"}},
 		{name: "string_decoder", exports: []string{"StringDecoder"}},
-		{name: "crypto", needs: slices.Concat([]js.Export{{Name: "web", New: web.New}}, hashes, webcrypto.Scrypt()), exports: []string{
-			"KeyObject", "createHash", "createHmac", "createPrivateKey", "createPublicKey", "createSecretKey", "getHashes", "getRandomValues",
-			"randomBytes", "randomInt", "randomUUID", "scrypt", "scryptSync", "subtle", "timingSafeEqual", "webcrypto",
-		}},
+		{
+			name: "crypto", needs: slices.Concat([]js.Export{{Name: "web", New: web.New}}, hashes, webcrypto.Scrypt()),
+			exports: []string{
+				"KeyObject", "createHash", "createHmac", "createPrivateKey", "createPublicKey", "createSecretKey",
+				"getHashes", "getRandomValues",
+				"randomBytes", "randomInt", "randomUUID", "scrypt", "scryptSync", "subtle", "timingSafeEqual",
+				"webcrypto",
+			},
+		},
 	}
 	modules := []js.Module{{Name: "stream/web", Exports: stream.Globals()}}
 	for _, m := range list {

@@ -71,7 +71,10 @@ func types() []js.Export {
 		name string
 		is   func(obj *goja.Object, t reflect.Type) bool
 	}{
-		{"isArrayBuffer", func(_ *goja.Object, t reflect.Type) bool { return t == reflect.TypeFor[goja.ArrayBuffer]() }},
+		{
+			"isArrayBuffer",
+			func(_ *goja.Object, t reflect.Type) bool { return t == reflect.TypeFor[goja.ArrayBuffer]() },
+		},
 		{"isDate", func(obj *goja.Object, _ reflect.Type) bool { return obj.ClassName() == "Date" }},
 		{"isMap", func(_ *goja.Object, t reflect.Type) bool { return t == reflect.TypeFor[[][2]any]() }},
 		{"isNativeError", func(obj *goja.Object, _ reflect.Type) bool { return obj.ClassName() == "Error" }},
@@ -99,5 +102,6 @@ func types() []js.Export {
 }
 
 func isTyped(t reflect.Type) bool {
-	return t != nil && t.Kind() == reflect.Slice && t.Elem().Kind() >= reflect.Int8 && t.Elem().Kind() <= reflect.Float64
+	return t != nil && t.Kind() == reflect.Slice && t.Elem().Kind() >= reflect.Int8 &&
+		t.Elem().Kind() <= reflect.Float64
 }

@@ -69,7 +69,8 @@ type properties struct {
 // script can write back what it has read.
 func (p properties) expect(names ...string) properties {
 	for _, key := range p.obj.Keys() {
-		metadata := (key == "createdAt" || key == "updatedAt" || key == "version") && (p.get("createdAt") != nil || p.get("id") != nil)
+		metadata := (key == "createdAt" || key == "updatedAt" || key == "version") &&
+			(p.get("createdAt") != nil || p.get("id") != nil)
 		if !metadata && !slices.Contains(names, key) {
 			// The message omits the key, because WarnOnce keeps every distinct message in memory.
 			js.WarnOnce(p.vm, p.what+": an unknown property is ignored: expected only "+strings.Join(names, ", "))
@@ -127,7 +128,9 @@ func (p properties) texts(name string) []string {
 	var texts []string
 	p.vm.Runtime().ForOf(list, func(item goja.Value) bool {
 		if !goja.IsString(item) {
-			p.vm.ThrowType("%s: expected %s to be an array of strings, got one with %s", p.what, name, native.TypeName(item))
+			p.vm.ThrowType(
+				"%s: expected %s to be an array of strings, got one with %s", p.what, name, native.TypeName(item),
+			)
 		}
 		texts = append(texts, item.String())
 		return true
@@ -149,7 +152,9 @@ func (p properties) integer(name string, fallback, limit int) int {
 	if goja.IsNumber(v) {
 		got = v.String()
 	}
-	p.vm.Throw(&js.RangeError{Message: fmt.Sprintf("%s: expected %s to be an integer from 0 to %d, got %s", p.what, name, limit, got)})
+	p.vm.Throw(&js.RangeError{
+		Message: fmt.Sprintf("%s: expected %s to be an integer from 0 to %d, got %s", p.what, name, limit, got),
+	})
 	return 0
 }
 

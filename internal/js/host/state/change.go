@@ -18,7 +18,9 @@ const maxChanges = 1000
 // addDocument implements addDocument({id, collection, data, expiresAt, increment}, {ifVersion}), which resolves to the
 // stored document.
 func (m module) addDocument(a *arguments) goja.Value {
-	c := a.object(0, "{ id, collection, data }").expect("id", "collection", "namespace", "data", "expiresAt", "increment").stored()
+	c := a.object(0, "{ id, collection, data }").expect(
+		"id", "collection", "namespace", "data", "expiresAt", "increment",
+	).stored()
 	c.If = a.options(1, "ifVersion").condition()
 	return write(a, func(ctx context.Context) (*resource.Document, error) {
 		docs, err := m.store.ChangeDocuments(ctx, []Change{c})
@@ -64,9 +66,13 @@ func (m module) changeDocuments(a *arguments) goja.Value {
 func (a *arguments) change(item goja.Value) (c Change) {
 	obj, ok := item.(*goja.Object)
 	if !ok {
-		a.vm.ThrowType("changeDocuments: expected an object like { id, collection, data }, got %s", native.TypeName(item))
+		a.vm.ThrowType(
+			"changeDocuments: expected an object like { id, collection, data }, got %s", native.TypeName(item),
+		)
 	}
-	p := properties{a, obj}.expect("id", "collection", "namespace", "data", "expiresAt", "increment", "delete", "ifVersion")
+	p := properties{a, obj}.expect(
+		"id", "collection", "namespace", "data", "expiresAt", "increment", "delete", "ifVersion",
+	)
 	if p.get("delete") != nil && p.get("delete").ToBoolean() {
 		c.Key, c.Delete = p.key(a.namespace), true
 	} else {

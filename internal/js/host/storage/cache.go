@@ -48,7 +48,8 @@ func (k key) size(e entry) int { return len(k.namespace) + len(k.id) + len(e.val
 // New returns an empty cache.
 func New() *Cache {
 	c := new(Cache)
-	c.entries, _ = simplelru.NewLRU(math.MaxInt, func(k key, e entry) { c.size -= k.size(e) }) // fails only for sizes below 1
+	// fails only for sizes below 1
+	c.entries, _ = simplelru.NewLRU(math.MaxInt, func(k key, e entry) { c.size -= k.size(e) })
 	return c
 }
 

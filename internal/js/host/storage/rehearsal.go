@@ -64,7 +64,9 @@ func (r replay) get(k key) []byte {
 
 func (r replay) set(k key, value []byte, expires time.Time) {
 	r.written.Store(k, value)
-	r.run.Did(rehearsal.Effect{Kind: "dgate/storage writes", Target: k.id, Value: []any{k.id, json.RawMessage(value), expires}})
+	r.run.Did(rehearsal.Effect{
+		Kind: "dgate/storage writes", Target: k.id, Value: []any{k.id, json.RawMessage(value), expires},
+	})
 }
 
 func (r replay) remove(k key) bool {

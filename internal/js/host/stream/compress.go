@@ -59,7 +59,8 @@ func codec(vm *js.VM, call goja.FunctionCall) goja.Value {
 		vm.ThrowType("%s: the format %q is unknown, expected gzip, deflate or deflate-raw", class, name)
 	}
 	r, w := io.Pipe()
-	context.AfterFunc(vm.Context(), func() { _ = r.CloseWithError(context.Canceled) }) // unblock the pipe when the hook call ends
+	// unblock the pipe when the hook call ends
+	context.AfterFunc(vm.Context(), func() { _ = r.CloseWithError(context.Canceled) })
 	var in io.WriteCloser = w
 	var out io.ReadCloser = r
 	if class == "CompressionStream" {

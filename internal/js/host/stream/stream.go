@@ -35,7 +35,9 @@ var (
 	piping   = native.NewScript("pipeTo", pipeSource, nil)
 	readable = native.NewScript("ReadableStream", readableSource, native.Needs(
 		js.Export{Name: "piping", New: func(vm *js.VM) goja.Value { return piping.Object(vm) }},
-		native.Function("pull", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value { return sourceArg(call).pull(vm) }),
+		native.Function("pull", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
+			return sourceArg(call).pull(vm)
+		}),
 		native.Function("cancel", 1, func(_ *js.VM, call goja.FunctionCall) goja.Value {
 			s := sourceArg(call)
 			_ = s.Close() // Read has reported any relevant error
@@ -51,13 +53,17 @@ var (
 		return []goja.Value{readable.Object(vm)}
 	})
 	transform = native.NewScript("TransformStream", transformSource, func(vm *js.VM) []goja.Value {
-		return []goja.Value{readable.Object(vm), writable.Object(vm), vm.Func("count", 0, func(goja.FunctionCall) goja.Value {
-			js.ChunkTransformed(vm)
-			return goja.Undefined()
-		})}
+		return []goja.Value{
+			readable.Object(vm), writable.Object(vm), vm.Func("count", 0, func(goja.FunctionCall) goja.Value {
+				js.ChunkTransformed(vm)
+				return goja.Undefined()
+			}),
+		}
 	})
 	compression = native.NewScript("CompressionStream", compressSource, func(vm *js.VM) []goja.Value {
-		return []goja.Value{readable.Object(vm), writable.Object(vm), vm.Lazy([]js.Export{native.Function("codec", 2, codec)})}
+		return []goja.Value{
+			readable.Object(vm), writable.Object(vm), vm.Lazy([]js.Export{native.Function("codec", 2, codec)}),
+		}
 	})
 )
 
@@ -66,7 +72,10 @@ func Globals() []js.Global {
 	return slices.Concat(
 		readable.Exports("ReadableStream", "ReadableStreamDefaultReader", "ReadableStreamDefaultController"),
 		writable.Exports("WritableStream", "WritableStreamDefaultWriter", "WritableStreamDefaultController"),
-		transform.Exports("TransformStream", "TransformStreamDefaultController", "TextEncoderStream", "TextDecoderStream", "CountQueuingStrategy", "ByteLengthQueuingStrategy"),
+		transform.Exports(
+			"TransformStream", "TransformStreamDefaultController", "TextEncoderStream", "TextDecoderStream",
+			"CountQueuingStrategy", "ByteLengthQueuingStrategy",
+		),
 		compression.Exports("CompressionStream", "DecompressionStream"),
 	)
 }
@@ -189,7 +198,10 @@ func Each(vm *js.VM, stream *goja.Object, write func([]byte) goja.Value, done fu
 		vm.Func("write", 1, func(call goja.FunctionCall) goja.Value {
 			data, ok := vm.Bytes(call.Argument(0))
 			if !ok {
-				vm.ThrowType("a body is a stream of bytes: expected a typed array, an ArrayBuffer or a string as a chunk, got %s", native.TypeName(call.Argument(0)))
+				vm.ThrowType(
+					"a body is a stream of bytes: expected a typed array, an ArrayBuffer or a string as a chunk, got %s",
+					native.TypeName(call.Argument(0)),
+				)
 			}
 			return write(data)
 		}),

@@ -42,7 +42,9 @@ var (
 	expectSource string
 
 	tests  = native.NewScript("tests", testsSource, native.Needs(nodeutil.Comparing()...))
-	expect = native.NewScript("expect", expectSource, native.Needs(append(nodeutil.Comparing(), native.Function("compare", 2, compare))...))
+	expect = native.NewScript(
+		"expect", expectSource, native.Needs(append(nodeutil.Comparing(), native.Function("compare", 2, compare))...),
+	)
 )
 
 // Runner returns the module that the test runner imports.
@@ -57,7 +59,9 @@ func Module(gateway func(*js.VM, goja.FunctionCall) goja.Value) js.Module {
 	exports := append(tests.Exports("test", "describe", "beforeEach", "afterEach"),
 		js.Export{Name: "expect", New: func(vm *js.VM) goja.Value { return expect.Object(vm) }},
 		js.Export{Name: "clock", New: func(vm *js.VM) goja.Value {
-			return vm.Lazy([]js.Export{native.Function("set", 1, setClock), native.Function("advance", 1, advanceClock)})
+			return vm.Lazy([]js.Export{
+				native.Function("set", 1, setClock), native.Function("advance", 1, advanceClock),
+			})
 		}},
 		native.Function("gateway", 2, gateway),
 	)

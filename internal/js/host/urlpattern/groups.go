@@ -69,7 +69,10 @@ func groupsOf(pattern string, path bool) []group {
 
 // inName reports whether go-urlpattern accepts r in a group name.
 func inName(r rune) bool {
-	return unicode.In(r, unicode.L, unicode.Nl, unicode.Nd, unicode.Mn, unicode.Mc, unicode.Pc, unicode.Other_ID_Start, unicode.Other_ID_Continue)
+	return unicode.In(
+		r, unicode.L, unicode.Nl, unicode.Nd, unicode.Mn, unicode.Mc, unicode.Pc, unicode.Other_ID_Start,
+		unicode.Other_ID_Continue,
+	)
 }
 
 // modifier returns the modifier (?, * or +) at pattern[i] and the index after it. If there is none, it returns 0 and i.

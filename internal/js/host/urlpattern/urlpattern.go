@@ -78,7 +78,11 @@ func compile(vm *js.VM, call goja.FunctionCall) goja.Value {
 	if init, ok := call.Argument(0).(*goja.Object); ok {
 		u, err = readInit(vm, init, maxPattern).New(options)
 	} else {
-		u, err = spec.New(text(vm, "the pattern", call.Argument(0), maxPattern), text(vm, "baseURL", call.Argument(1), maxInput), options)
+		u, err = spec.New(
+			text(vm, "the pattern", call.Argument(0), maxPattern),
+			text(vm, "baseURL", call.Argument(1), maxInput),
+			options,
+		)
 	}
 	if err != nil {
 		reason := err.Error()
@@ -87,12 +91,22 @@ func compile(vm *js.VM, call goja.FunctionCall) goja.Value {
 		}
 		vm.ThrowType("URLPattern: invalid pattern %s: %s", vm.Inspect(call.Argument(0)), reason)
 	}
-	p := &pattern{vm: vm, spec: u, texts: [...]string{u.Protocol(), u.Username(), u.Password(), u.Hostname(), u.Port(), u.Pathname(), u.Search(), u.Hash()}}
+	p := &pattern{
+		vm:   vm,
+		spec: u,
+		texts: [...]string{
+			u.Protocol(), u.Username(), u.Password(), u.Hostname(), u.Port(), u.Pathname(), u.Search(), u.Hash(),
+		},
+	}
 	for i, name := range components {
 		p.groups[i] = groupsOf(p.texts[i], name == "pathname")
 		for _, g := range p.groups[i] {
 			if setOperation().MatchString(g.source) {
-				vm.ThrowType("URLPattern: %s: the set operations -- and && are not supported: list the characters in %s", name, g.source)
+				vm.ThrowType(
+					"URLPattern: %s: the set operations -- and && are not supported: list the characters in %s",
+					name,
+					g.source,
+				)
 			}
 		}
 	}
@@ -106,7 +120,9 @@ func match(vm *js.VM, call goja.FunctionCall) (*pattern, *spec.URLPatternResult)
 	if init, ok := call.Argument(1).(*goja.Object); ok {
 		return p, p.spec.ExecInit(readInit(vm, init, maxInput))
 	}
-	return p, p.spec.Exec(text(vm, "the URL", call.Argument(1), maxInput), text(vm, "baseURL", call.Argument(2), maxInput))
+	return p, p.spec.Exec(
+		text(vm, "the URL", call.Argument(1), maxInput), text(vm, "baseURL", call.Argument(2), maxInput),
+	)
 }
 
 // exec implements exec(pattern, input, base). It returns an object with the input and the captured groups of each URL
@@ -118,7 +134,9 @@ func exec(vm *js.VM, call goja.FunctionCall) goja.Value {
 	}
 	rt := vm.Runtime()
 	result := rt.NewObject()
-	for i, c := range [...]spec.URLPatternComponentResult{r.Protocol, r.Username, r.Password, r.Hostname, r.Port, r.Pathname, r.Search, r.Hash} {
+	for i, c := range [...]spec.URLPatternComponentResult{
+		r.Protocol, r.Username, r.Password, r.Hostname, r.Port, r.Pathname, r.Search, r.Hash,
+	} {
 		component, groups := rt.NewObject(), rt.NewObject()
 		for _, g := range p.groups[i] {
 			v := goja.Undefined()
@@ -142,7 +160,16 @@ func readInit(vm *js.VM, obj *goja.Object, limit int) *spec.URLPatternInit {
 		return nil
 	}
 	init := &spec.URLPatternInit{BaseURL: field("baseURL", maxInput)}
-	for i, to := range [...]**string{&init.Protocol, &init.Username, &init.Password, &init.Hostname, &init.Port, &init.Pathname, &init.Search, &init.Hash} {
+	for i, to := range [...]**string{
+		&init.Protocol,
+		&init.Username,
+		&init.Password,
+		&init.Hostname,
+		&init.Port,
+		&init.Pathname,
+		&init.Search,
+		&init.Hash,
+	} {
 		*to = field(components[i], limit)
 	}
 	return init
@@ -153,7 +180,9 @@ func readInit(vm *js.VM, obj *goja.Object, limit int) *spec.URLPatternInit {
 func text(vm *js.VM, what string, v goja.Value, limit int) string {
 	s := native.Text(v)
 	if len(s) > limit {
-		vm.Throw(&js.RangeError{Message: fmt.Sprintf("URLPattern: %s must have at most %d bytes, got %d", what, limit, len(s))})
+		vm.Throw(&js.RangeError{
+			Message: fmt.Sprintf("URLPattern: %s must have at most %d bytes, got %d", what, limit, len(s)),
+		})
 	}
 	return s
 }

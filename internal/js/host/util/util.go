@@ -38,7 +38,9 @@ var script = native.NewScript("dgate/util", source, func(vm *js.VM) []goja.Value
 	check := vm.Func("check", 2, func(call goja.FunctionCall) goja.Value {
 		message, ok := call.Argument(0).(*goja.Object)
 		if !ok || message.Get("readBody") == nil || message.Get("writeBody") == nil {
-			vm.ThrowType("readWriteBody: expected ctx.upstream() or ctx.request(), got %s", native.TypeName(call.Argument(0)))
+			vm.ThrowType(
+				"readWriteBody: expected ctx.upstream() or ctx.request(), got %s", native.TypeName(call.Argument(0)),
+			)
 		}
 		native.Callback(vm, "readWriteBody", call.Argument(1))
 		return goja.Undefined()

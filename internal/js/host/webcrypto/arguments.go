@@ -66,7 +66,10 @@ func (p params) scheme() *scheme {
 }
 
 func (p params) unsupported(what, name string, known []string) {
-	domexception.Throw(p.vm, "NotSupportedError", "%s: the %s %q is not supported, expected one of %s", p.what, what, name, strings.Join(known, ", "))
+	domexception.Throw(
+		p.vm, "NotSupportedError", "%s: the %s %q is not supported, expected one of %s", p.what, what, name,
+		strings.Join(known, ", "),
+	)
 }
 
 // hash returns the algorithm's "hash" parameter as a canonical name, such as "SHA-256". It throws if the hash is
@@ -104,7 +107,9 @@ func (p params) integer(name string, low, high int) int {
 	v := p.get(name)
 	f := v.ToFloat()
 	if native.Missing(v) || f != float64(int(f)) || f < float64(low) || f > float64(high) {
-		domexception.Throw(p.vm, "OperationError", "%s: %s is %s, expected an integer from %d to %d", p.what, name, v, low, high)
+		domexception.Throw(
+			p.vm, "OperationError", "%s: %s is %s, expected an integer from %d to %d", p.what, name, v, low, high,
+		)
 	}
 	return int(f)
 }

@@ -89,7 +89,9 @@ func decryption(p params, k *key) transform {
 func (p params) block(name string) []byte {
 	b := p.bytes(name)
 	if len(b) != aes.BlockSize {
-		domexception.Throw(p.vm, "OperationError", "%s: %s has %d bytes, expected %d", p.what, name, len(b), aes.BlockSize)
+		domexception.Throw(
+			p.vm, "OperationError", "%s: %s has %d bytes, expected %d", p.what, name, len(b), aes.BlockSize,
+		)
 	}
 	return b
 }
@@ -148,7 +150,9 @@ func decrypt(vm *js.VM, args []goja.Value) job {
 	return job{slow: k.scheme.slow, size: len(data), do: func() (any, error) {
 		plain, err := do(data)
 		if err != nil { // hide the cause, which could give an attacker a padding oracle
-			return nil, domexception.Errorf("OperationError", "decrypt: the data was not encrypted with this key%s, or has changed", k.scheme.with)
+			return nil, domexception.Errorf(
+				"OperationError", "decrypt: the data was not encrypted with this key%s, or has changed", k.scheme.with,
+			)
 		}
 		return plain, nil
 	}}
@@ -190,7 +194,9 @@ func unwrapKey(vm *js.VM, args []goja.Value) job {
 	return job{slow: by.scheme.slow, size: len(data), do: func() (any, error) {
 		plain, err := do(data)
 		if err != nil {
-			return nil, domexception.Errorf("OperationError", "unwrapKey: the key was not wrapped with this one, or has changed")
+			return nil, domexception.Errorf(
+				"OperationError", "unwrapKey: the key was not wrapped with this one, or has changed",
+			)
 		}
 		return func() job {
 			if importArgs[1] = vm.ArrayBuffer(plain); format == "jwk" {

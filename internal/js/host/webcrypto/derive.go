@@ -41,7 +41,10 @@ func deriveBits(vm *js.VM, args []goja.Value) job {
 	}
 	bits := args[2].ToFloat()
 	if bits != float64(int(bits)) || int(bits)%8 != 0 || bits <= 0 || bits > 8*maxDerived {
-		domexception.Throw(vm, "OperationError", "deriveBits: the length is %s bits, expected a multiple of 8 up to %d", args[2], 8*maxDerived)
+		domexception.Throw(
+			vm, "OperationError", "deriveBits: the length is %s bits, expected a multiple of 8 up to %d", args[2],
+			8*maxDerived,
+		)
 	}
 	return derivation(p, keyArg(p, args[1]), int(bits)/8)
 }
@@ -52,7 +55,9 @@ func deriveKey(vm *js.VM, args []goja.Value) job {
 	base := keyArg(p, args[1])
 	k := newKey(to, args[3], args[4])
 	if k.scheme.kty != "oct" {
-		domexception.Throw(vm, "NotSupportedError", "deriveKey: %s keys cannot be derived, only HMAC and AES keys", k.scheme.name)
+		domexception.Throw(
+			vm, "NotSupportedError", "deriveKey: %s keys cannot be derived, only HMAC and AES keys", k.scheme.name,
+		)
 	}
 	j := derivation(p, base, k.length(to)/8)
 	bytes := j.do
@@ -81,9 +86,15 @@ func derivation(p params, k *key, n int) job {
 		iterations := p.integer("iterations", 1, maxIterations)
 		blocks := (n + h.Size() - 1) / h.Size()
 		if iterations*blocks > maxIterations {
-			domexception.Throw(p.vm, "OperationError", "%s: %d bytes with %d iterations take too long, expected at most %d iterations", p.what, n, iterations, maxIterations/blocks)
+			domexception.Throw(
+				p.vm, "OperationError", "%s: %d bytes with %d iterations take too long, expected at most %d iterations",
+				p.what, n, iterations, maxIterations/blocks,
+			)
 		}
-		return job{slow: iterations > 100, do: func() (any, error) { return derived(pbkdf2.Key(h.New, string(secret), salt, iterations, n)) }}
+		return job{
+			slow: iterations > 100,
+			do:   func() (any, error) { return derived(pbkdf2.Key(h.New, string(secret), salt, iterations, n)) },
+		}
 	default: // HKDF, the only other scheme that can derive keys
 		info := p.bytes("info")
 		return job{do: func() (any, error) { return derived(hkdf.Key(h.New, secret, salt, string(info), n)) }}
@@ -96,7 +107,9 @@ func agreement(p params, k *key, n int) job {
 	theirs, ok := public.material.(*ecdsa.PublicKey)
 	ours, isPrivate := k.material.(*ecdsa.PrivateKey)
 	if !ok || !isPrivate || public.scheme != k.scheme || public.curve != k.curve {
-		domexception.Throw(p.vm, "InvalidAccessError", "%s: public must be an ECDH public key on the curve %s", p.what, k.curve)
+		domexception.Throw(
+			p.vm, "InvalidAccessError", "%s: public must be an ECDH public key on the curve %s", p.what, k.curve,
+		)
 	}
 	return job{do: func() (any, error) {
 		private, err := ours.ECDH()
@@ -135,7 +148,11 @@ func gcm(p params, k *key) (c cipher.AEAD, iv, additional []byte) {
 	var err error
 	switch block := blockOf(p, k); {
 	case len(iv) == 0 || tag%8 != 0 || tag != 128 && len(iv) != 12:
-		domexception.Throw(p.vm, "OperationError", "%s: expected an iv (12 bytes recommended) and a tagLength of 128, got %d bytes and %d bits", p.what, len(iv), tag)
+		domexception.Throw(
+			p.vm, "OperationError",
+			"%s: expected an iv (12 bytes recommended) and a tagLength of 128, got %d bytes and %d bits", p.what,
+			len(iv), tag,
+		)
 	case tag != 128:
 		c, err = cipher.NewGCMWithTagSize(block, tag/8)
 	default:

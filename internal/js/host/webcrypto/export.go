@@ -29,7 +29,9 @@ func exportKey(vm *js.VM, args []goja.Value) job {
 		return done(nil, domexception.Errorf("OperationError", "exportKey: %v", err))
 	}
 	if data == nil {
-		return done(nil, domexception.Errorf("InvalidAccessError", "exportKey: a %s %s key cannot be exported as %s", k.kind(), k.scheme.name, format))
+		return done(nil, domexception.Errorf(
+			"InvalidAccessError", "exportKey: a %s %s key cannot be exported as %s", k.kind(), k.scheme.name, format,
+		))
 	}
 	return done(data, nil)
 }
@@ -63,7 +65,9 @@ func generateKey(vm *js.VM, args []goja.Value) job {
 	case "oct":
 		n := k.length(p) / 8
 		if k.scheme.aes() && n != 16 && n != 24 && n != 32 {
-			domexception.Throw(vm, "OperationError", "generateKey: the length is %d bits, expected 128, 192 or 256", 8*n)
+			domexception.Throw(
+				vm, "OperationError", "generateKey: the length is %d bits, expected 128, 192 or 256", 8*n,
+			)
 		}
 		secret := make([]byte, n)
 		_, _ = rand.Read(secret) // crypto/rand.Read never fails
@@ -78,7 +82,11 @@ func generateKey(vm *js.VM, args []goja.Value) job {
 		vm.Must(err)
 		return pairOf(k, private, public)
 	}
-	return done(nil, domexception.Errorf("NotSupportedError", "generateKey: %s keys cannot be generated here; generate them elsewhere and import them", k.scheme.name))
+	return done(nil, domexception.Errorf(
+		"NotSupportedError",
+		"generateKey: %s keys cannot be generated here; generate them elsewhere and import them",
+		k.scheme.name,
+	))
 }
 
 // length returns the size in bits that p requests for the new secret key k. For HMAC, the size defaults to the block
@@ -103,13 +111,18 @@ func pairOf(k *key, private, public any) job {
 	}
 	for _, usage := range k.usages {
 		if all := slices.Concat(forPrivate, forPublic); !slices.Contains(all, usage) {
-			return done(nil, domexception.Errorf("SyntaxError", "generateKey: %s keys do not support %q, only %s", k.scheme.name, usage, strings.Join(all, ", ")))
+			return done(nil, domexception.Errorf(
+				"SyntaxError", "generateKey: %s keys do not support %q, only %s", k.scheme.name, usage,
+				strings.Join(all, ", "),
+			))
 		}
 	}
 	half := func(material any, usages []string, extractable bool) *key {
 		part := *k
 		part.material, part.extractable = material, extractable
-		part.usages = slices.DeleteFunc(slices.Clone(k.usages), func(u string) bool { return !slices.Contains(usages, u) })
+		part.usages = slices.DeleteFunc(slices.Clone(k.usages), func(u string) bool {
+			return !slices.Contains(usages, u)
+		})
 		return &part
 	}
 	pair := keyPair{private: half(private, forPrivate, k.extractable), public: half(public, forPublic, true)}

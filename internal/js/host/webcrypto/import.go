@@ -69,14 +69,17 @@ func (k *key) parse(format string, data []byte) (material any, err error) {
 		material, err = x509.ParsePKIXPublicKey(data)
 	case format == "pkcs8" && k.scheme.usages["private"] != nil:
 		material, err = parsePKCS8(data)
-	case format == "raw" && k.scheme.usages["secret"] != nil && k.scheme.usages["public"] == nil, format == "raw" && k.scheme.kty == "oct":
+	case format == "raw" && k.scheme.usages["secret"] != nil && k.scheme.usages["public"] == nil,
+		format == "raw" && k.scheme.kty == "oct":
 		return data, nil
 	case format == "raw" && k.scheme.curved:
 		material, err = ecdsa.ParseUncompressedPublicKey(curves[k.curve], data)
 	case format == "raw" && k.scheme.kty == "OKP":
 		return ed25519.PublicKey(data), nil
 	default:
-		return nil, domexception.Errorf("NotSupportedError", "importKey: %s keys cannot be imported as %s", k.scheme.name, format)
+		return nil, domexception.Errorf(
+			"NotSupportedError", "importKey: %s keys cannot be imported as %s", k.scheme.name, format,
+		)
 	}
 	if err != nil {
 		return nil, dataError("%v", err)

@@ -144,7 +144,16 @@ func (w *jwk) rsa() (any, error) {
 	if w.D == nil {
 		return &pub, nil
 	}
-	r := rsaNumbers{N: pub.N, E: pub.E, D: w.D.number(), P: w.P.number(), Q: w.Q.number(), Dp: w.DP.number(), Dq: w.DQ.number(), Qinv: w.QI.number()}
+	r := rsaNumbers{
+		N:    pub.N,
+		E:    pub.E,
+		D:    w.D.number(),
+		P:    w.P.number(),
+		Q:    w.Q.number(),
+		Dp:   w.DP.number(),
+		Dq:   w.DQ.number(),
+		Qinv: w.QI.number(),
+	}
 	key, err := r.key()
 	if err != nil {
 		return nil, dataError("%v", err)

@@ -47,11 +47,16 @@ func (k *key) permit(what string) error {
 	allowed := k.scheme.usages[k.kind()]
 	for _, u := range k.usages {
 		if !slices.Contains(allowed, u) {
-			return domexception.Errorf("SyntaxError", "%s: a %s %s key does not support %q, only %s", what, k.kind(), k.scheme.name, u, orNothing(allowed))
+			return domexception.Errorf(
+				"SyntaxError", "%s: a %s %s key does not support %q, only %s", what, k.kind(), k.scheme.name, u,
+				orNothing(allowed),
+			)
 		}
 	}
 	if len(k.usages) == 0 && k.kind() != "public" {
-		return domexception.Errorf("SyntaxError", "%s: the key needs usages, some of %s", what, strings.Join(allowed, ", "))
+		return domexception.Errorf(
+			"SyntaxError", "%s: the key needs usages, some of %s", what, strings.Join(allowed, ", "),
+		)
 	}
 	return nil
 }
@@ -68,10 +73,15 @@ func orNothing(list []string) string {
 func keyArg(p params, v goja.Value) *key {
 	k := keyOf(p.vm, p.what, v)
 	if s := p.scheme(); s != k.scheme {
-		domexception.Throw(p.vm, "InvalidAccessError", "%s: the key is for %s, not for %s", p.what, k.scheme.name, s.name)
+		domexception.Throw(
+			p.vm, "InvalidAccessError", "%s: the key is for %s, not for %s", p.what, k.scheme.name, s.name,
+		)
 	}
 	if !slices.Contains(k.usages, p.what) {
-		domexception.Throw(p.vm, "InvalidAccessError", "%s: the key must not be used for %s, only for %s", p.what, p.what, orNothing(k.usages))
+		domexception.Throw(
+			p.vm, "InvalidAccessError", "%s: the key must not be used for %s, only for %s", p.what, p.what,
+			orNothing(k.usages),
+		)
 	}
 	return k
 }

@@ -64,14 +64,18 @@ func randomValues(vm *js.VM, call goja.FunctionCall) goja.Value {
 	v := call.Argument(0)
 	obj, ok := v.(*goja.Object)
 	if !ok || !holdsIntegers(obj.ExportType()) {
-		domexception.Throw(vm, "TypeMismatchError", "getRandomValues: expected a typed array of integers, got %s", native.TypeName(v))
+		domexception.Throw(
+			vm, "TypeMismatchError", "getRandomValues: expected a typed array of integers, got %s", native.TypeName(v),
+		)
 	}
 	b, ok := vm.Bytes(obj)
 	if !ok {
 		vm.ThrowType("getRandomValues: the array's buffer is detached")
 	}
 	if len(b) > maxRandom {
-		domexception.Throw(vm, "QuotaExceededError", "getRandomValues: expected at most %d bytes, got %d", maxRandom, len(b))
+		domexception.Throw(
+			vm, "QuotaExceededError", "getRandomValues: expected at most %d bytes, got %d", maxRandom, len(b),
+		)
 	}
 	_, _ = vm.Random("bytes").Read(b) // the random source never fails
 	return v

@@ -80,7 +80,9 @@ func (c *conn) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // dial connects, and returns the subprotocol that the server has selected.
 func (c *conn) dial(target string, options *websocket.DialOptions) (string, error) {
-	options.HTTPClient = &http.Client{Transport: c, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	options.HTTPClient = &http.Client{
+		Transport: c, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
 	stop := context.AfterFunc(c.call, c.abort)
 	ws, _, err := websocket.Dial(c.life, target, options) //nolint:bodyclose // see RoundTrip
 	stop()
@@ -105,12 +107,21 @@ func (c *conn) dial(target string, options *websocket.DialOptions) (string, erro
 func (c *conn) send(m message) error {
 	size := int64(len(m.data))
 	if c.buffered.Load()+size > c.limit {
-		return &js.RangeError{Message: fmt.Sprintf("WebSocket.send: more than %d bytes would be unsent (limit body): send less, or wait for bufferedAmount to fall", c.limit)}
+		return &js.RangeError{
+			Message: fmt.Sprintf(
+				"WebSocket.send: more than %d bytes would be unsent (limit body): send less, or wait for bufferedAmount to fall",
+				c.limit,
+			),
+		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.queue) >= maxQueued {
-		return &js.RangeError{Message: fmt.Sprintf("WebSocket.send: more than %d messages would be unsent: send fewer at once", maxQueued)}
+		return &js.RangeError{
+			Message: fmt.Sprintf(
+				"WebSocket.send: more than %d messages would be unsent: send fewer at once", maxQueued,
+			),
+		}
 	}
 	c.buffered.Add(size)
 	c.queue = append(c.queue, m)
@@ -189,7 +200,9 @@ func (c *conn) receive(context.Context) (message, error) {
 		return message{closed: &frame}, nil
 	}
 	if errors.Is(err, websocket.ErrMessageTooBig) {
-		return m, &js.LimitError{Kind: js.Body, Message: fmt.Sprintf("WebSocket: a message is larger than %d bytes (limit body)", c.limit)}
+		return m, &js.LimitError{
+			Kind: js.Body, Message: fmt.Sprintf("WebSocket: a message is larger than %d bytes (limit body)", c.limit),
+		}
 	}
 	c.mu.Lock()
 	closing := c.closing != nil

@@ -26,10 +26,16 @@ var code string
 func Globals(client *fetch.Client) []js.Global {
 	needs := slices.Concat(abort.Globals(), []js.Export{
 		domexception.Global(),
-		native.Function("call", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value { return vm.Runtime().ToValue(vm.Call()) }),
-		native.Function("connect", 3, func(vm *js.VM, call goja.FunctionCall) goja.Value { return connect(vm, client, call) }),
+		native.Function("call", 0, func(vm *js.VM, _ goja.FunctionCall) goja.Value {
+			return vm.Runtime().ToValue(vm.Call())
+		}),
+		native.Function("connect", 3, func(vm *js.VM, call goja.FunctionCall) goja.Value {
+			return connect(vm, client, call)
+		}),
 	})
-	return native.NewScript("WebSocket", code, native.Needs(needs...)).Exports("WebSocket", "MessageEvent", "CloseEvent", "ErrorEvent")
+	return native.NewScript("WebSocket", code, native.Needs(needs...)).Exports(
+		"WebSocket", "MessageEvent", "CloseEvent", "ErrorEvent",
+	)
 }
 
 // connect implements connect(url, protocols, headers). It returns the object through which websocket.js controls the

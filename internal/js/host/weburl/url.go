@@ -37,7 +37,12 @@ func classesOf(vm *js.VM) *classes {
 }
 
 // class creates a class whose instances are backed by the result of construct.
-func (c *classes) class(name string, properties []string, construct func(goja.ConstructorCall) goja.DynamicObject, methods map[string]native.Method[*classes]) (class, proto *goja.Object) {
+func (c *classes) class(
+	name string,
+	properties []string,
+	construct func(goja.ConstructorCall) goja.DynamicObject,
+	methods map[string]native.Method[*classes],
+) (class, proto *goja.Object) {
 	class = c.vm.Runtime().ToValue(func(call goja.ConstructorCall) *goja.Object {
 		return native.Instance(c.vm, class, call, construct(call), properties)
 	}).(*goja.Object)
@@ -47,7 +52,9 @@ func (c *classes) class(name string, properties []string, construct func(goja.Co
 	for method, m := range methods {
 		native.Define(c.vm, proto, method, c.vm.Func(method, m.Arity, func(call goja.FunctionCall) goja.Value {
 			if len(call.Arguments) < m.Arity {
-				c.vm.ThrowType("%s.%s: not enough arguments, expected %d, got %d", name, method, m.Arity, len(call.Arguments))
+				c.vm.ThrowType(
+					"%s.%s: not enough arguments, expected %d, got %d", name, method, m.Arity, len(call.Arguments),
+				)
 			}
 			return m.Call(c, call)
 		}))
@@ -122,7 +129,10 @@ type webURL struct {
 
 var _ goja.DynamicObject = (*webURL)(nil)
 
-var urlKeys = []string{"href", "origin", "protocol", "username", "password", "host", "hostname", "port", "pathname", "search", "searchParams", "hash"}
+var urlKeys = []string{
+	"href", "origin", "protocol", "username", "password", "host", "hostname", "port", "pathname", "search",
+	"searchParams", "hash",
+}
 
 // parts are the settable string components of a URL.
 var parts = map[string]struct {
@@ -208,7 +218,8 @@ func origin(u *url.Url) string {
 	case "http", "https", "ws", "wss", "ftp":
 		return u.Protocol() + "//" + u.Host()
 	case "blob":
-		if inner, err := parseURL(u.Pathname(), "", false); err == nil && (inner.Scheme() == "http" || inner.Scheme() == "https") {
+		if inner, err := parseURL(u.Pathname(), "", false); err == nil &&
+			(inner.Scheme() == "http" || inner.Scheme() == "https") {
 			return origin(inner)
 		}
 	}

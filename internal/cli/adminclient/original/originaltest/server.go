@@ -46,18 +46,45 @@ func Start(tb testing.TB) *Server {
 					{"name": "b-entry", "payload": "ZXhwb3J0IGNvbnN0IHJlcXVlc3RNb2RpZmllciA9ICgpID0+IHt9Owo="},
 				},
 				"route": {
-					{"name": "never", "paths": nil, "methods": []string{"GET"}, "preserveHost": false, "stripPath": false},
-					{"name": "users", "paths": []string{"/users/*"}, "methods": []string{"GET", "POST"}, "preserveHost": false, "stripPath": true, "service": "users", "modules": []string{"b-entry", "auth"}},
+					{
+						"name":         "never",
+						"paths":        nil,
+						"methods":      []string{"GET"},
+						"preserveHost": false,
+						"stripPath":    false,
+					},
+					{
+						"name":         "users",
+						"paths":        []string{"/users/*"},
+						"methods":      []string{"GET", "POST"},
+						"preserveHost": false,
+						"stripPath":    true,
+						"service":      "users",
+						"modules":      []string{"b-entry", "auth"},
+					},
 				},
-				"domain":     {{"name": "shop", "patterns": []string{"shop.example.com", "*.shop.example.com"}, "priority": 7, "cert": "", "key": ""}},
-				"collection": {{"name": "carts", "schema": Resource{"type": "object"}, "visibility": "public"}, {"name": "hidden", "schema": Resource{}, "visibility": "private"}},
-				"secret":     {{"name": "stripe", "data": "hunter2"}},
+				"domain": {
+					{
+						"name":     "shop",
+						"patterns": []string{"shop.example.com", "*.shop.example.com"},
+						"priority": 7,
+						"cert":     "",
+						"key":      "",
+					},
+				},
+				"collection": {
+					{"name": "carts", "schema": Resource{"type": "object"}, "visibility": "public"},
+					{"name": "hidden", "schema": Resource{}, "visibility": "private"},
+				},
+				"secret": {{"name": "stripe", "data": "hunter2"}},
 			},
 		},
 		Documents: map[string]map[string][]Resource{"shop": {"carts": nil, "hidden": {{"id": "x", "data": 1}}}},
 	}
 	for i := range 1203 {
-		s.Documents["shop"]["carts"] = append(s.Documents["shop"]["carts"], Resource{"id": fmt.Sprintf("c%04d", i), "data": Resource{"items": i}})
+		s.Documents["shop"]["carts"] = append(s.Documents["shop"]["carts"], Resource{
+			"id": fmt.Sprintf("c%04d", i), "data": Resource{"items": i},
+		})
 	}
 	srv := httptest.NewServer(s)
 	tb.Cleanup(srv.Close)
@@ -83,7 +110,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /api/v1/namespace", func(w http.ResponseWriter, _ *http.Request) { list(w, http.StatusOK, s.Namespaces) })
+	mux.HandleFunc("GET /api/v1/namespace", func(w http.ResponseWriter, _ *http.Request) {
+		list(w, http.StatusOK, s.Namespaces)
+	})
 	mux.HandleFunc("GET /api/v1/document", s.documents)
 	mux.HandleFunc("GET /api/v1/domain/{name}", s.domain)
 	mux.HandleFunc("GET /api/v1/{kind}", s.list)
@@ -132,8 +161,10 @@ func (s *Server) domain(w http.ResponseWriter, r *http.Request) {
 	for _, d := range s.Resources[namespace]["domain"] {
 		if d["name"] == r.PathValue("name") {
 			write(w, http.StatusOK, Resource{"status_code": 200, "data": Resource{
-				"name": d["name"], "namespace": Resource{"name": namespace, "tags": nil}, "pattern": d["patterns"], "priority": d["priority"],
-				"cert": d["cert"], "key": d["key"], "created_at": "0001-01-01T00:00:00Z", "updated_at": "0001-01-01T00:00:00Z",
+				"name": d["name"], "namespace": Resource{"name": namespace, "tags": nil}, "pattern": d["patterns"],
+				"priority": d["priority"],
+				"cert":     d["cert"], "key": d["key"], "created_at": "0001-01-01T00:00:00Z",
+				"updated_at": "0001-01-01T00:00:00Z",
 			}})
 			return
 		}
@@ -143,7 +174,9 @@ func (s *Server) domain(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) documents(w http.ResponseWriter, r *http.Request) {
 	namespace, collection := s.namespace(r), r.URL.Query().Get("collection")
-	i := slices.IndexFunc(s.Resources[namespace]["collection"], func(c Resource) bool { return c["name"] == collection })
+	i := slices.IndexFunc(s.Resources[namespace]["collection"], func(c Resource) bool {
+		return c["name"] == collection
+	})
 	switch {
 	case i < 0:
 		fail(w, http.StatusNotFound, "collection not found")
@@ -167,7 +200,14 @@ func (s *Server) documents(w http.ResponseWriter, r *http.Request) {
 			"namespace": namespace, "collection": collection, "data": d["data"],
 		})
 	}
-	write(w, http.StatusOK, Resource{"collection": collection, "count": len(all), "documents": all, "limit": limit, "namespace": namespace, "offset": offset})
+	write(w, http.StatusOK, Resource{
+		"collection": collection,
+		"count":      len(all),
+		"documents":  all,
+		"limit":      limit,
+		"namespace":  namespace,
+		"offset":     offset,
+	})
 }
 
 func number(r *http.Request, name string, absent int) int {

@@ -28,10 +28,18 @@ var traitsByName = sync.OnceValue(func() map[string]traits {
 			all[name] = t
 		}
 	}
-	each("area base basefont bgsound br col embed frame hr img input keygen link meta param source track wbr", func(t *traits) { t.void = true })
-	each("iframe noembed noframes noscript plaintext script style textarea title xmp", func(t *traits) { t.rawText = true })
-	each("b big blockquote body br center code dd div dl dt em embed h1 h2 h3 h4 h5 h6 head hr i img li listing menu meta nobr ol p pre "+
-		"ruby s small span strong strike sub sup table tt u ul var", func(t *traits) { t.breaksOut = true })
+	each(
+		"area base basefont bgsound br col embed frame hr img input keygen link meta param source track wbr",
+		func(t *traits) { t.void = true },
+	)
+	each("iframe noembed noframes noscript plaintext script style textarea title xmp", func(t *traits) {
+		t.rawText = true
+	})
+	each(
+		"b big blockquote body br center code dd div dl dt em embed h1 h2 h3 h4 h5 h6 head hr i img li listing menu meta nobr ol p pre "+
+			"ruby s small span strong strike sub sup table tt u ul var",
+		func(t *traits) { t.breaksOut = true },
+	)
 	const sections = "tbody tfoot thead"
 	for names, starts := range map[string]string{
 		"p": "address article aside blockquote center dd details dialog dir div dl dt fieldset figcaption figure footer form h1 h2 h3 h4 h5 h6 " +

@@ -43,7 +43,8 @@ func (r *Rewriter) match(u *Unit, parent *matches) matches {
 		for _, s := range rule.Selector.steps {
 			bit++
 			switch {
-			case s.combinator == '>' && parent.own.Bit(bit-1) == 0, s.combinator == ' ' && parent.within.Bit(bit-1) == 0, !s.test(e):
+			case s.combinator == '>' && parent.own.Bit(bit-1) == 0,
+				s.combinator == ' ' && parent.within.Bit(bit-1) == 0, !s.test(e):
 			case s.last:
 				matched = true
 			default:
@@ -82,7 +83,8 @@ func (r *Rewriter) describe(u *Unit) {
 		seen = make(map[string]bool, len(attributes))
 	}
 	for _, a := range attributes {
-		if seen[a.Name] || seen == nil && slices.ContainsFunc(node.Attr, func(b html.Attribute) bool { return b.Key == a.Name }) {
+		if seen[a.Name] ||
+			seen == nil && slices.ContainsFunc(node.Attr, func(b html.Attribute) bool { return b.Key == a.Name }) {
 			continue
 		}
 		if seen != nil {

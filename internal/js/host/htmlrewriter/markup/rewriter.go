@@ -55,7 +55,14 @@ type frame struct {
 // New returns a rewriter. No token may be larger than limit bytes. decode converts attribute values to UTF-8 for
 // selectors.
 func New(rules []Rule, limit int64, decode func(string) string) *Rewriter {
-	r := &Rewriter{rules: rules, decode: decode, none: new(big.Int), in: scanner{limit: limit}, open: map[string]int{}, hungry: true}
+	r := &Rewriter{
+		rules:  rules,
+		decode: decode,
+		none:   new(big.Int),
+		in:     scanner{limit: limit},
+		open:   map[string]int{},
+		hungry: true,
+	}
 	r.ofType = slices.ContainsFunc(rules, func(rule Rule) bool { return rule.Selector != nil && rule.Selector.ofType })
 	document := matches{own: r.none, within: r.none, text: r.documentRules(Text), comments: r.documentRules(Comment)}
 	r.stack = []frame{{matches: document, namespace: htmlNS, inside: htmlNS}}
@@ -166,7 +173,9 @@ func (r *Rewriter) startTag(t token) (*Unit, error) {
 		r.token = t
 		return r.pop(nil), nil
 	}
-	u := &Unit{Kind: Element, Name: name, Namespace: top.inside, SelfClosing: t.kind == html.SelfClosingTagToken, raw: t.raw}
+	u := &Unit{
+		Kind: Element, Name: name, Namespace: top.inside, SelfClosing: t.kind == html.SelfClosingTagToken, raw: t.raw,
+	}
 	switch {
 	case name == "svg" && (top.inside == htmlNS || top.name == "annotation-xml"):
 		u.Namespace = svgNS

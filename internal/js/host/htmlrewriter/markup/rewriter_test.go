@@ -60,14 +60,18 @@ func chunksOf(doc string, size func() int) (chunks []string) {
 func observe(tb testing.TB, chunks []string, edit bool) (units []string, out string) {
 	tb.Helper()
 	rng := rand.New(rand.NewPCG(1, 2))
-	rules := []markup.Rule{rule(tb, "*", markup.Element), {Kinds: markup.Text | markup.Comment | markup.Doctype | markup.End}}
+	rules := []markup.Rule{
+		rule(tb, "*", markup.Element), {Kinds: markup.Text | markup.Comment | markup.Doctype | markup.End},
+	}
 	out, err := rewrite(rules, chunks, 1<<30, func(u *markup.Unit) {
 		units = append(units, fmt.Sprint(u.Kind, u.Name, u.Namespace, u.Text()))
 		if u.Kind == markup.Element {
 			u.OnEndTag = true
 		}
 		if n := rng.IntN(12); edit && n < 6 {
-			[]func(*markup.Content){u.Before, u.After, u.Prepend, u.Append, u.Replace, u.SetInnerContent}[n](&markup.Content{HTML: fmt.Sprintf("[%d]", len(units))})
+			[]func(*markup.Content){
+				u.Before, u.After, u.Prepend, u.Append, u.Replace, u.SetInnerContent,
+			}[n](&markup.Content{HTML: fmt.Sprintf("[%d]", len(units))})
 		}
 	})
 	if err != nil {
@@ -86,15 +90,21 @@ func checkSplits(tb testing.TB, doc string, splits ...[]string) {
 		}
 		for _, chunks := range splits {
 			if units, got := observe(tb, chunks, edit); got != want || !slices.Equal(units, wantUnits) {
-				tb.Fatalf("split into %.300q: got %.300q, want %.300q\n%.2000s", chunks[:min(len(chunks), 9)], got, want, cmp.Diff(wantUnits, units))
+				tb.Fatalf(
+					"split into %.300q: got %.300q, want %.300q\n%.2000s", chunks[:min(len(chunks), 9)], got, want,
+					cmp.Diff(wantUnits, units),
+				)
 			}
 		}
 	}
 }
 
-var fragments = strings.Split(`<p>|</p>|<LI a=b>|</ul>|<ul>|<div class='x>y' id = "é">|</DIV >|<br/>|<a href=/x/>|</a>|<script>|</script>|</script|<!--|-->|--!>|<!-->|`+
-	`<style>|</style>|<textarea>|</textarea>|<title>|</title>|<svg>|</svg>|<g/>|<foreignObject>|<math>|<![CDATA[|]]>|<!DOCTYPE html>|<!doc|<?x?>|</>|</1>|<|</|>|"|`+
-	"text|é€😀|&amp;|\r\n|\x00|\xff|<td>|<tr>|<table>|<script/>|<noscript>|</noscript>", "|")
+var fragments = strings.Split(
+	`<p>|</p>|<LI a=b>|</ul>|<ul>|<div class='x>y' id = "é">|</DIV >|<br/>|<a href=/x/>|</a>|<script>|</script>|</script|<!--|-->|--!>|<!-->|`+
+		`<style>|</style>|<textarea>|</textarea>|<title>|</title>|<svg>|</svg>|<g/>|<foreignObject>|<math>|<![CDATA[|]]>|<!DOCTYPE html>|<!doc|<?x?>|</>|</1>|<|</|>|"|`+
+		"text|é€😀|&amp;|\r\n|\x00|\xff|<td>|<tr>|<table>|<script/>|<noscript>|</noscript>",
+	"|",
+)
 
 func TestEverySplit(t *testing.T) {
 	rng := seedtest.Rand(3, 4)
@@ -123,7 +133,9 @@ func TestLimits(t *testing.T) {
 		strings.Repeat("<b>x</b>", 20000): "",
 		strings.Repeat("<li>x", 20000):    "",
 		strings.Repeat("<b>", 16385):      "more than 16384 elements are open at once",
-		strings.Repeat("x", 101):          "a single tag, comment or text is larger than the 100 bytes that a script may buffer (limit body)",
+		strings.Repeat(
+			"x", 101,
+		): "a single tag, comment or text is larger than the 100 bytes that a script may buffer (limit body)",
 	} {
 		got := ""
 		if _, err := rewrite(nil, chunksOf(doc, func() int { return 4000 }), 100, nil); err != nil {
@@ -145,7 +157,9 @@ func TestSelectors(t *testing.T) {
 			for range rng.IntN(depth) {
 				id++
 				name := pick(rng, "div", "span", "x-y")
-				s += fmt.Sprintf("<%s id=n%d %s>", name, id, pick(rng, "", `class="a b"`, "CLASS=b", `t="x, y]"`, "t=en-US")) + tree(depth-1) + "</" + name + ">text"
+				s += fmt.Sprintf(
+					"<%s id=n%d %s>", name, id, pick(rng, "", `class="a b"`, "CLASS=b", `t="x, y]"`, "t=en-US"),
+				) + tree(depth-1) + "</" + name + ">text"
 			}
 			return s
 		}
@@ -154,15 +168,19 @@ func TestSelectors(t *testing.T) {
 			if i > 0 {
 				selector += pick(rng, " ", " > ", ">", " , ")
 			}
-			selector += pick(rng, "div", "SPAN", "x-y", "[id]", `\64 iv`, "*[id]") + pick(rng, "", "", ".a", ".a.b", "#n3", `[t="x, y]"]`, "[t|=en]", `[t^="EN" i]`,
-				":first-child", ":first-of-type", ":nth-child(2)", ":nth-child(odd)", ":nth-child(-n + 2)", ":nth-of-type(2n)", ":nth-child(3n-1)", ":not(.b, :first-child)")
+			selector += pick(rng, "div", "SPAN", "x-y", "[id]", `\64 iv`, "*[id]") +
+				pick(rng, "", "", ".a", ".a.b", "#n3", `[t="x, y]"]`, "[t|=en]", `[t^="EN" i]`,
+					":first-child", ":first-of-type", ":nth-child(2)", ":nth-child(odd)", ":nth-child(-n + 2)",
+					":nth-of-type(2n)", ":nth-child(3n-1)", ":not(.b, :first-child)")
 		}
 		var got, want []string
 		root, _ := html.Parse(strings.NewReader(doc))
 		for _, n := range cascadia.MustCompile(selector).MatchAll(root) {
 			want = append(want, n.Attr[0].Val)
 		}
-		_, err := rewrite([]markup.Rule{rule(t, selector, markup.Element)}, []string{doc}, 1<<20, func(u *markup.Unit) { got = append(got, u.Attributes()[0].Value) })
+		_, err := rewrite([]markup.Rule{rule(t, selector, markup.Element)}, []string{doc}, 1<<20, func(u *markup.Unit) {
+			got = append(got, u.Attributes()[0].Value)
+		})
 		if err != nil || !slices.Equal(got, want) {
 			t.Fatalf("%s in %s: got %v, %v; want %v", selector, doc, got, err, want)
 		}
@@ -171,7 +189,8 @@ func TestSelectors(t *testing.T) {
 
 func TestInvalidSelectors(t *testing.T) {
 	for _, selector := range []string{
-		"", "a,", "a >", "> a", "a + b", "a~b", "a:last-child", "a:has(b)", "a::before", "a[", "a[b='", ":not(", ":not()", ":not(a b)", ":nth-child(x)", ":first-child(2)", `a\`, "a)", ".", strings.Repeat("a", 4097),
+		"", "a,", "a >", "> a", "a + b", "a~b", "a:last-child", "a:has(b)", "a::before", "a[", "a[b='", ":not(",
+		":not()", ":not(a b)", ":nth-child(x)", ":first-child(2)", `a\`, "a)", ".", strings.Repeat("a", 4097),
 	} {
 		if _, err := markup.ParseSelector(selector); err == nil {
 			t.Errorf("%.20q was accepted", selector)

@@ -82,7 +82,9 @@ func (s *scanner) next(allowCDATA bool) (token, error) {
 		t.raw = rest[:len(s.z.Raw())]
 	}
 	if int64(len(t.raw)) > s.limit {
-		return token{}, fmt.Errorf("a single tag, comment or text is larger than the %d bytes that a script may buffer (limit body)", s.limit)
+		return token{}, fmt.Errorf(
+			"a single tag, comment or text is larger than the %d bytes that a script may buffer (limit body)", s.limit,
+		)
 	}
 	if s.src.drained && !s.eof {
 		s.rescans, s.z = s.rescans+len(rest), nil

@@ -119,7 +119,9 @@ func (s *Selector) simple(text string) (test, error) {
 	case (name == ":first-child" || name == ":first-of-type") && !hasArgument:
 		argument = "1"
 	case name != ":nth-child" && name != ":nth-of-type":
-		return nil, fmt.Errorf("%s is not supported: use :not, :first-child, :nth-child, :first-of-type or :nth-of-type", text)
+		return nil, fmt.Errorf(
+			"%s is not supported: use :not, :first-child, :nth-child, :first-of-type or :nth-of-type", text,
+		)
 	}
 	at, err := parseNth(argument)
 	if strings.HasSuffix(name, "-child") {

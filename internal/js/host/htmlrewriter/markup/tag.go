@@ -116,7 +116,9 @@ func (u *Unit) RemoveAttribute(name string) {
 		}
 	}
 	if u.index(name) >= 0 {
-		u.attributes, u.changed = slices.DeleteFunc(u.attributes, func(a Attribute) bool { return a.Name == name }), true
+		u.attributes, u.changed = slices.DeleteFunc(u.attributes, func(a Attribute) bool {
+			return a.Name == name
+		}), true
 	}
 }
 

@@ -110,8 +110,11 @@ func (u *Unit) Text() string {
 
 // SetText changes the text of a comment.
 func (u *Unit) SetText(text string) error {
-	if strings.Contains(text, "-->") || strings.Contains(text, "--!>") || strings.HasPrefix(text, ">") || strings.HasPrefix(text, "->") {
-		return errors.New(`the text would end the comment: it must not contain "-->" or "--!>", or start with ">" or "->"`)
+	if strings.Contains(text, "-->") || strings.Contains(text, "--!>") || strings.HasPrefix(text, ">") ||
+		strings.HasPrefix(text, "->") {
+		return errors.New(
+			`the text would end the comment: it must not contain "-->" or "--!>", or start with ">" or "->"`,
+		)
 	}
 	u.raw = []byte("<!--" + text + "-->")
 	return nil
