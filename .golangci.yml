@@ -151,11 +151,17 @@ formatters:
   enable:
     - gci
     - gofumpt
+    - golines
   settings:
     gci:
       sections: [standard, default, localmodule]
     gofumpt:
       module-path: github.com/dgate-io/caddy-dgate
+    golines:
+      max-len: 120
+      tab-len: 4
+      shorten-comments: true
+      reformat-tags: false # aligning tags would only make lines longer
 
 issues:
   max-issues-per-linter: 0
