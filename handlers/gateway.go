@@ -55,8 +55,8 @@ type App interface {
 // `{http.dgate.service}` | Name of its service
 // `{http.dgate.module}` | Name of its entry module
 // `{http.dgate.upstream}` | Address of the upstream that responded, or was tried last
-// `{http.dgate.policy}` | Name of the policy that responded instead of the service, such as one that rejected the
-// request `{http.dgate.cache}` | Cache status: `hit`, `stale`, `miss` or `bypass`
+// `{http.dgate.policy}` | Name of the policy that responded instead of the service, as by rejecting the request
+// `{http.dgate.cache}` | Cache status: `hit`, `stale`, `miss` or `bypass`
 //
 // The access log has the same fields in its `dgate` object.
 type Gateway struct {

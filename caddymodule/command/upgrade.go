@@ -8,7 +8,9 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/when"
 )
 
 // behaviorChange describes a difference between releases that affects only some routes. Each corresponds to an entry
@@ -61,7 +63,7 @@ var behaviorChanges = []behaviorChange{
 	{state.LevelAccess, "an unset placeholder in a condition equals '' instead of skipping the step", func(
 		r storedRoute,
 	) bool {
-		return r.count(func(s storedStep) bool { return strings.Contains(s.When, "{") }) > 0
+		return r.count(func(s storedStep) bool { return when.Reads(s.When).Placeholders != nil }) > 0
 	}},
 	{state.LevelAccess, "validate enforces header names with capitals", func(r storedRoute) bool {
 		return r.hasOption("validate", "headers")
@@ -86,8 +88,9 @@ var behaviorChanges = []behaviorChange{
 		"cache stores no response for which a hook or a step has read the client's headers or identity",
 		func(r storedRoute) bool {
 			reads := func(s storedStep) bool {
+				condition := when.Reads(s.When)
 				return s.Module != "" || s.Policy == "caddy" && strings.Contains(string(s.Options), "request_header") ||
-					strings.Contains(s.When, "header_regexp")
+					condition.SetsCaptures && condition.May(policyinfo.Headers)
 			}
 			return r.count(func(s storedStep) bool { return s.Policy == "cache" }) > 0 &&
 				len(r.Modules)+r.count(reads) > 0

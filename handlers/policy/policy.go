@@ -142,7 +142,9 @@ func Register(spec Spec) {
 		Traits: func(data json.RawMessage) policyinfo.Traits {
 			class := known.Get(data, func() policyinfo.Traits {
 				handler, traits, _ := spec.Decode(new(Env), data) // invalid options have the zero traits
-				return traits.classify(handler)
+				class := traits.classify(handler)
+				class.Reads = policyinfo.ReadsOf(string(data))
+				return class
 			})
 			class.IdentityHeaders = slices.Clone(class.IdentityHeaders)
 			return class

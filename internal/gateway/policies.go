@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
@@ -14,6 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+	"github.com/dgate-io/caddy-dgate/internal/when"
 )
 
 // Policies compiles chains, and keeps them while the table has them.
@@ -54,7 +54,7 @@ type Chain struct {
 
 // newChain is the chain of a route, or nil if nothing uses policies. The service may be nil.
 func newChain(
-	objs *objects, route *resource.Route, when *Chain, s *upstream.Service, bundles script.Bundles,
+	objs *objects, route *resource.Route, condition *Chain, s *upstream.Service, bundles script.Bundles,
 ) (*Chain, error) {
 	users := []resource.PolicyHolder{objs.namespace, route}
 	if s != nil {
@@ -93,8 +93,8 @@ func newChain(
 		return nil, fmt.Errorf("route %s: use: %w", route.Name, err)
 	}
 	var captures *Chain
-	if strings.Contains(route.When, "_regexp") {
-		captures, data = when, append(data, route.When...)
+	if when.Reads(route.When).SetsCaptures {
+		captures, data = condition, append(data, route.When...)
 	}
 	chain := &Chain{
 		Key:       sha256.Sum256(append(data, byte(inherited))),

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/condition"
-	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
@@ -60,7 +59,7 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 	c := newCompiled()
 	if chain.When != "" {
 		c.when, c.err = s.loadCondition(c, "when", chain.When)
-		c.personal = !readsOnlyURL(chain.When)
+		c.personal = !followsURL(c.when.Reads())
 		return c
 	}
 	steps := make([]step, len(chain.Steps))
@@ -71,9 +70,11 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 			return c
 		}
 		steps[i].index = i
-		if options.Capture.MatchString(source.When) || options.Capture.Match(source.Options) {
+	}
+	for _, st := range steps {
+		if st.when.Reads().Does(policyinfo.Captures) || st.class.Reads.Does(policyinfo.Captures) {
 			c.readsCaptures = true
-			c.personal = c.personal || steps[i].traits.Phase != policy.PhaseLimit && !capturesFollowURL(chain)
+			c.personal = c.personal || st.traits.Phase != policy.PhaseLimit && !capturesFollowURL(chain, steps)
 		}
 	}
 	c.steps = arrange(chain, steps)

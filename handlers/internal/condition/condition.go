@@ -18,9 +18,10 @@ import (
 	"cel.dev/cel-go/common/types"
 	"cel.dev/cel-go/common/types/ref"
 
-	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+	"github.com/dgate-io/caddy-dgate/internal/when"
 )
 
 // ErrUnset is wrapped by the error of a condition that cannot be evaluated with an empty placeholder, as in
@@ -29,11 +30,10 @@ var ErrUnset = errors.New("a placeholder is not set")
 
 // Condition selects the requests that a step applies to.
 type Condition struct {
-	program      cel.Program
-	placeholders []string
-	queryNames   []string // the parameters among them
-	reads        fields   // by placeholders and matchers
-	liveInput    string
+	program    cel.Program
+	reads      fields
+	queryNames []string // the query parameters that placeholders read; a matcher checks its own
+	liveInput  string
 }
 
 // operators lists what a condition can call besides matchers. None builds a string, which could name a placeholder.
@@ -50,35 +50,21 @@ var (
 
 // Compile checks and compiles an expression.
 func (cc *Compiler) Compile(source string) (*Condition, error) {
-	if strings.Contains(source, `\{`) {
-		return nil, errors.New("a placeholder cannot be escaped")
+	parsed, err := when.Parse(source)
+	if err != nil {
+		return nil, err
 	}
-	for _, name := range options.UnknownPlaceholders(source) {
-		// a plugin may set those, so they only get a warning
-		if !strings.HasPrefix(name, "{http.") && resource.PathParams(name) == nil {
-			return nil, forbiddenPlaceholder(name)
-		}
-	}
+	c := &Condition{reads: fields{when.Reads(source)}}
 	env, err := cc.env()
 	if err != nil {
 		return nil, err
 	}
-	parsed, issues := env.Parse(options.PlaceholderName.ReplaceAllStringFunc(source, func(name string) string {
-		return fmt.Sprintf(
-			"%s(%s, %q)", placeholderFunc, requestVar, strings.Trim(options.ExpandShorthands(name), "{}"),
-		)
-	}))
-	if issues.Err() != nil {
-		return nil, syntaxError(env, source)
-	}
-	c := new(Condition)
 	ast.PostOrderVisit(
 		parsed.NativeRep().Expr(), ast.NewExprVisitor(func(e ast.Expr) { err = cmp.Or(err, c.inspect(e)) }),
 	)
 	if err != nil {
 		return nil, err
 	}
-	c.reads.uri = c.reads.uri && !strings.Contains(source, "%") // such a condition is about the escapes
 	checked, issues := env.Check(parsed)
 	if issues.Err() != nil {
 		return nil, errors.New(issues.Errors()[0].Message)
@@ -90,10 +76,6 @@ func (cc *Compiler) Compile(source string) (*Condition, error) {
 	return c, err
 }
 
-var errBrace = errors.New(
-	"a string must contain neither a brace nor a placeholder; only repeat counts such as {2} are allowed",
-)
-
 // hasBrace reports whether a string has a brace outside of repeat counts.
 func hasBrace(text string) bool {
 	return strings.Contains(resource.RepeatCount.ReplaceAllString(text, ""), "{")
@@ -101,54 +83,28 @@ func hasBrace(text string) bool {
 
 func forbiddenPlaceholder(name string) error {
 	return fmt.Errorf(
-		"the placeholder %s cannot be used here; request placeholders such as {method} and {header.X-Tenant} can", name,
+		"the placeholder {%s} cannot be used here; request placeholders such as {method} and {header.X-Tenant} can",
+		name,
 	)
 }
 
-// plainSyntax replaces the jargon of CEL's parser.
-var plainSyntax = strings.NewReplacer(
-	"Syntax error: ", "",
-	"extraneous input", "unexpected",
-	"mismatched input", "unexpected",
-	"no viable alternative at input", "unexpected",
-	"token recognition error at:", "cannot read",
-	" expecting <EOF>", " in place of an operator such as && or ||",
-	" at '<EOF>'", "",
-	"'<EOF>'", "end",
-)
-
-// syntaxError locates an error in the source, by parsing it with an identifier of the same length for each placeholder.
-func syntaxError(env *cel.Env, source string) error {
-	_, issues := env.Parse(options.PlaceholderName.ReplaceAllStringFunc(source, func(name string) string {
-		return strings.Repeat("_", len(name))
-	}))
-	if issues.Err() == nil {
-		return errBrace // the quotes of an expanded placeholder have ended a string
-	}
-	first := issues.Errors()[0]
-	problem, _, _ := strings.Cut(first.Message, " expecting {") // a list of all tokens
-	return fmt.Errorf("%s, at character %d", plainSyntax.Replace(problem), first.Location.Column()+1)
-}
-
-// inspect rejects a node that could read more than the request, and records what it reads.
+// inspect rejects a node that could read more than the request, and selects how its placeholders are read.
 func (c *Condition) inspect(e ast.Expr) error {
 	if text, ok := e.AsLiteral().(types.String); ok &&
 		(hasBrace(string(text)) || strings.Contains(string(text), placeholderFunc+"("+requestVar)) {
-		return errBrace
+		return when.ErrBrace
 	}
 	if e.Kind() != ast.CallKind {
 		return nil
 	}
 	switch name, args := e.AsCall().FunctionName(), e.AsCall().Args(); {
 	case name == placeholderFunc && len(args) == 2:
-		literal, _ := args[1].AsLiteral().(types.String)
-		key := string(literal)
+		// A plugin may set any placeholder below http., so one that is merely unknown gets only a warning.
+		key, _ := when.PlaceholderOf(e)
 		if !strings.HasPrefix(key, "http.") {
-			return forbiddenPlaceholder("{" + key + "}")
+			return forbiddenPlaceholder(key)
 		}
-		c.placeholders = append(c.placeholders, key)
-		c.reads.addPlaceholder(key)
-		if name, ok := strings.CutPrefix(key, queryPrefix); ok {
+		if name, ok := strings.CutPrefix(key, policyinfo.QueryPrefix); ok {
 			c.queryNames = append(c.queryNames, name)
 		}
 		if !knownInAdvance.MatchString(key) || connectionSpecific.MatchString(key) {
@@ -156,7 +112,6 @@ func (c *Condition) inspect(e ast.Expr) error {
 		}
 	case matchers[name].build != nil:
 		c.liveInput = cmp.Or(c.liveInput, matchers[name].liveInput)
-		c.reads.addMatcher(name, args[len(args)-1].AsList().Elements())
 	case !slices.Contains(operators, name):
 		return fmt.Errorf("%s cannot be used here", strings.Trim(name, "_@"))
 	case name == "@in" && args[1].AsCall().FunctionName() == placeholderFunc:
@@ -199,6 +154,14 @@ func hasLiteral(args []ast.Expr, of ...ref.Type) bool {
 	})
 }
 
+// Reads returns what the condition reads. A nil condition reads nothing.
+func (c *Condition) Reads() policyinfo.Reads {
+	if c == nil {
+		return policyinfo.Reads{}
+	}
+	return c.reads.Reads
+}
+
 // LiveInput names something that the condition reads and only a real request has, or returns "".
 func (c *Condition) LiveInput() string { return c.liveInput }
 
@@ -218,7 +181,7 @@ func (c *Condition) Match(r *http.Request) (bool, error) {
 	if err == nil {
 		return result == types.True, nil
 	}
-	for _, key := range c.placeholders {
+	for _, key := range c.reads.Placeholders {
 		if value := in.placeholder(key); value == nil || value == "" {
 			return false, fmt.Errorf("%w: {%s}", ErrUnset, key)
 		}

@@ -11,19 +11,18 @@ import (
 	"sync"
 
 	"cel.dev/cel-go/cel"
-	"cel.dev/cel-go/common/ast"
 	"cel.dev/cel-go/common/types"
 	"cel.dev/cel-go/common/types/ref"
 	"cel.dev/cel-go/interpreter"
 	"github.com/caddyserver/caddy/v2"
-	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/when"
 )
 
 const (
-	requestVar      = caddyhttp.CELRequestVarName
-	placeholderFunc = caddyhttp.CELPlaceholderFuncName // returns '' for an unset placeholder
+	requestVar      = when.RequestVar
+	placeholderFunc = when.PlaceholderFunc // returns '' for an unset placeholder
 	nullableFunc    = "ph_or_null"
 	typedFunc       = "ph_typed"   // for comparisons with a boolean or a number, which no string equals
 	orderedFunc     = "ph_ordered" // the same for < and >, where an unset placeholder is ''
@@ -56,7 +55,7 @@ func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 			}),
 		)
 	}
-	all := []cel.EnvOption{cel.ClearMacros(), cel.Variable(requestVar, requestType())}
+	all := []cel.EnvOption{cel.Variable(requestVar, requestType())}
 	for name, unset := range map[string]ref.Val{
 		placeholderFunc: types.String(""), stringFunc: types.String(""), orderedFunc: types.String(""),
 		nullableFunc: types.NullValue, typedFunc: types.NullValue,
@@ -88,21 +87,13 @@ func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 		return types.NewStringList(types.DefaultTypeAdapter, in.list(string(key.(types.String))))
 	}))
 	for name := range matchers {
-		// path('/a', '/b') becomes path(req, ['/a', '/b']).
-		all = append(
-			all,
-			cel.Macros(cel.GlobalVarArgMacro(name, func(
-				f cel.MacroExprFactory, _ ast.Expr, args []ast.Expr,
-			) (ast.Expr, *cel.Error) {
-				return f.NewCall(name, f.NewIdent(requestVar), f.NewList(args...)), nil
-			})), function(name, cel.DynType, cel.BoolType, func(in input, args ref.Val) ref.Val {
-				m, err := newMatcher(ctx, name, args)
-				if err != nil {
-					return types.WrapErr(err)
-				}
-				return in.match(m)
-			}),
-		)
+		all = append(all, function(name, cel.DynType, cel.BoolType, func(in input, args ref.Val) ref.Val {
+			m, err := newMatcher(ctx, name, args)
+			if err != nil {
+				return types.WrapErr(err)
+			}
+			return in.match(m)
+		}))
 	}
 	return cel.NewEnv(all...)
 }

@@ -11,6 +11,8 @@ import (
 	"cel.dev/cel-go/common/types/traits"
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/internal/when"
 )
 
 type matcher = caddyhttp.RequestMatcherWithError
@@ -102,7 +104,7 @@ func newMatcher(ctx caddy.Context, name string, args ref.Val) (matcher, error) {
 	// An argument may come from the client, and the matcher would expand {env.SECRET}. It expands nothing in a pattern.
 	if text := fmt.Sprint(a.list, a.fields); hasBrace(text) ||
 		strings.Contains(text, "{") && !strings.HasSuffix(name, "_regexp") {
-		return nil, errBrace
+		return nil, when.ErrBrace
 	}
 	m := spec.build(a)
 	if provisioner, ok := m.(caddy.Provisioner); ok {

@@ -11,9 +11,6 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 )
 
-// queryPrefix begins the placeholder of a query parameter.
-const queryPrefix = "http.request.uri.query."
-
 // maxQueryPairs is the number of pairs from which package url parses none.
 const maxQueryPairs = 10_000
 

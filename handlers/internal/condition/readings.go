@@ -13,6 +13,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 // Reading is a request as an upstream may understand it.
@@ -34,7 +35,7 @@ func (c *Condition) MatchAs(r *http.Request, as Reading) (bool, error) {
 		picks = c.reads.combination(r, as.Nth)
 		changed.URL, changed.Header = c.reads.selectValues(as.URL, r.Header, picks, as.Nth)
 	}
-	if len(c.placeholders) > 0 {
+	if len(c.reads.Placeholders) > 0 {
 		other, original := actual, ""
 		if changed.URL != r.URL {
 			other = caddy.NewEmptyReplacer()
@@ -44,15 +45,16 @@ func (c *Condition) MatchAs(r *http.Request, as Reading) (bool, error) {
 			original, _ = actual.GetString("http.request.orig_uri.path")
 		}
 		overlay.Map(func(key string) (any, bool) {
-			if name, ok := request.ParamName(key); ok {
+			if name, ok := policyinfo.ParamName(key); ok {
 				return request.ParamValue(as.Param(name)), true
 			}
-			if name, ok := strings.CutPrefix(key, cookiePrefix); ok && picks[field{cookiePrefix, name}] > 0 {
-				return cookieReadings(r, name)[picks[field{cookiePrefix, name}]-1], true
+			if name, ok := strings.CutPrefix(key, policyinfo.CookiePrefix); ok &&
+				picks[field{policyinfo.CookiePrefix, name}] > 0 {
+				return cookieReadings(r, name)[picks[field{policyinfo.CookiePrefix, name}]-1], true
 			}
 			if strings.HasPrefix(key, uriKey) ||
 				strings.HasPrefix(key, "http.request.orig_uri") && original == r.URL.Path ||
-				strings.HasPrefix(key, headerPrefix) {
+				strings.HasPrefix(key, policyinfo.HeaderPrefix) {
 				return other.Get(key)
 			}
 			return actual.Get(key)
@@ -63,7 +65,8 @@ func (c *Condition) MatchAs(r *http.Request, as Reading) (bool, error) {
 
 // Varies reports whether the condition can see another method than that of r, or other values of a repeated field.
 func (c *Condition) Varies(r *http.Request) bool {
-	return c.reads.method && (r.Method == http.MethodHead || r.Method != strings.ToUpper(r.Method)) || c.Repeats(r) > 0
+	return c.reads.Does(policyinfo.Method) && (r.Method == http.MethodHead || r.Method != strings.ToUpper(r.Method)) ||
+		c.Repeats(r) > 0
 }
 
 // MatchAny reports whether the condition holds, or cannot be evaluated, for r at the URL u with any reading of its

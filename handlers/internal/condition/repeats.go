@@ -8,61 +8,22 @@ import (
 	"slices"
 	"strings"
 
-	"cel.dev/cel-go/common/ast"
-	"cel.dev/cel-go/common/types"
-
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// The beginnings of the placeholders for the URI, headers and cookies.
-const (
-	uriKey       = "http.request.uri"
-	headerPrefix = "http.request.header."
-	cookiePrefix = "http.request.cookie."
-)
+// uriKey is the placeholder for the whole URI, and begins those for its parts.
+const uriKey = "http.request.uri"
 
-// fields lists what a condition reads of the parts of a request that upstreams understand differently.
-type fields struct {
-	method                  bool
-	uri                     bool // the percent-encoded URI or query
-	query, headers, cookies []string
-	unknown                 bool // the name of a parameter or header is computed, so it may read any
-}
+// fields finds the ways in which upstreams may understand the parts of a request that a condition reads.
+type fields struct{ policyinfo.Reads }
 
-func (f *fields) addPlaceholder(key string) {
-	f.method = f.method || key == "http.request.method"
-	f.uri = f.uri || key == uriKey || key == uriKey+".query"
-	if name, ok := strings.CutPrefix(key, queryPrefix); ok {
-		f.query = appendNew(f.query, name)
-	} else if name, ok := strings.CutPrefix(key, headerPrefix); ok {
-		f.headers = appendNew(f.headers, http.CanonicalHeaderKey(name))
-	} else if name, ok := strings.CutPrefix(key, cookiePrefix); ok {
-		f.cookies = appendNew(f.cookies, name)
-	}
-}
-
-func appendNew(names []string, name string) []string {
-	return append(slices.DeleteFunc(names, func(other string) bool { return other == name }), name)
-}
-
-func (f *fields) addMatcher(matcher string, args []ast.Expr) {
-	add := func(prefix string, name ast.Expr) {
-		literal, ok := name.AsLiteral().(types.String)
-		f.addPlaceholder(prefix + string(literal))
-		f.unknown = f.unknown || !ok
-	}
-	switch prefix := map[string]string{"query": queryPrefix, "header": headerPrefix}[matcher]; {
-	case matcher == "method":
-		f.method = true
-	case matcher == "header_regexp" && len(args) >= 2:
-		add(headerPrefix, args[len(args)-2])
-	case prefix != "" && len(args) > 0:
-		f.unknown = f.unknown || args[0].Kind() != ast.MapKind
-		for _, entry := range args[0].AsMap().Entries() {
-			add(prefix, entry.AsMapEntry().Key())
-		}
-	}
+// readsEncodedURI reports whether the condition reads the URI or the query with their percent-encoding, and is not
+// about that encoding.
+func (f *fields) readsEncodedURI() bool {
+	return !f.MentionsEscapes &&
+		(slices.Contains(f.Placeholders, uriKey) || slices.Contains(f.Placeholders, uriKey+".query"))
 }
 
 // field is a query parameter, header or cookie, by the parts of its placeholder, or the whole URI.
@@ -70,20 +31,21 @@ type field struct{ prefix, name string }
 
 // count reports the number of readings of each field.
 func (f *fields) count(r *http.Request, report func(field, int)) {
-	for _, name := range f.query {
+	for _, name := range f.QueryParams {
 		count, respelled := countParam(r.URL.RawQuery, name)
 		if respelled {
 			count++ // for the reading without it
 		}
-		report(field{queryPrefix, name}, max(count, 1))
+		report(field{policyinfo.QueryPrefix, name}, max(count, 1))
 	}
-	for _, name := range f.headers {
-		report(field{headerPrefix, name}, max(len(r.Header[name]), 1))
+	for _, name := range f.Headers {
+		report(field{policyinfo.HeaderPrefix, name}, max(len(r.Header[name]), 1))
 	}
-	for _, name := range f.cookies {
-		report(field{cookiePrefix, name}, len(cookieReadings(r, name)))
+	for _, name := range f.Cookies {
+		report(field{policyinfo.CookiePrefix, name}, len(cookieReadings(r, name)))
 	}
-	if f.uri && (needlessEscape.MatchString(r.URL.RawPath) || needlessEscape.MatchString(r.URL.RawQuery)) {
+	if f.readsEncodedURI() &&
+		(needlessEscape.MatchString(r.URL.RawPath) || needlessEscape.MatchString(r.URL.RawQuery)) {
 		report(field{prefix: uriKey}, 2) // as sent, and decoded
 	}
 }
@@ -93,7 +55,7 @@ func (f *fields) count(r *http.Request, report func(field, int)) {
 func (c *Condition) Repeats(r *http.Request) int {
 	ways := 1
 	c.reads.count(r, func(_ field, count int) { ways = min(ways*count, router.MaxRepeats+1) })
-	if c.reads.unknown { // no field has more values than there are
+	if c.reads.ComputedNames { // no field has more values than there are
 		ways = max(ways, strings.Count(r.URL.RawQuery, "&")+1)
 		for _, values := range r.Header {
 			ways = max(ways, len(values))
@@ -204,17 +166,17 @@ func cookieName(pair string) string {
 // selectValues returns copies in which each field has one value: that in picks, or else its nth or last.
 func (f *fields) selectValues(u *url.URL, h http.Header, picks map[field]int, nth int) (*url.URL, http.Header) {
 	selected, header := *u, make(http.Header, len(h))
-	if f.unknown {
+	if f.ComputedNames {
 		selected.RawQuery = selectPairs(u.RawQuery, "&", queryName, nth)
 	}
-	for _, name := range f.query {
-		selected.RawQuery = selectParam(selected.RawQuery, name, picks[field{queryPrefix, name}])
+	for _, name := range f.QueryParams {
+		selected.RawQuery = selectParam(selected.RawQuery, name, picks[field{policyinfo.QueryPrefix, name}])
 	}
 	if picks[field{prefix: uriKey}] > 1 {
 		selected.RawPath, selected.RawQuery = decodeUnreserved(selected.RawPath), decodeUnreserved(selected.RawQuery)
 	}
 	for name, values := range h {
-		if last := min(cmp.Or(picks[field{headerPrefix, name}], nth), len(values)); last > 0 {
+		if last := min(cmp.Or(picks[field{policyinfo.HeaderPrefix, name}], nth), len(values)); last > 0 {
 			header[name] = values[last-1 : last]
 		}
 	}

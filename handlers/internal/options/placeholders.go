@@ -17,6 +17,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 // placeholders also works on JSON, where the brace of an object is followed by a quote.
@@ -41,9 +42,6 @@ func CheckPlaceholders(text string) error {
 	return nil
 }
 
-// PlaceholderName matches a placeholder as Caddy finds it in an expression, or one for a claim such as cognito:groups.
-var PlaceholderName = regexp.MustCompile(`\{(?:http\.auth\.user\.[\w.:/-]+|[a-zA-Z][\w.-]+)\}`)
-
 // conditionalPlaceholders matches the placeholders that only some requests have.
 var conditionalPlaceholders = regexp.MustCompile(
 	`^\{http\.(auth|dgate|error|matchers|regexp|reverse_proxy|vars|request\.(tls|cookie|local))\.`,
@@ -52,7 +50,7 @@ var conditionalPlaceholders = regexp.MustCompile(
 // UnknownPlaceholders returns the placeholders in text, short or full, that no request sets. It includes the
 // parameters of routes, which only their steps can read.
 func UnknownPlaceholders(text string) (unknown []string) {
-	for _, written := range PlaceholderName.FindAllString(text, -1) {
+	for _, written := range policyinfo.Placeholder.FindAllString(text, -1) {
 		name := ExpandShorthands(written)
 		if conditionalPlaceholders.MatchString(name) || strings.HasPrefix(name, "{time.") {
 			continue
@@ -89,6 +87,3 @@ func VariableHint(text string) string {
 		cmp.Or(found[1:]...),
 	)
 }
-
-// Capture matches the placeholder for a group of a regular expression.
-var Capture = regexp.MustCompile(`\{(re|http\.regexp)\.[^{}]*\}`)

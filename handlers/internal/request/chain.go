@@ -2,7 +2,6 @@ package request
 
 import (
 	"net/http"
-	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
@@ -22,13 +21,6 @@ type Chain struct {
 // nil.
 func (c *Chain) FormatsErrors(r *http.Request) bool {
 	return c != nil && c.Errors != nil && c.Errors.Formatted(r)
-}
-
-// ParamName returns the route parameter that a placeholder names: id for the key that {path.id} stands for. Caddy's own
-// keys with that prefix are dir, file and numbers.
-func ParamName(key string) (name string, ok bool) {
-	name, ok = strings.CutPrefix(key, "http.request.uri.path.")
-	return name, ok && name != "" && name != "dir" && name != "file" && name[0] > '9' && !strings.Contains(name, ".")
 }
 
 // ParamValue converts the value of a parameter for a placeholder: an empty one is unset.

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 // GlobalHeaders are added to every response of a dgate handler.
@@ -70,7 +71,7 @@ func parseGlobalHeader(name string, values []string) (globalHeader, error) {
 		}
 		h.values = append(h.values, value)
 		h.dynamic = h.dynamic || strings.Contains(value, "{")
-		h.varies = h.varies || VariesByRequest(value)
+		h.varies = h.varies || VariesByRequest(value, policyinfo.URL)
 	}
 	return h, nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 // State records what happened to a request, for placeholders, the access log and tail.
@@ -171,7 +172,7 @@ func (s *State) placeholder(key string) (any, bool) {
 	if name, ok := strings.CutPrefix(key, "http.auth.user."); ok && s.User != nil {
 		return s.User.Placeholder(name)
 	}
-	if name, ok := ParamName(key); ok && s.Chain != nil {
+	if name, ok := policyinfo.ParamName(key); ok && s.Chain != nil {
 		return ParamValue(s.Chain.Params.Param(s.Chain.Match.Routing, name)), true
 	}
 	if s.Proxy != nil {

@@ -3,19 +3,18 @@ package request
 import (
 	"regexp"
 	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-var (
-	placeholder    = regexp.MustCompile(`\{[a-zA-Z][^{}\s"']*\}`)
-	urlPlaceholder = regexp.MustCompile(
-		`^\{http\.(request\.(orig_)?(uri|host|hostport|port|scheme|method)|dgate\.(namespace|route|service))[.}]`,
-	)
-)
+// placeholder matches anything that Caddy may replace. That is more than a condition can contain.
+var placeholder = regexp.MustCompile(`\{[a-zA-Z][^{}\s"']*\}`)
 
-// VariesByRequest reports whether text has a placeholder that is not known to follow from the method and the URL.
+// VariesByRequest reports whether text has a placeholder that is not known to read only the given parts of a request.
 // Shorthands must be expanded.
-func VariesByRequest(text string) bool {
+func VariesByRequest(text string, fixed policyinfo.Parts) bool {
 	return slices.ContainsFunc(placeholder.FindAllString(text, -1), func(name string) bool {
-		return !urlPlaceholder.MatchString(name)
+		return policyinfo.PartsOf(strings.Trim(name, "{}"))&^fixed != 0
 	})
 }

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/jwt"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 // findings collects the warnings of jwt and oidc.
@@ -184,7 +184,7 @@ func (f *findings) issuer(issuer string, tenants []string) {
 // literal warns about placeholders in an option that is fixed. For resources, the chain reports {env.*}.
 func (f *findings) literal(option string, values ...string) {
 	for _, value := range values {
-		for _, name := range options.PlaceholderName.FindAllString(value, -1) {
+		for _, name := range policyinfo.Placeholder.FindAllString(value, -1) {
 			variable, isEnv := strings.CutPrefix(name, "{env.")
 			f.addIf(isEnv && f.site, "does not replace %s in %s: write {$%s in a Caddyfile", name, option, variable)
 			f.addIf(!isEnv, "does not replace %s in %s: write a fixed value", name, option)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 var (
@@ -36,7 +37,7 @@ func variesByRequest(text string) bool {
 			if word = options.ExpandShorthands(word); setsHeader {
 				word = user.ReplaceAllString(word, "")
 			}
-			if request.VariesByRequest(options.Capture.ReplaceAllString(word, "")) {
+			if request.VariesByRequest(word, policyinfo.URL|policyinfo.Captures) {
 				return true
 			}
 		}

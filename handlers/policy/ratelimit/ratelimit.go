@@ -16,6 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 // RateLimit limits each client's requests in a sliding window or a calendar period. Excess requests get 429. The
@@ -170,7 +171,7 @@ func (l *RateLimit) prepareKey() error {
 		l.id = fmt.Sprint(l.id, l.Limit, l.Burst, l.Plans)
 	}
 	switch {
-	case !options.PlaceholderName.MatchString(l.By), strings.Contains(l.By, "{http.auth.user."):
+	case !policyinfo.Placeholder.MatchString(l.By), strings.Contains(l.By, "{http.auth.user."):
 		l.pool = ratelimit.Users
 	case slices.ContainsFunc(addressPlaceholders, func(name string) bool {
 		return strings.Contains(l.By, "{"+name+"}")

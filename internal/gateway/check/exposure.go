@@ -3,7 +3,6 @@ package check
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -11,6 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/overlap"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+	"github.com/dgate-io/caddy-dgate/internal/when"
 )
 
 const (
@@ -183,18 +184,20 @@ func (e *exposure) openRoute(lost loss, p *router.Route) {
 	})
 }
 
-// readsClient matches what a client cannot choose freely.
-var readsClient = regexp.MustCompile(`client_ip|remote|tls[._]client|http\.auth\.`)
+// readsClient reports whether the condition of a route may read what a client cannot choose freely.
+func readsClient(p *router.Route) bool {
+	return when.Reads(p.Resource.When).May(policyinfo.Client | policyinfo.User)
+}
 
 // checkCondition records an opening if a route's condition changes that has selected clients by who they are. from and
 // to may be nil.
 func (e *exposure) checkCondition(from, to *router.Route) {
 	if from == nil || to == nil || from.Resource.When == to.Resource.When ||
-		!readsClient.MatchString(from.Resource.When) {
+		!readsClient(from) {
 		return
 	}
 	if published := to.Resource.Public && !from.Resource.Public; !published ||
-		readsClient.MatchString(to.Resource.When) {
+		readsClient(to) {
 		e.openRoute(loss{text: "may admit more clients: the route's condition on the client has changed"}, to)
 	}
 }

@@ -2,7 +2,6 @@ package check
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+	"github.com/dgate-io/caddy-dgate/internal/when"
 )
 
 // loss describes the guards that are removed or weakened.
@@ -163,6 +163,7 @@ func (e *exposure) weakening(from *router.Route, i int, to *router.Route) (reaso
 // guardDifference says why the j-th guard of to may admit a request that the i-th guard of from rejects.
 func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, j int) string {
 	g, h := from.Guards[i], to.Guards[j]
+	reads := when.Reads(h.When)
 	switch {
 	case h.When == "":
 	case to.NeedsGuard() && slices.Equal(e.admitting(to), []router.Guard{h}): // a request that skips it gets 403
@@ -170,9 +171,9 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 		return g.String() + " now has a condition"
 	case g.When != h.When:
 		return g.String() + " has a different condition"
-	case strings.Contains(h.When, "dgate.") &&
+	case reads.May(policyinfo.Route) &&
 		(from.Resource.Key() != to.Resource.Key() || from.Resource.Service != to.Resource.Service),
-		!slices.Equal(from.Resource.Paths, to.Resource.Paths) && resource.PathParams(h.When) != nil:
+		!slices.Equal(from.Resource.Paths, to.Resource.Paths) && reads.Params != nil:
 		return "the condition of " + g.String() + " depends on the route"
 	}
 	if names := e.loosening(g, h); names != nil {
@@ -191,16 +192,16 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 	if !slices.Equal(e.rewriters(from, before, e.programs.before), e.rewriters(to, after, e.programs.after)) {
 		return "the request may be rewritten differently before " + g.String()
 	}
-	if (!h.Known || !ignoresIdentity.MatchString(h.When)) && !e.sameIdentity(before, after, to, h) {
+	if (!h.Known || !reads.Only(apartFromIdentity)) && !e.sameIdentity(before, after, to, h) {
 		return "authentication differs before " + g.String() + ", which may depend on it"
 	}
 	return ""
 }
 
-// ignoresIdentity matches the conditions that are known to read nothing that authentication sets or removes.
-var ignoresIdentity = regexp.MustCompile(
-	`^(?:[\s!&|()]|(?:path|path_regexp|method|host|protocol|client_ip|remote_ip)\((?:[\s,]|'[^'{]*'|"[^"{]*")*\))*$`,
-)
+// apartFromIdentity has the parts of a request that authentication leaves alone. It sets and removes headers, and
+// removes a key from the query.
+const apartFromIdentity = policyinfo.Method | policyinfo.Host | policyinfo.Path | policyinfo.Route |
+	policyinfo.Client | policyinfo.Connection
 
 // sameIdentity reports whether the guard h of to sees the identity that it saw before. The arguments are the steps that
 // precede it. A removed step is reported by itself.
@@ -211,7 +212,7 @@ func (e *exposure) sameIdentity(before, after []resource.Step, to *router.Route,
 			!slices.ContainsFunc(remaining, func(other router.Guard) bool { return other.Policy == g.Policy })
 	})
 	next := e.identifiers(after)
-	if !strings.Contains(h.When, "auth.") { // further authentication only rejects more
+	if !when.Reads(h.When).May(policyinfo.User) { // further authentication only rejects more
 		next = next[max(0, len(next)-len(old)):]
 	}
 	return slices.EqualFunc(old, next, func(a, b router.Guard) bool {

@@ -3,11 +3,12 @@ package router
 import (
 	"errors"
 	"net/http"
-	"regexp"
 
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+	"github.com/dgate-io/caddy-dgate/internal/when"
 )
 
 type Evaluator interface {
@@ -31,22 +32,17 @@ type Reading struct {
 type condition struct {
 	path         *pathCondition // nil if it does not read the path
 	readsParams  bool
-	readsHeaders bool
+	readsHeaders bool // which a CORS preflight lacks
 }
 
-// readsHeaders finds the matchers and placeholders for what a CORS preflight lacks.
-var readsHeaders = regexp.MustCompile(`header(_regexp)?\s*\(|\{(http\.request\.)?(header|cookie)\.`)
-
-func newCondition(when string) *condition {
-	if when == "" {
+func newCondition(source string) *condition {
+	if source == "" {
 		return nil
 	}
-	c := &condition{
-		readsParams:  resource.PathParams(when) != nil,
-		readsHeaders: readsHeaders.MatchString(quotedString.ReplaceAllString(when, "''")),
-	}
-	if readsPath.MatchString(quotedString.ReplaceAllString(when, "''")) {
-		c.path = newPathCondition(Guard{When: when})
+	reads := when.Reads(source)
+	c := &condition{readsParams: reads.Params != nil, readsHeaders: reads.May(policyinfo.Headers)}
+	if reads.May(policyinfo.Path) {
+		c.path = newPathCondition(Guard{When: source})
 	}
 	return c
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+	"github.com/dgate-io/caddy-dgate/internal/when"
 )
 
 // Guard is a step that can reject a request. Within a namespace, equal guards admit the same clients.
@@ -50,7 +51,7 @@ func (p *Route) setGuards(owners []resource.Key) {
 		}
 		g := guardOf(step)
 		g.Known, g.portable = traits.Guard != policyinfo.UnknownGuard, traits.Portable
-		if hasParams && resource.PathParams(g.Options) != nil { // a request of another route lacks their values
+		if hasParams && traits.Reads.Params != nil { // a request of another route lacks their values
 			g.portable, p.judgesParams = false, p.judgesParams || !traits.NeverRejects
 		}
 		if traits.OwnCounters && owners != nil {
@@ -65,7 +66,7 @@ func (p *Route) setGuards(owners []resource.Key) {
 		default:
 			guards = append(guards, g)
 		}
-		if readsPath.MatchString(step.When) {
+		if when.Reads(step.When).May(policyinfo.Path) {
 			p.setPathCondition(i, g)
 		}
 	}

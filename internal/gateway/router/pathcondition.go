@@ -1,14 +1,16 @@
 package router
 
 import (
+	"cmp"
 	"net/url"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+	"github.com/dgate-io/caddy-dgate/internal/when"
 )
 
 // CheckSkipped is called when the condition of a step is false for a request. If the step can reject it and the
@@ -55,15 +57,8 @@ type pathCondition struct {
 	guard        Guard
 	withSlash    []string // lower-case paths that the condition names with a trailing slash, which is removed here
 	withoutSlash []string // the other paths that it names
-	words        []string // runs of letters in its strings, if it is case-sensitive
+	words        []string // runs of letters in the strings that it compares with regard to case
 }
-
-// readsPath finds the matchers and placeholders of the path. A false match only costs time.
-var readsPath = regexp.MustCompile(`path|uri|dir|file`)
-
-var quotedString = regexp.MustCompile(`'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"`)
-
-var characterClass = regexp.MustCompile(`\[[^]]*]|\\+.`)
 
 func (p *Route) setPathCondition(step int, g Guard) {
 	if p.pathConditions == nil {
@@ -74,18 +69,23 @@ func (p *Route) setPathCondition(step int, g Guard) {
 
 func newPathCondition(g Guard) *pathCondition {
 	c := &pathCondition{guard: g}
-	caseSensitive := strings.Contains(g.When, "path_regexp") || strings.Contains(g.When, "{") // path() is not
-	for _, quoted := range quotedString.FindAllString(g.When, -1) {
-		named := strings.ToLower(strings.Trim(quoted, `'"^$`))
+	for _, compared := range when.Reads(g.When).Comparisons {
+		if compared.Parts&(policyinfo.Path|policyinfo.Captures) == 0 {
+			continue
+		}
+		named := strings.ToLower(compared.Value)
 		if dir, ok := strings.CutSuffix(strings.TrimRight(named, ".*"), "/"); ok {
 			c.withSlash = append(c.withSlash, dir)
 		} else {
 			c.withoutSlash = append(c.withoutSlash, named)
 		}
-		if caseSensitive {
-			c.words = append(c.words, strings.FieldsFunc(characterClass.ReplaceAllString(quoted, " "), notLetter)...)
+		if compared.Input != "path" { // that matcher ignores case
+			c.words = append(c.words, strings.FieldsFunc(compared.Value, notLetter)...)
 		}
 	}
+	// A short word comes first, so that it cannot undo the letter case of a longer one that contains it.
+	slices.SortFunc(c.words, func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) })
+	c.words = slices.Compact(c.words)
 	return c
 }
 
@@ -124,7 +124,7 @@ func (c *pathCondition) toggleSlash(p string) string {
 		if !strings.Contains(glob, "*") {
 			return strings.EqualFold(glob, bare)
 		}
-		ok, _ := path.Match(glob, strings.ToLower(bare)) // a regular expression may be no valid glob
+		ok, _ := path.Match(glob, strings.ToLower(bare)) // a string may be no valid glob
 		return ok
 	}
 	switch named := slices.ContainsFunc(c.withSlash, names); {

@@ -13,8 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
 )
 
-// testConditions evaluates header('Name'), method('NAME'), {path}('/prefix'), {path.id}('value'), their negations with
-// !, and fails for anything else.
+// testConditions evaluates header('Name'), method('NAME'), {path}.startsWith('/prefix'), {path.id}.contains('value'),
+// their negations with !, and fails for anything else.
 type testConditions struct{}
 
 func (testConditions) Holds(route *Route, r *http.Request, as Reading) (holds bool, repeats int, _ error) {
@@ -25,10 +25,10 @@ func (testConditions) Holds(route *Route, r *http.Request, as Reading) (holds bo
 		holds = r.Header.Get(arg) != ""
 	case "method":
 		holds = cmp.Or(as.Method, r.Method) == arg
-	case "{path}":
+	case "{path}.startsWith":
 		holds = strings.HasPrefix(cmp.Or(as.Path, r.URL.Path), arg)
-	case "{path.id}":
-		holds = as.Params[0].Value == arg
+	case "{path.id}.contains":
+		holds = strings.Contains(as.Params[0].Value, arg)
 	default:
 		return false, 0, errors.New("broken")
 	}
@@ -93,12 +93,12 @@ func TestHostsAndConditions(t *testing.T) {
 			want:   map[string]string{"GET /a A": "a", "GET /a": "500", "PUT /a": "c", "PUT /d": "405 GET,HEAD"},
 		},
 		"conditions see the method and the parameters in question": {
-			routes: "route get * /a ?method('GET') login; route me GET /u/{id} ?{path.id}('me'); route open * /*",
+			routes: "route get * /a ?method('GET') login; route me GET /u/{id} ?{path.id}.contains('me'); route open * /*",
 			want:   map[string]string{"HEAD /a": "get", "PUT /a": "open", "GET /u/m%65": "me", "GET /u/you": "open"},
 		},
 		"preflights": {
 			routes: "route beta * /s ?header('B'); route plain * /s; route y * /only ?header('Y'); route x * /only ?header('X'); route rest * /*;" +
-				"route admin * /* ?{path}('/admin') login; route post POST /p @a.io ?header('B') compress",
+				"route admin * /* ?{path}.startsWith('/admin') login; route post POST /p @a.io ?header('B') compress",
 			want: map[string]string{
 				"OPTIONS /s" + preflight: "plain", "OPTIONS /only" + preflight: "x", "OPTIONS /only": "rest",
 				"OPTIONS /admin" + preflight: "admin", "OPTIONS /other" + preflight: "rest",
@@ -109,7 +109,7 @@ func TestHostsAndConditions(t *testing.T) {
 			want:   map[string]string{"OPTIONS a.io/p" + preflight: "post", "OPTIONS b.io/p" + preflight: "404"},
 		},
 		"ambiguous paths": {
-			routes: "route open * /*; route host * /h/* @a.io login; route beta * /b/* ?header('B') login; route path * /* ?{path}('/p/') login",
+			routes: "route open * /*; route host * /h/* @a.io login; route beta * /b/* ?header('B') login; route path * /* ?{path}.startsWith('/p/') login",
 			want: map[string]string{
 				"GET a.io//h/x": "400", "GET b.io//h/x": "open", "GET //b/x B": "400", "GET //b/x": "open",
 				"GET //p/x": "400", "GET /x/../p/x": "400",
@@ -117,7 +117,7 @@ func TestHostsAndConditions(t *testing.T) {
 			},
 		},
 		"strictPaths": {
-			routes: "route open * /*; route host * /h/* @a.io login; route beta * /b/* ?header('B') login; route path * /* ?{path}('/p/') login",
+			routes: "route open * /*; route host * /h/* @a.io login; route beta * /b/* ?header('B') login; route path * /* ?{path}.startsWith('/p/') login",
 			strict: true,
 			want: map[string]string{
 				"GET a.io/H/x": "400", "GET b.io/H/x": "open", "GET /B/x B": "400", "GET /b B": "400",
@@ -125,7 +125,7 @@ func TestHostsAndConditions(t *testing.T) {
 			},
 		},
 		"a public route with a negated condition": {
-			routes: "route open * /* ?!{path}('/admin/'); route closed * /* login",
+			routes: "route open * /* ?!{path}.startsWith('/admin/'); route closed * /* login",
 			strict: true,
 			want: map[string]string{
 				"GET /Admin/x": "400", "GET /admin%2Fx": "closed", "GET /x/..%2Fadmin/x": "400", "GET /Other/": "open",

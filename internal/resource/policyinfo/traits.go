@@ -37,6 +37,8 @@ type Traits struct {
 	Opaque bool
 	// Access says which changes to the options of a guard are harmless.
 	Access Access
+	// Reads is what the placeholders in the options read. It leaves out the step's condition.
+	Reads Reads
 	// KeepsRequest is true if the step does not rewrite requests, so that it cannot steer one past a later guard.
 	KeepsRequest bool
 	// RewritesPath is true if the step is known to change the path.
@@ -63,10 +65,10 @@ func (t Traits) Declared(guard bool) Traits {
 }
 
 // TraitsOf returns the traits of a policy with the given options, which it decodes: keep the result.
-// Modules and unregistered policies have the zero value.
+// Modules and unregistered policies have the zero value, apart from Reads.
 func TraitsOf(policy string, options json.RawMessage) Traits {
 	if of := registry[policy].Traits; of != nil {
 		return of(options)
 	}
-	return Traits{}
+	return Traits{Reads: ReadsOf(string(options))}
 }

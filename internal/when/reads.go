@@ -1,0 +1,230 @@
+package when
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"sync"
+
+	"cel.dev/cel-go/common/ast"
+	"cel.dev/cel-go/common/operators"
+	"cel.dev/cel-go/common/types"
+	"github.com/maypok86/otter/v2"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+)
+
+// maxComparisons bounds the pairs of inputs and strings, which two lists in one condition multiply. A condition that
+// has more counts as reading anything.
+const maxComparisons = 50_000
+
+// analyzed keeps the results of [Reads], because each change looks at the conditions of many routes again, and parsing
+// is slow. It holds about 16 MiB, which is enough for 25,000 ordinary conditions.
+var analyzed = sync.OnceValue(func() *otter.Cache[string, policyinfo.Reads] {
+	return otter.Must(&otter.Options[string, policyinfo.Reads]{
+		MaximumWeight: 16 << 20,
+		Weigher: func(source string, r policyinfo.Reads) uint32 {
+			bytes := 400 + 2*len(source)
+			for _, c := range r.Comparisons {
+				bytes += 48 + len(c.Value)
+			}
+			return uint32(bytes)
+		},
+		Executor: func(maintain func()) { maintain() }, // so that no goroutine outlives a call
+	})
+})
+
+// Reads returns what a condition reads. The empty condition reads nothing, and an invalid one may read anything.
+func Reads(source string) policyinfo.Reads {
+	if source == "" {
+		return policyinfo.Reads{}
+	}
+	reads, found := analyzed().GetIfPresent(source)
+	if !found {
+		reads = analyze(source)
+		analyzed().Set(source, reads)
+	}
+	return reads
+}
+
+// analysis collects what the nodes of a syntax tree read.
+type analysis struct{ policyinfo.Reads }
+
+func analyze(source string) policyinfo.Reads {
+	tree, err := Parse(source)
+	if err != nil {
+		return policyinfo.Reads{Parts: policyinfo.Unknown}
+	}
+	var a analysis
+	ast.PostOrderVisit(tree.NativeRep().Expr(), ast.NewExprVisitor(a.visit))
+	slices.SortFunc(a.Comparisons, func(x, y policyinfo.Comparison) int {
+		order := cmp.Or(cmp.Compare(x.Input, y.Input), cmp.Compare(x.Value, y.Value))
+		if order != 0 || x.Whole == y.Whole {
+			return order
+		}
+		if x.Whole {
+			return 1
+		}
+		return -1
+	})
+	a.Comparisons = slices.Compact(a.Comparisons)
+	return a.Reads
+}
+
+func (a *analysis) visit(e ast.Expr) {
+	switch e.Kind() {
+	case ast.LiteralKind:
+		text, _ := stringOf(e)
+		a.MentionsEscapes = a.MentionsEscapes || strings.Contains(text, "%")
+	case ast.CallKind:
+		a.visitCall(e)
+	case ast.ListKind, ast.MapKind: // their items are visited
+	default:
+		if e.AsIdent() != RequestVar {
+			a.Parts |= policyinfo.Unknown
+		}
+	}
+}
+
+func (a *analysis) visitCall(e ast.Expr) {
+	if name, ok := PlaceholderOf(e); ok {
+		a.AddPlaceholder(name)
+		return
+	}
+	function, args := e.AsCall().FunctionName(), e.AsCall().Args()
+	if e.AsCall().IsMemberFunction() { // a.matches(b) is matches(a, b)
+		args = append([]ast.Expr{e.AsCall().Target()}, args...)
+	} else if matchers[function] != 0 {
+		a.visitMatcher(function, args[1].AsList().Elements())
+		return
+	}
+	switch function {
+	case operators.Equals, operators.NotEquals:
+		a.compare(args[0], stringsOf(args[1]), true)
+		a.compare(args[1], stringsOf(args[0]), true)
+	case operators.In:
+		a.compare(args[0], stringsOf(args[1]), true)
+		_, isList := PlaceholderOf(args[1]) // as in 'admin' in {http.auth.user.groups}
+		a.compare(args[1], stringsOf(args[0]), !isList)
+	case "startsWith", "endsWith", "contains",
+		operators.Less, operators.LessEquals, operators.Greater, operators.GreaterEquals:
+		if len(args) == 2 {
+			a.compare(args[0], stringsOf(args[1]), false)
+			a.compare(args[1], stringsOf(args[0]), false)
+		}
+	case "matches":
+		if len(args) == 2 {
+			a.compare(args[0], shapesOf(stringsOf(args[1])), false)
+		}
+	case operators.LogicalAnd, operators.LogicalOr, operators.LogicalNot, operators.Negate, operators.Conditional,
+		"size", "int", "double":
+	default:
+		a.Parts |= policyinfo.Unknown
+	}
+}
+
+func (a *analysis) visitMatcher(name string, args []ast.Expr) {
+	a.Parts |= matchers[name]
+	if len(args) == 0 {
+		return // Compile rejects it
+	}
+	last := args[len(args)-1]
+	switch name {
+	case "path", "host":
+		for _, arg := range args {
+			a.addComparisons(name, matchers[name], stringsOf(arg), false)
+		}
+	case "path_regexp":
+		a.SetsCaptures = true
+		a.addComparisons(name, matchers[name], shapesOf(stringsOf(last)), false)
+	case "header_regexp":
+		a.SetsCaptures = true
+		a.addName(a.AddHeader, args[max(len(args)-2, 0)])
+	case "header":
+		a.addKeys(a.AddHeader, last)
+	case "query":
+		a.addKeys(a.AddQueryParam, last)
+	}
+}
+
+// addKeys records the names in the argument of a matcher such as header({'X-Beta': '1'}).
+func (a *analysis) addKeys(add func(name string), arg ast.Expr) {
+	a.ComputedNames = a.ComputedNames || arg.Kind() != ast.MapKind
+	for _, entry := range arg.AsMap().Entries() {
+		a.addName(add, entry.AsMapEntry().Key())
+	}
+}
+
+func (a *analysis) addName(add func(name string), e ast.Expr) {
+	if name, ok := stringOf(e); ok {
+		add(name)
+	} else {
+		a.ComputedNames = true
+	}
+}
+
+// compare records that the placeholders in an operand are compared with some strings.
+func (a *analysis) compare(operand ast.Expr, values []string, whole bool) {
+	for _, e := range valuesOf(operand) {
+		if name, ok := PlaceholderOf(e); ok {
+			a.addComparisons(name, policyinfo.PartsOf(name), values, whole)
+		}
+	}
+}
+
+func (a *analysis) addComparisons(input string, parts policyinfo.Parts, values []string, whole bool) {
+	if len(a.Comparisons)+len(values) > maxComparisons {
+		a.Parts |= policyinfo.Unknown
+		return
+	}
+	for _, value := range values {
+		a.Comparisons = append(a.Comparisons, policyinfo.Comparison{
+			Input: input, Parts: parts, Value: value, Whole: whole,
+		})
+	}
+}
+
+// valuesOf returns the expressions that an operand can stand for: the items of a list, the keys of a map, the branches
+// of a ? b : c, or else the operand itself.
+func valuesOf(e ast.Expr) (values []ast.Expr) {
+	var inner []ast.Expr
+	switch {
+	case e.Kind() == ast.ListKind:
+		inner = e.AsList().Elements()
+	case e.Kind() == ast.MapKind:
+		for _, entry := range e.AsMap().Entries() {
+			inner = append(inner, entry.AsMapEntry().Key())
+		}
+	case e.AsCall().FunctionName() == operators.Conditional:
+		inner = e.AsCall().Args()[1:]
+	default:
+		return []ast.Expr{e}
+	}
+	for _, item := range inner {
+		values = append(values, valuesOf(item)...)
+	}
+	return values
+}
+
+// stringsOf returns the string literals that an operand can stand for.
+func stringsOf(operand ast.Expr) (all []string) {
+	for _, e := range valuesOf(operand) {
+		if text, ok := stringOf(e); ok {
+			all = append(all, text)
+		}
+	}
+	return all
+}
+
+func stringOf(e ast.Expr) (string, bool) {
+	text, ok := e.AsLiteral().(types.String)
+	return string(text), ok
+}
+
+// PlaceholderOf returns the full name of the placeholder that a node of a syntax tree reads.
+func PlaceholderOf(e ast.Expr) (fullName string, ok bool) {
+	if call := e.AsCall(); call.FunctionName() == PlaceholderFunc && len(call.Args()) == 2 {
+		return stringOf(call.Args()[1])
+	}
+	return "", false
+}

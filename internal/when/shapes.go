@@ -1,0 +1,104 @@
+package when
+
+import (
+	"regexp/syntax"
+	"slices"
+	"strings"
+)
+
+const (
+	// maxClass is the size up to which a class such as [12] counts as a list of alternatives.
+	maxClass = 8
+	// maxProduct bounds the combinations of alternatives, which would otherwise grow exponentially.
+	maxProduct = 64
+)
+
+// shapesOf describes what some regular expressions match, as strings with * in place of whatever varies. The shapes do
+// not depend on how an expression is grouped: both ^/api(/.*)$ and ^/api/(.*)$ have the shape /api/*.
+func shapesOf(patterns []string) []string {
+	var s shaper
+	for _, pattern := range patterns {
+		if re, err := syntax.Parse(pattern, syntax.Perl); err == nil { // the matcher reports an error
+			whole := s.expand(re)
+			s.done = append(s.done, whole...)
+		}
+	}
+	return s.done
+}
+
+// shaper expands regular expressions.
+type shaper struct {
+	// done has the finished shapes. Where there are too many combinations, each covers only a piece of an expression.
+	done []string
+}
+
+// expand returns the shapes of an expression.
+func (s *shaper) expand(re *syntax.Regexp) []string {
+	switch re.Op {
+	case syntax.OpLiteral:
+		if re.Flags&syntax.FoldCase != 0 {
+			return []string{strings.ToLower(string(re.Rune))}
+		}
+		return []string{string(re.Rune)}
+	case syntax.OpCharClass:
+		return membersOf(re.Rune)
+	case syntax.OpAnyChar, syntax.OpAnyCharNotNL:
+		return []string{"*"}
+	case syntax.OpCapture, syntax.OpConcat:
+		shapes := []string{""}
+		for _, sub := range re.Sub {
+			shapes = s.join(shapes, s.expand(sub))
+		}
+		return shapes
+	case syntax.OpAlternate:
+		var shapes []string
+		for _, sub := range re.Sub {
+			shapes = append(shapes, s.expand(sub)...)
+		}
+		return shapes
+	case syntax.OpQuest:
+		return append(s.expand(re.Sub[0]), "")
+	case syntax.OpStar, syntax.OpPlus, syntax.OpRepeat:
+		once := s.expand(re.Sub[0])
+		if len(once) > 1 && !slices.ContainsFunc(once, func(shape string) bool { return len(shape) > 1 }) {
+			return []string{"*"} // as for [a-f]+, whose letters are no words
+		}
+		shapes := s.join(once, []string{"*"})
+		if re.Op == syntax.OpStar || re.Op == syntax.OpRepeat && re.Min == 0 {
+			shapes = append(shapes, "*")
+		}
+		return shapes
+	}
+	return []string{""} // an anchor, such as ^
+}
+
+// join returns each of the first shapes followed by each of the second.
+func (s *shaper) join(first, second []string) (joined []string) {
+	slices.Sort(second)
+	second = slices.Compact(second)
+	if len(first)*len(second) > max(maxProduct, len(first), len(second)) {
+		finished := s.join(first, []string{"*"})
+		s.done, first = append(s.done, finished...), []string{"*"}
+	}
+	for _, head := range first {
+		for _, tail := range second {
+			if strings.HasSuffix(head, "*") {
+				tail = strings.TrimPrefix(tail, "*")
+			}
+			joined = append(joined, head+tail)
+		}
+	}
+	return joined
+}
+
+// membersOf returns the characters of a small class, and * for a large one. ranges has pairs of first and last.
+func membersOf(ranges []rune) (members []string) {
+	for pair := range slices.Chunk(ranges, 2) {
+		for c := pair[0]; c <= pair[1]; c++ {
+			if members = append(members, string(c)); len(members) > maxClass {
+				return []string{"*"}
+			}
+		}
+	}
+	return members
+}
