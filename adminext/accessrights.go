@@ -129,5 +129,5 @@ func (a *rights) reach(key resource.Key, change bool) error {
 
 // showAccess responds with the caller's rights.
 func showAccess(c *call) (*reply, error) {
-	return dataReply(http.StatusOK, c.rights, nil), nil
+	return dataReply(http.StatusOK, c.rights), nil
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/batch"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -23,7 +24,7 @@ func apply(c *call) (*reply, error) {
 	if err != nil {
 		return nil, batch.Locate(err, changes)
 	}
-	return dataReply(http.StatusOK, body, warnings), nil
+	return c.warnedReply(http.StatusOK, body, warnings), nil
 }
 
 // readBatch decodes the operations in the request body.
@@ -36,7 +37,9 @@ func (c *call) readBatch() ([]change.Change, error) {
 }
 
 // applyOrPlan applies the changes, or only reports their effects if dryRun is set.
-func (c *call) applyOrPlan(changes []change.Change, dryRun bool) (body adminapi.Applied, warnings []string, err error) {
+func (c *call) applyOrPlan(
+	changes []change.Change, dryRun bool,
+) (body adminapi.Applied, warnings lint.Findings, err error) {
 	if dryRun {
 		return c.planAll(changes)
 	}
@@ -59,7 +62,7 @@ func applyBodyOf(changes []change.Change, all change.Results) adminapi.Applied {
 	return body
 }
 
-func (c *call) planAll(changes []change.Change) (body adminapi.Applied, warnings []string, err error) {
+func (c *call) planAll(changes []change.Change) (body adminapi.Applied, warnings lint.Findings, err error) {
 	plan, err := c.plan(changes)
 	c.index = max(c.index, plan.Index)
 	body = adminapi.Applied{Index: c.db.VersionOf(plan.Index), Results: []adminapi.Effect{}, ReadOnly: c.review}

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/history"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
 // BackupStatus describes the scheduled backups of a node.
@@ -88,7 +89,7 @@ func (w *lazyHeaderWriter) Write(data []byte) (int, error) {
 // clusterRestore replaces the state with the backup in the request body.
 func clusterRestore(c *call) (*reply, error) {
 	c.audit("restoring a backup")
-	var warnings []string
+	var warnings lint.Findings
 	err := c.readBackup(func(body io.Reader) error {
 		// Compare the backup with the current state while it streams to the store. The store reads the whole backup
 		// before it changes anything, so the comparison sees the old state.
@@ -119,14 +120,14 @@ func clusterRestore(c *call) (*reply, error) {
 
 // restoreWarnings warns about secrets in a backup that this node cannot decrypt, and about revoked credentials that a
 // restore would make valid again.
-func (c *call) restoreWarnings(backup io.Reader) ([]string, error) {
+func (c *call) restoreWarnings(backup io.Reader) (lint.Findings, error) {
 	keys, ok := c.app.Operations().(interface {
-		Unreadable(io.Reader) ([]string, error)
+		Unreadable(io.Reader) (lint.Findings, error)
 	})
 	if !ok {
 		return history.Revived(c.db, backup)
 	}
-	var unreadable []string
+	var unreadable lint.Findings
 	var failed error
 	var wg sync.WaitGroup
 	copied, w := io.Pipe()
@@ -157,7 +158,7 @@ func (k *stickyErrorReader) Read(p []byte) (n int, err error) {
 // previewRestore responds with the warnings that a restore would produce, and changes nothing. It has its own path
 // because earlier releases would ignore a dry-run parameter and restore the backup.
 func previewRestore(c *call) (*reply, error) {
-	var warnings []string
+	var warnings lint.Findings
 	err := c.readBackup(func(body io.Reader) (err error) {
 		warnings, err = c.restoreWarnings(body)
 		return err
@@ -165,7 +166,7 @@ func previewRestore(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return dataReply(http.StatusOK, struct{}{}, warnings), nil
+	return c.warnedReply(http.StatusOK, struct{}{}, warnings), nil
 }
 
 // readBackup calls the given function with the request body. It enforces the size limit and the read deadlines for

@@ -174,7 +174,7 @@ func tryCandidate(c *call) (*reply, error) {
 	if err != nil {
 		return nil, batch.Locate(err, changes)
 	}
-	return dataReply(http.StatusOK, c.reportOf(record), append(ignored, results.Warnings...)), nil
+	return c.warnedReply(http.StatusOK, c.reportOf(record), append(ignored, results.Warnings...)), nil
 }
 
 // promoteCandidate applies a candidate's changes.
@@ -192,7 +192,7 @@ func promoteCandidate(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return dataReply(http.StatusOK, applyBodyOf(changes, results), results.Warnings), nil
+	return c.warnedReply(http.StatusOK, applyBodyOf(changes, results), results.Warnings), nil
 }
 
 // endCandidate stops and deletes a candidate. The response has the last report.

@@ -50,5 +50,5 @@ func continueAsCanary(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return dataReply(http.StatusOK, c.reportOf(record), append(ignored, results.Warnings...)), nil
+	return c.warnedReply(http.StatusOK, c.reportOf(record), append(ignored, results.Warnings...)), nil
 }

@@ -1,7 +1,6 @@
 package adminext
 
 import (
-	"fmt"
 	"maps"
 	"net/url"
 	"slices"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/duration"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -52,17 +52,18 @@ func readTrial(rawQuery string) (*candidate.Record, error) {
 
 // ignoredParameters warns about the parameters of a rehearsal or canary that have no effect. They are not errors,
 // because earlier releases accepted them.
-func ignoredParameters(query url.Values) (warnings []string) {
+func ignoredParameters(query url.Values) (warnings lint.Findings) {
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		switch name {
 		case "rehearse", "maxUndecided", "canary", "step", "minRequests", "max4xx", "id", "namespace", "strict",
+			"ignore",
 			"consistency", "index", "dryRun":
 		case "maxErrors":
 			if query.Get("canary") == "" {
-				warnings = append(warnings, "maxErrors has no effect without canary")
+				warnings.Add(lint.UnknownParameter, "", "maxErrors has no effect without canary")
 			}
 		default:
-			warnings = append(warnings, fmt.Sprintf("ignoring the unknown query parameter %q", name))
+			warnings = append(warnings, lint.UnknownParameter.New("ignoring the unknown query parameter %q", name))
 		}
 	}
 	return warnings

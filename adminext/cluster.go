@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -80,7 +81,7 @@ func clusterSnapshot(c *call) (*reply, error) {
 	if err := c.app.Snapshot(c.r.Context()); err != nil {
 		return nil, err
 	}
-	return dataReply(http.StatusOK, snapshotResult{c.db.Applied()}, nil), nil
+	return dataReply(http.StatusOK, snapshotResult{c.db.Applied()}), nil
 }
 
 type joinRequest struct {
@@ -187,7 +188,7 @@ func (c *call) audit(what string, fields ...zap.Field) {
 }
 
 // done responds to a cluster operation with the node's resulting status.
-func (c *call) done(err error, warnings ...string) (*reply, error) {
+func (c *call) done(err error, warnings ...lint.Finding) (*reply, error) {
 	if err != nil {
 		return nil, withConflictStatus(err)
 	}
@@ -198,7 +199,7 @@ func (c *call) done(err error, warnings ...string) (*reply, error) {
 	status.Members, _ = c.members() // ignore the error, because the operation itself has succeeded
 	status.FaultTolerance = tolerance(status.Members)
 	status.Next = nextSteps(status)
-	return dataReply(http.StatusOK, status, warnings), nil
+	return c.warnedReply(http.StatusOK, status, warnings), nil
 }
 
 // withConflictStatus gives a Conflict or InUse error the HTTP status 409, unless err already has an explicit status. By

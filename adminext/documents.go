@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -72,7 +73,7 @@ func listDocuments(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return listReply(http.StatusOK, p.data, nil), nil
+	return listReply(http.StatusOK, p.data), nil
 }
 
 func getDocumentV1(c *call) (*reply, error) {
@@ -124,7 +125,7 @@ func (c *call) decodeData(key resource.Key) (resource.Object, error) {
 	return doc, nil
 }
 
-func (c *call) storeV1(obj resource.Object, warnings []string) (*reply, error) {
+func (c *call) storeV1(obj resource.Object, warnings lint.Findings) (*reply, error) {
 	if _, err := c.collection(obj.Key()); err != nil {
 		return nil, err
 	}
@@ -132,7 +133,7 @@ func (c *call) storeV1(obj resource.Object, warnings []string) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return objectReply(http.StatusCreated, result.Object, append(warnings, result.Warnings...))
+	return c.objectReply(http.StatusCreated, result.Object, append(warnings, result.Warnings...))
 }
 
 func deleteDocumentV1(c *call) (*reply, error) {

@@ -3,6 +3,8 @@ package adminext
 import (
 	"net/http"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
 // DomainStatus describes the certificates of a domain, as seen by this node.
@@ -18,6 +20,8 @@ type DomainStatus struct {
 	More int `json:"more,omitempty"`
 	// Warnings lists problems that need attention.
 	Warnings []string `json:"warnings"`
+	// Findings are the same warnings, with their rules.
+	Findings lint.Findings `json:"findings,omitempty"`
 }
 
 // CertificateStatus describes a certificate.

@@ -46,5 +46,5 @@ func explained(c *call) (*reply, error) {
 			return !c.rights.within(o.Namespace)
 		})
 	}
-	return dataReply(http.StatusOK, answer, warnings), nil
+	return c.warnedReply(http.StatusOK, answer, warnings), nil
 }

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -47,9 +48,9 @@ type call struct {
 	// instead of the index field above, which may also cover later changes by other clients.
 	written uint64
 
-	rights rights // the caller's permissions
-	strict bool   // whether warnings fail a change
-	review bool   // true in a dry run by a read-only token
+	rights   rights       // the caller's permissions
+	findings lint.Options // what to do about warnings
+	review   bool         // true in a dry run by a read-only token
 
 	kind *resource.Kind // the kind in the path; nil for other endpoints
 	key  []string       // decoded path parameters, such as namespace and name
@@ -170,7 +171,7 @@ func (c *call) open() error {
 	query := c.r.URL.Query()
 	mode := query.Get("consistency")
 	// Strict mode defaults to strong consistency, because a follower with stale data could miss a warning.
-	if mode == "" && c.strict {
+	if mode == "" && c.findings.Strictness != lint.Lenient {
 		mode = "strong"
 	}
 	switch mode {

@@ -15,6 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/adminext/admintest"
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -201,7 +202,7 @@ func TestIndexIsWaitedFor(t *testing.T) {
 // broken is a [change.Code] that fails in a way that is our fault.
 type broken struct{ panics bool }
 
-func (b broken) Check(context.Context, *state.DB, []change.Change) ([]string, error) {
+func (b broken) Check(context.Context, *state.DB, []change.Change) (lint.Findings, error) {
 	if b.panics {
 		panic("boom")
 	}
@@ -212,7 +213,7 @@ func (broken) Live(context.Context, uint64) error { return nil }
 // closing is a [change.Code] whose store has been closed during the request.
 type closing struct{ broken }
 
-func (closing) Check(context.Context, *state.DB, []change.Change) ([]string, error) {
+func (closing) Check(context.Context, *state.DB, []change.Change) (lint.Findings, error) {
 	return nil, state.ErrClosed
 }
 
@@ -248,16 +249,18 @@ func TestOurFaults(t *testing.T) {
 // warner is a [change.Code] that accepts everything with a warning.
 type warner struct{}
 
-func (warner) Check(context.Context, *state.DB, []change.Change) ([]string, error) {
-	return []string{"a <service> and a requestHandler"}, nil
+func (warner) Check(context.Context, *state.DB, []change.Change) (lint.Findings, error) {
+	return lint.Findings{lint.GuardRemoved.New("a <service> and a requestHandler")}, nil
 }
 func (warner) Live(context.Context, uint64) error { return nil }
 
 func TestWarnings(t *testing.T) {
 	s := newServer(t, func(a *admintest.App) { a.Code = warner{} })
+	const warned = `"findings":[{"rule":"guard-removed","message":"a <service> and a requestHandler"}],` +
+		`"status_code":201,"warnings":["a <service> and a requestHandler"]}`
 	for path, want := range map[string]string{
-		"/namespace":   `{"count":2,"data":[{"name":"a"},{"name":"default","tags":["default"]}],"status_code":201,"warnings":["a <service> and a requestHandler"]}`,
-		"/namespace/a": `{"data":{"name":"a"},"status_code":201,"warnings":["a <service> and a requestHandler"]}`,
+		"/namespace":   `{"count":2,"data":[{"name":"a"},{"name":"default","tags":["default"]}],` + warned,
+		"/namespace/a": `{"data":{"name":"a"},` + warned,
 	} {
 		got := s.send(t, "PUT", "/dgate/api/v1"+path, `{"name":"a"}`)
 		if diff := cmp.Diff(want, bare(got.body)); diff != "" {

@@ -8,6 +8,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/batch"
 	"github.com/dgate-io/caddy-dgate/internal/change/history"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -222,8 +223,9 @@ func (c *call) undo(undo *history.Undo) (*reply, error) {
 	if len(changes) == 0 {
 		// Nothing was committed, so leave Index at 0. A client could mistake any other index for its own change.
 		body := adminapi.Applied{Results: []adminapi.Effect{}}
-		return dataReply(
-			http.StatusOK, body, append(undo.Warnings, "there is nothing to undo: everything is as it was before"),
+		return c.warnedReply(
+			http.StatusOK, body,
+			append(undo.Warnings, lint.NothingToUndo.New("there is nothing to undo: everything is as it was before")),
 		), nil
 	}
 	origin := c.origin()
@@ -233,7 +235,7 @@ func (c *call) undo(undo *history.Undo) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return dataReply(http.StatusOK, body, append(undo.Warnings, warnings...)), nil
+	return c.warnedReply(http.StatusOK, body, append(undo.Warnings, warnings...)), nil
 }
 
 // seenTransaction returns t with only the changes that the caller may see, or nil if nothing in it is visible.

@@ -12,6 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/importer/kong"
 	"github.com/dgate-io/caddy-dgate/internal/importer/openapi"
 	"github.com/dgate-io/caddy-dgate/internal/importer/reimport"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -42,7 +43,7 @@ type upload struct {
 type converted struct {
 	format   string
 	objects  []resource.Object
-	warnings []string
+	warnings lint.Findings
 }
 
 type importResult struct {
@@ -84,12 +85,12 @@ func importFile(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return dataReply(
+	return c.warnedReply(
 		http.StatusOK, importResult{body, found.format}, append(append(warnings, found.warnings...), more...),
 	), nil
 }
 
-func (c *call) readUpload() (file upload, warnings []string, err error) {
+func (c *call) readUpload() (file upload, warnings lint.Findings, err error) {
 	data, err := readUpTo(2*maxUpload, uploadHint, c.w, c.r) // allow for base64, which makes the file a third larger
 	if err != nil {
 		return file, nil, err
@@ -202,7 +203,7 @@ func (u upload) fromOpenAPI(document json.RawMessage) (converted, error) {
 		found.objects = append(found.objects, route)
 	}
 	for _, w := range api.Warnings {
-		found.warnings = append(found.warnings, w.Place+" "+w.Problem)
+		found.warnings = append(found.warnings, w.Finding(""))
 	}
 	return found, nil
 }
@@ -221,7 +222,7 @@ func (u upload) fromKong() (converted, error) {
 	}
 	found := converted{format: "kong", objects: result.Objects}
 	for _, f := range result.Findings {
-		found.warnings = append(found.warnings, fmt.Sprintf("%s:%d: %s", u.Name, f.Line, f))
+		found.warnings = append(found.warnings, f.Warning())
 	}
 	return found, nil
 }

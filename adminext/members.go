@@ -44,7 +44,7 @@ func clusterMembers(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return listReply(http.StatusOK, members, nil), nil
+	return listReply(http.StatusOK, members), nil
 }
 
 type removeRequest struct {

@@ -103,5 +103,5 @@ func testModule(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return dataReply(http.StatusOK, answer, warnings), nil
+	return c.warnedReply(http.StatusOK, answer, warnings), nil
 }

@@ -230,7 +230,7 @@ func changelog(c *call) (*reply, error) {
 func auditRoutes(c *call) (*reply, error) {
 	name := c.r.URL.Query().Get("namespace")
 	if name == "" || name == everywhere {
-		return dataReply(http.StatusOK, c.app.Audit(c.rights.within), nil), nil
+		return dataReply(http.StatusOK, c.app.Audit(c.rights.within)), nil
 	}
 	if err := c.rights.in(name); err != nil {
 		return nil, err
@@ -239,7 +239,7 @@ func auditRoutes(c *call) (*reply, error) {
 	if len(report.Namespaces) == 0 {
 		return nil, resource.Errorf(resource.NotFound, "namespace not found: %s", name)
 	}
-	return dataReply(http.StatusOK, report, nil), nil
+	return dataReply(http.StatusOK, report), nil
 }
 
 // policies lists the policies available on this node, with their options.
@@ -248,5 +248,5 @@ func policies(*call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return listReply(http.StatusOK, all, nil), nil
+	return listReply(http.StatusOK, all), nil
 }

@@ -57,7 +57,7 @@ func (d describer) batch() object {
 
 // nodeOperations describes the endpoints that are not specific to a resource kind. The map is keyed by method and path.
 func (d describer) nodeOperations() map[string]operation {
-	const canary, period = "canary step minRequests maxErrors max4xx strict", "namespace since until "
+	const canary, period = "canary step minRequests maxErrors max4xx strict ignore", "namespace since until "
 	batch, applied := requiredBody(d.Define("Batch", d.batch)), d.ok(adminapi.Applied{})
 	status, report := d.ok(Status{}), d.ok(candidate.Report{})
 	probe := responses{
@@ -104,11 +104,11 @@ func (d describer) nodeOperations() map[string]operation {
 			responses{200: inJSON(d.Output(changelogBody{}))},
 		},
 
-		"POST /api/v1/apply": {"apply", "Commit several changes atomically", "dryRun strict", batch, applied},
+		"POST /api/v1/apply": {"apply", "Commit several changes atomically", "dryRun strict ignore", batch, applied},
 		"POST /api/v1/import": {
 			"importFile",
 			"Import an OpenAPI, Kong or resource file",
-			"dryRun strict",
+			"dryRun strict ignore",
 			d.request(upload{}, "content"),
 			d.ok(importResult{}),
 		},
@@ -165,7 +165,9 @@ func (d describer) nodeOperations() map[string]operation {
 		"POST /candidate/canary": {
 			"continueCandidate", "Continue a candidate as a canary", "id namespace " + canary, nil, report,
 		},
-		"POST /candidate/promote": {"promoteCandidate", "Promote a candidate", "id namespace strict", nil, applied},
+		"POST /candidate/promote": {
+			"promoteCandidate", "Promote a candidate", "id namespace strict ignore", nil, applied,
+		},
 
 		"GET /history": {
 			"listHistory",
@@ -175,11 +177,11 @@ func (d describer) nodeOperations() map[string]operation {
 			d.ok([]resource.Transaction{}),
 		},
 		"GET /history/{index}":         {"getTransaction", "Get a transaction", "", nil, d.ok(resource.Transaction{})},
-		"POST /history/{index}/revert": {"revert", "Undo a transaction", "dryRun strict", nil, applied},
+		"POST /history/{index}/revert": {"revert", "Undo a transaction", "dryRun strict ignore", nil, applied},
 		"POST /history/rollback": {
 			"rollback",
 			"Restore an earlier version of a resource",
-			"dryRun strict",
+			"dryRun strict ignore",
 			d.request(rollbackBody{}, "kind", "key"),
 			applied,
 		},
@@ -275,7 +277,7 @@ const original = ", as in the original DGate"
 
 // addKind adds the OpenAPI operations for a resource kind to all, keyed by method and path.
 func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
-	const read, write = " If-Match If-None-Match", " If-Match If-None-Match strict"
+	const read, write = " If-Match If-None-Match", " If-Match If-None-Match strict ignore"
 	fields := kind.KeyFields()
 	base, name, a := "/api/v1/"+kind.Name, schemas.Name(kind.Name), " a "+kind.Name
 	full, short := base+"/{"+strings.Join(fields, "}/{")+"}", base+"/{"+fields[len(fields)-1]+"}"

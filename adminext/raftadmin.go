@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -82,7 +83,9 @@ func runRaftAdmin(c *call) (*reply, error) {
 			}
 			ignored := unknownFields(data, reflect.TypeOf(request))
 			if request.PrevIndex != 0 {
-				ignored = append(ignored, "prev_index is ignored: the command runs even if the membership has changed")
+				ignored = append(ignored, lint.UnknownParameter.New(
+					"prev_index is ignored: the command runs even if the membership has changed",
+				))
 			}
 			if err := c.reportUnknown(ignored); err != nil {
 				return nil, err
@@ -262,7 +265,7 @@ func raftReady(c *call, _ raftRequest) (*reply, error) {
 		ProxyReady bool   `json:"proxy_ready"`
 		State      string `json:"state"`
 		Status     string `json:"status"`
-	}{status.Leader, status.LeaderAddress, code == http.StatusOK, title(status.Role), ready}, nil), nil
+	}{status.Leader, status.LeaderAddress, code == http.StatusOK, title(status.Role), ready}), nil
 }
 
 // memberPath reports whether a path is cluster/members/<id>.

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -41,26 +42,28 @@ func textReply(status int, text string) *reply {
 // objectBody is the JSON envelope of a response with one value. Its fields, like those of listBody, are in alphabetical
 // order, so that the JSON keys are too.
 type objectBody struct {
-	Data     any      `json:"data"`
-	Status   int      `json:"status_code"`
-	Warnings []string `json:"warnings,omitempty"`
+	Data     any           `json:"data"`
+	Findings lint.Findings `json:"findings,omitempty"`
+	Status   int           `json:"status_code"`
+	Warnings []string      `json:"warnings,omitempty"` // the messages of the findings
 }
 
 // listBody is the envelope of several resources.
 type listBody[T any] struct {
-	Count    int      `json:"count"`
-	Data     []T      `json:"data"`
-	Status   int      `json:"status_code"`
-	Warnings []string `json:"warnings,omitempty"`
+	Count    int           `json:"count"`
+	Data     []T           `json:"data"`
+	Findings lint.Findings `json:"findings,omitempty"`
+	Status   int           `json:"status_code"`
+	Warnings []string      `json:"warnings,omitempty"` // the messages of the findings
 }
 
-func listReply[T any](status int, data []T, warnings []string) *reply {
-	return jsonReply(status, listBody[T]{len(data), data, status, warnings})
+func listReply[T any](status int, data []T) *reply {
+	return jsonReply(status, listBody[T]{Count: len(data), Data: data, Status: status})
 }
 
-// dataReply returns a JSON response of the form {"data": ..., "status_code": ..., "warnings": [...]}.
-func dataReply(status int, data any, warnings []string) *reply {
-	return jsonReply(status, objectBody{data, status, warnings})
+// dataReply returns a JSON response of the form {"data": ..., "status_code": ...}.
+func dataReply(status int, data any) *reply {
+	return jsonReply(status, objectBody{Data: data, Status: status})
 }
 
 // okReply returns err if it is not nil, and otherwise a 200 response with data.
@@ -68,7 +71,7 @@ func okReply(data any, err error) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return dataReply(http.StatusOK, data, nil), nil
+	return dataReply(http.StatusOK, data), nil
 }
 
 // write sends the response, with index as X-DGate-Index. It sets Content-Length explicitly, so that responses to HEAD

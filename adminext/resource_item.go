@@ -29,7 +29,7 @@ func putItem(c *call) (*reply, error) {
 	if result.Created {
 		status = http.StatusCreated
 	}
-	rep, err := objectReply(status, result.Object, result.Warnings)
+	rep, err := c.objectReply(status, result.Object, result.Warnings)
 	if err != nil {
 		return nil, err
 	}

@@ -5,9 +5,8 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"go.uber.org/zap"
-
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -129,13 +128,6 @@ func (c *call) put(obj resource.Object) (change.Result, error) {
 	return result, err
 }
 
-// warn logs the warnings of a response, because an automated client may ignore them.
-func (c *call) warn(warnings []string) {
-	for _, w := range warnings {
-		c.log.Warn("change accepted with a warning", zap.String("warning", w))
-	}
-}
-
 // remove deletes a resource if the request's preconditions hold. The caller must have filled in the default namespace.
 func (c *call) remove(key resource.Key) error {
 	cond, err := c.condition(key)
@@ -146,14 +138,6 @@ func (c *call) remove(key resource.Key) error {
 	c.index = max(c.index, result.Index)
 	c.warnInHeader(result.Warnings)
 	return err
-}
-
-// warnInHeader logs warnings and sends them as X-DGate-Warning headers, for responses without a body.
-func (c *call) warnInHeader(warnings []string) {
-	c.warn(warnings)
-	for _, w := range warnings {
-		c.w.Header().Add("X-DGate-Warning", w)
-	}
 }
 
 // condition converts the request's If-Match or If-None-Match header to the store's condition for writing key.
@@ -181,10 +165,10 @@ func (c *call) decode() (resource.Object, error) {
 }
 
 // objectReply returns a JSON response with obj in its "data" field.
-func objectReply(status int, obj resource.Object, warnings []string) (*reply, error) {
+func (c *call) objectReply(status int, obj resource.Object, warnings lint.Findings) (*reply, error) {
 	data, err := resource.Marshal(obj)
 	if err != nil {
 		return nil, err
 	}
-	return dataReply(status, json.RawMessage(data), warnings), nil
+	return c.warnedReply(status, json.RawMessage(data), warnings), nil
 }

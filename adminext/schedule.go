@@ -36,7 +36,7 @@ func schedules(c *call) (*reply, error) {
 			seen = append(seen, s)
 		}
 	}
-	return dataReply(http.StatusOK, seen, nil), nil
+	return dataReply(http.StatusOK, seen), nil
 }
 
 type runRequest struct {

@@ -48,7 +48,7 @@ func clusterToken(c *call) (*reply, error) {
 		return nil, withConflictStatus(err)
 	}
 	c.audit("showing the join token")
-	rep := dataReply(http.StatusOK, joinToken{token}, nil)
+	rep := dataReply(http.StatusOK, joinToken{token})
 	rep.header.Set("Cache-Control", "no-store")
 	return rep, nil
 }

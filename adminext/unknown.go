@@ -8,12 +8,13 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // readLenient parses the request body as a resource of c.kind. Like the original DGate, it accepts unknown fields, but
 // it returns a warning for each.
-func (c *call) readLenient() (resource.Object, []string, error) {
+func (c *call) readLenient() (resource.Object, lint.Findings, error) {
 	body, err := readBody(c.w, c.r, c.kind)
 	if err != nil {
 		return nil, nil, err
@@ -22,40 +23,46 @@ func (c *call) readLenient() (resource.Object, []string, error) {
 }
 
 // decodeLenient is readLenient for a body that has been read. It also fills in the default namespace.
-func (c *call) decodeLenient(body []byte) (resource.Object, []string, error) {
+func (c *call) decodeLenient(body []byte) (resource.Object, lint.Findings, error) {
 	obj, err := resource.Decode(c.kind, body, resource.Lenient)
 	if err != nil {
 		return nil, nil, err
 	}
-	warnings := c.kind.UnknownFields(body)
+	warnings, incomplete := lint.UnknownFields(c.kind, body), c.complete(obj)
+	for i := range warnings {
+		warnings[i].Resource = lint.Resource(obj.Key())
+	}
 	if err := c.reportUnknown(warnings); err != nil {
 		return nil, nil, err
 	}
-	return obj, warnings, c.complete(obj)
+	return obj, warnings, incomplete
 }
 
 // reportUnknown logs warnings about unknown fields and puts them into the response header, because some
 // responses have no body. In strict mode they are an error.
-func (c *call) reportUnknown(warnings []string) error {
+func (c *call) reportUnknown(warnings lint.Findings) error {
 	if err := change.CheckStrict(c.r.Context(), warnings); err != nil {
 		return err
 	}
-	for _, w := range warnings {
-		c.log.Warn("admin request has an unknown field", zap.String("path", c.r.URL.Path), zap.String("warning", w))
-		c.w.Header().Add("X-DGate-Warning", w)
+	for _, f := range c.findings.Shown(warnings) {
+		c.log.Warn(
+			"admin request has an unknown field", zap.String("path", c.r.URL.Path), zap.String("warning", f.Message),
+			zap.String("rule", string(f.Rule)),
+		)
 	}
+	c.addWarningHeaders(warnings)
 	return nil
 }
 
 // checkUnknown warns about the JSON fields in data that the given struct does not have. In strict mode, they are an
 // error.
-func (c *call) checkUnknown(data []byte, filled any) ([]string, error) {
+func (c *call) checkUnknown(data []byte, filled any) (lint.Findings, error) {
 	warnings := unknownFields(data, reflect.TypeOf(filled))
 	return warnings, c.reportUnknown(warnings)
 }
 
 // unknownFields returns a warning for each field that json.Unmarshal ignores when it fills a struct of type t.
-func unknownFields(data []byte, t reflect.Type) (warnings []string) {
+func unknownFields(data []byte, t reflect.Type) (warnings lint.Findings) {
 	var members map[string]json.RawMessage
 	_ = json.Unmarshal(data, &members) // the caller has already decoded data successfully
 	var names []string
@@ -63,10 +70,8 @@ func unknownFields(data []byte, t reflect.Type) (warnings []string) {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		names = append(names, name)
 		if f.Type.Kind() == reflect.Struct {
-			for _, w := range unknownFields(members[name], f.Type) {
-				warnings = append(warnings, name+": "+w)
-			}
+			warnings = append(warnings, unknownFields(members[name], f.Type).Under(name, name+": ")...)
 		}
 	}
-	return append(resource.UnknownFields(data, names), warnings...)
+	return append(lint.UnknownMembers(data, names), warnings...)
 }

@@ -59,5 +59,5 @@ func usage(c *call) (*reply, error) {
 	for _, u := range c.app.TokenUsage(consumer, reset) {
 		rows = append(rows, modelRow{u, "month", "tokens", u.Input + u.Output})
 	}
-	return dataReply(http.StatusOK, rows, nil), nil
+	return dataReply(http.StatusOK, rows), nil
 }

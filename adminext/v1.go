@@ -1,8 +1,10 @@
 package adminext
 
 import (
+	"encoding/json"
 	"net/http"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -45,12 +47,13 @@ func (c *call) scope() (string, error) {
 	return c.namespace(given)
 }
 
-func (c *call) listReply(status int, namespace string, warnings []string) (*reply, error) {
+func (c *call) listReply(status int, namespace string, warnings lint.Findings) (*reply, error) {
 	data, err := c.list(namespace)
 	if err != nil {
 		return nil, err
 	}
-	return listReply(status, data, warnings), nil
+	found, messages := c.shown(warnings)
+	return jsonReply(status, listBody[json.RawMessage]{len(data), data, found, status, messages}), nil
 }
 
 // putV1 stores the object in the body, and responds with all resources of its kind and namespace.

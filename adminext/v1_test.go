@@ -69,6 +69,8 @@ func TestV1Answers(t *testing.T) {
 			`{"NAME":"s","URLS":["http://a"],"Retries":0,"tag":"red"}`,
 			201,
 			`{"count":1,"data":[` + s0 +
+				`],"findings":[{"rule":"unknown-field","resource":{"kind":"service","namespace":"default","name":"s"},` +
+				`"field":"tag","message":"unknown field \"tag\" is ignored; did you mean tags?"}` +
 				`],"status_code":201,"warnings":["unknown field \"tag\" is ignored; did you mean tags?"]}`,
 		},
 		"all service fields": {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/cluster"
 	"github.com/dgate-io/caddy-dgate/internal/keyring"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/text"
 )
@@ -23,7 +24,10 @@ func (a *App) parseKEKs(texts []string) ([]*keyring.KEK, error) {
 			return nil, fmt.Errorf("encryption_key: %w", err)
 		}
 		if i == 0 && resource.Unexpanded(text) { // the other keys only decrypt
-			a.logger.Warn("encryption_key " + resource.UnexpandedProblem + "; to rotate it, list the new key before it")
+			a.logger.Warn(
+				"encryption_key "+resource.UnexpandedProblem+"; to rotate it, list the new key before it",
+				ruleField(lint.GuessableCredential),
+			)
 		}
 		if keks[i], err = keyring.ParseKEK(text); err != nil {
 			return nil, fmt.Errorf("encryption_key %w", err)
@@ -50,7 +54,10 @@ func (a *App) provisionCluster() (err error) {
 		)
 	}
 	if a.cluster.Secret != nil && resource.Unexpanded(a.cluster.Secret.Text()) {
-		a.logger.Warn("the cluster secret " + resource.UnexpandedProblem + "; rotate it with secret_previous")
+		a.logger.Warn(
+			"the cluster secret "+resource.UnexpandedProblem+"; rotate it with secret_previous",
+			ruleField(lint.GuessableCredential),
+		)
 	}
 	keks, err := cluster.KEKs(a.cluster)
 	a.keks = append(a.keks, keks...)

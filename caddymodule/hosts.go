@@ -9,6 +9,7 @@ import (
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -30,7 +31,7 @@ func parseHosts(texts []string, logger *zap.Logger) ([]resource.HostPattern, err
 				pattern, err = resource.ParseHostPattern(name)
 			}
 			if warning := pattern.Warning(); err == nil && warning != "" {
-				logger.Warn("allowed_domains: " + name + " " + warning)
+				logger.Warn("allowed_domains: "+name+" "+warning, ruleField(lint.HostSyntax))
 			}
 			patterns = append(patterns, pattern)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/cluster"
 	"github.com/dgate-io/caddy-dgate/caddymodule/node"
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
@@ -115,7 +116,7 @@ func (o operations) Restore(ctx context.Context, r io.Reader) error {
 }
 
 // Unreadable returns warnings about the secrets of a backup that this node cannot decrypt.
-func (o operations) Unreadable(backup io.Reader) ([]string, error) {
+func (o operations) Unreadable(backup io.Reader) (lint.Findings, error) {
 	return o.app.node.Keys.Unreadable(backup)
 }
 

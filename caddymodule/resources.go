@@ -17,6 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/cli"
 	"github.com/dgate-io/caddy-dgate/internal/js/npm"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/moduledata"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -45,7 +46,7 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Resources, error) {
 		return nil, fmt.Errorf("resources: %w", err)
 	}
 	for _, pattern := range files.Unmatched {
-		a.logger.Warn("no resource file matches", zap.String("pattern", pattern))
+		a.logger.Warn("no resource file matches", zap.String("pattern", pattern), ruleField(lint.NoFileMatches))
 	}
 	if note := manifest.Unread(patterns); note != "" {
 		a.logger.Warn(note)
@@ -196,11 +197,11 @@ func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, er
 		return false, a.refused(err)
 	}
 	// Load checks only what has changed, but a credential that could be guessed deserves a warning every time.
-	warnings := slices.DeleteFunc(loaded.Warnings, func(w string) bool {
-		return strings.HasSuffix(w, resource.UnexpandedProblem)
+	warnings := slices.DeleteFunc(loaded.Warnings, func(f lint.Finding) bool {
+		return f.Rule == lint.GuessableCredential
 	})
 	for _, r := range a.objects {
-		warnings = append(warnings, resource.UnexpandedWarnings(r.Object)...)
+		warnings = append(warnings, lint.Guessable(r.Object)...)
 	}
 	a.warn(warnings)
 	return loaded.Recorded, nil
@@ -237,17 +238,21 @@ func (a *App) logSkipped(skipped []change.Listed) {
 			zap.String("file", file),
 			zap.Strings("resources", byFile[file]),
 			zap.String("command", force),
+			ruleField(lint.FileEditSkipped),
 		)
 	}
 }
 
 // warn logs warnings about the resource files, with their positions.
-func (a *App) warn(warnings []string) {
+func (a *App) warn(warnings lint.Findings) {
 	places := a.objects.Places()
 	for _, warning := range warnings {
-		a.logger.Warn("resource file", zap.String("warning", places.Located(warning)))
+		a.logger.Warn("resource file", zap.String("warning", places.Located(warning).Message), ruleField(warning.Rule))
 	}
 }
+
+// ruleField names the rule of a logged warning.
+func ruleField(rule lint.Rule) zap.Field { return zap.String("rule", string(rule)) }
 
 // changesTo returns the changes that store the resources.
 func changesTo(resources manifest.Resources) []change.Change {

@@ -10,6 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/offline"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/cli"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -28,10 +29,16 @@ func (a *App) tryResources() error {
 	return nil
 }
 
-// TryResources applies resources to an empty store and returns the warnings and errors. Redacted secret values are
+// TryResources is like [App.CheckResources], with only the messages of the warnings.
+func (a *App) TryResources(ctx context.Context, resources manifest.Resources) (warnings []string, err error) {
+	found, err := a.CheckResources(ctx, resources)
+	return found.Messages(), err
+}
+
+// CheckResources applies resources to an empty store and returns the warnings and errors. Redacted secret values are
 // assumed to be stored already. It uses the same batches as dgate-cli apply, and stops after the first batch with
 // errors.
-func (a *App) TryResources(ctx context.Context, resources manifest.Resources) (warnings []string, err error) {
+func (a *App) CheckResources(ctx context.Context, resources manifest.Resources) (warnings lint.Findings, err error) {
 	objs := make([]resource.Object, len(resources))
 	for i, res := range resources {
 		objs[i] = res.Object
@@ -49,7 +56,7 @@ func (a *App) TryResources(ctx context.Context, resources manifest.Resources) (w
 		for n, obj := range batch {
 			changes[n] = change.Change{Object: obj, Kept: true}
 		}
-		var more []string
+		var more lint.Findings
 		if i < len(batches)-1 { // store this batch, so that later batches are checked against it
 			var results change.Results
 			results, err = g.Writer().Apply(ctx, changes...)
@@ -75,7 +82,7 @@ func (a *App) offline(ctx context.Context) (*offline.Gateway, error) {
 
 // try validates changes against a temporary in-memory store. It does not open the node's own store, which a running
 // Caddy may be using.
-func (a *App) try(ctx context.Context, changes []change.Change) (warnings []string, err error) {
+func (a *App) try(ctx context.Context, changes []change.Change) (warnings lint.Findings, err error) {
 	g, err := a.offline(ctx)
 	if err != nil {
 		return nil, err
@@ -106,6 +113,7 @@ func (a *App) complete() []change.Change {
 					zap.String("place", res.Place),
 					zap.Stringer("resource", res.Key()),
 					zap.Stringer("missing", ref.Target),
+					ruleField(lint.FileNotChecked),
 				)
 				return true
 			}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
-	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -89,13 +88,13 @@ func TestOptionWarnings(t *testing.T) {
 		`validate {"headers":{"patternProperties":{"^X-":false}}}`: "lowercase",
 		`validate {"query":{},"max_body":"1MB"}`:                   "ignores max_body",
 	} {
-		got := strings.Join(chain.Lint([]resource.Step{stepOf(text)}, []string{"step"}, policy.LintContext{}), "\n")
+		got := strings.Join(new(Policies).Warnings([]resource.Step{stepOf(text)}, []string{"step"}, nil), "\n")
 		if !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
 	}
 	if got := options.SiteWarnings(&Cache{TTL: 60, Stale: caddy.Duration(time.Second / 2)}); len(got) != 1 ||
-		!strings.Contains(got[0], "ttl as 60ns") {
+		!strings.Contains(got[0].Message, "ttl as 60ns") {
 		t.Errorf("on a site: %q", got)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -55,14 +56,28 @@ func NewPolicies(ctx caddy.Context, guard Guard, secrets Secrets, consumers Cons
 // Try implements [gateway.Policies].
 func (p *Policies) Try(field string, step resource.Step) error { return p.chains.Try(field, step) }
 
-// Warnings implements [gateway.Policies].
-func (*Policies) Warnings(steps []resource.Step, names []string, routed func(path string) bool) []string {
-	return chain.Lint(steps, names, policy.LintContext{Routed: routed})
+// Describe implements [gateway.Policies].
+func (*Policies) Describe(step resource.Step, routed func(path string) bool) *lint.Step {
+	return chain.Describe(step, policy.LintContext{Routed: routed})
+}
+
+// Warnings reports what is probably unintended in the steps of a resource, which it calls by names. routed is as in
+// [policy.LintContext].
+func (p *Policies) Warnings(steps []resource.Step, names []string, routed func(path string) bool) []string {
+	described := make([]*lint.Step, len(steps))
+	for i, step := range steps {
+		described[i] = p.Describe(step, routed)
+		described[i].Name = names[i]
+	}
+	return lint.Steps(described, routed != nil).Messages()
 }
 
 // TryCondition implements [gateway.Conditions].
 func (p *Policies) TryCondition(when string) (warnings []string, err error) {
-	return p.chains.TryCondition(when)
+	if err := p.chains.TryCondition(when); err != nil {
+		return nil, err
+	}
+	return lint.RouteCondition(p.Describe(resource.Step{When: when}, nil).Condition).Messages(), nil
 }
 
 // Holds implements [gateway.Conditions].

@@ -6,7 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 func TestWhen(t *testing.T) {
@@ -173,6 +175,27 @@ func TestRedirToPath(t *testing.T) {
 		}
 		if !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
+	}
+}
+
+// The router has its own table of Caddy's shorthands, because it does not link Caddy.
+func TestShorthandsAreCaddys(t *testing.T) {
+	names := strings.Fields(`method scheme host hostport port uri path dir file query orig_method orig_uri orig_path
+		orig_dir orig_file orig_query client_ip remote remote_host remote_port uuid tls_cipher tls_version
+		tls_client_fingerprint tls_client_issuer tls_client_serial tls_client_subject tls_client_certificate_pem
+		tls_client_certificate_der_base64 upstream_hostport methods http.request.uri.path`)
+	for prefix := range strings.FieldsSeq("header cookie query file path labels vars file_match re rp resp err other") {
+		names = append(names, prefix+".", prefix+".A", prefix+".A-B_1", prefix+".A.b")
+	}
+	for _, name := range names {
+		written := "{" + name + "}"
+		full := policyinfo.FullName(written)
+		if want := options.ExpandShorthands(written); "{"+full+"}" != want {
+			t.Errorf("%s stands for {%s}, but in Caddy for %s", written, full, want)
+		}
+		if again := policyinfo.FullName(policyinfo.Written(full)); again != full {
+			t.Errorf("{%s} is shown as %s, which stands for {%s}", full, policyinfo.Written(full), again)
 		}
 	}
 }

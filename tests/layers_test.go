@@ -27,6 +27,7 @@ var layers = [][]string{
 	},
 	{"internal/change/rehearsal", "internal/gateway/traffic"},
 	{"internal/gateway/pathtree", "internal/js/npm", "internal/resource", "internal/jwt", "internal/gateway/telemetry"},
+	{"internal/lint", "internal/when"},
 	{
 		"internal/adminapi", "internal/console", "internal/gateway/audit", "internal/gateway/explain",
 		"internal/gateway/hosts", "internal/gateway/overlap", "internal/js", "internal/manifest",

@@ -1,11 +1,11 @@
 package certs
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
-	"fmt"
 	"iter"
 	"path"
 	"slices"
@@ -17,6 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/caddymodule/certs/internal/domaintls"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 	"github.com/dgate-io/caddy-dgate/raftstorage/certstore"
@@ -33,37 +34,32 @@ func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainS
 		return adminext.DomainStatus{}, resource.Errorf(resource.NotFound, "domain not found: %s", key.Name)
 	}
 	status := adminext.DomainStatus{TLS: d.TLS, Names: []adminext.NameStatus{}, Warnings: []string{}}
-	warn := func(format string, args ...any) {
-		status.Warnings = append(status.Warnings, fmt.Sprintf(format, args...))
-	}
+	var found lint.Findings
 	if d.Own != nil {
 		status.Certificate = describeCertificate(d.Own)
-		switch {
-		case now.After(d.Own.NotAfter):
-			warn("the certificate expired at %s", d.Own.NotAfter.UTC().Format(time.RFC3339))
-		case resource.EndsSoon(d.Own, now):
-			warn(
-				"the certificate expires in %d days, at %s",
-				daysLeft(d.Own.NotAfter, now),
-				d.Own.NotAfter.UTC().Format(time.RFC3339),
-			)
-		case now.Before(d.Own.NotBefore):
-			warn("the certificate is not valid before %s", d.Own.NotBefore.UTC().Format(time.RFC3339))
-		}
+		found = lint.Certificate(d.Own, now).Under("", "the certificate ")
 	}
 	if d.Err != nil {
-		warn("the certificate is not served: %v", d.Err)
+		found.Add(lint.NoCertificate, "cert", "the certificate is not served: %v", d.Err)
 	}
 	for name, namespace := range k.Elsewhere(key, d.Exact) {
 		if d.HasOwn {
-			warn(
+			found.Add(
+				lint.HostInOtherNamespace, "patterns",
 				"the certificate is not served for %s: requests for it are routed in the namespace %s", name, namespace,
 			)
 		} else {
-			warn("requests for %s are routed in the namespace %s", name, namespace)
+			found.Add(
+				lint.HostInOtherNamespace, "patterns", "requests for %s are routed in the namespace %s", name,
+				namespace,
+			)
 		}
 	}
-	slices.Sort(status.Warnings)
+	slices.SortFunc(found, func(a, b lint.Finding) int { return cmp.Compare(a.Message, b.Message) })
+	for _, f := range found {
+		f.Resource = lint.Resource(key)
+		status.Findings, status.Warnings = append(status.Findings, f), append(status.Warnings, f.Message)
+	}
 	storage := c.ctx.Storage()
 	issuers := issuersIn(ctx, storage)
 	names := c.namesOf(ctx, d, storage, issuers)

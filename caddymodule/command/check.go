@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -26,6 +27,7 @@ const (
 // checkCommand validates resource files as a server would.
 func checkCommand() *cobra.Command {
 	var names, env, envfiles []string
+	options := lint.Options{Strictness: lint.Strict}
 	cmd := &cobra.Command{
 		Use: "check [-f <file>…]", Short: "Validate resource files and modules, or a backup", GroupID: cli.GroupAuthors,
 		Long: `Validate resource files and modules without a server, reporting the same errors
@@ -40,17 +42,27 @@ would reject, warn about or handle differently. It needs no encryption key, and
 does not check secret values or documents.
 
 Exits with 0 if everything is valid, 1 if there are errors, and 2 if there are
-only warnings. -o json lists them with their locations.`,
+only warnings. Warnings of rules that are newer than 0.4.0 count only with
+--strict=all. -o json lists all with their rules and locations.`,
 		Example: "  caddy dgate check\n  caddy dgate check -f gateway.yaml\n  caddy dgate check -f dgate.backup",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if names = append(names, args...); len(names) == 0 {
 				names = []string{"."}
 			}
 			namespace, _ := cmd.Flags().GetString("namespace") // a global flag, so this cannot fail
-			if err := loadEnv(cmd, envfiles, names[0]); err != nil {
-				return err
+			var aboutEnv lint.Findings
+			err := loadEnv(cmd, envfiles, names[0], func(found lint.Findings) {
+				aboutEnv = options.Shown(found)
+				printer(cmd)(aboutEnv)
+			})
+			if err == nil {
+				err = check(cmd, names, env, namespace, options)
 			}
-			return check(cmd, names, env, namespace)
+			// In 0.4.0, the warnings about an environment file failed apply --strict, but not check.
+			if err == nil && len(aboutEnv) > 0 && options.Strictness == lint.StrictAll {
+				return cli.Exit(exitWarnings, "")
+			}
+			return err
 		},
 	}
 	cmd.Flags().StringArrayVarP(
@@ -61,12 +73,15 @@ only warnings. -o json lists them with their locations.`,
 		"environment `variable` that {env.…} may expand in any string, and that modules can read; may be repeated",
 	)
 	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfileUsage)
+	cli.FindingFlags(
+		cmd, &options, "with --strict=all, exit with 2 on any warning; otherwise, only on the rules of 0.4.0",
+	)
 	cmd.Flags().Bool("follow", false, "")
 	_ = cmd.Flags().MarkHidden("follow") // shadows the global --follow, so that -f can mean --file
 	return cmd
 }
 
-func check(cmd *cobra.Command, names, env []string, namespace string) error {
+func check(cmd *cobra.Command, names, env []string, namespace string, options lint.Options) error {
 	stdin := bufio.NewReader(cmd.InOrStdin())
 	cmd.SetIn(stdin)
 	for _, name := range names {
@@ -76,7 +91,7 @@ func check(cmd *cobra.Command, names, env []string, namespace string) error {
 		case backup && (len(names) > 1 || cmd.Flags().Changed("namespace")):
 			return fmt.Errorf("%s is a backup, which is checked as a whole: omit other files and -n", name)
 		case backup:
-			return checkBackup(cmd, name, env)
+			return checkBackup(cmd, name, env, options)
 		}
 	}
 	if note := manifest.Unread(names); note != "" {
@@ -86,7 +101,7 @@ func check(cmd *cobra.Command, names, env []string, namespace string) error {
 	if err == nil && len(files.Kinds) == 0 && cmd.Flags().NArg() == 0 && !cmd.Flags().Changed("file") {
 		return cli.Exit(exitErrors, "no resource files in this directory; specify them with -f <file>")
 	}
-	err = report(cmd, findingsOf(files.Resources, warnings, err), len(files.Resources))
+	err = report(cmd, findingsOf(files.Resources, warnings, err), len(files.Resources), options)
 	if len(files.Missing) > 0 {
 		fmt.Fprintf(
 			cmd.ErrOrStderr(), "not checked, because they have no value here: %s\n", strings.Join(files.Missing, ", "),
@@ -97,7 +112,8 @@ func check(cmd *cobra.Command, names, env []string, namespace string) error {
 
 // report prints the findings, or the number of valid resources if there are no findings. The returned error carries the
 // exit code.
-func report(cmd *cobra.Command, all []finding, resources int) error {
+func report(cmd *cobra.Command, all []finding, resources int, options lint.Options) error {
+	all = slices.DeleteFunc(all, func(f finding) bool { return options.Accepts(f.asWarning()) })
 	// GetString cannot fail, because --output is a global flag and is always defined.
 	if format, _ := cmd.Flags().GetString("output"); cmd.Flags().Changed("output") {
 		if format != "json" {
@@ -118,7 +134,7 @@ func report(cmd *cobra.Command, all []finding, resources int) error {
 	switch {
 	case slices.ContainsFunc(all, func(f finding) bool { return f.Level == "error" }):
 		return cli.Exit(exitErrors, "")
-	case len(all) > 0:
+	case slices.ContainsFunc(all, func(f finding) bool { return options.Fails(f.asWarning()) }):
 		return cli.Exit(exitWarnings, "")
 	}
 	return nil
@@ -127,7 +143,7 @@ func report(cmd *cobra.Command, all []finding, resources int) error {
 // try reads the files and validates their resources.
 func try(
 	cmd *cobra.Command, names, env []string, namespace string,
-) (files manifest.Files, warnings []string, err error) {
+) (files manifest.Files, warnings lint.Findings, err error) {
 	reader := manifest.Reader{
 		Env:    os.LookupEnv, //nolint:forbidigo // secrets may refer to environment variables
 		Listed: env, Namespace: namespace, Stdin: cmd.InOrStdin(), WithoutSecrets: true, MaxSize: manifest.MaxExport,
@@ -139,9 +155,9 @@ func try(
 	if err != nil {
 		return files, nil, err
 	}
-	warnings, err = app.TryResources(cmd.Context(), withNamespace(files.Resources, namespace))
+	warnings, err = app.CheckResources(cmd.Context(), withNamespace(files.Resources, namespace))
 	for _, pattern := range files.Unmatched {
-		warnings = append(warnings, "no file matches "+pattern)
+		warnings = append(warnings, lint.NoFileMatches.New("no file matches %s", pattern))
 	}
 	return files, warnings, err
 }
@@ -164,7 +180,7 @@ func withNamespace(resources manifest.Resources, name string) manifest.Resources
 
 // validator is the part of the dgate app that check needs. Importing the app's package would be an import cycle.
 type validator interface {
-	TryResources(ctx context.Context, resources manifest.Resources) (warnings []string, err error)
+	CheckResources(ctx context.Context, resources manifest.Resources) (warnings lint.Findings, err error)
 }
 
 // provisioned returns an in-memory dgate app for validating resources. The app is provisioned but never started. env

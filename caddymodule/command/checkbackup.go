@@ -16,6 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/offline"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/cli"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -46,7 +47,7 @@ func isBackup(name string, stdin *bufio.Reader) (bool, error) {
 }
 
 // checkBackup reports what this version rejects, warns about or handles differently in the resources of a backup.
-func checkBackup(cmd *cobra.Command, name string, env []string) error {
+func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Options) error {
 	in := cmd.InOrStdin()
 	if name != manifest.Stdin {
 		f, err := os.Open(name)
@@ -58,7 +59,7 @@ func checkBackup(cmd *cobra.Command, name string, env []string) error {
 	}
 	objs, level, err := readBackup(in)
 	if err != nil {
-		return report(cmd, []finding{{Level: "error", File: name, Message: err.Error()}}, 0)
+		return report(cmd, []finding{{Level: "error", File: name, Message: err.Error()}}, 0, options)
 	}
 	all := findingsOf(nil, upgradeWarnings(objs, level), nil)
 	found, err := tryStored(cmd.Context(), objs, env)
@@ -71,7 +72,7 @@ func checkBackup(cmd *cobra.Command, name string, env []string) error {
 			"the backup is from an earlier release: for changes that affect all routes, see docs/upgrading.md",
 		)
 	}
-	return report(cmd, all, len(objs))
+	return report(cmd, all, len(objs), options)
 }
 
 // readBackup returns the resources of a backup in dependency order, without documents and secret values. It also
@@ -141,7 +142,8 @@ func tryStored(ctx context.Context, objs []resource.Object, env []string) (all [
 			if f.File != "" && !strings.HasPrefix(f.Message, f.File) {
 				f.Message = f.File + ": " + f.Message
 			}
-			all = append(all, finding{Level: f.Level, Message: f.Message})
+			f.File, f.Line = "", 0 // it was no file
+			all = append(all, f)
 		}
 		if n < len(batches)-1 {
 			if _, err := g.Writer().Store.Propose(ctx, ops...); err != nil {

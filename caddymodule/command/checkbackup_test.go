@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -52,7 +53,7 @@ func checkInput(t *testing.T, input []byte) string {
 	cmd.SetIn(bytes.NewReader(input))
 	cmd.SetOut(&out)
 	cmd.SetErr(&out)
-	err := check(cmd, []string{"-"}, nil, "default")
+	err := check(cmd, []string{"-"}, nil, "default", lint.Options{Strictness: lint.Strict})
 	return fmt.Sprint(out.String(), err)
 }
 
@@ -113,7 +114,7 @@ func TestUpgradeWarnings(t *testing.T) {
 		},
 		"after the change": {state.LevelTokens, []resource.Object{pdf}, ""},
 	} {
-		if got := strings.Join(upgradeWarnings(tt.objs, tt.level), "\n"); !strings.HasSuffix(got, tt.want) ||
+		if got := strings.Join(upgradeWarnings(tt.objs, tt.level).Messages(), "\n"); !strings.HasSuffix(got, tt.want) ||
 			tt.want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", name, got, tt.want)
 		}

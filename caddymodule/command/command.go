@@ -2,7 +2,6 @@
 package command
 
 import (
-	"fmt"
 	"io"
 	"os"
 
@@ -11,6 +10,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/text/codeframe"
 	"github.com/dgate-io/caddy-dgate/internal/text/envfile"
 )
@@ -45,16 +45,14 @@ func commands() []*cobra.Command {
 
 // variablesOf loads env files into the process environment. It returns the effective value of each variable that the
 // files define.
-func variablesOf(cmd *cobra.Command, files []string) (map[string]string, error) {
+func variablesOf(files []string, warn func(lint.Findings)) (map[string]string, error) {
 	values := map[string]string{}
 	warnings, err := envfile.Load(files, func(name, value string) error {
 		err := envfile.Setenv(name, value)
 		values[name] = os.Getenv(name) //nolint:forbidigo // the environment takes precedence over files
 		return err
 	})
-	for _, warning := range warnings {
-		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
-	}
+	warn(lint.FromMessages(lint.EnvFileSyntax, warnings))
 	return values, err
 }
 

@@ -56,7 +56,7 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 			if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 				return fmt.Errorf("%s is not a directory; caddy dgate init %s creates one", dir, dir)
 			}
-			if err := loadEnv(cmd, envfiles, dir); err != nil {
+			if err := loadEnv(cmd, envfiles, dir, printer(cmd)); err != nil {
 				return err
 			}
 			d := &dev{dir: dir, env: env, screen: newScreen(cmd.OutOrStdout())}

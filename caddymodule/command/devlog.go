@@ -111,7 +111,12 @@ func (s *screen) entry(e entry) {
 		s.console(e.Level, name, text)
 	case before != "" && strings.Contains(before, text): // the server repeats the module's error
 	case e.Level == "error":
-		located("error", text, s.resources.Places()).write(s.out, s.style)
+		places := s.resources.Places()
+		f := locatedError(text, places)
+		if f.File == "" {
+			f.File, f.Line = places.Named(text)
+		}
+		f.write(s.out, s.style)
 		s.failure = text
 	}
 }

@@ -12,6 +12,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/text/codeframe"
@@ -26,13 +29,19 @@ type finding struct {
 	Line    int    `json:"line,omitempty"`
 	Column  int    `json:"column,omitempty"`
 	Message string `json:"message"`
+	// Rule, Resource and Field are those of a warning. Errors have none.
+	Rule     lint.Rule     `json:"rule,omitempty"`
+	Resource lint.Resource `json:"resource,omitzero"`
+	Field    string        `json:"field,omitempty"`
 }
 
 // findingsOf returns the warnings and then the individual errors in err, each group sorted by position.
-func findingsOf(resources manifest.Resources, warnings []string, err error) []finding {
+func findingsOf(resources manifest.Resources, warnings lint.Findings, err error) []finding {
 	all, places := []finding{}, resources.Places()
-	for _, text := range warnings {
-		all = append(all, located("warning", text, places))
+	for _, w := range warnings {
+		f := finding{Level: "warning", Message: w.Message, Rule: w.Rule, Resource: w.Resource, Field: w.Field}
+		f.File, f.Line, f.Column = places.Of(w)
+		all = append(all, f)
 	}
 	inOrder(all)
 	warned := len(all)
@@ -40,7 +49,7 @@ func findingsOf(resources manifest.Resources, warnings []string, err error) []fi
 		return all
 	}
 	for _, mistake := range manifest.Mistakes(err) {
-		f := located("error", mistake.Error(), places)
+		f := locatedError(mistake.Error(), places)
 		if bad, ok := errors.AsType[*manifest.Error](mistake); ok && f.Column == 0 {
 			f.File, f.Line, f.Message = bad.File, bad.Line, bad.Err.Error()
 		}
@@ -50,16 +59,19 @@ func findingsOf(resources manifest.Resources, warnings []string, err error) []fi
 	return all
 }
 
+// asWarning returns what --strict and --ignore look at.
+func (f finding) asWarning() lint.Finding { return lint.Finding{Rule: f.Rule, Resource: f.Resource} }
+
 func inOrder(all []finding) {
 	slices.SortStableFunc(all, func(a, b finding) int {
 		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line))
 	})
 }
 
-func located(level, text string, places manifest.Places) finding {
-	f := finding{Level: level, Message: text}
-	f.File, f.Line, f.Column = places.Around(text)
-	f.Message = strings.TrimPrefix(text, f.listed())
+// locatedError returns an error with the position in the code of a module that it names, if any.
+func locatedError(text string, places manifest.Places) finding {
+	f := finding{Level: "error", Message: text}
+	f.File, f.Line, f.Column = places.InCode(text)
 	return f
 }
 
@@ -93,7 +105,8 @@ func writeFindings(out io.Writer, style codeframe.Style, all []finding) {
 }
 
 func (f finding) writeMessage(out io.Writer, style codeframe.Style) {
-	fmt.Fprintln(out, style.Paint(findingColors[f.Level], f.Level+": ")+f.listed()+f.Message)
+	text := lint.Finding{Rule: f.Rule, Message: f.listed() + f.Message}
+	fmt.Fprintln(out, style.Paint(findingColors[f.Level], f.Level+": ")+text.String())
 }
 
 // write prints a finding with an excerpt of its source.
@@ -127,4 +140,13 @@ func mayHoldSecrets(file []byte) bool {
 		return slices.ContainsFunc(k.Fields, func(f resource.Field) bool { return f.Secret }) &&
 			regexp.MustCompile(list).Match(file)
 	})
+}
+
+// printer returns a function that prints warnings that have no place in a resource file.
+func printer(cmd *cobra.Command) func(lint.Findings) {
+	return func(found lint.Findings) {
+		for _, f := range found {
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", f)
+		}
+	}
 }

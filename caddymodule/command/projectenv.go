@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/text/envfile"
 )
 
@@ -38,7 +39,7 @@ func findEnv(dir string, roots []string) string {
 
 // projectEnv reads the variables of a .env file found by [findEnv]. An invalid file causes only a warning, because it
 // may be meant for another program.
-func projectEnv(cmd *cobra.Command, file string) map[string]string {
+func projectEnv(file string, warn func(lint.Findings)) map[string]string {
 	if file == "" {
 		return nil
 	}
@@ -53,20 +54,18 @@ func projectEnv(cmd *cobra.Command, file string) map[string]string {
 	if err != nil {
 		warnings = append(warnings, "ignoring .env: "+err.Error())
 	}
-	for _, warning := range warnings {
-		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
-	}
+	warn(lint.FromMessages(lint.EnvFileSyntax, warnings))
 	return values
 }
 
 // loadEnv loads the files given with --envfile into the process environment. If the flag is absent and path is a
 // directory, it loads the nearest .env file instead.
-func loadEnv(cmd *cobra.Command, files []string, path string) error {
+func loadEnv(cmd *cobra.Command, files []string, path string, warn func(lint.Findings)) error {
 	if info, err := os.Stat(path); err != nil || !info.IsDir() || cmd.Flags().Changed("envfile") {
-		_, err := variablesOf(cmd, files)
+		_, err := variablesOf(files, warn)
 		return err
 	}
-	for name, value := range projectEnv(cmd, findEnv(path, []string{path})) {
+	for name, value := range projectEnv(findEnv(path, []string{path}), warn) {
 		if err := envfile.Setenv(name, value); err != nil {
 			return fmt.Errorf(".env: %q: %w", name, err)
 		}

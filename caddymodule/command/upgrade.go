@@ -2,11 +2,11 @@ package command
 
 import (
 	"encoding/json"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -128,7 +128,7 @@ func (r storedRoute) hasOption(policy, name string) bool {
 
 // upgradeWarnings returns a warning for each behavior change since the given feature level, listing the routes that it
 // may affect.
-func upgradeWarnings(objs []resource.Object, level int) (warnings []string) {
+func upgradeWarnings(objs []resource.Object, level int) (warnings lint.Findings) {
 	routes := storedRoutes(objs)
 	for _, change := range behaviorChanges {
 		var names []string
@@ -138,7 +138,7 @@ func upgradeWarnings(objs []resource.Object, level int) (warnings []string) {
 			}
 		}
 		if len(names) > 0 {
-			warnings = append(warnings, fmt.Sprintf(
+			warnings = append(warnings, lint.ChangedBehavior.New(
 				"changed behavior: %s. This may affect %s", change.effect, strings.Join(names, ", "),
 			))
 		}

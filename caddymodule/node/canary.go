@@ -40,9 +40,10 @@ func (p *canaryPilot) steer(ctx context.Context, t *gateway.Candidate) {
 	case !n.Store.Leads():
 	case report.State == candidate.Running && decision.Advance:
 		warnings, err := n.Writer().Advance(ctx, rec)
-		if len(warnings) > 0 {
+		for _, f := range warnings {
 			n.logger().Warn(
-				"the canary was promoted with warnings", zap.Strings("warnings", warnings),
+				"the canary was promoted with a warning", zap.String("warning", f.Message),
+				zap.String("rule", string(f.Rule)),
 				zap.String("author", rec.Author), zap.String("namespace", rec.Namespace),
 			)
 		}

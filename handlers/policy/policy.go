@@ -64,7 +64,7 @@ type TraitsAdjuster interface {
 }
 
 // Linter is a handler that warns about options that are valid but probably wrong. Lint is called without
-// Provision. Each warning continues a sentence that begins with the policy's name.
+// Provision. Each warning continues a sentence that begins with the policy's name, and has the rule plugin-NAME.
 type Linter interface {
 	Lint(LintContext) []string
 }
@@ -100,7 +100,10 @@ type Receiver interface {
 	Receive(message []byte)
 }
 
-var registry = map[string]Spec{}
+var (
+	registry = map[string]Spec{}
+	names    = map[reflect.Type]string{} // of the policies, by their handlers
+)
 
 var (
 	validName   = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
@@ -129,7 +132,7 @@ func Register(spec Spec) {
 			))
 		}
 	}
-	registry[spec.Name] = spec
+	registry[spec.Name], names[reflect.TypeOf(sample)] = spec, spec.Name
 	info := policyinfo.Policy{
 		Name: spec.Name, Help: spec.Help, Example: spec.Example, Options: options.Describe(sample),
 	}

@@ -1,9 +1,13 @@
 package policy
 
 import (
+	"reflect"
+
 	"github.com/caddyserver/caddy/v2"
+	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
 // LogWarnings logs the warnings about the options of a site's handler. Call it at the start of Provision. A nil Env
@@ -12,11 +16,21 @@ func (e *Env) LogWarnings(ctx caddy.Context, handler Handler) {
 	if e != nil && !e.Site {
 		return
 	}
-	warnings := options.SiteWarnings(handler)
-	if linter, ok := handler.(Linter); ok {
-		warnings = append(warnings, linter.Lint(LintContext{})...)
+	for _, f := range append(options.SiteWarnings(handler), Findings(handler, LintContext{})...) {
+		ctx.Logger().Warn("this directive "+f.Message, zap.String("rule", string(f.Rule)))
 	}
-	for _, warning := range warnings {
-		ctx.Logger().Warn("this directive " + warning)
+}
+
+// Findings returns the warnings of a handler with their rules. Those of a plugin have the rule plugin-NAME, where NAME
+// is that of its policy. It is for the gateway; a plugin implements [Linter].
+func Findings(handler Handler, where LintContext) lint.Findings {
+	switch h := handler.(type) {
+	case interface {
+		Findings(LintContext) lint.Findings
+	}: // a built-in policy
+		return h.Findings(where)
+	case Linter:
+		return lint.FromMessages(lint.PluginRule(names[reflect.TypeOf(handler)]), h.Lint(where))
 	}
+	return nil
 }

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -94,7 +94,7 @@ var ofState = []resource.Code{
 }
 
 // look finds what is wrong with the changes, but for what only shows when they are applied.
-func (a *attempt) look(ctx context.Context) (warnings []string, err error) {
+func (a *attempt) look(ctx context.Context) (warnings lint.Findings, err error) {
 	if err := allowed(ctx, a.changes); err != nil {
 		return nil, err
 	}
@@ -132,7 +132,7 @@ func (a *attempt) run(ctx context.Context) (Results, error) {
 }
 
 // store encrypts and proposes changes that have passed [attempt.look].
-func (a *attempt) store(ctx context.Context, warnings []string) (Results, error) {
+func (a *attempt) store(ctx context.Context, warnings lint.Findings) (Results, error) {
 	// Last of all, so that nothing is encrypted for a change that is refused.
 	if err := a.fillSecrets(a.writer.sealed(ctx)); err != nil {
 		return Results{}, err
@@ -147,7 +147,7 @@ func (a *attempt) store(ctx context.Context, warnings []string) (Results, error)
 }
 
 // propose has the operations agreed on, and waits until they are in use.
-func (a *attempt) propose(ctx context.Context, warnings []string) (Results, error) {
+func (a *attempt) propose(ctx context.Context, warnings lint.Findings) (Results, error) {
 	a.agreed = true
 	outcome, err := a.writer.Store.Propose(ctx, slices.Concat(a.ops, a.beside)...)
 	if err == nil {
@@ -196,7 +196,7 @@ func (a *attempt) compiler() Code {
 
 // compile asks the code whether it could run what the changes leave. Its mistakes are reported
 // together with those that were found before.
-func (a *attempt) compile(ctx context.Context) (warnings []string, err error) {
+func (a *attempt) compile(ctx context.Context) (warnings lint.Findings, err error) {
 	code := a.compiler()
 	if slices.ContainsFunc(a.changes, func(c Change) bool {
 		o, ok := c.Object.(*resource.Consumer)
@@ -242,18 +242,10 @@ func (a *attempt) live(ctx context.Context, outcome state.Outcome) error {
 }
 
 // expiryWarnings reports resources that have already expired.
-func expiryWarnings(changes []Change) (warnings []string) {
+func expiryWarnings(changes []Change) (warnings lint.Findings) {
 	for _, c := range changes {
-		if c.Object == nil {
-			continue
-		}
-		key := c.Object.Key()
-		if kind, ok := resource.ByName(key.Kind); ok && kind.ExpiresAt(c.Object).Passed(time.Now()) {
-			name := key.Name
-			if kind.Scope == resource.InCollection {
-				_, name, _ = strings.Cut(name, "/")
-			}
-			warnings = append(warnings, fmt.Sprintf("%s %s: its expiresAt is in the past", key.Kind, name))
+		if c.Object != nil {
+			warnings = append(warnings, lint.Expired(c.Object, time.Now())...)
 		}
 	}
 	return warnings

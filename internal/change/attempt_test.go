@@ -32,7 +32,7 @@ func TestWarnsOfWhatIsOver(t *testing.T) {
 			ExpiresAt: resource.Time{Time: end},
 		}
 		result, err := w.Put(t.Context(), key, state.Condition{})
-		if diff := cmp.Diff(want, result.Warnings); err != nil || diff != "" {
+		if diff := cmp.Diff(want, result.Warnings.Messages()); err != nil || diff != "" {
 			t.Errorf("%s: %v (-want +got):\n%s", end, err, diff)
 		}
 	}

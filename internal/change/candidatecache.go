@@ -2,23 +2,23 @@ package change
 
 import (
 	"bytes"
-	"fmt"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// cacheWarnings names the modules that call setCache, if a canary changes them or something that they may read. These
-// warnings do not fail a strict change, because no option acknowledges them.
-func (a *attempt) cacheWarnings(c *candidate.Record) (warnings []string, err error) {
+// cacheWarnings names the modules that call setCache, if a canary changes them or something that they may read.
+func (a *attempt) cacheWarnings(c *candidate.Record) (warnings lint.Findings, err error) {
 	if c.Mode != candidate.Canary {
 		return nil, nil
 	}
 	check := func(rec state.Record) {
 		obj, _ := rec.Object() // the gateway reports an unreadable module
 		if m, ok := obj.(*resource.Module); ok && bytes.Contains(m.Payload, []byte("setCache")) {
-			warnings = append(warnings, fmt.Sprintf(
+			warnings = append(warnings, lint.CanarySharesCache.At(
+				rec.Key, "payload",
 				"%s uses dgate/storage, which all clients share: cached values can hide the change from the canary, "+
 					"or pass it to other clients; if the change affects a value, give it a new cache id", rec.Key,
 			))

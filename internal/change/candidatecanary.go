@@ -38,10 +38,8 @@ func (w *Writer) TryAgain(ctx context.Context, c, stored *candidate.Record) (Res
 		}
 		changes = append(changes, one)
 	}
-	if c.Follows = stored.ID; stored.Strict {
-		ctx = Strict(ctx)
-	}
-	results, err := w.Try(ctx, c, changes...)
+	c.Follows = stored.ID
+	results, err := w.Try(asStrictAs(ctx, stored), c, changes...)
 	if resource.CodeOf(err) == resource.PreconditionFailed {
 		err = changed(err)
 	}

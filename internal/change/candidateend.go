@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -52,7 +53,7 @@ func (w *Writer) promote(
 	var strict error
 	err = w.attempts(ctx, changes, func(a *attempt) error {
 		a.promotes = true
-		warnings, err := a.look(context.WithValue(ctx, strictKey{}, nil))
+		warnings, err := a.look(Strict(ctx, lint.Options{}))
 		if err != nil {
 			return err
 		}
@@ -99,7 +100,7 @@ func checkAuthor(db *state.DB, c *Candidate) error {
 }
 
 // laterChanges warns that the verdict of a rehearsal is about resources that have been edited since it began.
-func laterChanges(db *state.DB, c *candidate.Record) (warnings []string, err error) {
+func laterChanges(db *state.DB, c *candidate.Record) (warnings lint.Findings, err error) {
 	if c.Mode != candidate.Rehearsal {
 		return nil, nil
 	}
@@ -111,8 +112,9 @@ func laterChanges(db *state.DB, c *candidate.Record) (warnings []string, err err
 			for _, rev := range t.Changes {
 				if c.Namespace == "" || rev.Key.Namespace == c.Namespace ||
 					rev.Key == (resource.Key{Kind: "namespace", Name: c.Namespace}) {
-					warnings = []string{
-						fmt.Sprintf(
+					warnings = lint.Findings{
+						lint.StaleRehearsal.At(
+							rev.Key, "",
 							"transaction %d changed %s after the rehearsal began, so its verdict may no longer hold",
 							t.Index,
 							rev.Key,
@@ -176,7 +178,7 @@ func changed(err error) error {
 
 // Advance moves a canary whose step is due to the next share of its schedule, or promotes it after the last. It does
 // nothing if the canary has been adjusted since the caller saw it as seen. The warnings are those of the promotion.
-func (w *Writer) Advance(ctx context.Context, seen *candidate.Record) (warnings []string, _ error) {
+func (w *Writer) Advance(ctx context.Context, seen *candidate.Record) (warnings lint.Findings, _ error) {
 	db, err := w.currentDB(ctx)
 	if err != nil {
 		return nil, err
@@ -186,9 +188,7 @@ func (w *Writer) Advance(ctx context.Context, seen *candidate.Record) (warnings 
 		return nil, err
 	}
 	ctx = state.WithOrigin(ctx, state.Origin{Author: c.Author, Source: sourceCanary})
-	if c.Strict {
-		ctx = Strict(ctx)
-	}
+	ctx = asStrictAs(ctx, c.Record)
 	share, more := c.Schedule.After(c.Share)
 	var results Results
 	if err = checkAuthor(db, c); err == nil && !more {
@@ -200,7 +200,7 @@ func (w *Writer) Advance(ctx context.Context, seen *candidate.Record) (warnings 
 		}
 	}
 	if err != nil || !more {
-		return results.Warnings, err
+		return strictOptions(ctx).Shown(results.Warnings), err
 	}
 	c.Share, c.Schedule.Due = share, time.Now().Add(c.Schedule.Step).UTC()
 	put, err := putCandidate(c.Record, c.Version)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -55,15 +56,23 @@ func (a *attempt) try(ctx context.Context, c *candidate.Record) (Results, error)
 	if err := a.setScope(ctx, c); err != nil {
 		return Results{}, err
 	}
-	unwritable := canaryWarnings(c)
-	if err := CheckStrict(ctx, unwritable); err != nil {
-		return Results{}, err
-	}
 	cached, err := a.cacheWarnings(c)
 	if err != nil {
 		return Results{}, err
 	}
-	c.Strict = ctx.Value(strictKey{}) != nil
+	if c.Mode == candidate.Rehearsal && a.inOwnFiles(ctx) {
+		warnings = append(
+			warnings,
+			lint.RehearsedOwnFiles.New(
+				"Caddy loads these files itself, so its next start or reload applies them, whatever the verdict",
+			),
+		)
+	}
+	warnings = slices.Concat(warnings, canaryWarnings(c), cached)
+	if err := CheckStrict(ctx, warnings); err != nil {
+		return Results{}, err
+	}
+	recordStrict(ctx, c)
 	ops, action, err := a.place(c, others)
 	if err != nil {
 		return Results{}, err
@@ -72,14 +81,10 @@ func (a *attempt) try(ctx context.Context, c *candidate.Record) (Results, error)
 	if err != nil {
 		return Results{}, err
 	}
-	if ops = append(ops, records...); c.Mode == candidate.Rehearsal && a.inOwnFiles(ctx) {
-		warnings = append(
-			warnings, "Caddy loads these files itself, so its next start or reload applies them, whatever the verdict",
-		)
-	}
+	ops = append(ops, records...)
 	a.agreed, a.kept = true, true // try again if another candidate has changed meanwhile
 	index, err := a.writer.commit(withEvent(ctx, a.db, c, action, shareOf(c)), ops...)
-	return Results{Index: index, Warnings: slices.Concat(warnings, unwritable, cached)}, err
+	return Results{Index: index, Warnings: warnings}, err
 }
 
 // inOwnFiles reports whether this node's resource files have one of the changes of a candidate.
@@ -222,10 +227,11 @@ func (a *attempt) isPublic(key resource.Key) (bool, error) {
 }
 
 // canaryWarnings names the collections that the modules of a canary cannot write to.
-func canaryWarnings(c *candidate.Record) (warnings []string) {
+func canaryWarnings(c *candidate.Record) (warnings lint.Findings) {
 	for _, one := range c.Changes {
 		if c.Mode == candidate.Canary && one.Kind == "collection" && one.Action == "created" {
-			warnings = append(warnings, fmt.Sprintf(
+			warnings = append(warnings, lint.CanaryNewCollection.At(
+				resource.Key{Kind: one.Kind, Namespace: one.Key["namespace"], Name: one.Key["name"]}, "",
 				"collection %s: writes to it fail until the canary is promoted; apply it first if modules write there",
 				one.Key["name"],
 			))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -159,7 +160,7 @@ func TestDocuments(t *testing.T) {
 // A document needs no code, and nobody waits for a routing table because of it.
 func TestDocumentsAreNotRouted(t *testing.T) {
 	w := change.Writer{Store: changetest.New(t), Code: code{
-		check: func([]change.Change) ([]string, error) { t.Error("something is compiled"); return nil, nil },
+		check: func([]change.Change) (lint.Findings, error) { t.Error("something is compiled"); return nil, nil },
 	}}
 	if _, err := w.Put(t.Context(), collection("c", ""), state.Condition{}); err != nil {
 		t.Fatal(err)

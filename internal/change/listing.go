@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -140,11 +141,12 @@ func someNames(names []string) string {
 
 // fileWarnings returns a warning for each resource file whose resources an admin request changes or deletes,
 // unless the file has been edited in the same way.
-func (a *attempt) fileWarnings(ctx context.Context) (warnings []string, err error) {
+func (a *attempt) fileWarnings(ctx context.Context) (warnings lint.Findings, err error) {
 	if ctx.Value(guardKey{}) == nil && !a.promotes || !a.found.none() {
 		return nil, nil
 	}
 	byFile, read := map[string][]string{}, false
+	subjects := map[string]resource.Key{} // of the files of which only one resource changes
 	for _, c := range a.changes {
 		file, err := a.contradictedFile(c)
 		if err != nil {
@@ -154,11 +156,15 @@ func (a *attempt) fileWarnings(ctx context.Context) (warnings []string, err erro
 			a.own, read = a.readOwnEdits(ctx), true
 		}
 		if _, edited := a.own.edits[c.Target()]; file != "" && !edited {
+			if subjects[file] = c.Target(); byFile[file] != nil {
+				delete(subjects, file)
+			}
 			byFile[file] = append(byFile[file], c.Target().String())
 		}
 	}
 	for _, file := range slices.Sorted(maps.Keys(byFile)) {
-		warnings = append(warnings, fmt.Sprintf(
+		warnings = append(warnings, lint.DefinedInFile.At(
+			subjects[file], "",
 			"the resource file %s defines %s; change the file too, or a later reload of Caddy can undo this change",
 			file, someNames(byFile[file]),
 		))

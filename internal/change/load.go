@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -32,7 +33,7 @@ const (
 type Loaded struct {
 	// Skipped are the resources that differ from the stored ones and were not applied. It is also set after an error.
 	Skipped  []Listed
-	Warnings []string
+	Warnings lint.Findings
 	// Recorded is false if some member cannot store the record yet. Except in mode [RecordOnly], all
 	// resources were applied then.
 	Recorded bool
@@ -72,7 +73,10 @@ func (w *Writer) Load(ctx context.Context, node string, listed []Listed, mode Lo
 		// valid files must not keep the node from starting
 		case loaded.withheld && mode == Edited && slices.Contains(ofState, code):
 			loaded.Warnings = append(
-				loaded.Warnings, "skipping the other edits too, which fail without those of the canary: "+err.Error(),
+				loaded.Warnings,
+				lint.FileEditSkipped.New(
+					"skipping the other edits too, which fail without those of the canary: %v", err,
+				),
 			)
 			return loaded, nil
 		default:
@@ -114,7 +118,7 @@ func (w *Writer) load(ctx context.Context, node string, listed []Listed, mode Lo
 	loaded := Loaded{Recorded: a.db.UsedLevel() >= state.LevelRollouts}
 	var changes []Change
 	var records []state.Op
-	var revived []string
+	var revived lint.Findings
 	switch {
 	case loaded.Recorded:
 		l := &loader{attempt: a, mode: mode}

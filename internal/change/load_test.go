@@ -14,6 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/internal/keyring"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -87,7 +88,7 @@ func (f *fleet) command(words ...string) (warnings []string) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	return results.Warnings
+	return results.Warnings.Messages()
 }
 
 func (f *fleet) admin() context.Context {
@@ -302,7 +303,7 @@ func TestFileWarnings(t *testing.T) {
 	f.load("A", change.Edited, "s=1", "k=1", "x=1", "s2=1")
 	f.load("A", change.Edited, "s=1", "k=1", "x=1")
 	if _, err := f.Plan(
-		change.Strict(f.admin()), fleetChanges([]string{"k"})...,
+		change.Strict(f.admin(), lint.Options{Strictness: lint.Strict}), fleetChanges([]string{"k"})...,
 	); err == nil || !strings.Contains(err.Error(), "f.yaml") {
 		t.Errorf("a strict plan returns %v", err)
 	}
@@ -346,7 +347,7 @@ func TestRevivedCredentialWarns(t *testing.T) {
 	f := newFleet(t, state.LevelRollouts)
 	f.load("a", change.Edited, "k=1")
 	f.command("k")
-	if warnings := f.load("a", change.Edited, "k=2").Warnings; len(warnings) != 1 ||
+	if warnings := f.load("a", change.Edited, "k=2").Warnings.Messages(); len(warnings) != 1 ||
 		!strings.Contains(warnings[0], "token k was deleted, and is created again") {
 		t.Errorf("warnings: %q", warnings)
 	}

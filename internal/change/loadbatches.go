@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -33,7 +34,7 @@ func pick(changes []Change, indexes []int) []Change {
 }
 
 // PlanBatches returns the warnings and errors of storing any number of resources, and changes nothing.
-func (w *Writer) PlanBatches(ctx context.Context, changes []Change) (warnings []string, err error) {
+func (w *Writer) PlanBatches(ctx context.Context, changes []Change) (warnings lint.Findings, err error) {
 	batches, needs, err := w.divide(changes)
 	if err == nil && len(batches) < 2 {
 		plan, err := w.Plan(ctx, changes...)
@@ -44,14 +45,15 @@ func (w *Writer) PlanBatches(ctx context.Context, changes []Change) (warnings []
 		plan, err = w.Plan(ctx, pick(changes, slices.Concat(needs[i], batches[i]))...)
 		warnings = append(warnings, plan.Warnings...)
 	}
-	slices.Sort(warnings)
-	return slices.Compact(warnings), err
+	return warnings.Unique(), err
 }
 
 // applyListed stores resources and the records of their files, in one transaction if they fit. Otherwise it checks all
 // batches before it stores the first. The node's own record precedes the batches and their listings follow them, so
 // that after an interruption the same files count as an edit, and the previous files as a rollback.
-func (w *Writer) applyListed(ctx context.Context, changes []Change, records []state.Op) (warnings []string, err error) {
+func (w *Writer) applyListed(
+	ctx context.Context, changes []Change, records []state.Op,
+) (warnings lint.Findings, err error) {
 	batches, _, err := w.divide(changes)
 	if err != nil {
 		return nil, err
@@ -97,7 +99,9 @@ func (w *Writer) storeRecords(ctx context.Context, records []state.Op, skip func
 	return err
 }
 
-func (w *Writer) applyWith(ctx context.Context, changes []Change, records []state.Op) (warnings []string, err error) {
+func (w *Writer) applyWith(
+	ctx context.Context, changes []Change, records []state.Op,
+) (warnings lint.Findings, err error) {
 	err = w.attempts(ctx, changes, func(a *attempt) error {
 		a.beside = records
 		results, err := a.run(ctx)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -13,7 +14,7 @@ import (
 // countingCode counts the resources that it checks.
 type countingCode struct{ checked int }
 
-func (c *countingCode) Check(_ context.Context, _ *state.DB, changes []change.Change) ([]string, error) {
+func (c *countingCode) Check(_ context.Context, _ *state.DB, changes []change.Change) (lint.Findings, error) {
 	c.checked += len(changes)
 	return nil, nil
 }
@@ -54,7 +55,7 @@ type interruptingCode struct {
 	stop func() bool
 }
 
-func (c *interruptingCode) Check(context.Context, *state.DB, []change.Change) ([]string, error) {
+func (c *interruptingCode) Check(context.Context, *state.DB, []change.Change) (lint.Findings, error) {
 	if c.stop() {
 		return nil, errors.New("interrupted")
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -34,8 +35,9 @@ type loader struct {
 	before, after map[string]uint64
 	items         []item
 	records       []state.Op
-	revived       []string // warnings about deleted credentials that are applied again, and about withheld resources
-	withholds     bool     // whether there are any
+	// warnings about deleted credentials that are applied again, and about withheld resources
+	revived   lint.Findings
+	withholds bool // whether there are any
 }
 
 // item is the decision about one resource.
@@ -98,7 +100,10 @@ func (l *loader) plan(ctx context.Context, node string, listed []Listed) error {
 				resource.MustKind(key.Kind).Credential {
 				l.revived = append(
 					l.revived,
-					key.String()+" was deleted, and is created again because its entry in "+it.File+" has changed",
+					lint.RevivedCredential.At(
+						key, "", "%s was deleted, and is created again because its entry in %s has changed", key,
+						it.File,
+					),
 				)
 			}
 			return err

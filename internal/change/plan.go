@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -14,7 +15,7 @@ type Plan struct {
 	Index uint64
 	// Each has what would become of each change, in order.
 	Each     []Planned
-	Warnings []string
+	Warnings lint.Findings
 }
 
 // Planned is what one change would do.

@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"slices"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -130,7 +131,7 @@ type storedCodeOnly struct {
 
 // Check implements [Code]. A module without a payload is invalid, and the checker skips invalid modules and the
 // bundles of the routes that use them.
-func (s storedCodeOnly) Check(ctx context.Context, db *state.DB, changes []Change) ([]string, error) {
+func (s storedCodeOnly) Check(ctx context.Context, db *state.DB, changes []Change) (lint.Findings, error) {
 	changes = slices.Clone(changes)
 	for i, c := range changes {
 		if m, ok := c.Object.(*resource.Module); ok {

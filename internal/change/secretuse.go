@@ -2,11 +2,11 @@ package change
 
 import (
 	"bytes"
-	"fmt"
 	"iter"
 	"maps"
 	"slices"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -47,12 +47,12 @@ func checkUnused(db *state.DB, secret resource.Key) error {
 
 // secretWarnings tells which policies have no secret after the changes, or one that they cannot work with. It is no
 // mistake: the right secret can come later, as when files have all but the secrets.
-func (a *attempt) secretWarnings() (warnings []string, err error) {
+func (a *attempt) secretWarnings() (warnings lint.Findings, err error) {
 	after := make(map[resource.Key]resource.Object, len(a.changes))
 	var users []resource.PolicyHolder
 	for _, c := range a.changes {
 		after[c.Target()] = c.Object
-		warnings = append(warnings, resource.UnexpandedWarnings(c.Object)...)
+		warnings = append(warnings, lint.Guessable(c.Object)...)
 		if user, ok := c.Object.(resource.PolicyHolder); ok && user.Validate() == nil {
 			users = append(users, user)
 		}
@@ -63,41 +63,40 @@ func (a *attempt) secretWarnings() (warnings []string, err error) {
 	}
 	for _, user := range append(users, others...) {
 		for _, use := range resource.SecretUses(user) {
-			problem, err := a.secretProblem(use, after)
+			found, err := a.secretProblems(use, after)
 			if err != nil {
 				return nil, err
 			}
-			if problem != "" {
-				warnings = append(
-					warnings, fmt.Sprintf("%s %s: %s: %s", user.Key().Kind, user.Key().Name, use.Field, problem),
-				)
-			}
+			warnings = append(warnings, found.Under(use.Field, use.Field+": ").Of(user.Key())...)
 		}
 	}
 	return warnings, nil
 }
 
-// secretProblem says why a policy or a service cannot work with its secret, if that is known here.
-func (a *attempt) secretProblem(use resource.SecretUse, after map[resource.Key]resource.Object) (string, error) {
-	key := use.Secret
-	value, there, err := a.secretAfter(key, after)
+// secretProblems says why a policy or a service cannot work with its secret, if that is known here.
+func (a *attempt) secretProblems(
+	use resource.SecretUse, after map[resource.Key]resource.Object,
+) (found lint.Findings, _ error) {
+	name := use.Secret.Name
+	value, there, err := a.secretAfter(use.Secret, after)
 	switch {
 	case err != nil:
-		return "", err
+		return nil, err
 	case !there:
-		return fmt.Sprintf("secret %s does not exist; requests get 503 until it is created", key.Name), nil
-	case value != "" && use.Problem != nil:
+		found.Add(lint.MissingSecret, "", "secret %s does not exist; requests get 503 until it is created", name)
+	case value == "":
+	case use.Problem != nil:
 		if problem := use.Problem(value); problem != "" {
-			return fmt.Sprintf("the secret %s %s", key.Name, problem), nil
+			found.Add(lint.UnusableSecret, "", "the secret %s %s", name, problem)
 		}
-		return "", nil
-	case value == "" || a.writer.Needs == nil:
-		return "", nil
+	case a.writer.Needs != nil:
+		if needs := a.writer.Needs(use.Step, value); needs != "" {
+			found.Add(
+				lint.UnusableSecret, "", "the secret %s must have %s; requests get 503 until it does", name, needs,
+			)
+		}
 	}
-	if needs := a.writer.Needs(use.Step, value); needs != "" {
-		return fmt.Sprintf("the secret %s must have %s; requests get 503 until it does", key.Name, needs), nil
-	}
-	return "", nil
+	return found, nil
 }
 
 // secretAfter is the value of a secret after the changes, or "" if that cannot be read here.

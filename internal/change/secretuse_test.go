@@ -74,16 +74,16 @@ func TestSecretWarnings(t *testing.T) {
 				t.Fatal(err)
 			}
 			plan, err := w.Plan(t.Context(), tt.changes...)
-			if err != nil || !slices.Equal(plan.Warnings, tt.want) {
-				t.Errorf("got %q, %v", plan.Warnings, err)
+			if err != nil || !slices.Equal(plan.Warnings.Messages(), tt.want) {
+				t.Errorf("got %q, %v", plan.Warnings.Messages(), err)
 			}
 			bare := change.Writer{Store: w.Store}
 			plan, err = bare.Plan(t.Context(), tt.changes...)
 			tt.want = slices.DeleteFunc(slices.Clone(tt.want), func(w string) bool {
 				return strings.Contains(w, "must have")
 			})
-			if err != nil || !slices.Equal(plan.Warnings, tt.want) {
-				t.Errorf("without a sealer: got %q, %v", plan.Warnings, err)
+			if err != nil || !slices.Equal(plan.Warnings.Messages(), tt.want) {
+				t.Errorf("without a sealer: got %q, %v", plan.Warnings.Messages(), err)
 			}
 		})
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -165,7 +166,7 @@ func (l *loader) markWithheld(ctx context.Context) error {
 	}
 	if all = l.withReferrers(all); len(all) > 0 {
 		l.withholds = true
-		l.revived = append(l.revived, fmt.Sprintf(
+		l.revived = append(l.revived, lint.FileEditSkipped.New(
 			"skipping %s: the change is that of a canary that is running or was aborted; "+
 				"undo it in the files, or apply them with dgate-cli apply -f %s", itemNames(all), all[0].File,
 		))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -88,7 +89,9 @@ func TestApplyOwnFiles(t *testing.T) {
 			{Object: fleetObject("s=2"), File: "f.yaml"}, {Object: fleetObject("x=2"), File: "f.yaml"},
 		}, nil
 	}
-	ctx := state.WithOrigin(change.Strict(f.admin()), state.Origin{Source: "file"})
+	ctx := state.WithOrigin(
+		change.Strict(f.admin(), lint.Options{Strictness: lint.Strict}), state.Origin{Source: "file"},
+	)
 	for _, other := range []string{"s=3", "x=3", "x"} {
 		if _, err := f.Plan(ctx, fleetChanges([]string{other})...); err == nil ||
 			!strings.Contains(err.Error(), "change the file too") {
@@ -156,7 +159,9 @@ func TestPromotionChecks(t *testing.T) {
 			Share:    1,
 			Schedule: &candidate.Schedule{Shares: []float64{1}, Step: time.Second},
 		}
-		f.must(f.Try(change.Strict(f.admin()), rec, change.Change{Object: service}))
+		f.must(f.Try(
+			change.Strict(f.admin(), lint.Options{Strictness: lint.Strict}), rec, change.Change{Object: service},
+		))
 		f.must(f.Apply(t.Context(), tt.meanwhile))
 		_, err := f.Advance(t.Context(), rec)
 		left, _ := change.StoredCandidates(f.store.DB())
@@ -193,5 +198,33 @@ func TestStartWithDependentEdit(t *testing.T) {
 	)
 	if err != nil || len(loaded.Warnings) != 2 || isStored(t, f.store, doc.Key()) {
 		t.Errorf("error %v, warnings %q", err, loaded.Warnings)
+	}
+}
+
+// The leader promotes a canary long after the command that started it, with that command's --strict and --ignore.
+func TestPromotionKeepsItsFindingOptions(t *testing.T) {
+	const recent = "dropped-header"
+	for name, tt := range map[string]struct {
+		options  lint.Options
+		appears  lint.Rule // while the canary runs
+		promoted bool
+	}{
+		"strict":  {lint.Options{Strictness: lint.Strict}, recent, true},
+		"all":     {lint.Options{Strictness: lint.StrictAll}, recent, false},
+		"ignored": {lint.Options{Strictness: lint.Strict, Ignore: []string{"guard-removed"}}, lint.GuardRemoved, true},
+		"other":   {lint.Options{Strictness: lint.Strict, Ignore: []string{recent}}, lint.GuardRemoved, false},
+	} {
+		f := newFleet(t, state.FeatureLevel)
+		service := fleetObject("s=1")
+		rec := &candidate.Record{
+			Mode: candidate.Canary, Share: 1, Schedule: &candidate.Schedule{Shares: []float64{1}, Step: time.Second},
+		}
+		f.must(f.Try(change.Strict(f.admin(), tt.options), rec, change.Change{Object: service}))
+		f.Code = code{check: func([]change.Change) (lint.Findings, error) {
+			return lint.Findings{tt.appears.New("a warning")}, nil
+		}}
+		if _, err := f.Advance(t.Context(), rec); isStored(t, f.store, service.Key()) != tt.promoted {
+			t.Errorf("%s: error %v, want promoted: %t", name, err, tt.promoted)
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -28,7 +29,7 @@ type follower interface {
 type Code interface {
 	// Check compiles what changes would alter on top of what db has. Mistakes are for the writer
 	// of the change; warnings are things to look at in a change that is accepted.
-	Check(ctx context.Context, db *state.DB, changes []Change) (warnings []string, err error)
+	Check(ctx context.Context, db *state.DB, changes []Change) (warnings lint.Findings, err error)
 	// Live blocks until requests to this node are served from a table that has everything up
 	// to index.
 	Live(ctx context.Context, index uint64) error
@@ -89,7 +90,7 @@ type Result struct {
 	// Object is the resource as it is stored now; nil after a removal.
 	Object resource.Object
 	// Warnings are things to look at.
-	Warnings []string
+	Warnings lint.Findings
 }
 
 // Results is what became of several changes.
@@ -101,7 +102,7 @@ type Results struct {
 	Transaction uint64
 	// Each has a result for each change, in order; the warnings are not repeated there.
 	Each     []Result
-	Warnings []string
+	Warnings lint.Findings
 }
 
 // Put stores a resource.

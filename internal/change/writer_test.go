@@ -11,17 +11,18 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
 // code is a [change.Code] of functions; a nil one does nothing.
 type code struct {
-	check func([]change.Change) ([]string, error)
+	check func([]change.Change) (lint.Findings, error)
 	live  func(context.Context, uint64) error
 }
 
-func (c code) Check(_ context.Context, _ *state.DB, changes []change.Change) ([]string, error) {
+func (c code) Check(_ context.Context, _ *state.DB, changes []change.Change) (lint.Findings, error) {
 	if c.check == nil {
 		return nil, nil
 	}
@@ -122,7 +123,7 @@ func TestRefusals(t *testing.T) {
 		},
 		"the code refuses": {
 			changes: []change.Change{{Object: service("a", "http://a")}},
-			code: code{check: func([]change.Change) ([]string, error) {
+			code: code{check: func([]change.Change) (lint.Findings, error) {
 				return nil, errors.Join(
 					resource.Invalid("payload", "", "m.ts:1:6: expected ;"),
 					resource.Invalid("payload", "", "m.ts:2:1: no such import"),
@@ -133,8 +134,10 @@ func TestRefusals(t *testing.T) {
 			fields:   []string{"payload", "payload"},
 		},
 		"the code fails": {
-			changes:  []change.Change{{Object: service("a", "http://a")}},
-			code:     code{check: func([]change.Change) ([]string, error) { return nil, errors.New("disk on fire") }},
+			changes: []change.Change{{Object: service("a", "http://a")}},
+			code: code{
+				check: func([]change.Change) (lint.Findings, error) { return nil, errors.New("disk on fire") },
+			},
 			wantCode: resource.Internal, want: "disk on fire",
 		},
 	}
@@ -170,11 +173,11 @@ func TestRefusals(t *testing.T) {
 func TestApplyIsAllOrNothing(t *testing.T) {
 	store := changetest.New(t)
 	var seen []string
-	w := change.Writer{Store: store, Code: code{check: func(changes []change.Change) ([]string, error) {
+	w := change.Writer{Store: store, Code: code{check: func(changes []change.Change) (lint.Findings, error) {
 		for _, c := range changes {
 			seen = append(seen, c.Target().String())
 		}
-		return []string{"look at this"}, nil
+		return lint.Findings{{Message: "look at this"}}, nil
 	}}}
 	ns := &resource.Namespace{Name: "ns1"}
 	inside := service("s", "http://s")
@@ -186,7 +189,7 @@ func TestApplyIsAllOrNothing(t *testing.T) {
 	if diff := cmp.Diff([]string{"service ns1/s", "namespace ns1"}, seen); diff != "" {
 		t.Errorf("changes the code saw (-want +got):\n%s", diff)
 	}
-	if len(results.Each) != 2 || !results.Each[1].Created || results.Warnings[0] != "look at this" {
+	if len(results.Each) != 2 || !results.Each[1].Created || results.Warnings[0].Message != "look at this" {
 		t.Errorf("results: %+v", results)
 	}
 	_, err = w.Apply(t.Context(), change.Change{Object: service("t", "http://t")}, change.Change{Key: ns.Key()})

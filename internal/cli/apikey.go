@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -42,7 +43,7 @@ func runCreateKey(ctx context.Context, s *session, client *adminclient.Client, i
 	}
 	if !in.needsValue() {
 		if resource.Unexpanded(in.word("value")) {
-			s.warn([]string{"value " + resource.UnexpandedProblem})
+			s.warn(lint.GuessableCredential.At(in.key(), "value", "value %s", resource.UnexpandedProblem))
 		}
 		if err := s.checkStrict(); err != nil {
 			return err
@@ -63,7 +64,7 @@ func runCreateKey(ctx context.Context, s *session, client *adminclient.Client, i
 	broken := make(chan os.Signal, 1)
 	signal.Notify(broken, syscall.SIGPIPE) // so that a closed pipe is a write error
 	defer signal.Stop(broken)
-	s.warn(written.Warnings)
+	s.warn(written.Warnings...)
 	fmt.Fprintln(s.stderr, "keep the value: it is not stored, and cannot be shown again")
 	delete(in.values, "hash")
 	in.values["value"] = quote(text)

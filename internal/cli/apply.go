@@ -17,6 +17,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/text/envfile"
@@ -104,7 +105,7 @@ and 2 if it is aborted.` + filesHelp,
 	in.register(s, cmd)
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the plan without applying it")
-	try.register(cmd)
+	try.register(s, cmd)
 	return cmd
 }
 
@@ -217,7 +218,7 @@ func (f *fileInput) withPlan(
 	}
 	locate := files.Resources.Places().Located
 	for _, r := range files.Resources { // the server gets only the hashes of keys and tokens
-		s.warnAt(resource.UnexpandedWarnings(r.Object), locate)
+		s.warnAt(lint.Guessable(r.Object), locate)
 	}
 	s.warnAt(p.effects.Warnings, locate)
 	return use(client, p)
@@ -226,7 +227,7 @@ func (f *fileInput) withPlan(
 // loadEnv adds the variables of files to the environment.
 func (s *session) loadEnv(cmd *cobra.Command, files []string) error {
 	warnings, err := envfile.Load(files, s.program.Setenv)
-	s.warn(warnings)
+	s.warn(lint.FromMessages(lint.EnvFileSyntax, warnings)...)
 	if !cmd.Flags().Changed("follow") { // its default was read before the files
 		s.flags.follow, _ = strconv.ParseBool(s.program.Getenv("DGATE_FOLLOW_REDIRECTS"))
 	}
@@ -306,7 +307,11 @@ func (s *session) unlisted(
 		}
 	}
 	if len(within) == 0 {
-		s.warn([]string{"--prune deletes nothing: the files list no namespaced resource; select a namespace with -n"})
+		s.warn(
+			lint.NothingPruned.New(
+				"--prune deletes nothing: the files list no namespaced resource; select a namespace with -n",
+			),
+		)
 	}
 	status := s.statusLine()
 	status.set("listing stored resources")

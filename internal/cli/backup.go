@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -247,11 +246,10 @@ func (s *session) restore(cmd *cobra.Command, name, identity string, path ...str
 	} else {
 		counting.end(", at index " + oneLine(answer.Header.Get("X-DGate-Index")))
 	}
-	var body struct{ Warnings []string }
-	if err := json.Unmarshal(answer.Body, &body); err != nil {
-		return fmt.Errorf("read response: %w", err)
+	for _, f := range answer.Findings() {
+		f.Message = oneLine(f.Message)
+		s.warn(f)
 	}
-	s.warnAt(body.Warnings, oneLine)
 	return nil
 }
 

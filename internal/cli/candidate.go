@@ -18,6 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
 // candidateCommand is about changes that are tried.
@@ -112,7 +113,7 @@ func (s *session) checkCanaries(ctx context.Context, client *adminclient.Client,
 		if fail {
 			return errors.New(text)
 		}
-		s.warn([]string{text})
+		s.warn(lint.CanaryStillRunning.New("%s", text))
 	}
 	return s.checkStrict()
 }

@@ -106,15 +106,15 @@ func TestApplyOfRevertedCanary(t *testing.T) {
 	const same = "nothing to change; 1 resource is as listed\n"
 	text := func(name string) string {
 		return "a running canary still changes service default/" + name +
-			", and may be promoted; to stop it, run dgate-cli candidate abort\n"
+			", and may be promoted; to stop it, run dgate-cli candidate abort"
 	}
 	for _, tt := range []struct {
 		canary, flags string
 		want          result
 	}{
-		{"new", "--yes", result{0, same, "warning: " + text("s")}},
-		{"new", "--rehearse 1s", result{1, same, text("s")}},
-		{"added", "--canary 5% --prune", result{1, same, text("t")}},
+		{"new", "--yes", result{0, same, "warning: " + text("s") + " [canary-still-running]\n"}},
+		{"new", "--rehearse 1s", result{1, same, text("s") + "\n"}},
+		{"added", "--canary 5% --prune", result{1, same, text("t") + "\n"}},
 		{"added", "--canary 5%", result{0, same, ""}},
 	} {
 		sh.run(t, "apply --canary 5% -f FILES/"+tt.canary+".yaml")

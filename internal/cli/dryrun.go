@@ -32,7 +32,7 @@ func (s *session) dryRun(ctx context.Context, cmd *cobra.Command, client *adminc
 		if err != nil {
 			return withLinked(ctx, client, in.key(), err)
 		}
-		s.warn(effects.Warnings)
+		s.warn(effects.Warnings...)
 		all.Index, all.ReadOnly, all.Results = effects.Index, effects.ReadOnly, append(all.Results, effects.Each...)
 	}
 	data, err := resource.PlainJSON(all)

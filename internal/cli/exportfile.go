@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -64,12 +65,10 @@ func (o *outputFile) commit(s *session) error {
 		return err
 	}
 	if o.body.size > manifest.MaxExport {
-		s.warn([]string{
-			fmt.Sprintf(
-				"apply reads at most %s from one file; export one namespace at a time, with -n",
-				size(manifest.MaxExport),
-			),
-		})
+		s.warn(lint.ExportTooLarge.New(
+			"apply reads at most %s from one file; export one namespace at a time, with -n",
+			size(manifest.MaxExport),
+		))
 	}
 	content := io.MultiReader(strings.NewReader(o.encoder.Header()), body)
 	if o.dir == "" {

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
@@ -28,7 +29,7 @@ type flags struct {
 	verbose   bool
 	version   bool
 
-	strict bool // only for commands that change resources
+	findings lint.Options // only for commands that change resources
 
 	// Those of documents only.
 	limit  int
@@ -89,7 +90,7 @@ func (s *session) client(given func(flag string) bool) (*adminclient.Client, err
 	if err := s.credentials(&options, given); err != nil {
 		return nil, err
 	}
-	options.Trace, options.Strict, options.Warn = s.trace(), s.flags.strict, s.warn
+	options.Trace, options.Findings, options.Warn = s.trace(), s.flags.findings, s.warn
 	return adminclient.New(options)
 }
 

@@ -85,7 +85,7 @@ transaction 3, TIME (command)
 }
 `},
 		{"revert 5", "\n~ service default/s\n    urls: http://b → http://a\ndone, at index 6\n"},
-		{"revert 5", "\nwarning: there is nothing to undo: everything is as it was before\n"},
+		{"revert 5", "\nwarning: there is nothing to undo: everything is as it was before [nothing-to-undo]\n"},
 		{"rollback service", "\ninput error: rollback takes a kind and a name, as in rollback route users\n"},
 		{"rollback service s", "\n~ service default/s\n    urls: http://a → http://b\ndone, at index 7\n"},
 		{"rollback service s --to 4", "\n~ service default/s\n    urls: http://b → http://a\ndone, at index 8\n"},

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient/original"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -229,7 +230,7 @@ func inGeneral(u original.Unread) original.Unread {
 
 // checkStrict fails if --strict is set and there are warnings or skipped resources.
 func (im *importer) checkStrict() error {
-	if im.session.flags.strict && im.report() != nil {
+	if im.session.flags.findings.Strictness != lint.Lenient && im.report() != nil {
 		return errors.New("--strict: the import would be incomplete; nothing was stored")
 	}
 	return im.session.checkStrict()

@@ -130,15 +130,16 @@ func (im *importer) convertKong(files []kong.File, options kong.Options) (*kong.
 		lines[group(f)] = append(lines[group(f)], fmt.Sprint(f.Line))
 	}
 	eachGroup(result.Findings, group, func(f *kong.Finding, _ string) {
-		warning := fmt.Sprintf("%s:%d: %s", f.File, f.Line, f)
+		warning := f.Warning()
 		if others := lines[group(f)][1:]; len(others) > 0 {
-			warning += " (also at " + strings.Join(others[:min(len(others), shown)], ", ")
+			warning.Message += " (also at " + strings.Join(others[:min(len(others), shown)], ", ")
 			if len(others) > shown {
-				warning += fmt.Sprintf(" and %d more", len(others)-shown)
+				warning.Message += fmt.Sprintf(" and %d more", len(others)-shown)
 			}
-			warning += ")"
+			warning.Message += ")"
 		}
-		im.session.warn([]string{oneLine(warning)})
+		warning.Message = oneLine(warning.Message)
+		im.session.warn(warning)
 	})
 	return result, nil
 }

@@ -71,7 +71,7 @@ plugins: [{ name: jwt }, { name: custom }]`
 	if got.Code != 2 ||
 		!strings.Contains(
 			got.Stderr,
-			"warning: -:9: not converted: plugin custom has no equivalent and may be a guard; route all responds 501\n",
+			"warning: -:9: not converted: plugin custom has no equivalent and may be a guard; route all responds 501 [kong-blocked]\n",
 		) {
 		t.Errorf("%+v", got)
 	}

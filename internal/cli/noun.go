@@ -181,7 +181,7 @@ func runCreate(ctx context.Context, s *session, client *adminclient.Client, in *
 	if note := replaced(in.kind, in.key(), before, written.Object); note != "" {
 		fmt.Fprintln(s.stderr, note)
 	}
-	s.warn(written.Warnings)
+	s.warn(written.Warnings...)
 	return s.print(in.kind, in.echo(s.terminal))
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/importer/openapi"
 	"github.com/dgate-io/caddy-dgate/internal/importer/reimport"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -127,8 +128,11 @@ func (im *importer) mergeServices(
 		old, exists := target.Stored(service.Key()).(*resource.Service)
 		if !exists && len(guarded) > 0 {
 			service.Use = guarded[0].Use
-			found.Warnings = append(found.Warnings, openapi.Warning{Place: "servers", Problem: fmt.Sprintf(
-				"needs the new service %s, which gets the steps of %s", service.Name, guarded[0].Name)})
+			found.Warnings = append(found.Warnings, openapi.Warning{
+				Rule: lint.ImportChangesAccess, Resource: service.Key(), Place: "servers",
+				Problem: fmt.Sprintf(
+					"needs the new service %s, which gets the steps of %s", service.Name, guarded[0].Name),
+			})
 		}
 		switch {
 		case !exists && service.URLs == nil:
@@ -139,11 +143,14 @@ func (im *importer) mergeServices(
 		}
 		// Generators give many APIs the same title. After a first import, other URLs are the user's edit.
 		if !again && service.URLs != nil && !slices.Contains(old.URLs, service.URLs[0]) {
-			found.Warnings = append(found.Warnings, openapi.Warning{Place: "info.title", Problem: fmt.Sprintf(
-				"selects the existing service %s, which does not lead to %s; if this is another API, create a service and pass --service",
-				service.Name,
-				service.URLs[0],
-			)})
+			found.Warnings = append(found.Warnings, openapi.Warning{
+				Rule: lint.OpenAPIServer, Resource: service.Key(), Place: "info.title",
+				Problem: fmt.Sprintf(
+					"selects the existing service %s, which does not lead to %s; if this is another API, create a service and pass --service",
+					service.Name,
+					service.URLs[0],
+				),
+			})
 		}
 	}
 	return services, nil
@@ -256,11 +263,17 @@ func (im *importer) writeOpenAPI(file string, found *openapi.Found) error {
 func (im *importer) warn(file string, warnings []openapi.Warning) {
 	group := func(w openapi.Warning) openapi.Warning {
 		if !im.session.flags.verbose && !strings.Contains(w.Place, "x-kong-") {
-			w.Place = ""
+			w.Place, w.Resource = "", resource.Key{}
 		}
 		return w
 	}
+	// Accepting the first warning of a group must not hide the others.
+	warnings = slices.DeleteFunc(slices.Clone(warnings), func(w openapi.Warning) bool {
+		return im.session.flags.findings.Accepts(w.Finding(""))
+	})
 	eachGroup(warnings, group, func(w openapi.Warning, more string) {
-		im.session.warn([]string{oneLine(file + ": " + w.Place + " " + w.Problem + more)})
+		found := w.Finding(file + ": ")
+		found.Message = oneLine(found.Message + more)
+		im.session.warn(found)
 	})
 }

@@ -32,7 +32,7 @@ func TestImportOpenAPI(t *testing.T) {
 		"typo.yaml":    "{openapi: 3.1.0, paths: {a: {}, b: {}}}",
 	})
 	sh.must(t, "ns mk shop")
-	warning := "warning: FILES/api.yaml: paths./orders.get.parameters[1].schema.format is not checked: it is an unknown format (and 1 more)\n" +
+	warning := "warning: FILES/api.yaml: paths./orders.get.parameters[1].schema.format is not checked: it is an unknown format (and 1 more) [openapi-unchecked]\n" +
 		"note: browsers on other origins need a cors step, or --preflight if the API handles CORS itself\n"
 	plan := "+ service shop/Orders\n+ route shop/listOrders\n2 to create, 0 to change, 0 to delete; 0 resources are as listed\nimported\n"
 	if diff := cmp.Diff(result{0, plan, warning}, sh.run(t, "import FILES/api.yaml -n shop")); diff != "" {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -238,12 +239,7 @@ func (p *plan) ask(ctx context.Context, client *adminclient.Client) error {
 	if err != nil {
 		return err
 	}
-	seen := map[string]bool{} // a resource can be in several plans
-	p.effects.Warnings = slices.DeleteFunc(append(p.effects.Warnings, across...), func(w string) bool {
-		repeated := seen[w]
-		seen[w] = true
-		return repeated
-	})
+	p.effects.Warnings = append(p.effects.Warnings, across...).Unique() // a resource can be in several plans
 	whole := map[string]any{"index": p.effects.Index, "results": results}
 	if p.effects.ReadOnly {
 		whole["readOnly"] = true
@@ -255,7 +251,7 @@ func (p *plan) ask(ctx context.Context, client *adminclient.Client) error {
 // apply makes the changes of the plan: all or none, or all or none of each part. It returns the indexes of the
 // transactions, also after an error.
 func (p *plan) apply(
-	ctx context.Context, client *adminclient.Client, warn func([]string),
+	ctx context.Context, client *adminclient.Client, warn func(...lint.Finding),
 ) (indexes []uint64, err error) {
 	ops := p.guarded()
 	for i, part := range p.parts {
@@ -271,7 +267,7 @@ func (p *plan) apply(
 		if err != nil {
 			return nil, p.refused(err)
 		}
-		warn(done.Warnings)
+		warn(done.Warnings...)
 		if differs(done) {
 			indexes = append(indexes, done.Index)
 		}
@@ -281,7 +277,7 @@ func (p *plan) apply(
 
 // warningsAcrossParts plans the routing changes of all parts together. Parts that are harmless alone can open a
 // path in combination: one deletes a guarded route, and another adds a wider one.
-func (p *plan) warningsAcrossParts(ctx context.Context, client *adminclient.Client) ([]string, error) {
+func (p *plan) warningsAcrossParts(ctx context.Context, client *adminclient.Client) (lint.Findings, error) {
 	var ops []adminclient.Operation
 	parts := map[int]bool{}
 	additive := true // a new route opens the same requests whichever other routes are added
@@ -309,8 +305,10 @@ func (p *plan) warningsAcrossParts(ctx context.Context, client *adminclient.Clie
 		return nil, err
 	}
 	if len(divided.parts) > 1 {
-		return []string{
-			"the routing changes do not fit in one transaction, so their combined exposure is not checked; apply fewer at a time, or run audit afterwards",
+		return lint.Findings{
+			lint.ExposureUnchecked.New(
+				"the routing changes do not fit in one transaction, so their combined exposure is not checked; apply fewer at a time, or run audit afterwards",
+			),
 		}, nil
 	}
 	together, err := client.Plan(ctx, ops)

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/text/envfile"
 	"github.com/dgate-io/caddy-dgate/internal/version"
 )
@@ -99,12 +100,13 @@ func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout
 
 // session is one run.
 type session struct {
-	program Program
-	stdin   io.Reader
-	stdout  io.Writer
-	stderr  io.Writer
-	flags   flags
-	warned  map[string]bool // the warnings printed so far
+	program  Program
+	stdin    io.Reader
+	stdout   io.Writer
+	stderr   io.Writer
+	flags    flags
+	warnings lint.Findings         // those printed so far
+	printed  map[lint.Finding]bool // the same as a set
 
 	terminal bool // whether stdout is one
 

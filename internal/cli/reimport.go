@@ -129,7 +129,7 @@ func (im *importer) reconcile(
 	if !t.exists {
 		p.Put = slices.Insert(p.Put, 0, resource.Object(t.namespace))
 	}
-	im.session.warn(p.Warnings)
+	im.session.warn(p.Warnings...)
 	if others := t.Others(); im.prune && others != nil {
 		fmt.Fprintf(im.session.stderr, "note: --prune leaves the resources of other imports: %s\n", firstFew(others))
 	}

@@ -32,7 +32,7 @@ func runSet(ctx context.Context, s *session, client *adminclient.Client, in *inp
 	if err != nil {
 		return in.withHint(err)
 	}
-	s.warn(written.Warnings)
+	s.warn(written.Warnings...)
 	return s.print(in.kind, withoutFiles(in.kind, written.Object))
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/duration"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
 // statsFlags are the help texts of the flags of stats, which are named like the parameters of the admin API.
@@ -118,10 +119,9 @@ func screenStep(query url.Values, now time.Time) time.Duration {
 // warnMissing names the nodes whose data a result lacks.
 func (s *session) warnMissing(nodes []string) {
 	if len(nodes) > 0 {
-		fmt.Fprintf(
-			s.stderr,
-			"warning: no data from %s: unreachable, or of an older release\n",
-			oneLine(strings.Join(nodes, ", ")),
-		)
+		// Unlike other warnings, this one is repeated, because each report of a stream may lack other nodes.
+		fmt.Fprintln(s.stderr, "warning:", lint.IncompleteReport.New(
+			"no data from %s: unreachable, or of an older release", oneLine(strings.Join(nodes, ", ")),
+		))
 	}
 }

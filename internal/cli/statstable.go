@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
 const summaryHeader = "REQUESTS\t2XX\t3XX\t4XX\t429\t5XX\tP50\tP95\tP99"
@@ -129,10 +130,9 @@ func (s *session) printCertificates(list traffic.Certificates) error {
 
 func (s *session) printQuotas(list traffic.Quotas) error {
 	if list.Incomplete {
-		fmt.Fprintln(
-			s.stderr,
-			"warning: not all consumers were checked: a namespace has too many combinations of consumers and limits",
-		)
+		s.warn(lint.IncompleteReport.New(
+			"not all consumers were checked: a namespace has too many combinations of consumers and limits",
+		))
 	}
 	var rows [][]any
 	for _, q := range list.Quotas {

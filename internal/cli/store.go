@@ -71,7 +71,7 @@ func (im *importer) store(cmd *cobra.Command, objs []resource.Object, deleted ..
 		if err != nil {
 			return fmt.Errorf("batch %d of %d, after %d were stored: %w", i+1, len(plans), i, p.refused(err))
 		}
-		im.session.warn(done.Warnings)
+		im.session.warn(done.Warnings...)
 	}
 	_, err = fmt.Fprintln(im.session.notes(cmd), "imported")
 	return err
@@ -148,7 +148,7 @@ func (im *importer) accepted(
 		asked := &plan{ops: p.ops}
 		err := asked.ask(ctx, client)
 		if err == nil {
-			im.session.warn(asked.effects.Warnings)
+			im.session.warn(asked.effects.Warnings...)
 			return asked, nil
 		}
 		reasons := refusals(err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -71,10 +72,10 @@ func (s *session) warnAboutFile(cmd *cobra.Command, args []string) {
 			!strings.Contains(arg, "=") && slices.Contains([]string{".", ".yaml", ".yml", ".json"}, filepath.Ext(arg))
 	}
 	if i := slices.IndexFunc(args, isFile); i >= 0 && cmd.Flags().Changed("follow") {
-		advice := "to apply a resource file, run %s apply -f %s\n"
+		advice := "to apply a resource file, run %s apply -f %s"
 		if cmd.Name() == "delete" {
-			advice = "delete resources by name, or remove them from the file and review %s diff --prune -f %s\n"
+			advice = "delete resources by name, or remove them from the file and review %s diff --prune -f %s"
 		}
-		fmt.Fprintf(s.stderr, "warning: -f means --follow here; "+advice, s.program.Name, oneLine(args[i]))
+		s.warn(lint.IneffectiveFlag.New("-f means --follow here; "+advice, s.program.Name, oneLine(args[i])))
 	}
 }

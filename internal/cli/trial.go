@@ -16,6 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/duration"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -28,7 +29,7 @@ type trial struct {
 	accept string
 }
 
-func (t *trial) register(cmd *cobra.Command) {
+func (t *trial) register(s *session, cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.Var(
 		(*duration.Flag)(&t.rehearse),
@@ -87,7 +88,7 @@ func (t *trial) register(cmd *cobra.Command) {
 			}
 		}
 		if flags.Changed("max-errors") && !flags.Changed("canary") {
-			fmt.Fprintln(cmd.ErrOrStderr(), "warning: --max-errors has no effect without --canary")
+			s.warn(lint.IneffectiveFlag.New("--max-errors has no effect without --canary"))
 		}
 		return nil
 	}

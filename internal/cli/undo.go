@@ -27,7 +27,7 @@ func (u *undoing) run(s *session, cmd *cobra.Command, undo func(dryRun bool) (*a
 	if err != nil {
 		return err
 	}
-	s.warn(effects.Warnings)
+	s.warn(effects.Warnings...)
 	if s.forPrograms(cmd) {
 		err = s.print(nil, effects.JSON)
 	} else {
@@ -44,7 +44,7 @@ func (u *undoing) run(s *session, cmd *cobra.Command, undo func(dryRun bool) (*a
 	if effects, err = undo(false); err != nil {
 		return err
 	}
-	s.warn(effects.Warnings)
+	s.warn(effects.Warnings...)
 	if !differs(effects) { // it was undone in the meantime
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/adminext/admintest"
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
@@ -38,13 +39,13 @@ func (a combinationApp) Writer() *change.Writer { return &change.Writer{Store: a
 
 func (combinationApp) Live(context.Context, uint64) error { return nil }
 
-func (combinationApp) Check(_ context.Context, _ *state.DB, changes []change.Change) ([]string, error) {
+func (combinationApp) Check(_ context.Context, _ *state.DB, changes []change.Change) (lint.Findings, error) {
 	for _, name := range []string{"guarded", "wide"} {
 		if !slices.ContainsFunc(changes, func(c change.Change) bool { return c.Target().Name == name }) {
 			return nil, nil
 		}
 	}
-	return []string{"opened"}, nil
+	return lint.Findings{lint.GuardRemoved.New("opened")}, nil
 }
 
 func TestWarningsAcrossParts(t *testing.T) {

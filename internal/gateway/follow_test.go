@@ -13,6 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
@@ -35,7 +36,7 @@ func follow(tb testing.TB, store *changetest.Store) (*Gateway, *change.Writer) {
 // unchecked is a [change.Code] that accepts everything.
 type unchecked struct{ *Gateway }
 
-func (unchecked) Check(context.Context, *state.DB, []change.Change) ([]string, error) {
+func (unchecked) Check(context.Context, *state.DB, []change.Change) (lint.Findings, error) {
 	return nil, nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/when"
@@ -21,9 +22,9 @@ type Policies interface {
 	Conditions
 	// Try checks a step, which is at field in its resource. An invalid option is a *resource.FieldError.
 	Try(field string, step resource.Step) error
-	// Warnings reports what is probably unintended in the steps of a resource, which it calls by names. leads reports
-	// whether a path has a route; it is nil unless the resource is a route.
-	Warnings(steps []resource.Step, names []string, leads func(path string) bool) []string
+	// Describe returns what the lint rules need to know about a step. leads reports whether a path has a route; it is
+	// nil unless the step runs on a route that is being checked.
+	Describe(step resource.Step, leads func(path string) bool) *lint.Step
 	// Keep compiles some chains and retires all others, in which requests in flight finish. Calls do not overlap.
 	Keep([]*Chain)
 }

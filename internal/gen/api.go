@@ -14,6 +14,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/internal/cli"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -28,6 +29,9 @@ func api() ([]byte, error) {
 	resourceNames(lines)
 	for _, endpoint := range adminext.Endpoints() {
 		lines.add("admin", endpoint)
+	}
+	for _, doc := range lint.Docs() {
+		lines.add("rule", string(doc.Rule))
 	}
 	commandsOf(lines, cli.Program{}.Command())
 	for _, add := range []func(names) error{configNames, scriptNames, metricNames, goNames} {

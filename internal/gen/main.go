@@ -8,8 +8,9 @@
 //     compiler finds what has no declaration
 //   - docs/reference/resources.md, the kinds and their fields, from the registry
 //   - docs/reference/config.md, the JSON configuration, from the comments of its structs
-//   - docs/reference/policies.md and internal/resource/policyinfo/policies.json, the policies and their options, from the
-//     registry in the package handlers and the comments of its structs
+//   - docs/reference/policies.md and internal/resource/policyinfo/policies.json, the policies and their options, from
+//     the registry in the package handlers and the comments of its structs
+//   - docs/reference/findings.md, the rules of warnings, from the package lint
 //   - the table of docs/access.md, from what each endpoint of the admin API needs
 //   - docs/reference/api.txt, every name that others can rely on
 //
@@ -35,6 +36,7 @@ var files = map[string]func() ([]byte, error){
 	"docs/reference/resources.md":                resources,
 	"docs/reference/config.md":                   config,
 	"docs/reference/policies.md":                 policyPage,
+	"docs/reference/findings.md":                 findingsPage,
 	"docs/reference/api.txt":                     api,
 	"docs/access.md":                             access,
 	"internal/resource/policyinfo/policies.json": policyList,

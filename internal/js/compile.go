@@ -14,6 +14,7 @@ import (
 	"github.com/maypok86/otter/v2"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/compiler"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
 // Source is one module: its name, language and code.
@@ -31,9 +32,9 @@ type Program struct {
 	entry     string
 	entryFile string
 	mask      uint32
-	firstRun  bool     // true until Engine.tryVM has run the top-level code to set mask, warnings and data
-	warnings  []string // warnings about how the module defines its hooks
-	data      []byte   // JSON of the export that Options.Data names, or nil
+	firstRun  bool          // true until Engine.tryVM has run the top-level code to set mask, warnings and data
+	warnings  lint.Findings // warnings about how the module defines its hooks
+	data      []byte        // JSON of the export that Options.Data names, or nil
 	regexes   *sharedRegexes
 	english   *sync.Once // warns once that Intl lacks a locale
 	warned    *sync.Map  // the messages that WarnOnce has logged
@@ -50,7 +51,7 @@ func (p *Program) Data() []byte { return p.data }
 func (p *Program) Imports(module string) bool { return p.Imported[module] }
 
 // Warnings returns warnings about hooks and regular expressions that behaved differently in earlier releases.
-func (p *Program) Warnings() []string { return slices.Concat(p.warnings, p.Findings.Patterns) }
+func (p *Program) Warnings() lint.Findings { return slices.Concat(p.warnings, p.Findings.Patterns) }
 
 // Entry returns the name of the entry module.
 func (p *Program) Entry() string { return p.entry }
@@ -62,7 +63,7 @@ func (p *Program) Entry() string { return p.entry }
 //
 // The error joins one *Error per problem; see Errors. The warnings describe code that is accepted but probably
 // unintended.
-func (e *Engine) Check(ctx context.Context, src Source, lim Limits) (warnings []string, err error) {
+func (e *Engine) Check(ctx context.Context, src Source, lim Limits) (warnings lint.Findings, err error) {
 	lim = lim.withDefaults()
 	p, err := e.build([]Source{src}, true)
 	if err != nil {
@@ -70,7 +71,7 @@ func (e *Engine) Check(ctx context.Context, src Source, lim Limits) (warnings []
 	}
 	vm, err := e.tryVM(ctx, p, lim, src)
 	if vm != nil && vm.abandoned {
-		warnings = append(warnings, abandoned)
+		warnings.Add(lint.TopLevelWork, "", abandoned)
 	}
 	if err == nil && p.SelfContained {
 		e.programs.put(contentHash([]Source{src}, uint64(lim.CPU)), p)

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
 // extract returns the module's hook functions. It looks for each hook first among the exports, then among the
@@ -179,10 +181,9 @@ func (b *bundleArg) member(h hookName) goja.Value {
 // so the VMs that a pool creates later never modify the shared program.
 func (b *bundleArg) warn(position, format string, args ...any) {
 	if p := b.vm.prog; p.firstRun {
-		if text := cmp.Or(
-			position, p.entryFile,
-		) + ": " + fmt.Sprintf(format, args...); !slices.Contains(p.warnings, text) {
-			p.warnings = append(p.warnings, text)
+		found := lint.AmbiguousHook.New("%s: %s", cmp.Or(position, p.entryFile), fmt.Sprintf(format, args...))
+		if !slices.Contains(p.warnings, found) {
+			p.warnings = append(p.warnings, found)
 		}
 	}
 }

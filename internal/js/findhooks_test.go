@@ -169,7 +169,7 @@ export const install = () => { globalThis.requestHandler = () => {} }`
 					t.Errorf("%s: hooks %q, want %q", form, got, tt.hooks)
 				}
 				// "?" stands for warnings that depend on the form.
-				if got := strings.Join(p.Warnings(), "\n"); tt.warning != "?" &&
+				if got := strings.Join(p.Warnings().Messages(), "\n"); tt.warning != "?" &&
 					(!strings.Contains(got, tt.warning) || tt.warning == "" && got != "") {
 					t.Errorf("%s: warnings %q, want %q", form, got, tt.warning)
 				}

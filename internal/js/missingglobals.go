@@ -2,16 +2,17 @@ package js
 
 import (
 	"cmp"
-	"fmt"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
 // lint returns the warnings about the code of src. p must have been compiled from src alone.
-func (e *Engine) lint(p *Program, src Source) (warnings []string) {
+func (e *Engine) lint(p *Program, src Source) (warnings lint.Findings) {
 	defer func() { _ = recover() }() // a compiler panic is reported later, when another module imports this code
 	found := p.Lint(src, e.compilerOptions)
 	for _, r := range found.Globals {
-		warnings = append(warnings, fmt.Sprintf("%s:%d:%d: %.100s is not defined; %s", r.File, r.Line, r.Column, r.Name,
-			cmp.Or(globalAlternatives[r.Name], "declare or import it, or test for it with typeof")))
+		warnings.Add(lint.UndefinedGlobal, "", "%s:%d:%d: %.100s is not defined; %s", r.File, r.Line, r.Column, r.Name,
+			cmp.Or(globalAlternatives[r.Name], "declare or import it, or test for it with typeof"))
 	}
 	return append(warnings, found.Patterns...)
 }

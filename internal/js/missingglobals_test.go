@@ -17,7 +17,7 @@ import (
 
 func warningsOf(e *Engine, src Source) []string {
 	warnings, _ := e.Check(context.Background(), src, unhurried)
-	return warnings
+	return warnings.Messages()
 }
 
 // missingIn returns the warnings about a source without their advice.

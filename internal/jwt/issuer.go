@@ -72,3 +72,11 @@ func CheckDiscoveredIssuer(got, issuer string) error {
 	}
 	return nil
 }
+
+// IsMultiTenant recognizes the shared endpoints of Entra ID without discovery.
+func IsMultiTenant(issuer string) bool {
+	return TenantIssuer(issuer, "") != issuer && slices.ContainsFunc(
+		[]string{"/v2.0", ".microsoftonline.", ".windows.net/", TenantPlaceholder},
+		func(part string) bool { return strings.Contains(issuer, part) },
+	)
+}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -17,7 +18,7 @@ const maxNamed = 100
 
 // Unreadable returns a warning for each data key of a backup that this node cannot decrypt, with the resources that
 // need it.
-func (k *Keyring) Unreadable(backup io.Reader) (warnings []string, err error) {
+func (k *Keyring) Unreadable(backup io.Reader) (warnings lint.Findings, err error) {
 	dataKeys, users := map[string][]byte{}, map[string][]string{}
 	header, err := state.ScanBackup(backup, func(kind string) bool {
 		return kind == state.DataKey || mayBeSealed(kind)
@@ -46,7 +47,7 @@ func (k *Keyring) Unreadable(backup io.Reader) (warnings []string, err error) {
 			if more := len(named) - maxNamed; more > 0 {
 				named = append(named[:maxNamed], fmt.Sprintf("and %d more", more))
 			}
-			warnings = append(warnings, fmt.Sprintf(
+			warnings = append(warnings, lint.UnreadableBackup.New(
 				"this node cannot decrypt %s in the backup: %v", strings.Join(named, ", "), cmp.Or(unavailable, err),
 			))
 		}

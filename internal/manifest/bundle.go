@@ -89,8 +89,7 @@ func stem(name string) string { return scriptExtension.ReplaceAllString(name, ""
 func (r Resource) bundledFile(name, message string) string {
 	m, ok := r.Object.(*resource.Module)
 	if !ok || r.File == "" ||
-		!strings.HasPrefix(message, "module "+m.Name+": "+name) &&
-			!strings.Contains(message, m.Key().String()+": payload: "+name) {
+		!strings.Contains(message, m.Key().String()+": payload: "+name) {
 		return ""
 	}
 	if _, bundle := sourcemap.Split(m.Payload); bundle == nil || !slices.Contains(bundle.Sources, name) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -61,12 +62,13 @@ export const word = caches
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, message := range []string{
-		"module app: shared/app.ts:1:21: wrong", "module default/app: payload: shared/app.ts:1:21: wrong",
-	} {
-		if file, line, column := objs.Places().Around(message); file != filepath.Join(dir, "shared", "app.ts") ||
-			line != 1 || column != 21 {
-			t.Errorf("%s is at %s:%d:%d", message, file, line, column)
-		}
+	want := filepath.Join(dir, "shared", "app.ts")
+	file, line, column := objs.Places().InCode("module default/app: payload: shared/app.ts:1:21: wrong")
+	if file != want || line != 1 || column != 21 {
+		t.Errorf("the error is at %s:%d:%d", file, line, column)
+	}
+	warning := lint.UndefinedGlobal.At(objs[0].Key(), "payload", "module app: shared/app.ts:1:21: wrong")
+	if file, line, column := objs.Places().Of(warning); file != want || line != 1 || column != 21 {
+		t.Errorf("the warning is at %s:%d:%d", file, line, column)
 	}
 }

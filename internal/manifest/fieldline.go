@@ -15,8 +15,12 @@ type fieldLines map[string][]*yaml.Node // what a file lists, in its order
 
 // place is where the field is that a problem of a resource is about, or the resource if that is not known.
 func (l fieldLines) place(r Resource, problem string) (file string, line int) {
+	return l.placeOfField(r, fieldOf(r, problem))
+}
+
+// placeOfField is the place of a field, or of what is nearest to it. That of the field "" is the resource's.
+func (l fieldLines) placeOfField(r Resource, field string) (file string, line int) {
 	file, line = splitPlace(r.Place)
-	field := fieldOf(r, problem)
 	if field == "" {
 		return file, line
 	}

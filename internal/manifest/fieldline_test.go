@@ -5,6 +5,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 func TestPlaces(t *testing.T) {
@@ -23,18 +26,21 @@ export const b = 1;
 	if err != nil {
 		t.Fatal(err)
 	}
-	for text, want := range map[string]string{
-		"module m: payload: is odd":    file + ":3: ",
-		"module m has no hooks":        file + ":2: ",
-		"module more: payload: is odd": "",
-		"module both: payload: is odd": "", // of which namespace?
+	for _, tt := range []struct{ namespace, name, field, want string }{
+		{"default", "m", "payload", file + ":3: "},
+		{"default", "m", "", file + ":2: "},
+		{"default", "more", "payload", ""},
+		{"default", "both", "payload", file + ":4: "},
+		{"other", "both", "payload", file + ":5: "},
 	} {
-		if got := resources.Places().Located(text); got != want+text {
-			t.Errorf("got %s, want %s in front", got, want)
+		if got := placeOf(
+			resources, resource.Key{Kind: "module", Namespace: tt.namespace, Name: tt.name}, tt.field,
+		); got != tt.want {
+			t.Errorf("%v: got %q", tt, got)
 		}
 	}
 	for namespace, want := range map[string]string{"default": "m.ts", "other": "other.ts"} {
-		got, line, column := resources.Places().Around("module " + namespace + "/both: payload: both.ts:1:7: is odd")
+		got, line, column := resources.Places().InCode("module " + namespace + "/both: payload: both.ts:1:7: is odd")
 		if filepath.Base(got) != want || line != 1 || column != 7 {
 			t.Errorf("%s: got %s:%d:%d", namespace, got, line, column)
 		}
@@ -56,12 +62,11 @@ services: [{name: a, retries: 1, urls: [http://a]}, {name: b,
 		if err != nil {
 			t.Fatal(err)
 		}
-		for text, want := range map[string]string{
-			"service a: retries: are odd": ":1: ",
-			"service b: retries: are odd": ":2: ",
-		} {
-			if got := resources.Places().Located(text); got != file+want+text {
-				t.Errorf("got %s, want %s in front", got, file+want)
+		for service, want := range map[string]string{"a": ":1: ", "b": ":2: "} {
+			if got := placeOf(
+				resources, resource.Key{Kind: "service", Namespace: "default", Name: service}, "retries",
+			); got != file+want {
+				t.Errorf("got %s, want %s", got, file+want)
 			}
 		}
 	}
@@ -85,8 +90,13 @@ func TestPlacesInPipe(t *testing.T) {
 	if err := <-written; err != nil {
 		t.Fatal(err)
 	}
-	const warning = "service s: urls are odd"
-	if got, want := resources.Places().Located(warning), pipe+":2: "+warning; got != want {
+	service := resource.Key{Kind: "service", Namespace: "default", Name: "s"}
+	if got, want := placeOf(resources, service, "urls"), pipe+":2: "; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
+}
+
+// placeOf returns what is put in front of a warning about a field.
+func placeOf(resources Resources, key resource.Key, field string) string {
+	return resources.Places().Located(lint.Finding{Resource: lint.Resource(key), Field: field}).Message
 }

@@ -4,9 +4,11 @@ import (
 	"errors"
 	"path"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -151,15 +153,14 @@ func Mistakes(err error) []error {
 type Places struct {
 	resources Resources
 	lines     fieldLines
-	byName    map[string][]Resource // by "kind name"; filled on first use
+	byKey     map[resource.Key]Resource // filled on first use
 }
 
 // Places is for mistakes and warnings about these resources.
-func (rs Resources) Places() Places { return Places{rs, fieldLines{}, map[string][]Resource{}} }
+func (rs Resources) Places() Places { return Places{rs, fieldLines{}, map[resource.Key]Resource{}} }
 
-// Around finds the place that a mistake or a warning is about: in the code of a module, if it says so, or that of a
-// field or a resource in its file. The file is "" if there is no place.
-func (p Places) Around(text string) (file string, line, column int) {
+// InCode finds the place in the code of a module that an error names. The file is "" if there is none.
+func (p Places) InCode(text string) (file string, line, column int) {
 	if m := inCode.FindStringSubmatch(text); m != nil {
 		for _, r := range p.resources {
 			key := r.Key()
@@ -179,36 +180,50 @@ func (p Places) Around(text string) (file string, line, column int) {
 			return file, line, column
 		}
 	}
-	if len(p.byName) == 0 {
+	return "", 0, 0
+}
+
+// Named finds the resource that a logged error begins with, as in "route orders has no service". The file is "" unless
+// exactly one resource has that kind and name.
+func (p Places) Named(text string) (file string, line int) {
+	kind, rest, _ := strings.Cut(text, " ")
+	name, problem, _ := strings.Cut(rest, " ")
+	name = strings.TrimSuffix(name, ":")
+	named := slices.DeleteFunc(slices.Clone(p.resources), func(r Resource) bool {
+		return r.Key().Kind != kind || r.Key().Name != name
+	})
+	if len(named) != 1 {
+		return "", 0
+	}
+	return p.lines.place(named[0], problem)
+}
+
+// Of finds the place that a warning is about: in the code of a module, if it says so, or else that of its field or
+// resource in a file, without a column. The file is "" if there is no place.
+func (p Places) Of(f lint.Finding) (file string, line, column int) {
+	if problem, ok := strings.CutPrefix(f.Message, "module "+f.Resource.Name+": "); ok {
+		// In the form of an error, which tells modules of different namespaces apart.
+		if file, line, column = p.InCode(resource.Key(f.Resource).String() + ": payload: " + problem); file != "" {
+			return file, line, column
+		}
+	}
+	if len(p.byKey) == 0 {
 		for _, r := range p.resources {
-			name := r.Key().Kind + " " + r.Key().Name
-			p.byName[name] = append(p.byName[name], r)
+			p.byKey[r.Key()] = r
 		}
 	}
-	var named []Resource
-	problem := text
-	for end := range min(len(text), maxKey) + 1 {
-		if end < len(text) && text[end] != ':' && text[end] != ' ' {
-			continue
-		}
-		if found := p.byName[text[:end]]; found != nil {
-			named, problem = append(named, found...), text[end:]
-		}
+	if r, listed := p.byKey[resource.Key(f.Resource)]; listed {
+		file, line = p.lines.placeOfField(r, f.Field)
 	}
-	if len(named) != 1 { // those of several namespaces can have the name
-		return "", 0, 0
-	}
-	file, line = p.lines.place(named[0], problem)
 	return file, line, 0
 }
 
-// Located is a mistake or a warning with its place in front, if that is a field or a resource in a file.
-func (p Places) Located(text string) string {
-	file, line, column := p.Around(text)
-	if file == "" || column > 0 {
-		return text
+// Located returns a warning with its place in front of the message, if that is a field or a resource in a file.
+func (p Places) Located(f lint.Finding) lint.Finding {
+	if file, line, column := p.Of(f); file != "" && column == 0 {
+		f.Message = (&Error{file, line, errors.New(f.Message)}).Error()
 	}
-	return (&Error{file, line, errors.New(text)}).Error()
+	return f
 }
 
 // inCode is a place in a module, as the engine writes it.

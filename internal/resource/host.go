@@ -247,3 +247,22 @@ func canonicalHost(host string) string {
 	}
 	return strings.ToLower(strings.TrimRight(host, "."))
 }
+
+// Warning tells why no host fits the pattern. It completes a sentence that begins with the pattern, or is empty.
+func (p HostPattern) Warning() string {
+	if p.Form == HostRegexp || p.Form == HostAny {
+		return ""
+	}
+	colon := strings.IndexByte(p.Text, ':')
+	switch {
+	case p.HasPort(), colon >= 0 && strings.Trim(p.Text[:colon], "0123456789abcdef[") != "": // not IPv6
+		return "matches nothing, because hosts are compared without their port"
+	case strings.HasPrefix(p.Text, ".") && p.Form == HostExact:
+		return "matches nothing, because no host begins with a dot; did you mean *" + p.Text + "?"
+	case strings.Contains(p.Text, "*"):
+		return "matches nothing, because * is a wildcard only at the start or end; use a regular expression between slashes"
+	case strings.Contains(p.Text, ","):
+		return "matches nothing, because no host has a comma; each pattern is an element of the list"
+	}
+	return ""
+}

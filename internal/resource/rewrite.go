@@ -88,7 +88,7 @@ func (r *Route) checkRewrite() (errs []error) {
 		return append(errs, Invalid("rewrite", r.Rewrite, "%s", err))
 	}
 	for _, name := range unique(rw.Params) {
-		if path := r.pathWithout(name); path != "" {
+		if path := r.PathWithout(name); path != "" {
 			errs = append(errs, Invalid(
 				"rewrite", r.Rewrite, "must not use {%s}, which path %s does not have", name, path,
 			))

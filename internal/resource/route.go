@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -113,7 +114,7 @@ func (r *Route) checkWhen() (errs []error) {
 		return one("when", "must be an expression, such as header({'X-Beta': '1'})")
 	}
 	for _, name := range unique(PathParams(r.When)) {
-		if path := r.pathWithout(name); path != "" {
+		if path := r.PathWithout(name); path != "" {
 			errs = append(errs, one(
 				"when", "must not use {path.%s}, because path %s has no parameter {%[1]s}", name, path,
 			)...)
@@ -122,8 +123,8 @@ func (r *Route) checkWhen() (errs []error) {
 	return errs
 }
 
-// pathWithout returns the first pattern that lacks a parameter, or "".
-func (r *Route) pathWithout(param string) string {
+// PathWithout returns the first pattern that lacks a parameter, or "".
+func (r *Route) PathWithout(param string) string {
 	for _, path := range r.Paths {
 		if !slices.Contains(patternParams(path), param) {
 			return path
@@ -183,4 +184,17 @@ func (r *Route) scopes() []Claim {
 		scopes[i] = Claim{Token: "\nhost " + host.Text + when.Token, Text: " on " + r.Hosts[i] + when.Text}
 	}
 	return scopes
+}
+
+// pathParam matches a placeholder for a parameter, and Caddy's own {path.dir} and {path.file}.
+var pathParam = regexp.MustCompile(`\{(?:path|http\.request\.uri\.path)\.([A-Za-z_][\w-]*)\}`)
+
+// PathParams returns the names of the route parameters that the placeholders in a string read, such as id in {path.id}.
+func PathParams(text string) (names []string) {
+	for _, found := range pathParam.FindAllStringSubmatch(text, -1) {
+		if found[1] != "dir" && found[1] != "file" {
+			names = append(names, found[1])
+		}
+	}
+	return names
 }

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/google/go-cmp/cmp"
 )
 
 // testRoute decodes a route from some of its fields.
@@ -117,19 +115,5 @@ func TestLevelOfRoutes(t *testing.T) {
 		if i == 0 && !strings.Contains(string(data), `"methods":["*"]`) {
 			t.Errorf("an older node would match no method: %s", data)
 		}
-	}
-}
-
-func TestParameterWarnings(t *testing.T) {
-	r := testRoute(
-		t,
-		`"paths":["/{id}/{file}"],"use":[{"caddy":"header X {path.id}{path.file}{path.dir}","when":"{path.uid} == ''"}]`,
-	)
-	want := []string{
-		"use[0] ignores {path.uid} in when, because path /{id}/{file} has no parameter {uid}",
-		"use[0].caddy gets Caddy's {file} for {path.file}, not the parameter: rename the parameter",
-	}
-	if diff := cmp.Diff(want, r.Warnings()); diff != "" {
-		t.Errorf("(-want +got):\n%s", diff)
 	}
 }

@@ -17,20 +17,3 @@ func Unexpanded(credential string) bool { return unexpanded.MatchString(strings.
 // UnexpandedProblem completes a sentence that begins with the name of an [Unexpanded] field or option.
 const UnexpandedProblem = "looks like an unexpanded variable or file name, which could be guessed; " +
 	"write {env.NAME} in a resource file or Caddyfile, or <field>@=<file> in a command"
-
-// UnexpandedWarnings warns about a validated key, token or secret whose value is [Unexpanded].
-func UnexpandedWarnings(obj Object) []string {
-	field, found := "value", false
-	switch obj := obj.(type) {
-	case *APIKey:
-		found = obj.Guessable
-	case *Token:
-		found = obj.Guessable
-	case *Secret:
-		field, found = "data", Unexpanded(obj.Data)
-	}
-	if !found {
-		return nil
-	}
-	return []string{obj.Key().Kind + " " + obj.Key().Name + ": " + field + " " + UnexpandedProblem}
-}

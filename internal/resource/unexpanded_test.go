@@ -2,7 +2,7 @@ package resource
 
 import (
 	"errors"
-	"slices"
+	"reflect"
 	"testing"
 )
 
@@ -21,9 +21,8 @@ func TestUnexpandedCredentials(t *testing.T) {
 			if err := errors.Join(obj.Validate(), obj.Validate()); err != nil {
 				t.Errorf("%T %s: %v", obj, value, err)
 			}
-			want := []string{obj.Key().Kind + " " + obj.Key().Name + ": value " + UnexpandedProblem}
-			if got := UnexpandedWarnings(obj); !slices.Equal(got, want) {
-				t.Errorf("%T %s: warnings %q", obj, value, got)
+			if !reflect.ValueOf(obj).Elem().FieldByName("Guessable").Bool() {
+				t.Errorf("%T %s is not marked as guessable", obj, value)
 			}
 		}
 	}

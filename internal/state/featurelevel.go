@@ -10,7 +10,7 @@ import (
 // FeatureLevel is the highest feature level that this release supports. The level increases whenever commands gain
 // something that older releases cannot apply correctly. Each command declares the level that it needs, and this node
 // stops applying the log at a command that needs more than FeatureLevel.
-const FeatureLevel = 14
+const FeatureLevel = 15
 
 // level returns the [FeatureLevel] that a change type needs. A new type gets the next level, so that it is not
 // proposed until all members understand it.
@@ -59,6 +59,8 @@ const (
 	// LevelDeny adds "denyByDefault", "public", "literalPaths", the "guard" field of steps, and repeat counts in
 	// conditions.
 	LevelDeny = 14
+	// LevelFindings adds "strictAll" and "ignore" to candidates.
+	LevelFindings = 15
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data.
@@ -88,6 +90,10 @@ func levelOfCandidate(data []byte) int {
 	cmd, err := Decode(record.Command)
 	if err != nil || record.Aborted != "" { // an undecodable or aborted candidate is never served
 		return LevelTrials
+	}
+	// An older leader would drop these when it advances the canary, and judge the promotion by other warnings.
+	if record.Schedule != nil && (record.StrictAll || record.Ignore != nil) {
+		return max(LevelFindings, levelOf(cmd.changes))
 	}
 	// an older leader would promote without these checks
 	if record.Max4xx != nil || record.Strict && record.Schedule != nil {

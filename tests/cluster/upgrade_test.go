@@ -101,6 +101,18 @@ var leveledFeatures = []feature{
 		`{"operations": [{"kind": "service", "put": {"name": "tried", "urls": ["http://up.test"]}}]}`,
 		`"schedule":`,
 	},
+	{
+		state.LevelFindings,
+		"/candidate?canary=5&step=1h&strict=all",
+		`{"operations": [{"kind": "service", "put": {"name": "tried", "urls": ["http://up.test"]}}]}`,
+		`"schedule":`,
+	},
+	{
+		state.LevelFindings,
+		"/candidate?canary=5&step=1h&strict=true&ignore=guard-removed",
+		`{"operations": [{"kind": "service", "put": {"name": "tried", "urls": ["http://up.test"]}}]}`,
+		`"schedule":`,
+	},
 	{state.LevelRoutes, "/api/v1/namespace/problems", `{"errors": "json"}`, `"errors":"json"`},
 	{
 		state.LevelRoutes,

@@ -28,6 +28,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/check"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
@@ -74,9 +75,11 @@ func newSet(tb testing.TB) *Set {
 // policies makes a set a [gateway.Policies].
 type policies struct{ *Set }
 
-func (policies) Warnings(steps []resource.Step, names []string, routed func(string) bool) []string {
-	return Lint(steps, names, policy.LintContext{Routed: routed})
+func (policies) Describe(step resource.Step, routed func(string) bool) *lint.Step {
+	return Describe(step, policy.LintContext{Routed: routed})
 }
+
+func (p policies) TryCondition(when string) ([]string, error) { return nil, p.Set.TryCondition(when) }
 
 // follow starts a gateway with the service s. The returned function stores routes, and waits until they are live.
 func follow(tb testing.TB, p gateway.Policies) func(...change.Change) {

@@ -4,70 +4,20 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"regexp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/condition"
-	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
-	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// setByChain matches the placeholders that get their values after a route has matched.
-var setByChain = regexp.MustCompile(`\{http\.(auth|dgate)\.[\w.-]+\}`)
-
 // TryCondition checks the condition of a route.
-func (s *Set) TryCondition(when string) (warnings []string, _ error) {
+func (s *Set) TryCondition(when string) error {
 	c := newCompiled()
 	defer s.release(c)
-	if _, err := s.loadCondition(c, "when", when); err != nil {
-		return nil, err
-	}
-	for _, name := range options.UnknownPlaceholders(when) {
-		if resource.PathParams(name) == nil {
-			warnings = append(
-				warnings, "reads "+name+", which no request sets, so it is always empty: check its spelling",
-			)
-		}
-	}
-	if name := setByChain.FindString(when); name != "" {
-		warnings = append(
-			warnings,
-			"is evaluated before the steps, so "+name+" is empty unless the site sets it: put the condition on a step",
-		)
-	}
-	return append(warnings, lintComparisons(when)...), nil
-}
-
-// deadComparisons lists comparisons that no ordinary request satisfies. A guard that depends on one never runs.
-var deadComparisons = []struct {
-	pattern *regexp.Regexp
-	warning string
-}{
-	{
-		regexp.MustCompile(`\bpath\(('[^']*',|"[^"]*",|\s)*['"][\w^]`),
-		"tests a path that never matches: begin it with / or *",
-	},
-	{
-		regexp.MustCompile(`\bhost\([^)]*['"][\w.*-]+:(\d+['"]|//)`),
-		"tests a host that never matches: omit the scheme and port",
-	},
-	{
-		regexp.MustCompile(`\{method\}\s*([!=]=|in)[\s\[]*['"][a-z]`),
-		"compares {method} with a lower-case name: write it in upper case",
-	},
-	{regexp.MustCompile(`\{header\.[Hh]ost\}`), "reads {header.Host}, which is always empty: write {host}"},
-}
-
-func lintComparisons(when string) (warnings []string) {
-	for _, dead := range deadComparisons {
-		if dead.pattern.MatchString(when) {
-			warnings = append(warnings, dead.warning)
-		}
-	}
-	return warnings
+	_, err := s.loadCondition(c, "when", when)
+	return err
 }
 
 // Holds evaluates the condition of a route. It sets no placeholder, because the route may be a candidate's.

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/duration"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
 // Block reads a directive whose block has one option a line. read has a function for each, which finds
@@ -117,7 +118,7 @@ func Pair(d *caddyfile.Dispenser, to *map[string]string) func() error {
 			*to = map[string]string{}
 		}
 		if _, repeated := (*to)[name]; repeated {
-			warnAt(d, name+" is given twice; only the last value is used")
+			warnAt(d, lint.RepeatedOption, name+" is given twice; only the last value is used")
 		}
 		(*to)[name] = value
 		return nil
@@ -151,7 +152,7 @@ func Size[T ~int64](d *caddyfile.Dispenser, to *T) func() error {
 			return d.WrapErr(err)
 		}
 		if warning := sizeWarning(text); warning != "" {
-			warnAt(d, text+" is read as "+warning)
+			warnAt(d, lint.OptionUnit, text+" is read as "+warning)
 		}
 		*to = T(bytes) //nolint:gosec // bounded by ParseSize
 		return nil
@@ -193,6 +194,8 @@ func (o *Once) Check(d *caddyfile.Dispenser) error {
 }
 
 // warnAt logs a warning about something that the adapted JSON no longer shows.
-func warnAt(d *caddyfile.Dispenser, warning string) {
-	caddy.Log().Named("dgate").Warn(warning, zap.String("file", d.File()), zap.Int("line", d.Line()))
+func warnAt(d *caddyfile.Dispenser, rule lint.Rule, warning string) {
+	caddy.Log().Named("dgate").Warn(
+		warning, zap.String("rule", string(rule)), zap.String("file", d.File()), zap.Int("line", d.Line()),
+	)
 }

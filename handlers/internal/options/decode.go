@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/duration"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -20,7 +21,7 @@ type Notes struct {
 	// Converted is true if a value has a form that nodes below state.LevelAccess reject.
 	Converted bool
 	// Warnings name values that probably do not mean what was intended.
-	Warnings []string
+	Warnings lint.Findings
 }
 
 // Decode reads JSON options into the struct that handler points to, converting scalars to the types of its fields.
@@ -64,7 +65,7 @@ func checkRequired(field string, data json.RawMessage, handler any) error {
 }
 
 // SiteWarnings returns the warnings for a handler that Caddy has decoded.
-func SiteWarnings(handler any) []string {
+func SiteWarnings(handler any) lint.Findings {
 	d := decoder{site: true}
 	if data, err := json.Marshal(handler); err == nil {
 		_, _ = d.object("", data, reflect.TypeOf(handler).Elem()) // Provision reports invalid options
@@ -78,8 +79,9 @@ type decoder struct {
 	site bool
 }
 
-func (d *decoder) warn(field, format string, args ...any) {
-	d.Warnings = append(d.Warnings, "reads "+strings.TrimPrefix(field, d.root+".")+" as "+fmt.Sprintf(format, args...))
+func (d *decoder) warn(rule lint.Rule, field, format string, args ...any) {
+	option := strings.TrimPrefix(field, d.root+".")
+	d.Warnings.Add(rule, option, "reads %s as %s", option, fmt.Sprintf(format, args...))
 }
 
 // value returns data in a form that encoding/json decodes into t.

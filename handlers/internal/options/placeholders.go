@@ -44,15 +44,15 @@ func CheckPlaceholders(text string) error {
 
 // conditionalPlaceholders matches the placeholders that only some requests have.
 var conditionalPlaceholders = regexp.MustCompile(
-	`^\{http\.(auth|dgate|error|matchers|regexp|reverse_proxy|vars|request\.(tls|cookie|local))\.`,
+	`^http\.(auth|dgate|error|matchers|regexp|reverse_proxy|vars|request\.(tls|cookie|local))\.`,
 )
 
-// UnknownPlaceholders returns the placeholders in text, short or full, that no request sets. It includes the
-// parameters of routes, which only their steps can read.
-func UnknownPlaceholders(text string) (unknown []string) {
-	for _, written := range policyinfo.Placeholder.FindAllString(text, -1) {
-		name := ExpandShorthands(written)
-		if conditionalPlaceholders.MatchString(name) || strings.HasPrefix(name, "{time.") {
+// UnsetPlaceholders returns the full names of the placeholders in reads that no request sets. It leaves out the
+// parameters of routes.
+func UnsetPlaceholders(reads policyinfo.Reads) (unset []string) {
+	for _, name := range reads.Placeholders {
+		_, isParam := policyinfo.ParamName(name)
+		if isParam || conditionalPlaceholders.MatchString(name) || strings.HasPrefix(name, "time.") {
 			continue
 		}
 		repl := caddy.NewEmptyReplacer()
@@ -67,11 +67,11 @@ func UnknownPlaceholders(text string) (unknown []string) {
 			sample.WithContext(context.WithValue(context.Background(), http.LocalAddrContextKey, new(net.TCPAddr))),
 			repl, request.Discard(), new(caddyhttp.Server),
 		)
-		if _, known := repl.Get(strings.Trim(name, "{}")); !known {
-			unknown = append(unknown, written)
+		if _, known := repl.Get(name); !known {
+			unset = append(unset, name)
 		}
 	}
-	return unknown
+	return unset
 }
 
 var variable = regexp.MustCompile(`\{"?env\.(\w+)(?:":null)?\}|\{\$(\w+)\}|\$\{([A-Z][A-Z\d_]+)\}`)

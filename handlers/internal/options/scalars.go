@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
 // Package policy imports this one, so its types are known by name.
@@ -63,15 +65,18 @@ func (d *decoder) lint(field string, data json.RawMessage, t reflect.Type) {
 	n, _ := strconv.ParseInt(text, 10, 64)
 	switch duration := time.Duration(n); {
 	case string(data) == "null" && !d.site:
-		d.warn(field, "empty: give it a value, or remove it")
+		d.warn(lint.EmptyOption, field, "empty: give it a value, or remove it")
 	case d.site && t == durationType && (duration == time.Millisecond || duration%(50*time.Millisecond) == 0):
 		// The Caddyfile adapter writes nanoseconds, also for a duration such as 500ms.
 	case t == durationType && duration%time.Second != 0:
-		d.warn(field, `%s, because a number without a unit is nanoseconds: add the unit, as in "%ds"`, duration, n)
+		d.warn(
+			lint.OptionUnit, field, `%s, because a number without a unit is nanoseconds: add the unit, as in "%ds"`,
+			duration, n,
+		)
 	case t.String() == sizeType && n > 0 && n < 100:
-		d.warn(field, "%d bytes: add a unit, as in %[1]dMiB", n)
+		d.warn(lint.OptionUnit, field, "%d bytes: add a unit, as in %[1]dMiB", n)
 	case t.String() == sizeType && sizeWarning(text) != "":
-		d.warn(field, "%s", sizeWarning(text))
+		d.warn(lint.OptionUnit, field, "%s", sizeWarning(text))
 	}
 }
 

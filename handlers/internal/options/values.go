@@ -51,16 +51,3 @@ func CheckNamespace(name string) error {
 	}
 	return nil
 }
-
-// LintPrefixes warns about ranges that begin before the address that they name.
-func LintPrefixes(option string, list []string) (warnings []string) {
-	for _, text := range list {
-		if prefix, err := netip.ParsePrefix(text); err == nil && prefix != prefix.Masked() {
-			warnings = append(warnings, fmt.Sprintf(
-				"reads %s in %s as the whole range %s: write that, or %s for one address", text, option,
-				prefix.Masked(), prefix.Addr(),
-			))
-		}
-	}
-	return warnings
-}

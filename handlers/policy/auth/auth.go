@@ -17,6 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -54,8 +55,8 @@ type method interface {
 
 type alternative struct {
 	method
-	field    string   // as in any[0].jwt
-	warnings []string // from decoding
+	field    string        // as in any[0].jwt
+	warnings lint.Findings // from decoding
 }
 
 var methodSpecs = map[string]func() policy.Spec{"jwt": JWTSpec, "key-auth": KeyAuthSpec}
@@ -146,16 +147,17 @@ func (a *Auth) AdjustTraits(t *policy.Traits) {
 }
 
 // Lint implements [policy.Linter].
-func (a *Auth) Lint(c policy.LintContext) (warnings []string) {
+func (a *Auth) Lint(where policy.LintContext) []string { return a.Findings(where).Messages() }
+
+// Findings returns the warnings of Lint with their rules.
+func (a *Auth) Findings(where policy.LintContext) lint.Findings {
+	var found lint.Findings
 	methods, _ := a.decode() // Provision reports the error
 	for _, m := range methods {
-		if linter, ok := m.method.(policy.Linter); ok {
-			for _, warning := range append(m.warnings, linter.Lint(c)...) {
-				warnings = append(warnings, m.field+" "+warning)
-			}
-		}
+		own := append(m.warnings, policy.Findings(m.method, where)...)
+		found = append(found, own.Under(m.field, m.field+" ")...)
 	}
-	return warnings
+	return found
 }
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].

@@ -11,9 +11,11 @@ import (
 	"strings"
 
 	"github.com/caddyserver/caddy/v2"
+	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/jwt"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/text/pemfile"
 )
@@ -115,7 +117,9 @@ func replaceOnSite(env *policy.Env, text string) (string, error) {
 func siteSecret(ctx caddy.Context, option, text string) (string, error) {
 	text, err := caddy.NewReplacer().ReplaceOrErr(text, true, true)
 	if err == nil && resource.Unexpanded(text) {
-		ctx.Logger().Warn(option + " " + resource.UnexpandedProblem)
+		ctx.Logger().Warn(
+			option+" "+resource.UnexpandedProblem, zap.String("rule", string(lint.GuessableCredential)),
+		)
 	}
 	return text, err
 }

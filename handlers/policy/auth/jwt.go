@@ -260,7 +260,7 @@ func (j *JWT) AdjustTraits(t *policy.Traits) {
 	if j.Resource != "" {
 		t.Access = policyinfo.WithDefault(t.Access, "audience", j.Resource)
 	}
-	if isMultiTenant(j.Issuer) {
+	if jwt.IsMultiTenant(j.Issuer) {
 		t.Access = policyinfo.WithDefault(t.Access, "tenants")
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/moduledata"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -283,37 +284,11 @@ func (k *KeyAuth) AdjustTraits(t *policy.Traits) {
 }
 
 // Lint implements [policy.Linter].
-func (k *KeyAuth) Lint(policy.LintContext) (warnings []string) {
-	for i, list := range []policy.StringList{k.Plans, k.Tags} {
-		option := [...]string{"plans", "tags"}[i]
-		if list != nil && len(list) == 0 {
-			warnings = append(warnings, fmt.Sprintf(
-				"admits every consumer, because %s is an empty list: add entries, or remove it", option,
-			))
-		}
-		for _, entry := range list {
-			if entry == "" || strings.ContainsAny(entry, ",*") {
-				warnings = append(warnings, fmt.Sprintf(
-					"compares %s with %q literally: write a list of names, such as [a, b]", option, entry,
-				))
-			}
-		}
-	}
-	if strings.ContainsAny(k.KeyQuery, "?=&, ") || k.KeyQuery == "true" {
-		warnings = append(warnings, fmt.Sprintf(
-			"looks for a query parameter named %q: key_query takes one name, such as apikey", k.KeyQuery,
-		))
-	}
-	const dropped = "sees no header %s unless the global option servers has: %s %[1]s"
-	for _, name := range k.KeyHeader {
-		switch {
-		case strings.Contains(name, "_"):
-			warnings = append(warnings, fmt.Sprintf(dropped, name, "expected_underscore_headers"))
-		case strings.Contains(name, "."):
-			warnings = append(warnings, fmt.Sprintf(dropped, name, "expected_dot_headers"))
-		}
-	}
-	return warnings
+func (k *KeyAuth) Lint(where policy.LintContext) []string { return k.Findings(where).Messages() }
+
+// Findings returns the warnings of Lint with their rules.
+func (k *KeyAuth) Findings(policy.LintContext) lint.Findings {
+	return lint.KeyAuth{Plans: k.Plans, Tags: k.Tags, KeyHeader: k.KeyHeader, KeyQuery: k.KeyQuery}.Findings()
 }
 
 // UnmarshalCaddyfile sets up the handler from Caddyfile tokens. Syntax:

@@ -285,7 +285,7 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 func (o *OIDC) AdjustTraits(t *policy.Traits) {
 	t.Level = max(t.Level, o.level)
 	t.IdentityHeaders = slices.AppendSeq(t.IdentityHeaders, maps.Keys(o.Headers))
-	if isMultiTenant(o.Issuer) {
+	if jwt.IsMultiTenant(o.Issuer) {
 		t.Access = policyinfo.WithDefault(t.Access, "tenants")
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/openid"
 )
 
+const discoveryPath = "/.well-known/openid-configuration"
+
 // intercept lets fn handle one path of a provider. fn gets the provider's own handler.
 func intercept(id *openid.Provider, path string, fn func(w http.ResponseWriter, r *http.Request, own http.Handler)) {
 	own := id.Config.Handler

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
 // Cache stores responses to GET requests in memory, per route and user, as the upstream allows with Cache-Control,
@@ -153,13 +154,9 @@ func (c *Cache) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 }
 
 // Lint implements [policy.Linter].
-func (c *Cache) Lint(policy.LintContext) (warnings []string) {
-	warnings = options.LintPrefixes("purge", c.Purge)
-	if c.Size > 0 && c.Size <= 8*entryWeight {
-		warnings = append(warnings, fmt.Sprintf(
-			"stores almost nothing, because size is %d bytes, not a number of responses: write a size such as 64MiB",
-			c.Size,
-		))
-	}
-	return warnings
+func (c *Cache) Lint(where policy.LintContext) []string { return c.Findings(where).Messages() }
+
+// Findings returns the warnings of Lint with their rules.
+func (c *Cache) Findings(policy.LintContext) lint.Findings {
+	return lint.Cache(c.Purge, int64(c.Size), entryWeight)
 }

@@ -23,7 +23,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
@@ -204,26 +206,10 @@ func (l *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 	}))
 }
 
-// redirToStatus matches a redir whose target Caddy takes for a matcher, and whose status it takes for the target.
-var redirToStatus = regexp.MustCompile(`(?m)^\s*redir\s+"?(/\S*?)"?[ \t]+(\d{3}|permanent|temporary|html)[ \t]*(#.*)?$`)
-
 // Lint implements [policy.Linter].
-func (l *Handler) Lint(where policy.LintContext) (warnings []string) {
-	for _, found := range redirToStatus.FindAllStringSubmatch(l.text, -1) {
-		warnings = append(warnings, fmt.Sprintf(
-			"reads %s as a matcher, and redirects only that path, to %q: write redir * %[1]s %[2]s", found[1], found[2],
-		))
-	}
-	for _, name := range options.UnknownPlaceholders(l.text) {
-		if params := resource.PathParams(name); params != nil {
-			if where.Routed == nil { // a route has its own warning
-				warnings = append(warnings, fmt.Sprintf(
-					"uses %s, which is empty on routes without the parameter {%s}", name, params[0],
-				))
-			}
-		} else if strings.HasPrefix(options.ExpandShorthands(name), "{http.request.") { // directives can define others
-			warnings = append(warnings, fmt.Sprintf("uses %s, which no request sets: check its spelling", name))
-		}
-	}
-	return warnings
+func (l *Handler) Lint(where policy.LintContext) []string { return l.Findings(where).Messages() }
+
+// Findings returns the warnings of Lint with their rules.
+func (l *Handler) Findings(where policy.LintContext) lint.Findings {
+	return lint.Directives(l.text, options.UnsetPlaceholders(policyinfo.ReadsOf(l.text)), where.Routed != nil)
 }

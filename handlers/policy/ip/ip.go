@@ -16,6 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
@@ -98,30 +99,11 @@ func (p *IP) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 }
 
 // Lint implements [policy.Linter].
-func (p *IP) Lint(policy.LintContext) (warnings []string) {
-	warnings = append(options.LintPrefixes("allow", p.Allow), options.LintPrefixes("deny", p.Deny)...)
-	if p.Allow != nil && len(p.Allow) == 0 {
-		warnings = append(
-			warnings,
-			"admits every address that is not denied, because allow is an empty list: add entries, or remove it",
-		)
-	}
-	allow, _ := options.Prefixes(p.Allow) // Provision reports errors
-	deny, _ := options.Prefixes(p.Deny)
-	denied := make(map[netip.Prefix]bool, len(deny))
-	for _, prefix := range deny {
-		denied[prefix] = true
-	}
-	for i, prefix := range allow {
-		for bits := range prefix.Bits() + 1 {
-			if outer, _ := prefix.Addr().Prefix(bits); denied[outer] {
-				return append(warnings, fmt.Sprintf(
-					"rejects %s, because deny has %s and takes precedence: allow alone rejects all other addresses",
-					p.Allow[i],
-					outer,
-				))
-			}
-		}
-	}
-	return warnings
+func (p *IP) Lint(where policy.LintContext) []string { return p.Findings(where).Messages() }
+
+// Findings returns the warnings of Lint with their rules.
+func (p *IP) Findings(policy.LintContext) lint.Findings {
+	allowed, _ := options.Prefixes(p.Allow) // Provision reports errors
+	denied, _ := options.Prefixes(p.Deny)
+	return lint.IP{Allow: p.Allow, Deny: p.Deny, Allowed: allowed, Denied: denied}.Findings()
 }

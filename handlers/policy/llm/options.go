@@ -11,6 +11,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
@@ -94,13 +95,9 @@ func (l *LLM) AdjustTraits(t *policy.Traits) {
 }
 
 // Lint implements [policy.Linter].
-func (l *LLM) Lint(policy.LintContext) (warnings []string) {
-	for _, name := range slices.Sorted(maps.Keys(l.Models)) {
-		if strings.ContainsAny(name, "*,") {
-			warnings = append(warnings, fmt.Sprintf(
-				"compares the model with %q literally: list each name, or remove models to allow any", name,
-			))
-		}
-	}
-	return warnings
+func (l *LLM) Lint(where policy.LintContext) []string { return l.Findings(where).Messages() }
+
+// Findings returns the warnings of Lint with their rules.
+func (l *LLM) Findings(policy.LintContext) lint.Findings {
+	return lint.LLMModels(slices.Sorted(maps.Keys(l.Models)))
 }

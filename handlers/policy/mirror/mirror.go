@@ -25,6 +25,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
@@ -294,11 +295,9 @@ func (m *Mirror) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 }
 
 // Lint implements [policy.Linter].
-func (m *Mirror) Lint(policy.LintContext) (warnings []string) {
-	if strings.ContainsAny(m.To, "{*") {
-		warnings = append(
-			warnings, "uses the path of to literally and appends the request's path: remove placeholders and wildcards",
-		)
-	}
-	return warnings
+func (m *Mirror) Lint(where policy.LintContext) []string { return m.Findings(where).Messages() }
+
+// Findings returns the warnings of Lint with their rules.
+func (m *Mirror) Findings(policy.LintContext) lint.Findings {
+	return lint.Mirror(m.To)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
@@ -55,7 +56,7 @@ type RateLimit struct {
 
 	// From decoding.
 	level     int
-	warnings  []string
+	warnings  lint.Findings
 	windowErr error
 
 	env         *policy.Env

@@ -46,6 +46,10 @@ type Record struct {
 	Author string `json:"author,omitempty"`
 	// Strict is set if a warning prevents its automatic promotion.
 	Strict bool `json:"strict,omitempty"`
+	// StrictAll extends Strict to the warnings of all rules.
+	StrictAll bool `json:"strictAll,omitempty"`
+	// Ignore lists the warnings that Strict accepts, as the flag --ignore does.
+	Ignore []string `json:"ignore,omitempty"`
 	// Began is when.
 	Began time.Time `json:"began"`
 	// Ends is when nodes stop to try it; the zero time is never.
@@ -87,7 +91,11 @@ func (r *Record) KeepLimits(running *Record) {
 	if r.DefaultMaxErrors {
 		r.MaxErrors = running.MaxErrors
 	}
-	r.Max4xx, r.Strict = cmp.Or(r.Max4xx, running.Max4xx), r.Strict || running.Strict
+	r.Max4xx = cmp.Or(r.Max4xx, running.Max4xx)
+	if !r.Strict {
+		r.Strict, r.Ignore = running.Strict, running.Ignore
+	}
+	r.StrictAll = r.StrictAll || running.StrictAll
 }
 
 // widens reports whether a wider share is scheduled.

@@ -247,7 +247,7 @@ func TestCredentialsStay(t *testing.T) {
 	}
 	if diff := cmp.Diff(
 		[]string{"secret default/s stays deleted: revert does not restore secrets, keys or tokens; use rollback"},
-		u.Warnings,
+		u.Warnings.Messages(),
 	); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

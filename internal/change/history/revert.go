@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -15,7 +16,7 @@ type Undo struct {
 	// Reverts is the transaction that it undoes, or 0.
 	Reverts uint64
 	// Warnings tell what stays as it is.
-	Warnings []string
+	Warnings lint.Findings
 
 	steps []step
 }
@@ -66,7 +67,9 @@ func Revert(db *state.DB, index uint64) (*Undo, error) {
 			return err
 		}
 		if len(u.steps) == 0 && len(j.problems) == 0 && len(u.Warnings) > 0 {
-			return resource.Errorf(resource.Conflict, "nothing to revert: %s", strings.Join(u.Warnings, "; "))
+			return resource.Errorf(
+				resource.Conflict, "nothing to revert: %s", strings.Join(u.Warnings.Messages(), "; "),
+			)
 		}
 		return j.err(fmt.Sprintf("transaction %d cannot be reverted", index))
 	})
@@ -127,8 +130,8 @@ func (j *judge) revert(rev state.Revision) error {
 		if now.Data == nil {
 			state = "stays deleted"
 		}
-		j.undo.Warnings = append(j.undo.Warnings, fmt.Sprintf(
-			"%s %s: revert does not restore secrets, keys or tokens; use rollback", rev.Key, state,
+		j.undo.Warnings = append(j.undo.Warnings, lint.CredentialNotReverted.At(
+			rev.Key, "", "%s %s: revert does not restore secrets, keys or tokens; use rollback", rev.Key, state,
 		))
 		return nil
 	case is != rev.After:

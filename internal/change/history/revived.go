@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -17,7 +18,7 @@ const maxUnrelated = 20
 
 // Revived compares a backup with the store. It returns a warning for each key, token and secret that a restore would
 // bring back after it was deleted, replaced or restricted, and one for an empty backup.
-func Revived(db *state.DB, backup io.Reader) (warnings []string, err error) {
+func Revived(db *state.DB, backup io.Reader) (warnings lint.Findings, err error) {
 	type revival struct {
 		key    resource.Key
 		reason string
@@ -40,8 +41,9 @@ func Revived(db *state.DB, backup io.Reader) (warnings []string, err error) {
 		return nil, &resource.Error{Code: resource.ValidationFailed, Message: err.Error(), Err: err}
 	}
 	if empty {
-		warnings = append(
-			warnings,
+		warnings.Add(
+			lint.EmptyBackup,
+			"",
 			"the backup has no resources other than namespaces, so the restore deletes all routes, services and other data",
 		)
 	}
@@ -49,8 +51,8 @@ func Revived(db *state.DB, backup io.Reader) (warnings []string, err error) {
 	for _, r := range found {
 		switch {
 		case header.SealID == db.SealID(): // this cluster, or the one that it was restored or recovered from
-			warnings = append(warnings, fmt.Sprintf(
-				"the restore revives %s, which was %s after the backup", r.key, r.reason,
+			warnings = append(warnings, lint.RevivedCredential.At(
+				r.key, "", "the restore revives %s, which was %s after the backup", r.key, r.reason,
 			))
 		case r.key.Kind != "secret": // its ciphertext always differs in another cluster
 			unknown = append(unknown, r.key.String())
@@ -60,13 +62,14 @@ func Revived(db *state.DB, backup io.Reader) (warnings []string, err error) {
 		unknown = append(unknown[:maxUnrelated], fmt.Sprintf("and %d more", more))
 	}
 	if len(unknown) > 0 {
-		warnings = append(
-			warnings,
-			"the backup is of another cluster, so it is unknown which of its keys and tokens were revoked after it; the restore makes these valid: "+
-				strings.Join(
-					unknown,
-					", ",
-				),
+		warnings.Add(
+			lint.RevivedCredential,
+			"",
+			"the backup is of another cluster, so it is unknown which of its keys and tokens were revoked after it; the restore makes these valid: %s",
+			strings.Join(
+				unknown,
+				", ",
+			),
 		)
 	}
 	return warnings, nil

@@ -64,7 +64,7 @@ func TestRevived(t *testing.T) {
 		},
 	} {
 		got, err := history.Revived(db, bytes.NewReader(backup.Bytes()))
-		if diff := cmp.Diff(want, got); diff != "" || err != nil {
+		if diff := cmp.Diff(want, got.Messages()); diff != "" || err != nil {
 			t.Errorf("error %v; warnings (-want +got):\n%s", err, diff)
 		}
 	}
@@ -73,7 +73,7 @@ func TestRevived(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := history.Revived(w.db(), &empty); err != nil || len(got) != 1 ||
-		!strings.Contains(got[0], "has no resources") {
+		!strings.Contains(got[0].Message, "has no resources") {
 		t.Errorf("an empty backup: %q, %v", got, err)
 	}
 	if _, err := history.Revived(

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -51,7 +52,7 @@ type Effects struct {
 	// JSON is the answer for programs.
 	JSON json.RawMessage
 	// Warnings are things to look at, although the operations are accepted.
-	Warnings []string
+	Warnings lint.Findings
 	// ReadOnly is set for a plan that the token is not allowed to apply.
 	ReadOnly bool
 }

@@ -13,6 +13,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -44,10 +45,10 @@ type Options struct {
 	Source string
 	// Trace, if set, is called with every exchange, redirects included.
 	Trace func(Exchange)
-	// Strict makes the server reject changes that have warnings.
-	Strict bool
+	// Findings says which warnings make the server reject a change.
+	Findings lint.Options
 	// Warn, if set, receives the warnings of calls that do not return them.
-	Warn func([]string)
+	Warn func(...lint.Finding)
 }
 
 // Means by which changes are made.
@@ -164,7 +165,7 @@ func (c *Client) Do(ctx context.Context, call Call) (*Answer, error) {
 			return nil, err
 		}
 	}
-	if c.options.Strict && call.Method != http.MethodGet {
+	if call.Method != http.MethodGet {
 		if call.Query, err = c.strictQuery(ctx, call.Query); err != nil {
 			return nil, err
 		}

@@ -3,14 +3,13 @@ package adminclient
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -38,7 +37,7 @@ type Written struct {
 	// Object is the resource as it is stored now.
 	Object json.RawMessage
 	// Warnings are things to look at, although the resource was accepted.
-	Warnings []string
+	Warnings lint.Findings
 }
 
 // Put stores a resource; object is its JSON, and that of a document its data.
@@ -113,7 +112,7 @@ func (c *Client) DeleteDocuments(ctx context.Context, namespace, collection stri
 		Query: url.Values{"namespace": {namespace}, "collection": {collection}},
 	})
 	if err == nil {
-		c.warn(response.Header.Values("X-DGate-Warning"))
+		c.warn(findingsInHeader(response.Header))
 	}
 	return err
 }
@@ -126,7 +125,7 @@ func (c *Client) Delete(ctx context.Context, key resource.Key, cond Condition) e
 	}
 	response, err := c.Do(ctx, Call{Method: http.MethodDelete, Path: path, Header: cond.header()})
 	if err == nil {
-		c.warn(response.Header.Values("X-DGate-Warning"))
+		c.warn(findingsInHeader(response.Header))
 	}
 	return err
 }
@@ -147,7 +146,8 @@ func (c *Client) Data(ctx context.Context, call Call) (json.RawMessage, error) {
 // envelope wraps the data of most responses.
 type envelope struct {
 	Data     json.RawMessage `json:"data"`
-	Warnings []string        `json:"warnings"`
+	Warnings lint.Findings   `json:"findings"`
+	Messages []string        `json:"warnings"` // all that a server before 0.5.0 sends
 }
 
 // envelope sends a call and decodes the response.
@@ -158,9 +158,7 @@ func (c *Client) envelope(ctx context.Context, call Call) (body envelope, answer
 	if json.Unmarshal(answer.Body, &body) != nil {
 		return body, nil, unexpected(answer)
 	}
-	for i, w := range body.Warnings {
-		body.Warnings[i] = printable(w)
-	}
+	body.Warnings = printableFindings(body.Warnings, body.Messages)
 	return body, answer, nil
 }
 
@@ -183,31 +181,4 @@ func itemPath(key resource.Key) ([]string, error) {
 func unexpected(answer *Answer) error {
 	kind, _, _ := strings.Cut(answer.Header.Get("Content-Type"), ";")
 	return fmt.Errorf("unexpected response (%d, %s); is --admin right?", answer.Status, printable(kind))
-}
-
-// strictQuery returns the query for a write in strict mode. It first checks that the server has that mode:
-// an older one would ignore the parameter and store the change. Dry runs still return their plan and warnings.
-func (c *Client) strictQuery(ctx context.Context, query url.Values) (url.Values, error) {
-	strict := url.Values{"strict": {"true"}}
-	response, err := c.Untraced().Do(ctx, Call{Method: http.MethodGet, Path: []string{"access"}, Query: strict})
-	switch {
-	case err != nil:
-		return nil, err
-	case response.Header.Get("X-DGate-Strict") == "":
-		return nil, errors.New("the server does not support --strict; upgrade it, or omit the flag")
-	case query.Has("dryRun"):
-		return query, nil
-	}
-	maps.Copy(strict, query)
-	return strict, nil
-}
-
-func (c *Client) warn(warnings []string) {
-	if c.options.Warn == nil {
-		return
-	}
-	for i, w := range warnings {
-		warnings[i] = printable(w)
-	}
-	c.options.Warn(warnings)
 }

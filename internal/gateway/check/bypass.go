@@ -1,12 +1,14 @@
 package check
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/overlap"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -61,13 +63,15 @@ func (c *checker) bypassWarning(d *draft) {
 				bypass(d.base.Router, old, slices.Index(old.Resource.Paths, path), avoids) != nil {
 				continue
 			}
-			c.warn(
+			c.warn(lint.GuardBypass.At(
+				p.Resource.Key(),
+				fmt.Sprintf("paths[%d]", i),
 				"route %s: %s goes to route %s instead, but some upstreams read it as the guarded path: set strictPaths on namespace %s",
 				p.Resource.Name,
 				found.Path,
 				found.Route,
 				d.res.Name,
-			)
+			))
 			return
 		}
 	}

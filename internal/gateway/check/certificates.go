@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -21,11 +22,6 @@ func (c *checker) checkDates() {
 		if err != nil {
 			continue // reported by validation
 		}
-		if leaf := chain[0]; c.now.Before(leaf.NotBefore) {
-			c.warn(
-				"domain %s: its certificate is not valid before %s", d.Name, leaf.NotBefore.UTC().Format(time.RFC3339),
-			)
-		}
 		problem := ""
 		for i, cert := range chain {
 			if c.now.After(cert.NotAfter) {
@@ -38,12 +34,7 @@ func (c *checker) checkDates() {
 			}
 		}
 		if problem == "" {
-			if leaf := chain[0]; resource.EndsSoon(leaf, c.now) {
-				c.warn(
-					"domain %s: its certificate expires in %d days, at %s", d.Name,
-					int(leaf.NotAfter.Sub(c.now)/(24*time.Hour)), leaf.NotAfter.UTC().Format(time.RFC3339),
-				)
-			}
+			c.warn(lint.Certificate(chain[0], c.now).Under("", "its certificate ").Of(d.Key())...)
 			continue
 		}
 		before, _, err := state.Load[*resource.Domain](c.db, d.Key())
@@ -51,7 +42,10 @@ func (c *checker) checkDates() {
 		case err != nil:
 			c.errs = append(c.errs, err)
 		case before != nil && before.Cert == d.Cert:
-			c.warn("domain %s: its certificate %s", d.Name, problem)
+			c.warn(lint.CertificateDates.At(
+				d.Key(), "cert",
+				"domain %s: its certificate %s", d.Name, problem,
+			))
 		default:
 			field := &resource.FieldError{Field: "cert", Problem: problem}
 			if len(c.changes) > 1 {

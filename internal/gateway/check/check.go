@@ -5,7 +5,6 @@ package check
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -46,13 +46,14 @@ var checks = []func(*checker){
 type Changes struct{ *gateway.Gateway }
 
 // Check implements [change.Code]. It reports all errors at once.
-func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Change) (warnings []string, err error) {
+func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Change) (lint.Findings, error) {
 	c := &checker{
 		ctx: ctx, db: db, changes: changes, options: g.Options(), engine: g.Scripts.Engine, now: time.Now(),
 		modules: map[resource.Key]*resource.Module{}, routes: map[resource.Key]*resource.Route{},
 		bad:       map[resource.Key]bool{},
 		validated: map[resource.Object]bool{},
 	}
+	var err error
 	if c.table, err = g.CurrentTable(ctx, db); err != nil {
 		return nil, err
 	}
@@ -73,7 +74,7 @@ func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Chang
 	for _, check := range checks {
 		check(c)
 	}
-	return c.warnings, errors.Join(c.errs...)
+	return c.findings, errors.Join(c.errs...)
 }
 
 // confined reports whether the caller must learn nothing about other namespaces.
@@ -81,9 +82,7 @@ func (c *checker) confined() bool {
 	return slices.ContainsFunc(c.changes, func(ch change.Change) bool { return ch.Confined })
 }
 
-func (c *checker) warn(format string, args ...any) {
-	c.warnings = append(c.warnings, fmt.Sprintf(format, args...))
-}
+func (c *checker) warn(found ...lint.Finding) { c.findings = append(c.findings, found...) }
 
 // reject records the errors of a resource. If several resources change, they name it.
 func (c *checker) reject(key resource.Key, err error) {
@@ -140,6 +139,6 @@ type checker struct {
 	programs map[routeEntry]*js.Program   // of the touched routes
 	alone    map[resource.Key]*js.Program // of the modules of shared
 	exposure *exposure                    // the namespaces as the changes leave them
-	warnings []string
+	findings lint.Findings
 	errs     []error
 }

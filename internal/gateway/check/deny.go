@@ -4,6 +4,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
@@ -97,12 +98,14 @@ func (c *checker) checkDenials() {
 				if skipped := e.skippedStep(to); skipped != "" &&
 					(c.changed[key] || from == nil || e.skippedStep(from) != skipped) {
 					if count++; count <= maxOpenings {
-						c.warn(
+						c.warn(lint.DeniedByDefault.At(
+							key,
+							"use",
 							"route %s: denyByDefault of namespace %s skips %s, because it comes before the first guard: move it after a guard",
 							name,
 							key.Namespace,
 							skipped,
-						)
+						))
 					}
 				}
 			case c.changed[key] && denied.all:
@@ -115,15 +118,18 @@ func (c *checker) checkDenials() {
 			case c.changed[key] || from == nil || !from.NeedsGuard() || e.denialOf(from, e.programs.before) != denied:
 				if count++; count <= maxOpenings {
 					which := map[bool]string{true: "all", false: "some"}[denied.all]
-					c.warn(
+					c.warn(lint.DeniedByDefault.At(
+						key, "use",
 						"route %s: denyByDefault of namespace %s responds to %s of its requests with 403, because %s",
 						name, key.Namespace, which, denied.reason,
-					)
+					))
 				}
 			}
 		}
 	}
 	if count > maxOpenings {
-		c.warn("and %d more routes that denyByDefault affects; audit lists those that get 403", count-maxOpenings)
+		c.warn(lint.DeniedByDefault.New(
+			"and %d more routes that denyByDefault affects; audit lists those that get 403", count-maxOpenings,
+		))
 	}
 }

@@ -131,7 +131,7 @@ func TestFindings(t *testing.T) {
 				gatewaytest.Apply(t, w, gatewaytest.ParseChanges(part)...)
 			}
 			plan, err := w.Plan(t.Context(), gatewaytest.ParseChanges(tt.change)...)
-			got := plan.Warnings
+			got := plan.Warnings.Messages()
 			want, rejected := strings.CutPrefix(tt.want, "error: ")
 			if (err != nil) != rejected {
 				t.Fatalf("error %v, warnings %q", err, got)
@@ -217,7 +217,7 @@ func TestWarningsOfConfinedChanges(t *testing.T) {
 		for _, confined := range []bool{false, true} {
 			ch.Confined = confined
 			warnings, err := Changes{g}.Check(t.Context(), w.Store.DB(), []change.Change{ch})
-			all := strings.Join(warnings, "\n")
+			all := strings.Join(warnings.Messages(), "\n")
 			if named := strings.Contains(all, "bank") || strings.Contains(all, "portal") ||
 				strings.Contains(all, "vault"); err != nil || all == "" || named == confined {
 				t.Errorf("%s, confined %t: %q, %v", ch.Target(), confined, all, err)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
@@ -46,10 +47,11 @@ func (c *checker) detourWarning(of resource.Key, steps []resource.Step, ref reso
 		traits := c.exposure.traitsOf(asGuard(step))
 		if (traits.Guard != policyinfo.NoGuard || traits.NeedsUsage && !ref.IsModelEntry()) &&
 			!slices.ContainsFunc(steps, func(own resource.Step) bool { return asGuard(own) == asGuard(step) }) {
-			c.warn(
+			c.warn(lint.GuardDetour.At(
+				of, ref.Field,
 				"%s %s: %s: requests reach service %s without its step %s: list that step here too", of.Kind, of.Name,
 				ref.Field, ref.Target.Name, step.Policy+step.Module,
-			)
+			))
 		}
 	}
 }

@@ -3,10 +3,10 @@ package check
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -22,18 +22,20 @@ func (c *checker) hostWarnings() {
 			continue
 		}
 		for i, host := range route.HostPatterns() {
-			n := c.table.NamespaceOf(host.Text, !c.options.NoDefault)
+			n, field := c.table.NamespaceOf(host.Text, !c.options.NoDefault), fmt.Sprintf("hosts[%d]", i)
 			switch {
 			case host.Form != resource.HostExact, n != nil && n.Resource.Name == route.Namespace:
 			case c.table.Domains.Find(host.Text) != nil && n != nil && !ch.Confined:
-				c.warn(
+				c.warn(lint.HostInOtherNamespace.At(
+					route.Key(), field,
 					"route %s: host %s belongs to namespace %s, by domain %s", route.Name, route.Hosts[i],
 					n.Resource.Name, c.table.Domains.Find(host.Text).Resource.Name,
-				)
+				))
 			case c.table.Domains.Find(host.Text) != nil && n != nil, c.table.Domains.Owners[route.Namespace]:
-				c.warn(
+				c.warn(lint.HostInOtherNamespace.At(
+					route.Key(), field,
 					"route %s: no domain of namespace %s matches host %s", route.Name, route.Namespace, route.Hosts[i],
-				)
+				))
 			}
 		}
 	}
@@ -63,11 +65,13 @@ func (c *checker) closingWarnings() {
 		d, ok := ch.Object.(*resource.Domain)
 		if ok &&
 			(d.Namespace == open.Resource.Name || open.Resource.Name != resource.DefaultNamespace && !ch.Confined) {
-			c.warn(
+			c.warn(lint.FirstDomain.At(
+				d.Key(),
+				"patterns",
 				"domain %s is the first in the namespace %s, which no longer serves other hosts: they get 404 unless a lower-priority domain with the pattern * matches them",
 				d.Name,
 				open.Resource.Name,
-			)
+			))
 			return
 		}
 	}
@@ -80,35 +84,12 @@ func (c *checker) domainWarnings() {
 		if !ok {
 			continue
 		}
-		warn := func(format string, args ...any) { c.warn("domain %s: %s", d.Name, fmt.Sprintf(format, args...)) }
-		leaf := d.Leaf()
-		for _, text := range d.Patterns {
-			p, err := resource.ParseHostPattern(text)
-			if err != nil {
-				continue
+		c.warn(lint.Domain(d, func(host string) string {
+			if ch.Confined {
+				return ""
 			}
-			named := p.Form == resource.HostExact && leaf != nil && leaf.VerifyHostname(p.Text) == nil
-			switch {
-			case p.Warning() != "":
-				warn("pattern %s %s", text, p.Warning())
-			case named:
-				if by := takenBy(c.table.Domains, d, p.Text); by != "" && !ch.Confined {
-					warn(
-						"its certificate is not served for %s, because requests for it are routed in the namespace %s",
-						text,
-						by,
-					)
-				}
-			case p.Form == resource.HostExact && d.TLS != resource.TLSOff && strings.Contains(p.Text, "_"):
-				warn("no certificate is obtained for %s, because of the underscore", text)
-			case p.Form == resource.HostSuffix && d.TLS == resource.TLSEach && p.Text[0] != '.':
-				warn(
-					"no certificates are obtained under %s, which also matches unrelated hosts; did you mean *.%s?",
-					text,
-					p.Text,
-				)
-			}
-		}
+			return takenBy(c.table.Domains, d, host)
+		})...)
 	}
 }
 

@@ -75,7 +75,7 @@ func TestDomainWarnings(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(tt.want, got); diff != "" {
+			if diff := cmp.Diff(tt.want, got.Messages()); diff != "" {
 				t.Errorf("warnings (-want +got):\n%s", diff)
 			}
 		})
@@ -96,7 +96,7 @@ func TestDatesOfCertificates(t *testing.T) {
 	datesOf := func(d *resource.Domain, now time.Time) ([]string, error) {
 		c := &checker{db: w.Store.DB(), changes: []change.Change{{Object: d}}, now: now}
 		c.checkDates()
-		return c.warnings, errors.Join(c.errs...)
+		return c.findings.Messages(), errors.Join(c.errs...)
 	}
 	check := func(when string, now time.Time, warning, problem string) {
 		t.Helper()

@@ -9,6 +9,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/overlap"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/when"
@@ -84,23 +85,32 @@ func (c *checker) exposureWarnings() {
 	}
 	e := c.exposure
 	var lax []string
+	var laxNamespace resource.Key // the subject of the warning, if lax has nothing else
 	for _, d := range e.drafts() {
 		e.compareNamespace(d)
 		c.bypassWarning(d)
 		if d.base != nil && losesStrictPaths(d.base, d) {
-			lax = append(lax, "namespace "+d.res.Name)
+			lax, laxNamespace = append(lax, "namespace "+d.res.Name), d.res.Key()
 		}
 		if d.base != nil && len(d.literal) > 0 && guardsDependOnPath(d.base) {
-			c.warn(
+			var service resource.Key
+			if len(d.literal) == 1 {
+				service = resource.Key{Kind: "service", Namespace: d.res.Name, Name: d.literal[0]}
+			}
+			c.warn(lint.GuardBypass.At(
+				service,
+				"literalPaths",
 				"service %s: with literalPaths, a path such as //a or /a%%2Fb bypasses the guards of other paths, unless the upstream takes it literally",
 				abbreviate(d.literal),
-			)
+			))
 		}
 		if d.base != nil && d.base.Resource.DenyByDefault && !d.res.DenyByDefault {
-			c.warn(
+			c.warn(lint.DenyTurnedOff.At(
+				d.res.Key(),
+				"denyByDefault",
 				"namespace %s: denyByDefault is turned off, so routes without a guard are served even if they are not public",
 				d.res.Name,
-			)
+			))
 		}
 	}
 	c.canaryWarnings()
@@ -117,21 +127,26 @@ func (c *checker) exposureWarnings() {
 	}
 	if (len(e.openings) > own || len(lax) > ownLax) && c.confined() {
 		e.openings, lax = e.openings[:own], lax[:ownLax]
-		c.warn(
+		c.warn(lint.GuardRemoved.New(
 			"this change may admit more clients: hosts move between namespaces; a token for all namespaces sees the details",
-		)
+		))
 	}
-	c.warnings = append(c.warnings, e.describe()...)
+	c.warn(e.describe()...)
+	if len(lax) > 1 || ownLax == 0 {
+		laxNamespace = resource.Key{}
+	}
 	if len(lax) > 0 {
-		c.warn(
+		c.warn(lint.GuardBypass.At(
+			laxNamespace,
+			"strictPaths",
 			"%s: strictPaths no longer applies, so a path in another letter case, with a trailing slash or with ;parameters can bypass a guard",
 			abbreviate(lax),
-		)
+		))
 	}
 	if e.budget.Exhausted() && hasGuards(c.table) {
-		c.warn(
+		c.warn(lint.ExposureUnchecked.New(
 			"this change may admit more clients: its patterns are too complex to compare completely; run audit afterwards",
-		)
+		))
 	}
 }
 
@@ -198,7 +213,15 @@ func (e *exposure) checkCondition(from, to *router.Route) {
 	}
 	if published := to.Resource.Public && !from.Resource.Public; !published ||
 		readsClient(to) {
-		e.openRoute(loss{text: "may admit more clients: the route's condition on the client has changed"}, to)
+		lost := loss{
+			rule:  lint.GuardWeakened,
+			field: "when",
+			text:  "may admit more clients: the route's condition on the client has changed",
+		}
+		if !when.Reads(from.Resource.When).Does(policyinfo.Client | policyinfo.User) {
+			lost.rule, lost.text = lint.OpaqueCondition, "may admit more clients: the route's condition has changed, and may depend on the client"
+		}
+		e.openRoute(lost, to)
 	}
 }
 
@@ -238,21 +261,27 @@ func guardsDependOnPath(n *gateway.Namespace) bool {
 	return false
 }
 
-// describe turns the openings into warnings, those that lose a known guard first.
-func (e *exposure) describe() (warnings []string) {
+// describe turns the openings into warnings, those that lose a known guard first. It counts those beyond maxOpenings by
+// their rule, so that ignoring one rule does not hide another.
+func (e *exposure) describe() (found lint.Findings) {
+	more := map[lint.Rule]int{}
 	for _, known := range []bool{true, false} {
 		for _, o := range e.openings {
-			if o.known == known && len(warnings) < maxOpenings {
-				warnings = append(warnings, o.String())
+			switch {
+			case o.known != known:
+			case len(found) < maxOpenings:
+				found = append(found, o.rule.At(o.to.Resource.Key(), o.field, "%s", o))
+			default:
+				more[o.rule]++
 			}
 		}
 	}
-	if more := len(e.openings) - len(warnings); more > 0 {
-		warnings = append(warnings, fmt.Sprintf(
-			"and %d more that may admit more clients; audit lists all routes with their guards", more,
+	for _, rule := range slices.Sorted(maps.Keys(more)) {
+		found = append(found, rule.New(
+			"and %d more that may admit more clients; audit lists all routes with their guards", more[rule],
 		))
 	}
-	return slices.Compact(warnings)
+	return slices.Compact(found)
 }
 
 func (o opening) String() string {

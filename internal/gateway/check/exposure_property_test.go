@@ -136,7 +136,7 @@ func compareWithBruteForce(
 				}
 			}
 		}
-		warnings := exposureOnly(results.Warnings)
+		warnings := exposureOnly(results.Warnings.Messages())
 		// A route that loses a guard is reported even if other routes shadow it, and HEAD is judged cautiously.
 		takeover := slices.ContainsFunc(warnings, func(w string) bool {
 			return strings.Contains(w, "takes it") && !strings.HasPrefix(w, "HEAD ")

@@ -26,7 +26,7 @@ func plannedExposure(t *testing.T, w *change.Writer, changes string) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return exposureOnly(plan.Warnings)
+	return exposureOnly(plan.Warnings.Messages())
 }
 
 func TestExposure(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -40,14 +41,15 @@ func (c *checker) canaryWarnings() {
 		known := openedBy(own, c.table, names)
 		for _, warning := range openedBy(own, table, names) {
 			if !slices.Contains(known, warning) {
-				c.warn("in the running canary, %s", warning)
+				warning.Message = "in the running canary, " + warning.Message
+				c.warn(warning)
 			}
 		}
 	}
 }
 
 // openedBy describes what changes open in some namespaces of a table. It assumes that each module can stop requests.
-func openedBy(changes []change.Change, table *gateway.Table, namespaces []string) []string {
+func openedBy(changes []change.Change, table *gateway.Table, namespaces []string) lint.Findings {
 	unknown := func(*router.Route, string) *js.Program { return nil }
 	e, routes := newExposure(table, programs{unknown, unknown}), map[resource.Key]*resource.Route{}
 	for _, ch := range changes {

@@ -8,6 +8,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/when"
@@ -15,6 +16,8 @@ import (
 
 // loss describes the guards that are removed or weakened.
 type loss struct {
+	rule  lint.Rule
+	field string // of the route that gets the requests, if one is to blame
 	text  string // completes a sentence about the requests; empty if nothing is lost
 	known bool   // whether a known guard is among them
 }
@@ -32,10 +35,15 @@ func (e *exposure) lost(from, to *router.Route, how handover) (l loss) {
 		return l
 	}
 	var phrases []string
+	l.rule, l.field = lint.GuardWeakened, "use"
 	add := func(phrase string, known bool) {
 		if phrase != "" && !slices.Contains(phrases, phrase) {
 			phrases, l.known = append(phrases, phrase), l.known || known
 		}
+	}
+	remove := func(phrase string, known bool) {
+		l.rule = lint.GuardRemoved
+		add(phrase, known)
 	}
 	for i, g := range from.Guards {
 		phrase, kept := e.weakening(from, i, to)
@@ -47,20 +55,20 @@ func (e *exposure) lost(from, to *router.Route, how handover) (l loss) {
 		case kept:
 			add("may admit more clients: "+phrase, known)
 		case known:
-			add("no longer requires "+g.String(), true)
+			remove("no longer requires "+g.String(), true)
 		default:
-			add("is no longer checked by "+g.String()+", which may be a guard", false)
+			remove("is no longer checked by "+g.String()+", which may be a guard", false)
 		}
 	}
 	if denies(from) && !to.NeedsGuard() && !to.Guarded && !how.acknowledged {
-		add("no longer gets 403 from denyByDefault", true)
+		remove("no longer gets 403 from denyByDefault", true)
 	}
 	sameService := to.Resource.Service != "" && from.Resource.Service == to.Resource.Service &&
 		from.Resource.Namespace == to.Resource.Namespace
 	if phrases == nil && sameService {
 		for _, g := range from.Protections[len(from.Guards):] {
 			if !to.Enforces(g) {
-				add("no longer requires "+g.String(), false)
+				remove("no longer requires "+g.String(), false)
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/overlap"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -115,6 +116,7 @@ func (e *exposure) checkRewrite(p *router.Route, guarded []*guardedPaths, fresh 
 			if own.meets(target, &e.budget) {
 				e.openRoute(
 					loss{
+						rule: lint.GuardBypass,
 						text: "may admit more clients: its rewritten path can lead to what route " +
 							target.route.Resource.Name + " guards with " + g.guard.String(),
 					},

@@ -34,9 +34,7 @@ func (c *checker) compileModules() {
 			c.bad[m.Key()] = true
 			c.rejectCode(m.Key(), "payload", "", err)
 		}
-		for _, warning := range warnings {
-			c.warn("module %s: %s", m.Name, warning)
-		}
+		c.warn(warnings.Under("payload", "").Of(m.Key())...)
 	}
 }
 

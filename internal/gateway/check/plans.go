@@ -5,12 +5,12 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
-	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// planWarnings reports consumers whose plan is almost one that a rate limit lists. Other unlisted plans are normal.
+// planWarnings reports consumers whose plan is almost one that a rate limit lists.
 func (c *checker) planWarnings() {
 	listed := map[string][]string{}
 	for _, ch := range c.changes {
@@ -23,33 +23,8 @@ func (c *checker) planWarnings() {
 			plans = c.plansOf(consumer.Namespace)
 			listed[consumer.Namespace] = plans
 		}
-		if slices.Contains(plans, consumer.Plan) {
-			continue
-		}
-		if near := resource.Nearest(consumer.Plan, plans); near != "" && misspelled(consumer.Plan, near) {
-			c.warn(
-				"consumer %s: no rate limit lists the plan %s, so it gets the default limit; did you mean %s?",
-				consumer.Name, consumer.Plan, near,
-			)
-		}
+		c.warn(lint.Plan(consumer, plans)...)
 	}
-}
-
-// misspelled reports whether two similar names differ only in case, in the order of letters, or by one extra letter.
-// Names such as tier1 and tier10, or team and test, are different plans.
-func misspelled(a, b string) bool {
-	x, y := bytes.ToLower([]byte(a)), bytes.ToLower([]byte(b))
-	slices.Sort(x)
-	slices.Sort(y)
-	if len(x) < len(y) {
-		x, y = y, x
-	}
-	i := 0
-	for i < len(y) && x[i] == y[i] {
-		i++
-	}
-	return strings.EqualFold(a, b) ||
-		len(y) > 2 && !strings.ContainsAny(a+b, "0123456789") && (i == len(x) || bytes.Equal(x[i+1:], y[i:]))
 }
 
 // plansOf returns the plans of a namespace's rate limits after the changes.

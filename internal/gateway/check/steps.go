@@ -7,15 +7,17 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 // run is the list of steps that requests pass because of a changed resource.
 type run struct {
-	of    resource.PolicyHolder
-	steps []resource.Step
-	names []string // of the steps, for messages
+	of     resource.PolicyHolder
+	steps  []resource.Step
+	names  []string // of the steps, for messages
+	fields []string // of the steps, such as use[0]; empty for inherited ones
 }
 
 // newRun joins the steps of some resources, of which one changes. Others can be nil.
@@ -25,15 +27,16 @@ func newRun(of resource.PolicyHolder, chain []resource.PolicyHolder) run {
 		if user == nil {
 			continue
 		}
-		for _, step := range user.Steps() {
-			name := step.Policy
+		for i, step := range user.Steps() {
+			name, field := step.Policy, fmt.Sprintf("use[%d]", i)
 			if step.Module != "" {
 				name = "module " + step.Module
 			}
 			if user != of {
-				name += " of " + user.Key().Kind + " " + user.Key().Name
+				name, field = name+" of "+user.Key().Kind+" "+user.Key().Name, ""
 			}
-			out.steps, out.names = append(out.steps, step), append(out.names, name)
+			out.steps = append(out.steps, step)
+			out.names, out.fields = append(out.names, name), append(out.fields, field)
 		}
 	}
 	return out
@@ -114,11 +117,12 @@ func (c *checker) checkConditions() {
 		if !ok || route.When == "" || !c.valid(route) || c.options.Policies == nil {
 			continue
 		}
-		warnings, err := c.options.Policies.TryCondition(route.When)
-		c.reject(route.Key(), err)
-		for _, warning := range warnings {
-			c.warn("route %s: when %s", route.Name, warning)
+		if _, err := c.options.Policies.TryCondition(route.When); err != nil {
+			c.reject(route.Key(), err)
+			continue
 		}
+		condition := c.options.Policies.Describe(resource.Step{When: route.When}, nil).Condition
+		c.warn(lint.RouteCondition(condition).Under("when", "when ").Of(route.Key())...)
 	}
 }
 
@@ -128,9 +132,12 @@ func (c *checker) stepWarnings() {
 		return
 	}
 	for _, run := range c.runs {
-		for _, warning := range c.options.Policies.Warnings(run.steps, run.names, c.leads(run.of)) {
-			c.warn("%s %s: %s", run.of.Key().Kind, run.of.Key().Name, warning)
+		leads, steps := c.leads(run.of), make([]*lint.Step, len(run.steps))
+		for i, step := range run.steps {
+			steps[i] = c.options.Policies.Describe(step, leads)
+			steps[i].Name, steps[i].Field = run.names[i], run.fields[i]
 		}
+		c.warn(lint.Steps(steps, leads != nil).Of(run.of.Key())...)
 	}
 }
 

@@ -2,64 +2,44 @@ package check
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/when"
 )
 
 // routeWarnings reports hooks of a route that are missing or will not run. prog is compiled from its modules.
 func (c *checker) routeWarnings(route *resource.Route, modules []*resource.Module, prog *js.Program) {
 	changed := c.changed[route.Key()]
-	entered := changed || slices.Contains(c.put, modules[0])
-	switch {
-	case entered && !script.HasHooks(prog):
-		c.warn(
-			"route %s: module %s has none of the hooks %s", route.Name, prog.Entry(), strings.Join(hook.Names(), ", "),
-		)
-	case entered && route.Service == "" && len(route.Use) == 0 && !prog.Has(hook.RequestHandler):
-		c.warn(
-			"route %s has no service, and module %s has no requestHandler, so its requests get 501",
-			route.Name,
-			prog.Entry(),
-		)
-	case changed && route.Service != "" && prog.Has(hook.RequestHandler):
-		c.warn("route %s has a service, so requestHandler of module %s will not be called", route.Name, prog.Entry())
+	hooks := lint.Hooks{
+		Entry: prog.Entry(), All: hook.Names(), Any: script.HasHooks(prog),
+		RequestHandler: prog.Has(hook.RequestHandler), RequestModifier: prog.Has(hook.RequestModifier),
+		RouteChanged: changed, EntryChanged: slices.Contains(c.put, modules[0]),
 	}
-	if changed && prog.Has(hook.RequestModifier) && c.caches(route) {
-		c.warn(
-			"route %s: cache stores nothing, because requestModifier of module %s runs after it and may reject other clients: list the module in use, before the cache",
-			route.Name,
-			prog.Entry(),
-		)
-	}
+	hooks.Cached = changed && hooks.RequestModifier && c.caches(route) // the last is slow
 	for i, m := range modules[1:] {
 		if prog.Imports(m.Name) || slices.Contains(route.Entries(), m.Name) || !changed && !slices.Contains(c.put, m) {
 			continue
 		}
 		alone := append([]*resource.Module{m}, slices.Delete(slices.Clone(modules), i+1, i+2)...)
 		if own, err := c.compile(alone); err == nil && script.HasHooks(own) {
-			c.warn(
-				`route %s: the hooks of module %s do not run: only the first entry of modules runs, and %s does not import it; add {"module": "%s"} to use to run it first`,
-				route.Name,
-				m.Name,
-				prog.Entry(),
-				m.Name,
-			)
+			hooks.Unused = append(hooks.Unused, m.Name)
 		}
 	}
+	c.warn(lint.RouteHooks(route, hooks)...)
 }
 
 // ownWarnings adds the warnings that each resource has about itself.
 func (c *checker) ownWarnings() {
 	for _, ch := range c.changes {
-		if object, ok := ch.Object.(interface{ Warnings() []string }); ok {
-			key := ch.Object.Key()
-			for _, warning := range object.Warnings() {
-				c.warn("%s %s: %s", key.Kind, key.Name, warning)
-			}
+		switch obj := ch.Object.(type) {
+		case *resource.Route:
+			c.warn(lint.Route(obj, when.Reads)...)
+		case *resource.Service:
+			c.warn(lint.Service(obj)...)
 		}
 	}
 }
@@ -81,10 +61,9 @@ func (c *checker) missingServices() {
 			exists, changed := after[ref.Target]
 			if _, err := c.table.Service(ref.Target.Namespace, ref.Target.Name); changed && !exists ||
 				!changed && err != nil {
-				c.warn(
-					"%s %s: %s: service %s does not exist", user.Key().Kind, user.Key().Name, ref.Field,
-					ref.Target.Name,
-				)
+				var f lint.Findings
+				f.Add(lint.MissingService, ref.Field, "%s: service %s does not exist", ref.Field, ref.Target.Name)
+				c.warn(f.Of(user.Key())...)
 			}
 		}
 	}

@@ -19,7 +19,7 @@ func checkWarnings(t *testing.T, g *gateway.Gateway, w *change.Writer, changes .
 	if err != nil {
 		t.Fatal(err)
 	}
-	return warnings
+	return warnings.Messages()
 }
 
 // testRoute has one method, and modules between spaces.

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"go.uber.org/zap"
+
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
@@ -103,7 +105,7 @@ func (c *Bundle) load(ctx context.Context) (*program, error) {
 	}
 	if before == nil { // a module that an earlier release has stored was never checked for these
 		for _, warning := range prog.Warnings() {
-			c.runtime.logger(c.name()).Warn(warning)
+			c.runtime.logger(c.name()).Warn(warning.Message, zap.String("rule", string(warning.Rule)))
 		}
 	}
 	u := &program{

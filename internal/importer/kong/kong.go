@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -74,6 +75,12 @@ func (f *Finding) String() string {
 		)
 	}
 	return fmt.Sprintf("not converted: %s; routes %s respond 501", f.Problem, strings.Join(f.Routes, ", "))
+}
+
+// Warning returns the finding with its rule and its position.
+func (f *Finding) Warning() lint.Finding {
+	rule := [...]lint.Rule{Differs: lint.KongDiffers, Omitted: lint.KongOmitted, Blocked: lint.KongBlocked}[f.Severity]
+	return rule.New("%s:%d: %s", f.File, f.Line, f)
 }
 
 // Result is a converted file.

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/getkin/kin-openapi/openapi3"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
 const (
@@ -47,18 +49,18 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 		media, schema := mediaType(key), r.convert(s.schema, nil)
 		switch isRange := strings.HasSuffix(media, "/*"); {
 		case media == "":
-			r.warn(s.place, "is not a media type, so other media types pass unchecked")
+			r.warn(lint.OpenAPIUnchecked, s.place, "is not a media type, so other media types pass unchecked")
 			media, schema = "*/*", true
 		case s.schema.value == nil && (isJSON(media) || isForm(media)):
-			r.warn(s.place, "has no schema, so the body is not checked")
+			r.warn(lint.OpenAPIUnchecked, s.place, "has no schema, so the body is not checked")
 		case anyString(schema) && (!isJSON(media) || isBinary(schema)):
 			schema = true
 		case isRange:
-			r.warn(s.place, "accepts any media type, but only JSON and forms are checked")
+			r.warn(lint.OpenAPIUnchecked, s.place, "accepts any media type, but only JSON and forms are checked")
 		case isForm(media):
 			r.addEncoding(c, s, media, schema, content.Encoding)
 		case !isJSON(media):
-			r.warn(s.place, "is not checked, because only JSON and forms are")
+			r.warn(lint.OpenAPIUnchecked, s.place, "is not checked, because only JSON and forms are")
 			schema = true
 		}
 		// they differ in parameters
@@ -74,7 +76,11 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 	}
 	if schema := c.content[multipartForm]; schema != nil && schema != true {
 		c.others["max_body"] = maxUpload
-		r.warn(place, "accepts uploads of at most "+maxUpload+" unless its route has another max_body")
+		r.warn(
+			lint.OpenAPIUnchecked,
+			place,
+			"accepts uploads of at most "+maxUpload+" unless its route has another max_body",
+		)
 	}
 	c.extractBody()
 }

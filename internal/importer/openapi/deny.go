@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -51,8 +52,10 @@ func (f *Found) DenyByDefault(guarded func(service string) bool) {
 				"caddy": encode(closedByDefault), "guard": encode(true),
 			})), true
 			f.Warnings = append(f.Warnings, Warning{
-				"paths." + route.Paths[0], "responds 501, because the namespace has denyByDefault; " +
+				lint.DeniedByDefault, "paths." + route.Paths[0],
+				"responds 501, because the namespace has denyByDefault; " +
 					"pass --security to enforce the description's requirements and make operations without any public, or put a guard on the service and import again",
+				route.Key(),
 			})
 		}
 	}

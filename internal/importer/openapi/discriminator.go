@@ -5,13 +5,15 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
 // discriminator converts that keyword. For a schema that subtypes include with allOf, it adds them to the mapping.
 func (r *reader) discriminator(schema node, at *target, to object) {
 	property := propertyOf(schema)
 	if property == "" {
-		r.warn(schema.member("discriminator").place, "is ignored: it has no propertyName")
+		r.warn(lint.OpenAPIIgnored, schema.member("discriminator").place, "is ignored: it has no propertyName")
 		return
 	}
 	mapping := object{}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -49,7 +50,9 @@ func (f *Found) MergeService(old, imported *resource.Service, follows bool) *res
 			merged.URLs = imported.URLs
 		} else {
 			f.Warnings = append(f.Warnings, Warning{
-				"servers", "has changed, but the service " + merged.Name + " keeps its URL; --prune replaces it",
+				lint.ImportKeepsEdit, "servers",
+				"has changed, but the service " + merged.Name + " keeps its URL; --prune replaces it",
+				merged.Key(),
 			})
 		}
 	}
@@ -123,7 +126,8 @@ func (f *Found) updateGuards(place string, route *resource.Route, fresh []step, 
 	case changed && unedited && recorded != "" && (f.secured || indexOf(steps, authenticators...) < 0):
 		if fresh == nil && !follows {
 			f.Warnings = append(f.Warnings, Warning{
-				place, "keeps guards that the document no longer has; --prune removes them",
+				lint.ImportKeepsEdit, place, "keeps guards that the document no longer has; --prune removes them",
+				route.Key(),
 			})
 			return
 		}
@@ -140,8 +144,8 @@ func (f *Found) updateGuards(place string, route *resource.Route, fresh []step, 
 		return !slices.ContainsFunc(steps, func(s step) bool { return includes(s, want) })
 	}):
 		problem := "keeps the authentication of its existing route, which differs from the document"
-		f.Warnings, f.Incomplete = append(f.Warnings, Warning{place, problem}), f.Incomplete ||
-			changed && recorded != ""
+		f.Warnings = append(f.Warnings, Warning{lint.ImportKeepsEdit, place, problem, route.Key()})
+		f.Incomplete = f.Incomplete || changed && recorded != ""
 		return
 	}
 	if route.Use, route.Tags = encode(steps), withDigest(route.Tags, fresh); len(steps) == 0 {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -61,9 +62,10 @@ func (f *Found) Merge(existing []*resource.Route, follows func(resource.Key) boo
 				route.Name = taken.unique(route.Name)
 				if earlier.Service == route.Service {
 					f.Warnings = append(f.Warnings, Warning{
-						place,
+						lint.ImportChangesAccess, place,
 						"gets the new route " + route.Name + ", without the steps of " + earlier.Name +
 							", which keeps its old path",
+						route.Key(),
 					})
 				}
 			}
@@ -72,7 +74,9 @@ func (f *Found) Merge(existing []*resource.Route, follows func(resource.Key) boo
 			}
 		case len(old.Methods) > 1 || old.AnyMethod() || len(old.Paths) > 1 && !slices.Equal(old.Paths, route.Paths):
 			f.Warnings = append(f.Warnings, Warning{
-				place, "is skipped, because the route " + old.Name + " also covers other paths or methods",
+				lint.ImportConflict, place,
+				"is skipped, because the route " + old.Name + " also covers other paths or methods",
+				old.Key(),
 			})
 			f.Routes[i], f.Incomplete, f.Kept = nil, f.Incomplete ||
 				guardsOf(route.Use) != nil, append(f.Kept, old.Key())
@@ -101,8 +105,9 @@ func (f *Found) SkipForeign(existing []*resource.Route, foreign func(resource.Ke
 			return false
 		}
 		f.Warnings, f.Incomplete = append(f.Warnings, Warning{
-			"paths." + route.Paths[0], "is skipped, because another import has a route for it; " +
+			lint.ImportConflict, "paths." + route.Paths[0], "is skipped, because another import has a route for it; " +
 				"use another namespace or, if this is the same API, pass --service " + old.Service,
+			old.Key(),
 		}), true
 		return true
 	})
@@ -122,7 +127,8 @@ func (f *Found) update(place string, route resource.Route, imported *resource.Ro
 	}
 	if route.Service != imported.Service && imported.Service != f.Service.Name {
 		f.Warnings = append(f.Warnings, Warning{
-			place, "has its own server, but its route keeps the service " + route.Service,
+			lint.ImportKeepsEdit, place, "has its own server, but its route keeps the service " + route.Service,
+			route.Key(),
 		})
 	}
 	if f.open[&route] = f.open[imported]; !f.open[imported] && slices.Contains(route.Tags, publicTag) {

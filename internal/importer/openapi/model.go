@@ -13,6 +13,7 @@ import (
 	"github.com/getkin/kin-openapi/openapi2conv"
 	"github.com/getkin/kin-openapi/openapi3"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -68,7 +69,9 @@ func (r *reader) pick(from node, fields object) object {
 		case reflect.TypeOf(value) == reflect.TypeOf(fields[name]):
 			to[name] = value
 		default:
-			r.warn(from.member(name).place, fmt.Sprintf("is ignored: it must be a %T", fields[name]))
+			r.warn(
+				lint.OpenAPIIgnored, from.member(name).place, fmt.Sprintf("is ignored: it must be a %T", fields[name]),
+			)
 		}
 	}
 	return to
@@ -77,7 +80,7 @@ func (r *reader) pick(from node, fields object) object {
 func (r *reader) warnUnknown(n node, known []string) {
 	for _, name := range slices.Sorted(maps.Keys(n.object())) {
 		if !slices.Contains(known, name) && !strings.HasPrefix(name, "x-") {
-			r.warn(n.member(name).place, "is ignored: it is an unknown field")
+			r.warn(lint.OpenAPIIgnored, n.member(name).place, "is ignored: it is an unknown field")
 		}
 	}
 }
@@ -110,7 +113,9 @@ func (r *reader) head(root node) (*openapi3.T, error) {
 			scheme["flow"], schemes[name] = "implicit", scheme // the flow does not matter, but the library needs one
 		}
 	} else if len(from.object())+len(root.member("security").items()) > 0 {
-		r.warn("security", "is not imported; pass --security, or use a policy such as jwt or oidc")
+		r.warn(
+			lint.OpenAPISecurity, "security", "is not imported; pass --security, or use a policy such as jwt or oidc",
+		)
 	}
 	if !r.swagger {
 		doc := new(openapi3.T)
@@ -121,7 +126,7 @@ func (r *reader) head(root node) (*openapi3.T, error) {
 	outline := r.pick(root, object{"host": "", "basePath": ""})
 	outline["security"], outline["securityDefinitions"] = security, schemes
 	if strings.Contains(root.member("host").text(), "/") {
-		r.warn("host", "is ignored: it must have no scheme and no path")
+		r.warn(lint.OpenAPIServer, "host", "is ignored: it must have no scheme and no path")
 		delete(outline, "host")
 	}
 	if listed := texts(root.member("schemes")); slices.Contains(listed, "http") && !slices.Contains(listed, "https") {
@@ -155,7 +160,7 @@ func (r *reader) operation(op, ofPath node) (*openapi3.Operation, error) {
 	seen := map[[2]any]bool{}
 	for _, list := range []node{op.member("parameters"), ofPath} {
 		if _, ok := list.value.([]any); !ok && list.value != nil {
-			r.warn(list.place, "is ignored: it must be a list")
+			r.warn(lint.OpenAPIIgnored, list.place, "is ignored: it must be a list")
 		}
 		for _, n := range list.items() {
 			p := r.parameter(r.follow(n, true))
@@ -186,7 +191,11 @@ func (r *reader) operation(op, ofPath node) (*openapi3.Operation, error) {
 
 func (r *reader) swaggerOperation(op node, outline object) (*openapi3.Operation, error) {
 	if op.member("requestBody").value != nil {
-		r.warn(op.member("requestBody").place, "is ignored: Swagger 2.0 has a parameter with in: body instead")
+		r.warn(
+			lint.OpenAPIIgnored,
+			op.member("requestBody").place,
+			"is ignored: Swagger 2.0 has a parameter with in: body instead",
+		)
 	}
 	var old openapi2.Operation
 	if err := json.Unmarshal(encode(outline), &old); err != nil {
@@ -195,7 +204,7 @@ func (r *reader) swaggerOperation(op node, outline object) (*openapi3.Operation,
 	old.Consumes = texts(op.member("consumes"))
 	model, err := openapi2conv.ToV3Operation(new(openapi3.Components), nil, &old, r.consumes)
 	if err != nil {
-		r.warn(op.place, "has a body that is not checked: "+err.Error())
+		r.warn(lint.OpenAPIUnchecked, op.place, "has a body that is not checked: "+err.Error())
 		old.Parameters = slices.DeleteFunc(old.Parameters, func(p *openapi2.Parameter) bool {
 			return p.In == "body" || p.In == "formData"
 		})
@@ -216,10 +225,14 @@ func (r *reader) parameter(n node) object {
 	}
 	switch in := n.member("in").text(); {
 	case !slices.Contains(locations, in):
-		r.warn(n.place, "is not checked: its field in is invalid"+resource.Hint(in, "the locations are", locations))
+		r.warn(
+			lint.OpenAPIUnchecked,
+			n.place,
+			"is not checked: its field in is invalid"+resource.Hint(in, "the locations are", locations),
+		)
 		return nil
 	case n.member("name").text() == "" && in != "body":
-		r.warn(n.place, "is not checked: it has no name")
+		r.warn(lint.OpenAPIUnchecked, n.place, "is not checked: it has no name")
 		return nil
 	}
 	s := source{place: n.place, schema: n.member("schema")}

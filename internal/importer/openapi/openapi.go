@@ -12,6 +12,7 @@ import (
 
 	"github.com/getkin/kin-openapi/openapi3"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -53,7 +54,17 @@ type Found struct {
 }
 
 // Warning is about one place of a description.
-type Warning struct{ Place, Problem string }
+type Warning struct {
+	Rule           lint.Rule
+	Place, Problem string
+	// Resource is the stored route or service that the warning is about, if there is one.
+	Resource resource.Key
+}
+
+// Finding returns the warning with a prefix, such as the name of the file.
+func (w Warning) Finding(prefix string) lint.Finding {
+	return w.Rule.At(w.Resource, "", "%s%s %s", prefix, w.Place, w.Problem)
+}
 
 // methods are those that a path can have, in the order in which routes are made.
 var methods = []string{"get", "head", "post", "put", "patch", "delete", "options", "trace", "query"}
@@ -145,13 +156,13 @@ func Read(data json.RawMessage, options Options) (*Found, error) {
 
 // reject records an error that prevents the import, because routes would be missing or unguarded.
 func (r *reader) reject(place, problem string) {
-	if w := (Warning{place, problem}); !r.reported[w] {
+	if w := (Warning{Place: place, Problem: problem}); !r.reported[w] {
 		r.errs, r.reported[w] = append(r.errs, fmt.Errorf("%s %s", place, problem)), true
 	}
 }
 
-func (r *reader) warn(place, problem string) {
-	if w := (Warning{place, problem}); !r.reported[w] {
+func (r *reader) warn(rule lint.Rule, place, problem string) {
+	if w := (Warning{Rule: rule, Place: place, Problem: problem}); !r.reported[w] {
 		r.found.Warnings, r.reported[w] = append(r.found.Warnings, w), true
 	}
 }
@@ -215,7 +226,7 @@ func (r *reader) route(place, template string, route *resource.Route, op *openap
 		route.Use = encode(steps)
 	}
 	if err := route.Validate(); err != nil { // the schemas can be nested too deeply
-		r.warn(place, "is not checked: "+err.Error())
+		r.warn(lint.OpenAPIUnchecked, place, "is not checked: "+err.Error())
 		route.Use = withValidate(encode(steps), nil)
 	}
 	query, _, _ := strings.Cut(strings.TrimPrefix(template[len(withoutQuery(template)):], "?"), "#")
@@ -239,7 +250,7 @@ func (r *reader) claim(place string, route *resource.Route) {
 }
 
 func (r *reader) skip(place, problem string) {
-	r.warn(place, problem)
+	r.warn(lint.OpenAPIIgnored, place, problem)
 	r.found.Incomplete = true
 }
 
@@ -262,11 +273,15 @@ func (r *reader) share(place string, first, second *resource.Route) {
 	if first.Use = guards; string(guards) != string(more) {
 		first.Use = encode(append(stepsOf(guards), stepsOf(more)...))
 		r.warn(
-			place,
+			lint.OpenAPISecurity, place,
 			"matches the same requests as an operation with other security requirements, so their route enforces both",
 		)
 	}
-	r.warn(place, "matches the same requests as another operation, so they share a route that checks neither")
+	r.warn(
+		lint.OpenAPIUnchecked,
+		place,
+		"matches the same requests as another operation, so they share a route that checks neither",
+	)
 }
 
 // encode returns the JSON of values that come from JSON.

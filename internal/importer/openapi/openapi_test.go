@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 )
 
@@ -58,7 +59,11 @@ func checkUse(t *testing.T, what string, found *Found, use, warning string) {
 	if !cmp.Equal(want, got) {
 		t.Errorf("%s:\ngot  %s\nwant %s", what, found.Routes[0].Use, encode(want))
 	}
-	if got := fmt.Sprint(found.Warnings); !strings.Contains(got, warning) || warning == "" && found.Warnings != nil {
+	var listed []struct{ place, problem string }
+	for _, w := range found.Warnings {
+		listed = append(listed, struct{ place, problem string }{w.Place, w.Problem})
+	}
+	if got := fmt.Sprint(listed); !strings.Contains(got, warning) || warning == "" && found.Warnings != nil {
 		t.Errorf("%s: got the warnings %s, want %q", what, got, warning)
 	}
 }
@@ -124,8 +129,12 @@ func TestRead(t *testing.T) {
 		t.Errorf("routes (-want +got):\n%s", diff)
 	}
 	warnings := []Warning{
-		{"servers[1]", "is not used, only the first server is"},
-		{"paths./orders/{id}.put.requestBody.content.application/json", "has no schema, so the body is not checked"},
+		{Rule: lint.OpenAPIServer, Place: "servers[1]", Problem: "is not used, only the first server is"},
+		{
+			Rule:    lint.OpenAPIUnchecked,
+			Place:   "paths./orders/{id}.put.requestBody.content.application/json",
+			Problem: "has no schema, so the body is not checked",
+		},
 	}
 	if diff := cmp.Diff(warnings, found.Warnings); diff != "" {
 		t.Errorf("warnings (-want +got):\n%s", diff)

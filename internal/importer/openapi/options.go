@@ -11,6 +11,7 @@ import (
 
 	"github.com/getkin/kin-openapi/openapi3"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -73,7 +74,7 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 		if schema = r.convert(inner.schema, nil); isJSON(mediaType(media)) {
 			style = object{"style": "json"}
 		} else if !allows(schema, "string") {
-			r.warn(s.place, "is not checked: its media type is not JSON")
+			r.warn(lint.OpenAPIUnchecked, s.place, "is not checked: its media type is not JSON")
 			schema = true
 		}
 	} else {
@@ -100,14 +101,14 @@ func (r *reader) addParameter(c *checks, option, name string, p *openapi3.Parame
 	required := p.Required && option != "path" // the route has matched it
 	switch {
 	case option == "headers" && strings.ContainsAny(name, "_."):
-		r.warn(s.place, fmt.Sprintf(
+		r.warn(lint.DroppedHeaderOption, s.place, fmt.Sprintf(
 			"is the header %s, which Caddy drops unless the global option servers lists it in expected_underscore_headers "+
 				"or expected_dot_headers; it is checked only if it arrives",
 			name,
 		))
 	case option == "headers" && required &&
 		slices.Contains([]string{"connection", "content-length", "trailer", "transfer-encoding"}, name):
-		r.warn(s.place, "is not required: the header depends on the HTTP version")
+		r.warn(lint.OpenAPIUnchecked, s.place, "is not required: the header depends on the HTTP version")
 	case required && schema == true && nested(r.convert(s.schema, nil)): // its fields can have any names
 	case required:
 		names, _ := part["required"].([]any)
@@ -126,7 +127,11 @@ func (r *reader) style(s source, option, name string, explode *bool, schema any)
 	standard := stylesOf[option][0]
 	name = cmp.Or(name, standard)
 	if !slices.Contains(stylesOf[option], name) {
-		r.warn(s.place, "is not checked: its style is invalid"+resource.Hint(name, "the styles are", stylesOf[option]))
+		r.warn(
+			lint.OpenAPIUnchecked,
+			s.place,
+			"is not checked: its style is invalid"+resource.Hint(name, "the styles are", stylesOf[option]),
+		)
 		return true, nil
 	}
 	if s.collectionFormat != "" && allows(schema, "array") {
@@ -137,7 +142,11 @@ func (r *reader) style(s source, option, name string, explode *bool, schema any)
 	case name == "deepObject":
 		return schema, object{"style": name}
 	case nested(schema) && option != "body":
-		r.warn(s.place, "is not checked: only deepObject and JSON can serialize a list of lists or objects")
+		r.warn(
+			lint.OpenAPIUnchecked,
+			s.place,
+			"is not checked: only deepObject and JSON can serialize a list of lists or objects",
+		)
 		return true, nil
 	case name == "label" || name == "matrix", isObject:
 	case !allows(schema, "array"), exploded && standard == "form":
@@ -170,16 +179,16 @@ func (r *reader) assemble(place string, c *checks, dialect bool) json.RawMessage
 			}
 		}
 		if options == nil {
-			r.warn(place, "has schemas that are too large, so requests are not checked")
+			r.warn(lint.OpenAPIUnchecked, place, "has schemas that are too large, so requests are not checked")
 			return nil
 		}
-		r.warn(place, fmt.Sprintf(
+		r.warn(lint.OpenAPIUnchecked, place, fmt.Sprintf(
 			"has schemas that are too large, so values nested deeper than level %d are not checked", max(depth-1, 0),
 		))
 	}
 	for _, schema := range options.schemas {
 		if _, err := resource.NewRequestSchema(schema, true); err != nil {
-			r.warn(place, "is not checked: "+strings.ReplaceAll(err.Error(), "\n", "; "))
+			r.warn(lint.OpenAPIUnchecked, place, "is not checked: "+strings.ReplaceAll(err.Error(), "\n", "; "))
 			return nil
 		}
 		dialect = dialect ||

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
 // Keywords whose values are schemas.
@@ -86,7 +88,7 @@ func (r *reader) named(name string) string {
 func (r *reader) define(from node, ref string, inherits bool) *definition {
 	n, at, err := r.lookup(from.file, ref)
 	if err != nil {
-		r.warn(from.place, "is not checked: it "+err.Error())
+		r.warn(lint.OpenAPIUnchecked, from.place, "is not checked: it "+err.Error())
 		return nil
 	}
 	keywords := n.object()
@@ -121,7 +123,7 @@ func (r *reader) convert(n node, at *target) any {
 		if allowed, ok := n.value.(bool); ok || n.value == nil {
 			return allowed || !ok
 		}
-		r.warn(n.place, "is not checked: it is not a schema")
+		r.warn(lint.OpenAPIUnchecked, n.place, "is not checked: it is not a schema")
 		return object{lossy: true}
 	}
 	to := object{}
@@ -154,7 +156,11 @@ func (r *reader) convert(n node, at *target) any {
 				value, keyword == "allOf" && at != nil && (len(value.items()) > 1 || from["properties"] != nil),
 			)
 		case keyword == "properties" && value.member("$ref").text() != "":
-			r.warn(value.place, "is not checked: a reference must stand for a schema, not for several")
+			r.warn(
+				lint.OpenAPIUnchecked,
+				value.place,
+				"is not checked: a reference must stand for a schema, not for several",
+			)
 			to[lossy] = true
 		case slices.Contains(withMap, keyword) && value.object() != nil:
 			to[keyword] = r.convertMap(value, keyword, to)
@@ -162,7 +168,7 @@ func (r *reader) convert(n node, at *target) any {
 			r.discriminator(n, at, to)
 		default:
 			if problem := r.assertion(keyword, from, to); problem != "" {
-				r.warn(value.place, "is not checked: "+problem)
+				r.warn(lint.OpenAPIUnchecked, value.place, "is not checked: "+problem)
 			}
 		}
 	}
@@ -197,7 +203,7 @@ func (r *reader) convertMap(n node, keyword string, parent object) object {
 	for _, name := range slices.Sorted(maps.Keys(n.object())) {
 		if keyword == "patternProperties" {
 			if problem := r.checkPattern(name); problem != "" {
-				r.warn(n.member(name).place, "is not checked: "+problem)
+				r.warn(lint.OpenAPIUnchecked, n.member(name).place, "is not checked: "+problem)
 				parent[lossy] = true
 				continue
 			}

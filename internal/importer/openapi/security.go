@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/getkin/kin-openapi/openapi3"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
 // authentication returns the steps for the security requirements of an operation, and the fields that they take out of
@@ -38,6 +40,7 @@ func (r *reader) authentication(place string, op *openapi3.Operation) (steps []o
 		}
 		if len(all) > 1 && (len(alternatives) > 1 || optional) {
 			r.warn(
+				lint.OpenAPISecurity,
 				place,
 				"has alternative security requirements, of which some combine schemes; the route accepts only single schemes, or else the first combination",
 			)
@@ -94,7 +97,7 @@ func (r *reader) method(name string, scopes []string) object {
 	case bearer && r.options.Issuer == "" && !strings.Contains(strings.ToUpper(scheme.BearerFormat), "JWT"):
 		return r.keyAuth(place, "key_header", "Authorization", scopes)
 	case !bearer && scheme.Type != "oauth2" && scheme.Type != "openIdConnect":
-		r.warn(place, "is not imported: only API keys and bearer tokens have a policy")
+		r.warn(lint.OpenAPISecurity, place, "is not imported: only API keys and bearer tokens have a policy")
 		return nil
 	}
 	options := object{"issuer": r.options.Issuer}
@@ -108,7 +111,7 @@ func (r *reader) method(name string, scopes []string) object {
 	if r.options.Audience != "" {
 		options["audience"] = r.options.Audience
 	} else {
-		r.warn(place, "admits tokens that its issuer has made for any API; pass --audience")
+		r.warn(lint.OpenAPISecurity, place, "admits tokens that its issuer has made for any API; pass --audience")
 	}
 	if len(scopes) > 0 {
 		options["claims"] = object{"scope": strings.Join(scopes, " ")}
@@ -120,7 +123,11 @@ func (r *reader) method(name string, scopes []string) object {
 func (r *reader) keyAuth(place, option, name string, roles []string) object {
 	options := object{option: name}
 	if len(roles) > 1 {
-		r.warn(place, "is not imported where it lists several roles: key-auth can require only one tag")
+		r.warn(
+			lint.OpenAPISecurity,
+			place,
+			"is not imported where it lists several roles: key-auth can require only one tag",
+		)
 		return nil
 	}
 	if len(roles) == 1 {

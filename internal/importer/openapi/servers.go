@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -24,7 +25,7 @@ func (r *reader) server(list node) (origin, base string) {
 		return "", ""
 	}
 	if len(servers) > 1 {
-		r.warn(servers[1].place, "is not used, only the first server is")
+		r.warn(lint.OpenAPIServer, servers[1].place, "is not used, only the first server is")
 	}
 	text, variables := servers[0].member("url").text(), servers[0].member("variables")
 	for name := range variables.object() {
@@ -32,7 +33,7 @@ func (r *reader) server(list node) (origin, base string) {
 	}
 	if host := bareHost.FindString(text); host != "" {
 		r.warn(
-			servers[0].member("url").place,
+			lint.OpenAPIServer, servers[0].member("url").place,
 			"has no scheme, so only its path is used; begin it with http:// or https://",
 		)
 		text = text[len(host):]
@@ -42,13 +43,13 @@ func (r *reader) server(list node) (origin, base string) {
 			origin = cmp.Or(u.Scheme, "https") + "://" + u.Host
 		}
 	} else {
-		r.warn(servers[0].member("url").place, "is not a valid URL")
+		r.warn(lint.OpenAPIServer, servers[0].member("url").place, "is not a valid URL")
 		_, text, _ = strings.Cut(text, "//")
 		_, base, _ = strings.Cut(text, "/")
 	}
 	if strings.Contains(base, "{") {
 		r.warn(
-			servers[0].member("url").place,
+			lint.OpenAPIServer, servers[0].member("url").place,
 			"has an undefined variable, which becomes a parameter of every path; give it a default in variables",
 		)
 	}
@@ -82,7 +83,7 @@ func (r *reader) serverOf(lists ...node) (service, base string) {
 	case origin == "" || origin == r.origin:
 		return main, base
 	case r.options.Service != "":
-		r.warn(lists[i].place, "has another host, but its routes lead to the service "+main)
+		r.warn(lint.OpenAPIServer, lists[i].place, "has another host, but its routes lead to the service "+main)
 		return main, base
 	case r.services[origin] == "":
 		_, host, _ := strings.Cut(origin, "://")

@@ -9,6 +9,8 @@ import (
 	"path"
 	"strconv"
 	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
 // object is a JSON object.
@@ -141,7 +143,7 @@ func (r *reader) follow(n node, optional bool) node {
 		}
 		var err error
 		if n, _, err = r.lookup(n.file, ref); optional && errors.Is(err, errRemote) {
-			r.warn(place, "is not checked: it "+err.Error())
+			r.warn(lint.OpenAPIUnchecked, place, "is not checked: it "+err.Error())
 			return node{}
 		} else if err != nil {
 			r.reject(place, err.Error())

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -49,7 +50,7 @@ func (r *reader) separateVariants() {
 		own, all := c.tests(), variants[c.Claims()[0].Token]
 		if own == nil || len(all) == 1 || len(all) > maxVariants {
 			if c.query != "" {
-				r.warn(c.place, "has a query in its path, which is not checked")
+				r.warn(lint.OpenAPIUnchecked, c.place, "has a query in its path, which is not checked")
 			}
 			continue
 		}

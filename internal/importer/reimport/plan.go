@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -27,7 +28,7 @@ type Options struct {
 type Plan struct {
 	Put      []resource.Object
 	Delete   []resource.Key
-	Warnings []string
+	Warnings lint.Findings
 	// Closes is true if a route that is not imported begins to respond 501.
 	Closes bool
 }
@@ -66,7 +67,10 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 	for _, obj := range imported {
 		old := p.byKey[obj.Key()]
 		if p.Foreign(obj.Key()) && p.format == Kong {
-			p.warn("%s is taken over from the import %s, whose other resources stay", obj.Key(), ownerOf(old))
+			p.warn(
+				lint.ImportConflict, obj.Key(), "is taken over from the import %s, whose other resources stay",
+				ownerOf(old),
+			)
 		}
 		if old == nil || p.owned[obj.Key()] || p.format == Kong { // OpenAPI also edits routes that it has not made
 			p.Mark(obj)
@@ -88,13 +92,17 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 			}
 			if p.use(obj); p.doubtful[key] {
 				p.warn(
-					"%s stays, because its origin is unknown; delete it if it is from an earlier version of these files",
-					key,
+					lint.ImportLeftover, key,
+					"stays, because its origin is unknown; delete it if it is from an earlier version of these files",
 				)
 			}
 		case p.used[key]:
 			p.use(obj)
-			p.warn("%s is left over from an earlier import, and stays because another resource uses it", key)
+			p.warn(
+				lint.ImportLeftover,
+				key,
+				"is left over from an earlier import, and stays because another resource uses it",
+			)
 		case p.Prune:
 			p.plan.Delete = append(p.plan.Delete, key)
 		default:
@@ -104,8 +112,9 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 	return &p.plan, nil
 }
 
-func (p *planner) warn(format string, args ...any) {
-	p.plan.Warnings = append(p.plan.Warnings, fmt.Sprintf(format, args...))
+// warn adds a warning whose message begins with the resource.
+func (p *planner) warn(rule lint.Rule, key resource.Key, format string, args ...any) {
+	p.plan.Warnings = append(p.plan.Warnings, rule.At(key, "", "%s %s", key, fmt.Sprintf(format, args...)))
 }
 
 // nameKeys gives each key the name of the stored one with its hash, or else an unused name.
@@ -137,15 +146,21 @@ func (p *planner) keepSettings(imported []resource.Object) {
 		if old, ok := p.byKey[k.Key()].(*resource.APIKey); ok && old.ExpiresAt.Unix() != revokedAt {
 			reassigned[k.Consumer] = reassigned[k.Consumer] || old.Consumer != k.Consumer
 			if k.ExpiresAt = old.ExpiresAt; k.ExpiresAt.Passed(time.Now()) {
-				p.warn("%s stays expired; remove it from the file, or clear its expiresAt", k.Key())
+				p.warn(
+					lint.ImportKeepsRevocation,
+					k.Key(),
+					"stays expired; remove it from the file, or clear its expiresAt",
+				)
 			}
 		}
 	}
 	for _, c := range All[*resource.Consumer](imported) {
 		if old, ok := p.byKey[c.Key()].(*resource.Consumer); ok && reassigned[c.Name] {
-			p.warn("%s gets a key of another consumer, so its plan and data are reset", c.Key())
+			p.warn(lint.ImportResetsConsumer, c.Key(), "gets a key of another consumer, so its plan and data are reset")
 		} else if p.renumbered(c.Key()) {
-			p.warn("%s now stands for another username, so its plan and data are reset", c.Key())
+			p.warn(
+				lint.ImportResetsConsumer, c.Key(), "now stands for another username, so its plan and data are reset",
+			)
 		} else if ok {
 			c.Plan, c.Data = old.Plan, old.Data
 		}
@@ -168,7 +183,7 @@ func (p *planner) compare(old, obj resource.Object) {
 		if before, ok := old.(*resource.Route); ok {
 			// the server takes public for an acknowledgment
 			if p.vacate(before, before.Paths); obj.Public && !before.Public {
-				p.warn("%s becomes public", obj.Key())
+				p.warn(lint.ImportChangesAccess, obj.Key(), "becomes public")
 			}
 		}
 	}
@@ -179,15 +194,18 @@ func (p *planner) protect(route *resource.Route) {
 	changed := p.keepServiceSteps(route)
 	if changed {
 		p.warn(
-			"%s is not from this import, and gets the steps that service %s loses; review its use",
-			route.Key(),
+			lint.ImportChangesAccess, route.Key(),
+			"is not from this import, and gets the steps that service %s loses; review its use",
 			route.Service,
 		)
 	}
 	if p.admitsRevoked(route) && !bytes.Contains(route.Use, []byte(closedMessage)) {
 		changed, p.plan.Closes = true, true
 		p.close(route)
-		p.warn("%s now responds 501, because %s; update its use, and remove the first step", route.Key(), revokedReason)
+		p.warn(
+			lint.ImportChangesAccess, route.Key(),
+			"now responds 501, because %s; update its use, and remove the first step", revokedReason,
+		)
 	}
 	if changed {
 		p.plan.Put = append(p.plan.Put, route)
@@ -219,7 +237,7 @@ func (p *planner) keep(obj resource.Object) {
 	if p.Mark(obj); changed {
 		p.plan.Put = append(p.plan.Put, obj)
 	}
-	p.warn("%s is left over from an earlier import%s; --prune deletes it", obj.Key(), state)
+	p.warn(lint.ImportLeftover, obj.Key(), "is left over from an earlier import%s; --prune deletes it", state)
 }
 
 func (p *planner) use(obj resource.Object) {

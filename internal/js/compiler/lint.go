@@ -7,6 +7,7 @@ import (
 	"github.com/dop251/goja/ast"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/regex"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
 // MaxFindings limits the length of each list in [Findings].
@@ -19,7 +20,7 @@ type Findings struct {
 	Globals []Reference
 	// Patterns holds warnings about regular expressions and Cloudflare Workers features. Each warning includes its
 	// source position.
-	Patterns []string
+	Patterns lint.Findings
 }
 
 // Lint returns the findings for all of src. It also checks the exports that tree shaking removed from p, because other
@@ -54,13 +55,13 @@ func (t *tree) lint(o Options) (found Findings) {
 	worker := workerOf(t)
 	walk(t.Program, func(node any) {
 		g.collect(node)
-		warning := cmp.Or(workersWarning(node), worker.warning(node))
+		rule, warning := lint.WorkersDifference, cmp.Or(workersWarning(node), worker.warning(node))
 		if w, ok := constantPattern(node); ok {
-			warning = regex.Warning(w)
+			rule, warning = lint.RegexpSyntax, regex.Warning(w)
 		}
 		if warning != "" && len(found.Patterns) < MaxFindings {
 			if at := t.editable(node.(ast.Node).Idx0()); at != "" {
-				found.Patterns = append(found.Patterns, at+": "+warning)
+				found.Patterns.Add(rule, "", "%s: %s", at, warning)
 			}
 		}
 	})

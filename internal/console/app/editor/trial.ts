@@ -1,4 +1,4 @@
-import { ApiError, api, withWarnings } from "../shared/api.ts";
+import { ApiError, api, type Finding, withWarnings } from "../shared/api.ts";
 import { button, type Child, fill, h } from "../shared/dom.ts";
 import { count, took } from "../shared/format.ts";
 import { warningLines } from "../shared/notice.ts";
@@ -22,7 +22,7 @@ interface Answer {
   route?: string;
   ownRoute?: boolean;
   sent: string[];
-  warnings: string[];
+  warnings: Finding[];
 }
 
 /** The fields of the last test request of each module, by its address. Saving a module creates a new Trial. */

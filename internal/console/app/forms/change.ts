@@ -1,4 +1,4 @@
-import { type ApiError, api, type FieldError, withWarnings } from "../shared/api.ts";
+import { type ApiError, api, type FieldError, type Finding, withWarnings } from "../shared/api.ts";
 import { fill, h } from "../shared/dom.ts";
 import { warningLines } from "../shared/notice.ts";
 import { type Kind, type Resource } from "../shared/registry.ts";
@@ -20,7 +20,7 @@ export interface Operation {
 interface Applied {
   index: number;
   results: Result[];
-  warnings: string[];
+  warnings: Finding[];
 }
 
 /** Makes changes, all or none; a dry run only tells what they would do. */
@@ -87,7 +87,7 @@ export class Preview {
     after: Resource,
     before: Resource | undefined,
     result: Result | undefined,
-    warnings: string[] = [],
+    warnings: Finding[] = [],
   ) {
     const { payload, ...fields } = written(kind, after);
     this.texts = {

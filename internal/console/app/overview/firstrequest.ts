@@ -1,6 +1,6 @@
 import { copyButton } from "../forms/bearer.ts";
 import type { Result } from "../forms/difference.ts";
-import { api, data } from "../shared/api.ts";
+import { api, data, type Finding } from "../shared/api.ts";
 import { type Child, fill, h, href, link } from "../shared/dom.ts";
 import { count, took } from "../shared/format.ts";
 import { warningLines } from "../shared/notice.ts";
@@ -13,7 +13,7 @@ import { labelled } from "./input.ts";
 /** What the first step has stored. */
 export interface Created {
   results: Result[];
-  warnings: string[];
+  warnings: Finding[];
 }
 
 interface Route {
@@ -31,7 +31,7 @@ export function summary(results: Result[]): string {
 }
 
 /** Warnings, in a box that scrolls if there are many. */
-export function warningList(warnings: string[]): Child {
+export function warningList(warnings: Finding[]): Child {
   return (
     warnings.length > 0 &&
     h("div", { class: "listing", tabindex: 0, role: "group", "aria-label": "Warnings" }, ...warningLines(warnings))

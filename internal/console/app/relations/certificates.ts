@@ -1,4 +1,4 @@
-import { api, data } from "../shared/api.ts";
+import { api, data, findingsOf, type Warned } from "../shared/api.ts";
 import { badge, type Card, card, note } from "../shared/card.ts";
 import { h } from "../shared/dom.ts";
 import { count, date } from "../shared/format.ts";
@@ -20,11 +20,11 @@ export function certificatesCard(namespace: string, domain: string): Card {
     title: "Certificates",
     live: true,
     load: () =>
-      data<{ names: Host[] | null; more?: number; warnings: string[] | null }>(
+      data<{ names: Host[] | null; more?: number } & Warned>(
         api("domain", namespace, domain, "status"),
       ),
-    render: ({ names, more, warnings }) => [
-      ...warningLines(warnings ?? []),
+    render: ({ names, more, ...warned }) => [
+      ...warningLines(findingsOf(warned)),
       names?.length
         ? h("ul", { class: "items", tabindex: 0, "aria-label": "Hosts" }, ...names.map(row))
         : note("No host of this domain has a certificate yet."),

@@ -101,13 +101,30 @@ export async function exactData<T>(path: string): Promise<T> {
 
 async function exactBody<T>(path: string, options?: Options) {
   const text = await (await request(path, options)).text().catch(unreachable);
-  return parse(text) as { data: T; warnings?: string[] };
+  return parse(text) as { data: T } & Warned;
+}
+
+/** A warning. `rule` is missing if a node older than 0.5.0 has sent it. */
+export interface Finding {
+  rule?: string;
+  message: string;
+}
+
+/** The fields of a response that has warnings. */
+export interface Warned {
+  findings?: Finding[];
+  warnings?: string[] | null;
+}
+
+/** The warnings of a response. During an upgrade, a load balancer may also lead to nodes that send only messages. */
+export function findingsOf({ findings, warnings }: Warned): Finding[] {
+  return findings ?? warnings?.map((message) => ({ message })) ?? [];
 }
 
 /** The `data` of the response to a change, together with its warnings. */
-export async function withWarnings<T>(path: string, options: Options): Promise<T & { warnings: string[] }> {
+export async function withWarnings<T>(path: string, options: Options): Promise<T & { warnings: Finding[] }> {
   const body = await exactBody<T>(path, options);
-  return { ...body.data, warnings: body.warnings ?? [] };
+  return { ...body.data, warnings: findingsOf(body) };
 }
 
 /** The path of an endpoint below `api/v1`. */

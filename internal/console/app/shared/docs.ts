@@ -47,6 +47,12 @@ export function policyDocs(name: string): HTMLElement | false {
   return policies.has(name) && docsLink(policies.get(name)!, `Docs of ${name}`);
 }
 
+/** The name of a warning's rule, as a link to its explanation. */
+export function ruleDocs(rule: string): HTMLElement {
+  const href = `${manual}reference/findings.md#${encodeURIComponent(rule)}`;
+  return h("a", { class: "rule", href, target: "_blank", rel: "noreferrer" }, rule);
+}
+
 function docsLink(path: string, label: string): HTMLElement {
   return h("a", { class: "docs", href: manual + path, target: "_blank", rel: "noreferrer", "aria-label": label }, "Docs");
 }

@@ -1,16 +1,20 @@
+import type { Finding } from "./api.ts";
+import { ruleDocs } from "./docs.ts";
 import { button, h } from "./dom.ts";
 
 const place = h("div", { class: "notices", role: "status" });
 document.body.append(place);
 
 /** Reports a success for a few seconds. With warnings, the notice stays until it is closed. */
-export function tell(text: string, warnings: string[] = []) {
+export function tell(text: string, warnings: Finding[] = []) {
   show(text, "notice", warnings.length ? 0 : 4000, warnings);
 }
 
-/** Renders the warnings of a change. */
-export function warningLines(warnings: string[]): HTMLElement[] {
-  return warnings.map((text) => h("p", { class: "warn" }, `Warning: ${text}`));
+/** Renders the warnings of a change, each with a link to its rule. */
+export function warningLines(warnings: Finding[]): HTMLElement[] {
+  return warnings.map(({ message, rule }) =>
+    h("p", { class: "warn" }, `Warning: ${message}`, ...(rule ? [" ", ruleDocs(rule)] : [])),
+  );
 }
 
 /** Tells of something that went wrong, until somebody has read it. */
@@ -19,7 +23,7 @@ export function fail(error: unknown) {
   show(error instanceof Error ? error.message : String(error), "notice bad", 0);
 }
 
-function show(text: string, kind: string, time: number, warnings: string[] = []) {
+function show(text: string, kind: string, time: number, warnings: Finding[] = []) {
   const notice = h(
     "div",
     { class: kind },

@@ -1,0 +1,82 @@
+package adminext
+
+import (
+	"encoding/json"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// readStrict parses the query parameters strict and ignore, which say what to do about warnings. In strict mode it
+// sets the X-DGate-Strict response header, so that clients can detect an older server that ignores the parameter.
+func (c *call) readStrict() error {
+	query := c.r.URL.Query()
+	// The strictest value counts. dgate-cli sends true before all, because servers before 0.5.0 read only the first.
+	for _, value := range query["strict"] {
+		strictness, err := lint.ParseStrictness(value)
+		if err != nil {
+			return resource.Errorf(resource.BadRequest, "strict %v", err)
+		}
+		c.findings.Strictness = max(c.findings.Strictness, strictness)
+	}
+	for _, entry := range query["ignore"] {
+		if err := lint.CheckIgnore(entry); err != nil {
+			return resource.Errorf(resource.BadRequest, "ignore: %v", err)
+		}
+	}
+	c.findings.Ignore = query["ignore"]
+	c.r = c.r.WithContext(change.Strict(c.r.Context(), c.findings))
+	if c.findings.Strictness != lint.Lenient {
+		c.w.Header().Set("X-DGate-Strict", "true")
+	}
+	return nil
+}
+
+// shown returns the findings that the request does not ignore, and the messages for the field warnings.
+//
+// Before 0.5.0, dgate-cli --strict fails on each of those messages. So for dgate-cli, they leave out the rules that
+// must not fail --strict. Later versions of it read the findings instead.
+func (c *call) shown(all lint.Findings) (found lint.Findings, messages []string) {
+	found = c.findings.Shown(all)
+	if strings.HasPrefix(c.r.UserAgent(), "DGate CLI ") {
+		return found, lint.Options{Strictness: lint.Strict}.Failing(found).Messages()
+	}
+	return found, found.Messages()
+}
+
+// warnedReply is like [dataReply], with warnings.
+func (c *call) warnedReply(status int, data any, warnings lint.Findings) *reply {
+	found, messages := c.shown(warnings)
+	return jsonReply(status, objectBody{data, found, status, messages})
+}
+
+// warn logs the warnings of a response, because an automated client may ignore them.
+func (c *call) warn(warnings lint.Findings) {
+	for _, f := range c.findings.Shown(warnings) {
+		c.log.Warn(
+			"change accepted with a warning", zap.String("warning", f.Message), zap.String("rule", string(f.Rule)),
+		)
+	}
+}
+
+// warnInHeader logs warnings and sends them as headers, for responses without a body.
+func (c *call) warnInHeader(warnings lint.Findings) {
+	c.warn(warnings)
+	c.addWarningHeaders(warnings)
+}
+
+// addWarningHeaders sends each message as X-DGate-Warning, and each finding as JSON in X-DGate-Finding.
+func (c *call) addWarningHeaders(warnings lint.Findings) {
+	found, messages := c.shown(warnings)
+	for _, message := range messages {
+		c.w.Header().Add("X-DGate-Warning", message)
+	}
+	for _, f := range found {
+		data, _ := json.Marshal(f) // it has only strings
+		c.w.Header().Add("X-DGate-Finding", string(data))
+	}
+}

@@ -1,0 +1,50 @@
+package validate
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+)
+
+// The keywords of JSON Schema, drafts 4 to 2020-12, that hold subschemas: one or a list, and several by name.
+var (
+	schemaKeywords = []string{
+		"allOf", "anyOf", "oneOf", "not", "if", "then", "else", "items",
+		"prefixItems", "additionalItems", "unevaluatedItems", "contains", "additionalProperties",
+		"unevaluatedProperties", "propertyNames", "contentSchema",
+	}
+	mapKeywords = []string{
+		"properties", "patternProperties", "dependentSchemas", "dependencies", "$defs", "definitions",
+	}
+)
+
+// maxPath bounds the paths in warnings, which would otherwise grow quadratically with nesting.
+const maxPath = 200
+
+// walkSchema visits a schema and its subschemas.
+func walkSchema(path string, data json.RawMessage, visit func(path string, keywords map[string]any)) {
+	var walk func(path string, node any)
+	walk = func(path string, node any) {
+		path = fmt.Sprintf("%.*s", maxPath, path)
+		switch node := node.(type) {
+		case []any:
+			for i, item := range node {
+				walk(fmt.Sprintf("%s[%d]", path, i), item)
+			}
+		case map[string]any:
+			visit(path, node)
+			for keyword, value := range node {
+				if members, ok := value.(map[string]any); ok && slices.Contains(mapKeywords, keyword) {
+					for name, member := range members {
+						walk(path+"."+keyword+"."+name, member)
+					}
+				} else if slices.Contains(schemaKeywords, keyword) {
+					walk(path+"."+keyword, value)
+				}
+			}
+		}
+	}
+	var root any
+	_ = json.Unmarshal(data, &root) // Provision reports invalid schemas
+	walk(path, root)
+}

@@ -1,0 +1,75 @@
+package adminclient
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"net/http"
+	"net/url"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+)
+
+// strictQuery returns the query for a write, with what the options say about warnings. In strict mode, it first checks
+// that the server has that mode: an older one would ignore the parameter and store the change. Dry runs still return
+// their plan and warnings.
+func (c *Client) strictQuery(ctx context.Context, query url.Values) (url.Values, error) {
+	options := c.options.Findings
+	if options.Strictness == lint.Lenient {
+		return query, nil // the command leaves out the ignored warnings itself
+	}
+	strict := url.Values{"strict": {"true"}}
+	response, err := c.Untraced().Do(ctx, Call{Method: http.MethodGet, Path: []string{"access"}, Query: strict})
+	switch {
+	case err != nil:
+		return nil, err
+	case response.Header.Get("X-DGate-Strict") == "":
+		return nil, errors.New("the server does not support --strict; upgrade it, or omit the flag")
+	case query.Has("dryRun"):
+		return query, nil
+	}
+	if options.Strictness == lint.StrictAll {
+		strict.Add("strict", "all") // a server before 0.5.0 reads only true, which covers all of its warnings
+	}
+	strict["ignore"] = options.Ignore
+	maps.Copy(strict, query)
+	return strict, nil
+}
+
+// Findings returns the warnings in the body of a response.
+func (a *Answer) Findings() lint.Findings {
+	var body envelope
+	_ = json.Unmarshal(a.Body, &body) // another body has none
+	return printableFindings(body.Warnings, body.Messages)
+}
+
+// findingsInHeader returns the warnings of a response that has no body.
+func findingsInHeader(h http.Header) (found lint.Findings) {
+	for _, value := range h.Values("X-DGate-Finding") {
+		var f lint.Finding
+		if json.Unmarshal([]byte(value), &f) != nil {
+			f = lint.Finding{Message: value}
+		}
+		found = append(found, f)
+	}
+	return printableFindings(found, h.Values("X-DGate-Warning"))
+}
+
+// printableFindings makes the findings of a server safe for a terminal. If there are none, it uses the bare messages of
+// a server before 0.5.0.
+func printableFindings(found lint.Findings, messages []string) lint.Findings {
+	if found == nil {
+		found = lint.FromMessages("", messages)
+	}
+	for i, f := range found {
+		found[i].Rule, found[i].Message = lint.Rule(printable(string(f.Rule))), printable(f.Message)
+	}
+	return found
+}
+
+func (c *Client) warn(warnings lint.Findings) {
+	if c.options.Warn != nil {
+		c.options.Warn(warnings...)
+	}
+}

@@ -1,0 +1,262 @@
+package lint
+
+import (
+	"encoding/json"
+	"maps"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/jwt"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+)
+
+var (
+	anyAudience = define("any-audience",
+		"`jwt` accepts tokens that the issuer has made for other applications.",
+		"Set `audience`.")
+	unusableIssuer = define("unusable-issuer",
+		"No token can be verified with this `issuer` or `jwks`, so all requests are rejected.",
+		"Write the issuer as in the claim `iss`, and `jwks` as the `jwks_uri` of its discovery document. For a "+
+			"multi-tenant issuer, list `tenants`.")
+	unusedKey = define("unused-key",
+		"`key` has several public keys, but only the first is used.",
+		"Use `jwks`, or the policy `auth` with one method for each key.")
+	unroutedPath = define("unrouted-path",
+		"`jwt` or `oidc` serves a path of its own, such as the login callback, but no route matches that path.",
+		"Add the path to the route.")
+	ineffectiveScope = define("ineffective-scope",
+		"Scopes are not requested or not required as the options suggest.",
+		"Write the provider's own names in `scopes`. To require a scope in `jwt`, add `scope` or `scp` to `claims`.")
+	brokenLogout = define("broken-logout",
+		"With these paths, `oidc` cannot log users out, or cannot show a page afterwards.",
+		"Use different paths for `callback` and `logout`, and a public page for `logged_out`.")
+	publicClientSecret = define("public-client-secret",
+		"`params` of `oidc` are part of the login URL, so every browser sees the client secret.",
+		"Remove it from `params`, and replace the secret at the provider.")
+	claimValue = define("claim-value",
+		"A required claim is empty, or is a number that is too large for JSON tools to keep exact.",
+		"Give the claim a value, and put a large number in quotes.")
+	claimHeader = define("claim-header",
+		"An entry of `headers` does not give the upstream the claim that was meant.",
+		"Write the header first and the claim second, as in `X-User: sub`. `Host` cannot be set.")
+)
+
+// KeyAuth has the options of the policy key-auth.
+type KeyAuth struct {
+	Plans, Tags, KeyHeader []string
+	KeyQuery               string
+}
+
+// Findings returns the advice.
+func (k KeyAuth) Findings() (f Findings) {
+	f.consumerNames("plans", k.Plans)
+	f.consumerNames("tags", k.Tags)
+	f.addIf(strings.ContainsAny(k.KeyQuery, "?=&, ") || k.KeyQuery == "true", literalValue, "key_query",
+		"looks for a query parameter named %q: key_query takes one name, such as apikey", k.KeyQuery)
+	return append(f, droppedHeaders(DroppedHeaderOption, "key_header", k.KeyHeader...)...)
+}
+
+func (fs *Findings) consumerNames(option string, list []string) {
+	fs.addIf(emptyList(list), EmptyOption, option,
+		"admits every consumer, because %s is an empty list: add entries, or remove it", option)
+	for _, entry := range list {
+		fs.addIf(looksLikeList(entry), literalValue, option,
+			"compares %s with %q literally: write a list of names, such as [a, b]", option, entry)
+	}
+}
+
+// Tokens has the options that the policies jwt and oidc share.
+type Tokens struct {
+	Issuer  string
+	Tenants []string
+	Scopes  []string
+	// Claims has the required claims that are written as one string, and ClaimValues the values of the others.
+	Claims      map[string]string
+	ClaimValues map[string][]any
+	Headers     map[string]string
+	Place       Place
+}
+
+// JWT has the options of the policy jwt.
+type JWT struct {
+	Tokens
+	Audience                    []string
+	Resource, JWKS, Key, Cookie string
+	// MetadataPath is where the policy serves the metadata of Resource, or "".
+	MetadataPath string
+}
+
+// entraHost matches the issuers of Entra ID.
+var entraHost = regexp.MustCompile(`\.microsoftonline\.|//sts\.windows\.net/|\.ciamlogin\.com/`)
+
+// Findings returns the advice.
+func (j JWT) Findings() Findings {
+	f := j.findings()
+	requiresClaims := len(j.Claims)+len(j.ClaimValues) > 0
+	if j.Resource == "" {
+		f.addIf(emptyList(j.Audience), anyAudience, "audience",
+			"accepts any audience, because audience is an empty list: add entries, or remove it")
+		shared := jwt.IsGoogle(j.Issuer) || jwt.IsMultiTenant(j.Issuer)
+		f.addIf(j.Audience == nil && !requiresClaims && shared, anyAudience, "audience",
+			"accepts tokens that %s issued for any application: set audience", j.Issuer)
+	}
+	for _, audience := range j.Audience {
+		f.addIf(looksLikeList(audience) || strings.Contains(audience, " "), literalValue, "audience",
+			"compares the audience with %q literally: for several audiences, write a list", audience)
+	}
+	f.addIf(j.MetadataPath != "" && j.unrouted(j.MetadataPath), unroutedPath, "resource",
+		"cannot serve the metadata of resource, because no route has the path %s: add it to this route", j.MetadataPath)
+	advertisesClaim := j.Resource != "" && j.Scopes == nil && j.Claims["scp"] != ""
+	f.addIf(
+		advertisesClaim && entraHost.MatchString(j.Issuer),
+		ineffectiveScope,
+		"scopes",
+		"tells clients to request the scope %q, which Entra ID knows only by its full name: set scopes to <application ID URI>/<scope>",
+		j.Claims["scp"],
+	)
+	f.addIf(len(j.Scopes) > 0 && !requiresClaims, ineffectiveScope, "scopes",
+		"advertises scopes, but accepts tokens without them: require scope or scp in claims")
+	f.fixed(j.Place, "scopes", j.Scopes...)
+	f.fixed(j.Place, "audience", j.Audience...)
+	f.fixed(j.Place, "jwks", j.JWKS)
+	f.addIf(strings.HasSuffix(j.JWKS, "/.well-known/openid-configuration"), unusableIssuer, "jwks",
+		"finds no keys, because jwks is a discovery document: use its jwks_uri, or only issuer")
+	f.addIf(strings.Count(j.Key, "PUBLIC KEY-") > 2, unusedKey, "key",
+		"uses only the first public key in key: for several keys, use jwks or the policy auth")
+	f.addIf(j.Cookie == "true" || strings.ContainsAny(j.Cookie, "=;, {"), literalValue, "cookie",
+		"looks for a cookie named %q: cookie takes one name, such as session", j.Cookie)
+	return f
+}
+
+// OIDC has the options of the policy oidc.
+type OIDC struct {
+	Tokens
+	ClientID, LoggedOut string
+	Callback, Logout    string // or their defaults
+	Params              map[string]string
+	// WantsLogout is true if the user has set logout or logged_out.
+	WantsLogout bool
+}
+
+// Findings returns the advice.
+func (o OIDC) Findings() Findings {
+	f := o.findings()
+	f.fixed(o.Place, "client_id", o.ClientID)
+	f.fixed(o.Place, "scopes", o.Scopes...)
+	f.fixed(o.Place, "params", slices.Sorted(maps.Values(o.Params))...)
+	f.fixed(o.Place, "logged_out", o.LoggedOut)
+
+	f.addIf(o.unrouted(o.Callback), unroutedPath, "callback",
+		"cannot complete a login, because no route has the callback path %s: add it to this route", o.Callback)
+	f.addIf(o.WantsLogout && o.unrouted(o.Logout), unroutedPath, "logout",
+		"cannot log out, because no route has the logout path %s: add it to this route", o.Logout)
+	const pattern = "compares the path %s literally: callback and logout take no patterns or escapes"
+	f.addIf(strings.ContainsAny(o.Callback, "*{%"), literalValue, "callback", pattern, o.Callback)
+	f.addIf(strings.ContainsAny(o.Logout, "*{%"), literalValue, "logout", pattern, o.Logout)
+	f.addIf(o.Callback == o.Logout, brokenLogout, "logout",
+		"cannot log out, because callback and logout are both %s: change one", o.Logout)
+	f.addIf(o.LoggedOut == o.Logout || o.LoggedOut == o.Callback, brokenLogout, "logged_out",
+		"shows no page after logout, because logged_out is its own path %s: name a public page", o.LoggedOut)
+	f.addIf(strings.HasPrefix(o.LoggedOut, "//"), brokenLogout, "logged_out",
+		"treats logged_out %s as a path: add https: for another host", o.LoggedOut)
+	f.addIf(o.Params["client_secret"] != "", publicClientSecret, "params.client_secret",
+		"reveals params.client_secret to every browser: remove it, and replace the secret")
+	f.addIf(o.Params["scopes"] != "", ineffectiveScope, "params.scopes",
+		"does not request params.scopes: use the option scopes")
+
+	cognito := strings.HasPrefix(o.Issuer, "https://cognito-idp.")
+	f.addIf(cognito && o.LoggedOut == "", brokenLogout, "logged_out",
+		"cannot log out of Amazon Cognito without logged_out: set it to a registered sign-out URL")
+	f.addIf(emptyList(o.Scopes), EmptyOption, "scopes",
+		"requests profile and email, because scopes is empty: write [openid] for neither")
+	for _, scope := range o.Scopes {
+		f.addIf(strings.Contains(scope, ","), literalValue, "scopes", "requests %q as one scope: write a list", scope)
+		f.addIf(scope == "offline_access" && (cognito || jwt.IsGoogle(o.Issuer)), ineffectiveScope, "scopes",
+			"requests the scope offline_access, which this provider does not support: remove it")
+	}
+	return f
+}
+
+// unrouted reports whether a path is known to have no route.
+func (t Tokens) unrouted(path string) bool { return t.Place.Routed != nil && !t.Place.Routed(path) }
+
+func (t Tokens) findings() (f Findings) {
+	f.addIf(jwt.IsMultiTenant(t.Issuer) && len(t.Tenants) == 0, unusableIssuer, "issuer",
+		"admits nobody, because the issuer is multi-tenant: list the allowed tenant IDs in tenants")
+	f.addIf(strings.Contains(t.Issuer, "/.well-known/"), unusableIssuer, "issuer",
+		"admits nobody, because issuer is the URL of a document: remove /.well-known/ and what follows")
+	f.addIf(strings.Contains(t.Issuer, "*") || strings.Count(t.Issuer, "://") > 1, literalValue, "issuer",
+		"compares the issuer with %q literally: for tokens of several issuers, use the policy auth", t.Issuer)
+	f.fixed(t.Place, "issuer", strings.ReplaceAll(t.Issuer, jwt.TenantPlaceholder, ""))
+	f.claims(t)
+	f.claimHeaders(t.Headers)
+	return f
+}
+
+// fixed reports placeholders in an option that has a fixed value. In the steps of resources, {env.*} is reported for
+// the options of all policies alike.
+func (fs *Findings) fixed(place Place, option string, values ...string) {
+	for _, value := range values {
+		for _, name := range policyinfo.Placeholder.FindAllString(value, -1) {
+			variable, isEnv := strings.CutPrefix(name, "{env.")
+			fs.addIf(isEnv && place.Site, UnexpandedVariable, option,
+				"does not replace %s in %s: write {$%s in a Caddyfile", name, option, variable)
+			fs.addIf(!isEnv, UnexpandedVariable, option, "does not replace %s in %s: write a fixed value", name, option)
+		}
+	}
+}
+
+// patternLike matches what other gateways read as a wildcard, a regular expression, a comparison or a list. A comma
+// beside = belongs to an LDAP name.
+var patternLike = regexp.MustCompile(`\*|^[!^~<>\[]|\|\||&&| \| |^[^=]*,[^=]*$`)
+
+func (fs *Findings) claims(t Tokens) {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(t.Claims)), maps.Keys(t.ClaimValues))
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		field := "claims." + name
+		fs.claimName("claims", name)
+		if value, ok := t.Claims[name]; ok {
+			fs.addIf(strings.TrimSpace(value) == "", claimValue, field,
+				"requires the claim %s to be empty: give it a value", name)
+			fs.addIf(patternLike.MatchString(value), literalValue, field,
+				"compares the claim %s with %q literally: write a list of exact values, or [%[2]q] if that is meant",
+				name, value)
+			fs.fixed(t.Place, field, value)
+		}
+		for _, value := range t.ClaimValues[name] {
+			switch value := value.(type) {
+			case string:
+				fs.fixed(t.Place, field, value)
+			case json.Number:
+				_, large := jwt.NormalizeNumbers(value).(string)
+				fs.addIf(large, claimValue, field,
+					"has the number %s in %s, which JSON tools such as the console round: put it in quotes", value,
+					field)
+			}
+		}
+	}
+}
+
+func (fs *Findings) claimName(option, name string) {
+	expression := strings.ContainsAny(name, "{[,*") || strings.HasPrefix(name, "$") ||
+		strings.HasPrefix(name, "http.auth.")
+	fs.addIf(expression, literalValue, option,
+		"looks for a claim named %q in %s: write one name, such as sub or realm_access.roles", name, option)
+}
+
+func (fs *Findings) claimHeaders(headers map[string]string) {
+	seen := map[string]bool{}
+	custom := func(name string) bool { return strings.HasPrefix(strings.ToLower(name), "x-") }
+	for _, name := range slices.Sorted(maps.Keys(headers)) {
+		claim, canonical, field := headers[name], http.CanonicalHeaderKey(name), "headers."+name
+		fs.claimName("headers", claim)
+		fs.addIf(custom(claim) && !custom(name), claimHeader, field,
+			"sets the header %s from the claim %s: if they are swapped, write %[2]s: %[1]s", name, claim)
+		fs.addIf(seen[canonical], claimHeader, field, "sets the header %s twice: remove one spelling", canonical)
+		fs.addIf(canonical == "Host", claimHeader, field, "cannot set Host from a claim: use another header")
+		seen[canonical] = true
+	}
+}

@@ -1,0 +1,47 @@
+package lint
+
+// These rules are about a change as a whole: its files, its rollout, and undoing it. See internal/change.
+var (
+	DefinedInFile = define("defined-in-file",
+		"A command changes a resource that Caddy loads from a resource file, so a reload can undo the change.",
+		"Make the change in the file.")
+	FileEditSkipped = define("file-edit-skipped",
+		"Caddy does not apply an entry of its resource files, because a canary or a later command has priority.",
+		"Undo the edit in the file, or apply the file with `dgate-cli apply`.")
+	FileNotChecked = define("file-not-checked",
+		"`caddy validate` cannot check a resource, because it refers to one that is not in the files.",
+		"Add the missing resource to the files, or check against the server with `dgate-cli diff`.")
+
+	RehearsedOwnFiles = define("rehearsed-own-files",
+		"Caddy itself loads the rehearsed files, so its next start or reload applies them, whatever the verdict.",
+		"Rehearse a copy of the files, or remove `resources` from the Caddyfile.")
+	StaleRehearsal = define("stale-rehearsal",
+		"Resources have changed since the rehearsal began, so its verdict may no longer hold.",
+		"Rehearse again.")
+	CanarySharesCache = define("canary-shares-cache",
+		"A canary and all other clients share `dgate/storage`. A cached value can hide the change from the canary, or "+
+			"pass it to everyone.",
+		"If the change affects a cached value, give the value a new id. Otherwise ignore this rule for the module.")
+	CanaryNewCollection = define("canary-new-collection",
+		"A collection that a canary creates does not exist until the promotion, so writes to it fail.",
+		"Apply the collection first.")
+	CanaryStillRunning = define("canary-still-running",
+		"The files no longer have a change that a running canary still serves, and may promote.",
+		"Run `dgate-cli candidate abort`.")
+
+	CredentialNotReverted = define("credential-not-reverted",
+		"`revert` does not restore secrets, keys and tokens, because their old values may have leaked.",
+		"Use `rollback` for the credential, if its old value is safe.")
+	NothingToUndo = define("nothing-to-undo",
+		"Everything is already as it was before the change.",
+		"Check the number of the change with `dgate-cli history`.")
+	EmptyBackup = define("empty-backup",
+		"The backup has only namespaces, so restoring it deletes all other data.",
+		"Check that it is the right file.")
+	UnreadableBackup = define("unreadable-backup",
+		"The node cannot decrypt secrets in the backup, so whatever needs them fails after the restore.",
+		"Configure the encryption key that the backup was made with.")
+	ChangedBehavior = define("changed-behavior",
+		"This release handles some routes in the backup differently than the release that wrote it.",
+		"Read [Upgrading](../upgrading.md), and test those routes.")
+)

@@ -1,0 +1,136 @@
+package lint
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+)
+
+var (
+	unknownPlaceholder = define("unknown-placeholder",
+		"No request sets a placeholder, so it is always empty. A guard that depends on it never runs, and a limit "+
+			"counts all clients together.",
+		"Correct its spelling. If a plugin sets it, ignore this rule.")
+	deadComparison = define("dead-comparison",
+		"No ordinary request satisfies a part of a condition, such as `path('admin/*')`. A guard that depends on it "+
+			"never runs.",
+		"Begin paths with `/` or `*`, write hosts without scheme and port and methods in upper case, and read the "+
+			"host from `{host}`.")
+	conditionTooEarly = define("condition-too-early",
+		"A condition reads the user or the route before they are known, so it finds them empty.",
+		"Put the condition on a step that comes after authentication. If the site authenticates, ignore this rule.")
+	encodedInput = define("encoded-input",
+		"The condition of a guard reads the URI, the query or the `Cookie` header as the client spelled it. Another "+
+			"spelling of the same request skips the guard.",
+		"Read `{path}`, `{query.name}` or `{cookie.name}`, which are decoded.")
+	listAsString = define("list-as-string",
+		"A condition compares a list of groups, roles, scopes or tags with one string, so it misses every user who "+
+			"has a second item.",
+		"Write `'admin' in {http.auth.user.groups}`.")
+)
+
+// Condition is a `when`, as the rules see it.
+type Condition struct {
+	policyinfo.Reads
+	// Unset has the full names of its placeholders that no request sets. Those for route parameters are left out.
+	Unset []string
+}
+
+// RouteCondition returns the findings about the condition of a route. Each message continues the word "when".
+func RouteCondition(c Condition) (f Findings) {
+	for _, name := range c.Unset {
+		f.Add(unknownPlaceholder, "", "reads %s, which no request sets, so it is always empty: check its spelling",
+			policyinfo.Written(name))
+	}
+	if i := slices.IndexFunc(c.Placeholders, setBySteps); i >= 0 {
+		f.Add(conditionTooEarly, "",
+			"is evaluated before the steps, so %s is empty unless the site sets it: put the condition on a step",
+			policyinfo.Written(c.Placeholders[i]))
+	}
+	return append(f, c.deadParts()...)
+}
+
+// setBySteps reports whether a placeholder gets its value only after a route has matched.
+func setBySteps(name string) bool {
+	return strings.HasPrefix(name, "http.auth.") || strings.HasPrefix(name, "http.dgate.")
+}
+
+// stepCondition returns the findings about the condition of a step. identified is true after a step that may
+// authenticate.
+func stepCondition(st *Step, onRoute, identified bool) (f Findings) {
+	c := st.Condition
+	for _, name := range c.Unset {
+		f.Add(unknownPlaceholder, "",
+			"has a condition on %s, which no request sets, so it is always empty: check its spelling",
+			policyinfo.Written(name))
+	}
+	for _, name := range c.Params {
+		f.addIf(!onRoute, missingParameter, "", // see Route for the steps of a route
+			"has a condition on {path.%s}, which is empty on routes without the parameter {%[1]s}", name)
+	}
+	f.addIf(onRoute && !identified && c.Does(policyinfo.User), conditionTooEarly, "",
+		"has a condition on the user, but no earlier step authenticates: the user is empty unless the site does")
+	if input := c.compared(isEncoded); input != "" && st.Guard != policyinfo.NoGuard && !c.MentionsEscapes {
+		f.Add(encodedInput, "",
+			"has a condition on %s, which clients can spell in several ways: use {path}, {query.name} or {cookie.name}",
+			input)
+	}
+	if input := c.compared(isWholeList); input != "" {
+		f.Add(listAsString, "", "compares all of %s as one string: to find an item, write 'item' in %[1]s", input)
+	}
+	return append(f, c.deadParts()...)
+}
+
+// compared returns the input of the first comparison that a test selects, as messages show it, or "". A comparison with
+// the empty string does not count: it only asks whether there is a value.
+func (c Condition) compared(selects func(policyinfo.Comparison) bool) string {
+	for _, comparison := range c.Comparisons {
+		if comparison.Value != "" && selects(comparison) {
+			return policyinfo.Written(comparison.Input)
+		}
+	}
+	return ""
+}
+
+// encodedInputs are the placeholders that are not percent-decoded.
+var encodedInputs = []string{"{uri}", "{query}", "{orig_uri}", "{orig_query}", "{header.Cookie}"}
+
+func isEncoded(c policyinfo.Comparison) bool {
+	return slices.Contains(encodedInputs, policyinfo.Written(c.Input))
+}
+
+// listClaim matches the placeholders of the claims that are lists with most providers.
+var listClaim = regexp.MustCompile(`^http\.auth\.user\.(.*[.:/])?(groups|roles|permissions|scope|scp|tags)$`)
+
+func isWholeList(c policyinfo.Comparison) bool { return c.Whole && listClaim.MatchString(c.Input) }
+
+// deadComparisons lists the strings that an input never equals.
+var deadComparisons = []struct {
+	input   string
+	value   *regexp.Regexp
+	message string
+}{
+	{"path", regexp.MustCompile(`^[\w^]`), "tests a path that never matches: begin it with / or *"},
+	{"host", regexp.MustCompile(`^[\w.*-]+:(\d+$|//)`), "tests a host that never matches: omit the scheme and port"},
+	{
+		"http.request.method", regexp.MustCompile(`^[a-z]`),
+		"compares {method} with a lower-case name: write it in upper case",
+	},
+}
+
+// deadParts reports the parts of a condition that no ordinary request satisfies.
+func (c Condition) deadParts() (f Findings) {
+	for _, dead := range deadComparisons {
+		input := c.compared(func(comparison policyinfo.Comparison) bool {
+			// A regular expression such as (?i)get may well match a method.
+			exact := comparison.Whole || comparison.Parts != policyinfo.Method
+			return comparison.Input == dead.input && exact && dead.value.MatchString(comparison.Value)
+		})
+		f.addIf(input != "", deadComparison, "", "%s", dead.message)
+	}
+	f.addIf(slices.Contains(c.Placeholders, policyinfo.HeaderPrefix+"Host"), deadComparison, "",
+		"reads {header.Host}, which is always empty: write {host}")
+	return append(f, droppedHeaders(droppedHeader, "", c.Headers...)...)
+}

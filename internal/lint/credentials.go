@@ -1,0 +1,65 @@
+package lint
+
+import (
+	"strings"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// These rules are about keys, tokens and secrets.
+var (
+	GuessableCredential = define(
+		"guessable-credential",
+		"The value of a key, token or secret is the name of a variable or file, such as `$ADMIN_TOKEN`. That string "+
+			"itself is the credential, and anyone can guess it.",
+		"Write `{env.NAME}` in a resource file, or `value@=file` in a command. Replace the credential if it was stored.",
+	)
+	MissingSecret = define("missing-secret",
+		"A policy or service names a secret that does not exist, so its requests get 503.",
+		"Create the secret. If it is stored separately from the files, ignore this rule in `check`.")
+	UnusableSecret = define("unusable-secret",
+		"A secret does not have the form that its policy or service needs, so their requests fail.",
+		"Store a value as the message describes.")
+	RevivedCredential = define("revived-credential",
+		"A restore or a resource file brings back a key, token or secret that was deleted or replaced, perhaps "+
+			"because it had leaked.",
+		"Delete or replace it again afterwards, and remove it from the files.")
+)
+
+var alreadyExpired = define("already-expired",
+	"`expiresAt` is in the past, so the resource has no effect.",
+	"Set a later time, or remove the resource.")
+
+// Guessable reports a validated key, token or secret whose value is an unexpanded variable. obj may be nil.
+func Guessable(obj resource.Object) Findings {
+	field, found := "value", false
+	switch obj := obj.(type) {
+	case *resource.APIKey:
+		found = obj.Guessable
+	case *resource.Token:
+		found = obj.Guessable
+	case *resource.Secret:
+		field, found = "data", resource.Unexpanded(obj.Data)
+	}
+	if !found {
+		return nil
+	}
+	var f Findings
+	f.Add(GuessableCredential, field, "%s %s", field, resource.UnexpandedProblem)
+	return f.Of(obj.Key())
+}
+
+// Expired reports a resource whose expiresAt has passed.
+func Expired(obj resource.Object, now time.Time) Findings {
+	key := obj.Key()
+	kind, ok := resource.ByName(key.Kind)
+	if !ok || !kind.ExpiresAt(obj).Passed(now) {
+		return nil
+	}
+	name := key.Name
+	if kind.Scope == resource.InCollection {
+		_, name, _ = strings.Cut(name, "/")
+	}
+	return Findings{alreadyExpired.At(key, "expiresAt", "%s %s: its expiresAt is in the past", key.Kind, name)}
+}

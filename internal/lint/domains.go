@@ -1,0 +1,74 @@
+package lint
+
+import (
+	"crypto/x509"
+	"strings"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// These rules are about which namespace a host leads to, and about certificates.
+var (
+	HostSyntax = define("host-syntax",
+		"A host pattern matches no host, as with a port or with `*` in the middle.",
+		"Write a host without its port, `*.example.com`, or a regular expression between slashes.")
+	HostInOtherNamespace = define("host-in-other-namespace",
+		"The domains lead a host to another namespace, or to none, so this route or certificate is not used for it.",
+		"Add a domain for the host to this namespace, or raise the `priority` of its domain.")
+	FirstDomain = define("first-domain",
+		"A namespace without domains serves all hosts. With its first domain, other hosts get 404.",
+		"List all its hosts, or add a domain with the pattern `*` and a lower `priority`.")
+	CertificateDates = define("certificate-dates",
+		"The certificate of a domain has expired, expires soon or is not valid yet, so clients reject it.",
+		"Store a current one, or remove `cert` and `key` to have one obtained.")
+	NoCertificate = define("no-certificate",
+		"No certificate is obtained or served for a host of the domain.",
+		"Write wildcards as `*.example.com`. For a host with an underscore, store a certificate, or set `tls: off`. "+
+			"If a stored certificate cannot be loaded, store it again with its key.")
+)
+
+// Domain reports the patterns of a domain that will not work as intended. takenBy names another namespace that gets the
+// requests for a host, or returns "".
+func Domain(d *resource.Domain, takenBy func(host string) string) Findings {
+	var f Findings
+	leaf := d.Leaf()
+	for i, text := range d.Patterns {
+		p, err := resource.ParseHostPattern(text)
+		if err != nil {
+			continue // validation reports it
+		}
+		field, exact := item("patterns", i), p.Form == resource.HostExact
+		switch {
+		case p.Warning() != "":
+			f.Add(HostSyntax, field, "pattern %s %s", text, p.Warning())
+		case exact && leaf != nil && leaf.VerifyHostname(p.Text) == nil:
+			other := takenBy(p.Text)
+			f.addIf(other != "", HostInOtherNamespace, field,
+				"its certificate is not served for %s, because requests for it are routed in the namespace %s", text,
+				other)
+		case exact && d.TLS != resource.TLSOff && strings.Contains(p.Text, "_"):
+			f.Add(NoCertificate, field, "no certificate is obtained for %s, because of the underscore", text)
+		case p.Form == resource.HostSuffix && d.TLS == resource.TLSEach && p.Text[0] != '.':
+			f.Add(NoCertificate, field,
+				"no certificates are obtained under %s, which also matches unrelated hosts; did you mean *.%s?",
+				text, p.Text)
+		}
+	}
+	return f.Of(d.Key())
+}
+
+// Certificate reports a certificate that is not valid now, or will soon expire. Each message continues a sentence about
+// the certificate.
+func Certificate(cert *x509.Certificate, now time.Time) (f Findings) {
+	end := cert.NotAfter.UTC().Format(time.RFC3339)
+	switch {
+	case now.After(cert.NotAfter):
+		f.Add(CertificateDates, "cert", "expired at %s", end)
+	case now.Before(cert.NotBefore):
+		f.Add(CertificateDates, "cert", "is not valid before %s", cert.NotBefore.UTC().Format(time.RFC3339))
+	case resource.EndsSoon(cert, now):
+		f.Add(CertificateDates, "cert", "expires in %d days, at %s", int(cert.NotAfter.Sub(now)/(24*time.Hour)), end)
+	}
+	return f
+}

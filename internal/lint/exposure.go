@@ -1,0 +1,35 @@
+package lint
+
+// These rules are about requests that pass with fewer guards, or that denyByDefault closes. Finding them takes the
+// routing table before and after a change: see internal/gateway/check.
+var (
+	GuardRemoved = define(
+		"guard-removed",
+		"Requests that had to pass a guard no longer do, because the guard was removed or another route now takes them.",
+		"Keep the guard. To open a route on purpose, set `public: true` in the same change.",
+	)
+	GuardWeakened = define("guard-weakened",
+		"A guard stays, but may admit more clients, because its options, its condition or the steps before it have "+
+			"changed. The same goes for a route's condition on the client.",
+		"Review the change. If it is intended, ignore this rule for that route, in this one deployment.")
+	OpaqueCondition = define("opaque-condition",
+		"The condition of a route has changed, and reads a placeholder such as `{vars.x}`, which may stand for the "+
+			"client's identity.",
+		"Review the change. Restrict access with a guard, not with the condition of a route.")
+	GuardBypass = define("guard-bypass",
+		"Another spelling of a guarded path, such as `/Admin` or `//admin`, can reach the upstream without the guard.",
+		"Set `strictPaths` on the namespace. Set `literalPaths` only on services that do not normalize paths.")
+	GuardDetour = define("guard-detour",
+		"A step such as `mirror` or `llm` sends requests to a service without that service's guards or token limits.",
+		"List those steps beside the step that names the service.")
+	DenyTurnedOff = define("deny-turned-off",
+		"Without `denyByDefault`, routes that have no guard are served even if they are not public.",
+		"Keep the option, and set `public: true` on the routes that need no guard.")
+	DeniedByDefault = define("denied-by-default",
+		"`denyByDefault` responds with 403 to requests of a route, or skips a step that comes before its first guard.",
+		"Add a guard without `when`, put it first, or set `public: true`.")
+	ExposureUnchecked = define("exposure-unchecked",
+		"The change is too large or its patterns are too complex to be compared completely, so it may open a route "+
+			"without another warning.",
+		"Make it in smaller steps, or run `dgate-cli audit` afterwards.")
+)

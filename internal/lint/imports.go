@@ -1,0 +1,46 @@
+package lint
+
+// These rules are about converting foreign files. See internal/importer.
+var (
+	OpenAPIUnchecked = define("openapi-unchecked",
+		"The imported route does not check a part of the request as the description says.",
+		"Check that part in the upstream, or edit the route's `validate` step.")
+	OpenAPIIgnored = define("openapi-ignored",
+		"A field of the description is unknown or malformed, and is not imported.",
+		"Correct the description.")
+	OpenAPISecurity = define("openapi-security",
+		"A security requirement is not imported, or not exactly, so the route may admit other clients than described.",
+		"Pass `--security` and `--audience`, or add a guard to the route yourself.")
+	OpenAPIServer = define("openapi-server",
+		"The service of an imported route is not the server that the description names.",
+		"Correct `servers`, or pass `--service` or `--url`.")
+
+	KongDiffers = define("kong-differs",
+		"A default of Kong works differently here, or a setting belongs in the Caddyfile.",
+		"Compare the behavior that the message names.")
+	KongOmitted = define("kong-omitted",
+		"A setting was not converted. Leaving it out admits no additional client.",
+		"Replace it with a policy or a module, if you need it.")
+	KongBlocked = define("kong-blocked",
+		"A setting that may be a guard was not converted, so its routes respond with 501.",
+		"Add an equivalent guard to those routes, and remove their first step.")
+
+	ImportConflict = define("import-conflict",
+		"An import meets a resource that another import or a user has made, and skips it or takes it over.",
+		"Import files that belong together in one command, or into separate namespaces.")
+	ImportKeepsEdit = define("import-keeps-edit",
+		"A stored resource keeps a value that differs from the imported file.",
+		"Edit the resource, or pass `--prune` to replace the value.")
+	ImportLeftover = define("import-leftover",
+		"A resource from an earlier import is no longer in the file, but still exists.",
+		"Delete it, or pass `--prune`.")
+	ImportChangesAccess = define("import-changes-access",
+		"An import changes who may use a route: the route becomes public, gets other steps, or responds with 501.",
+		"Review the route's `use`.")
+	ImportResetsConsumer = define("import-resets-consumer",
+		"An imported consumer now stands for someone else, so its plan and data are reset.",
+		"Set its plan again. Do not reorder consumers that have numbered names.")
+	ImportKeepsRevocation = define("import-keeps-revocation",
+		"An imported key was revoked here, and stays so.",
+		"Remove it from the file, or clear its `expiresAt`.")
+)

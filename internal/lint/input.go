@@ -1,0 +1,61 @@
+package lint
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// These rules are about commands and admin requests, not about what they store.
+var (
+	UnknownParameter = define("unknown-parameter",
+		"A query parameter of an admin request is unknown or has no effect.",
+		"Correct or remove it.")
+	IneffectiveFlag = define("ineffective-flag",
+		"A flag does not do what it appears to in this command.",
+		"Change the command as the message says.")
+	NothingPruned = define("nothing-pruned",
+		"`--prune` deletes nothing, because the files name no namespace.",
+		"Select the namespace with `-n`.")
+	NoFileMatches = define("no-file-matches",
+		"A pattern matches no file, so the resources that it was meant for are missing.",
+		"Correct the pattern.")
+	EnvFileSyntax = define("env-file-syntax",
+		"A line of an environment file is not read as it appears to be, so a variable has the wrong value.",
+		"Change the line as the message says.")
+	ExportTooLarge = define("export-too-large",
+		"The export is larger than `apply` can read from one file.",
+		"Export one namespace at a time.")
+	IncompleteReport = define("incomplete-report",
+		"A report lacks the data of some nodes or consumers.",
+		"Check the nodes with `dgate-cli status`, or ask for single consumers.")
+)
+
+var unknownField = define("unknown-field",
+	"A JSON body has a field that the endpoint ignores. If it is a misspelled `use`, the route has no guard.",
+	"Correct or remove the field.")
+
+// maxUnknown bounds the fields that are reported for one object.
+const maxUnknown = 10
+
+// UnknownFields reports the fields of a resource that lenient decoding ignores.
+func UnknownFields(kind *resource.Kind, data []byte) Findings {
+	return unknownFields(kind.IgnoredFields(data), kind.FieldHint)
+}
+
+// UnknownMembers reports the members of a JSON object that have none of the names, in any letter case.
+func UnknownMembers(data []byte, names []string) Findings {
+	unknown := slices.DeleteFunc(resource.MemberNames(data), func(member string) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, member) })
+	})
+	return unknownFields(unknown, func(name string) string { return resource.Hint(name, "the fields are", names) })
+}
+
+func unknownFields(names []string, hint func(name string) string) (f Findings) {
+	for _, name := range names[:min(len(names), maxUnknown)] {
+		f.Add(unknownField, name[:min(len(name), 64)], "unknown field %+.64q is ignored%s", name, hint(name))
+	}
+	f.addIf(len(names) > maxUnknown, unknownField, "", "further unknown fields: %d", len(names)-maxUnknown)
+	return f
+}

@@ -1,0 +1,117 @@
+package lint
+
+import (
+	"bytes"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+)
+
+var (
+	constantLimitKey = define("constant-limit-key",
+		"`by` of a rate limit has no placeholder, so one client can use up the limit of all.",
+		"Write a placeholder with its braces, such as `{client_ip}`. If one limit for all is meant, write `all`.")
+	unstableLimitKey = define("unstable-limit-key",
+		"`by` of a rate limit changes although the client stays the same, so the client starts again at zero.",
+		"Count by `{client_ip}` or `{http.auth.user.id}`, and give plans their limits with `plans`.")
+	misspelledPlan = define("misspelled-plan",
+		"A consumer's plan is almost one that a rate limit lists, so the consumer gets the default limit.",
+		"Correct the plan.")
+)
+
+// barePlaceholder matches a placeholder without its braces.
+var barePlaceholder = regexp.MustCompile(`^(client_ip$|(http|header|query|cookie|vars)\.)`)
+
+// ephemeral lists the placeholders that change with each request or connection.
+var ephemeral = []string{"http.request.remote", "http.request.remote.port", "http.request.uuid"}
+
+// RateLimit has the options of the policy rate-limit.
+type RateLimit struct {
+	By       string
+	Unset    []string // as in [Condition]
+	Plans    []string
+	Calendar bool // the window is a calendar period
+	Place    Place
+}
+
+// Place says where a policy is used.
+type Place struct {
+	// Site is true for a directive in a Caddyfile.
+	Site bool
+	// Routed reports whether a route of the namespace matches a path. It is nil unless a route is being checked.
+	Routed func(path string) bool
+}
+
+// Findings returns the advice.
+func (l RateLimit) Findings() (f Findings) {
+	const constant = "counts all clients together, because by is a constant: "
+	switch {
+	case l.By == "", l.By == "all", strings.Contains(l.By, "{") && strings.Contains(l.By, "}"):
+	case barePlaceholder.MatchString(l.By):
+		f.Add(constantLimitKey, "by", constant+"write {%s}", l.By)
+	default:
+		f.Add(constantLimitKey, "by",
+			constant+`write "{client_ip}" to count by address, remove by to count by user, or write all`)
+	}
+	by := policyinfo.ReadsOf(l.By)
+	const unset = "ignores %s in by, because no request sets it: check its spelling"
+	for _, name := range by.Params {
+		f.addIf(l.Place.Site, unknownPlaceholder, "by", unset, "{path."+name+"}")
+		f.addIf(
+			!l.Place.Site && l.Place.Routed == nil,
+			missingParameter,
+			"by", // see Route for the steps of a route
+			"ignores {path.%s} in by on routes without the parameter {%[1]s}: put it on the routes, with a name to share the counters",
+			name,
+		)
+	}
+	for _, name := range l.Unset { // a site can define placeholders that do not begin with http.
+		f.addIf(strings.HasPrefix(name, "http."), unknownPlaceholder, "by", unset, policyinfo.Written(name))
+		f.addIf(name == "ip" || name == "user", unknownPlaceholder, "by",
+			"ignores {%s} in by unless the site defines it: write {client_ip} or {http.auth.user.id}", name)
+	}
+	f = append(f, droppedHeaders(droppedHeader, "by", by.Headers...)...)
+	reads := func(name string) bool { return slices.Contains(by.Placeholders, name) }
+	if i := slices.IndexFunc(ephemeral, reads); i >= 0 {
+		f.Add(unstableLimitKey, "by",
+			"does not limit clients, because {%s} changes with each connection: write {client_ip}", ephemeral[i])
+	}
+	f.addIf(l.Calendar && reads("http.auth.user.id") && reads("http.auth.user.plan"), unstableLimitKey, "by",
+		"forgets a user's usage when the plan changes, because by has the plan: remove it, and set limits with plans")
+	for _, plan := range l.Plans {
+		f.addIf(looksLikeList(plan), literalValue, "plans",
+			"compares plans with %q literally: list each plan; limit applies to all others", plan)
+	}
+	return f
+}
+
+// Plan reports a consumer whose plan is almost one that the rate limits list. Other unlisted plans are normal.
+func Plan(c *resource.Consumer, listed []string) (f Findings) {
+	if slices.Contains(listed, c.Plan) {
+		return nil
+	}
+	near := resource.Nearest(c.Plan, listed)
+	f.addIf(near != "" && misspelled(c.Plan, near), misspelledPlan, "plan",
+		"no rate limit lists the plan %s, so it gets the default limit; did you mean %s?", c.Plan, near)
+	return f.Of(c.Key())
+}
+
+// misspelled reports whether two similar names differ only in case, in the order of letters, or by one extra letter.
+// Names such as tier1 and tier10, or team and test, are different plans.
+func misspelled(a, b string) bool {
+	x, y := bytes.ToLower([]byte(a)), bytes.ToLower([]byte(b))
+	slices.Sort(x)
+	slices.Sort(y)
+	if len(x) < len(y) {
+		x, y = y, x
+	}
+	i := 0
+	for i < len(y) && x[i] == y[i] {
+		i++
+	}
+	return strings.EqualFold(a, b) ||
+		len(y) > 2 && !strings.ContainsAny(a+b, "0123456789") && (i == len(x) || bytes.Equal(x[i+1:], y[i:]))
+}

@@ -1,0 +1,150 @@
+// Package lint has the rules behind all warnings, with one file for each family of rules. A warning is a [Finding]: it
+// is about something that is valid, but probably not intended.
+//
+// The advice that follows from a resource and its steps is computed here, from plain values, so that dgate-cli can link
+// this package. Analyses that need the routing table, the store, the compiler or a foreign file stay with those, and
+// report by the rules that are defined here.
+//
+// To add a rule, call define in the file of its family and run go generate. It then fails only --strict=all.
+package lint
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// Rule is the name of a kind of warning. Users write it in their pipelines, so a released name never changes.
+type Rule string
+
+// Doc explains a rule in the reference. Its texts are Markdown.
+type Doc struct {
+	Rule      Rule
+	Risk, Fix string
+}
+
+var docs = map[Rule]Doc{}
+
+func define(name Rule, risk, fix string) Rule {
+	if _, taken := docs[name]; taken {
+		panic("lint: two rules are named " + name)
+	}
+	docs[name] = Doc{name, risk, fix}
+	return name
+}
+
+// Docs returns the explanations of all rules, sorted by name.
+func Docs() []Doc {
+	return slices.SortedFunc(maps.Values(docs), func(a, b Doc) int { return cmp.Compare(a.Rule, b.Rule) })
+}
+
+// Finding is one warning.
+type Finding struct {
+	// Rule is empty if a server older than 0.5.0 has sent the warning.
+	Rule Rule `json:"rule"`
+	// Resource is missing if the finding is about a whole change, a file or a command.
+	Resource Resource `json:"resource,omitzero"`
+	// Field is a path within the resource, such as use[0].cors.origins. It is empty for the resource as a whole.
+	Field string `json:"field,omitempty"`
+	// Message can be read without the other fields.
+	Message string `json:"message"`
+}
+
+// Resource is a [resource.Key] as the admin API shows it.
+type Resource struct {
+	Kind      string `json:"kind"`
+	Namespace string `json:"namespace,omitempty"`
+	Name      string `json:"name"`
+}
+
+// String returns the resource as --ignore takes it, such as route/default/orders.
+func (r Resource) String() string {
+	if r.Namespace == "" {
+		return r.Kind + "/" + r.Name
+	}
+	return r.Kind + "/" + r.Namespace + "/" + r.Name
+}
+
+// String returns the message, followed by the rule in brackets.
+func (f Finding) String() string {
+	if f.Rule == "" {
+		return f.Message
+	}
+	return f.Message + " [" + string(f.Rule) + "]"
+}
+
+// New returns a finding that is about no single resource.
+func (r Rule) New(format string, args ...any) Finding {
+	return Finding{Rule: r, Message: fmt.Sprintf(format, args...)}
+}
+
+// At returns a finding about a field of a resource. The message must name the resource itself.
+func (r Rule) At(key resource.Key, field, format string, args ...any) Finding {
+	return Finding{r, Resource(key), field, fmt.Sprintf(format, args...)}
+}
+
+// Findings is a list of warnings, in the order in which they are shown.
+type Findings []Finding
+
+// Add appends a finding about a field. [Findings.Under] and [Findings.Of] say later what the field belongs to.
+func (fs *Findings) Add(rule Rule, field, format string, args ...any) {
+	*fs = append(*fs, rule.At(resource.Key{}, field, format, args...))
+}
+
+func (fs *Findings) addIf(condition bool, rule Rule, field, format string, args ...any) {
+	if condition {
+		fs.Add(rule, field, format, args...)
+	}
+}
+
+// Under returns the findings with their fields below a parent, and with their messages after a prefix.
+func (fs Findings) Under(parent, prefix string) Findings {
+	moved := slices.Clone(fs)
+	for i, f := range moved {
+		moved[i].Field, moved[i].Message = strings.Trim(parent+"."+f.Field, "."), prefix+f.Message
+	}
+	return moved
+}
+
+// Of returns the findings as those of a resource. Each message then begins like "route orders: ".
+func (fs Findings) Of(key resource.Key) Findings {
+	named := fs.Under("", key.Kind+" "+key.Name+": ")
+	for i := range named {
+		named[i].Resource = Resource(key)
+	}
+	return named
+}
+
+// Unique returns the findings without repetitions.
+func (fs Findings) Unique() (unique Findings) {
+	seen := make(map[Finding]bool, len(fs))
+	for _, f := range fs {
+		if !seen[f] {
+			seen[f], unique = true, append(unique, f)
+		}
+	}
+	return unique
+}
+
+// Messages returns only the messages, for the interfaces that are older than rules.
+func (fs Findings) Messages() (messages []string) {
+	for _, f := range fs {
+		messages = append(messages, f.Message)
+	}
+	return messages
+}
+
+// FromMessages returns findings of one rule, for messages from a source that knows no rules.
+func FromMessages(rule Rule, messages []string) (found Findings) {
+	for _, message := range messages {
+		found = append(found, Finding{Rule: rule, Message: message})
+	}
+	return found
+}
+
+// item returns the path of an item of a list, such as paths[0].
+func item(list string, i int) string { return fmt.Sprintf("%s[%d]", list, i) }

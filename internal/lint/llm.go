@@ -1,0 +1,85 @@
+package lint
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/llmapi"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+var (
+	llmUnknownEndpoint = define("llm-unknown-endpoint",
+		"A route with `llm` also forwards endpoints that the policy does not know, such as files. There, all clients "+
+			"share what the provider stores under your key.",
+		"List the paths that clients need, such as `/v1/chat/completions` and `/v1/models`.")
+	llmNoFailover = define("llm-no-failover",
+		"A model has several entries, but an error response from one does not lead to the next.",
+		"Set `retryOn` on the service, such as `[429, 503]`.")
+)
+
+// LLMModels returns the advice about the names in the option models of the policy llm.
+func LLMModels(names []string) (f Findings) {
+	for _, name := range names {
+		f.addIf(strings.ContainsAny(name, "*,"), literalValue, "models",
+			"compares the model with %q literally: list each name, or remove models to allow any", name)
+	}
+	return f
+}
+
+// LLMRoute returns the findings about a route whose own or inherited steps may include llm. service returns a service
+// of its namespace, or nil.
+func LLMRoute(route *resource.Route, steps []resource.Step, service func(name string) *resource.Service) Findings {
+	var f Findings
+	isLLM := func(step resource.Step) bool { return step.Policy == "llm" }
+	proxies := false
+	for _, step := range steps {
+		// An inherited step with a condition may be meant for other routes.
+		if isLLM(step) && (step.When == "" || slices.ContainsFunc(route.Steps(), isLLM)) {
+			proxies = route.Service != ""
+			f.failover(route, step, service)
+		}
+	}
+	other := slices.IndexFunc(route.Paths, func(path string) bool { return !knownEndpoint(path) })
+	if proxies && other >= 0 && !knownEndpoint(route.Rewrite) {
+		f.Add(
+			llmUnknownEndpoint,
+			item("paths", other),
+			"%s lets through endpoints that llm does not know, such as files, where clients share what the provider stores: list the paths, such as /v1/chat/completions and /v1/models",
+			route.Paths[other],
+		)
+	}
+	return f.Of(route.Key())
+}
+
+func knownEndpoint(pattern string) bool {
+	return llmapi.KindOf(http.MethodPost, pattern) != llmapi.Other ||
+		llmapi.KindOf(http.MethodGet, pattern) != llmapi.Other
+}
+
+// failover reports the services without retryOn that have another entry after them.
+func (fs *Findings) failover(route *resource.Route, step resource.Step, service func(string) *resource.Service) {
+	var options struct {
+		Models map[string][]struct{ Service string }
+	}
+	_ = json.Unmarshal(step.Options, &options) // the policy reports invalid options
+	lacking := map[string]bool{}
+	for _, entries := range options.Models {
+		for _, entry := range entries[:max(len(entries)-1, 0)] {
+			if s := service(cmp.Or(entry.Service, route.Service)); s != nil && len(s.RetryOn) == 0 {
+				lacking[s.Name] = true
+			}
+		}
+	}
+	fs.addIf(
+		len(lacking) > 0,
+		llmNoFailover,
+		"use",
+		"llm does not try the next entry of models after an error response of service %s: set retryOn there, such as [429, 503]",
+		strings.Join(slices.Sorted(maps.Keys(lacking)), " or "),
+	)
+}

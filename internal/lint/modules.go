@@ -1,0 +1,91 @@
+package lint
+
+import (
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// The compiler and the script engine report by these rules.
+var (
+	AmbiguousHook = define("ambiguous-hook",
+		"A function has the name of a hook, but is not exported as one. It may run when it should not, or a guard in "+
+			"it may never run.",
+		"Export the function if it is a hook, and rename it otherwise.")
+	UndefinedGlobal = define("undefined-global",
+		"The code uses a global that modules do not have, and throws when it gets there.",
+		"Use the alternative in the message, import the name, or test for it with `typeof`.")
+	RegexpSyntax = define("regexp-syntax",
+		"A regular expression is not valid JavaScript, or does not mean what it does in Go.",
+		"Rewrite it as the message says.")
+	WorkersDifference = define("workers-difference",
+		"The code relies on a feature of Cloudflare Workers that is missing or behaves differently.",
+		"Use the alternative in the message.")
+	TopLevelWork = define("top-level-work",
+		"Top-level code sets a timer or starts asynchronous work, which is canceled once the module has loaded.",
+		"Move it into a hook.")
+)
+
+var (
+	noHooks = define("no-hooks",
+		"The entry module of a route exports no hook, so it does nothing.",
+		"Export a hook such as `requestModifier`, and check its spelling.")
+	hookNotCalled = define("hook-not-called",
+		"A route lists a module with a hook that never runs.",
+		"Remove `service` if `requestHandler` is to respond. To run the hooks of several modules, list them in `use`.")
+)
+
+// Hooks describes the compiled modules of a route.
+type Hooks struct {
+	// Entry is the name of the first module, whose hooks run.
+	Entry string
+	// All lists the hooks that a module can have.
+	All []string
+	// Any, RequestHandler and RequestModifier say which hooks the entry has.
+	Any, RequestHandler, RequestModifier bool
+	// Unused names the other modules that have hooks, but that nothing runs or imports.
+	Unused []string
+	// Cached is true if the route has a cache.
+	Cached bool
+	// RouteChanged and EntryChanged say what a change touches. What it leaves alone was reported earlier.
+	RouteChanged, EntryChanged bool
+}
+
+// RouteHooks reports the hooks of a route that are missing or will not run.
+func RouteHooks(route *resource.Route, h Hooks) (f Findings) {
+	add := func(rule Rule, field, format string, args ...any) {
+		f = append(f, rule.At(route.Key(), field, "route %s"+format, append([]any{route.Name}, args...)...))
+	}
+	changed := h.RouteChanged || h.EntryChanged
+	onlyModules := route.Service == "" && len(route.Use) == 0
+	switch {
+	case changed && !h.Any:
+		add(noHooks, "modules", ": module %s has none of the hooks %s", h.Entry, strings.Join(h.All, ", "))
+	case changed && onlyModules && !h.RequestHandler:
+		add(
+			noTarget, "modules", " has no service, and module %s has no requestHandler, so its requests get 501",
+			h.Entry,
+		)
+	case h.RouteChanged && route.Service != "" && h.RequestHandler:
+		add(hookNotCalled, "service", " has a service, so requestHandler of module %s will not be called", h.Entry)
+	}
+	if h.RouteChanged && h.RequestModifier && h.Cached {
+		add(
+			cacheBypassed,
+			"modules",
+			": cache stores nothing, because requestModifier of module %s runs after it and may reject other clients: list the module in use, before the cache",
+			h.Entry,
+		)
+	}
+	for _, name := range h.Unused {
+		add(
+			hookNotCalled,
+			"modules",
+			`: the hooks of module %s do not run: only the first entry of modules runs, and %s does not import it; add {"module": "%s"} to use to run it first`,
+			name,
+			h.Entry,
+			name,
+		)
+	}
+	return f
+}

@@ -1,0 +1,48 @@
+package lint
+
+import (
+	"net/netip"
+	"strings"
+)
+
+// These rules are about values that decode, but probably not as intended.
+var (
+	OptionUnit = define("option-unit",
+		"A duration or size has no unit, or a separator that is misread. A bare number means nanoseconds or bytes.",
+		"Write it like `30s`, `64MiB` or `1.5KB`.")
+	EmptyOption = define("empty-option",
+		"An option is `null` or an empty list, and counts as not set. An empty list of allowed values allows all.",
+		"Give it a value, or remove it.")
+	RepeatedOption = define("repeated-option",
+		"An option is given twice in a Caddyfile, and only one value is used.",
+		"Remove one.")
+	UnexpandedVariable = define("unexpanded-variable",
+		"An option has a variable or placeholder that nothing replaces, so its name is used as the value.",
+		"In a resource file, write `{env.NAME}` and pass `--env NAME`. In a Caddyfile, write `{$NAME}`. Otherwise, "+
+			"write a fixed value.")
+)
+
+var (
+	literalValue = define("literal-value",
+		"A value looks like a pattern, an expression or a list, but is compared as it is written.",
+		"Write a list of exact values, or a single name where the option takes only one.")
+	addressRange = define("address-range",
+		"A range such as `10.1.2.3/8` covers far more than the address that it names.",
+		"Write the start of the range, or the address without a length.")
+)
+
+// emptyList reports whether an option was given as a list without items.
+func emptyList(list []string) bool { return list != nil && len(list) == 0 }
+
+// ranges reports the ranges that begin before the address that they name.
+func (fs *Findings) ranges(option string, list []string) {
+	for _, text := range list {
+		if prefix, err := netip.ParsePrefix(text); err == nil && prefix != prefix.Masked() {
+			fs.Add(addressRange, option, "reads %s in %s as the whole range %s: write that, or %s for one address",
+				text, option, prefix.Masked(), prefix.Addr())
+		}
+	}
+}
+
+// looksLikeList reports whether a single name was probably meant as several, or as a pattern.
+func looksLikeList(name string) bool { return name == "" || strings.ContainsAny(name, "*,") }

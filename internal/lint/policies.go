@@ -1,0 +1,88 @@
+package lint
+
+import (
+	"net/netip"
+	"regexp"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+)
+
+// This file has the advice of the policies that have little. As with all policies, each message continues a sentence
+// that begins with the policy's name, and each field is an option.
+
+var (
+	allowedButDenied = define("allowed-but-denied",
+		"An address in `allow` of `ip` is also covered by `deny`, which takes precedence.",
+		"Remove the range from `deny`: `allow` alone rejects all other addresses.")
+	redirectMatcher = define("redirect-matcher",
+		"In `redir /new 301`, Caddy reads the path as a matcher and the status as the target.",
+		"Write `redir * /new 301`.")
+)
+
+// IP has the options of the policy ip.
+type IP struct {
+	Allow, Deny     []string
+	Allowed, Denied []netip.Prefix // the same, parsed
+}
+
+// Findings returns the advice.
+func (p IP) Findings() (f Findings) {
+	f.ranges("allow", p.Allow)
+	f.ranges("deny", p.Deny)
+	f.addIf(emptyList(p.Allow), EmptyOption, "allow",
+		"admits every address that is not denied, because allow is an empty list: add entries, or remove it")
+	denied := make(map[netip.Prefix]bool, len(p.Denied))
+	for _, prefix := range p.Denied {
+		denied[prefix] = true
+	}
+	for i, prefix := range p.Allowed {
+		for bits := range prefix.Bits() + 1 {
+			if outer, _ := prefix.Addr().Prefix(bits); denied[outer] {
+				f.Add(allowedButDenied, "allow",
+					"rejects %s, because deny has %s and takes precedence: allow alone rejects all other addresses",
+					p.Allow[i], outer)
+				return f
+			}
+		}
+	}
+	return f
+}
+
+// Cache returns the advice about the policy cache. entrySize is what the smallest response takes of size.
+func Cache(purge []string, size, entrySize int64) (f Findings) {
+	f.ranges("purge", purge)
+	f.addIf(size > 0 && size <= 8*entrySize, OptionUnit, "size",
+		"stores almost nothing, because size is %d bytes, not a number of responses: write a size such as 64MiB", size)
+	return f
+}
+
+// Mirror returns the advice about the policy mirror.
+func Mirror(to string) (f Findings) {
+	f.addIf(strings.ContainsAny(to, "{*"), urlSyntax, "to",
+		"uses the path of to literally and appends the request's path: remove placeholders and wildcards")
+	return f
+}
+
+// redirToStatus matches a redir whose target Caddy takes for a matcher, and whose status it takes for the target.
+var redirToStatus = regexp.MustCompile(
+	`(?m)^\s*redir\s+"?(/\S*?)"?[ \t]+(\d{3}|permanent|temporary|html)[ \t]*(#.*)?$`,
+)
+
+// Directives returns the advice about the policy caddy. unset is like [Condition.Unset].
+func Directives(text string, unset []string, onRoute bool) (f Findings) {
+	for _, found := range redirToStatus.FindAllStringSubmatch(text, -1) {
+		f.Add(redirectMatcher, "",
+			"reads %s as a matcher, and redirects only that path, to %q: write redir * %[1]s %[2]s", found[1], found[2])
+	}
+	reads := policyinfo.ReadsOf(text)
+	for _, name := range reads.Params {
+		f.addIf(!onRoute, missingParameter, "", // see Route for the steps of a route
+			"uses {path.%s}, which is empty on routes without the parameter {%[1]s}", name)
+	}
+	for _, name := range unset {
+		f.addIf(strings.HasPrefix(name, "http.request."), unknownPlaceholder, "", // directives can define others
+			"uses %s, which no request sets: check its spelling", policyinfo.Written(name))
+	}
+	return append(f, droppedHeaders(droppedHeader, "", reads.Headers...)...)
+}

@@ -1,0 +1,156 @@
+package lint
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+)
+
+var (
+	noTarget = define("no-target",
+		"The route has nothing that responds, so its requests get 501.",
+		"Set `service`, or list a module that exports `requestHandler`.")
+	pathSyntax = define("path-syntax",
+		"A path is valid, but does not match what it appears to, often because it has the syntax of another router. "+
+			"Requests then go to a wider route, without the guards of this one.",
+		"Write `{id}` for a segment, `*` for the rest of a path, and each path as its own item of `paths`.")
+	unknownMethod = define("unknown-method",
+		"A method looks like a misspelled one, so the route does not get the requests that it was meant for.",
+		"List each method by its name, or write `*` for all.")
+	rewriteSyntax = define("rewrite-syntax",
+		"`rewrite` has a reference such as `$1` or `:id`, which the upstream gets literally.",
+		"Write a parameter as `{id}`, and the wildcard as `{*}`.")
+	missingParameter = define("missing-parameter",
+		"A placeholder such as `{path.id}` is empty on paths without that parameter. A condition then does not hold, "+
+			"and a limit counts all clients together.",
+		"Give all paths the parameter, or move the step to the routes that have it.")
+	shadowedParameter = define("shadowed-parameter",
+		"`{path.dir}` and `{path.file}` are Caddy's own placeholders, so they do not read a parameter of that name.",
+		"Rename the parameter.")
+)
+
+// Route returns the findings about a route by itself. reads returns what a condition reads.
+func Route(r *resource.Route, reads func(condition string) policyinfo.Reads) Findings {
+	var f Findings
+	f.addIf(r.Service == "" && len(r.Modules) == 0 && r.Use == nil, noTarget, "service",
+		"it has neither a service nor modules, so its requests get 501")
+	for i, path := range r.Paths {
+		problem := pathProblem(path)
+		f.addIf(problem != "", pathSyntax, item("paths", i), "path %s %s", path, problem)
+	}
+	for i, method := range r.Methods {
+		meant := meantMethod(method)
+		f.addIf(meant != "", unknownMethod, item("methods", i),
+			"%s is not a standard method; did you mean %s?", method, meant)
+	}
+	reference := foreignReference.FindString(r.Rewrite)
+	f.addIf(reference != "", rewriteSyntax, "rewrite",
+		"rewrite sends %s literally; a parameter is written {name}, and the wildcard {*}", reference)
+
+	f.parameters(r, reads(r.When), "when", "when", "")
+	for i, step := range r.Steps() {
+		field := item("use", i)
+		f.parameters(r, reads(step.When), field+".when", field, " in when")
+		field += "." + step.Policy
+		if options := policyinfo.ReadsOf(string(step.Options)); step.Policy == "rate-limit" {
+			f.parameters(r, options, field+".by", field, " in by")
+		} else if step.Policy != "" {
+			f.parameters(r, options, field, field, "")
+		}
+	}
+	return f.Of(r.Key())
+}
+
+// parameters reports the placeholders in a field that will not have the value of a route's parameter. The message names
+// the field as subject and where, such as "use[0]" and " in when".
+func (fs *Findings) parameters(r *resource.Route, reads policyinfo.Reads, field, subject, where string) {
+	for _, name := range reads.Params {
+		path := r.PathWithout(name)
+		fs.addIf(path != "", missingParameter, field,
+			"%s ignores {path.%s}%s, because path %s has no parameter {%[2]s}", subject, name, where, path)
+	}
+	for _, name := range []string{"dir", "file"} {
+		shadowed := slices.Contains(reads.Placeholders, policyinfo.PathPrefix+name) && r.PathWithout(name) == ""
+		fs.addIf(shadowed, shadowedParameter, field,
+			"%s gets Caddy's {%s} for {path.%[2]s}%s, not the parameter: rename the parameter", subject, name, where)
+	}
+}
+
+// meantMethod returns what an unusual method probably stands for, or "".
+func meantMethod(method string) string {
+	switch {
+	case method == "*", slices.Contains(resource.Methods, method), slices.Contains(otherMethods, method):
+		return ""
+	case method == "ANY", method == "ALL":
+		return "*"
+	case strings.Contains(method, "|"):
+		return "[" + strings.ReplaceAll(method, "|", ", ") + "]"
+	}
+	return resource.Nearest(method, resource.Methods)
+}
+
+// otherMethods are known, but look like others that are misspelled: registered ones and those of caches.
+var otherMethods = []string{
+	"ACL", "BAN", "BASELINE-CONTROL", "BIND", "CHECKIN", "CHECKOUT", "COPY", "LABEL", "LINK", "LOCK", "MERGE",
+	"MKACTIVITY", "MKCALENDAR", "MKCOL", "MKREDIRECTREF", "MKWORKSPACE", "MOVE", "NOTIFY", "ORDERPATCH", "PRI",
+	"PROPFIND", "PROPPATCH", "PURGE", "QUERY", "REBIND", "REPORT", "SEARCH", "SUBSCRIBE", "UNBIND", "UNCHECKOUT",
+	"UNLINK", "UNLOCK", "UNSUBSCRIBE", "UPDATE", "UPDATEREDIRECTREF", "VERSION-CONTROL",
+}
+
+// joinedPaths matches the separator and the start of a second path, in a string that was meant as a list.
+var joinedPaths = regexp.MustCompile(`[,;\s]/`)
+
+// These match the syntax of other routers, which is valid here but means something else.
+var (
+	foreignModifier  = regexp.MustCompile(`\{(\*+[\w-]*|[\w-]+(\+|\?|\*|=\*\*|\.\.\.|:\.[*+]))\}$`)
+	foreignType      = regexp.MustCompile(`\{[\w-]+:(int|long|float|str|string|uuid|guid|alpha|path)\}`)
+	foreignParameter = regexp.MustCompile(`^(?::(.+)|<(?:\w+:)?(\w+)>|\[(\w+)\])$`)
+	foreignRegexp    = regexp.MustCompile(`/\.[*+]$|\(\.\+\)|\][*+]|\\[dw.]|\(\w+\||\[\.\.\.|\$$`)
+	foreignReference = regexp.MustCompile(`\$\d|\$\{\w+\}|/:\w+`)
+)
+
+// pathProblem completes a sentence that begins with a pattern, or is empty.
+func pathProblem(pattern string) string {
+	var b strings.Builder // what is not a parameter
+	for rest := pattern; rest != ""; {
+		end := strings.IndexByte(rest, '{')
+		if end < 0 {
+			end = len(rest)
+		}
+		b.WriteString(rest[:end])
+		if rest = rest[end:]; rest != "" {
+			b.WriteString("{}")
+			rest = rest[resource.VariableLen(rest):]
+		}
+	}
+	fixed := b.String()
+	switch {
+	case strings.ContainsAny(fixed, "?#"):
+		return "matches no URL with that query or fragment, because only the path is compared"
+	case joinedPaths.MatchString(fixed):
+		return "is a single pattern, not several; make each path an element of the list"
+	case urlpath.HasDots(fixed):
+		return "matches nothing, because . and .. are resolved before matching"
+	case foreignModifier.MatchString(pattern):
+		return "matches exactly one segment in place of " + foreignModifier.FindString(pattern) +
+			"; the rest of a path is written *"
+	case foreignType.MatchString(pattern):
+		return "matches only the literal " + foreignType.FindStringSubmatch(pattern)[1] +
+			", because a regular expression follows the colon, as in {id:[0-9]+}"
+	case foreignRegexp.MatchString(fixed):
+		return "is not read as a regular expression; the rest of a path is written *, and a segment {id} or {id:[0-9]+}"
+	}
+	for segment := range strings.SplitSeq(fixed, "/") {
+		if m := foreignParameter.FindStringSubmatch(segment); m != nil {
+			return fmt.Sprintf(
+				"matches only the literal %s; a parameter is written {%s}", segment, strings.Join(m[1:], ""),
+			)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,126 @@
+package lint
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+var (
+	ignoredKeyword = define("ignored-keyword",
+		"A keyword in a schema of `validate` has no effect, so requests pass that it was meant to reject.",
+		"Correct its spelling, put fields under `properties`, and give numbers their `type`. Write patterns for "+
+			"header names in lower case.")
+	bodyWithoutSchema = define("body-without-schema",
+		"`max_body` and `optional_body` of `validate` apply only with a schema for the body.",
+		"Add a schema, or limit the size with `request_body` in a `caddy` step.")
+)
+
+// The keywords of JSON Schema, drafts 4 to 2020-12, that hold no schemas, and OpenAPI's annotations.
+var (
+	numberKeywords = []string{"minimum", "maximum", "exclusiveMinimum", "exclusiveMaximum", "multipleOf"}
+	// typeKeywords can give a parameter its type.
+	typeKeywords  = []string{"type", "$ref", "allOf", "anyOf", "oneOf", "enum", "const"}
+	otherKeywords = []string{
+		"$schema", "$id", "$ref", "$anchor", "$dynamicRef", "$dynamicAnchor", "$recursiveRef", "$recursiveAnchor",
+		"$vocabulary", "$comment", "type", "enum", "const", "minLength", "maxLength", "pattern",
+		"format", "minItems", "maxItems", "uniqueItems", "minContains", "maxContains", "minProperties", "maxProperties",
+		"required", "dependentRequired", "contentEncoding", "contentMediaType", "title", "description", "default",
+		"deprecated", "readOnly", "writeOnly", "examples", "example", "discriminator", "xml", "externalDocs",
+	}
+)
+
+// formats are those that are checked, and OpenAPI's, which only annotate.
+var formats = []string{
+	"date", "date-time", "time", "duration", "period", "email", "hostname", "ipv4",
+	"ipv6", "uri", "uri-reference", "uri-template", "iri", "iri-reference", "uuid", "json-pointer",
+	"relative-json-pointer", "regex", "semver", "int32", "int64", "float", "double", "byte",
+	"binary", "password",
+}
+
+// Validate has the options of the policy validate.
+type Validate struct {
+	// Schemas has all schemas and subschemas, each before those that it contains.
+	Schemas []Schema
+	// Nesting lists the keywords that hold subschemas.
+	Nesting []string
+	OpenAPI bool
+	// HasBodySchema is true with body or content, and HasBodyOptions with max_body or optional_body.
+	HasBodySchema, HasBodyOptions bool
+}
+
+// Schema is a schema or subschema in the options of validate.
+type Schema struct {
+	Part     string // of the request, such as body or headers
+	Path     string // in the options, such as body.properties.id
+	Keywords map[string]any
+	Required []string
+}
+
+// alternative matches the end of the path of a subschema that applies to the same value as its parent.
+var alternative = regexp.MustCompile(`\.(all|any|one)Of\[\d+\]$`)
+
+// capital matches an uppercase letter in a regular expression, other than a class such as \S.
+var capital = regexp.MustCompile(`(^|[^\\])[A-Z]`)
+
+// Findings returns the advice.
+func (v Validate) Findings() (f Findings) {
+	known := slices.Concat(otherKeywords, numberKeywords, v.Nesting)
+	typed := map[string]bool{} // by path
+	for _, s := range v.Schemas {
+		typed[s.Path] = typed[alternative.ReplaceAllString(s.Path, "")] ||
+			slices.ContainsFunc(typeKeywords, func(k string) bool { return s.Keywords[k] != nil })
+		for keyword := range s.Keywords {
+			why := v.whyIgnored(s, keyword, known, typed[s.Path])
+			f.addIf(why != "", ignoredKeyword, s.Path+"."+keyword, "ignores %s.%s: %s", s.Path, keyword, why)
+		}
+		if s.Part != "headers" {
+			continue
+		}
+		f = append(f, droppedHeaders(DroppedHeaderOption, s.Path+".required", s.Required...)...)
+		patterns, _ := s.Keywords["patternProperties"].(map[string]any)
+		for pattern := range patterns {
+			f.addIf(capital.MatchString(pattern), ignoredKeyword, s.Path+".patternProperties",
+				"matches %q in %s.patternProperties against lowercase names: write it in lowercase", pattern, s.Path)
+		}
+	}
+	slices.SortFunc(f, func(a, b Finding) int { // they come from maps
+		return cmp.Or(cmp.Compare(a.Message, b.Message), cmp.Compare(a.Field, b.Field))
+	})
+	f.addIf(
+		v.HasBodyOptions && !v.HasBodySchema,
+		bodyWithoutSchema,
+		"",
+		"ignores max_body and optional_body without a body schema: add one, or limit the size with request_body in a caddy step",
+	)
+	return f
+}
+
+// whyIgnored says why a keyword has no effect, or returns "". typed is true if the schema gives its value a type.
+func (v Validate) whyIgnored(s Schema, keyword string, known []string, typed bool) string {
+	format, _ := s.Keywords["format"].(string)
+	forNumbers := slices.Contains(numberKeywords, keyword)
+	switch {
+	case keyword == "id" && s.Keywords["$schema"] != nil, strings.HasPrefix(keyword, "x-") && s.Path != "headers":
+	case v.OpenAPI && (keyword == "nullable" || keyword == "discriminator"):
+	case keyword == "nullable":
+		return `add "null" to type instead, or set openapi: true`
+	case keyword == "discriminator":
+		return "it needs openapi: true"
+	case !slices.Contains(known, keyword):
+		if nearest := resource.Nearest(keyword, known); nearest != "" {
+			return "unknown keyword; did you mean " + nearest + "?"
+		}
+		return "unknown keyword; fields belong under properties"
+	case keyword == "format" && !slices.Contains(formats, format):
+		return "unknown format" + resource.Hint(format, "the formats are", formats)
+	case forNumbers && s.Part != "body" && !typed:
+		return "the value is a string unless its type is integer or number"
+	case forNumbers && (s.Keywords["type"] == "string" || s.Keywords["type"] == "array"):
+		return "it applies only to numbers"
+	}
+	return ""
+}

@@ -1,0 +1,94 @@
+package lint
+
+import (
+	"encoding/json"
+	"regexp"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+)
+
+var (
+	urlSyntax = define("url-syntax",
+		"The URL of a service or a mirror has a parameter, a wildcard or a second URL in it, which is sent literally.",
+		"Make each URL its own item of `urls`. To change the path, use the route's `rewrite`.")
+	fallbackWeights = define("fallback-weights",
+		"The weights of a fallback selection policy do not match the upstreams, so some get no requests.",
+		"List one weight for each URL, and do not combine weights with `discovery`.")
+	passiveCheckOff = define("passive-check-off",
+		"Passive health checks have limits, but remember no failures, so a failing upstream stays in use.",
+		"Set `proxy.health_checks.passive.fail_duration`.")
+)
+
+// MissingService is about the steps of namespaces and services. For a route, a missing service is an error.
+var MissingService = define("missing-service",
+	"A step such as `mirror` or `llm` names a service that does not exist.",
+	"Create the service, or correct its name.")
+
+var (
+	// joinedURLs matches the separator and the start of a second URL, in a string that was meant as a list.
+	joinedURLs = regexp.MustCompile(`(?i)[,;\s](https?|h2c|wss?)://`)
+	// patternInURL matches a parameter or wildcard in the path of a URL.
+	patternInURL = regexp.MustCompile(`^[^?]*(\{[\w+-]+\}|/:[a-z]|/\*$)`)
+)
+
+// Service returns the findings about a service by itself. They do not quote a URL, whose query may hold a credential.
+func Service(s *resource.Service) Findings {
+	var f Findings
+	for i, url := range s.URLs {
+		field := item("urls", i)
+		f.addIf(patternInURL.MatchString(url), urlSyntax, field,
+			"%s has a parameter or wildcard, which is sent literally; use the route's rewrite to change the path",
+			field)
+		f.addIf(joinedURLs.MatchString(url), urlSyntax, field,
+			"%s is a single URL, not several; make each URL an element of the list", field)
+	}
+	f.proxy(s)
+	return f.Of(s.Key())
+}
+
+// proxy reports options of `proxy` that do not have their effect.
+func (fs *Findings) proxy(s *resource.Service) {
+	type selection struct {
+		Policy, Field string
+		Weights       []int
+		Fallback      *selection
+	}
+	var proxy struct {
+		Balancing struct {
+			Policy selection `json:"selection_policy"`
+		} `json:"load_balancing"`
+		Checks struct {
+			Passive struct {
+				Duration resource.Duration `json:"fail_duration"`
+				Latency  resource.Duration `json:"unhealthy_latency"`
+				Statuses []int             `json:"unhealthy_status"`
+				MaxFails int               `json:"max_fails"`
+			}
+		} `json:"health_checks"`
+	}
+	if json.Unmarshal(s.Proxy, &proxy) != nil {
+		return
+	}
+	field := "proxy.load_balancing.selection_policy"
+	for p := &proxy.Balancing.Policy; p != nil; p, field = p.Fallback, field+".fallback" {
+		if p.Policy == "header" {
+			*fs = append(*fs, droppedHeaders(droppedHeader, "field", p.Field).Under(field, field+" ")...)
+		}
+		if p != &proxy.Balancing.Policy && p.Weights != nil { // validation checks those of the first policy
+			fs.addIf(
+				len(p.Weights) != len(s.URLs) || s.Discovery != "",
+				fallbackWeights,
+				field+".weights",
+				"the weights of the fallback policy do not match the upstreams; list one for each URL, and do not use discovery",
+			)
+		}
+	}
+	placeholders := policyinfo.ReadsOf(string(s.Proxy))
+	*fs = append(*fs, droppedHeaders(droppedHeader, "", placeholders.Headers...).Under("proxy", "proxy ")...)
+
+	passive := proxy.Checks.Passive
+	hasLimits := passive.Latency > 0 || len(passive.Statuses) > 0 || passive.MaxFails > 0
+	fs.addIf(hasLimits && passive.Duration == 0, passiveCheckOff, "proxy.health_checks.passive",
+		"proxy.health_checks.passive counts no failures; set fail_duration")
+}

@@ -1,0 +1,118 @@
+package lint
+
+import (
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+)
+
+var (
+	cacheBypassed = define("cache-bypassed",
+		"A `cache` step stores nothing, because a step or hook after it may treat clients differently, and a hit "+
+			"would skip that.",
+		"Put `cache` after that step. List such a module in `use`, before `cache`.")
+	stepBeforeAuthentication = define(
+		"step-before-authentication",
+		"A step that needs the user comes before authentication. A rate limit then counts by address, and ignores plans.",
+		"Move it after the step that authenticates.",
+	)
+	stepBeforeCORS = define("step-before-cors",
+		"A step that rejects requests comes before `cors`. Preflight requests have no credentials, so browsers cannot "+
+			"call the route.",
+		"Put `cors` first.")
+	repeatedStep = define("repeated-step",
+		"Only one step of this policy runs for a request, and an earlier one applies to all requests.",
+		"Merge the steps, or give the first a `when`.")
+)
+
+// pluginPrefix begins the rule of a policy that is not built in.
+const pluginPrefix = "plugin-"
+
+// PluginRule returns the rule for the warnings of a policy from a plugin.
+func PluginRule(policy string) Rule { return Rule(pluginPrefix + policy) }
+
+// Step is a step of a chain, with what its policy has told about it.
+type Step struct {
+	resource.Step
+	// Name is what messages call the step, such as "cors of namespace shop".
+	Name string
+	// Field is its path in the resource that is checked, such as use[0]. It is empty for an inherited step.
+	Field string
+
+	Condition Condition
+	// Advice has the findings about its options. Each message continues the name of the step.
+	Advice Findings
+
+	Guard         policyinfo.Guard
+	Caches        bool // it serves stored responses
+	CacheSafe     bool // with its condition, it may be skipped when an earlier cache has a response
+	Authenticates bool
+	NeedsIdentity bool
+	Rejects       bool // it belongs to a phase that admits or rejects requests
+	Preflights    bool // it responds to CORS preflight requests
+	Exclusive     bool // only one step of its policy runs for a request
+
+	repeated bool // an earlier step has the same exclusive policy
+}
+
+// orderRules lists orders of two steps that are probably wrong.
+var orderRules = []struct {
+	rule    Rule
+	wrong   func(first, later *Step) bool
+	message string // with the names of both
+}{
+	{
+		cacheBypassed,
+		func(first, later *Step) bool { return first.Caches && !later.CacheSafe },
+		"%s stores nothing, because %s comes after it and may treat clients differently: move it after that step",
+	},
+	{
+		stepBeforeAuthentication,
+		func(first, later *Step) bool { return first.NeedsIdentity && later.Authenticates },
+		"%s does not know the user yet, because %s comes after it: move it after that step",
+	},
+	{
+		stepBeforeCORS,
+		func(first, later *Step) bool { return first.Rejects && later.Preflights && !later.repeated },
+		"%s rejects preflight requests before %s can respond to them: move it after that step",
+	},
+	{
+		repeatedStep,
+		func(first, later *Step) bool { return first.Exclusive && first.When == "" && first.Name == later.Name },
+		"%s applies to every request, so the second %s never runs: merge them, or add when to the first",
+	},
+}
+
+// Steps returns the findings about the steps that requests pass, in their order. onRoute is false for the steps of a
+// namespace or service, which do not know the routes that they will run on.
+func Steps(steps []*Step, onRoute bool) (f Findings) {
+	identified := false
+	for i, st := range steps {
+		st.repeated = st.Exclusive &&
+			slices.ContainsFunc(steps[:i], func(s *Step) bool { return s.Policy == st.Policy })
+		f = append(f, st.locate(st.Policy, st.Advice)...)
+		f = append(f, st.locate("when", stepCondition(st, onRoute, identified))...)
+		identified = identified || st.Authenticates || st.Guard == policyinfo.UnknownGuard
+	}
+	for _, order := range orderRules {
+		for i, first := range steps {
+			rest := steps[i+1:]
+			if at := slices.IndexFunc(rest, func(later *Step) bool { return order.wrong(first, later) }); at >= 0 {
+				f.Add(order.rule, first.Field, order.message, first.Name, rest[at].Name)
+			}
+		}
+	}
+	return f
+}
+
+// locate turns findings about a member of the step into findings about the resource that is checked.
+func (st *Step) locate(member string, found Findings) Findings {
+	found = found.Under(st.Field+"."+member, st.Name+" ")
+	if st.Field == "" { // the step is in another resource, which the message names
+		for i := range found {
+			found[i].Field = ""
+		}
+	}
+	return found
+}

@@ -1,0 +1,121 @@
+package lint
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// Strictness says which findings fail a change.
+type Strictness int
+
+// The values of --strict.
+const (
+	Lenient   Strictness = iota // none
+	Strict                      // those that did in 0.4.0, so that a new rule breaks no pipeline
+	StrictAll                   // all
+)
+
+// ParseStrictness reads the value of the query parameter strict.
+func ParseStrictness(value string) (Strictness, error) {
+	switch value {
+	case "", "false":
+		return Lenient, nil
+	case "true":
+		return Strict, nil
+	case "all":
+		return StrictAll, nil
+	}
+	return Lenient, fmt.Errorf("must be all, true or false, not %q", value)
+}
+
+// Options say what a user wants done about findings.
+type Options struct {
+	Strictness Strictness
+	// Ignore lists the findings that the user accepts, each in a form that [CheckIgnore] allows.
+	Ignore []string
+}
+
+// CheckIgnore checks an entry of [Options.Ignore]: RULE, RULE:KIND/NAME or RULE:KIND/NAMESPACE/NAME.
+func CheckIgnore(entry string) error {
+	name, target, forOne := strings.Cut(entry, ":")
+	if _, known := docs[Rule(name)]; !known && !strings.HasPrefix(name, pluginPrefix) {
+		var names []string
+		for _, doc := range Docs() {
+			names = append(names, string(doc.Rule))
+		}
+		if near := resource.Nearest(name, names); near != "" {
+			return fmt.Errorf("%q is not a rule; did you mean %s?", name, near) //nolint:staticcheck // it is a question
+		}
+		return fmt.Errorf("%q is not a rule of this release; a warning ends with the name of its rule", name)
+	}
+	kind, path, _ := strings.Cut(target, "/")
+	if k, ok := resource.ByName(kind); forOne && (!ok || k.Name != kind || path == "") {
+		return fmt.Errorf(
+			"%q is not a resource; write it like %s:route/orders or %[2]s:route/shop/orders", target, name,
+		)
+	}
+	return nil
+}
+
+// Accepts reports whether the user has accepted a finding. A resource without a namespace stands for those of that
+// name in all namespaces, because messages do not show the namespace.
+func (o Options) Accepts(f Finding) bool {
+	return slices.ContainsFunc(o.Ignore, func(entry string) bool {
+		rule, target, forOne := strings.Cut(entry, ":")
+		if Rule(rule) != f.Rule {
+			return false
+		}
+		return !forOne || target == f.Resource.String() || target == f.Resource.Kind+"/"+f.Resource.Name
+	})
+}
+
+// Shown returns the findings that the user has not accepted.
+func (o Options) Shown(found Findings) Findings {
+	return slices.DeleteFunc(slices.Clone(found), o.Accepts)
+}
+
+// Fails reports whether a finding fails a change.
+func (o Options) Fails(f Finding) bool {
+	covered := o.Strictness == StrictAll || o.Strictness == Strict && f.Rule.FailsStrict()
+	return covered && !o.Accepts(f)
+}
+
+// Failing returns the findings that fail a change.
+func (o Options) Failing(found Findings) Findings {
+	return slices.DeleteFunc(slices.Clone(found), func(f Finding) bool { return !o.Fails(f) })
+}
+
+// FailsStrict reports whether the rule fails --strict, and not only --strict=all. In 0.4.0, that included all warnings
+// of plugins. A finding without a rule is from a server of that time.
+func (r Rule) FailsStrict() bool {
+	return r == "" || strings.HasPrefix(string(r), pluginPrefix) || slices.Contains(strictRules, r)
+}
+
+// strictRules failed --strict in 0.4.0. The list is final: one more rule would break the pipelines of users.
+var strictRules = []Rule{
+	anyAudience, unusableIssuer, unusedKey, unroutedPath, ineffectiveScope, brokenLogout, publicClientSecret,
+	claimValue, claimHeader,
+	DefinedInFile, StaleRehearsal, CanaryNewCollection, CanaryStillRunning, CredentialNotReverted, NothingToUndo,
+	ChangedBehavior,
+	unknownPlaceholder, deadComparison, conditionTooEarly, encodedInput, listAsString,
+	corsWildcard,
+	GuessableCredential, MissingSecret, UnusableSecret, alreadyExpired,
+	HostSyntax, HostInOtherNamespace, FirstDomain, CertificateDates, NoCertificate,
+	GuardRemoved, GuardWeakened, GuardBypass, GuardDetour, DenyTurnedOff, DeniedByDefault, ExposureUnchecked,
+	DroppedHeaderOption,
+	OpenAPIUnchecked, OpenAPIIgnored, OpenAPISecurity, OpenAPIServer, KongDiffers, KongOmitted, KongBlocked,
+	ImportConflict, ImportKeepsEdit, ImportLeftover, ImportChangesAccess, ImportResetsConsumer, ImportKeepsRevocation,
+	UnknownParameter, NothingPruned, NoFileMatches, EnvFileSyntax, unknownField,
+	constantLimitKey, unstableLimitKey, misspelledPlan,
+	llmUnknownEndpoint, llmNoFailover,
+	AmbiguousHook, UndefinedGlobal, RegexpSyntax, WorkersDifference, TopLevelWork, noHooks, hookNotCalled,
+	OptionUnit, EmptyOption, UnexpandedVariable, literalValue, addressRange,
+	allowedButDenied, redirectMatcher,
+	noTarget, pathSyntax, unknownMethod, rewriteSyntax, missingParameter, shadowedParameter,
+	ignoredKeyword, bodyWithoutSchema,
+	urlSyntax, fallbackWeights, passiveCheckOff, MissingService,
+	cacheBypassed, stepBeforeAuthentication, stepBeforeCORS, repeatedStep,
+}
