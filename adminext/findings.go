@@ -11,41 +11,41 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// readStrict parses the query parameters strict and ignore, which say what to do about warnings. In strict mode it
-// sets the X-DGate-Strict response header, so that clients can detect an older server that ignores the parameter.
+// readStrict parses the query parameters strict and ignore, which say what to do about warnings. In strict mode, the
+// X-DGate-Strict response headers list the modes that this server has, so that clients can detect an older one.
 func (c *call) readStrict() error {
 	query := c.r.URL.Query()
-	// The strictest value counts. dgate-cli sends true before all, because servers before 0.5.0 read only the first.
-	for _, value := range query["strict"] {
-		strictness, err := lint.ParseStrictness(value)
-		if err != nil {
-			return resource.Errorf(resource.BadRequest, "strict %v", err)
-		}
-		c.findings.Strictness = max(c.findings.Strictness, strictness)
+	strictness, err := lint.ParseStrictness(query.Get("strict"))
+	if err != nil {
+		return resource.Errorf(resource.BadRequest, "strict %v", err)
 	}
 	for _, entry := range query["ignore"] {
 		if err := lint.CheckIgnore(entry); err != nil {
 			return resource.Errorf(resource.BadRequest, "ignore: %v", err)
 		}
 	}
-	c.findings.Ignore = query["ignore"]
+	c.findings = lint.Options{Strictness: strictness, Ignore: query["ignore"]}
 	c.r = c.r.WithContext(change.Strict(c.r.Context(), c.findings))
 	if c.findings.Strictness != lint.Lenient {
 		c.w.Header().Set("X-DGate-Strict", "true")
+		c.w.Header().Add("X-DGate-Strict", "all")
 	}
 	return nil
 }
 
 // shown returns the findings that the request does not ignore, and the messages for the field warnings.
 //
-// Before 0.5.0, dgate-cli --strict fails on each of those messages. So for dgate-cli, they leave out the rules that
-// must not fail --strict. Later versions of it read the findings instead.
+// Before 0.5.0, dgate-cli --strict fails on each of those messages. So for dgate-cli, they leave out the rules that are
+// newer than 0.4.0. Later versions of it read the findings instead.
 func (c *call) shown(all lint.Findings) (found lint.Findings, messages []string) {
 	found = c.findings.Shown(all)
-	if strings.HasPrefix(c.r.UserAgent(), "DGate CLI ") {
-		return found, lint.Options{Strictness: lint.Strict}.Failing(found).Messages()
+	isCLI := strings.HasPrefix(c.r.UserAgent(), "DGate CLI ")
+	for _, f := range found {
+		if !isCLI || !f.Rule.IsNew() {
+			messages = append(messages, f.Message)
+		}
 	}
-	return found, found.Messages()
+	return found, messages
 }
 
 // warnedReply is like [dataReply], with warnings.

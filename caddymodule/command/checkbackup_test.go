@@ -96,6 +96,8 @@ func TestCheckReleasedBackups(t *testing.T) {
 func TestUpgradeWarnings(t *testing.T) {
 	const guard = `[{"key-auth":{}}]`
 	guarded, pdf := routeWith("version", "/npm/{package}/{version}", guard), routeWith("pdf", "/{name}.pdf", "[]")
+	strict := &resource.Namespace{Name: "default", StrictPaths: true}
+	pattern := routeWith("all", "/*", `[{"key-auth":{},"when":"path_regexp('^/(a|b)/')"}]`)
 	for name, tt := range map[string]struct {
 		level int
 		objs  []resource.Object
@@ -112,7 +114,11 @@ func TestUpgradeWarnings(t *testing.T) {
 		"before the change": {
 			state.LevelTrials, []resource.Object{pdf}, "final.pdf. This may affect route default/pdf",
 		},
-		"after the change": {state.LevelTokens, []resource.Object{pdf}, ""},
+		"pattern under strictPaths": {
+			state.LevelDeny, []resource.Object{strict, pattern}, "gets 400. This may affect route default/all",
+		},
+		"pattern without it": {state.LevelDeny, []resource.Object{pattern}, ""},
+		"after the change":   {state.LevelTokens, []resource.Object{pdf}, ""},
 	} {
 		if got := strings.Join(upgradeWarnings(tt.objs, tt.level).Messages(), "\n"); !strings.HasSuffix(got, tt.want) ||
 			tt.want == "" && got != "" {

@@ -30,6 +30,7 @@ type storedRoute struct {
 	// namespace lacks, and that other route has a path parameter or wildcard. A request could then bypass the guard by
 	// matching the other route.
 	besideUnchecked bool
+	strictPaths     bool // of its namespace
 }
 
 type storedStep struct {
@@ -108,6 +109,22 @@ var behaviorChanges = []behaviorChange{
 	) bool {
 		return r.service != nil && slices.ContainsFunc(r.service.RetryOn, func(status int) bool { return status < 500 })
 	}},
+	{
+		state.LevelFindings,
+		"strictPaths also reads the alternatives of a regular expression in a condition: with ^/(users|orders)/, /users gets 400",
+		func(r storedRoute) bool {
+			return r.strictPaths &&
+				(matchesPath(r.When) ||
+					r.count(func(s storedStep) bool { return s.rejects && matchesPath(s.When) }) > 0)
+		},
+	},
+}
+
+// matchesPath reports whether a condition tests the path with path_regexp, or with a method such as matches.
+func matchesPath(condition string) bool {
+	return slices.ContainsFunc(when.Reads(condition).Comparisons, func(c policyinfo.Comparison) bool {
+		return c.Parts&policyinfo.Path != 0 && !c.Whole && c.Input != "path"
+	})
 }
 
 func (r storedRoute) count(matches func(storedStep) bool) (n int) {
@@ -150,6 +167,7 @@ func upgradeWarnings(objs []resource.Object, level int) (warnings lint.Findings)
 // precede their routes in objs.
 func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 	steps, services := map[resource.Key][]storedStep{}, map[resource.Key]*resource.Service{}
+	strictPaths := map[string]bool{}
 	for _, obj := range objs {
 		if holder, ok := obj.(resource.PolicyHolder); ok {
 			for _, s := range holder.Steps() {
@@ -157,6 +175,8 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 			}
 		}
 		switch o := obj.(type) {
+		case *resource.Namespace:
+			strictPaths[o.Name] = o.StrictPaths
 		case *resource.Service:
 			services[o.Key()] = o
 		case *resource.Route:
@@ -164,9 +184,10 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 				o.Namespace, o.Service,
 			)
 			routes = append(routes, storedRoute{
-				Route:   o,
-				service: services[service],
-				steps:   slices.Concat(steps[namespace], steps[service], steps[o.Key()]),
+				Route:       o,
+				service:     services[service],
+				strictPaths: strictPaths[o.Namespace],
+				steps:       slices.Concat(steps[namespace], steps[service], steps[o.Key()]),
 			})
 		}
 	}

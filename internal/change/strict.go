@@ -55,6 +55,6 @@ func asStrictAs(ctx context.Context, c *candidate.Record) context.Context {
 	} else if c.Strict {
 		options.Strictness = max(options.Strictness, lint.Strict)
 	}
-	options.Ignore = slices.Compact(slices.Sorted(slices.Values(slices.Concat(options.Ignore, c.Ignore))))
+	options.Ignore = slices.Concat(options.Ignore, c.Ignore)
 	return Strict(ctx, options)
 }

@@ -1,6 +1,7 @@
 package change_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -226,5 +227,14 @@ func TestPromotionKeepsItsFindingOptions(t *testing.T) {
 		if _, err := f.Advance(t.Context(), rec); isStored(t, f.store, service.Key()) != tt.promoted {
 			t.Errorf("%s: error %v, want promoted: %t", name, err, tt.promoted)
 		}
+	}
+}
+
+// A command that adjusts a canary cannot make it less strict, so it must keep what the first command has accepted.
+func TestAdjustedCanaryKeepsIgnoredRules(t *testing.T) {
+	adjusted := &candidate.Record{Strict: true, Ignore: []string{"unknown-method"}}
+	adjusted.KeepLimits(&candidate.Record{Strict: true, StrictAll: true, Ignore: []string{"dropped-header"}})
+	if !adjusted.StrictAll || !slices.Equal(adjusted.Ignore, []string{"dropped-header", "unknown-method"}) {
+		t.Errorf("got %+v", adjusted)
 	}
 }

@@ -32,6 +32,24 @@ func TestStrictNeedsServerSupport(t *testing.T) {
 	}
 }
 
+// A 0.4.0 server has only strict=true, sends bare messages, and rejects a canary with a parameter that it does not
+// know.
+func TestStrictAllWithServerWithoutRules(t *testing.T) {
+	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.RawQuery != "strict=true" {
+			t.Errorf("the server got %s %s", r.Method, r.URL)
+		}
+		w.Header().Set("X-DGate-Index", "1")
+		w.Header().Set("X-DGate-Strict", "true")
+		w.Header().Set("X-DGate-Warning", "it is open")
+	}))
+	defer old.Close()
+	sh := &shell{url: old.URL, dir: t.TempDir()}
+	if got := sh.run(t, "route delete a --strict=all --ignore guard-removed"); got.Stderr != "warning: it is open\n" {
+		t.Errorf("%+v", got)
+	}
+}
+
 // combinationApp warns about a change that includes both the resource "guarded" and the resource "wide".
 type combinationApp struct{ *admintest.App }
 

@@ -13,9 +13,9 @@ var (
 			"changed. The same goes for a route's condition on the client.",
 		"Review the change. If it is intended, ignore this rule for that route, in this one deployment.")
 	OpaqueCondition = define("opaque-condition",
-		"The condition of a route has changed, and reads a placeholder such as `{vars.x}`, which may stand for the "+
-			"client's identity.",
-		"Review the change. Restrict access with a guard, not with the condition of a route.")
+		"A condition reads a placeholder such as `{vars.x}`, which may stand for anything. So a change to a route's "+
+			"condition, or to what a guard's condition could depend on, may admit more clients.",
+		"Review the change. Where you can, write the condition on what it is about, such as `client_ip('10.0.0.0/8')`.")
 	GuardBypass = define("guard-bypass",
 		"Another spelling of a guarded path, such as `/Admin` or `//admin`, can reach the upstream without the guard.",
 		"Set `strictPaths` on the namespace. Set `literalPaths` only on services that do not normalize paths.")

@@ -110,11 +110,12 @@ func (fs Findings) Under(parent, prefix string) Findings {
 	return moved
 }
 
-// Of returns the findings as those of a resource. Each message then begins like "route orders: ".
+// Of returns the findings as those of a resource. Each message then begins like "route orders: ". A finding about an
+// inherited step keeps the resource that lists the step.
 func (fs Findings) Of(key resource.Key) Findings {
 	named := fs.Under("", key.Kind+" "+key.Name+": ")
 	for i := range named {
-		named[i].Resource = Resource(key)
+		named[i].Resource = cmp.Or(named[i].Resource, Resource(key))
 	}
 	return named
 }

@@ -37,8 +37,9 @@ type Step struct {
 	resource.Step
 	// Name is what messages call the step, such as "cors of namespace shop".
 	Name string
-	// Field is its path in the resource that is checked, such as use[0]. It is empty for an inherited step.
-	Field string
+	// Holder is the resource that lists the step, and Field its path there, such as use[0].
+	Holder resource.Key
+	Field  string
 
 	Condition Condition
 	// Advice has the findings about its options. Each message continues the name of the step.
@@ -99,20 +100,18 @@ func Steps(steps []*Step, onRoute bool) (f Findings) {
 		for i, first := range steps {
 			rest := steps[i+1:]
 			if at := slices.IndexFunc(rest, func(later *Step) bool { return order.wrong(first, later) }); at >= 0 {
-				f.Add(order.rule, first.Field, order.message, first.Name, rest[at].Name)
+				f = append(f, order.rule.At(first.Holder, first.Field, order.message, first.Name, rest[at].Name))
 			}
 		}
 	}
 	return f
 }
 
-// locate turns findings about a member of the step into findings about the resource that is checked.
+// locate turns findings about a member of the step into findings about the resource that lists it.
 func (st *Step) locate(member string, found Findings) Findings {
 	found = found.Under(st.Field+"."+member, st.Name+" ")
-	if st.Field == "" { // the step is in another resource, which the message names
-		for i := range found {
-			found[i].Field = ""
-		}
+	for i := range found {
+		found[i].Resource = Resource(st.Holder)
 	}
 	return found
 }

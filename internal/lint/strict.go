@@ -40,6 +40,9 @@ type Options struct {
 
 // CheckIgnore checks an entry of [Options.Ignore]: RULE, RULE:KIND/NAME or RULE:KIND/NAMESPACE/NAME.
 func CheckIgnore(entry string) error {
+	if strings.Contains(entry, ",") {
+		return fmt.Errorf("%q is a list; name one rule at a time", entry)
+	}
 	name, target, forOne := strings.Cut(entry, ":")
 	if _, known := docs[Rule(name)]; !known && !strings.HasPrefix(name, pluginPrefix) {
 		var names []string
@@ -92,6 +95,16 @@ func (o Options) Failing(found Findings) Findings {
 // of plugins. A finding without a rule is from a server of that time.
 func (r Rule) FailsStrict() bool {
 	return r == "" || strings.HasPrefix(string(r), pluginPrefix) || slices.Contains(strictRules, r)
+}
+
+// IsNew reports whether the rule is newer than 0.4.0.
+func (r Rule) IsNew() bool { return !r.FailsStrict() && !slices.Contains(toleratedRules, r) }
+
+// toleratedRules had warnings in 0.4.0, but did not fail --strict. This list is final too.
+var toleratedRules = []Rule{
+	CanarySharesCache, RehearsedOwnFiles, FileEditSkipped, FileNotChecked, EmptyBackup, UnreadableBackup,
+	RevivedCredential,
+	IneffectiveFlag, ExportTooLarge, IncompleteReport, RepeatedOption,
 }
 
 // strictRules failed --strict in 0.4.0. The list is final: one more rule would break the pipelines of users.

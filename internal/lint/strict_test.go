@@ -78,16 +78,16 @@ func TestFails(t *testing.T) {
 
 func TestCheckIgnore(t *testing.T) {
 	for entry, want := range map[string]string{
-		"guard-removed":                   "",
-		"guard-removed:route/orders":      "",
-		"deny-turned-off:namespace/shop":  "",
-		"plugin-signed:route/shop/orders": "",
-		"":                                "is not a rule",
-		"guard-remove":                    "did you mean guard-removed?",
-		"guard-removed,first-domain":      "is not a rule",
-		"guard-removed:":                  "is not a resource",
-		"guard-removed:orders":            "write it like guard-removed:route/orders",
-		"guard-removed:routes/orders":     "is not a resource",
+		"guard-removed":                      "",
+		"guard-removed:route/orders":         "",
+		"deny-turned-off:namespace/shop":     "",
+		"plugin-signed:route/shop/orders":    "",
+		"":                                   "is not a rule",
+		"guard-remove":                       "did you mean guard-removed?",
+		"guard-removed:route/a,first-domain": "is a list",
+		"guard-removed:":                     "is not a resource",
+		"guard-removed:orders":               "write it like guard-removed:route/orders",
+		"guard-removed:routes/orders":        "is not a resource",
 	} {
 		if err := CheckIgnore(entry); (err == nil) != (want == "") ||
 			err != nil && !strings.Contains(err.Error(), want) {

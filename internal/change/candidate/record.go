@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -92,10 +93,8 @@ func (r *Record) KeepLimits(running *Record) {
 		r.MaxErrors = running.MaxErrors
 	}
 	r.Max4xx = cmp.Or(r.Max4xx, running.Max4xx)
-	if !r.Strict {
-		r.Strict, r.Ignore = running.Strict, running.Ignore
-	}
-	r.StrictAll = r.StrictAll || running.StrictAll
+	r.Strict, r.StrictAll = r.Strict || running.Strict, r.StrictAll || running.StrictAll
+	r.Ignore = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Ignore, running.Ignore))))
 }
 
 // widens reports whether a wider share is scheduled.

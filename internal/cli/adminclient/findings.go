@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
@@ -29,10 +30,13 @@ func (c *Client) strictQuery(ctx context.Context, query url.Values) (url.Values,
 	case query.Has("dryRun"):
 		return query, nil
 	}
-	if options.Strictness == lint.StrictAll {
-		strict.Add("strict", "all") // a server before 0.5.0 reads only true, which covers all of its warnings
+	// A server before 0.5.0 has no rules: true covers all of its warnings, and it may reject the parameter ignore.
+	if slices.Contains(response.Header.Values("X-DGate-Strict"), "all") {
+		strict["ignore"] = options.Ignore
+		if options.Strictness == lint.StrictAll {
+			strict.Set("strict", "all")
+		}
 	}
-	strict["ignore"] = options.Ignore
 	maps.Copy(strict, query)
 	return strict, nil
 }

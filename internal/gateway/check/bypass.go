@@ -1,7 +1,6 @@
 package check
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -13,7 +12,8 @@ import (
 )
 
 // bypassWarning reports the first guard that a spelling avoids after the change, but not before it, on the way to the
-// same upstream. One warning is enough, because strictPaths fixes all.
+// same upstream. One warning is enough, because strictPaths fixes all. It is about the namespace, so that accepting it
+// for one route cannot hide the others.
 func (c *checker) bypassWarning(d *draft) {
 	if d.res.StrictPaths || d.base != nil && d.base.Resource.StrictPaths { // turning it off has its own warning
 		return
@@ -64,8 +64,8 @@ func (c *checker) bypassWarning(d *draft) {
 				continue
 			}
 			c.warn(lint.GuardBypass.At(
-				p.Resource.Key(),
-				fmt.Sprintf("paths[%d]", i),
+				d.res.Key(),
+				"strictPaths",
 				"route %s: %s goes to route %s instead, but some upstreams read it as the guarded path: set strictPaths on namespace %s",
 				p.Resource.Name,
 				found.Path,

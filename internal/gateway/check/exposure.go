@@ -172,7 +172,7 @@ func (e *exposure) compareNamespace(d *draft) {
 		from, to := d.stored(name), d.route(name)
 		e.checkCondition(from, to)
 		if from != nil && to != nil && router.SameRequests(from.Resource, to.Resource) {
-			if lost := e.lost(from, to, handover{acknowledged: d.publishes(to)}); lost.text != "" {
+			if lost := e.lost(from, to, handover{acknowledged: d.publishes(to)}); lost.reasons != nil {
 				e.openRoute(lost, to)
 			}
 			continue
@@ -213,14 +213,12 @@ func (e *exposure) checkCondition(from, to *router.Route) {
 	}
 	if published := to.Resource.Public && !from.Resource.Public; !published ||
 		readsClient(to) {
-		lost := loss{
-			rule:  lint.GuardWeakened,
-			field: "when",
-			text:  "may admit more clients: the route's condition on the client has changed",
-		}
+		rule, phrase := lint.GuardWeakened, "the route's condition on the client has changed"
 		if !when.Reads(from.Resource.When).Does(policyinfo.Client | policyinfo.User) {
-			lost.rule, lost.text = lint.OpaqueCondition, "may admit more clients: the route's condition has changed, and may depend on the client"
+			rule, phrase = lint.OpaqueCondition, "the route's condition has changed, and may depend on the client"
 		}
+		var lost loss
+		lost.add(rule, "when", "may admit more clients: "+phrase, false)
 		e.openRoute(lost, to)
 	}
 }
@@ -267,12 +265,15 @@ func (e *exposure) describe() (found lint.Findings) {
 	more := map[lint.Rule]int{}
 	for _, known := range []bool{true, false} {
 		for _, o := range e.openings {
-			switch {
-			case o.known != known:
-			case len(found) < maxOpenings:
-				found = append(found, o.rule.At(o.to.Resource.Key(), o.field, "%s", o))
-			default:
-				more[o.rule]++
+			if o.known != known {
+				continue
+			}
+			for _, r := range o.reasons {
+				if len(found) < maxOpenings {
+					found = append(found, o.finding(r))
+				} else {
+					more[r.rule]++
+				}
 			}
 		}
 	}
@@ -284,7 +285,9 @@ func (e *exposure) describe() (found lint.Findings) {
 	return slices.Compact(found)
 }
 
-func (o opening) String() string {
+// finding is about the route whose requests lose something. The route that takes them may be a catch-all, and accepting
+// the warning for that would accept it for all routes below it.
+func (o opening) finding(r reason) lint.Finding {
 	name := func(p *router.Route) string {
 		if p.Resource.Namespace == resource.DefaultNamespace && o.from.Resource.Namespace == o.to.Resource.Namespace {
 			return "route " + p.Resource.Name
@@ -301,7 +304,7 @@ func (o opening) String() string {
 			cause += " if its condition holds"
 		}
 	}
-	return fmt.Sprintf("%s %s (%s)", requests, o.text, cause)
+	return r.rule.At(o.from.Resource.Key(), r.field, "%s %s (%s)", requests, strings.Join(r.phrases, ", and "), cause)
 }
 
 // abbreviate joins the first few items and counts the rest.

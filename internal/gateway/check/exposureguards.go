@@ -16,11 +16,29 @@ import (
 
 // loss describes the guards that are removed or weakened.
 type loss struct {
-	rule  lint.Rule
-	field string // of the route that gets the requests, if one is to blame
-	text  string // completes a sentence about the requests; empty if nothing is lost
-	known bool   // whether a known guard is among them
+	reasons []reason // nil if nothing is lost
+	known   bool     // whether a known guard is among them
 }
+
+// reason is what is lost under one rule. Each gets its own warning, so that ignoring one rule does not hide another.
+type reason struct {
+	rule    lint.Rule
+	field   string   // of the route that loses it
+	phrases []string // each completes a sentence about the requests
+}
+
+func (l *loss) add(rule lint.Rule, field, phrase string, known bool) {
+	i := slices.IndexFunc(l.reasons, func(r reason) bool { return r.rule == rule })
+	if i < 0 {
+		i, l.reasons = len(l.reasons), append(l.reasons, reason{rule: rule, field: field})
+	}
+	if r := &l.reasons[i]; !slices.Contains(r.phrases, phrase) {
+		r.phrases, l.known = append(r.phrases, phrase), l.known || known
+	}
+}
+
+// readsParts is Reads.Does, or Reads.May to assume the worst of what a condition is not known to read.
+type readsParts func(policyinfo.Reads, policyinfo.Parts) bool
 
 // handover says how requests get from a stored route to a draft's route.
 type handover struct {
@@ -34,48 +52,43 @@ func (e *exposure) lost(from, to *router.Route, how handover) (l loss) {
 	if e.closed(to) {
 		return l
 	}
-	var phrases []string
-	l.rule, l.field = lint.GuardWeakened, "use"
-	add := func(phrase string, known bool) {
-		if phrase != "" && !slices.Contains(phrases, phrase) {
-			phrases, l.known = append(phrases, phrase), l.known || known
-		}
-	}
-	remove := func(phrase string, known bool) {
-		l.rule = lint.GuardRemoved
-		add(phrase, known)
-	}
 	for i, g := range from.Guards {
-		phrase, kept := e.weakening(from, i, to)
+		rule := lint.GuardWeakened
+		phrase, kept := e.weakening(from, i, to, policyinfo.Reads.Does)
+		if kept && phrase == "" && when.Reads(g.When).Does(policyinfo.Unknown) {
+			rule = lint.OpaqueCondition
+			phrase, _ = e.weakening(from, i, to, policyinfo.Reads.May)
+		}
 		known := e.certain(from, g)
 		switch {
 		case kept && phrase == "", !kept && how.acknowledged:
 		case g.Module != "" && !intercepts(e.programs.before(from, g.Module), g) &&
 			(kept || g.Options != "" || !e.stopsResponding(from, to, how)):
 		case kept:
-			add("may admit more clients: "+phrase, known)
+			l.add(rule, "use", "may admit more clients: "+phrase, known)
 		case known:
-			remove("no longer requires "+g.String(), true)
+			l.add(lint.GuardRemoved, "use", "no longer requires "+g.String(), true)
 		default:
-			remove("is no longer checked by "+g.String()+", which may be a guard", false)
+			l.add(lint.GuardRemoved, "use", "is no longer checked by "+g.String()+", which may be a guard", false)
 		}
 	}
 	if denies(from) && !to.NeedsGuard() && !to.Guarded && !how.acknowledged {
-		remove("no longer gets 403 from denyByDefault", true)
+		l.add(lint.GuardRemoved, "use", "no longer gets 403 from denyByDefault", true)
 	}
 	sameService := to.Resource.Service != "" && from.Resource.Service == to.Resource.Service &&
 		from.Resource.Namespace == to.Resource.Namespace
-	if phrases == nil && sameService {
+	if l.reasons == nil && sameService {
 		for _, g := range from.Protections[len(from.Guards):] {
 			if !to.Enforces(g) {
-				remove("no longer requires "+g.String(), false)
+				l.add(lint.GuardRemoved, "use", "no longer requires "+g.String(), false)
 			}
 		}
 	}
-	if phrases == nil && (sameService || from.Resource.Key() == to.Resource.Key()) {
-		add(e.newIdentities(from, to), true)
+	if l.reasons == nil && (sameService || from.Resource.Key() == to.Resource.Key()) {
+		if phrase := e.newIdentities(from, to); phrase != "" {
+			l.add(lint.GuardWeakened, "use", phrase, true)
+		}
 	}
-	l.text = strings.Join(phrases, ", and ")
 	return l
 }
 
@@ -147,7 +160,7 @@ func (e *exposure) loosening(g, h router.Guard) []string {
 
 // weakening reports whether to has the i-th guard of from, and why it is weaker there, or "". It never quotes
 // options, which can be long or confidential.
-func (e *exposure) weakening(from *router.Route, i int, to *router.Route) (reason string, kept bool) {
+func (e *exposure) weakening(from *router.Route, i int, to *router.Route, does readsParts) (why string, kept bool) {
 	g := from.Guards[i]
 	for j, h := range to.Guards {
 		if h.Policy != g.Policy || h.Module != g.Module || g.Known && !h.Known {
@@ -157,19 +170,19 @@ func (e *exposure) weakening(from *router.Route, i int, to *router.Route) (reaso
 			(from.Resource.Namespace != to.Resource.Namespace || !intercepts(e.programs.after(to, h.Module), h)) {
 			continue
 		}
-		difference := e.guardDifference(from, i, to, j)
+		difference := e.guardDifference(from, i, to, j, does)
 		if difference == "" {
 			return "", true
 		}
 		if h == g || !slices.Contains(from.Guards, h) { // otherwise h is another step with the same policy
-			reason = difference
+			why = difference
 		}
 	}
-	return reason, reason != ""
+	return why, why != ""
 }
 
 // guardDifference says why the j-th guard of to may admit a request that the i-th guard of from rejects.
-func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, j int) string {
+func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, j int, does readsParts) string {
 	g, h := from.Guards[i], to.Guards[j]
 	reads := when.Reads(h.When)
 	switch {
@@ -179,7 +192,7 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 		return g.String() + " now has a condition"
 	case g.When != h.When:
 		return g.String() + " has a different condition"
-	case reads.May(policyinfo.Route) &&
+	case does(reads, policyinfo.Route) &&
 		(from.Resource.Key() != to.Resource.Key() || from.Resource.Service != to.Resource.Service),
 		!slices.Equal(from.Resource.Paths, to.Resource.Paths) && reads.Params != nil:
 		return "the condition of " + g.String() + " depends on the route"
@@ -200,7 +213,8 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 	if !slices.Equal(e.rewriters(from, before, e.programs.before), e.rewriters(to, after, e.programs.after)) {
 		return "the request may be rewritten differently before " + g.String()
 	}
-	if (!h.Known || !reads.Only(apartFromIdentity)) && !e.sameIdentity(before, after, to, h) {
+	if (!h.Known || !reads.Only(apartFromIdentity)) &&
+		!e.sameIdentity(before, after, to, does(reads, policyinfo.User)) {
 		return "authentication differs before " + g.String() + ", which may depend on it"
 	}
 	return ""
@@ -211,16 +225,16 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 const apartFromIdentity = policyinfo.Method | policyinfo.Host | policyinfo.Path | policyinfo.Route |
 	policyinfo.Client | policyinfo.Connection
 
-// sameIdentity reports whether the guard h of to sees the identity that it saw before. The arguments are the steps that
+// sameIdentity reports whether a guard of to sees the identity that it saw before. before and after are the steps that
 // precede it. A removed step is reported by itself.
-func (e *exposure) sameIdentity(before, after []resource.Step, to *router.Route, h router.Guard) bool {
+func (e *exposure) sameIdentity(before, after []resource.Step, to *router.Route, readsUser bool) bool {
 	remaining := e.identifiers(to.Steps)
 	old := slices.DeleteFunc(e.identifiers(before), func(g router.Guard) bool {
 		return e.traitsOf(g).Admits &&
 			!slices.ContainsFunc(remaining, func(other router.Guard) bool { return other.Policy == g.Policy })
 	})
 	next := e.identifiers(after)
-	if !when.Reads(h.When).May(policyinfo.User) { // further authentication only rejects more
+	if !readsUser { // further authentication only rejects more
 		next = next[max(0, len(next)-len(old)):]
 	}
 	return slices.EqualFunc(old, next, func(a, b router.Guard) bool {

@@ -114,14 +114,10 @@ func (e *exposure) checkRewrite(p *router.Route, guarded []*guardedPaths, fresh 
 				return
 			}
 			if own.meets(target, &e.budget) {
-				e.openRoute(
-					loss{
-						rule: lint.GuardBypass,
-						text: "may admit more clients: its rewritten path can lead to what route " +
-							target.route.Resource.Name + " guards with " + g.guard.String(),
-					},
-					p,
-				)
+				var lost loss
+				lost.add(lint.GuardBypass, "", "may admit more clients: its rewritten path can lead to what route "+
+					target.route.Resource.Name+" guards with "+g.guard.String(), false)
+				e.openRoute(lost, p)
 				return
 			}
 		}

@@ -179,7 +179,7 @@ func (t *takeovers) pair(from, to endpoint) {
 		acknowledged: t.acknowledged(from, to),
 		vacated:      t.moved[from.route] && from.route.Resource.Key() != to.route.Resource.Key(),
 	}
-	if lost := t.lost(from.route, to.route, how); lost.text != "" && t.budget.Spend(pairCost) {
+	if lost := t.lost(from.route, to.route, how); lost.reasons != nil && t.budget.Spend(pairCost) {
 		t.pairs = append(t.pairs, takeover{from, to, lost})
 	}
 }

@@ -16,8 +16,14 @@ import (
 type run struct {
 	of     resource.PolicyHolder
 	steps  []resource.Step
-	names  []string // of the steps, for messages
-	fields []string // of the steps, such as use[0]; empty for inherited ones
+	places []stepPlace // of the steps
+}
+
+// stepPlace tells a step from the others of its run.
+type stepPlace struct {
+	name   string // for messages
+	holder resource.Key
+	field  string
 }
 
 // newRun joins the steps of some resources, of which one changes. Others can be nil.
@@ -28,15 +34,15 @@ func newRun(of resource.PolicyHolder, chain []resource.PolicyHolder) run {
 			continue
 		}
 		for i, step := range user.Steps() {
-			name, field := step.Policy, fmt.Sprintf("use[%d]", i)
+			name := step.Policy
 			if step.Module != "" {
 				name = "module " + step.Module
 			}
 			if user != of {
-				name, field = name+" of "+user.Key().Kind+" "+user.Key().Name, ""
+				name += " of " + user.Key().Kind + " " + user.Key().Name
 			}
 			out.steps = append(out.steps, step)
-			out.names, out.fields = append(out.names, name), append(out.fields, field)
+			out.places = append(out.places, stepPlace{name, user.Key(), fmt.Sprintf("use[%d]", i)})
 		}
 	}
 	return out
@@ -135,7 +141,8 @@ func (c *checker) stepWarnings() {
 		leads, steps := c.leads(run.of), make([]*lint.Step, len(run.steps))
 		for i, step := range run.steps {
 			steps[i] = c.options.Policies.Describe(step, leads)
-			steps[i].Name, steps[i].Field = run.names[i], run.fields[i]
+			place := run.places[i]
+			steps[i].Name, steps[i].Holder, steps[i].Field = place.name, place.holder, place.field
 		}
 		c.warn(lint.Steps(steps, leads != nil).Of(run.of.Key())...)
 	}

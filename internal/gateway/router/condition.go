@@ -40,7 +40,9 @@ func newCondition(source string) *condition {
 		return nil
 	}
 	reads := when.Reads(source)
-	c := &condition{readsParams: reads.Params != nil, readsHeaders: reads.May(policyinfo.Headers)}
+	// A condition on headers gets preflights although it does not hold. So here, what is unknown must not count as a
+	// header: {vars.zone} == 'office' would let everyone's preflights through.
+	c := &condition{readsParams: reads.Params != nil, readsHeaders: reads.Does(policyinfo.Headers)}
 	if reads.May(policyinfo.Path) {
 		c.path = newPathCondition(Guard{When: source})
 	}

@@ -27,6 +27,8 @@ func (testConditions) Holds(route *Route, r *http.Request, as Reading) (holds bo
 		holds = cmp.Or(as.Method, r.Method) == arg
 	case "{path}.startsWith":
 		holds = strings.HasPrefix(cmp.Or(as.Path, r.URL.Path), arg)
+	case "{vars.zone}.contains":
+		holds = false
 	case "{path.id}.contains":
 		holds = strings.Contains(as.Params[0].Value, arg)
 	default:
@@ -103,6 +105,10 @@ func TestHostsAndConditions(t *testing.T) {
 				"OPTIONS /s" + preflight: "plain", "OPTIONS /only" + preflight: "x", "OPTIONS /only": "rest",
 				"OPTIONS /admin" + preflight: "admin", "OPTIONS /other" + preflight: "rest",
 			},
+		},
+		"a preflight does not pass a condition on something else": {
+			routes: "route office * /s ?{vars.zone}.contains('office')",
+			want:   map[string]string{"OPTIONS /s" + preflight: "404"},
 		},
 		"a preflight for another method": {
 			routes: "route post POST /p @a.io ?header('B') compress",
