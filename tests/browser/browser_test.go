@@ -85,8 +85,7 @@ func (b tab) load(action chromedp.Action[chromedp.Void]) string {
 	ctx, cancel := context.WithTimeout(b.ctx, harness.Patience)
 	defer cancel()
 	if _, err := chromedp.RunResponse(ctx, action); err != nil {
-		b.t.Error(err)
-		return ""
+		b.t.Fatal(err)
 	}
 	return b.run(`document.body.innerText`)
 }
@@ -94,13 +93,27 @@ func (b tab) load(action chromedp.Action[chromedp.Void]) string {
 // run returns the text that a script of the page results in, or promises.
 func (b tab) run(script string) string {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, harness.Patience)
-	defer cancel()
-	text, err := chromedp.Run(ctx, chromedp.Evaluate[string](script, chromedp.EvalAwaitPromise))
+	text, err := b.evaluate(script)
 	if err != nil {
-		b.t.Errorf("%s: %v", script, err)
+		b.t.Fatalf("%s: %v", script, err)
 	}
 	return text
+}
+
+func (b tab) evaluate(script string) (string, error) {
+	ctx, cancel := context.WithTimeout(b.ctx, harness.Patience)
+	defer cancel()
+	return chromedp.Run(ctx, chromedp.Evaluate[string](script, chromedp.EvalAwaitPromise))
+}
+
+// perform runs actions in the tab.
+func (b tab) perform(actions ...chromedp.Action[chromedp.Void]) {
+	b.t.Helper()
+	ctx, cancel := context.WithTimeout(b.ctx, harness.Patience)
+	defer cancel()
+	if err := chromedp.Do(ctx, actions...); err != nil {
+		b.t.Fatal(err)
+	}
 }
 
 // fetch has a script of the page send a request, and returns the status and the body, or why it cannot read them.

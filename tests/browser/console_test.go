@@ -94,7 +94,9 @@ func TestConsole(t *testing.T) {
 		{"token", "http://" + c.Raft, consoleToken},
 		{"reader", "http://" + c.Raft, consoleReader},
 	} {
-		t.Run(story.name, func(t *testing.T) { story.test(t, c, openConsole(t, b, story.site)) })
+		if !t.Run(story.name, func(t *testing.T) { story.test(t, c, openConsole(t, b, story.site)) }) {
+			return // the stories share a Caddy, where this one may have left a candidate or a domain
+		}
 	}
 }
 

@@ -21,10 +21,9 @@ func consoleRollout(t *testing.T, c *harness.Caddy, p page) {
 		p.checked()
 	}
 	startCanary := func(shares, step string) {
-		p.see("dialog h2", "Start a canary")
-		p.run(
-			`((f) => (f.canary.value = ` + quoted(shares) + `, f.step.value = ` + quoted(step) +
-				`))(document.querySelector("dialog form"))`,
+		p.act(
+			"dialog form", "Start a canary",
+			`e.canary.value = `+quoted(shares)+`, e.step.value = `+quoted(step)+`, true`,
 		)
 		p.press("dialog button", "Start canary")
 	}

@@ -69,6 +69,7 @@ func consoleExposure(t *testing.T, c *harness.Caddy, p page) {
 	p.see("h1", "guarded")
 	p.fill("paths[0]", "/exposed/other")
 	p.see(".preview .warn", warning)
+	p.see(`.preview .warn a[href$="findings.md#guard-removed"]`, "guard-removed")
 	p.fill("paths[0]", "/exposed/admin")
 	p.press("button", "Delete")
 	p.see("dialog .warn", warning)

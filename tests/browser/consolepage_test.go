@@ -2,6 +2,7 @@ package browser
 
 import (
 	"context"
+	_ "embed"
 	"net/url"
 	"strings"
 	"testing"
@@ -12,8 +13,6 @@ import (
 	cdppage "github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
-
-	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
 // consoleFile serves requests and the console, and the console once more where it wants a token.
@@ -37,7 +36,13 @@ http://{$RAFT_ADDR} {
 }
 `
 
-// page is the console in a tab.
+// stepsScript defines the object "steps" in each page.
+//
+//go:embed testdata/steps.js
+var stepsScript string
+
+// page is the console in a tab. Each of its steps first waits until the previous view or dialog has gone, and ends the
+// test if that has already failed.
 type page struct{ tab }
 
 // openConsole opens the console of a site in a new tab. The test fails if the page does something that its policy
@@ -45,65 +50,98 @@ type page struct{ tab }
 func openConsole(t *testing.T, browser tab, site string) page {
 	t.Helper()
 	host := strings.TrimPrefix(site, "http://")
-	b := newTab(t, browser.ctx, chromedp.WithListener(func(event any) {
+	healthy, interrupt := context.WithCancel(t.Context())
+	fail := func(format string, args ...any) {
+		t.Errorf(format, args...)
+		interrupt()
+	}
+	p := page{newTab(t, browser.ctx, chromedp.WithListener(func(event any) {
 		switch e := event.(type) {
 		case *log.EventEntryAdded:
 			if e.Entry.Source == log.EntrySourceSecurity || strings.Contains(e.Entry.Text, "Content Security Policy") {
-				t.Errorf("the browser says: %s", e.Entry.Text)
+				fail("the browser says: %s", e.Entry.Text)
 			}
 		case *runtime.EventExceptionThrown:
-			t.Errorf("the page throws: %s", e.ExceptionDetails.Exception.Description)
+			fail("the page throws: %s", e.ExceptionDetails.Exception.Description)
 		case *network.EventRequestWillBeSent:
 			if u, err := url.Parse(e.Request.URL); err != nil || u.Scheme != "data" && u.Host != host {
-				t.Errorf("the page asks for %s", e.Request.URL)
+				fail("the page asks for %s", e.Request.URL)
 			}
 		}
-	}))
-	b.open(site + "/dgate/")
-	return page{b}
+	}))}
+	// What a step waits for may never happen after such a failure.
+	ctx, cancel := context.WithCancel(p.ctx)
+	context.AfterFunc(healthy, cancel)
+	p.ctx = ctx
+	p.addScript(stepsScript)
+	p.open(site + "/dgate/")
+	return p
+}
+
+// addScript has a script run before those of each page that is loaded from now on.
+func (p page) addScript(source string) {
+	p.t.Helper()
+	p.perform(func(ctx context.Context, target *chromedp.Target) (none chromedp.Void, err error) {
+		_, err = cdp.Call(
+			ctx, target, cdppage.AddScriptToEvaluateOnNewDocument,
+			cdppage.AddScriptToEvaluateOnNewDocumentParams{Source: source},
+		)
+		return none, err
+	})
 }
 
 // holdTail loads the page again, which watches requests only when watch is called.
 func (p page) holdTail(site string) (watch func()) {
 	p.t.Helper()
-	p.do(func(ctx context.Context, target *chromedp.Target) (none chromedp.Void, err error) {
-		_, err = cdp.Call(
-			ctx, target, cdppage.AddScriptToEvaluateOnNewDocument,
-			cdppage.AddScriptToEvaluateOnNewDocumentParams{Source: `{
-			const send = fetch, held = new Promise((go) => (globalThis.watchRequests = go));
-			globalThis.fetch = async (url, options) => {
-				if (url.pathname.endsWith("/tail")) await held;
-				return send(url, options);
-			};
-		}`},
-		)
-		return none, err
-	})
+	p.addScript(`{
+		const send = fetch, held = new Promise((go) => (globalThis.watchRequests = go));
+		globalThis.fetch = async (url, options) => {
+			if (url.pathname.endsWith("/tail")) await held;
+			return send(url, options);
+		};
+	}`)
 	p.open(site + "/dgate/")
 	p.show("#/live")
 	return func() { p.run(`(watchRequests(), "")`) }
 }
 
-// do runs actions of a person.
-func (p page) do(actions ...chromedp.Action[chromedp.Void]) {
+// step waits for the promise of a call to the object "steps". If it fails, it shows the page.
+func (p page) step(call string) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.ctx, harness.Patience)
-	defer cancel()
-	if err := chromedp.Do(ctx, actions...); err != nil {
-		p.t.Fatal(err)
+	if p.t.Failed() {
+		p.t.FailNow()
+	}
+	if _, err := p.evaluate("steps." + call); err != nil {
+		shown, _ := p.evaluate(`steps.obstacle + "\n" + document.body.innerText`)
+		p.t.Fatalf("%s: %v\n%s", call, err, shown)
 	}
 }
 
 // await waits until an expression of the page is true.
 func (p page) await(expression string) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.ctx, harness.Patience)
-	defer cancel()
-	if _, err := chromedp.Run(ctx, chromedp.Poll[bool](
-		expression, chromedp.WithPollingMutation(), chromedp.WithPollingTimeout(0),
-	)); err != nil {
-		p.t.Fatalf("%s: %v\n%s", expression, err, p.run(`document.body.innerText`))
-	}
+	p.step(`wait(() => (` + expression + `))`)
+}
+
+// act waits for an enabled element that has a text and is not behind a dialog. It evaluates an expression with that
+// element as e, and tries again if the result is false.
+func (p page) act(selector, text, expression string) {
+	p.t.Helper()
+	p.step(`act(` + quoted(selector) + `, ` + quoted(text) + `, (e) => (` + expression + `))`)
+}
+
+// run returns the text that a script of the page results in, or promises.
+func (p page) run(script string) string {
+	p.t.Helper()
+	p.await("true")
+	return p.tab.run(script)
+}
+
+// do runs actions of a person.
+func (p page) do(actions ...chromedp.Action[chromedp.Void]) {
+	p.t.Helper()
+	p.await("true")
+	p.perform(actions...)
 }
 
 // see waits until a part of the page has a text.
@@ -124,10 +162,7 @@ func (p page) show(hash string) {
 // press clicks on what has a text: a button, a row, or one of a choice.
 func (p page) press(selector, text string) {
 	p.t.Helper()
-	found := `[...document.querySelectorAll(` + quoted(selector) + `)].find((e) => e.textContent.includes(` +
-		quoted(text) + `))`
-	p.await(`((e) => !!e && !e.disabled)(` + found + `)`) // a disabled button ignores the click
-	p.run(`(` + found + `.click(), "")`)
+	p.act(selector, text, `e.click(), true`)
 }
 
 // checked waits until the server has found nothing wrong with what a form says now.
@@ -145,18 +180,20 @@ func (p page) fill(field, text string) {
 // replace types over what a field holds.
 func (p page) replace(field, text string) {
 	p.t.Helper()
-	p.do(chromedp.Focus(`[data-at="` + field + `"]`))
-	p.run(`(document.activeElement.select(), document.execCommand("insertText", false, ` + quoted(text) + `), "")`)
+	p.act(
+		`[data-at="`+field+`"]`,
+		"",
+		`e.focus(), document.activeElement === e && (e.select(), document.execCommand("insertText", false, `+quoted(
+			text,
+		)+`), true)`,
+	)
 }
 
 // choose selects an option of a select element.
 func (p page) choose(selector, value string) {
 	p.t.Helper()
-	p.await(`!!document.querySelector(` + quoted(selector+` [value="`+value+`"]`) + `)`)
-	p.run(
-		`((e) => (e.value = ` + quoted(value) +
-			`, e.dispatchEvent(new Event("change")), ""))(document.querySelector(` + quoted(selector) + `))`,
-	)
+	p.act(selector, "", `[...e.options].some((o) => o.value === `+quoted(value)+`) &&
+		(e.value = `+quoted(value)+`, e.dispatchEvent(new Event("change")), true)`)
 }
 
 // texts waits until the matching elements have exactly these texts, separated by |.

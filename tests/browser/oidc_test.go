@@ -73,14 +73,17 @@ func TestOIDCRenewal(t *testing.T) {
 
 	second := first.another()
 	var both sync.WaitGroup
-	for _, tab := range []tab{first, second} {
+	for name, b := range map[string]tab{"first tab": first, "second tab": second} {
 		both.Go(func() {
-			want(t, tab.open(shop+"/2"), isAda)
-			want(
-				t,
-				tab.run(`Promise.all(Array.from({length: 8}, () => fetch("/3").then(r => r.status))).then(String)`),
-				"200,200,200,200,200,200,200,200",
-			)
+			t.Run(name, func(t *testing.T) {
+				b.t = t // a step that fails ends its test, which only that test's goroutine can do
+				want(t, b.open(shop+"/2"), isAda)
+				want(
+					t,
+					b.run(`Promise.all(Array.from({length: 8}, () => fetch("/3").then(r => r.status))).then(String)`),
+					"200,200,200,200,200,200,200,200",
+				)
+			})
 		})
 	}
 	both.Wait()
