@@ -77,7 +77,7 @@ type Engine struct {
 	compilerOptions compiler.Options
 
 	dog     *watchdog
-	cache   *otter.Cache[[32]byte, *Program] // the compilations in progress, keyed by contentHash
+	cache   programCache // the compilations in progress, keyed by contentHash
 	garbage collector
 
 	programs *recent[Program]
@@ -92,6 +92,13 @@ type Engine struct {
 
 	poolsMu sync.Mutex
 	pools   []*Pool // pools that may have VMs
+}
+
+// programCache is an [otter.Cache]. With that generic type in a field of Engine, every package that uses this one would
+// compile its 900 methods and helpers again, which takes seconds for each package and each test binary.
+type programCache interface {
+	Get(ctx context.Context, key [32]byte, loader otter.Loader[[32]byte, *Program]) (*Program, error)
+	Invalidate(key [32]byte) (*Program, bool)
 }
 
 // maxPrograms is the number of recently compiled programs that the cache keeps in memory even if they are unused. A
