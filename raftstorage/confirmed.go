@@ -10,7 +10,7 @@ import (
 type confirmed map[string]uint64
 
 // with returns c updated with the applied index of the process identified by nonce. It does not modify c. Nodes that
-// run DGate's first release send no nonce, so their reports are ignored.
+// run DGate 0.1.0 send no nonce, so their reports are ignored.
 func (c confirmed) with(nonce string, applied uint64) confirmed {
 	if nonce == "" || applied <= c[nonce] {
 		return c

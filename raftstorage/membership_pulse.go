@@ -151,7 +151,7 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 		)
 	case first:
 		// This is the first response to say that this process must give up its server ID. Ask again before stopping
-		// raft, because a leader that runs DGate's first release sometimes sets ReplacedBy wrongly.
+		// raft, because a leader that runs DGate 0.1.0 sometimes sets ReplacedBy wrongly.
 		wake(ms.joinNow)
 	case a.ReplacedBy != "":
 		ms.supersede(a.ReplacedBy)

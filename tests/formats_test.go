@@ -117,7 +117,7 @@ func testFormat(t *testing.T, dir, source string) {
 	s.must(json.Unmarshal(text, &want))
 	format, err := strconv.Atoi(filepath.Base(dir))
 	s.must(err)
-	hasPolicies, hasUsage := format >= 2, format >= 3 // see the YAML files
+	hasPolicies, hasUsage, hasDeny := format >= 2, format >= 3, format >= 4 // see the YAML files
 
 	if source == "backup" {
 		s.start()
@@ -149,6 +149,12 @@ func testFormat(t *testing.T, dir, source string) {
 	differ(t, source, want, s.answers())
 	if hasUsage {
 		s.checkFeatures()
+	}
+	if hasDeny {
+		s.checkDeny()
+		if source != "backup" {
+			s.checkCanaryLimits()
+		}
 	}
 	if hasPolicies {
 		s.checkPolicies()
@@ -209,6 +215,7 @@ func writeFormats(t *testing.T, dir string) {
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "resources.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "policies.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "features.yaml"))
+	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "deny.yaml"))
 	s.run(cli, "route", "set", "listed", "tags=edited")
 	s.run(cli, "secret", "create", "greeting", "data=rotated", "tags=s")
 	s.run(cli, "cluster", "snapshot")
@@ -217,10 +224,12 @@ func writeFormats(t *testing.T, dir string) {
 	s.run(cli, "key", "delete", "listed")
 	s.run(
 		cli, "apply", "-f", filepath.Join(dir, "..", "candidate.yaml"), "--canary", "25%,50%,100%", "--step", "1s",
-		"--min-requests", "1000",
+		"--min-requests", "1000", "--max-4xx", "90%", "--strict",
 	)
 	s.awaitLastShare()
+	s.checkCanaryLimits()
 	s.checkFeatures()
+	s.checkDeny()
 	s.checkPolicies()
 	s.checkKeys()
 	for range storedQuotaUsed {

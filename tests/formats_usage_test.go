@@ -78,6 +78,26 @@ func (s *stored) checkFeatures() {
 	s.get("/either", 403, "Authorization", s.bearer("guest"))
 }
 
+// checkDeny checks that what deny.yaml lists takes effect.
+func (s *stored) checkDeny() {
+	s.get("/closed/open", 200)
+	s.get("/closed/door?guard=on", 200)
+	s.get("/closed/door?guard=off", 403)
+	s.get("/literal/a/..%2Fb", 200)
+	s.get("/repeated/aa", 200)
+	s.get("/repeated/a", 404)
+	s.get("/reserved?v=a;b", 200)
+	s.contains(s.get("/.well-known/oauth-protected-resource/mcp", 200), `"scopes_supported":["tools"]`)
+	s.get("/v1/responses/resp_1", 200, "X-API-Key", storedKey)
+}
+
+// checkCanaryLimits checks that the stored canary has its limit on 4xx responses.
+func (s *stored) checkCanaryLimits() {
+	var got candidate.Report
+	s.decode("/candidate", &got)
+	s.equal("the canary's limit on 4xx responses", new(0.9), got.Max4xx)
+}
+
 // use sends the requests that checkUsage and checkStatistics expect.
 func (s *stored) use() {
 	for range 4 {

@@ -72,7 +72,7 @@ func (t *importTarget) identify(ctx context.Context, format, file string, import
 		data, err := t.client.Data(ctx, adminclient.Get(
 			url.Values{"namespace": {t.namespace.Name}, "limit": {"1000"}}, "history",
 		))
-		if resource.CodeOf(err) == resource.NotFound { // the first release has none
+		if resource.CodeOf(err) == resource.NotFound { // release 0.1.0 has none
 			return imports, nil
 		}
 		if err := cmp.Or(err, json.Unmarshal(data, &all)); err != nil {

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestNothingReleasedIsGone compares what is offered with what the first release had. What a later
-// release adds is appended to testdata/released.txt when it is made.
+// TestNothingReleasedIsGone compares what is offered with what the last release had, which is in
+// testdata/released.txt. See "Releases" in CONTRIBUTING.md.
 func TestNothingReleasedIsGone(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs go list")

@@ -70,7 +70,7 @@ func TestParseKEK(t *testing.T) {
 }
 
 // What a key has encrypted can be read however the key is saved, and nobody encrypts it anew: nodes
-// of the first release know each of these forms for another key.
+// of release 0.1.0 know each of these forms for another key.
 func TestFormsOfOneKey(t *testing.T) {
 	const key = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"
 	var utf16 strings.Builder

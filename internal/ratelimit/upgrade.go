@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Format 2, that of the release 8adf29e, derives the keys of a limit from its position in a list of steps. Keys are
+// Format 2, that of release 0.2.0, derives the keys of a limit from its position in a list of steps. Keys are
 // hashes, so its counters cannot be renamed. Instead, the limiter remembers the positions that each limit had, and
 // claims add the counters of those positions to their own. While the cluster has nodes of format 2, all nodes count by
 // position.

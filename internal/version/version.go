@@ -14,6 +14,10 @@ import (
 // Path is that of this module.
 const Path = "github.com/dgate-io/caddy-dgate"
 
+// Release is the number of the newest release in CHANGELOG.md. It is in the source because a build may have neither
+// tags nor a repository.
+const Release = "0.4.0"
+
 // unknown is the version of a build that tells none, as that of a folder without a repository.
 const unknown = "dev"
 
@@ -29,9 +33,11 @@ type Info struct {
 	Commit string
 	// Time is when the commit was made.
 	Time time.Time
+	// Follows is the [Release] that came before this build. It is empty if Version is a tag, which says more.
+	Follows string
 }
 
-// String is for people: "v1.2.3 (0123456789ab, 2006-01-02T15:04:05Z)".
+// String is for people: "v1.2.3 (0123456789ab, 2006-01-02T15:04:05Z)", or "dev (after 1.2.3)".
 func (i Info) String() string {
 	var known []string
 	if i.Commit != "" {
@@ -39,6 +45,9 @@ func (i Info) String() string {
 	}
 	if !i.Time.IsZero() {
 		known = append(known, i.Time.UTC().Format(time.RFC3339))
+	}
+	if i.Follows != "" {
+		known = append(known, "after "+i.Follows)
 	}
 	if len(known) == 0 {
 		return i.Version
@@ -50,7 +59,7 @@ func (i Info) String() string {
 func Get() Info {
 	build, ok := debug.ReadBuildInfo()
 	if !ok {
-		return Info{Version: unknown}
+		return Info{Version: unknown, Follows: Release}
 	}
 	return read(build, checkout)
 }
@@ -75,6 +84,9 @@ func read(build *debug.BuildInfo, checkout string) Info {
 	if info.Commit == "" && module.IsPseudoVersion(plain) {
 		info.Commit, _ = module.PseudoVersionRev(plain)
 		info.Time, _ = module.PseudoVersionTime(plain)
+	}
+	if plain == unknown || module.IsPseudoVersion(plain) {
+		info.Follows = Release
 	}
 	return info
 }

@@ -114,7 +114,7 @@ type node struct {
 	paused bool
 }
 
-// failedInOldShutdown reports whether a response can be the 500 that releases up to 8e8eb89d give while they shut down.
+// failedInOldShutdown reports whether a response can be the 500 that releases up to 0.3.0 give while they shut down.
 func (n *node) failedInOldShutdown(code string) bool {
 	return n.wasOld && code == "internal" && strings.Contains(n.Log(), `"error":"the state is closed"`)
 }

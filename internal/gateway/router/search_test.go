@@ -14,7 +14,7 @@ import (
 )
 
 // testConditions evaluates header('Name'), method('NAME'), {path}.startsWith('/prefix'), {path.id}.contains('value'),
-// their negations with !, and fails for anything else.
+// a {vars.zone} that is unset, their negations with !, and fails for anything else.
 type testConditions struct{}
 
 func (testConditions) Holds(route *Route, r *http.Request, as Reading) (holds bool, repeats int, _ error) {
