@@ -5,7 +5,7 @@ version: "2"
 
 run:
   timeout: 20m
-  build-tags: [deploy, nobadger, nomysql, nopgx] # the last three as in .ci/run, because this replaces -tags
+  build-tags: [deploy]
 
 linters:
   default: none
@@ -111,6 +111,10 @@ linters:
       # Tables and registries that nobody writes to after init, and pools.
       - linters: [gochecknoglobals]
         source: '=\s*(map\[|\[\]|\[\.\.\.\]|\[\d+\]|&?(resource\.)?Kind\{|caddy\.NewUsagePool|sync\.Pool\{|strings\.NewReplacer|template\.Must|reflect\.TypeFor|sync\.Once|func\(\)|methods\{|native\.NewScript)'
+      # Rules are constants, which define also registers.
+      - linters: [gochecknoglobals]
+        path: ^internal/lint/
+        source: '= define\('
       # The rest of them: the registry of kinds, two that init fills, the one clock of a library that
       # has only one, and another name for a value of the standard library.
       - linters: [gochecknoglobals]

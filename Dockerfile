@@ -11,7 +11,7 @@ COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 # The last stage has no shell, so its writable directories are created here.
-RUN GOOS=$TARGETOS GOARCH=$TARGETARCH ./xcaddy.sh && mkdir -p /made/data /made/config /made/srv
+RUN GOOS=$TARGETOS GOARCH=$TARGETARCH ./xcaddy.sh release && mkdir -p /made/data /made/config /made/srv
 
 FROM gcr.io/distroless/static-debian12:nonroot
 COPY --from=build --chown=nonroot:nonroot /made/ /

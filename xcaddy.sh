@@ -3,22 +3,27 @@
 #
 #   ./xcaddy.sh               build
 #   ./xcaddy.sh run [args…]   build if something has changed, then run; without args: run --config Caddyfile.example
+#   ./xcaddy.sh release       build for other machines: static, smaller, and without the paths of this one
+#
+# The first two forms compile with Go's default flags, so that `go test` finds Caddy in the build cache.
 #
 # xcaddy itself is pinned by the `tool` line of go.mod. CADDY_VERSION chooses another Caddy than
 # the one of go.mod; XCADDY_*, GOPROXY, GOOS, GOARCH and the other variables of go and xcaddy pass
 # through. PGO names a profile to optimize for, which takes longer. XCADDY_WITH adds more plugins,
 # separated by spaces, each as `module` or `module=./directory`. XCADDY_OUTPUT builds to another file.
-# XCADDY_MODULE_VERSION is the version that Go records for DGate; a fixed one lets commits share the build cache.
+# XCADDY_MODULE_VERSION is the version that Go records for DGate; with a fixed one, the release builds of different
+# commits share the build cache.
 set -euo pipefail
 
 module=github.com/dgate-io/caddy-dgate
 root=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")" && pwd)
 start=$PWD
+tags=
 
 case ${1:-build} in
-build | run) ;;
+build | run | release) ;;
 *)
-	echo "usage: $0 [build | run [arguments of caddy run]]" >&2
+	echo "usage: $0 [build | release | run [arguments of caddy run]]" >&2
 	exit 2
 	;;
 esac
@@ -32,9 +37,22 @@ case ${XCADDY_OUTPUT:-} in
 esac
 version=${CADDY_VERSION:-$(go list -m -f '{{.Version}}' github.com/caddyserver/caddy/v2)}
 
-# These run here, also when Caddy is built for elsewhere. With the flags of Caddy's build, the
-# standard library is compiled only once.
-here() { env -u GOOS -u GOARCH -u GOARM CGO_ENABLED=0 GOFLAGS=-trimpath "$@"; }
+# xcaddy turns cgo off unless it is told otherwise. Go turns it on if it finds a C compiler, which may lack its headers.
+if [ "${1:-}" = release ]; then
+	export CGO_ENABLED=0 GOFLAGS
+	GOFLAGS="$(go env GOFLAGS) -trimpath"
+	tags=" -tags nobadger,nomysql,nopgx"
+elif [ -z "${CGO_ENABLED:-}" ]; then
+	CGO_ENABLED=$(go env CGO_ENABLED)
+	if [ "$CGO_ENABLED" = 1 ] && ! go build runtime/cgo 2>/dev/null; then
+		echo "xcaddy.sh: the C compiler does not work, so cgo is off; set CGO_ENABLED=0 for go test, too" >&2
+		CGO_ENABLED=0
+	fi
+	export CGO_ENABLED
+fi
+
+# These run here, also when Caddy is built for elsewhere.
+here() { env -u GOOS -u GOARCH -u GOARM "$@"; }
 xcaddy=$(here go tool -n xcaddy)
 if ! checkout=$(here go run -buildvcs=true ./internal/version/print); then
 	echo "xcaddy.sh: the build will not know its version, because of the error above" >&2
@@ -60,22 +78,22 @@ for plugin in ${XCADDY_WITH:-}; do
 	args+=(--with "$plugin")
 done
 
-# The flags are those of xcaddy, the profile that a release is optimized for, and what internal/version
-# cannot find out: that this script builds.
+# These replace xcaddy's own flags, which are those of a release. The linker's flags do not affect the build cache. They
+# tell internal/version what it cannot find out: that this script builds.
 if [ -z "${XCADDY_GO_BUILD_FLAGS:-}" ] && [ "${XCADDY_DEBUG:-}" != 1 ]; then
-	export XCADDY_GO_BUILD_FLAGS="-ldflags '-w -s -X $module/internal/version.checkout=$checkout' -trimpath${PGO:+ -pgo=$PGO} -tags nobadger,nomysql,nopgx"
+	export XCADDY_GO_BUILD_FLAGS="-ldflags '-w -s -X $module/internal/version.checkout=$checkout'${PGO:+ -pgo=$PGO}$tags"
 fi
 
 # current tells whether the build that is there was made in the same way, after the last change.
 made=$root/bin/caddy.made
-how="${args[*]} $(go env GOOS GOARCH | tr '\n' ' ')"
+how="${args[*]} $tags $(go env GOOS GOARCH CGO_ENABLED | tr '\n' ' ')"
 current() {
 	[ -x "$caddy" ] && [ "$(cat -- "$made" 2>/dev/null)" = "$how" ] &&
 		[ -z "$(find "${sources[@]}" -mindepth 1 \( -name .git -o -name bin -o -name docs -o -name examples -o -name tests -o -name tools \) -prune \
 			-o -newer "$caddy" -print -quit)" ]
 }
 
-if [ "${1:-build}" = build ] || ! current; then
+if [ "${1:-build}" != run ] || ! current; then
 	echo "xcaddy.sh: building ${caddy/#$root/.} from Caddy $version and this checkout (some minutes the first time)" >&2
 	mkdir -p -- "$root/bin"
 	# Inside the checkout, so that Go finds commit and time and puts them into the binary.

@@ -30,6 +30,20 @@ jobs:
             bin/logs
             bin/models/*.log
 
+  # govulncheck asks vuln.go.dev, so it is not a step of .ci/run.
+  vulnerabilities:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version: 1.26.x
+          check-latest: true
+          cache: false
+      - run: go build -C tools/govulncheck -o ../../bin/ golang.org/x/vuln/cmd/govulncheck
+      - run: bin/govulncheck ./...
+
   # Network partitions, full disks and the Debian package need root.
   root:
     runs-on: ubuntu-latest

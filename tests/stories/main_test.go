@@ -36,7 +36,14 @@ func buildCLI(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	build := exec.CommandContext(
-		t.Context(), "go", "build", "-buildvcs=false", "-o", dir, "github.com/dgate-io/caddy-dgate/cmd/dgate-cli",
+		t.Context(),
+		"go",
+		"build",
+		"-buildvcs=false",
+		"-ldflags=-s",
+		"-o",
+		dir,
+		"github.com/dgate-io/caddy-dgate/cmd/dgate-cli",
 	)
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
