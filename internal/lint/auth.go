@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/jwt"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
@@ -69,10 +68,15 @@ func (fs *Findings) consumerNames(option string, list []string) {
 
 // Tokens has the options that the policies jwt and oidc share.
 type Tokens struct {
-	Issuer  string
-	Tenants []string
-	Scopes  []string
-	// Claims has the required claims that are written as one string, and ClaimValues the values of the others.
+	Issuer string
+	// FixedIssuer is the issuer without the placeholder for a tenant, which is replaced.
+	FixedIssuer string
+	// Google is true for Google's issuer, and MultiTenant for the shared endpoints of Entra ID.
+	Google, MultiTenant bool
+	Tenants             []string
+	Scopes              []string
+	// Claims has the required claims that are written as one string, and ClaimValues the values of the others. Of
+	// numbers, those are only the ones too large for a float64.
 	Claims      map[string]string
 	ClaimValues map[string][]any
 	Headers     map[string]string
@@ -98,7 +102,7 @@ func (j JWT) Findings() Findings {
 	if j.Resource == "" {
 		f.addIf(emptyList(j.Audience), anyAudience, "audience",
 			"accepts any audience, because audience is an empty list: add entries, or remove it")
-		shared := jwt.IsGoogle(j.Issuer) || jwt.IsMultiTenant(j.Issuer)
+		shared := j.Google || j.MultiTenant
 		f.addIf(j.Audience == nil && !requiresClaims && shared, anyAudience, "audience",
 			"accepts tokens that %s issued for any application: set audience", j.Issuer)
 	}
@@ -173,7 +177,7 @@ func (o OIDC) Findings() Findings {
 		"requests profile and email, because scopes is empty: write [openid] for neither")
 	for _, scope := range o.Scopes {
 		f.addIf(strings.Contains(scope, ","), literalValue, "scopes", "requests %q as one scope: write a list", scope)
-		f.addIf(scope == "offline_access" && (cognito || jwt.IsGoogle(o.Issuer)), ineffectiveScope, "scopes",
+		f.addIf(scope == "offline_access" && (cognito || o.Google), ineffectiveScope, "scopes",
 			"requests the scope offline_access, which this provider does not support: remove it")
 	}
 	return f
@@ -183,13 +187,13 @@ func (o OIDC) Findings() Findings {
 func (t Tokens) unrouted(path string) bool { return t.Place.Routed != nil && !t.Place.Routed(path) }
 
 func (t Tokens) findings() (f Findings) {
-	f.addIf(jwt.IsMultiTenant(t.Issuer) && len(t.Tenants) == 0, unusableIssuer, "issuer",
+	f.addIf(t.MultiTenant && len(t.Tenants) == 0, unusableIssuer, "issuer",
 		"admits nobody, because the issuer is multi-tenant: list the allowed tenant IDs in tenants")
 	f.addIf(strings.Contains(t.Issuer, "/.well-known/"), unusableIssuer, "issuer",
 		"admits nobody, because issuer is the URL of a document: remove /.well-known/ and what follows")
 	f.addIf(strings.Contains(t.Issuer, "*") || strings.Count(t.Issuer, "://") > 1, literalValue, "issuer",
 		"compares the issuer with %q literally: for tokens of several issuers, use the policy auth", t.Issuer)
-	f.fixed(t.Place, "issuer", strings.ReplaceAll(t.Issuer, jwt.TenantPlaceholder, ""))
+	f.fixed(t.Place, "issuer", t.FixedIssuer)
 	f.claims(t)
 	f.claimHeaders(t.Headers)
 	return f
@@ -231,8 +235,7 @@ func (fs *Findings) claims(t Tokens) {
 			case string:
 				fs.fixed(t.Place, field, value)
 			case json.Number:
-				_, large := jwt.NormalizeNumbers(value).(string)
-				fs.addIf(large, claimValue, field,
+				fs.Add(claimValue, field,
 					"has the number %s in %s, which JSON tools such as the console round: put it in quotes", value,
 					field)
 			}

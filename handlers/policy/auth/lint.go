@@ -3,8 +3,11 @@ package auth
 import (
 	"cmp"
 	"encoding/json"
+	"slices"
+	"strings"
 
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/jwt"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
@@ -14,10 +17,10 @@ func (j *JWT) Lint(where policy.LintContext) []string { return j.Findings(where)
 // Findings returns the warnings of Lint with their rules.
 func (j *JWT) Findings(where policy.LintContext) lint.Findings {
 	advice := lint.JWT{
-		Tokens: lint.Tokens{
-			Issuer: j.Issuer, Tenants: j.Tenants, Scopes: j.Scopes, Headers: j.Headers,
+		Tokens: withIssuer(j.Issuer, lint.Tokens{
+			Tenants: j.Tenants, Scopes: j.Scopes, Headers: j.Headers,
 			Claims: j.Claims, ClaimValues: decodeClaims(j.ClaimValues), Place: placeOf(j.env, where),
-		},
+		}),
 		Audience: j.Audience, Resource: j.Resource, JWKS: j.JWKS, Key: j.Key, Cookie: j.Cookie,
 	}
 	if p, _ := newProtectedResource(j); p != nil { // Provision reports the error
@@ -32,24 +35,39 @@ func (o *OIDC) Lint(where policy.LintContext) []string { return o.Findings(where
 // Findings returns the warnings of Lint with their rules.
 func (o *OIDC) Findings(where policy.LintContext) lint.Findings {
 	return lint.OIDC{
-		Tokens: lint.Tokens{
-			Issuer: o.Issuer, Tenants: o.Tenants, Scopes: o.Scopes, Headers: o.Headers,
+		Tokens: withIssuer(o.Issuer, lint.Tokens{
+			Tenants: o.Tenants, Scopes: o.Scopes, Headers: o.Headers,
 			Claims: o.Claims, ClaimValues: decodeClaims(o.ClaimValues), Place: placeOf(o.env, where),
-		},
+		}),
 		ClientID: o.ClientID, LoggedOut: o.LoggedOut, Params: o.Params,
 		WantsLogout: o.Logout != "" || o.LoggedOut != "",
 		Callback:    cmp.Or(o.Callback, defaultCallback), Logout: cmp.Or(o.Logout, defaultLogout),
 	}.Findings()
 }
 
+// withIssuer adds what is known about an issuer. Package lint cannot ask package jwt, which dgate-cli does not link.
+func withIssuer(issuer string, t lint.Tokens) lint.Tokens {
+	t.Issuer, t.FixedIssuer = issuer, strings.ReplaceAll(issuer, jwt.TenantPlaceholder, "")
+	t.Google, t.MultiTenant = jwt.IsGoogle(issuer), jwt.IsMultiTenant(issuer)
+	return t
+}
+
 func placeOf(env *policy.Env, where policy.LintContext) lint.Place {
 	return lint.Place{Site: env == nil || env.Site, Routed: where.Routed}
 }
 
+// decodeClaims returns the values of claims, without the numbers that a float64 holds exactly.
 func decodeClaims(claims map[string]json.RawMessage) map[string][]any {
 	decoded := make(map[string][]any, len(claims))
 	for name, data := range claims {
-		decoded[name] = decodeValues(data)
+		decoded[name] = slices.DeleteFunc(decodeValues(data), func(value any) bool {
+			number, isNumber := value.(json.Number)
+			if !isNumber {
+				return false
+			}
+			_, large := jwt.NormalizeNumbers(number).(string)
+			return !large
+		})
 	}
 	return decoded
 }
