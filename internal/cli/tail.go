@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -43,12 +44,7 @@ and counted. With --since, the failed requests that the nodes have kept come fir
 				if !show.json {
 					show.hints = s.stderr
 				}
-				var err error
-				for show.reconnect = true; show.reconnect && err == nil; {
-					show.reconnect = false
-					_, err = client.Download(cmd.Context(), adminclient.Get(query, "tail"), show)
-					query.Del("since") // those were shown
-				}
+				err := followTail(cmd.Context(), client, query, show)
 				if cmd.Context().Err() != nil {
 					return nil // that is how it ends
 				}
@@ -62,6 +58,37 @@ and counted. With --since, the failed requests that the nodes have kept come fir
 		&since, "since", "", "first show the failed requests since this time: a `duration` such as 1h, or RFC 3339",
 	)
 	return cmd
+}
+
+// How often, and how far apart, tail tries to connect again after a reload.
+const (
+	tailReconnects     = 10
+	tailReconnectPause = 200 * time.Millisecond
+)
+
+// followTail shows the stream of events, and opens a new one whenever a reload ends it. For a moment after a reload,
+// Caddy's old listener can still accept a connection and then close it, so a reconnection that gets no response is
+// repeated.
+func followTail(ctx context.Context, client *adminclient.Client, query url.Values, show *tailLines) error {
+	for triesLeft := 0; ; {
+		show.reconnect = false
+		_, err := client.Download(ctx, adminclient.Get(query, "tail"), show)
+		query.Del("since") // those were shown
+		_, noResponse := errors.AsType[*url.Error](err)
+		switch {
+		case show.reconnect:
+			triesLeft = tailReconnects
+		case noResponse && triesLeft > 1:
+			triesLeft--
+			select {
+			case <-time.After(tailReconnectPause):
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		default:
+			return err
+		}
+	}
 }
 
 // tailLines writes the batches that the server sends, a line for each event.

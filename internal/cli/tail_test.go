@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -44,6 +45,26 @@ func TestTail(t *testing.T) {
 `, "waiting for requests; press Ctrl+C to stop\n"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
+	}
+}
+
+// The first connection after a reload can reach the old listener, which closes it without a response.
+func TestTailReconnectsPastOldListener(t *testing.T) {
+	var requests atomic.Int32
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("X-DGate-Index", "1")
+		switch requests.Add(1) {
+		case 1:
+			_ = json.NewEncoder(w).Encode(map[string]bool{"reconnect": true})
+		case 2:
+			panic(http.ErrAbortHandler)
+		default:
+			_ = json.NewEncoder(w).Encode(tail.Batch{Missed: 7})
+		}
+	}))
+	defer srv.Close()
+	if got := (&shell{url: srv.URL, dir: t.TempDir()}).run(t, "tail"); got.Code != 0 || got.Stdout != "… 7 more\n" {
+		t.Errorf("%+v", got)
 	}
 }
 
