@@ -34,7 +34,7 @@ func TestNoPackageSearchesConditions(t *testing.T) {
 		switch {
 		case err != nil:
 			return err
-		case slices.Contains([]string{".git", "bin", "node_modules", "tests"}, entry.Name()):
+		case entry.IsDir() && slices.Contains([]string{".git", "bin", "node_modules", "tests"}, entry.Name()):
 			return fs.SkipDir
 		case !strings.HasSuffix(name, ".go"), strings.HasSuffix(name, "_test.go"):
 			return nil
