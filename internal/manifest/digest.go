@@ -23,7 +23,7 @@ func Digest(patterns []string, bundles *npm.Cache) string {
 	}
 	files, err := Reader{MaxSize: MaxExport, Bundles: bundles}.Read(patterns)
 	objs := files.Resources
-	if err != nil || len(objs) == 0 {
+	if err != nil || len(objs) == 0 && files.Project == "" {
 		return ""
 	}
 	h := sha256.New()

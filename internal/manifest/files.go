@@ -100,6 +100,9 @@ func isOther(trees []*yaml.Node) bool {
 			keys = keys || !isNull(tree)
 			continue
 		}
+		if onlyProject(tree) {
+			return false
+		}
 		openAPI := isOpenAPI(tree)
 		for i := 0; i+1 < len(tree.Content); i += 2 {
 			key, value := tree.Content[i].Value, target(tree.Content[i+1])

@@ -31,6 +31,7 @@ type loader struct {
 	sources []payloadFile // the modules among objs that have a payloadFile
 	passed  []string
 	missing []string // placeholders without a value
+	project declaration
 	errs    []*Error
 }
 
@@ -106,6 +107,9 @@ func (l *loader) document(node *yaml.Node) {
 		key, list := node.Content[i], target(node.Content[i+1])
 		kind, ok := resource.ByName(key.Value)
 		switch {
+		case key.Value == projectKey:
+			l.declareProject(key.Line, list)
+			continue
 		case !ok || key.Value != kind.Plural:
 			l.fail(
 				key.Line, "%q is not a kind of resource%s", key.Value,

@@ -1,5 +1,6 @@
 // Package manifest reads resource files: YAML or JSON with a list of resources per kind.
 //
+//	project: shop
 //	services:
 //	  - name: users
 //	    urls: [http://localhost:9000]
@@ -74,6 +75,8 @@ type Reader struct {
 
 // Files is what resource files have.
 type Files struct {
+	// Project is the [resource.ProjectID] that they declare, or "". Each of the resources has it too.
+	Project string
 	// Resources are in dependency order.
 	Resources Resources
 	// Kinds are the names of the kinds that there is a list of, even an empty one.
@@ -101,6 +104,7 @@ func (r Reader) Read(patterns []string) (Files, error) {
 		l.load(file)
 	}
 	l.bundle()
+	l.joinProject()
 	if err := errors.Join(together(l.errs, func(e *Error) string { return e.Err.Error() })...); err != nil {
 		return Files{}, err
 	}
@@ -109,7 +113,7 @@ func (r Reader) Read(patterns []string) (Files, error) {
 	}
 	slices.SortStableFunc(l.objs, func(a, b Resource) int { return order(a) - order(b) })
 	slices.Sort(l.missing)
-	return Files{l.objs, l.kinds, unmatched, l.passed, slices.Compact(l.missing)}, nil
+	return Files{l.project.id, l.objs, l.kinds, unmatched, l.passed, slices.Compact(l.missing)}, nil
 }
 
 // Resource is a resource and where it was listed, as file:line.

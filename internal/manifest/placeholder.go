@@ -34,6 +34,9 @@ func (l *loader) expand(kind *resource.Kind, node *yaml.Node, fields []member) (
 	if l.reader.Env == nil {
 		return fields, true
 	}
+	if kind.Credential && !literal {
+		l.notePlainCredentials(kind, node, fields)
+	}
 	ok = true
 	var unknown []*resource.Field
 	for i := range fields {
@@ -56,6 +59,7 @@ func (l *loader) expand(kind *resource.Kind, node *yaml.Node, fields []member) (
 }
 
 // literalKey is the key of a resource that turns off placeholders, except in secrets, keys and certificates.
+// In a project, it also allows the text of a credential to be in the file.
 const literalKey = "literal"
 
 func takesPlaceholders(f *resource.Field) bool {

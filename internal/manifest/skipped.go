@@ -48,10 +48,13 @@ func Unread(patterns []string) (note string) {
 // lookalike matches the names of other programs' files that have the key services or routes.
 var lookalike = regexp.MustCompile(`^((docker-)?compose([.-].+)?\.ya?ml|(vercel|wrangler)\.json)$`)
 
-// onlyLists reports whether a file has lists of resources, and nothing else.
+// onlyLists reports whether a file has lists of resources, and nothing else but their project.
 func onlyLists(trees []*yaml.Node) (found bool) {
 	for _, tree := range trees {
 		for pair := range slices.Chunk(tree.Content, 2) {
+			if pair[0].Value == projectKey {
+				continue
+			}
 			if tree.Kind != yaml.MappingNode || !slices.Contains(plurals(), pair[0].Value) ||
 				target(pair[1]).Kind == yaml.MappingNode {
 				return false

@@ -21,6 +21,8 @@ import (
 type Writer struct {
 	// JSON is written instead of YAML.
 	JSON bool
+	// Project, if set, is declared at the top.
+	Project string
 	// File, if set, is called with the content of each field that may be in a file of its own. The
 	// name has slashes, and is relative to the resource file.
 	File func(name string, content []byte) error
@@ -93,8 +95,29 @@ func (e *Encoder) Encode(obj resource.Object) (err error) {
 	if err != nil {
 		return err
 	}
+	if previous == nil {
+		if item, err = e.withProject(item); err != nil {
+			return err
+		}
+	}
 	_, err = e.out.Write(item)
 	return err
+}
+
+// withProject adds the declaration of the project to the beginning of a file.
+func (e *Encoder) withProject(beginning []byte) ([]byte, error) {
+	switch {
+	case e.writer.Project == "":
+		return beginning, nil
+	case e.writer.JSON:
+		return fmt.Appendf(nil, "{\n  %q: %q,%s", projectKey, e.writer.Project, beginning[len("{"):]), nil
+	}
+	tree, err := YAML(object([]member{{projectKey, jsonOf(e.writer.Project)}}))
+	if err != nil {
+		return nil, err
+	}
+	line, err := EncodeYAML(tree)
+	return append(line, beginning...), err
 }
 
 // yamlItem renders a list item, and before it the key of the list if the previous item is of another kind.
@@ -128,6 +151,8 @@ func jsonItem(previous, kind *resource.Kind, item json.RawMessage) ([]byte, erro
 // Close ends the file. It does not close the underlying writer.
 func (e *Encoder) Close() (err error) {
 	switch {
+	case e.kind == nil && e.writer.Project != "":
+		_, err = fmt.Fprintf(e.out, "{%q: %q}\n", projectKey, e.writer.Project)
 	case e.kind == nil:
 		_, err = io.WriteString(e.out, "{}\n")
 	case e.writer.JSON:

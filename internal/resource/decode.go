@@ -45,6 +45,9 @@ func Decode(kind *Kind, data []byte, mode Mode) (Object, error) {
 	for _, m := range members {
 		field := kind.field(m.name, mode)
 		switch {
+		case m.name == "project" && mode == InFile && typed:
+			errs = append(errs, Invalid(m.name, "", "belongs at the top level of the file, beside the lists"))
+			continue
 		case field == nil && mode != Lenient && !isMeta(m.name):
 			errs = append(errs, Invalid(m.name, "", "is not a field of %s%s", kind.Name, suggest(kind, m.name, mode)))
 			unknown = true
@@ -96,6 +99,7 @@ func DecodeStored(kind *Kind, data []byte) (Object, error) {
 	if err := json.Unmarshal(data, obj); err != nil {
 		return nil, fmt.Errorf("stored %s: %w", kind.Name, err)
 	}
+	obj.Metadata().Project = ProjectOf(data)
 	if apart, ok := obj.(storedApart); ok {
 		if err := apart.fromStored(data); err != nil {
 			return nil, fmt.Errorf("stored %s: %w", kind.Name, err)
@@ -111,13 +115,18 @@ type storedApart interface {
 	fromStored(data []byte) error
 }
 
-// Encode writes the fields of a resource, without metadata: equal resources give equal bytes.
+// Encode writes the fields of a resource and its project: equal resources give equal bytes.
 // Secret fields are written as they are.
 func Encode(obj Object) ([]byte, error) {
+	var fields any = obj
 	if apart, ok := obj.(storedApart); ok {
-		return PlainJSON(apart.toStored())
+		fields = apart.toStored()
 	}
-	return PlainJSON(obj)
+	data, err := PlainJSON(fields)
+	if project := obj.Metadata().Project; project != "" && err == nil {
+		data = append(data[:len(data)-1], ProjectMark(project)...)
+	}
+	return data, err
 }
 
 // EncodeRequest writes the fields of a resource for a server, secret ones as they are. The version
@@ -130,7 +139,7 @@ func EncodeRequest(obj Object) ([]byte, error) {
 	return append(data[:len(data)-1], `,"version":0}`...), nil
 }
 
-// Marshal writes a resource as clients see it: its fields, secret ones redacted, then createdAt,
+// Marshal writes a resource as clients see it: its fields, secret ones redacted, then project, createdAt,
 // updatedAt and version.
 func Marshal(obj Object) ([]byte, error) {
 	data, err := PlainJSON(redact(obj))
@@ -139,10 +148,11 @@ func Marshal(obj Object) ([]byte, error) {
 	}
 	meta := obj.Metadata()
 	tail, err := PlainJSON(struct {
+		Project   string    `json:"project,omitempty"`
 		CreatedAt time.Time `json:"createdAt"`
 		UpdatedAt time.Time `json:"updatedAt"`
 		Version   uint64    `json:"version"`
-	}{meta.CreatedAt.UTC(), meta.UpdatedAt.UTC(), meta.Version})
+	}{meta.Project, meta.CreatedAt.UTC(), meta.UpdatedAt.UTC(), meta.Version})
 	if err != nil {
 		return nil, err
 	}
@@ -247,7 +257,9 @@ func (k *Kind) FieldByName(name string) (*Field, bool) {
 }
 
 // isMeta tells the fields that we add on output, so that what was read can be sent back.
-func isMeta(name string) bool { return name == "createdAt" || name == "updatedAt" || name == "version" }
+func isMeta(name string) bool {
+	return slices.Contains([]string{"project", "createdAt", "updatedAt", "version"}, name)
+}
 
 func alsoAs(first, second string) string {
 	if first == second {

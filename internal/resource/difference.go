@@ -25,7 +25,7 @@ type Difference struct {
 	Lines string `json:"lines,omitempty"`
 }
 
-// Differences compares the fields of two resources of one kind, in their order.
+// Differences compares the fields of two resources of one kind, in their order, and then their projects.
 func Differences(before, after Object) ([]Difference, error) {
 	var all []Difference
 	for _, f := range MustKind(before.Key().Kind).Fields {
@@ -54,6 +54,9 @@ func Differences(before, after Object) ([]Difference, error) {
 			d.Lines = codeDifference(text, b.([]byte))
 		}
 		all = append(all, d)
+	}
+	if was, is := before.Metadata().Project, after.Metadata().Project; was != is {
+		all = append(all, Difference{Field: "project", Old: []byte(`"` + was + `"`), New: []byte(`"` + is + `"`)})
 	}
 	return all, nil
 }

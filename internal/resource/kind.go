@@ -144,6 +144,8 @@ type Meta struct {
 	UpdatedAt time.Time
 	// Version is the store's revision (its raft index) of the last change.
 	Version uint64
+	// Project is the [ProjectID] of the project that owns the resource, or "".
+	Project string
 }
 
 // Metadata implements [Object] for the structs that embed Meta.

@@ -25,6 +25,9 @@ var RepeatCount = regexp.MustCompile(`\{\d+(,\d*)?\}`)
 // would ignore the fields that it does not know.
 func (k *Kind) LevelOf(data []byte) int {
 	level := max(k.Level, 1)
+	if ProjectOf(data) != "" {
+		level = max(level, levelProjects)
+	}
 	// Fast path: fields with a level are omitted when unset, so most resources need no decoding.
 	if !slices.ContainsFunc(k.Fields, func(f Field) bool {
 		return f.Level > 0 && bytes.Contains(data, []byte(`"`+f.Name+`"`))

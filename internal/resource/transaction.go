@@ -23,6 +23,8 @@ type Revision struct {
 	Key  map[string]string `json:"key"`
 	// Action is one of created, changed and deleted.
 	Action string `json:"action"`
+	// Project owned the resource after the transaction, or before a deletion; only of one transaction.
+	Project string `json:"project,omitempty"`
 	// Fields are those with other values than before; only of one transaction.
 	Fields []Difference `json:"fields,omitempty"`
 	// Unknown tells that the values are not kept any more.

@@ -61,6 +61,8 @@ const (
 	LevelDeny = 14
 	// LevelFindings adds "strictAll" and "ignore" to candidates.
 	LevelFindings = 15
+	// LevelProjects adds the project of a resource, which older versions would drop when they update it.
+	LevelProjects = 15
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data.

@@ -37,7 +37,8 @@ func (r Record) Object() (resource.Object, error) {
 	if err != nil {
 		return nil, err
 	}
-	*obj.Metadata() = resource.Meta{CreatedAt: r.CreatedAt, UpdatedAt: r.UpdatedAt, Version: r.Version}
+	meta := obj.Metadata()
+	meta.CreatedAt, meta.UpdatedAt, meta.Version = r.CreatedAt, r.UpdatedAt, r.Version
 	return obj, nil
 }
 

@@ -21,7 +21,10 @@ func File() ([]byte, error) {
 	if err := s.DefineSteps(); err != nil {
 		return nil, err
 	}
-	lists := Schema{}
+	lists := Schema{"project": described(
+		Schema{"type": "string"},
+		"Name of the project that owns the resources of this file, and of the files that are read with it.", "",
+	)}
 	for _, kind := range resource.All {
 		lists[kind.Plural] = described(nullable(Array(s.Resource(kind))), kind.Help, "")
 	}
@@ -34,7 +37,10 @@ func File() ([]byte, error) {
 }
 
 func (s *Set) metadata() Schema {
-	return Schema{"createdAt": s.Output(time.Time{}), "updatedAt": s.Output(time.Time{}), "version": s.Output(0)}
+	return Schema{
+		"project": s.Output(""), "version": s.Output(0),
+		"createdAt": s.Output(time.Time{}), "updatedAt": s.Output(time.Time{}),
+	}
 }
 
 // Stored describes a resource in a response, with types that let a generated client send it back.

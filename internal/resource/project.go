@@ -1,0 +1,56 @@
+package resource
+
+import (
+	"bytes"
+	"cmp"
+	"strings"
+)
+
+// levelProjects introduced [Meta.Project].
+const levelProjects = 15
+
+// ProjectID returns the identity of the project that files declare when they are read with a default namespace, so
+// that the same files can be applied to staging and to production. It is "staging/shop" for the project shop in the
+// namespace staging, and "shop" in the namespace default. A declaration that includes a namespace keeps it.
+func ProjectID(declared, namespace string) (string, error) {
+	name := declared
+	if before, after, qualified := strings.Cut(declared, "/"); qualified {
+		namespace, name = before, after
+	} else if namespace == "" {
+		namespace = DefaultNamespace
+	}
+	if err := cmp.Or(checkName("project", name), checkName("project", namespace)); err != nil {
+		return "", err
+	}
+	if namespace == DefaultNamespace {
+		return name, nil
+	}
+	return namespace + "/" + name, nil
+}
+
+// projectMember begins the last member of a stored resource that has a project. Because the project is part of the
+// stored data, backups, candidates and the history keep it without knowing about it.
+const projectMember = `,"project":"`
+
+// ProjectMark returns the bytes that [Encode] writes at the end of each member of a project.
+func ProjectMark(project string) []byte { return []byte(projectMember + project + `"}`) }
+
+// ProjectOf returns the project of a resource that [Encode] wrote, or "". It reads only the end of the data.
+func ProjectOf(data []byte) string {
+	const longest = len(projectMember) + 2*MaxNameLength + len(`/"}`)
+	end, isString := bytes.CutSuffix(data[max(len(data)-longest, 0):], []byte(`"}`))
+	value := bytes.LastIndexByte(end, '"') + 1
+	if !isString || !bytes.HasSuffix(end[:value], []byte(projectMember)) {
+		return ""
+	}
+	return string(end[value:])
+}
+
+// InProject returns obj as a member of a project, or of none. It does not modify obj.
+func InProject(obj Object, project string) Object {
+	if obj.Metadata().Project != project {
+		obj = Clone(obj)
+		obj.Metadata().Project = project
+	}
+	return obj
+}
