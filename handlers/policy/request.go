@@ -3,10 +3,9 @@ package policy
 import (
 	"net/http"
 
-	"github.com/caddyserver/caddy/v2"
-
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/identity"
 )
 
 // ClientIP returns the client's IP address, as Caddy determines it with trusted_proxies.
@@ -21,43 +20,20 @@ func PathParam(r *http.Request, name string) string {
 }
 
 // User returns the ID of the user or consumer that an earlier step has authenticated, or "".
-func User(r *http.Request) string {
-	repl, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
-	if !ok {
-		return ""
-	}
-	id, _ := repl.GetString("http.auth.user.id")
-	return id
-}
+func User(r *http.Request) string { return request.IdentityOf(r).Subject }
 
 // Authenticate records that a handler has verified the identity of a request. The claims replace those of an earlier
 // step, as ctx.claims in modules and as the placeholders {http.auth.user.*}. The claim "sub" is the user's ID, by which
 // rate limits count. Caches keep the responses for different claims apart.
 func Authenticate(r *http.Request, verifier Handler, claims map[string]string) {
-	repl, _ := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
-	all := make(userClaims, len(claims))
+	all := make(identity.Claims, len(claims))
 	for name, value := range claims {
 		all[name] = value
-		if repl != nil {
-			// a static value, such as the plan of an API key, would hide the claim
-			repl.Delete("http.auth.user." + name)
-		}
 	}
-	if repl != nil {
-		repl.Set("http.auth.user.id", claims["sub"])
+	if tags, ok := claims["tags"]; ok { // a list, like the tags of a consumer
+		all["tags"] = identity.Words(tags)
 	}
-	state := request.StateOf(r)
-	state.Authenticated(verifier)
-	state.State.Claims, state.User = all, all
-}
-
-// userClaims has only string values.
-type userClaims map[string]any
-
-// Placeholder implements [request.Placeholders]. A missing claim is the empty string.
-func (c userClaims) Placeholder(name string) (any, bool) {
-	value, _ := c[name].(string)
-	return value, true
+	request.SetIdentity(r, verifier, identity.OfUser(all))
 }
 
 // OtherLabel replaces the label values of a route's counter beyond the first 50.

@@ -48,8 +48,8 @@ func (e *Env) ReportUsage(r *http.Request, u Usage) {
 		claim.Mode, claim.Cost = ratelimit.Charge, u.Input+u.Output
 		rehearsal.Decide(ctx, e.Limiter, &claim)
 	}
-	if state.State.Consumer != nil && rehearsal.Of(ctx) == nil {
-		e.Limiter.AddUsage(state.Namespace, state.ConsumerName(), ratelimit.ModelUsage{
+	if consumer := state.State.Identity.Consumer; consumer != nil && rehearsal.Of(ctx) == nil {
+		e.Limiter.AddUsage(state.Namespace, consumer.Name, ratelimit.ModelUsage{
 			Model: u.Model, Input: int64(u.Input), Cached: int64(u.Cached), Output: int64(u.Output),
 		})
 	}

@@ -108,10 +108,10 @@ func (f *frame) options() goja.Value {
 // hooks.
 func (f *frame) claims() goja.Value {
 	if f.claimsObj == nil {
-		if f.s.info.State.Claims == nil {
+		if f.s.info.State.Identity.Claims == nil {
 			return goja.Undefined()
 		}
-		f.claimsObj = f.parsed(json.Marshal(f.s.info.State.Claims))
+		f.claimsObj = f.parsed(json.Marshal(f.s.info.State.Identity.Claims))
 	}
 	return f.claimsObj
 }
@@ -119,10 +119,10 @@ func (f *frame) claims() goja.Value {
 // consumer returns the request's consumer, or null if it is unknown.
 func (f *frame) consumer() goja.Value {
 	if f.consumerObj == nil {
-		if f.s.info.State.Consumer == nil {
+		if f.s.info.State.Identity.Consumer == nil {
 			return goja.Null()
 		}
-		f.consumerObj = f.parsed(f.s.info.State.Consumer, nil)
+		f.consumerObj = f.parsed(f.s.info.State.Identity.Consumer.JSON, nil)
 	}
 	return f.consumerObj
 }

@@ -5,15 +5,14 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/identity"
 )
 
 // State is shared by all scripts that run for a request, one at a time, across modules. The zero value is ready to
 // use.
 type State struct {
-	// Claims backs ctx.claims. It holds the claims of the last verified token, or nil.
-	Claims map[string]any
-	// Consumer is the JSON behind ctx.consumer, or nil.
-	Consumer []byte
+	// Identity backs ctx.claims and ctx.consumer.
+	Identity identity.Identity
 
 	// Failure is the first error from a hook, or nil. It stays set even if another hook then responds.
 	Failure error

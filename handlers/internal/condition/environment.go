@@ -129,12 +129,6 @@ func (cc *Compiler) precompileMatcher(node interpreter.Interpretable) (interpret
 	), err
 }
 
-// tokenClaims has the claims that a placeholder's string cannot represent.
-type tokenClaims interface {
-	Opaque(name string) string
-	List(name string) []string
-}
-
 // input is a request as CEL sees it: both the set of variables and the value of the only one.
 type input struct{ r *http.Request }
 
@@ -144,9 +138,7 @@ func (in input) placeholder(key string) any {
 	}
 	value, _ := in.r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Get(key)
 	if name, ofUser := strings.CutPrefix(key, "http.auth.user."); ofUser && value == "" {
-		if claims, ok := request.StateOf(in.r).User.(tokenClaims); ok {
-			return claims.Opaque(name)
-		}
+		return request.StateOf(in.r).State.Identity.Claims.Opaque(name)
 	}
 	return value
 }
@@ -158,7 +150,7 @@ func (in input) list(key string) []string {
 		return nil
 	}
 	name, ofUser := strings.CutPrefix(key, "http.auth.user.")
-	if claims, ok := request.StateOf(in.r).User.(tokenClaims); ok && ofUser {
+	if claims := request.StateOf(in.r).State.Identity.Claims; claims != nil && ofUser {
 		// unless a key's consumer takes precedence
 		if items := claims.List(name); strings.Join(items, " ") == text || claims.Opaque(name) == text {
 			return items

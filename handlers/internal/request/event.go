@@ -1,14 +1,11 @@
 package request
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"strconv"
 
-	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
@@ -36,12 +33,10 @@ func (s *State) Describe(e *tail.Event, r *http.Request, err error) (query strin
 	if s.InCanary {
 		e.Canary = *s.Canary
 	}
-	if s.State.Consumer != nil {
-		e.Consumer = consumerName(s.State.Consumer)
-	} else if e.Consumer = s.Field(KeyOwnerField); s.verified != 0 {
-		if repl, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
-			e.User, _ = repl.GetString("http.auth.user.id")
-		}
+	if who := s.State.Identity; who.Consumer != nil {
+		e.Consumer = who.Consumer.Name
+	} else {
+		e.Consumer, e.User = s.Field(KeyOwnerField), who.Subject
 	}
 	return query
 }
@@ -69,19 +64,4 @@ func (s *State) StoredReason(reason string, err error, m *gateway.Match, query s
 		return m.ScriptReason(failed)
 	}
 	return traffic.Redact(reason, query, header)
-}
-
-// ConsumerName returns the name of the consumer, which the request must have.
-func (s *State) ConsumerName() string { return consumerName(s.State.Consumer) }
-
-// consumerName returns the name in the JSON of a consumer, which is its first member as the store writes it.
-func consumerName(data []byte) string {
-	if rest, ok := bytes.CutPrefix(data, []byte(`{"name":"`)); ok {
-		if name, _, ok := bytes.Cut(rest, []byte(`"`)); ok && bytes.IndexByte(name, '\\') < 0 {
-			return string(name)
-		}
-	}
-	var consumer struct{ Name string }
-	_ = json.Unmarshal(data, &consumer) // it has no name then
-	return consumer.Name
 }

@@ -4,14 +4,59 @@ import (
 	"encoding/json"
 	"hash/maphash"
 	"net/http"
+	"strings"
+
+	"github.com/caddyserver/caddy/v2"
+
+	"github.com/dgate-io/caddy-dgate/internal/identity"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 var identitySeed = maphash.MakeSeed() //nolint:gochecknoglobals // it never changes
 
-// Authenticated records that a handler, given as a pointer, has verified a credential. The handler must call it before
-// it sets the claims or the consumer.
-func (s *State) Authenticated(verifier any) {
-	s.verified, s.Realm = combine(s.Identity(), maphash.Comparable(identitySeed, verifier))|1, nil
+const userID = policyinfo.UserPrefix + "id"
+
+// SetIdentity records that a handler, given as a pointer, has verified a credential. Nothing else writes the identity
+// of a request. A user keeps the consumer of an earlier API key, and a consumer the claims of an earlier user.
+func SetIdentity(r *http.Request, verifier any, who identity.Identity) {
+	if repl, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
+		setUserPlaceholders(repl, who)
+	}
+	s := StateOf(r)
+	s.verified = combine(s.IdentityHash(), maphash.Comparable(identitySeed, verifier)) | 1
+	if who.Claims == nil {
+		who.Claims = s.State.Identity.Claims
+	}
+	if who.Consumer == nil {
+		who.Consumer = s.State.Identity.Consumer
+	}
+	s.State.Identity = who
+}
+
+// setUserPlaceholders updates {http.auth.user.*}. Claims are looked up on demand, so a later token replaces them all.
+// Static values, such as the plan of an API key, stay unless the token has a claim of the same name.
+func setUserPlaceholders(repl *caddy.Replacer, who identity.Identity) {
+	for claim, value := range who.Claims {
+		if _, isObject := value.(map[string]any); value != nil && !isObject {
+			repl.Delete(policyinfo.UserPrefix + claim)
+		}
+	}
+	repl.Set(userID, who.Subject)
+	if c := who.Consumer; c != nil {
+		repl.Set(policyinfo.UserPrefix+"plan", c.Plan)
+		repl.Set(policyinfo.UserPrefix+"key", c.Key)
+		repl.Set(policyinfo.UserPrefix+"tags", strings.Join(c.Tags, " "))
+	}
+}
+
+// IdentityOf returns the identity of a request. Caddy's own authentication, such as basic_auth, sets only the
+// placeholder {http.auth.user.id}, so the subject is read from there.
+func IdentityOf(r *http.Request) identity.Identity {
+	who := StateOf(r).State.Identity
+	if repl, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
+		who.Subject, _ = repl.GetString(userID)
+	}
+	return who
 }
 
 // AddIdentity makes the named headers a part of the identity, such as those that forward_auth has copied.
@@ -29,13 +74,17 @@ func (s *State) AddIdentity(header http.Header, names []string) {
 	}
 }
 
-// Identity returns a keyed hash of all verified claims and consumers and of the handlers that verified them, or 0 for
-// an anonymous request. Names alone do not identify a user: they are optional, and unique only for one issuer.
-func (s *State) Identity() uint64 {
+// IdentityHash returns a keyed hash of all verified claims and consumers and of the handlers that verified them, or 0
+// for an anonymous request. Names alone do not identify a user: they are optional, and unique only for one issuer.
+func (s *State) IdentityHash() uint64 {
 	if s.verified == 0 {
 		return 0
 	}
-	return combine(s.verified, combine(hashClaim(s.State.Claims), maphash.Bytes(identitySeed, s.State.Consumer)))
+	sum := hashClaim(map[string]any(s.State.Identity.Claims))
+	if c := s.State.Identity.Consumer; c != nil {
+		sum = combine(sum, maphash.Bytes(identitySeed, c.JSON))
+	}
+	return combine(s.verified, sum)
 }
 
 func combine(a, b uint64) uint64 { return maphash.Comparable(identitySeed, [2]uint64{a, b}) }

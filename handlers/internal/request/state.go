@@ -25,11 +25,7 @@ type State struct {
 	Reason string              // why it rejected the request, or ""
 	Stats  *gateway.RouteStats // nil without a route
 
-	User  Placeholders // {http.auth.user.*} by the name after that prefix, or nil
 	Proxy Placeholders // {http.reverse_proxy.*} on the fast path, or nil
-
-	// Realm tells users of the same name apart, where one step accepts several issuers. It is nil otherwise.
-	Realm *string
 
 	Canary   *string // the ID of the running canary, or nil
 	InCanary bool    // whether the canary serves this request
@@ -169,8 +165,11 @@ func (s *State) placeholder(key string) (any, bool) {
 	if name, ok := strings.CutPrefix(key, "http.dgate."); ok {
 		return s.Field(name), true
 	}
-	if name, ok := strings.CutPrefix(key, "http.auth.user."); ok && s.User != nil {
-		return s.User.Placeholder(name)
+	if name, ok := strings.CutPrefix(key, "http.auth.user."); ok && s.State.Identity.Claims != nil {
+		if name == "id" {
+			return s.State.Identity.Subject, true
+		}
+		return s.State.Identity.Claims.Text(name), true
 	}
 	if name, ok := policyinfo.ParamName(key); ok && s.Chain != nil {
 		return ParamValue(s.Chain.Params.Param(s.Chain.Match.Routing, name)), true

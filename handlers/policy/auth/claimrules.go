@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/identity"
 	"github.com/dgate-io/caddy-dgate/internal/jwt"
 )
 
@@ -59,9 +60,9 @@ func decodeValues(data json.RawMessage) []any {
 }
 
 // missing describes the first rule that claims do not satisfy, or returns "".
-func (rules claimRules) missing(claims map[string]any) string {
+func (rules claimRules) missing(claims identity.Claims) string {
 	for _, rule := range rules {
-		claim := lookupClaim(claims, rule.name)
+		claim := claims.Lookup(rule.name)
 		if slices.ContainsFunc(rule.values, func(want string) bool {
 			return hasValue(claim, want) || isScope(rule.name) && hasScopes(claim, want)
 		}) {
@@ -81,7 +82,7 @@ func isScope(name string) bool { return name == "scope" || name == "scp" }
 // hasValue reports whether a claim equals want, or is a list that contains it.
 func hasValue(claim any, want string) bool {
 	equal := func(value any) bool {
-		text, ok := claimString(value)
+		text, ok := identity.Format(value)
 		return ok && text == want
 	}
 	if list, ok := claim.([]any); ok {

@@ -18,6 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/identity"
 	"github.com/dgate-io/caddy-dgate/internal/jwt"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
@@ -91,7 +92,7 @@ type JWT struct {
 	keys     jwt.Keys // nil if Secret is set
 	cache    *jwt.Cache
 	metadata *protectedResource // nil without Resource
-	realm    *string            // see [request.State.Realm]
+	realm    *string            // see [identity.Identity.Realm]
 }
 
 // JWTSpec describes the policy jwt.
@@ -174,10 +175,10 @@ func (j *JWT) accept(r *http.Request, claims map[string]any) {
 		}
 		dropCookies(r, checked, func(name string) bool { return name == j.Cookie })
 	}
-	state := request.StateOf(r)
-	state.Authenticated(j)
-	state.Realm = j.realm
-	identify(r, claims, j.Headers)
+	who := identity.OfUser(claims)
+	who.Realm = j.realm
+	request.SetIdentity(r, j, who)
+	setClaimHeaders(r, claims, j.Headers)
 }
 
 // bearerError is an error response of RFC 6750.

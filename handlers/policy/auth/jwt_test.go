@@ -114,7 +114,7 @@ func TestRequiredClaims(t *testing.T) {
 func TestIdentityPlaceholders(t *testing.T) {
 	j := newJWT(t, testEnv(), `{"secret": "k", "headers": {"X-User": "sub"}}`)
 	r, repl := preparedRequest()
-	setConsumer(r, &policy.Consumer{Name: "app", Plan: "gold", Tags: []string{"a"}})
+	new(KeyAuth).setConsumer(r, &policy.Consumer{Name: "app", Plan: "gold", Tags: []string{"a"}})
 	for _, tt := range [][2]string{
 		{`"sub": 1234567, "role": "admin"`, "1234567 1234567 admin gold a"},
 		{`"sub": 912345678901234567, "tags": ["b"]`, "912345678901234567 912345678901234567 - gold b"},

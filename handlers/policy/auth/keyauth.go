@@ -20,6 +20,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/identity"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/moduledata"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -159,7 +160,7 @@ func (k *KeyAuth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 		return k.admit(w, r, next, key, consumer)
 	}
 	if consumer != nil {
-		setConsumer(r, consumer) // the log of a 403 names it
+		k.setConsumer(r, consumer) // the log of a 403 names it
 	} else {
 		logOwner(r, err)
 	}
@@ -226,8 +227,7 @@ func (k *KeyAuth) reject(w http.ResponseWriter, err error) error {
 func (k *KeyAuth) admit(
 	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, key string, consumer *policy.Consumer,
 ) error {
-	request.StateOf(r).Authenticated(k)
-	setConsumer(r, consumer)
+	k.setConsumer(r, consumer)
 	if !k.Forward {
 		k.strip(r, key)
 	}
@@ -242,20 +242,13 @@ func (k *KeyAuth) admit(
 }
 
 // setConsumer makes a consumer known to modules, placeholders, logs and metrics.
-func setConsumer(r *http.Request, c *policy.Consumer) {
-	state := request.StateOf(r)
-	if state.State.Consumer == nil { // a request counts once
+func (k *KeyAuth) setConsumer(r *http.Request, c *policy.Consumer) {
+	if request.StateOf(r).State.Identity.Consumer == nil { // a request counts once
 		policy.Count(r, requestsCounter, c.Plan)
 	}
-	state.State.Consumer = c.JSON
+	request.SetIdentity(r, k, identity.OfConsumer(c))
 	policy.Log(r, "plan", c.Plan)
 	policy.Log(r, "key", c.Key)
-	if repl, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
-		repl.Set("http.auth.user.id", c.Name)
-		repl.Set("http.auth.user.plan", c.Plan)
-		repl.Set("http.auth.user.key", c.Key)
-		repl.Set("http.auth.user.tags", strings.Join(c.Tags, " "))
-	}
 }
 
 // consumerFields are the values that the option headers can send.

@@ -17,6 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/identity"
 	"github.com/dgate-io/caddy-dgate/internal/jwt"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
@@ -276,8 +277,8 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 		return caddyhttp.Error(http.StatusForbidden, errors.New("the user lacks "+claim))
 	}
 	c.cookies.strip(r)
-	request.StateOf(r).Authenticated(o)
-	identify(r, claims, o.Headers)
+	request.SetIdentity(r, o, identity.OfUser(claims))
+	setClaimHeaders(r, claims, o.Headers)
 	return next.ServeHTTP(w, r)
 }
 

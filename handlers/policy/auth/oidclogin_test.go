@@ -92,7 +92,7 @@ func TestTwoOIDCSteps(t *testing.T) {
 	if want := []int{200, 200, 403, 401}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	if uid := request.StateOf(r).State.Claims["uid"]; uid != "912345678901234567" {
+	if uid := request.IdentityOf(r).Claims["uid"]; uid != "912345678901234567" {
 		t.Errorf("modules get %#v", uid)
 	}
 }

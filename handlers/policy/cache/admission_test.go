@@ -167,7 +167,7 @@ func TestCacheRevalidatesWithPlaceholdersAndState(t *testing.T) {
 			repl.Map(func(key string) (any, bool) { return "mapped", key == "tier" })
 			caddyhttp.SetVar(r.Context(), "tenant", "acme")
 			request.StateOf(r).SetField("field", "logged")
-			request.StateOf(r).Realm = new("staff")
+			request.StateOf(r).State.Identity.Realm = new("staff")
 		}}.run
 		var seen []string
 		ct.answer = func(w http.ResponseWriter, r *http.Request) error {
@@ -175,7 +175,8 @@ func TestCacheRevalidatesWithPlaceholdersAndState(t *testing.T) {
 			text := "{http.auth.user.email} {http.regexp.1} {tier} {http.vars.tenant} {http.dgate.field} {http.request.orig_uri.path} {http.request.uri} "
 			seen = append(
 				seen,
-				repl.ReplaceAll(text, "")+fmt.Sprint(state.Realm != nil, state.Identity() == 0, r.Header["Range"]),
+				repl.ReplaceAll(text, "")+
+					fmt.Sprint(request.IdentityOf(r).Realm != nil, state.IdentityHash() == 0, r.Header["Range"]),
 			)
 			w.WriteHeader(http.StatusOK)
 			_, err := io.WriteString(w, "body")

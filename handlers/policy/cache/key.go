@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
@@ -63,11 +62,7 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 }
 
 func userOf(r *http.Request, state *request.State) user {
-	u := user{identity: state.Identity()}
-	if repl, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
-		u.id, _ = repl.GetString("http.auth.user.id")
-	}
-	return u
+	return user{id: request.IdentityOf(r).Subject, identity: state.IdentityHash()}
 }
 
 // anyQuery stands for the client's query after a rewrite. The real one is not stored, because it may hold an API key.

@@ -16,6 +16,8 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/identity"
 )
 
 type steps []func(*http.Request)
@@ -28,17 +30,15 @@ func (s steps) run(r *http.Request) {
 
 func token(verifier *int, claims string) func(*http.Request) {
 	return func(r *http.Request) {
-		state := request.StateOf(r)
-		state.Authenticated(verifier)
-		state.State.Claims = nil
-		json.Unmarshal([]byte(claims), &state.State.Claims)
+		var who identity.Identity
+		json.Unmarshal([]byte(claims), &who.Claims)
+		request.SetIdentity(r, verifier, who)
 	}
 }
 
 func consumer(verifier *int, name string) func(*http.Request) {
 	return func(r *http.Request) {
-		request.StateOf(r).Authenticated(verifier)
-		request.StateOf(r).State.Consumer = []byte(name)
+		request.SetIdentity(r, verifier, identity.OfConsumer(&policy.Consumer{Name: name, JSON: []byte(name)}))
 	}
 }
 

@@ -67,19 +67,18 @@ func appendID(ids []string, id string) []string {
 // ownerOf identifies the user of a request on any route: a token's subject includes its issuer, with or without the
 // policy auth. It is "" for an anonymous client.
 func ownerOf(r *http.Request) string {
-	state, user := request.StateOf(r), policy.User(r)
-	issuer, _ := state.State.Claims["iss"].(string)
+	who := request.IdentityOf(r)
 	switch {
-	case user == "":
+	case who.Subject == "":
 		return ""
-	case state.Realm != nil && *state.Realm != issuer: // the method accepts several issuers
-		return *state.Realm + " " + issuer + " " + user
-	case state.Realm != nil:
-		return *state.Realm + " " + user
-	case state.State.Claims == nil, state.State.Consumer != nil && state.ConsumerName() == user:
-		return user
+	case who.Realm != nil && *who.Realm != who.Issuer: // the method accepts several issuers
+		return *who.Realm + " " + who.Issuer + " " + who.Subject
+	case who.Realm != nil:
+		return *who.Realm + " " + who.Subject
+	case who.Claims == nil, who.Consumer != nil && who.Consumer.Name == who.Subject:
+		return who.Subject
 	}
-	return issuer + " " + user
+	return who.Issuer + " " + who.Subject
 }
 
 // checkOwner rejects the ID of another user's stored data. name says where the request has it.

@@ -47,11 +47,11 @@ var addressPlaceholders = []string{"http.vars.client_ip", "http.request.remote.h
 
 func (l *RateLimit) client(r *http.Request, repl *caddy.Replacer) client {
 	if l.countsUsers() {
-		if user, _ := repl.GetString(userID); user != "" {
-			if realm := request.StateOf(r).Realm; realm != nil {
-				user = *realm + " " + user // no consumer's name has a space
+		if who := request.IdentityOf(r); who.Subject != "" {
+			if who.Realm != nil {
+				return client{byUser, *who.Realm + " " + who.Subject} // no consumer's name has a space
 			}
-			return client{byUser, user}
+			return client{byUser, who.Subject}
 		}
 	} else if text := l.expand(r, repl); text != "" {
 		return client{byValue, text}

@@ -1,0 +1,99 @@
+package identity
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Claims are what an issuer says about a user, as decoded JSON with numbers of type [json.Number]. Requests with the
+// same token share them, so they must not be changed.
+type Claims map[string]any
+
+// Words is a claim that is a string for modules, and a space-separated list for conditions.
+type Words string
+
+// Lookup returns a claim, or nil. Dots separate nested names. Names can contain dots too, so the longest match
+// wins.
+func (c Claims) Lookup(name string) any {
+	if claim, ok := c[name]; ok {
+		return claim
+	}
+	for dot := strings.LastIndexByte(name, '.'); dot > 0; dot = strings.LastIndexByte(name[:dot], '.') {
+		if inner, ok := c[name[:dot]].(map[string]any); ok {
+			if claim := Claims(inner).Lookup(name[dot+1:]); claim != nil {
+				return claim
+			}
+		}
+	}
+	return nil
+}
+
+// Text returns a claim as a header value. It is "" if the claim is missing or [Format] cannot represent it.
+func (c Claims) Text(name string) string {
+	if text, ok := Format(c.Lookup(name)); ok {
+		return text
+	}
+	return ""
+}
+
+// Format formats a claim as a header value. Lists are joined with spaces, like scopes.
+func Format(value any) (text string, ok bool) {
+	switch v := value.(type) {
+	case string:
+		text = v
+	case json.Number:
+		text = string(v)
+	case Words:
+		text = string(v)
+	case bool:
+		text = strconv.FormatBool(v)
+	case []any:
+		parts := make([]string, len(v))
+		for i, each := range v {
+			if parts[i], ok = Format(each); !ok {
+				return "", false
+			}
+		}
+		text = strings.Join(parts, " ")
+	default:
+		return "", false
+	}
+	return text, !strings.ContainsFunc(text, func(c rune) bool { return c < ' ' || c == 0x7f })
+}
+
+// Opaque formats a claim that has no placeholder value, such as an object, so that conditions see that it is set.
+func (c Claims) Opaque(name string) string {
+	claim := c.Lookup(name)
+	if _, ok := Format(claim); ok || claim == nil {
+		return ""
+	}
+	return fmt.Sprint(claim)
+}
+
+// List returns the items of a list claim, the keys of an object, or scopes, for the operator in of conditions.
+func (c Claims) List(name string) (items []string) {
+	claim := c.Lookup(name)
+	if text, ok := claim.(string); ok && (name == "scope" || name == "scp") {
+		return strings.Split(text, " ")
+	}
+	if words, ok := claim.(Words); ok {
+		return strings.Fields(string(words))
+	}
+	if object, ok := claim.(map[string]any); ok {
+		return slices.Collect(maps.Keys(object))
+	}
+	list, ok := claim.([]any)
+	if !ok {
+		list = []any{claim}
+	}
+	for _, item := range list {
+		if text, ok := Format(item); ok {
+			items = append(items, text)
+		}
+	}
+	return items
+}

@@ -1,0 +1,32 @@
+// Package identity describes who has sent a request.
+package identity
+
+import "github.com/dgate-io/caddy-dgate/internal/moduledata"
+
+// Identity is what authentication has verified about a request. The zero value is anonymous.
+//
+// A request can have both Claims and a Consumer: an application sends its API key, and the token of its user. Issuer,
+// Subject and Realm then come from the credential that was verified last.
+type Identity struct {
+	// Issuer is who vouches for Subject. It is "" for an API key, and for a token that names no issuer.
+	Issuer string
+	// Subject is the ID of the user, or the name of the consumer. A token need not have one.
+	Subject string
+	// Claims describe the user. They are nil if only an API key was verified, which identifies an application.
+	Claims Claims
+	// Consumer is the owner of the API key, or nil.
+	Consumer *moduledata.Consumer
+	// Realm keeps the rate limits of users with the same Subject apart, where one step accepts several issuers. It may
+	// be nil. Unlike Issuer, it comes from the configuration, so a token cannot choose it.
+	Realm *string
+}
+
+// OfUser returns the identity that verified claims describe.
+func OfUser(claims Claims) Identity {
+	issuer, _ := claims["iss"].(string)
+	subject, _ := Format(claims["sub"])
+	return Identity{Issuer: issuer, Subject: subject, Claims: claims}
+}
+
+// OfConsumer returns the identity of the owner of a verified API key.
+func OfConsumer(c *moduledata.Consumer) Identity { return Identity{Subject: c.Name, Consumer: c} }
