@@ -39,18 +39,18 @@ const notReverted = "somebody may have had a reason to revoke it; a rollback, wh
 // collection and consumer base.
 var crossedKinds = map[string]crossedKind{
 	"namespace": {
-		fields: `{"tags": ["a"], "strictPaths": true, "denyByDefault": true, "errors": "json", "use": [{"cors": {"origins": "*"}}]}`,
+		fields: `{"tags": ["a"], "preserveHost": true, "strictPaths": true, "denyByDefault": true, "errors": "json", "use": [{"cors": {"origins": "*"}}]}`,
 	},
 	"service": {
 		fields: `{"urls": ["https://localhost:1"], "retries": 2, "retryTimeout": "1s", "connectTimeout": "2s", "requestTimeout": "3s", "tlsSkipVerify": true,
 		"totalTimeout": "4s", "retryOn": [429, 503], "discovery": "dns", "credential": {"secret": "absent", "header": "X-Key"}, "clientCertificate": "absent",
-		"http2Only": true, "hideDGateHeaders": true, "literalPaths": true, "disableQueryParams": true, "tags": ["a"], "proxy": {"flush_interval": -1}, "use": [{"cors": {"origins": "*"}}]}`,
+		"http2Only": true, "hideDGateHeaders": true, "literalPaths": true, "preserveHost": false, "disableQueryParams": true, "tags": ["a"], "proxy": {"flush_interval": -1}, "use": [{"cors": {"origins": "*"}}]}`,
 	},
 	"module": {
 		fields: `{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "moduleType": "javascript", "schedule": "@yearly", "tags": ["a"]}`,
 	},
 	"route": {
-		fields: `{"paths": ["/x/{id:[0-9]{1,3}}"], "methods": ["GET", "PURGE"], "public": true, "preserveHost": true, "stripPath": false, "service": "base", "modules": ["base"],
+		fields: `{"paths": ["/x/{id:[0-9]{1,3}}"], "methods": ["GET", "PURGE"], "public": true, "preserveHost": false, "stripPath": false, "forwardPrefix": false, "service": "base", "modules": ["base"],
 		"hosts": ["x.test", "*.x.test"], "when": "header({'X-Beta': '1'})", "rewrite": "/v2/{id}", "tags": ["a"], "use": [{"ip": {"deny": "192.0.2.1"}, "when": "method('GET')"}]}`,
 	},
 	"domain": {

@@ -17,6 +17,8 @@ declare namespace DGate {
 		denyByDefault?: boolean;
 		/** Reject requests that avoid a guard only through letter case, a trailing slash or ;parameters in the path, which some frameworks ignore. */
 		strictPaths?: boolean;
+		/** Send the client's Host header to upstreams that do not use TLS, as reverse_proxy does. A service or route can override it. */
+		preserveHost?: boolean;
 		/** json: errors that the gateway generates are application/problem+json. Without it, Caddy's handle_errors responds. */
 		errors?: string;
 		/** Policies (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's. */
@@ -53,9 +55,11 @@ declare namespace DGate {
 		tlsSkipVerify?: boolean;
 		/** Speak only HTTP/2 to the upstreams: h2 over TLS, h2c without. */
 		http2Only?: boolean;
+		/** Send the client's Host header upstream instead of the URL's. If unset, the namespace decides. A route can override it. */
+		preserveHost?: boolean;
 		/** Do not send X-DGate-* headers upstream. */
 		hideDGateHeaders?: boolean;
-		/** The upstream reinterprets no path: it decodes no %2F, merges no slashes and resolves no dots. Turns off the checks for ambiguous paths. */
+		/** The upstream reinterprets no path: it decodes no %2F, merges no slashes and resolves no dots. Turns off the checks for ambiguous paths, and forwards dot segments unless a guard depends on them. */
 		literalPaths?: boolean;
 		/** Drop the client's query parameters. */
 		disableQueryParams?: boolean;
@@ -97,10 +101,12 @@ declare namespace DGate {
 		when?: string;
 		/** The route is meant to be reachable without a guard. denyByDefault requires this of routes that have none. */
 		public?: boolean;
-		/** Send the client's Host header upstream instead of the service's. */
+		/** Send the client's Host header upstream instead of the service's. If unset, the service or the namespace decides. */
 		preserveHost?: boolean;
 		/** Send upstream only the part of the path that * matched. */
 		stripPath?: boolean;
+		/** Send what stripPath removes as X-Forwarded-Prefix, and rewrite a Location that lacks it or names the upstream. */
+		forwardPrefix?: boolean;
 		/** Path to send upstream, with the parameters and the wildcard of the pattern: /v2/users/{id}/{*}. */
 		rewrite?: string;
 		/** Service to proxy to; without one, a module must respond. */

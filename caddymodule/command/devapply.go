@@ -111,8 +111,7 @@ func changesTo(db *state.DB, resources manifest.Resources) (changes []change.Cha
 					changes = append(changes, change.Change{Key: record.Key})
 				} else if obj, err := record.Object(); err != nil {
 					return err
-				} else if ns, ok := obj.(*resource.Namespace); ok &&
-					(len(ns.Use) > 0 || ns.DenyByDefault || ns.StrictPaths || ns.Errors != "") {
+				} else if ns, ok := obj.(*resource.Namespace); ok && hasSettings(ns) {
 					changes = append(changes, change.Change{Object: &resource.Namespace{Name: ns.Name, Tags: ns.Tags}})
 				}
 			}
@@ -120,6 +119,12 @@ func changesTo(db *state.DB, resources manifest.Resources) (changes []change.Cha
 		return nil
 	})
 	return changes, err
+}
+
+// hasSettings reports whether a namespace affects its requests.
+func hasSettings(ns *resource.Namespace) bool {
+	guards := len(ns.Use) > 0 || ns.DenyByDefault || ns.StrictPaths
+	return guards || ns.Errors != "" || ns.PreserveHost != resource.Unset
 }
 
 // formatChange formats a change for display.

@@ -1,8 +1,9 @@
+namespaces:
+  - { name: default, preserveHost: true }
 services:
   - name: reports
     urls: [http://localhost:8081]
-    requestTimeout: 10s
-    totalTimeout: 30s
+    requestTimeout: 10m
 secrets:
   - name: api-key
     data: "{env.API_KEY}"

@@ -1,8 +1,9 @@
+namespaces:
+  - { name: default, preserveHost: true }
 services:
   - name: files
     urls: [http://localhost:8081]
-    requestTimeout: 10s
-    totalTimeout: 30s
+    requestTimeout: 10m
 secrets:
   - name: link-key
     data: "{env.LINK_KEY}"

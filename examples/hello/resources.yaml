@@ -2,12 +2,12 @@
 # other resources are kept.
 namespaces:
   - name: default
+    preserveHost: true # upstreams without TLS get the client's Host header
     errors: json # 404, 502 and other errors of the gateway have a JSON body
 services:
   - name: greeter
     urls: [http://localhost:8081]
-    requestTimeout: 10s
-    totalTimeout: 30s
+    requestTimeout: 10m
 modules:
   - name: hello
     payloadFile: hello.ts

@@ -1,8 +1,9 @@
+namespaces:
+  - { name: default, preserveHost: true }
 services:
   - name: colours
     urls: [http://localhost:8081, http://localhost:8082]
-    requestTimeout: 10s
-    totalTimeout: 30s
+    requestTimeout: 10m
 modules:
   - name: ip-hash
     payloadFile: ip-hash.ts

@@ -1,8 +1,9 @@
+namespaces:
+  - { name: default, preserveHost: true }
 services:
   - name: shop
     urls: [http://localhost:8081]
-    requestTimeout: 10s
-    totalTimeout: 30s
+    requestTimeout: 10m
 modules:
   - name: tenant
     payloadFile: tenant.ts

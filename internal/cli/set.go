@@ -78,6 +78,9 @@ func (in *input) over(before map[string]json.RawMessage) (json.RawMessage, error
 	if rule, ok := deduced[in.kind.Name]; ok && in.values[rule.from] != nil {
 		delete(merged, rule.field) // it belongs to the file of before
 	}
+	if in.kind.Name == "route" && in.values["preserveHost"] != nil {
+		delete(merged, "version") // so that false counts; see resource.HostMarker
+	}
 	maps.Copy(merged, in.values)
 	return resource.PlainJSON(merged)
 }

@@ -228,7 +228,7 @@ func (im *importer) show(cmd *cobra.Command, plans []*plan) error {
 	return err
 }
 
-// keepNamespaceSettings leaves denyByDefault, strictPaths and errors as they are on the namespaces that exist.
+// keepNamespaceSettings keeps denyByDefault, strictPaths, preserveHost and errors of the namespaces that exist.
 func keepNamespaceSettings(ctx context.Context, client *adminclient.Client, objs []resource.Object) error {
 	for _, obj := range objs {
 		ns, ok := obj.(*resource.Namespace)
@@ -244,6 +244,7 @@ func keepNamespaceSettings(ctx context.Context, client *adminclient.Client, objs
 			return fmt.Errorf("read %s: %w", ns.Key(), err)
 		}
 		ns.DenyByDefault, ns.StrictPaths, ns.Errors = existing.DenyByDefault, existing.StrictPaths, existing.Errors
+		ns.PreserveHost = existing.PreserveHost
 	}
 	return nil
 }

@@ -25,6 +25,7 @@ type field struct {
 	Help     string   `json:"help"`
 	Label    string   `json:"label,omitempty"`
 	Choices  []string `json:"choices,omitempty"`
+	Toggle   bool     `json:"toggle,omitempty"`
 	Quiet    bool     `json:"quiet,omitempty"`
 	Secret   bool     `json:"secret,omitempty"`
 	Refers   string   `json:"refers,omitempty"` // to resources of this kind
@@ -38,7 +39,8 @@ func registryJSON() ([]byte, error) {
 		refers := k.Refers()
 		for _, f := range k.Fields {
 			one.Fields = append(one.Fields, field{
-				f.Name, f.Type, f.Required, f.Default, f.Help, f.Label, f.Choices, f.Quiet, f.Secret, refers[f.Name],
+				f.Name, f.Type, f.Required, f.Default, f.Help, f.Label, f.Choices, f.Toggle, f.Quiet, f.Secret,
+				refers[f.Name],
 			})
 		}
 		kinds = append(kinds, one)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
@@ -114,7 +115,12 @@ func (n *Namespace) compileRoute(route *resource.Route, objs *objects, bundles s
 		return nil, fmt.Errorf("route %s: rewrite %w", route.Name, err)
 	}
 	p.Owner, p.NeedsParams = p, p.Bundle != nil || p.Chain.ScriptSteps() != nil
-	p.LiteralPaths = p.Service != nil && p.Service.Resource.LiteralPaths
+	if p.NeedsParams {
+		p.Modules = sync.OnceValue(p.moduleEffects)
+	}
+	if p.Service != nil && p.Service.Resource.LiteralPaths {
+		p.SetLiteralPaths()
+	}
 	return p, nil
 }
 

@@ -40,6 +40,7 @@ func (g *Gateway) Serve(
 		return err
 	}
 	req := m.UpstreamRequest()
+	req.ClientHost = r.Host
 	req.OwnPath = p.Chain != nil && r.URL.EscapedPath() != m.Routing.Path // a step has changed it
 	req.Attempts, req.Steps, req.Traced = &trace.Attempts, &trace.State, telemetry.Traced(r.Context())
 	if t := g.table.Load(); t.Candidates() != nil {
@@ -107,7 +108,11 @@ func (m Match) Denied(trace *Trace) error {
 // UpstreamRequest describes what the route sends to its service, unless steps or hooks change it.
 func (m Match) UpstreamRequest() upstream.Request {
 	req := upstream.Request{
-		Service: m.Route.Service, Route: m.Route.header, PreserveHost: m.Route.Resource.PreserveHost,
+		Service: m.Route.Service, Route: m.Route.header, Dots: m.Routing.Dots,
+		RouteHost: m.Route.Resource.PreserveHost, NamespaceHost: m.Route.namespace.PreserveHost,
+	}
+	if m.Route.Resource.ForwardPrefix {
+		req.ForwardPrefix, req.Stripped = true, m.Routing.Stripped()
 	}
 	req.Path, req.Slash = m.Routing.UpstreamPath()
 	return req

@@ -64,7 +64,7 @@ func routeFields(r *resource.Route) []field {
 		{"when", r.When},
 		{"service", r.Service},
 		{"modules", r.Modules},
-		{"preserveHost", r.PreserveHost},
+		{"preserveHost", r.PreserveHost == resource.On},
 		{"stripPath", r.StripPath},
 		{"rewrite", r.Rewrite},
 		{"tags", r.Tags},

@@ -100,6 +100,7 @@ func (t *Transport) delegate(req *http.Request, a *Attempt) (*http.Response, err
 	d := &delegation{
 		body: a.Body, cancel: cancel, replays: isSafe(req.Method) || hasIdempotencyKey(req),
 		onlyHTTP2: t.settings.Protocols != nil && !t.settings.Protocols.HTTP1(), timeout: t.ReadTimeout,
+		lease: &lease{all: &t.leases},
 	}
 	out := req.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: d.getConn, GotConn: d.gotConn, WroteHeaders: d.wroteHeaders, GotFirstResponseByte: d.gotByte,
@@ -111,6 +112,7 @@ func (t *Transport) delegate(req *http.Request, a *Attempt) (*http.Response, err
 		out.GetBody = d.rewind
 	}
 	res, err := t.others.RoundTrip(out)
+	d.lease.follow(res)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	a.Stage, a.Conn = d.stage, d.conn
@@ -140,6 +142,7 @@ func (t *Transport) delegate(req *http.Request, a *Attempt) (*http.Response, err
 // another, and a refused stream for a minute. It has no option to prevent either.
 type delegation struct {
 	body      Rewinder
+	lease     *lease
 	onlyHTTP2 bool
 	replays   bool // net/http resends the request on HTTP/1.1 even after it has been written
 	cancel    context.CancelCauseFunc
@@ -193,7 +196,9 @@ func (d *delegation) gotConn(info httptrace.GotConnInfo) {
 	}
 	secure, _ := info.Conn.(*tls.Conn)
 	http2 := d.onlyHTTP2 || secure != nil && secure.ConnectionState().NegotiatedProtocol == "h2"
-	if http2 && d.body != nil {
+	if !http2 {
+		d.lease.begin(info)
+	} else if d.body != nil {
 		d.body.Record()
 	}
 	d.mu.Lock()

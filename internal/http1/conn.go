@@ -30,7 +30,8 @@ type conn struct {
 	used   bool // for a request that was answered
 	failed bool // when it was read: nobody can use it again
 	left   int64
-	since  time.Time // it is idle
+	since  time.Time     // it is idle
+	limit  time.Duration // the idleLimit of its last response
 }
 
 func newConn(t *Transport, host string, nc net.Conn) *conn {
@@ -105,7 +106,7 @@ func (c *conn) roundTrip(req *http.Request, trace *httptrace.ClientTrace) (*http
 		}
 		return nil, err
 	}
-	res.TLS = c.state
+	res.TLS, c.limit = c.state, idleLimit(res.Header)
 	a.keep, a.unsure = !res.Close && res.StatusCode > 199, res.ContentLength < 0
 	if switches(res) {
 		a.content, res.Body = a.reader, &stream{a}

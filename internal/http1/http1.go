@@ -36,6 +36,7 @@ type Transport struct {
 	http2    sync.Map    // hosts that have chosen it
 	idle     idle        // of http
 	secure   idle        // of https
+	leases   leases      // of the connections of others
 	readers  sync.Pool   // of *bufio.Reader: a connection has one only while it is read
 	requests sync.Pool   // of *bytes.Buffer
 }
@@ -44,7 +45,7 @@ type Transport struct {
 // are not ordinary to others. The settings are not changed afterwards. Some cannot be shared with others,
 // such as a limit of all connections: then every request is left to them.
 func New(settings *http.Transport, others http.RoundTripper) *Transport {
-	t := &Transport{settings: settings, others: others}
+	t := &Transport{settings: settings, others: others, leases: leases{last: map[net.Conn]*lease{}}}
 	t.able = canWatch && settings.DialContext != nil && !settings.DisableKeepAlives &&
 		settings.MaxConnsPerHost == 0 && settings.MaxIdleConns == 0 && settings.MaxIdleConnsPerHost >= 0 &&
 		(settings.Protocols == nil || settings.Protocols.HTTP1())
@@ -83,14 +84,14 @@ func (t *Transport) LeaveTLS() { t.tls = nil }
 // makes the upstream fail, it must not do so once for each idle connection.
 func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if !t.able || !t.ordinary(req) {
-		return t.others.RoundTrip(withoutReplay(req))
+		return t.leave(req)
 	}
 	trace := httptrace.ContextClientTrace(req.Context())
 	for reuse := true; ; reuse = false {
 		c, err := t.connection(req, trace, reuse)
 		if err == errHTTP2 { //nolint:errorlint // ours
 			t.http2.Store(req.URL.Host, true)
-			return t.others.RoundTrip(withoutReplay(req))
+			return t.leave(req)
 		}
 		if err != nil {
 			closeContent(req)
@@ -108,6 +109,15 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 			return nil, lost.error
 		}
 	}
+}
+
+// leave is RoundTrip through the other RoundTripper.
+func (t *Transport) leave(req *http.Request) (*http.Response, error) {
+	l := &lease{all: &t.leases}
+	ctx := httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{GotConn: l.begin})
+	res, err := t.others.RoundTrip(withoutReplay(req.WithContext(ctx)))
+	l.follow(res)
+	return res, err
 }
 
 func closeContent(req *http.Request) {

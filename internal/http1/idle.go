@@ -13,11 +13,15 @@ type idle struct {
 	mu     sync.Mutex
 	conns  map[string][]*conn // by host, the longest idle first
 	timer  *time.Timer        // runs sweep as long as there are any
+	due    time.Time          // of timer
 	closed bool
 }
 
 // rounds is how often connections are looked at that nobody uses: upstreams may have closed them.
 const rounds = 2 * time.Second
+
+// minPause keeps connections that expire one after another from causing a sweep each.
+const minPause = 250 * time.Millisecond
 
 // take gives the connection to a host that was used last, or nil. Those that the upstream has closed, or says
 // something on without being asked, are closed.
@@ -41,7 +45,10 @@ func (i *idle) take(host string) *conn {
 }
 
 // over tells whether a connection was idle for too long: its upstream may be about to close it.
-func (i *idle) over(c *conn, now time.Time) bool { return i.limit > 0 && now.Sub(c.since) >= i.limit }
+func (i *idle) over(c *conn, now time.Time) bool {
+	exceeds := func(limit time.Duration) bool { return limit > 0 && now.Sub(c.since) >= limit }
+	return exceeds(i.limit) || exceeds(c.limit)
+}
 
 // put keeps a connection, unless there are enough.
 func (i *idle) put(c *conn) {
@@ -53,8 +60,21 @@ func (i *idle) put(c *conn) {
 	}
 	c.since = time.Now()
 	i.conns[c.host] = append(i.conns[c.host], c)
-	if i.timer == nil {
-		i.timer = time.AfterFunc(i.pause(), i.sweep)
+	i.schedule(c, c.since)
+}
+
+// schedule has sweep run in time for an idle connection. The caller holds mu.
+func (i *idle) schedule(c *conn, now time.Time) {
+	pause := i.pause()
+	if c.limit > 0 {
+		pause = min(pause, max(c.limit-now.Sub(c.since), minPause))
+	}
+	switch due := now.Add(pause); {
+	case i.timer == nil:
+		i.due, i.timer = due, time.AfterFunc(pause, i.sweep)
+	case due.Before(i.due) && i.timer.Stop():
+		i.due = due
+		i.timer.Reset(pause)
 	}
 }
 
@@ -78,6 +98,7 @@ func (i *idle) sweep() {
 				c.close()
 			} else {
 				kept = append(kept, c)
+				i.schedule(c, now)
 			}
 		}
 		clear(conns[len(kept):])
@@ -85,9 +106,6 @@ func (i *idle) sweep() {
 		if len(kept) == 0 {
 			delete(i.conns, host)
 		}
-	}
-	if len(i.conns) > 0 {
-		i.timer = time.AfterFunc(i.pause(), i.sweep)
 	}
 }
 

@@ -184,7 +184,8 @@ func (e *Encoder) fields(kind *resource.Kind, obj resource.Object) ([]member, er
 	literal := false
 	for _, f := range kind.Fields {
 		m := member{f.Name, given[f.Name]}
-		if m.value == nil || !slices.Contains(keys, f.Name) && !f.Required && bytes.Equal(m.value, e.defaults[f.Name]) {
+		needed := f.Required || slices.Contains(keys, f.Name) || f.Value(obj) == resource.Off
+		if m.value == nil || !needed && bytes.Equal(m.value, e.defaults[f.Name]) {
 			continue
 		}
 		switch {

@@ -66,6 +66,9 @@ func Decode(kind *Kind, data []byte, mode Mode) (Object, error) {
 	if len(errs) > 0 {
 		return nil, ValidationError(errors.Join(append(errs, otherMistakes(kind, obj, given, unknown, errs)...)...))
 	}
+	if route, ok := obj.(*Route); ok && !typed {
+		route.fromResponse(members)
+	}
 	return obj, nil
 }
 
@@ -132,6 +135,9 @@ func Encode(obj Object) ([]byte, error) {
 // EncodeRequest writes the fields of a resource for a server, secret ones as they are. The version
 // tells [Decode] that numbers are nanoseconds, however few.
 func EncodeRequest(obj Object) ([]byte, error) {
+	if route, ok := obj.(*Route); ok { // it has no durations
+		return PlainJSON(route.toRequest())
+	}
 	data, err := PlainJSON(obj)
 	if err != nil {
 		return nil, err
@@ -142,7 +148,11 @@ func EncodeRequest(obj Object) ([]byte, error) {
 // Marshal writes a resource as clients see it: its fields, secret ones redacted, then project, createdAt,
 // updatedAt and version.
 func Marshal(obj Object) ([]byte, error) {
-	data, err := PlainJSON(redact(obj))
+	var shown any = redact(obj)
+	if route, ok := obj.(*Route); ok {
+		shown = route.toResponse()
+	}
+	data, err := PlainJSON(shown)
 	if err != nil {
 		return nil, err
 	}
@@ -258,7 +268,7 @@ func (k *Kind) FieldByName(name string) (*Field, bool) {
 
 // isMeta tells the fields that we add on output, so that what was read can be sent back.
 func isMeta(name string) bool {
-	return slices.Contains([]string{"project", "createdAt", "updatedAt", "version"}, name)
+	return slices.Contains([]string{"project", "createdAt", "updatedAt", "version", HostMarker}, name)
 }
 
 func alsoAs(first, second string) string {

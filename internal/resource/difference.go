@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"reflect"
 	"regexp"
 	"strings"
 
@@ -29,9 +28,7 @@ type Difference struct {
 func Differences(before, after Object) ([]Difference, error) {
 	var all []Difference
 	for _, f := range MustKind(before.Key().Kind).Fields {
-		a, b := reflect.ValueOf(before).Elem().FieldByIndex(
-			f.index,
-		).Interface(), reflect.ValueOf(after).Elem().FieldByIndex(f.index).Interface()
+		a, b := f.Value(before), f.Value(after)
 		was, err := PlainJSON(a)
 		if err != nil {
 			return nil, err

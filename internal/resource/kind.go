@@ -176,6 +176,8 @@ type Field struct {
 	Label string
 	// Choices are the values that forms offer, if a string has only a few.
 	Choices []string
+	// Toggle marks a bool for which false differs from no value.
+	Toggle bool
 	// Quiet fields are never repeated in an error, because they are large or secret.
 	Quiet bool
 	// Secret fields are quiet, encrypted at rest, and answered as [Redacted].
@@ -256,7 +258,7 @@ func fieldsOf(t reflect.Type) []Field {
 		f := Field{
 			Name: name, Type: typeName(sf.Type), Help: sf.Tag.Get("help"), Label: sf.Tag.Get("label"), index: sf.Index,
 		}
-		f.Aliases = spellings(name, f.Type)
+		f.Aliases, f.Toggle = spellings(name, f.Type), sf.Type == reflect.TypeFor[Toggle]()
 		for opt := range strings.SplitSeq(sf.Tag.Get("dgate"), ",") {
 			switch key, value, _ := strings.Cut(opt, "="); key {
 			case "":
@@ -302,7 +304,7 @@ func typeName(t reflect.Type) string {
 		return "json"
 	case t.Kind() == reflect.Int:
 		return "int"
-	case t.Kind() == reflect.Bool:
+	case t.Kind() == reflect.Bool, t == reflect.TypeFor[Toggle]():
 		return "bool"
 	case t.Kind() == reflect.String:
 		return "string"

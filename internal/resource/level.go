@@ -17,6 +17,9 @@ const levelRoutes = 12
 // levelDeny introduced guard in steps, and [RepeatCount] in conditions.
 const levelDeny = 14
 
+// levelCheckScheme introduced the scheme of active health checks.
+const levelCheckScheme = 15
+
 // RepeatCount matches a count in a regular expression, such as {2} or {1,3}.
 var RepeatCount = regexp.MustCompile(`\{\d+(,\d*)?\}`)
 
@@ -29,7 +32,8 @@ func (k *Kind) LevelOf(data []byte) int {
 		level = max(level, levelProjects)
 	}
 	// Fast path: fields with a level are omitted when unset, so most resources need no decoding.
-	if !slices.ContainsFunc(k.Fields, func(f Field) bool {
+	mayHaveScheme := k.Name == "service" && bytes.Contains(data, []byte(`"scheme"`))
+	if !mayHaveScheme && !slices.ContainsFunc(k.Fields, func(f Field) bool {
 		return f.Level > 0 && bytes.Contains(data, []byte(`"`+f.Name+`"`))
 	}) {
 		return level
@@ -46,6 +50,9 @@ func (k *Kind) LevelOf(data []byte) int {
 	}
 	if m, ok := obj.(*Module); ok && schedule.Extended(m.Schedule) {
 		level = max(level, levelRoutes)
+	}
+	if s, ok := obj.(*Service); ok && s.activeCheckScheme() != "" {
+		level = max(level, levelCheckScheme)
 	}
 	if r, ok := obj.(*Route); ok && RepeatCount.MatchString(r.When) {
 		level = max(level, levelDeny)

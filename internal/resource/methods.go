@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/tidwall/gjson"
 	"golang.org/x/net/http/httpguts"
 )
 
@@ -70,12 +71,10 @@ func (r *Route) Answers(method string) bool {
 // updating a whole namespace when they read such a method, and nodes of a cluster are upgraded one by
 // one. So methods has only what they know, and they pass over allMethods.
 type storedRoute struct {
-	plainRoute
+	markedRoute
 	Methods    []string `json:"methods"`
 	AllMethods []string `json:"allMethods"`
 }
-
-type plainRoute Route
 
 // toStored implements [storedApart].
 func (r *Route) toStored() any {
@@ -85,14 +84,18 @@ func (r *Route) toStored() any {
 			usual = append(usual, m)
 		}
 	}
+	marked := markedRoute{r, r.PreserveHost == Off} // true needs no marker, and keeps the bytes of earlier releases
 	if len(usual) == len(r.Methods) {
-		return r
+		return marked
 	}
-	return storedRoute{plainRoute(*r), usual, r.Methods}
+	return storedRoute{marked, usual, r.Methods}
 }
 
 // fromStored implements [storedApart].
 func (r *Route) fromStored(data []byte) error {
+	if r.PreserveHost == Off && !gjson.GetBytes(data, HostMarker).Bool() {
+		r.PreserveHost = Unset
+	}
 	if !bytes.Contains(data, []byte(`"allMethods"`)) {
 		return nil
 	}

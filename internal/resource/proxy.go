@@ -96,10 +96,25 @@ func (s *Service) checkTogether(proxy map[string]any) (errs []error) {
 			"cannot be used with discovery, which changes the number of upstreams",
 		))
 	}
-	if at("transport", "tls") != nil && !slices.ContainsFunc(s.URLs, overTLS) {
+	if at("transport", "tls") != nil && !slices.ContainsFunc(s.URLs, overTLS) && s.activeCheckScheme() != "https" {
 		errs = append(errs, Invalid("proxy.transport.tls", "", "has no effect: none of urls begins with https or wss"))
 	}
 	return errs
+}
+
+// SharedCookie is Caddy's default name for the cookie of sticky sessions. Up to 0.4.0, all services used it.
+const SharedCookie = "lb"
+
+// StickyCookie returns the name of the service's cookie, for a selection policy that sets none.
+func (s *Service) StickyCookie() string { return SharedCookie + "_" + s.Namespace + "_" + s.Name }
+
+// activeCheckScheme returns proxy.health_checks.active.scheme, or "".
+func (s *Service) activeCheckScheme() string {
+	var proxy struct {
+		Checks struct{ Active struct{ Scheme string } } `json:"health_checks"`
+	}
+	_ = json.Unmarshal(s.Proxy, &proxy) // there may be none
+	return proxy.Checks.Active.Scheme
 }
 
 func overTLS(raw string) bool {
@@ -122,6 +137,7 @@ var proxyShape = object(map[string]shape{
 		"active": object(map[string]shape{
 			"uri":              text(requestURI),
 			"port":             whole(1, math.MaxUint16),
+			"scheme":           word("http", "https", "h2c"),
 			"method":           text(token),
 			"headers":          headerValues,
 			"body":             text(plain),

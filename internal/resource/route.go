@@ -32,21 +32,22 @@ const MaxWhen = 4096
 
 // Route connects requests to a service, to modules, or to both. Its fields are described by their help tags.
 type Route struct {
-	Name         string          `json:"name" dgate:"required" help:"Name of the route."`
-	Hosts        []string        `json:"hosts,omitempty" dgate:"level=12" help:"Hosts to match: example.com or *.example.com. Without any, the route matches every host of its namespace."`
-	Paths        []string        `json:"paths" dgate:"required" help:"Patterns: /users, /users/{id}, /users/{id:[0-9]+}, /files/*. The pattern / matches only the root; /* matches every path."`
-	Methods      []string        `json:"methods" dgate:"default=*" help:"HTTP methods, such as GET or PROPFIND, or * alone for any method."`
-	When         string          `json:"when,omitempty" dgate:"level=12" label:"Condition" help:"Condition that a request must meet, such as header({'X-Beta': '1'}). Other requests go to the next route that matches."`
-	Public       bool            `json:"public,omitempty" dgate:"level=14" help:"The route is meant to be reachable without a guard. denyByDefault requires this of routes that have none."`
-	PreserveHost bool            `json:"preserveHost" help:"Send the client's Host header upstream instead of the service's."`
-	StripPath    bool            `json:"stripPath" help:"Send upstream only the part of the path that * matched."`
-	Rewrite      string          `json:"rewrite,omitempty" dgate:"level=12" help:"Path to send upstream, with the parameters and the wildcard of the pattern: /v2/users/{id}/{*}."`
-	Service      string          `json:"service,omitempty" help:"Service to proxy to; without one, a module must respond."`
-	Namespace    string          `json:"namespace" dgate:"default=default" help:"Namespace of the route, its service and its modules."`
-	Modules      []string        `json:"modules,omitempty" help:"Modules: the first is the entry whose hooks run, the others can be imported."`
-	Tags         []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
-	Use          json.RawMessage `json:"use,omitempty" dgate:"quiet,level=3" label:"Policies" help:"Policies (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
-	Meta         `json:"-"`
+	Name          string          `json:"name" dgate:"required" help:"Name of the route."`
+	Hosts         []string        `json:"hosts,omitempty" dgate:"level=12" help:"Hosts to match: example.com or *.example.com. Without any, the route matches every host of its namespace."`
+	Paths         []string        `json:"paths" dgate:"required" help:"Patterns: /users, /users/{id}, /users/{id:[0-9]+}, /files/*. The pattern / matches only the root; /* matches every path."`
+	Methods       []string        `json:"methods" dgate:"default=*" help:"HTTP methods, such as GET or PROPFIND, or * alone for any method."`
+	When          string          `json:"when,omitempty" dgate:"level=12" label:"Condition" help:"Condition that a request must meet, such as header({'X-Beta': '1'}). Other requests go to the next route that matches."`
+	Public        bool            `json:"public,omitempty" dgate:"level=14" help:"The route is meant to be reachable without a guard. denyByDefault requires this of routes that have none."`
+	PreserveHost  Toggle          `json:"preserveHost" help:"Send the client's Host header upstream instead of the service's. If unset, the service or the namespace decides."`
+	StripPath     bool            `json:"stripPath" help:"Send upstream only the part of the path that * matched."`
+	ForwardPrefix bool            `json:"forwardPrefix,omitempty" dgate:"level=15" help:"Send what stripPath removes as X-Forwarded-Prefix, and rewrite a Location that lacks it or names the upstream."`
+	Rewrite       string          `json:"rewrite,omitempty" dgate:"level=12" help:"Path to send upstream, with the parameters and the wildcard of the pattern: /v2/users/{id}/{*}."`
+	Service       string          `json:"service,omitempty" help:"Service to proxy to; without one, a module must respond."`
+	Namespace     string          `json:"namespace" dgate:"default=default" help:"Namespace of the route, its service and its modules."`
+	Modules       []string        `json:"modules,omitempty" help:"Modules: the first is the entry whose hooks run, the others can be imported."`
+	Tags          []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
+	Use           json.RawMessage `json:"use,omitempty" dgate:"quiet,level=3" label:"Policies" help:"Policies (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
+	Meta          `json:"-"`
 }
 
 // Key implements [Object].
@@ -73,6 +74,9 @@ func (r *Route) Validate() error {
 	errs = slices.Concat(errs, r.checkMethods(), r.checkHosts(), r.checkWhen(), r.checkRewrite())
 	if r.Service != "" {
 		errs = append(errs, checkName("service", r.Service))
+	}
+	if r.ForwardPrefix && (!r.StripPath || r.Service == "") {
+		errs = append(errs, Invalid("forwardPrefix", "", "needs stripPath: true and a service"))
 	}
 	if len(r.Modules) > MaxModules {
 		errs = append(errs, Invalid("modules", "", "must not be more than %d", MaxModules))

@@ -42,8 +42,9 @@ type Service struct {
 	ClientCertificate  string          `json:"clientCertificate,omitempty" dgate:"level=10" help:"Name of a secret with a certificate and its private key in PEM, for mutual TLS."`
 	TLSSkipVerify      bool            `json:"tlsSkipVerify" label:"Skip TLS verification" help:"Do not verify the certificates of https upstreams."`
 	HTTP2Only          bool            `json:"http2Only" label:"HTTP/2 only" help:"Speak only HTTP/2 to the upstreams: h2 over TLS, h2c without."`
+	PreserveHost       Toggle          `json:"preserveHost,omitzero" dgate:"level=15" help:"Send the client's Host header upstream instead of the URL's. If unset, the namespace decides. A route can override it."`
 	HideDGateHeaders   bool            `json:"hideDGateHeaders,omitempty" label:"Hide DGate headers" help:"Do not send X-DGate-* headers upstream."`
-	LiteralPaths       bool            `json:"literalPaths,omitempty" dgate:"level=14" help:"The upstream reinterprets no path: it decodes no %2F, merges no slashes and resolves no dots. Turns off the checks for ambiguous paths."`
+	LiteralPaths       bool            `json:"literalPaths,omitempty" dgate:"level=14" help:"The upstream reinterprets no path: it decodes no %2F, merges no slashes and resolves no dots. Turns off the checks for ambiguous paths, and forwards dot segments unless a guard depends on them."`
 	DisableQueryParams bool            `json:"disableQueryParams,omitempty" label:"Drop query" help:"Drop the client's query parameters."`
 	Tags               []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
 	Proxy              json.RawMessage `json:"proxy,omitempty" dgate:"quiet" help:"A subset of Caddy's reverse_proxy JSON: load_balancing, health_checks, transport, headers, flush_interval, request_buffers, response_buffers, stream_timeout, stream_buffer_size, stream_close_delay. Overrides the other fields."`

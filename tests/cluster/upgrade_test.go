@@ -89,6 +89,19 @@ var leveledFeatures = []feature{
 		`{"urls": ["http://192.0.2.1"], "literalPaths": true}`,
 		`"literalPaths":true`,
 	},
+	{state.LevelFindings, "/api/v1/namespace/hosted", `{"preserveHost": true}`, `"preserveHost":true`},
+	{
+		state.LevelFindings,
+		"/api/v1/service/default/hosted",
+		`{"urls": ["http://up.test"], "preserveHost": false}`,
+		`"preserveHost":false`,
+	},
+	{
+		state.LevelFindings,
+		"/api/v1/route/default/prefixed",
+		`{"paths": ["/prefixed/*"], "service": "hosted", "stripPath": true, "forwardPrefix": true}`,
+		`"forwardPrefix":true`,
+	},
 	{
 		state.LevelDeny,
 		"/candidate?canary=5&max4xx=5",

@@ -3,6 +3,7 @@ namespaces:
   - name: default
     denyByDefault: true # each route needs a guard, such as "use: [key-auth: {}]", or "public: true"
     strictPaths: true # /Admin and /admin/ cannot avoid the authentication of /admin
+    preserveHost: true # upstreams without TLS get the client's Host header
     errors: json # 404, 401 and other errors of the gateway have a JSON body
 modules:
   - name: hello
@@ -16,5 +17,4 @@ routes:
 services:
   - name: backend # a route proxies to it with "service: backend"
     urls: [http://localhost:3000]
-    requestTimeout: 10s # for each attempt, until the response headers; the default is no limit
-    totalTimeout: 30s # for all attempts
+    requestTimeout: 10m # until the response headers; lower it unless clients use long polling or pause uploads

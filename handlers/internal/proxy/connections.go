@@ -150,6 +150,9 @@ func newConnPool(
 	} else if rt.TLS != nil && rt.TLS.HandshakeTimeout == 0 {
 		rt.TLS.HandshakeTimeout = rt.DialTimeout
 	}
+	if key.OwnScheme {
+		rt.Versions = nil
+	}
 	http2 := key.HTTP2 && rt.Versions == nil
 	if http2 && !key.TLS {
 		rt.Versions = []string{"h2c"}

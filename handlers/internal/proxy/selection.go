@@ -14,7 +14,8 @@ import (
 // policy is a selection policy of Caddy, with the options of the last in its chain of fallbacks.
 type policy struct {
 	reverseproxy.Selector
-	last policyOptions
+	last   policyOptions
+	cookie string // the name that nameCookie has chosen, or ""
 }
 
 type policyOptions struct {
@@ -60,6 +61,9 @@ func (s *selector) substitute(eligible []*upstream.Target) *reverseproxy.Upstrea
 
 // pick returns the eligible target that the policy selects, or nil. The policy may set a cookie on w.
 func (s *selector) pick(eligible []*upstream.Target, r *http.Request, w http.ResponseWriter) *upstream.Target {
+	if s.policy.cookie != "" {
+		r = adoptSharedCookie(r, s.policy.cookie)
+	}
 	pool := s.pool
 	if len(eligible) < len(pool) { // the others keep their places, which weights refer to
 		pool = slices.Repeat(reverseproxy.UpstreamPool{s.substitute(eligible)}, len(pool))

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/caddycompat"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // serviceProxy holds the selection policy, the connections and the reverse proxy of a service with a `proxy` object.
@@ -45,7 +46,7 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 		fast:    fastPathSupports(service.Service.Proxy),
 	}
 	s.transports.base = h.TransportRaw
-	policy, err := loadPolicy(ctx, h.LoadBalancing)
+	policy, err := loadPolicy(ctx, h.LoadBalancing, service.Service)
 	if useExchange(h); err == nil {
 		err = caddycompat.ProvisionService(ctx, h)
 	}
@@ -68,7 +69,7 @@ func (p *Proxy) newServiceProxy(service *upstream.Proxied) (*serviceProxy, error
 }
 
 // loadPolicy returns the selection policy of lb, which may be nil.
-func loadPolicy(ctx caddy.Context, lb *reverseproxy.LoadBalancing) (policy, error) {
+func loadPolicy(ctx caddy.Context, lb *reverseproxy.LoadBalancing, service *resource.Service) (policy, error) {
 	if lb == nil || lb.SelectionPolicyRaw == nil {
 		return policy{Selector: new(reverseproxy.RoundRobinSelection)}, nil
 	}
@@ -77,11 +78,16 @@ func loadPolicy(ctx caddy.Context, lb *reverseproxy.LoadBalancing) (policy, erro
 	for last.Fallback != nil {
 		last = *last.Fallback
 	}
+	named, cookie, err := nameCookie(lb.SelectionPolicyRaw, service)
+	if err != nil {
+		return policy{}, fmt.Errorf("reading load balancing selection policy: %w", err)
+	}
+	lb.SelectionPolicyRaw = named
 	module, err := ctx.LoadModule(lb, "SelectionPolicyRaw")
 	if err != nil {
 		return policy{}, fmt.Errorf("loading load balancing selection policy: %w", err)
 	}
-	return policy{module.(reverseproxy.Selector), last}, nil
+	return policy{module.(reverseproxy.Selector), last, cookie}, nil
 }
 
 // setsHeader reports whether ops add, set or replace the named header.

@@ -86,11 +86,15 @@ func (e *Extra) withholdCookies(h http.Header, service *resource.Service) {
 	}
 	pairs := func(h http.Header) []string { return strings.Split(strings.Join(h["Cookie"], ";"), ";") }
 	selection := gjson.GetBytes(service.Proxy, "load_balancing.selection_policy")
-	sticky, prefix := selection.Get("policy").Str == "cookie", cmp.Or(selection.Get("name").Str, "lb")+"="
+	var sticky []string
+	if name := selection.Get("name").Str; selection.Get("policy").Str == "cookie" {
+		sticky = []string{cmp.Or(name, service.StickyCookie()), cmp.Or(name, resource.SharedCookie)}
+	}
 	withheld := map[string]bool{"": true}
 	for _, pair := range pairs(e.Sent) {
 		pair = strings.TrimSpace(pair)
-		withheld[pair] = !sticky || !strings.HasPrefix(pair, prefix)
+		name, _, _ := strings.Cut(pair, "=")
+		withheld[pair] = !slices.Contains(sticky, name)
 	}
 	kept := slices.DeleteFunc(pairs(h), func(pair string) bool { return withheld[strings.TrimSpace(pair)] })
 	if h.Del("Cookie"); len(kept) > 0 {

@@ -261,6 +261,7 @@ func (c *Client) request(
 	req.Header.Set("User-Agent", fmt.Sprintf(
 		"DGate CLI %s;os=%s;arch=%s", c.options.Version, runtime.GOOS, runtime.GOARCH,
 	))
+	req.Header.Set("X-DGate-Accept", resource.HostMarker)
 	if c.options.Source != "" {
 		req.Header.Set("X-DGate-Source", c.options.Source)
 	}

@@ -179,7 +179,8 @@ func (s *search) require(m *Match, owner *Entry, method, reading string) *httpms
 // requireSteps is require for some of the steps of an entry.
 func (s *search) requireSteps(m *Match, owner *Entry, steps []Guard, method, reading string) *httpmsg.StatusError {
 	for _, g := range steps {
-		if m.Route.Enforces(g) || g.portable && m.Ambiguity != nil && slices.Contains(m.Ambiguity.Routes, owner.Route) {
+		required := g.portable && m.Ambiguity != nil && slices.Contains(m.Ambiguity.Routes, owner.Route)
+		if required || m.Route.Enforces(g) || s.gainsNothing(m, owner, g) {
 			continue
 		}
 		const problem = "an upstream may read %q as %s %q, for which route %s requires %s"

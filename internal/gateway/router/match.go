@@ -14,7 +14,7 @@ import (
 type Match struct {
 	Route  *Route
 	Params []urlpath.Param // only with NeedsParams
-	Path   string          // escaped, without dot segments
+	Path   string          // escaped
 	// Rejection is set for a CORS preflight or a PURGE, which only asks about a request of the route. It is the
 	// response unless a step responds.
 	Rejection *httpmsg.StatusError
@@ -27,6 +27,9 @@ type Match struct {
 	stripped  int32  // length of the prefix of Path that stripPath or rewrite replaces before a wildcard
 	wildcard  bool
 	strict    bool // strictPaths of the namespace
+
+	// Dots reports that Path has dot segments, which only literalPaths allows.
+	Dots bool
 }
 
 // UpstreamPath returns the escaped path after stripPath or rewrite. slash reports that a lone slash must be kept, as
@@ -41,6 +44,14 @@ func (m *Match) UpstreamPath() (path string, slash bool) {
 		return m.rest, m.Path[m.stripped:] == "/"
 	}
 	return "", false
+}
+
+// Stripped returns the start of Path that stripPath removes.
+func (m *Match) Stripped() string {
+	if m.wildcard {
+		return m.Path[:m.stripped]
+	}
+	return m.Path
 }
 
 // Match finds the route of a request. The error is an *httpmsg.StatusError: 404, 405, that of a condition, or 400 if
@@ -60,7 +71,7 @@ func (rt *Router) Match(r *http.Request, conditions Evaluator) (Match, error) {
 }
 
 func (s *search) match(method, path string) (Match, error) {
-	r, escaped := s.request, s.request.URL.EscapedPath()
+	escaped := s.request.URL.EscapedPath()
 	c := s.lookup(method, path)
 	if c == nil {
 		rejection := s.noMatch(method, path)
@@ -80,16 +91,13 @@ func (s *search) match(method, path string) (Match, error) {
 		}
 		s.lookup(method, path) // checkAmbiguity continues from the last lookup
 	}
-	if urlpath.HasDots(escaped) {
-		escaped = urlpath.Clean(escaped)
-		path = urlpath.Normalize(escaped)
-		if s.reading = urlpath.Value(path); s.lookup(method, path) != c {
-			return Match{}, httpmsg.Errorf(http.StatusBadRequest, "path %q escapes %s", path, c.Pattern().Text)
-		}
-		s.reading = ""
-		urlpath.Set(r.URL, escaped) // scripts decide by the path that the upstream gets
-	}
 	m := Match{Route: c.Route, Path: escaped, wildcard: c.matcher.Wildcard(), strict: s.strict}
+	if urlpath.HasDots(escaped) {
+		var err error
+		if path, err = s.resolveDots(&m, c, method, path); err != nil {
+			return Match{}, err
+		}
+	}
 	if err := m.capture(s, c, path); err != nil {
 		return Match{}, err
 	}

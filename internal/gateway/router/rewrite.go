@@ -16,7 +16,9 @@ func (m *Match) strip(rest string) {
 	if !strings.HasSuffix(m.Path[:m.stripped], "/") {
 		rest = strings.TrimPrefix(rest, "/")
 	}
-	m.rest = urlpath.Clean("/" + rest)
+	if m.rest = "/" + rest; !m.Dots {
+		m.rest = urlpath.Clean(m.rest)
+	}
 }
 
 // rewrite fills in the route's template with the values as the client has escaped them. values are those of the pattern
@@ -45,7 +47,8 @@ func (m *Match) rewrite(pattern *pathtree.Pattern, path string, values []string)
 	}
 	b.WriteString(template.Literals[len(template.Params)])
 	m.rewritten = b.String()
-	if urlpath.HasDots(m.rewritten) || !m.Route.LiteralPaths && urlpath.HasHiddenDots(m.rewritten) {
+	gainsDots := !m.Dots && urlpath.HasDots(m.rewritten)
+	if gainsDots || !m.Route.LiteralPaths && urlpath.HasHiddenDots(m.rewritten) {
 		return httpmsg.Errorf(
 			http.StatusBadRequest, "ambiguous path: %q becomes %q, in which an upstream may find dot segments", m.Path,
 			m.rewritten,

@@ -15,6 +15,8 @@ type Route struct {
 	NeedsParams bool
 	// LiteralPaths is the field of the service.
 	LiteralPaths bool
+	// Modules returns the effects of its modules by name, and may be nil. Only ambiguous requests need them.
+	Modules func() map[string]Effects
 	// Guarded reports that a step without a condition admits requests, as denyByDefault requires.
 	Guarded bool
 
@@ -27,6 +29,7 @@ type Route struct {
 	stepGuards     []Guard // by index in Steps
 	denyByDefault  bool
 	judgesParams   bool                   // a step that can reject has a path parameter in its options
+	keepsDots      bool                   // LiteralPaths, and no step needs a path without dot segments
 	condition      *condition             // nil: none
 	template       *resource.Rewrite      // nil without rewrite
 	preflights     bool                   // whether a step responds to all CORS preflight requests

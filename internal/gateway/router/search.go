@@ -25,6 +25,7 @@ type search struct {
 
 	err            *httpmsg.StatusError // of the first condition that could not be evaluated
 	pathConditions []*pathCondition     // those that the last lookup has evaluated, with strictPaths
+	testedPath     bool                 // any lookup has evaluated a condition on the path
 
 	folded      []byte
 	values      []string // of the last successful call of matches
@@ -51,7 +52,7 @@ func isPreflight(r *http.Request) bool {
 
 func (s *search) release() {
 	s.Router, s.request, s.conditions, s.reading, s.err = nil, nil, nil, "", nil
-	s.nth, s.repeats = 0, 0
+	s.nth, s.repeats, s.testedPath = 0, 0, false
 	searches.Put(s)
 }
 
@@ -114,6 +115,7 @@ func (s *search) tryConditions(fallback *Entry, method, path string) *Entry {
 			continue
 		}
 		when := c.Route.condition
+		s.testedPath = s.testedPath || when.path != nil
 		if s.strict && when.path != nil {
 			s.pathConditions = append(s.pathConditions, when.path)
 		}

@@ -28,6 +28,7 @@ const (
 // activeCheck is health_checks.active.
 type activeCheck struct {
 	URI             string            `json:"uri"`
+	Scheme          string            `json:"scheme"`
 	Port            int               `json:"port"`
 	Method          string            `json:"method"`
 	Headers         http.Header       `json:"headers"`
@@ -74,7 +75,7 @@ func (c *checker) run(ctx context.Context) {
 	for starting := c.pools.options.Load().starting(); ; starting = nil {
 		var repeat <-chan struct{}
 		if prober, ok := c.pools.options.Load().Scripted.(Prober); ok {
-			p := &probe{subject: c.subject.Load(), prober: prober}
+			p := &probe{subject: *c.subject.Load(), prober: prober}
 			result, passed := c.check(ctx, p)
 			if starting != nil && p.refused {
 				repeat = starting
@@ -91,7 +92,7 @@ func (c *checker) run(ctx context.Context) {
 	}
 }
 
-// check sends one check, and describes its result.
+// check checks the upstream once, and describes the result.
 func (c *checker) check(ctx context.Context, p *probe) (result string, passed bool) {
 	if p.address = p.target.Dial; c.Port != 0 {
 		host, _, _ := net.SplitHostPort(p.address) // it was joined from them
@@ -99,6 +100,35 @@ func (c *checker) check(ctx context.Context, p *probe) (result string, passed bo
 	}
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(time.Duration(c.Timeout), checkTimeout))
 	defer cancel()
+	p.target = p.target.withScheme(c.Scheme)
+	result, passed = c.send(ctx, p)
+	// Without TLS, no version is negotiated, and the second port of a gRPC server often speaks only HTTP/1.1.
+	assumedH2C := c.Scheme == "" && p.target.Transport.HTTP2 && !p.target.Transport.TLS
+	if assumedH2C && p.refused && p.address != p.target.Dial {
+		p.target = p.target.withScheme("http")
+		return c.send(ctx, p)
+	}
+	return result, passed
+}
+
+// withScheme returns the target for a check with its own scheme, or t if that is "".
+func (t *Target) withScheme(scheme string) *Target {
+	if scheme == "" {
+		return t
+	}
+	own := *t
+	own.Scheme = "http"
+	own.Transport.OwnScheme, own.Transport.TLS, own.Transport.HTTP2 = true, scheme == "https", scheme == "h2c"
+	if own.Transport.TLS {
+		own.Scheme, own.Transport.ServerName = scheme, (&url.URL{Host: t.Host}).Hostname()
+	} else if t.Transport.TLS {
+		own.auth = nil // a credential that is meant for TLS must not travel without it
+	}
+	return &own
+}
+
+// send sends the request of a check, and judges the response.
+func (c *checker) send(ctx context.Context, p *probe) (result string, passed bool) {
 	uri := strings.ReplaceAll(c.URI, " ", "%20") // net/url does not escape a query
 	req, err := http.NewRequestWithContext(
 		ctx, c.Method, p.target.Scheme+"://"+p.address+uri, strings.NewReader(c.Body),
@@ -171,7 +201,7 @@ func (c *checker) record(ctx context.Context, result string, passed, connected b
 
 // probe is the transport of one check. All of its requests go to one address, also after a redirect to another host.
 type probe struct {
-	*subject
+	subject
 	prober    Prober
 	address   string
 	connected bool // to the upstream's own port
@@ -199,7 +229,9 @@ func (p *probe) RoundTrip(req *http.Request) (*http.Response, error) {
 	if own {
 		out = credentials.sign(out)
 	}
-	res, err := p.prober.Probe(p.service, credentials.transport(p.target), out)
+	key := credentials.transport(p.target)
+	key.SkipVerify = key.TLS && p.service.Service.TLSSkipVerify // also if only the check uses TLS
+	res, err := p.prober.Probe(p.service, key, out)
 	p.connected = p.connected || own && err == nil
 	p.refused = err != nil && req.Context().Err() == nil // Caddy's DialError hides the exact cause
 	return res, err

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
 
@@ -23,14 +24,16 @@ import (
 func (ps *Pools) Caller(s *Service, canary string) (base *url.URL, to http.RoundTripper) {
 	base = &url.URL{Scheme: s.targets[0].Scheme, Host: s.targets[0].Host}
 	urlpath.Set(base, strings.TrimSuffix(s.targets[0].path, "/"))
-	return base, &caller{pools: ps, request: Request{Service: s, Canary: canary}, relative: true}
+	request := Request{Service: s, Canary: canary, RouteHost: resource.Off} // there is no client
+	return base, &caller{pools: ps, request: request, relative: true}
 }
 
 // To returns a transport that sends requests with the route, path and host of x to another service.
 func (x *Exchange) To(s *Service) http.RoundTripper {
 	return &caller{pools: x.pools, request: Request{
 		Service: s, Canary: x.Canary, Route: x.Route, Path: x.Path, Slash: x.Slash, OwnPath: x.OwnPath,
-		PreserveHost: x.PreserveHost, Host: x.Host,
+		RouteHost: x.RouteHost, NamespaceHost: x.NamespaceHost, Host: x.Host,
+		ForwardPrefix: x.ForwardPrefix, Stripped: x.Stripped,
 	}}
 }
 

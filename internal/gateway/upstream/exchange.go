@@ -22,6 +22,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/http1"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // Request describes what an [Exchange] sends. Its fields may change until the exchange is forwarded.
@@ -34,12 +35,18 @@ type Request struct {
 	// if Path is "/". With OwnPath, both are ignored, and the path of the http.Request is used.
 	Path           string
 	Slash, OwnPath bool
+	Dots           bool // the client's dot segments are kept, for a service with literalPaths
 
-	PreserveHost bool
-	Host         string // overrides the Host header, unless it is ""
-	Get          bool   // send GET for the client's HEAD, because Hooks needs the body
-	Readable     bool   // accept only the content codings that Hooks can read
-	Traced       bool   // record a span for each attempt
+	// RouteHost and NamespaceHost are the preserveHost fields of those resources.
+	RouteHost, NamespaceHost resource.Toggle
+	ForwardPrefix            bool
+	Stripped                 string // the start of the client's path that stripPath has removed, escaped
+	ClientHost               string // the client's Host header, or "" if the response is not for a client
+
+	Host     string // overrides the Host header, unless it is ""
+	Get      bool   // send GET for the client's HEAD, because Hooks needs the body
+	Readable bool   // accept only the content codings that Hooks can read
+	Traced   bool   // record a span for each attempt
 
 	// Hooks gets the response that the client is to get, and may be nil. Its error ends the exchange.
 	Hooks interface{ ModifyResponse(*http.Response) error }
@@ -115,6 +122,12 @@ func (x *Exchange) Redirect(u *url.URL) (err error) {
 
 // Forward proxies r with fw. An error is a *StatusError, and nothing has been written to w.
 func (x *Exchange) Forward(w http.ResponseWriter, r *http.Request, fw Forwarder) error {
+	// Another upstream might resolve them, and serve a path that the hooks have not seen.
+	if x.Dots && !x.takesLiteralPaths() {
+		return httpmsg.Errorf(
+			http.StatusBadRequest, "the path has dot segments, but its upstream is not a service with literalPaths",
+		)
+	}
 	if x.mayUpgrade(r) {
 		fw = tunnels{fw, x}
 	}
@@ -127,6 +140,11 @@ func (x *Exchange) Forward(w http.ResponseWriter, r *http.Request, fw Forwarder)
 		return nil
 	}
 	return httpmsg.UpstreamError(r.Context(), cmp.Or(x.err, err))
+}
+
+func (x *Exchange) takesLiteralPaths() bool {
+	foreign := x.scripted && x.targets[0].Transport.Scripted
+	return x.Service.Resource.LiteralPaths && !foreign
 }
 
 // Forwarder proxies requests as the exchange in their context directs. See [ExchangeFrom].

@@ -58,7 +58,7 @@ func TestSlowRequestIsNoOutage(t *testing.T) {
 		"it fails everywhere": func(t *testing.T) {
 			t.Helper()
 			f := newFleet(withChecks(passive), responds, responds)
-			if c := f.get(t.Context(), report); c.status != http.StatusGatewayTimeout || len(c.visits) != 4 ||
+			if c := f.get(t.Context(), report); c.status != http.StatusGatewayTimeout || len(c.visits) != 2 ||
 				!f.health(0).Healthy || !f.health(1).Healthy {
 				t.Errorf("%d after %v: %+v", c.status, c.visits, f.service.Health())
 			}

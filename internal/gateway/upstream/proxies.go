@@ -44,7 +44,7 @@ func newProxied(s *Service) (*Proxied, error) {
 	own := *s.Resource
 	if !bytes.Contains(own.Proxy, []byte(`"stream_close_delay"`)) {
 		own.Tags, own.Use, own.RetryOn, own.HideDGateHeaders, own.DisableQueryParams = nil, nil, nil, false, false
-		own.LiteralPaths = false
+		own.LiteralPaths, own.PreserveHost = false, resource.Unset
 		own.RetryTimeout, own.RequestTimeout, own.TotalTimeout = 0, 0, 0
 	}
 	data, err := resource.Encode(&own)

@@ -87,7 +87,7 @@ func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 	s := x.Service
 	own := *s.Resource
 	// the replay shows their effects
-	own.Name, own.Namespace, own.Tags, own.Use = "", "", nil, nil
+	own.Name, own.Namespace, own.Tags, own.Use, own.PreserveHost = "", "", nil, nil, resource.Unset
 	own.HideDGateHeaders, own.DisableQueryParams, own.LiteralPaths = false, false, false  // likewise
 	own.URLs, own.HTTP2Only, own.TLSSkipVerify, own.ConnectTimeout = nil, false, false, 0 // the targets have them
 	if x.targets[0].Transport.Scripted {

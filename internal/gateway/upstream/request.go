@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/propagation"
 
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
 
@@ -25,10 +26,16 @@ func (x *Exchange) request(ctx context.Context, req *http.Request, ownHost bool)
 	case ownHost:
 	case x.Host != "":
 		out.Host = x.Host
-	case !x.PreserveHost:
+	case !x.preservesHost():
 		out.Host = t.Host
 	}
 	h := out.Header
+	if x.ForwardPrefix {
+		delete(h, "X-Forwarded-Prefix")
+		if prefix := x.prefix(); prefix != "" {
+			h["X-Forwarded-Prefix"] = []string{prefix}
+		}
+	}
 	own := [...][]string{x.Route, x.Service.name, x.Service.namespace, x.pools.options.Load().Tags}
 	for i, name := range ownHeaders {
 		if own[i] == nil || svc.HideDGateHeaders {
@@ -54,6 +61,15 @@ func (x *Exchange) request(ctx context.Context, req *http.Request, ownHost bool)
 	return out
 }
 
+// preservesHost reports whether the selected target gets the client's Host header. The nearest setting wins. That of a
+// namespace leaves out upstreams with TLS, as Caddy does, because they usually serve only their own name.
+func (x *Exchange) preservesHost() bool {
+	if nearest := cmp.Or(x.RouteHost, x.Service.Resource.PreserveHost); nearest != resource.Unset {
+		return nearest == resource.On
+	}
+	return x.NamespaceHost == resource.On && !x.target.Transport.TLS
+}
+
 // ownHeaders say where a request was routed. Those that a client sent are removed.
 var ownHeaders = [...]string{"X-Dgate-Route", "X-Dgate-Service", "X-Dgate-Namespace", "X-Dgate-Tags"}
 
@@ -73,7 +89,9 @@ func (r *Request) url(t *Target, in *url.URL) *url.URL {
 	out.RawQuery = joinQuery(t.query, out.RawQuery)
 	base, path := t.path, r.Path
 	if r.OwnPath {
-		path = urlpath.Clean("/" + strings.TrimPrefix(in.EscapedPath(), "/"))
+		if path = "/" + strings.TrimPrefix(in.EscapedPath(), "/"); !r.Dots {
+			path = urlpath.Clean(path)
+		}
 	} else if r.Slash {
 		base = strings.TrimSuffix(base, "/") + "/"
 	}

@@ -38,6 +38,7 @@ func (x *Exchange) modify(res *http.Response) error {
 	if x.Attempts.OnResult != nil {
 		x.Attempts.OnResult(res, nil)
 	}
+	x.relocate(res.Header)
 	if x.tunnel != nil {
 		x.tunnel.intercept(res)
 	}

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -69,6 +70,8 @@ type TransportKey struct {
 	Upgrade bool
 	// Check is set for active health checks that must not share the connections of requests.
 	Check bool
+	// OwnScheme is set for active health checks that choose their protocol, whatever the service's transport.versions.
+	OwnScheme bool
 	// ServerName is the name that the certificate of a discovered address must have.
 	ServerName string
 	// Certificate is the client certificate, or nil.
@@ -89,6 +92,8 @@ type Service struct {
 	replayed  bool     // it belongs to a rehearsal, which has one recorded response
 	Stats     *Stats
 
+	redirected *sync.Map // names of the routes for which a redirect to a private address has been logged
+
 	namespace, name []string // the values of X-DGate-Namespace and X-DGate-Service
 }
 
@@ -97,7 +102,7 @@ func Compile(res *resource.Service, prev *Service) (*Service, error) {
 	s := &Service{
 		Resource: res, turn: new(atomic.Uint32), pool: new(atomic.Pointer[pool]), Stats: new(Stats),
 		namespace: []string{res.Namespace}, name: []string{res.Name},
-		auth: newServiceAuth(res), settings: parseSettings(res.Proxy),
+		auth: newServiceAuth(res), settings: parseSettings(res.Proxy), redirected: new(sync.Map),
 	}
 	if res.Discovery != "" {
 		s.resolvers = resource.Resolvers(res)

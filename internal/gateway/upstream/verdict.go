@@ -80,8 +80,7 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (verdict, error)
 		return v, upload.err
 	}
 	v := verdict{outcome: tail.Upstream, status: http.StatusBadGateway}
-	failure, _ := errors.AsType[net.Error](err)
-	timedOut := failure != nil && failure.Timeout()
+	timedOut := isTimeout(err)
 	// perhaps behind other requests
 	queued := timedOut && x.Service.settings.Transport.MaxConnsPerHost > 0 && !failedIn(err, "dial")
 	switch {
@@ -108,6 +107,11 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (verdict, error)
 	}
 	v.fault = &Fault{URL: x.target.label(), Err: x.describe(err)}
 	return v, v.fault.Err
+}
+
+func isTimeout(err error) bool {
+	failure, ok := errors.AsType[net.Error](err)
+	return ok && failure.Timeout()
 }
 
 // failedIn reports whether err is that of a network operation.

@@ -96,7 +96,10 @@ func (c *converter) convertMatch(m *match) (out *output, v *variant, blocks []*F
 			blocks = append(blocks, problem)
 		}
 		v = r.service.variant(path, m.preserveHost)
-		out.Service, out.PreserveHost = v.Name, m.preserveHost
+		out.Service = v.Name
+		if m.preserveHost {
+			out.PreserveHost = resource.On
+		}
 	case !m.responds:
 		c.report(Differs, r.start, "%s has no upstream and responds 503, as in Kong", r.what)
 		out.steps = append(out.steps, guardStep("error 503"))

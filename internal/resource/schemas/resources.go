@@ -36,17 +36,21 @@ func File() ([]byte, error) {
 	return append(data, '\n'), err
 }
 
-func (s *Set) metadata() Schema {
-	return Schema{
+func (s *Set) metadata(kind *resource.Kind) Schema {
+	all := Schema{
 		"project": s.Output(""), "version": s.Output(0),
 		"createdAt": s.Output(time.Time{}), "updatedAt": s.Output(time.Time{}),
 	}
+	if kind.Name == "route" {
+		all[resource.HostMarker] = described(s.Output(true), "The route does not inherit preserveHost.", "")
+	}
+	return all
 }
 
 // Stored describes a resource in a response, with types that let a generated client send it back.
 func (s *Set) Stored(kind *resource.Kind) Schema {
 	return s.Define(Name(kind.Name), func() Schema {
-		properties := s.metadata()
+		properties := s.metadata(kind)
 		for _, f := range kind.Fields {
 			switch {
 			case f.Name == "use": // options are stored as written, such as "3" for 3
@@ -63,8 +67,8 @@ func (s *Set) Stored(kind *resource.Kind) Schema {
 func (s *Set) Resource(kind *resource.Kind) Schema {
 	return s.Define(Name(kind.Name)+"Input", func() Schema {
 		properties := Schema{}
-		for name := range s.metadata() {
-			properties[name] = s.hidden(Schema{"description": "Set by the server; ignored here."})
+		for name := range s.metadata(kind) {
+			properties[name] = s.hidden(Schema{"description": "Set by the server."})
 		}
 		var required []string
 		var alternatives []Schema

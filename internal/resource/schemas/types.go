@@ -73,7 +73,7 @@ func (s *Set) goType(t reflect.Type) Schema {
 		return s.goType(t.Elem())
 	case kind == reflect.String:
 		return Schema{"type": "string"}
-	case kind == reflect.Bool:
+	case kind == reflect.Bool, t == reflect.TypeFor[resource.Toggle]():
 		return Schema{"type": "boolean"}
 	case kind >= reflect.Int && kind <= reflect.Uint64:
 		return Schema{"type": "integer", "format": "int64"}

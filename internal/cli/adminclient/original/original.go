@@ -137,6 +137,9 @@ func (r *reader) take(kind *resource.Kind, raw json.RawMessage, namespace string
 func (r *reader) repair(ctx context.Context, obj resource.Object) (keep bool, err error) {
 	switch o := obj.(type) {
 	case *resource.Route:
+		if o.PreserveHost == resource.Off { // the server lists false for a route that has made no choice
+			o.PreserveHost = resource.Unset
+		}
 		// The entry was the first in the alphabet, whatever the order they were given in.
 		slices.Sort(o.Modules)
 	case *resource.Secret:

@@ -48,7 +48,7 @@ function pair(field: Field, value: unknown, resource: Resource): string {
 
 /** What puts a field back to how it is without it. */
 function reset(field: Field): string {
-  if (field.type === "json") return ":=null";
+  if (field.type === "json" || field.toggle) return ":=null";
   return "=" + (field.default ?? { bool: "false", int: "0", duration: "0s" }[field.type as string] ?? "");
 }
 

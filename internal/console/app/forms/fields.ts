@@ -56,7 +56,7 @@ export function plainControl(field: Field, at: string, value: unknown, changed: 
         placeholder: field.default,
       });
     case "bool":
-      return check(at, value === true, changed);
+      return field.toggle ? toggle(field, at, value, changed) : check(at, value === true, changed);
     case "json":
       return json(at, value, changed);
     case "duration":
@@ -79,6 +79,13 @@ export function plainControl(field: Field, at: string, value: unknown, changed: 
     list: field.refers && `names-${field.refers}`,
     placeholder: field.default,
   });
+}
+
+/** Yes, no or no value, which a checkbox cannot show. */
+function toggle(field: Field, at: string, value: unknown, changed: () => void): Control {
+  const chosen = value === undefined ? "" : value ? "yes" : "no";
+  const list = select({ ...field, choices: ["yes", "no"] }, at, chosen, changed);
+  return { element: list.element, value: () => list.value() && list.value() === "yes" };
 }
 
 function select(field: Field, at: string, value: string, changed: () => void): Control {

@@ -15,7 +15,7 @@ import { written } from "./values.ts";
 
 /** Optional fields that a form shows even while they are empty. The others are under "More". */
 const prominent: Record<string, string[]> = {
-  namespace: ["denyByDefault", "strictPaths", "use"],
+  namespace: ["denyByDefault", "strictPaths", "preserveHost", "use"],
   service: ["requestTimeout", "totalTimeout", "use", "proxy"],
   route: ["hosts", "methods", "public", "use"],
   collection: ["schema", "visibility"],
@@ -33,11 +33,11 @@ export class Form {
 
   /** `stored` tells that the resource exists, so that what names it is fixed. */
   constructor(kind: Kind, resource: Resource, stored: boolean, changed: () => void) {
+    const given = written(kind, resource);
     this.controls = kind.fields.map((field) => [
       field,
-      controlOf(field, resource[field.name], changed, () => this.value()),
+      controlOf(field, (field.toggle ? given : resource)[field.name], changed, () => this.value()),
     ]);
-    const given = written(kind, resource);
     const namespace = () => String(this.valueAt("namespace") ?? resource.name ?? "default");
     const isKey = (f: Field) => kind.keys.includes(f.name);
     const rank = (f: Field) => (isKey(f) ? 0 : f.name === "proxy" ? 2 : 1);

@@ -14,7 +14,7 @@ export const requestHandler: DGate.RequestHandler = (ctx) => {
 
 /** What new resources start with, by kind. The API's own defaults are off and unlimited, for compatibility. */
 export const presets: Record<string, Resource> = {
-  namespace: { strictPaths: true },
-  service: { requestTimeout: "30s", totalTimeout: "1m" },
+  namespace: { strictPaths: true, preserveHost: true },
+  service: { requestTimeout: "10m" }, // long enough for long polling, and for uploads that pause
   module: { payload: encodeText(starter) },
 };

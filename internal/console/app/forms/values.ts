@@ -30,18 +30,25 @@ export function readable(field: Pick<Field, "type"> | undefined, value: unknown)
 /** A resource as people write it: durations as texts, and nothing that is as it would be anyway. */
 export function written(kind: Kind, resource: Resource): Resource {
   const out: Resource = {};
+  const chosen = asChosen(kind, resource);
   for (const field of kind.fields) {
-    const value = readable(field, resource[field.name]);
+    const value = readable(field, chosen[field.name]);
     if (!isDefault(field, value)) out[field.name] = value;
   }
   return out;
+}
+
+/** Removes the false that the server sends for a route that inherits preserveHost. Afterwards, any value counts. */
+export function asChosen(kind: Kind, resource: Resource): Resource {
+  const unmarked = kind.name === "route" && "version" in resource && !resource.preserveHostSet;
+  return unmarked ? { ...resource, preserveHost: resource.preserveHost || undefined, preserveHostSet: true } : resource;
 }
 
 function isDefault(field: Field, value: unknown): boolean {
   if (field.type === "json") return value === undefined || (value === null && !field.required);
   if (value === undefined || value === null || value === "" || (Array.isArray(value) && !value.length))
     return true;
-  if (field.required) return false;
+  if (field.required || field.toggle) return false;
   if (field.default) return [value].flat().map(scalar).join() === field.default;
   return value === false || value === 0 || value === "0s";
 }

@@ -18,12 +18,14 @@ async function freeName(namespace: string): Promise<string> {
   return name;
 }
 
-/** Turns on denyByDefault and strictPaths if the token may, unless the namespace has routes that this could close. */
-async function secureDefaults(name: string): Promise<Operation[]> {
+/** Gives a namespace the settings of a new project if the token may, unless it has routes that they could break. */
+async function projectDefaults(name: string): Promise<Operation[]> {
   if (!isEverywhere() || (await list("route", name)).length) return [];
   const namespace = (await list("namespace")).find((n) => n.name === name);
-  if (!namespace || (namespace.denyByDefault && namespace.strictPaths)) return [];
-  const put = { ...written(kindOf("namespace")!, namespace), denyByDefault: true, strictPaths: true };
+  if (!namespace) return [];
+  const before = written(kindOf("namespace")!, namespace);
+  if (before.denyByDefault && before.strictPaths && "preserveHost" in before) return [];
+  const put = { preserveHost: true, ...before, denyByDefault: true, strictPaths: true };
   return [{ kind: "namespace", put, ifVersion: namespace.version! }];
 }
 
@@ -32,7 +34,13 @@ export function upstreamForm(namespace: string, done: (created: Created) => void
   const url = h("input", { name: "url", required: true, inputmode: "url", placeholder: "http://localhost:9000" }),
     prefix = h("input", { name: "prefix", required: true, value: "/" }),
     name = h("input", { name: "name", required: true }),
-    preserveHost = h("input", { name: "preserveHost", type: "checkbox" });
+    preserveHost = h(
+      "select",
+      { name: "preserveHost" },
+      h("option", { value: "" }, "As the namespace says"),
+      h("option", { value: "true" }, "The client's"),
+      h("option", { value: "false" }, "The upstream's own"),
+    );
   name.defaultValue = "api";
   void freeName(namespace).then((free) => (name.defaultValue = free)); // what was typed meanwhile stays
   const submit = h("button", { class: "primary" }, "Create service and route"),
@@ -48,14 +56,15 @@ export function upstreamForm(namespace: string, done: (created: Created) => void
       methods: ["*"],
       service: key.name,
       stripPath: base !== "",
-      preserveHost: preserveHost.checked,
+      forwardPrefix: base !== "",
+      ...(preserveHost.value && { preserveHost: preserveHost.value === "true" }),
       public: true,
     };
     const service = { urls: [url.value.trim()], ...presets.service };
     const { results, warnings } = await apply([
       { kind: "service", put: { ...key, ...service }, ifVersion: 0 },
       { kind: "route", put: { ...key, ...route }, ifVersion: 0 },
-      ...(await secureDefaults(namespace)),
+      ...(await projectDefaults(namespace)),
     ]);
     done({ results, warnings });
   };
@@ -86,12 +95,12 @@ export function upstreamForm(namespace: string, done: (created: Created) => void
       "p",
       { class: "muted" },
       `Creates a service and a route in the namespace ${namespace}. The route is public until you add a policy.`,
-      isEverywhere() && " If it is the first, the namespace gets denyByDefault and strictPaths.",
+      isEverywhere() && " If it is the first, the namespace gets denyByDefault, strictPaths and preserveHost.",
     ),
     labelled("Upstream URL", url, `The address of your API, as the gateway reaches it. Requests time out after ${presets.service!.requestTimeout}.`),
-    labelled("Path prefix", prefix, "It is removed before a request is proxied."),
+    labelled("Path prefix", prefix, "It is removed before a request is proxied, and added to redirects."),
     labelled("Name", name, "For the service and the route."),
-    h("label", { class: "check" }, preserveHost, "Keep the Host header, for redirects and links"),
+    labelled("Host header", preserveHost, "Applications need the client's for links. External APIs need their own."),
     error,
     submit,
   );

@@ -10,6 +10,8 @@ export interface Field {
   /** What forms call it, if that is not its name in words. */
   label?: string;
   choices?: string[];
+  /** A bool for which false differs from no value. */
+  toggle?: boolean;
   quiet?: boolean;
   secret?: boolean;
   /** The kind of resource that it names. */

@@ -4,7 +4,7 @@ import { showText, withText } from "../forms/bearer.ts";
 import { apply, fieldsOf, type Operation, Preview } from "../forms/change.ts";
 import { Form, mistakeOf } from "../forms/form.ts";
 import { finishCreating } from "../forms/references.ts";
-import { same, written } from "../forms/values.ts";
+import { asChosen, same, written } from "../forms/values.ts";
 import { mayWrite } from "../shared/access.ts";
 import { ApiError, api, exactData, type FieldError, request, withWarnings } from "../shared/api.ts";
 import { button, type Child, fill, h, href } from "../shared/dom.ts";
@@ -66,13 +66,14 @@ export class Editor {
     });
     this.rehearse.title = "Test the change against live requests for a minute, without affecting them";
     this.canary.title = "Apply the change to a growing share of clients, and roll it back if more requests fail";
-    this.form = new Form(kind, { ...stored, ...draft?.edits }, this.exists, () => this.changed());
+    const values = asChosen(kind, stored);
+    this.form = new Form(kind, { ...values, ...draft?.edits }, this.exists, () => this.changed());
     this.form.element.addEventListener("keydown", (e) => this.key(e));
     this.start = this.form.value();
     this.preview.show(kind, this.start, undefined, undefined);
     this.start = {
       ...this.start,
-      ...Object.fromEntries(Object.keys(draft?.edits ?? {}).map((name) => [name, stored[name]])),
+      ...Object.fromEntries(Object.keys(draft?.edits ?? {}).map((name) => [name, values[name]])),
     };
     this.ready(false);
     if (!this.allowed) this.form.lock();

@@ -1,0 +1,48 @@
+package gateway
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+	"github.com/dgate-io/caddy-dgate/internal/js/compiler"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// moduleEffects examines the entry module of the route and those of its steps, which may compile them.
+func (p *Route) moduleEffects() map[string]router.Effects {
+	all := map[string]router.Effects{}
+	for _, step := range p.Chain.ScriptSteps() {
+		all[step.Modules[0].Name] = effectsBeforeProxy(step.Bundle)
+	}
+	switch {
+	case p.Bundle == nil:
+	case p.Service != nil:
+		all[p.Names.Module] = effectsBeforeProxy(p.Bundle)
+	default:
+		all[p.Names.Module] = router.Effects{
+			OnlyResponds: hasOnly(p.Bundle, "requestHandler") && !slices.ContainsFunc(p.modules, maySend),
+		}
+	}
+	return all
+}
+
+func effectsBeforeProxy(b *script.Bundle) (e router.Effects) {
+	if hasOnly(b, "requestModifier", "responseModifier") {
+		e.RequestHeaders, e.OnlyEditsHeaders = compiler.OnlyEditsHeaders(script.Source(b.Modules[0]))
+	}
+	return e
+}
+
+// hasOnly reports whether a bundle compiles, and has no hooks but the named ones.
+func hasOnly(b *script.Bundle, names ...string) bool {
+	hooks, err := b.Hooks(context.Background())
+	return err == nil && !slices.ContainsFunc(hooks, func(name string) bool { return !slices.Contains(names, name) })
+}
+
+// maySend reports whether a module names one of the APIs that send requests. A false match only keeps a check in place.
+func maySend(m *resource.Module) bool {
+	return bytes.Contains(m.Payload, []byte("fetch")) || bytes.Contains(m.Payload, []byte("WebSocket"))
+}

@@ -1,0 +1,40 @@
+package router
+
+import (
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+)
+
+// Effects says what the code of a module is known to be limited to. With the zero value, it may be authentication.
+//
+// The services of two routes prove nothing here: different URLs can lead to one process.
+type Effects struct {
+	// OnlyEditsHeaders is true if the module rejects no request. It edits the RequestHeaders, and those of responses.
+	OnlyEditsHeaders bool
+	RequestHeaders   []string
+	// OnlyResponds is true if the module serves a route without a service, and sends no request itself.
+	OnlyResponds bool
+}
+
+// gainsNothing reports whether the request is known to gain nothing by avoiding a step of owner, which would serve
+// another of its readings.
+func (s *search) gainsNothing(m *Match, owner *Entry, g Guard) bool {
+	if g.Module == "" || owner.Route.Modules == nil || s.request == nil {
+		return false
+	}
+	effects := owner.Route.Modules()[g.Module]
+	if effects.OnlyResponds {
+		// A site around the request's route is as good as no route. A narrower one may be there to block a path.
+		return m.Route.Resource.Service != "" && s.surrounds(owner, m)
+	}
+	// A module may overwrite a header so that clients cannot forge it.
+	isSent := func(name string) bool { return s.request.Header.Values(name) != nil }
+	return effects.OnlyEditsHeaders && !slices.ContainsFunc(effects.RequestHeaders, isSent)
+}
+
+// surrounds reports whether an entry matches the request as it was sent, so that the matched route only takes precedence.
+func (s *search) surrounds(c *Entry, m *Match) bool {
+	matches := c.serves(s.request.Method) && s.matches(c.matcher, urlpath.Normalize(m.Path))
+	return matches && c.Route.condition == nil
+}

@@ -1,0 +1,126 @@
+package upstream
+
+import (
+	"cmp"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+)
+
+// prefix returns the value of X-Forwarded-Prefix, or "" if nothing has been stripped.
+func (r *Request) prefix() string {
+	// Two leading slashes would turn a path parameter into the host of a redirect.
+	prefix := strings.Trim(r.Stripped, "/")
+	if prefix == "" || r.OwnPath {
+		return ""
+	}
+	return "/" + prefix
+}
+
+// relocate rewrites the Location of a response for forwardPrefix. Without that option, it reports one that the client
+// probably cannot follow.
+func (x *Exchange) relocate(h http.Header) {
+	values := h["Location"]
+	if len(values) != 1 || x.ClientHost == "" {
+		return
+	}
+	to, err := url.Parse(values[0])
+	switch {
+	case err != nil || to.Scheme != "" && to.Host == "":
+	case !x.ForwardPrefix:
+		x.reportPrivate(to)
+	case x.makePublic(to):
+		h["Location"] = []string{to.String()}
+	}
+}
+
+// makePublic changes a URL of the upstream to the one under which the client reaches it. It returns false if the
+// original should stay.
+func (x *Exchange) makePublic(to *url.URL) bool {
+	base, prefix := strings.TrimSuffix(x.target.path, "/"), x.prefix()
+	switch {
+	case to.Host == "" && !strings.HasPrefix(to.Path, "/"):
+		// A relative path is right as it is, except that the client would resolve it against /app instead of /app/.
+		atBarePrefix := x.Stripped == prefix && len(x.Path) <= 1 && !x.Slash
+		if to.Path == "" || !atBarePrefix {
+			return false
+		}
+		root := new(url.URL)
+		urlpath.Set(root, cmp.Or(x.target.path, "/"))
+		*to = *root.ResolveReference(to)
+	case to.Host == "" || hasHost(to, x.ClientHost):
+	case x.namesUpstream(to):
+		// Only the client knows its scheme and port for sure, since there may be other proxies on the way.
+		to.Scheme, to.User, to.Host = "", nil, ""
+	default:
+		return false
+	}
+	path := cmp.Or(to.EscapedPath(), "/")
+	inBase := isBelow(path, base)
+	switch {
+	case isBelow(path, prefix) && (!inBase || len(prefix) >= len(base)): // the application has added the prefix
+	case inBase:
+		path = cmp.Or(prefix+path[len(base):], "/")
+	default: // the route does not lead there, but another may
+	}
+	if to.Host == "" && strings.HasPrefix(path, "//") {
+		path = "/." + path // or it would name a host
+	}
+	urlpath.Set(to, path)
+	return true
+}
+
+func isBelow(path, dir string) bool { return path == dir || strings.HasPrefix(path, dir+"/") }
+
+// namesUpstream reports whether an absolute URL has the address of one of the upstreams.
+func (x *Exchange) namesUpstream(to *url.URL) bool {
+	client := url.URL{Host: x.ClientHost}
+	return slices.ContainsFunc(x.targets, func(t *Target) bool {
+		// Some servers, such as nginx, combine the name in the Host header with their own port.
+		ownPort := strings.EqualFold(to.Hostname(), client.Hostname()) && strings.HasSuffix(t.Dial, ":"+to.Port())
+		return ownPort || hasHost(to, t.Host) || hasHost(to, t.Dial)
+	})
+}
+
+// hasHost compares the host and port of a URL with others. Either may omit the default port.
+func hasHost(u *url.URL, host string) bool {
+	port := ":80"
+	if u.Scheme == "https" {
+		port = ":443"
+	}
+	return strings.EqualFold(strings.TrimSuffix(u.Host, port), strings.TrimSuffix(host, port))
+}
+
+// reportPrivate logs a redirect to the upstream's private address, unless the operator has chosen the Host header that
+// causes it. It does so once for each route and version of the service.
+func (x *Exchange) reportPrivate(to *url.URL) {
+	svc := x.Service.Resource
+	chosen := cmp.Or(x.RouteHost, svc.PreserveHost, x.NamespaceHost) == resource.Off || x.preservesHost()
+	misleads := hasHost(to, x.target.Host) && !hasHost(to, x.ClientHost)
+	if chosen || !misleads || !isPrivate(x.Conn) {
+		return
+	}
+	if _, reported := x.Service.redirected.LoadOrStore(x.Route[0], true); !reported {
+		x.pools.log().Warn(
+			"the upstream redirects clients to its private address; set preserveHost: true on the service or the route",
+			zap.String("namespace", svc.Namespace), zap.String("route", x.Route[0]), zap.String("service", svc.Name),
+			zap.String("upstream", to.Host),
+		)
+	}
+}
+
+// isPrivate reports whether a connection, which may be nil, leads to this machine or a private network.
+func isPrivate(conn net.Conn) bool {
+	if conn == nil {
+		return false
+	}
+	addr, ok := conn.RemoteAddr().(*net.TCPAddr)
+	return ok && (addr.IP.IsPrivate() || !addr.IP.IsGlobalUnicast())
+}

@@ -1,0 +1,117 @@
+package http1
+
+import (
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+// idleLimit returns how long a connection may be idle after a response with "Keep-Alive: timeout=5", or 0 if the
+// response does not say. It leaves a margin, because a request that crosses the upstream's close is lost.
+func idleLimit(h http.Header) time.Duration {
+	for _, line := range h["Keep-Alive"] {
+		for param := range strings.SplitSeq(line, ",") {
+			name, value, _ := strings.Cut(param, "=")
+			if !strings.EqualFold(strings.TrimSpace(name), "timeout") {
+				continue
+			}
+			if seconds, err := strconv.ParseUint(strings.Trim(value, ` "`), 10, 16); err == nil {
+				timeout := time.Duration(seconds) * time.Second
+				return max(timeout-time.Second, timeout/2, time.Nanosecond)
+			}
+		}
+	}
+	return 0
+}
+
+// leases applies idleLimit to the connections of net/http, which has only one limit for all. It knows which request
+// has used each connection last, since net/http can hand one on before the previous body is closed.
+type leases struct {
+	mu   sync.Mutex
+	last map[net.Conn]*lease
+}
+
+// lease is the use of a connection by one request.
+type lease struct {
+	all   *leases
+	conn  net.Conn    // nil until the request has one
+	timer *time.Timer // closes it; nil until the response has ended
+}
+
+// begin records that the request has got a connection, perhaps its second.
+func (l *lease) begin(info httptrace.GotConnInfo) {
+	l.forget()
+	l.all.mu.Lock()
+	defer l.all.mu.Unlock()
+	if before := l.all.last[info.Conn]; before != nil && before.timer != nil {
+		before.timer.Stop()
+	}
+	l.conn, l.all.last[info.Conn] = info.Conn, l
+}
+
+// forget ends the lease, and reports whether no other request has taken the connection.
+func (l *lease) forget() bool {
+	l.all.mu.Lock()
+	defer l.all.mu.Unlock()
+	isLast := l.all.last[l.conn] == l
+	if isLast {
+		delete(l.all.last, l.conn)
+	}
+	return isLast
+}
+
+// follow has the connection closed when it has been idle for too long after a response, which may be nil.
+func (l *lease) follow(res *http.Response) {
+	var limit time.Duration
+	if res != nil && res.ProtoMajor == 1 && res.StatusCode != http.StatusSwitchingProtocols {
+		limit = idleLimit(res.Header)
+	}
+	switch {
+	case limit == 0:
+		l.forget()
+	case res.Body == http.NoBody:
+		l.expireIn(limit)
+	default:
+		res.Body = &leasedBody{res.Body, l, limit}
+	}
+}
+
+func (l *lease) expireIn(limit time.Duration) {
+	l.all.mu.Lock()
+	defer l.all.mu.Unlock()
+	if l.timer != nil || l.all.last[l.conn] != l {
+		return
+	}
+	l.timer = time.AfterFunc(limit, func() {
+		if l.forget() {
+			l.conn.Close() //nolint:errcheck // it is idle
+		}
+	})
+}
+
+// leasedBody starts the idle time of its connection when it ends.
+type leasedBody struct {
+	io.ReadCloser
+	lease *lease
+	limit time.Duration
+}
+
+// Read implements [io.Reader].
+func (b *leasedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if err != nil {
+		b.lease.expireIn(b.limit)
+	}
+	return n, err
+}
+
+// Close implements [io.Closer].
+func (b *leasedBody) Close() error {
+	b.lease.expireIn(b.limit)
+	return b.ReadCloser.Close()
+}

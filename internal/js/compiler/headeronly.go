@@ -1,0 +1,156 @@
+package compiler
+
+import (
+	"regexp"
+	"slices"
+
+	"github.com/dop251/goja"
+	"github.com/dop251/goja/ast"
+	"github.com/dop251/goja/parser"
+	jstoken "github.com/dop251/goja/token"
+	"github.com/dop251/goja/unistring"
+	"github.com/evanw/esbuild/pkg/api"
+)
+
+// maxHeaderOnly is the size of the largest source that OnlyEditsHeaders looks at.
+const maxHeaderOnly = 32 << 10
+
+// exportList matches the statement in which esbuild collects all exports. goja cannot parse it.
+var exportList = regexp.MustCompile(`\nexport \{[^}]*\};\n$`)
+
+// OnlyEditsHeaders reports whether all functions of a module, called as hooks, do nothing but edit headers and log.
+// Such a module cannot reject a request. It also returns the names of the request headers that are edited.
+//
+// Guards depend on the result, so only a small subset of the language is accepted: no imports, branches, or calls
+// other than those in harmlessMembers.
+func OnlyEditsHeaders(src Source) (requestHeaders []string, ok bool) {
+	if len(src.Code) > maxHeaderOnly || Precheck(src) != nil {
+		return nil, false
+	}
+	options := api.TransformOptions{Loader: api.LoaderTS, Format: api.FormatESModule}
+	if src.Lang == JavaScript {
+		options.Loader = api.LoaderJS
+	}
+	out := api.Transform(string(src.Code), options)
+	program, err := goja.Parse("", string(exportList.ReplaceAll(out.Code, nil)), parser.WithDisableSourceMaps)
+	if err != nil || len(out.Errors) > 0 {
+		return nil, false
+	}
+	c := headerCheck{types: map[unistring.String]string{"console": "console", "crypto": "crypto", "Date": "Date"}}
+	ok = c.statements(program.Body)
+	return c.edited, ok
+}
+
+// harmlessMembers maps the members that may be used, as "type.name", to the type of their result.
+var harmlessMembers = map[string]string{
+	"ctx.request()": "request", "ctx.response()": "response", "ctx.upstream()": "response",
+	"ctx.id": "value", "ctx.pathParam()": "value",
+
+	"request.headers": "requestHeaders", "request.query": "query", "query.get()": "value",
+	"request.method": "value", "request.host": "value", "request.path": "value",
+	"requestHeaders.get()": "value",
+	"requestHeaders.set()": "edit", "requestHeaders.append()": "edit", "requestHeaders.delete()": "edit",
+
+	"response.headers": "headers", "headers.get()": "value",
+	"headers.set()": "value", "headers.append()": "value", "headers.delete()": "value",
+
+	"console.log()": "value", "console.info()": "value", "crypto.randomUUID()": "value", "Date.now()": "value",
+}
+
+// headerCheck infers the types of harmlessMembers. The type "" stands for anything else. It needs no scopes, because
+// esbuild renames a variable that shadows another.
+type headerCheck struct {
+	types  map[unistring.String]string // by variable
+	edited []string
+}
+
+func (c *headerCheck) statements(list []ast.Statement) bool {
+	return !slices.ContainsFunc(list, func(s ast.Statement) bool { return !c.statement(s) })
+}
+
+func (c *headerCheck) statement(s ast.Statement) bool {
+	switch s := s.(type) {
+	case *ast.ExpressionStatement:
+		return c.typeOf(s.Expression) != ""
+	case *ast.FunctionDeclaration:
+		return c.declare(s.Function.Name, c.typeOf(s.Function))
+	case *ast.LexicalDeclaration:
+		return !slices.ContainsFunc(s.List, func(b *ast.Binding) bool {
+			return !c.declare(b.Target, c.typeOf(b.Initializer))
+		})
+	}
+	return false
+}
+
+func (c *headerCheck) declare(target ast.Node, typ string) bool {
+	id, ok := target.(*ast.Identifier)
+	if ok {
+		c.types[id.Name] = typ
+	}
+	return ok && typ != ""
+}
+
+func (c *headerCheck) typeOf(e ast.Expression) string {
+	switch e := e.(type) {
+	case *ast.StringLiteral, *ast.NumberLiteral:
+		return "value"
+	case *ast.Identifier:
+		return c.types[e.Name]
+	case *ast.TemplateLiteral:
+		if e.Tag == nil && c.areValues(e.Expressions...) {
+			return "value"
+		}
+	case *ast.BinaryExpression:
+		joins := e.Operator == jstoken.PLUS || e.Operator == jstoken.LOGICAL_OR || e.Operator == jstoken.COALESCE
+		if joins && c.areValues(e.Left, e.Right) {
+			return "value"
+		}
+	case *ast.DotExpression:
+		return harmlessMembers[c.typeOf(e.Left)+"."+string(e.Identifier.Name)]
+	case *ast.CallExpression:
+		return c.call(e)
+	case *ast.FunctionLiteral:
+		return c.function(e.ParameterList, e.Body)
+	case *ast.ArrowFunctionLiteral:
+		return c.function(e.ParameterList, e.Body)
+	}
+	return ""
+}
+
+func (c *headerCheck) areValues(list ...ast.Expression) bool {
+	return !slices.ContainsFunc(list, func(e ast.Expression) bool { return c.typeOf(e) != "value" })
+}
+
+func (c *headerCheck) call(e *ast.CallExpression) string {
+	method, ok := e.Callee.(*ast.DotExpression)
+	if !ok || !c.areValues(e.ArgumentList...) {
+		return ""
+	}
+	result := harmlessMembers[c.typeOf(method.Left)+"."+string(method.Identifier.Name)+"()"]
+	if result == "edit" && len(e.ArgumentList) > 0 {
+		name, ok := e.ArgumentList[0].(*ast.StringLiteral)
+		if !ok {
+			return ""
+		}
+		c.edited = append(c.edited, name.Value.String())
+	}
+	return result
+}
+
+func (c *headerCheck) function(params *ast.ParameterList, body ast.ConciseBody) string {
+	arguments := []string{"ctx", "response"}
+	ok := params.Rest == nil && len(params.List) <= len(arguments)
+	for i, param := range params.List {
+		ok = ok && param.Initializer == nil && c.declare(param.Target, arguments[i])
+	}
+	switch body := body.(type) {
+	case *ast.BlockStatement:
+		ok = ok && c.statements(body.List)
+	case *ast.ExpressionBody:
+		ok = ok && slices.Contains([]string{"value", "edit"}, c.typeOf(body.Expression))
+	}
+	if !ok {
+		return ""
+	}
+	return "function"
+}

@@ -1,0 +1,38 @@
+package resource
+
+import (
+	"slices"
+)
+
+// HostMarker names the JSON member that says that a route sets preserveHost, instead of inheriting it.
+//
+// Up to 0.4.0, a route without the field has "preserveHost": false in the store, in responses, and in the requests of
+// dgate-cli apply. These forms are kept, so their false counts only together with the marker. What a user writes needs
+// no marker; it is recognized by its lack of a version.
+//
+// The marker needs no feature level, because a route has nothing to inherit until all nodes know it.
+const HostMarker = "preserveHostSet"
+
+type markedRoute struct {
+	*Route
+	Set bool `json:"preserveHostSet,omitempty"`
+}
+
+// toResponse marks true as well as false, so that a client can change it to false and send the route back.
+func (r *Route) toResponse() any { return markedRoute{r, r.PreserveHost != Unset} }
+
+// fromResponse completes a route that was decoded from the members of a response.
+func (r *Route) fromResponse(members []member) {
+	isMarker := func(m member) bool { return m.name == HostMarker && string(m.value) == "true" }
+	if r.PreserveHost == Off && !slices.ContainsFunc(members, isMarker) {
+		r.PreserveHost = Unset
+	}
+}
+
+// toRequest returns the route as a user writes it, because older servers reject the marker.
+func (r *Route) toRequest() any {
+	return struct {
+		*Route
+		PreserveHost Toggle `json:"preserveHost,omitzero"`
+	}{r, r.PreserveHost}
+}

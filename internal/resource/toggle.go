@@ -1,0 +1,46 @@
+package resource
+
+import (
+	"encoding/json"
+	"reflect"
+	"strconv"
+)
+
+// Toggle is a boolean field for which false differs from no value, because it overrides the field of another resource.
+type Toggle uint8
+
+// The values of a [Toggle]. Unset is zero, so cmp.Or finds the nearest setting.
+const (
+	Unset Toggle = iota
+	Off
+	On
+)
+
+// MarshalJSON implements [json.Marshaler]. Unless its field is omitted, Unset is written as false; see [HostMarker].
+func (t Toggle) MarshalJSON() ([]byte, error) { return strconv.AppendBool(nil, t == On), nil }
+
+// UnmarshalJSON implements [json.Unmarshaler].
+func (t *Toggle) UnmarshalJSON(data []byte) error {
+	var on *bool
+	if err := json.Unmarshal(data, &on); err != nil {
+		return err
+	}
+	switch {
+	case on == nil:
+		*t = Unset
+	case *on:
+		*t = On
+	default:
+		*t = Off
+	}
+	return nil
+}
+
+// Value returns the value of the field in obj. It is nil for an unset [Toggle].
+func (f *Field) Value(obj Object) any {
+	value := reflect.ValueOf(obj).Elem().FieldByIndex(f.index).Interface()
+	if value == Unset {
+		return nil
+	}
+	return value
+}

@@ -1,0 +1,284 @@
+package tests
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+// keepsHost reports whether the upstream of a path gets the client's Host header.
+func (g *gateway) keepsHost(path string) bool {
+	g.t.Helper()
+	return g.echo(harness.Request{URL: path, Header: http.Header{"Host": {"shop.test"}}}).Host == "shop.test"
+}
+
+func TestNearestPreserveHostWins(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, caddyfile)
+	values := []any{nil, false, true}
+	for _, kind := range []string{harness.HTTP, harness.TLS} {
+		up := harness.NewUpstream(t, kind, kind)
+		for i := range 27 {
+			namespace, service, route := values[i/9], values[i/3%3], values[i%3]
+			g.service("up", fields{"preserveHost": service, "tlsSkipVerify": true}, up.URL)
+			g.route("r", "up", "", fields{"preserveHost": route})
+			g.setNamespace(`"preserveHost": ` + []string{"null", "false", "true"}[i/9])
+			want := namespace == true && kind == harness.HTTP
+			for _, nearer := range []any{service, route} {
+				if nearer != nil {
+					want = nearer == true
+				}
+			}
+			if g.keepsHost("/r") != want {
+				t.Errorf("%s, namespace %v, service %v, route %v: want %t", kind, namespace, service, route, want)
+			}
+		}
+	}
+}
+
+func TestPreserveHostSurvivesEdits(t *testing.T) {
+	t.Parallel()
+	g := startWithKey(t, caddyfile)
+	g.on("/unset", nil)
+	g.on("/off", fields{"preserveHost": false})
+	g.on("/old", fields{"preserveHost": false, "version": 0}) // as dgate-cli 0.4.0 applies a route without the field
+	g.setNamespace(`"preserveHost": true`)
+	run := func(unset, off bool, args ...string) {
+		t.Helper()
+		out := g.cli(args...)
+		if got := [...]bool{g.keepsHost("/unset"), g.keepsHost("/off"), g.keepsHost("/old")}; got != [...]bool{
+			unset, off, true,
+		} {
+			t.Errorf("after %v: %v\n%s", args, got, out)
+		}
+	}
+	run(true, false, "route", "set", "unset", "tags=a")
+	run(true, false, "route", "set", "off", "tags=a")
+	file := filepath.Join(t.TempDir(), "all.yaml")
+	if err := os.WriteFile(file, []byte(g.cli("export")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	run(false, false, "route", "set", "unset", "preserveHost=false")
+	run(false, true, "route", "set", "off", "preserveHost:=null")
+	run(true, false, "apply", "-f", file)
+
+	list := g.do(harness.Request{
+		URL: g.Admin + "/dgate/api/v1/route", Header: http.Header{"User-Agent": {"DGate CLI v0.4.0"}},
+	})
+	if strings.Count(list.Body, `"preserveHost":false`) != 3 || strings.Contains(list.Body, "preserveHostSet") {
+		t.Errorf("dgate-cli 0.4.0 gets %s", list)
+	}
+}
+
+// location returns what the client gets when the upstream of a path responds with a Location.
+func (g *gateway) location(path, sent string) string {
+	g.t.Helper()
+	return g.do(harness.Request{
+		URL: path + "?header=Location:" + url.QueryEscape(sent), Header: http.Header{"Host": {"shop.test"}},
+	}).Header.Get("Location")
+}
+
+func TestForwardPrefix(t *testing.T) {
+	t.Parallel()
+	up := harness.NewUpstream(t, "up", harness.HTTP)
+	g := startGateway(t, caddyfile)
+	g.service("up", nil, up.URL)
+	g.service("based", fields{"proxy": fields{"flush_interval": -1}}, up.URL+"/v1")
+	g.route("app", "up", "", fields{"forwardPrefix": true})
+	g.route("based", "based", "", fields{"forwardPrefix": true})
+	g.route("root", "up", "", fields{"forwardPrefix": true, "paths": []string{"/*"}})
+	for path, want := range map[string]string{"/app": "/app", "/app/a/b": "/app", "/based/": "/based", "/a": ""} {
+		e := g.echo(harness.Request{URL: path, Header: http.Header{"X-Forwarded-Prefix": {"/forged"}}})
+		if got := e.Headers["X-Forwarded-Prefix"]; got != want {
+			t.Errorf("%s: prefix %q, want %q", path, got, want)
+		}
+	}
+	for _, tt := range []struct{ path, sent, want string }{
+		{"/app/a", "/in%2Fx?a=%20#b", "/app/in%2Fx?a=%20#b"},
+		{"/app/a", "/app/in", "/app/in"},
+		{"/app/a", "/apple", "/app/apple"},
+		{"/app/a", up.URL, "/app/"},
+		{"/app/a", up.URL + "/app/in", "/app/in"},
+		{"/app/a", strings.Replace(up.URL, "127.0.0.1", "shop.test", 1) + "/in", "/app/in"},
+		{"/app/a", "https://shop.test/in", "https://shop.test/app/in"},
+		{"/app/a", "//other.test/in", "//other.test/in"},
+		{"/app/a", "myapp:/in", "myapp:/in"},
+		{"/app/a", "in", "in"},
+		{"/app", "./in", "/app/in"},
+		{"/based/a", up.URL + "/v1/in", "/based/in"},
+		{"/based/a", "/v2/in", "/v2/in"},
+		{"/a", up.URL + "//other.test", "/.//other.test"},
+	} {
+		if got := g.location(tt.path, tt.sent); got != tt.want {
+			t.Errorf("%s: %s became %s, want %s", tt.path, tt.sent, got, tt.want)
+		}
+	}
+	if g.tryPut("route", "whole", fields{"paths": []string{"/w"}, "service": "up", "forwardPrefix": true}) == nil {
+		t.Error("forwardPrefix was accepted without stripPath")
+	}
+}
+
+func TestPrivateRedirectIsLogged(t *testing.T) {
+	t.Parallel()
+	up := harness.NewUpstream(t, "up", harness.HTTP)
+	g := startGateway(t, caddyfile)
+	g.service("up", nil, up.URL)
+	g.route("chosen", "up", "", fields{"preserveHost": false})
+	g.route("first", "up", "", nil)
+	g.route("last", "up", "", nil)
+	for _, path := range []string{"/chosen", "/first", "/first", "/last"} {
+		if got := g.location(path, up.URL); got != up.URL {
+			t.Errorf("%s: Location %s", path, got)
+		}
+	}
+	if err := g.AwaitLog(`set preserveHost.*"last"`); err != nil {
+		t.Fatal(err)
+	}
+	if n := strings.Count(g.Log(), "set preserveHost"); n != 2 {
+		t.Errorf("%d warnings, want 2", n)
+	}
+}
+
+func TestStickyServicesHaveOwnCookies(t *testing.T) {
+	t.Parallel()
+	a, b := harness.NewUpstream(t, "a", harness.HTTP), harness.NewUpstream(t, "b", harness.HTTP)
+	g := startGateway(t, caddyfile)
+	for name, policy := range map[string]fields{
+		"shop": {"policy": "cookie"}, "chat": {"policy": "query", "key": "k", "fallback": fields{"policy": "cookie"}},
+	} {
+		g.service(name, fields{"proxy": fields{"load_balancing": fields{"selection_policy": policy}}}, a.URL, b.URL)
+		g.route(name, name, "", nil)
+		cookie, err := http.ParseSetCookie(g.send("GET /" + name).Header.Get("Set-Cookie"))
+		if err != nil || cookie.Name != "lb_default_"+name {
+			t.Fatalf("%s sets %v: %v", name, cookie, err)
+		}
+		for _, sent := range []string{cookie.Name, "lb", "lb=other;" + cookie.Name} {
+			if got := g.send("GET /" + name + " Cookie=" + sent + "=" + cookie.Value); got.Header["Set-Cookie"] != nil {
+				t.Errorf("%s begins a new session despite the cookie %s", name, sent)
+			}
+		}
+	}
+}
+
+func TestActiveCheckScheme(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, caddyfile)
+	for _, tt := range []struct{ service, check, want string }{
+		{"h2c", "", "HTTP/1.1"}, {"https", "http", "HTTP/1.1"}, {"http", "https", "HTTP/1.1"}, {"http", "h2c", "HTTP/2.0"},
+	} {
+		health := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.WriteHeader(http.StatusAccepted)
+			io.WriteString(w, r.Proto)
+		}))
+		health.Config.Protocols = new(http.Protocols)
+		health.Config.Protocols.SetHTTP1(true)
+		health.Config.Protocols.SetUnencryptedHTTP2(tt.check == "h2c")
+		if tt.check == "https" {
+			health.StartTLS()
+		} else {
+			health.Start()
+		}
+		t.Cleanup(health.Close)
+		port := health.Listener.Addr().(*net.TCPAddr).Port
+		active := fields{"port": port, "interval": "100ms", "expect_body": tt.want}
+		if tt.check != "" {
+			active["scheme"] = tt.check
+		}
+		name, up := tt.service+tt.check, harness.NewUpstream(t, "up", harness.HTTP)
+		g.service(name, fields{"tlsSkipVerify": true, "proxy": fields{"health_checks": fields{"active": active}}},
+			strings.Replace(up.URL, "http", tt.service, 1))
+		g.eventually(func() error {
+			if got := g.health(name).Upstreams[0].LastCheck; got != "status 202" {
+				return fmt.Errorf("%+v: %s", tt, got)
+			}
+			return nil
+		})
+	}
+}
+
+const (
+	setsLanguage = `export const requestModifier = (ctx) => { ctx.request().headers.set("X-Lang", "en") };`
+	needsToken   = `export const requestModifier = (ctx) => {
+		if (!ctx.request().headers.get("Token")) return new Response("", { status: 401 }) };`
+)
+
+func TestLiteralPathsKeepDots(t *testing.T) {
+	t.Parallel()
+	up, other := harness.NewUpstream(t, "up", harness.HTTP), harness.NewUpstream(t, "other", harness.HTTP)
+	g := startWithKey(t, caddyfile)
+	g.service("up", fields{"literalPaths": true}, up.URL)
+	g.module("auth", needsToken)
+	arrives := func(path, want string) {
+		t.Helper()
+		e := g.echo(harness.Request{URL: path, Header: http.Header{"Token": {"a"}, "X-Api-Key": {adaKey}}})
+		if e.Path != want {
+			t.Errorf("%s arrives as %s, want %s", path, e.Path, want)
+		}
+	}
+	const key = "/b/./a/../%2e/c"
+	for _, f := range []fields{
+		nil, {"modules": []string{"auth"}}, {"stripPath": true}, {"rewrite": "/{*}"}, use(fields{"key-auth": fields{}}),
+		use(fields{"module": "auth", "guard": true}), use(fields{"caddy": "request_body {\nmax_size 1MB\n}"}),
+	} {
+		g.on("/*", f)
+		arrives(key, key)
+	}
+	for _, f := range []fields{keyAuthWhen("path('/private/*')"), use(fields{"caddy": "respond /private/* 403"})} {
+		g.on("/*", f)
+		arrives("/private/../a", "/a")
+	}
+	g.on("/*", nil)
+	g.on("/private/*", use(fields{"key-auth": fields{}}))
+	g.route("away", "up", `export const fetchUpstream = () => "`+other.URL+`"`, nil)
+	arrives(key, key)
+	g.expect("400 GET /a/../private/b\n401 GET /private/../a\n400 GET /away/a/../b")
+	g.route("hidden", "up", "", fields{"paths": []string{"/*"}, "when": "path('/hidden/*')", "modules": []string{"auth"}})
+	arrives("/hidden/../a", "/a")
+}
+
+func TestEncodedSlashBesideModule(t *testing.T) {
+	t.Parallel()
+	g := startWithKey(t, caddyfile)
+	web := harness.NewUpstream(t, "web", harness.HTTP)
+	g.service("web", nil, web.URL)
+	g.on("/api/{id}", nil)
+	fetches := `export const requestHandler = (ctx) =>
+		ctx.request().headers.get("Token") ? fetch("` + web.URL + `") : new Response("", { status: 401 });`
+	const responds = `export const requestHandler = () => new Response("", { status: 403 });`
+	for name, tt := range map[string]struct {
+		path, service, code, header string
+		want                        int
+	}{
+		"request header": {"/*", "web", setsLanguage, "", 200},
+		"response header": {"/*", "up", `const name = "v1";
+			export async function responseModifier(ctx: any, res) { const h = res.headers; h.set("A", name + ctx.id) }`, "", 200},
+		"site without a service": {"/*", "", responds, "", 200},
+		"forged header":          {"/*", "web", setsLanguage, " X-Lang=de", 400},
+		"blocked path":           {"/api/a/*", "", responds, "", 400},
+		"auth, another port":     {"/*", "web", needsToken, "", 400},
+		"auth, no service":       {"/*", "", fetches, "", 400},
+		"auth, fetchUpstream":    {"/*", "web", needsToken + `export const fetchUpstream = () => "` + web.URL + `"`, "", 400},
+		"auth that throws": {"/*", "web", `const user = (ctx) => { throw new Error() };
+			export const requestModifier = (ctx) => { ctx.request().headers.set("User", user(ctx)) }`, "", 400},
+		"redaction": {"/*", "web", `export const responseModifier = (ctx) => { ctx.upstream().writeJson("") }`, "", 400},
+	} {
+		g.route("site", tt.service, tt.code, fields{"paths": []string{tt.path}, "stripPath": false, "public": true})
+		if got := g.send("GET /api/a%2Fb" + tt.header).Status; got != tt.want {
+			t.Errorf("%s: got %d, want %d", name, got, tt.want)
+		}
+	}
+	for code, want := range map[string]string{setsLanguage: "200", needsToken: "400"} {
+		g.module("step", code)
+		g.route("site", "web", "", fields{"paths": []string{"/*"}, "use": []fields{{"module": "step"}}})
+		g.expect(want + " GET /api/a%2Fb")
+	}
+}
