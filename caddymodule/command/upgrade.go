@@ -109,6 +109,9 @@ var behaviorChanges = []behaviorChange{
 	) bool {
 		return r.service != nil && slices.ContainsFunc(r.service.RetryOn, func(status int) bool { return status < 500 })
 	}},
+	{state.LevelFindings, "literalPaths forwards the segments . and .. as sent", func(r storedRoute) bool {
+		return r.service != nil && r.service.LiteralPaths
+	}},
 	{
 		state.LevelFindings,
 		"strictPaths also reads the alternatives of a regular expression in a condition: with ^/(users|orders)/, /users gets 400",
