@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
@@ -175,8 +176,11 @@ func TestActiveCheckScheme(t *testing.T) {
 	for _, tt := range []struct{ service, check, want string }{
 		{"h2c", "", "HTTP/1.1"}, {"https", "http", "HTTP/1.1"}, {"http", "https", "HTTP/1.1"}, {"http", "h2c", "HTTP/2.0"},
 	} {
+		var checks atomic.Int32
 		health := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			w.WriteHeader(http.StatusAccepted)
+			if r.Method == http.MethodGet { // not the preface of HTTP/2
+				checks.Add(1)
+			}
 			io.WriteString(w, r.Proto)
 		}))
 		health.Config.Protocols = new(http.Protocols)
@@ -197,8 +201,8 @@ func TestActiveCheckScheme(t *testing.T) {
 		g.service(name, fields{"tlsSkipVerify": true, "proxy": fields{"health_checks": fields{"active": active}}},
 			strings.Replace(up.URL, "http", tt.service, 1))
 		g.eventually(func() error {
-			if got := g.health(name).Upstreams[0].LastCheck; got != "status 202" {
-				return fmt.Errorf("%+v: %s", tt, got)
+			if got := g.health(name).Upstreams[0]; checks.Load() < 2 || !got.Healthy {
+				return fmt.Errorf("%+v: after %d checks: %+v", tt, checks.Load(), got)
 			}
 			return nil
 		})
