@@ -44,6 +44,7 @@ type converted struct {
 	format   string
 	objects  []resource.Object
 	warnings lint.Findings
+	kong     *kong.Result // nil for other formats
 }
 
 type importResult struct {
@@ -67,6 +68,12 @@ func importFile(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+	if found.kong != nil && found.kong.Workspace != "" {
+		err := c.db.View(func(r *state.Reader) error { return checkWorkspace(r, file.Namespace, found.kong) })
+		if err != nil {
+			return nil, err
+		}
+	}
 	if err := change.CheckStrict(c.r.Context(), found.warnings); err != nil {
 		return nil, err
 	}
@@ -88,6 +95,22 @@ func importFile(c *call) (*reply, error) {
 	return c.warnedReply(
 		http.StatusOK, importResult{body, found.format}, append(append(warnings, found.warnings...), more...),
 	), nil
+}
+
+// checkWorkspace fails if the namespace has routes or keys from another workspace of Kong.
+func checkWorkspace(r *state.Reader, namespace string, result *kong.Result) error {
+	for _, kind := range []string{"route", "key"} {
+		for record, err := range r.List(kind, namespace) {
+			obj := resource.MustKind(kind).New()
+			if err := cmp.Or(err, json.Unmarshal(record.Data, obj)); err != nil {
+				return err
+			}
+			if err := result.CheckWorkspace(obj); err != nil {
+				return resource.Errorf(resource.BadRequest, "%v", err)
+			}
+		}
+	}
+	return nil
 }
 
 func (c *call) readUpload() (file upload, warnings lint.Findings, err error) {
@@ -220,7 +243,7 @@ func (u upload) fromKong() (converted, error) {
 	if err != nil {
 		return converted{}, err
 	}
-	found := converted{format: "kong", objects: result.Objects}
+	found := converted{format: "kong", objects: result.Objects, kong: result}
 	for _, f := range result.Findings {
 		found.warnings = append(found.warnings, f.Warning())
 	}

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -103,7 +102,7 @@ func (im *importer) kong(cmd *cobra.Command, source string, files []kong.File) e
 	var result *kong.Result
 	var err error
 	if im.dir != "" {
-		result, err = im.writeKong(files, options)
+		result, err = im.writeKong(source, files, options)
 	} else {
 		result, err = im.storeKong(cmd, source, files, options)
 	}
@@ -159,7 +158,9 @@ func (im *importer) storeKong(
 	}
 	options.DenyByDefault = target.namespace.DenyByDefault
 	for _, holder := range reimport.All[resource.PolicyHolder](target.stored) {
-		options.AddPasswordHashes(holder)
+		for _, step := range holder.Steps() {
+			options.AddPasswordHashes(step.Options)
+		}
 	}
 	result, err := im.convertKong(files, options)
 	if err != nil {
@@ -168,7 +169,12 @@ func (im *importer) storeKong(
 	if len(result.Objects) == 0 && !im.prune {
 		return nil, fmt.Errorf("%s has no services, routes or consumers", source)
 	}
-	if err := target.identify(cmd.Context(), reimport.Kong, source, result.Objects); err != nil {
+	for _, obj := range target.stored {
+		if err := result.CheckWorkspace(obj); err != nil {
+			return nil, fmt.Errorf("%s: %w", source, err)
+		}
+	}
+	if err := target.identify(reimport.Kong, source, result.Objects); err != nil {
 		return nil, err
 	}
 	if err := target.checkUnsetKeys(result); err != nil {
@@ -253,58 +259,27 @@ func (im *importer) suggestNamespace(name string) {
 	)
 }
 
-// writeKong writes resource files, unless the directory has some that may have been edited.
-func (im *importer) writeKong(files []kong.File, options kong.Options) (*kong.Result, error) {
-	target := filepath.Join(im.dir, kong.ResourceFile)
-	if _, err := os.Stat(target); err == nil {
-		return nil, fmt.Errorf("%s already exists; choose another directory", target)
+// writeKong writes resource files. They do not list the namespace, because applying them would reset its settings.
+func (im *importer) writeKong(source string, files []kong.File, options kong.Options) (*kong.Result, error) {
+	dir, err := im.readGenerated(source)
+	if err != nil {
+		return nil, err
 	}
+	options.AddPasswordHashes(dir.previous[kong.ResourceFile])
 	options.DenyByDefault = true // the files may be applied to any namespace
 	result, err := im.convertKong(files, options)
 	if err != nil {
 		return nil, err
 	}
-	if options.Namespace != resource.DefaultNamespace { // listing default would replace its settings
-		result.Objects = append(result.Objects, newNamespace(options.Namespace))
-	}
 	written, err := result.Files()
-	if err := cmp.Or(err, im.session.checkStrict()); err != nil {
+	if err != nil {
 		return nil, err
 	}
-	if im.dryRun {
-		fmt.Fprintf(im.session.stderr, "would write %d resources to %s\n", len(result.Objects), target)
-		return result, nil
-	}
-	if err := writeKongFiles(im.dir, written); err != nil {
+	if err := im.writeGenerated(dir, written, len(result.Objects)); err != nil {
 		return nil, err
 	}
-	fmt.Fprintf(im.session.stderr, "wrote %d resources to %s\n", len(result.Objects), target)
-	if options.Namespace == resource.DefaultNamespace {
+	if options.Namespace == resource.DefaultNamespace && !im.dryRun {
 		im.suggestNamespace(options.Namespace)
 	}
 	return result, nil
-}
-
-func writeKongFiles(dir string, files []kong.File) error {
-	if err := os.MkdirAll(dir, 0o750); err != nil {
-		return err
-	}
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return err
-	}
-	defer root.Close() //nolint:errcheck // it is a directory
-	for _, f := range files {
-		mode := os.FileMode(0o640)
-		if f.Secret {
-			mode = 0o600
-		}
-		if err := root.MkdirAll(path.Dir(f.Name), 0o750); err != nil {
-			return err
-		}
-		if err := root.WriteFile(f.Name, f.Content, mode); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -38,9 +38,11 @@ func TestImportKong(t *testing.T) {
 		{"namespace set shop strictPaths=false tags=mine", 0, "mine"},
 		{"import FILES/kong.yml -n shop", 0, "nothing to change"},
 		{"namespace get shop", 0, "mine"},
-		{"import FILES/kong.yml -n shop --dir FILES/out", 0, "wrote 5 resources"},
-		{"import FILES/kong.yml -n shop --dir FILES/out", 1, "already exists"},
-		{"diff -f FILES/out", 2, "0 to create, 5 to change"},
+		{"import FILES/kong.yml -n shop --dir FILES/out", 0, "wrote 4 resources"},
+		{"import FILES/kong.yml --dir FILES/out", 1, "was generated with --namespace=shop"},
+		{"diff -f FILES/out", 2, "0 to create, 4 to change"},
+		{"apply -f FILES/out", 0, "applied"},
+		{"namespace get shop", 0, "mine"},
 		// A conflict with an existing route stores none of the other resources.
 		{"service create other urls=http://other", 0, "other"},
 		{"route create taken paths=/* service=other", 0, "taken"},
@@ -87,5 +89,62 @@ func TestImportOpenAPIFromStandardInput(t *testing.T) {
 		"paths": {"/a": {"get": {"responses": {"200": {"description": "ok"}}}}}}`
 	if got := sh.run(t, "import - --dry-run"); got.Code != 0 || !strings.Contains(got.Stdout, "+ route") {
 		t.Errorf("%+v", got)
+	}
+}
+
+// teamFile is a Kong file with a guarded route and a key, which all have the team's name.
+func teamFile(team, more string) string {
+	return strings.ReplaceAll(`{_format_version: "3.0", `+more+`
+  services: [{name: TEAM, host: a, plugins: [{name: key-auth}], routes: [{name: TEAM, paths: [/TEAM]}]}],
+  consumers: [{username: guest}, {username: TEAM, keyauth_credentials: [{key: TEAM-0123456789abcdef}]}]}`, "TEAM", team)
+}
+
+func TestImportKongWorkspaces(t *testing.T) {
+	sh := newShell(t, map[string]string{
+		"partners.yml": teamFile("partners", "_workspace: TEAM,"),
+		"payroll.yml":  teamFile("payroll", "_workspace: TEAM,"),
+	})
+	sh.prints(t, "import FILES/partners.yml FILES/payroll.yml", 1, "into its own namespace")
+	sh.prints(t, "import FILES/partners.yml --strict", 0, "[kong-workspace]")
+	sh.prints(t, "import FILES/partners.yml", 0, "nothing to change")
+	sh.prints(t, "import FILES/payroll.yml", 1, "route default/partners is from the workspace partners")
+	sh.prints(t, "import FILES/payroll.yml -n payroll", 0, "imported", "![kong-workspace]")
+}
+
+func TestImportKongRegenerates(t *testing.T) {
+	const (
+		command = "import FILES/kong.yml --dir FILES/out"
+		module  = "out/modules/default/a-transformer.ts"
+		head    = `{_format_version: "3.0",
+  consumers: [{username: ada, basicauth_credentials: [{username: ada, password: secret}]}],
+  services: [{name: a, host: a, routes: [{name: a, paths: [/a], plugins: [{name: basic-auth}`
+		transformer = `, {name: request-transformer, config: {add: {querystring: ["a:b"]}}}`
+	)
+	sh := newShell(t, map[string]string{"kong.yml": head + transformer + "]}]}]}", "other.yml": teamFile("other", "")})
+	read := func(name string) string {
+		text, err := os.ReadFile(filepath.Join(sh.dir, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	sh.must(t, command)
+	first := read("out/resources.yaml")
+	sh.save(t, "out/resources.yaml", strings.ReplaceAll(first, "\n", "\r\n"))
+	sh.must(t, command)
+	if second := read("out/resources.yaml"); second != first {
+		t.Errorf("first:\n%s\nsecond:\n%s", first, second)
+	}
+	sh.prints(t, "import FILES/other.yml --dir FILES/out", 1, "was generated with kong.yml")
+	for _, name := range []string{module, "out/resources.yaml"} {
+		original := read(name)
+		sh.save(t, name, original+"mine")
+		sh.prints(t, command, 1, filepath.Base(name)+" already exists, and was edited")
+		sh.save(t, name, original)
+	}
+	sh.save(t, "kong.yml", head+"]}]}]}")
+	sh.must(t, command, "apply -f FILES/out")
+	if _, err := os.Stat(filepath.Join(sh.dir, module)); err == nil {
+		t.Error("the module of a removed plugin remains")
 	}
 }

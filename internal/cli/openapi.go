@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dgate-io/caddy-dgate/internal/importer/kong"
 	"github.com/dgate-io/caddy-dgate/internal/importer/openapi"
 	"github.com/dgate-io/caddy-dgate/internal/importer/reimport"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
@@ -58,7 +60,7 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 	if err != nil {
 		return err
 	}
-	if err := target.identify(cmd.Context(), reimport.OpenAPI, file, withRoutes(found.Services(), found)); err != nil {
+	if err := target.identify(reimport.OpenAPI, file, withRoutes(found.Services(), found)); err != nil {
 		return err
 	}
 	routes, follows := reimport.All[*resource.Route](target.stored), func(key resource.Key) bool {
@@ -235,14 +237,11 @@ func withRoutes(services []*resource.Service, found *openapi.Found) (objs []reso
 	return objs
 }
 
-// writeOpenAPI writes a resource file, but never over one: that may have been edited.
+// writeOpenAPI writes a resource file.
 func (im *importer) writeOpenAPI(file string, found *openapi.Found) error {
-	there := filepath.Join(im.dir, "resources.yaml")
-	if _, err := os.Stat(there); err == nil {
-		return fmt.Errorf(
-			"%s already exists; choose another directory, or import into a server, which preserves edits to routes",
-			there,
-		)
+	dir, err := im.readGenerated(file)
+	if err != nil {
+		return err
 	}
 	services := found.Services()
 	if im.service != "" {
@@ -256,7 +255,12 @@ func (im *importer) writeOpenAPI(file string, found *openapi.Found) error {
 	found.DenyByDefault(nil)
 	im.warn(file, found.Warnings)
 	im.suggestPreflight()
-	return im.write(withRoutes(services, found))
+	var text bytes.Buffer
+	objs := withRoutes(services, found)
+	if err := (manifest.Writer{}).Write(&text, objs); err != nil {
+		return err
+	}
+	return im.writeGenerated(dir, []kong.File{{Name: kong.ResourceFile, Content: text.Bytes()}}, len(objs))
 }
 
 // warn lists what is not done. A problem at several places has one line, unless --verbose is set.

@@ -5,13 +5,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/url"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/importer/reimport"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -57,7 +58,7 @@ func readTarget(ctx context.Context, client *adminclient.Client, name string, ki
 }
 
 // identify finds the resources of earlier imports. The source of an import is its first argument.
-func (t *importTarget) identify(ctx context.Context, format, file string, imported []resource.Object) error {
+func (t *importTarget) identify(format, file string, imported []resource.Object) error {
 	path, err := filepath.Abs(file)
 	if err != nil {
 		return err
@@ -66,28 +67,7 @@ func (t *importTarget) identify(ctx context.Context, format, file string, import
 		path = "stdin"
 	}
 	t.Import = reimport.New(format, path, t.stored, imported)
-	return t.Adopt(imported, func() (map[int64]bool, error) {
-		var all []resource.Transaction
-		imports := map[int64]bool{}
-		data, err := t.client.Data(ctx, adminclient.Get(
-			url.Values{"namespace": {t.namespace.Name}, "limit": {"1000"}}, "history",
-		))
-		if resource.CodeOf(err) == resource.NotFound { // release 0.1.0 has none
-			return imports, nil
-		}
-		if err := cmp.Or(err, json.Unmarshal(data, &all)); err != nil {
-			return nil, fmt.Errorf("read the history: %w", err)
-		}
-		for _, tx := range all {
-			switch command := tx.Source == adminclient.FromCommand; {
-			case tx.Reverts != 0 || tx.Canary != nil || !command && tx.Source != "console":
-				imports[tx.Time.UnixNano()] = false
-			case command && len(tx.Changes) > 1: // no other command changes several resources
-				imports[tx.Time.UnixNano()] = true
-			}
-		}
-		return imports, nil
-	})
+	return nil
 }
 
 // changedSecrets asks the server which stored secrets get another value.
@@ -130,6 +110,12 @@ func (im *importer) reconcile(
 		p.Put = slices.Insert(p.Put, 0, resource.Object(t.namespace))
 	}
 	im.session.warn(p.Warnings...)
+	if p.Doubtful != nil {
+		im.session.warn(lint.ImportUnknownOrigin.New(
+			"these stay in effect, because their origin is uncertain: %s; "+
+				"delete those that are from an earlier version of these files", strings.Join(p.Doubtful, ", "),
+		))
+	}
 	if others := t.Others(); im.prune && others != nil {
 		fmt.Fprintf(im.session.stderr, "note: --prune leaves the resources of other imports: %s\n", firstFew(others))
 	}

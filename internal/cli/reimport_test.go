@@ -1,14 +1,10 @@
 package cli_test
 
 import (
-	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
-	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // prints checks the exit code of a command and parts of its output. Those that begin with ! must be absent.
@@ -67,37 +63,28 @@ func TestImportLeftovers(t *testing.T) {
 	)
 }
 
-// Earlier releases did not mark resources. What apply has stored in the same way is not from an import.
-func TestImportAdopts(t *testing.T) {
-	for source, want := range map[string]string{
-		adminclient.FromCommand: "3 to delete", adminclient.FromFile: "nothing to change",
-	} {
-		sh := newShell(t, map[string]string{"kong.yml": shopFile("{name: a, paths: [/a]}", "")})
-		client, err := adminclient.New(adminclient.Options{Address: sh.url + "/dgate", Source: source})
-		if err != nil {
-			t.Fatal(err)
+// Releases before 0.4.0 did not mark resources, so theirs look like those of a user.
+func TestImportLeavesUnmarked(t *testing.T) {
+	sh := newShell(t, map[string]string{"kong.yml": shopFile("{name: a, paths: [/a]}", "")})
+	sh.must(
+		t, "service create shop urls=http://a", "route create a paths=/a* service=shop",
+		"route create b paths=/b* service=shop", "consumer create ada", "key create old consumer=ada",
+	)
+	sh.prints(t, "import FILES/kong.yml --prune", 0, "uncertain: route default/b, key default/old;", "0 to delete")
+}
+
+func TestImportOtherFileAtSamePath(t *testing.T) {
+	for _, command := range []string{"import FILES/kong.yml", "import FILES/kong.yml --prune"} {
+		sh := newShell(t, map[string]string{"kong.yml": teamFile("orders", "")})
+		sh.must(t, command)
+		for _, turn := range [][2]string{{"billing", "orders"}, {"orders", "billing"}, {"billing", "orders"}} {
+			sh.save(t, "kong.yml", teamFile(turn[0], ""))
+			sh.prints(t, command, 0, "uncertain: route default/"+turn[1], "!~ route", "!~ key", "0 to delete")
 		}
-		t.Cleanup(client.Close)
-		_, err = client.Apply(t.Context(), []adminclient.Operation{
-			{
-				Put: &resource.Service{
-					Name:      "shop",
-					Namespace: "default",
-					URLs:      []string{"http://a"},
-					Use:       json.RawMessage(`[{"key-auth":{}}]`),
-				},
-			},
-			{Put: &resource.Service{Name: "gone", Namespace: "default", URLs: []string{"http://b"}}},
-			{Put: &resource.Route{Name: "a", Namespace: "default", Paths: []string{"/a*"}, Service: "shop"}},
-			{Put: &resource.Route{Name: "b", Namespace: "default", Paths: []string{"/b*"}, Service: "gone"}},
-			{Put: &resource.Consumer{Name: "bob", Namespace: "default"}},
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		sh.must(t, "route create a-2 paths=/mine* service=shop", "consumer create ada", "key create ada-2 consumer=ada")
-		sh.prints(t, "import FILES/kong.yml", 0, "key default/ada-2 stays, because its origin is unknown", "!revoked")
-		sh.prints(t, "import FILES/kong.yml --prune", 0, want, "!- route default/a-2", "!- key")
+		sh.save(t, "kong.yml", strings.ReplaceAll(teamFile("billing", ""), "abcdef", "fedcba"))
+		sh.prints(t, "import FILES/kong.yml --prune", 0, "- key default/billing", "1 to delete")
+		sh.save(t, "kong.yml", `_format_version: "3.0"`)
+		sh.prints(t, "import FILES/kong.yml --prune", 0, "nothing to change")
 	}
 }
 

@@ -24,7 +24,13 @@ var (
 	KongBlocked = define("kong-blocked",
 		"A setting that may be a guard was not converted, so its routes respond with 501.",
 		"Add an equivalent guard to those routes, and remove their first step.")
+	KongWorkspace = define("kong-workspace",
+		"A workspace is imported into a namespace of another name, where keys from elsewhere may open its routes.",
+		"Pass the workspace's name with `-n`, or remove `_workspace` from the file.")
 
+	ImportUnknownOrigin = define("import-unknown-origin",
+		"A route or key stays in effect, although it may come from an earlier version of the imported files.",
+		"Delete it if it does. Import with `--project`, so that the server records what belongs to the files.")
 	ImportConflict = define("import-conflict",
 		"An import meets a resource that another import or a user has made, and skips it or takes it over.",
 		"Import files that belong together in one command, or into separate namespaces.")

@@ -16,20 +16,18 @@ const maxPasswords = 200
 var (
 	// userName excludes what could end the block of basic_auth, or be read as anything but a name.
 	userName   = regexp.MustCompile(`^[\pL\pN_][\pL\pN_.@+=-]*$`)
-	storedUser = regexp.MustCompile(`(?m)^\s*(\S+) (\$2a\$\d\d\$[./A-Za-z0-9]{53})$`)
+	storedUser = regexp.MustCompile(`(?m)^\s*(\S+) (\$2a\$\d\d\$[./A-Za-z0-9]{53})\r?$`)
 	kongHash   = regexp.MustCompile(`^[0-9a-f]{40}$`)
 )
 
-// AddPasswordHashes collects the hashes that an earlier import has put into the steps of a resource.
-func (o *Options) AddPasswordHashes(holder resource.PolicyHolder) {
-	for _, s := range holder.Steps() {
-		for _, m := range storedUser.FindAllStringSubmatch(strings.ReplaceAll(string(s.Options), `\n`, "\n"), -1) {
-			if o.passwordHashes == nil {
-				o.passwordHashes = map[string][]string{}
-			}
-			if !slices.Contains(o.passwordHashes[m[1]], m[2]) {
-				o.passwordHashes[m[1]] = append(o.passwordHashes[m[1]], m[2])
-			}
+// AddPasswordHashes collects the hashes that an earlier import has put into the options of a step, or into a file.
+func (o *Options) AddPasswordHashes(text []byte) {
+	for _, m := range storedUser.FindAllStringSubmatch(strings.ReplaceAll(string(text), `\n`, "\n"), -1) {
+		if o.passwordHashes == nil {
+			o.passwordHashes = map[string][]string{}
+		}
+		if !slices.Contains(o.passwordHashes[m[1]], m[2]) {
+			o.passwordHashes[m[1]] = append(o.passwordHashes[m[1]], m[2])
 		}
 	}
 }
@@ -83,6 +81,7 @@ func (c *converter) passwordHash(u *consumer, o *object) string {
 	if hash, ok := c.hashes[key]; ok {
 		return hash
 	}
+	c.rejectReference(o.line("password"), o.what+": password", o.credential("password"))
 	problem := ""
 	switch {
 	case !userName.MatchString(name) || name == "import":

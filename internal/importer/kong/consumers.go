@@ -35,7 +35,7 @@ func (c *converter) loadConsumers(file *object) {
 		if wanted == "" {
 			o.invalid("username", "or custom_id is required")
 		}
-		u := &consumer{object: o, name: c.rename("consumer", wanted, o.start), credentials: map[string][]*object{}}
+		u := &consumer{object: o, name: c.consumerName(o, wanted), credentials: map[string][]*object{}}
 		o.what, u.sent, c.Usernames[u.name] = "consumer "+u.name, u.name, wanted
 		o.account("consumer")
 		c.register("consumer", u, o, "username")
@@ -90,6 +90,7 @@ func (c *converter) convertConsumers() {
 		}
 		c.add(u.start, &resource.Consumer{Name: u.name, Namespace: c.Namespace, Tags: slices.Clone(u.groups)})
 		for _, o := range u.credentials[keyList] {
+			c.rejectReference(o.line("key"), o.what+": key", o.credential("key"))
 			c.convertKey(u, o, o.credential("key"), keyLines)
 		}
 	}
@@ -116,6 +117,11 @@ func (c *converter) convertConsumers() {
 func (c *converter) convertKey(u *consumer, o *object, key expanded, keyLines map[string]int) {
 	switch {
 	case o.omitted != nil:
+	case key.unset != "" && c.Project: // leaving the key out would delete it
+		c.fail(
+			o.line("key"), "the environment variable %s is not set; export it, or write ${%[1]s:-} for an optional key",
+			key.unset,
+		)
 	case key.unset != "":
 		c.UnsetKeys[u.name] = key.unset
 		c.report(
@@ -129,7 +135,7 @@ func (c *converter) convertKey(u *consumer, o *object, key expanded, keyLines ma
 	default:
 		keyLines[key.text] = o.start
 		hash, err := resource.HashValue(key.text)
-		k := &resource.APIKey{Name: c.name("key", u.name), Namespace: c.Namespace, Consumer: u.name, Hash: hash}
+		k := &resource.APIKey{Name: c.keyName(u, key, hash), Namespace: c.Namespace, Consumer: u.name, Hash: hash}
 		if c.add(o.start, k); err == nil {
 			c.sources[k.Key()] = key.variable
 		} else if len(key.text) < 16 && !resource.Unexpanded(key.text) {

@@ -65,6 +65,9 @@ func (c *converter) load(file *object) {
 	}
 	c.hashed = !file.flag("_transform", true)
 	c.defaults, c.shared = file.child("_info").child("defaults"), file.child("_plugin_configs")
+	if tags := file.child("_info").node("select_tags"); tags != nil && len(tags.Content) > 0 {
+		c.Team = validName("kong", c.expand(tags.Content[0]).text)
+	}
 
 	for _, o := range file.children("certificates", "certificate") {
 		c.register("certificate", o, o)

@@ -61,6 +61,11 @@ func (c *converter) read(files []File) (*object, error) {
 				earlier.Content = append(slices.Clip(earlier.Content), file.items(name)...)
 			case earlier.Kind == yaml.MappingNode && name != "_konnect":
 				all.values[name] = c.inherited(earlier, value)
+			case name == "_workspace" && c.canonical(earlier) != c.canonical(value):
+				file.invalid(
+					name,
+					"differs from that at "+c.where(all.line(name))+"; import each workspace into its own namespace",
+				)
 			case c.canonical(earlier) != c.canonical(value):
 				file.invalid(
 					name,

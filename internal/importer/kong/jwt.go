@@ -114,6 +114,7 @@ func (c *converter) jwtKey(u *consumer, o *object, encoded bool) (key func() opt
 	var secret expanded
 	if node := o.scalar("secret"); node != nil {
 		secret = c.require(node)
+		c.rejectReference(node.Line, o.what+": secret", secret)
 	}
 	if encoded {
 		text := strings.NewReplacer("-", "+", "_", "/", "=", "").Replace(secret.text)

@@ -30,6 +30,9 @@ type Options struct {
 	MaxPasswords int
 	// DenyByDefault marks the routes without a guard as public, and the caddy steps that are guards.
 	DenyByDefault bool
+	// Project converts for a project: the names of consumers and keys do not depend on their order, and a reference in
+	// place of a credential, or a workspace other than Namespace, is an error.
+	Project bool
 
 	// passwordHashes has the stored bcrypt hashes by user name. One that still matches is reused, so that repeating
 	// an import changes nothing.
@@ -56,6 +59,8 @@ type Finding struct {
 	Problem  string
 	// Routes are the routes that respond 501 because of it.
 	Routes []string
+
+	rule lint.Rule // default: that of the severity
 }
 
 // String describes the finding, without its line.
@@ -80,7 +85,7 @@ func (f *Finding) String() string {
 // Warning returns the finding with its rule and its position.
 func (f *Finding) Warning() lint.Finding {
 	rule := [...]lint.Rule{Differs: lint.KongDiffers, Omitted: lint.KongOmitted, Blocked: lint.KongBlocked}[f.Severity]
-	return rule.New("%s:%d: %s", f.File, f.Line, f)
+	return cmp.Or(f.rule, rule).New("%s:%d: %s", f.File, f.Line, f)
 }
 
 // Result is a converted file.
@@ -95,6 +100,10 @@ type Result struct {
 	UnsetKeys map[string]string
 	// Usernames has the username, or else the custom ID, of each consumer, by its name.
 	Usernames map[string]string
+	// Workspace is the value of _workspace, or "".
+	Workspace string
+	// Team is a valid name for a project, made from the first of decK's select_tags, or "".
+	Team string
 
 	sources map[resource.Key]string // the variable that holds the whole value of a key or secret
 }
@@ -176,6 +185,7 @@ func Convert(files []File, options Options) (*Result, error) {
 		c.convertConsumers()
 		c.convertRoutes()
 		c.reportUnusedPlugins()
+		c.convertWorkspace(all)
 	}
 	if c.errs == nil {
 		c.validate()
@@ -243,10 +253,15 @@ func (c *converter) add(line int, obj resource.Object) {
 
 var notInNames = regexp.MustCompile(`[^A-Za-z0-9._-]+`)
 
+// validName returns a valid name that leaves room for a number.
+func validName(kind, wanted string) string {
+	name := cmp.Or(strings.TrimLeft(notInNames.ReplaceAllString(wanted, "-"), "._-"), kind)
+	return name[:min(len(name), resource.MaxNameLength-16)]
+}
+
 // name returns a valid, unused name for a resource that is as close as possible to the wanted one.
 func (c *converter) name(kind, wanted string) string {
-	base := cmp.Or(strings.TrimLeft(notInNames.ReplaceAllString(wanted, "-"), "._-"), kind)
-	key := resource.Key{Kind: kind, Name: base[:min(len(base), resource.MaxNameLength-16)]}
+	key := resource.Key{Kind: kind, Name: validName(kind, wanted)}
 	c.names[key]++
 	if n := c.names[key]; n > 1 {
 		for {

@@ -547,7 +547,9 @@ func TestPasswordHashesAreReused(t *testing.T) {
 	first, again := convert(t, withSecrets), options()
 	for _, obj := range first.Objects {
 		if holder, ok := obj.(resource.PolicyHolder); ok {
-			again.AddPasswordHashes(holder)
+			for _, step := range holder.Steps() {
+				again.AddPasswordHashes(step.Options)
+			}
 		}
 	}
 	for text, same := range map[string]bool{

@@ -115,6 +115,9 @@ func (c *converter) compileTemplate(owner string, e edit) (code string, ok bool)
 	if code, ok = l.template(e.value.text); !ok || !e.secret() {
 		return code, ok
 	}
+	if !strings.Contains(e.value.text, "$(") { // which is Lua here
+		c.rejectReference(e.value.line, "the value of "+e.name, e.value.expanded)
+	}
 	// The second pass stores secrets, now that they are certain to be used.
 	l.literal = func(text string) string {
 		if publicLiteral.MatchString(text) {

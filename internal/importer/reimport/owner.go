@@ -34,12 +34,12 @@ type Import struct {
 	byKey        map[resource.Key]resource.Object
 	owned        map[resource.Key]bool
 	shared       map[resource.Key]bool // the stored resources that the files also have
-	doubtful     map[resource.Key]bool // those that Adopt cannot attribute
+	doubtful     map[resource.Key]bool // those that may or may not be from an earlier version of the files
 }
 
-// New finds the stored resources of an import, which are valid and in the order of [Kinds]. They are those with the
-// same source, and those of each import that the files mostly repeat, so that files can be moved and combined. The
-// source is an absolute path, or a word for a channel that can carry any file.
+// New finds the stored resources of an import, which are valid and in the order of [Kinds]. They are those of each
+// import that the files mostly repeat. An equal source is not enough, because one path can hold the files of several
+// teams in turn. The source is an absolute path, or a word for a channel that can carry any file.
 func New(format, source string, stored, imported []resource.Object) *Import {
 	label, identity := source, []byte(source)
 	if filepath.IsAbs(source) {
@@ -59,21 +59,60 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 		owned: map[resource.Key]bool{}, doubtful: map[resource.Key]bool{},
 	}
 	im.findShared(imported)
-	names := map[string]bool{im.name: true}
-	for owner, made := range groupBy(stored, ownerOf) {
-		shared, all := im.overlap(made)
-		sameLabel := filepath.IsAbs(source) && strings.HasPrefix(owner, label) // another checkout, or another project
-		if strings.HasPrefix(owner, format+":") &&
-			(2*shared > all || sameLabel && shared > 0 && 2*shared >= min(all, len(imported))) {
-			names[owner] = true
-		}
+	owners, sourceName := groupBy(stored, ownerOf), im.name
+	for n := 2; owners[im.name] != nil; n++ {
+		im.name = fmt.Sprintf("%s-%d", sourceName, n)
 	}
+	names := map[string]bool{}
+	for owner, made := range owners {
+		shared, all := im.overlap(made)
+		sameLabel := filepath.IsAbs(source) && strings.HasPrefix(owner, label) // another checkout, or another team
+		halfShared := shared > 0 && 2*shared >= min(all, len(imported))
+		repeated := 2*shared > all || sameLabel && halfShared
+		edited := strings.HasPrefix(owner, sourceName) && continues(made, imported)
+		names[owner] = strings.HasPrefix(owner, format+":") && (repeated || edited)
+	}
+	if len(imported) == 0 { // an empty file removes an import, if no other has had its path
+		names[sourceName] = owners[sourceName+"-2"] == nil
+	}
+	// Releases before 0.4.0 did not mark what they imported.
+	meetsUnmarked := slices.ContainsFunc(owners[""], func(obj resource.Object) bool {
+		return im.shared[obj.Key()] && (format == Kong || obj.Key().Kind == "route")
+	})
 	for _, obj := range stored {
 		if owner := ownerOf(obj); names[owner] {
 			im.name, im.owned[obj.Key()] = owner, true
+		} else {
+			im.doubtful[obj.Key()] = strings.HasPrefix(owner, sourceName) || owner == "" && meetsUnmarked
 		}
 	}
 	return im
+}
+
+// continues reports whether the files still have most services or most routes of an earlier import. Consumers count
+// only if it has no routes, because teams share them.
+func continues(made, imported []resource.Object) bool {
+	named, claimed := index(imported), claims(imported)
+	balance := map[string]int{} // by kind, those that remain minus those that are gone
+	for _, obj := range made {
+		remains := named[obj.Key()] != nil
+		switch old := obj.(type) {
+		case *resource.Route:
+			remains = claimed[old.Claims()[0].Token] != nil
+		case *resource.Service: // many teams call theirs "api"
+			next, ok := named[old.Key()].(*resource.Service)
+			remains = ok && (next.URLs == nil || firstURL(next).Host == firstURL(old).Host)
+		}
+		if remains {
+			balance[obj.Key().Kind]++
+		} else {
+			balance[obj.Key().Kind]--
+		}
+	}
+	if All[*resource.Route](made) == nil {
+		return balance["service"] > 0 || balance["consumer"] > 0
+	}
+	return balance["service"] > 0 || balance["route"] > 0
 }
 
 func (im *Import) findShared(imported []resource.Object) {

@@ -29,6 +29,8 @@ type Plan struct {
 	Put      []resource.Object
 	Delete   []resource.Key
 	Warnings lint.Findings
+	// Doubtful names the routes and keys that stay, although they may be from an earlier version of the files.
+	Doubtful []string
 	// Closes is true if a route that is not imported begins to respond 501.
 	Closes bool
 }
@@ -90,11 +92,9 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 			if route, ok := obj.(*resource.Route); ok && p.imported[serviceOf(route)] != nil {
 				p.protect(route)
 			}
-			if p.use(obj); p.doubtful[key] {
-				p.warn(
-					lint.ImportLeftover, key,
-					"stays, because its origin is unknown; delete it if it is from an earlier version of these files",
-				)
+			p.use(obj)
+			if p.doubtful[key] && (key.Kind == "route" || key.Kind == "key") {
+				p.plan.Doubtful = append(p.plan.Doubtful, key.String())
 			}
 		case p.used[key]:
 			p.use(obj)

@@ -66,7 +66,7 @@ func (p *planner) weakening(obj resource.Object) string {
 		}
 	case *resource.Service:
 		next, ok := p.imported[old.Key()].(*resource.Service)
-		changed = ok && pathOf(next.URLs[0]) != pathOf(old.URLs[0])
+		changed = ok && firstURL(next).Path != firstURL(old).Path
 	case *resource.Module:
 		next, ok := p.imported[old.Key()].(*resource.Module)
 		changed = ok && !bytes.Equal(next.Payload, old.Payload)
@@ -90,11 +90,11 @@ func (p *planner) weakening(obj resource.Object) string {
 	return ""
 }
 
-func pathOf(address string) string {
-	if u, err := url.Parse(address); err == nil {
-		return u.Path
+func firstURL(service *resource.Service) *url.URL {
+	if u, err := url.Parse(service.URLs[0]); err == nil {
+		return u
 	}
-	return address
+	return &url.URL{Path: service.URLs[0]}
 }
 
 // login is a password hash or a JWT credential in the steps of a service or its routes.

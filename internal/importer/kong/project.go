@@ -1,0 +1,60 @@
+package kong
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// consumerName names a consumer. In a project, the name depends on no other consumer, so that an edit of the file
+// cannot pass the keys from key create, or the usage, to someone else.
+func (c *converter) consumerName(o *object, wanted string) string {
+	hasValidName := o.text("username") == validName("consumer", wanted)
+	if !c.Project || hasValidName {
+		return c.rename("consumer", wanted, o.start)
+	}
+	// A custom ID may equal the username of another consumer.
+	name := withDigest(validName("consumer", wanted), cmp.Or(o.text("username"), "\x00"+wanted))
+	if c.name("consumer", name) != name {
+		o.invalid("custom_id", "or username is already used by another consumer")
+	}
+	c.report(Differs, o.start, "consumer %.128q is named %s here", wanted, name)
+	return name
+}
+
+// keyName names a key. In a project, it is not numbered, because a number may be the name of a key from key create,
+// which the project would replace. The name of a key from a variable reveals nothing about its value.
+func (c *converter) keyName(u *consumer, key expanded, hash string) string {
+	if c.Project {
+		return c.name("key", withDigest(u.name, cmp.Or(key.variable, hash)))
+	}
+	return c.name("key", u.name)
+}
+
+func withDigest(name, identity string) string {
+	return fmt.Sprintf("%.64s-%.4x", name, sha256.Sum256([]byte(identity)))
+}
+
+// foreignReference matches what secret managers and deployment tools replace, beyond [resource.Unexpanded].
+var foreignReference = regexp.MustCompile(
+	`^([\w+.-]+://.*|(vault|arn):.+|\$[\w.-]+|%\w+%|ENC\[.*\]|<.+>|#\{.+\}#?|\(\(.+\)\)|__\w+__)$`,
+)
+
+// rejectReference fails in a project if the file has a reference in place of a credential. Once it is converted to a
+// hash or a secret, nothing can tell that anyone could guess it.
+func (c *converter) rejectReference(line int, what string, value expanded) {
+	if !c.Project || value.external || value.variable != "" {
+		return
+	}
+	text := strings.TrimPrefix(strings.TrimSpace(value.text), "Bearer ")
+	if resource.Unexpanded(text) || foreignReference.MatchString(text) {
+		c.fail(
+			line, "%s looks like a reference that was not expanded; put the value into a variable, and write ${NAME}",
+			what,
+		)
+	}
+}
