@@ -26,8 +26,8 @@ var (
 			"spelling of the same request skips the guard.",
 		"Read `{path}`, `{query.name}` or `{cookie.name}`, which are decoded.")
 	listAsString = define("list-as-string",
-		"A condition compares a list of groups, roles, scopes or tags with one string, so it misses every user who "+
-			"has a second item.",
+		"A condition compares a list of groups, roles, scopes or tags with one string, so a second item changes its "+
+			"result. Only a step that can reject requests also runs if one item matches.",
 		"Write `'admin' in {http.auth.user.groups}`.")
 )
 

@@ -19,6 +19,10 @@ var (
 	GuardBypass = define("guard-bypass",
 		"Another spelling of a guarded path, such as `/Admin` or `//admin`, can reach the upstream without the guard.",
 		"Set `strictPaths` on the namespace. Set `literalPaths` only on services that do not normalize paths.")
+	UnguardedSubtree = define("unguarded-subtree",
+		"A guarded route has a path such as `/admin`, which is not a prefix. A wider route such as `/*` sends "+
+			"`/admin/users` to the same upstream without the guard.",
+		"Add `/admin/*` to the guarded route. If those paths are public, list `/admin/*` on the public route.")
 	GuardDetour = define("guard-detour",
 		"A step such as `mirror` or `llm` sends requests to a service without that service's guards or token limits.",
 		"List those steps beside the step that names the service.")
@@ -33,3 +37,10 @@ var (
 			"without another warning.",
 		"Make it in smaller steps, or run `dgate-cli audit` afterwards.")
 )
+
+// SkippedSiteRule is logged for the sites of a Caddyfile.
+var SkippedSiteRule = define("skipped-site-rule",
+	"Caddy runs `dgate_admin`, `dgate_js` and `dgate_cache` before `handle`, `abort` and `respond`. A rule such as "+
+		"`abort @outside` does not protect the first two, and turns the cache off for the URLs that it covers.",
+	"Put the rule and the directive in a `route` block, in that order, or use `dgate_ip`. If the rule is not meant "+
+		"for the directive, give them separate `handle` blocks.")

@@ -68,6 +68,7 @@ func analyze(source string) policyinfo.Reads {
 		return -1
 	})
 	a.Comparisons = slices.Compact(a.Comparisons)
+	a.Address = addressTestOf(tree.NativeRep().Expr())
 	return a.Reads
 }
 

@@ -100,7 +100,7 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 
 func (c classes) accessOf(p *router.Route) string {
 	switch {
-	case p.Guarded:
+	case p.Guarded, c.exemptAddresses(p) != nil:
 		return audit.Guarded
 	case len(c.admitting(p)) > 0:
 		return audit.Conditional

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"iter"
 	"slices"
 	"strings"
 
@@ -14,10 +15,33 @@ import (
 // bypassWarning reports the first guard that a spelling avoids after the change, but not before it, on the way to the
 // same upstream. One warning is enough, because strictPaths fixes all. It is about the namespace, so that accepting it
 // for one route cannot hide the others.
-func (c *checker) bypassWarning(d *draft) {
+func (c *checker) bypassWarning(d *draft, near *neighborhood) {
 	if d.res.StrictPaths || d.base != nil && d.base.Resource.StrictPaths { // turning it off has its own warning
 		return
 	}
+	for p, found := range near.newBypasses(func(rt *router.Router, p *router.Route, i int) *audit.Bypass {
+		return bypass(rt, p, i, d.avoids)
+	}) {
+		c.warn(lint.GuardBypass.At(
+			d.res.Key(), "strictPaths",
+			"route %s: %s goes to route %s instead, but some upstreams read it as the guarded path: "+
+				"set strictPaths on namespace %s",
+			p.route.Resource.Name, found.Path, found.Route, d.res.Name,
+		))
+		break
+	}
+}
+
+// neighborhood has the routes of a draft that begin like a changed one. Only they can take part in a new bypass.
+type neighborhood struct {
+	draft   *draft
+	prefix  string
+	guarded []*router.Route
+	router  *router.Router
+}
+
+// neighborhood returns nil if the change cannot open a way around a guard.
+func (d *draft) neighborhood() *neighborhood {
 	var changed []*router.Route
 	for _, name := range d.affected() {
 		from, to := d.stored(name), d.route(name)
@@ -28,82 +52,106 @@ func (c *checker) bypassWarning(d *draft) {
 		}
 	}
 	if changed == nil {
-		return
+		return nil
 	}
-	// Only routes that begin like a changed one can take part.
-	prefix := laxPrefix(commonPrefix(changed))
-	near := map[string]*router.Route{}
-	routes := slices.DeleteFunc(d.allRoutes(), func(p *router.Route) bool {
-		return !prefixesMeet(prefix, laxPrefix(commonPrefix([]*router.Route{p})))
-	})
-	for _, p := range routes {
-		near[p.Resource.Name] = p
-	}
-	avoids := func(p, other *router.Route) bool {
-		own, theirs := d.service(p.Resource.Service), d.service(other.Resource.Service)
-		return own != nil && theirs != nil && !d.classes.closed(other) &&
-			(own == theirs ||
-				slices.ContainsFunc(own.URLs, func(u string) bool { return slices.Contains(theirs.URLs, u) })) &&
-			slices.ContainsFunc(d.classes.admitting(p), func(g router.Guard) bool { return !other.Enforces(g) })
-	}
-	var after *router.Router
-	for _, p := range routes {
-		if len(d.classes.admitting(p)) == 0 {
+	n, routes := &neighborhood{draft: d, prefix: laxPrefix(commonPrefix(changed))}, map[string]*router.Route{}
+	for _, p := range d.allRoutes() {
+		if !prefixesMeet(n.prefix, laxPrefix(commonPrefix([]*router.Route{p}))) {
 			continue
 		}
-		if after == nil {
-			after = routerOf(near)
+		routes[p.Resource.Name] = p
+		if len(d.classes.admitting(p)) > 0 {
+			n.guarded = append(n.guarded, p)
 		}
-		for i, path := range p.Resource.Paths {
-			found := bypass(after, p, i, avoids)
-			if found == nil || !prefixesMeet(prefix, strings.ToLower(found.Path)) {
-				continue
+	}
+	if n.guarded == nil {
+		return nil
+	}
+	n.router = routerOf(routes)
+	return n
+}
+
+// routePath is one of the paths of a route.
+type routePath struct {
+	route *router.Route
+	path  string
+}
+
+// newBypasses yields what find returns for the i-th path of a guarded route after the change, but not before it.
+func (n *neighborhood) newBypasses(
+	find func(rt *router.Router, p *router.Route, i int) *audit.Bypass,
+) iter.Seq2[routePath, *audit.Bypass] {
+	existed := func(p *router.Route, path string) bool {
+		old := n.draft.stored(p.Resource.Name)
+		return old != nil && slices.Contains(old.Resource.Paths, path) &&
+			find(n.draft.base.Router, old, slices.Index(old.Resource.Paths, path)) != nil
+	}
+	return func(yield func(routePath, *audit.Bypass) bool) {
+		for _, p := range n.guarded {
+			for i, path := range p.Resource.Paths {
+				found := find(n.router, p, i)
+				isNew := found != nil && prefixesMeet(n.prefix, strings.ToLower(found.Path)) && !existed(p, path)
+				if isNew && !yield(routePath{p, path}, found) {
+					return
+				}
 			}
-			if old := d.stored(p.Resource.Name); old != nil && slices.Contains(old.Resource.Paths, path) &&
-				bypass(d.base.Router, old, slices.Index(old.Resource.Paths, path), avoids) != nil {
-				continue
-			}
-			c.warn(lint.GuardBypass.At(
-				d.res.Key(),
-				"strictPaths",
-				"route %s: %s goes to route %s instead, but some upstreams read it as the guarded path: set strictPaths on namespace %s",
-				p.Resource.Name,
-				found.Path,
-				found.Route,
-				d.res.Name,
-			))
-			return
 		}
 	}
 }
 
+// avoids reports whether another route leads to the upstream of p without one of its guards.
+func (d *draft) avoids(p, other *router.Route) bool {
+	own, theirs := d.service(p.Resource.Service), d.service(other.Resource.Service)
+	if own == nil || theirs == nil || d.classes.closed(other) {
+		return false
+	}
+	sameUpstream := own == theirs ||
+		slices.ContainsFunc(own.URLs, func(u string) bool { return slices.Contains(theirs.URLs, u) })
+	return sameUpstream &&
+		slices.ContainsFunc(d.classes.admitting(p), func(g router.Guard) bool { return !other.Enforces(g) })
+}
+
 // bypass looks for a spelling of a route's i-th path that only strictPaths keeps from a route which avoids its guards.
 func bypass(rt *router.Router, route *router.Route, i int, avoids func(route, other *router.Route) bool) *audit.Bypass {
-	for _, host := range route.HostKeys() {
-		p := endpoint{route, i, host}
-		paths, budget := overlap.Path(p.pattern()), overlap.Budget(10*patternBudget)
-		q := router.Probe{Host: host, When: [2]string{route.Resource.When}}
-		for _, method := range route.Resource.Methods {
-			example, ok := overlap.Find(paths, paths, &budget, func(path string) *overlap.Set {
-				return p.rival(rt, q, method, path)
-			})
-			if !ok {
-				continue
-			}
-			methods := []string{method}
-			if route.Resource.AnyMethod() {
-				methods = slices.Concat(resource.Methods, rt.Methods)
-			}
-			for _, spelling := range laxSpellings(example) {
-				for _, method := range methods {
-					if other := rt.Find(q, method, spelling); other != nil && avoids(route, other.Route) {
-						return &audit.Bypass{Path: spelling, Route: other.Route.Resource.Name}
-					}
+	for q, example := range examples(rt, route, i) {
+		for _, spelling := range laxSpellings(example.path) {
+			for _, method := range example.methods {
+				if other := rt.Find(q, method, spelling); other != nil && avoids(route, other.Route) {
+					return &audit.Bypass{Path: spelling, Route: other.Route.Resource.Name}
 				}
 			}
 		}
 	}
 	return nil
+}
+
+// exampleRequests are requests that a route gets.
+type exampleRequests struct {
+	methods []string
+	path    string
+}
+
+// examples yields requests for the i-th path of a route, for each of its hosts and methods.
+func examples(rt *router.Router, route *router.Route, i int) iter.Seq2[router.Probe, exampleRequests] {
+	return func(yield func(router.Probe, exampleRequests) bool) {
+		for _, host := range route.HostKeys() {
+			p := endpoint{route, i, host}
+			paths, budget := overlap.Path(p.pattern()), overlap.Budget(10*patternBudget)
+			q := router.Probe{Host: host, When: [2]string{route.Resource.When}}
+			for _, method := range route.Resource.Methods {
+				path, ok := overlap.Find(paths, paths, &budget, func(path string) *overlap.Set {
+					return p.rival(rt, q, method, path)
+				})
+				methods := []string{method}
+				if route.Resource.AnyMethod() {
+					methods = slices.Concat(resource.Methods, rt.Methods)
+				}
+				if ok && !yield(q, exampleRequests{methods, path}) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // laxSpellings returns paths that some frameworks treat as the given one.

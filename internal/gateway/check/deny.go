@@ -1,12 +1,17 @@
 package check
 
 import (
+	"fmt"
+	"slices"
+	"strings"
+
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+	"github.com/dgate-io/caddy-dgate/internal/when"
 )
 
 // denial says which requests of a route denyByDefault rejects, whatever their credentials. The zero value is none.
@@ -21,11 +26,11 @@ func (c classes) denialOf(p *router.Route, program programOf) (d denial) {
 		return d
 	}
 	conditional, unmarked := false, ""
-	for _, step := range p.Steps {
+	for i, step := range p.Steps {
 		g := asGuard(step)
 		traits := c.traitsOf(g).Declared(step.Guard)
 		switch {
-		case traits.Admits && step.When == "":
+		case traits.Admits && p.GuardsTheRest(i):
 			return d
 		case traits.Admits:
 			conditional = true
@@ -42,9 +47,14 @@ func (c classes) denialOf(p *router.Route, program programOf) (d denial) {
 			unmarked = g.String()
 		}
 	}
-	switch {
+	switch exempt := c.exemptAddresses(p); {
 	case conditional && d.reason != "":
 		return d
+	case exempt != nil && exempt.Matcher == "client_ip":
+		return denial{reason: fmt.Sprintf(
+			"no guard accepts the addresses that its guard skips: add the step "+
+				`{ ip: { allow: ['%s'] }, when: "client_ip('%[1]s')" }`, strings.Join(exempt.Ranges, "', '"),
+		)}
 	case conditional:
 		return denial{
 			reason: "each of its guards has a condition: add a guard without when, or set public: true to serve the other requests",
@@ -62,6 +72,17 @@ func (c classes) denialOf(p *router.Route, program programOf) (d denial) {
 		}
 	}
 	return denial{true, "it has no guard: add one to use, such as key-auth, or set public: true"}
+}
+
+// exemptAddresses returns the condition of a guard that only some addresses skip, or nil.
+func (c classes) exemptAddresses(p *router.Route) *policyinfo.AddressTest {
+	everyone := func(cidr string) bool { return strings.HasSuffix(cidr, "/0") }
+	for _, g := range c.admitting(p) {
+		if test := when.Reads(g.When).Address; test != nil && test.Negated && !slices.ContainsFunc(test.Ranges, everyone) {
+			return test
+		}
+	}
+	return nil
 }
 
 // skippedStep names the first step that never runs because no guard precedes it, or returns "".

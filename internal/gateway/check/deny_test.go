@@ -21,6 +21,10 @@ func TestFindings(t *testing.T) {
 		closed  = a + "|" + deny
 		modules = "module check requestModifier; module respond requestHandler; module tag responseModifier|"
 		when    = `{"login":{},"when":"x"}`
+		office  = `{"login":{},"when":"client_ip('10.0.0.0/8','::1')"} `
+		outside = `{"login":{},"when":"!(client_ip('::1','10.0.0.0/8'))"} `
+		site    = "namespace default strict; route b * /* >s"
+		below   = "route a: its guard covers only /a, and paths below it, such as /a/users, go to route b: add /a/*"
 		noGuard = "it has no guard: add one to use, such as key-auth, or set public: true"
 		mirror  = `route a GET /a >s {"compress":{"service":"t"}} `
 	)
@@ -108,14 +112,30 @@ func TestFindings(t *testing.T) {
 		"guard with a bypass": {
 			"route b * /* >s",
 			a + "login",
-			"route a: /A goes to route b instead, but some upstreams read it as the guarded path: set strictPaths on namespace default",
+			"route a: /A goes to route b instead, but some upstreams read it as the guarded path: set strictPaths on namespace default\n" + below,
 		},
-		"bypass added later":       {a + "login", "route b * /* >s public", "route a: /A goes to route b"},
-		"bypass by another name":   {"service t; route b * /* >t", a + "login", "route a: /A goes to route b"},
+		"bypass added later":       {a + "login", "route b * /* >s public", "route a: /A goes to route b\n" + below},
+		"bypass by another name":   {"service t; route b * /* >t", a + "login", "route a: /A goes to route b\n" + below},
 		"bypass that existed":      {"route b * /* >s;" + a + "login", "route b * /*,/b >s", ""},
-		"bypass with strictPaths":  {"namespace default strict; route b * /* >s", a + "login", ""},
+		"bypass with strictPaths":  {site, a + "login", below},
 		"bypass to no upstream":    {modules + "route b * /* +respond", a + "login", ""},
 		"bypass to a closed route": {"route b * /* >s|" + deny, a + "login", ""},
+
+		"subtree guarded too":       {site, "route a GET /a,/a/* >s login", ""},
+		"subtree open on purpose":   {site + "; route c * /a/* >s public", a + "login", ""},
+		"subtree of a parameter":    {site, "route a GET /a/{id} >s login", "add /a/{id}/* to its paths"},
+		"subtree of a directory":    {site, "route a GET /a/ >s login", "add /a/* to its paths"},
+		"subtree of another method": {"route b GET /* >s", "route a POST /a >s login", ""},
+
+		"address or login": {deny, a + office + outside, ""},
+		"address twice":    {deny, a + office + office, "each of its guards has a condition"},
+		"address that no guard accepts": {
+			deny, a + outside, `{ ip: { allow: ['10.0.0.0/8', '::1'] }, when: "client_ip('10.0.0.0/8', '::1')" }`,
+		},
+		"other addresses": {deny, a + outside + `{"login":{},"when":"client_ip('::1')"}`, "some of its requests"},
+		"address on a deny list": {
+			deny, a + strings.Replace(office, "login", "blocklist", 1) + outside, "some of its requests",
+		},
 
 		"copy to a guarded service": {"service t login", mirror, "requests reach service t without its step login"},
 		"copy with the guard":       {"service t login", a + `login {"compress":{"service":"t"}}`, ""},
@@ -156,6 +176,7 @@ func TestAuditClassification(t *testing.T) {
 	g, w := following(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges(`module m requestModifier; module h requestHandler;
 		route open GET /1; route public GET /2 public; route list GET /3 blocklist; route module GET /4 {"module":"m"};
+		route office GET /8 {"login":{},"when":"!client_ip('::1')"}; route all GET /9 {"login":{},"when":"!client_ip('::/0')"};
 		route declared GET /5 {"module":"m","guard":true}; route when GET /6 {"login":{},"when":"x"}; route early GET /7 {"module":"h"} login`)...)
 	compare := func(want map[string]string) {
 		t.Helper()
@@ -172,6 +193,7 @@ func TestAuditClassification(t *testing.T) {
 	want := map[string]string{
 		"open": "public all", "public": "public", "list": "public all", "module": "unknown all",
 		"declared": "guarded", "when": "conditional some", "early": "guarded all",
+		"office": "guarded some", "all": "conditional some",
 	}
 	compare(want)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("namespace default deny")...)

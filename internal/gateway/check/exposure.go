@@ -88,7 +88,10 @@ func (c *checker) exposureWarnings() {
 	var laxNamespace resource.Key // the subject of the warning, if lax has nothing else
 	for _, d := range e.drafts() {
 		e.compareNamespace(d)
-		c.bypassWarning(d)
+		if near := d.neighborhood(); near != nil {
+			c.bypassWarning(d, near)
+			c.subtreeWarnings(d, near)
+		}
 		if d.base != nil && losesStrictPaths(d.base, d) {
 			lax, laxNamespace = append(lax, "namespace "+d.res.Name), d.res.Key()
 		}

@@ -127,7 +127,7 @@ func (q Request) HTTP(ctx context.Context) (*http.Request, error) {
 		r.Header.Del("Host")
 	}
 	if u.Scheme == "https" {
-		r.TLS = &tls.ConnectionState{ServerName: u.Hostname()}
+		r.TLS = &tls.ConnectionState{ServerName: u.Hostname(), HandshakeComplete: true}
 	}
 	r.URL.Path = cmp.Or(r.URL.Path, "/")
 	r.RequestURI = r.URL.RequestURI()

@@ -42,7 +42,7 @@ func (p *Route) setGuards(owners []resource.Key) {
 	for i, step := range p.Steps {
 		traits := step.Traits()
 		p.preflights = p.preflights || traits.Preflights && step.When == ""
-		p.Guarded = p.Guarded || traits.Admits && step.When == ""
+		p.Guarded = p.Guarded || traits.Admits && p.GuardsTheRest(i)
 		if traits.RewritesPath {
 			p.RewriteKey += string(step.Options) + step.When
 		}
@@ -87,6 +87,14 @@ func (p *Route) setGuards(owners []resource.Key) {
 	p.access = p.checks[:len(p.checks)-len(others)]
 	p.Protections = slices.Clip(p.checks[:len(guards)+len(headers)])
 	p.Guards = slices.Clip(p.checks[:len(guards)])
+}
+
+// GuardsTheRest reports whether every request has met a guard after the i-th step, which is one. That is so if the step
+// has no condition, or the opposite of an earlier guard's, as in "the office's address, or a key".
+func (p *Route) GuardsTheRest(i int) bool {
+	return p.Steps[i].When == "" || slices.ContainsFunc(p.Steps[:i], func(earlier resource.Step) bool {
+		return when.Opposite(earlier.When, p.Steps[i].When) && earlier.Traits().Admits
+	})
 }
 
 func guardOf(step resource.Step) Guard {

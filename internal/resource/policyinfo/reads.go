@@ -46,6 +46,15 @@ type Reads struct {
 	Comparisons []Comparison
 	// MentionsEscapes is true if a string of a condition has a percent sign, so that it is about the encoding itself.
 	MentionsEscapes bool
+	// Address is nil unless the whole condition is one test of the client's address.
+	Address *AddressTest
+}
+
+// AddressTest is a condition such as !client_ip('10.0.0.0/8').
+type AddressTest struct {
+	Matcher string // client_ip or remote_ip
+	Ranges  []string
+	Negated bool
 }
 
 // Comparison is a string that a condition compares a part of the request with.

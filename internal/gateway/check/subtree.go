@@ -1,0 +1,52 @@
+package check
+
+import (
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+)
+
+// subtreeWarnings reports the guarded paths such as /admin below which a wider route such as /* begins to lead to the
+// same upstream without the guard. In Kong and nginx, such a path is a prefix.
+func (c *checker) subtreeWarnings(d *draft, near *neighborhood) {
+	count := 0
+	for p, found := range near.newBypasses(d.openSubtree) {
+		if count++; count > maxOpenings {
+			continue
+		}
+		c.warn(lint.UnguardedSubtree.At(
+			p.route.Resource.Key(), "paths",
+			"route %s: its guard covers only %s, and paths below it, such as %s, go to route %s: add %s/* to its paths",
+			p.route.Resource.Name, p.path, found.Path, found.Route, strings.TrimSuffix(p.path, "/"),
+		))
+	}
+	if count > maxOpenings {
+		c.warn(lint.UnguardedSubtree.New("and %d more guarded paths with unguarded ones below", count-maxOpenings))
+	}
+}
+
+// openSubtree looks for a path below a route's i-th that a wider route serves without the guards.
+func (d *draft) openSubtree(rt *router.Router, route *router.Route, i int) *audit.Bypass {
+	path := strings.TrimSuffix(route.Resource.Paths[i], "/")
+	if path == "" || strings.HasSuffix(path, "*") {
+		return nil
+	}
+	for q, example := range examples(rt, route, i) {
+		below := strings.TrimSuffix(example.path, "/") + "/users"
+		for _, method := range example.methods {
+			other := rt.Find(q, method, below)
+			if other != nil && isWider(other.Pattern().Text, path) && d.avoids(route, other.Route) {
+				return &audit.Bypass{Path: below, Route: other.Route.Resource.Name}
+			}
+		}
+	}
+	return nil
+}
+
+// isWider reports whether a pattern that matches below a path has its wildcard above that. Others, such as /admin/* or
+// /admin/{id} for /admin, were written for those requests.
+func isWider(pattern, path string) bool {
+	return strings.Count(pattern, "/") <= strings.Count(path, "/")
+}
