@@ -32,6 +32,20 @@ func (in *input) needsValue() bool {
 	return bearer(in.kind) && in.word("hash") == "" && in.word("value") == ""
 }
 
+// warnAboutScope warns if -n appears to limit a new token. It cannot begin to do so, because scripts that pass -n to
+// every command rely on the tokens that they get.
+func (s *session) warnAboutScope(in *input) {
+	selectsOne := s.flags.namespace != "" && s.flags.namespace != everywhere
+	if in.kind.Name != "token" || !selectsOne || in.values["namespaces"] != nil {
+		return
+	}
+	fix := "namespaces=" + oneLine(s.flags.namespace)
+	if in.word("role") == resource.RoleAdmin { // which cannot be limited
+		fix = "role=write " + fix
+	}
+	s.warn(lint.UnscopedToken.New("this token is for all namespaces, because -n does not limit it: write %s", fix))
+}
+
 // runCreateKey creates a key or a token and prints it. The server gets its hash, so that only whoever runs the
 // command ever sees the text.
 func runCreateKey(ctx context.Context, s *session, client *adminclient.Client, in *input) error {
@@ -41,13 +55,13 @@ func runCreateKey(ctx context.Context, s *session, client *adminclient.Client, i
 	if err := in.kind.CheckKey(in.key()); err != nil {
 		return fmt.Errorf("input error: %w", err)
 	}
+	if resource.Unexpanded(in.word("value")) {
+		s.warn(lint.GuessableCredential.At(in.key(), "value", "value %s", resource.UnexpandedProblem))
+	}
+	if err := s.checkStrict(); err != nil {
+		return err
+	}
 	if !in.needsValue() {
-		if resource.Unexpanded(in.word("value")) {
-			s.warn(lint.GuessableCredential.At(in.key(), "value", "value %s", resource.UnexpandedProblem))
-		}
-		if err := s.checkStrict(); err != nil {
-			return err
-		}
 		if err := in.hashValue(in.word("value")); err != nil {
 			return err
 		}

@@ -141,6 +141,9 @@ func (s *session) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 					return err
 				}
 			}
+			if v.name == "create" {
+				s.warnAboutScope(in)
+			}
 			printsValue := s.flags.output == formatValue && v.name == "create" && in.needsValue()
 			if err := s.checkOutput(shown); err != nil && !printsValue {
 				return err
