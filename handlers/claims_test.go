@@ -18,7 +18,8 @@ func TestClaimNames(t *testing.T) {
 	key := newKey(t)
 	roles := func(all ...string) map[string]any { return map[string]any{"roles": all} }
 	claims := map[string]any{
-		"exp": time.Now().Add(time.Hour).Unix(), "sub": "ada",
+		"exp": time.Now().Add(time.Hour).Unix(), "sub": "ada", "role": []string{"staff", "suspended"},
+		"teams": []int{7, 8}, "title": "not suspended",
 		"realm_access":              roles("admin", "user"),
 		"resource_access":           map[string]any{"shop": roles("seller"), "my.shop/web": roles("buyer")},
 		"https://shop.test/roles":   []string{"own"},
@@ -88,6 +89,22 @@ func TestClaimNames(t *testing.T) {
 		"{http.auth.user.missing} == false":                                       200,
 		"{http.auth.user.missing} < 3":                                            400,
 		"{http.auth.user.missing} == null && {header.X-No} == null":               403,
+
+		// A second item does not exempt a user from a rule.
+		"{http.auth.user.role} == 'suspended'":                            403,
+		"'suspended' == {http.auth.user.role}":                            403,
+		"!({http.auth.user.role} != 'suspended')":                         403,
+		"{http.auth.user.role} in ['banned', 'suspended']":                403,
+		"{http.auth.user.role}.startsWith('susp')":                        403,
+		"{http.auth.user.role}.matches('^suspended$')":                    403,
+		"{http.auth.user.role} == 'staff suspended'":                      403,
+		"{http.auth.user.teams} == 8 && {http.auth.user.role} == 'staff'": 403,
+		"{http.auth.user.missing} == '' && {http.auth.user.teams} == '7'": 403,
+		"{http.auth.user.role} != 'staff'":                                403,
+		"!({http.auth.user.role} == 'staff')":                             403,
+		"{http.auth.user.role} == 'banned'":                               200,
+		"{http.auth.user.title} == 'suspended'":                           200,
+		"!{http.auth.user.role}.startsWith('staff')":                      200,
 	} {
 		if status, _ := pass(t, "sub", nil, resource.Step{
 			Policy: "caddy", Options: json.RawMessage(`"error 403"`), When: condition,

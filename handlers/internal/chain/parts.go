@@ -58,7 +58,7 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 		}
 	}
 	if source.Module != "" {
-		st.traits, st.class = new(policy.Traits), source.Traits()
+		st.traits, st.class, st.when = new(policy.Traits), source.Traits(), st.when.AnyItem()
 		return st, nil
 	}
 	spec, ok := policy.Lookup(source.Policy)
@@ -72,6 +72,9 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 		return s.newHandler(spec, source.Options)
 	})
 	st.handler, st.traits, st.class = p.handler, &p.traits, p.class.Declared(source.Guard)
+	if !st.class.NeverRejects {
+		st.when = st.when.AnyItem()
+	}
 	if invalid, ok := errors.AsType[*resource.FieldError](p.err); ok {
 		located := *invalid
 		located.Field = field + "." + located.Field

@@ -34,6 +34,7 @@ type Condition struct {
 	reads      fields
 	queryNames []string // the query parameters that placeholders read; a matcher checks its own
 	liveInput  string
+	anyItem    *Condition // nil if it reads no claim
 }
 
 // operators lists what a condition can call besides matchers. None builds a string, which could name a placeholder.
@@ -50,6 +51,14 @@ var (
 
 // Compile checks and compiles an expression.
 func (cc *Compiler) Compile(source string) (*Condition, error) {
+	c, err := cc.compile(source, false)
+	if err == nil && c.reads.Does(policyinfo.User) {
+		c.anyItem, err = cc.compile(source, true)
+	}
+	return c, err
+}
+
+func (cc *Compiler) compile(source string, anyItem bool) (*Condition, error) {
 	parsed, err := when.Parse(source)
 	if err != nil {
 		return nil, err
@@ -64,6 +73,9 @@ func (cc *Compiler) Compile(source string) (*Condition, error) {
 	)
 	if err != nil {
 		return nil, err
+	}
+	if anyItem {
+		rewriteForItems(parsed.NativeRep())
 	}
 	checked, issues := env.Check(parsed)
 	if issues.Err() != nil {

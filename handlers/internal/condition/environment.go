@@ -28,6 +28,7 @@ const (
 	orderedFunc     = "ph_ordered" // the same for < and >, where an unset placeholder is ''
 	stringFunc      = "ph_string"  // for comparisons with a string, which the number in {port} never equals
 	listFunc        = "ph_list"    // for the right side of in
+	typedListFunc   = "ph_typed_list"
 )
 
 var requestType = sync.OnceValue(func() *cel.Type { return cel.OpaqueType("http.Request") })
@@ -85,6 +86,13 @@ func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 		in input, key ref.Val,
 	) ref.Val {
 		return types.NewStringList(types.DefaultTypeAdapter, in.list(string(key.(types.String))))
+	}))
+	all = append(all, function(typedListFunc, cel.StringType, cel.DynType, func(in input, key ref.Val) ref.Val {
+		var items []ref.Val
+		for _, item := range in.list(string(key.(types.String))) {
+			items = append(items, typed(item))
+		}
+		return types.NewRefValList(types.DefaultTypeAdapter, items)
 	}))
 	for name := range matchers {
 		all = append(all, function(name, cel.DynType, cel.BoolType, func(in input, args ref.Val) ref.Val {

@@ -1,0 +1,104 @@
+package condition
+
+import (
+	"cel.dev/cel-go/common/ast"
+	celops "cel.dev/cel-go/common/operators"
+	"cel.dev/cel-go/common/types"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+)
+
+// AnyItem returns the condition for a step that can reject requests. It also holds if an item of a list claim satisfies
+// a comparison in place of the whole claim. Providers send one role as a string and several as a list, so a second role
+// would otherwise exempt a user from `{http.auth.user.role} == 'suspended'`. A nil condition stays nil.
+func (c *Condition) AnyItem() *Condition {
+	if c == nil || c.anyItem == nil {
+		return c
+	}
+	return c.anyItem
+}
+
+// itemReaders has the function that lists the items of a claim, for each function that reads it as one value.
+var itemReaders = map[string]string{placeholderFunc: listFunc, stringFunc: listFunc, typedFunc: typedListFunc}
+
+// itemRewriter edits a syntax tree for [Condition.AnyItem].
+type itemRewriter struct {
+	ast.ExprFactory
+	lastID int64
+}
+
+func rewriteForItems(tree *ast.AST) {
+	w := itemRewriter{ast.NewExprFactory(), ast.MaxID(tree)}
+	w.rewrite(tree.Expr(), false)
+}
+
+func (w *itemRewriter) id() int64 {
+	w.lastID++
+	return w.lastID
+}
+
+// rewrite extends the comparisons whose match makes the step run. Those whose match exempts a user, as in
+// `role != 'admin'`, stay as they are, so the step never runs for fewer requests.
+func (w *itemRewriter) rewrite(e ast.Expr, negated bool) {
+	switch call := e.AsCall(); call.FunctionName() {
+	case celops.LogicalNot:
+		w.rewrite(call.Args()[0], !negated)
+	case celops.LogicalAnd, celops.LogicalOr:
+		w.rewrite(call.Args()[0], negated)
+		w.rewrite(call.Args()[1], negated)
+	case celops.Conditional:
+		w.rewrite(call.Args()[1], negated)
+		w.rewrite(call.Args()[2], negated)
+	case celops.NotEquals:
+		if negated {
+			equals := w.NewCall(w.id(), celops.Equals, call.Args()...)
+			w.extend(equals)
+			e.SetKindCase(w.NewCall(e.ID(), celops.LogicalNot, equals))
+		}
+	case celops.Equals, celops.In, "startsWith", "endsWith", "matches":
+		if !negated {
+			w.extend(e)
+		}
+	}
+}
+
+// extend turns a comparison such as `claim == x` into `([claim] + items).exists(item, item == x)`.
+func (w *itemRewriter) extend(comparison ast.Expr) {
+	const item, found = "@item", "@found"
+	claim := claimIn(comparison.AsCall())
+	if claim == nil {
+		return
+	}
+	reader := claim.AsCall()
+	items := w.copy(w.NewCall(0, itemReaders[reader.FunctionName()], reader.Args()...))
+	values := w.NewCall(w.id(), celops.Add, w.NewList(w.id(), []ast.Expr{w.copy(claim)}, nil), items)
+	claim.SetKindCase(w.NewIdent(claim.ID(), item))
+	comparison.SetKindCase(w.NewComprehension(
+		comparison.ID(), values, item, found,
+		w.NewLiteral(w.id(), types.False), // the initial result
+		w.NewLiteral(w.id(), types.True),  // whether to continue
+		w.NewCall(w.id(), celops.LogicalOr, w.NewIdent(w.id(), found), w.copy(comparison)),
+		w.NewIdent(w.id(), found),
+	))
+}
+
+// copy returns an expression with new IDs, by which CEL records the types of nodes.
+func (w *itemRewriter) copy(e ast.Expr) ast.Expr {
+	e = w.CopyExpr(e)
+	e.RenumberIDs(func(int64) int64 { return w.id() })
+	return e
+}
+
+// claimIn returns the first operand that reads a claim as one value, or nil.
+func claimIn(comparison ast.CallExpr) ast.Expr {
+	for _, operand := range append([]ast.Expr{comparison.Target()}, comparison.Args()...) {
+		if reader := operand.AsCall(); itemReaders[reader.FunctionName()] != "" && len(reader.Args()) == 2 {
+			if name, _ := reader.Args()[1].AsLiteral().(types.String); policyinfo.PartsOf(
+				string(name),
+			) == policyinfo.User {
+				return operand
+			}
+		}
+	}
+	return nil
+}
