@@ -46,11 +46,12 @@ const broadcastTimeout = 5 * time.Second
 
 // servePurge removes responses here, and has the other nodes do so.
 func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, asked cacheKey) error {
-	client := request.ClientIP(r)
-	client, _, _ = strings.Cut(client, "%")
-	addr, _ := netip.ParseAddr(client)
-	if !slices.ContainsFunc(c.purgers, func(p netip.Prefix) bool { return p.Contains(addr.Unmap()) }) {
-		return caddyhttp.Error(http.StatusForbidden, fmt.Errorf("%s may not purge the cache", client))
+	addr, err := request.VerifiedAddr(r)
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(c.purgers, func(p netip.Prefix) bool { return p.Contains(addr) }) {
+		return caddyhttp.Error(http.StatusForbidden, fmt.Errorf("%s may not purge the cache", addr))
 	}
 	p := &purge{Cache: c.id, Namespace: asked.namespace, Tags: tagsOf(r.Header)}
 	if len(p.Tags) == 0 {
@@ -78,7 +79,7 @@ func (c *Cache) servePurge(w http.ResponseWriter, r *http.Request, asked cacheKe
 		}
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_, err := fmt.Fprintf(w, "{\"purged\":%d}\n", n) //nolint:gosec // it is JSON with a number
+	_, err = fmt.Fprintf(w, "{\"purged\":%d}\n", n) //nolint:gosec // it is JSON with a number
 	return err
 }
 

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
@@ -21,7 +20,7 @@ import (
 )
 
 // IP filters requests by client IP address, as Caddy determines it with trusted_proxies and trusted_proxies_strict.
-// Rejected clients get 403.
+// Rejected clients get 403. HTTP/3 early data gets 425, because its address is not verified yet.
 type IP struct {
 	// Allowed IP addresses and CIDR ranges, such as 192.0.2.7 and 10.0.0.0/8. Default: all.
 	Allow policy.StringList `json:"allow,omitempty"`
@@ -73,13 +72,11 @@ func (p *IP) AdjustTraits(t *policy.Traits) {
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (p *IP) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	request.StateOf(r).MarkPersonal()
-	client := request.ClientIP(r)
-	client, _, _ = strings.Cut(client, "%")
-	addr, err := netip.ParseAddr(client)
+	addr, err := request.VerifiedAddr(r)
 	if err != nil {
-		return caddyhttp.Error(http.StatusForbidden, fmt.Errorf("unknown client IP: %q", client))
+		return err
 	}
-	has := func(prefix netip.Prefix) bool { return prefix.Contains(addr.Unmap()) }
+	has := func(prefix netip.Prefix) bool { return prefix.Contains(addr) }
 	if slices.ContainsFunc(p.deny, has) || len(p.allow) > 0 && !slices.ContainsFunc(p.allow, has) {
 		return caddyhttp.Error(http.StatusForbidden, fmt.Errorf("client IP %s is not allowed", addr))
 	}
