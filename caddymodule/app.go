@@ -259,6 +259,7 @@ func (a *App) RequireStore() error {
 // Start implements [caddy.App]. When it returns, the previously stored resources are being served.
 func (a *App) Start() error {
 	gcBallast()
+	handlers.WarnOfSkippedRules(a.ctx, a.logger)
 	if _, err := adminguard.Addresses(a.ctx); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/site"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -73,8 +74,9 @@ type Gateway struct {
 	headers GlobalHeaders
 	logger  *zap.Logger
 	debug   bool
-	closing context.Context // see serverClosing
-	offline bool            // no Caddy server logs its errors
+	closing context.Context    // see serverClosing
+	place   func() *site.Place // nil if offline
+	offline bool               // no Caddy server logs its errors
 }
 
 // CaddyModule implements [caddy.Module].
@@ -94,7 +96,7 @@ func (h *Gateway) Provision(ctx caddy.Context) error {
 	h.app, h.logger = app.(App), ctx.Logger()
 	h.debug = request.Debugging(h.logger)
 	h.headers = h.app.GlobalHeaderList()
-	h.closing = serverClosing(ctx)
+	h.closing, h.place = serverClosing(ctx), site.Of(ctx, h)
 	h.app.PrepareServer(ctx)
 	return errors.Join(redact.Server(ctx), h.app.RequireStore())
 }

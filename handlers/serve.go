@@ -157,6 +157,9 @@ func (h *Gateway) run(route *routing, w http.ResponseWriter, r *http.Request) er
 	if !match.HasSteps() {
 		return gw.Serve(w, r, match, client, &route.state.Trace, h.app.Proxy())
 	}
+	if h.place != nil && h.place().Examined(r) {
+		route.state.State.Examined = true
+	}
 	return h.app.Policies().Serve(
 		match, w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 			state := request.StateOf(r) // r may be a detached copy

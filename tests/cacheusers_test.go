@@ -10,7 +10,7 @@ import (
 
 func TestCacheAfterCustomGuards(t *testing.T) {
 	t.Parallel()
-	g := startWithKey(t, withDirectives("forward_auth"))
+	g := startWithKey(t, strings.Replace(withDirectives("forward_auth"), "\tdgate\n", "\tlog\n\tdgate\n", 1))
 	app := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-User", r.Header.Get("X-Token"))
 		w.Header().Set("Cache-Control", "max-age=3600, "+r.URL.RawQuery)
@@ -24,18 +24,28 @@ func TestCacheAfterCustomGuards(t *testing.T) {
 		"use":     []any{with("caddy", "forward_auth "+app.URL+" {\nuri /\ncopy_headers X-User\n}"), cache},
 	})
 	g.on("/module", fields{"service": "app", "use": []any{fields{"module": "login", "guard": true}, cache}})
+	g.module("by-url", `export const requestModifier = (ctx) => { ctx.request().path = "/page" }`)
+	g.on("/url", fields{"service": "app", "use": []any{fields{"module": "by-url"}, cache}})
+	g.on("/key", fields{
+		"service": "app", "use": []any{with("key-auth", fields{}), fields{"module": "login", "guard": true}, cache},
+	})
 	for path, want := range map[string]string{
 		"/forward":       "[ada false bob false ada true]",
 		"/module":        "[ada false bob false ada false]",
+		"/key":           "[ada false bob false ada false]",
+		"/url":           "[ada false ada true ada true]",
 		"/module?public": "[ada false ada true ada true]",
 	} {
 		var got []any
 		for _, user := range []string{"ada", "bob", "ada"} {
-			header := g.send("GET " + path + " X-Token=" + user).Header
+			header := g.send("GET " + path + " key X-Token=" + user).Header
 			got = append(got, header.Get("X-User"), strings.Contains(header.Get("Cache-Status"), "hit"))
 		}
 		if fmt.Sprint(got) != want {
 			t.Errorf("%s: got the users and hits %v, want %s", path, got, want)
 		}
+	}
+	if err := g.AwaitLog(`"route":"key".*"cache":"bypass"`); err != nil {
+		t.Error(err)
 	}
 }

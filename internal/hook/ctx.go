@@ -51,7 +51,12 @@ func (v *ctxView) Get(key string) goja.Value {
 
 // readsClient records that the running hook may have read client-specific data, meaning anything other than the
 // request's method and URL. Reads by requestHandler are not recorded. See [Scope.ReadClient].
-func (f *frame) readsClient() { f.s.readClient = f.s.readClient || f.hook != RequestHandler }
+func (f *frame) readsClient() {
+	f.s.readClient = f.s.readClient || f.hook != RequestHandler
+	if f.hook == RequestModifier {
+		f.s.info.State.Examined = true
+	}
+}
 
 // ReadClient reports whether a hook other than requestHandler may have read more of the request than its method and
 // URL.

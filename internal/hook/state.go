@@ -17,6 +17,10 @@ type State struct {
 	// Failure is the first error from a hook, or nil. It stays set even if another hook then responds.
 	Failure error
 
+	// Examined is true once a hook, a step or the site has examined the client without naming a user. The upstream may
+	// then know more about the client than Identity says, so a cache stores only public responses.
+	Examined bool
+
 	// Watched is true if a client of /dgate/tail is watching the request. Only then are Steps recorded.
 	Watched bool
 	Steps   []tail.Step

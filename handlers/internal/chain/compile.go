@@ -47,6 +47,7 @@ type step struct {
 	handler policy.Handler       // nil for a module, whose script belongs to the route
 	traits  *policy.Traits
 	class   policyinfo.Traits
+	watched bool // it may examine the client, and a cache follows
 }
 
 func newCompiled() *compiled {
@@ -78,7 +79,10 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		}
 	}
 	c.steps = arrange(chain, steps)
+	cacheFollows := false
 	for i, st := range slices.Backward(c.steps) {
+		c.steps[i].watched = cacheFollows && st.mayExamine()
+		cacheFollows = cacheFollows || st.class.Caches
 		if cacher, ok := st.handler.(policy.Cacher); ok && c.personal {
 			c.steps[i].handler = cacher.Bypassed()
 		}

@@ -120,8 +120,8 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		if applies && unadmitted && next.admits && (ambiguity != nil || !st.admits(&l.chain, r)) {
 			next.admits = false
 		}
-		if applies {
-			l.describeUser(st, state, r)
+		if applies && st.class.Caches {
+			state.AddIdentity(r.Header, l.identity)
 		}
 		switch {
 		case err != nil:
@@ -137,14 +137,15 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 			}
 			info := l.chain.Match.HookInfo(request.ClientIP(r), &state.Trace)
 			info.Guard = st.class.Admits
+			rest := st.watchIdentity(r, next)
 			return l.chain.Source.Scripts[st.index].Serve(w, r, info, denied, func(
 				w http.ResponseWriter, r *http.Request,
 			) error {
-				return request.WithStatus(next.ServeHTTP(w, r))
+				return request.WithStatus(rest.ServeHTTP(w, r))
 			})
 		}
 		state.Enter(&l.chain, st.index)
-		err = st.handler.ServeHTTP(w, r, next)
+		err = st.handler.ServeHTTP(w, r, st.watchIdentity(r, next))
 		if err == nil || state.Policy == "" || state.Chain != &l.chain || int(state.Index) != st.index {
 			return err
 		}
@@ -171,16 +172,6 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		return extra.Admitted(w, r, l.last)
 	}
 	return l.last.ServeHTTP(w, r)
-}
-
-// describeUser runs before a step. It tells caches about users that no built-in policy has authenticated.
-func (c *compiled) describeUser(st *step, state *request.State, r *http.Request) {
-	if st.class.Admits && st.traits.Guard != policy.KnownGuard {
-		state.CustomGuard = true
-	}
-	if st.class.Caches {
-		state.AddIdentity(r.Header, c.identity)
-	}
 }
 
 // extendRetryAfter raises the Retry-After of a rate limit's rejection to when the limits from l on admit the request,

@@ -30,8 +30,6 @@ type State struct {
 	Canary   *string // the ID of the running canary, or nil
 	InCanary bool    // whether the canary serves this request
 
-	CustomGuard bool // whether a step with guard: true has run, which may know a user that caches do not
-
 	Result  tail.Outcome // of the whole request, once it has ended
 	Limited bool         // whether the last rate limit has rejected the request
 	Index   uint16       // of Step in the chain

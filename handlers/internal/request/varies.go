@@ -18,3 +18,11 @@ func VariesByRequest(text string, fixed policyinfo.Parts) bool {
 		return policyinfo.PartsOf(strings.Trim(name, "{}"))&^fixed != 0
 	})
 }
+
+var informative = regexp.MustCompile(
+	`^(?i)[+]?(x-real-ip|x-forwarded-for|forwarded|x-request-id|x-correlation-id|traceparent|tracestate):?$`,
+)
+
+// IsInformative reports whether a request header, named as in request_header, tells an upstream about a request without
+// selecting its response.
+func IsInformative(name string) bool { return informative.MatchString(name) }

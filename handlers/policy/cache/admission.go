@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"sync/atomic"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 )
 
 // isServerError reports whether stale-if-error applies to a status.
@@ -27,7 +29,7 @@ func (q *fetch) staleIfError(status int, now time.Time) bool {
 // guarded reports whether the request has passed a guard or a canary behind the cache.
 func (q *fetch) guarded() bool {
 	return q.state.Personal() != q.personal || q.state.InCanary && q.key.canary == "" ||
-		userOf(q.r, q.state).id != q.user.id
+		request.IdentityOf(q.r).Subject != q.subject
 }
 
 // newEntry returns an entry for the response, or nil if it cannot be stored.
@@ -43,7 +45,11 @@ func (q *fetch) newEntry(now time.Time) *entry {
 		return nil
 	}
 	e := q.cache.newEntry(q.sent, q.status, q.header.edits(), q.asked, now)
-	if e == nil || !q.mayStore(e) || q.variesUnseen(e) {
+	if e == nil || q.variesUnseen(e) {
+		return nil
+	}
+	if !q.mayStore(e) {
+		q.state.SetField(logField, cacheBypass)
 		return nil
 	}
 	if q.key.route == "" {
@@ -55,7 +61,7 @@ func (q *fetch) newEntry(now time.Time) *entry {
 // mayStore reports whether a response is public or its key names its user. RFC 9111 would also share one with
 // must-revalidate, which applications send on personal pages.
 func (q *fetch) mayStore(e *entry) bool {
-	return e.public || q.key.user == q.user && (q.user != user{} || !q.state.CustomGuard)
+	return e.public || !q.key.user.shared
 }
 
 // variesUnseen reports whether a response depends on a header that a later step has changed, so that the cache cannot

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/site"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
@@ -48,6 +49,7 @@ type Cache struct {
 	store    *cacheStore
 	stores   *storeSet // of all caches
 	bypassed bool
+	place    func() *site.Place // nil for a step
 	logger   *zap.Logger
 }
 
@@ -92,6 +94,9 @@ func (c *Cache) Provision(ctx caddy.Context) (err error) {
 	c.env.LogWarnings(ctx, c)
 	c.env = cmp.Or(c.env, policy.SiteEnv())
 	c.logger = ctx.Logger()
+	if c.env.Site {
+		c.place = c.findPlace(ctx)
+	}
 	encoded, err := json.Marshal(c)
 	if err != nil {
 		return err

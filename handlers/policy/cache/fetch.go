@@ -22,7 +22,7 @@ type fetch struct {
 	caddyhttp.ResponseWriterWrapper // of the client
 	cache                           *Cache
 	key                             cacheKey
-	user                            user
+	subject                         string  // of the user, before the request was passed on
 	old                             *entry  // what is to be renewed, or nil
 	flight                          *flight // who waits for the response; nil if nobody can
 	state                           *request.State

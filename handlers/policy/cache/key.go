@@ -25,8 +25,13 @@ type slot struct {
 
 // user is who a request is authenticated as. The zero value is anonymous.
 type user struct {
-	id       string // also set by Caddy's own authentication
-	identity uint64
+	id          string // also set by Caddy's own authentication
+	identity    uint64
+	certificate uint64 // the site may pass it to the upstream in any way
+	// shared is true if the other fields may be equal for different users. Such a slot has only public responses, so
+	// its
+	// requests do not get the pages of anonymous clients either.
+	shared bool
 }
 
 // cacheKey is a slot and the revision of its route. Responses of a new revision replace those of the old one.
@@ -39,14 +44,11 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 	host, path := strings.ToLower(r.Host), r.URL.EscapedPath()
 	k := cacheKey{revision: state.Revision, slot: slot{
 		target:     target{namespace: state.Namespace, scheme: "http", host: host, path: path, query: r.URL.RawQuery},
-		clientPath: path, routedHost: host, route: state.Route, step: state.Step,
+		clientPath: path, routedHost: host, route: state.Route, step: state.Step, user: userOf(r, state),
 	}}
 	if sent, ok := r.Context().Value(caddyhttp.OriginalRequestCtxKey).(http.Request); ok &&
 		(sent.URL.Path != r.URL.Path || sent.URL.RawPath != r.URL.RawPath) {
 		k.clientPath = sent.URL.EscapedPath()
-	}
-	if r.Header["Authorization"] == nil { // with it, only responses for all users are stored
-		k.user = userOf(r, state)
 	}
 	if state.InCanary {
 		k.canary = *state.Canary
@@ -62,7 +64,14 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 }
 
 func userOf(r *http.Request, state *request.State) user {
-	return user{id: request.IdentityOf(r).Subject, identity: state.IdentityHash()}
+	u := user{
+		id: request.IdentityOf(r).Subject, identity: state.IdentityHash(), certificate: request.CertificateHash(r),
+		shared: state.State.Examined,
+	}
+	if r.Header["Authorization"] != nil && u != (user{}) { // with it, only responses for all users are stored
+		return user{shared: true}
+	}
+	return u
 }
 
 // anyQuery stands for the client's query after a rewrite. The real one is not stored, because it may hold an API key.

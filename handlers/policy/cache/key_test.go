@@ -2,6 +2,8 @@ package cache
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -48,6 +50,12 @@ func userID(name string) func(*http.Request) {
 	}
 }
 
+func certificate(der string) func(*http.Request) {
+	return func(r *http.Request) {
+		r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{{Raw: []byte(der)}}}
+	}
+}
+
 func route(name, rewrite string) func(*http.Request) {
 	return func(r *http.Request) {
 		request.StateOf(r).Route = name
@@ -66,6 +74,9 @@ func TestCachePartitions(t *testing.T) {
 		{route("b", "")},
 		{userID("ada")},
 		{userID("bob")},
+		{certificate("ada")},
+		{certificate("bob")},
+		{certificate("ada"), userID("bob")},
 		{consumer(a, "ada")},
 		{consumer(a, "bob")},
 		{token(a, ada)},

@@ -28,10 +28,13 @@ func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp
 		defer func() { t.Stats.Count(requestsCounter, t.Field(logField)) }()
 	}
 	t.SetField(logField, cacheBypass)
+	if c.place != nil && c.place().Examined(r) {
+		t.State.Examined = true
+	}
 	k := keyOf(r, t)
 	switch r.Method {
 	case http.MethodGet, http.MethodHead:
-		if c.bypassed || forUpstream(r) {
+		if c.bypassed || forUpstream(r) || c.skipsRule(r) {
 			return next.ServeHTTP(w, r)
 		}
 	case http.MethodOptions, http.MethodTrace, http.MethodConnect:
@@ -71,7 +74,7 @@ func (c *Cache) serveSafe(
 		c.revalidate(r, earlier, next, k, old)
 		return serveEntry(t, old, w, r, now, cacheStale)
 	}
-	q := fetch{cache: c, key: k, old: old, state: t, why: "stale", user: userOf(r, t)}
+	q := fetch{cache: c, key: k, old: old, state: t, why: "stale", subject: request.IdentityOf(r).Subject}
 	if old == nil {
 		q.why = "uri-miss"
 		if known != nil && len(known.entries) > 0 {
@@ -118,7 +121,8 @@ const (
 	cacheHit   = "hit"
 	cacheStale = "stale" // served after its expiry
 	cacheMiss  = "miss"
-	// cacheBypass is for requests that only the upstream can serve, and for caches before a guard.
+	// cacheBypass is for requests that only the upstream can serve, for caches before a guard, and for responses that
+	// may belong to a user whom the cache does not know.
 	cacheBypass = "bypass"
 )
 
@@ -147,13 +151,13 @@ func (c *Cache) revalidate(r *http.Request, earlier http.Header, next caddyhttp.
 	}
 	r.Method, r.Body, r.ContentLength = http.MethodGet, http.NoBody, 0
 	q := fetch{
-		cache:  c,
-		key:    k,
-		old:    old,
-		flight: f,
-		state:  request.StateOf(r),
-		why:    "stale",
-		user:   userOf(client, request.StateOf(client)),
+		cache:   c,
+		key:     k,
+		old:     old,
+		flight:  f,
+		state:   request.StateOf(r),
+		why:     "stale",
+		subject: request.IdentityOf(client).Subject,
 	}
 	go func() {
 		defer cancel()

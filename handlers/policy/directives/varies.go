@@ -10,14 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-var (
-	// informative matches the request headers that tell an upstream about a request without selecting its response.
-	informative = regexp.MustCompile(
-		`^(?i)[+]?(x-real-ip|x-forwarded-for|forwarded|x-request-id|x-correlation-id|traceparent|tracestate):?$`,
-	)
-	// user matches the placeholders of the authenticated user, for whom a cache keeps separate responses.
-	user = regexp.MustCompile(`\{http\.auth\.user\.[^{}]*\}`)
-)
+// user matches the placeholders of the authenticated user, for whom a cache keeps separate responses.
+var user = regexp.MustCompile(`\{http\.auth\.user\.[^{}]*\}`)
 
 // variesByRequest reports whether the directives can give different responses to requests for the same URL, as
 // `header X-Client {client_ip}` does. So can a request header: Vary does not help, because the cache sees the header
@@ -30,7 +24,7 @@ func variesByRequest(text string) bool {
 			line = append(line, d.Val())
 		}
 		setsHeader := line[0] == "request_header"
-		if line[0] == "log_append" || setsHeader && len(line) == 3 && informative.MatchString(line[1]) {
+		if line[0] == "log_append" || setsHeader && len(line) == 3 && request.IsInformative(line[1]) {
 			continue
 		}
 		for _, word := range line {

@@ -1,0 +1,23 @@
+package request
+
+import (
+	"hash/maphash"
+	"net/http"
+)
+
+// Login is a value that changes whenever a handler names the user of a request.
+type Login struct {
+	verified uint64
+	subject  string // Caddy's own authentication changes only this
+}
+
+// LoginOf returns the current Login of a request.
+func LoginOf(r *http.Request) Login { return Login{StateOf(r).verified, IdentityOf(r).Subject} }
+
+// CertificateHash returns a keyed hash of the client's certificate, or 0 if it has none.
+func CertificateHash(r *http.Request) uint64 {
+	if r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
+		return 0
+	}
+	return maphash.Bytes(identitySeed, r.TLS.PeerCertificates[0].Raw) | 1
+}

@@ -1,0 +1,75 @@
+package site
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp/headers"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+)
+
+// Examined reports whether an earlier directive may have told the upstream something about the client that a cache
+// does not know.
+func (p *Place) Examined(r *http.Request) bool {
+	if p.personalizes || !p.forwardsAuth {
+		return p.personalizes
+	}
+	_, asked := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Get("http.reverse_proxy.status_code")
+	return asked
+}
+
+// noteEarlier records what routes do before the handler. forSome is true if only some clients reach them.
+func (p *Place) noteEarlier(t tree, routes caddyhttp.RouteList, forSome bool) {
+	for _, route := range routes {
+		forSome := forSome || len(clientMatchers(route.MatcherSets)) > 0
+		for _, handler := range route.Handlers {
+			if _, ok := handler.(*reverseproxy.Handler); ok {
+				p.forwardsAuth = true
+				continue
+			}
+			for _, value := range selectingValues(handler) {
+				p.personalizes = p.personalizes || forSome || describesClient(value)
+			}
+			inner, nested := t.enter(handler)
+			p.noteEarlier(inner, nested, forSome)
+		}
+	}
+}
+
+// selectingValues returns the values by which a handler can select the response: request headers, or the site's root.
+func selectingValues(handler caddyhttp.MiddlewareHandler) (all []string) {
+	if vars, ok := handler.(*caddyhttp.VarsMiddleware); ok && (*vars)["root"] != nil {
+		return []string{fmt.Sprint((*vars)["root"])}
+	}
+	h, ok := handler.(*headers.Handler)
+	if !ok || h.Request == nil {
+		return nil
+	}
+	for _, fields := range []http.Header{h.Request.Set, h.Request.Add} {
+		for name, values := range fields {
+			if !request.IsInformative(name) {
+				all = append(all, values...)
+			}
+		}
+	}
+	return all
+}
+
+// keyedPrefixes begin the placeholders that are constant, or by which a cache keeps responses apart anyway.
+var keyedPrefixes = []string{"env.", "system.", "file.", "http.request.tls.client.", policyinfo.UserPrefix}
+
+// describesClient reports whether a value has a placeholder that may differ between requests with one cache key.
+func describesClient(value string) bool {
+	return slices.ContainsFunc(policyinfo.Placeholder.FindAllString(value, -1), func(written string) bool {
+		name := strings.Trim(written, "{}")
+		keyed := slices.ContainsFunc(keyedPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+		return !keyed && policyinfo.PartsOf(name)&^policyinfo.URL != 0
+	})
+}

@@ -1,0 +1,122 @@
+package site
+
+import (
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
+	"github.com/tidwall/gjson"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+)
+
+// Rule is a matcher or a directive that can treat two requests with the same method and URL differently.
+type Rule struct {
+	// Name is for messages, such as "the matcher remote_ip".
+	Name string
+	// Reads is what it judges by.
+	Reads policyinfo.Parts
+
+	scope scope
+}
+
+// scope has the matchers on the method, host and path that a request must satisfy to reach a rule.
+type scope []caddyhttp.MatcherSets
+
+// Covers reports whether a request can reach the rule.
+func (rule Rule) Covers(r *http.Request) bool {
+	return !slices.ContainsFunc(rule.scope, func(sets caddyhttp.MatcherSets) bool {
+		matches, err := sets.AnyMatchWithError(r)
+		return !matches && err == nil
+	})
+}
+
+// CoversBelow reports whether some path with a prefix may reach the rule.
+func (rule Rule) CoversBelow(prefix string) bool {
+	meets := func(pattern string) bool {
+		literal, _, wild := strings.Cut(pattern, "*")
+		return strings.HasPrefix(literal, prefix) || wild && strings.HasPrefix(prefix, literal)
+	}
+	excludes := func(matcher any) bool {
+		paths, ok := matcher.(*caddyhttp.MatchPath)
+		return ok && !slices.ContainsFunc(*paths, meets)
+	}
+	admits := func(set caddyhttp.MatcherSet) bool { return !slices.ContainsFunc(set, excludes) }
+	return !slices.ContainsFunc(rule.scope, func(sets caddyhttp.MatcherSets) bool {
+		return !slices.ContainsFunc(sets, admits)
+	})
+}
+
+// Advice says how to make the rule run before a directive.
+func (rule Rule) Advice(directive string) string {
+	advice := "put the rule and " + directive + " in a route block, in that order"
+	if rule.Reads == policyinfo.Client {
+		advice += ", or limit addresses with dgate_ip at the top level of the site"
+	}
+	return advice
+}
+
+// collector follows routes as a request would, and lists their rules.
+type collector struct {
+	rules     []Rule
+	rewritten bool // later matchers may see another URL, so they no longer narrow the scope
+}
+
+// routes reports whether no request gets past the routes.
+func (c *collector) routes(t tree, routes caddyhttp.RouteList, outer scope) (ends bool) {
+	for _, route := range routes {
+		within, rewritten := outer, c.rewritten
+		if len(route.MatcherSets) > 0 && !rewritten {
+			within = append(slices.Clip(outer), urlMatchers(route.MatcherSets))
+		}
+		for name, reads := range clientMatchers(route.MatcherSets) {
+			c.rules = append(c.rules, Rule{"the matcher " + name, reads, within})
+		}
+		responds := slices.ContainsFunc(route.Handlers, func(h caddyhttp.MiddlewareHandler) bool {
+			return c.handler(t, h, within)
+		})
+		if !responds && !route.Terminal {
+			continue
+		}
+		if len(route.MatcherSets) == 0 && route.Group == "" {
+			return true
+		}
+		c.rewritten = rewritten // the requests that go on have not entered this route
+	}
+	return false
+}
+
+// handler reports whether no request gets past the handler.
+func (c *collector) handler(t tree, handler caddyhttp.MiddlewareHandler, within scope) (ends bool) {
+	switch h := handler.(type) {
+	case *caddyhttp.StaticResponse:
+		return h.StatusCode != "103" // Early Hints
+	case *reverseproxy.Handler:
+		continues := slices.ContainsFunc(h.HandleResponse, func(response caddyhttp.ResponseHandler) bool {
+			return len(response.Routes) > 0 && !new(collector).routes(t, response.Routes, nil)
+		})
+		if continues {
+			c.rules = append(c.rules, Rule{"forward_auth", policyinfo.User, within})
+		}
+		return !continues
+	}
+	switch name := caddy.GetModuleName(handler); name {
+	case "error", "copy_response", "metrics":
+		return true
+	case "file_server": // its package is not imported, because it links a template engine
+		options, _ := json.Marshal(handler) // it came from JSON
+		return !gjson.GetBytes(options, "pass_thru").Bool()
+	case "authentication", "dgate_auth", "dgate_jwt", "dgate_key_auth", "dgate_oidc":
+		c.rules = append(c.rules, Rule{name, policyinfo.User, within})
+	case "dgate_ip":
+		c.rules = append(c.rules, Rule{name, policyinfo.Client, within})
+	case "rewrite", "dgate_js":
+		c.rewritten = true
+	}
+	inner, nested := t.enter(handler)
+	return c.routes(inner, nested, within)
+}

@@ -1,0 +1,132 @@
+// Package site finds out what the directives around one of DGate's do in a Caddy site. Caddy sorts directives, so a
+// rule
+// such as `abort @outside` runs after dgate_cache, dgate_admin and dgate_js, wherever it is written.
+//
+// It reads provisioned routes, so it cannot be asked before the whole server is provisioned.
+package site
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
+)
+
+// Place describes the directives around a handler.
+type Place struct {
+	// Hosts are those of the site, for messages.
+	Hosts []string
+	// Later has the rules that a request skips if the handler responds to it.
+	Later []Rule
+
+	forwardsAuth bool // an earlier directive may ask another server about the client
+	personalizes bool // an earlier directive changes the request depending on the client
+}
+
+// Of returns a function that finds the place of a handler on its first call. Call Of from Provision, and the function
+// from ServeHTTP.
+func Of(ctx caddy.Context, handler caddyhttp.MiddlewareHandler) func() *Place {
+	var server *caddyhttp.Server
+	if ctx.Context != nil { // a handler can be provisioned outside Caddy
+		server, _ = ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
+	}
+	return sync.OnceValue(func() *Place {
+		all := new(Place)
+		for _, place := range Find(server, func(h caddyhttp.MiddlewareHandler) bool { return h == handler }) {
+			all.Hosts, all.Later = append(all.Hosts, place.Hosts...), append(all.Later, place.Later...)
+			all.forwardsAuth = all.forwardsAuth || place.forwardsAuth
+			all.personalizes = all.personalizes || place.personalizes
+		}
+		return all
+	})
+}
+
+// Find returns the places of the selected handlers. One in a named route has a place for each invoke.
+func Find(server *caddyhttp.Server, selects func(caddyhttp.MiddlewareHandler) bool) (places []Place) {
+	if server == nil {
+		return nil
+	}
+	t := tree{server: server}
+	for _, at := range t.locate(server.Routes, selects) {
+		var later collector
+		later.routes(t, at.later, nil)
+		place := Place{Hosts: at.hosts, Later: later.rules}
+		place.noteEarlier(t, at.earlier, false)
+		places = append(places, place)
+	}
+	return places
+}
+
+// tree is the state of a walk through the routes of a server.
+type tree struct {
+	server  *caddyhttp.Server
+	invoked []string // the named routes that the walk is within; they can invoke each other
+}
+
+// enter returns the routes within a handler, such as those of a handle block.
+func (t tree) enter(handler caddyhttp.MiddlewareHandler) (_ tree, routes caddyhttp.RouteList) {
+	switch h := handler.(type) {
+	case *caddyhttp.Subroute:
+		routes = h.Routes
+	case *caddyhttp.Invoke:
+		if route := t.server.NamedRoutes[h.Name]; route != nil && !slices.Contains(t.invoked, h.Name) {
+			t.invoked, routes = append(slices.Clip(t.invoked), h.Name), caddyhttp.RouteList{*route}
+		}
+	case *reverseproxy.Handler:
+		for _, response := range h.HandleResponse {
+			routes = append(routes, response.Routes...)
+		}
+	}
+	return t, routes
+}
+
+// position has the routes that a request can pass before and after a handler.
+type position struct {
+	earlier, later caddyhttp.RouteList
+	hosts          []string
+}
+
+// locate returns the positions of the selected handlers.
+func (t tree) locate(routes caddyhttp.RouteList, selects func(caddyhttp.MiddlewareHandler) bool) (all []position) {
+	for i, route := range routes {
+		for j, handler := range route.Handlers {
+			inner, nested := t.enter(handler)
+			found := inner.locate(nested, selects)
+			if selects(handler) {
+				found = []position{{}}
+			}
+			for _, at := range found {
+				all = append(all, at.within(routes, i, j))
+			}
+		}
+	}
+	return all
+}
+
+// within extends a position in the j-th handler of the i-th route by the handlers and routes around that.
+func (p position) within(routes caddyhttp.RouteList, i, j int) position {
+	own := routes[i]
+	outer := position{later: append(p.later, caddyhttp.Route{Handlers: own.Handlers[j+1:], Terminal: own.Terminal})}
+	for k, other := range routes {
+		switch {
+		case own.Group != "" && other.Group == own.Group: // only one of them runs, as with handle blocks
+		case k < i && !other.Terminal:
+			outer.earlier = append(outer.earlier, other)
+		case k > i && !own.Terminal:
+			outer.later = append(outer.later, other)
+		}
+	}
+	for _, matcher := range slices.Concat(own.MatcherSets...) {
+		if hosts, ok := matcher.(*caddyhttp.MatchHost); ok {
+			outer.hosts = *hosts
+		}
+	}
+	if _, proxied := own.Handlers[j].(*reverseproxy.Handler); proxied { // the position is in its handle_response
+		j++
+	}
+	own.Handlers = append(slices.Clone(own.Handlers[:j]), &caddyhttp.Subroute{Routes: p.earlier})
+	outer.earlier = append(outer.earlier, own)
+	return outer
+}

@@ -1,0 +1,36 @@
+package cache
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+
+	"github.com/caddyserver/caddy/v2"
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/site"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+)
+
+// findPlace is [site.Of] for the directive dgate_cache. It also tells the user if the site's rules turn the cache off.
+func (c *Cache) findPlace(ctx caddy.Context) func() *site.Place {
+	find := site.Of(ctx, c)
+	return sync.OnceValue(func() *site.Place {
+		place := find()
+		if len(place.Later) > 0 {
+			rule := place.Later[0]
+			c.logger.Warn(
+				fmt.Sprintf("dgate_cache runs before %s, so it is bypassed for the URLs that this rule covers: %s",
+					rule.Name, rule.Advice("dgate_cache")),
+				zap.Strings("hosts", place.Hosts), zap.String("rule", string(lint.SkippedSiteRule)),
+			)
+		}
+		return place
+	})
+}
+
+// skipsRule reports whether a hit would let a request avoid a rule of the site.
+func (c *Cache) skipsRule(r *http.Request) bool {
+	return c.place != nil && slices.ContainsFunc(c.place().Later, func(rule site.Rule) bool { return rule.Covers(r) })
+}

@@ -1,0 +1,54 @@
+package handlers
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/site"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+)
+
+// earlyDirectives can respond before most of a site's rules run. Each selects the rules that may be meant for it.
+var earlyDirectives = map[string]func(site.Rule) bool{
+	"dgate_admin": func(rule site.Rule) bool { return rule.CoversBelow("/dgate/") },
+	// A later matcher on a header may well be for one that the script sets.
+	"dgate_js": func(rule site.Rule) bool { return rule.Reads&(policyinfo.Client|policyinfo.User) != 0 },
+}
+
+// WarnOfSkippedRules logs the access rules of sites that run too late for dgate_admin or dgate_js. The dgate app calls
+// it when all servers are provisioned.
+func WarnOfSkippedRules(ctx caddy.Context, logger *zap.Logger) {
+	found, _ := ctx.AppIfConfigured("http") // without it, there are no sites
+	app, ok := found.(*caddyhttp.App)
+	if !ok {
+		return
+	}
+	for _, server := range app.Servers {
+		for directive, meant := range earlyDirectives {
+			isDirective := func(h caddyhttp.MiddlewareHandler) bool { return caddy.GetModuleName(h) == directive }
+			for _, place := range site.Find(server, isDirective) {
+				i := slices.IndexFunc(place.Later, meant)
+				if i < 0 {
+					continue
+				}
+				rule := place.Later[i]
+				logger.Warn(
+					fmt.Sprintf(
+						"%s runs before %s, which does not protect it: %s",
+						directive,
+						rule.Name,
+						rule.Advice(directive),
+					),
+					zap.Strings("listen", server.Listen),
+					zap.Strings("hosts", place.Hosts),
+					zap.String("rule", string(lint.SkippedSiteRule)),
+				)
+			}
+		}
+	}
+}
