@@ -77,6 +77,7 @@ func (c *call) keep(asked *change.Change) bool {
 	if err != nil || before == nil {
 		return false
 	}
+	obj.Metadata().Project = before.Metadata().Project // adopting it would be a change
 	after := resource.Clone(obj)
 	for i, f := range resource.SecretFields(after) {
 		if *f.Value == resource.Redacted {
@@ -91,6 +92,7 @@ func (c *call) keep(asked *change.Change) bool {
 	if !c.review {
 		asked.Object = obj
 	}
+	asked.Object = resource.InProject(asked.Object, before.Metadata().Project)
 	if asked.If.Mode != state.Absent && asked.If.Mode != state.AtVersion {
 		asked.If = state.Condition{Mode: state.AtVersion, Version: record.Version}
 	}

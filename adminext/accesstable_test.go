@@ -87,7 +87,7 @@ func (s *server) status(t *testing.T, method, path, token string) (int, string) 
 // What is about all namespaces has a star.
 func needed(endpoint string) string {
 	method, path, _ := strings.Cut(endpoint, " /dgate")
-	shows := method == "GET" ||
+	shows := method == "GET" || path == "/api/v1/unlisted" ||
 		slices.Contains([]string{"/api/v1/explain", "/raftadmin/VerifyLeader", "/raftadmin/Barrier"}, path)
 	command, raft := strings.CutPrefix(path, "/raftadmin/")
 	switch {

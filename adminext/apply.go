@@ -64,15 +64,23 @@ func applyBodyOf(changes []change.Change, all change.Results) adminapi.Applied {
 
 func (c *call) planAll(changes []change.Change) (body adminapi.Applied, warnings lint.Findings, err error) {
 	plan, err := c.plan(changes)
+	return c.planBody(changes, plan), plan.Warnings, err
+}
+
+// planBody builds the response body for changes that were not applied.
+func (c *call) planBody(changes []change.Change, plan change.Plan) adminapi.Applied {
 	c.index = max(c.index, plan.Index)
-	body = adminapi.Applied{Index: c.db.VersionOf(plan.Index), Results: []adminapi.Effect{}, ReadOnly: c.review}
+	body := adminapi.Applied{Index: c.db.VersionOf(plan.Index), Results: []adminapi.Effect{}, ReadOnly: c.review}
 	for i, p := range plan.Each {
 		one := outcome(changes[i], p.Created, p.Changed)
 		one.Version, one.Fields = p.Version, p.Differences
 		one.Uncompared, one.Uncompiled = p.Uncompared, p.Uncompiled
+		for _, key := range p.Displaces {
+			one.Displaces = append(one.Displaces, key.Name)
+		}
 		body.Results = append(body.Results, one)
 	}
-	return body, plan.Warnings, err
+	return body
 }
 
 func outcome(c change.Change, created, changed bool) adminapi.Effect {

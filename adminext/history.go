@@ -155,6 +155,9 @@ func showHistory(c *call) (*reply, error) {
 				return err
 			}
 			one.Changes[i].Fields, one.Changes[i].Unknown = fields, !known
+			if one.Changes[i].Project, err = history.Project(r, rev); err != nil {
+				return err
+			}
 		}
 		return nil
 	})

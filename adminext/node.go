@@ -33,6 +33,8 @@ var nodePaths = []struct {
 	{[]string{"readyz", "startup"}, methods{http.MethodGet: {run: started, alive: true, need: free}}},
 	{[]string{"access"}, methods{http.MethodGet: {run: showAccess, alive: true, need: reads}}},
 	{[]string{"api", "v1", "apply"}, methods{http.MethodPost: {run: apply, need: writes, dryRun: reads}}},
+	{[]string{"api", "v1", "compare"}, methods{http.MethodPost: {run: compare, need: writes, dryRun: reads}}},
+	{[]string{"api", "v1", "unlisted"}, methods{http.MethodPost: {run: unlisted, need: reads}}},
 	{[]string{"api", "v1", "audit"}, methods{http.MethodGet: {run: auditRoutes, need: reads}}},
 	{[]string{"api", "v1", "usage"}, methods{http.MethodGet: {run: usageReport, need: reads}}},
 	{[]string{"api", "v1", "explain"}, methods{http.MethodPost: {run: explained, need: reads}}},

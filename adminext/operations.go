@@ -46,6 +46,8 @@ func (d describer) batch() object {
 			"put":       d.Resource(kind),
 			"delete":    d.Output(map[string]string{}),
 			"ifVersion": d.Output(0),
+			"project":   d.Output(""),
+			"adopt":     d.Output(false),
 		}
 		if kind.Scope == resource.InCollection {
 			members["increment"] = d.Output(resource.Increment{})
@@ -104,7 +106,12 @@ func (d describer) nodeOperations() map[string]operation {
 			responses{200: inJSON(d.Output(changelogBody{}))},
 		},
 
-		"POST /api/v1/apply": {"apply", "Commit several changes atomically", "dryRun strict ignore", batch, applied},
+		"POST /api/v1/apply":   {"apply", "Commit several changes atomically", "dryRun strict ignore", batch, applied},
+		"POST /api/v1/compare": {"compare", "Find the changes that would have an effect", "dryRun", batch, applied},
+		"POST /api/v1/unlisted": {
+			"listUnlisted", "Find what resource files no longer list", "",
+			d.request(adminapi.Listing{}, "listed"), applied,
+		},
 		"POST /api/v1/import": {
 			"importFile",
 			"Import an OpenAPI, Kong or resource file",

@@ -124,6 +124,7 @@ type App struct {
 	cluster  *raftstorage.Cluster   // parsed from Cluster; nil for a standalone node
 	allowed  []resource.HostPattern // parsed from AllowedDomains
 	objects  manifest.Resources     // read from the resource files
+	files    change.Files           // their project; load adds the objects
 	bundles  *npm.Cache             // caches the bundled code of the modules in objects
 	modules  *change.ModuleCache    // reused across reloads
 	recheck  bool                   // whether to validate objects again even if they are unchanged
@@ -192,7 +193,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 		a.modules = running.modules
 	}
 	a.bundles, a.recheck = a.bundleCache(), a.changesChecks()
-	if a.objects, err = a.readResources(a.bundles); err != nil {
+	if err = a.provisionResources(); err != nil {
 		return err
 	}
 	if a.node, err = node.Acquire(key); err != nil {

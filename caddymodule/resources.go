@@ -15,7 +15,6 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/internal/change"
-	"github.com/dgate-io/caddy-dgate/internal/cli"
 	"github.com/dgate-io/caddy-dgate/internal/js/npm"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
@@ -26,10 +25,10 @@ import (
 
 // readResources reads the resource files. A wildcard without matches is only a warning, since an empty directory may
 // be intended.
-func (a *App) readResources(bundles *npm.Cache) (manifest.Resources, error) {
+func (a *App) readResources(bundles *npm.Cache) (manifest.Files, error) {
 	patterns, err := expand("resources", a.Resources)
 	if err != nil {
-		return nil, err
+		return manifest.Files{}, err
 	}
 	unset := false
 	files, err := manifest.Reader{
@@ -43,7 +42,7 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Resources, error) {
 		err = fmt.Errorf("%w\n(a reload does not update the environment variables of a running Caddy)", err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("resources: %w", err)
+		return files, fmt.Errorf("resources: %w", err)
 	}
 	for _, pattern := range files.Unmatched {
 		a.logger.Warn("no resource file matches", zap.String("pattern", pattern), ruleField(lint.NoFileMatches))
@@ -54,7 +53,14 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Resources, error) {
 	if len(files.Passed) > 0 {
 		a.logger.Info("skipping files that list no resources", zap.Strings("files", files.Passed))
 	}
-	return files.Resources, nil
+	return files, nil
+}
+
+// provisionResources reads the resource files that this configuration applies.
+func (a *App) provisionResources() error {
+	files, err := a.readResources(a.bundles)
+	a.objects, a.files = files.Resources, change.Files{Project: files.Project, Incomplete: files.Incomplete}
+	return err
 }
 
 // digestResources returns a digest of the resource files that match patterns, for App.ResourcesDigest. It returns ""
@@ -89,9 +95,20 @@ func (a *App) store(ctx context.Context) error {
 		mode = change.Reloaded
 	}
 	recorded, err := a.load(ctx, mode)
+	if mode == change.Edited && a.onlyStoreConflicts(ctx, err) {
+		// Caddy has to start, because only its admin API can remove what is in the way.
+		a.logger.Error(
+			"resource files conflict with stored resources; serving the stored ones until you resolve that and run "+
+				"caddy reload --force", zap.Error(err),
+		)
+		if _, err := a.load(ctx, change.RevokeOnly); err != nil {
+			a.logger.Error("keys and tokens that the resource files have replaced are still valid", zap.Error(err))
+		}
+		return nil
+	}
 	if resource.Passes(err) {
 		a.logger.Error("resource files are not stored yet", zap.Error(err))
-	} else if err != nil || len(a.objects) == 0 {
+	} else if err != nil || len(a.objects) == 0 && a.files.Project == "" {
 		return err
 	}
 	background, stop := context.WithCancel(a.ctx)
@@ -108,6 +125,16 @@ func (a *App) store(ctx context.Context) error {
 		}
 	})
 	return nil
+}
+
+// onlyStoreConflicts reports whether err rejects files that are valid in themselves.
+func (a *App) onlyStoreConflicts(ctx context.Context, err error) bool {
+	conflicts := []resource.Code{resource.Conflict, resource.InUse, resource.ValidationFailed}
+	if !slices.Contains(conflicts, resource.CodeOf(err)) {
+		return false
+	}
+	_, err = a.try(ctx, changesTo(a.objects))
+	return err == nil
 }
 
 // retryPause is how long to wait before the resource files are tried again.
@@ -143,9 +170,13 @@ func (a *App) maintain(ctx context.Context, recorded bool, restore string) error
 	changes := db.Subscribe(db.Applied())
 	for {
 		var err error
-		if last := a.lastRestore(); !recorded && db.UsedLevel() >= state.LevelRollouts || recorded && last != restore {
+		upgraded := !recorded && db.UsedLevel() >= a.files.Level()
+		if last := a.lastRestore(); upgraded || recorded && last != restore {
 			restore = last
 			recorded, err = a.retry(ctx, change.RecordOnly)
+		}
+		if err == nil && upgraded && a.files.Project != "" { // the project can adopt its resources now
+			recorded, err = a.retry(ctx, change.Edited)
 		}
 		if err == nil {
 			err = awaitSetting(ctx, changes)
@@ -181,14 +212,15 @@ func (a *App) lastRestore() string {
 // load applies the resource files to the store, and logs any resources that were skipped. recorded reports whether
 // the store has a record of the applied versions; see [App.maintain].
 func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, err error) {
-	listed := listedOf(a.objects)
-	for i := range listed {
-		listed[i].Recheck = a.recheck
+	files := a.files
+	files.Listed = listedOf(a.objects)
+	for i := range files.Listed {
+		files.Listed[i].Recheck = a.recheck
 	}
 	writer := a.Writer()
-	writer.Divide, writer.Modules = cli.Divide, a.modules
+	writer.Modules = a.modules
 	loaded, err := writer.Load(
-		state.WithOrigin(ctx, state.Origin{Source: "file"}), a.node.Store.Status().ID, listed, mode,
+		state.WithOrigin(ctx, state.Origin{Source: "file"}), a.node.Store.Status().ID, files, mode,
 	)
 	if !resource.Passes(err) {
 		a.logSkipped(loaded.Skipped)
@@ -217,8 +249,8 @@ func listedOf(resources manifest.Resources) []change.Listed {
 
 // currentFiles rereads the resource files without applying them. It returns this node's ID and the files' resources.
 func (a *App) currentFiles() (node string, listed []change.Listed, err error) {
-	resources, err := a.readResources(a.bundles.Next())
-	return a.node.Store.Status().ID, listedOf(resources), err
+	files, err := a.readResources(a.bundles.Next())
+	return a.node.Store.Status().ID, listedOf(files.Resources), err
 }
 
 // logSkipped warns, once per file, about resources that were not applied because their stored versions were changed
@@ -230,6 +262,9 @@ func (a *App) logSkipped(skipped []change.Listed) {
 	}
 	for _, file := range slices.Sorted(maps.Keys(byFile)) {
 		force := "dgate-cli apply -f " + file
+		if a.files.Project != "" { // another file may declare it
+			force = "dgate-cli apply -f " + strings.Join(a.Resources, " -f ")
+		}
 		if len(a.Env) > 0 {
 			force += " --env " + strings.Join(a.Env, ",")
 		}

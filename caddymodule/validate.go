@@ -9,7 +9,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/offline"
 	"github.com/dgate-io/caddy-dgate/internal/change"
-	"github.com/dgate-io/caddy-dgate/internal/cli"
+	"github.com/dgate-io/caddy-dgate/internal/change/divide"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -43,7 +43,7 @@ func (a *App) CheckResources(ctx context.Context, resources manifest.Resources) 
 	for i, res := range resources {
 		objs[i] = res.Object
 	}
-	batches, err := cli.Batches(objs)
+	batches, err := divide.Objects(objs)
 	if err != nil {
 		return nil, err
 	}
@@ -87,9 +87,7 @@ func (a *App) try(ctx context.Context, changes []change.Change) (warnings lint.F
 	if err != nil {
 		return nil, err
 	}
-	writer := g.Writer()
-	writer.Divide = cli.Divide
-	warnings, err = writer.PlanBatches(ctx, changes)
+	warnings, err = g.Writer().PlanBatches(ctx, changes)
 	return warnings, errors.Join(err, g.Close())
 }
 

@@ -178,7 +178,9 @@ func (a *attempts) value(field string) string {
 // content is a body that fits, or nearly.
 func (a *attempts) content(path string) string {
 	switch {
-	case strings.HasSuffix(path, "/apply"), strings.HasSuffix(path, "/candidate"):
+	case strings.HasSuffix(path, "/unlisted"):
+		return `{"project":"` + a.one("", "shop") + `","listed":{}}`
+	case strings.HasSuffix(path, "/apply"), strings.HasSuffix(path, "/compare"), strings.HasSuffix(path, "/candidate"):
 		var ops []string
 		for range 1 + a.random.IntN(3) {
 			kind := resource.All[a.random.IntN(len(resource.All))]

@@ -184,6 +184,8 @@ func TestOpenAPI(t *testing.T) {
 	}
 	batch := `{"operations":[{"kind":"route","put":{"name":"x","paths":["/x"],"service":"x"}}]}`
 	a.call("apply?dryRun=true", batch)
+	a.call("compare", batch)
+	a.call("listUnlisted", `{"project":"shop","listed":{"route":{"default":["x"]}}}`)
 	a.call("startCandidate?rehearse=1h", batch)
 	for _, path := range []string{"/x", "/x?status=500", "/x", "/nowhere"} {
 		a.do(harness.Request{URL: path, Header: http.Header{"X-Api-Key": {key}}})

@@ -15,7 +15,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/offline"
 	"github.com/dgate-io/caddy-dgate/internal/change"
-	"github.com/dgate-io/caddy-dgate/internal/cli"
+	"github.com/dgate-io/caddy-dgate/internal/change/divide"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -110,7 +110,7 @@ func readBackup(in io.Reader) (objs []resource.Object, level int, err error) {
 // tryStored validates the resources of a backup in batches. Later batches may refer to earlier ones, so a batch is
 // stored even if it has errors. An upgraded node would keep those resources too.
 func tryStored(ctx context.Context, objs []resource.Object, env []string) (all []finding, err error) {
-	batches, err := cli.Batches(objs)
+	batches, err := divide.Objects(objs)
 	if err != nil {
 		return nil, err
 	}

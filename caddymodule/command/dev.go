@@ -43,8 +43,8 @@ func devCommand() *cobra.Command {
 has errors, they are shown and the last working version keeps running. Requests and
 the console output of modules are logged.
 
-Routes, services, modules and domains that the files do not list are deleted. Other
-resources, such as documents, secrets and keys, are kept in the .dgate directory. The
+What you remove from a project is deleted; without a project, only routes, services,
+modules and domains are. Other resources are kept in the .dgate directory. The
 Caddyfile is not read. Press Ctrl+C to stop.`,
 		Example: "  caddy dgate dev shop",
 		Args:    cobra.MaximumNArgs(1),

@@ -11,6 +11,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -79,22 +80,35 @@ func (d *dev) store(
 	if err != nil {
 		return files, results, nil, err
 	}
-	if changes, err = changesTo(db, files.Resources); err != nil || len(changes) == 0 {
-		return files, results, nil, err
+	changes, kept, err := changesTo(db, files)
+	if err != nil || len(changes) == 0 {
+		return files, change.Results{Warnings: kept}, nil, err
 	}
 	results, err = app.(store).Writer().Apply(state.WithOrigin(ctx, state.Origin{Source: "file"}), changes...)
+	results.Warnings = append(results.Warnings, kept...)
 	return files, results, changes, files.Resources.Locate(err)
 }
 
-// changesTo returns the changes that store the given resources and delete all other resources that affect routing.
-// Documents, collections and secrets are kept. An unlisted namespace is kept too, because it may hold such data, but
-// its routing options are reset.
-func changesTo(db *state.DB, resources manifest.Resources) (changes []change.Change, err error) {
+// changesTo returns the changes that make the store match the files, and findings about what has to stay.
+func changesTo(db *state.DB, files manifest.Files) (changes []change.Change, kept lint.Findings, err error) {
 	listed := map[resource.Key]bool{}
-	for _, r := range resources {
+	for _, r := range files.Resources {
 		listed[r.Key()] = true
-		changes = append(changes, change.Change{Object: r.Object})
+		// The store belongs to this directory, so another project in it is an earlier name of this one.
+		changes = append(changes, change.Change{Object: r.Object, Adopt: true})
 	}
+	var removals []change.Change
+	if files.Project != "" {
+		removals, kept, err = change.Prune(db, files.Project, listed, nil)
+	} else {
+		removals, err = unlistedRouting(db, listed)
+	}
+	return append(changes, removals...), kept.Few(), err
+}
+
+// unlistedRouting is for files without a project. It returns the deletions of the unlisted resources that affect
+// routing. An unlisted namespace is kept, because it may hold documents or secrets, but its routing options are reset.
+func unlistedRouting(db *state.DB, listed map[resource.Key]bool) (changes []change.Change, err error) {
 	err = db.View(func(r *state.Reader) error {
 		for _, kind := range slices.Backward(resource.All) {
 			if !kind.Routed {
@@ -104,7 +118,7 @@ func changesTo(db *state.DB, resources manifest.Resources) (changes []change.Cha
 				if err != nil {
 					return err
 				}
-				if listed[record.Key] {
+				if listed[record.Key] || resource.ProjectOf(record.Data) != "" {
 					continue
 				}
 				if kind.Scope != resource.Global {

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"bytes"
+	"crypto/rand"
 	"embed"
 	"errors"
 	"fmt"
@@ -12,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/schemas"
 	"github.com/dgate-io/caddy-dgate/types"
 )
@@ -89,6 +92,7 @@ func writeProject(dir string) (names []string, err error) {
 		}
 		names = append(names, entry.Name())
 	}
+	files["resources.yaml"] = bytes.Replace(files["resources.yaml"], []byte("PROJECT"), []byte(projectName(dir)), 1)
 	names = append(names, declarations, schemas.FileName)
 	var there []string
 	for _, name := range names {
@@ -110,6 +114,18 @@ func writeProject(dir string) (names []string, err error) {
 		}
 	}
 	return names, nil
+}
+
+// projectName returns a name like shop-x7kq for a project in dir. Without the random part, two teams whose directories
+// are both called gateway would delete each other's resources.
+func projectName(dir string) string {
+	absolute, _ := filepath.Abs(dir) // after an error, the name is not valid
+	suffix := "-" + strings.ToLower(rand.Text()[:4])
+	name, err := resource.ProjectID(filepath.Base(absolute)+suffix, "")
+	if err != nil {
+		return "project" + suffix
+	}
+	return name
 }
 
 // writeNew writes a file, and fails if it exists.

@@ -28,6 +28,29 @@ type Effect struct {
 	Uncompared []string `json:"uncompared,omitempty"`
 	// Uncompiled is set for a module that the dry run of a read token has not compiled.
 	Uncompiled bool `json:"uncompiled,omitempty"`
+	// Displaces names the stored resources of the same kind and namespace that conflict with this one; in comparisons
+	// only.
+	Displaces []string `json:"displaces,omitempty"`
+}
+
+// Target returns the resource of the effect, or false if only the server knows its kind.
+func (e Effect) Target() (resource.Key, bool) {
+	kind, known := resource.ByName(e.Kind)
+	if !known {
+		return resource.Key{}, false
+	}
+	var values []string
+	for _, field := range kind.KeyFields() {
+		values = append(values, e.Key[field])
+	}
+	return kind.KeyOf(values...), true
+}
+
+// Listing says what a set of resource files has.
+type Listing struct {
+	Project string `json:"project,omitempty"`
+	// Listed has names by kind and namespace. Global kinds have the namespace "", and documents names like users/ada.
+	Listed map[string]map[string][]string `json:"listed"`
 }
 
 // Applied is the result of a batch of operations.

@@ -107,7 +107,7 @@ func (a *attempt) look(ctx context.Context) (warnings lint.Findings, err error) 
 			resource.NoLeader, "this node is not part of a cluster yet, so it cannot validate changes",
 		)
 	}
-	if err := a.check(); err != nil {
+	if err := a.check(ctx); err != nil {
 		return nil, err
 	}
 	secrets, err := a.secretWarnings()

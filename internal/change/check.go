@@ -2,6 +2,7 @@ package change
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,7 +14,7 @@ import (
 
 // check validates every object and asks the state about all of them. Mistakes of both kinds are
 // found; an error is something else. The operations have no secret in them yet.
-func (a *attempt) check() error {
+func (a *attempt) check(ctx context.Context) error {
 	known := true // whether all keys are such that the state can be asked about them
 	for _, c := range a.changes {
 		kind, ok := resource.ByName(c.Target().Kind)
@@ -30,7 +31,11 @@ func (a *attempt) check() error {
 		}
 		a.found.add(c.Target(), wrong)
 	}
-	a.flawed = !a.found.none()
+	if a.flawed = !a.found.none(); !a.flawed {
+		if err := a.assignOwners(ctx); err != nil {
+			return err
+		}
+	}
 	if err := a.operations(); err != nil { // after Validate, which brings objects into canonical form
 		if !a.found.none() {
 			return nil // because of mistakes that were found

@@ -47,6 +47,13 @@ func listingKey(of resource.Key) resource.Key {
 	return resource.Key{Kind: state.Listed, Namespace: listings, Name: of.Kind + "/" + of.Namespace + "/" + of.Name}
 }
 
+// listedAs returns the resource that a listing's name stands for.
+func listedAs(name string) (key resource.Key) {
+	key.Kind, name, _ = strings.Cut(name, "/")
+	key.Namespace, key.Name, _ = strings.Cut(name, "/")
+	return key
+}
+
 // latest is the zero value if there is no edition.
 func (l *listing) latest() edition {
 	if len(l.Editions) == 0 {
@@ -80,6 +87,7 @@ func readJSON(db *state.DB, key resource.Key, value any) (state.Record, error) {
 // digests returns [edition.Digest] and the plaintext of [edition.Secrets], which is empty if obj has no secret.
 func digests(obj resource.Object) (public, secret string, err error) {
 	obj = resource.Clone(obj)
+	obj.Metadata().Project = "" // declaring a project is no edit, and so does not bring back a revoked key
 	var values []byte
 	for _, f := range resource.SecretFields(obj) {
 		if *f.Value != "" && *f.Value != resource.Redacted {
@@ -100,6 +108,7 @@ func digest(data []byte) string {
 }
 
 // stored returns the version of the stored resource, 0 if there is none, and whether storing obj would not change it.
+// It does not compare their projects.
 func (a *attempt) stored(obj resource.Object) (version uint64, same bool, err error) {
 	if len(resource.SecretFields(obj)) == 0 { // encoding is much faster than decoding
 		data, _ := resource.Encode(obj) // errors recur below
@@ -112,6 +121,7 @@ func (a *attempt) stored(obj resource.Object) (version uint64, same bool, err er
 		return 0, false, err
 	}
 	obj = resource.Clone(obj)
+	obj.Metadata().Project = before.Metadata().Project
 	old := resource.SecretFields(before)
 	for i, f := range resource.SecretFields(obj) {
 		if *f.Value == resource.Redacted {

@@ -17,6 +17,33 @@ type Listed struct {
 	Recheck bool
 }
 
+// Files are the resource files of a node.
+type Files struct {
+	// Project is that of all listed resources, or "".
+	Project string
+	// Listed is in dependency order.
+	Listed []Listed
+	// Incomplete is set if some files may be missing, as when a volume is not mounted. Nothing is deleted then.
+	Incomplete bool
+}
+
+// Level returns the feature level from which [Writer.Load] records the files.
+func (f Files) Level() int {
+	if f.Project != "" {
+		return state.LevelProjects
+	}
+	return state.LevelRollouts
+}
+
+// withoutProject returns the files as a cluster with older nodes can store them.
+func (f Files) withoutProject() Files {
+	f.Project, f.Listed = "", slices.Clone(f.Listed)
+	for i, one := range f.Listed {
+		f.Listed[i].Object = resource.InProject(one.Object, "")
+	}
+	return f
+}
+
 // LoadMode selects what [Writer.Load] applies.
 type LoadMode int
 
@@ -27,6 +54,9 @@ const (
 	Reloaded
 	// RecordOnly applies nothing, and records that the node has applied the files earlier.
 	RecordOnly
+	// RevokeOnly is for files that cannot be applied as a whole. Of their edits, it applies only those that replace or
+	// delete a key or token, and it records nothing.
+	RevokeOnly
 )
 
 // Loaded is the result of [Writer.Load].
@@ -44,7 +74,7 @@ type Loaded struct {
 // maxLoads is how often a load is tried while other nodes load their files.
 const maxLoads = 10
 
-// Load applies the resource files of a node, in one transaction if they fit. listed is in dependency order.
+// Load applies the resource files of a node, in one transaction if they fit.
 // A resource is applied if
 //
 //   - no node has applied this edition of it before,
@@ -52,10 +82,11 @@ const maxLoads = 10
 //   - the mode is [Reloaded], it is no credential, and no node has applied a later edition, or
 //   - it is missing, is no credential, and a resource that is applied refers to it.
 //
-// So a node that restarts, is new, or catches up with the others' files overwrites nothing.
-func (w *Writer) Load(ctx context.Context, node string, listed []Listed, mode LoadMode) (loaded Loaded, err error) {
+// So a node that restarts, is new, or catches up with the others' files overwrites nothing. The files of a project
+// are judged in the same way as a whole, and also delete the members that they do not list.
+func (w *Writer) Load(ctx context.Context, node string, files Files, mode LoadMode) (loaded Loaded, err error) {
 	db := w.Store.DB()
-	if len(listed) == 0 { // there is only something to do if the node had files before
+	if len(files.Listed) == 0 && files.Project == "" { // there is only something to do if the node had files before
 		if db == nil {
 			return loaded, nil
 		}
@@ -67,7 +98,7 @@ func (w *Writer) Load(ctx context.Context, node string, listed []Listed, mode Lo
 		if err := w.catchUp(ctx); err != nil {
 			return loaded, err
 		}
-		loaded, err = w.load(ctx, node, listed, mode)
+		loaded, err = w.load(ctx, node, files, mode)
 		switch code := resource.CodeOf(err); {
 		case code == resource.PreconditionFailed:
 		// valid files must not keep the node from starting
@@ -78,7 +109,11 @@ func (w *Writer) Load(ctx context.Context, node string, listed []Listed, mode Lo
 					"skipping the other edits too, which fail without those of the canary: %v", err,
 				),
 			)
-			return loaded, nil
+			_, err = w.load(ctx, node, files, RevokeOnly)
+			return loaded, err
+		// The edits conflict with what commands have made of other members, and the files are the truth.
+		case files.Project != "" && mode == Edited && slices.Contains(ofState, code):
+			mode = Reloaded
 		default:
 			return loaded, err
 		}
@@ -112,36 +147,57 @@ func (w *Writer) catchUp(ctx context.Context) error {
 }
 
 // load is one try. It fails with the code precondition_failed if something that it read has changed.
-func (w *Writer) load(ctx context.Context, node string, listed []Listed, mode LoadMode) (Loaded, error) {
+func (w *Writer) load(ctx context.Context, node string, files Files, mode LoadMode) (Loaded, error) {
 	a := w.attempt(nil)
 	a.db = w.Store.DB()
-	loaded := Loaded{Recorded: a.db.UsedLevel() >= state.LevelRollouts}
+	loaded := Loaded{Recorded: a.db.UsedLevel() >= files.Level()}
 	var changes []Change
 	var records []state.Op
-	var revived lint.Findings
+	var found lint.Findings
+	if files.Project != "" && !loaded.Recorded {
+		found.Add(lint.ProjectNotRecorded, "", "project %s takes effect once all nodes are upgraded", files.Project)
+		files = files.withoutProject()
+	}
 	switch {
-	case loaded.Recorded:
-		l := &loader{attempt: a, mode: mode}
-		if err := l.plan(ctx, node, listed); err != nil {
+	case a.db.UsedLevel() >= state.LevelRollouts:
+		l := &loader{attempt: a, files: files, mode: mode}
+		err := l.plan(ctx, node)
+		if err != nil {
 			return loaded, err
 		}
 		records = l.records
 		if mode != RecordOnly {
-			changes, loaded.Skipped = l.split()
-			revived, loaded.withheld = l.revived, l.withholds
+			if changes, loaded.Skipped, err = l.split(); err != nil {
+				return loaded, err
+			}
+			found, loaded.withheld = slices.Concat(found, l.revived, l.left.Few()), l.withholds
 		}
 	case mode != RecordOnly:
-		for _, one := range listed {
+		for _, one := range files.Listed {
 			if _, same, _ := a.stored(one.Object); !same || one.Recheck { // applying it reports an error
 				changes = append(changes, Change{Object: one.Object})
 			}
 		}
 	}
+	if mode == RevokeOnly {
+		changes, records = slices.DeleteFunc(changes, func(c Change) bool { return !a.revokes(c) }), nil
+	}
 	if len(changes)+len(records) == 0 {
-		loaded.Warnings = revived
+		loaded.Warnings = found
 		return loaded, nil
 	}
 	warnings, err := w.applyListed(ctx, changes, records)
-	loaded.Warnings = append(warnings, revived...)
+	loaded.Warnings = append(warnings, found...)
 	return loaded, err
+}
+
+// revokes reports whether a change replaces or deletes a stored key or token, and needs nothing that is not stored.
+func (a *attempt) revokes(c Change) bool {
+	needed := []state.Op{state.Require(c.Target(), state.Condition{Mode: state.Present})}
+	if c.Object != nil {
+		for _, ref := range c.Object.References() {
+			needed = append(needed, state.Require(ref.Target, state.Condition{Mode: state.Present}))
+		}
+	}
+	return revocable(c.Target()) && a.db.Check(needed) == nil
 }

@@ -74,7 +74,7 @@ func (f *fleet) load(node string, mode change.LoadMode, words ...string) change.
 	for _, word := range words {
 		listed = append(listed, change.Listed{Object: fleetObject(word), File: "f.yaml"})
 	}
-	loaded, err := f.Load(f.Context(), node, listed, mode)
+	loaded, err := f.Load(f.Context(), node, change.Files{Listed: listed}, mode)
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -370,7 +370,7 @@ func TestModuleCache(t *testing.T) {
 			var err error
 			switch words[0] {
 			case "load":
-				_, err = f.Load(t.Context(), "A", []change.Listed{{Object: m}}, change.Reloaded)
+				_, err = f.Load(t.Context(), "A", change.Files{Listed: []change.Listed{{Object: m}}}, change.Reloaded)
 			case "apply":
 				_, err = f.Apply(t.Context(), change.Change{Object: m})
 			case "delete":

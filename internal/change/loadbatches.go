@@ -5,45 +5,36 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dgate-io/caddy-dgate/internal/change/divide"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// Divider splits resources, which are in dependency order, into batches that each fit in a command. It returns their
-// indexes, and for each batch those of the resources in earlier batches that it needs.
-type Divider func([]resource.Object) (batches, needs [][]int, err error)
-
-func (w *Writer) divide(changes []Change) (batches, needs [][]int, err error) {
-	if w.Divide == nil {
-		return nil, nil, nil
-	}
-	objs := make([]resource.Object, len(changes))
+func (w *Writer) divide(changes []Change) ([]divide.Batch, error) {
+	ops := make([]divide.Op, len(changes))
 	for i, c := range changes {
-		objs[i] = c.Object
+		if ops[i].Put = c.Object; c.Object == nil {
+			ops[i].Delete = c.Key
+			continue
+		}
+		var err error
+		if ops[i].Displaces, err = displaced(w.Store.DB(), c.Object); err != nil {
+			return nil, err
+		}
 	}
-	return w.Divide(objs)
+	return w.Limits.Split(ops)
 }
 
-func pick(changes []Change, indexes []int) []Change {
-	picked := make([]Change, len(indexes))
-	for i, n := range indexes {
-		picked[i] = changes[n]
-	}
-	return picked
-}
-
-// PlanBatches returns the warnings and errors of storing any number of resources, and changes nothing.
+// PlanBatches returns the warnings and errors of any number of changes, and changes nothing.
 func (w *Writer) PlanBatches(ctx context.Context, changes []Change) (warnings lint.Findings, err error) {
-	batches, needs, err := w.divide(changes)
-	if err == nil && len(batches) < 2 {
-		plan, err := w.Plan(ctx, changes...)
-		return plan.Warnings, err
-	}
+	batches, err := w.divide(changes)
 	for i := 0; err == nil && i < len(batches); i++ {
-		var plan Plan
-		plan, err = w.Plan(ctx, pick(changes, slices.Concat(needs[i], batches[i]))...)
-		warnings = append(warnings, plan.Warnings...)
+		if len(batches[i].DryRun) > 0 {
+			var plan Plan
+			plan, err = w.Plan(ctx, divide.Pick(changes, batches[i].DryRun)...)
+			warnings = append(warnings, plan.Warnings...)
+		}
 	}
 	return warnings.Unique(), err
 }
@@ -54,13 +45,12 @@ func (w *Writer) PlanBatches(ctx context.Context, changes []Change) (warnings li
 func (w *Writer) applyListed(
 	ctx context.Context, changes []Change, records []state.Op,
 ) (warnings lint.Findings, err error) {
-	batches, _, err := w.divide(changes)
+	batches, err := w.divide(changes)
 	if err != nil {
 		return nil, err
 	}
 	if len(batches) < 2 {
-		if warnings, err = w.applyWith(ctx, changes, records); resource.CodeOf(err) != resource.TooLarge ||
-			w.Divide == nil {
+		if warnings, err = w.applyWith(ctx, changes, records); resource.CodeOf(err) != resource.TooLarge {
 			return warnings, err
 		}
 	}
@@ -71,11 +61,19 @@ func (w *Writer) applyListed(
 	for _, c := range changes {
 		changed[listingKey(c.Target())] = true
 	}
+	for _, op := range records {
+		if op.Key.Namespace == listings && listedAs(op.Key.Name).Kind == projectKind {
+			changed[op.Key] = true
+		}
+	}
 	if err := w.storeRecords(ctx, records, func(op state.Op) bool { return changed[op.Key] }); err != nil {
 		return nil, err
 	}
 	for i, batch := range batches {
-		more, err := w.applyWith(ctx, pick(changes, batch), nil)
+		if len(batch.Ops) == 0 {
+			continue
+		}
+		more, err := w.applyWith(ctx, divide.Pick(changes, batch.Ops), nil)
 		if warnings = append(warnings, more...); err != nil {
 			return warnings, fmt.Errorf(
 				"%w; this was batch %d of %d, and any earlier ones were applied", err, i+1, len(batches),

@@ -7,7 +7,6 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
-	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
@@ -33,20 +32,12 @@ func TestLoadChecksOnlyEdits(t *testing.T) {
 			t.Errorf("level %d: checked %d resources after one edit", level, code.checked)
 		}
 		_, err := f.Load(
-			t.Context(), "A", []change.Listed{{Object: fleetObject("s=1"), Recheck: true}}, change.Reloaded,
+			t.Context(), "A", change.Files{Listed: []change.Listed{{Object: fleetObject("s=1"), Recheck: true}}}, change.Reloaded,
 		)
 		if err != nil || code.checked != 2 {
 			t.Errorf("level %d: no check for a new configuration: %v", level, err)
 		}
 	}
-}
-
-func oneByOne(objs []resource.Object) (batches, needs [][]int, _ error) {
-	var earlier []int
-	for i := range objs {
-		batches, needs, earlier = append(batches, []int{i}), append(needs, earlier), append(earlier, i)
-	}
-	return batches, needs, nil
 }
 
 // interruptingCode fails each check once stop reports true.
@@ -65,11 +56,11 @@ func (c *interruptingCode) Check(context.Context, *state.DB, []change.Change) (l
 func TestLoadAfterInterruption(t *testing.T) {
 	for _, v := range []string{"1", "2", "3"} {
 		f := newFleet(t, state.LevelRollouts)
-		f.Divide = oneByOne
+		f.Limits.Operations = 1
 		f.load("A", change.Edited, "s=1", "r=1")
 		f.Code = &interruptingCode{stop: func() bool { return f.stored() == "s=2 r=1" }}
 		if _, err := f.Load(
-			t.Context(), "A", []change.Listed{{Object: fleetObject("s=2")}, {Object: fleetObject("r=2")}},
+			t.Context(), "A", change.Files{Listed: []change.Listed{{Object: fleetObject("s=2")}, {Object: fleetObject("r=2")}}},
 			change.Edited,
 		); err == nil {
 			t.Fatal("the load was not interrupted")
@@ -84,10 +75,10 @@ func TestLoadAfterInterruption(t *testing.T) {
 
 func TestLoadInBatches(t *testing.T) {
 	f := newFleet(t, state.LevelRollouts)
-	f.Divide = oneByOne
+	f.Limits.Operations = 1
 	before := f.store.DB().Applied()
 	_, err := f.Load(
-		t.Context(), "A", []change.Listed{{Object: fleetObject("s2=1")}, {Object: fleetObject("r=1")}}, change.Edited,
+		t.Context(), "A", change.Files{Listed: []change.Listed{{Object: fleetObject("s2=1")}, {Object: fleetObject("r=1")}}}, change.Edited,
 	)
 	if err == nil || f.store.DB().Applied() != before {
 		t.Fatalf("the second batch lacks its service; stored %q, error %v", f.stored(), err)

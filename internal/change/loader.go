@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
-	"maps"
 	"slices"
 	"time"
 
@@ -28,9 +27,13 @@ const joinTime = time.Hour
 // loader decides which resources of a node's files to apply, and updates their listings.
 type loader struct {
 	*attempt
-	mode LoadMode
-	keep int // editions of each resource
-	room int // for serials in after
+	files  Files
+	listed map[resource.Key]bool
+	age    age
+	lags   bool // whether the cluster has a later edition of one of the resources
+	mode   LoadMode
+	keep   int // editions of each resource
+	room   int // for serials in after
 	// before and after have the serials that the node loaded last time and this time, by listing name.
 	before, after map[string]uint64
 	items         []item
@@ -38,12 +41,18 @@ type loader struct {
 	// warnings about deleted credentials that are applied again, and about withheld resources
 	revived   lint.Findings
 	withholds bool // whether there are any
+	// withheldRemovals are the unlisted members whose deletion is part of a canary that was not promoted.
+	withheldRemovals map[resource.Key]bool
+	removals         []Change
+	left             lint.Findings // about resources that are no longer listed
 }
 
 // item is the decision about one resource.
 type item struct {
 	Listed
-	digest   string // of a module, if it is known
+	digest   string // see [digests]; empty until it is known
+	secret   string
+	owner    string // the project of the stored resource
 	version  uint64 // of the stored resource
 	same     bool   // whether that equals the listed one
 	apply    bool
@@ -55,7 +64,8 @@ func loaderKey(node string) resource.Key {
 }
 
 // plan fills items and records.
-func (l *loader) plan(ctx context.Context, node string, listed []Listed) error {
+func (l *loader) plan(ctx context.Context, node string) error {
+	listed := l.files.Listed
 	own, err := readJSON(l.db, loaderKey(node), &l.before)
 	if err != nil {
 		return err
@@ -63,26 +73,13 @@ func (l *loader) plan(ctx context.Context, node string, listed []Listed) error {
 	l.after = make(map[string]uint64, len(listed))
 	l.keep = min(maxEditions, totalEditions/min(max(len(listed), len(l.before), 1), state.MaxOps))
 	l.room = max(len(listed), state.MaxOps) + state.MaxOps
-	for _, one := range listed {
-		if err := one.Object.Validate(); err != nil { // for the canonical form
-			return fmt.Errorf("%s: %w", one.Object.Key(), resource.ValidationError(err))
-		}
-	}
-	modules := l.writer.Modules.hash(listed)
-	for _, one := range listed {
-		it := item{Listed: one}
-		if h, ok := modules[one.Object.Key()]; ok {
-			rec, _, _ := l.db.Get(one.Object.Key()) // errors recur below
-			it.digest, it.version, it.same = h.digest, rec.Version, maphash.Bytes(h.seed, rec.Data) == h.hash
-		}
-		if !it.same {
-			if it.version, it.same, err = l.stored(one.Object); err != nil {
-				return err
-			}
-		}
-		l.items = append(l.items, it)
+	if err := l.readItems(); err != nil {
+		return err
 	}
 	if err := l.markWithheld(ctx); err != nil {
+		return err
+	}
+	if err := l.judgeProject(ctx); err != nil {
 		return err
 	}
 	for i := range l.items {
@@ -112,19 +109,47 @@ func (l *loader) plan(ctx context.Context, node string, listed []Listed) error {
 			return err
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(l.before)) {
-		if _, listed := l.after[name]; !listed {
-			if err := l.update(
-				resource.Key{Kind: state.Listed, Namespace: listings, Name: name}, l.release,
-			); err != nil {
-				return err
-			}
-		}
+	if err := l.prune(); err != nil {
+		return err
+	}
+	if err := l.releaseUnlisted(); err != nil {
+		return err
 	}
 	if err := l.write(loaderKey(node), own, l.after); err != nil {
 		return err
 	}
 	return l.forgetNodes(node)
+}
+
+// readItems compares the listed resources with the stored ones.
+func (l *loader) readItems() error {
+	l.listed = make(map[resource.Key]bool, len(l.files.Listed))
+	for _, one := range l.files.Listed {
+		if err := one.Object.Validate(); err != nil { // for the canonical form
+			return fmt.Errorf("%s: %w", one.Object.Key(), resource.ValidationError(err))
+		}
+		l.listed[one.Object.Key()] = true
+	}
+	modules := l.writer.Modules.hash(l.files.Listed)
+	for _, one := range l.files.Listed {
+		rec, _, err := l.db.Get(one.Object.Key())
+		if err != nil {
+			return err
+		}
+		it := item{Listed: one, version: rec.Version, owner: resource.ProjectOf(rec.Data)}
+		if h, ok := modules[one.Object.Key()]; ok {
+			it.digest, it.same = h.digest, maphash.Bytes(h.seed, rec.Data) == h.hash
+		} else if it.digest, it.secret, err = digests(one.Object); err != nil {
+			return err
+		}
+		if !it.same {
+			if it.version, it.same, err = l.stored(one.Object); err != nil {
+				return err
+			}
+		}
+		l.items = append(l.items, it)
+	}
+	return nil
 }
 
 // update lets edit change a listing, and adds the operation that stores it.
@@ -134,12 +159,15 @@ func (l *loader) update(key resource.Key, edit func(list *listing, name string) 
 	if err != nil {
 		return err
 	}
-	latest := list.latest()
+	last, keep := list.latest(), l.keep
+	if listedAs(key.Name).Kind == projectKind {
+		keep = maxEditions
+	}
 	if err := edit(&list, key.Name); err != nil {
 		return err
 	}
-	if list.latest() != latest {
-		list.Editions = list.Editions[max(len(list.Editions)-l.keep, 0):]
+	if list.latest() != last {
+		list.Editions = list.Editions[max(len(list.Editions)-keep, 0):]
 	}
 	return l.write(key, rec, list)
 }
@@ -155,8 +183,8 @@ func (l *loader) write(key resource.Key, old state.Record, value any) error {
 
 // decide reports whether to apply a resource, and records its edition.
 func (l *loader) decide(ctx context.Context, it item, list *listing, name string) (apply bool, err error) {
-	key := listingKey(it.Object.Key())
-	public, secret := it.digest, ""
+	key := listingKey(listedAs(name))
+	public, secret := it.digest, it.secret
 	if public == "" {
 		if public, secret, err = digests(it.Object); err != nil {
 			return false, err
@@ -164,7 +192,17 @@ func (l *loader) decide(ctx context.Context, it item, list *listing, name string
 	}
 	before := l.before[name]
 	i, readable := l.find(key, list, public, secret)
-	if i < 0 || l.mode != RecordOnly && list.Editions[i].Serial < before {
+	oldest := before // going back to an edition with a lower serial is a rollback
+	if l.age == editedFiles {
+		oldest = list.latest().Serial // this node may have missed versions of the project
+	}
+	if l.age == outdatedFiles {
+		if l.after[name] = before; i >= 0 {
+			l.after[name] = max(before, list.Editions[i].Serial)
+		}
+		return false, nil
+	}
+	if i < 0 || l.mode != RecordOnly && list.Editions[i].Serial < oldest {
 		if !readable {
 			i = -1 // it may be another node's edition, so it stays
 		}
@@ -186,8 +224,10 @@ func (l *loader) decide(ctx context.Context, it item, list *listing, name string
 		l.after[name] = max(e.Serial, before)
 		if e.Serial == list.latest().Serial {
 			list.File = it.File
-			return l.mode == Reloaded && !resource.MustKind(it.Object.Key().Kind).Credential, nil
+			kind, isResource := resource.ByName(listedAs(name).Kind)
+			return l.mode == Reloaded && isResource && !kind.Credential, nil
 		}
+		l.lags = true
 	case e.Serial == before:
 		// This fails while the keys of a restored backup are missing. The reload that adds them tries again.
 		if sealed, err := l.seal(ctx, key, secret); err == nil {
@@ -232,10 +272,9 @@ func (l *loader) seal(ctx context.Context, key resource.Key, secret string) (str
 	return l.writer.sealed(ctx)(key, secretsField, "", secret)
 }
 
-// release records that the node's files no longer list a resource. If they had its latest edition, no file defines
-// it any more. The node keeps the serial, so that listing the resource again counts as an edit.
-func (l *loader) release(list *listing, name string) error {
-	serial := l.before[name]
+// release records that the node's files no longer list a resource. If their edition, which has the given serial, was
+// the latest, no file defines it any more. The node keeps the serial, so that listing it again counts as an edit.
+func (l *loader) release(list *listing, name string, serial uint64) {
 	i := slices.IndexFunc(list.Editions, func(e edition) bool { return e.Digest == "" })
 	if latest := list.latest(); latest.Digest != "" && latest.Serial == serial {
 		serial = list.push(edition{}, i)
@@ -245,7 +284,6 @@ func (l *loader) release(list *listing, name string) error {
 	if len(l.after) < l.room {
 		l.after[name] = serial
 	}
-	return nil
 }
 
 // forgetNodes deletes the records of former members.
@@ -265,7 +303,7 @@ func (l *loader) forgetNodes(self string) error {
 }
 
 // split returns the changes and the skipped resources.
-func (l *loader) split() (changes []Change, skipped []Listed) {
+func (l *loader) split() (changes []Change, skipped []Listed, err error) {
 	missing := map[resource.Key]*item{}
 	var applied []*item
 	for i := range l.items {
@@ -284,15 +322,24 @@ func (l *loader) split() (changes []Change, skipped []Listed) {
 		}
 	}
 	for _, it := range l.items {
-		switch {
-		case it.same && !it.Recheck:
-		case it.apply:
-			changes = append(changes, Change{Object: it.Object})
-		case it.same:
-			changes = append(changes, Change{Object: it.Object, If: state.IfVersion(it.version)})
-		case !it.withheld:
+		mayAdopt := l.age != outdatedFiles && !it.withheld && l.mayTake(it.owner)
+		adopts := mayAdopt && it.version != 0 && it.owner != l.files.Project
+		if !it.same && !it.apply && !it.withheld {
 			skipped = append(skipped, it.Listed)
 		}
+		switch {
+		case it.apply && (!it.same || it.Recheck || it.owner != l.files.Project):
+			changes = append(changes, Change{Object: it.Object, Adopt: adopts})
+		case adopts:
+			c, err := l.adoption(it.Object.Key())
+			if err != nil {
+				return nil, nil, err
+			}
+			changes = append(changes, c)
+		case it.same && it.Recheck:
+			obj := resource.InProject(it.Object, it.owner)
+			changes = append(changes, Change{Object: obj, If: state.IfVersion(it.version)})
+		}
 	}
-	return changes, skipped
+	return append(changes, l.removals...), skipped, nil
 }

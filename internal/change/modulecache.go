@@ -40,6 +40,9 @@ func (c *ModuleCache) hash(listed []Listed) map[resource.Key]hashedModule {
 		if !reflect.DeepEqual(&h.module, m) {
 			data, _ := resource.Encode(m) // a module's field types always marshal
 			h.digest, h.seed = digest(data), maphash.MakeSeed()
+			if m.Project != "" {
+				h.digest, _, _ = digests(m)
+			}
 			h.hash = maphash.Bytes(h.seed, data)
 		}
 		h.module = *m

@@ -74,7 +74,8 @@ func (a *attempt) recordOwnEdits(ctx context.Context) error {
 	for key, one := range a.own.edits {
 		if err := l.update(listingKey(key), func(list *listing, name string) error {
 			if one.Object == nil {
-				return l.release(list, name)
+				l.release(list, name, l.before[name])
+				return nil
 			}
 			_, err := l.decide(ctx, item{Listed: one}, list, name)
 			return err

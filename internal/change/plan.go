@@ -30,6 +30,8 @@ type Planned struct {
 	Uncompared []string
 	// Uncompiled is set for a module that [Writer.Preview] did not compile.
 	Uncompiled bool
+	// Displaces are the stored resources that the change conflicts with. Only [Writer.Compare] sets it.
+	Displaces []resource.Key
 }
 
 // Plan says what [Writer.Apply] would do, and changes nothing. It refuses what Apply would refuse,

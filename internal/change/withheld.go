@@ -30,10 +30,10 @@ func (a *attempt) withhold(ctx context.Context, c *candidate.Record) ([]state.Op
 	}
 	l := &loader{attempt: a}
 	for i, one := range a.changes {
-		if one.Object == nil || a.ops[i].Only {
+		if a.ops[i].Only {
 			continue
 		}
-		if err := l.setWithheld(ctx, one.Object, c); err != nil {
+		if err := l.setWithheld(ctx, one, c); err != nil {
 			return nil, err
 		}
 	}
@@ -62,7 +62,7 @@ func (a *attempt) withholdStored(ctx context.Context) error {
 				continue
 			}
 			if one, err := a.writer.RestoreChange(state.Record{Key: op.Key, Data: op.Data}, op.If); err == nil {
-				if err := l.setWithheld(ctx, one.Object, c.Record); err != nil {
+				if err := l.setWithheld(ctx, one, c.Record); err != nil {
 					return err
 				}
 			}
@@ -76,16 +76,21 @@ func (a *attempt) withholdStored(ctx context.Context) error {
 	return nil
 }
 
-// setWithheld records that an edition belongs to the canary c, or to none if that is nil.
-func (l *loader) setWithheld(ctx context.Context, obj resource.Object, c *candidate.Record) error {
+// setWithheld records that a change belongs to the canary c, or to none if that is nil.
+func (l *loader) setWithheld(ctx context.Context, one Change, c *candidate.Record) error {
 	var list listing
-	key := withheldKey(obj.Key())
+	key := withheldKey(one.Target())
 	rec, err := readJSON(l.db, key, &list)
 	if err != nil {
 		return err
 	}
-	public, secret, err := digests(obj)
-	if err != nil {
+	var public, secret string
+	if one.Object != nil {
+		public, secret, err = digests(one.Object)
+	} else {
+		public, err = l.removalDigest(one.Key)
+	}
+	if err != nil || public == "" {
 		return err
 	}
 	if i, readable := l.find(key, &list, public, secret); readable {
@@ -103,6 +108,36 @@ func (l *loader) setWithheld(ctx context.Context, obj resource.Object, c *candid
 	}
 	if rec.Version != 0 {
 		l.records = append(l.records, state.Delete(key, state.IfVersion(rec.Version)))
+	}
+	return nil
+}
+
+// removalDigest stands for the deletion of a resource as it is stored now. It is empty unless the resource has a
+// project, because files delete nothing else.
+func (l *loader) removalDigest(key resource.Key) (string, error) {
+	rec, _, err := l.db.Get(key)
+	if resource.ProjectOf(rec.Data) == "" {
+		return "", err
+	}
+	return fmt.Sprint("without version ", rec.Version), err
+}
+
+// markWithheldRemovals finds the members that the files would delete as a canary did, unless they have fixed the
+// rest of that canary.
+func (l *loader) markWithheldRemovals(lists map[resource.Key]*listing, fixed func(canary string) bool) error {
+	l.withheldRemovals = map[resource.Key]bool{}
+	for name, list := range lists {
+		key := listedAs(name.Name)
+		if l.listed[key] {
+			continue
+		}
+		removal, err := l.removalDigest(key)
+		if err != nil {
+			return err
+		}
+		l.withheldRemovals[key] = slices.ContainsFunc(list.Editions, func(e edition) bool {
+			return e.Digest == removal && !fixed(e.Canary)
+		})
 	}
 	return nil
 }
@@ -142,13 +177,10 @@ func (l *loader) markWithheld(ctx context.Context) error {
 		if list == nil {
 			continue
 		}
-		public, secret, err := digests(it.Object)
-		if err != nil {
-			return err
-		}
+		public, secret := it.digest, it.secret
 		switch at, found := l.find(key, list, public, secret); {
 		case found && it.same: // a command has applied it since
-			err = l.setWithheld(ctx, it.Object, nil)
+			err = l.setWithheld(ctx, Change{Object: it.Object}, nil)
 		case found:
 			kept[list.Editions[at].Canary] = append(kept[list.Editions[at].Canary], it)
 		case !it.same && l.unlisted(it, public, secret):
@@ -171,7 +203,7 @@ func (l *loader) markWithheld(ctx context.Context) error {
 				"undo it in the files, or apply them with dgate-cli apply -f %s", itemNames(all), all[0].File,
 		))
 	}
-	return nil
+	return l.markWithheldRemovals(lists, func(id string) bool { return kept[id] == nil && edited[id] != nil })
 }
 
 // unlisted reports whether no file has had this edition before.

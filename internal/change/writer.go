@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/dgate-io/caddy-dgate/internal/change/divide"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -48,6 +49,8 @@ type Change struct {
 	// Kept tells that secrets which are [resource.Redacted] are stored where the change will be made. It is for
 	// [Writer.Plan] in another store.
 	Kept bool
+	// Adopt stores Object with exactly its project, or with none, whichever project the stored resource has.
+	Adopt bool
 	// Confined is set by a guard if the caller must learn nothing about other namespaces from warnings.
 	Confined bool
 
@@ -65,8 +68,8 @@ func (c Change) Target() resource.Key {
 // Writer makes changes.
 type Writer struct {
 	Store Store
-	// Divide splits resource files that do not fit in one command. It may be nil.
-	Divide Divider
+	// Limits bound the batches of resource files.
+	Limits divide.Limits
 	// Modules speeds up repeated loads of resource files. It may be nil.
 	Modules *ModuleCache
 	// Code may be nil: then nothing is compiled.
@@ -156,14 +159,14 @@ func (w *Writer) attempts(ctx context.Context, changes []Change, run func(*attem
 	}
 }
 
-// RestoreChange returns the change that restores an earlier version of a resource, with its secrets encrypted as
-// they were. It fails if this node cannot decrypt them.
+// RestoreChange returns the change that restores an earlier version of a resource, with its project, and with its
+// secrets encrypted as they were. It fails if this node cannot decrypt them.
 func (w *Writer) RestoreChange(rec state.Record, cond state.Condition) (Change, error) {
 	obj, err := rec.Object()
 	if err != nil {
 		return Change{}, err
 	}
-	c := Change{Object: obj, If: cond}
+	c := Change{Object: obj, If: cond, Adopt: true}
 	for _, f := range resource.SecretFields(obj) {
 		if *f.Value == "" {
 			continue

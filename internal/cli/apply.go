@@ -16,6 +16,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/change/divide"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
@@ -30,10 +31,13 @@ export and of the Caddyfile's resources option. For a directory, its .yaml, .yml
 and .json resource files are read; - reads standard input. Resources without a
 namespace go into the one given by -n, or into default.
 
---prune deletes resources that the files do not list. It is limited to kinds that
-have a list in the files, even an empty one (routes: []), to namespaces named by
-the files or by -n, and, for documents, to the collections of listed documents.
-Namespaces and tokens are never deleted.`
+If a file declares a project, as in "project: shop", --prune deletes the members
+of that project that the files no longer list, and nothing else.
+
+Without a project, --prune deletes all unlisted resources that belong to none. It
+is limited to kinds that have a list in the files, even an empty one (routes: []),
+to namespaces named by the files or by -n, and, for documents, to the collections
+of listed documents. Namespaces and tokens are then never deleted.`
 
 // fileInput are the flags of commands that read resource files.
 type fileInput struct {
@@ -41,6 +45,7 @@ type fileInput struct {
 	env      []string
 	envfiles []string
 	prune    bool
+	adopt    bool
 }
 
 // register adds them. -f is --follow elsewhere; here it is the file.
@@ -54,6 +59,7 @@ func (f *fileInput) register(s *session, cmd *cobra.Command) {
 	)
 	cmd.Flags().StringSliceVar(&f.envfiles, "envfile", nil, envfile.Usage)
 	cmd.Flags().BoolVar(&f.prune, "prune", false, "delete resources that the files do not list")
+	cmd.Flags().BoolVar(&f.adopt, "adopt", false, "take over listed resources that belong to another project")
 	s.strictFlag(cmd)
 	cmd.Flags().BoolVar(&s.flags.follow, "follow", s.flags.follow, "follow redirects (env DGATE_FOLLOW_REDIRECTS)")
 }
@@ -68,8 +74,8 @@ func (s *session) applyCommand() *cobra.Command {
 
 Shows a plan (+ create, ~ change, - delete), asks for confirmation if run in a
 terminal, and applies all changes atomically. If one of the resources is modified
-in the meantime, nothing is applied. More than 10,000 resources, or 23 MiB, are
-applied in several batches.
+in the meantime, nothing is applied. Changes to more than 10,000 resources, or of
+more than 23 MiB, are applied in several batches.
 
 --rehearse and --canary test the changes on live traffic first; see candidate.
 
@@ -139,7 +145,9 @@ Exits with 0 if there are no differences, 2 if there are, and 1 on failure.` + f
 type plan struct {
 	files   manifest.Files
 	ops     []adminclient.Operation
-	parts   [][]int // numbers of ops; more than one if they are too many for one change
+	parts   [][]int // the indexes of the ops in each transaction
+	omitted []int   // the indexes of unchanged ops that are in no transaction, because the files do not fit in one
+	limits  divide.Limits
 	effects *adminclient.Effects
 	status  *statusLine
 }
@@ -197,23 +205,30 @@ func (f *fileInput) withPlan(
 	}
 	defer client.Close()
 	client = client.Via(adminclient.FromFile)
-	p := &plan{files: files, status: status}
+	p, err := f.plan(cmd.Context(), s, client, files)
+	if err != nil {
+		return err
+	}
+	return use(client, p)
+}
+
+// plan has the server plan the changes that make it match the files, and prints the warnings.
+func (f *fileInput) plan(
+	ctx context.Context, s *session, client *adminclient.Client, files manifest.Files,
+) (*plan, error) {
+	p := &plan{files: files, status: s.statusLine(), limits: s.program.Limits}
 	for _, r := range files.Resources {
-		p.ops = append(p.ops, adminclient.Operation{Put: r.Object})
+		p.ops = append(p.ops, adminclient.Operation{Put: r.Object, Adopt: f.adopt})
 	}
-	if f.prune {
-		unlisted, err := s.unlisted(cmd.Context(), client, files)
-		if err != nil {
-			return err
-		}
-		for _, key := range unlisted {
-			p.ops = append(p.ops, adminclient.Operation{Delete: key})
-		}
+	removals, err := s.removals(ctx, client, files, f.prune)
+	if err != nil {
+		return nil, err
 	}
+	p.ops = append(p.ops, removals...)
 	p.effects = &adminclient.Effects{JSON: []byte(`{"results":[]}`)}
 	if len(p.ops) > 0 {
-		if err := p.ask(cmd.Context(), client); err != nil {
-			return files.Resources.Locate(err)
+		if err := p.ask(ctx, client); err != nil {
+			return nil, files.Resources.Locate(err)
 		}
 	}
 	locate := files.Resources.Places().Located
@@ -221,7 +236,7 @@ func (f *fileInput) withPlan(
 		s.warnAt(lint.Guessable(r.Object), locate)
 	}
 	s.warnAt(p.effects.Warnings, locate)
-	return use(client, p)
+	return p, nil
 }
 
 // loadEnv adds the variables of files to the environment.
@@ -246,7 +261,7 @@ func differs(effects *adminclient.Effects) bool {
 func (p *plan) guarded() []adminclient.Operation {
 	ops := make([]adminclient.Operation, len(p.ops))
 	for i, op := range p.ops {
-		op.Version = &p.effects.Each[i].Version
+		op.Version = cmp.Or(op.Version, &p.effects.Each[i].Version)
 		ops[i] = op
 	}
 	return ops
@@ -283,53 +298,4 @@ func (s *session) confirm(yes bool) error {
 func isTerminal(stream any) bool {
 	f, ok := stream.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
-}
-
-// unlisted are the resources that the files should list if they were to stay, in an order in which
-// they can be deleted.
-func (s *session) unlisted(
-	ctx context.Context, client *adminclient.Client, files manifest.Files,
-) ([]resource.Key, error) {
-	listed := map[resource.Key]bool{}
-	within := scopes{}
-	within.add(s.flags.namespace, "")
-	for _, r := range files.Resources {
-		key := r.Key()
-		listed[key] = true
-		kind := resource.MustKind(key.Kind)
-		switch values := kind.KeyValues(key); {
-		case kind.Name == "namespace":
-			within.add(key.Name, "")
-		case kind.Scope == resource.InNamespace:
-			within.add(values[0], "")
-		case kind.Scope == resource.InCollection:
-			within.add(values[0], values[1])
-		}
-	}
-	if len(within) == 0 {
-		s.warn(
-			lint.NothingPruned.New(
-				"--prune deletes nothing: the files list no namespaced resource; select a namespace with -n",
-			),
-		)
-	}
-	status := s.statusLine()
-	status.set("listing stored resources")
-	defer status.clear()
-	var unlisted []resource.Key
-	for _, kind := range slices.Backward(resource.All) {
-		if !files.Kinds[kind.Name] {
-			continue
-		}
-		keys, err := within.keys(ctx, client, kind)
-		if err != nil {
-			return nil, err
-		}
-		for _, key := range keys {
-			if !listed[key] {
-				unlisted = append(unlisted, key)
-			}
-		}
-	}
-	return unlisted, nil
 }

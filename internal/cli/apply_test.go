@@ -50,6 +50,12 @@ secrets:
 // edited is gatewayFile with some changes.
 func edited(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(gatewayFile) }
 
+// stays is the warning about a resource that --prune leaves.
+func stays(name string) string {
+	return "warning: " + name +
+		" came from a file, and stays because these files have no list of its kind [still-in-effect]\n"
+}
+
 func gatewayFiles() map[string]string {
 	return map[string]string{
 		"a.yaml": gatewayFile,
@@ -111,14 +117,15 @@ func TestApply(t *testing.T) {
 			want: result{
 				0,
 				"- route prod/hi\n- service prod/users\n0 to create, 0 to change, 2 to delete; 1 resource is as listed\napplied, at index N\n",
-				"",
+				stays("module prod/hi"),
 			},
 		},
 		"only what is listed": {
 			before: apply,
 			line:   "diff --prune FILES/plain.yaml",
 			want: result{
-				2, "+ service default/s\n1 to create, 0 to change, 0 to delete; 0 resources are as listed\n", "",
+				2, "+ service default/s\n1 to create, 0 to change, 0 to delete; 0 resources are as listed\n",
+				stays("secret default/key") + stays("collection default/c"),
 			},
 		},
 		"documents": {
@@ -127,7 +134,7 @@ func TestApply(t *testing.T) {
 			want: result{
 				2,
 				"+ document default/c/other\n- document default/c/d/1 x\n1 to create, 0 to change, 1 to delete; 0 resources are as listed\n",
-				"",
+				stays("secret default/key") + stays("collection default/c"),
 			},
 		},
 		"a namespace by its flag": {
@@ -135,7 +142,8 @@ func TestApply(t *testing.T) {
 			line:   "diff --prune -f - -n default",
 			stdin:  "secrets: []",
 			want: result{
-				2, "- secret default/key\n0 to create, 0 to change, 1 to delete; 0 resources are as listed\n", "",
+				2, "- secret default/key\n0 to create, 0 to change, 1 to delete; 0 resources are as listed\n",
+				stays("collection default/c"),
 			},
 		},
 		"nothing in a file": {

@@ -100,8 +100,9 @@ func (s *session) checkCanaries(ctx context.Context, client *adminclient.Client,
 	for _, r := range all {
 		i := slices.IndexFunc(r.Changes, func(c candidate.Change) bool {
 			in := c.Key["namespace"]
-			return listed[nameOf(c.Kind, c.Key)] ||
-				prune && c.Action == adminapi.Created && p.files.Kinds[c.Kind] && in != "" && namespaces[in]
+			prunesKind := prune && (p.files.Kinds[c.Kind] || p.files.Project != "")
+			createsInScope := c.Action == adminapi.Created && in != "" && namespaces[in]
+			return listed[nameOf(c.Kind, c.Key)] || prunesKind && createsInScope
 		})
 		if i < 0 || r.Mode != candidate.Canary || r.State != candidate.Running {
 			continue

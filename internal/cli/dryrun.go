@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/change/divide"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -27,7 +28,7 @@ func (s *session) dryRun(ctx context.Context, cmd *cobra.Command, client *adminc
 		return err
 	}
 	all := adminapi.Applied{Results: []adminapi.Effect{}}
-	for batch := range slices.Chunk(ops, maxOperations) {
+	for batch := range slices.Chunk(ops, divide.MaxOperations) {
 		effects, err := client.Plan(ctx, batch)
 		if err != nil {
 			return withLinked(ctx, client, in.key(), err)

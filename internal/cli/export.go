@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -16,7 +17,7 @@ import (
 // export is what the command export is to write.
 type export struct {
 	namespace          string // or everywhere
-	dir                string
+	dir, project       string
 	documents, secrets bool
 }
 
@@ -53,10 +54,18 @@ The output is collected in a temporary file, so a failed export writes nothing.`
 			}
 			defer client.Close()
 			e.namespace = cmp.Or(s.flags.namespace, everywhere)
+			if cmd.Flags().Changed("project") {
+				// The file names the namespace too, so it is the same project with and without -n.
+				namespace := strings.TrimPrefix(e.namespace, everywhere)
+				if e.project, err = resource.ProjectID(e.project, namespace); err != nil {
+					return err
+				}
+			}
 			return e.run(cmd.Context(), s, client, asJSON)
 		},
 	}
 	cmd.Flags().StringVar(&e.dir, "dir", "", "output `directory`; created if needed")
+	cmd.Flags().StringVar(&e.project, "project", "", "declare the project with this `name`, and omit other projects")
 	cmd.Flags().BoolVar(&e.documents, "documents", false, "export documents too")
 	cmd.Flags().BoolVar(&e.secrets, "secrets", true, "export secrets, without their values")
 	return cmd
@@ -70,7 +79,7 @@ var errInconsistent = errors.New("resources are changing during the export; try 
 func (e *export) run(ctx context.Context, s *session, client *adminclient.Client, asJSON bool) error {
 	status := s.statusLine()
 	for attempt := 1; ; attempt++ {
-		out := newOutputFile(e.dir, asJSON)
+		out := newOutputFile(e.dir, e.project, asJSON)
 		err := e.read(ctx, client, func(obj resource.Object) error {
 			status.set("exporting resource %d", out.count+1)
 			return out.add(obj)
@@ -107,6 +116,9 @@ func (e *export) read(ctx context.Context, client *adminclient.Client, write fun
 			}
 			if kind.Name == "collection" {
 				collections = append(collections, obj.Key())
+			}
+			if owner := projectOf(data); e.project != "" && owner != "" && owner != e.project {
+				return nil
 			}
 			return write(obj)
 		}

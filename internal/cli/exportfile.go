@@ -32,12 +32,12 @@ type moduleFile struct {
 	code []byte
 }
 
-func newOutputFile(dir string, asJSON bool) *outputFile {
+func newOutputFile(dir, project string, asJSON bool) *outputFile {
 	o := &outputFile{dir: dir, name: "resources.yaml"}
 	if asJSON {
 		o.name = "resources.json"
 	}
-	w := manifest.Writer{JSON: asJSON, Dir: dir}
+	w := manifest.Writer{JSON: asJSON, Dir: dir, Project: project}
 	if dir != "" {
 		w.File = func(name string, code []byte) error {
 			o.modules = append(o.modules, moduleFile{name, code})
@@ -100,7 +100,7 @@ func (o *outputFile) discard() { o.body.close() }
 
 // writeDir writes resources, in any order, into a directory.
 func (s *session) writeDir(dir string, asJSON bool, objs []resource.Object) error {
-	out := newOutputFile(dir, asJSON)
+	out := newOutputFile(dir, "", asJSON)
 	defer out.discard()
 	order := func(obj resource.Object) int { return slices.Index(resource.All, resource.MustKind(obj.Key().Kind)) }
 	for _, obj := range slices.SortedStableFunc(slices.Values(objs), func(a, b resource.Object) int {

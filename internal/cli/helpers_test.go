@@ -23,6 +23,7 @@ type shell struct {
 	dir   string
 	env   map[string]string
 	stdin string
+	limit int // of the operations in a batch
 }
 
 // newShell starts the real admin API; files are written to the directory that FILES stands for.
@@ -59,6 +60,7 @@ func (sh *shell) run(t *testing.T, line string) result {
 	program := cli.Program{
 		Version: version.Info{Version: "test"}, Getenv: func(name string) string { return env[name] },
 	}
+	program.Limits.Operations = sh.limit
 	program.Setenv = func(name, value string) error {
 		if _, set := env[name]; !set {
 			env[name] = value

@@ -188,6 +188,10 @@ func (s *session) printTransaction(t resource.Transaction) error {
 	}
 	for _, c := range t.Changes {
 		s.showChange(c.Action, c.Kind, c.Key, c.Fields)
+		shown := slices.ContainsFunc(c.Fields, func(d resource.Difference) bool { return d.Field == "project" })
+		if c.Project != "" && !shown {
+			fmt.Fprintf(s.stdout, "    project: %s\n", oneLine(c.Project))
+		}
 		if c.Unknown {
 			fmt.Fprintln(s.stdout, "    the values are no longer in the history")
 		}

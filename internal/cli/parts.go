@@ -1,251 +1,184 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/change/divide"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// What a server takes in one change: so many operations, and so many bytes of resources.
-const (
-	maxOperations = 10_000
-	maxResources  = 23 << 20
-)
-
-// division is how operations are sent that are too many for one change.
-type division struct {
-	// parts have numbers of operations. What they need is in the same part or in one before.
-	parts [][]int
-	// grounds are what each part needs of those before.
-	grounds [][]int
-}
-
-// turn is when an operation is sent. Deleted resources can refer to each other, so they go first, in one part.
-func turn(op adminclient.Operation) int {
-	key := op.Delete
-	if op.Put != nil {
-		key = op.Put.Key()
-	}
-	switch kind := resource.MustKind(key.Kind); {
-	case kind.Stage == resource.StageLast:
-		return 3 + len(resource.All)
-	case op.Put == nil:
-		return 0
-	case kind.Stage == resource.StageFirst:
-		return 1
-	case kind.Stage == resource.StageBulk:
-		return 3 + slices.Index(resource.All, kind)
-	}
-	return 2
-}
-
-type divider struct {
-	division
-	ops   []adminclient.Operation
-	sizes []int                // of their resources
-	puts  map[resource.Key]int // what is stored, by its number
-	sent  []bool               // what the parts have so far
-	// there is what the last part has, or its ground, and size how large that is.
-	there map[int]bool
-	size  int
-}
-
-// divide makes a division of operations that are in dependency order, except for kinds with a [resource.Stage].
-func divide(ops []adminclient.Operation) (division, error) {
-	d := &divider{
-		ops:   ops,
-		sizes: make([]int, len(ops)),
-		puts:  make(map[resource.Key]int, len(ops)),
-		sent:  make([]bool, len(ops)),
-	}
-	turns := make([][]int, 4+len(resource.All))
-	for i, op := range ops {
-		if op.Put != nil {
-			data, err := resource.EncodeRequest(op.Put)
-			if err != nil {
-				return division{}, err
-			}
-			d.sizes[i], d.puts[op.Put.Key()] = len(data), i
+// split divides the operations with the given indexes. The batches have indexes of p.ops too.
+func (p *plan) split(limits divide.Limits, indexes []int, deleteFirst bool) ([]divide.Batch, error) {
+	ops := make([]divide.Op, len(indexes))
+	for i, n := range indexes {
+		op := p.ops[n]
+		ops[i] = divide.Op{Put: op.Put, Delete: op.Delete}
+		if op.Put == nil {
+			ops[i].First = deleteFirst && op.Delete.Kind != "document"
+			continue
 		}
-		turns[turn(op)] = append(turns[turn(op)], i)
-	}
-	d.begin()
-	for t, numbers := range turns {
-		for _, i := range numbers {
-			if d.sent[i] {
-				continue
-			}
-			together := d.withModules(i)
-			if t > 0 && !d.fits(together) {
-				d.begin()
-			}
-			for _, n := range together {
-				d.add(n)
-			}
+		for _, name := range p.effects.Each[n].Displaces {
+			key := op.Put.Key()
+			key.Name = name
+			ops[i].Displaces = append(ops[i].Displaces, key)
 		}
 	}
-	return d.division, nil
-}
-
-// Divide splits resources, which are in dependency order, as apply does. It returns the indexes of each batch, and
-// of the resources in earlier batches that it needs.
-func Divide(objs []resource.Object) (batches, needs [][]int, err error) {
-	if len(objs) == 0 {
-		return nil, nil, nil
-	}
-	ops := make([]adminclient.Operation, len(objs))
-	for i, obj := range objs {
-		ops[i].Put = obj
-	}
-	divided, err := divide(ops)
-	return divided.parts, divided.grounds, err
-}
-
-// Batches returns the batches of [Divide].
-func Batches(objs []resource.Object) ([][]resource.Object, error) {
-	parts, _, err := Divide(objs)
-	batches := make([][]resource.Object, len(parts))
-	for i, part := range parts {
-		for _, n := range part {
-			batches[i] = append(batches[i], objs[n])
-		}
+	batches, err := limits.Split(ops)
+	for i, batch := range batches {
+		batches[i] = divide.Batch{Ops: divide.Pick(indexes, batch.Ops), DryRun: divide.Pick(indexes, batch.DryRun)}
 	}
 	return batches, err
 }
 
-func (d *divider) begin() {
-	d.parts, d.grounds = append(d.parts, nil), append(d.grounds, nil)
-	d.there, d.size = map[int]bool{}, 0
-}
-
-// withModules returns an operation, followed by those that are still to put the modules in its steps. Namespaces and
-// services come before modules.
-func (d *divider) withModules(i int) []int {
-	together := []int{i}
-	if holder, ok := d.ops[i].Put.(resource.PolicyHolder); ok {
-		for _, ref := range resource.ModuleUses(holder) {
-			if n, ok := d.puts[ref.Target]; ok && !d.sent[n] && !slices.Contains(together, n) {
-				together = append(together, n)
-			}
-		}
-	}
-	return together
-}
-
-// fits tells whether there is room in the last part for some operations, and for their ground.
-func (d *divider) fits(together []int) bool {
-	size, all := d.size, slices.Clone(together)
-	for _, i := range together {
-		all = append(all, d.needed(i)...)
-	}
-	for _, n := range all {
-		size += d.sizes[n]
-	}
-	return len(d.there) == 0 || len(d.there)+len(all) <= maxOperations && size <= maxResources
-}
-
-func (d *divider) add(i int) {
-	last := len(d.parts) - 1
-	for _, n := range d.needed(i) {
-		d.grounds[last] = append(d.grounds[last], n)
-		d.there[n], d.size = true, d.size+d.sizes[n]
-	}
-	d.parts[last] = append(d.parts[last], i)
-	d.there[i], d.sent[i], d.size = true, true, d.size+d.sizes[i]
-}
-
-// needed are the operations of earlier parts whose resources another one needs, in one or more steps, but for those
-// there. What comes later can only be a secret that a policy of its namespace needs.
-func (d *divider) needed(i int) []int {
-	all := []int{i}
-	for at := 0; at < len(all); at++ {
-		if d.ops[all[at]].Put == nil {
-			continue
-		}
-		for _, key := range needs(d.ops[all[at]].Put) {
-			if n, ok := d.puts[key]; ok && d.sent[n] && !d.there[n] && !slices.Contains(all, n) {
-				all = append(all, n)
-			}
-		}
-	}
-	return all[1:]
-}
-
-// needs are the resources that one refers to, and the secrets of its policies.
-func needs(obj resource.Object) (keys []resource.Key) {
-	for _, ref := range obj.References() {
-		keys = append(keys, ref.Target)
-	}
-	if user, ok := obj.(resource.PolicyHolder); ok {
-		for _, use := range resource.SecretUses(user) {
-			keys = append(keys, use.Secret)
-		}
-	}
-	return keys
-}
-
-func pick(ops []adminclient.Operation, numbers []int) []adminclient.Operation {
-	picked := make([]adminclient.Operation, len(numbers))
-	for i, n := range numbers {
-		picked[i] = ops[n]
-	}
-	return picked
-}
-
-// ask has the server make the plan, one for each part. Nothing is applied between them, so each has
-// its ground.
+// ask has the server make the plan. If the operations do not fit in one transaction, it drops those that change
+// nothing, and divides the rest only if that is still too much.
 func (p *plan) ask(ctx context.Context, client *adminclient.Client) error {
 	p.status.set("planning")
 	defer p.status.clear()
-	divided, err := divide(p.ops)
+	p.effects = &adminclient.Effects{Each: make([]adminapi.Effect, len(p.ops))}
+	all := make([]int, len(p.ops))
+	for i := range all {
+		all[i] = i
+	}
+	batches, err := p.split(p.limits, all, false)
 	if err != nil {
 		return err
 	}
-	p.parts = divided.parts
-	if len(p.parts) == 1 {
+	if len(batches) == 1 {
+		p.parts = [][]int{batches[0].Ops}
 		p.effects, err = client.Plan(ctx, p.ops)
 		return err
 	}
-	results := make([]json.RawMessage, len(p.ops))
-	p.effects = &adminclient.Effects{Each: make([]adminapi.Effect, len(p.ops))}
-	for i, part := range p.parts {
-		p.status.set("planning batch %d of %d", i+1, len(p.parts))
-		part = slices.Concat(divided.grounds[i], part)
-		answer, err := client.Plan(ctx, pick(p.ops, part))
-		if err != nil {
+	changed, err := p.compare(ctx, client, batches)
+	if adminclient.Unsupported(err) {
+		batches, err = p.split(p.limits, all, true)
+	} else if err == nil {
+		batches, err = p.split(p.limits, changed, false)
+	}
+	if err != nil {
+		return err
+	}
+	for i, batch := range batches {
+		p.status.set("planning batch %d of %d", i+1, len(batches))
+		p.parts = append(p.parts, batch.Ops)
+		if err := p.planBatch(ctx, client, batch.DryRun); err != nil {
 			return err
 		}
-		var body struct {
-			Results []json.RawMessage `json:"results"`
-		}
-		if err := json.Unmarshal(answer.JSON, &body); err != nil {
-			return err
-		}
-		for at, n := range part {
-			p.effects.Each[n], results[n] = answer.Each[at], body.Results[at]
-		}
-		if i == 0 {
-			p.effects.Index, p.effects.ReadOnly = answer.Index, answer.ReadOnly
-		}
-		p.effects.Warnings = append(p.effects.Warnings, answer.Warnings...)
 	}
 	across, err := p.warningsAcrossParts(ctx, client)
 	if err != nil {
 		return err
 	}
-	p.effects.Warnings = append(p.effects.Warnings, across...).Unique() // a resource can be in several plans
-	whole := map[string]any{"index": p.effects.Index, "results": results}
-	if p.effects.ReadOnly {
-		whole["readOnly"] = true
+	others, err := p.warningsOfOmitted(ctx, client, changed)
+	if err != nil {
+		return err
 	}
-	p.effects.JSON, err = json.Marshal(whole)
+	p.effects.Warnings = slices.Concat(p.effects.Warnings, across, others).Unique()
+	p.effects.JSON, err = json.Marshal(
+		adminapi.Applied{Index: p.effects.Index, Results: p.effects.Each, ReadOnly: p.effects.ReadOnly},
+	)
 	return err
+}
+
+// record keeps the server's answer about the operations with the given indexes.
+func (p *plan) record(indexes []int, answer *adminclient.Effects) {
+	for i, n := range indexes {
+		p.effects.Each[n] = answer.Each[i]
+	}
+	p.effects.Index, p.effects.ReadOnly = cmp.Or(p.effects.Index, answer.Index), answer.ReadOnly
+	p.effects.Warnings = append(p.effects.Warnings, answer.Warnings...)
+}
+
+func (p *plan) planBatch(ctx context.Context, client *adminclient.Client, indexes []int) error {
+	if len(indexes) == 0 {
+		return nil
+	}
+	answer, err := client.Plan(ctx, divide.Pick(p.ops, indexes))
+	if err == nil {
+		p.record(indexes, answer)
+	}
+	return err
+}
+
+// compare returns the indexes of the operations that have an effect, and puts the others into p.omitted.
+func (p *plan) compare(ctx context.Context, client *adminclient.Client, batches []divide.Batch) ([]int, error) {
+	for i, batch := range batches {
+		p.status.set("comparing batch %d of %d", i+1, len(batches))
+		answer, err := client.Compare(ctx, divide.Pick(p.ops, batch.Ops))
+		if err != nil {
+			return nil, err
+		}
+		p.record(batch.Ops, answer)
+	}
+	var changed []int
+	for n, effect := range p.effects.Each {
+		if effect.Action == adminapi.Unchanged {
+			p.omitted = append(p.omitted, n)
+		} else {
+			changed = append(changed, n)
+		}
+	}
+	return changed, nil
+}
+
+// warningsOfOmitted returns the warnings that the unchanged resources would get in smaller files. If there is room,
+// each batch is planned together with the change, which may remove the cause of a warning.
+func (p *plan) warningsOfOmitted(
+	ctx context.Context, client *adminclient.Client, changed []int,
+) (warnings lint.Findings, _ error) {
+	if len(p.omitted) == 0 {
+		return nil, nil
+	}
+	if halves, err := p.split(p.limits.Half(), changed, false); err != nil {
+		return nil, err
+	} else if len(halves) > 1 {
+		changed = nil
+	}
+	batches, err := p.split(p.limits.Half(), p.omitted, false)
+	if err != nil {
+		return nil, err
+	}
+	for _, batch := range batches {
+		answer, err := client.Plan(ctx, divide.Pick(p.ops, slices.Concat(changed, batch.Ops)))
+		if err != nil {
+			return nil, err
+		}
+		warnings = append(warnings, answer.Warnings...)
+	}
+	return warnings, nil
+}
+
+// checkOmitted fails if a resource that the plan found unchanged has been modified since. For files that fit in one
+// transaction, the server checks this atomically.
+func (p *plan) checkOmitted(ctx context.Context, client *adminclient.Client) error {
+	if len(p.omitted) == 0 {
+		return nil
+	}
+	batches, err := p.split(p.limits, p.omitted, false)
+	if err != nil {
+		return err
+	}
+	for _, batch := range batches {
+		now, err := client.Compare(ctx, divide.Pick(p.ops, batch.Ops))
+		if err != nil {
+			return err
+		}
+		for i, n := range batch.Ops {
+			if e := now.Each[i]; e.Version != p.effects.Each[n].Version {
+				return p.refused(resource.Errorf(
+					resource.PreconditionFailed, "%s has version %d", nameOf(e.Kind, e.Key), e.Version,
+				))
+			}
+		}
+	}
+	return nil
 }
 
 // apply makes the changes of the plan: all or none, or all or none of each part. It returns the indexes of the
@@ -253,10 +186,13 @@ func (p *plan) ask(ctx context.Context, client *adminclient.Client) error {
 func (p *plan) apply(
 	ctx context.Context, client *adminclient.Client, warn func(...lint.Finding),
 ) (indexes []uint64, err error) {
+	if err := p.checkOmitted(ctx, client); err != nil {
+		return nil, err
+	}
 	ops := p.guarded()
 	for i, part := range p.parts {
 		p.status.set("applying batch %d of %d", i+1, len(p.parts))
-		done, err := client.Apply(ctx, pick(ops, part))
+		done, err := client.Apply(ctx, divide.Pick(ops, part))
 		p.status.clear()
 		if err != nil && i > 0 {
 			return indexes, fmt.Errorf(
@@ -278,18 +214,19 @@ func (p *plan) apply(
 // warningsAcrossParts plans the routing changes of all parts together. Parts that are harmless alone can open a
 // path in combination: one deletes a guarded route, and another adds a wider one.
 func (p *plan) warningsAcrossParts(ctx context.Context, client *adminclient.Client) (lint.Findings, error) {
-	var ops []adminclient.Operation
+	var routing []int
 	parts := map[int]bool{}
 	additive := true // a new route opens the same requests whichever other routes are added
 	for i, part := range p.parts {
 		for _, n := range part {
 			effect := p.effects.Each[n]
 			kind, ok := resource.ByName(effect.Kind)
-			if !ok || effect.Action == adminapi.Unchanged {
+			// A namespace can be deleted only with its consumers and collections, and has no routes by then.
+			if !ok || effect.Action == adminapi.Unchanged || p.ops[n].Delete.Kind == "namespace" {
 				continue
 			}
 			if kind.Routed || kind.Name == "secret" { // policies need their secrets
-				ops = append(ops, p.ops[n])
+				routing = append(routing, n)
 			}
 			if kind.Routed {
 				parts[i] = true
@@ -300,18 +237,18 @@ func (p *plan) warningsAcrossParts(ctx context.Context, client *adminclient.Clie
 	if len(parts) < 2 || additive {
 		return nil, nil
 	}
-	divided, err := divide(ops)
+	batches, err := p.split(p.limits, routing, false)
 	if err != nil {
 		return nil, err
 	}
-	if len(divided.parts) > 1 {
+	if len(batches) > 1 {
 		return lint.Findings{
 			lint.ExposureUnchecked.New(
 				"the routing changes do not fit in one transaction, so their combined exposure is not checked; apply fewer at a time, or run audit afterwards",
 			),
 		}, nil
 	}
-	together, err := client.Plan(ctx, ops)
+	together, err := client.Plan(ctx, divide.Pick(p.ops, routing))
 	if err != nil {
 		return nil, err
 	}

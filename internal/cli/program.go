@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dgate-io/caddy-dgate/internal/change/divide"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/text/envfile"
@@ -43,6 +44,8 @@ type Program struct {
 	// engine, or Caddy. Their group is [GroupAuthors], their errors can have an exit code, see [Exit].
 	// Default: none.
 	Commands func() []*cobra.Command
+	// Limits bound the batches of apply. Default: those of a server.
+	Limits divide.Limits
 }
 
 // Run runs dgate-cli with args, which do not begin with the program's name, and gives the exit code.

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -25,11 +27,13 @@ func (sc scopes) add(namespace, collection string) {
 	}
 }
 
-// keys lists the resources of a kind in these scopes, none for kinds that are in no scope. What
-// does not exist has none.
-func (sc scopes) keys(ctx context.Context, client *adminclient.Client, kind *resource.Kind) ([]resource.Key, error) {
+// unowned lists the resources of a kind in these scopes that belong to no project. Global kinds have none.
+func (sc scopes) unowned(ctx context.Context, client *adminclient.Client, kind *resource.Kind) ([]resource.Key, error) {
 	var keys []resource.Key
 	take := func(object json.RawMessage) error {
+		if projectOf(object) != "" {
+			return nil
+		}
 		key, err := keyOf(kind, object)
 		keys = append(keys, key)
 		return err
@@ -54,6 +58,9 @@ func (sc scopes) keys(ctx context.Context, client *adminclient.Client, kind *res
 	}
 	return keys, nil
 }
+
+// projectOf returns the project of a resource in an answer, or "".
+func projectOf(object json.RawMessage) string { return gjson.GetBytes(object, "project").Str }
 
 // keyOf is the key of a resource in an answer.
 func keyOf(kind *resource.Kind, object json.RawMessage) (resource.Key, error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/change/divide"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/duration"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
@@ -118,9 +119,13 @@ func (t *trial) query(cmd *cobra.Command) url.Values {
 // run tries the changes of a plan.
 func (t *trial) run(s *session, cmd *cobra.Command, client *adminclient.Client, p *plan) error {
 	if len(p.parts) > 1 {
-		return errors.New("too many resources for one candidate: specify fewer files")
+		return errors.New("too many changes for one candidate: make fewer at a time")
 	}
-	report, err := client.Try(cmd.Context(), p.guarded(), t.query(cmd))
+	if err := p.checkOmitted(cmd.Context(), client); err != nil {
+		return err
+	}
+	ops := divide.Pick(p.guarded(), slices.Sorted(slices.Values(p.parts[0])))
+	report, err := client.Try(cmd.Context(), ops, t.query(cmd))
 	if code := resource.CodeOf(err); code == resource.BadRequest || code == resource.Conflict {
 		return err // it is about the candidate, and not about a resource
 	}

@@ -30,7 +30,8 @@ type loader struct {
 	objs    Resources
 	sources []payloadFile // the modules among objs that have a payloadFile
 	passed  []string
-	missing []string // placeholders without a value
+	foreign map[string]bool // the files of other programs
+	missing []string        // placeholders without a value
 	project declaration
 	errs    []*Error
 }
@@ -65,6 +66,7 @@ func (l *loader) load(f file) {
 	trees, err := parse(data)
 	other := isOther(trees) || lookalike.MatchString(filepath.Base(f.name)) && !onlyLists(trees)
 	if f.chosen && (err != nil && !namesKind.Match(data) || err == nil && other) {
+		l.foreign[f.name] = true
 		if !slices.Contains(ofTools[:], filepath.Base(f.name)) {
 			l.passed = append(l.passed, f.name)
 		}

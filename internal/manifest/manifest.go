@@ -88,6 +88,8 @@ type Files struct {
 	// Missing are the placeholders that [Reader.WithoutSecrets] has accepted, sorted. Their secrets and private keys
 	// are [resource.Redacted], their certificates are left out, and their keys and tokens have made-up values.
 	Missing []string
+	// Incomplete is set if one of the patterns yields no resource file, as a volume does that is not mounted.
+	Incomplete bool
 }
 
 // Read reads the files that the glob patterns name, in the order of their names. A pattern without
@@ -99,7 +101,7 @@ func (r Reader) Read(patterns []string) (Files, error) {
 	if err != nil {
 		return Files{}, err
 	}
-	l := &loader{reader: r, seen: map[resource.Key]string{}, kinds: map[string]bool{}}
+	l := &loader{reader: r, seen: map[resource.Key]string{}, kinds: map[string]bool{}, foreign: map[string]bool{}}
 	for _, file := range files {
 		l.load(file)
 	}
@@ -113,7 +115,11 @@ func (r Reader) Read(patterns []string) (Files, error) {
 	}
 	slices.SortStableFunc(l.objs, func(a, b Resource) int { return order(a) - order(b) })
 	slices.Sort(l.missing)
-	return Files{l.project.id, l.objs, l.kinds, unmatched, l.passed, slices.Compact(l.missing)}, nil
+	incomplete := slices.ContainsFunc(patterns, func(pattern string) bool {
+		found, _ := matches(pattern) // expand has returned the error
+		return !slices.ContainsFunc(found, func(f file) bool { return !l.foreign[f.name] })
+	})
+	return Files{l.project.id, l.objs, l.kinds, unmatched, l.passed, slices.Compact(l.missing), incomplete}, nil
 }
 
 // Resource is a resource and where it was listed, as file:line.

@@ -54,3 +54,9 @@ func InProject(obj Object, project string) Object {
 	}
 	return obj
 }
+
+// InitialNamespace returns the namespace default as a new store has it. A project that stops listing that namespace
+// resets it to this.
+func InitialNamespace() *Namespace {
+	return &Namespace{Name: DefaultNamespace, Tags: []string{"default"}}
+}

@@ -126,6 +126,12 @@ var leveledFeatures = []feature{
 		`{"operations": [{"kind": "service", "put": {"name": "tried", "urls": ["http://up.test"]}}]}`,
 		`"schedule":`,
 	},
+	{
+		state.LevelProjects,
+		"/candidate?canary=5",
+		`{"operations": [{"kind": "service", "project": "shop", "put": {"name": "tried", "urls": ["http://up.test"]}}]}`,
+		`"tried"`,
+	},
 	{state.LevelRoutes, "/api/v1/namespace/problems", `{"errors": "json"}`, `"errors":"json"`},
 	{
 		state.LevelRoutes,

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -56,9 +57,10 @@ func TestDev(t *testing.T) {
 	p.save("hello.ts", "export const requestModifier = () => {};\n")
 	p.await("~ module hello")
 	p.get("/hello/ada", http.StatusNotImplemented, "")
-	p.await("resources.yaml:11: route hello has no service, and module hello has no requestHandler\n")
+	p.await("resources.yaml:12: route hello has no service, and module hello has no requestHandler\n")
 
-	p.save("resources.yaml", "modules: [{ name: hello, payloadFile: new.ts }]\n")
+	declaration := regexp.MustCompile(`project: shop-\w+`).FindString(read(t, filepath.Join(p.dir, "resources.yaml")))
+	p.save("resources.yaml", "modules: [{ name: hello, payloadFile: new.ts }]\n"+declaration)
 	p.await("resources.yaml:1: module: payloadFile: open ")
 	p.save("new.ts", "export const requestHandler = () => { null.x };\n")
 	p.await("- route hello")

@@ -1,4 +1,5 @@
 # yaml-language-server: $schema=./dgate.schema.json
+project: PROJECT # what you remove from these files is removed from the gateway
 namespaces:
   - name: default
     denyByDefault: true # each route needs a guard, such as "use: [key-auth: {}]", or "public: true"

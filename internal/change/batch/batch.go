@@ -38,6 +38,8 @@ type operation struct {
 	Increment resource.Increment `json:"increment"`
 	Delete    map[string]string  `json:"delete"`
 	IfVersion *uint64            `json:"ifVersion"`
+	Project   string             `json:"project"`
+	Adopt     bool               `json:"adopt"`
 }
 
 // operationList are operations that have not been looked at.
@@ -145,10 +147,12 @@ func decodeOperation(raw json.RawMessage, namespace string) (c change.Change, er
 		return c, resource.Invalid("", "", "must have either put or delete")
 	case op.Increment != nil && (op.Put == nil || kind.Scope != resource.InCollection):
 		return c, resource.Invalid("increment", "", "is only valid when putting a document")
+	case op.Put == nil && (op.Project != "" || op.Adopt):
+		return c, resource.Invalid("", "", "can have project and adopt only with put")
 	case op.IfVersion != nil:
 		c.If = state.IfVersion(*op.IfVersion)
 	}
-	c.Increment = op.Increment
+	c.Increment, c.Adopt = op.Increment, op.Adopt
 	if op.Delete != nil {
 		c.Key, err = Key(kind, op.Delete, namespace)
 		return c, within("delete", err)
@@ -163,7 +167,10 @@ func decodeOperation(raw json.RawMessage, namespace string) (c change.Change, er
 		key.Namespace = namespace
 		c.Object.SetKey(key)
 	}
-	return c, nil
+	if op.Project != "" {
+		c.Object.Metadata().Project, err = resource.ProjectID(op.Project, "")
+	}
+	return c, err
 }
 
 // Key reads the fields that name a resource. One that names no namespace is of the given one.

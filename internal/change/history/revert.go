@@ -85,6 +85,9 @@ func (u *Undo) Changes(w *change.Writer) ([]change.Change, error) {
 			if c, err = w.RestoreChange(s.was, s.cond); err != nil {
 				return nil, err
 			}
+			if u.Reverts == 0 && s.cond.Version != 0 { // a rollback leaves a resource in its present project
+				c.Object, c.Adopt = resource.InProject(c.Object, ""), false
+			}
 		}
 		all = append(all, c)
 	}

@@ -1,6 +1,8 @@
 package history
 
 import (
+	"cmp"
+
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -29,6 +31,12 @@ func Differences(r *state.Reader, rev state.Revision) (all []resource.Difference
 		}
 	}
 	return all, true, nil
+}
+
+// Project returns the project of a resource after a transaction, or before its deletion, if the history still knows.
+func Project(r *state.Reader, rev state.Revision) (string, error) {
+	rec, _, err := r.Content(rev.Key, cmp.Or(rev.After, rev.Before))
+	return resource.ProjectOf(rec.Data), err
 }
 
 // objectOf is what a resource was like; an empty one if there was none, and false if that is not known.

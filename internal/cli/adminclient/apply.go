@@ -3,6 +3,7 @@ package adminclient
 import (
 	"context"
 	"encoding/json"
+	"iter"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -22,6 +23,8 @@ type Operation struct {
 	// Version is that of the resource which the change is meant for, 0 if it must not exist; nil
 	// is any.
 	Version *uint64
+	// Adopt takes the resource from another project.
+	Adopt bool
 }
 
 // MarshalJSON implements [json.Marshaler]. It has the values of secret fields.
@@ -31,12 +34,14 @@ func (o Operation) MarshalJSON() (data []byte, err error) {
 		Put       json.RawMessage   `json:"put,omitempty"`
 		Delete    map[string]string `json:"delete,omitempty"`
 		IfVersion *uint64           `json:"ifVersion,omitempty"`
-	}{IfVersion: o.Version}
+		Project   string            `json:"project,omitempty"`
+		Adopt     bool              `json:"adopt,omitempty"`
+	}{IfVersion: o.Version, Adopt: o.Adopt}
 	if o.Put == nil {
 		op.Kind, op.Delete = o.Delete.Kind, o.Delete.Fields()
 		return resource.PlainJSON(op)
 	}
-	op.Kind = o.Put.Key().Kind
+	op.Kind, op.Project = o.Put.Key().Kind, o.Put.Metadata().Project
 	if op.Put, err = resource.EncodeRequest(o.Put); err != nil {
 		return nil, err
 	}
@@ -59,19 +64,43 @@ type Effects struct {
 
 // Apply makes several changes, all or none.
 func (c *Client) Apply(ctx context.Context, ops []Operation) (*Effects, error) {
-	return c.apply(ctx, ops, nil)
+	return c.apply(ctx, "apply", ops, nil)
 }
 
 // Plan says what Apply would do, and refuses what it would refuse. The versions in the answer are
 // those that the plan was made on.
 func (c *Client) Plan(ctx context.Context, ops []Operation) (*Effects, error) {
-	return c.apply(ctx, ops, url.Values{"dryRun": {"true"}})
+	return c.apply(ctx, "apply", ops, url.Values{"dryRun": {"true"}})
 }
 
-func (c *Client) apply(ctx context.Context, ops []Operation, query url.Values) (*Effects, error) {
+// Compare says which operations would have an effect, without validating them together.
+func (c *Client) Compare(ctx context.Context, ops []Operation) (*Effects, error) {
+	return c.apply(ctx, "compare", ops, url.Values{"dryRun": {"true"}})
+}
+
+// Unlisted returns the effects of pruning a project. Without one, it lists the other resources that came from files.
+func (c *Client) Unlisted(ctx context.Context, project string, listed iter.Seq[resource.Key]) (*Effects, error) {
+	names := map[string]map[string][]string{}
+	for key := range listed {
+		if names[key.Kind] == nil {
+			names[key.Kind] = map[string][]string{}
+		}
+		names[key.Kind][key.Namespace] = append(names[key.Kind][key.Namespace], key.Name)
+	}
+	effects, _, err := c.effects(ctx, Call{
+		Method: http.MethodPost, Path: []string{"api", "v1", "unlisted"},
+		JSON: adminapi.Listing{Project: project, Listed: names},
+	})
+	return effects, err
+}
+
+// Unsupported reports whether [Client.Compare] or [Client.Unlisted] failed because the server lacks the endpoint.
+func Unsupported(err error) bool { return err != nil && resource.CodeOf(err) == resource.NotFound }
+
+func (c *Client) apply(ctx context.Context, endpoint string, ops []Operation, query url.Values) (*Effects, error) {
 	effects, answer, err := c.effects(ctx, Call{
 		Method: http.MethodPost,
-		Path:   []string{"api", "v1", "apply"},
+		Path:   []string{"api", "v1", endpoint},
 		Query:  query,
 		JSON:   map[string]any{"operations": ops},
 	})

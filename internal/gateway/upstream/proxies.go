@@ -42,6 +42,7 @@ func newProxied(s *Service) (*Proxied, error) {
 	// An edit that the proxy does not notice keeps it, and the results of its health checks. With stream_close_delay,
 	// every edit is to end the streams.
 	own := *s.Resource
+	own.Project = ""
 	if !bytes.Contains(own.Proxy, []byte(`"stream_close_delay"`)) {
 		own.Tags, own.Use, own.RetryOn, own.HideDGateHeaders, own.DisableQueryParams = nil, nil, nil, false, false
 		own.LiteralPaths, own.PreserveHost = false, resource.Unset

@@ -86,6 +86,7 @@ func (x *Exchange) HeaderTimeout() time.Duration {
 func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 	s := x.Service
 	own := *s.Resource
+	own.Project = ""
 	// the replay shows their effects
 	own.Name, own.Namespace, own.Tags, own.Use, own.PreserveHost = "", "", nil, nil, resource.Unset
 	own.HideDGateHeaders, own.DisableQueryParams, own.LiteralPaths = false, false, false  // likewise

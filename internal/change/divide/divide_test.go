@@ -1,18 +1,18 @@
-package cli
+package divide
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
-	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// TestDivide: each part fits into a change, and has before it, or in its ground, whatever it needs.
+// TestDivide: each part fits into a change, and has before it, or in its dry run, whatever it needs.
 func TestDivide(t *testing.T) {
-	ops := []adminclient.Operation{{Delete: resource.Key{Kind: "key", Namespace: "a", Name: "old"}}}
-	put := func(obj resource.Object) { ops = append(ops, adminclient.Operation{Put: obj}) }
+	ops := []Op{{Delete: resource.Key{Kind: "key", Namespace: "a", Name: "old"}}}
+	put := func(obj resource.Object) { ops = append(ops, Op{Put: obj}) }
 	sign := []byte(`[{"jwt":{"secret":"sign"}}]`)
 	put(&resource.Namespace{Name: "a", Use: []byte(`[{"jwt":{"secret":"sign"}},{"module":"m"}]`)})
 	for i := range 10_000 {
@@ -38,14 +38,14 @@ func TestDivide(t *testing.T) {
 	put(&resource.Module{Name: "m", Namespace: "a"})
 	secret := &resource.Secret{Name: "sign", Namespace: "a"}
 	put(secret)
-	d, err := divide(ops)
+	batches, err := Limits{}.Split(ops)
 	if err != nil {
 		t.Fatal(err)
 	}
 	sent := map[int]bool{}
-	for i, part := range d.parts {
+	for i, batch := range batches {
 		there, size := map[resource.Key]bool{}, 0
-		for _, n := range append(d.grounds[i], part...) {
+		for _, n := range batch.DryRun {
 			if obj := ops[n].Put; obj != nil {
 				data, err := resource.Encode(obj)
 				if err != nil {
@@ -54,15 +54,15 @@ func TestDivide(t *testing.T) {
 				there[obj.Key()], size = true, size+len(data)
 			}
 		}
-		if len(there) > maxOperations || size > maxResources {
+		if len(there) > MaxOperations || size > maxBytes {
 			t.Errorf("part %d has %d operations with %d bytes", i, len(there), size)
 		}
-		for _, n := range d.grounds[i] {
-			if !sent[n] {
+		for _, n := range batch.DryRun {
+			if !sent[n] && !slices.Contains(batch.Ops, n) {
 				t.Fatalf("part %d needs %s, which is not sent before", i, ops[n].Put.Key())
 			}
 		}
-		for _, n := range part {
+		for _, n := range batch.Ops {
 			sent[n] = true
 			if ops[n].Put == nil {
 				continue
@@ -77,7 +77,7 @@ func TestDivide(t *testing.T) {
 			}
 		}
 	}
-	if len(sent) != len(ops) || len(d.parts) != 6 {
-		t.Errorf("%d of %d operations are sent, in %d parts", len(sent), len(ops), len(d.parts))
+	if len(sent) != len(ops) || len(batches) != 6 {
+		t.Errorf("%d of %d operations are sent, in %d parts", len(sent), len(ops), len(batches))
 	}
 }

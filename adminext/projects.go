@@ -1,0 +1,113 @@
+package adminext
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/batch"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// compare says which operations of a batch would have an effect. It changes nothing, with or without dryRun.
+func compare(c *call) (*reply, error) {
+	changes, err := c.readBatch()
+	if err != nil {
+		return nil, err
+	}
+	plan, err := c.app.Writer().Compare(c.r.Context(), c.review, changes...)
+	return okReply(c.planBody(changes, plan), err)
+}
+
+// unlisted reports the stored resources that a set of resource files has left behind, within the caller's scope.
+func unlisted(c *call) (*reply, error) {
+	data, err := readUpTo(batch.MaxBody, "; split the project", c.w, c.r)
+	if err != nil {
+		return nil, err
+	}
+	var files adminapi.Listing
+	if err := resource.StrictJSON(data, &files); err != nil {
+		return nil, resource.Errorf(resource.BadRequest, "invalid body: %v", err)
+	}
+	listed := map[resource.Key]bool{}
+	for kind, namespaces := range files.Listed {
+		if k, ok := resource.ByName(kind); !ok || k.Name != kind {
+			return nil, resource.ValidationError(resource.Invalid("listed", kind, "is not a kind of resource"))
+		}
+		for namespace, names := range namespaces {
+			for _, name := range names {
+				listed[resource.Key{Kind: kind, Namespace: namespace, Name: name}] = true
+			}
+		}
+	}
+	if files.Project == "" {
+		return okReply(c.madeByFiles(listed))
+	}
+	project, err := resource.ProjectID(files.Project, "")
+	if err != nil {
+		return nil, resource.ValidationError(err)
+	}
+	return c.unlistedMembers(project, listed)
+}
+
+func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*reply, error) {
+	may := c.rights
+	if may.Role == resource.RoleRead { // its diff shows what a write token would delete
+		may.Role = resource.RoleWrite
+	}
+	var forbidden lint.Findings
+	changes, kept, err := change.Prune(c.db, project, listed, func(key resource.Key) bool {
+		err := may.reach(key, true)
+		if err != nil && may.see(key) == nil {
+			forbidden = append(forbidden, lint.StillInEffect.At(key, "", "%s is not listed, but stays: %v", key, err))
+		}
+		return err != nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	effects := make([]adminapi.Effect, len(changes))
+	for i, one := range changes {
+		effects[i] = outcome(one, false, true)
+		effects[i].Version = one.If.Version
+	}
+	body := adminapi.Applied{Index: c.db.VersionOf(c.db.Applied()), Results: effects}
+	return c.warnedReply(http.StatusOK, body, slices.Concat(kept, forbidden).Few()), nil
+}
+
+// madeByFiles returns the unlisted resources without a project that the history shows a file to have stored.
+func (c *call) madeByFiles(listed map[resource.Key]bool) (adminapi.Applied, error) {
+	body := adminapi.Applied{Index: c.db.VersionOf(c.db.Applied()), Results: []adminapi.Effect{}}
+	settled := listed
+	err := c.db.View(func(r *state.Reader) error {
+		for t, err := range r.History(0) {
+			if err != nil {
+				return err
+			}
+			fromFile := t.Source == "file"
+			for _, rev := range t.Changes {
+				if settled[rev.Key] {
+					continue
+				}
+				// Before its creation, the name belonged to another resource.
+				if settled[rev.Key] = fromFile || !rev.Before.Exists(); !fromFile || c.rights.see(rev.Key) != nil {
+					continue
+				}
+				rec, found, err := r.Get(rev.Key)
+				if err != nil {
+					return err
+				}
+				if found && resource.ProjectOf(rec.Data) == "" {
+					body.Results = append(body.Results, adminapi.Effect{
+						Kind: rev.Key.Kind, Key: rev.Key.Fields(), Action: adminapi.Unchanged, Version: rec.Version,
+					})
+				}
+			}
+		}
+		return nil
+	})
+	return body, err
+}

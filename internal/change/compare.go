@@ -1,0 +1,87 @@
+package change
+
+import (
+	"context"
+	"crypto/rand"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// Compare says which changes would have an effect. Unlike [Writer.Plan], it looks at each alone and checks no
+// references or conflicts, so the result for a large set of changes does not depend on how it is split into requests.
+// A change that is invalid in itself counts as having an effect. readOnly conceals what [Writer.Preview] does.
+func (w *Writer) Compare(ctx context.Context, readOnly bool, changes ...Change) (Plan, error) {
+	if err := allowed(ctx, changes); err != nil {
+		return Plan{}, err
+	}
+	a := w.attempt(nil)
+	if a.db = w.Store.DB(); a.db == nil {
+		return Plan{}, resource.Errorf(resource.NoLeader, "the store is not open yet")
+	}
+	plan := Plan{Index: a.db.Applied(), Each: make([]Planned, len(changes))}
+	concealer := preview{db: a.db, salt: rand.Text(), newCode: map[resource.Key]bool{}}
+	for i, c := range changes {
+		one := &plan.Each[i]
+		if readOnly && c.Object != nil {
+			var err error
+			if one.Uncompared, err = concealer.conceal(&c); err != nil {
+				return Plan{}, err
+			}
+			c.Object = keepingSecrets(c.Object)
+		}
+		if err := a.compare(c, one); err != nil {
+			return Plan{}, err
+		}
+	}
+	return plan, nil
+}
+
+func (a *attempt) compare(c Change, result *Planned) error {
+	rec, found, err := a.db.Get(c.Target())
+	result.Version, result.Created, result.Changed = rec.Version, !found, true
+	if err != nil || c.Object == nil || c.Object.Validate() != nil {
+		return err
+	}
+	_, same, err := a.stored(c.Object)
+	if err != nil {
+		return err
+	}
+	owner := resource.ProjectOf(rec.Data)
+	shared := owner != "" && !c.Adopt && mayList(c.Object)
+	keepsOwner := shared || owner == c.Object.Metadata().Project
+	if result.Changed = !same || !keepsOwner || c.Increment != nil; result.Changed {
+		result.Displaces, err = displaced(a.db, c.Object)
+	}
+	return err
+}
+
+// keepingSecrets returns a copy of obj that keeps the stored values of its secret fields.
+func keepingSecrets(obj resource.Object) resource.Object {
+	obj = resource.Clone(obj)
+	for _, f := range resource.SecretFields(obj) {
+		if *f.Value != "" {
+			*f.Value = resource.Redacted
+		}
+	}
+	return obj
+}
+
+// displaced returns the other stored resources that hold one of the claims of obj, such as a path or a key's hash.
+func displaced(db *state.DB, obj resource.Object) (keys []resource.Key, err error) {
+	own := obj.Key()
+	err = db.View(func(r *state.Reader) error {
+		for _, claim := range obj.Claims() {
+			rec, found, err := r.Claimant(own.Kind, own.Namespace, claim.Token)
+			if err != nil {
+				return err
+			}
+			if found && rec.Key != own && !slices.Contains(keys, rec.Key) {
+				keys = append(keys, rec.Key)
+			}
+		}
+		return nil
+	})
+	return keys, err
+}

@@ -1,0 +1,239 @@
+// Package divide splits a change that is too large for one transaction into batches that can be applied in turn.
+package divide
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// What a server takes in one transaction.
+const (
+	MaxOperations = 10_000
+	maxBytes      = 23 << 20
+)
+
+// Limits bound a batch. The zero value stands for the limits of a server.
+type Limits struct{ Operations, Bytes int }
+
+func (l Limits) orDefaults() Limits {
+	return Limits{cmp.Or(l.Operations, MaxOperations), cmp.Or(l.Bytes, maxBytes)}
+}
+
+// Half returns limits under which two batches together fit in l.
+func (l Limits) Half() Limits {
+	l = l.orDefaults()
+	return Limits{max(l.Operations/2, 1), l.Bytes / 2}
+}
+
+// Op stores or deletes a resource.
+type Op struct {
+	// Put is nil for a deletion.
+	Put    resource.Object
+	Delete resource.Key
+	// Displaces are the stored resources that conflict with Put, such as the same route under its former name. If the
+	// change deletes them, it does so in the same batch.
+	Displaces []resource.Key
+	// First moves a deletion before all puts, for callers that cannot find out what those displace.
+	First bool
+}
+
+// Batch has indexes of operations.
+type Batch struct {
+	// Ops need only each other and those of earlier batches.
+	Ops []int
+	// DryRun validates the batch before any is applied. It adds what Ops need from earlier batches, and omits the
+	// deletion of resources that may be in use until those are applied.
+	DryRun []int
+}
+
+// Pick returns the items at some indexes.
+func Pick[T any](items []T, indexes []int) []T {
+	picked := make([]T, len(indexes))
+	for i, n := range indexes {
+		picked[i] = items[n]
+	}
+	return picked
+}
+
+// used lists the kinds that other resources can use, each before those that it can use itself.
+var used = []string{"consumer", "collection", "service", "module", "secret", "namespace"}
+
+// turn orders the operations. Deletions come last, when nothing uses their resources any more.
+func (op Op) turn() int {
+	const first, early, routing, bulk = 0, 1, 2, 3
+	documents := bulk + len(resource.All)
+	deletions := documents + 1
+	if op.First {
+		return first
+	}
+	if op.Put == nil {
+		return deletions + 1 + slices.Index(used, op.Delete.Kind)
+	}
+	switch kind := resource.MustKind(op.Put.Key().Kind); kind.Stage {
+	case resource.StageFirst:
+		return early
+	case resource.StageBulk:
+		return bulk + slices.Index(resource.All, kind)
+	case resource.StageLast:
+		return documents
+	}
+	return routing
+}
+
+// Split divides operations that are in dependency order, except for deletions and kinds with a [resource.Stage].
+// It returns at least one batch.
+func (l Limits) Split(ops []Op) ([]Batch, error) {
+	d := &divider{
+		limits: l.orDefaults(), ops: ops, sizes: make([]int, len(ops)), sent: make([]bool, len(ops)),
+		puts: make(map[resource.Key]int, len(ops)), deletions: map[resource.Key]int{},
+	}
+	order, turns := make([]int, len(ops)), make([]int, len(ops))
+	for i, op := range ops {
+		order[i], turns[i] = i, op.turn()
+		if op.Put == nil {
+			d.deletions[op.Delete] = i
+			continue
+		}
+		data, err := resource.EncodeRequest(op.Put)
+		if err != nil {
+			return nil, err
+		}
+		d.sizes[i], d.puts[op.Put.Key()] = len(data)+len(op.Put.Metadata().Project), i
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return turns[a] - turns[b] })
+	d.begin()
+	for _, i := range order {
+		if d.sent[i] {
+			continue
+		}
+		together := d.inseparable(i)
+		if !ops[i].First && !d.fits(together) {
+			d.begin()
+		}
+		for _, n := range together {
+			d.add(n)
+		}
+	}
+	if len(d.batches) == 1 {
+		d.batches[0].DryRun = slices.Sorted(slices.Values(order))
+	}
+	return d.batches, nil
+}
+
+// Objects splits resources, which are in dependency order, within the limits of a server.
+func Objects(objs []resource.Object) (split [][]resource.Object, err error) {
+	if len(objs) == 0 {
+		return nil, nil
+	}
+	ops := make([]Op, len(objs))
+	for i, obj := range objs {
+		ops[i].Put = obj
+	}
+	batches, err := Limits{}.Split(ops)
+	for _, batch := range batches {
+		split = append(split, Pick(objs, batch.Ops))
+	}
+	return split, err
+}
+
+type divider struct {
+	limits          Limits
+	ops             []Op
+	sizes           []int
+	puts, deletions map[resource.Key]int // indexes of ops
+	sent            []bool               // whether an operation is in a batch yet
+	batches         []Batch
+	// current has the operations of the last batch and of its dry run, and size is their total.
+	current map[int]bool
+	size    int
+}
+
+func (d *divider) begin() {
+	d.batches = append(d.batches, Batch{})
+	d.current, d.size = map[int]bool{}, 0
+}
+
+// inseparable returns an operation with those that must not come later: the changes of what it displaces, and what
+// it refers to. For example, a service is listed before the modules in its steps.
+func (d *divider) inseparable(i int) []int {
+	together := []int{i}
+	include := func(among map[resource.Key]int, key resource.Key) {
+		if n, ok := among[key]; ok && !d.sent[n] && !slices.Contains(together, n) {
+			together = append(together, n)
+		}
+	}
+	for at := 0; at < len(together); at++ {
+		op := d.ops[together[at]]
+		for _, key := range op.Displaces {
+			include(d.deletions, key)
+			include(d.puts, key) // it may give up a path that moves here
+		}
+		if op.Put == nil {
+			continue
+		}
+		for _, ref := range op.Put.References() {
+			include(d.puts, ref.Target)
+		}
+	}
+	return together
+}
+
+// fits reports whether the last batch has room for some operations, and its dry run for what they need.
+func (d *divider) fits(together []int) bool {
+	size, all := d.size, slices.Clone(together)
+	for _, i := range together {
+		all = append(all, d.needed(i)...)
+	}
+	for _, n := range all {
+		size += d.sizes[n]
+	}
+	return len(d.current) == 0 || len(d.current)+len(all) <= d.limits.Operations && size <= d.limits.Bytes
+}
+
+func (d *divider) add(i int) {
+	last := &d.batches[len(d.batches)-1]
+	for _, n := range append(d.needed(i), i) {
+		d.current[n], d.size = true, d.size+d.sizes[n]
+		if op := d.ops[n]; op.First || !slices.Contains(used, op.Delete.Kind) {
+			last.DryRun = append(last.DryRun, n)
+		}
+	}
+	last.Ops, d.sent[i] = append(last.Ops, i), true
+}
+
+// needed returns the operations of earlier batches that one depends on, directly or not, and that the last dry run
+// lacks.
+func (d *divider) needed(i int) []int {
+	all := []int{i}
+	include := func(among map[resource.Key]int, keys []resource.Key) {
+		for _, key := range keys {
+			n, ok := among[key]
+			if earlier := ok && d.sent[n] && !d.current[n]; earlier && !slices.Contains(all, n) {
+				all = append(all, n)
+			}
+		}
+	}
+	for at := 0; at < len(all); at++ {
+		if op := d.ops[all[at]]; op.Put != nil {
+			include(d.puts, Needs(op.Put))
+			include(d.puts, op.Displaces)
+			include(d.deletions, op.Displaces)
+		}
+	}
+	return all[1:]
+}
+
+// Needs returns the resources that one refers to, and the secrets of its policies.
+func Needs(obj resource.Object) (keys []resource.Key) {
+	for _, ref := range obj.References() {
+		keys = append(keys, ref.Target)
+	}
+	if user, ok := obj.(resource.PolicyHolder); ok {
+		for _, use := range resource.SecretUses(user) {
+			keys = append(keys, use.Secret)
+		}
+	}
+	return keys
+}

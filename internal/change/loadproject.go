@@ -1,0 +1,236 @@
+package change
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// age is how a node's version of a project relates to those that the cluster has loaded. A project is judged as a
+// whole, because a resource that the files lack may have been removed, or may have been added in a later version.
+type age int
+
+const (
+	// Files have no age if they lack a project, are incomplete, or have the changes of a canary. Each resource is then
+	// judged alone.
+	_ age = iota
+	// editedFiles are new to the cluster, or a rollback.
+	editedFiles
+	// latestFiles are the last ones that any node has applied.
+	latestFiles
+	// outdatedFiles change nothing.
+	outdatedFiles
+)
+
+// projectKind is the kind in the listing name of a whole project.
+const projectKind = "project"
+
+func projectListing(project string) resource.Key {
+	return listingKey(resource.Key{Kind: projectKind, Name: project})
+}
+
+// judgeProject sets l.age, and records the edition of the whole project.
+func (l *loader) judgeProject(ctx context.Context) error {
+	if l.files.Project == "" {
+		return nil
+	}
+	var publics, secrets []string
+	for _, it := range l.items {
+		if publics = append(publics, it.Object.Key().Kind+it.digest); it.secret != "" {
+			secrets = append(secrets, it.digest+it.secret)
+		}
+	}
+	whole := item{digest: digestOfAll(publics)}
+	if secrets != nil {
+		whole.secret = digestOfAll(secrets)
+	}
+	key := projectListing(l.files.Project)
+	return l.update(key, func(list *listing, name string) error {
+		verdict := editedFiles
+		if i, _ := l.find(key, list, whole.digest, whole.secret); i >= 0 && list.Editions[i].Serial >= l.before[name] {
+			if verdict = outdatedFiles; i == len(list.Editions)-1 {
+				verdict = latestFiles
+			}
+		}
+		if partial := l.files.Incomplete || l.withholds; partial && verdict != outdatedFiles {
+			l.after[name] = l.before[name]
+			return nil
+		}
+		_, err := l.decide(ctx, whole, list, name)
+		if l.mode != RecordOnly {
+			l.age = verdict
+		}
+		return err
+	})
+}
+
+// digestOfAll does not depend on the order, so moving a resource to another file is no edit.
+func digestOfAll(digests []string) string {
+	slices.Sort(digests)
+	return digest([]byte(strings.Join(digests, " ")))
+}
+
+// mayTake reports whether the files may take over a resource: it has no project, or the one that they declared when
+// this node loaded them last.
+func (l *loader) mayTake(owner string) bool {
+	_, former := l.before[projectListing(owner).Name]
+	return owner == "" || former && !l.files.Incomplete
+}
+
+// adoption returns the change that moves a stored resource into the project of the files, and leaves it as it is.
+func (l *loader) adoption(key resource.Key) (Change, error) {
+	obj, rec, err := state.Load[resource.Object](l.db, key)
+	if err != nil {
+		return Change{}, err
+	}
+	if obj == nil {
+		return Change{}, resource.Errorf(resource.PreconditionFailed, "%s was deleted meanwhile", key)
+	}
+	obj = resource.InProject(keepingSecrets(obj), l.files.Project)
+	return Change{Object: obj, If: state.IfVersion(rec.Version), Adopt: true}, nil
+}
+
+// prune decides which members of the project to delete.
+func (l *loader) prune() error {
+	if l.files.Project == "" || l.age == outdatedFiles || l.mode == RecordOnly {
+		return nil
+	}
+	var failed error
+	removals, kept, err := Prune(l.db, l.files.Project, l.listed, func(key resource.Key) bool {
+		reason, err := l.reasonToSpare(key)
+		if err != nil {
+			failed = err
+		} else if reason != "" {
+			l.left = append(l.left, lint.StillInEffect.At(key, "", "%s is not listed, but stays: %s", key, reason))
+		}
+		return reason != ""
+	})
+	if failed != nil {
+		return failed
+	}
+	l.removals, l.left = removals, append(l.left, kept...)
+	return err
+}
+
+// reasonToSpare says why this load must not delete an unlisted member, or returns "".
+func (l *loader) reasonToSpare(key resource.Key) (string, error) {
+	var list listing
+	if _, err := readJSON(l.db, listingKey(key), &list); err != nil {
+		return "", err
+	}
+	last := list.latest()
+	removedHere := last.Digest != "" && last.Serial == l.before[listingKey(key).Name]
+	broughtBack := last.Digest == "" && last.Serial != 0
+	switch {
+	case l.files.Incomplete:
+		return "nothing is deleted while a pattern of the option resources matches no resource file", nil
+	// Revoking a key cannot wait for a canary that has nothing to do with it.
+	case l.withheldRemovals[key], l.withholds && !revocable(key):
+		return "the files have the changes of a canary that is running or was aborted", nil
+	case l.lags:
+		return "a later version of the files has been applied", nil
+	case l.mode == Reloaded, removedHere, l.age != latestFiles && !broughtBack:
+		return "", nil
+	}
+	return "a restart undoes no command; caddy reload --force deletes it", nil
+}
+
+// revocable reports whether deleting a resource only locks somebody out.
+func revocable(key resource.Key) bool { return key.Kind == "key" || key.Kind == "token" }
+
+// noteLeftover looks at a resource outside the project that this node's files have listed, and that no file defines any
+// more. It stays, unless it conflicts with what they list now, as a route does with itself under a new name.
+func (l *loader) noteLeftover(key resource.Key, list *listing, inTheWay bool) error {
+	obj, rec, err := state.Load[resource.Object](l.db, key)
+	if obj == nil || err != nil {
+		return err
+	}
+	owner := obj.Metadata().Project
+	if member := owner != "" && owner == l.files.Project; member || !l.mayTake(owner) {
+		return nil
+	}
+	public, _, err := digests(obj)
+	asListed := slices.ContainsFunc(list.Editions, func(e edition) bool { return e.Digest == public })
+	message := fmt.Sprintf("%s is no longer in %s", key, list.File)
+	switch {
+	case inTheWay && asListed:
+		l.removals = append(l.removals, Change{Key: key, If: state.IfVersion(rec.Version)})
+		l.left = append(l.left, lint.ReplacedLeftover.At(
+			key, "", "%s, and is deleted because it conflicts with a listed %s", message, key.Kind,
+		))
+	case asListed || key != defaultNamespace: // that one can only be edited, not deleted
+		l.left = append(l.left, lint.StillInEffect.At(
+			key, "", "%s, but is still in effect; delete it with dgate-cli %s delete", message, key.Kind,
+		))
+	}
+	return err
+}
+
+// releaseUnlisted updates the listings of the resources that are pruned, or that this node no longer lists.
+func (l *loader) releaseUnlisted() error {
+	inTheWay, err := l.displacedByEdits()
+	if err != nil {
+		return err
+	}
+	pruned, inProject := map[string]bool{}, l.files.Project != ""
+	var names []string
+	for _, c := range l.removals {
+		name := listingKey(c.Target()).Name
+		pruned[name], names = true, append(names, name)
+	}
+	for name := range l.before {
+		inProject = inProject || listedAs(name).Kind == projectKind
+		if _, listed := l.after[name]; !listed && !pruned[name] {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	// A later load decides about the deletions, and needs to know then what this node used to list.
+	postponed := l.age == outdatedFiles || inProject && (l.files.Incomplete || l.withholds)
+	for _, name := range names {
+		key := listedAs(name)
+		if postponed && !pruned[name] {
+			l.after[name] = l.before[name]
+			continue
+		}
+		if key.Kind == projectKind {
+			continue
+		}
+		if err := l.update(listingKey(key), func(list *listing, name string) error {
+			if pruned[name] {
+				l.release(list, name, list.latest().Serial)
+				return nil
+			}
+			if l.release(list, name, l.before[name]); list.latest().Digest != "" {
+				return nil // another node lists it
+			}
+			return l.noteLeftover(key, list, inTheWay[key])
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// displacedByEdits returns the stored resources that conflict with those that this load applies.
+func (l *loader) displacedByEdits() (map[resource.Key]bool, error) {
+	all := map[resource.Key]bool{}
+	for _, it := range l.items {
+		if !it.apply || it.same {
+			continue
+		}
+		keys, err := displaced(l.db, it.Object)
+		if err != nil {
+			return nil, err
+		}
+		for _, key := range keys {
+			all[key] = true
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,62 @@
+package change
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// assignOwners sets the project that each resource will be stored with. A command changes the member of a project
+// and leaves it a member. Files may change only the members of their own project, and adopt resources that have none.
+func (a *attempt) assignOwners(ctx context.Context) error {
+	fromFile := state.OriginOf(ctx).Source == "file"
+	fromModule := !fromFile && ctx.Value(guardKey{}) == nil
+	a.changes = slices.Clone(a.changes) // another attempt starts from what the caller asked for
+	for i, c := range a.changes {
+		if c.Object == nil || c.Adopt {
+			continue
+		}
+		asked := c.Object.Metadata().Project
+		if asked == "" && fromModule && c.Target().Kind == "document" {
+			continue // what a module writes belongs to no project, so no project deletes it
+		}
+		owner, err := ownerOf(a.db, c.Target())
+		if err != nil {
+			return err
+		}
+		if owner == "" || owner == asked {
+			continue
+		}
+		a.changes[i].Object = resource.InProject(c.Object, owner)
+		if asked == "" && !fromFile {
+			continue
+		}
+		_, same, err := a.stored(c.Object)
+		if err != nil {
+			return err
+		}
+		// A preview cannot compare secrets, and assumes that they are equal.
+		if unchanged := same || len(c.sealed) > 0; !unchanged || !mayList(c.Object) {
+			return resource.Errorf(
+				resource.Conflict,
+				"%s belongs to the project %s; apply it with that project's files, or take it over with apply --adopt",
+				c.Target(), owner,
+			)
+		}
+	}
+	return nil
+}
+
+// mayList reports whether files may list an unchanged resource that another project owns. An export does, and
+// several projects may share a namespace.
+func mayList(obj resource.Object) bool {
+	return obj.Metadata().Project == "" || obj.Key().Kind == "namespace"
+}
+
+// ownerOf returns the project of a stored resource, or "".
+func ownerOf(db *state.DB, key resource.Key) (string, error) {
+	rec, _, err := db.Get(key)
+	return resource.ProjectOf(rec.Data), err
+}

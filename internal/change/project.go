@@ -1,0 +1,150 @@
+package change
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/change/divide"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// Prune returns the changes that remove the members of a project which its files do not list. Together with the
+// listed resources, they make the store match the files. A member stays if spare, which may be nil, reports true for
+// it. It also stays if something that the files do not control depends on it, and a finding then says so.
+func Prune(
+	db *state.DB, project string, listed map[resource.Key]bool, spare func(resource.Key) bool,
+) (changes []Change, kept lint.Findings, err error) {
+	members, err := unlistedMembers(db, project, listed)
+	if err != nil {
+		return nil, nil, err
+	}
+	if spare != nil {
+		members = slices.DeleteFunc(members, func(c Change) bool { return spare(c.Key) })
+	}
+	p := pruning{
+		db: db, listed: listed, unlisted: map[resource.Key]resource.Object{}, users: map[resource.Key]resource.Key{},
+	}
+	for _, c := range members {
+		p.unlisted[c.Key] = nil
+	}
+	if err := p.findUsers(members); err != nil {
+		return nil, nil, err
+	}
+	for _, c := range members {
+		if user, needed := p.users[c.Key]; needed {
+			kept = append(kept, lint.StillNeeded.At(
+				c.Key, "", "%s is no longer listed, but stays because %s needs it", c.Key, user,
+			))
+			continue
+		}
+		if c.Key == defaultNamespace { // it returns to what an empty store has
+			c.Object, c.Adopt = resource.InitialNamespace(), true
+		}
+		changes = append(changes, c)
+	}
+	return changes, kept, nil
+}
+
+var defaultNamespace = resource.InitialNamespace().Key()
+
+// unlistedMembers returns the deletion of each member that is not listed.
+func unlistedMembers(db *state.DB, project string, listed map[resource.Key]bool) (deletions []Change, err error) {
+	mark := resource.ProjectMark(project)
+	marked := func(stored []byte) bool { return bytes.Contains(stored, mark) }
+	err = db.View(func(r *state.Reader) error {
+		for _, kind := range slices.Backward(resource.All) {
+			for rec, err := range r.Filter(kind.Name, "", marked) {
+				if err != nil {
+					return err
+				}
+				if !listed[rec.Key] && resource.ProjectOf(rec.Data) == project {
+					deletions = append(deletions, Change{Key: rec.Key, If: state.IfVersion(rec.Version)})
+				}
+			}
+		}
+		return nil
+	})
+	return deletions, err
+}
+
+// pruning finds the unlisted members that have to stay. A listed resource keeps only its namespace: if it refers to
+// any other of them, the files have an error, as they would in an empty store.
+type pruning struct {
+	db       *state.DB
+	listed   map[resource.Key]bool
+	unlisted map[resource.Key]resource.Object // the values are nil, which [storedUsers] takes for deletions
+	users    map[resource.Key]resource.Key    // for each member that stays, one resource that needs it
+}
+
+func (p *pruning) findUsers(members []Change) error {
+	var staying []resource.Key // resources whose needs have to stay too
+	for key := range p.listed {
+		if namespace := (resource.Key{Kind: "namespace", Name: key.Namespace}); namespace != defaultNamespace {
+			staying = p.keep(staying, namespace, resource.Key{Kind: "a listed", Name: "resource"})
+		}
+	}
+	ofSecrets, err := storedUsers(p.db, p.unlisted)
+	if err != nil {
+		return err
+	}
+	for _, user := range ofSecrets {
+		if !p.listed[user.Key()] {
+			staying = append(staying, user.Key())
+		}
+	}
+	return p.db.View(func(r *state.Reader) error {
+		for _, c := range members {
+			user, found, err := p.outsideUser(r, c.Key)
+			if err != nil {
+				return err
+			}
+			if found {
+				staying = p.keep(staying, c.Key, user)
+			}
+		}
+		for i := 0; i < len(staying); i++ {
+			obj, _, err := state.Load[resource.Object](r, staying[i])
+			if err != nil {
+				return err
+			}
+			if obj == nil { // it was deleted meanwhile
+				continue
+			}
+			for _, needed := range divide.Needs(obj) {
+				staying = p.keep(staying, needed, staying[i])
+			}
+		}
+		return nil
+	})
+}
+
+// keep records that user needs key, and appends key to staying if it would have been deleted otherwise.
+func (p *pruning) keep(staying []resource.Key, key, user resource.Key) []resource.Key {
+	_, unlisted := p.unlisted[key]
+	if _, kept := p.users[key]; kept || !unlisted || !dependsOn(user, key) {
+		return staying
+	}
+	p.users[key] = user
+	return append(staying, key)
+}
+
+// dependsOn reports whether a reference keeps its target. The namespace default is reset instead of deleted, which
+// matters only to routes: they would lose its guards.
+func dependsOn(user, target resource.Key) bool {
+	return target != defaultNamespace || user.Kind == "route"
+}
+
+// outsideUser returns a resource that refers to key, and that the files neither list nor delete.
+func (p *pruning) outsideUser(r *state.Reader, key resource.Key) (_ resource.Key, found bool, _ error) {
+	for user, err := range r.Referrers(key) {
+		if err != nil {
+			return user, false, err
+		}
+		if _, unlisted := p.unlisted[user]; !unlisted && !p.listed[user] && dependsOn(user, key) {
+			return user, true, nil
+		}
+	}
+	return resource.Key{}, false, nil
+}

@@ -1,0 +1,137 @@
+package cli_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// applyText applies a file, and checks the exit code and that the output has some texts.
+func (sh *shell) applyText(t *testing.T, file, flags string, code int, texts ...string) result {
+	t.Helper()
+	sh.stdin = file
+	got := sh.run(t, "apply -f - "+flags)
+	lacks := func(text string) bool { return !strings.Contains(got.Stdout+got.Stderr, text) }
+	if got.Code != code || slices.ContainsFunc(texts, lacks) {
+		t.Fatalf("apply %s of\n%.2000s\nwant %d and %q, got %+v", flags, file, code, texts, got)
+	}
+	return got
+}
+
+func TestProjectMatchesLastVersion(t *testing.T) {
+	rnd := seedtest.Rand(1, 2)
+	for _, limit := range []int{0, 5} {
+		sh := newShell(t, nil)
+		sh.limit = limit
+		for _, obj := range changetest.Outsiders() {
+			if _, err := (&change.Writer{Store: sh.store}).Put(t.Context(), obj, state.Condition{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for range 20 {
+			objs := changetest.RandomProject(rnd)
+			sh.applyText(t, changetest.ProjectFile(t, objs), "--prune", 0)
+			if diff := cmp.Diff(changetest.ContentsOf(t, objs), changetest.Contents(t, sh.store.DB())); diff != "" {
+				t.Fatalf("limit %d (-want +got):\n%s", limit, diff)
+			}
+			sh.must(t, "diff -f - --prune --strict=all")
+		}
+	}
+}
+
+func TestUnchangedResourcesAlterNothing(t *testing.T) {
+	rnd := seedtest.Rand(1, 2)
+	const limit = 200
+	// This service never changes, and always has a finding.
+	const warned = "---\nservices: [{name: w, urls: ['http://w'], use: [jwt: {secret: missing}]}]\n"
+	var padding strings.Builder
+	for i := range limit {
+		fmt.Fprintf(&padding, "---\nconsumers: [{name: padding%d}]\n", i)
+	}
+	plain, padded := newShell(t, nil), newShell(t, nil)
+	padded.limit = limit
+	padded.applyText(t, "project: shop\n"+padding.String(), "", 0)
+	outcome := func(sh *shell, file string) []any {
+		got := sh.applyText(t, file, "--prune", 0, "[missing-secret]")
+		contents := changetest.Contents(t, sh.store.DB())
+		for i := range limit {
+			delete(contents, resource.Key{Kind: "consumer", Namespace: "default", Name: fmt.Sprint("padding", i)})
+		}
+		changes, _, _ := strings.Cut(got.Stdout, ";")
+		return []any{contents, changes, slices.Sorted(strings.Lines(got.Stderr)), strings.Count(got.Stdout, "applied")}
+	}
+	for range 8 {
+		file := changetest.ProjectFile(t, changetest.RandomProject(rnd)) + warned
+		if diff := cmp.Diff(outcome(plain, file), outcome(padded, file+padding.String())); diff != "" {
+			t.Fatalf("(-plain +padded):\n%s", diff)
+		}
+	}
+}
+
+func TestPruneBeyondOneTransaction(t *testing.T) {
+	if testing.Short() {
+		t.Skip("applies a large set of resources")
+	}
+	var file strings.Builder
+	for i := range 5_100 {
+		fmt.Fprintf(&file, "---\nconsumers: [{name: c%d}]\nkeys: [{name: k%[1]d, consumer: c%[1]d, hash: a%063[1]d}]\n", i)
+	}
+	sh := newShell(t, nil)
+	sh.applyText(t, file.String(), "", 0)
+	sh.applyText(t, "consumers: []\nkeys: []", "--prune -n default", 0, "10200 to delete")
+	if left := changetest.Contents(t, sh.store.DB()); len(left) != 1 {
+		t.Errorf("%d resources are left, want only the namespace", len(left))
+	}
+}
+
+func TestProjectOwnership(t *testing.T) {
+	const ada = "\nconsumers: [{name: ada}]"
+	sh := newShell(t, nil)
+	sh.applyText(t, ada, "", 0)
+	sh.applyText(t, "project: shop"+ada, "", 0, "project: (none) → shop")
+	sh.applyText(t, "project: billing"+ada, "", 1, "belongs to the project shop", "--adopt")
+	sh.applyText(t, "consumers: [{name: ada, tags: [x]}]", "", 1, "belongs to the project shop")
+	sh.applyText(t, sh.run(t, "export").Stdout, "", 0, "nothing to change")
+	sh.applyText(t, "consumers: []", "--prune -n default", 0, "nothing to change")
+	sh.applyText(t, "project: billing"+ada, "--adopt", 0, "project: shop → billing")
+
+	sh.must(t, "key create issued consumer=ada", "namespace create prod")
+	sh.applyText(t, "project: billing", "--prune", 0, "key default/issued needs it [still-needed]")
+	sh.must(t, "key delete issued")
+	sh.applyText(t, "project: billing", "--strict", 0, "consumer default/ada is no longer listed")
+	sh.applyText(t, "project: billing"+ada, "--prune -n prod", 0, "1 to create, 0 to change, 0 to delete")
+	sh.applyText(t, "project: billing", "--prune --strict=all", 1, "[namespace-vacated]")
+}
+
+func TestProjectKeepsWhatOthersNeed(t *testing.T) {
+	sh := newShell(t, nil)
+	sh.applyText(t, `project: shop
+namespaces: [{name: default, use: [jwt: {secret: a}]}]
+secrets: [{name: a, data: x, literal: true}, {name: b, data: x, literal: true}]
+collections: [{name: c}]`, "", 0)
+	sh.applyText(t, `routes: [{name: r, paths: [/], use: [jwt: {secret: b}]}]
+documents: [{id: d, collection: c, data: 1}]`, "", 0)
+	sh.applyText(t, "project: shop", "--prune", 0, "nothing to change", "document default/c/d needs it")
+}
+
+func TestPruneWithoutProject(t *testing.T) {
+	sh := newShell(t, nil)
+	sh.applyText(t, "consumers: [{name: ada}, {name: bob}]\ncollections: [{name: c}]", "", 0)
+	sh.must(t, "consumer create customer", "namespace create prod", "consumer create ada -n prod")
+	sh.applyText(t, sh.run(t, "export -n default").Stdout, "--prune -n prod", 1, "list nothing in prod")
+	got := sh.applyText(t, "consumers: [{name: ada}]", "--prune --strict=all", 1,
+		"collection default/c came from a file", "--prune deletes consumer default/customer")
+	if strings.Contains(got.Stderr, "bob") {
+		t.Errorf("a warning about an intended deletion: %s", got.Stderr)
+	}
+	sh.applyText(t, "consumers: [{name: ada}]", "--prune --strict", 0, "2 to delete")
+}

@@ -1,0 +1,44 @@
+package lint
+
+// These rules are about what resource files no longer list.
+var (
+	StillInEffect = define("still-in-effect",
+		"A resource was removed from its files, but not from the gateway. A removed key or route keeps working.",
+		"Declare a [project](../resource-files.md#projects) and apply it with `--prune`, or delete the resource.")
+	StillNeeded = define("still-needed",
+		"A project no longer lists a resource, but it is not deleted because something else depends on it, such as a "+
+			"document on its collection or an issued key on its consumer.",
+		"Delete what depends on it and apply the project again, or list the resource again.")
+	ReplacedLeftover = define("replaced-leftover",
+		"Caddy has deleted a resource that its files used to list, because it conflicts with one that they list now.",
+		"Nothing, if you renamed it. Declare a [project](../resource-files.md#projects), which expects renames.")
+	PrunesUnfiled = define("prunes-unfiled",
+		"Without a project, `--prune` also deletes what commands have created, such as the keys of customers.",
+		"Declare a [project](../resource-files.md#projects), which deletes only its own resources.")
+	NamespaceVacated = define("namespace-vacated",
+		"`--prune` deletes all that a project has in a namespace. The files may be those of another environment.",
+		"Give each environment its own `-n` or project name. Ignore this rule if the project is moving.")
+	ProjectNotRecorded = define("project-not-recorded",
+		"Some nodes do not know projects yet, so Caddy applies its files without deleting anything.",
+		"Finish the upgrade.")
+)
+
+// maxEach bounds the findings that [Findings.Few] keeps of one rule.
+const maxEach = 20
+
+// Few keeps the first findings of each rule and counts the others, for rules that can be about thousands of resources.
+func (fs Findings) Few() (few Findings) {
+	counts := map[Rule]int{}
+	for _, f := range fs {
+		if counts[f.Rule]++; counts[f.Rule] <= maxEach {
+			few = append(few, f)
+		}
+	}
+	for _, f := range few {
+		if more := counts[f.Rule] - maxEach; more > 0 {
+			few = append(few, f.Rule.New("the same holds for %d more resources", more))
+			delete(counts, f.Rule)
+		}
+	}
+	return few
+}
