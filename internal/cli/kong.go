@@ -157,6 +157,7 @@ func (im *importer) storeKong(
 		return nil, err
 	}
 	options.DenyByDefault = target.namespace.DenyByDefault
+	options.PreserveHost = target.namespace.PreserveHost == resource.On
 	for _, holder := range reimport.All[resource.PolicyHolder](target.stored) {
 		for _, step := range holder.Steps() {
 			options.AddPasswordHashes(step.Options)
@@ -266,7 +267,7 @@ func (im *importer) writeKong(source string, files []kong.File, options kong.Opt
 		return nil, err
 	}
 	options.AddPasswordHashes(dir.previous[kong.ResourceFile])
-	options.DenyByDefault = true // the files may be applied to any namespace
+	options.DenyByDefault, options.PreserveHost = true, true // the files may be applied to any namespace
 	result, err := im.convertKong(files, options)
 	if err != nil {
 		return nil, err

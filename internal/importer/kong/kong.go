@@ -30,6 +30,8 @@ type Options struct {
 	MaxPasswords int
 	// DenyByDefault marks the routes without a guard as public, and the caddy steps that are guards.
 	DenyByDefault bool
+	// PreserveHost says that the namespace may have that setting, which routes without preserve_host must override.
+	PreserveHost bool
 	// Project converts for a project: the names of consumers and keys do not depend on their order, and a reference in
 	// place of a credential, or a workspace other than Namespace, is an error.
 	Project bool

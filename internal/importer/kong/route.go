@@ -99,6 +99,8 @@ func (c *converter) convertMatch(m *match) (out *output, v *variant, blocks []*F
 		out.Service = v.Name
 		if m.preserveHost {
 			out.PreserveHost = resource.On
+		} else if c.PreserveHost {
+			out.PreserveHost = resource.Off
 		}
 	case !m.responds:
 		c.report(Differs, r.start, "%s has no upstream and responds 503, as in Kong", r.what)
