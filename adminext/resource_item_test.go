@@ -68,7 +68,7 @@ func TestItems(t *testing.T) {
 			"/service/ns1/s",
 			`{"url":["http://a"],"color":"red"}`,
 			400,
-			`{"error":"url is not a field of service; did you mean urls?; color is not a field of service; its fields are name, urls, namespace, retries, retryTimeout, connectTimeout, requestTimeout, totalTimeout, retryOn, discovery, credential, clientCertificate, tlsSkipVerify, http2Only, hideDGateHeaders, literalPaths, disableQueryParams, tags, proxy, use","status":400,"code":"validation_failed","fields":[{"field":"url","problem":"is not a field of service; did you mean urls?"},{"field":"color","problem":"is not a field of service; its fields are name, urls, namespace, retries, retryTimeout, connectTimeout, requestTimeout, totalTimeout, retryOn, discovery, credential, clientCertificate, tlsSkipVerify, http2Only, hideDGateHeaders, literalPaths, disableQueryParams, tags, proxy, use"}]}` + "\n",
+			`{"error":"url is not a field of service; did you mean urls?; color is not a field of service; its fields are name, urls, namespace, retries, retryTimeout, connectTimeout, requestTimeout, totalTimeout, retryOn, discovery, credential, clientCertificate, tlsSkipVerify, http2Only, preserveHost, hideDGateHeaders, literalPaths, disableQueryParams, tags, proxy, use","status":400,"code":"validation_failed","fields":[{"field":"url","problem":"is not a field of service; did you mean urls?"},{"field":"color","problem":"is not a field of service; its fields are name, urls, namespace, retries, retryTimeout, connectTimeout, requestTimeout, totalTimeout, retryOn, discovery, credential, clientCertificate, tlsSkipVerify, http2Only, preserveHost, hideDGateHeaders, literalPaths, disableQueryParams, tags, proxy, use"}]}` + "\n",
 		},
 		"unknown namespace": {
 			"PUT",

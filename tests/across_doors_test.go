@@ -144,7 +144,9 @@ func (c *crossing) console(t *testing.T) {
 	c.form(t, "", emptied)
 	least := c.now(t)
 	c.reset(t)
-	_, command := c.writes(t, c.kind, least, c.is)
+	response := maps.Clone(least)
+	response["version"] = 1 // by which the console knows that a false may be inherited
+	_, command := c.writes(t, c.kind, response, c.is)
 	c.run(t, words(command)[1:]...)
 	if diff := cmp.Diff(least, c.now(t)); diff != "" || cmp.Equal(least, c.is) {
 		t.Errorf("%s (-form +command):\n%s", command, diff)

@@ -237,8 +237,8 @@ func TestBalanceAndRetry(t *testing.T) {
 	g := startGateway(t, caddyfile)
 	g.service("both", nil, a.URL, b.URL)
 	g.service("failover", fields{"retries": 0}, dead.URL, a.URL)
-	g.service("patient", fields{"requestTimeout": "50ms", "retries": 2}, a.URL)
-	g.service("direct", fields{"requestTimeout": "50ms", "retries": 0}, a.URL)
+	g.service("patient", fields{"requestTimeout": "50ms", "retries": 2}, a.URL, b.URL)
+	g.service("direct", fields{"requestTimeout": "50ms", "retries": 0}, a.URL, b.URL)
 	for _, name := range []string{"both", "failover", "patient", "direct"} {
 		g.route(name, name, "", nil)
 	}
@@ -263,12 +263,12 @@ func TestBalanceAndRetry(t *testing.T) {
 	tests := map[string]struct {
 		method, body string
 		route        string
-		want         int // attempts
+		want         int // attempts; after a timeout, at most one for each upstream
 	}{
-		"GET is tried again":               {route: "patient", want: 3},
-		"HEAD is tried again":              {method: "HEAD", route: "patient", want: 3},
-		"PUT without a body":               {method: "PUT", route: "patient", want: 3},
-		"DELETE without a body":            {method: "DELETE", route: "patient", want: 3},
+		"GET is tried again":               {route: "patient", want: 2},
+		"HEAD is tried again":              {method: "HEAD", route: "patient", want: 2},
+		"PUT without a body":               {method: "PUT", route: "patient", want: 2},
+		"DELETE without a body":            {method: "DELETE", route: "patient", want: 2},
 		"PUT with a body is not":           {method: "PUT", body: "x", route: "patient", want: 1},
 		"POST is not":                      {method: "POST", route: "patient", want: 1},
 		"PATCH is not":                     {method: "PATCH", body: "x", route: "patient", want: 1},
@@ -276,7 +276,7 @@ func TestBalanceAndRetry(t *testing.T) {
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			before := a.Requests()
+			before := a.Requests() + b.Requests()
 			req := harness.Request{Method: tt.method, URL: "/" + tt.route + "?delay=500ms"}
 			if tt.body != "" {
 				req.Body = strings.NewReader(tt.body)
@@ -284,7 +284,7 @@ func TestBalanceAndRetry(t *testing.T) {
 			if got := g.do(req); got.Status != http.StatusGatewayTimeout {
 				t.Errorf("status %d, want 504", got.Status)
 			}
-			if got := a.Requests() - before; got != tt.want {
+			if got := a.Requests() + b.Requests() - before; got != tt.want {
 				t.Errorf("%d attempts, want %d", got, tt.want)
 			}
 		})

@@ -154,7 +154,7 @@ func TestStickyServicesHaveOwnCookies(t *testing.T) {
 	a, b := harness.NewUpstream(t, "a", harness.HTTP), harness.NewUpstream(t, "b", harness.HTTP)
 	g := startGateway(t, caddyfile)
 	for name, policy := range map[string]fields{
-		"shop": {"policy": "cookie"}, "chat": {"policy": "query", "key": "k", "fallback": fields{"policy": "cookie"}},
+		"shop": {"policy": "cookie"}, "chat": {"policy": "cookie", "max_age": "1h"},
 	} {
 		g.service(name, fields{"proxy": fields{"load_balancing": fields{"selection_policy": policy}}}, a.URL, b.URL)
 		g.route(name, name, "", nil)
@@ -230,7 +230,11 @@ func TestLiteralPathsKeepDots(t *testing.T) {
 	}
 	const key = "/b/./a/../%2e/c"
 	for _, f := range []fields{
-		nil, {"modules": []string{"auth"}}, {"stripPath": true}, {"rewrite": "/{*}"}, use(fields{"key-auth": fields{}}),
+		nil,
+		{"modules": []string{"auth"}},
+		{"stripPath": true},
+		{"rewrite": "/{*}"},
+		use(fields{"key-auth": fields{}}),
 		use(fields{"module": "auth", "guard": true}), use(fields{"caddy": "request_body {\nmax_size 1MB\n}"}),
 	} {
 		g.on("/*", f)
@@ -245,7 +249,12 @@ func TestLiteralPathsKeepDots(t *testing.T) {
 	g.route("away", "up", `export const fetchUpstream = () => "`+other.URL+`"`, nil)
 	arrives(key, key)
 	g.expect("400 GET /a/../private/b\n401 GET /private/../a\n400 GET /away/a/../b")
-	g.route("hidden", "up", "", fields{"paths": []string{"/*"}, "when": "path('/hidden/*')", "modules": []string{"auth"}})
+	g.route(
+		"hidden",
+		"up",
+		"",
+		fields{"paths": []string{"/*"}, "when": "path('/hidden/*')", "modules": []string{"auth"}},
+	)
 	arrives("/hidden/../a", "/a")
 }
 

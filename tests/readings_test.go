@@ -155,7 +155,7 @@ func TestOtherReadingsMeetTheirSteps(t *testing.T) {
 	t.Parallel()
 	g := startWithKey(t, strings.Replace(caddyfile, "\tdgate\n", "\tlog\n\tdgate\n", 1))
 	g.setNamespace(`"strictPaths": true`)
-	g.module("check", "export const requestModifier = () => {}")
+	g.module("check", `export const requestModifier = (ctx) => { if (ctx.request().query.has("bad")) throw 1 }`)
 	g.on("/*", use(with("cors", fields{"origins": "*"}), with("cache", fields{"ttl": "1h"})))
 	g.on("/npm/{package}/{version}", use(with("key-auth", fields{"headers": fields{"X-User": "id"}})))
 	g.on("/login", use(with("rate-limit", fields{"limit": 2, "window": "1h", "by": "{path.user}{client_ip}"})))

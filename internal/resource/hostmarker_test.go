@@ -7,7 +7,13 @@ func TestStoredPreserveHost(t *testing.T) {
 	kind := MustKind("route")
 	for _, method := range []string{"*", "PURGE"} {
 		for _, want := range []Toggle{Unset, Off, On} {
-			route := &Route{Name: "r", Namespace: "a", Paths: []string{"/"}, Methods: []string{method}, PreserveHost: want}
+			route := &Route{
+				Name:         "r",
+				Namespace:    "a",
+				Paths:        []string{"/"},
+				Methods:      []string{method},
+				PreserveHost: want,
+			}
 			data, _ := Encode(route)
 			if want == Unset && method == "*" && string(data) != released {
 				t.Errorf("stored %s, want %s", data, released)

@@ -7,20 +7,19 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// nameCookie gives each cookie policy without a name, also among the fallbacks, one that is unique to the service. It
-// returns that name, or "" if no policy needs it.
+// nameCookie gives a cookie policy without a name one that is unique to the service. It returns that name, or "" if the
+// policy needs none.
 func nameCookie(raw json.RawMessage, service *resource.Service) (_ json.RawMessage, name string, err error) {
-	var first map[string]any
-	if err := json.Unmarshal(raw, &first); err != nil {
+	var options map[string]any
+	if err := json.Unmarshal(raw, &options); err != nil {
 		return nil, "", err
 	}
-	for p := first; p != nil; p, _ = p["fallback"].(map[string]any) {
-		if p["policy"] == "cookie" && p["name"] == nil {
-			name = service.StickyCookie()
-			p["name"] = name
-		}
+	if options["policy"] != "cookie" || options["name"] != nil {
+		return raw, "", nil
 	}
-	raw, err = json.Marshal(first)
+	name = service.StickyCookie()
+	options["name"] = name
+	raw, err = json.Marshal(options)
 	return raw, name, err
 }
 

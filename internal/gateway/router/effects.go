@@ -33,7 +33,8 @@ func (s *search) gainsNothing(m *Match, owner *Entry, g Guard) bool {
 	return effects.OnlyEditsHeaders && !slices.ContainsFunc(effects.RequestHeaders, isSent)
 }
 
-// surrounds reports whether an entry matches the request as it was sent, so that the matched route only takes precedence.
+// surrounds reports whether an entry matches the request as it was sent, so that the matched route only takes
+// precedence.
 func (s *search) surrounds(c *Entry, m *Match) bool {
 	matches := c.serves(s.request.Method) && s.matches(c.matcher, urlpath.Normalize(m.Path))
 	return matches && c.Route.condition == nil
