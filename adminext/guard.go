@@ -68,13 +68,18 @@ func verifies(client *caddytls.ClientAuthentication) bool {
 // recognizes only Caddy's authentication handler and a reverse proxy with handle_response, as in forward_auth. The
 // check is approximate: it ignores matchers and the order of handlers within a route.
 func guarded(ctx caddy.Context, server *caddyhttp.Server) bool {
+	return slices.ContainsFunc(enclosingRoutes(ctx, server), authenticates)
+}
+
+// enclosingRoutes returns the lists of routes that lead to the handler that is being provisioned.
+func enclosingRoutes(ctx caddy.Context, server *caddyhttp.Server) []caddyhttp.RouteList {
 	lists := []caddyhttp.RouteList{server.Routes}
 	for _, parent := range ctx.Modules() {
 		if sub, ok := parent.(*caddyhttp.Subroute); ok {
 			lists = append(lists, sub.Routes)
 		}
 	}
-	return slices.ContainsFunc(lists, authenticates)
+	return lists
 }
 
 // authenticates reports whether routes has an authenticator in or before the route that is being provisioned. Caddy

@@ -26,7 +26,7 @@ func init() { caddy.RegisterModule(new(Site)) }
 // other paths go to the next handler.
 //
 // Without authentication, anyone who reaches it can change every resource and read every document.
-// Require tokens, or authenticate in front of it with `basic_auth`, `forward_auth` or client
+// Require tokens, or authenticate in front of it with `dgate_oidc`, `basic_auth`, `forward_auth` or client
 // certificates; a remotely reachable server with none of these logs a warning. Cross-origin writes
 // from browsers are rejected. Without authentication, so are browser requests for any host other than
 // `localhost` or an IP address, to prevent DNS rebinding.
@@ -83,17 +83,30 @@ func (s *Site) Provision(ctx caddy.Context) error {
 		s.open = !s.foreign && (!ok || !demandsCertificates(server))
 	}
 	if ok && s.open {
-		if addresses := public(server.Listen); len(addresses) > 0 {
-			ctx.Logger().Warn(
-				"ANYBODY WHO REACHES THIS SERVER CAN CHANGE ITS RESOURCES: dgate_admin has no token, and no "+
-					"known authentication handler precedes it; add dgate_admin { require_token } or { token "+
-					"{env.DGATE_ADMIN_TOKEN} }, or basic_auth, or bind the site to 127.0.0.1", zap.Strings(
-					"listen", addresses,
-				),
-			)
-		}
+		warnIfOpen(ctx, server)
 	}
 	return nil
+}
+
+// warnIfOpen logs who on other machines can use a site that requires no token.
+func warnIfOpen(ctx caddy.Context, server *caddyhttp.Server) {
+	addresses := public(server.Listen)
+	switch login := loginBefore(ctx, server); {
+	case len(addresses) == 0:
+	case login == nil:
+		ctx.Logger().Warn(
+			"ANYBODY WHO REACHES THIS SERVER CAN CHANGE ITS RESOURCES: dgate_admin has no token, and no "+
+				"known authentication handler precedes it; add dgate_admin { require_token } or { token "+
+				"{env.DGATE_ADMIN_TOKEN} }, or basic_auth, or bind the site to 127.0.0.1",
+			zap.Strings("listen", addresses),
+		)
+	case len(login.Claims) == 0:
+		ctx.Logger().Warn(
+			"every user who can log in at the provider has full access to dgate_admin; add a line such as "+
+				"claim groups gateway-admins to dgate_oidc",
+			zap.Strings("listen", addresses),
+		)
+	}
 }
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
@@ -127,8 +140,10 @@ func (s *Site) admit(r *http.Request) (visit, error) {
 		}
 	}
 	token := bearer(r)
+	// A page that has rebound its own host name to this server has neither a login nor a certificate.
+	anonymous := token == "" && user(r) == "" && !certified(r)
 	switch {
-	case s.open && token == "" && !certified(r) && fromBrowser(r) && !rebindingSafe(r.Host):
+	case s.open && anonymous && fromBrowser(r) && !rebindingSafe(r.Host):
 		return visit{}, refuse(
 			http.StatusForbidden,
 			resource.Unauthorized,

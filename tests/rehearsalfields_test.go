@@ -108,6 +108,9 @@ var fieldEdits = map[string]fieldEdit{
 	"jwt.cookie":   {anIssuer, "t", "|Cookie: t=$TOKEN", seenByClient},
 	"jwt.leeway":   {anIssuer, "1d", "|Authorization: Bearer $EXPIRED", seenByClient},
 
+	"jwt.trust_unverified_email":  {anIssuer + ", headers: {X-User: email}", "true", withToken, seenUpstream},
+	"oidc.trust_unverified_email": {aLogin, "true", "", notDecided},
+
 	"key-auth.key_header": {"", "X-Key", withKey, seenByClient},
 	"key-auth.key_query":  {"", "k", "GET /r/1?k=$KEY", seenByClient},
 	"key-auth.key_cookie": {"", "k", "|Cookie: k=$KEY", seenByClient},
@@ -217,6 +220,7 @@ func TestRehearsalSeesEveryField(t *testing.T) {
 	t.Parallel()
 	const key = "a-key-or-secret-of-32-bytes-or-more"
 	e, provider := startEditor(t), openid.New(t)
+	provider.Claims = map[string]any{"email_verified": false}
 	ca, _ := clientAuthority(t, "ca")
 	e.vars = append(
 		e.vars, "$KEY", key, "$ISSUER", provider.URL, "$TOKEN", provider.Token(""), "$CA",

@@ -305,6 +305,8 @@ declare namespace DGate {
 			secret?: string;
 			/** Required claims, by name. A value is a string, a number, a boolean, or a list of which one must match. It must equal the whole claim, or an element if the claim is a list. For `scope` and `scp`, all its space-separated words must be granted. Dots select nested claims, as in `realm_access.roles`. */
 			claims?: Record<string, unknown>;
+			/** Keep the claim `email` although `email_verified` is false. Anybody may have entered such an address. Default: false. */
+			trust_unverified_email?: boolean;
 			/** Request headers to set from claims, such as `X-User: sub`. The client's own values are removed. */
 			headers?: Record<string, string>;
 			/** Cookie that holds the token if there is no Authorization header. Unverified cookies of this name are not forwarded. */
@@ -367,10 +369,12 @@ declare namespace DGate {
 			secret?: string;
 			/** Scopes to request in addition to `openid`. Many providers issue refresh tokens only with `offline_access`. Default: profile, email. */
 			scopes?: string | string[];
-			/** Additional parameters of the authorization request, such as `prompt: consent`. */
+			/** Additional parameters of the authorization request, such as `prompt: consent`. A session that does not meet `max_age` or `acr_values` needs a new login. */
 			params?: Record<string, string>;
 			/** Required claims, by name. A value is a string, a number, a boolean, or a list of which one must match. It must equal the whole claim, or an element if the claim is a list. For `scope` and `scp`, all its space-separated words must be granted. Dots select nested claims, as in `realm_access.roles`. */
 			claims?: Record<string, unknown>;
+			/** Keep the claim `email` although `email_verified` is false. Anybody may have entered such an address. Default: false. */
+			trust_unverified_email?: boolean;
 			/** Request headers to set from claims, such as `X-User: sub`. The client's own values are removed. */
 			headers?: Record<string, string>;
 			/** Path of the redirect URL that is registered with the provider. It must be routed to this policy. Default: `/oauth2/callback`. */

@@ -34,6 +34,9 @@ var (
 	publicClientSecret = define("public-client-secret",
 		"`params` of `oidc` are part of the login URL, so every browser sees the client secret.",
 		"Remove it from `params`, and replace the secret at the provider.")
+	malformedMaxAge = define("malformed-max-age",
+		"`max_age` in the `params` of `oidc` is not a number of seconds, so logins of any age are accepted.",
+		"Write a whole number, such as `300`.")
 	claimValue = define("claim-value",
 		"A required claim is empty, or is a number that is too large for JSON tools to keep exact.",
 		"Give the claim a value, and put a large number in quotes.")
@@ -142,6 +145,8 @@ type OIDC struct {
 	Params              map[string]string
 	// WantsLogout is true if the user has set logout or logged_out.
 	WantsLogout bool
+	// MalformedMaxAge is true if Params has a max_age that the policy cannot read.
+	MalformedMaxAge bool
 }
 
 // Findings returns the advice.
@@ -169,6 +174,8 @@ func (o OIDC) Findings() Findings {
 		"reveals params.client_secret to every browser: remove it, and replace the secret")
 	f.addIf(o.Params["scopes"] != "", ineffectiveScope, "params.scopes",
 		"does not request params.scopes: use the option scopes")
+	f.addIf(o.MalformedMaxAge, malformedMaxAge, "params.max_age",
+		"cannot enforce params.max_age %q: write a number of seconds, such as 300", o.Params["max_age"])
 
 	cognito := strings.HasPrefix(o.Issuer, "https://cognito-idp.")
 	f.addIf(cognito && o.LoggedOut == "", brokenLogout, "logged_out",

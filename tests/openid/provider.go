@@ -36,6 +36,8 @@ type Provider struct {
 	Ask bool
 	// Expired has all access tokens expire before they arrive.
 	Expired bool
+	// Legacy does not advertise the parameter iss of callbacks.
+	Legacy bool
 	// Padding makes ID tokens as large as those with many groups.
 	Padding string
 	// Lasting has the token that renews a session work more than once.
@@ -62,12 +64,18 @@ func New(t testing.TB) *Provider {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/.well-known/openid-configuration", func(w http.ResponseWriter, _ *http.Request) {
 		about := map[string]any{
-			"issuer": p.URL, "jwks_uri": p.URL + "/keys", "authorization_endpoint": p.URL + "/login",
+			"issuer":                                p.URL,
+			"jwks_uri":                              p.URL + "/keys",
+			"authorization_endpoint":                p.URL + "/login",
 			"token_endpoint":                        p.URL + "/token",
 			"end_session_endpoint":                  p.URL + "/end?a=b",
 			"id_token_signing_alg_values_supported": []string{p.key.Load().Algorithm},
-			"response_types_supported":              []string{"code"}, "subject_types_supported": []string{"public"},
-			"code_challenge_methods_supported": []string{"S256"},
+			"response_types_supported":              []string{"code"},
+			"subject_types_supported":               []string{"public"},
+			"code_challenge_methods_supported": []string{
+				"S256",
+			},
+			"authorization_response_iss_parameter_supported": !p.Legacy,
 		}
 		if p.UserInfo != "" {
 			about["userinfo_endpoint"] = p.URL + "/userinfo"

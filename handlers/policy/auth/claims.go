@@ -3,6 +3,7 @@ package auth
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -53,4 +54,14 @@ func setClaimHeaders(r *http.Request, claims identity.Claims, headers map[string
 			r.Header.Set(header, text)
 		}
 	}
+}
+
+// withoutUnverifiedEmail removes an address that the issuer has not verified, because it may be somebody else's. Some
+// issuers send email_verified as a string. Those that omit it are trusted.
+func withoutUnverifiedEmail(claims identity.Claims) identity.Claims {
+	if strings.EqualFold(claims.Text("email_verified"), "false") {
+		claims = maps.Clone(claims)
+		delete(claims, "email")
+	}
+	return claims
 }

@@ -41,10 +41,10 @@ func (j *JWT) UnmarshalJSON(data []byte) error {
 		j.Leeway = cmp.Or(j.Leeway, noLeeway)
 	}
 	if given.Resource != nil {
-		j.level = state.LevelTokens
+		j.level = max(j.level, state.LevelTokens)
 	}
 	if given.Scopes != nil {
-		j.level = state.LevelDeny
+		j.level = max(j.level, state.LevelDeny)
 	}
 	return nil
 }
@@ -71,8 +71,14 @@ func (o *OIDC) UnmarshalJSON(data []byte) error {
 // featureLevel returns the level that a node needs to load the options. An older node rejects a new option even if it
 // is empty.
 func featureLevel(data []byte, nonStringClaims map[string]json.RawMessage) int {
-	var given struct{ Tenants, CA json.RawMessage }
+	var given struct {
+		Tenants, CA json.RawMessage
+		TrustEmail  json.RawMessage `json:"trust_unverified_email"`
+	}
 	_ = json.Unmarshal(data, &given) // the caller reports invalid JSON
+	if given.TrustEmail != nil {
+		return state.LevelFindings
+	}
 	if len(nonStringClaims) > 0 || given.Tenants != nil || given.CA != nil {
 		return state.LevelAccess
 	}

@@ -75,6 +75,10 @@ type JWT struct {
 	// Claims holds the required claims whose value is a single string. In JSON they are members of `claims`.
 	Claims map[string]string `json:"-"`
 
+	// Keep the claim `email` although `email_verified` is false. Anybody may have entered such an address. Default:
+	// false.
+	TrustUnverifiedEmail bool `json:"trust_unverified_email,omitempty"`
+
 	// Request headers to set from claims, such as `X-User: sub`. The client's own values are removed.
 	Headers map[string]string `json:"headers,omitempty"`
 
@@ -230,6 +234,9 @@ func (j *JWT) check(r *http.Request) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !j.TrustUnverifiedEmail {
+		claims = withoutUnverifiedEmail(claims)
+	}
 	if claim := j.required.missing(claims); claim != "" {
 		return nil, &bearerError{http.StatusForbidden, "insufficient_scope", "the token lacks " + claim}
 	}
@@ -282,6 +289,7 @@ func (j *JWT) AdjustTraits(t *policy.Traits) {
 //	    header        <name> <claim>
 //	    cookie        <name>
 //	    leeway        <duration>
+//	    trust_unverified_email
 //	}
 //
 // claim and header can be repeated. A claim must have one of its values; scope and scp must have all.
@@ -304,5 +312,7 @@ func (j *JWT) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 			j.Leeway = cmp.Or(j.Leeway, noLeeway)
 			return err
 		},
+
+		"trust_unverified_email": options.Flag(&j.TrustUnverifiedEmail),
 	}, "claim", "header")
 }

@@ -40,8 +40,9 @@ func (o *OIDC) Findings(where policy.LintContext) lint.Findings {
 			Claims: o.Claims, ClaimValues: decodeClaims(o.ClaimValues), Place: placeOf(o.env, where),
 		}),
 		ClientID: o.ClientID, LoggedOut: o.LoggedOut, Params: o.Params,
-		WantsLogout: o.Logout != "" || o.LoggedOut != "",
-		Callback:    cmp.Or(o.Callback, defaultCallback), Logout: cmp.Or(o.Logout, defaultLogout),
+		MalformedMaxAge: o.Params["max_age"] != "" && assuranceOf(o.Params).MaxAge == nil,
+		WantsLogout:     o.Logout != "" || o.LoggedOut != "",
+		Callback:        cmp.Or(o.Callback, defaultCallback), Logout: cmp.Or(o.Logout, defaultLogout),
 	}.Findings()
 }
 

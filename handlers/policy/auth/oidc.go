@@ -55,7 +55,8 @@ type OIDC struct {
 	// Default: profile, email.
 	Scopes policy.StringList `json:"scopes,omitempty"`
 
-	// Additional parameters of the authorization request, such as `prompt: consent`.
+	// Additional parameters of the authorization request, such as `prompt: consent`. A session that does not meet
+	// `max_age` or `acr_values` needs a new login.
 	Params map[string]string `json:"params,omitempty"`
 
 	// Required claims, by name. A value is a string, a number, a boolean, or a list of which one must match. It must
@@ -65,6 +66,10 @@ type OIDC struct {
 
 	// Claims holds the required claims whose value is a single string. In JSON they are members of `claims`.
 	Claims map[string]string `json:"-"`
+
+	// Keep the claim `email` although `email_verified` is false. Anybody may have entered such an address. Default:
+	// false.
+	TrustUnverifiedEmail bool `json:"trust_unverified_email,omitempty"`
 
 	// Request headers to set from claims, such as `X-User: sub`. The client's own values are removed.
 	Headers map[string]string `json:"headers,omitempty"`
@@ -89,6 +94,7 @@ type OIDC struct {
 	level    int // see featureLevel
 	shared   issuerRef
 	provider *provider
+	demands  assurance
 }
 
 // minClientSecret is the minimum length of a client secret. A shorter one could be brute-forced from a cookie.
@@ -144,6 +150,7 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 			return fmt.Errorf("params: %s is reserved for this policy", name)
 		}
 	}
+	o.demands = assuranceOf(o.Params)
 	if len(o.Scopes) == 0 {
 		o.Scopes = policy.StringList{"profile", "email"}
 	}
@@ -268,10 +275,16 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 		return caddyhttp.Error(http.StatusServiceUnavailable, err)
 	}
 	if claims == nil {
-		return c.beginLogin(w, r)
+		return c.beginLogin(w, r, errors.New("nobody is logged in"))
+	}
+	if err := o.demands.check(claims); err != nil { // routes that demand less share the session
+		return c.beginLogin(w, r, err)
 	}
 	if err := jwt.CheckIssuer(claims, o.Issuer, o.Tenants); err != nil { // routes with other tenants share the session
 		return caddyhttp.Error(http.StatusForbidden, err)
+	}
+	if !o.TrustUnverifiedEmail {
+		claims = withoutUnverifiedEmail(claims)
 	}
 	if claim := o.required.missing(claims); claim != "" {
 		return caddyhttp.Error(http.StatusForbidden, errors.New("the user lacks "+claim))
@@ -307,6 +320,7 @@ func (o *OIDC) AdjustTraits(t *policy.Traits) {
 //	    logout        <path>
 //	    logged_out    <path|url>
 //	    cookie        <name>
+//	    trust_unverified_email
 //	}
 //
 // param, claim and header can be repeated. A claim must have one of its values; scope and scp must have all.
@@ -325,5 +339,7 @@ func (o *OIDC) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		"logout":        options.String(d, &o.Logout),
 		"logged_out":    options.String(d, &o.LoggedOut),
 		"cookie":        options.String(d, &o.Cookie),
+
+		"trust_unverified_email": options.Flag(&o.TrustUnverifiedEmail),
 	}, "param", "claim", "header")
 }

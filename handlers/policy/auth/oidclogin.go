@@ -2,6 +2,7 @@ package auth
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"crypto/subtle"
 	"errors"
@@ -105,10 +106,10 @@ func (c *client) config(redirect string) *oauth2.Config {
 	}
 }
 
-// beginLogin sends a browser to the provider.
-func (c *client) beginLogin(w http.ResponseWriter, r *http.Request) error {
+// beginLogin sends a browser to the provider. Other clients get 401 with the reason.
+func (c *client) beginLogin(w http.ResponseWriter, r *http.Request, reason error) error {
 	if r.Method != http.MethodGet || !strings.Contains(r.Header.Get("Accept"), "text/html") {
-		return caddyhttp.Error(http.StatusUnauthorized, errors.New("nobody is logged in"))
+		return caddyhttp.Error(http.StatusUnauthorized, reason)
 	}
 	config := c.config(origin(r) + c.Callback)
 	meta, err := c.provider.setEndpoint(r.Context(), config)
@@ -123,6 +124,7 @@ func (c *client) beginLogin(w http.ResponseWriter, r *http.Request) error {
 		Nonce:    rand.Text(),
 		Return:   originalURL(r).RequestURI(),
 		End:      time.Now().Add(loginTimeout),
+		Demands:  c.demands,
 	}
 	if !strings.HasPrefix(l.Return, "/") || len(l.Return) > maxReturn {
 		l.Return = "/"
@@ -149,13 +151,13 @@ func (c *client) finishLogin(w http.ResponseWriter, r *http.Request) error {
 		}
 		return unknownLogin(w, r)
 	}
+	if err := c.checkCallbackIssuer(r.Context(), query.Get("iss")); err != nil {
+		return caddyhttp.Error(http.StatusBadGateway, err)
+	}
 	if problem := query.Get("error"); problem != "" {
 		return caddyhttp.Error(http.StatusForbidden, fmt.Errorf(
 			"the provider rejected the login: %q %q", problem, query.Get("error_description"),
 		))
-	}
-	if issuer := query.Get("iss"); issuer != "" && !c.isIssuer(issuer) { // RFC 9207
-		return caddyhttp.Error(http.StatusBadGateway, fmt.Errorf("the callback is from another issuer, %q", issuer))
 	}
 	s, err := c.provider.exchange(r.Context(), c.config(origin(r)+c.Callback), query.Get("code"), l, c.Tenants)
 	if _, ok := errors.AsType[*jwt.InvalidError](err); ok {
@@ -163,6 +165,13 @@ func (c *client) finishLogin(w http.ResponseWriter, r *http.Request) error {
 	}
 	if err != nil {
 		return caddyhttp.Error(http.StatusBadGateway, fmt.Errorf("the code exchange failed: %w", err))
+	}
+	claims, err := s.claims()
+	if err != nil {
+		return caddyhttp.Error(http.StatusBadGateway, err)
+	}
+	if err := l.Demands.check(claims); err != nil { // the page would begin one login after another
+		return caddyhttp.Error(http.StatusForbidden, err)
 	}
 	if len(l.Return) <= maxPage {
 		s.Page = l.Return
@@ -172,6 +181,18 @@ func (c *client) finishLogin(w http.ResponseWriter, r *http.Request) error {
 	}
 	redirect(w, r, origin(r)+l.Return) // with the origin, //example.com stays a path
 	return nil
+}
+
+// checkCallbackIssuer checks the parameter iss of a callback. It is required if the provider advertises it (RFC 9207).
+func (c *client) checkCallbackIssuer(ctx context.Context, issuer string) error {
+	if issuer != "" && !c.isIssuer(issuer) {
+		return fmt.Errorf("the callback is from another issuer, %q", issuer)
+	}
+	meta, err := c.provider.discover(ctx)
+	if err == nil && issuer == "" && meta.SendsIssuer == true {
+		return errors.New("the callback lacks the parameter iss, which the provider advertises")
+	}
+	return err
 }
 
 // isIssuer reports whether issuer is the configured one, or that of an allowed tenant.

@@ -22,6 +22,8 @@ type login struct {
 	Verifier, Nonce string
 	Return          string // path and query of the page that was opened
 	End             time.Time
+	// Demands are those of the step that began the login. Another step may serve the callback.
+	Demands assurance `json:",omitzero"`
 }
 
 // loginMarker is a small cookie for the whole site that describes the cookie of a login. It lets other requests, which

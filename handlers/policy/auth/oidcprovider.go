@@ -52,6 +52,8 @@ type metadata struct {
 	Issuer      string   `json:"issuer"`
 	EndSession  string   `json:"end_session_endpoint"`
 	AuthMethods []string `json:"token_endpoint_auth_methods_supported"`
+	// SendsIssuer is not a bool, so that a value of another type does not fail discovery.
+	SendsIssuer any `json:"authorization_response_iss_parameter_supported"`
 }
 
 func (m *metadata) multiTenant() bool { return strings.Contains(m.Issuer, jwt.TenantPlaceholder) }

@@ -1,0 +1,54 @@
+package adminext
+
+import (
+	"encoding/json"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+)
+
+// login is a dgate_oidc handler in front of a [Site].
+type login struct {
+	Handler string
+	Claims  map[string]json.RawMessage
+}
+
+// loginBefore returns a dgate_oidc handler that every request passes before the dgate_admin handler that is being
+// provisioned, or nil. It only selects a warning: access depends on the identity of each request.
+func loginBefore(ctx caddy.Context, server *caddyhttp.Server) *login {
+	for _, routes := range enclosingRoutes(ctx, server) {
+		for _, route := range routes {
+			own := len(route.HandlersRaw) > 0 // see authenticates
+			if l := loginOf(route); l != nil && (own || len(route.MatcherSets) == 0) {
+				return l
+			}
+			if own {
+				break
+			}
+		}
+	}
+	return nil
+}
+
+// loginOf returns the first dgate_oidc handler of a route, unless dgate_admin precedes it.
+func loginOf(route caddyhttp.Route) *login {
+	for _, handler := range route.Handlers {
+		if m, ok := handler.(caddy.Module); ok && m.CaddyModule().ID.Name() == "dgate_oidc" {
+			var l login
+			if data, err := json.Marshal(handler); err == nil && json.Unmarshal(data, &l) == nil {
+				return &l
+			}
+		}
+	}
+	for _, raw := range route.HandlersRaw {
+		var l login
+		_ = json.Unmarshal(raw, &l) // Caddy reports invalid JSON
+		switch l.Handler {
+		case "dgate_oidc":
+			return &l
+		case "dgate_admin":
+			return nil
+		}
+	}
+	return nil
+}
