@@ -126,20 +126,21 @@ func TestProjectWriters(t *testing.T) {
 	}
 }
 
-// Each version reaches only one node. The other then reloads the files that it still has.
+// Each version reaches only one node. Another then reloads the files that it still has.
 func TestProjectInCluster(t *testing.T) {
 	t.Parallel()
 	rnd := seedtest.Rand(1, 2)
-	var nodes [2]*harness.Caddy
-	var files [2]*project
+	var nodes [3]*harness.Caddy
+	var files [3]*project
+	var peers []string
 	for i := range nodes {
 		nodes[i], files[i] = caddyWithProject(t)
+		peers = append(peers, nodes[i].Env()["RAFT_ADDR"])
 	}
 	for i, c := range nodes {
 		files[i].start(c, fmt.Sprintf(
-			"resources %s\ncluster {\nlisten {$RAFT_ADDR}\njoin %s %s\nexpect 2\nadvertise {$RAFT_ADDR}\nsecret %s\n}",
-			files[i].dir, nodes[0].Env()["RAFT_ADDR"], nodes[1].Env()["RAFT_ADDR"],
-			"a-secret-of-the-cluster-0123456789abcdef",
+			"resources %s\ncluster {\nlisten {$RAFT_ADDR}\njoin %s\nexpect 3\nadvertise {$RAFT_ADDR}\nsecret %s\n}",
+			files[i].dir, strings.Join(peers, " "), "a-secret-of-the-cluster-0123456789abcdef",
 		))
 	}
 	p := files[0]
@@ -150,9 +151,9 @@ func TestProjectInCluster(t *testing.T) {
 		p.must(harness.Await(func() error { return errors.Join(p.cli(c, "consumer create outsider"), reload(c)) }))
 	}
 	for step := range 4 {
-		objs, updated := changetest.RandomProject(rnd), step%2
+		objs, updated := changetest.RandomProject(rnd), step%3
 		files[updated].save("shop.yaml", changetest.ProjectFile(t, objs))
-		for _, c := range []*harness.Caddy{nodes[updated], nodes[1-updated]} {
+		for _, c := range []*harness.Caddy{nodes[updated], nodes[(updated+1)%3]} {
 			p.must(reload(c))
 			p.must(harness.Await(func() error { return hasMembers(c, objs) }))
 		}
