@@ -58,6 +58,7 @@ require (
 )
 
 require (
+	github.com/andybalholm/brotli v1.3.0
 	github.com/andybalholm/cascadia v1.3.5
 	github.com/getkin/kin-openapi v0.154.0
 	github.com/tidwall/gjson v1.21.3

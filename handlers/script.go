@@ -14,6 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/watch"
 )
@@ -150,6 +151,9 @@ func (h *Script) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 	if upload := request.GuardUpload(w, r, true); upload != nil {
 		w = upload
 		defer upload.End()
+	}
+	if httpmsg.AsksPart(r) { // responseModifier may need the whole response as well
+		next = request.Repeatable(r, next)
 	}
 	client := request.ClientIP(r)
 	err := h.site.Serve(w, r, client, &request.StateOf(r).Record, func(w http.ResponseWriter, r *http.Request) error {

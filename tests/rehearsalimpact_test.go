@@ -161,6 +161,7 @@ func TestRehearsalImpact(t *testing.T) {
 		"one more path":            {"route", "", "paths: ['/r/*', /s]", "", seenByNobody},
 		"a first response hook":    {"route", "", "modules: [logs]", browser, seenByNobody},
 		"a hook that reads a body": {"route", "", "modules: [reads]", browser, seenByNobody},
+		"that hook, for HEAD":      {"route", "", "modules: [reads]", "HEAD /r/1", notDecided},
 		"a step on a stream":       {"route", "", "use: [module: logs]", "GET /r/events", seenByNobody},
 		"the order of URLs": {
 			"service", "urls: ['$UP/a', '$UP/b']", "urls: ['$UP/b', '$UP/a']", "", seenByNobody,

@@ -276,7 +276,7 @@ declare namespace DGate {
 			/** How long a browser may cache a preflight response. Default: the browser's, usually 5 s. */
 			max_age?: string | number;
 		};
-		/** Filters requests by client IP address, as Caddy determines it with trusted_proxies and trusted_proxies_strict. Rejected clients get 403. */
+		/** Filters requests by client IP address, as Caddy determines it with trusted_proxies and trusted_proxies_strict. Rejected clients get 403. HTTP/3 early data gets 425, because its address is not verified yet. */
 		"ip": {
 			/** Allowed IP addresses and CIDR ranges, such as 192.0.2.7 and 10.0.0.0/8. Default: all. */
 			allow?: string | string[];
@@ -704,7 +704,7 @@ declare namespace DGate {
 		readonly transferEncoding: string[];
 		/** The body as text. Reading blocks until it has arrived. Can be set. */
 		body: any;
-		/** The whole body, decompressed. It can be read again and is still sent to the client. */
+		/** The whole body, decompressed. It can be read again and is still sent to the client. If the module exports `bodies`, such as `["text/html"]`, other media types throw. */
 		readBody(): Promise<ArrayBuffer>;
 		/** The body as JSON; {} if there is no body, as in a 204. Numbers that the script does not change, such as 64-bit ids, keep their digits when they are written again. */
 		readJson(): Promise<any>;

@@ -86,9 +86,12 @@ func (g *Gateway) forwardWithHooks(
 	if err != nil || prepared.Responded {
 		return err
 	}
-	x.Hooks, x.Readable, x.Get, x.OwnPath = hooks, prepared.Modifies, prepared.Get, x.OwnPath || prepared.Path
+	x.Hooks, x.Readable, x.OwnPath = hooks, prepared.Reads, x.OwnPath || prepared.Path
 	if prepared.Host {
 		x.Host = r.Host
+	}
+	if hooks.MayRepeat() {
+		hooks.RepeatWith(func(w http.ResponseWriter, r *http.Request) error { return x.Again().Forward(w, r, fw) })
 	}
 	return hooks.AfterProxy(g.forward(w, r, p, x, fw))
 }

@@ -3,6 +3,9 @@ package hook
 import (
 	"bytes"
 	"slices"
+	"strings"
+
+	"github.com/andybalholm/brotli"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
@@ -28,13 +31,29 @@ func decode(raw []byte, encodings []string, limit int64, bodies *js.Bodies) ([]b
 }
 
 // decode calls [decode], and charges the decoded bytes to the running hook's memory budget.
-func (f *frame) decode(raw []byte, encodings []string, limit int64) (data []byte, err error) {
+func (f *frame) decode(raw []byte, encodings []string, limit int64) ([]byte, error) {
 	if len(encodings) == 0 {
 		return raw, nil
 	}
+	return f.decoding(func(bodies *js.Bodies) ([]byte, error) { return decode(raw, encodings, limit, bodies) })
+}
+
+// decodeResponse is decode for an upstream's body. It also knows Brotli, so that the Accept-Encoding of browsers can be
+// forwarded as it is.
+func (f *frame) decodeResponse(raw []byte, encodings []string, limit int64) ([]byte, error) {
+	if len(raw) == 0 || len(encodings) != 1 || !strings.EqualFold(encodings[0], "br") {
+		return f.decode(raw, encodings, limit)
+	}
+	return f.decoding(func(bodies *js.Bodies) ([]byte, error) {
+		return readAll(bodies.Reader(brotli.NewReader(bytes.NewReader(raw))), -1, limit)
+	})
+}
+
+// decoding runs a decoder while the script waits.
+func (f *frame) decoding(run func(*js.Bodies) ([]byte, error)) (data []byte, err error) {
 	bodies := f.vm.Bodies()
 	f.vm.Blocking(func() {
-		data, err = decode(raw, encodings, limit, bodies)
+		data, err = run(bodies)
 		// Only a limited number of scripts may process large bodies at once, each holding a slot. vm.Blocking has
 		// released this script's slot. bodies.Add(0) reacquires one before the script resumes, without charging memory.
 		bodies.Add(0)

@@ -41,8 +41,8 @@ func upstream(w http.ResponseWriter, r *http.Request) {
 	case "/bomb":
 		w.Header().Set("Content-Encoding", "gzip")
 		_, _ = w.Write(gzipped(string(make([]byte, 1<<20))))
-	case "/br":
-		w.Header().Set("Content-Encoding", "br")
+	case "/compress":
+		w.Header().Set("Content-Encoding", "compress")
 		_, _ = io.WriteString(w, "x")
 	case "/503":
 		w.WriteHeader(503)
@@ -308,9 +308,9 @@ func TestResponseModifier(t *testing.T) {
 			want: answer{500, ""},
 		},
 		"an unknown encoding": {
-			path: "/br",
+			path: "/compress",
 			code: `await u.readBody()`,
-			err:  `Error: read the upstream's body: its content-encoding is "br", expected gzip, deflate, zstd or identity`,
+			err:  `Error: read the upstream's body: its content-encoding is "compress", expected gzip, deflate, zstd or identity`,
 			want: answer{500, ""},
 		},
 		"over the limit": {
@@ -537,7 +537,10 @@ func TestLateBody(t *testing.T) {
 				js.Limits{},
 			)
 			resp := &http.Response{StatusCode: 200, Header: http.Header{}}
-			run := newScope(httptest.NewRecorder(), get()).StartResponseModifier(borrow(t, pool), resp)
+			run := newScope(
+				httptest.NewRecorder(),
+				get(),
+			).StartResponseModifier(borrow(t, pool), resp, hook.BodyTypes{}, nil)
 			if run.Done() != tt.done || run.WantsBody() != tt.wants {
 				t.Errorf("done %v, wants body %v", run.Done(), run.WantsBody())
 			}

@@ -21,10 +21,11 @@ type ResponseRun struct {
 }
 
 // StartResponseModifier runs the responseModifier hook until it settles or has to wait, for example for the body or a
-// fetch. The caller must call Finish or Abandon on the result.
-func (s *Scope) StartResponseModifier(vm *js.VM, resp *http.Response) *ResponseRun {
+// fetch. The caller must call Finish or Abandon on the result. rp is nil if the request asks for a whole response.
+func (s *Scope) StartResponseModifier(vm *js.VM, resp *http.Response, types BodyTypes, rp *Repeater) *ResponseRun {
 	f := s.bind(vm)
-	up := newUpstream(resp, s.info.MaxBody)
+	up := newUpstream(resp, s.info.MaxBody, types)
+	up.part = newPartial(f, up, rp)
 	f.up, f.hook = up, ResponseModifier
 	f.upstreamObj, f.upstreamHeaders = nil, nil
 	ctx := f.enter(s.info.Late)
@@ -85,6 +86,7 @@ func (r *ResponseRun) deliver(body []byte, err error) {
 
 // Abandon cancels the hook when there is no longer a response to modify. Call it instead of Finish.
 func (r *ResponseRun) Abandon() {
+	r.up.part.end()
 	_ = r.f.end(r.run, nil)
 	r.f.late.answered()
 	r.f.up = nil
@@ -102,6 +104,10 @@ func (r *ResponseRun) Finish() error {
 	if err == nil && f.bagged() {
 		err = r.run.Do(func() error { f.closeBags(); return nil })
 	}
+	if err == nil && r.up.part != nil && !f.s.wrote {
+		err = r.run.Do(func() error { f.vm.Must(r.up.part.settle()); return nil })
+	}
+	r.up.part.end()
 	err = f.end(r.run, err)
 	f.late.answered()
 	f.up = nil

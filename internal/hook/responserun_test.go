@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
@@ -41,7 +42,10 @@ func TestWaitForWantingTheBody(t *testing.T) {
 			pool := newPool(t, `const pause = () => new Promise((r) => setTimeout(r, 1))
 				export async function responseModifier(ctx, u) {`+tt.code+`}`, js.Limits{})
 			resp := &http.Response{StatusCode: 200, Header: http.Header{}}
-			run := newScope(httptest.NewRecorder(), get()).StartResponseModifier(borrow(t, pool), resp)
+			run := newScope(
+				httptest.NewRecorder(),
+				get(),
+			).StartResponseModifier(borrow(t, pool), resp, hook.BodyTypes{}, nil)
 			run.Wait()
 			if run.WantsBody() != tt.wants {
 				t.Errorf("wants body %v", run.WantsBody())
@@ -67,7 +71,7 @@ func TestAbandon(t *testing.T) {
 	vm := borrow(t, pool)
 	for range 2 {
 		run := newScope(httptest.NewRecorder(), get()).StartResponseModifier(
-			vm, &http.Response{StatusCode: 200, Header: http.Header{}},
+			vm, &http.Response{StatusCode: 200, Header: http.Header{}}, hook.BodyTypes{}, nil,
 		)
 		if !run.WantsBody() {
 			t.Fatal("the hook does not wait")
@@ -91,7 +95,7 @@ func TestArrivedBody(t *testing.T) {
 	resp := &http.Response{
 		StatusCode: 200, Header: http.Header{}, Body: whole{io.NopCloser(strings.NewReader(`{"a":1}`))},
 	}
-	run := newScope(httptest.NewRecorder(), get()).StartResponseModifier(borrow(t, pool), resp)
+	run := newScope(httptest.NewRecorder(), get()).StartResponseModifier(borrow(t, pool), resp, hook.BodyTypes{}, nil)
 	if !run.Done() {
 		t.Error("the hook waits")
 	}

@@ -67,12 +67,6 @@ func (s *Scope) ErrorHandler(vm *js.VM, cause error) (answered bool, err error) 
 	return s.settle(0), nil
 }
 
-// ResponseModifier runs the responseModifier hook, which modifies resp in place. After an error, resp.Body must still
-// be closed.
-func (s *Scope) ResponseModifier(vm *js.VM, resp *http.Response) error {
-	return s.StartResponseModifier(vm, resp).Finish()
-}
-
 // settle sends an empty response if the script has not responded. It uses the status that the script set, or else the
 // fallback status. If both are 0, it sends nothing. It reports whether the request now has a response.
 func (s *Scope) settle(fallback int) (answered bool) {

@@ -238,7 +238,7 @@ declare namespace DGate {
 		readonly transferEncoding: string[];
 		/** The body as text. Reading blocks until it has arrived. Can be set. */
 		body: any;
-		/** The whole body, decompressed. It can be read again and is still sent to the client. */
+		/** The whole body, decompressed. It can be read again and is still sent to the client. If the module exports `bodies`, such as `["text/html"]`, other media types throw. */
 		readBody(): Promise<ArrayBuffer>;
 		/** The body as JSON; {} if there is no body, as in a 204. Numbers that the script does not change, such as 64-bit ids, keep their digits when they are written again. */
 		readJson(): Promise<any>;

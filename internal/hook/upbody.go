@@ -25,6 +25,10 @@ type upstream struct {
 	keep     func(http.Header) // see ResponseRun.Keep; may be nil
 	limit    int64
 
+	types       BodyTypes
+	contentType string   // of the whole body, or "" if it is unknown
+	part        *partial // nil if the response is whole
+
 	load    *load        // the result of reading src; nil until a script needs the body
 	waiters []func()     // called on the VM's event loop once the body is loaded
 	deliver func(func()) // resumes the hook that is waiting for Deliver
@@ -43,9 +47,9 @@ type load struct {
 	err  error
 }
 
-func newUpstream(resp *http.Response, limit int64) *upstream {
+func newUpstream(resp *http.Response, limit int64, types BodyTypes) *upstream {
 	return &upstream{
-		resp: resp, src: resp.Body, limit: limit,
+		resp: resp, src: resp.Body, limit: limit, types: types, contentType: resp.Header.Get("Content-Type"),
 		status: resp.StatusCode, facts: bodyHeadersOf(resp.Header), encoding: resp.Header["Content-Encoding"],
 	}
 }
@@ -106,8 +110,28 @@ func (l *load) read(src io.Reader, size, limit int64) {
 	close(l.done)
 }
 
+// beforeRead prepares for a script that reads the body. It throws if the module has declared other types.
+func (up *upstream) beforeRead(f *frame) {
+	if up.wrote {
+		return
+	}
+	if up.types.Declared != nil {
+		up.part.describe()
+	}
+	if !up.types.allows(up.contentType) {
+		f.vm.ThrowType(
+			"cannot read a body of type %q: add the type to the module's export bodies, or check Content-Type first",
+			mediaType(up.contentType),
+		)
+	}
+	if up.part != nil {
+		up.part.mask()
+	}
+}
+
 // read returns a promise that resolves to the result of calling convert on the decoded response body.
 func (up *upstream) read(f *frame, convert func([]byte) (goja.Value, error)) goja.Value {
+	up.beforeRead(f)
 	promise, resolve, reject := f.vm.NewPromise()
 	complete := func() {
 		data, err := up.content(f)
@@ -156,6 +180,7 @@ func (up *upstream) wake() {
 // readNow is the synchronous form of read: it blocks the script until the response body has arrived, and returns the
 // decoded body. It throws on failure.
 func (up *upstream) readNow(f *frame) []byte {
+	up.beforeRead(f)
 	if !up.loaded() {
 		if up.src == nil {
 			f.vm.ThrowType("the body has not arrived yet: use await upstream.readBody()")
@@ -185,16 +210,27 @@ func (up *upstream) content(f *frame) ([]byte, error) {
 	switch {
 	case up.wrote:
 		return up.written, nil
-	case !bodyAllowed(up.status): // in particular, do not read the upgraded connection of a 101 response
+	case !bodyAllowed(up.status) && up.load == nil: // in particular, the upgraded connection of a 101 is never read
 		return nil, nil
 	case errors.Is(up.load.err, errLimit):
 		return nil, tooLarge("upstream", up.limit)
 	case up.load.err != nil:
 		return nil, &brokenBodyError{up.load.err}
-	case up.plain:
+	}
+	return up.decodeBody(f, up.load.raw)
+}
+
+// decodeBody returns the upstream's whole body, decoded. raw is the body of its response, which may be partial.
+func (up *upstream) decodeBody(f *frame, raw []byte) (_ []byte, err error) {
+	if up.plain {
 		return up.decoded, nil
 	}
-	data, err := f.decode(up.load.raw, up.encoding, up.limit)
+	if up.part != nil {
+		if raw, err = up.part.body(raw); err != nil {
+			return nil, err
+		}
+	}
+	data, err := f.decodeResponse(raw, up.encoding, up.limit)
 	switch {
 	case errors.Is(err, errLimit):
 		return nil, tooLarge("upstream", up.limit)
@@ -205,12 +241,18 @@ func (up *upstream) content(f *frame) ([]byte, error) {
 	return data, nil
 }
 
+// write replaces the body for a script, and keeps the other headers of the whole response.
+func (up *upstream) write(data []byte) {
+	up.part.describe()
+	up.replace(data)
+}
+
 // replace makes data the response body, and updates the headers. If the final status allows no body, finish discards
 // data.
 func (up *upstream) replace(data []byte) {
 	resp := up.resp
 	up.written, up.wrote = data, true
-	if up.plain { // free the original, so that a slow client does not keep both bodies in memory
+	if up.plain && up.part == nil { // free the original, so that a slow client does not keep both bodies in memory
 		up.load.raw, up.decoded = nil, nil
 	}
 	resp.ContentLength = int64(len(data))
@@ -230,7 +272,7 @@ func (up *upstream) finish() {
 		up.wrote = false // there is no body to replace
 	}
 	if up.wrote {
-		if head && up.load != nil {
+		if head && up.load != nil && up.part == nil {
 			// The script read the empty body of a HEAD response, so its replacement may differ in length from the one
 			// that it would produce for a GET. Omit Content-Length rather than send a wrong value.
 			resp.ContentLength = -1

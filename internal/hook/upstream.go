@@ -43,6 +43,9 @@ func (v *upstreamView) Get(key string) goja.Value {
 	case "headers":
 		if f.upstreamHeaders == nil {
 			f.upstreamHeaders = new(headers.View)
+			if up.part != nil {
+				f.upstreamHeaders.Watcher = up.part
+			}
 		}
 		return f.upstreamHeaders.Open(f.vm, f, resp.Header)
 	case "statusCode":
@@ -59,6 +62,7 @@ func (v *upstreamView) Get(key string) goja.Value {
 	case "uncompressed":
 		return c.rt.ToValue(resp.Uncompressed)
 	case "contentLength":
+		up.part.describe()
 		return c.rt.ToValue(resp.ContentLength)
 	case "transferEncoding":
 		return native.Strings(c.vm, resp.TransferEncoding)
@@ -77,7 +81,7 @@ func (v *upstreamView) Set(key string, val goja.Value) bool {
 	case "statusCode":
 		up.setStatus(f.statusArg("upstream.statusCode", val))
 	case "body":
-		up.replace(f.bytes("upstream.body", val))
+		up.write(f.bytes("upstream.body", val))
 	default:
 		f.vm.ThrowType("upstream.%s cannot be set; statusCode and body can, and headers.set(name, value)", key)
 	}
@@ -133,13 +137,13 @@ var upstreamMethods = map[string]method{
 	}},
 	"writeBody": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
-		f.answer().replace(f.bytes("writeBody", call.Argument(0)))
+		f.answer().write(f.bytes("writeBody", call.Argument(0)))
 		return f.upstream()
 	}},
 	"writeJson": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
 		up := f.answer()
-		up.replace(f.json("writeJson", call.Argument(0)))
+		up.write(f.json("writeJson", call.Argument(0)))
 		up.resp.Header["Content-Type"] = []string{"application/json"}
 		return f.upstream()
 	}},

@@ -1,17 +1,29 @@
 package httpmsg
 
 import (
+	"cmp"
 	"net/http"
 	"strconv"
 	"strings"
 )
 
-// AcceptReadable limits Accept-Encoding to a content coding that responseModifier can read.
+// AcceptReadable removes the content codings that responseModifier cannot read from Accept-Encoding. Usually there are
+// none, and the header, which may be signed, stays as it is.
 func AcceptReadable(h http.Header) {
-	if AcceptsGzip(h) {
-		h["Accept-Encoding"] = []string{"gzip"}
-	} else {
-		h["Accept-Encoding"] = []string{"identity"}
+	kept, removed := make([]string, 0, 8), false
+	for _, line := range h["Accept-Encoding"] {
+		for item := range strings.SplitSeq(line, ",") {
+			coding, _, _ := strings.Cut(item, ";")
+			switch strings.ToLower(strings.TrimSpace(coding)) {
+			case "gzip", "x-gzip", "deflate", "br", "zstd", "identity":
+				kept = append(kept, strings.TrimSpace(item))
+			default:
+				removed = true
+			}
+		}
+	}
+	if removed {
+		h["Accept-Encoding"] = []string{cmp.Or(strings.Join(kept, ", "), "identity")}
 	}
 }
 

@@ -32,9 +32,9 @@ type Program struct {
 	entry     string
 	entryFile string
 	mask      uint32
-	firstRun  bool          // true until Engine.tryVM has run the top-level code to set mask, warnings and data
-	warnings  lint.Findings // warnings about how the module defines its hooks
-	data      []byte        // JSON of the export that Options.Data names, or nil
+	firstRun  bool              // true until Engine.tryVM has run the top-level code to set mask, warnings and data
+	warnings  lint.Findings     // warnings about how the module defines its hooks
+	data      map[string][]byte // JSON of the exports that Options.Data names
 	regexes   *sharedRegexes
 	english   *sync.Once // warns once that Intl lacks a locale
 	warned    *sync.Map  // the messages that WarnOnce has logged
@@ -43,9 +43,9 @@ type Program struct {
 // Has reports whether the program defines the hook at the given index of Options.Hooks.
 func (p *Program) Has(hook int) bool { return p.mask&(1<<hook) != 0 }
 
-// Data returns the JSON encoding of the export named by Options.Data, or nil if the export is missing or is a function.
+// Data returns the JSON encoding of an export named by Options.Data, or nil if the export is missing or is a function.
 // A value that cannot be serialized yields null.
-func (p *Program) Data() []byte { return p.data }
+func (p *Program) Data(name string) []byte { return p.data[name] }
 
 // Imports reports whether the entry module imports the named module, directly or indirectly.
 func (p *Program) Imports(module string) bool { return p.Imported[module] }
@@ -134,6 +134,9 @@ func (e *Engine) tryVM(ctx context.Context, p *Program, lim Limits, entry Source
 		if fn != nil {
 			p.mask |= 1 << i
 		}
+	}
+	if e.checkData != nil {
+		p.warnings = append(p.warnings, e.checkData(p)...)
 	}
 	return vm, nil
 }

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/compiler"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
 // Module is a host module: one that is implemented in Go and that scripts import by name, such as "dgate/http".
@@ -46,8 +47,10 @@ type Options struct {
 	// Lenient lists the hooks that are ignored if their value is not a function. For other hooks, such a value is an
 	// error.
 	Lenient []string
-	// Data names an export of the entry module that holds data instead of a hook; see Program.Data.
-	Data string
+	// Data names the exports of the entry module that hold data instead of a hook; see Program.Data.
+	Data []string
+	// CheckData returns warnings about those exports. It may be nil.
+	CheckData func(*Program) lint.Findings
 	// Modules are the host modules.
 	Modules []Module
 	// Globals are created when a script first uses them.
@@ -66,13 +69,14 @@ type Options struct {
 // Engine compiles modules and runs them. There is one per process. An Engine
 // needs no closing: its watchdog ends by itself when no script is running.
 type Engine struct {
-	hooks   []hookName
-	data    string
-	modules map[string]*Module
-	globals map[string]*Export
-	env     func(context.Context) map[string]string
-	failed  func(hook string, kind Kind)
-	replays bool
+	hooks     []hookName
+	data      []string
+	checkData func(*Program) lint.Findings
+	modules   map[string]*Module
+	globals   map[string]*Export
+	env       func(context.Context) map[string]string
+	failed    func(hook string, kind Kind)
+	replays   bool
 
 	compilerOptions compiler.Options
 
@@ -119,14 +123,15 @@ func NewEngine(o Options) *Engine {
 		panic("js: more than 32 hooks")
 	}
 	e := &Engine{
-		data:    o.Data,
-		modules: make(map[string]*Module, len(o.Modules)),
-		globals: make(map[string]*Export, len(o.Globals)+len(builtinGlobals)),
-		env:     o.Env,
-		failed:  o.Failed,
-		replays: o.Replays,
-		turns:   semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
-		cache:   otter.Must(&otter.Options[[32]byte, *Program]{}),
+		data:      o.Data,
+		checkData: o.CheckData,
+		modules:   make(map[string]*Module, len(o.Modules)),
+		globals:   make(map[string]*Export, len(o.Globals)+len(builtinGlobals)),
+		env:       o.Env,
+		failed:    o.Failed,
+		replays:   o.Replays,
+		turns:     semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0))),
+		cache:     otter.Must(&otter.Options[[32]byte, *Program]{}),
 	}
 	e.compilerOptions = compiler.Options{Data: o.Data, Host: map[string]compiler.HostModule{}}
 	e.compilerOptions.HasGlobal = func(name string) bool {

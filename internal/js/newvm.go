@@ -52,8 +52,13 @@ func (vm *VM) load(ctx context.Context) error {
 			r.fail(r.err)
 		}
 	}
-	if r.err == nil && vm.prog.firstRun && vm.engine.data != "" {
-		vm.data = b.data(r)
+	if r.err == nil && vm.prog.firstRun {
+		vm.data = map[string][]byte{}
+		for _, name := range vm.engine.data {
+			if r.err == nil {
+				vm.data[name] = b.data(r, name)
+			}
+		}
 	}
 	if r.err == nil {
 		if vm.abandoned = vm.loop.outstanding(); vm.abandoned {
@@ -144,11 +149,11 @@ func (b *bundleArg) touched() bool {
 	return v != nil && v.ToBoolean()
 }
 
-// data serializes the export that [Program.Data] returns. This may run the script's toJSON methods, which can cause r
+// data serializes an export that [Program.Data] returns. This may run the script's toJSON methods, which can cause r
 // to fail.
-func (b *bundleArg) data(r *Run) (data []byte) {
+func (b *bundleArg) data(r *Run, name string) (data []byte) {
 	_ = r.Do(func() error {
-		v, _ := b.find(b.vm.engine.data)
+		v, _ := b.find(name)
 		if v == nil {
 			return nil
 		}

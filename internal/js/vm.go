@@ -49,13 +49,13 @@ type VM struct {
 	typed     bool // capTypedArrays has run
 	uses      int
 	idleSince time.Time
-	exceeded  string      // describes the regular expression limit that caused the interrupt, or ""
-	halt      atomic.Bool // whether the script was interrupted; read by checkpoint
-	data      []byte      // set by a program's first run; see Program.Data
-	abandoned bool        // the module's top-level code ended with timers or operations pending
-	dead      bool        // interrupted, overflowed or panicked: must not run again
-	retired   bool        // a call left work unfinished, so the pool must discard the VM
-	warning   string      // a warning about unfinished work, which the pool logs
+	exceeded  string            // describes the regular expression limit that caused the interrupt, or ""
+	halt      atomic.Bool       // whether the script was interrupted; read by checkpoint
+	data      map[string][]byte // set by a program's first run; see Program.Data
+	abandoned bool              // the module's top-level code ended with timers or operations pending
+	dead      bool              // interrupted, overflowed or panicked: must not run again
+	retired   bool              // a call left work unfinished, so the pool must discard the VM
+	warning   string            // a warning about unfinished work, which the pool logs
 }
 
 // scriptMemory groups the VM fields that refer to the goja runtime. These fields keep all of the script's memory alive.

@@ -21,6 +21,9 @@ var (
 	WorkersDifference = define("workers-difference",
 		"The code relies on a feature of Cloudflare Workers that is missing or behaves differently.",
 		"Use the alternative in the message.")
+	InvalidBodies = define("invalid-bodies",
+		"The export `bodies` is not a list of media types, so it has no effect.",
+		"Write it as in `export const bodies = [\"text/html\"]`, or rename it.")
 	TopLevelWork = define("top-level-work",
 		"Top-level code sets a timer or starts asynchronous work, which is canceled once the module has loaded.",
 		"Move it into a hook.")

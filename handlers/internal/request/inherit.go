@@ -22,6 +22,18 @@ func ResetRouteGroups(r *http.Request, names []string) {
 	}
 }
 
+// Repeatable returns a handler that can be given r several times. Caddy would skip the handle blocks and rewrites that
+// have matched before.
+func Repeatable(r *http.Request, next caddyhttp.Handler) caddyhttp.Handler {
+	matched, _ := r.Context().Value(routeGroupsKey).(map[string]struct{})
+	before := maps.Clone(matched)
+	return caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
+		clear(matched)
+		maps.Copy(matched, before)
+		return next.ServeHTTP(w, r)
+	})
+}
+
 // inherit gives a newly prepared request what earlier handlers have recorded about the client's.
 func inherit(r, client *http.Request) {
 	from, ctx := client.Context(), r.Context()

@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
-	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
@@ -186,10 +186,9 @@ func clientParts(live, next *outcome) (names []string) {
 func upstreamParts(live, next *outcome) (names []string) {
 	if live.head != nil && next.head != nil {
 		adapted := live.head.Clone(live.head.Context())
-		added := script.Needs{
-			Readable: next.needs.Readable && !live.needs.Readable, Whole: next.needs.Whole && !live.needs.Whole,
+		if next.needs.Readable && !live.needs.Readable {
+			httpmsg.AcceptReadable(adapted.Header)
 		}
-		added.Apply(adapted)
 		sent := headParts(next.head)
 		unexplained := headParts(adapted).differing(sent)
 		names = slices.DeleteFunc(headParts(live.head).differing(sent), func(name string) bool {

@@ -28,6 +28,10 @@ type replayProxy struct {
 
 // Forward implements [upstream.Forwarder].
 func (p *replayProxy) Forward(w http.ResponseWriter, r *http.Request) error {
+	if first := p.outcome.head; first != nil && httpmsg.AsksPart(first) {
+		p.run.Undecided("a hook needs the whole response, but the client sent HEAD, a range or a condition")
+		return errStopped
+	}
 	x := upstream.ExchangeFrom(r.Context())
 	p.outcome.upstream = strings.Join(x.Upstreams(), ", ")
 	attempt := r.WithContext(r.Context())

@@ -4,10 +4,12 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 )
 
 // responseForm describes which part of a response a request asks for, and in which encodings. A route whose hooks
-// read responses asks for the full response in an encoding that they can decode. That difference matters only if it
+// read responses asks for an encoding that they can decode. That difference matters only if it
 // would have changed the upstream's response.
 type responseForm struct {
 	head     bool // without the body
@@ -15,14 +17,9 @@ type responseForm struct {
 	encoding string
 }
 
-// partialHeaders are the headers of range requests and conditional requests.
-var partialHeaders = [...]string{
-	"Range", "If-Range", "If-None-Match", "If-Modified-Since", "If-Match", "If-Unmodified-Since",
-}
-
 func formOf(r *http.Request) responseForm {
 	form := responseForm{head: r.Method == http.MethodHead, encoding: strings.Join(r.Header["Accept-Encoding"], ",")}
-	for _, name := range partialHeaders {
+	for _, name := range httpmsg.PartialHeaders {
 		form.parts = append(form.parts, r.Header.Get(name))
 	}
 	return form

@@ -67,7 +67,7 @@ func (c *comparison) sameBodySteps(live, next *outcome) bool {
 		return ok && (spec.Traits.Phase == policy.PhaseAny || spec.Traits.ReportsUsage)
 	}
 	return reflect.DeepEqual(steps(c.live.Match, mayEdit), steps(c.next.Match, mayEdit)) &&
-		(!live.stepNeeds.Whole && !next.stepNeeds.Whole || c.sameResponsePath(next))
+		(!live.stepNeeds.Body && !next.stepNeeds.Body || c.sameResponsePath(next))
 }
 
 // sameCaching reports whether two routes have the same caches, with the same steps behind them. A step that moves from

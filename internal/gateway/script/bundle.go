@@ -70,7 +70,7 @@ type program struct {
 	limits js.Limits
 	env    string
 	stats  *moduleStats
-	whole  bool // it must not get partial responses
+	bodies hook.BodyTypes
 	late   bool // there may be something to do after the hooks
 }
 
@@ -109,7 +109,7 @@ func (c *Bundle) load(ctx context.Context) (*program, error) {
 		}
 	}
 	u := &program{
-		prog: prog, limits: limits, env: env, stats: c.stats, whole: needsWhole(prog, c.Modules),
+		prog: prog, limits: limits, env: env, stats: c.stats, bodies: bodyTypes(prog, c.Modules),
 		late:  waitsUntil(c.Modules),
 		pools: newPools(func() *js.Pool { return c.runtime.Engine.NewPool(prog, limits, c.runtime.logger(c.name())) }),
 	}

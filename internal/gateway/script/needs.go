@@ -2,16 +2,12 @@ package script
 
 import (
 	"context"
-	"net/http"
-
-	"github.com/dgate-io/caddy-dgate/internal/hook"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 )
 
 // Needs is what hooks require of an upstream's response.
 type Needs struct {
 	Readable bool // a content coding that they can decode
-	Whole    bool // the whole body
+	Body     bool // they may read or replace the body
 }
 
 // Add includes the needs of a bundle, which may be nil. One that does not compile has none.
@@ -20,16 +16,7 @@ func (n *Needs) Add(ctx context.Context, b *Bundle) {
 		return
 	}
 	if u, err := b.load(ctx); err == nil {
-		n.Readable, n.Whole = n.Readable || u.prog.Has(hook.ResponseModifier), n.Whole || u.whole
-	}
-}
-
-// Apply changes an upstream request as the gateway does for such hooks.
-func (n *Needs) Apply(r *http.Request) {
-	if n.Readable {
-		httpmsg.AcceptReadable(r.Header)
-	}
-	if n.Whole && askWhole(r) {
-		r.Method = http.MethodGet
+		n.Readable = n.Readable || u.reads()
+		n.Body = n.Body || u.bodies.Mentioned || len(u.bodies.Declared) > 0
 	}
 }

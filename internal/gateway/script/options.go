@@ -22,7 +22,7 @@ type SchemaError struct{ error }
 // FillOptions adds the defaults of the JSON Schema that a module exports as `options`, if it does, and
 // compares the options with it. The error joins field errors about "data", or is a schemaError.
 func FillOptions(prog *js.Program, options json.RawMessage) (json.RawMessage, error) {
-	schema := prog.Data()
+	schema := prog.Data("options")
 	if schema == nil {
 		return options, nil
 	}

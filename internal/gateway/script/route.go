@@ -39,8 +39,7 @@ func (s *Runner) Respond() error {
 type Prepared struct {
 	Responded  bool // a hook has responded, so nothing is to be proxied
 	Path, Host bool // a hook has changed them
-	Modifies   bool // there is a responseModifier
-	Get        bool // it needs the body of the response to HEAD
+	Reads      bool // responseModifier may read the body
 }
 
 // BeforeProxy runs fetchUpstream, whose URL it passes to redirect, and requestModifier.
@@ -69,13 +68,12 @@ func (s *Runner) BeforeProxy(redirect func(*url.URL) error) (Prepared, error) {
 			s.preset = append(s.preset, name)
 		}
 	}
-	p := Prepared{Path: s.scope.PathChanged(), Host: s.scope.HostChanged(), Modifies: s.prog.Has(hook.ResponseModifier)}
-	if p.Modifies || s.prog.Has(hook.ErrorHandler) {
+	p := Prepared{Path: s.scope.PathChanged(), Host: s.scope.HostChanged(), Reads: s.reads()}
+	modifies := s.prog.Has(hook.ResponseModifier)
+	if modifies || s.prog.Has(hook.ErrorHandler) {
 		s.scope.PassBody()
 	}
-	if p.Modifies {
-		p.Get = s.whole && askWhole(s.r)
-	} else {
+	if !modifies {
 		s.release()
 	}
 	return p, nil
@@ -90,7 +88,9 @@ func (s *Runner) ModifyResponse(res *http.Response) error {
 	if !s.prog.Has(hook.ResponseModifier) {
 		return nil
 	}
-	s.modifyErr = s.run(hook.ResponseModifier, func(vm *js.VM) error { return s.scope.ResponseModifier(vm, res) })
+	s.modifyErr = s.run(hook.ResponseModifier, func(vm *js.VM) error {
+		return s.scope.StartResponseModifier(vm, res, s.bodies, s.repeater).Finish()
+	})
 	if s.modifyErr == nil {
 		s.release() // sending the body needs no VM
 	}

@@ -39,8 +39,9 @@ type Runner struct {
 
 	failures []failure // not yet logged
 
-	preset    []string // the response headers that scripts have set before the proxy
-	modifyErr error    // of responseModifier, in the proxy
+	repeater  *hook.Repeater // nil unless MayRepeat
+	preset    []string       // the response headers that scripts have set before the proxy
+	modifyErr error          // of responseModifier, in the proxy
 }
 
 // newRunner prepares a program for a request. The caller must call Finish.

@@ -33,7 +33,7 @@ type Runtime struct {
 // NewRuntime returns a runtime on a new engine. Configure must be called before it is used.
 func NewRuntime(engine js.Options) *Runtime {
 	engine = hook.WithHooks(engine)
-	engine.Data = "options"
+	engine.Data, engine.CheckData = []string{"options", "bodies"}, checkBodies
 	return &Runtime{Engine: js.NewEngine(engine), modules: modules{byName: map[telemetry.Names]*moduleStats{}}}
 }
 

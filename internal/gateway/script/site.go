@@ -135,18 +135,21 @@ func (s *Site) Serve(w http.ResponseWriter, r *http.Request, client string, reco
 // pass calls next, and passes its response or error to the hooks.
 func (v *Runner) pass(next Next) error {
 	modifies := v.prog.Has(hook.ResponseModifier)
-	get := v.whole && askWhole(v.r)
 	switch {
-	case modifies:
+	case v.reads():
 		httpmsg.AcceptReadable(v.r.Header)
+	case modifies:
 	case v.prog.Has(hook.ErrorHandler):
 		v.release()
 	default:
 		v.release()
 		return next(v.w, v.r)
 	}
+	if v.MayRepeat() {
+		v.RepeatWith(next)
+	}
 	v.scope.PassBody()
-	w := &siteWriter{runner: v, w: v.w, modifies: modifies, get: get}
+	w := &siteWriter{runner: v, w: v.w, modifies: modifies}
 	err := w.serve(next)
 	switch {
 	case err == nil || w.begun():

@@ -88,7 +88,7 @@ func get(t testing.TB, srv *httptest.Server, method string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	req.Header.Set("Accept-Encoding", "br, gzip")
+	req.Header.Set("Accept-Encoding", "br, dcb, gzip")
 	resp, err := srv.Client().Do(req)
 	if err != nil {
 		return err.Error()
@@ -125,7 +125,7 @@ func say(text string) script.Next {
 func TestSite(t *testing.T) {
 	const modifier = "const text = (b) => new TextDecoder().decode(b); export const responseModifier = async (ctx, up) => {"
 	zipped := func(w http.ResponseWriter, r *http.Request) error {
-		if got := r.Header.Get("Accept-Encoding"); got != "gzip" {
+		if got := r.Header.Get("Accept-Encoding"); got != "br, gzip" {
 			return fmt.Errorf("asked for %q", got)
 		}
 		w.Header().Set("Content-Encoding", "gzip")

@@ -24,10 +24,9 @@ type siteWriter struct {
 	runner   *Runner
 	w        http.ResponseWriter
 	modifies bool // there is a responseModifier
-	get      bool // the client has sent HEAD, and next is asked with GET
-	skipped  int  // bytes of the body that were written for a HEAD request
 
 	state   writerState
+	status  int                     // of a postponed response
 	asked   *http.Request           // the request of next
 	run     *hook.ResponseRun       // not finished, or nil
 	cancel  context.CancelCauseFunc // ends next
@@ -46,6 +45,7 @@ type writerState uint8
 const (
 	untouched writerState = iota // nothing has been written
 	passing                      // to the client
+	postponed                    // it is held back, and the hook has not started
 	holding                      // it is held back for the hook
 	dropping                     // nowhere: the hook has responded
 	failed                       // nowhere: the hook has failed
@@ -74,6 +74,9 @@ func (s *siteWriter) serve(next Next) error {
 		}
 	}()
 	err := s.call(next)
+	if err == nil && s.state == postponed {
+		err = s.resume()
+	}
 	switch {
 	case s.state == failed:
 		return s.err
@@ -114,9 +117,6 @@ func (s *siteWriter) call(next Next) error {
 		}
 	}()
 	s.asked = s.runner.r.WithContext(ctx)
-	if s.get {
-		s.asked.Method = http.MethodGet
-	}
 	return next(s, s.asked)
 }
 
@@ -138,6 +138,8 @@ func (s *siteWriter) WriteHeader(status int) {
 		s.state = passing
 		s.runner.release() // the rest can take long
 		s.w.WriteHeader(status)
+	case s.runner.repeater.Opaque(status, s.w.Header()):
+		s.state, s.status, s.late = postponed, status, http.Header{}
 	default:
 		s.modify(status)
 	}
@@ -163,7 +165,7 @@ func (s *siteWriter) modify(status int) {
 		return
 	}
 	v.begin(hook.ResponseModifier)
-	s.run = v.scope.StartResponseModifier(v.vm, s.res)
+	s.run = v.scope.StartResponseModifier(v.vm, s.res, v.bodies, v.repeater)
 	s.run.Keep(v.before.addTo)
 	s.run.Wait()
 	switch {
@@ -246,6 +248,10 @@ func (s *siteWriter) Write(p []byte) (int, error) {
 		s.WriteHeader(http.StatusOK)
 	}
 	switch s.state {
+	case postponed:
+		if s.held = append(s.held, p...); len(s.held) > maxPostponed {
+			return len(p), s.resume()
+		}
 	case holding:
 		s.hold(p)
 	case dropping:
@@ -255,25 +261,26 @@ func (s *siteWriter) Write(p []byte) (int, error) {
 	case failed:
 		return 0, s.err
 	default:
-		if s.get {
-			return s.skip(p)
-		}
 		return s.w.Write(p)
 	}
 	return len(p), nil
 }
 
-// maxSkipped is how much of a body next may write for a HEAD request. net/http counts a short one for Content-Length.
-const maxSkipped = 16 << 10
+// maxPostponed is how much of an opaque response is buffered before the hook starts anyway.
+const maxPostponed = 64 << 10
 
-// skip writes a part of the body for a HEAD request, and cancels next after maxSkipped.
-func (s *siteWriter) skip(p []byte) (int, error) {
-	if s.skipped += len(p); s.skipped <= maxSkipped {
-		return s.w.Write(p)
+// resume starts the hook on a postponed response. The hook may repeat the request as soon as it reads a header, so it
+// is
+// better that next has returned, and has released its locks and connections.
+func (s *siteWriter) resume() (err error) {
+	body, trailers := s.held, s.late
+	s.held, s.late = nil, nil
+	s.modify(s.status)
+	if len(body) > 0 {
+		_, err = s.Write(body)
 	}
-	s.state = dropping
-	s.cancel(context.Canceled)
-	return 0, context.Canceled
+	maps.Copy(s.Header(), trailers)
+	return err
 }
 
 // hold buffers a part of the body for the hook. Beyond the limit the hook's read fails; if it handles that, the body
@@ -299,7 +306,7 @@ func (s *siteWriter) ReadFrom(r io.Reader) (int64, error) {
 	if s.state == untouched {
 		s.WriteHeader(http.StatusOK)
 	}
-	if s.state == passing && !s.get {
+	if s.state == passing {
 		return io.Copy(s.w, r)
 	}
 	return io.Copy(struct{ io.Writer }{s}, r)

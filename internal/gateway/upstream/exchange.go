@@ -44,7 +44,6 @@ type Request struct {
 	ClientHost               string // the client's Host header, or "" if the response is not for a client
 
 	Host     string // overrides the Host header, unless it is ""
-	Get      bool   // send GET for the client's HEAD, because Hooks needs the body
 	Readable bool   // accept only the content codings that Hooks can read
 	Traced   bool   // record a span for each attempt
 

@@ -19,9 +19,6 @@ func (x *Exchange) request(ctx context.Context, req *http.Request, ownHost bool)
 	svc, t := x.Service.Resource, x.target
 	out := req.WithContext(ctx)
 	out.URL = x.url(t, req.URL)
-	if x.Get {
-		out.Method = http.MethodGet
-	}
 	switch {
 	case ownHost:
 	case x.Host != "":

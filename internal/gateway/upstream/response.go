@@ -46,12 +46,8 @@ func (x *Exchange) modify(res *http.Response) error {
 		return nil
 	}
 	err := x.Hooks.ModifyResponse(res)
-	switch {
-	case err != nil:
+	if err != nil {
 		res.Body.Close() //nolint:errcheck // the response is discarded
-	case x.Get && res.StatusCode != http.StatusSwitchingProtocols:
-		res.Body.Close() //nolint:errcheck // as above
-		res.Body = http.NoBody
 	}
 	return err
 }

@@ -147,11 +147,8 @@ func (b *bundler) options() api.BuildOptions {
 func (b *bundler) entryCode() string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "import * as entry from %q;\n%s.exported = {", "entry", runtimeParam)
-	for _, name := range b.Hooks {
+	for _, name := range slices.Concat(b.Hooks, b.Data) {
 		fmt.Fprintf(&s, "%s: entry.%[1]s, ", name)
-	}
-	if b.Data != "" {
-		fmt.Fprintf(&s, "%s: entry.%[1]s, ", b.Data)
 	}
 	if b.whole {
 		s.WriteString("entry, ")

@@ -16,8 +16,8 @@ import (
 type Options struct {
 	// Hooks lists the names of the functions to look for in the entry module. The functions need not be exported.
 	Hooks []string
-	// Data is the name of an additional export of the entry module to keep in the bundle. It may be empty.
-	Data string
+	// Data lists additional exports of the entry module to keep in the bundle.
+	Data []string
 	// Host maps import names to the modules that the runtime provides.
 	Host map[string]HostModule
 	// HasGlobal reports whether the runtime defines the named global.

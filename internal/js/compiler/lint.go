@@ -29,7 +29,7 @@ func (p *Script) Lint(src Source, o Options) Findings {
 	p.linting.Do(func() {
 		p.whole = p.Findings
 		omitted := func(name string) bool {
-			return name != "default" && name != o.Data && !slices.Contains(o.Hooks, name)
+			return name != "default" && !slices.Contains(o.Data, name) && !slices.Contains(o.Hooks, name)
 		}
 		if !slices.ContainsFunc(exportsOf(string(src.Code)), omitted) {
 			return

@@ -133,7 +133,7 @@ func From(vm *js.VM, what string, v goja.Value) http.Header {
 	c := cacheOf(vm)
 	if view, ok := native.Data[*View](v); ok {
 		view.check()
-		return view.h.Clone()
+		return view.read().Clone()
 	}
 	obj, ok := v.(*goja.Object)
 	if !ok {

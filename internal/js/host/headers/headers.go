@@ -19,8 +19,17 @@ import (
 // longer be used.
 type Guard interface{ Check() }
 
+// Watcher is told when a script is about to use the headers of a [View] that was made by Open.
+type Watcher interface {
+	BeforeRead()
+	BeforeWrite(name string)
+}
+
 // View is the JavaScript object for one http.Header. Its zero value is ready for Open.
 type View struct {
+	// Watcher may be nil.
+	Watcher Watcher
+
 	c     *cache
 	guard Guard
 	obj   *goja.Object
@@ -48,6 +57,22 @@ func (v *View) check() {
 	}
 }
 
+// read returns the headers for a script to read.
+func (v *View) read() http.Header {
+	if v.Watcher != nil {
+		v.Watcher.BeforeRead()
+	}
+	return v.h
+}
+
+// changing announces that a script sets or deletes a header, and returns its name.
+func (v *View) changing(name string) string {
+	if v.Watcher != nil {
+		v.Watcher.BeforeWrite(name)
+	}
+	return name
+}
+
 // Get implements goja.DynamicObject. It returns the method named key, or else the values of the header key, joined with
 // commas.
 func (v *View) Get(key string) goja.Value {
@@ -61,7 +86,7 @@ func (v *View) Get(key string) goja.Value {
 	if v.method(key) {
 		return nil // let goja find the method on the prototype
 	}
-	values := v.h[v.c.canonical(key)]
+	values := v.read()[v.c.canonical(key)]
 	switch len(values) {
 	case 0:
 		return nil
@@ -77,7 +102,7 @@ func (v *View) Set(key string, val goja.Value) bool {
 	if v.method(key) {
 		v.c.vm.ThrowType("headers.%s is a method; use headers.set(%q, value)", key, key)
 	}
-	v.h[v.c.name("headers", key)] = v.c.values(val)
+	v.h[v.changing(v.c.name("headers", key))] = v.c.values(val)
 	return true
 }
 
@@ -87,7 +112,7 @@ func (v *View) Has(key string) bool {
 	if v.method(key) {
 		return !v.web && v.c.members.Has(key)
 	}
-	return len(v.h[v.c.canonical(key)]) > 0
+	return len(v.read()[v.c.canonical(key)]) > 0
 }
 
 // method reports whether key names a method instead of a header.
@@ -105,14 +130,14 @@ func (v *View) method(key string) bool {
 // Delete implements goja.DynamicObject.
 func (v *View) Delete(key string) bool {
 	v.check()
-	delete(v.h, v.c.canonical(key))
+	delete(v.h, v.changing(v.c.canonical(key)))
 	return true
 }
 
 // Keys implements goja.DynamicObject.
 func (v *View) Keys() []string {
 	v.check()
-	names := slices.Collect(maps.Keys(v.h))
+	names := slices.Collect(maps.Keys(v.read()))
 	if v.web {
 		for i, name := range names {
 			names[i] = strings.ToLower(name)

@@ -13,7 +13,7 @@ var methods map[string]native.Method[*cache]
 func init() {
 	methods = map[string]native.Method[*cache]{
 		"get": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
-			values := c.of(call.This).h[c.canonical(call.Argument(0).String())]
+			values := c.of(call.This).read()[c.canonical(call.Argument(0).String())]
 			if len(values) == 0 || values[0] == "" {
 				return c.empty
 			}
@@ -21,19 +21,19 @@ func init() {
 		}},
 		"set": {Arity: 2, Call: func(c *cache, call goja.FunctionCall) goja.Value {
 			v := c.of(call.This)
-			v.h[c.name("headers.set", call.Argument(0).String())] = []string{Value(c.vm, call.Argument(1))}
+			v.h[v.changing(c.name("headers.set", call.Argument(0).String()))] = []string{Value(c.vm, call.Argument(1))}
 			return goja.Undefined()
 		}},
 		"add": {Arity: 2, Call: add}, "append": {Arity: 2, Call: add},
 		"del": {Arity: 1, Call: remove}, "delete": {Arity: 1, Call: remove},
 		"has": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
 			v := c.of(call.This)
-			return c.vm.Runtime().ToValue(len(v.h[c.canonical(call.Argument(0).String())]) > 0)
+			return c.vm.Runtime().ToValue(len(v.read()[c.canonical(call.Argument(0).String())]) > 0)
 		}},
 		"values": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
 			v := c.of(call.This)
 			if len(call.Arguments) > 0 {
-				return native.Strings(c.vm, v.h[c.canonical(call.Argument(0).String())])
+				return native.Strings(c.vm, v.read()[c.canonical(call.Argument(0).String())])
 			}
 			var list []string
 			v.each(func(_, value string) { list = append(list, value) })
@@ -46,7 +46,7 @@ func init() {
 		"forEach": {Arity: 1, Call: forEach},
 		"clone": {Call: func(c *cache, call goja.FunctionCall) goja.Value {
 			v := c.of(call.This)
-			return new(View).Open(c.vm, v.guard, v.h.Clone())
+			return new(View).Open(c.vm, v.guard, v.read().Clone())
 		}},
 		"getSetCookie": {Call: getSetCookie},
 	}
@@ -75,12 +75,13 @@ func entries(c *cache, call goja.FunctionCall) goja.Value {
 
 func add(c *cache, call goja.FunctionCall) goja.Value {
 	v := c.of(call.This)
-	name := c.name("headers.add", call.Argument(0).String())
+	name := v.changing(c.name("headers.add", call.Argument(0).String()))
 	v.h[name] = append(v.h[name], Value(c.vm, call.Argument(1)))
 	return goja.Undefined()
 }
 
 func remove(c *cache, call goja.FunctionCall) goja.Value {
-	delete(c.of(call.This).h, c.canonical(call.Argument(0).String()))
+	v := c.of(call.This)
+	delete(v.h, v.changing(c.canonical(call.Argument(0).String())))
 	return goja.Undefined()
 }

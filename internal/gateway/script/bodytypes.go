@@ -1,0 +1,64 @@
+package script
+
+import (
+	"bytes"
+	"regexp"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// bodyNames are the names by which a responseModifier gets at a body, such as readBody.
+var bodyNames = regexp.MustCompile(`\b(?:\w*Body|\w*Json|body|Response|HTMLRewriter)\b`)
+
+// waitsUntil reports whether the modules may use ctx.waitUntil.
+func waitsUntil(modules []*resource.Module) bool {
+	return slices.ContainsFunc(modules, func(m *resource.Module) bool {
+		return bytes.Contains(m.Payload, []byte("waitUntil"))
+	})
+}
+
+// mentionsBodies reports whether the modules may read or replace a body.
+func mentionsBodies(modules []*resource.Module) bool {
+	return slices.ContainsFunc(modules, func(m *resource.Module) bool { return bodyNames.Match(m.Payload) })
+}
+
+// bodyTypes returns the response bodies that a program reads. Modules without the export `bodies` rely on two things:
+// those that use bodies test for status 200, and the others expect to see 206 and 304. Only their source tells them
+// apart. That decides what the hook sees, but not what is sent to the upstream.
+func bodyTypes(prog *js.Program, modules []*resource.Module) hook.BodyTypes {
+	if types, err := hook.ParseBodyTypes(prog.Data("bodies")); err == nil {
+		return types
+	}
+	return hook.BodyTypes{Mentioned: prog.Has(hook.ResponseModifier) && mentionsBodies(modules)}
+}
+
+// checkBodies warns about an invalid export `bodies`. It is no error, because older modules may use the name otherwise.
+func checkBodies(prog *js.Program) lint.Findings {
+	export := prog.Data("bodies")
+	if export == nil || !prog.Has(hook.ResponseModifier) {
+		return nil
+	}
+	if _, err := hook.ParseBodyTypes(export); err != nil {
+		return lint.Findings{lint.InvalidBodies.New(
+			`%s: the export bodies has no effect, because %v; expected a list such as ["text/html"]`, prog.Entry(), err,
+		)}
+	}
+	return nil
+}
+
+// reads reports whether the program is allowed to read the body of a response.
+func (u *program) reads() bool { return u.prog.Has(hook.ResponseModifier) && !u.bodies.None() }
+
+// MayRepeat reports whether responseModifier may need more of the response than the client asks for. If so, the caller
+// must call RepeatWith.
+func (s *Runner) MayRepeat() bool { return s.reads() && httpmsg.AsksPart(s.r) }
+
+// RepeatWith sets the handler that gets the request a second time, if the hook turns out to need that.
+func (s *Runner) RepeatWith(next Next) {
+	s.repeater = hook.NewRepeater(s.r, next, s.preset)
+}

@@ -1,0 +1,279 @@
+package hook
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+)
+
+// partial is a response that lacks some or all of its body, because the client sent HEAD, a range or a condition.
+//
+// A client must not evade a hook in that way, so the hook is shown the 200 that a plain GET would have got. But the
+// request may be signed, and the body may be huge, so it is repeated only once the hook asks for something that is
+// missing. If the hook leaves the body and the status alone, the client gets the upstream's first response, with the
+// hook's changes to the headers.
+type partial struct {
+	f        *frame
+	up       *upstream
+	repeater *Repeater
+
+	sent   http.Response // as it came, with a copy of the header
+	ranged bool          // it has content, which is unsafe to send if the hook could not check it
+	opaque bool          // see [Repeater.Opaque]
+	offset int64         // of a single range, or -1
+	size   int64         // of the whole body, or -1
+
+	masked    bool            // the hook sees the whole response
+	described bool            // the headers that it lacks have been requested
+	edited    map[string]bool // the headers that the hook has set or deleted
+	adopted   http.Header     // the headers taken from repeated requests
+	whole     *repeated       // the response to the repeated GET, or nil
+	err       error           // why that has failed
+	ended     bool            // the hook has returned, so the request can no longer be repeated
+}
+
+// contentHeaders differ between a partial response and the whole one, even if both have them.
+var contentHeaders = []string{"Content-Type", "Content-Length", "Content-Encoding", "Content-Range"}
+
+// newPartial returns nil if the response is whole. rp may be nil.
+func newPartial(f *frame, up *upstream, rp *Repeater) *partial {
+	if rp == nil {
+		return nil
+	}
+	h := up.resp.Header
+	ranged, opaque := rp.isRange(up.status, h), rp.Opaque(up.status, h)
+	if !ranged && !opaque && rp.request.Method != http.MethodHead {
+		return nil
+	}
+	p := &partial{
+		f: f, up: up, repeater: rp, sent: *up.resp, ranged: ranged, opaque: opaque, offset: -1, size: -1,
+		edited: map[string]bool{}, adopted: http.Header{},
+	}
+	p.sent.Header = h.Clone()
+	if ranged {
+		var last int64
+		_, _ = fmt.Sscanf(h.Get("Content-Range"), "bytes %d-%d/%d", &p.offset, &last, &p.size) // the rest is unknown
+	} else if !opaque {
+		p.size = up.resp.ContentLength
+	}
+	if opaque {
+		up.contentType = ""
+	}
+	if up.types.expects(up.contentType) {
+		p.mask()
+	}
+	return p
+}
+
+// mask makes the response look like the whole one.
+func (p *partial) mask() {
+	if p.masked {
+		return
+	}
+	p.masked = true
+	if resp := p.up.resp; p.ranged || p.opaque {
+		p.showStatus(http.StatusOK)
+		resp.ContentLength = p.size
+		setLength(resp.Header, p.size)
+		delete(resp.Header, "Content-Range")
+	}
+}
+
+// showStatus changes the status that counts as the upstream's. One that the hook has set stays.
+func (p *partial) showStatus(status int) {
+	if !p.up.chosen(p.up.resp.StatusCode) {
+		p.up.setStatus(status)
+	}
+	p.up.status = status
+}
+
+// BeforeWrite implements headers.Watcher.
+func (p *partial) BeforeWrite(name string) { p.edited[name] = true }
+
+// BeforeRead implements headers.Watcher.
+func (p *partial) BeforeRead() { p.describe() }
+
+// describe gets the headers that an opaque response lacks. p may be nil.
+func (p *partial) describe() {
+	if p == nil || !p.masked || !p.opaque {
+		return
+	}
+	if p.described || p.ended || p.up.wrote {
+		return
+	}
+	p.described = true
+	res, err := p.repeater.send(p.f.vm, http.MethodHead, p.up.limit)
+	if err == nil && res.status == http.StatusOK && res.header.Get("Content-Type") != "" {
+		p.adopt(res.header)
+		return
+	}
+	p.fetch() // not every upstream supports HEAD, and a URL may be signed for GET
+}
+
+// fetch repeats the request as a GET, once. It sets either whole or err.
+func (p *partial) fetch() {
+	if p.whole != nil || p.err != nil {
+		return
+	}
+	if p.ended {
+		p.err = repeatError(errors.New("the hook has ended"))
+		return
+	}
+	res, err := p.repeater.send(p.f.vm, http.MethodGet, p.up.limit)
+	switch {
+	case err != nil:
+		p.err = repeatError(err)
+	case p.up.status == http.StatusOK && res.status != http.StatusOK: // the hook would take an error page for content
+		p.err = repeatError(fmt.Errorf("got status %d", res.status))
+	default:
+		p.whole, p.described = res, true
+		p.showStatus(res.status)
+		p.adopt(res.header)
+	}
+}
+
+// adopt shows the hook the headers of the whole response, without undoing its changes.
+func (p *partial) adopt(whole http.Header) {
+	up, h := p.up, p.up.resp.Header
+	p.size = httpmsg.ContentLength(whole)
+	up.resp.ContentLength, up.contentType, up.encoding = p.size, whole.Get("Content-Type"), whole["Content-Encoding"]
+	for _, name := range contentHeaders {
+		if !p.edited[name] {
+			copyField(h, whole, name)
+		}
+	}
+	for name, values := range whole {
+		perHop := name == "Via" || slices.Contains(Framing[:], name)
+		if h[name] == nil && !p.edited[name] && !perHop {
+			h[name], p.adopted[name] = values, values
+		}
+	}
+	for i, name := range bodyHeaderNames {
+		if up.facts.about[i] == nil {
+			up.facts.about[i] = whole[name]
+		}
+	}
+}
+
+// body returns the whole body, still encoded. got is what the first response had of it.
+func (p *partial) body(got []byte) ([]byte, error) {
+	if p.offset == 0 && !p.opaque && int64(len(got)) == p.size {
+		return got, nil
+	}
+	if limit := p.up.limit; limit > 0 && p.size > limit {
+		return nil, tooLarge("upstream", limit)
+	}
+	switch p.fetch(); {
+	case p.err != nil:
+		return nil, p.err
+	case p.whole.body.exceeded:
+		return nil, tooLarge("upstream", p.up.limit)
+	}
+	return p.whole.body.data, nil
+}
+
+// settle decides what the client gets, after the hook has returned.
+func (p *partial) settle() error {
+	up := p.up
+	if !p.masked || up.wrote {
+		return nil
+	}
+	if len(up.waiters) > 0 && up.src != nil { // ctx.waitUntil work reads the body, and gets any error then
+		_, _ = p.body(nil)
+	}
+	chosen := up.chosen(up.resp.StatusCode)
+	bodyless := !bodyAllowed(up.resp.StatusCode) || p.repeater.request.Method == http.MethodHead
+	switch {
+	case chosen && bodyless:
+	case chosen, p.differs():
+		data, err := up.decodeBody(p.f, nil)
+		if err != nil {
+			return err
+		}
+		up.replace(data)
+	case p.ranged && p.err != nil: // even if the hook has caught the error
+		return p.err
+	default:
+		p.restore()
+	}
+	return nil
+}
+
+// end records that the hook has returned. p may be nil.
+func (p *partial) end() {
+	if p == nil {
+		return
+	}
+	if p.ended = true; p.up.wrote { // so that a slow client does not keep both bodies in memory
+		p.whole, p.up.decoded = nil, nil
+	}
+}
+
+// differs reports whether the hook has read and accepted a response of which the first may not be a part.
+func (p *partial) differs() bool {
+	up := p.up
+	switch {
+	case p.whole == nil || !up.plain:
+		return false
+	case !p.ranged:
+		return !p.opaque && p.whole.status != p.sent.StatusCode
+	}
+	has := func(body []byte) bool {
+		return p.offset >= 0 && p.offset <= int64(len(body)) && bytes.HasPrefix(body[p.offset:], up.load.raw)
+	}
+	return !has(p.whole.body.data) && !has(up.decoded) // many servers compress only whole bodies
+}
+
+// restore undoes mask and adopt.
+func (p *partial) restore() {
+	resp, h := p.up.resp, p.up.resp.Header
+	resp.StatusCode, resp.Status, resp.ContentLength = p.sent.StatusCode, p.sent.Status, p.sent.ContentLength
+	p.up.status = resp.StatusCode
+	for name, values := range p.adopted {
+		if !p.edited[name] && slices.Equal(h[name], values) {
+			delete(h, name)
+		}
+	}
+	failed := p.opaque && resp.StatusCode >= http.StatusBadRequest
+	multipart := p.ranged && p.sent.Header["Content-Range"] == nil
+	replaced := p.described || p.whole != nil
+	for _, name := range contentHeaders {
+		// The hook's Content-Type is meant for the content, and not for an error page or a multipart envelope.
+		if failed || multipart || replaced && !p.edited[name] {
+			copyField(h, p.sent.Header, name)
+		}
+	}
+	copyField(h, p.sent.Header, "Content-Range")
+	if failed {
+		// With the lifetime that the hook has given to a 200, caches would serve the error to other requests.
+		for name, values := range h {
+			if allowsCaching(name, values) {
+				copyField(h, p.sent.Header, name)
+			}
+		}
+	}
+}
+
+// allowsCaching reports whether a header lets caches reuse a response of any status.
+func allowsCaching(name string, values []string) bool {
+	if !strings.HasSuffix(name, "Cache-Control") && name != "Surrogate-Control" {
+		return strings.HasSuffix(name, "Expires")
+	}
+	value := strings.ToLower(strings.Join(values, ","))
+	has := func(directive string) bool { return strings.Contains(value, directive) }
+	return !has("no-store") && slices.ContainsFunc([]string{"max-age", "s-maxage", "public"}, has)
+}
+
+// copyField gives a header the values that it has in from, or deletes it.
+func copyField(to, from http.Header, name string) {
+	if values, ok := from[name]; ok {
+		to[name] = values
+	} else {
+		delete(to, name)
+	}
+}
