@@ -121,6 +121,32 @@ var behaviorChanges = []behaviorChange{
 					r.count(func(s storedStep) bool { return s.rejects && matchesPath(s.When) }) > 0)
 		},
 	},
+	{
+		state.LevelFindings,
+		"cache stores only public responses after a step that has examined the client without naming a user",
+		func(r storedRoute) bool {
+			examines := func(s storedStep) bool {
+				traits := s.Traits()
+				passesOn := !traits.KeepsRequest && traits.Reads.Does(policyinfo.Headers)
+				custom := s.Module != "" || s.Guard || traits.Opaque
+				return custom || passesOn
+			}
+			return r.count(func(s storedStep) bool { return s.Policy == "cache" }) > 0 && r.count(examines) > 0
+		},
+	},
+	{
+		state.LevelFindings,
+		"a step that can reject requests also runs if its condition holds for one item of a list claim",
+		func(r storedRoute) bool {
+			ofClaim := func(c policyinfo.Comparison) bool {
+				single := c.Input == policyinfo.UserPrefix+"id" || c.Input == policyinfo.UserPrefix+"plan"
+				return c.Parts == policyinfo.User && c.Whole && !single
+			}
+			return r.count(func(s storedStep) bool {
+				return s.rejects && slices.ContainsFunc(when.Reads(s.When).Comparisons, ofClaim)
+			}) > 0
+		},
+	},
 }
 
 // matchesPath reports whether a condition tests the path with path_regexp, or with a method such as matches.

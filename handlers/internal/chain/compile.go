@@ -48,6 +48,7 @@ type step struct {
 	traits  *policy.Traits
 	class   policyinfo.Traits
 	watched bool // it may examine the client, and a cache follows
+	splits  bool // it edits only some requests, and a cache follows
 }
 
 func newCompiled() *compiled {
@@ -79,16 +80,14 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		}
 	}
 	c.steps = arrange(chain, steps)
-	cacheFollows := false
 	for i, st := range slices.Backward(c.steps) {
-		c.steps[i].watched = cacheFollows && st.mayExamine()
-		cacheFollows = cacheFollows || st.class.Caches
 		if cacher, ok := st.handler.(policy.Cacher); ok && c.personal {
 			c.steps[i].handler = cacher.Bypassed()
 		}
 		c.personal = c.personal || !cacheSafe(st.traits, chain.Steps[st.index].When)
 	}
 	c.collectHeaders()
+	c.markForCaches(chain)
 	for _, st := range c.steps {
 		if _, ok := st.handler.(policy.ErrorWriter); ok {
 			c.errorWriters = append(c.errorWriters, st)

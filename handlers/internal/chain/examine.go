@@ -8,26 +8,52 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-// mayExamine reports whether a step may find out who a client is, or tell the upstream about it. A list of addresses
-// does neither. For a module that is no guard, its hook records what it reads.
-func (st *step) mayExamine() bool {
-	if st.handler == nil {
-		return st.class.Admits
+// markForCaches finds the steps that a later cache must know about.
+func (c *compiled) markForCaches(chain *gateway.Chain) {
+	cacheFollows := false
+	for i, st := range slices.Backward(c.steps) {
+		if cacheFollows {
+			c.steps[i].watched = c.mayExamine(&st, chain.Steps[st.index].Policy)
+			c.steps[i].splits = st.when != nil && !st.traits.KeepsRequest
+		}
+		cacheFollows = cacheFollows || st.class.Caches
 	}
-	if st.traits.Phase == policy.PhaseAccess && st.traits.KeepsRequest {
-		return false
-	}
-	judges := st.class.Admits || st.traits.Guard == policy.UnknownGuard && !st.traits.CacheSafe
-	sameForAll := st.traits.CacheSafe && st.when.Reads().Only(policyinfo.URL|policyinfo.Captures|policyinfo.User)
-	return judges || !st.traits.KeepsRequest && !sameForAll
 }
 
-// watchIdentity returns what follows a step. If the step passes a request on that it may have examined, without naming
-// a user, that is recorded for the cache.
+// mayExamine reports whether a step may find out who a client is, or tell the upstream about it.
+func (c *compiled) mayExamine(st *step, policyName string) bool {
+	switch t := st.traits; {
+	case t.Phase == policy.PhaseAccess && t.KeepsRequest: // a list of addresses only admits or rejects
+		return false
+	case st.class.Admits:
+		return true
+	case st.handler == nil, t.CacheSafe: // the hook of a module records what it reads
+		return false
+	case t.Guard == policy.UnknownGuard:
+		return true
+	case policyName == "caddy": // its placeholders are all that it reads
+		return !t.KeepsRequest && c.describesClient(st.class.Reads)
+	default:
+		return !t.KeepsRequest
+	}
+}
+
+// describesClient reports whether placeholders say more about a client than its identity does.
+func (c *compiled) describesClient(reads policyinfo.Reads) bool {
+	fromClient := func(header string) bool { return !slices.Contains(c.identity, header) }
+	return reads.May(policyinfo.Client) || reads.Cookies != nil || slices.ContainsFunc(reads.Headers, fromClient)
+}
+
+// watchIdentity is called when a step runs, and returns what follows it. If the step passes a request on that it may
+// have examined, without naming a user, that is recorded for the cache.
 func (st *step) watchIdentity(r *http.Request, next caddyhttp.Handler) caddyhttp.Handler {
+	if st.splits {
+		request.StateOf(r).Chain.NoteEdit(st.index)
+	}
 	if !st.watched {
 		return next
 	}

@@ -15,7 +15,12 @@ type Chain struct {
 	Params *router.ParamReader
 	// Errors may be nil.
 	Errors interface{ Formatted(*http.Request) bool }
+	// Edits is a hash of the conditional steps that have edited the request before a cache, which is part of its key.
+	Edits uint64
 }
+
+// NoteEdit adds a step to Edits.
+func (c *Chain) NoteEdit(index int) { c.Edits = combine(c.Edits, uint64(index)) }
 
 // FormatsErrors reports whether a policy writes the error responses of a request, so that others should not. c may be
 // nil.

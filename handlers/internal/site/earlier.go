@@ -65,11 +65,11 @@ func selectingValues(handler caddyhttp.MiddlewareHandler) (all []string) {
 // keyedPrefixes begin the placeholders that are constant, or by which a cache keeps responses apart anyway.
 var keyedPrefixes = []string{"env.", "system.", "file.", "http.request.tls.client.", policyinfo.UserPrefix}
 
-// describesClient reports whether a value has a placeholder that may differ between requests with one cache key.
+// describesClient reports whether a value has a placeholder that may tell clients with one cache key apart.
 func describesClient(value string) bool {
 	return slices.ContainsFunc(policyinfo.Placeholder.FindAllString(value, -1), func(written string) bool {
 		name := strings.Trim(written, "{}")
 		keyed := slices.ContainsFunc(keyedPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
-		return !keyed && policyinfo.PartsOf(name)&^policyinfo.URL != 0
+		return !keyed && policyinfo.PartsOf(name)&^(policyinfo.URL|policyinfo.Connection) != 0
 	})
 }

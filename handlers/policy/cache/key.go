@@ -21,6 +21,7 @@ type slot struct {
 	route, step string
 	canary      string // the candidate that served the request, or ""
 	user        user
+	edits       uint64 // see [request.Chain]
 }
 
 // user is who a request is authenticated as. The zero value is anonymous.
@@ -49,6 +50,9 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 	if sent, ok := r.Context().Value(caddyhttp.OriginalRequestCtxKey).(http.Request); ok &&
 		(sent.URL.Path != r.URL.Path || sent.URL.RawPath != r.URL.RawPath) {
 		k.clientPath = sent.URL.EscapedPath()
+	}
+	if state.Chain != nil {
+		k.edits = state.Chain.Edits
 	}
 	if state.InCanary {
 		k.canary = *state.Canary
