@@ -50,6 +50,7 @@ export interface Option {
 export interface Resource {
   [field: string]: unknown;
   version?: number;
+  project?: string;
   createdAt?: string;
   updatedAt?: string;
 }

@@ -38,6 +38,7 @@ export function columnsOf(kind: Kind, all: Resource[], status: Column[]): Column
     .map(columnOf);
   const several = all.some((r) => r.namespace !== all[0]!.namespace);
   const others = [...fields, ...kind.fields.filter((f) => f.name === "namespace" && several).map(columnOf)];
+  if (all.some((r) => r.project)) others.push({ label: "Project", width: 1, text: (r) => r.project ?? "" });
   if (1 + others.length + status.length < 5) others.push({ label: "Changed", width: 0.5, minWidth: 104, text: (r) => ago(r.updatedAt!) });
   others.forEach((column, i) => {
     if (status.length) column.from = i > 0 && fields.includes(column) ? "wide" : "medium";

@@ -97,11 +97,12 @@ function breadcrumbs(kind: Kind, stored: Resource): HTMLElement {
 function header(kind: Kind, stored: Resource, deleted: () => void): HTMLElement {
   const key = keyOf(kind, stored);
   const filter = `${kind.name}:${key.join("/")}`;
+  const owner = stored.project ? `in project ${stored.project}, ` : "";
   const action = (path: string[], text: string) => h("a", { class: "button", href: href(...path) }, text);
   return headOf(
     kind.name,
     nameOf(kind, stored),
-    h("span", { class: "muted" }, `changed ${ago(stored.updatedAt!)}, version ${stored.version}`),
+    h("span", { class: "muted" }, `${owner}changed ${ago(stored.updatedAt!)}, version ${stored.version}`),
     ["route", "service"].includes(kind.name) && action(["overview", "1h", filter], "Traffic"),
     ["route", "service", "consumer"].includes(kind.name) && action(["live", filter], "Requests"),
     kind.name === "collection" && action(["document", ...key], "Documents"),

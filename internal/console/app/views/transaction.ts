@@ -6,7 +6,7 @@ import { count, date } from "../shared/format.ts";
 import { tell, warningLines } from "../shared/notice.ts";
 import { kindOf, pathOf, title } from "../shared/registry.ts";
 
-type Change = Result & { unknown?: boolean };
+type Change = Result & { unknown?: boolean; project?: string };
 
 /** Changes that were made together. */
 export interface Transaction {
@@ -111,6 +111,7 @@ function changed(change: Change): HTMLElement {
       `${title(change.kind)} `,
       exists ? link([change.kind, ...path], path.join("/")) : path.join("/"),
       ` ${change.action}`,
+      change.project && ` in project ${change.project}`,
     ),
     change.unknown
       ? h("p", { class: "muted" }, "The previous value is no longer in the history.")
