@@ -1,3 +1,4 @@
+project: api-key
 namespaces:
   - { name: default, preserveHost: true }
 services:

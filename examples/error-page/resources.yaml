@@ -1,3 +1,4 @@
+project: error-page
 namespaces:
   - { name: default, preserveHost: true }
 services:

@@ -1,3 +1,4 @@
+project: go-policy
 namespaces:
   - { name: default, preserveHost: true }
 services:

@@ -1,5 +1,6 @@
-# Applied at every start and reload. The resources listed here overwrite changes made at run time;
-# other resources are kept.
+# Caddy applies your edits of this file when it starts or reloads, and deletes what you remove from it.
+# Resources that you create at run time stay.
+project: hello
 namespaces:
   - name: default
     preserveHost: true # upstreams without TLS get the client's Host header

@@ -1,3 +1,4 @@
+project: hono
 modules:
   - name: app
     payloadFile: app.ts

@@ -1,3 +1,4 @@
+project: https
 namespaces:
   - name: ada
   - name: bob

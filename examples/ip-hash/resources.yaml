@@ -1,3 +1,4 @@
+project: ip-hash
 namespaces:
   - { name: default, preserveHost: true }
 services:

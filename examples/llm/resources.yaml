@@ -1,3 +1,4 @@
+project: llm
 secrets:
   - { name: openai, data: "{env.OPENAI_API_KEY}" }
   - { name: anthropic, data: "{env.ANTHROPIC_API_KEY}" }

@@ -1,3 +1,4 @@
+project: merge
 modules:
   - name: overview
     payloadFile: overview.ts

@@ -1,3 +1,4 @@
+project: modify
 namespaces:
   - { name: default, preserveHost: true }
 services:

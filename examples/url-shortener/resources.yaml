@@ -1,3 +1,4 @@
+project: url-shortener
 collections:
   - name: links
     schema:

@@ -1,3 +1,4 @@
+project: worker
 modules:
   - name: worker
     payloadFile: worker.ts
