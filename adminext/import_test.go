@@ -135,7 +135,12 @@ func TestImportStaysInTheNamespacesOfTheToken(t *testing.T) {
 func TestImportSecondWorkspace(t *testing.T) {
 	s := newServer(t)
 	s.send(t, "POST", importPath, uploadOf(uploadedKong+"_workspace: shop\n", ""))
-	got := s.send(t, "POST", importPath, uploadOf("{_format_version: '3.0', _workspace: b, routes: [{paths: [/b]}]}", ""))
+	got := s.send(
+		t,
+		"POST",
+		importPath,
+		uploadOf("{_format_version: '3.0', _workspace: b, routes: [{paths: [/b]}]}", ""),
+	)
 	if got.status != http.StatusBadRequest || !strings.Contains(got.body, "is from the workspace shop") {
 		t.Errorf("%d %s", got.status, got.body)
 	}

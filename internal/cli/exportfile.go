@@ -99,18 +99,20 @@ func (o *outputFile) commit(s *session) error {
 func (o *outputFile) discard() { o.body.close() }
 
 // writeDir writes resources, in any order, into a directory.
-func (s *session) writeDir(dir string, asJSON bool, objs []resource.Object) error {
-	out := newOutputFile(dir, "", asJSON)
+func (s *session) writeDir(dir, project string, objs []resource.Object) error {
+	out := newOutputFile(dir, project, false)
 	defer out.discard()
-	order := func(obj resource.Object) int { return slices.Index(resource.All, resource.MustKind(obj.Key().Kind)) }
-	for _, obj := range slices.SortedStableFunc(slices.Values(objs), func(a, b resource.Object) int {
-		return order(a) - order(b)
-	}) {
+	for _, obj := range inDependencyOrder(objs) {
 		if err := out.add(obj); err != nil {
 			return err
 		}
 	}
 	return out.commit(s)
+}
+
+func inDependencyOrder(objs []resource.Object) []resource.Object {
+	order := func(obj resource.Object) int { return slices.Index(resource.All, resource.MustKind(obj.Key().Kind)) }
+	return slices.SortedStableFunc(slices.Values(objs), func(a, b resource.Object) int { return order(a) - order(b) })
 }
 
 // replaceFile writes a file completely, or leaves the previous one. An existing file keeps its permissions.

@@ -90,6 +90,9 @@ func (im *importer) recordedArguments(source string) []string {
 	if name := im.session.flags.namespace; name != "" && name != resource.DefaultNamespace {
 		arguments = append(arguments, "--namespace="+name)
 	}
+	if im.project != "" {
+		arguments = append(arguments, "--project="+im.project)
+	}
 	if im.security {
 		arguments = append(arguments, "--security")
 	}

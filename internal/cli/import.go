@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient/original"
+	"github.com/dgate-io/caddy-dgate/internal/importer/kong"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -32,12 +33,16 @@ them: all namespaces, unless -n is given.
 
 The command shows a plan (+ create, ~ change) and asks for confirmation if run in
 a terminal. It stores resources in one transaction, then documents in batches.
-An import can be repeated. It lists the resources that were removed from the
-files since the last import; --prune deletes them.
+
+To repeat an import, pass --project. It works like apply --prune: it replaces the
+members of that project, including your edits, and deletes those that the source
+no longer has. Without a project, the command lists the resources that were
+removed from the files since the last import, and --prune deletes them.
 
 Resources that are invalid here or that the original does not expose (secret
 values, documents in private collections) are skipped and listed with the reason.
 --dir stores nothing and writes resource files to review and pass to apply -f.
+Importing the same file again replaces them, unless you have edited them.
 
 Exits with 0 if everything was imported, 2 if something was skipped, and 1 if
 nothing could be read or stored.`
@@ -54,6 +59,12 @@ type importer struct {
 	dryRun  bool
 	prune   bool
 
+	project, projectID string // the value of --project, and its [resource.ProjectID]
+	adopt              bool
+
+	source    string // the first argument
+	positions map[resource.Object]kong.Position
+
 	security, preflight bool // of an OpenAPI document
 	issuer, audience    string
 
@@ -67,7 +78,7 @@ func (s *session) importCommand() *cobra.Command {
 		GroupID: groupFiles,
 		Long:    importHelp + kongHelp,
 		Example: "  " + s.program.Name + " import openapi.yaml\n" +
-			"  " + s.program.Name + " import kong.yml --dir ./dgate\n" +
+			"  " + s.program.Name + " import kong.yml --project shop --dir ./dgate\n" +
 			"  " + s.program.Name + " import --from http://10.0.0.1:9080 --dry-run\n" +
 			"  " + s.program.Name + " import --from http://10.0.0.1:9080 --from-auth admin --dir ./dgate",
 		Args: cobra.ArbitraryArgs,
@@ -96,23 +107,35 @@ func (s *session) importCommand() *cobra.Command {
 	set.BoolVar(
 		&im.prune, "prune", false, "delete the resources that were removed from the files since the last import",
 	)
+	set.StringVar(&im.project, "project", "", "`name` of the project whose members the import replaces")
+	set.BoolVar(&im.adopt, "adopt", false, "take over resources that belong to another project")
 	set.BoolVarP(&im.yes, "yes", "y", false, "do not ask for confirmation")
 	set.BoolVar(&im.dryRun, "dry-run", false, "show the plan without storing anything")
 	return cmd
 }
 
 func (im *importer) run(cmd *cobra.Command, args []string) error {
+	if im.from != "" && im.session.flags.namespace == everywhere {
+		im.session.flags.namespace = ""
+	}
+	if cmd.Flags().Changed("project") {
+		var err error
+		if im.projectID, err = resource.ProjectID(im.project, im.session.flags.namespace); err != nil {
+			return fmt.Errorf("input error: %w", err)
+		}
+	}
 	switch {
+	case im.adopt && (im.project == "" || im.dir != ""):
+		return errors.New("input error: --adopt needs --project, and cannot be combined with --dir")
 	case len(args) > 0 && im.from != "":
 		return errors.New("input error: import takes a file or --from, not both")
 	case im.prune && (len(args) == 0 || im.dir != ""):
 		return errors.New("input error: --prune needs a file, and cannot be combined with --dir")
 	case len(args) > 0:
+		im.source = args[0]
 		return im.files(cmd, args)
 	case im.from == "":
 		return errors.New("input error: no server to import from; specify it with --from <url>")
-	case im.session.flags.namespace == everywhere:
-		im.session.flags.namespace = ""
 	}
 	if err := im.session.checkOutput(nil); err != nil {
 		return err
@@ -129,9 +152,12 @@ func (im *importer) run(cmd *cobra.Command, args []string) error {
 			}
 		}
 	}
-	if im.dir != "" {
+	switch {
+	case im.dir != "":
 		err = im.write(found.Objects)
-	} else {
+	case im.project != "":
+		err = im.store(cmd, im.withoutInvalid(found.Objects))
+	default:
 		err = im.store(cmd, found.Objects)
 	}
 	if err == nil {
@@ -188,7 +214,7 @@ func (im *importer) write(objs []resource.Object) error {
 	if err := im.checkStrict(); err != nil {
 		return err
 	}
-	return im.session.writeDir(im.dir, false, named)
+	return im.session.writeDir(im.dir, im.projectID, named)
 }
 
 // report lists what was left out. Documents of one collection, for one reason, share a line.

@@ -96,6 +96,7 @@ func (im *importer) kong(cmd *cobra.Command, source string, files []kong.File) e
 		return err
 	}
 	options := kong.Options{Namespace: cmp.Or(s.flags.namespace, resource.DefaultNamespace), Getenv: s.program.Getenv}
+	options.Project = im.project != ""
 	if err := newNamespace(options.Namespace).Validate(); err != nil {
 		return fmt.Errorf("namespace: %w", err)
 	}
@@ -178,6 +179,14 @@ func (im *importer) storeKong(
 	if err := target.identify(reimport.Kong, source, result.Objects); err != nil {
 		return nil, err
 	}
+	if im.project != "" {
+		return result, im.storeKongProject(cmd, target, result)
+	}
+	if result.Team != "" {
+		fmt.Fprintf(
+			im.session.stderr, "note: to keep teams apart as select_tags does, import with --project %s\n", result.Team,
+		)
+	}
 	if err := target.checkUnsetKeys(result); err != nil {
 		return nil, err
 	}
@@ -234,7 +243,7 @@ func checkKong(
 		return nil
 	}
 	reasons := refusals(err)
-	if len(reasons) == 0 || len(trial.parts) > 1 { // the server numbers the operations of one part
+	if len(reasons) == 0 || trial.divided() { // the server numbers the operations of one part
 		return fmt.Errorf("%w; nothing was stored", err)
 	}
 	var errs []error
@@ -272,7 +281,10 @@ func (im *importer) writeKong(source string, files []kong.File, options kong.Opt
 	if err != nil {
 		return nil, err
 	}
-	written, err := result.Files()
+	if len(result.Objects) == 0 && im.project != "" { // applying the result would delete all members
+		return nil, fmt.Errorf("%s has no services, routes or consumers", source)
+	}
+	written, err := result.Files(im.fileWriter(result.Workspace == options.Namespace))
 	if err != nil {
 		return nil, err
 	}

@@ -63,6 +63,9 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 	if err := target.identify(reimport.OpenAPI, file, withRoutes(found.Services(), found)); err != nil {
 		return err
 	}
+	if im.project != "" {
+		return im.storeOpenAPIProject(cmd, target, found)
+	}
 	routes, follows := reimport.All[*resource.Route](target.stored), func(key resource.Key) bool {
 		service, ok := target.Stored(key).(*resource.Service)
 		return im.prune && target.Owns(key) && (!ok || !found.Edited(service))
@@ -84,17 +87,7 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 	if im.preflight {
 		found.AddPreflights(routes)
 	}
-	if target.namespace.DenyByDefault {
-		found.DenyByDefault(func(name string) bool {
-			service, _ := target.Stored(resource.Key{
-				Kind: "service", Namespace: target.namespace.Name, Name: name,
-			}).(resource.PolicyHolder)
-			if i := slices.IndexFunc(services, func(s *resource.Service) bool { return s.Name == name }); i >= 0 {
-				service = services[i]
-			}
-			return openapi.HasGuard(target.namespace) || openapi.HasGuard(service)
-		})
-	}
+	target.denyByDefault(found, services)
 	im.warn(file, found.Warnings)
 	change, err := im.reconcile(cmd.Context(), target, withRoutes(services, found))
 	if err != nil {
@@ -107,6 +100,22 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 		im.suggestPreflight()
 	}
 	return im.report()
+}
+
+// denyByDefault prepares the routes for that setting, if the namespace has it. services are those to be stored.
+func (t *importTarget) denyByDefault(found *openapi.Found, services []*resource.Service) {
+	if !t.namespace.DenyByDefault {
+		return
+	}
+	found.DenyByDefault(func(name string) bool {
+		service, _ := t.Stored(resource.Key{
+			Kind: "service", Namespace: t.namespace.Name, Name: name,
+		}).(resource.PolicyHolder)
+		if i := slices.IndexFunc(services, func(s *resource.Service) bool { return s.Name == name }); i >= 0 {
+			service = services[i]
+		}
+		return openapi.HasGuard(t.namespace) || openapi.HasGuard(service)
+	})
 }
 
 func (im *importer) suggestPreflight() {
@@ -237,17 +246,27 @@ func withRoutes(services []*resource.Service, found *openapi.Found) (objs []reso
 	return objs
 }
 
+// describedServices returns the services that the description defines, regardless of any stored ones.
+func (im *importer) describedServices(found *openapi.Found) ([]*resource.Service, error) {
+	if im.service != "" {
+		return nil, nil
+	}
+	services := found.Services()
+	if slices.ContainsFunc(services, func(s *resource.Service) bool { return s.URLs == nil }) {
+		return nil, errors.New("the document specifies no server host; create a service, and select it with --service")
+	}
+	return services, nil
+}
+
 // writeOpenAPI writes a resource file.
 func (im *importer) writeOpenAPI(file string, found *openapi.Found) error {
 	dir, err := im.readGenerated(file)
 	if err != nil {
 		return err
 	}
-	services := found.Services()
-	if im.service != "" {
-		services = nil
-	} else if services[0].URLs == nil {
-		return im.missingService(services[0])
+	services, err := im.describedServices(found)
+	if err != nil {
+		return err
 	}
 	if im.preflight {
 		found.AddPreflights(nil)
@@ -257,7 +276,7 @@ func (im *importer) writeOpenAPI(file string, found *openapi.Found) error {
 	im.suggestPreflight()
 	var text bytes.Buffer
 	objs := withRoutes(services, found)
-	if err := (manifest.Writer{}).Write(&text, objs); err != nil {
+	if err := im.fileWriter(false).Write(&text, objs); err != nil {
 		return err
 	}
 	return im.writeGenerated(dir, []kong.File{{Name: kong.ResourceFile, Content: text.Bytes()}}, len(objs))

@@ -28,7 +28,15 @@ func (im *importer) store(cmd *cobra.Command, objs []resource.Object, deleted ..
 	if err := keepNamespaceSettings(cmd.Context(), client, objs); err != nil {
 		return err
 	}
-	first, err := im.accepted(cmd.Context(), client, slices.DeleteFunc(slices.Clone(objs), isDocument), deleted...)
+	// Documents join no project, which would delete them once their collection cannot be read.
+	resources := slices.DeleteFunc(slices.Clone(objs), isDocument)
+	var first *plan
+	if im.project != "" {
+		client = client.Via(adminclient.FromFile)
+		first, err = im.planProject(cmd.Context(), client, resources)
+	} else {
+		first, err = im.accepted(cmd.Context(), client, resources, deleted...)
+	}
 	if err != nil {
 		return err
 	}
@@ -55,18 +63,14 @@ func (im *importer) store(cmd *cobra.Command, objs []resource.Object, deleted ..
 		if !p.differs() {
 			continue
 		}
-		if len(p.parts) > 1 {
+		if i == 0 {
 			if _, err := p.apply(cmd.Context(), client, im.session.warn); err != nil {
 				return err
 			}
 			continue
 		}
-		ops := p.ops // those of documents have collections that the first part has changed
-		if i == 0 {
-			ops = p.guarded()
-		}
 		status.set("applying batch %d of %d", i+1, len(plans))
-		done, err := client.Apply(cmd.Context(), ops)
+		done, err := client.Apply(cmd.Context(), p.ops) // without versions: the first part has changed the collections
 		status.clear()
 		if err != nil {
 			return fmt.Errorf("batch %d of %d, after %d were stored: %w", i+1, len(plans), i, p.refused(err))
@@ -144,6 +148,9 @@ func (im *importer) accepted(
 	ctx context.Context, client *adminclient.Client, objs []resource.Object, deleted ...resource.Key,
 ) (*plan, error) {
 	p := &plan{ops: operations(objs, deleted), effects: &adminclient.Effects{JSON: []byte(`{"results":[]}`)}}
+	for i := range p.ops { // the collections of documents are planned before they are adopted
+		p.ops[i].Adopt = im.adopt
+	}
 	for len(p.ops) > 0 {
 		asked := &plan{ops: p.ops}
 		err := asked.ask(ctx, client)
@@ -153,7 +160,7 @@ func (im *importer) accepted(
 		}
 		reasons := refusals(err)
 		// The server numbers the operations of one part. A deleted route may be the one that a skipped route replaces.
-		if len(reasons) == 0 || len(asked.parts) > 1 || deleted != nil {
+		if len(reasons) == 0 || asked.divided() || deleted != nil {
 			return nil, err
 		}
 		var kept []adminclient.Operation
@@ -248,3 +255,7 @@ func keepNamespaceSettings(ctx context.Context, client *adminclient.Client, objs
 	}
 	return nil
 }
+
+// divided reports whether the server got only some of the operations at a time, so that its errors number them
+// differently.
+func (p *plan) divided() bool { return len(p.parts) != 1 || len(p.parts[0]) != len(p.ops) }

@@ -23,6 +23,8 @@ type Writer struct {
 	JSON bool
 	// Project, if set, is declared at the top.
 	Project string
+	// Namespace, if set, is not named by the resources in it, so that they go into that of the [Reader].
+	Namespace string
 	// File, if set, is called with the content of each field that may be in a file of its own. The
 	// name has slashes, and is relative to the resource file.
 	File func(name string, content []byte) error
@@ -189,6 +191,8 @@ func (e *Encoder) fields(kind *resource.Kind, obj resource.Object) ([]member, er
 			continue
 		}
 		switch {
+		case f.Name == "namespace" && obj.Key().Namespace == e.writer.Namespace:
+			continue
 		case f.Type == "duration":
 			err = asDuration(&m)
 		case f.Type == "bytes" && e.writer.File != nil:

@@ -92,7 +92,7 @@ func FuzzConvert(f *testing.F) {
 		kong.Detect([]byte(text))
 		result, err := kong.Convert(file(text), options())
 		if err == nil {
-			_, err = result.Files()
+			_, err = result.Files(manifest.Writer{})
 		} else if _, ok := errors.AsType[*manifest.Error](err); ok {
 			return
 		}

@@ -497,7 +497,7 @@ services:
 // The files load to the same resources, and only those in secrets/ contain a secret.
 func TestFiles(t *testing.T) {
 	result := convert(t, withSecrets)
-	files, err := result.Files()
+	files, err := result.Files(manifest.Writer{})
 	if err != nil {
 		t.Fatal(err)
 	}

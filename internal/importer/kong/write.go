@@ -28,12 +28,12 @@ type File struct {
 
 // Files returns the result as a resource file, which comes last, and the files that it refers to. Keys are hashes and
 // secrets are separate files, unless they came from a variable: then they refer to it.
-func (r *Result) Files() (files []File, err error) {
+func (r *Result) Files(writer manifest.Writer) (files []File, err error) {
 	var plain bytes.Buffer
-	writer := manifest.Writer{File: func(name string, content []byte) error {
+	writer.File = func(name string, content []byte) error {
 		files = append(files, File{Name: name, Content: content})
 		return nil
-	}}
+	}
 	if err := writer.Write(&plain, r.Objects); err != nil {
 		return nil, err
 	}
@@ -110,8 +110,7 @@ func (l *layout) resource(item *yaml.Node) {
 	for i := 0; i < len(item.Content); i += 2 {
 		key, value := item.Content[i], item.Content[i+1]
 		switch d, err := duration.Parse(value.Value); {
-		case key.Value == "namespace" && value.Value == resource.DefaultNamespace,
-			key.Value == "methods" && len(value.Content) == 1 && value.Content[0].Value == "*":
+		case key.Value == "methods" && len(value.Content) == 1 && value.Content[0].Value == "*":
 			continue
 		case strings.HasSuffix(key.Value, "Timeout") && err == nil:
 			value.Value = seconds(d.Seconds())

@@ -2,6 +2,7 @@ package reimport
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -12,6 +13,11 @@ import (
 // checkNames rejects an import that gives another meaning to a name on which resources from elsewhere depend.
 func (p *planner) checkNames(imported []resource.Object) error {
 	for _, obj := range imported {
+		if old := p.byKey[obj.Key()]; p.format == Kong && old != nil && old.Metadata().Project != "" {
+			return fmt.Errorf(
+				"%s belongs to the project %s; pass --project, or use another name", old.Key(), old.Metadata().Project,
+			)
+		}
 		if key := obj.Key(); p.format == Kong && p.Foreign(key) && p.displaces(obj) {
 			return fmt.Errorf(
 				"%s would replace a different one of the import %s; pass the files of both to one import, "+
@@ -53,10 +59,14 @@ func (p *planner) displaces(obj resource.Object) bool {
 
 // renumbered reports whether the name of a stored consumer passes to another username.
 func (p *planner) renumbered(key resource.Key) bool {
-	var data struct{ ImportUsername string }
-	if old, ok := p.byKey[key].(*resource.Consumer); ok {
-		_ = json.Unmarshal(old.Data, &data) // other data has no username
-	}
+	old, stored := p.byKey[key].(*resource.Consumer)
 	username, imported := p.Usernames[key.Name]
-	return imported && data.ImportUsername != "" && data.ImportUsername != username
+	return stored && imported && cmp.Or(usernameOf(old), username) != username
+}
+
+// usernameOf returns the username that an import has recorded because it differs from the name, or "".
+func usernameOf(consumer *resource.Consumer) string {
+	var data struct{ ImportUsername string }
+	_ = json.Unmarshal(consumer.Data, &data) // other data has no username
+	return data.ImportUsername
 }

@@ -59,6 +59,8 @@ func New(format, source string, stored, imported []resource.Object) *Import {
 		owned: map[resource.Key]bool{}, doubtful: map[resource.Key]bool{},
 	}
 	im.findShared(imported)
+	// A member of a project may still have a mark, if it was exported.
+	stored = slices.DeleteFunc(slices.Clone(stored), func(o resource.Object) bool { return o.Metadata().Project != "" })
 	owners, sourceName := groupBy(stored, ownerOf), im.name
 	for n := 2; owners[im.name] != nil; n++ {
 		im.name = fmt.Sprintf("%s-%d", sourceName, n)

@@ -139,6 +139,8 @@ func (p *planner) nameKeys(imported []resource.Object) {
 // revokedAt is the expiry of a leftover key, in Unix time. Any other is the user's.
 const revokedAt = 1
 
+const staysExpired = "stays expired; remove it from the file, or clear its expiresAt"
+
 // keepSettings copies the fields of stored keys and consumers that no file can set.
 func (p *planner) keepSettings(imported []resource.Object) {
 	reassigned := map[string]bool{} // a numbered name can pass to another username
@@ -146,11 +148,7 @@ func (p *planner) keepSettings(imported []resource.Object) {
 		if old, ok := p.byKey[k.Key()].(*resource.APIKey); ok && old.ExpiresAt.Unix() != revokedAt {
 			reassigned[k.Consumer] = reassigned[k.Consumer] || old.Consumer != k.Consumer
 			if k.ExpiresAt = old.ExpiresAt; k.ExpiresAt.Passed(time.Now()) {
-				p.warn(
-					lint.ImportKeepsRevocation,
-					k.Key(),
-					"stays expired; remove it from the file, or clear its expiresAt",
-				)
+				p.warn(lint.ImportKeepsRevocation, k.Key(), staysExpired)
 			}
 		}
 	}

@@ -1,0 +1,80 @@
+package reimport
+
+import (
+	"cmp"
+	"encoding/json"
+	"regexp"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// derivedKeyName matches the names that the conversion for a project gives to keys.
+var derivedKeyName = regexp.MustCompile(`-[0-9a-f]{8}(-\d+)?$`)
+
+// Inherit copies from the stored resources what no Kong file can set: the expiry of a key, and the plan and data of a
+// consumer. An import for a project needs nothing else from them, because the server knows the members. usernames is
+// like [Options.Usernames].
+func Inherit(stored, imported []resource.Object, usernames map[string]string) (warnings lint.Findings) {
+	keys, consumers := map[string]*resource.APIKey{}, map[string]*resource.Consumer{}
+	for _, old := range All[*resource.APIKey](stored) {
+		keys[old.Hash] = old
+	}
+	for _, k := range All[*resource.APIKey](imported) {
+		old := keys[k.Hash]
+		if old == nil {
+			continue
+		}
+		if !derivedKeyName.MatchString(old.Name) { // to adopt it: two keys cannot have one hash
+			k.Name = old.Name
+		}
+		if old.ExpiresAt.Unix() != revokedAt {
+			k.ExpiresAt = old.ExpiresAt
+		}
+		if k.ExpiresAt.Passed(time.Now()) {
+			warnings = append(warnings, lint.ImportKeepsRevocation.At(k.Key(), "", "%s %s", k.Key(), staysExpired))
+		}
+	}
+	for _, old := range All[*resource.Consumer](stored) {
+		if username := usernameOf(old); username != "" {
+			consumers[username] = old // without a project, it got another name
+		}
+	}
+	byKey := index(stored)
+	for _, c := range All[*resource.Consumer](imported) {
+		named, _ := byKey[c.Key()].(*resource.Consumer)
+		if old := cmp.Or(named, consumers[usernames[c.Name]]); old != nil {
+			c.Plan, c.Data = old.Plan, withoutMark(old)
+		}
+	}
+	return warnings
+}
+
+// withoutMark returns the data of a consumer without what an import has recorded there.
+func withoutMark(consumer *resource.Consumer) json.RawMessage {
+	var members map[string]json.RawMessage
+	if ownerOf(consumer) == "" || json.Unmarshal(consumer.Data, &members) != nil {
+		return consumer.Data
+	}
+	delete(members, "import")
+	delete(members, "importUsername")
+	if len(members) == 0 {
+		return nil
+	}
+	data, _ := resource.PlainJSON(members) // it comes from JSON
+	return data
+}
+
+// Unadopted warns about the resources of an earlier import that a project does not list, and so will never delete.
+func (im *Import) Unadopted(imported []resource.Object) (warnings lint.Findings) {
+	listed := index(imported)
+	for _, obj := range im.stored {
+		if key := obj.Key(); im.owned[key] && listed[key] == nil {
+			warnings = append(warnings, lint.StillInEffect.At(
+				key, "", "%s is from an import without a project, and stays until you delete it", key,
+			))
+		}
+	}
+	return warnings.Few()
+}
