@@ -20,6 +20,7 @@ jobs:
           go-version: 1.26.x
           check-latest: true
           cache-dependency-path: "**/go.sum"
+      - uses: mamba-org/setup-micromamba@v2 # for the step apps
       - run: bash .ci/run full
       - if: failure()
         uses: actions/upload-artifact@v4
