@@ -278,3 +278,29 @@ func TestRunWithDenyByDefault(t *testing.T) {
 		}
 	}
 }
+
+// The hook runs before the module has a route, and also if the guards of its route are skipped.
+func TestRunAuthenticate(t *testing.T) {
+	app := store(t)
+	module := &resource.Module{
+		Name:      "login",
+		Namespace: "shop",
+		Payload:   []byte(`export const authenticate = () => false`),
+	}
+	wantRejection := func() {
+		t.Helper()
+		result, err := scratch.Run(t.Context(), app.Store.DB(), adminext.ModuleTest{
+			Module: module, Request: explain.Request{Method: "GET", URL: "/me"}, SkipGuards: true,
+		})
+		if err != nil || result.Status != http.StatusUnauthorized {
+			t.Errorf("%+v, %v", result, err)
+		}
+	}
+	wantRejection()
+	if _, err := app.Writer().Apply(t.Context(), change.Change{Object: module}, change.Change{Object: &resource.Route{
+		Name: "me", Namespace: "shop", Paths: []string{"/me"}, Use: []byte(`[{"authenticate": {"module": "login"}}]`),
+	}}); err != nil {
+		t.Fatal(err)
+	}
+	wantRejection()
+}

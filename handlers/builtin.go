@@ -30,6 +30,7 @@ func init() {
 		auth.JWTSpec(),
 		auth.OIDCSpec(),
 		auth.KeyAuthSpec(),
+		auth.AuthenticateSpec(),
 		cache.Spec(),
 		cors.Spec(),
 		directives.Spec(),

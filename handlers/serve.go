@@ -155,7 +155,7 @@ func (h *Gateway) run(route *routing, w http.ResponseWriter, r *http.Request) er
 		r = telemetry.WithClientTrace(r)
 	}
 	if !match.HasSteps() {
-		return gw.Serve(w, r, match, client, &route.state.Trace, h.app.Proxy())
+		return gw.Serve(w, request.PassIdentity(&match, r), match, client, &route.state.Trace, h.app.Proxy())
 	}
 	if h.place != nil && h.place().Examined(r) {
 		route.state.State.Examined = true
@@ -167,7 +167,7 @@ func (h *Gateway) run(route *routing, w http.ResponseWriter, r *http.Request) er
 			if err != nil {
 				return err
 			}
-			return gw.Serve(w, r, match, client, &state.Trace, h.app.Proxy())
+			return gw.Serve(w, request.PassIdentity(&match, r), match, client, &state.Trace, h.app.Proxy())
 		}),
 	)
 }

@@ -92,6 +92,12 @@ var crossedPolicies = map[string]crossed{
 		other: `[{"auth": {"any": [{"key-auth": {"plans": "gold"}}], "optional": true}}]`, changed: "403",
 		found: "200 → 403, route auth",
 	},
+	"authenticate": {
+		use:  `[{"authenticate": {"module": "guard"}}]`,
+		pass: map[string]string{"X-Session": "ada"}, refuse: map[string]string{}, status: 401, who: "ada",
+		other: `[{"authenticate": {"module": "guard", "plans": "gold"}}]`, changed: "403",
+		found: "200 → 403, route authenticate",
+	},
 	"rate-limit": {
 		use:     `[{"rate-limit": {"limit": 1, "window": "1h", "by": "{http.request.header.X-Client}"}}, {"rate-limit": {"limit": 1000000, "window": "month", "timezone": "Asia/Tokyo", "name": "api"}}]`,
 		site:    `dgate_rate_limit { limit 1; window 1h; by {http.request.header.X-Client} }`,
@@ -152,6 +158,7 @@ const (
 	if (method !== "GET" || body.byteLength || proto === "websocket" && !headers.has("Upgrade")) return new Response("what?", { status: 500 });
 	if (ctx.request().headers.has("X-B")) return new Response("no", { status: 402 });
 };
+export const authenticate = (ctx) => ({ sub: ctx.request().headers.get("X-Session") });
 export const responseModifier = (ctx) => { ctx.upstream().headers.set("X-Module", ctx.options?.tag ?? "a"); };`
 	// A cache stores nothing behind a hook that has read the identity.
 	acrossAfter = `export const responseModifier = (ctx) => {
@@ -293,17 +300,23 @@ func TestAcrossPolicies(t *testing.T) {
 	g := newGrid("policy", "WebSocket", "events", "HTTP/3", "directive", "dgate_js", "logs", "rehearsal", "canary")
 	for _, name := range names {
 		p := crossedPolicies[name]
+		notOnSites := ""
+		if p.site == "" {
+			notOnSites = "it is no directive"
+		}
 		g.try(t, name, "WebSocket", "", func(t *testing.T) { a.holds(t, p, site, a.Site+"/"+name, "WebSocket") })
 		g.try(t, name, "events", "", func(t *testing.T) { a.holds(t, p, site, a.Site+"/"+name, "events") })
 		g.try(t, name, "HTTP/3", "", func(t *testing.T) {
 			a.holds(t, p, a.h3, h3+"/"+name, all...)
-			a.holds(t, p, a.h3, h3+"/js/"+name, all...)
+			if notOnSites == "" {
+				a.holds(t, p, a.h3, h3+"/js/"+name, all...)
+			}
 		})
-		g.try(t, name, "directive", "", func(t *testing.T) {
+		g.try(t, name, "directive", notOnSites, func(t *testing.T) {
 			a.holds(t, p, site, a.Site+"/site/"+name, all...)
 			a.holds(t, p, site, a.Site+"/front/"+name, all...)
 		})
-		g.try(t, name, "dgate_js", "", func(t *testing.T) { a.holds(t, p, site, a.Site+"/js/"+name, all...) })
+		g.try(t, name, "dgate_js", notOnSites, func(t *testing.T) { a.holds(t, p, site, a.Site+"/js/"+name, all...) })
 	}
 	for _, path := range []string{"/cache", "/cache", "/cache/purged"} {
 		a.do(harness.Request{URL: path})

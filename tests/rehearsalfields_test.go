@@ -63,6 +63,7 @@ var fieldEdits = map[string]fieldEdit{
 	"service.discovery":          {"urls: ['http://localhost:$PORT']", "dns", "", seenUpstream},
 	"service.credential":         {"", "{secret: a}", "", seenUpstream},
 	"service.clientCertificate":  {"urls: ['https://$ADDR']", "a", "", seenUpstream},
+	"service.identityHeaders":    {"use: [key-auth: {}]", "{X-User: sub}", withKey, seenUpstream},
 	"service.tlsSkipVerify":      {"urls: ['https://$ADDR']", "true", "", seenUpstream},
 	"service.http2Only":          {"", "true", "", seenUpstream},
 	"service.hideDGateHeaders":   {"", "true", "", seenUpstream},
@@ -75,6 +76,14 @@ var fieldEdits = map[string]fieldEdit{
 
 	"auth.any":      {"any: [key-auth: {}]", "[key-auth: {plans: free}]", withKey, seenByClient},
 	"auth.optional": {"any: [key-auth: {}]", "true", "", seenByClient},
+
+	"authenticate.module":  {"module: login", "nobody", "", seenByClient},
+	"authenticate.options": {"module: login", "{sub: ''}", "", seenByClient},
+	"authenticate.claims":  {"module: login", "{sub: other}", "", seenByClient},
+	"authenticate.plans":   {"module: login", "gold", "", seenByClient},
+	"authenticate.headers": {"module: login", "{X-User: sub}", "", seenUpstream},
+
+	"authenticate.trust_unverified_email": {"module: login, claims: {email: a}", "true", "", seenByClient},
 
 	"cache.ttl":      {"", "1m", "", notDecided},
 	"cache.stale":    {"", "1m", "", notDecided},
@@ -233,6 +242,11 @@ func TestRehearsalSeesEveryField(t *testing.T) {
 	e.put("key", "k", fields{"consumer": "c", "value": key})
 	e.service("up", nil, provider.URL)
 	e.route("guarded", "up", "", fields{"stripPath": false, "use": []any{with("key-auth", fields{})}})
+	e.module(
+		"login",
+		`export const authenticate = (ctx) => ({ sub: "a", email: "a", email_verified: false, ...ctx.options })`,
+	)
+	e.module("nobody", `export const authenticate = () => false`)
 	e.module("tags", `export const requestModifier = (ctx) => Response.json([ctx.route().tags, ctx.service().tags])`)
 	for _, name := range registeredFields(t) {
 		switch f := fieldEdits[name]; {

@@ -49,6 +49,8 @@ declare namespace DGate {
 		discovery?: string;
 		/** Sends a secret upstream: {secret: name} as a bearer token, or {secret: name, header: X-Api-Key} as the bare value of that header. */
 		credential?: any;
+		/** Headers that tell the upstream who is calling, such as {X-User: sub, X-Consumer: consumer}. Each gets a verified claim, or consumer, plan, tags or key. The client's own values are removed on every route. */
+		identityHeaders?: any;
 		/** Name of a secret with a certificate and its private key in PEM, for mutual TLS. */
 		clientCertificate?: string;
 		/** Do not verify the certificates of https upstreams. */
@@ -241,10 +243,25 @@ declare namespace DGate {
 	interface Policies {
 		/** Admits a request if one of several authentication methods accepts it: an API key or a token, or tokens of several issuers. The first method that accepts it sets the identity. Other requests get 401, or 403 if their credentials are valid but lack a required claim, plan or tag. */
 		"auth": {
-			/** The methods, in the order in which they are tried: a list of key-auth and jwt steps, such as `[{"key-auth": {}}, {"jwt": {"issuer": "https://id.example.com/"}}]`. */
+			/** The methods, in the order in which they are tried: a list of key-auth, jwt and authenticate steps, such as `[{"key-auth": {}}, {"jwt": {"issuer": "https://id.example.com/"}}]`. */
 			any: unknown;
 			/** Admit requests without credentials as anonymous. Invalid credentials are still rejected. Default: false. */
 			optional?: boolean;
+		};
+		/** Admits a request if the hook `authenticate` of a module returns the claims of a user: an object with a nonempty `sub`. Other requests get 401, or 403 if the user lacks a required claim or plan. */
+		"authenticate": {
+			/** Name of the module that exports `authenticate`. Its other hooks do not run. */
+			module: string;
+			/** Options that the module reads in `ctx.options`. */
+			options?: Record<string, unknown>;
+			/** Required claims, by name, as for `jwt`. A value is a string, a number, a boolean, or a list of which one must match. */
+			claims?: Record<string, unknown>;
+			/** The claim `plan` must be one of these. Default: any plan, or none. */
+			plans?: string | string[];
+			/** Keep the claim `email` although `email_verified` is false. Anybody may have entered such an address. Default: false. */
+			trust_unverified_email?: boolean;
+			/** Request headers to set from claims, such as `X-User: sub`. The client's own values are removed. */
+			headers?: Record<string, string>;
 		};
 		/** Stores responses to GET requests in memory, per route and user, as the upstream allows with Cache-Control, CDN-Cache-Control, Expires and Vary (RFC 9111, RFC 9213). Concurrent requests for the same response are collapsed into one. A successful unsafe request, such as POST, invalidates its URL, Location and Content-Location on the node that serves it. Responses with Set-Cookie are not stored. The Cache-Status header reports hits and misses. */
 		"cache": {
@@ -307,7 +324,7 @@ declare namespace DGate {
 			claims?: Record<string, unknown>;
 			/** Keep the claim `email` although `email_verified` is false. Anybody may have entered such an address. Default: false. */
 			trust_unverified_email?: boolean;
-			/** Request headers to set from claims, such as `X-User: sub`. The client's own values are removed. */
+			/** Request headers to set from claims, such as `X-User: sub`. The client's own values are removed. On routes, prefer `identityHeaders` of the service, which covers all its routes. */
 			headers?: Record<string, string>;
 			/** Cookie that holds the token if there is no Authorization header. Unverified cookies of this name are not forwarded. */
 			cookie?: string;
@@ -322,7 +339,7 @@ declare namespace DGate {
 			key_query?: string;
 			/** Cookie that can carry the key. Default: none. */
 			key_cookie?: string;
-			/** Headers to send to the upstream, each with one of `id`, `plan`, `tags` and `key`, as in the placeholders. The client's own headers of these names are removed. */
+			/** Headers to send to the upstream, each with one of `id`, `plan`, `tags` and `key`, as in the placeholders. The client's own headers of these names are removed. On routes, prefer `identityHeaders` of the service, which covers all its routes. */
 			headers?: Record<string, string>;
 			/** The consumer must have one of these plans. Default: any plan, or none. */
 			plans?: string | string[];
@@ -375,7 +392,7 @@ declare namespace DGate {
 			claims?: Record<string, unknown>;
 			/** Keep the claim `email` although `email_verified` is false. Anybody may have entered such an address. Default: false. */
 			trust_unverified_email?: boolean;
-			/** Request headers to set from claims, such as `X-User: sub`. The client's own values are removed. */
+			/** Request headers to set from claims, such as `X-User: sub`. The client's own values are removed. On routes, prefer `identityHeaders` of the service, which covers all its routes. */
 			headers?: Record<string, string>;
 			/** Path of the redirect URL that is registered with the provider. It must be routed to this policy. Default: `/oauth2/callback`. */
 			callback?: string;
@@ -459,6 +476,9 @@ declare namespace DGate {
 	/** Runs on the module's cron schedule, on one node of the cluster. */
 	type Scheduled = (event: ScheduledEvent) => MaybePromise<void>;
 
+	/** Returns the user of the request, for the policy authenticate. Any other result rejects the request. */
+	type Authenticate = (ctx: Context) => MaybePromise<Identity | false | null | void | Response | OutgoingResponse>;
+
 	type MaybePromise<T> = T | Promise<T>;
 }
 
@@ -518,7 +538,7 @@ declare namespace DGate {
 		readonly consumer: Consumer | null;
 		/** The module's options in the route's `use` list, or an empty object. */
 		options: any;
-		/** The token claims verified by an earlier `jwt` or `oidc` policy. */
+		/** The claims verified by an earlier `jwt`, `oidc` or `authenticate` policy. */
 		claims?: Claims;
 		/** A value stored with set during this request, or null. */
 		get(key: string): any;
@@ -545,6 +565,15 @@ declare namespace DGate {
 		/** Short for response().redirect. */
 		redirect(url: string, status?: number): void;
 
+	}
+
+	/** A user whom the hook `authenticate` has verified. Its properties become the claims of the request. */
+	interface Identity {
+		/** The user's ID. It must not be empty, and no two users of the module may share it. */
+		sub: string | number;
+		/** Selects a limit from the `plans` of `rate-limit`. */
+		plan?: string;
+		[claim: string]: any;
 	}
 
 	/** The claims of a JSON Web Token. */

@@ -23,7 +23,7 @@ const signingKey = "signing-key-of-the-dgate-module-test-run"
 // switches jwt policies to signingKey and re-signs the tokens in r's headers with that key, so that only their
 // claims are checked. If test.SkipGuards is set, it removes the access control policies instead.
 func adaptGuards(changes []change.Change, r *http.Request, test adminext.ModuleTest) ([]change.Change, error) {
-	g := guards{skip: test.SkipGuards}
+	g := guards{skip: test.SkipGuards, module: test.Module.Name}
 	for _, c := range changes {
 		var err error
 		switch holder := c.Object.(type) {
@@ -53,8 +53,9 @@ func adaptGuards(changes []change.Change, r *http.Request, test adminext.ModuleT
 }
 
 type guards struct {
-	skip   bool // remove guards instead of adapting them
-	hasJWT bool // a jwt policy was adapted
+	module string // the one under test
+	skip   bool   // remove guards instead of adapting them
+	hasJWT bool   // a jwt policy was adapted
 }
 
 // members is a JSON object whose values are left undecoded.
@@ -72,7 +73,7 @@ func (g *guards) adapt(use json.RawMessage) (json.RawMessage, error) {
 	}
 	kept := []members{}
 	for _, step := range steps {
-		if g.skip && isGuard(step) {
+		if g.skip && isGuard(step) && !g.runsModule(step) {
 			continue
 		}
 		for _, policy := range []string{"jwt", "auth"} {
@@ -105,6 +106,18 @@ func (g *guards) adaptOptions(policy string, data json.RawMessage) (_ json.RawMe
 	}
 	options["secret"], g.hasJWT = json.RawMessage(`"`+signingKey+`"`), true
 	return json.Marshal(options)
+}
+
+// runsModule reports whether a policy runs the module under test, so that skipping it would test nothing.
+func (g *guards) runsModule(step members) bool {
+	for name, options := range step {
+		for _, m := range (resource.Step{Policy: name, Options: options}).Modules() {
+			if m.Name == g.module {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func isGuard(step members) bool {

@@ -117,6 +117,14 @@ func complete(ctx context.Context, gateway *offline.Gateway, route *resource.Rou
 	}
 	with := *route
 	with.Service = route.Name
+	if len(found.Hooks) == 0 && len(route.Modules) > 0 {
+		// The remaining hook needs a step. The gateway rejects that step if the module lacks this hook too.
+		login := with
+		login.Use = fmt.Appendf(nil, `[{"authenticate": {"module": %q}}]`, route.Modules[0])
+		if _, err := gateway.Writer().Apply(ctx, change.Change{Object: &login}); err == nil {
+			return nil
+		}
+	}
 	_, err = gateway.Writer().Apply(ctx, change.Change{Object: &with})
 	return err
 }

@@ -112,7 +112,11 @@ var (
 
 // Register adds a policy. Call it from an init function. It panics if the spec is invalid or its name is taken.
 func Register(spec Spec) {
-	if _, taken := registry[spec.Name]; taken || slices.Contains([]string{"when", "module", "options"}, spec.Name) {
+	other, taken := registry[spec.Name]
+	if taken && spec.yields() {
+		return
+	}
+	if taken && !other.yields() || slices.Contains([]string{"when", "module", "options"}, spec.Name) {
 		panic(fmt.Sprintf("policy name %q is taken", spec.Name))
 	}
 	if !validName.MatchString(spec.Name) || spec.New == nil {
@@ -142,6 +146,7 @@ func Register(spec Spec) {
 	policyinfo.Register(policyinfo.Entry{
 		Policy:   info,
 		Counters: spec.Counters,
+		Replaces: spec.Name == policyinfo.Authenticate && !spec.yields(),
 		Traits: func(data json.RawMessage) policyinfo.Traits {
 			class := known.Get(data, func() policyinfo.Traits {
 				handler, traits, _ := spec.Decode(new(Env), data) // invalid options have the zero traits
@@ -154,6 +159,10 @@ func Register(spec Spec) {
 		},
 	})
 }
+
+// yields reports whether s is the built-in policy authenticate. Plugins could use that name before it existed, so it
+// leaves the name to them, whichever is registered first.
+func (s Spec) yields() bool { return s.Name == policyinfo.Authenticate && s.Traits.Level > 0 }
 
 // Lookup returns a registered policy.
 func Lookup(name string) (Spec, bool) {

@@ -43,9 +43,13 @@ func (t Traits) classify(handler Handler) policyinfo.Traits {
 	_, caches := handler.(Cacher)
 	limit, counts := handler.(interface{ SharesCounters() bool })
 	judges := t.Phase >= PhaseAccess && t.Phase <= PhaseLimit && !t.NeedsUsage // by the client alone
+	var removed []string
+	if remover, ok := handler.(interface{ RemovedHeaders() []string }); ok {
+		removed = remover.RemovedHeaders()
+	}
 	return policyinfo.Traits{
 		Guard: t.Guard, Access: t.Access, KeepsRequest: t.KeepsRequest, IdentityHeaders: t.IdentityHeaders,
-		Level:        t.Level,
+		Level: t.Level, RemovedHeaders: removed,
 		RewritesPath: t.RewritesPath, ReportsUsage: t.ReportsUsage, NeedsUsage: t.NeedsUsage, Caches: caches,
 		Preflights:   t.Phase == PhaseCORS,
 		Admits:       t.Guard == KnownGuard,

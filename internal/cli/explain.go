@@ -91,10 +91,13 @@ func explained(a explain.Answer) string {
 }
 
 func stepName(s explain.Step) string {
-	if s.Module != "" {
+	switch {
+	case s.Module == "":
+		return s.Policy
+	case s.Policy == "module":
 		return "module " + s.Module
 	}
-	return s.Policy
+	return s.Policy + " with module " + s.Module
 }
 
 // stepState says whose a step is, and whether it runs.

@@ -38,6 +38,7 @@ func compile(objs *objects, prev *Namespace, bundles script.Bundles) (_ *Namespa
 	}
 	n.unmatched = prev.unmatched
 	for name, res := range objs.services {
+		n.passesIdentity = n.passesIdentity || res.IdentityHeaders != nil
 		before := prev.Services[name]
 		if before != nil && before.Resource == res {
 			n.Services[name] = before

@@ -67,6 +67,9 @@ func (g *Gateway) Serve(
 	}
 	defer hooks.Finish()
 	upstream.RemoveOwnHeaders(r.Header)
+	if p.Chain == nil { // which has done so
+		m.DropIdentityHeaders(r.Header, nil)
+	}
 	if p.Service == nil {
 		err = hooks.Respond()
 	} else {

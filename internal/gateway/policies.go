@@ -48,9 +48,11 @@ type Chain struct {
 	Users []resource.Key
 	// Scripts are the modules of steps that have one, at the same index; nil for the others.
 	Scripts []*script.Step
+	// Authenticators are the modules whose hook authenticate a step calls, by the index of the step.
+	Authenticators map[int][]*script.Step
 
 	entries  []*resource.Service // those other services
-	scripted bool                // whether any step is a module
+	scripted bool                // whether any step runs a module
 }
 
 // newChain is the chain of a route, or nil if nothing uses policies. The service may be nil.
@@ -108,19 +110,30 @@ func newChain(
 		Scripts:   make([]*script.Step, len(steps)),
 	}
 	for i, step := range steps {
-		if step.Module != "" {
+		for _, m := range step.Modules() {
 			chain.scripted = true
-			modules, err := objs.bundle(route, bundleOf(of[i], route, step.Module))
+			modules, err := objs.bundle(route, bundleOf(of[i], route, m.Name))
 			if err != nil {
 				return nil, err
 			}
 			names := telemetry.Names{
-				Namespace: route.Namespace, Route: route.Name, Service: route.Service, Module: step.Module,
+				Namespace: route.Namespace, Route: route.Name, Service: route.Service, Module: m.Name,
 			}
-			chain.Scripts[i] = bundles.NewStep(modules, names, step.Options)
+			if run := bundles.NewStep(modules, names, m.Options); m.Authenticates {
+				chain.addAuthenticator(i, run)
+			} else {
+				chain.Scripts[i] = run
+			}
 		}
 	}
 	return chain, nil
+}
+
+func (c *Chain) addAuthenticator(step int, s *script.Step) {
+	if c.Authenticators == nil {
+		c.Authenticators = map[int][]*script.Step{}
+	}
+	c.Authenticators[step] = append(c.Authenticators[step], s)
 }
 
 // corsChain returns the CORS steps of a namespace with errors: json, for responses that no route's chain has seen, or
@@ -157,7 +170,13 @@ func (c *Chain) ScriptSteps() (all []*script.Step) {
 	if c == nil || !c.scripted {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(c.Scripts), func(s *script.Step) bool { return s == nil })
+	for i, s := range c.Scripts {
+		if s != nil {
+			all = append(all, s)
+		}
+		all = append(all, c.Authenticators[i]...)
+	}
+	return all
 }
 
 // Chain returns the steps of the route, or nil.

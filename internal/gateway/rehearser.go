@@ -99,10 +99,13 @@ func (r *Rehearser) route(p *Route) *Route {
 	}
 	if p.Chain != nil {
 		chain := *p.Chain
-		chain.Scripts = slices.Clone(chain.Scripts)
+		chain.Scripts, chain.Authenticators = slices.Clone(chain.Scripts), nil
 		for i, s := range chain.Scripts {
 			if s != nil {
 				chain.Scripts[i] = s.With(r.bundles)
+			}
+			for _, authenticator := range p.Chain.Authenticators[i] {
+				chain.addAuthenticator(i, authenticator.With(r.bundles))
 			}
 		}
 		own.Chain = &chain

@@ -68,6 +68,8 @@ type Namespace struct {
 	unmatched  *RouteStats
 
 	scheduled map[string]*scheduled // by module
+
+	passesIdentity bool // a service has identity headers
 }
 
 // Route is a compiled route.

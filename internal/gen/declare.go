@@ -99,6 +99,8 @@ func hooks(b *bytes.Buffer) {
 		switch i {
 		case hook.FetchUpstream:
 			result = "string | URL | null | Response | OutgoingResponse"
+		case hook.Authenticate:
+			result = "Identity | false | null | " + result
 		case hook.Scheduled:
 			result = "void"
 		}

@@ -11,6 +11,7 @@ const (
 	ErrorHandler
 	RequestHandler
 	Scheduled
+	Authenticate
 )
 
 // Hook describes one of the functions that the gateway looks for in a module.
@@ -25,6 +26,9 @@ type Hook struct {
 	// Lenient allows a module to export a non-function under the hook's name. This keeps modules working that used the
 	// name before the hook was introduced.
 	Lenient bool
+	// Explicit is true if the hook runs only where a policy asks for it, and must be a named export. Elsewhere, a
+	// function of this name is not a hook. Such hooks come last in [Hooks].
+	Explicit bool
 	// Params lists the names of the hook's parameters.
 	Params []string
 	// Doc is a one-sentence description for module authors.
@@ -57,21 +61,30 @@ var Hooks = [...]Hook{
 		Name: "scheduled", Params: []string{"event"}, Lenient: true,
 		Doc: "Runs on the module's cron schedule, on one node of the cluster.",
 	},
+	Authenticate: {
+		Name: "authenticate", Params: []string{"ctx"}, Explicit: true,
+		Doc: "Returns the user of the request, for the policy authenticate. Any other result rejects the request.",
+	},
 }
 
-// Names returns the names of the hooks in the order of [Hooks].
-func Names() []string {
-	names := make([]string, len(Hooks))
-	for i, h := range Hooks {
-		names[i] = h.Name
+// Names returns the names of the hooks in the order of [Hooks], without the explicit ones.
+func Names() (names []string) {
+	for _, h := range Hooks {
+		if !h.Explicit {
+			names = append(names, h.Name)
+		}
 	}
 	return names
 }
 
 // WithHooks returns a copy of o that makes the engine look up each of the [Hooks] by its Name, Alias and Member.
 func WithHooks(o js.Options) js.Options {
-	o.Hooks, o.Aliases, o.Members = Names(), map[string]string{}, map[string]string{}
+	o.Hooks, o.Aliases, o.Members = nil, map[string]string{}, map[string]string{}
 	for _, h := range Hooks {
+		o.Hooks = append(o.Hooks, h.Name)
+		if h.Explicit {
+			o.Explicit = append(o.Explicit, h.Name)
+		}
 		if h.Alias != "" {
 			o.Aliases[h.Name] = h.Alias
 		}

@@ -87,7 +87,7 @@ func (s *Scope) call(vm *js.VM, hook int, result func(*frame, goja.Value) error)
 }
 
 // run runs a hook to completion and passes its return value to the result callback. The callback is skipped if the
-// hook returned a primitive or ctx.response(), except for fetchUpstream and for a primitive from requestModifier.
+// hook returned a primitive or ctx.response(), except for fetchUpstream and for a primitive from a hook that decides.
 func (s *Scope) run(f *frame, hook int, result func(*frame, goja.Value) error, args ...goja.Value) error {
 	f.hook, s.unsent = hook, false
 	ctx := f.enter(s.info.Late)
@@ -106,7 +106,7 @@ func (f *frame) finish(r *js.Run, result func(*frame, goja.Value) error) error {
 	v, err := r.WaitEach(before)
 	if err == nil {
 		obj, _ := v.(*goja.Object)
-		verdict := f.hook == RequestModifier && obj == nil && v != nil && !goja.IsUndefined(v)
+		verdict := f.decides() && obj == nil && v != nil && !goja.IsUndefined(v)
 		if (obj == nil || obj == f.responseObj) && !verdict && f.hook != FetchUpstream && !f.vm.Member(f.hook) {
 			result = nil
 		}
@@ -138,7 +138,7 @@ func (f *frame) finish(r *js.Run, result func(*frame, goja.Value) error) error {
 
 // acceptsEarly reports whether a guard is about to accept a request without awaiting work that may be its check.
 func (f *frame) acceptsEarly() bool {
-	accepts := f.s.info.Guard && f.hook == RequestModifier && !f.s.wrote && f.s.status == 0
+	accepts := f.s.info.Guard && f.decides() && !f.s.wrote && f.s.status == 0
 	return accepts && (f.late == nil || len(f.late.promises) == 0) && js.Unawaited(f.vm)
 }
 

@@ -52,7 +52,7 @@ declare namespace DGate {
 		readonly consumer: Consumer | null;
 		/** The module's options in the route's `use` list, or an empty object. */
 		options: any;
-		/** The token claims verified by an earlier `jwt` or `oidc` policy. */
+		/** The claims verified by an earlier `jwt`, `oidc` or `authenticate` policy. */
 		claims?: Claims;
 		/** A value stored with set during this request, or null. */
 		get(key: string): any;
@@ -79,6 +79,15 @@ declare namespace DGate {
 		/** Short for response().redirect. */
 		redirect(url: string, status?: number): void;
 
+	}
+
+	/** A user whom the hook `authenticate` has verified. Its properties become the claims of the request. */
+	interface Identity {
+		/** The user's ID. It must not be empty, and no two users of the module may share it. */
+		sub: string | number;
+		/** Selects a limit from the `plans` of `rate-limit`. */
+		plan?: string;
+		[claim: string]: any;
 	}
 
 	/** The claims of a JSON Web Token. */

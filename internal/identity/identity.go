@@ -1,7 +1,11 @@
 // Package identity describes who has sent a request.
 package identity
 
-import "github.com/dgate-io/caddy-dgate/internal/moduledata"
+import (
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/moduledata"
+)
 
 // Identity is what authentication has verified about a request. The zero value is anonymous.
 //
@@ -30,3 +34,25 @@ func OfUser(claims Claims) Identity {
 
 // OfConsumer returns the identity of the owner of a verified API key.
 func OfConsumer(c *moduledata.Consumer) Identity { return Identity{Subject: c.Name, Consumer: c} }
+
+// Field returns the value for an entry of a service's identityHeaders, or "" if there is none. No claim can stand in
+// for the name of a consumer or of a key.
+func (who Identity) Field(name string) string {
+	var consumer moduledata.Consumer
+	if who.Consumer != nil {
+		consumer = *who.Consumer
+	}
+	switch {
+	case name == "id", name == "sub" && who.Claims == nil:
+		return who.Subject
+	case name == "consumer":
+		return consumer.Name
+	case name == "key":
+		return consumer.Key
+	case name == "plan" && who.Consumer != nil:
+		return consumer.Plan
+	case name == "tags" && who.Consumer != nil:
+		return strings.Join(consumer.Tags, " ")
+	}
+	return who.Claims.Text(name)
+}

@@ -47,6 +47,9 @@ type Options struct {
 	// Lenient lists the hooks that are ignored if their value is not a function. For other hooks, such a value is an
 	// error.
 	Lenient []string
+	// Explicit lists the hooks that count only as a named export that is a function. They have no effect on how other
+	// hooks are found, so modules that use such a name for something else work as if it were not a hook.
+	Explicit []string
 	// Data names the exports of the entry module that hold data instead of a hook; see Program.Data.
 	Data []string
 	// CheckData returns warnings about those exports. It may be nil.
@@ -111,10 +114,11 @@ const maxPrograms = 256
 
 // hookName is a hook's name and its alternatives.
 type hookName struct {
-	name    string
-	aliases []string
-	member  string
-	lenient bool
+	name     string
+	aliases  []string
+	member   string
+	lenient  bool
+	explicit bool // see Options.Explicit
 }
 
 // NewEngine returns an engine. It panics if there are more than 32 hooks.
@@ -146,7 +150,12 @@ func NewEngine(o Options) *Engine {
 		if alias, ok := o.Aliases[name]; ok {
 			h.aliases = []string{alias}
 		}
+		h.explicit = slices.Contains(o.Explicit, name)
 		e.hooks = append(e.hooks, h)
+		if h.explicit {
+			e.compilerOptions.Data = append(slices.Clip(e.compilerOptions.Data), name) // it only has to keep the export
+			continue
+		}
 		e.compilerOptions.Hooks = append(append(e.compilerOptions.Hooks, name), h.aliases...)
 	}
 	for i, m := range o.Modules {

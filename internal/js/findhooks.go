@@ -33,6 +33,10 @@ func (b *bundleArg) extract() ([]goja.Callable, *Error) {
 }
 
 func (b *bundleArg) hook(i int, h hookName) (goja.Callable, *Error) {
+	if h.explicit {
+		fn, _ := goja.AssertFunction(present(objectAt(b.obj, "exported"), h.name))
+		return fn, nil
+	}
 	for _, name := range append([]string{h.name}, h.aliases...) {
 		v, this := b.find(name)
 		if v == nil {

@@ -86,6 +86,19 @@ type Tokens struct {
 	Place       Place
 }
 
+// Authenticate has the options of the policy authenticate.
+type Authenticate struct {
+	Tokens
+	Plans []string
+}
+
+// Findings returns the advice.
+func (a Authenticate) Findings() Findings {
+	f := a.findings()
+	f.consumerNames("plans", a.Plans)
+	return f
+}
+
 // JWT has the options of the policy jwt.
 type JWT struct {
 	Tokens

@@ -26,6 +26,7 @@ func (s shape) properties() jsonSchema { return s.schema["properties"].(jsonSche
 func (k *Kind) FieldSchema(field string) map[string]any {
 	return map[string]shape{
 		"service.proxy": proxyShape, "service.credential": credentialShape(),
+		"service.identityHeaders": identityHeadersShape(),
 	}[k.Name+"."+field].schema
 }
 

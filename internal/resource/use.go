@@ -266,11 +266,11 @@ func stepOptions(at string, data json.RawMessage) (json.RawMessage, []error) {
 // ModuleUses lists the modules that the steps of a resource run.
 func ModuleUses(holder PolicyHolder) (refs []Reference) {
 	for i, step := range holder.Steps() {
-		if step.Module != "" {
+		for _, m := range step.Modules() {
 			target := Key{
-				Kind: "module", Namespace: cmp.Or(holder.Key().Namespace, holder.Key().Name), Name: step.Module,
+				Kind: "module", Namespace: cmp.Or(holder.Key().Namespace, holder.Key().Name), Name: m.Name,
 			}
-			refs = append(refs, Reference{Field: index("use", i) + ".module", Target: target})
+			refs = append(refs, Reference{Field: index("use", i) + m.Path + ".module", Target: target})
 		}
 	}
 	return refs
@@ -290,8 +290,10 @@ func (r *Route) Bundle(entry string) []string {
 // Entries are the modules whose hooks run, in order.
 func (r *Route) Entries() (names []string) {
 	for _, step := range r.Steps() {
-		if step.Module != "" && !slices.Contains(names, step.Module) {
-			names = append(names, step.Module)
+		for _, m := range step.Modules() {
+			if !slices.Contains(names, m.Name) {
+				names = append(names, m.Name)
+			}
 		}
 	}
 	if len(r.Modules) > 0 {

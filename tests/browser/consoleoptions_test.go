@@ -127,7 +127,10 @@ func consoleNewResources(t *testing.T, c *harness.Caddy, p page) {
 	p.replace("urls[0]", harness.NewUpstream(t, "stall", harness.Dead).URL)
 	p.press("summary", "More")
 	p.replace("credential.secret", "upstream")
+	p.replace("identityHeaders[0]", "X-User")
+	p.replace("identityHeaders.X-User", "sub")
 	create("service")
+	want(t, get(t, c, "service/fair/stall"), `"identityHeaders":{"X-User":"sub"}`)
 	want(t, get(t, c, "service/fair/stall"), `"requestTimeout":30000000000`, `"credential":{"secret":"upstream"}`)
 
 	put(t, c, "domain/fair/fair", `{"patterns": ["fair.example"], "tls": "off"}`)

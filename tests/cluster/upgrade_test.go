@@ -132,6 +132,26 @@ var leveledFeatures = []feature{
 		`{"operations": [{"kind": "service", "project": "shop", "put": {"name": "tried", "urls": ["http://up.test"]}}]}`,
 		`"tried"`,
 	},
+	{
+		state.LevelFindings,
+		"/candidate?canary=5",
+		`{"operations": [
+			{"kind": "module", "put": {"name": "login", "payload": "ZXhwb3J0IGNvbnN0IGF1dGhlbnRpY2F0ZSA9ICgpID0+IHt9"}},
+			{"kind": "route", "put": {"name": "login", "paths": ["/login"], "use": [{"auth": {"any": [{"authenticate": {"module": "login"}}]}}]}}]}`,
+		`login`,
+	},
+	{
+		state.LevelFindings,
+		"/api/v1/service/default/identified",
+		`{"urls": ["http://192.0.2.1"], "identityHeaders": {"X-User": "sub"}}`,
+		`"identityHeaders":`,
+	},
+	{
+		state.LevelFindings,
+		"/api/v1/namespace/trusting",
+		`{"use": [{"jwt": {"secret": "k", "trust_unverified_email": true}}]}`,
+		`"trust_unverified_email":`,
+	},
 	{state.LevelRoutes, "/api/v1/namespace/problems", `{"errors": "json"}`, `"errors":"json"`},
 	{
 		state.LevelRoutes,

@@ -168,6 +168,14 @@ var stepGenerators = map[string]func(generator, *rapid.T) step{
 	"key-auth": func(_ generator, t *rapid.T) step { return drawKeyAuth(t).step },
 	"module":   generator.module,
 	"oidc":     generator.oidc,
+	"authenticate": func(_ generator, t *rapid.T) step {
+		return withClaims(t, object{"module": "login"}, func(v *visit) *credential {
+			if c := v.bearer(); c != nil && c.issuer == staff {
+				return c
+			}
+			return nil
+		})
+	},
 	"cache": func(_ generator, t *rapid.T) step {
 		return step{
 			options: pick(t, "options", object{"ttl": "1h"}, object{"ttl": "1h"}, object{}), undecided: skipStep,
@@ -457,6 +465,15 @@ func rewriting(s step, to string) step {
 
 // modules are the sources of the modules that steps name.
 var modules = map[string]string{
+	"login": `import { verify } from "dgate/jwt";
+	import { getSecret } from "dgate/secret";
+	export const authenticate = async (ctx) => {
+		try {
+			return await verify(ctx.request().headers.get("Authorization"), { secret: getSecret("tokens"), issuer: "` + staff + `" });
+		} catch {
+			return false;
+		}
+	};`,
 	"rewrite": `export const requestModifier = (ctx) => { ctx.request().path = ctx.options.to; };`,
 	"guard": `export const requestModifier = (ctx) => {
 		const pass = ctx.request().headers.get("X-Pass");

@@ -76,7 +76,9 @@ type page struct {
 	header    http.Header
 }
 
-func start(t *testing.T, logLevel string) *system {
+func start(t *testing.T, logLevel string) *system { return startWith(t, logLevel, caddyfile) }
+
+func startWith(t *testing.T, logLevel, caddyfile string) *system {
 	s := &system{caddy: harness.New(t, caddyfile)}
 	upstream := httptest.NewServer(http.HandlerFunc(s.serveUpstream))
 	t.Cleanup(func() {

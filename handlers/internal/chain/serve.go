@@ -104,6 +104,7 @@ func (s *Set) begin(c *compiled, chain *request.Chain, state *request.State, r *
 	if when := chain.Source.Captures; when != nil && c.readsCaptures {
 		s.setCaptures(when, r)
 	}
+	chain.Match.DropIdentityHeaders(r.Header, c.credentials.Headers)
 	for _, name := range c.identity {
 		delete(r.Header, name)
 	}
@@ -137,6 +138,7 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 			}
 			info := l.chain.Match.HookInfo(request.ClientIP(r), &state.Trace)
 			info.Guard = st.class.Admits
+			r = request.PassIdentity(&l.chain.Match, r)
 			rest := st.watchIdentity(r, next)
 			return l.chain.Source.Scripts[st.index].Serve(w, r, info, denied, func(
 				w http.ResponseWriter, r *http.Request,

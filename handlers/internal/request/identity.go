@@ -83,6 +83,7 @@ func (s *State) IdentityHash() uint64 {
 	sum := hashClaim(map[string]any(s.State.Identity.Claims))
 	if c := s.State.Identity.Consumer; c != nil {
 		sum = combine(sum, maphash.Bytes(identitySeed, c.JSON))
+		sum = combine(sum, maphash.String(identitySeed, c.Key))
 	}
 	return combine(s.verified, sum)
 }

@@ -110,7 +110,7 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 		if err != nil {
 			return err
 		}
-		return rp.rehearser.Serve(w, r, m, ip, &state.Trace, upstream)
+		return rp.rehearser.Serve(w, request.PassIdentity(&m, r), m, ip, &state.Trace, upstream)
 	})
 	state.Names, state.Stats, state.State.Watched = m.Names(), m.Stats(), true
 	if steps := m.Chain(); steps != nil {

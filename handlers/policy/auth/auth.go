@@ -19,6 +19,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
@@ -26,7 +27,7 @@ import (
 // several issuers. The first method that accepts it sets the identity. Other requests get 401, or 403 if their
 // credentials are valid but lack a required claim, plan or tag.
 type Auth struct {
-	// The methods, in the order in which they are tried: a list of key-auth and jwt steps, such as
+	// The methods, in the order in which they are tried: a list of key-auth, jwt and authenticate steps, such as
 	// `[{"key-auth": {}}, {"jwt": {"issuer": "https://id.example.com/"}}]`. Required.
 	Any json.RawMessage `json:"any,omitempty"`
 
@@ -39,16 +40,15 @@ type Auth struct {
 	resources []*protectedResource
 }
 
-// method is a policy that can check a request without changing it.
+// method is a policy that can check a request without setting its identity.
 type method interface {
 	policy.Handler
 	policy.TraitsAdjuster
 	caddy.Provisioner
-	caddyfile.Unmarshaler
-	// presented reports whether a request has credentials where the method looks for them.
-	presented(r *http.Request) bool
+	// presented reports whether a request has credentials where the method looks for them. failure is from verify.
+	presented(r *http.Request, failure error) bool
 	// verify returns the handler that sets the identity and continues, or an error for reject.
-	verify(r *http.Request, next caddyhttp.Handler) (caddyhttp.HandlerFunc, error)
+	verify(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (caddyhttp.HandlerFunc, error)
 	// reject sets the challenge and returns the error with its status.
 	reject(w http.ResponseWriter, err error) error
 }
@@ -59,7 +59,9 @@ type alternative struct {
 	warnings lint.Findings // from decoding
 }
 
-var methodSpecs = map[string]func() policy.Spec{"jwt": JWTSpec, "key-auth": KeyAuthSpec}
+var methodSpecs = map[string]func() policy.Spec{
+	"jwt": JWTSpec, "key-auth": KeyAuthSpec, policyinfo.Authenticate: AuthenticateSpec,
+}
 
 // Spec describes the policy auth.
 func Spec() policy.Spec {
@@ -91,7 +93,7 @@ func (a *Auth) decode() (all []alternative, _ error) {
 		names, field := slices.Sorted(maps.Keys(step)), fmt.Sprintf("any[%d]", i)
 		if len(names) != 1 || methodSpecs[names[0]] == nil {
 			return nil, resource.Invalid(
-				field, "", "must have either key-auth or jwt, and nothing else; it has %q", names,
+				field, "", "must have one of key-auth, jwt and authenticate, and nothing else; it has %q", names,
 			)
 		}
 		m := alternative{method: methodSpecs[names[0]]().New(a.env).(method), field: field + "." + names[0]}
@@ -110,8 +112,13 @@ func (a *Auth) Provision(ctx caddy.Context) (err error) {
 	if a.methods, err = a.decode(); err != nil {
 		return err
 	}
+	modules := 0
 	for _, m := range a.methods {
 		m.AdjustTraits(&a.traits)
+		if scripted, ok := m.method.(*authenticate); ok {
+			scripted.position = modules
+			modules++
+		}
 		if j, ok := m.method.(*JWT); ok && len(a.methods) > 1 {
 			j.realm = new(cmp.Or(j.Issuer, m.field))
 		}
@@ -169,15 +176,17 @@ func (a *Auth) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 		}
 	}
 	var failures []error
+	guest := a.Optional
 	for _, m := range a.methods {
-		admit, err := m.verify(r, next)
+		admit, err := m.verify(w, r, next)
 		if err == nil {
 			a.dropIdentity(r)
 			return admit(w, r)
 		}
 		failures = append(failures, err)
+		guest = guest && !m.presented(r, err)
 	}
-	if a.Optional && !slices.ContainsFunc(a.methods, func(m alternative) bool { return m.presented(r) }) {
+	if guest {
 		a.dropIdentity(r)
 		return next.ServeHTTP(w, r)
 	}
@@ -219,13 +228,13 @@ func (a *Auth) reject(w http.ResponseWriter, r *http.Request, failures []error) 
 	return err
 }
 
-func (j *JWT) presented(r *http.Request) bool {
+func (j *JWT) presented(r *http.Request, _ error) bool {
 	token, several := j.token(r)
 	// A cookie counts even where it is not the one to verify, because a guest's request keeps it.
 	return token != "" || several || j.Cookie != "" && strings.Join(cookieValues(r, j.Cookie), "") != ""
 }
 
-func (j *JWT) verify(r *http.Request, next caddyhttp.Handler) (caddyhttp.HandlerFunc, error) {
+func (j *JWT) verify(_ http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (caddyhttp.HandlerFunc, error) {
 	claims, err := j.check(r)
 	return func(w http.ResponseWriter, r *http.Request) error {
 		j.accept(r, claims)
@@ -233,12 +242,16 @@ func (j *JWT) verify(r *http.Request, next caddyhttp.Handler) (caddyhttp.Handler
 	}, err
 }
 
-func (k *KeyAuth) presented(r *http.Request) bool {
+func (k *KeyAuth) presented(r *http.Request, _ error) bool {
 	key, _ := k.key(r)
 	return key != ""
 }
 
-func (k *KeyAuth) verify(r *http.Request, next caddyhttp.Handler) (caddyhttp.HandlerFunc, error) {
+func (k *KeyAuth) verify(
+	_ http.ResponseWriter,
+	r *http.Request,
+	next caddyhttp.Handler,
+) (caddyhttp.HandlerFunc, error) {
 	key, consumer, err := k.check(r)
 	return func(w http.ResponseWriter, r *http.Request) error { return k.admit(w, r, next, key, consumer) }, err
 }
@@ -253,12 +266,12 @@ func (k *KeyAuth) verify(r *http.Request, next caddyhttp.Handler) (caddyhttp.Han
 //
 // key_auth and jwt can be repeated. Their blocks are those of dgate_key_auth and dgate_jwt.
 func (a *Auth) UnmarshalCaddyfile(d *caddyfile.Dispenser) (err error) {
-	var steps []map[string]method
+	var steps []map[string]caddyfile.Unmarshaler
 	read := map[string]func() error{"optional": options.Flag(&a.Optional)}
-	for name, spec := range methodSpecs {
+	for _, name := range []string{"jwt", "key-auth"} {
 		read[strings.ReplaceAll(name, "-", "_")] = func() error {
-			m := spec().New(nil).(method)
-			steps = append(steps, map[string]method{name: m})
+			m := methodSpecs[name]().New(nil).(caddyfile.Unmarshaler)
+			steps = append(steps, map[string]caddyfile.Unmarshaler{name: m})
 			return m.UnmarshalCaddyfile(d.NewFromNextSegment())
 		}
 	}

@@ -190,8 +190,8 @@ func TestInvalidAuthOptions(t *testing.T) {
 	for options, want := range map[string]string{
 		`{}`:                        "any must be a list of 1 to",
 		`{"any": {"key-auth": {}}}`: "any must be a list of 1 to",
-		`{"any": [{"oidc": {}}]}`:   `any[0] must have either key-auth or jwt, and nothing else; it has ["oidc"]`,
-		`{"any": [{"key-auth": {}, "when": "true"}]}`:  "any[0] must have either key-auth or jwt, and nothing else",
+		`{"any": [{"oidc": {}}]}`:   `any[0] must have one of key-auth, jwt and authenticate, and nothing else; it has ["oidc"]`,
+		`{"any": [{"key-auth": {}, "when": "true"}]}`:  "any[0] must have one of key-auth, jwt and authenticate, and nothing else",
 		`{"any": [{"key-auth": {"plan": "gold"}}]}`:    "any[0].key-auth.plan is an unknown option; did you mean plans?",
 		`{"any": [{"key-auth": null}, {"jwt": null}]}`: "any[1].jwt is invalid: issuer, jwks, key or secret is required",
 		`{"any": [{"key-auth": {"namespace": "a"}}]}`:  "namespace is only for sites",

@@ -1,4 +1,5 @@
-// Package auth implements the authentication policies: jwt, oidc, key-auth, and auth, which combines them.
+// Package auth implements the authentication policies: jwt, oidc, key-auth, authenticate, and auth, which combines
+// them.
 package auth
 
 import (

@@ -80,6 +80,7 @@ type JWT struct {
 	TrustUnverifiedEmail bool `json:"trust_unverified_email,omitempty"`
 
 	// Request headers to set from claims, such as `X-User: sub`. The client's own values are removed.
+	// On routes, prefer `identityHeaders` of the service, which covers all its routes.
 	Headers map[string]string `json:"headers,omitempty"`
 
 	// Cookie that holds the token if there is no Authorization header. Unverified cookies of this name are not

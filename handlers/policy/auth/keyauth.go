@@ -47,6 +47,7 @@ type KeyAuth struct {
 
 	// Headers to send to the upstream, each with one of `id`, `plan`, `tags` and `key`, as in the placeholders.
 	// The client's own headers of these names are removed.
+	// On routes, prefer `identityHeaders` of the service, which covers all its routes.
 	Headers map[string]string `json:"headers,omitempty"`
 
 	// The consumer must have one of these plans. Default: any plan, or none.

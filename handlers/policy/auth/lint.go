@@ -3,6 +3,7 @@ package auth
 import (
 	"cmp"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 
@@ -44,6 +45,15 @@ func (o *OIDC) Findings(where policy.LintContext) lint.Findings {
 		WantsLogout:     o.Logout != "" || o.LoggedOut != "",
 		Callback:        cmp.Or(o.Callback, defaultCallback), Logout: cmp.Or(o.Logout, defaultLogout),
 	}.Findings()
+}
+
+// Findings returns the warnings about the options.
+func (a *authenticate) Findings(where policy.LintContext) lint.Findings {
+	advice := lint.Authenticate{Plans: a.Plans, Tokens: lint.Tokens{Headers: a.Headers, Place: placeOf(a.env, where)}}
+	others := maps.Clone(a.Claims)
+	splitClaims(&advice.Claims, others)
+	advice.ClaimValues = decodeClaims(others)
+	return advice.Findings()
 }
 
 // withIssuer adds what is known about an issuer. Package lint cannot ask package jwt, which dgate-cli does not link.

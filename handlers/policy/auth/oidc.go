@@ -72,6 +72,7 @@ type OIDC struct {
 	TrustUnverifiedEmail bool `json:"trust_unverified_email,omitempty"`
 
 	// Request headers to set from claims, such as `X-User: sub`. The client's own values are removed.
+	// On routes, prefer `identityHeaders` of the service, which covers all its routes.
 	Headers map[string]string `json:"headers,omitempty"`
 
 	// Path of the redirect URL that is registered with the provider. It must be routed to this policy. Default:

@@ -32,3 +32,17 @@ func identityHeaders(text string) (names []string) {
 	}
 	return names
 }
+
+// RemovedHeaders returns the request headers that the directives remove from every request: with request_header,
+// outside any block and without a matcher.
+func (l *Handler) RemovedHeaders() (names []string) {
+	tokens, _ := caddyfile.Tokenize([]byte(l.text), "use") // Provision reports the error
+	for d := caddyfile.NewDispenser(tokens); d.Next(); {
+		if line := d.NextSegment(); len(line) == 2 && line.Directive() == "request_header" {
+			if name, removes := strings.CutPrefix(line[1].Text, "-"); removes {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}

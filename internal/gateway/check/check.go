@@ -36,6 +36,7 @@ var checks = []func(*checker){
 	(*checker).detourWarnings,
 	(*checker).llmWarnings,
 	(*checker).exposureWarnings, // skips a change that has errors
+	(*checker).identityWarnings,
 	(*checker).hostWarnings,
 	(*checker).closingWarnings,
 	(*checker).domainWarnings,

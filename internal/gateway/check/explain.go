@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
@@ -112,6 +113,14 @@ func explainMatch(m gateway.Match, r *http.Request, won *router.Entry, a *explai
 			if script := p.Chain.Scripts[i]; script != nil {
 				s.Policy = "module"
 				s.Hooks = hooksOf(r.Context(), script.Bundle, a)
+			}
+			var modules []string
+			for _, script := range p.Chain.Authenticators[i] {
+				hooksOf(r.Context(), script.Bundle, a) // for its note
+				modules = append(modules, script.Names.Module)
+			}
+			if modules != nil {
+				s.Module = strings.Join(modules, ", ")
 			}
 			a.Steps = append(a.Steps, s)
 		}

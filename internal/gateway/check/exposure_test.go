@@ -195,7 +195,7 @@ func TestExposure(t *testing.T) {
 		"public, but a forgeable header": {
 			"route a * /* login identify >s",
 			"route b GET /b public >s",
-			"GET /b no longer requires a verified X-User (route b now takes it from route a)",
+			"GET /b no longer requires a verified X-User (route b now takes it from route a)" + forgeable,
 		},
 
 		"authentication moves behind a condition": {
@@ -244,7 +244,7 @@ func TestExposure(t *testing.T) {
 		"identity header taken over": {
 			"route a * /* identify >s",
 			"route b GET /b >s",
-			"GET /b no longer requires a verified X-User (route b now takes it from route a)",
+			"GET /b no longer requires a verified X-User (route b now takes it from route a)" + forgeable,
 		},
 		"identity header elsewhere": {"service t; route a * /* identify >s", "route b GET /b >t", ""},
 
@@ -360,3 +360,6 @@ func TestExposureWaitsForTable(t *testing.T) {
 		}
 	})
 }
+
+const forgeable = "\nservice s: route a sets X-User from credentials, but route b lets clients send it: " +
+	"add it to identityHeaders of the service, or remove it on that route"

@@ -17,7 +17,7 @@ type draft struct {
 	base     *gateway.Namespace           // nil if the namespace is new
 	res      *resource.Namespace          // nil if it is deleted
 	newUse   bool                         // whether its own steps or denyByDefault change
-	services map[string]*resource.Service // those whose steps change
+	services map[string]*resource.Service // those whose steps or identity headers change
 	routes   map[string]*resource.Route   // those that change, or whose modules do; nil if deleted
 	literal  []string                     // the services that gain literalPaths
 	drafted  map[string]*router.Route
@@ -53,7 +53,7 @@ func (e *exposure) readChanges(changes []change.Change, routes map[resource.Key]
 			if old != nil && obj.LiteralPaths && !old.LiteralPaths {
 				d.literal = append(d.literal, obj.Name)
 			}
-			if old == nil || !bytes.Equal(old.Use, obj.Use) {
+			if old == nil || !bytes.Equal(old.Use, obj.Use) || !bytes.Equal(old.IdentityHeaders, obj.IdentityHeaders) {
 				d.services[obj.Name] = obj
 			}
 		case nil:

@@ -79,7 +79,7 @@ func (e *exposure) lost(from, to *router.Route, how handover) (l loss) {
 		from.Resource.Namespace == to.Resource.Namespace
 	if l.reasons == nil && sameService {
 		for _, g := range from.Protections[len(from.Guards):] {
-			if !to.Enforces(g) {
+			if !to.Enforces(g) && !e.serviceOwns(to, g.Header()) {
 				l.add(lint.GuardRemoved, "use", "no longer requires "+g.String(), false)
 			}
 		}

@@ -18,6 +18,25 @@ type routeEntry struct {
 	module string
 }
 
+// moduleUse is a module that a step runs.
+type moduleUse struct {
+	resource.StepModule
+	step  resource.Step
+	index int // of the step
+}
+
+func (u moduleUse) field(name string) string {
+	return fmt.Sprintf("use[%d]%s.%s", u.index, u.Path, name)
+}
+
+// fits checks the hooks of a module that runs around later steps.
+func (u moduleUse) fits(prog *js.Program) error {
+	if u.Authenticates {
+		return nil
+	}
+	return script.FitsAround(prog)
+}
+
 func (c *checker) compile(modules []*resource.Module) (*js.Program, error) {
 	return c.engine.Compile(c.ctx, script.Sources(modules), c.options.Limits)
 }
@@ -58,30 +77,31 @@ func (c *checker) compileScheduled() {
 func (c *checker) compileShared() {
 	c.alone = map[resource.Key]*js.Program{}
 	for _, holder := range c.shared {
-		key, refs := holder.Key(), resource.ModuleUses(holder)
 		for i, step := range holder.Steps() {
-			if step.Module == "" {
-				continue
-			}
-			ref := refs[0]
-			refs = refs[1:]
-			if c.modules[ref.Target] == nil || c.bad[ref.Target] {
-				continue
-			}
-			prog, err := c.compile([]*resource.Module{c.modules[ref.Target]})
-			if err == nil {
-				c.alone[ref.Target], err = prog, script.FitsAround(prog)
-			}
-			switch {
-			case !c.changed[key] && !c.changed[ref.Target]:
-			case err == nil:
-				c.checkModuleStep(key, ref.Target, i, prog, step)
-			case c.changed[key]:
-				c.rejectCode(key, ref.Field, "", err)
-			default:
-				c.rejectCode(ref.Target, "payload", fmt.Sprintf("breaks %s %s: ", key.Kind, key.Name), err)
+			for _, m := range step.Modules() {
+				c.compileSharedModule(holder.Key(), moduleUse{m, step, i})
 			}
 		}
+	}
+}
+
+func (c *checker) compileSharedModule(holder resource.Key, use moduleUse) {
+	module := resource.Key{Kind: "module", Namespace: namespaceOf(holder), Name: use.Name}
+	if c.modules[module] == nil || c.bad[module] {
+		return
+	}
+	prog, err := c.compile([]*resource.Module{c.modules[module]})
+	if err == nil {
+		c.alone[module], err = prog, use.fits(prog)
+	}
+	switch {
+	case !c.changed[holder] && !c.changed[module]:
+	case err == nil:
+		c.checkModuleStep(holder, module, use, prog)
+	case c.changed[holder]:
+		c.rejectCode(holder, use.field("module"), "", err)
+	default:
+		c.rejectCode(module, "payload", fmt.Sprintf("breaks %s %s: ", holder.Kind, holder.Name), err)
 	}
 }
 
@@ -89,13 +109,12 @@ func (c *checker) compileShared() {
 func (c *checker) compileRoutes() {
 	for _, route := range c.touched {
 		for i, step := range route.Steps() {
-			if step.Module == "" {
-				continue
-			}
-			field := fmt.Sprintf("use[%d].module", i)
-			if _, prog := c.bundle(route, field, step.Module); prog != nil {
-				c.rejectCode(route.Key(), field, "", script.FitsAround(prog))
-				c.checkModuleStep(route.Key(), c.culprit(route), i, prog, step)
+			for _, m := range step.Modules() {
+				use := moduleUse{m, step, i}
+				if _, prog := c.bundle(route, use.field("module"), m.Name); prog != nil {
+					c.rejectCode(route.Key(), use.field("module"), "", use.fits(prog))
+					c.checkModuleStep(route.Key(), c.culprit(route), use, prog)
+				}
 			}
 		}
 		if len(route.Modules) > 0 {
@@ -139,11 +158,11 @@ func (c *checker) culprit(route *resource.Route) resource.Key {
 	return route.Key()
 }
 
-// checkModuleStep checks a holder's i-th step against the hooks and the options schema of its module. The errors belong
+// checkModuleStep checks a holder's step against the hooks and the options schema of its module. The errors belong
 // to the holder if that changes, and otherwise to the culprit, a module.
-func (c *checker) checkModuleStep(holder, culprit resource.Key, i int, prog *js.Program, step resource.Step) {
+func (c *checker) checkModuleStep(holder, culprit resource.Key, use moduleUse, prog *js.Program) {
 	reject := func(field, problem string) {
-		key, field := holder, fmt.Sprintf("use[%d].%s", i, field)
+		key, field := holder, use.field(field)
 		if !c.changed[key] {
 			field, problem, key = "payload", fmt.Sprintf(
 				"breaks %s %s: %s %s", holder.Kind, holder.Name, field, problem,
@@ -151,13 +170,16 @@ func (c *checker) checkModuleStep(holder, culprit resource.Key, i int, prog *js.
 		}
 		c.reject(key, resource.Invalid(field, "", "%s", problem))
 	}
-	if step.Guard && !intercepts(prog, asGuard(step)) {
+	if use.Authenticates && !prog.Has(hook.Authenticate) {
+		reject("module", "needs the hook authenticate: export a function of that name from module "+use.Name)
+	}
+	if !use.Authenticates && use.step.Guard && !intercepts(prog, asGuard(use.step)) {
 		reject(
 			"guard",
-			"needs a hook that can stop a request: export requestModifier from module "+step.Module+", or remove guard",
+			"needs a hook that can stop a request: export requestModifier from module "+use.Name+", or remove guard",
 		)
 	}
-	_, err := script.FillOptions(prog, step.Options)
+	_, err := script.FillOptions(prog, use.Options)
 	if _, noSchema := errors.AsType[script.SchemaError](err); noSchema {
 		reject("module", "exports options, which must be a JSON Schema: "+err.Error())
 		return

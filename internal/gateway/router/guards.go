@@ -34,6 +34,9 @@ func (g Guard) String() string {
 	return g.Policy
 }
 
+// Header returns the identity header that an element of [Route.Protections] stands for, or "".
+func (g Guard) Header() string { return g.header }
+
 // setGuards classifies the steps of a route. Optional authentication rejects no guest, but a path around it would let
 // a client forge its identity headers.
 func (p *Route) setGuards(owners []resource.Key) {

@@ -87,6 +87,8 @@ func (c *Bundle) check(ctx context.Context) error {
 // FitsAround returns an error if a program cannot run around another handler.
 func FitsAround(prog *js.Program) error {
 	switch {
+	case !HasHooks(prog) && prog.Has(hook.Authenticate):
+		return unfit(prog, "has only the hook authenticate, which needs the step authenticate: { module: NAME } in use")
 	case !HasHooks(prog):
 		return unfit(
 			prog,
@@ -161,8 +163,8 @@ func (v *Runner) pass(next Next) error {
 }
 
 func HasHooks(p *js.Program) bool {
-	for i := range hook.Hooks {
-		if p.Has(i) {
+	for i, h := range hook.Hooks {
+		if p.Has(i) && !h.Explicit {
 			return true
 		}
 	}

@@ -45,7 +45,7 @@ func newProxied(s *Service) (*Proxied, error) {
 	own.Project = ""
 	if !bytes.Contains(own.Proxy, []byte(`"stream_close_delay"`)) {
 		own.Tags, own.Use, own.RetryOn, own.HideDGateHeaders, own.DisableQueryParams = nil, nil, nil, false, false
-		own.LiteralPaths, own.PreserveHost = false, resource.Unset
+		own.LiteralPaths, own.PreserveHost, own.IdentityHeaders = false, resource.Unset, nil
 		own.RetryTimeout, own.RequestTimeout, own.TotalTimeout = 0, 0, 0
 	}
 	data, err := resource.Encode(&own)

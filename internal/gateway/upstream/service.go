@@ -94,15 +94,27 @@ type Service struct {
 
 	redirected *sync.Map // names of the routes for which a redirect to a private address has been logged
 
+	// IdentityHeaders has the field of the resource by canonical names, or is nil.
+	IdentityHeaders map[string]string
+
 	namespace, name []string // the values of X-DGate-Namespace and X-DGate-Service
 }
 
 // Compile prepares a service. It keeps the counters of prev, its previous version, which may be nil.
 func Compile(res *resource.Service, prev *Service) (*Service, error) {
 	s := &Service{
-		Resource: res, turn: new(atomic.Uint32), pool: new(atomic.Pointer[pool]), Stats: new(Stats),
-		namespace: []string{res.Namespace}, name: []string{res.Name},
-		auth: newServiceAuth(res), settings: parseSettings(res.Proxy), redirected: new(sync.Map),
+		Resource:  res,
+		turn:      new(atomic.Uint32),
+		pool:      new(atomic.Pointer[pool]),
+		Stats:     new(Stats),
+		namespace: []string{res.Namespace},
+		name:      []string{res.Name},
+		auth: newServiceAuth(
+			res,
+		),
+		settings:        parseSettings(res.Proxy),
+		IdentityHeaders: resource.IdentityHeadersOf(res),
+		redirected:      new(sync.Map),
 	}
 	if res.Discovery != "" {
 		s.resolvers = resource.Resolvers(res)

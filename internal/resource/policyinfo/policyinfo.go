@@ -19,7 +19,15 @@ type Entry struct {
 	Policy
 	Counters []Counter
 	Traits   func(options json.RawMessage) Traits
+	// Replaces is true for a plugin that has the name of a built-in policy.
+	Replaces bool
 }
+
+// Authenticate is the name of the policy that runs a module's hook authenticate.
+const Authenticate = "authenticate"
+
+// Replaced reports whether a plugin takes the place of a built-in policy.
+func Replaced(name string) bool { return registry[name].Replaces }
 
 // Counter is a metric that a policy declares.
 type Counter struct{ Name, Help, Label string }
@@ -33,6 +41,7 @@ func Register(e Entry) { registry[e.Name] = e }
 func List() ([]Policy, error) {
 	var all []Policy
 	err := json.Unmarshal(generated, &all)
+	all = slices.DeleteFunc(all, func(p Policy) bool { return Replaced(p.Name) })
 	for name, e := range registry {
 		if !slices.ContainsFunc(all, func(p Policy) bool { return p.Name == name }) {
 			all = append(all, e.Policy)

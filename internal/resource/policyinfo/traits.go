@@ -47,6 +47,8 @@ type Traits struct {
 	Preflights bool
 	// IdentityHeaders are the request headers that the step keeps clients from forging.
 	IdentityHeaders []string
+	// RemovedHeaders are the request headers that the step always removes. They may have the wildcard *.
+	RemovedHeaders []string
 	// Caches is true if the step serves stored responses.
 	Caches bool
 	// ReportsUsage is true if the step counts tokens, and NeedsUsage if it requires such a step on its routes.

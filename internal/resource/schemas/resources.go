@@ -187,7 +187,10 @@ func (s *Set) policy(p policyinfo.Policy) Schema {
 			}
 			schema["additionalProperties"] = Array(Object(entry))
 		case "auth.any":
-			schema = Array(Object(Schema{"jwt": s.ref("JwtPolicy"), "key-auth": s.ref("KeyAuthPolicy")}))
+			schema = Array(Object(Schema{
+				"jwt": s.ref("JwtPolicy"), "key-auth": s.ref("KeyAuthPolicy"),
+				"authenticate": s.ref("AuthenticatePolicy"),
+			}))
 		}
 		properties[o.Name] = described(schema, o.Help, o.Default)
 		if o.Required {

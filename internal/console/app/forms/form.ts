@@ -6,6 +6,7 @@ import { locate, placeOf } from "./errors.ts";
 import { type Control, plainControl, Unreadable } from "./fields.ts";
 import { methodPicker } from "./methods.ts";
 import { reveal } from "./optional.ts";
+import { optionControl } from "./options.ts";
 import { policyList } from "./policies.ts";
 import { proxyForm } from "./proxy.ts";
 import { createButton, suggestNames } from "./references.ts";
@@ -151,6 +152,8 @@ function controlOf(field: Field, value: unknown, changed: () => void, resource: 
   if (field.name === "use") return policyList(field.name, value, changed);
   if (field.name === "methods") return methodPicker(field.name, (value ?? []) as string[], changed);
   if (field.name === "credential") return credentialForm(field.name, value, changed);
+  if (field.name === "identityHeaders")
+    return optionControl({ ...field, type: "object of string" }, field.name, value, changed);
   if (field.name === "proxy") return proxyForm(field, value, changed);
   if (field.type === "bytes") return sourceEditor(field.name, value as string | undefined, changed, resource);
   return plainControl(field, field.name, value, changed);

@@ -5,6 +5,9 @@ import { mapRows } from "./map.ts";
 
 /** What the names and values of maps are. */
 const hints: Record<string, [string, string]> = {
+  "authenticate.claims": ["Claim", "Text or JSON"],
+  "authenticate.headers": ["Header", "Claim"],
+  identityHeaders: ["Header", "sub, consumer or a claim"],
   "jwt.claims": ["Claim", "Text or JSON"],
   "jwt.headers": ["Header", "Claim"],
   "key-auth.headers": ["Header", "id, plan, tags or key"],
@@ -54,7 +57,7 @@ export function optionControl(option: Option, at: string, value: unknown, change
         type: "string",
         default: undefined,
         quiet: /\bPEM\b/.test(option.help),
-        refers: ["secret", "service"].find((kind) => kind === option.name),
+        refers: ["module", "secret", "service"].find((kind) => kind === option.name),
       },
       at,
       value,

@@ -15,6 +15,9 @@ import { flow } from "./yaml.ts";
 /** Options that an empty step shows although they are optional, because most uses need them. */
 const usual = ["cache.ttl", "ip.allow", "jwt.issuer", "jwt.audience", "mirror.to", "oidc.secret", "validate.body"];
 
+/** The policies that `auth` can list. */
+const methods = ["key-auth", "jwt", "authenticate"];
+
 /** The options of a step, and the members that they give it. */
 interface StepForm {
   entries: Entry[];
@@ -112,7 +115,8 @@ function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boole
     entries.push({ option, control: when, shown: !!step.when });
   }
   if (guard) {
-    const help = "It admits only the clients that may use the route, so it counts for denyByDefault.";
+    const help =
+      "It admits only the clients that may use the route, so it counts for denyByDefault. For a login, use the policy authenticate instead.";
     entries.push({ option: { name: "guard", help }, control: guard, shown: step.guard === true });
   }
   const element = h(
@@ -185,7 +189,7 @@ function policyForm(name: string, policy: Policy | undefined, value: unknown, ch
     return {
       option: { ...option, help: helpOf(option, at) },
       control:
-        at === "auth.any" ? policyList(at, set, changed, ["key-auth", "jwt"]) : optionControl(option, at, set, changed),
+        at === "auth.any" ? policyList(at, set, changed, methods) : optionControl(option, at, set, changed),
       shown: option.required || set !== undefined || (usual.includes(at) && !Object.keys(given).length),
     };
   });

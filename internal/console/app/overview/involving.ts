@@ -1,5 +1,6 @@
 import { decodeText } from "../forms/values.ts";
 import { api, data } from "../shared/api.ts";
+import { modulesOf } from "../shared/use.ts";
 import type { Transaction } from "../views/transaction.ts";
 import type { Suspect } from "./findings.ts";
 
@@ -66,7 +67,7 @@ export async function involving(seen: Suspect, recent: Transaction[], signal: Ab
   // Steps do not explain why only an upstream is slow or fails.
   const owners = seen.route || policy ? [route, service, await usesOf(signal, "namespace", namespace)] : [],
     steps = owners.flatMap((owner) => owner.use ?? []),
-    modules = [seen.module, ...(route.modules ?? []), ...steps.map((step) => step.module)].flatMap((name) => name ?? []);
+    modules = [seen.module, ...(route.modules ?? []), ...steps.flatMap(modulesOf)].flatMap((name) => name ?? []);
   const scripts = policy ? [] : await Promise.all([...new Set(modules)].map((name) => usesOf(signal, "module", namespace, name)));
   const named = [JSON.stringify(steps), ...scripts.map((m) => decodeText(m.payload ?? ""))].flatMap(quotedNames),
     rejected = !!policy && [401, 403, 503].includes(status);

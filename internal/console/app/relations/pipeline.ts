@@ -2,7 +2,7 @@ import { api, exactData } from "../shared/api.ts";
 import { type Card, card, note } from "../shared/card.ts";
 import { type Child, h, link } from "../shared/dom.ts";
 import type { Resource } from "../shared/registry.ts";
-import { policyOf, stepsOf } from "../shared/use.ts";
+import { modulesOf, policyOf, stepsOf } from "../shared/use.ts";
 
 /** Lists what a route's requests pass, in order: the policies of its namespace, its own and its service's, then its module. */
 export function pipelineCard(route: Resource): Card {
@@ -17,6 +17,7 @@ export function pipelineCard(route: Resource): Card {
           "span",
           {},
           step.module ? moduleLink(step.module) : policyOf(step),
+          ...(step.module ? [] : modulesOf(step)).flatMap((name) => [" ", moduleLink(name)]),
           step.guard === true && " (guard)",
           step.when && h("code", {}, ` when ${step.when}`),
         ),

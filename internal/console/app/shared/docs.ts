@@ -23,6 +23,7 @@ const pages = new Map([
 
 const policies = new Map([
   ["auth", "authentication.md#auth"],
+  ["authenticate", "custom-logins.md"],
   ["cache", "policies.md#cache"],
   ["caddy", "policies.md#caddy"],
   ["cors", "policies.md#cors"],

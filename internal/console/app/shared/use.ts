@@ -19,3 +19,10 @@ export function policyOf(step: Step): string {
   const keys = Object.keys(step).filter((key) => key !== "when");
   return keys.find((key) => key !== "guard") ?? keys[0] ?? "";
 }
+
+/** The modules that a step runs: its own, or those of `authenticate`, also as a method of `auth`. */
+export function modulesOf(step: Step): string[] {
+  const name = step.module ?? (step.authenticate as Step | undefined)?.module;
+  const methods = (step.auth as { any?: Step[] } | undefined)?.any ?? [];
+  return name ? [name] : methods.flatMap(modulesOf);
+}

@@ -1,0 +1,17 @@
+package request
+
+import (
+	"net/http"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+)
+
+// PassIdentity returns r with its current identity for the identity headers of services. That is a copy, because
+// mirrors and the background work of scripts read it on other goroutines.
+func PassIdentity(m *gateway.Match, r *http.Request) *http.Request {
+	if !m.PassesIdentity() {
+		return r
+	}
+	return r.WithContext(upstream.WithIdentity(r.Context(), IdentityOf(r)))
+}

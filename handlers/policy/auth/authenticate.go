@@ -1,0 +1,143 @@
+package auth
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/identity"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// authenticate admits a request if the hook `authenticate` of a module returns the claims of a user: an object with a
+// nonempty `sub`. Other requests get 401, or 403 if the user lacks a required claim or plan.
+//
+// Later steps can use the placeholders `{http.auth.user.id}` (the subject) and `{http.auth.user.<claim>}`. The access
+// log records the subject as `user_id`.
+type authenticate struct {
+	// Name of the module that exports `authenticate`. Its other hooks do not run. Required.
+	Module string `json:"module,omitempty"`
+
+	// Options that the module reads in `ctx.options`.
+	Options map[string]json.RawMessage `json:"options,omitempty"`
+
+	// Required claims, by name, as for `jwt`. A value is a string, a number, a boolean, or a list of which one must
+	// match.
+	Claims map[string]json.RawMessage `json:"claims,omitempty"`
+
+	// The claim `plan` must be one of these. Default: any plan, or none.
+	Plans policy.StringList `json:"plans,omitempty"`
+
+	// Keep the claim `email` although `email_verified` is false. Anybody may have entered such an address. Default:
+	// false.
+	TrustUnverifiedEmail bool `json:"trust_unverified_email,omitempty"`
+
+	// Request headers to set from claims, such as `X-User: sub`. The client's own values are removed.
+	Headers map[string]string `json:"headers,omitempty"`
+
+	env      *policy.Env
+	required claimRules
+	realm    string
+	position int // among the methods of its step that run a module
+}
+
+// AuthenticateSpec describes the policy authenticate.
+func AuthenticateSpec() policy.Spec {
+	return policy.Spec{
+		Name: policyinfo.Authenticate, Example: "authenticate: { module: login, claims: { roles: staff } }",
+		New: func(env *policy.Env) policy.Handler { return &authenticate{env: env} },
+		Traits: policy.Traits{
+			Phase: policy.PhaseAuthentication, Guard: policy.KnownGuard, Rehearsal: policy.Run,
+			Access: policy.Access{Allow: []string{"claims", "plans"}, Neutral: []string{"headers"}},
+			Level:  state.LevelFindings,
+		},
+	}
+}
+
+// Provision implements [caddy.Provisioner].
+func (a *authenticate) Provision(caddy.Context) (err error) {
+	if a.env == nil || a.env.Site {
+		return errors.New("it runs a stored module, so it belongs in use of a route, a service or a namespace")
+	}
+	if a.Module == "" {
+		return policy.OptionError("module", "is required: the name of a module that exports authenticate")
+	}
+	if a.required, err = compileClaims(a.Claims); err != nil {
+		return err
+	}
+	if len(a.Plans) > 0 {
+		a.required = append(a.required, claimRule{name: "plan", values: a.Plans})
+	}
+	a.realm = "module:" + a.Module
+	return checkClaimHeaders(a.Headers)
+}
+
+// AdjustTraits implements [policy.TraitsAdjuster]. It also adjusts those of auth.
+func (a *authenticate) AdjustTraits(t *policy.Traits) {
+	t.Level = max(t.Level, state.LevelFindings)
+	t.KeepsRequest = false // a hook can change it
+	t.IdentityHeaders = slices.AppendSeq(t.IdentityHeaders, maps.Keys(a.Headers))
+}
+
+// ServeHTTP implements [caddyhttp.MiddlewareHandler].
+func (a *authenticate) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	request.StateOf(r).MarkPersonal()
+	proceed, err := a.verify(w, r, next)
+	if err != nil {
+		return a.reject(w, err)
+	}
+	return proceed(w, r)
+}
+
+var errLacksClaim = errors.New("the user lacks")
+
+func (a *authenticate) verify(
+	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler,
+) (caddyhttp.HandlerFunc, error) {
+	s := request.StateOf(r)
+	// Namespaces share this handler, so the script belongs to the route.
+	script := s.Chain.Source.Authenticators[int(s.Index)][a.position]
+	verdict, err := script.Authenticate(w, r, s.Chain.Match.HookInfo(request.ClientIP(r), &s.Trace))
+	if err != nil || verdict.Responded { // the request ends here, so no other method is tried
+		return func(http.ResponseWriter, *http.Request) error { return err }, nil
+	}
+	if verdict.Rejection != nil {
+		return nil, fmt.Errorf("module %s: %w", a.Module, verdict.Rejection)
+	}
+	claims := verdict.Claims
+	if !a.TrustUnverifiedEmail {
+		claims = withoutUnverifiedEmail(claims)
+	}
+	if claim := a.required.missing(claims); claim != "" {
+		return nil, fmt.Errorf("%w %s", errLacksClaim, claim)
+	}
+	return func(w http.ResponseWriter, r *http.Request) error {
+		who := identity.OfUser(claims)
+		who.Issuer, who.Realm = cmp.Or(who.Issuer, a.realm), &a.realm
+		request.SetIdentity(r, a, who)
+		setClaimHeaders(r, claims, a.Headers)
+		return next.ServeHTTP(w, r)
+	}, nil
+}
+
+func (*authenticate) presented(_ *http.Request, failure error) bool {
+	return !errors.Is(failure, hook.ErrNoCredentials)
+}
+
+func (*authenticate) reject(_ http.ResponseWriter, err error) error {
+	if errors.Is(err, errLacksClaim) {
+		return caddyhttp.Error(http.StatusForbidden, err)
+	}
+	return caddyhttp.Error(http.StatusUnauthorized, err)
+}

@@ -1,0 +1,32 @@
+package policy
+
+import (
+	"maps"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+func TestPluginKeepsTheNameAuthenticate(t *testing.T) {
+	before := maps.Clone(registry)
+	t.Cleanup(func() { registry = before })
+	plugin := Spec{Name: policyinfo.Authenticate, Help: "plugin", New: func(*Env) Handler { return new(namesake) }}
+	builtin := Spec{Name: plugin.Name, New: plugin.New, Traits: Traits{Level: state.LevelFindings}}
+	for _, order := range [][2]Spec{{plugin, builtin}, {builtin, plugin}} {
+		delete(registry, plugin.Name)
+		Register(order[0])
+		Register(order[1])
+		if got, _ := Lookup(plugin.Name); got.Help != plugin.Help {
+			t.Error("the built-in policy has replaced the plugin")
+		}
+		if got := (resource.Step{Policy: plugin.Name, Options: []byte(`{"module":"pam"}`)}).Modules(); got != nil {
+			t.Errorf("an option of the plugin names the modules %v", got)
+		}
+	}
+}
+
+type namesake struct {
+	Handler `json:"-"`
+}

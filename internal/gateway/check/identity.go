@@ -1,0 +1,153 @@
+package check
+
+import (
+	"maps"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// identityWarnings checks the identity headers of the services that change, or whose routes do.
+func (c *checker) identityWarnings() {
+	if len(c.errs) > 0 {
+		return
+	}
+	for _, d := range c.exposure.drafts() {
+		routes := d.routesOfAffectedServices()
+		for _, name := range slices.Sorted(maps.Keys(routes)) {
+			if service := d.service(name); service != nil {
+				c.forgeableHeaders(d, service, routes[name])
+				c.replacedHeaders(d, service, routes[name])
+			}
+		}
+	}
+}
+
+// routesOfAffectedServices returns all routes of each service that has an affected route. The affected ones come
+// first, sorted by name.
+func (d *draft) routesOfAffectedServices() map[string][]*router.Route {
+	routes := map[string][]*router.Route{}
+	for _, name := range d.affected() {
+		if p := d.route(name); p != nil && p.Resource.Service != "" {
+			routes[p.Resource.Service] = append(routes[p.Resource.Service], p)
+		}
+	}
+	if d.base == nil || len(routes) == 0 {
+		return routes
+	}
+	for _, p := range d.base.Routes {
+		if others := routes[p.Resource.Service]; others != nil && !d.affects(p.Route) {
+			routes[p.Resource.Service] = append(others, p.Route)
+		}
+	}
+	return routes
+}
+
+func (d *draft) affects(p *router.Route) bool {
+	_, changed := d.routes[p.Resource.Name]
+	return changed || d.inherits(p.Resource)
+}
+
+// example returns the route that a warning should name: an affected one, and then the first by name. a may be nil.
+func (d *draft) example(a, b *router.Route) *router.Route {
+	switch {
+	case a == nil, d.affects(b) && !d.affects(a):
+		return b
+	case d.affects(a) == d.affects(b) && b.Resource.Name < a.Resource.Name:
+		return b
+	}
+	return a
+}
+
+// forgeableHeaders reports the headers that a service has reason to trust, and that clients can send on some route.
+func (c *checker) forgeableHeaders(d *draft, service *resource.Service, routes []*router.Route) {
+	setters := map[string]*router.Route{} // nil for a header that only the service has set
+	if d.base != nil && d.base.Services[service.Name] != nil {
+		for header := range d.base.Services[service.Name].IdentityHeaders {
+			setters[header] = nil
+		}
+	}
+	for _, p := range routes {
+		for _, g := range p.Protections[len(p.Guards):] {
+			setters[g.Header()] = d.example(setters[g.Header()], p)
+		}
+	}
+	for header := range resource.IdentityHeadersOf(service) {
+		delete(setters, header)
+	}
+	count := 0
+	for _, header := range slices.Sorted(maps.Keys(setters)) {
+		var open *router.Route
+		for _, p := range routes {
+			if d.classes.forwards(p, header) {
+				open = d.example(open, p)
+			}
+		}
+		if open == nil {
+			continue
+		}
+		if setter := setters[header]; setter == nil {
+			c.warn(lint.ForgeableIdentity.At(
+				service.Key(),
+				"identityHeaders",
+				"service %s: clients can now send %s on route %s: keep it in identityHeaders while the upstream trusts it",
+				service.Name,
+				header,
+				open.Resource.Name,
+			))
+		} else if d.affects(setter) || d.affects(open) {
+			c.warn(lint.ForgeableIdentity.At(service.Key(), "identityHeaders",
+				"service %s: route %s sets %s from credentials, but route %s lets clients send it: "+
+					"add it to identityHeaders of the service, or remove it on that route",
+				service.Name, setter.Resource.Name, header, open.Resource.Name))
+		}
+		if count++; count == maxOpenings { // which keeps the work linear
+			return
+		}
+	}
+}
+
+// forwards reports whether a client's value of a header may pass the steps of a route.
+func (c classes) forwards(p *router.Route, header string) bool {
+	if c.closed(p) || slices.ContainsFunc(p.Protections, func(g router.Guard) bool { return g.Header() == header }) {
+		return false
+	}
+	matches := func(pattern string) bool {
+		matched, _ := path.Match(strings.ToLower(pattern), strings.ToLower(header)) // a bad pattern matches nothing
+		return matched
+	}
+	return !slices.ContainsFunc(p.Steps, func(step resource.Step) bool {
+		return step.When == "" && slices.ContainsFunc(c.traitsOf(asGuard(step)).RemovedHeaders, matches)
+	})
+}
+
+// replacedHeaders reports the first step that sets an identity header of its service without setting the identity.
+func (c *checker) replacedHeaders(d *draft, service *resource.Service, routes []*router.Route) {
+	owned := resource.IdentityHeadersOf(service)
+	for _, p := range routes {
+		if owned == nil || !d.affects(p) {
+			continue
+		}
+		for _, step := range p.Steps {
+			traits := d.classes.traitsOf(asGuard(step))
+			for _, header := range traits.IdentityHeaders {
+				if !traits.Identifies && owned[http.CanonicalHeaderKey(header)] != "" {
+					c.warn(lint.ReplacedIdentity.At(p.Resource.Key(), "use",
+						"route %s: identityHeaders of service %s replaces the %s that the step %s sets: remove one",
+						p.Resource.Name, service.Name, header, step.Policy))
+					return
+				}
+			}
+		}
+	}
+}
+
+// serviceOwns reports whether a header is in the identityHeaders of the service of a draft's route.
+func (e *exposure) serviceOwns(p *router.Route, header string) bool {
+	return resource.IdentityHeadersOf(e.draft(p.Resource.Namespace).service(p.Resource.Service))[header] != ""
+}

@@ -1,0 +1,73 @@
+package hook
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/identity"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+	"github.com/dgate-io/caddy-dgate/internal/jwt"
+)
+
+// Verdict is the result of the authenticate hook. One of its fields is set.
+type Verdict struct {
+	Claims    identity.Claims // of the user
+	Responded bool            // the hook has sent a response
+	Rejection error           // why there is no user
+}
+
+// ErrNoCredentials is the rejection of a hook that has returned undefined or null.
+var ErrNoCredentials = errors.New("authenticate returned nothing")
+
+// Authenticate runs the authenticate hook.
+func (s *Scope) Authenticate(vm *js.VM) (Verdict, error) {
+	verdict := Verdict{Rejection: ErrNoCredentials}
+	err := s.call(vm, Authenticate, func(f *frame, v goja.Value) (err error) {
+		if err := f.respond(v); err != nil || s.wrote || s.status != 0 {
+			return err
+		}
+		verdict, err = verdictOf(vm, v)
+		s.info.Guard = verdict.Claims != nil // see acceptsEarly
+		return err
+	})
+	if err != nil || s.settle(0) {
+		return Verdict{Responded: s.wrote}, err
+	}
+	return verdict, nil
+}
+
+// decides reports whether the return value of the running hook can decide if the request continues.
+func (f *frame) decides() bool { return f.hook == RequestModifier || f.hook == Authenticate }
+
+// verdictOf reads a return value that is not a Response. Rejections do not quote it, because it may be a credential.
+func verdictOf(vm *js.VM, v goja.Value) (Verdict, error) {
+	if goja.IsNull(v) {
+		return Verdict{Rejection: ErrNoCredentials}, nil
+	}
+	if obj, ok := v.(*goja.Object); !ok || obj.ClassName() != "Object" {
+		return Verdict{Rejection: fmt.Errorf("authenticate returned %s, not a user", native.TypeName(v))}, nil
+	}
+	data, err := vm.Stringify(v)
+	if err != nil {
+		return Verdict{}, err
+	}
+	var claims map[string]any
+	dec := json.NewDecoder(bytes.NewReader(data))
+	dec.UseNumber()
+	_ = dec.Decode(&claims) // if toJSON has not returned an object, there is no sub
+	jwt.NormalizeNumbers(claims)
+	if number, ok := claims["sub"].(json.Number); ok {
+		claims["sub"] = string(number)
+	}
+	if _, ok := claims["sub"].(string); !ok || identity.Claims(claims).Text("sub") == "" {
+		return Verdict{Rejection: errors.New(
+			"authenticate returned an object without a valid sub: a number, or a nonempty string of one line",
+		)}, nil
+	}
+	return Verdict{Claims: claims}, nil
+}

@@ -1,0 +1,14 @@
+package lint
+
+// These rules are about the headers that tell an upstream who is calling. Finding them takes all routes of a service:
+// see internal/gateway/check.
+var (
+	ForgeableIdentity = define("forgeable-identity",
+		"An upstream trusts a header to name the user, but a route to its service lets clients send that header.",
+		"Add the header to `identityHeaders` of the service. If `forward_auth` sets it, add the step "+
+			"`caddy: request_header -X-User` to the other routes instead.")
+	ReplacedIdentity = define("replaced-identity",
+		"A step such as `forward_auth` sets a header that is in `identityHeaders` of the service, so the upstream "+
+			"never gets the step's value.",
+		"Remove the header from one of them, or verify the user with the policy `authenticate`.")
+)
