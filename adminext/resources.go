@@ -1,11 +1,9 @@
 package adminext
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"net/http"
-	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
@@ -38,7 +36,7 @@ func (c *call) get(key resource.Key) (*reply, error) {
 	}
 	rep := emptyReply(http.StatusNotModified)
 	if !unchanged {
-		if rep, err = okReply(marshal(record)); err != nil {
+		if rep, err = okReply(c.marshalOne(record)); err != nil {
 			return nil, err
 		}
 	}
@@ -116,17 +114,6 @@ func marshal(record state.Record) (json.RawMessage, error) {
 		return nil, err
 	}
 	return resource.Marshal(obj)
-}
-
-// marshalListed is marshal for a list. Before 0.5.0, dgate-cli export fails on a member that it does not know, so it
-// does not get [resource.HostMarker]. A single route keeps the marker, which dgate-cli set must send back.
-func (c *call) marshalListed(record state.Record) (json.RawMessage, error) {
-	isOldCLI := strings.HasPrefix(c.r.UserAgent(), "DGate CLI ") && c.r.Header.Get("X-DGate-Accept") == ""
-	data, err := marshal(record)
-	if isOldCLI && record.Key.Kind == "route" {
-		data = bytes.Replace(data, []byte(`,"`+resource.HostMarker+`":true`), nil, 1)
-	}
-	return data, err
 }
 
 // put stores obj if the request's preconditions hold. The caller must have filled in the default namespace.
