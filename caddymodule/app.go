@@ -236,7 +236,7 @@ func (a *App) settings() node.Settings {
 		Files: a.currentFiles,
 		Gateway: gateway.Options{
 			Limits: a.Limits.js(), Tags: a.tags, Env: a.Env, Logger: a.logger, Discover: true, Precompile: true,
-			Resolvers:      a.Resolvers,
+			Resolvers: a.Resolvers, MaxLimits: a.Limits.maximum(),
 			AllowedDomains: a.allowed, NoDefault: a.DefaultNamespace() == "", Proxies: a.proxy,
 			Scripted: a.proxy.Scripted(), Policies: a.policies,
 		},

@@ -1,15 +1,20 @@
 package caddymodule
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"runtime/debug"
 	"runtime/metrics"
+	"strings"
 	"sync"
+	"time"
 
+	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 
 	"github.com/dgate-io/caddy-dgate/handlers"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 )
@@ -21,6 +26,26 @@ type Limits struct {
 	// Allowed destinations of fetch: `any`, `public` addresses only, or `off`. Caddy's admin address is
 	// always blocked. Default: `any`.
 	Fetch string `json:"fetch,omitempty"`
+
+	// Highest `cpu` that a stored module may set in its `limits`. Default: 5s, or `cpu` if that is higher.
+	MaxCPU caddy.Duration `json:"max_cpu,omitempty"`
+
+	// Highest `timeout` that a stored module may set in its `limits`. Default: 15m, or `timeout` if that is higher.
+	MaxTimeout caddy.Duration `json:"max_timeout,omitempty"`
+}
+
+const (
+	defaultMaxCPU     = 5 * time.Second
+	defaultMaxTimeout = 15 * time.Minute
+)
+
+// maximum returns the highest limits that a module may set.
+func (l *Limits) maximum() script.MaxLimits {
+	l = cmp.Or(l, new(Limits))
+	return script.MaxLimits{
+		CPU:     cmp.Or(time.Duration(l.MaxCPU), max(time.Duration(l.CPU), defaultMaxCPU)),
+		Timeout: cmp.Or(time.Duration(l.MaxTimeout), max(time.Duration(l.Timeout), defaultMaxTimeout)),
+	}
 }
 
 // check reports all invalid limits.
@@ -29,6 +54,9 @@ func (l *Limits) check() error {
 		return nil
 	}
 	err := l.Check()
+	if l.MaxCPU < 0 || l.MaxTimeout < 0 {
+		err = errors.Join(err, errors.New("limits: max_cpu and max_timeout must not be negative"))
+	}
 	if _, policy := parsePolicy(l.Fetch); policy != nil {
 		err = errors.Join(err, fmt.Errorf("limits: fetch: %w", policy))
 	}
@@ -46,14 +74,19 @@ func (l *Limits) js() js.Limits {
 // unmarshalLimits parses the limits block.
 func unmarshalLimits(d *caddyfile.Dispenser) (*Limits, error) {
 	l := new(Limits)
+	var highest handlers.Limits
 	err := handlers.EachLimit(d, func(name, value string) (known bool, err error) {
-		if name != "fetch" {
-			return l.Set(name, value)
+		switch name {
+		case "max_cpu", "max_timeout":
+			return highest.Set(strings.TrimPrefix(name, "max_"), value)
+		case "fetch":
+			l.Fetch = value
+			_, err = parsePolicy(value)
+			return true, err
 		}
-		l.Fetch = value
-		_, err = parsePolicy(value)
-		return true, err
-	}, "cpu, timeout, heap, vms, body and fetch")
+		return l.Set(name, value)
+	}, "cpu, timeout, heap, vms, body, fetch, max_cpu and max_timeout")
+	l.MaxCPU, l.MaxTimeout = highest.CPU, highest.Timeout
 	return l, err
 }
 

@@ -85,6 +85,8 @@ declare namespace DGate {
 		moduleType?: string;
 		/** Cron schedule of the scheduled hook: minute, hour, day, month and weekday, or @daily, @every 10m. In UTC, unless prefixed with a time zone such as TZ=Europe/Berlin. */
 		schedule?: string;
+		/** Limits for this module's hooks and all that they import, such as {cpu: 1s, timeout: 2m}. Default: the gateway's limits. */
+		limits?: any;
 		/** Free-form labels, visible to modules. */
 		tags?: string[];
 	}
@@ -1842,12 +1844,41 @@ declare module "crypto" {
 		digest(): Buffer;
 		digest(encoding: string): string;
 	}
-	/** A symmetric key. Use crypto.subtle for asymmetric keys. */
+	type KeyEncoding = "spki" | "pkcs8" | "pkcs1" | "sec1";
+	/** A secret, or a key of type RSA, P-256, P-384, P-521 or Ed25519. */
 	class KeyObject {
 		private constructor();
-		readonly type: "secret";
+		readonly type: "secret" | "public" | "private";
+		/** Undefined for an asymmetric key. */
 		readonly symmetricKeySize: number;
-		export(): Buffer;
+		readonly asymmetricKeyType?: "rsa" | "ec" | "ed25519";
+		readonly asymmetricKeyDetails?: { modulusLength?: number; publicExponent?: bigint; namedCurve?: string };
+		export(options?: { format: "der"; type: KeyEncoding }): Buffer;
+		export(options: { format: "pem"; type: KeyEncoding }): string;
+		export(options: { format: "jwk" }): JsonWebKey;
+	}
+	interface KeyOptions {
+		key: Data | KeyObject | JsonWebKey;
+		format?: "pem" | "der" | "jwk";
+		type?: KeyEncoding;
+		encoding?: string;
+		padding?: number;
+		saltLength?: number;
+		dsaEncoding?: "der" | "ieee-p1363";
+	}
+	/** Text and bytes are an unencrypted key or a certificate, in PEM format. */
+	type KeyInput = Data | KeyObject | KeyOptions;
+	interface SignedData {
+		update(data: Data, encoding?: string): this;
+		write(data: Data, encoding?: string): boolean;
+		end(data?: Data, encoding?: string): this;
+	}
+	interface Sign extends SignedData {
+		sign(key: KeyInput): Buffer;
+		sign(key: KeyInput, encoding: string): string;
+	}
+	interface Verify extends SignedData {
+		verify(key: KeyInput, signature: Data, encoding?: string): boolean;
 	}
 	/** N * r * p is at most 1,048,576. The defaults are 16384, 8 and 1, and a maxmem of 32 MiB. */
 	interface ScryptOptions { N?: number; r?: number; p?: number; cost?: number; blockSize?: number; parallelization?: number; maxmem?: number }
@@ -1856,10 +1887,16 @@ declare module "crypto" {
 		createHash(algorithm: string): Hash;
 		createHmac(algorithm: string, key: Data | KeyObject): Hash;
 		createSecretKey(key: Data, encoding?: string): KeyObject;
-		/** Always throws: use crypto.subtle. */
-		createPrivateKey(key: unknown): never;
-		/** Always throws: use crypto.subtle. */
-		createPublicKey(key: unknown): never;
+		createPrivateKey(key: KeyInput): KeyObject;
+		createPublicKey(key: KeyInput): KeyObject;
+		createSign(algorithm: string): Sign;
+		createVerify(algorithm: string): Verify;
+		/** The algorithm is a hash, such as "sha256", or null for Ed25519. */
+		sign(algorithm: string | null | undefined, data: Data, key: KeyInput): Buffer;
+		sign(algorithm: string | null | undefined, data: Data, key: KeyInput, callback: (error: null, signature: Buffer) => void): void;
+		verify(algorithm: string | null | undefined, data: Data, key: KeyInput, signature: ArrayBuffer | ArrayBufferView): boolean;
+		verify(algorithm: string | null | undefined, data: Data, key: KeyInput, signature: ArrayBuffer | ArrayBufferView, callback: (error: null, valid: boolean) => void): void;
+		readonly constants: Record<"RSA_PKCS1_PADDING" | "RSA_PKCS1_PSS_PADDING" | "RSA_PSS_SALTLEN_DIGEST" | "RSA_PSS_SALTLEN_MAX_SIGN" | "RSA_PSS_SALTLEN_AUTO", number>;
 		getHashes(): string[];
 		getRandomValues: Crypto["getRandomValues"];
 		randomBytes(size: number): Buffer;
@@ -1880,6 +1917,8 @@ declare module "crypto" {
 	export const createHash: NodeCrypto["createHash"], createHmac: NodeCrypto["createHmac"], createSecretKey: NodeCrypto["createSecretKey"];
 	export const createPrivateKey: NodeCrypto["createPrivateKey"], createPublicKey: NodeCrypto["createPublicKey"], getHashes: NodeCrypto["getHashes"];
 	export const getRandomValues: NodeCrypto["getRandomValues"], randomBytes: NodeCrypto["randomBytes"], randomInt: NodeCrypto["randomInt"];
+	export const createSign: NodeCrypto["createSign"], createVerify: NodeCrypto["createVerify"];
+	export const sign: NodeCrypto["sign"], verify: NodeCrypto["verify"], constants: NodeCrypto["constants"];
 	export const scrypt: NodeCrypto["scrypt"], scryptSync: NodeCrypto["scryptSync"];
 	export const randomUUID: NodeCrypto["randomUUID"], subtle: SubtleCrypto, timingSafeEqual: NodeCrypto["timingSafeEqual"], webcrypto: Crypto;
 }
@@ -2175,6 +2214,18 @@ declare module "dgate/storage" {
 
 	/** A copy of the cached value, or null. */
 	export function getCache<T = any>(id: string): T | null;
+
+	/**
+	 * A copy of the cached value. If there is none, one caller on this node computes and caches it while the
+	 * others wait. If compute throws, they all fail, and nothing is cached.
+	 *
+	 * @param options ttl is in seconds, and may be a function of the computed value
+	 */
+	export function getOrSetCache<T>(
+		id: string,
+		compute: () => T | PromiseLike<T>,
+		options?: { ttl?: number | null | ((value: T) => number) } | null,
+	): Promise<T>;
 
 	/** Deletes a cached value and returns whether it existed. */
 	export function deleteCache(id: string): boolean;

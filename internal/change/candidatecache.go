@@ -1,7 +1,7 @@
 package change
 
 import (
-	"bytes"
+	"regexp"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
@@ -9,14 +9,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// cacheWarnings names the modules that call setCache, if a canary changes them or something that they may read.
+var cacheWrite = regexp.MustCompile(`setCache|getOrSetCache`)
+
+// cacheWarnings names the modules that cache values, if a canary changes them or something that they may read.
 func (a *attempt) cacheWarnings(c *candidate.Record) (warnings lint.Findings, err error) {
 	if c.Mode != candidate.Canary {
 		return nil, nil
 	}
 	check := func(rec state.Record) {
 		obj, _ := rec.Object() // the gateway reports an unreadable module
-		if m, ok := obj.(*resource.Module); ok && bytes.Contains(m.Payload, []byte("setCache")) {
+		if m, ok := obj.(*resource.Module); ok && cacheWrite.Match(m.Payload) {
 			warnings = append(warnings, lint.CanarySharesCache.At(
 				rec.Key, "payload",
 				"%s uses dgate/storage, which all clients share: cached values can hide the change from the canary, "+

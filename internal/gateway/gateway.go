@@ -27,8 +27,9 @@ import (
 
 // Options are the settings that a configuration can change while the gateway runs.
 type Options struct {
-	// Limits bound every module.
-	Limits js.Limits
+	// Limits bound every module, unless it sets its own within MaxLimits.
+	Limits    js.Limits
+	MaxLimits script.MaxLimits
 	// Tags of this node, sent upstream in X-DGate-Tags.
 	Tags []string
 	// Env names the environment variables that scripts can see. VMs that saw others are replaced.
@@ -53,6 +54,11 @@ type Options struct {
 	Logger *zap.Logger
 
 	allowed *hosts.Index // AllowedDomains, or nil
+}
+
+// LimitsOf returns the limits under which the hooks of a module run.
+func (o *Options) LimitsOf(m *resource.Module) js.Limits {
+	return o.MaxLimits.Apply(o.Limits, resource.LimitsOf(m))
 }
 
 // Hosts follows the domains, for their certificates.
@@ -133,7 +139,8 @@ func (g *Gateway) Configure(options Options) {
 	})
 	options.keep(g.table.Load())
 	g.Scripts.Configure(script.Options{
-		Limits: options.Limits, Env: strings.Join(options.Env, ","), Logger: options.Logger,
+		Limits: options.Limits, MaxLimits: options.MaxLimits, Env: strings.Join(options.Env, ","),
+		Logger: options.Logger,
 	})
 	g.options.Store(&options)
 	g.wakePrecompile()

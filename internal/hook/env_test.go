@@ -29,6 +29,8 @@ func (s secrets) Secret(ctx context.Context, namespace, name string) (string, bo
 	return value, ok, nil
 }
 
+func (secrets) SecretGeneration(context.Context) (uint64, error) { return 1, nil }
+
 func poolWithSecrets(t *testing.T, source secrets, code string) *js.Pool {
 	t.Helper()
 	client := fetch.New(fetch.Options{})

@@ -97,11 +97,28 @@ func (p *Pool) GetFor(ctx context.Context, route string) (*VM, error) {
 	if vm == nil {
 		return p.create(ctx, s)
 	}
-	if vm.share = s; !catchUp(ctx, vm) {
+	if vm.share = s; !upToDate(ctx, vm) || !catchUp(ctx, vm) {
 		p.Put(vm)
 		return p.GetFor(ctx, route)
 	}
 	return vm, nil
+}
+
+// ReuseWhile makes the pool discard vm, instead of lending it again, once holds returns false. Use it for a value that
+// module variables may keep, but that must not be used after it has changed. holds gets the borrower's context.
+func ReuseWhile(vm *VM, holds func(context.Context) bool) {
+	vm.conditions = append(vm.conditions, holds)
+}
+
+// upToDate reports whether the conditions of [ReuseWhile] hold, and otherwise marks vm to be discarded.
+func upToDate(ctx context.Context, vm *VM) bool {
+	for _, holds := range vm.conditions {
+		if !holds(ctx) {
+			vm.retired = true
+			return false
+		}
+	}
+	return true
 }
 
 // create creates a VM, and then lets the next waiting caller create one. The caller must already be counted in

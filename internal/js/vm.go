@@ -56,6 +56,8 @@ type VM struct {
 	dead      bool              // interrupted, overflowed or panicked: must not run again
 	retired   bool              // a call left work unfinished, so the pool must discard the VM
 	warning   string            // a warning about unfinished work, which the pool logs
+
+	conditions []func(context.Context) bool // see ReuseWhile
 }
 
 // scriptMemory groups the VM fields that refer to the goja runtime. These fields keep all of the script's memory alive.

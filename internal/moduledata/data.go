@@ -21,6 +21,7 @@ type Data struct {
 	keys   Opener
 
 	consumers consumers
+	secrets   secretChanges
 }
 
 // Opener decrypts fields of resources.

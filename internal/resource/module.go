@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"encoding/json"
 	"errors"
 	"strings"
 
@@ -29,12 +30,13 @@ const MaxModuleSize = 4 << 20
 
 // Module is code that routes run or import. Its fields are described by their help tags.
 type Module struct {
-	Name      string   `json:"name" dgate:"required" help:"Name of the module; other modules import it by this name."`
-	Namespace string   `json:"namespace" dgate:"default=default" help:"Namespace of the module."`
-	Payload   []byte   `json:"payload" dgate:"required,quiet" label:"Code" help:"Source code, base64 in JSON; payload@=<file> on the command line."`
-	Type      string   `json:"moduleType" dgate:"default=typescript,alias=type,choices=typescript|javascript" label:"Language" help:"Language: typescript or javascript."`
-	Schedule  string   `json:"schedule,omitempty" dgate:"level=6" help:"Cron schedule of the scheduled hook: minute, hour, day, month and weekday, or @daily, @every 10m. In UTC, unless prefixed with a time zone such as TZ=Europe/Berlin."`
-	Tags      []string `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
+	Name      string          `json:"name" dgate:"required" help:"Name of the module; other modules import it by this name."`
+	Namespace string          `json:"namespace" dgate:"default=default" help:"Namespace of the module."`
+	Payload   []byte          `json:"payload" dgate:"required,quiet" label:"Code" help:"Source code, base64 in JSON; payload@=<file> on the command line."`
+	Type      string          `json:"moduleType" dgate:"default=typescript,alias=type,choices=typescript|javascript" label:"Language" help:"Language: typescript or javascript."`
+	Schedule  string          `json:"schedule,omitempty" dgate:"level=6" help:"Cron schedule of the scheduled hook: minute, hour, day, month and weekday, or @daily, @every 10m. In UTC, unless prefixed with a time zone such as TZ=Europe/Berlin."`
+	Limits    json.RawMessage `json:"limits,omitempty" dgate:"quiet,level=15" help:"Limits for this module's hooks and all that they import, such as {cpu: 1s, timeout: 2m}. Default: the gateway's limits."`
+	Tags      []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
 	Meta      `json:"-"`
 }
 
@@ -65,7 +67,7 @@ func (m *Module) Validate() error {
 			))
 		}
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, m.checkLimits()...)...)
 }
 
 // References implements [Object].

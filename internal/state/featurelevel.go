@@ -61,6 +61,8 @@ const (
 	LevelDeny = 14
 	// LevelFindings adds "strictAll" and "ignore" to candidates.
 	LevelFindings = 15
+	// LevelModuleLimits adds the "limits" of a module, which older versions would ignore.
+	LevelModuleLimits = 15
 	// LevelProjects adds the project of a resource, which older versions would drop when they update it.
 	LevelProjects = 15
 )

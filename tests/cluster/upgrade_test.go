@@ -196,6 +196,12 @@ var leveledFeatures = []feature{
 		`{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "schedule": "@every 1 week"}`,
 		`"schedule":"@every 168h0m0s"`,
 	},
+	{
+		state.LevelModuleLimits,
+		"/api/v1/module/default/limits",
+		`{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "limits": {"cpu": "1s"}}`,
+		`"limits":{"cpu":"1s"}`,
+	},
 }
 
 // oldRelease returns the Caddy that DGATE_OLD_CADDY names, and the feature level that .ci/previous has written beside

@@ -47,20 +47,7 @@ var limits = js.Limits{CPU: 10 * time.Second}
 // TestPackages runs the modules in cases, each of which is named after the package that it imports. The
 // function test of it returns a pair: what came out, and what must. process.env.MOCKS is the URL of the [mocks].
 func TestPackages(t *testing.T) {
-	if testing.Short() {
-		t.Skip("bundles dozens of npm packages")
-	}
-	if _, err := os.Stat("node_modules"); err != nil {
-		t.Skip("the packages are not installed: run `npm ci` in tests/packages")
-	}
-	services := newMocks(t)
-	client := fetch.New(fetch.Options{Network: services})
-	t.Cleanup(client.Close)
-	deps := host.Deps{Fetch: client, Cache: storage.New()}
-	env := func(context.Context) map[string]string { return map[string]string{"MOCKS": services.URL} }
-	engine := js.NewEngine(js.Options{
-		Hooks: []string{"test"}, Modules: host.Modules(deps), Globals: host.Globals(deps), Env: env,
-	})
+	engine := newEngine(t)
 	table, works := strings.Builder{}, 0
 	for name, version := range versions(t) {
 		t.Run(name, func(t *testing.T) {
@@ -89,6 +76,25 @@ func TestPackages(t *testing.T) {
 	if diff := gocmp.Diff(string(old), text); err != nil || diff != "" {
 		t.Errorf("%s is stale: run go test ./tests/packages -update, %v (-have +want):\n%s", page, err, diff)
 	}
+}
+
+// newEngine returns an engine whose scripts can reach only the mocks. It skips a test that cannot bundle packages.
+func newEngine(t *testing.T) *js.Engine {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("bundles dozens of npm packages")
+	}
+	if _, err := os.Stat("node_modules"); err != nil {
+		t.Skip("the packages are not installed: run `npm ci` in tests/packages")
+	}
+	services := newMocks(t)
+	client := fetch.New(fetch.Options{Network: services})
+	t.Cleanup(client.Close)
+	deps := host.Deps{Fetch: client, Cache: storage.New()}
+	env := func(context.Context) map[string]string { return map[string]string{"MOCKS": services.URL} }
+	return js.NewEngine(js.Options{
+		Hooks: []string{"test"}, Modules: host.Modules(deps), Globals: host.Globals(deps), Env: env,
+	})
 }
 
 // versions yields the packages that have a case, in the order of their names, and the versions that are

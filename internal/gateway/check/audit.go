@@ -29,7 +29,7 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 		return c.Runs() && (c.Record.Namespace == "" || selected(c.Record.Namespace))
 	})
 	known, program := classes{}, storedPrograms(func(modules []*resource.Module) (*js.Program, error) {
-		return g.Scripts.Engine.Compile(context.Background(), script.Sources(modules), g.Options().Limits)
+		return g.Scripts.Engine.Compile(context.Background(), script.Sources(modules), g.Options().LimitsOf(modules[0]))
 	})
 	for _, name := range slices.Sorted(maps.Keys(t.Namespaces)) {
 		if n := t.Namespaces[name]; selected(name) {

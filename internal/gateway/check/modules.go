@@ -38,7 +38,7 @@ func (u moduleUse) fits(prog *js.Program) error {
 }
 
 func (c *checker) compile(modules []*resource.Module) (*js.Program, error) {
-	return c.engine.Compile(c.ctx, script.Sources(modules), c.options.Limits)
+	return c.engine.Compile(c.ctx, script.Sources(modules), c.options.LimitsOf(modules[0]))
 }
 
 // compileModules checks each changed module by itself.
@@ -48,7 +48,8 @@ func (c *checker) compileModules() {
 			c.bad[m.Key()] = true // reported elsewhere
 			continue
 		}
-		warnings, err := c.engine.Check(c.ctx, script.Source(m), c.options.Limits)
+		c.reject(m.Key(), c.options.MaxLimits.Check(resource.LimitsOf(m)))
+		warnings, err := c.engine.Check(c.ctx, script.Source(m), c.options.LimitsOf(m))
 		if err != nil {
 			c.bad[m.Key()] = true
 			c.rejectCode(m.Key(), "payload", "", err)

@@ -18,7 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// bundleKey identifies a bundle by the names, languages and sources of its modules, in order.
+// bundleKey identifies a bundle by the names, languages, sources and limits of its modules, in order.
 type bundleKey [sha256.Size]byte
 
 // keyOf is the key of a list of modules.
@@ -33,6 +33,7 @@ func keyOf(modules []*resource.Module) bundleKey {
 		part([]byte(m.Name))
 		part([]byte(m.Type))
 		part(m.Payload)
+		part(m.Limits)
 	}
 	return bundleKey(h.Sum(nil))
 }
@@ -42,7 +43,8 @@ func keyOf(modules []*resource.Module) bundleKey {
 type Bundle struct {
 	runtime *Runtime
 	Modules []*resource.Module
-	own     *js.Limits // of a site; nil: those of the gateway
+	own     *js.Limits            // of a site; nil: those of the gateway
+	wanted  resource.ModuleLimits // of the entry
 	stats   *moduleStats
 
 	current atomic.Pointer[program]
@@ -53,7 +55,7 @@ type Bundle struct {
 
 // newBundle returns the bundle of modules. own are the limits of a site, or nil. The caller must call close.
 func (rt *Runtime) newBundle(modules []*resource.Module, own *js.Limits) *Bundle {
-	c := &Bundle{runtime: rt, Modules: modules, own: own}
+	c := &Bundle{runtime: rt, Modules: modules, own: own, wanted: resource.LimitsOf(modules[0])}
 	c.stats = rt.modules.use(c.name())
 	return c
 }
@@ -82,13 +84,18 @@ func (u *program) fits(limits js.Limits, env string) bool {
 	return u != nil && u.limits == limits && u.env == env
 }
 
+// limits returns the limits of the bundle under the given settings.
+func (c *Bundle) limits(opts *Options) js.Limits {
+	if c.own != nil {
+		return *c.own
+	}
+	return opts.MaxLimits.Apply(opts.Limits, c.wanted)
+}
+
 // load returns the program for the current settings.
 func (c *Bundle) load(ctx context.Context) (*program, error) {
 	opts := c.runtime.options.Load()
-	limits, env := opts.Limits, opts.Env
-	if c.own != nil {
-		limits = *c.own
-	}
+	limits, env := c.limits(opts), opts.Env
 	if u := c.current.Load(); u.fits(limits, env) {
 		return u, nil
 	}
@@ -97,6 +104,9 @@ func (c *Bundle) load(ctx context.Context) (*program, error) {
 	before := c.current.Load()
 	if before.fits(limits, env) {
 		return before, nil
+	}
+	if err := opts.MaxLimits.Check(c.wanted); err != nil {
+		c.runtime.logger(c.name()).Warn("the module's limits are lowered to this node's maximum", zap.Error(err))
 	}
 	prog, err := c.runtime.Engine.Compile(context.WithoutCancel(ctx), Sources(c.Modules), limits)
 	if err != nil {
@@ -134,7 +144,7 @@ type loadFailure struct {
 // It does not wait.
 func (c *Bundle) Loaded() (tried bool, err error) {
 	opts := c.runtime.options.Load()
-	if c.current.Load().fits(opts.Limits, opts.Env) {
+	if c.current.Load().fits(c.limits(opts), opts.Env) {
 		return true, nil
 	}
 	if f := c.failed.Load(); f != nil {

@@ -15,9 +15,10 @@ import (
 
 // Options are the settings of a [Runtime] that a reload can change.
 type Options struct {
-	Limits js.Limits
-	Env    string      // identifies the environment that scripts see; VMs that saw another are replaced
-	Logger *zap.Logger // the parent of the modules' loggers
+	Limits    js.Limits
+	MaxLimits MaxLimits
+	Env       string      // identifies the environment that scripts see; VMs that saw another are replaced
+	Logger    *zap.Logger // the parent of the modules' loggers
 }
 
 // Runtime holds what all bundles share: the engine, the settings, the counters and the background tasks.

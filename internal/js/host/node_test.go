@@ -172,7 +172,7 @@ func TestNodeCrypto(t *testing.T) {
 		},
 		"other keys": {
 			Code: `crypto.createPublicKey("x")`,
-			Err:  `Error: createPublicKey is not supported: use crypto.subtle, or the package jose for tokens`,
+			Err:  `TypeError: cannot read the key: expected a key or a certificate in PEM format, with its line breaks`,
 		},
 	})
 }

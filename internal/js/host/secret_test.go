@@ -24,6 +24,8 @@ func (s secrets) Secret(_ context.Context, namespace, name string) (string, bool
 	return value, ok, nil
 }
 
+func (secrets) SecretGeneration(context.Context) (uint64, error) { return 1, nil }
+
 func newSecretHost(source secrets, namespace string) hosttest.Host {
 	return hosttest.Host{
 		Modules:   []js.Module{secret.Module(source)},

@@ -35,7 +35,10 @@ func (b *bundler) load(args api.OnLoadArgs) (api.OnLoadResult, error) {
 			return api.OnLoadResult{Contents: new(string), Loader: api.LoaderEmpty}, nil
 		}
 	}
-	if packageOf(args.Path) != "" || !textual.MatchString(args.Path) {
+	if name := packageOf(args.Path); name != "" {
+		return loadFromPackage(name, args.Path)
+	}
+	if !textual.MatchString(args.Path) {
 		return api.OnLoadResult{}, nil
 	}
 	data, err := os.ReadFile(args.Path)

@@ -4,6 +4,7 @@ import { type Field, type Kind, labelOf, type Resource } from "../shared/registr
 import { credentialForm } from "./credential.ts";
 import { locate, placeOf } from "./errors.ts";
 import { type Control, plainControl, Unreadable } from "./fields.ts";
+import { limitsForm } from "./limits.ts";
 import { methodPicker } from "./methods.ts";
 import { reveal } from "./optional.ts";
 import { optionControl } from "./options.ts";
@@ -154,6 +155,7 @@ function controlOf(field: Field, value: unknown, changed: () => void, resource: 
   if (field.name === "credential") return credentialForm(field.name, value, changed);
   if (field.name === "identityHeaders")
     return optionControl({ ...field, type: "object of string" }, field.name, value, changed);
+  if (field.name === "limits") return limitsForm(field.name, value, changed);
   if (field.name === "proxy") return proxyForm(field, value, changed);
   if (field.type === "bytes") return sourceEditor(field.name, value as string | undefined, changed, resource);
   return plainControl(field, field.name, value, changed);

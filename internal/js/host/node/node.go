@@ -48,10 +48,13 @@ func Modules(hashes []js.Export, web js.Global) []js.Module {
 		{name: "querystring", exports: []string{"decode", "encode", "escape", "parse", "stringify", "unescape"}},
 		{name: "string_decoder", exports: []string{"StringDecoder"}},
 		{
-			name: "crypto", needs: slices.Concat([]js.Export{{Name: "web", New: web.New}}, hashes, webcrypto.Scrypt()),
+			name: "crypto",
+			needs: slices.Concat(
+				[]js.Export{{Name: "web", New: web.New}}, hashes, webcrypto.Scrypt(), webcrypto.NodeKeys(),
+			),
 			exports: []string{
 				"KeyObject", "createHash", "createHmac", "createPrivateKey", "createPublicKey", "createSecretKey",
-				"getHashes", "getRandomValues",
+				"constants", "createSign", "createVerify", "sign", "verify", "getHashes", "getRandomValues",
 				"randomBytes", "randomInt", "randomUUID", "scrypt", "scryptSync", "subtle", "timingSafeEqual",
 				"webcrypto",
 			},

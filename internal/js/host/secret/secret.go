@@ -16,6 +16,8 @@ type Source interface {
 	// Secret returns the plaintext of a secret, or false if it does not exist. It reads this node's local state without
 	// waiting for other nodes. The error never contains the secret.
 	Secret(ctx context.Context, namespace, name string) (value string, ok bool, err error)
+	// SecretGeneration returns a positive number that grows whenever a secret may have changed. It must be cheap.
+	SecretGeneration(ctx context.Context) (uint64, error)
 }
 
 const moduleName = "dgate/secret"
@@ -41,7 +43,8 @@ func getSecret(vm *js.VM, src Source, name goja.Value) goja.Value {
 	var value string
 	var ok bool
 	var err error
-	vm.Blocking(func() { value, ok, err = src.Secret(ctx, namespace, name.String()) })
+	record, id := readsOf(vm, src), secretID{namespace, name.String()}
+	vm.Blocking(func() { value, ok, err = record.read(ctx, id) })
 	switch {
 	case err != nil:
 		vm.Throw(native.Coded(err))

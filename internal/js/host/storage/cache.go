@@ -27,7 +27,11 @@ type Cache struct {
 	entries *simplelru.LRU[key, entry]
 	size    int
 	live    *Cache // if set, this Cache has no entries of its own and only reads from live; see Replayed
+
+	computing flights
 }
+
+func (c *Cache) flights() *flights { return &c.computing }
 
 type key struct{ namespace, id string }
 

@@ -16,6 +16,7 @@ type store interface {
 	get(k key) []byte
 	set(k key, value []byte, expires time.Time)
 	remove(k key) bool
+	flights() *flights
 }
 
 // Replayed returns a view of c for rehearsals, which replay recorded requests to test a change. A replayed request sees
@@ -50,6 +51,8 @@ type replay struct {
 	run     *rehearsal.Run
 	written *sync.Map
 }
+
+func (r replay) flights() *flights { return rehearsal.Local[flights](r.run) }
 
 func (r replay) get(k key) []byte {
 	if value, ok := r.written.Load(k); ok {

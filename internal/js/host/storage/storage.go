@@ -22,6 +22,7 @@ func (c *Cache) Module() js.Module {
 		native.Function("setCache", 3, c.setCache),
 		native.Function("getCache", 1, c.getCache),
 		native.Function("deleteCache", 1, c.deleteCache),
+		c.getOrSetCache(),
 	}}
 }
 
@@ -43,15 +44,29 @@ func keyOf(vm *js.VM, what string, id goja.Value) key {
 // setCache implements setCache(id, value, {ttl}), which stores a copy of the value as JSON.
 func (c *Cache) setCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	k := keyOf(vm, "setCache", call.Argument(0))
-	lives := ttl(vm, call.Argument(2))
-	data := native.Rethrow(vm.Stringify(call.Argument(1)))
+	lives := lifetime(vm, "setCache", ttlOption(vm, "setCache", call.Argument(2)))
+	data := encode(vm, "setCache", call.Argument(1))
+	s := c.storeFor(vm, k)
+	s.flights().forget(k)
+	save(vm, s, k, data, lives)
+	return goja.Undefined()
+}
+
+// encode returns the JSON of v, and throws if that cannot be cached.
+func encode(vm *js.VM, what string, v goja.Value) []byte {
+	data := native.Rethrow(vm.Stringify(v))
 	if data == nil {
-		vm.ThrowType("setCache: %s cannot be kept: it is not JSON", native.TypeName(call.Argument(1)))
+		vm.ThrowType("%s: %s cannot be kept: it is not JSON", what, native.TypeName(v))
 	}
 	if len(data) > maxValue {
-		vm.Throw(&js.RangeError{Message: "setCache: the value is larger than " + humanize.IBytes(maxValue)})
+		vm.Throw(&js.RangeError{Message: what + ": the value is larger than " + humanize.IBytes(maxValue)})
 	}
-	switch s := c.storeFor(vm, k); {
+	return data
+}
+
+// save stores data for the given result of [lifetime].
+func save(vm *js.VM, s store, k key, data []byte, lives time.Duration) {
+	switch {
 	case lives == 0:
 		s.remove(k)
 	case lives < 0:
@@ -59,28 +74,31 @@ func (c *Cache) setCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	default:
 		s.set(k, data, vm.Now().Add(lives))
 	}
-	return goja.Undefined()
 }
 
-// ttl parses the ttl option. A negative result means no expiry.
-func ttl(vm *js.VM, options goja.Value) time.Duration {
-	const forever = -1
+// ttlOption returns the member ttl of an options argument, or nil.
+func ttlOption(vm *js.VM, what string, options goja.Value) goja.Value {
 	if native.Missing(options) {
-		return forever
+		return nil
 	}
 	obj, ok := options.(*goja.Object)
 	if !ok {
-		vm.ThrowType("setCache: expected options like { ttl: 60 }, got %s", native.TypeName(options))
+		vm.ThrowType("%s: expected options like { ttl: 60 }, got %s", what, native.TypeName(options))
 	}
-	native.WarnUnknown(vm, "setCache", obj, "ttl")
-	v := obj.Get("ttl")
+	native.WarnUnknown(vm, what, obj, "ttl")
+	return obj.Get("ttl")
+}
+
+// lifetime parses a ttl. A negative result means no expiry.
+func lifetime(vm *js.VM, what string, v goja.Value) time.Duration {
+	const forever = -1
 	if native.Missing(v) {
 		return forever
 	}
 	seconds := v.ToFloat()
 	switch {
 	case !goja.IsNumber(v) || math.IsNaN(seconds):
-		vm.ThrowType("setCache: expected ttl as a number of seconds, got %s", describe(v))
+		vm.ThrowType("%s: expected ttl as a number of seconds, got %s", what, describe(v))
 	case seconds < 0:
 		vm.Throw(&js.RangeError{Message: "TTL cannot be negative"})
 	case seconds > math.MaxInt64/float64(time.Second)/2: // effectively forever
@@ -110,5 +128,7 @@ func (c *Cache) getCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 // deleteCache implements deleteCache(id), which reports whether the entry existed.
 func (c *Cache) deleteCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	k := keyOf(vm, "deleteCache", call.Argument(0))
-	return vm.Runtime().ToValue(c.storeFor(vm, k).remove(k))
+	s := c.storeFor(vm, k)
+	s.flights().forget(k)
+	return vm.Runtime().ToValue(s.remove(k))
 }

@@ -11,6 +11,18 @@ declare module "dgate/storage" {
 	/** A copy of the cached value, or null. */
 	export function getCache<T = any>(id: string): T | null;
 
+	/**
+	 * A copy of the cached value. If there is none, one caller on this node computes and caches it while the
+	 * others wait. If compute throws, they all fail, and nothing is cached.
+	 *
+	 * @param options ttl is in seconds, and may be a function of the computed value
+	 */
+	export function getOrSetCache<T>(
+		id: string,
+		compute: () => T | PromiseLike<T>,
+		options?: { ttl?: number | null | ((value: T) => number) } | null,
+	): Promise<T>;
+
 	/** Deletes a cached value and returns whether it existed. */
 	export function deleteCache(id: string): boolean;
 

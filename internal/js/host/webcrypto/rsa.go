@@ -37,8 +37,13 @@ func parsePKCS8(data []byte) (any, error) {
 	if _, err := asn1.Unmarshal(data, &info); err != nil || info.Algorithm.Algorithm.String() != rsaEncryption {
 		return x509.ParsePKCS8PrivateKey(data)
 	}
+	return parsePKCS1(info.Key)
+}
+
+// parsePKCS1 is like x509.ParsePKCS1PrivateKey, but checks the key's size first.
+func parsePKCS1(data []byte) (any, error) {
 	var numbers rsaNumbers
-	if _, err := asn1.Unmarshal(info.Key, &numbers); err != nil {
+	if _, err := asn1.Unmarshal(data, &numbers); err != nil {
 		return nil, err
 	}
 	return numbers.key()

@@ -1,0 +1,108 @@
+package storage
+
+import (
+	"context"
+	_ "embed" // for compute.js
+
+	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+)
+
+const getOrSet = "getOrSetCache"
+
+//go:embed compute.js
+var computeSource string
+
+// getOrSetCache returns the export of that name.
+func (c *Cache) getOrSetCache() js.Export {
+	script := native.NewScript("dgate/storage", computeSource, native.Needs(native.Function("join", 3, c.join)))
+	return script.Exports(getOrSet)[0]
+}
+
+// join takes the arguments of getOrSetCache. It returns {finish, fail} if the caller must compute the value. Otherwise
+// it returns {value}, with the value or a promise for it. That promise yields undefined if the caller must try again.
+func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
+	k := keyOf(vm, getOrSet, call.Argument(0))
+	native.Callback(vm, getOrSet, call.Argument(1))
+	ttl := ttlOption(vm, getOrSet, call.Argument(2))
+	if _, later := goja.AssertFunction(ttl); !later {
+		lifetime(vm, getOrSet, ttl) // an invalid option also fails when the value is cached
+	}
+	s := c.storeFor(vm, k)
+	canary, ok := s.(duringCanary)
+	value, f, leads := s.flights().join(s, flightKey{k, ok && canary.request.InCanary})
+	turn := vm.Runtime().CreateObject(nil)
+	switch {
+	case leads:
+		l := &leader{vm: vm, call: vm.Context(), store: s, flight: f, ttl: ttl}
+		l.unwatch = context.AfterFunc(l.call, func() { s.flights().end(f, outcome{}, nil) })
+		native.Set(vm, turn, "finish", vm.Runtime().ToValue(l.finish))
+		native.Set(vm, turn, "fail", vm.Runtime().ToValue(l.fail))
+	case f != nil:
+		native.Set(vm, turn, "value", js.Async(vm, f.wait, parseOutcome))
+	default:
+		native.Set(vm, turn, "value", native.ParseJSON(vm, value))
+	}
+	return turn
+}
+
+func parseOutcome(vm *js.VM, value []byte) goja.Value {
+	if value == nil {
+		return goja.Undefined()
+	}
+	return native.ParseJSON(vm, value)
+}
+
+// leader is the caller that computes the value of a flight. It abandons the flight if its call ends first.
+type leader struct {
+	vm      *js.VM
+	call    context.Context
+	unwatch func() bool
+	store   store
+	flight  *flight
+	ttl     goja.Value
+}
+
+// finish implements finish(value). It returns a copy, so that the leader gets the same as every other caller.
+func (l *leader) finish(call goja.FunctionCall) goja.Value {
+	vm, ttl := l.vm, l.ttl
+	data := encode(vm, getOrSet, call.Argument(0))
+	if fn, ok := goja.AssertFunction(ttl); ok {
+		if ttl = native.Invoke(fn, goja.Undefined(), call.Argument(0)); native.Missing(ttl) {
+			vm.ThrowType("%s: the ttl function returned %s, expected a number of seconds", getOrSet, ttl)
+		}
+	}
+	lives := lifetime(vm, getOrSet, ttl)
+	l.end(outcome{value: data}, func() { save(vm, l.store, l.flight.key.key, data, lives) })
+	return native.ParseJSON(vm, data)
+}
+
+// fail implements fail(name, message). The waiting callers share the failure: if each tried in turn, they would queue
+// up behind a service that is down.
+func (l *leader) fail(call goja.FunctionCall) goja.Value {
+	var o outcome
+	if name := call.Argument(0).String(); name != "AbortError" { // an abort, as by request.signal, concerns one caller
+		o.err = computeError{name, call.Argument(1).String()}
+	}
+	l.end(o, nil)
+	return goja.Undefined()
+}
+
+func (l *leader) end(o outcome, save func()) {
+	l.unwatch()
+	if l.call.Err() != nil { // the outcome may be a consequence of the cancellation
+		o = outcome{}
+	}
+	l.store.flights().end(l.flight, o, save)
+}
+
+// computeError is the part of a thrown value that other VMs get.
+type computeError struct{ name, message string }
+
+// Error returns the message.
+func (e computeError) Error() string { return e.message }
+
+// Name returns the name of the JavaScript error, for [js.VM.Error].
+func (e computeError) Name() string { return e.name }

@@ -1,0 +1,88 @@
+package storage
+
+import (
+	"context"
+	"sync"
+)
+
+// flights tracks the values that getOrSetCache is computing. Package singleflight does not fit, because a computation
+// runs on its caller's VM and ends with that call, and another caller must then take over.
+type flights struct {
+	mu      sync.Mutex
+	running map[flightKey]*flight
+}
+
+// flightKey separates the groups of a canary, so that neither gets the failures or the latency of the other.
+type flightKey struct {
+	key
+	inCanary bool
+}
+
+// flight is one computation.
+type flight struct {
+	key     flightKey
+	once    sync.Once
+	done    chan struct{} // closed once outcome is set
+	outcome outcome
+}
+
+// outcome is how a flight has ended. It is zero if the flight was abandoned.
+type outcome struct {
+	value []byte
+	err   error
+}
+
+// join returns the value in s, or else the flight that computes it. If leads is true, the flight is new, and the
+// caller must end it.
+func (fs *flights) join(s store, k flightKey) (value []byte, f *flight, leads bool) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	if value = s.get(k.key); value != nil {
+		return value, nil, false
+	}
+	if f = fs.running[k]; f != nil {
+		return nil, f, false
+	}
+	if fs.running == nil {
+		fs.running = map[flightKey]*flight{}
+	}
+	f = &flight{key: k, done: make(chan struct{})}
+	fs.running[k] = f
+	return nil, f, true
+}
+
+// end passes o to the callers that wait for f. If f has a value and was not forgotten, end first calls save. Only the
+// first call for a flight has an effect.
+func (fs *flights) end(f *flight, o outcome, save func()) {
+	f.once.Do(func() {
+		fs.mu.Lock()
+		defer fs.mu.Unlock()
+		if fs.running[f.key] == f {
+			delete(fs.running, f.key)
+			if o.value != nil {
+				save()
+			}
+		}
+		f.outcome = o
+		close(f.done)
+	})
+}
+
+// forget keeps the running computations of k from being joined or cached. They may have read the data that a script is
+// about to replace or invalidate.
+func (fs *flights) forget(k key) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	delete(fs.running, flightKey{k, false})
+	delete(fs.running, flightKey{k, true})
+}
+
+// wait returns the outcome of f.
+func (f *flight) wait(ctx context.Context) ([]byte, error) {
+	select {
+	case <-f.done:
+		return f.outcome.value, f.outcome.err
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}

@@ -1,0 +1,108 @@
+package webcrypto
+
+import (
+	gocrypto "crypto"
+	"crypto/ecdsa"
+	"crypto/rand"
+	"crypto/rsa"
+	"strings"
+
+	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+)
+
+// Values of crypto.constants in Node.js.
+const (
+	paddingPKCS1 = 1
+	paddingPSS   = 6
+	saltAuto     = -2
+)
+
+// nodeSign implements signData(algorithm, data, privateKey, options).
+func nodeSign(vm *js.VM, call goja.FunctionCall) goja.Value {
+	s, data, ctx := nodeSigning(vm, "sign", call), bytesOf(vm, "sign", call.Argument(1)), vm.Context()
+	do := func() (any, error) { return s.key.scheme.sign(s, data) }
+	var signature any
+	var err error
+	if s.key.scheme.slow {
+		vm.Blocking(func() { signature, err = queued(ctx, do) })
+	} else {
+		vm.Work(len(data), func() { signature, err = do() })
+	}
+	vm.Must(err)
+	return result(vm, signature)
+}
+
+// nodeVerify implements verifyData(algorithm, data, publicKey, options, signature).
+func nodeVerify(vm *js.VM, call goja.FunctionCall) goja.Value {
+	s := nodeSigning(vm, "verify", call)
+	data, signature := bytesOf(vm, "verify", call.Argument(1)), bytesOf(vm, "verify", call.Argument(4))
+	var valid bool
+	var err error
+	vm.Work(len(data), func() { valid, err = s.key.scheme.verify(s, signature, data) })
+	vm.Must(err)
+	return vm.Runtime().ToValue(valid)
+}
+
+// nodeSigning reads the algorithm, the key and the options of signData or verifyData.
+func nodeSigning(vm *js.VM, what string, call goja.FunctionCall) signing {
+	k, err := keyFor(keyOf(vm, what, call.Argument(2)).material)
+	vm.Must(err)
+	algorithm, options := call.Argument(0), params{vm: vm, what: what, obj: call.Argument(3).ToObject(vm.Runtime())}
+	s := signing{key: k, hash: nodeHash(options, algorithm)}
+	switch k.scheme.kty {
+	case "OKP":
+		if !native.Missing(algorithm) {
+			vm.ThrowType("%s: an Ed25519 key takes no hash: call crypto.%[1]s with the algorithm null", what)
+		}
+	case "EC":
+		if encoding := options.get("dsaEncoding"); native.Missing(encoding) || encoding.String() == "der" {
+			k.scheme = &scheme{sign: signASN1, verify: verifyASN1}
+		} else if encoding.String() != "ieee-p1363" {
+			options.unsupported("dsaEncoding", encoding.String(), []string{"der", "ieee-p1363"})
+		}
+	case "RSA":
+		if padding := options.get("padding"); padding.ToInteger() == paddingPSS {
+			k.scheme, s.salt = schemeNamed("RSA-PSS"), nodeSalt(options)
+		} else if !native.Missing(padding) && padding.ToInteger() != paddingPKCS1 {
+			options.unsupported("padding", padding.String(), []string{"RSA_PKCS1_PADDING", "RSA_PKCS1_PSS_PADDING"})
+		}
+	}
+	return s
+}
+
+// nodeHash returns the hash for a name of OpenSSL's, such as sha256 or RSA-SHA256.
+func nodeHash(p params, algorithm goja.Value) gocrypto.Hash {
+	if native.Missing(algorithm) {
+		return gocrypto.SHA256
+	}
+	name := strings.TrimSuffix(strings.TrimPrefix(strings.ToUpper(algorithm.String()), "RSA-"), "WITHRSAENCRYPTION")
+	for known, hash := range hashes {
+		if name == known || name == strings.ReplaceAll(known, "-", "") {
+			return hash
+		}
+	}
+	p.unsupported("algorithm", algorithm.String(), []string{"sha1", "sha256", "sha384", "sha512"})
+	return 0
+}
+
+// nodeSalt converts the option saltLength to that of [rsa.PSSOptions].
+func nodeSalt(options params) int {
+	switch length := options.get("saltLength"); {
+	case native.Missing(length), length.ToInteger() == saltAuto:
+		return rsa.PSSSaltLengthAuto
+	case length.ToInteger() == rsa.PSSSaltLengthEqualsHash: // RSA_PSS_SALTLEN_DIGEST has the same value
+		return rsa.PSSSaltLengthEqualsHash
+	}
+	return options.integer("saltLength", 1, 1024)
+}
+
+func signASN1(s signing, data []byte) ([]byte, error) {
+	return ecdsa.SignASN1(rand.Reader, s.key.material.(*ecdsa.PrivateKey), s.sum(data))
+}
+
+func verifyASN1(s signing, signature, data []byte) (bool, error) {
+	return ecdsa.VerifyASN1(s.key.material.(*ecdsa.PublicKey), s.sum(data), signature), nil
+}

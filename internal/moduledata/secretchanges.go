@@ -1,0 +1,44 @@
+package moduledata
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// secretChanges counts changes of secrets. Its readers poll the store's feed themselves: a goroutine that followed the
+// feed could still be behind when a write has been acknowledged.
+type secretChanges struct {
+	mu         sync.Mutex
+	feed       *state.Subscription
+	generation uint64
+}
+
+// SecretGeneration implements the host module's source.
+func (d *Data) SecretGeneration(ctx context.Context) (uint64, error) {
+	db, err := d.consumers.open(ctx, d) // which keeps the store at hand
+	if err != nil {
+		return 0, err
+	}
+	s := &d.secrets
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.feed == nil {
+		s.feed, s.generation = db.Subscribe(db.Applied()), 1
+	}
+	changes, resync, err := s.feed.Poll()
+	if err != nil {
+		return 0, err
+	}
+	if resync || slices.ContainsFunc(changes, changesSecret) {
+		s.generation++
+	}
+	return s.generation, nil
+}
+
+func changesSecret(c state.Change) bool {
+	return slices.ContainsFunc(c.Keys, func(key resource.Key) bool { return key.Kind == "secret" })
+}

@@ -1,0 +1,49 @@
+package tests
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestLimitsOfAModule(t *testing.T) {
+	t.Parallel()
+	config := func(limits string) string { return strings.Replace(canarySite, "cpu 10s", limits, 1) }
+	g := startGateway(t, config("max_cpu 2s"))
+	const code = `export async function requestHandler(ctx) {
+		if (ctx.queryParam("wait")) await new Promise((done) => setTimeout(done, 1e6));
+		for (;;);
+	}
+	export const errorHandler = (ctx, error) => new Response(error.message)`
+	g.route("own", "", code, nil)
+	g.route("other", "", code, nil)
+	expect := func(got, want string) {
+		t.Helper()
+		if !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	expect(g.asClient(0, "/own"), "CPU limit of 100ms")
+
+	g.cli("module", "set", "own", `limits:={"timeout": "1s"}`)
+	expect(g.asClient(0, "/own?wait=1"), "took longer than 1s")
+	g.cli("module", "set", "own", `limits:={"cpu": "200ms", "timeout": "2m"}`)
+	expect(g.asClient(0, "/own"), "CPU limit of 200ms")
+	expect(g.asClient(0, "/other"), "CPU limit of 100ms")
+
+	for want, limits := range map[string]any{
+		"at most 2s: lower it, or raise max_cpu":        fields{"cpu": "3s"},
+		"at most 15m0s: lower it, or raise max_timeout": fields{"timeout": "1d"},
+		"must be a duration of at least 1ms":            fields{"cpu": "-1s"},
+		"must be a string":                              fields{"cpu": 5},
+		"is not a field of limits":                      fields{"heap": "1GiB"},
+		"must be an object":                             "1s",
+	} {
+		expect(fmt.Sprint(g.tryPut("module", "own", fields{"payload": []byte(code), "limits": limits})), want)
+	}
+
+	if err := g.load(config("max_cpu 150ms")); err != nil {
+		t.Fatal(err)
+	}
+	expect(g.asClient(0, "/own"), "CPU limit of 150ms")
+}
