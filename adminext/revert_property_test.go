@@ -127,7 +127,8 @@ func (m *revertMachine) start(t *rapid.T) {
 		},
 	}
 	if _, err := m.app.Writer().Load(
-		state.WithOrigin(m.ctx, state.Origin{Source: "file"}), node.Status().ID, listed, change.Edited,
+		state.WithOrigin(m.ctx, state.Origin{Source: "file"}), node.Status().ID, change.Files{Listed: listed},
+		change.Edited,
 	); err != nil {
 		t.Fatal(err)
 	}

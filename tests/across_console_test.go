@@ -40,7 +40,13 @@ func newConsoleWriter(t *testing.T) consoleWriter {
 		t.Helper()
 		var all []fields
 		for _, f := range kind.Fields {
-			one := fields{"name": f.Name, "type": f.Type, "required": f.Required, "secret": f.Secret, "toggle": f.Toggle}
+			one := fields{
+				"name":     f.Name,
+				"type":     f.Type,
+				"required": f.Required,
+				"secret":   f.Secret,
+				"toggle":   f.Toggle,
+			}
 			if f.Default != "" {
 				one["default"] = f.Default
 			}

@@ -32,7 +32,10 @@ func TestLoadChecksOnlyEdits(t *testing.T) {
 			t.Errorf("level %d: checked %d resources after one edit", level, code.checked)
 		}
 		_, err := f.Load(
-			t.Context(), "A", change.Files{Listed: []change.Listed{{Object: fleetObject("s=1"), Recheck: true}}}, change.Reloaded,
+			t.Context(),
+			"A",
+			change.Files{Listed: []change.Listed{{Object: fleetObject("s=1"), Recheck: true}}},
+			change.Reloaded,
 		)
 		if err != nil || code.checked != 2 {
 			t.Errorf("level %d: no check for a new configuration: %v", level, err)
@@ -60,7 +63,9 @@ func TestLoadAfterInterruption(t *testing.T) {
 		f.load("A", change.Edited, "s=1", "r=1")
 		f.Code = &interruptingCode{stop: func() bool { return f.stored() == "s=2 r=1" }}
 		if _, err := f.Load(
-			t.Context(), "A", change.Files{Listed: []change.Listed{{Object: fleetObject("s=2")}, {Object: fleetObject("r=2")}}},
+			t.Context(),
+			"A",
+			change.Files{Listed: []change.Listed{{Object: fleetObject("s=2")}, {Object: fleetObject("r=2")}}},
 			change.Edited,
 		); err == nil {
 			t.Fatal("the load was not interrupted")
@@ -78,7 +83,10 @@ func TestLoadInBatches(t *testing.T) {
 	f.Limits.Operations = 1
 	before := f.store.DB().Applied()
 	_, err := f.Load(
-		t.Context(), "A", change.Files{Listed: []change.Listed{{Object: fleetObject("s2=1")}, {Object: fleetObject("r=1")}}}, change.Edited,
+		t.Context(),
+		"A",
+		change.Files{Listed: []change.Listed{{Object: fleetObject("s2=1")}, {Object: fleetObject("r=1")}}},
+		change.Edited,
 	)
 	if err == nil || f.store.DB().Applied() != before {
 		t.Fatalf("the second batch lacks its service; stored %q, error %v", f.stored(), err)

@@ -195,7 +195,10 @@ func TestStartWithDependentEdit(t *testing.T) {
 	f.must(f.Apply(t.Context(), change.Change{Object: collection("string")}))
 	f.must(f.Try(t.Context(), &candidate.Record{Mode: candidate.Canary}, change.Change{Object: collection("number")}))
 	loaded, err := f.Load(
-		t.Context(), "A", change.Files{Listed: []change.Listed{{Object: collection("number")}, {Object: doc}}}, change.Edited,
+		t.Context(),
+		"A",
+		change.Files{Listed: []change.Listed{{Object: collection("number")}, {Object: doc}}},
+		change.Edited,
 	)
 	if err != nil || len(loaded.Warnings) != 2 || isStored(t, f.store, doc.Key()) {
 		t.Errorf("error %v, warnings %q", err, loaded.Warnings)

@@ -658,10 +658,12 @@ func TestCompletion(t *testing.T) {
 		"nouns": {"__completeNoDesc rou", "route\n:4\n"},
 		"verbs": {"__completeNoDesc route cre", "create\n:4\n"},
 		"keys": {
-			"__completeNoDesc ns create na", "name=\ntags=\ndenyByDefault=\nstrictPaths=\npreserveHost=\nerrors=\nuse:=\n:6\n",
+			"__completeNoDesc ns create na",
+			"name=\ntags=\ndenyByDefault=\nstrictPaths=\npreserveHost=\nerrors=\nuse:=\n:6\n",
 		},
 		"keys that are new": {
-			"__completeNoDesc ns create name=x t", "tags=\ndenyByDefault=\nstrictPaths=\npreserveHost=\nerrors=\nuse:=\n:6\n",
+			"__completeNoDesc ns create name=x t",
+			"tags=\ndenyByDefault=\nstrictPaths=\npreserveHost=\nerrors=\nuse:=\n:6\n",
 		},
 		"files":            {"__completeNoDesc module create name=x payload@=", ":0\n"},
 		"JSON and secrets": {"__completeNoDesc secret create name=x d", "namespace=\ndata@=\ntags=\n:6\n"},

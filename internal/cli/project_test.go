@@ -83,7 +83,11 @@ func TestPruneBeyondOneTransaction(t *testing.T) {
 	}
 	var file strings.Builder
 	for i := range 5_100 {
-		fmt.Fprintf(&file, "---\nconsumers: [{name: c%d}]\nkeys: [{name: k%[1]d, consumer: c%[1]d, hash: a%063[1]d}]\n", i)
+		fmt.Fprintf(
+			&file,
+			"---\nconsumers: [{name: c%d}]\nkeys: [{name: k%[1]d, consumer: c%[1]d, hash: a%063[1]d}]\n",
+			i,
+		)
 	}
 	sh := newShell(t, nil)
 	sh.applyText(t, file.String(), "", 0)

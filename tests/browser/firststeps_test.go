@@ -66,7 +66,13 @@ func TestFirstSteps(t *testing.T) {
 		request(p, "/")
 		want(t, get(t, c, "namespace/default"), `"denyByDefault":true,"strictPaths":true,"preserveHost":true`)
 		want(t, get(t, c, "service/default/api"), `"requestTimeout":600000000000`)
-		want(t, get(t, c, "route/default/api"), `"preserveHost":false`, `"preserveHostSet":true`, `"forwardPrefix":true`)
+		want(
+			t,
+			get(t, c, "route/default/api"),
+			`"preserveHost":false`,
+			`"preserveHostSet":true`,
+			`"forwardPrefix":true`,
+		)
 		p.press("a", "Show the charts")
 		p.see(".ranking.routes", "None has failed")
 	})

@@ -66,7 +66,12 @@ func ProjectFile(tb testing.TB, objs []resource.Object) string {
 		if err != nil {
 			tb.Fatal(err)
 		}
-		file = fmt.Appendf(file, "---\n%s: [{\"literal\":true,%s]\n", resource.MustKind(obj.Key().Kind).Plural, data[1:])
+		file = fmt.Appendf(
+			file,
+			"---\n%s: [{\"literal\":true,%s]\n",
+			resource.MustKind(obj.Key().Kind).Plural,
+			data[1:],
+		)
 	}
 	return string(file)
 }
