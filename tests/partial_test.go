@@ -212,31 +212,31 @@ func TestPartialResponses(t *testing.T) {
 		{"", caches, "GET /page", `If-Match: "2"`, 412, "GET", "", "max-age"},
 		{"", caches, "GET /page", "Range: bytes=99-", 416, "GET", "bytes */40", "max-age"},
 		{"", reports, "GET /page", known, 304, "GET", "X-Status: 304", ""},
-		{"", ifPage + redact, "GET /page", part, 200, "GET GET", redacted, "Etag"},
+		{"", ifPage + redact, "GET /page", part, 200, twoGETs, redacted, "Etag"},
 		{"", ifPage + redact, "GET /page", "Range: bytes=0-", 200, "GET", redacted, ""},
 		{"", ifPage + redact, "GET /page", parts, 200, "GET HEAD GET", redacted, ""},
 		{"", ifPage + redact, "GET /page?nohead", known, 200, "GET HEAD GET", redacted, ""},
 		{"", ifPage + redact, "GET /video", known, 304, "GET HEAD", "", ""},
 		{"", ifPage + redact, "GET /video?signed", part, 206, "GET", "012345", ""},
 		{"", ifPage + redact, "GET /page?signed", parts, 502, "GET HEAD GET", "", "secret"},
-		{"", "try {" + redact + "} catch {}", "GET /page?signed", part, 502, "GET GET", "", "secret"},
+		{"", "try {" + redact + "} catch {}", "GET /page?signed", part, 502, twoGETs, "", "secret"},
 		{"", "try {" + redact + "} catch {}", "GET /video", part, 206, "GET", "012345", ""},
 		{"", redact, "GET /video", part, 500, "GET", "", ""},
 		{"", redact, "POST /page", part, 502, "POST", "", "secret"},
 		{"", redact, "HEAD /page?nohead", "", 200, "HEAD GET", "Content-Length: 35", ""},
-		{"", `up.headers.del("Content-Type");` + read, "GET /page", part, 206, "GET GET", "secret", "text/html"},
-		{"", read, "GET /page?changes", part, 200, "GET GET", "another version", ""},
+		{"", `up.headers.del("Content-Type");` + read, "GET /page", part, 206, twoGETs, "secret", "text/html"},
+		{"", read, "GET /page?changes", part, 200, twoGETs, "another version", ""},
 		{"", `up.writeBody("new")`, "GET /page", part, 200, "GET", "new", "Content-Range"},
 		{"", `up.writeBody("new")`, "GET /page", known, 200, "GET HEAD", "text/html", "Etag"},
-		{"", `up.status(203) /* body */`, "GET /page", part, 203, "GET GET", "<a href", ""},
-		{"", `up["write" + "Bo" + "dy"](await up["readBo" + "dy"]())`, "GET /page", part, 200, "GET GET", "<a href", ""},
-		{html, ifPage + redact, "GET /page", part, 200, "GET GET", redacted, ""},
+		{"", `up.status(203) /* body */`, "GET /page", part, 203, twoGETs, "<a href", ""},
+		{"", `up["write" + "Bo" + "dy"](await up["readBo" + "dy"]())`, "GET /page", part, 200, twoGETs, "<a href", ""},
+		{html, ifPage + redact, "GET /page", part, 200, twoGETs, redacted, ""},
 		{html, redact, "GET /page", parts, 200, "GET HEAD GET", redacted, ""},
 		{html, reports + "/* body */", "GET /video", part, 206, "GET", "X-Status: 206", ""},
 		{html, read, "GET /data", "", 500, "GET", "", ""},
 		{"export const bodies = [];", reports + "/* body */", "GET /page", known, 304, "GET", "X-Status: 304", ""},
 		{"export const bodies = [];", read, "GET /page", part, 500, "GET", "", ""},
-		{`export const bodies = ["html"];`, ifPage + redact, "GET /page", part, 200, "GET GET", redacted, ""},
+		{`export const bodies = ["html"];`, ifPage + redact, "GET /page", part, 200, twoGETs, redacted, ""},
 	} {
 		code := tt.export + "export const responseModifier = async (ctx, up) => {" + tt.hook + "}"
 		for _, prefix := range g.routeAndStep(fmt.Sprint("m", i), code) {
@@ -287,3 +287,6 @@ http://:{$SITE_PORT} {
 		t.Error(got)
 	}
 }
+
+// twoGETs is what the upstream sees of a request that is repeated.
+const twoGETs = "GET GET" //nolint:dupword // one method for each request

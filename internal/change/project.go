@@ -47,7 +47,7 @@ func Prune(
 	return changes, kept, nil
 }
 
-var defaultNamespace = resource.InitialNamespace().Key()
+var defaultNamespace = resource.InitialNamespace().Key() //nolint:gochecknoglobals // it never changes
 
 // unlistedMembers returns the deletion of each member that is not listed.
 func unlistedMembers(db *state.DB, project string, listed map[resource.Key]bool) (deletions []Change, err error) {
