@@ -57,14 +57,14 @@ test("links", async () => {
   expect((await gw.fetch(url + "&signature=" + createHmac("sha256", key).update(url).digest("hex"))).status).toBe(200);
 });`)
 	for _, s := range []step{
-		{"dgate-cli policy list", "…signed-url  Requires a URL that is signed and has not expired\n…"},
+		{"dgate-cli policy list", "…signed-url … Requires a URL that is signed and has not expired\n…"},
 		{"! dgate-cli apply -f invalid.yaml", "…use[0].signed-url.max_lifetime must be at least 1m, not 5s…"},
 		{"! dgate-cli apply -f typo.yaml", "…use[0].signed-url.bindip is an unknown option…bind_ip…"},
 		{"dgate-cli apply -f resources.yaml", "…+ route default/downloads…"},
 		{"dgate-cli explain GET http://$SITE_ADDR/files/a", "…downloads…signed-url…rate-limit…"},
 		{"! dgate-cli secret delete link-key", "…a policy of route downloads needs it…"},
 		{"dgate-cli secret create link-key data=short", "…the secret link-key must have 16 characters or more…"},
-		{"$PLUGIN dgate check -f resources.yaml", "…3 resources are valid…"},
+		{"$PLUGIN dgate check -f resources.yaml", "…4 resources are valid…"},
 		{"! $PLUGIN dgate check -f invalid.yaml", "…use[0].signed-url.max_lifetime must be at least 1m, not 5s…"},
 		{"! caddy dgate check -f resources.yaml", "…unknown policy…"},
 		{"$PLUGIN dgate test links.test.ts", "…1 passed…"},
