@@ -33,7 +33,11 @@ func (c *call) readBatch() ([]change.Change, error) {
 	if err != nil {
 		return nil, err
 	}
-	return batch.Decode(data, c.app.DefaultNamespace())
+	changes, err := batch.Decode(data, c.app.DefaultNamespace())
+	if err != nil {
+		return nil, err
+	}
+	return changes, c.checkOldPrune(changes)
 }
 
 // applyOrPlan applies the changes, or only reports their effects if dryRun is set.

@@ -38,7 +38,7 @@ func (c *call) page(of resource.Key) (p page, err error) {
 	p.data = []json.RawMessage{}
 	size := 0
 	err = c.eachDocument(of, p, func(record state.Record) error {
-		one, err := marshal(record)
+		one, err := c.marshalListed(record)
 		if err != nil {
 			return err
 		}

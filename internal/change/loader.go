@@ -43,6 +43,7 @@ type loader struct {
 	withholds bool // whether there are any
 	// withheldRemovals are the unlisted members whose deletion is part of a canary that was not promoted.
 	withheldRemovals map[resource.Key]bool
+	inTheWay         map[resource.Key]bool // see [loader.displacedByEdits]
 	removals         []Change
 	left             lint.Findings // about resources that are no longer listed
 }
@@ -108,6 +109,9 @@ func (l *loader) plan(ctx context.Context, node string) error {
 		if err != nil {
 			return err
 		}
+	}
+	if l.inTheWay, err = l.displacedByEdits(); err != nil {
+		return err
 	}
 	if err := l.prune(); err != nil {
 		return err

@@ -127,7 +127,8 @@ func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 	removedHere := last.Digest != "" && last.Serial == l.before[listingKey(key).Name]
 	broughtBack := last.Digest == "" && last.Serial != 0
 	switch {
-	case l.files.Incomplete:
+	// A member that conflicts with a listed resource cannot be in a missing file: it was renamed.
+	case l.files.Incomplete && !l.inTheWay[key]:
 		return "nothing is deleted while a pattern of the option resources matches no resource file", nil
 	// Revoking a key cannot wait for a canary that has nothing to do with it.
 	case l.withheldRemovals[key], l.withholds && !revocable(key):
@@ -140,12 +141,13 @@ func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 	return "a restart undoes no command; caddy reload --force deletes it", nil
 }
 
-// revocable reports whether deleting a resource only locks somebody out.
+// revocable reports whether deleting a resource can only take access away.
 func revocable(key resource.Key) bool { return key.Kind == "key" || key.Kind == "token" }
 
 // noteLeftover looks at a resource outside the project that this node's files have listed, and that no file defines any
 // more. It stays, unless it conflicts with what they list now, as a route does with itself under a new name.
-func (l *loader) noteLeftover(key resource.Key, list *listing, inTheWay bool) error {
+// Even then, it stays if a command has taken it over: an earlier load found it removed, and it differs from the files.
+func (l *loader) noteLeftover(key resource.Key, list *listing, justRemoved bool) error {
 	obj, rec, err := state.Load[resource.Object](l.db, key)
 	if obj == nil || err != nil {
 		return err
@@ -158,7 +160,7 @@ func (l *loader) noteLeftover(key resource.Key, list *listing, inTheWay bool) er
 	asListed := slices.ContainsFunc(list.Editions, func(e edition) bool { return e.Digest == public })
 	message := fmt.Sprintf("%s is no longer in %s", key, list.File)
 	switch {
-	case inTheWay && asListed:
+	case l.inTheWay[key] && (asListed || justRemoved):
 		l.removals = append(l.removals, Change{Key: key, If: state.IfVersion(rec.Version)})
 		l.left = append(l.left, lint.ReplacedLeftover.At(
 			key, "", "%s, and is deleted because it conflicts with a listed %s", message, key.Kind,
@@ -173,10 +175,6 @@ func (l *loader) noteLeftover(key resource.Key, list *listing, inTheWay bool) er
 
 // releaseUnlisted updates the listings of the resources that are pruned, or that this node no longer lists.
 func (l *loader) releaseUnlisted() error {
-	inTheWay, err := l.displacedByEdits()
-	if err != nil {
-		return err
-	}
 	pruned, inProject := map[string]bool{}, l.files.Project != ""
 	var names []string
 	for _, c := range l.removals {
@@ -206,10 +204,11 @@ func (l *loader) releaseUnlisted() error {
 				l.release(list, name, list.latest().Serial)
 				return nil
 			}
+			justRemoved := list.latest().Digest != ""
 			if l.release(list, name, l.before[name]); list.latest().Digest != "" {
 				return nil // another node lists it
 			}
-			return l.noteLeftover(key, list, inTheWay[key])
+			return l.noteLeftover(key, list, justRemoved)
 		}); err != nil {
 			return err
 		}

@@ -34,9 +34,7 @@ func Prune(
 	}
 	for _, c := range members {
 		if user, needed := p.users[c.Key]; needed {
-			kept = append(kept, lint.StillNeeded.At(
-				c.Key, "", "%s is no longer listed, but stays because %s needs it", c.Key, user,
-			))
+			kept = append(kept, stillNeeded(c.Key, user))
 			continue
 		}
 		if c.Key == defaultNamespace { // it returns to what an empty store has
@@ -45,6 +43,19 @@ func Prune(
 		changes = append(changes, c)
 	}
 	return changes, kept, nil
+}
+
+func stillNeeded(member, user resource.Key) lint.Finding {
+	if member.Kind == "consumer" && user.Kind == "key" {
+		return lint.StillNeeded.At(
+			member,
+			"",
+			"%s is no longer listed, but keeps its access through %s; revoke that with dgate-cli key delete",
+			member,
+			user,
+		)
+	}
+	return lint.StillNeeded.At(member, "", "%s is no longer listed, but stays because %s needs it", member, user)
 }
 
 var defaultNamespace = resource.InitialNamespace().Key() //nolint:gochecknoglobals // it never changes

@@ -87,6 +87,10 @@ func TestProjectLoads(t *testing.T) {
 		"another project":                      {"shop s=1", "other k=1 -> k s still-in-effect"},
 		"no more project":                      {"shop s=1", "none s=2", "shop -> s still-in-effect"},
 		"missing files":                        {"shop s=1", "incomplete -> s still-in-effect", "shop ->"},
+		"a rename while files are missing":     {"shop s=1 r=1 k=1", "incomplete s=1 r2=1 -> k r2 s still-in-effect"},
+		"rename of a changed route without a project": {
+			"none s=1 r=1", "cli r=2", "none s=1 r2=1 -> r2 s replaced-leftover",
+		},
 		"a restart undoes no revert": {
 			"shop s=1", "shop", "member s=1", "shop -> s still-in-effect", "reload ->",
 		},

@@ -209,6 +209,11 @@ func (f *fileInput) withPlan(
 	if err != nil {
 		return err
 	}
+	left, err := p.leftByAdoption(cmd.Context(), client)
+	if err != nil {
+		return err
+	}
+	s.warn(left...)
 	return use(client, p)
 }
 

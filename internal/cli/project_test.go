@@ -109,11 +109,25 @@ func TestProjectOwnership(t *testing.T) {
 	sh.applyText(t, "project: billing"+ada, "--adopt", 0, "project: shop → billing")
 
 	sh.must(t, "key create issued consumer=ada", "namespace create prod")
-	sh.applyText(t, "project: billing", "--prune", 0, "key default/issued needs it [still-needed]")
+	sh.applyText(t, "project: billing", "--prune", 0, "keeps its access through key default/issued", "[still-needed]")
 	sh.must(t, "key delete issued")
 	sh.applyText(t, "project: billing", "--strict", 0, "consumer default/ada is no longer listed")
 	sh.applyText(t, "project: billing"+ada, "--prune -n prod", 0, "1 to create, 0 to change, 0 to delete")
 	sh.applyText(t, "project: billing", "--prune --strict=all", 1, "[namespace-vacated]")
+}
+
+func TestAdoptionNamesWhatItLeaves(t *testing.T) {
+	const project = "project: shop\nconsumers: [{name: ada}]"
+	sh := newShell(t, nil)
+	sh.applyText(t, "consumers: [{name: ada}, {name: removed}]", "", 0)
+	sh.applyText(t, "namespaces: [{name: team}]\nconsumers: [{name: elsewhere, namespace: team}]", "", 0)
+	sh.must(t, "consumer create issued")
+	sh.applyText(t, project, "--prune --strict=all", 1, "[still-in-effect]")
+	got := sh.applyText(t, project, "--prune", 0, "consumer default/removed came from a file")
+	if strings.Count(got.Stderr, "[still-in-effect]") != 1 {
+		t.Errorf("want one warning, got %s", got.Stderr)
+	}
+	sh.applyText(t, project, "--prune --strict=all", 0, "nothing to change")
 }
 
 func TestProjectKeepsWhatOthersNeed(t *testing.T) {

@@ -18,16 +18,7 @@ import (
 func (s *session) removals(
 	ctx context.Context, client *adminclient.Client, files manifest.Files, prune bool,
 ) ([]adminclient.Operation, error) {
-	listed, within := map[resource.Key]bool{}, scopes{}
-	for _, r := range files.Resources {
-		key := r.Key()
-		listed[key] = true
-		if key.Kind == "namespace" {
-			within.add(key.Name, "")
-		} else {
-			within.add(key.Namespace, key.Fields()["collection"])
-		}
-	}
+	listed, within := listedIn(files)
 	selected := s.flags.namespace
 	if elsewhere := selected != "" && len(within) > 0 && within[selected] == nil; elsewhere && prune {
 		return nil, fmt.Errorf(
@@ -53,6 +44,45 @@ func (s *session) removals(
 	status.clear()
 	s.warn(found...)
 	return ops, err
+}
+
+// listedIn returns the keys of the files' resources, and the namespaces and collections that they are in.
+func listedIn(files manifest.Files) (map[resource.Key]bool, scopes) {
+	listed, within := map[resource.Key]bool{}, scopes{}
+	for _, r := range files.Resources {
+		key := r.Key()
+		listed[key] = true
+		if key.Kind == "namespace" {
+			within.add(key.Name, "")
+		} else {
+			within.add(key.Namespace, key.Fields()["collection"])
+		}
+	}
+	return listed, within
+}
+
+// leftByAdoption warns about what the files may have listed before they declared their project. For example, a key
+// that is removed in the commit that adds the declaration never becomes a member, so --prune never deletes it.
+func (p *plan) leftByAdoption(ctx context.Context, client *adminclient.Client) (found lint.Findings, _ error) {
+	getsOwner := func(d resource.Difference) bool { return d.Field == "project" && string(d.Old) == `""` }
+	adopted := func(e adminapi.Effect) bool { return slices.ContainsFunc(e.Fields, getsOwner) }
+	if !slices.ContainsFunc(p.effects.Each, adopted) {
+		return nil, nil
+	}
+	listed, within := listedIn(p.files)
+	stored, err := client.Unlisted(ctx, "", maps.Keys(listed))
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range stored.Each {
+		key, _ := e.Target()
+		if key.Kind == "token" || within[key.Namespace] != nil && key.Kind != "document" {
+			found = append(found, lint.StillInEffect.At(
+				key, "", "%s came from a file, but is not listed, so the project neither adopts nor deletes it", key,
+			))
+		}
+	}
+	return found.Few(), nil
 }
 
 // unlistedMembers has the server say what a project deletes.

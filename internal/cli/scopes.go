@@ -59,7 +59,7 @@ func (sc scopes) unowned(ctx context.Context, client *adminclient.Client, kind *
 	return keys, nil
 }
 
-// projectOf returns the project of a resource in an answer, or "".
+// projectOf returns the project of a resource in a response, or "".
 func projectOf(object json.RawMessage) string { return gjson.GetBytes(object, "project").Str }
 
 // keyOf is the key of a resource in an answer.

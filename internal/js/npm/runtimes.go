@@ -10,7 +10,7 @@ import (
 )
 
 // runtimeAnswers lists the packages that ask which runtime they are on, and silently do less on one that they do not
-// know. Only the files that ask get an answer: a global one would make other packages use APIs that DGate lacks.
+// know. The value is set only in the files that ask: a global one would make other packages use missing APIs.
 var runtimeAnswers = map[string]struct {
 	files             *regexp.Regexp
 	expression, value string

@@ -1,0 +1,79 @@
+package adminext
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// fromOldCLI reports whether the client is a dgate-cli before 0.5.0. Its export and set --dry-run reject the JSON
+// members that they do not know, and its --prune does not spare the resources of projects.
+func (c *call) fromOldCLI() bool {
+	return strings.HasPrefix(c.r.UserAgent(), "DGate CLI ") && c.r.Header.Get("X-DGate-Accept") == ""
+}
+
+// checkOldPrune rejects a batch with which an old dgate-cli would prune the member of a project.
+func (c *call) checkOldPrune(changes []change.Change) error {
+	if !c.fromOldCLI() || c.origin().Source != "file" {
+		return nil
+	}
+	for _, one := range changes {
+		if one.Object != nil || c.rights.see(one.Key) != nil {
+			continue
+		}
+		record, _, err := c.db.Get(one.Key)
+		if err != nil {
+			return err
+		}
+		if project := resource.ProjectOf(record.Data); project != "" {
+			return resource.Errorf(
+				resource.Conflict,
+				"--prune would delete %s, which belongs to the project %s; use dgate-cli 0.5.0 or later, which spares it",
+				one.Key,
+				project,
+			)
+		}
+	}
+	return nil
+}
+
+// marshalListed is marshal, without the project and [resource.HostMarker] for a client that rejects them.
+func (c *call) marshalListed(record state.Record) (json.RawMessage, error) {
+	if !c.fromOldCLI() {
+		return marshal(record)
+	}
+	if project := resource.ProjectOf(record.Data); project != "" {
+		record.Data = slices.Concat(bytes.TrimSuffix(record.Data, resource.ProjectMark(project)), []byte("}"))
+	}
+	data, err := marshal(record)
+	if record.Key.Kind == "route" {
+		data = bytes.Replace(data, []byte(`,"`+resource.HostMarker+`":true`), nil, 1)
+	}
+	return data, err
+}
+
+// marshalOne is marshalListed, except for a route that could inherit preserveHost: true. That keeps its marker, or
+// dgate-cli set would change its Host header by sending it back.
+func (c *call) marshalOne(record state.Record) (json.RawMessage, error) {
+	if !c.fromOldCLI() || record.Key.Kind != "route" {
+		return c.marshalListed(record)
+	}
+	parents := []resource.Key{
+		{Kind: "namespace", Name: record.Key.Namespace},
+		{Kind: "service", Namespace: record.Key.Namespace, Name: gjson.GetBytes(record.Data, "service").Str},
+	}
+	if slices.ContainsFunc(parents, func(key resource.Key) bool {
+		parent, err := c.read(key)
+		return err == nil && gjson.GetBytes(parent.Data, "preserveHost").Bool()
+	}) {
+		return marshal(record)
+	}
+	return c.marshalListed(record)
+}
