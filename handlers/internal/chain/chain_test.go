@@ -255,7 +255,9 @@ func TestZeroTraitsAreSafe(t *testing.T) {
 	unset.When = "int({header.X-Version}) > 1"
 	run := rehearsal.NewRun(ratelimit.New(), new(rehearsal.Start))
 	for _, tt := range []struct{ name, got, want string }{
-		{"before a cache", send(t.Context(), newSet(t), plainStep, cacheStep), "[200 200], policy 2, upstream 1"},
+		// It may have examined the client, and the response is not public.
+		{"before a cache", send(t.Context(), newSet(t), plainStep, cacheStep), "[200 200], policy 2, upstream 2"},
+		{"only a cache", send(t.Context(), newSet(t), cacheStep), "[200 200], policy 0, upstream 1"},
 		{"after a cache", send(t.Context(), newSet(t), cacheStep, plainStep), "[200 200], policy 2, upstream 2"},
 		{"undecidable condition", send(t.Context(), newSet(t), unset), "[400 400], policy 0, upstream 0"},
 		{
