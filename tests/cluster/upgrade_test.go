@@ -21,6 +21,9 @@ type feature struct {
 // leveledFeatures are resources that a release below their level would misread. The marker is part of the stored
 // resource.
 var leveledFeatures = []feature{
+	// Every release stores these two, which later rows refer to.
+	{1, "/api/v1/service/default/plain", `{"urls": ["http://up.test"]}`, `"plain"`},
+	{1, "/api/v1/module/default/login", `{"payload": "ZXhwb3J0IGNvbnN0IGF1dGhlbnRpY2F0ZSA9ICgpID0+IHt9"}`, `"login"`},
 	{state.LevelAccess, "/api/v1/namespace/strict", `{"strictPaths": true}`, `"strictPaths":true`},
 	{state.LevelAccess, "/api/v1/namespace/either", `{"use": [{"auth": {"any": [{"key-auth": {}}]}}]}`, `"auth":`},
 	{
@@ -99,7 +102,7 @@ var leveledFeatures = []feature{
 	{
 		state.LevelFindings,
 		"/api/v1/route/default/prefixed",
-		`{"paths": ["/prefixed/*"], "service": "hosted", "stripPath": true, "forwardPrefix": true}`,
+		`{"paths": ["/prefixed/*"], "service": "plain", "stripPath": true, "forwardPrefix": true}`,
 		`"forwardPrefix":true`,
 	},
 	{
@@ -134,11 +137,9 @@ var leveledFeatures = []feature{
 	},
 	{
 		state.LevelFindings,
-		"/candidate?canary=5",
-		`{"operations": [
-			{"kind": "module", "put": {"name": "login", "payload": "ZXhwb3J0IGNvbnN0IGF1dGhlbnRpY2F0ZSA9ICgpID0+IHt9"}},
-			{"kind": "route", "put": {"name": "login", "paths": ["/login"], "use": [{"auth": {"any": [{"authenticate": {"module": "login"}}]}}]}}]}`,
-		`login`,
+		"/api/v1/route/default/login",
+		`{"paths": ["/login"], "use": [{"auth": {"any": [{"authenticate": {"module": "login"}}]}}]}`,
+		`"authenticate":`,
 	},
 	{
 		state.LevelFindings,
@@ -247,10 +248,10 @@ func TestMixedVersions(t *testing.T) {
 	upgradeSome := func(nodes []*node) {
 		for _, n := range nodes {
 			restart(n, current)
-			c.rejectsFeaturesAbove(level, n)
 			_, err := n.want(http.MethodPut, "/api/v1/namespace/"+n.name, `{"use": [{"key-auth": {}}]}`)
 			c.must(err) // released features stay available
 			c.acceptsFeaturesUpTo(level, n)
+			c.rejectsFeaturesAbove(level, n)
 		}
 	}
 
