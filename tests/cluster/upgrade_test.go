@@ -18,6 +18,14 @@ type feature struct {
 	path, body, marker string
 }
 
+// request returns the request that stores the feature. Only a batch can set the project of a resource.
+func (f feature) request() (method, path, body string) {
+	if strings.Contains(f.body, `"project":`) {
+		return http.MethodPost, "/api/v1/apply", f.body
+	}
+	return http.MethodPut, f.path, f.body
+}
+
 // leveledFeatures are resources that a release below their level would misread. The marker is part of the stored
 // resource.
 var leveledFeatures = []feature{
@@ -131,9 +139,9 @@ var leveledFeatures = []feature{
 	},
 	{
 		state.LevelProjects,
-		"/candidate?canary=5",
-		`{"operations": [{"kind": "service", "project": "shop", "put": {"name": "tried", "urls": ["http://up.test"]}}]}`,
-		`"tried"`,
+		"/api/v1/consumer/default/member",
+		`{"operations": [{"kind": "consumer", "project": "shop", "put": {"name": "member"}}]}`,
+		`"project":"shop"`,
 	},
 	{
 		state.LevelFindings,
@@ -297,7 +305,8 @@ func (c *cluster) rejectsFeaturesAbove(level int, n *node) {
 			continue
 		}
 		c.must(await(harness.Patience, func() error { // an election gives other errors for a moment
-			got, err := n.ask(c.t.Context(), http.MethodPut, feature.path, feature.body)
+			method, path, body := feature.request()
+			got, err := n.ask(c.t.Context(), method, path, body)
 			switch {
 			case err != nil:
 				return err
@@ -321,7 +330,7 @@ func (c *cluster) acceptsFeaturesUpTo(level int, writer *node) {
 			continue
 		}
 		c.must(await(harness.Patience, func() error { // the leader raises the feature level in the background
-			_, err := writer.want(http.MethodPut, feature.path, feature.body)
+			_, err := writer.want(feature.request())
 			return err
 		}))
 		c.converged()
