@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -91,9 +90,10 @@ func newChain(
 			}
 		}
 	}
-	data, err := json.Marshal(steps)
-	if err != nil {
-		return nil, fmt.Errorf("route %s: use: %w", route.Name, err)
+	var data []byte
+	for _, step := range steps {
+		digest := step.Digest()
+		data = append(data, digest[:]...)
 	}
 	var captures *Chain
 	if when.Reads(route.When).SetsCaptures {

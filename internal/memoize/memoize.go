@@ -1,20 +1,25 @@
-// Package memoize remembers the latest results of a pure function of a short byte string.
+// Package memoize remembers the latest results of a pure function of a byte string.
 package memoize
 
 import (
-	"hash/crc32"
-	"sync/atomic"
+	"hash/maphash"
+	"sync"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
 )
 
-// A table retains at most 1 MiB of keys.
+// A table forgets the least recently used results beyond either limit.
 const (
-	slots  = 256
-	maxKey = 4 << 10
+	maxEntries  = 256
+	maxKeyBytes = 2 << 20
 )
 
-// Table is a direct-mapped cache. Its zero value is empty, it starts no goroutine, and it is safe for concurrent use.
+// Table is a cache. Its zero value is empty, it starts no goroutine, and it is safe for concurrent use.
 type Table[T any] struct {
-	slots [slots]atomic.Pointer[entry[T]]
+	mu       sync.Mutex
+	seed     maphash.Seed
+	entries  *simplelru.LRU[uint64, entry[T]] // by hash, so that a lookup does not copy its key
+	keyBytes int
 }
 
 type entry[T any] struct {
@@ -24,14 +29,30 @@ type entry[T any] struct {
 
 // Get returns the value of a key, and calls compute if it has none. Callers share values, and must not modify them.
 func (t *Table[T]) Get(key []byte, compute func() T) T {
-	if len(key) > maxKey {
-		return compute()
+	hash, e, found := t.lookup(key)
+	if found && e.key == string(key) {
+		return e.value
 	}
-	slot := &t.slots[crc32.ChecksumIEEE(key)%slots]
-	e := slot.Load()
-	if e == nil || e.key != string(key) {
-		e = &entry[T]{string(key), compute()}
-		slot.Store(e)
+	e = entry[T]{string(key), compute()}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.entries.Remove(hash) // Add would replace an entry without subtracting its size
+	t.entries.Add(hash, e)
+	for t.keyBytes += len(e.key); t.keyBytes > maxKeyBytes; {
+		t.entries.RemoveOldest()
 	}
 	return e.value
+}
+
+func (t *Table[T]) lookup(key []byte) (hash uint64, e entry[T], found bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.entries == nil {
+		t.seed = maphash.MakeSeed()
+		// fails only for a size below 1
+		t.entries, _ = simplelru.NewLRU(maxEntries, func(_ uint64, old entry[T]) { t.keyBytes -= len(old.key) })
+	}
+	hash = maphash.Bytes(t.seed, key)
+	e, found = t.entries.Get(hash)
+	return hash, e, found
 }

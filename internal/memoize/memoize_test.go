@@ -1,18 +1,23 @@
 package memoize
 
 import (
-	"strconv"
+	"fmt"
 	"testing"
 )
 
-func TestCollisions(t *testing.T) {
-	var table Table[int]
-	for i := range 4 * slots {
-		key := []byte(strconv.Itoa(i))
-		if first, second := table.Get(key, func() int { return i }), table.Get(key, func() int {
-			return -1
-		}); first != i || second != i {
-			t.Fatalf("key %d: got %d, then %d", i, first, second)
+func TestKeepsWhatIsInUse(t *testing.T) {
+	for _, size := range []int{4, 64 << 10} {
+		var table Table[int]
+		get := func(key, value int) int {
+			return table.Get(fmt.Appendf(nil, "%*d", size, key), func() int { return value })
+		}
+		for i := range 2 * maxEntries {
+			if own, shared := get(i, i), get(0, -1); own != i || shared != 0 {
+				t.Fatalf("size %d, key %d: got %d, and %d for the key in use", size, i, own, shared)
+			}
+		}
+		if got, want := table.entries.Len(), min(maxEntries, maxKeyBytes/size); got != want {
+			t.Errorf("size %d: %d entries, want %d", size, got, want)
 		}
 	}
 }

@@ -3,7 +3,9 @@ package resource
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -33,8 +35,29 @@ type Step struct {
 	// Guard declares that a module, a caddy step or a plugin admits only the clients that may use the route.
 	Guard bool
 
-	hasGuardField bool // also guard: false, which an older release cannot read
+	hasGuardField bool             // also guard: false, which an older release cannot read
+	derived       *derivedFromStep // nil unless the step comes from [PolicyHolder.Steps]
 }
+
+// derivedFromStep holds what is computed once for a step, however many routes inherit it.
+type derivedFromStep struct {
+	options string
+	digest  [sha256.Size]byte
+}
+
+func (s Step) derive() *derivedFromStep {
+	if s.derived != nil {
+		return s.derived
+	}
+	text := fmt.Appendf(nil, "%q %q %q %t %s", s.Policy, s.Module, s.When, s.Guard, s.Options)
+	return &derivedFromStep{options: string(s.Options), digest: sha256.Sum256(text)}
+}
+
+// OptionsText returns the options as a string that the copies of the step share.
+func (s Step) OptionsText() string { return s.derive().options }
+
+// Digest is equal for equal steps.
+func (s Step) Digest() [sha256.Size]byte { return s.derive().digest }
 
 // Traits classifies the step. It decodes the options, so keep the result.
 func (s Step) Traits() policyinfo.Traits {
@@ -135,6 +158,9 @@ func readUse(use json.RawMessage) []Step {
 	}
 	return slices.Clone(parsedUses.Get(use, func() []Step {
 		all, _ := parseUse(use)
+		for i, step := range all {
+			all[i].derived = step.derive()
+		}
 		return all
 	}))
 }

@@ -68,7 +68,7 @@ func (s *Set) newStep(c *compiled, field string, source resource.Step) (st step,
 			resource.Hint(source.Policy, "there are", policy.Names()),
 		)
 	}
-	p := s.load(c, partKey{source.Policy, string(source.Options)}, func() *part {
+	p := s.load(c, partKey{source.Policy, source.OptionsText()}, func() *part {
 		return s.newHandler(spec, source.Options)
 	})
 	st.handler, st.traits, st.class = p.handler, &p.traits, p.class.Declared(source.Guard)

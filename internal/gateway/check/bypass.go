@@ -54,18 +54,22 @@ func (d *draft) neighborhood() *neighborhood {
 	if changed == nil {
 		return nil
 	}
-	n, routes := &neighborhood{draft: d, prefix: laxPrefix(commonPrefix(changed))}, map[string]*router.Route{}
-	for _, p := range d.allRoutes() {
-		if !prefixesMeet(n.prefix, laxPrefix(commonPrefix([]*router.Route{p}))) {
-			continue
-		}
-		routes[p.Resource.Name] = p
-		if len(d.classes.admitting(p)) > 0 {
-			n.guarded = append(n.guarded, p)
+	n := &neighborhood{draft: d, prefix: laxPrefix(commonPrefix(changed))}
+	var near []*router.Route
+	for p := range d.each {
+		if prefixesMeet(n.prefix, laxPrefix(commonPrefix([]*router.Route{p}))) {
+			near = append(near, p)
 		}
 	}
-	if n.guarded == nil {
+	n.guarded = slices.DeleteFunc(exposedBy(near, near), func(p *router.Route) bool {
+		return len(d.classes.admitting(p)) == 0
+	})
+	if len(n.guarded) == 0 {
 		return nil
+	}
+	routes := make(map[string]*router.Route, len(near))
+	for _, p := range near {
+		routes[p.Resource.Name] = p
 	}
 	n.router = routerOf(routes)
 	return n

@@ -17,7 +17,7 @@ import (
 type classes map[router.Guard]policyinfo.Traits
 
 func asGuard(step resource.Step) router.Guard {
-	return router.Guard{Policy: step.Policy, Module: step.Module, Options: string(step.Options), When: step.When}
+	return router.Guard{Policy: step.Policy, Module: step.Module, Options: step.OptionsText(), When: step.When}
 }
 
 // traitsOf returns the traits of a step without its field guard.
@@ -34,7 +34,7 @@ func (c classes) traitsOf(g router.Guard) policyinfo.Traits {
 func (c classes) admits(p *router.Route, g router.Guard) bool {
 	return c.traitsOf(g).Declared(slices.ContainsFunc(p.Steps, func(s resource.Step) bool {
 		return s.Guard && s.Policy == g.Policy && s.Module == g.Module && s.When == g.When &&
-			string(s.Options) == g.Options
+			s.OptionsText() == g.Options
 	})).Admits
 }
 

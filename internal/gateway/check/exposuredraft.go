@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
@@ -110,13 +111,55 @@ func (d *draft) names(selected func(*resource.Route) bool) []string {
 	return slices.Compact(names)
 }
 
-func (d *draft) allRoutes() (routes []*router.Route) {
-	for _, name := range d.names(func(*resource.Route) bool { return true }) {
-		if p := d.route(name); p != nil {
-			routes = append(routes, p)
+// each yields the routes that the namespace has after the change, in any order.
+func (d *draft) each(yield func(*router.Route) bool) {
+	for name := range d.routes {
+		if p := d.route(name); p != nil && !yield(p) {
+			return
 		}
 	}
-	return routes
+	if d.base == nil {
+		return
+	}
+	for name, stored := range d.base.Routes {
+		if _, changed := d.routes[name]; changed {
+			continue
+		}
+		p := stored.Route
+		if d.inherits(p.Resource) {
+			p = d.route(name)
+		}
+		if !yield(p) {
+			return
+		}
+	}
+}
+
+func byName(a, b *router.Route) int { return strings.Compare(a.Resource.Name, b.Resource.Name) }
+
+// allRoutes returns the routes in the order of their names.
+func (d *draft) allRoutes() []*router.Route { return slices.SortedFunc(d.each, byName) }
+
+// exposedBy returns the routes, in the order of their names, with a guard that one of others lacks. Only those can be
+// bypassed through others, and searching their paths is much slower than comparing guards. The time is linear, because
+// the search for a guard ends at the first route without it.
+func exposedBy(others, routes []*router.Route) (exposed []*router.Route) {
+	known := map[router.Guard]bool{}
+	isMissing := func(g router.Guard) bool {
+		missing, ok := known[g]
+		if !ok {
+			missing = slices.ContainsFunc(others, func(other *router.Route) bool { return !other.Enforces(g) })
+			known[g] = missing
+		}
+		return missing
+	}
+	for _, p := range routes {
+		if slices.ContainsFunc(p.Guards, isMissing) {
+			exposed = append(exposed, p)
+		}
+	}
+	slices.SortFunc(exposed, byName)
+	return exposed
 }
 
 // route returns a stored or changed route, or nil if it is deleted.

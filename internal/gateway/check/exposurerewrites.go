@@ -77,12 +77,13 @@ func (e *exposure) checkRewrites(d *draft) {
 	}) {
 		return
 	}
-	routes := d.allRoutes()
+	routes := slices.Collect(d.each)
 	rewriters := slices.DeleteFunc(slices.Clone(routes), func(p *router.Route) bool { return !rewrites(p) })
 	if len(rewriters) == 0 {
 		return
 	}
-	guarded := d.guardedPaths(routes)
+	slices.SortFunc(rewriters, byName)
+	guarded := d.guardedPaths(exposedBy(rewriters, routes))
 	for _, p := range rewriters {
 		if d.publishes(p) && p.RewriteKey == p.Resource.Rewrite && !strings.Contains(p.RewriteKey, "{") {
 			continue // it declares one path of the upstream public

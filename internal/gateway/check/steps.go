@@ -1,6 +1,7 @@
 package check
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"net/http"
 	"slices"
@@ -100,14 +101,10 @@ func (c *checker) tryPolicies() {
 	if c.options.Policies == nil {
 		return
 	}
-	type stepKey struct {
-		policy, options, when string
-		guard                 bool
-	}
-	valid := map[stepKey]bool{}
+	valid := map[[sha256.Size]byte]bool{}
 	for _, user := range c.users {
 		for i, step := range user.Steps() {
-			if key := (stepKey{step.Policy, string(step.Options), step.When, step.Guard}); !valid[key] {
+			if key := step.Digest(); !valid[key] {
 				err := c.options.Policies.Try(fmt.Sprintf("use[%d]", i), step)
 				valid[key] = err == nil
 				c.reject(user.Key(), err)
@@ -137,15 +134,38 @@ func (c *checker) stepWarnings() {
 	if c.options.Policies == nil {
 		return
 	}
+	described := map[[sha256.Size]byte]lint.Step{}
 	for _, run := range c.runs {
 		leads, steps := c.leads(run.of), make([]*lint.Step, len(run.steps))
 		for i, step := range run.steps {
-			steps[i] = c.options.Policies.Describe(step, leads)
+			steps[i] = c.describe(step, leads, described)
 			place := run.places[i]
 			steps[i].Name, steps[i].Holder, steps[i].Field = place.name, place.holder, place.field
 		}
 		c.warn(lint.Steps(steps, leads != nil).Of(run.of.Key())...)
 	}
+}
+
+// describe returns a new description of a step. Many routes can inherit one step, so known keeps its description for
+// the next route, unless it has consulted leads, which differs between routes.
+func (c *checker) describe(
+	step resource.Step, leads func(path string) bool, known map[[sha256.Size]byte]lint.Step,
+) *lint.Step {
+	if leads == nil {
+		return c.options.Policies.Describe(step, nil)
+	}
+	if described, ok := known[step.Digest()]; ok {
+		return &described
+	}
+	dependsOnRoute := false
+	described := c.options.Policies.Describe(step, func(path string) bool {
+		dependsOnRoute = true
+		return leads(path)
+	})
+	if !dependsOnRoute {
+		known[step.Digest()] = *described
+	}
+	return described
 }
 
 // draftRoute prepares a route that is not stored for analysis.

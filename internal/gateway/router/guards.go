@@ -101,7 +101,7 @@ func (p *Route) GuardsTheRest(i int) bool {
 }
 
 func guardOf(step resource.Step) Guard {
-	return Guard{Policy: step.Policy, Module: step.Module, Options: string(step.Options), When: step.When}
+	return Guard{Policy: step.Policy, Module: step.Module, Options: step.OptionsText(), When: step.When}
 }
 
 // NeedsGuard reports whether the route denies each request that no guard has accepted.
