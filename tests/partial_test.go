@@ -195,6 +195,7 @@ func TestPartialResponses(t *testing.T) {
 		ifPage   = `if (up.statusCode === 200 && up.headers.get("Content-Type").startsWith("text/html")) `
 		caches   = `up.headers.set("Cache-Control", "max-age=60") /* body */`
 		reports  = `up.headers.set("X-Status", up.statusCode)`
+		rewrites = `return new HTMLRewriter().on("a", { element(a) { a.setInnerContent("-") } }).transform(up)`
 		part     = "Range: bytes=30-35"
 		parts    = "Range: bytes=0-1,30-35"
 		known    = `If-None-Match: "1"`
@@ -233,6 +234,11 @@ func TestPartialResponses(t *testing.T) {
 		{html, ifPage + redact, "GET /page", part, 200, twoGETs, redacted, ""},
 		{html, redact, "GET /page", parts, 200, "GET HEAD GET", redacted, ""},
 		{html, reports + "/* body */", "GET /video", part, 206, "GET", "X-Status: 206", ""},
+		{html, rewrites, "GET /page", part, 200, twoGETs, redacted, ""},
+		{html, rewrites, "GET /page?signed", parts, 502, "GET HEAD GET", "", "secret"},
+		{html, rewrites, "GET /video", part, 206, "GET", "012345", ""},
+		{html, rewrites, "GET /video", known, 304, "GET HEAD", "", ""},
+		{html, rewrites, "GET /data", "", 200, "GET", "Etag", ""},
 		{html, read, "GET /data", "", 500, "GET", "", ""},
 		{"export const bodies = [];", reports + "/* body */", "GET /page", known, 304, "GET", "X-Status: 304", ""},
 		{"export const bodies = [];", read, "GET /page", part, 500, "GET", "", ""},
@@ -256,6 +262,26 @@ func TestPartialResponses(t *testing.T) {
 		if err := g.AwaitLog(message); err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+func TestUpgradePassesHTMLRewriter(t *testing.T) {
+	t.Parallel()
+	up := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
+			io.WriteString(
+				conn,
+				"HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n",
+			)
+			conn.Close()
+		}
+	}))
+	t.Cleanup(up.Close)
+	g := startGateway(t, caddyfile)
+	g.service("up", nil, up.URL)
+	const code = `export const responseModifier = (ctx, up) => new HTMLRewriter().transform(up)`
+	for _, prefix := range g.routeAndStep("page", code) {
+		g.expect("101 GET " + prefix + " Connection=Upgrade Upgrade=websocket")
 	}
 }
 

@@ -119,10 +119,12 @@ func (up *upstream) beforeRead(f *frame) {
 		up.part.describe()
 	}
 	if !up.types.allows(up.contentType) {
-		f.vm.ThrowType(
+		err := f.c.rt.NewTypeError(
 			"cannot read a body of type %q: add the type to the module's export bodies, or check Content-Type first",
 			mediaType(up.contentType),
 		)
+		f.vm.Must(err.Set("code", "ERR_UNDECLARED_BODY")) // HTMLRewriter tests for it
+		panic(err)
 	}
 	if up.part != nil {
 		up.part.mask()

@@ -76,7 +76,15 @@
 		// The hook has to wait for the body: it is not delivered to a hook that has returned.
 		async #upstream(upstream) {
 			const status = upstream.statusCode;
-			const body = status === 204 || status === 205 || status === 304 ? null : await upstream.readBody();
+			if (status === 101) return upstream;
+			let body;
+			try {
+				body = status === 204 || status === 205 || status === 304 ? null : await upstream.readBody();
+			} catch (error) {
+				// The module's export bodies does not list this type, so the response passes unchanged.
+				if (error?.code === "ERR_UNDECLARED_BODY") return upstream;
+				throw error;
+			}
 			const headers = new Headers(upstream.headers);
 			headers.delete("Content-Encoding");
 			return this.transform(new Response(body, { status, headers }));

@@ -6,7 +6,10 @@ declare class HTMLRewriter {
 	onDocument(handlers: HTMLRewriterDocumentContentHandlers): this;
 	/** The handlers run while the body of the result is read. */
 	transform(response: Response): Response;
-	/** Reads the whole upstream body first. Return the result from responseModifier. */
+	/**
+	 * Reads the whole upstream body first. Return the result from responseModifier.
+	 * For a WebSocket, or a type that the module's export `bodies` omits, the result is `upstream` itself.
+	 */
 	transform(upstream: DGate.Upstream): Promise<Response>;
 }
 interface HTMLRewriterElementContentHandlers {
