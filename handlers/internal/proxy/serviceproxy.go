@@ -82,12 +82,11 @@ func loadPolicy(ctx caddy.Context, lb *reverseproxy.LoadBalancing, service *reso
 	if err != nil {
 		return policy{}, fmt.Errorf("reading load balancing selection policy: %w", err)
 	}
-	lb.SelectionPolicyRaw = named
-	module, err := ctx.LoadModule(lb, "SelectionPolicyRaw")
+	loaded, err := loadSelector(ctx, named)
 	if err != nil {
 		return policy{}, fmt.Errorf("loading load balancing selection policy: %w", err)
 	}
-	return policy{module.(reverseproxy.Selector), last, cookie}, nil
+	return policy{loaded, last, cookie}, nil
 }
 
 // setsHeader reports whether ops add, set or replace the named header.

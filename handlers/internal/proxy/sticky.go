@@ -3,23 +3,72 @@ package proxy
 import (
 	"encoding/json"
 	"net/http"
+	"strings"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
+	"github.com/tidwall/gjson"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// nameCookie gives a cookie policy without a name one that is unique to the service. It returns that name, or "" if the
-// policy needs none.
+// keyedSelector is the policy query or header, with its fallback. Caddy's own policies pass no ResponseWriter to their
+// fallback, so the policy cookie would panic there.
+type keyedSelector struct {
+	key             func(*http.Request) string
+	keyed, fallback reverseproxy.Selector
+}
+
+// Select implements [reverseproxy.Selector].
+func (s keyedSelector) Select(
+	pool reverseproxy.UpstreamPool, r *http.Request, w http.ResponseWriter,
+) *reverseproxy.Upstream {
+	if s.key(r) == "" {
+		return s.fallback.Select(pool, r, w)
+	}
+	return s.keyed.Select(pool, r, w)
+}
+
+// loadSelector loads a selection policy of Caddy, so that its fallback can set a cookie.
+func loadSelector(ctx caddy.Context, raw json.RawMessage) (reverseproxy.Selector, error) {
+	module, err := ctx.LoadModule(&reverseproxy.LoadBalancing{SelectionPolicyRaw: raw}, "SelectionPolicyRaw")
+	if err != nil {
+		return nil, err
+	}
+	s := keyedSelector{keyed: module.(reverseproxy.Selector)}
+	switch p := module.(type) {
+	case *reverseproxy.QueryHashSelection:
+		s.key = func(r *http.Request) string { return strings.Join(r.URL.Query()[p.Key], ",") }
+	case *reverseproxy.HeaderHashSelection:
+		s.key = func(r *http.Request) string {
+			if p.Field == "Host" {
+				return r.Host
+			}
+			return r.Header.Get(p.Field)
+		}
+	}
+	fallback := gjson.GetBytes(raw, "fallback")
+	if s.key == nil || !fallback.IsObject() {
+		return s.keyed, nil
+	}
+	s.fallback, err = loadSelector(ctx, json.RawMessage(fallback.Raw))
+	return s, err
+}
+
+// nameCookie gives each cookie policy without a name, also among the fallbacks, one that is unique to the service. It
+// returns that name, or "" if no policy needs it.
 func nameCookie(raw json.RawMessage, service *resource.Service) (_ json.RawMessage, name string, err error) {
-	var options map[string]any
-	if err := json.Unmarshal(raw, &options); err != nil {
+	var first map[string]any
+	if err := json.Unmarshal(raw, &first); err != nil {
 		return nil, "", err
 	}
-	if options["policy"] != "cookie" || options["name"] != nil {
-		return raw, "", nil
+	for p := first; p != nil; p, _ = p["fallback"].(map[string]any) {
+		if p["policy"] == "cookie" && p["name"] == nil {
+			name = service.StickyCookie()
+			p["name"] = name
+		}
 	}
-	name = service.StickyCookie()
-	options["name"] = name
-	raw, err = json.Marshal(options)
+	raw, err = json.Marshal(first)
 	return raw, name, err
 }
 

@@ -86,8 +86,11 @@ func (e *Extra) withholdCookies(h http.Header, service *resource.Service) {
 	}
 	pairs := func(h http.Header) []string { return strings.Split(strings.Join(h["Cookie"], ";"), ";") }
 	selection := gjson.GetBytes(service.Proxy, "load_balancing.selection_policy")
+	for selection.Exists() && selection.Get("policy").Str != "cookie" {
+		selection = selection.Get("fallback")
+	}
 	var sticky []string
-	if name := selection.Get("name").Str; selection.Get("policy").Str == "cookie" {
+	if name := selection.Get("name").Str; selection.Exists() {
 		sticky = []string{cmp.Or(name, service.StickyCookie()), cmp.Or(name, resource.SharedCookie)}
 	}
 	withheld := map[string]bool{"": true}
