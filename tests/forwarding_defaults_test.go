@@ -3,6 +3,7 @@ package tests
 import (
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -164,6 +165,8 @@ func TestStickyServicesHaveOwnCookies(t *testing.T) {
 	g := startGateway(t, caddyfile)
 	for name, policy := range map[string]fields{
 		"shop": {"policy": "cookie"}, "chat": {"policy": "cookie", "max_age": "1h"},
+		"query":  {"policy": "query", "key": "user", "fallback": fields{"policy": "cookie"}},
+		"header": {"policy": "header", "field": "User", "fallback": fields{"policy": "cookie"}},
 	} {
 		g.service(name, fields{"proxy": fields{"load_balancing": fields{"selection_policy": policy}}}, a.URL, b.URL)
 		g.route(name, name, "", nil)
@@ -175,6 +178,11 @@ func TestStickyServicesHaveOwnCookies(t *testing.T) {
 			if got := g.send("GET /" + name + " Cookie=" + sent + "=" + cookie.Value); got.Header["Set-Cookie"] != nil {
 				t.Errorf("%s begins a new session despite the cookie %s", name, sent)
 			}
+		}
+	}
+	for _, request := range []string{"GET /query?user=a", "GET /header User=a"} {
+		if got := g.send(request); got.Status != 200 || got.Header["Set-Cookie"] != nil {
+			t.Errorf("%s uses the fallback: %s", request, got)
 		}
 	}
 }
@@ -302,5 +310,38 @@ func TestEncodedSlashBesideModule(t *testing.T) {
 		g.module("step", code)
 		g.route("site", "web", "", fields{"paths": []string{"/*"}, "use": []fields{{"module": "step"}}})
 		g.expect(want + " GET /api/a%2Fb")
+	}
+}
+
+func TestEncodedSlashInsidePublicSite(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, caddyfile)
+	api, web := harness.NewUpstream(t, "api", harness.HTTP), harness.NewUpstream(t, "web", harness.HTTP)
+	g.service("up", nil, api.URL)
+	g.service("web", nil, web.URL)
+	g.service("both", nil, web.URL, api.URL+"/v1")
+	g.put("consumer", "ada", fields{})
+	g.put("key", "k", fields{"consumer": "ada", "value": adaKey})
+	g.on("/api/{id}", use(fields{"key-auth": fields{}}))
+	g.module("any", needsToken)
+	g.module("away", needsToken+`export const fetchUpstream = () => "`+api.URL+`"`)
+	for name, tt := range map[string]struct {
+		site fields
+		want int
+	}{
+		"module":         {nil, 200},
+		"step":           {fields{"modules": nil, "use": []fields{{"module": "any"}}}, 200},
+		"declared guard": {fields{"modules": nil, "use": []fields{{"module": "any", "guard": true}}}, 400},
+		"not public":     {fields{"public": false}, 400},
+		"shared address": {fields{"service": "both"}, 400},
+		"fetchUpstream":  {fields{"modules": []string{"away"}}, 400},
+		"narrower route": {fields{"paths": []string{"/api/a/*"}}, 400},
+	} {
+		site := fields{"paths": []string{"/*"}, "service": "web", "public": true, "modules": []string{"any"}}
+		maps.Copy(site, tt.site)
+		g.put("route", "site", site)
+		if got := g.send("GET /api/a%2Fb X-Api-Key=" + adaKey).Status; got != tt.want {
+			t.Errorf("%s: got %d, want %d", name, got, tt.want)
+		}
 	}
 }

@@ -15,12 +15,12 @@ import (
 func (p *Route) moduleEffects() map[string]router.Effects {
 	all := map[string]router.Effects{}
 	for _, step := range p.Chain.ScriptSteps() {
-		all[step.Modules[0].Name] = effectsBeforeProxy(step.Bundle)
+		all[step.Modules[0].Name] = p.effectsBeforeProxy(step.Bundle)
 	}
 	switch {
 	case p.Bundle == nil:
 	case p.Service != nil:
-		all[p.Names.Module] = effectsBeforeProxy(p.Bundle)
+		all[p.Names.Module] = p.effectsBeforeProxy(p.Bundle)
 	default:
 		all[p.Names.Module] = router.Effects{
 			OnlyResponds: hasOnly(p.Bundle, "requestHandler") && !slices.ContainsFunc(p.modules, maySend),
@@ -29,11 +29,27 @@ func (p *Route) moduleEffects() map[string]router.Effects {
 	return all
 }
 
-func effectsBeforeProxy(b *script.Bundle) (e router.Effects) {
+func (p *Route) effectsBeforeProxy(b *script.Bundle) (e router.Effects) {
+	e.ProxiesElsewhere = p.proxiesElsewhere
 	if hasOnly(b, "requestModifier", "responseModifier") {
 		e.RequestHeaders, e.OnlyEditsHeaders = compiler.OnlyEditsHeaders(script.Source(b.Modules[0]))
 	}
 	return e
+}
+
+// proxiesElsewhere implements [router.Effects.ProxiesElsewhere].
+func (p *Route) proxiesElsewhere(than *router.Route) bool {
+	other, ok := than.Owner.(*Route)
+	if !ok || !p.usesOnlyService() || !other.usesOnlyService() {
+		return false
+	}
+	return !p.Service.SharesAddress(other.Service)
+}
+
+// usesOnlyService reports whether the route has a service, and no hook that could choose another upstream.
+func (p *Route) usesOnlyService() bool {
+	staysThere := p.Bundle == nil || hasOnly(p.Bundle, "requestModifier", "responseModifier", "errorHandler")
+	return p.Service != nil && staysThere
 }
 
 // hasOnly reports whether a bundle compiles, and has no hooks but the named ones.

@@ -3,18 +3,19 @@ package router
 import (
 	"slices"
 
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
 
 // Effects says what the code of a module is known to be limited to. With the zero value, it may be authentication.
-//
-// The services of two routes prove nothing here: different URLs can lead to one process.
 type Effects struct {
 	// OnlyEditsHeaders is true if the module rejects no request. It edits the RequestHeaders, and those of responses.
 	OnlyEditsHeaders bool
 	RequestHeaders   []string
 	// OnlyResponds is true if the module serves a route without a service, and sends no request itself.
 	OnlyResponds bool
+	// ProxiesElsewhere reports whether the module's route and another proxy to different addresses. It may be nil.
+	ProxiesElsewhere func(*Route) bool
 }
 
 // gainsNothing reports whether the request is known to gain nothing by avoiding a step of owner, which would serve
@@ -28,9 +29,20 @@ func (s *search) gainsNothing(m *Match, owner *Entry, g Guard) bool {
 		// A site around the request's route is as good as no route. A narrower one may be there to block a path.
 		return m.Route.Resource.Service != "" && s.surrounds(owner, m)
 	}
+	// Different addresses can lead to one process, so they count only together with what the operator has declared.
+	declaredOpen := m.Route.Guarded && owner.Route.Resource.Public && !owner.Route.declaresGuard(g.Module)
+	apart := declaredOpen && effects.ProxiesElsewhere != nil && effects.ProxiesElsewhere(m.Route)
+	if apart && s.surrounds(owner, m) {
+		return true
+	}
 	// A module may overwrite a header so that clients cannot forge it.
 	isSent := func(name string) bool { return s.request.Header.Values(name) != nil }
 	return effects.OnlyEditsHeaders && !slices.ContainsFunc(effects.RequestHeaders, isSent)
+}
+
+// declaresGuard reports whether a step of the route runs a module with guard: true.
+func (p *Route) declaresGuard(module string) bool {
+	return slices.ContainsFunc(p.Steps, func(step resource.Step) bool { return step.Module == module && step.Guard })
 }
 
 // surrounds reports whether an entry matches the request as it was sent, so that the matched route only takes

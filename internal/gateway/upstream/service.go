@@ -224,6 +224,15 @@ type Stats struct {
 	meter traffic.Meter // for targets without a tracker
 }
 
+// SharesAddress reports whether two services have a URL with the same host and port.
+func (s *Service) SharesAddress(other *Service) bool {
+	own := make(map[string]bool, len(s.targets))
+	for _, t := range s.targets {
+		own[t.Dial] = true
+	}
+	return slices.ContainsFunc(other.targets, func(t *Target) bool { return own[t.Dial] })
+}
+
 // Keys returns the service and the secrets of its credentials.
 func (s *Service) Keys() []resource.Key {
 	return append(CredentialKeys(s.Resource), s.Resource.Key())
