@@ -103,10 +103,8 @@ func TestWorker(t *testing.T) {
 		Header: http.Header{"Content-Type": {"application/json"}},
 		Body:   strings.NewReader(`{"paths":["/both"],"methods":["GET"],"service":"up","modules":["worker"]}`),
 	})
-	if want := "route both has a service, so requestHandler of module worker will not be called"; !strings.Contains(
-		answer.Body, want,
-	) {
-		t.Errorf("no warning: %s", answer)
+	if answer.Status >= 300 || strings.Contains(answer.Body, "will not be called") {
+		t.Errorf("in front of a service: %s", answer)
 	}
 }
 

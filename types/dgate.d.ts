@@ -600,7 +600,7 @@ declare namespace DGate {
 
 	/** The ctx passed to a default export's fetch method. */
 	interface WorkerContext extends Context {
-		/** Does nothing: there is nothing to pass through to. */
+		/** If the Worker then throws before it reads the body, the request goes to the route's service, if any. */
 		passThroughOnException(): void;
 	}
 

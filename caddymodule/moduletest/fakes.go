@@ -175,6 +175,7 @@ func (f *fakes) call(r *http.Request, content []byte, done func(answered)) {
 		return
 	}
 	init := fetch.RequestInit{Method: r.Method, URL: u, Header: r.Header, Host: r.Host}
+	init.Client = r.Header.Get("Cf-Connecting-Ip") // a fake sees what was sent
 	if len(content) > 0 {
 		init.Body, init.Size = bytes.NewReader(content), int64(len(content))
 	}

@@ -133,7 +133,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.Keys.Approve = n.approveRewrap
 	n.Fetch = fetch.New(fetch.Options{Forbidden: forbidden.list()})
 	n.Data = moduledata.New(n.openedComplete, n.Keys)
-	n.Fetch.Services = n.service
+	n.Fetch.Services, n.Fetch.Declared = n.service, n.declares
 	cache := storage.New()
 	n.Gateway = n.newGateway(
 		host.Deps{Fetch: n.Fetch, Documents: n.Data, Cache: cache, Limiter: n.Limiter},

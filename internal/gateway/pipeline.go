@@ -70,9 +70,14 @@ func (g *Gateway) Serve(
 	if p.Chain == nil { // which has done so
 		m.DropIdentityHeaders(r.Header, nil)
 	}
-	if p.Service == nil {
+	switch {
+	case p.Service == nil:
 		err = hooks.Respond()
-	} else {
+	case hooks.RunsInFront():
+		err = hooks.RespondInFront(g.newOrigin(r, m, req), func() error {
+			return g.forward(w, r, p, g.pools.NewExchange(r.Context(), req), fw)
+		})
+	default:
 		err = g.forwardWithHooks(w, r, p, g.pools.NewExchange(r.Context(), req), hooks, fw)
 	}
 	if err == nil {

@@ -231,10 +231,8 @@ var ctxMethods = map[string]method{
 		return c.str(v)
 	}},
 
-	"waitUntil": {Arity: 1, Call: waitUntil},
-	"passThroughOnException": {
-		Arity: 0, Call: func(*vmCache, goja.FunctionCall) goja.Value { return goja.Undefined() },
-	},
+	"waitUntil":              {Arity: 1, Call: waitUntil},
+	"passThroughOnException": {Arity: 0, Call: passThroughOnException},
 
 	// Shorthands for the methods of ctx.response(), named as in the Rust version of DGate.
 	"status":    {Arity: 1, Call: onResponse("status")},

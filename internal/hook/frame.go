@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/headers"
 )
 
@@ -21,8 +22,9 @@ type frame struct {
 
 	hook   int
 	loops  []string
-	late   *late   // the hook's background work, or nil
-	pumped *pumped // the response that the script is still streaming, or nil
+	origin *fetch.Origin // see revealHost
+	late   *late         // the hook's background work, or nil
+	pumped *pumped       // the response that the script is still streaming, or nil
 	// up is the upstream response while responseModifier runs, and nil otherwise.
 	up *upstream
 

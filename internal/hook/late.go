@@ -2,10 +2,11 @@ package hook
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"sync/atomic"
 
 	"github.com/dop251/goja"
-	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/headers"
@@ -32,6 +33,9 @@ type late struct {
 func (f *frame) enter(detachable bool) context.Context {
 	request := f.s.r.Context()
 	f.late, f.claimsObj, f.consumerObj, f.loops = nil, nil, nil, f.s.r.Header["Cdn-Loop"]
+	if f.s.info.State.hostRead { // an earlier hook may have passed it on
+		f.revealHost()
+	}
 	if !detachable {
 		return request
 	}
@@ -121,7 +125,7 @@ func (s *Scope) Lingers() bool { return s.late != nil }
 // Linger returns a function that waits for the promises that the last hook passed to ctx.waitUntil, or nil if there are
 // none. The function may run on another goroutine while the request continues, and is bounded by the hook's timeout.
 // Release the VM only after the function has returned.
-func (s *Scope) Linger() (finish func()) {
+func (s *Scope) Linger() (finish func() error) {
 	l := s.late
 	if l == nil {
 		return nil
@@ -131,20 +135,23 @@ func (s *Scope) Linger() (finish func()) {
 }
 
 // finish awaits the ctx.waitUntil promises, including any added meanwhile, and then ends l.run. It stops waiting when
-// the hook's timeout expires.
-func (l *late) finish() {
+// the hook's timeout expires. It returns the failures, joined.
+func (l *late) finish() error {
 	defer l.end()
-	vm, failures := l.f.vm, 0
-	for i := 0; i < len(l.promises) && vm.Context().Err() == nil; i++ {
-		if _, err := l.run.Await(l.promises[i]); err != nil {
-			if failures++; failures <= maxLogged {
-				vm.Logger().Error("a ctx.waitUntil promise was rejected", zap.Error(err))
-			}
+	var failures []error
+	ctx, awaited := l.f.vm.Context(), 0
+	for ; awaited < len(l.promises) && ctx.Err() == nil; awaited++ {
+		if _, err := l.run.Await(l.promises[awaited]); err != nil && len(failures) < maxFailures {
+			failures = append(failures, err)
 		}
 	}
+	if awaited < len(l.promises) && failures == nil {
+		failures = append(failures, fmt.Errorf("ctx.waitUntil: %w", context.Cause(ctx)))
+	}
 	l.run.End()
-	headers.Forget(vm)
+	headers.Forget(l.f.vm)
+	return errors.Join(failures...)
 }
 
-// maxLogged is the maximum number of rejected promises logged per call.
-const maxLogged = 10
+// maxFailures is the maximum number of rejected promises reported per call.
+const maxFailures = 10

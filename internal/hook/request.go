@@ -39,6 +39,7 @@ func (v *requestView) Get(key string) goja.Value {
 	case "query":
 		return f.query()
 	case "host":
+		f.revealHost()
 		return f.c.str(r.Host)
 	}
 	f.readsClient()
@@ -82,7 +83,7 @@ func (v *requestView) Set(key string, val goja.Value) bool {
 			f.vm.ThrowType("request.host: %q is not a host or host:port", host)
 		}
 		s.r.Host = host
-		s.hostSet = true
+		s.hostSet, s.info.State.hostSet = true, true
 	case "query":
 		s.setQuery(f.queryFrom(val))
 	case "body":

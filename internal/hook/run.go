@@ -215,7 +215,7 @@ func (f *frame) target(v goja.Value) (*url.URL, error) {
 // finish to complete the background work before releasing the VM. Otherwise finish is nil.
 func RunScheduled(
 	ctx context.Context, vm *js.VM, info Info, schedule string, due time.Time,
-) (finish func(), err error) {
+) (finish func() error, err error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://localhost/", http.NoBody)
 	if err != nil {
 		return nil, err

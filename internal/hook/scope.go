@@ -17,6 +17,8 @@ type Scope struct {
 	r    *http.Request
 	info Info
 
+	service http.RoundTripper // see SetOrigin
+
 	status int           // the status that the script set, or 0
 	rest   *fetch.Answer // the Response that a hook returned and SendRest has yet to send, or nil
 	upload *upload       // the request body if it is shared with a Worker or the next handler, or nil
@@ -28,6 +30,7 @@ type Scope struct {
 	open             bool // a script has written to the response without ending it
 	unsent           bool // the running hook has written something that is not flushed
 	pathSet, hostSet bool
+	passThrough      bool // the Worker has called ctx.passThroughOnException
 	readClient       bool // a hook may have read more than the method and URL
 
 	// failed is the most recent hook error. failedOn is the VM that threw it, the only one on which failed.Value is

@@ -21,6 +21,8 @@ type State struct {
 	// then know more about the client than Identity says, so a cache stores only public responses.
 	Examined bool
 
+	hostRead, hostSet bool // by any script of the request
+
 	// Watched is true if a client of /dgate/tail is watching the request. Only then are Steps recorded.
 	Watched bool
 	Steps   []tail.Step
@@ -42,8 +44,27 @@ func (s *State) Step(began time.Time, kind, name string) {
 }
 
 // bags holds the custom properties that scripts have set on response.locals, ctx, request and response. They are stored
-// as JSON between hooks.
-type bags struct{ locals, ctx, request, response []byte }
+// as JSON between hooks. The background work is here too, to keep State small.
+type bags struct {
+	locals, ctx, request, response []byte
+
+	background func() (failed bool)
+}
+
+// Background returns a function that waits for the ctx.waitUntil work of all hooks, or nil if there is none. The
+// function may be called after the request has ended.
+func (s *State) Background() (wait func() (failed bool)) {
+	if s.kept == nil {
+		return nil
+	}
+	return s.kept.background
+}
+
+// AddBackground adds the work of one hook to [State.Background].
+func (s *State) AddBackground(wait func() (failed bool)) {
+	earlier := s.Background()
+	s.bags().background = func() bool { return wait() || earlier != nil && earlier() }
+}
 
 // bags returns the storage for custom properties. It is allocated on first use, since few requests need it.
 func (s *State) bags() *bags {

@@ -28,14 +28,10 @@ func (s *Scope) worker(vm *js.VM) error {
 // webRequest builds the Request object for a Workers-style fetch method, including any changes by earlier hooks.
 func (f *frame) webRequest() *goja.Object {
 	r := f.s.r
-	u := *r.URL
-	u.Scheme, u.Host = "http", r.Host
-	if r.TLS != nil {
-		u.Scheme = "https"
-	}
+	f.revealHost()
 	init := fetch.RequestInit{
-		Method: httpmsg.Method(r), URL: &u, Header: r.Header, Host: r.Host, Size: r.ContentLength,
-		Leaves: f.late.onDisconnect,
+		Method: httpmsg.Method(r), URL: absoluteURL(r), Header: r.Header, Host: r.Host, Size: r.ContentLength,
+		Origin: f.origin, Client: f.s.info.RemoteAddr, Leaves: f.late.onDisconnect,
 	}
 	if httpmsg.Connects(r) {
 		init.Header = handshakeHeader(r.Header)

@@ -52,6 +52,12 @@ func Cancelable[T any](
 			}
 			var out goja.Value
 			if ex := vm.rt.Try(func() { out = convert(vm, v) }); ex != nil {
+				if obj, ok := ex.Value().(*goja.Object); ok {
+					if vm.causeOf(obj) == nil {
+						vm.remember(obj, nil)
+					}
+					vm.calledAt(obj, caller)
+				}
 				reject(ex.Value())
 				return
 			}

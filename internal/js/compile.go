@@ -32,6 +32,7 @@ type Program struct {
 	entry     string
 	entryFile string
 	mask      uint32
+	member    uint32            // as in VM
 	firstRun  bool              // true until Engine.tryVM has run the top-level code to set mask, warnings and data
 	warnings  lint.Findings     // warnings about how the module defines its hooks
 	data      map[string][]byte // JSON of the exports that Options.Data names
@@ -42,6 +43,9 @@ type Program struct {
 
 // Has reports whether the program defines the hook at the given index of Options.Hooks.
 func (p *Program) Has(hook int) bool { return p.mask&(1<<hook) != 0 }
+
+// Member is like [VM.Member].
+func (p *Program) Member(hook int) bool { return p.member&(1<<hook) != 0 }
 
 // Data returns the JSON encoding of an export named by Options.Data, or nil if the export is missing or is a function.
 // A value that cannot be serialized yields null.
@@ -129,7 +133,7 @@ func (e *Engine) tryVM(ctx context.Context, p *Program, lim Limits, entry Source
 		return nil, err
 	}
 	e.dog.remove(&vm.slot)
-	p.firstRun, p.data = false, vm.data
+	p.firstRun, p.data, p.member = false, vm.data, vm.member
 	for i, fn := range vm.hooks {
 		if fn != nil {
 			p.mask |= 1 << i

@@ -61,7 +61,7 @@ type Error struct {
 	// Message is a one-line description.
 	Message string
 	// Stack is the JavaScript stack trace with original source positions, or the Go stack trace of a panic. It may be
-	// empty.
+	// empty. The causes of an exception follow, each with its own trace.
 	Stack string
 	// Value is the thrown value, or nil. It may be used only on its VM, before Run.End.
 	Value goja.Value

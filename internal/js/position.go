@@ -41,7 +41,35 @@ func (vm *VM) thrown(v goja.Value, frames []goja.StackFrame, kind Kind) *Error {
 			vm.locate(e, c.caller)
 		}
 	}
+	if err := vm.protect(func() { appendCauses(vm, e) }); err != nil {
+		if _, ok := errors.AsType[*goja.Exception](err); !ok {
+			return vm.failure(err, kind)
+		}
+	}
 	return e
+}
+
+// maxChain is how many causes of an exception are shown. The chain may be a cycle.
+const maxChain = 5
+
+// appendCauses adds the chain of the thrown value's cause properties to e.Stack. It may run JavaScript.
+func appendCauses(vm *VM, e *Error) {
+	v := e.Value
+	for range maxChain {
+		obj, ok := v.(*goja.Object)
+		if !ok || obj.ClassName() != "Error" {
+			return
+		}
+		if v = present(obj, "cause"); v == nil {
+			return
+		}
+		var inner Error
+		vm.describe(&inner, v)
+		if c := vm.causeOf(v); c != nil {
+			vm.locate(&inner, c.caller)
+		}
+		e.Stack = strings.TrimSpace(e.Stack + "\ncaused by: " + inner.Message + "\n" + inner.Stack)
+	}
 }
 
 // describe sets the message and stack trace of e from the thrown value v.

@@ -8,7 +8,7 @@ import (
 func TestWarningsAboutWorkers(t *testing.T) {
 	e := newTestEngine()
 	for code, want := range map[string]string{
-		`ctx.passThroughOnException()`:                   "passThroughOnException does nothing",
+		`ctx.passThroughOnException()`:                   "",
 		`request.cf?.country`:                            "request.cf is undefined",
 		`ctx.req.raw.cf`:                                 "request.cf is undefined",
 		`({ cf: { cacheTtl: 5 } })`:                      "option cf of fetch is ignored",

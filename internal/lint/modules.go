@@ -36,6 +36,9 @@ var (
 	hookNotCalled = define("hook-not-called",
 		"A route lists a module with a hook that never runs.",
 		"Remove `service` if `requestHandler` is to respond. To run the hooks of several modules, list them in `use`.")
+	workerNotCached = define("worker-not-cached",
+		"A Worker in front of a service must see every request, so the route's `cache` stores nothing.",
+		"Remove `cache`, or replace the Worker with a `responseModifier`.")
 )
 
 // Hooks describes the compiled modules of a route.
@@ -46,6 +49,8 @@ type Hooks struct {
 	All []string
 	// Any, RequestHandler and RequestModifier say which hooks the entry has.
 	Any, RequestHandler, RequestModifier bool
+	// InFront is true if the entry is a Worker that runs in front of the service.
+	InFront bool
 	// Unused names the other modules that have hooks, but that nothing runs or imports.
 	Unused []string
 	// Cached is true if the route has a cache.
@@ -60,6 +65,7 @@ func RouteHooks(route *resource.Route, h Hooks) (f Findings) {
 		f = append(f, rule.At(route.Key(), field, "route %s"+format, append([]any{route.Name}, args...)...))
 	}
 	changed := h.RouteChanged || h.EntryChanged
+	replacesService := h.RequestHandler && !h.InFront
 	onlyModules := route.Service == "" && len(route.Use) == 0
 	switch {
 	case changed && !h.Any:
@@ -69,7 +75,7 @@ func RouteHooks(route *resource.Route, h Hooks) (f Findings) {
 			noTarget, "modules", " has no service, and module %s has no requestHandler, so its requests get 501",
 			h.Entry,
 		)
-	case h.RouteChanged && route.Service != "" && h.RequestHandler:
+	case h.RouteChanged && route.Service != "" && replacesService:
 		add(hookNotCalled, "service", " has a service, so requestHandler of module %s will not be called", h.Entry)
 	}
 	if h.RouteChanged && h.RequestModifier && h.Cached {
@@ -79,6 +85,9 @@ func RouteHooks(route *resource.Route, h Hooks) (f Findings) {
 			": cache stores nothing, because requestModifier of module %s runs after it and may reject other clients: list the module in use, before the cache",
 			h.Entry,
 		)
+	}
+	if h.InFront && h.Cached {
+		add(workerNotCached, "modules", ": cache stores nothing, because Worker %s may reject other clients", h.Entry)
 	}
 	for _, name := range h.Unused {
 		add(

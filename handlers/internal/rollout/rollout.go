@@ -156,15 +156,20 @@ func (req *Request) End(sent, status int, state *request.State) {
 	if !tally.Close(&req.open) {
 		return
 	}
+	if req.candidate.Record.Mode == candidate.Canary {
+		bad := failed(state.Result, status)
+		if backgroundFailed := state.State.Background(); backgroundFailed != nil && !bad {
+			go func() { req.countServed(status, backgroundFailed()) }() // the hook's timeout ends the wait
+		} else {
+			req.countServed(status, bad)
+		}
+		return
+	}
 	switch {
 	case !req.affected():
 		tally.Untouched()
 	case req.open.Mixed():
 		tally.Touched()
-	case req.candidate.Record.Mode == candidate.Canary:
-		tally.Touched()
-		req.open.Route.Indirect = !req.usesChange()
-		tally.Served(&req.open, status, failed(state.Result, status))
 	case req.upgrade:
 		req.countUpgrade()
 	case req.rehearse(sent, state):
@@ -173,6 +178,21 @@ func (req *Request) End(sent, status int, state *request.State) {
 		tally.Skipped()
 	}
 	tally.End()
+}
+
+// countServed counts and ends a request of either group of a canary.
+func (req *Request) countServed(status int, failed bool) {
+	tally := req.candidate.Tally
+	defer tally.End()
+	if !req.affected() {
+		tally.Untouched()
+		return
+	}
+	tally.Touched()
+	if !req.open.Mixed() {
+		req.open.Route.Indirect = !req.usesChange()
+		tally.Served(&req.open, status, failed)
+	}
 }
 
 // failed reports whether a request counts against its group in a canary. A client that gives up does, because a

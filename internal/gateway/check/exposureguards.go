@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
@@ -62,7 +63,7 @@ func (e *exposure) lost(from, to *router.Route, how handover) (l loss) {
 		known := e.certain(from, g)
 		switch {
 		case kept && phrase == "", !kept && how.acknowledged:
-		case g.Module != "" && !intercepts(e.programs.before(from, g.Module), g) &&
+		case g.Module != "" && !interceptsOn(from, e.programs.before(from, g.Module), g) &&
 			(kept || g.Options != "" || !e.stopsResponding(from, to, how)):
 		case kept:
 			l.add(rule, "use", "may admit more clients: "+phrase, known)
@@ -167,7 +168,7 @@ func (e *exposure) weakening(from *router.Route, i int, to *router.Route, does r
 			continue
 		}
 		if g.Module != "" &&
-			(from.Resource.Namespace != to.Resource.Namespace || !intercepts(e.programs.after(to, h.Module), h)) {
+			(from.Resource.Namespace != to.Resource.Namespace || !interceptsOn(to, e.programs.after(to, h.Module), h)) {
 			continue
 		}
 		difference := e.guardDifference(from, i, to, j, does)
@@ -262,6 +263,11 @@ func (e *exposure) rewriters(p *router.Route, steps []resource.Step, program pro
 		}
 	}
 	return found
+}
+
+// interceptsOn is intercepts for a module of route p, where a Worker may run in front of the service.
+func interceptsOn(p *router.Route, prog *js.Program, g router.Guard) bool {
+	return intercepts(prog, g) || p.Resource.Service != "" && script.RunsInFront(prog)
 }
 
 // intercepts reports whether a program, nil if unknown, has a hook that can keep a request from its destination.

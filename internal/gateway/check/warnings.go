@@ -17,9 +17,11 @@ func (c *checker) routeWarnings(route *resource.Route, modules []*resource.Modul
 	hooks := lint.Hooks{
 		Entry: prog.Entry(), All: hook.Names(), Any: script.HasHooks(prog),
 		RequestHandler: prog.Has(hook.RequestHandler), RequestModifier: prog.Has(hook.RequestModifier),
+		InFront:      route.Service != "" && script.RunsInFront(prog),
 		RouteChanged: changed, EntryChanged: slices.Contains(c.put, modules[0]),
 	}
-	hooks.Cached = changed && hooks.RequestModifier && c.caches(route) // the last is slow
+	mayReject := hooks.RequestModifier || hooks.InFront
+	hooks.Cached = changed && mayReject && c.caches(route) // the last is slow
 	for i, m := range modules[1:] {
 		if prog.Imports(m.Name) || slices.Contains(route.Entries(), m.Name) || !changed && !slices.Contains(c.put, m) {
 			continue

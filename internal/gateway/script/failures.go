@@ -21,11 +21,12 @@ type failure struct {
 
 // Log messages.
 const (
-	hookFailed     = "a hook failed"
-	rescued        = "a hook failed, and errorHandler responded"
-	tooLate        = "a hook failed after responding"
-	requestRescued = "a request failed, and a hook responded"
-	brokenOff      = "response aborted; the client received only part of it"
+	hookFailed       = "a hook failed"
+	rescued          = "a hook failed, and errorHandler responded"
+	backgroundFailed = "a ctx.waitUntil promise was rejected"
+	tooLate          = "a hook failed after responding"
+	requestRescued   = "a request failed, and a hook responded"
+	brokenOff        = "response aborted; the client received only part of it"
 )
 
 // unloaded logs that a module failed to load, and returns the error of its request.
@@ -93,6 +94,9 @@ func (rt *Runtime) logFailure(level zapcore.Level, what string, names telemetry.
 	}
 	if kind := js.KindOf(err); kind != 0 {
 		fields = append(fields, zap.Stringer("kind", kind))
+	}
+	if failed, ok := errors.AsType[*js.Error](err); ok && failed.Stack != "" {
+		fields = append(fields, zap.String("stack", failed.Stack))
 	}
 	if names.Route != "" {
 		fields = append(fields, zap.String("route", names.Route))

@@ -1,9 +1,11 @@
 package script
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -180,12 +182,30 @@ func (s *Runner) release() {
 			s.pool.Put(vm)
 			return
 		}
-		pool, leave := s.pool, s.leave
-		s.runtime.tasks.start(func() {
-			defer pool.Put(vm)
-			finish()
-			leave()
-		})
+		s.linger(vm, finish)
+	}
+}
+
+// linger completes the ctx.waitUntil work of the last hook in the background, records its outcome, and returns vm.
+func (s *Runner) linger(vm *js.VM, finish func() error) {
+	pool, leave, index := s.pool, s.leave, s.hook // the next hook changes them
+	counted := slices.ContainsFunc(s.failures, func(f failure) bool { return f.hook == index })
+	failed := sync.OnceValue(func() bool {
+		defer pool.Put(vm)
+		defer leave()
+		err := finish()
+		if err == nil || errors.Is(err, context.Canceled) { // the client left before the work was registered
+			return false
+		}
+		if !counted {
+			s.stats.hooks[index].Failures.Add(1)
+		}
+		s.runtime.logFailure(zapcore.ErrorLevel, backgroundFailed, s.names, hook.Hooks[index].Name, err)
+		return true
+	})
+	s.runtime.tasks.start(func() { failed() })
+	if s.state != nil {
+		s.state.AddBackground(failed)
 	}
 }
 

@@ -2,6 +2,7 @@ package script
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -37,9 +38,9 @@ func (c *Bundle) RunScheduled(ctx context.Context, in *resource.Namespace, sched
 	info := hook.Info{Namespace: in, MaxBody: u.maxBody()}
 	finish, err := hook.RunScheduled(ctx, vm, info, schedule, due)
 	if finish != nil {
-		finish()
+		err = errors.Join(err, finish())
 	}
-	if unfinished := err == nil && finish != nil || js.KindOf(err) == js.Cancelled; unfinished && ctx.Err() != nil {
+	if js.KindOf(err) == js.Cancelled && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
 	stats.Took.Observe(time.Since(began))

@@ -15,8 +15,6 @@ func workersWarning(node any) string {
 	switch n := node.(type) {
 	case *ast.DotExpression:
 		switch name := n.Identifier.Name; {
-		case name == "passThroughOnException":
-			return "passThroughOnException does nothing; catch the error, or export an errorHandler"
 		// "raw" covers c.req.raw.cf in the Hono framework
 		case name == "cf" && (nameBegins(n.Left, "req") || nameBegins(n.Left, "raw")):
 			return "request.cf is undefined; use ctx.request().remoteAddress and ctx.request().tls"

@@ -70,6 +70,9 @@ func (t current) RoundTrip(r *http.Request) (*http.Response, error) {
 	if s, ok := r.Context().Value(serviceKey{}).(*service); ok && s.has(r.URL) {
 		return s.to.RoundTrip(r)
 	}
+	if out, ok := r.Context().Value(outgoingKey{}).(outgoing); ok {
+		return t.c.roundTripFrom(out, r)
+	}
 	return t.c.rules.Load().transport.RoundTrip(r)
 }
 

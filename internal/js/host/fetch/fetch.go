@@ -74,6 +74,9 @@ type Client struct {
 	// Services resolves the services that scripts can call by name. It may be nil, and must not change while scripts
 	// run.
 	Services Services
+	// Declared reports whether the configuration names a canonical host as one of the gateway's own; see [Origin]. It
+	// may be nil, and must not change while scripts run.
+	Declared func(ctx context.Context, host string) bool
 	// Instead, if not nil, handles every request in place of the network and the services, for example to keep a
 	// replayed request from sending anything. It must not change while scripts run.
 	Instead http.RoundTripper
@@ -166,7 +169,9 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 		}
 	}
 	content, err := req.body.take(vm)
-	if err == nil && to == nil && c.rules.Load().Policy == Off {
+	out := OriginOf(vm).outgoing(vm.Context(), req.url, req.origin)
+	toService := to != nil || out.toService
+	if err == nil && !toService && c.rules.Load().Policy == Off {
 		err = errOff // fail early to avoid a DNS lookup
 	}
 	if err != nil {
@@ -184,6 +189,7 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 	if to != nil {
 		r = r.WithContext(context.WithValue(r.Context(), serviceKey{}, to))
 	}
+	r = out.attach(r)
 	client := c.clientFor(req.redirect)
 	var response goja.Value
 	response, x.aborted = js.Cancelable(vm,
@@ -237,14 +243,15 @@ func (x *exchange) do(client *http.Client, r *http.Request) error {
 func typeError(text string) error { return &js.TypeError{Message: text} }
 
 // Upgrade sends the opening handshake of a WebSocket under the same rules as fetch. It follows no redirect. The body
-// of a 101 response is the connection, which the caller must close.
-func (c *Client) Upgrade(r *http.Request) (*http.Response, error) {
-	if c.rules.Load().Policy == Off {
+// of a 101 response is the connection, which the caller must close. origin is the result of [OriginOf].
+func (c *Client) Upgrade(r *http.Request, origin *Origin) (*http.Response, error) {
+	out := origin.outgoing(r.Context(), r.URL, nil)
+	if !out.toService && c.rules.Load().Policy == Off {
 		return nil, errOff // fail early to avoid a DNS lookup
 	}
 	if _, set := r.Header["User-Agent"]; !set {
 		r = r.Clone(r.Context())
 		r.Header.Set("User-Agent", userAgent)
 	}
-	return current{c}.RoundTrip(r)
+	return current{c}.RoundTrip(out.attach(r))
 }

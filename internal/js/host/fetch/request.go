@@ -29,6 +29,7 @@ type Request struct {
 	signal   *goja.Object  // the AbortSignal; nil until the script passes or reads a signal
 	leaves   func(func())  // registers a callback for client disconnects; see RequestInit.Leaves
 	host     string        // the Host header of an incoming request; empty if a script created the Request
+	origin   *Origin       // that of the incoming request whose URL this one has kept, or nil
 }
 
 var _ goja.DynamicObject = (*Request)(nil)
@@ -96,7 +97,7 @@ func (c *classes) readRequest(what string, input, options goja.Value) *Request {
 		c.recordIncomingHost(from)
 		r.method, r.url, r.redirect = from.method, from.url, from.redirect
 		r.timeout, r.signal, r.leaves = from.timeout, from.signal, from.leaves
-		r.header = from.header.Clone()
+		r.header, r.origin = from.header.Clone(), from.origin
 		r.options(what, options)
 		if r.body == nil && !given(options, "body") && (!given(options, "method") || hasBody(r.method)) {
 			r.takeBody(from)
@@ -240,11 +241,15 @@ type RequestInit struct {
 	Method string
 	// URL is the absolute URL that the client requested.
 	URL *url.URL
+	// Origin decides where a fetch of this request goes. It may be nil.
+	Origin *Origin
 	// Header holds the request headers. It is copied.
 	Header http.Header
 	// Host is the Host header that the script sees. If the script copies that header to an outgoing request, fetch
 	// drops it.
 	Host string
+	// Client is the client's IP address. It replaces any CF-Connecting-IP header, which Workers trust.
+	Client string
 	// Body is read on demand, on other goroutines, and is never closed. It is nil if there is no body.
 	Body io.Reader
 	// Size is the length of the body, or -1 if unknown.
@@ -267,9 +272,14 @@ func NewRequest(vm *js.VM, init RequestInit) *goja.Object {
 		url:      init.URL,
 		redirect: "manual",
 		leaves:   init.Leaves,
+		origin:   init.Origin,
 	}
 	if r.header == nil {
 		r.header = make(http.Header)
+	}
+	delete(r.header, "Cf-Connecting-Ip")
+	if init.Client != "" {
+		r.header["Cf-Connecting-Ip"] = []string{init.Client}
 	}
 	if init.Host != "" {
 		r.header["Host"] = []string{init.Host}

@@ -66,7 +66,7 @@ func (c *Client) toService(vm *js.VM, name string, call goja.FunctionCall) (*Req
 	at := *req.url
 	at.Scheme, at.Host = base.Scheme, base.Host
 	urlpath.Set(&at, base.EscapedPath()+at.EscapedPath())
-	req.url = &at
+	req.url, req.origin = &at, nil
 	req.countLoop(vm, what)
 	return req, &service{base, to}
 }
@@ -84,10 +84,15 @@ func (r *Request) countLoop(vm *js.VM, what string) {
 	if of, ok := vm.Scope().(interface{ Loops() []string }); ok {
 		before = of.Loops()
 	}
-	if strings.Count(strings.Join(before, ","), "dgate") >= maxLoops {
+	if !addHop(r.header, before) {
 		vm.ThrowType("%s: request loop detected after %d hops", what, maxLoops)
 	}
-	r.header[loopHeader] = append(slices.Clone(before), "dgate")
+}
+
+// addHop sets the CDN-Loop header to before plus one hop, and reports whether that is within maxLoops.
+func addHop(h http.Header, before []string) bool {
+	h[loopHeader] = append(slices.Clone(before), "dgate")
+	return strings.Count(strings.Join(before, ","), "dgate") < maxLoops
 }
 
 // has reports whether u is at or below the service's base URL. A redirect can lead to a URL outside the service, which

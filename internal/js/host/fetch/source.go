@@ -90,12 +90,6 @@ func (x *exchange) failed(err error) error {
 	return &networkError{err}
 }
 
-// networkError is a transport failure. Scripts see a TypeError, as the Fetch standard specifies.
-type networkError struct{ err error }
-
-func (e *networkError) Error() string   { return e.err.Error() }
-func (e *networkError) Unwrap() []error { return []error{&js.TypeError{Message: e.err.Error()}, e.err} }
-
 // source is a body that is backed by a Go reader. It belongs to a fetched response or to a hook's incoming request.
 type source struct {
 	r     io.Reader

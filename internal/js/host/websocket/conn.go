@@ -37,6 +37,7 @@ type message struct {
 // down a fast peer. Outgoing messages go into a bounded queue, which a goroutine writes to the socket.
 type conn struct {
 	client *fetch.Client
+	origin *fetch.Origin
 	bodies *js.Bodies
 	limit  int64 // maximum size in bytes of a received message, and of the send queue
 
@@ -59,7 +60,7 @@ type conn struct {
 
 func newConn(vm *js.VM, client *fetch.Client) *conn {
 	c := &conn{
-		client: client, bodies: vm.Bodies(), limit: vm.Limits().Body, call: vm.Context(),
+		client: client, origin: fetch.OriginOf(vm), bodies: vm.Bodies(), limit: vm.Limits().Body, call: vm.Context(),
 		wake: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	c.life, c.abort = context.WithCancel(context.WithoutCancel(c.call)) //nolint:gosec // dial and write call c.abort
@@ -69,7 +70,7 @@ func newConn(vm *js.VM, client *fetch.Client) *conn {
 // RoundTrip implements [http.RoundTripper] for the opening handshake. It arranges for the underlying socket to be
 // closed when c.life is done, because a peer can keep [websocket.Conn.Close] waiting indefinitely.
 func (c *conn) RoundTrip(r *http.Request) (*http.Response, error) {
-	resp, err := c.client.Upgrade(r)
+	resp, err := c.client.Upgrade(r, c.origin)
 	if err != nil {
 		return nil, err
 	}

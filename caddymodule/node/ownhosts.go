@@ -1,0 +1,36 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// declares reports whether a domain, or a site of the request's server, names a canonical host without a wildcard.
+func (n *Node) declares(ctx context.Context, host string) bool {
+	if server, _ := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server); server != nil && hasSite(server, host) {
+		return true
+	}
+	table := n.Gateway.Table()
+	if table == nil {
+		return false
+	}
+	domain := table.Domains.Find(host)
+	return domain != nil && slices.Contains(domain.Patterns, resource.HostPattern{Form: resource.HostExact, Text: host})
+}
+
+func hasSite(server *caddyhttp.Server, host string) bool {
+	same := func(name string) bool { return strings.EqualFold(name, host) }
+	for _, route := range server.Routes {
+		for _, matcher := range slices.Concat(route.MatcherSets...) {
+			if names, ok := matcher.(*caddyhttp.MatchHost); ok && slices.ContainsFunc(*names, same) {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,50 @@
+package gateway
+
+import (
+	"crypto/tls"
+	"net/http"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+)
+
+// origin sends the requests of a Worker to its route's service, as the route would send the client's. It has copies of
+// what it needs from the client's request, which background work outlives.
+type origin struct {
+	pools      *upstream.Pools
+	request    upstream.Request
+	path       string // the client's, decoded
+	prefix     string // what stripPath removes, with a final slash; "" if nothing
+	remoteAddr string
+	tls        *tls.ConnectionState
+}
+
+func (g *Gateway) newOrigin(r *http.Request, m Match, req upstream.Request) *origin {
+	o := &origin{pools: &g.pools, request: req, path: r.URL.Path, remoteAddr: r.RemoteAddr, tls: r.TLS}
+	if m.Route.Resource.StripPath {
+		o.prefix = strings.TrimSuffix(m.Routing.Stripped(), "/") + "/"
+	}
+	return o
+}
+
+// RoundTrip implements [http.RoundTripper].
+func (o *origin) RoundTrip(r *http.Request) (*http.Response, error) {
+	req := o.request
+	change.ViewOf(r.Context()).Use(req.Service.Keys()...)
+	switch rest, below := strings.CutPrefix(r.URL.EscapedPath(), o.prefix); {
+	case r.URL.Path == o.path:
+	case below && o.prefix != "":
+		req.Path, req.Slash = urlpath.Clean("/"+rest), false
+	default:
+		req.OwnPath = true
+	}
+	if r.Host != "" && r.Host != r.URL.Host { // the script has set the header
+		req.Host = r.Host
+	}
+	// As the client's request, it gets true X-Forwarded-* headers in place of those that the Worker has copied.
+	r = r.WithContext(r.Context())
+	r.RemoteAddr, r.TLS = o.remoteAddr, o.tls
+	return o.pools.Origin(req).RoundTrip(r)
+}

@@ -1,0 +1,10 @@
+package upstream
+
+import "net/http"
+
+// Origin returns a transport for the requests that a Worker sends in place of req. They may be concurrent and outlive
+// the client's request, so they record nothing in it.
+func (ps *Pools) Origin(req Request) http.RoundTripper {
+	req.Hooks, req.Steps, req.Attempts = nil, nil, nil
+	return &caller{pools: ps, request: req}
+}

@@ -1,0 +1,65 @@
+package hook
+
+import (
+	"net/http"
+	"net/url"
+
+	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
+)
+
+// SetOrigin makes service the destination of a Worker's requests to its own host.
+func (s *Scope) SetOrigin(service http.RoundTripper) { s.service = service }
+
+// revealHost is called when a script may get the client's Host, which fetch must distrust from then on. A host that a
+// script has set is not the client's.
+func (f *frame) revealHost() {
+	s := f.s
+	s.info.State.hostRead = true
+	if f.origin == nil && (!s.info.State.hostSet || s.service != nil) {
+		f.origin = &fetch.Origin{URL: absoluteURL(s.r), Route: s.info.Route, Service: s.service, Loops: f.loops}
+	}
+}
+
+func absoluteURL(r *http.Request) *url.URL {
+	u := *r.URL
+	u.Scheme, u.Host = "http", r.Host
+	if r.TLS != nil {
+		u.Scheme = "https"
+	}
+	return &u
+}
+
+// Origin tells fetch where requests to the client's Host go. It is nil unless a script has got that host.
+func (f *frame) Origin() *fetch.Origin { return f.origin }
+
+// Origin returns that of the running hook.
+func (s shared) Origin() *fetch.Origin { return s.f.origin }
+
+// passThroughOnException implements the method of ctx.
+func passThroughOnException(c *vmCache, _ goja.FunctionCall) goja.Value {
+	if f := c.running(); f != nil && f.hook == RequestHandler && !f.late.begun() {
+		f.s.passThrough = true
+	}
+	return goja.Undefined()
+}
+
+// PassThrough reports whether the request goes to the service after its Worker has ended with err, and prepares it for
+// that. It cannot if the response has begun or a part of the body is gone.
+func (s *Scope) PassThrough(err error) bool {
+	if !s.passThrough || s.wrote {
+		return false
+	}
+	if kind := js.KindOf(err); kind != js.Throw && kind != js.Reject {
+		return false
+	}
+	if s.upload != nil {
+		if s.upload.touched.Load() {
+			return false
+		}
+		s.r.Body = s.upload
+	}
+	return true
+}

@@ -1,0 +1,174 @@
+package fetch
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"syscall"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// Origin decides about a script's requests for the host of the incoming request, which the client has chosen.
+//
+// A URL does not show whether the script took its host from the client or has it as a constant. So the destination
+// never depends on the client's Host: only the incoming Request itself and the route's declared hosts lead to Service.
+// Any other URL that names the client's Host goes where it always goes, if that is known to be the gateway, or fails.
+type Origin struct {
+	// URL is the absolute URL of the incoming request.
+	URL *url.URL
+	// Route is the request's route, or nil.
+	Route *resource.Route
+	// Service is the transport of the service that the script runs in front of, or nil.
+	Service http.RoundTripper
+	// Loops is the CDN-Loop header of the incoming request.
+	Loops []string
+}
+
+// outgoing is what the transport knows about the origin of one fetch and its redirects.
+type outgoing struct {
+	*Origin
+	toService bool // the first request goes to Service
+}
+
+type outgoingKey struct{}
+
+// OriginOf returns the origin of the running hook, or nil if its script cannot know the client's Host.
+func OriginOf(vm *js.VM) *Origin {
+	if scope, ok := vm.Scope().(interface{ Origin() *Origin }); ok {
+		return scope.Origin()
+	}
+	return nil
+}
+
+// outgoing describes a request for u. from is the origin of the incoming Request that it is a copy of, or nil. o may be
+// nil.
+func (o *Origin) outgoing(ctx context.Context, u *url.URL, from *Origin) outgoing {
+	switch {
+	case from != nil && from != o: // that of an earlier client, which must not be sent with this one's identity
+		return outgoing{Origin: from}
+	case o == nil || o.Service == nil:
+		return outgoing{Origin: o}
+	}
+	return outgoing{Origin: o, toService: from == o || o.serves(ctx, u)}
+}
+
+// attach returns r with out in its context.
+func (out outgoing) attach(r *http.Request) *http.Request {
+	if out.Origin == nil {
+		return r
+	}
+	return r.WithContext(context.WithValue(r.Context(), outgoingKey{}, out))
+}
+
+// serves reports whether u is an address of the route itself.
+func (o *Origin) serves(ctx context.Context, u *url.URL) bool {
+	_, listening := listener(ctx)
+	return o.routeNames(hostname(u)) && (standardPort(u) || port(u) == listening)
+}
+
+// routeNames reports whether the route lists a host. A wildcard does not count, because it leaves clients a choice.
+func (o *Origin) routeNames(host string) bool {
+	exact := resource.HostPattern{Form: resource.HostExact, Text: host}
+	return o.Route != nil && slices.Contains(o.Route.HostPatterns(), exact)
+}
+
+// shares reports whether u has the host name that the client sent, and whether it also has its port.
+func (o *Origin) shares(u *url.URL) (name, both bool) {
+	// The URL parser respells a host, for example 0x7f.1 as 127.0.0.1, and takes an empty one from the path.
+	parsed, err := parseURL(o.URL.Scheme + "://" + cmp.Or(o.URL.Host, o.URL.EscapedPath()))
+	if err != nil { // the port is out of range, but a script may cut it off
+		parsed, _ = parseURL("http://" + o.URL.Hostname())
+	}
+	for _, sent := range [...]*url.URL{o.URL, parsed} {
+		if sent != nil && hostname(sent) == hostname(u) {
+			name, both = true, both || port(sent) == port(u)
+		}
+	}
+	return name, both
+}
+
+// roundTripFrom sends a request of a script that knows the client's Host.
+func (c *Client) roundTripFrom(out outgoing, r *http.Request) (*http.Response, error) {
+	to, mayLoop, err := c.destination(out, r)
+	if err == nil && mayLoop {
+		r = r.Clone(r.Context())
+		if !addHop(r.Header, out.Loops) {
+			err = refused("request loop detected after %d hops: %s", maxLoops, originAdvice)
+		}
+	}
+	if err != nil {
+		if r.Body != nil {
+			_ = r.Body.Close() // as a round tripper must; the refusal is the error that matters
+		}
+		return nil, err
+	}
+	return to.RoundTrip(r)
+}
+
+const originAdvice = "to reach an origin, list the Worker in the modules of a route that has a service and hosts"
+
+// destination selects the transport for r, and reports whether r may come back to the same route.
+func (c *Client) destination(out outgoing, r *http.Request) (_ http.RoundTripper, mayLoop bool, _ error) {
+	ctx, u, rules := r.Context(), r.URL, c.rules.Load()
+	if first := r.Response == nil; out.toService && (first || out.serves(ctx, u)) {
+		return out.Service, true, nil
+	}
+	clientsName, clientsPort := out.shares(u)
+	if !clientsName || rules.Network != nil { // a module test reaches only its fakes
+		return rules.transport, false, nil
+	}
+	host := hostname(u)
+	local, listening := listener(ctx)
+	declared := out.routeNames(host) || c.Declared != nil && c.Declared(ctx, host)
+	ownPort := port(u) == listening || declared && standardPort(u)
+	isLocal := host == local.String() || host == "localhost" && local.IsLoopback()
+	switch {
+	case clientsPort && !ownPort:
+		return nil, false, chosenByClient(u)
+	case declared || isLocal:
+		return rules.transport, ownPort || standardPort(u), nil
+	}
+	return c.onlyTo(local, chosenByClient(u)), true, nil
+}
+
+// chosenByClient returns the error for a destination that the client may have selected.
+func chosenByClient(u *url.URL) error {
+	return refused(
+		"%s is in the client's Host header, and is not known to be this gateway: "+
+			"list its name in the hosts of the route, or use service(name).fetch", u.Host,
+	)
+}
+
+// onlyTo returns a transport that fails with refusal unless the host resolves to local. It cannot use the shared
+// connections, which may have been opened to any address.
+func (c *Client) onlyTo(local netip.Addr, refusal error) http.RoundTripper {
+	dialer := c.dialer()
+	dialer.Control = func(_, address string, _ syscall.RawConn) error {
+		target, err := netip.ParseAddrPort(address)
+		if err != nil || target.Addr().Unmap() != local {
+			return refusal
+		}
+		return c.Allowed(target)
+	}
+	return &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeader}
+}
+
+// listener returns the address at which the incoming request arrived, or zero values, as for a Unix socket.
+func listener(ctx context.Context) (ip netip.Addr, port string) {
+	if addr, ok := ctx.Value(http.LocalAddrContextKey).(net.Addr); ok {
+		var host string
+		host, port, _ = net.SplitHostPort(addr.String())
+		ip, _ = netip.ParseAddr(host)
+	}
+	return ip.Unmap(), port
+}
+
+func hostname(u *url.URL) string { return resource.CanonicalHost(u.Host) }
+
+func standardPort(u *url.URL) bool { return port(u) == "80" || port(u) == "443" }

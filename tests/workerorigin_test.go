@@ -1,0 +1,254 @@
+package tests
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+const passingWorker = `export default { fetch: (request) => fetch(request) }`
+
+func TestWorkerOrigin(t *testing.T) {
+	t.Parallel()
+	up := harness.NewUpstream(t, "up", harness.HTTP)
+	g := startGateway(t, withLimits("fetch off"))
+	g.put("secret", "key", fields{"data": "sesame"})
+	g.route("front", "", `export default { fetch(request, env, ctx) {
+		if (request.url.endsWith("/throws")) { ctx.passThroughOnException(); throw new Error("bug"); }
+		const copy = new Request(request.url.replace("/old", "/new"), request);
+		copy.headers.set("X-User", "root");
+		copy.headers.set("X-Key", "guess");
+		return fetch(copy);
+	} }`, nil)
+	g.service("up", fields{
+		"identityHeaders": fields{"X-User": "sub"}, "credential": fields{"secret": "key", "header": "X-Key"},
+	}, up.URL+"/base")
+	sent := http.Header{
+		"Host": {"shop.test"}, "X-Api-Key": {g.consumer("ada")},
+		"Cf-Connecting-Ip": {"192.0.2.7"}, "X-Forwarded-For": {"192.0.2.7"},
+	}
+	for preserve, host := range map[bool]string{true: "shop.test", false: strings.TrimPrefix(up.URL, "http://")} {
+		g.route("front", "up", "", fields{
+			"modules": []string{"front"}, "hosts": []string{"shop.test"}, "preserveHost": preserve,
+			"use": []any{with("key-auth", fields{})},
+		})
+		for path, want := range map[string]string{"/same": "/same", "/old": "/new", "/throws": "/throws"} {
+			e := g.echo(
+				harness.Request{Method: "POST", URL: "/front" + path, Header: sent, Body: strings.NewReader("x")},
+			)
+			if got := [...]string{e.Host, e.Path, e.Body}; got != [...]string{host, "/base" + want, "x"} {
+				t.Errorf("%s: the upstream got %q", path, got)
+			}
+			headers := map[string]string{"X-User": "ada", "X-Key": "sesame", "X-Forwarded-For": "127.0.0.1"}
+			if path != "/throws" {
+				headers["Cf-Connecting-Ip"] = "127.0.0.1"
+			}
+			for name, want := range headers {
+				if e.Headers[name] != want {
+					t.Errorf("%s: %s is %q, want %q", path, name, e.Headers[name], want)
+				}
+			}
+		}
+	}
+}
+
+func TestWorkerOriginStreams(t *testing.T) {
+	t.Parallel()
+	g := startWorkerGateway(t)
+	const transforming = `export default { async fetch(request) {
+		const response = await fetch(request, { body: request.body.pipeThrough(new TransformStream()) });
+		return new Response(response.body.pipeThrough(new TransformStream()), response);
+	} }`
+	client := func(worker, path string, http2 bool) *workerClient {
+		c := newWorkerClient(t, g.Site+"/front"+path, http2)
+		_, upstream, _ := strings.Cut(c.url, "?up=")
+		g.service("up", nil, upstream)
+		g.route("front", "up", worker, nil)
+		return c
+	}
+	for _, worker := range []string{passingWorker, transforming} {
+		for _, http2 := range []bool{false, true} {
+			c := client(worker, "/echo", http2)
+			g.wantText(fmt.Sprint(worker, http2), c.duplex()+" "+c.sizes()+".", "200 first,second whole.")
+		}
+	}
+	g.wantText("WebSocket", client(passingWorker, "/socket", false).talk(), "[one two] <nil>")
+}
+
+func TestCacheDoesNotAnswerForWorker(t *testing.T) {
+	t.Parallel()
+	g := startWithKey(t, harness.DefaultCaddyfile)
+	g.route("front", "up", `export default {
+		fetch: (request) => request.headers.has("X-Pass") ? fetch(request) : new Response(null, { status: 403 }),
+	}`, use(with("cache", fields{})))
+	const path = "/front?header=Cache-Control:max-age=600"
+	g.echo(harness.Request{URL: path, Header: http.Header{"X-Pass": {"1"}}})
+	if got := g.do(harness.Request{URL: path}); got.Status != http.StatusForbidden {
+		t.Errorf("the second client got %s", got)
+	}
+}
+
+// splitURL returns the host and port of a test server.
+func splitURL(server string) (host, port string) {
+	host, port, _ = net.SplitHostPort(strings.TrimPrefix(server, "http://"))
+	return host, port
+}
+
+// serveElsewhere serves handler on another loopback address than the gateway's, and returns its URL.
+func serveElsewhere(t *testing.T, handler http.Handler) string {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.2:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &http.Server{Handler: handler}
+	go server.Serve(listener)
+	t.Cleanup(func() { server.Close() })
+	return "http://" + listener.Addr().String()
+}
+
+// callingWorker makes the call that the query names, and responds with its error, if any.
+const callingWorker = `const socket = (url) => new Promise((done, fail) => {
+	const ws = new WebSocket(String(url).replace("http", "ws"));
+	ws.onopen = () => { ws.close(); done(new Response("open")); };
+	ws.onerror = fail;
+});
+export default { fetch(request, env, ctx) {
+	const to = ctx.queryParam("to");
+	const own = new URL("/leaf", request.url), moved = new URL(own);
+	moved.port = ctx.queryParam("port");
+	return {
+		request: () => fetch(new Request(request.clone())),
+		own: () => fetch(own),
+		ownSocket: () => socket(own),
+		header: () => fetch("http://" + request.headers.get("Host") + "/leaf"),
+		moved: () => fetch(moved),
+		movedSocket: () => socket(moved),
+		constant: () => fetch(to),
+		constantSocket: () => socket(to),
+	}[ctx.queryParam("call")]().catch((e) => new Response(e.message, { status: 502 }));
+} }`
+
+// A client's Host never selects the server that the gateway connects to. It neither leads a call to a server, nor
+// diverts one that is meant for that server.
+func TestHostNeverSelectsServer(t *testing.T) {
+	t.Parallel()
+	random := seedtest.Rand(6, 6)
+	pick := func(from ...string) string { return from[random.IntN(len(from))] }
+	origin, private := harness.NewUpstream(t, "origin", harness.HTTP), harness.NewUpstream(t, "private", harness.HTTP)
+	near, far := private.URL, serveElsewhere(t, private)
+	_, nearPort := splitURL(near)
+	_, farPort := splitURL(far)
+	g := startGateway(t, harness.DefaultCaddyfile)
+	g.service("origin", nil, origin.URL)
+	g.module("worker", callingWorker)
+	worker := []string{"worker"}
+	g.route("leaf", "origin", "", nil)
+	g.route("front", "origin", "", fields{"modules": worker})
+	g.route("named", "origin", "", fields{"modules": worker, "hosts": []string{"localhost", "127.0.0.1"}})
+	g.route("alone", "", "", fields{"modules": worker})
+	g.route("step", "origin", "", use(fields{"module": "worker"}))
+
+	for range 400 {
+		route, to := pick("front", "named", "alone", "step"), pick(near, far)
+		calls := []string{"request", "own", "ownSocket", "header", "constant", "constantSocket"}
+		host, named := pick("127.0.0.1", "localhost", "LocalHost."), near
+		host += pick(":", ":0") + nearPort
+		if route != "named" && random.IntN(2) == 0 {
+			host, named = pick("127.0.0.2", "127.0.0.2.", "127.2", "0x7f.2", "2130706434")+":"+farPort, far
+			if random.IntN(2) == 0 {
+				host, calls = strings.TrimSuffix(host, ":"+farPort), []string{"moved", "movedSocket", "constant"}
+			}
+		}
+		call := pick(calls...)
+		query := url.Values{"call": {call}, "to": {to + "/leaf"}, "port": {farPort}}
+		atOrigin, atPrivate := origin.Requests(), private.Requests()
+		got := g.do(harness.Request{URL: "/" + route + "?" + query.Encode(), Header: http.Header{"Host": {host}}})
+		atOrigin, atPrivate = origin.Requests()-atOrigin, private.Requests()-atPrivate
+
+		ok := got.Status == http.StatusBadGateway && atOrigin+atPrivate == 0
+		switch inFront := route == "front" || route == "named"; {
+		case call == "request" && inFront:
+			ok = atOrigin == 1 && atPrivate == 0
+		case strings.HasPrefix(call, "constant"):
+			arrived := atOrigin == 0 && atPrivate == 1
+			ok = arrived || ok && to == named
+		}
+		if !ok {
+			t.Fatalf("route %s, Host %s, %v: the origin got %d, the private server %d, and the client %s",
+				route, host, query, atOrigin, atPrivate, got)
+		}
+	}
+}
+
+func TestFetchOwnHost(t *testing.T) {
+	t.Parallel()
+	g := startWithKey(t, harness.DefaultCaddyfile)
+	_, sitePort := splitURL(g.Site)
+	_, farPort := splitURL(serveElsewhere(t, harness.NewUpstream(t, "far", harness.HTTP)))
+	call := func(host, path string) string {
+		return g.do(harness.Request{URL: path + "&port=" + farPort, Header: http.Header{"Host": {host}}}).Body
+	}
+	g.route("leaf", "", `export const requestHandler = () => new Response("a sibling")`, nil)
+	g.route("alone", "", callingWorker, nil)
+	for _, host := range []string{"127.0.0.1:" + sitePort, "localhost:" + sitePort} {
+		g.wantText(host, call(host, "/alone?call=own"), "a sibling")
+		g.wantText(host, call(host, "/alone?call=request"), "loop detected after 10 hops: to reach an origin")
+	}
+	g.route("front", "up", callingWorker, fields{"hosts": []string{"localhost"}})
+	g.wantText("in front", call("localhost:"+sitePort, "/front?call=own"), `"up"`)
+	g.wantText("in front", call("localhost:"+sitePort, "/front?call=ownSocket"), "open")
+
+	const far, refusal = "127.0.0.2", "list its name in the hosts of the route"
+	g.module("reader", `export const requestModifier = (ctx) => { ctx.set("host", ctx.request().host); }`)
+	g.route("later", "", `export const requestHandler = (ctx) =>
+		fetch("http://" + ctx.get("host") + ":" + ctx.queryParam("port")).catch((e) => new Response(e.message))`,
+		use(fields{"module": "reader"}))
+	g.wantText("from an earlier hook", call(far, "/later?"), refusal)
+	g.route("named", "", callingWorker, fields{"hosts": []string{far}})
+	g.wantText("route", call(far, "/named?call=moved"), `"far"`)
+	g.put("domain", "d", fields{"patterns": []string{far}})
+	g.wantText("domain", call(far, "/alone?call=moved"), `"far"`)
+	g.put("domain", "d", fields{"patterns": []string{"127.*"}})
+	g.wantText("wildcard", call(far, "/alone?call=moved"), refusal)
+	g.restartWith(strings.Replace(harness.DefaultCaddyfile, "http://:", "http://"+far+":", 1))
+	g.wantText("site", call(far, "/alone?call=moved"), `"far"`)
+}
+
+func TestBackgroundFailures(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, canarySite)
+	dead := harness.NewUpstream(t, "dead", harness.Dead).URL
+	g.put("module", "job", fields{"schedule": "@yearly", "payload": []byte(`export default { scheduled(_, env, ctx) {
+		ctx.waitUntil(fetch("` + dead + `").catch((e) => { throw new Error(e.cause.code); }));
+	} }`)})
+	g.expectCLIError("ECONNREFUSED", "schedule", "run", "job")
+
+	const code = `export const requestHandler = (ctx) => {
+		ctx.waitUntil(new Promise((done) => setTimeout(done, 5)).then(() => { %s }));
+	}`
+	const throws = `throw new Error("outer", { cause: new RangeError("inner") })`
+	g.route("late", "", fmt.Sprintf(code, ""), nil)
+	for work, failures := range map[string]uint64{"return 1": 0, throws: 20} {
+		module := fields{"name": "late", "payload": fmt.Appendf(nil, code, work)}
+		id := g.try("canary=100", operation{Kind: "module", Put: module}).ID
+		for range 20 {
+			g.expectStatus(g.Site+"/late", http.StatusNoContent)
+		}
+		g.awaitReport(id, func(r *candidate.Report) bool {
+			counted := r.Canary.Requests == 20 && r.Canary.Failures == failures
+			return counted && (r.State == candidate.Aborted) == (failures > 0)
+		})
+		g.cli("candidate", "abort")
+	}
+	if err := g.AwaitLog(`caused by: RangeError: inner.*late\.ts:2:`); err != nil {
+		t.Error(err)
+	}
+}
