@@ -165,7 +165,7 @@ func readyz(c *call) (*reply, error) {
 	rep := jsonReply(http.StatusOK, health{Status: "ok", Version: c.app.Version()})
 	if err != nil {
 		rep = c.notReady(err)
-	} else if len(status.SelfCheck) > 0 {
+	} else if len(status.SelfCheck.Checks()) > 0 {
 		// The self-check found faults, but Ready succeeded, which means that no peer is healthier. Respond with 200,
 		// because repairing a fault may require a write through this node.
 		rep = jsonReply(http.StatusOK, health{

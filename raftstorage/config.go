@@ -43,8 +43,8 @@ type Config struct {
 	// log must grow by the size of the state instead. Default: 64 MiB.
 	SnapshotBytes int64
 
-	// bootID overrides the kernel's boot ID in tests.
-	bootID string
+	// skew is added to this node's clock in tests.
+	skew time.Duration
 	// compactSize is the size above which raft.db is compacted.
 	compactSize int64
 	// faults wraps the log and stable stores, to inject faults in tests.

@@ -137,16 +137,12 @@ func TestKill(t *testing.T) {
 		if round%2 == 0 { // the next child opens what the last one left
 			continue
 		}
-		cfg := Config{Dir: dir}
-		if round%4 == 3 {
-			cfg.bootID = "another"
-		}
-		n := New(logged(t, cfg))
+		n := New(logged(t, Config{Dir: dir}))
 		if err := n.Open(t.Context()); err != nil {
 			t.Fatalf("round %d: %v", round, err)
 		}
-		if rebuilt := n.Status().Rebuilt; (rebuilt != "") != (cfg.bootID != "") {
-			t.Errorf("round %d: rebuilt %q", round, rebuilt)
+		if n.Status().Rebuilt == "" {
+			t.Errorf("round %d: the state was not rebuilt", round)
 		}
 		err := n.DB().View(func(r *state.Reader) error {
 			for name, version := range acked {

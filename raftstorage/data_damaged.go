@@ -38,7 +38,7 @@ func (d *data) openOrSetAside(c *Cluster) error {
 	if closed := d.closeFiles(); closed != nil {
 		return errors.Join(err, closed)
 	}
-	if !othersKnown(d.cfg) {
+	if d.rebuilt == "" && !othersKnown(d.cfg) { // a discarded state, like an unreadable one, says nothing about peers
 		return err
 	}
 	dir, failed := setAside(d.cfg, time.Now())
@@ -82,11 +82,18 @@ func (d *data) maySetAside(c *Cluster, err error) error {
 	if read != nil || strings.TrimSpace(string(id)) == "" {
 		return err // without the ID, the node would not know which cluster to rejoin
 	}
-	before, listed := filepath.Glob(d.cfg.path(damagedDir + "*"))
-	if listed != nil || len(before) >= maxDamaged {
+	if full := d.checkAsideLimit(); full != nil {
+		return fmt.Errorf("%w; %w", err, full)
+	}
+	return nil
+}
+
+// checkAsideLimit returns an error if files have been set aside so often that an operator must intervene.
+func (d *data) checkAsideLimit() error {
+	before, err := filepath.Glob(d.cfg.path(damagedDir + "*"))
+	if err != nil || len(before) >= maxDamaged {
 		return fmt.Errorf(
-			"%w; %d directories %s* already exist: this server's files keep getting corrupted; check its disk and delete them",
-			err,
+			"%d directories %s* already exist: this server's files keep getting corrupted; check its disk and delete them",
 			len(before),
 			d.cfg.path(damagedDir),
 		)

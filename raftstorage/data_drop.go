@@ -37,7 +37,7 @@ func (d *data) emptyState() (err error) {
 		return fmt.Errorf("data directory: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	empty, err := state.Open(dir, state.Options{BootID: d.cfg.bootID})
+	empty, err := state.Open(dir, state.Options{})
 	if err != nil {
 		return err
 	}

@@ -18,15 +18,10 @@ import (
 // openFiles opens a data directory. It opens the log first, because the log's lock covers the whole directory. It then
 // opens the state, and updates it from the newest snapshot and the committed log entries.
 func (d *data) openFiles(c *Cluster) (err error) {
-	if d.files, err = disk.OpenLog(d.cfg.dir()); err != nil {
+	if err := d.openLog(); err != nil {
 		return err
 	}
 	d.removeLeftovers()
-	d.logs, d.stable = d.files, d.files
-	d.retrying = d.newRetryingStore(d.stop)
-	if d.snaps, err = disk.OpenSnapshots(d.cfg.dir(), newLogger(d.cfg.Logger)); err != nil {
-		return err
-	}
 	if d.pledge, err = form.Open(d.cfg.path(form.File)); err != nil {
 		return err
 	}
@@ -48,7 +43,7 @@ func (d *data) openFiles(c *Cluster) (err error) {
 	if err := d.begin(c, fresh); err != nil {
 		return err
 	}
-	if d.db, err = state.Open(d.cfg.Dir, state.Options{BootID: d.cfg.bootID}); err != nil {
+	if d.db, err = state.Open(d.cfg.Dir, state.Options{}); err != nil {
 		return err
 	}
 	if fresh && d.db.Applied() > 0 {
@@ -71,7 +66,26 @@ func (d *data) openFiles(c *Cluster) (err error) {
 	return d.replay()
 }
 
-// removeLeftovers deletes the temporary files of a resync or emptyState that a crash interrupted. The caller holds the
+// openLog opens or creates the log and the snapshot store.
+func (d *data) openLog() (err error) {
+	if d.files, err = disk.OpenLog(d.cfg.dir()); err != nil {
+		return err
+	}
+	d.logs, d.stable = d.files, d.files
+	d.retrying = d.newRetryingStore(d.stop)
+	d.snaps, err = disk.OpenSnapshots(d.cfg.dir(), newLogger(d.cfg.Logger))
+	return err
+}
+
+// openMemoryLog creates an empty log and snapshot store in memory.
+func (d *data) openMemoryLog() {
+	logs := raft.NewInmemStore()
+	d.logs, d.stable = logs, logs
+	d.retrying = d.newRetryingStore(d.stop)
+	d.snaps = &disk.Snapshots{SnapshotStore: raft.NewInmemSnapshotStore()}
+}
+
+// removeLeftovers deletes the temporary files of a repair or emptyState that a crash interrupted. The caller holds the
 // directory's lock.
 func (d *data) removeLeftovers() {
 	temporary := regexp.MustCompile(`^(resync|empty)-\d+$`)
@@ -93,11 +107,8 @@ func (d *data) openMemory() error {
 		return fmt.Errorf("temporary directory: %w", err)
 	}
 	d.cfg.Dir = dir
-	logs := raft.NewInmemStore()
-	d.logs, d.stable = logs, logs
-	d.retrying = d.newRetryingStore(d.stop)
-	d.snaps = &disk.Snapshots{SnapshotStore: raft.NewInmemSnapshotStore()}
-	if d.db, err = state.Open(dir, state.Options{BootID: d.cfg.bootID}); err != nil {
+	d.openMemoryLog()
+	if d.db, err = state.Open(dir, state.Options{}); err != nil {
 		return errors.Join(err, removeMemory(dir))
 	}
 	d.setID(raft.ServerID(newServerID()))

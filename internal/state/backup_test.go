@@ -196,7 +196,7 @@ func TestRestoreInABatch(t *testing.T) {
 	add(restoring("s", data[:len(data)-1], 200)...) // refused
 	add(Command{ID: [16]byte{2}, Ops: []Op{put(t, service("after", "http://a"))}})
 	for name, size := range map[string]int{"at once": len(entries), "by threes": 3, "one by one": 1} {
-		db, err := Open(t.TempDir(), Options{BootID: "boot"})
+		db, err := Open(t.TempDir(), Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -21,11 +21,6 @@ const closeTimeout = 5 * time.Second
 
 // Options are the rarely needed settings of [Open].
 type Options struct {
-	// BootID identifies the current boot of this machine, so that Open can tell a process crash from a machine crash,
-	// which may lose unsynced writes. It defaults to the kernel's boot ID. If that is unavailable, Open discards
-	// state.db after every unclean shutdown.
-	BootID string
-
 	window int    // overrides dedupeWindow in tests
 	bounds bounds // overrides the history limits in tests
 }
@@ -39,8 +34,7 @@ type DB struct {
 
 	applying sync.Mutex // serializes Apply, Restore and Close
 	handle   *handle    // replacing the handle requires both applying and mu
-	// pendingBootID is the boot ID that still has to be written to [dirtyFile], because the disk was full during Open.
-	pendingBootID string
+	unmarked bool       // [dirtyFile] has yet to be written, because the disk was full during Open
 
 	mu     sync.Mutex // never held across a blocking call
 	meta   meta
@@ -64,7 +58,7 @@ type handle struct {
 }
 
 // Open opens or creates the state in dir, which is created with mode 0700 if needed. If state.db is damaged, or was
-// open when the machine went down, it is deleted: [DB.Rebuilt] reports this, and the caller must rebuild the state
+// not closed by its last process, it is deleted: [DB.Rebuilt] reports this, and the caller must rebuild the state
 // from a snapshot and the log. A state.db written by a newer version is an error and is left untouched. On a full
 // disk, a valid state.db is opened for reading, and writes resume once there is space.
 //
@@ -72,9 +66,6 @@ type handle struct {
 func Open(dir string, opts Options) (*DB, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("state directory: %w", err)
-	}
-	if opts.BootID == "" {
-		opts.BootID = kernelBootID()
 	}
 	db := &DB{
 		dir:    dir,
@@ -84,21 +75,19 @@ func Open(dir string, opts Options) (*DB, error) {
 	if err := os.Remove(db.newPath()); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("unfinished state: %w", err)
 	}
-	reason, err := uncleanReason(dir, opts.BootID)
-	if err != nil {
-		return nil, err
-	}
-	if reason != "" {
-		if err := db.discard(reason); err != nil {
+	switch _, err := os.Stat(filepath.Join(dir, dirtyFile)); {
+	case errors.Is(err, os.ErrNotExist):
+		db.unmarked = true
+	case err != nil:
+		return nil, fmt.Errorf("state directory: %w", err)
+	default:
+		if err := db.discard("the process ended without closing state.db"); err != nil {
 			return nil, err
 		}
 	}
-	marked := markDirty(dir, opts.BootID)
+	marked := db.mark()
 	if marked != nil && !NoSpace(marked) {
 		return nil, marked
-	}
-	if marked != nil {
-		db.pendingBootID = opts.BootID
 	}
 	if err := db.openFile(marked); err != nil {
 		return nil, err
@@ -120,6 +109,12 @@ func (db *DB) Applied() uint64 { return db.current().index }
 
 // AppliedTerm is the term of the last applied entry.
 func (db *DB) AppliedTerm() uint64 { return db.current().term }
+
+// AppliedEntry returns [DB.Applied] and [DB.AppliedTerm] atomically.
+func (db *DB) AppliedEntry() (index, term uint64) {
+	m := db.current()
+	return m.index, m.term
+}
 
 // ClusterID is the id of the cluster, or "" before the first command.
 func (db *DB) ClusterID() string { return db.current().clusterID }

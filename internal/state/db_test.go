@@ -29,42 +29,36 @@ func TestReopen(t *testing.T) {
 	}
 }
 
-// TestUncleanEnd opens what a crash left: the files as they are while the state is open.
+// TestUncleanEnd opens what a crash or a faulty disk has left.
 func TestUncleanEnd(t *testing.T) {
 	tests := map[string]struct {
-		boot    string
+		dirty   bool
 		change  func(t *testing.T, dir string)
 		rebuilt string
 	}{
-		"same boot":  {boot: "boot"},
-		"other boot": {boot: "other", rebuilt: "the machine went down"},
-		"other boot, but closed": {boot: "other", change: func(t *testing.T, dir string) {
-			if err := os.Remove(filepath.Join(dir, dirtyFile)); err != nil {
-				t.Fatal(err)
-			}
-		}},
-		"unknown boot": {boot: unknownBoot, rebuilt: "the machine went down"},
-		"cut off": {boot: "boot", rebuilt: "damaged", change: func(t *testing.T, dir string) {
+		"not closed": {dirty: true, rebuilt: "without closing"},
+		"closed":     {},
+		"cut off": {rebuilt: "damaged", change: func(t *testing.T, dir string) {
 			if err := os.Truncate(filepath.Join(dir, FileName), 9000); err != nil {
 				t.Fatal(err)
 			}
 		}},
-		"empty file": {boot: "boot", change: func(t *testing.T, dir string) {
+		"empty file": {change: func(t *testing.T, dir string) {
 			if err := os.Truncate(filepath.Join(dir, FileName), 0); err != nil {
 				t.Fatal(err)
 			}
 		}},
 		"a value is damaged": {
-			boot: "boot", rebuilt: "service default/a: checksum", change: func(t *testing.T, dir string) {
+			rebuilt: "service default/a: checksum", change: func(t *testing.T, dir string) {
 				flip(t, filepath.Join(dir, FileName), "http://a")
 			},
 		},
-		"not a database": {boot: "boot", rebuilt: "damaged", change: func(t *testing.T, dir string) {
+		"not a database": {rebuilt: "damaged", change: func(t *testing.T, dir string) {
 			if err := os.WriteFile(filepath.Join(dir, FileName), bytes.Repeat([]byte("x"), 1<<16), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}},
-		"an unfinished restore": {boot: "boot", change: func(t *testing.T, dir string) {
+		"an unfinished restore": {change: func(t *testing.T, dir string) {
 			if err := os.WriteFile(filepath.Join(dir, FileName+".new"), []byte("x"), 0o600); err != nil {
 				t.Fatal(err)
 			}
@@ -75,7 +69,11 @@ func TestUncleanEnd(t *testing.T) {
 			s := open(t)
 			s.must(put(t, service("a", "http://a")))
 			dir := t.TempDir()
-			for _, file := range []string{FileName, dirtyFile} {
+			files := []string{FileName}
+			if tt.dirty {
+				files = append(files, dirtyFile)
+			}
+			for _, file := range files {
 				data, err := os.ReadFile(filepath.Join(s.dir, file))
 				if err != nil {
 					t.Fatal(err)
@@ -87,7 +85,7 @@ func TestUncleanEnd(t *testing.T) {
 			if tt.change != nil {
 				tt.change(t, dir)
 			}
-			db, err := Open(dir, Options{BootID: tt.boot})
+			db, err := Open(dir, Options{})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -145,7 +143,7 @@ func TestNewerFile(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open(s.dir, Options{BootID: "boot"}); err == nil || !strings.Contains(err.Error(), "newer version") {
+	if _, err := Open(s.dir, Options{}); err == nil || !strings.Contains(err.Error(), "newer version") {
 		t.Errorf("got %v", err)
 	}
 	if _, err := os.Stat(filepath.Join(s.dir, FileName)); err != nil {

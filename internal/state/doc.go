@@ -10,9 +10,8 @@
 // # Files
 //
 // A directory belongs to one open [DB]. It holds state.db, which is written without fsync: the Raft log makes writes
-// durable, and state.db can always be rebuilt from it. While the state is open, the file named dirty holds the
-// kernel's boot ID. After a process crash the page cache is intact and state.db is kept. After a machine crash (a
-// different boot ID) it is deleted and rebuilt.
+// durable, and state.db can always be rebuilt from it. The file named dirty exists while the state is open. If
+// [Open] finds it, state.db is deleted and must be rebuilt.
 //
 // # Commands
 //

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"strings"
 	"time"
 
 	bolt "go.etcd.io/bbolt"
@@ -16,20 +15,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state/boltfile"
 )
 
-// dirtyFile names a marker file that holds the kernel's boot ID. Open writes it and Close removes it, so finding it at
-// startup indicates an unclean shutdown.
+// dirtyFile names a marker file. Open writes it and Close removes it, so finding it at startup indicates an unclean
+// shutdown. Any page of state.db may then be outdated, even without a reboot: a network volume that is detached loses
+// unsynced writes too. Checksums cannot reveal that, because an outdated page was once valid.
 const dirtyFile = "dirty"
 
-// FileNames returns the names of all files that a state keeps in its directory.
-func FileNames() []string { return []string{FileName, FileName + ".new", dirtyFile} }
+// FileNames returns the names of the files in which a state keeps its data.
+func FileNames() []string { return []string{FileName, FileName + ".new"} }
 
-// unknownBoot is written to dirtyFile if the boot ID is unavailable. When Open finds this value, it cannot rule out a
-// machine crash, so it discards state.db.
-const unknownBoot = "unknown"
-
-// boltOptions returns the options for state.db. Writes skip fsync: Open detects a machine crash by the changed boot ID,
-// and the state is then rebuilt from the Raft log. The initial mmap is large because bbolt must wait for all readers
-// before it can remap a growing file.
+// boltOptions returns the options for state.db. Writes skip fsync, because the state is rebuilt from the Raft log after
+// a crash. The initial mmap is large because bbolt must wait for all readers before it can remap a growing file.
 func boltOptions() *bolt.Options {
 	opts := &bolt.Options{
 		Timeout:        time.Second,
@@ -86,15 +81,15 @@ func (db *DB) openFile(markErr error) error {
 	return nil
 }
 
-// mark writes [dirtyFile] if a full disk kept Open from writing it.
+// mark durably writes [dirtyFile], unless it exists. That must precede any write to state.db.
 func (db *DB) mark() error {
-	if db.pendingBootID == "" {
+	if !db.unmarked {
 		return nil
 	}
-	if err := markDirty(db.dir, db.pendingBootID); err != nil {
-		return err
+	if err := atomicfile.Write(filepath.Join(db.dir, dirtyFile), []byte("state.db is open\n"), true); err != nil {
+		return fmt.Errorf("state directory: %w", err)
 	}
-	db.pendingBootID = ""
+	db.unmarked = false
 	return nil
 }
 
@@ -174,41 +169,10 @@ func verify(tx *bolt.Tx) (meta, error) {
 	return m, nil
 }
 
-// uncleanReason returns why the state in dir cannot be trusted, or "".
-func uncleanReason(dir, bootID string) (string, error) {
-	before, err := os.ReadFile(filepath.Join(dir, dirtyFile))
-	switch {
-	case errors.Is(err, os.ErrNotExist):
-		return "", nil
-	case err != nil:
-		return "", fmt.Errorf("state directory: %w", err)
-	case string(before) == bootID && bootID != unknownBoot:
-		return "", nil // only the process crashed, so its writes survive in the page cache
-	}
-	return "the machine went down while state.db was open", nil
-}
-
-// markDirty durably writes the boot ID to the dirty file. It must precede any write to state.db.
-func markDirty(dir, bootID string) error {
-	if err := atomicfile.Write(filepath.Join(dir, dirtyFile), []byte(bootID), true); err != nil {
-		return fmt.Errorf("state directory: %w", err)
-	}
-	return nil
-}
-
 // markClean removes the dirty file. The state must have been synced.
 func markClean(dir string) error {
 	if err := os.Remove(filepath.Join(dir, dirtyFile)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("close state: %w", err)
 	}
 	return nil
-}
-
-// kernelBootID returns an ID that changes with every boot, or unknownBoot if the kernel provides none.
-func kernelBootID() string {
-	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	if err != nil || len(strings.TrimSpace(string(id))) == 0 {
-		return unknownBoot
-	}
-	return strings.TrimSpace(string(id))
 }

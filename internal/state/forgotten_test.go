@@ -11,7 +11,7 @@ import (
 // A command that is tried again when its id is forgotten is refused, and overwrites nothing.
 func TestForgottenCommand(t *testing.T) {
 	t.Parallel()
-	db, err := Open(t.TempDir(), Options{BootID: "boot", window: 8})
+	db, err := Open(t.TempDir(), Options{window: 8})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -32,7 +32,7 @@ func TestFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	plug := full(t, dir)
-	db, err := Open(dir, Options{BootID: "boot"})
+	db, err := Open(dir, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func TestFullDiskFresh(t *testing.T) {
 				}
 			}
 			full(t, dir)
-			if _, err := Open(dir, Options{BootID: "boot"}); !errors.Is(err, syscall.ENOSPC) {
+			if _, err := Open(dir, Options{}); !errors.Is(err, syscall.ENOSPC) {
 				t.Errorf("got %v", err)
 			}
 		})

@@ -58,7 +58,7 @@ func FuzzEntry(f *testing.F) {
 	}
 	f.Add([]byte{2, 3})
 	f.Add([]byte{})
-	db, err := Open(f.TempDir(), Options{BootID: "boot"})
+	db, err := Open(f.TempDir(), Options{})
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -24,7 +24,7 @@ var testTime = time.Date(2026, 11, 22, 10, 0, 0, 123456789, time.UTC)
 func open(t testing.TB) *store {
 	t.Helper()
 	dir := t.TempDir()
-	db, err := Open(dir, Options{BootID: "boot"})
+	db, err := Open(dir, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +44,7 @@ func (s *store) reopen() {
 	if err := s.Close(); err != nil {
 		s.Fatal(err)
 	}
-	db, err := Open(s.dir, Options{BootID: "boot"})
+	db, err := Open(s.dir, Options{})
 	if err != nil {
 		s.Fatal(err)
 	}

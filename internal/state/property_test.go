@@ -19,7 +19,7 @@ import (
 
 // backupOf is a backup of the state that a log makes.
 func backupOf(t *testing.T, entries []Entry) []byte {
-	db, err := Open(t.TempDir(), Options{BootID: "boot", window: smallWindow, bounds: smallBounds})
+	db, err := Open(t.TempDir(), Options{window: smallWindow, bounds: smallBounds})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -160,7 +160,7 @@ func (db *DB) remembers(t *testing.T, data []byte) bool {
 // run applies a log; step may replace the DB and says how many entries come next. It also brings
 // entries again that were applied, as raft does after a restart.
 func run(t *testing.T, log []Entry, step func(*DB, []Entry) (int, *DB)) map[string]string {
-	db, err := Open(t.TempDir(), Options{BootID: "boot", window: smallWindow, bounds: smallBounds})
+	db, err := Open(t.TempDir(), Options{window: smallWindow, bounds: smallBounds})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,7 +190,7 @@ func reopened(t *testing.T, db *DB) *DB {
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
-	db, err := Open(db.dir, Options{BootID: "boot", window: smallWindow, bounds: smallBounds})
+	db, err := Open(db.dir, Options{window: smallWindow, bounds: smallBounds})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -209,7 +209,7 @@ func copied(t *testing.T, db *DB) *DB {
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
-	db, err := Open(t.TempDir(), Options{BootID: "boot", window: smallWindow, bounds: smallBounds})
+	db, err := Open(t.TempDir(), Options{window: smallWindow, bounds: smallBounds})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -127,7 +127,7 @@ func (p *pair) reopen() {
 			p.t.Fatal(err)
 		}
 	}
-	db, err := Open(p.dir, Options{BootID: "boot"})
+	db, err := Open(p.dir, Options{})
 	if err != nil {
 		p.t.Fatal(err)
 	}

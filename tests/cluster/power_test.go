@@ -86,16 +86,9 @@ func (n *node) dropUnsynced() error {
 	return nil
 }
 
-// cutPower kills a node, drops all that it has not synced, and makes its files look like those of an earlier boot.
+// cutPower kills a node, and drops all that it has not synced.
 func (n *node) cutPower() error {
-	if err := errors.Join(n.kill(), n.dropUnsynced()); err != nil {
-		return err
-	}
-	dirty := filepath.Join(n.DataDir, "dirty")
-	if _, err := os.Stat(dirty); err != nil {
-		return err
-	}
-	return os.WriteFile(dirty, []byte("an earlier boot"), 0o600)
+	return errors.Join(n.kill(), n.dropUnsynced())
 }
 
 // addEdge makes the place for an edge that joins the nodes so far.
