@@ -19,7 +19,7 @@ func TestClaimNames(t *testing.T) {
 	roles := func(all ...string) map[string]any { return map[string]any{"roles": all} }
 	claims := map[string]any{
 		"exp": time.Now().Add(time.Hour).Unix(), "sub": "ada", "role": []string{"staff", "suspended"},
-		"teams": []int{7, 8}, "title": "not suspended",
+		"teams": []int{7, 8}, "title": "not suspended", "scope": "read write",
 		"realm_access":              roles("admin", "user"),
 		"resource_access":           map[string]any{"shop": roles("seller"), "my.shop/web": roles("buyer")},
 		"https://shop.test/roles":   []string{"own"},
@@ -103,6 +103,8 @@ func TestClaimNames(t *testing.T) {
 		"{http.auth.user.role} != 'staff'":                                403,
 		"!({http.auth.user.role} == 'staff')":                             403,
 		"{http.auth.user.role} == 'banned'":                               200,
+		"{http.auth.user.scope} == 'read'":                                200,
+		"'read' in {http.auth.user.scope}":                                403,
 		"{http.auth.user.title} == 'suspended'":                           200,
 		"!{http.auth.user.role}.startsWith('staff')":                      200,
 	} {

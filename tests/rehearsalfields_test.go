@@ -151,6 +151,7 @@ var fieldEdits = map[string]fieldEdit{
 	"oidc.secret":     {aLogin, "b", "", notDecided},
 	"oidc.scopes":     {aLogin, "groups", "", notDecided},
 	"oidc.params":     {aLogin, "{prompt: consent}", "", notDecided},
+	"oidc.hints":      {aLogin, "max_age", "", notDecided},
 	"oidc.claims":     {aLogin, "{sub: other}", "", notDecided},
 	"oidc.headers":    {aLogin, "{X-User: sub}", "", notDecided},
 	"oidc.callback":   {aLogin, "/r/in", "", notDecided},

@@ -390,6 +390,8 @@ declare namespace DGate {
 			scopes?: string | string[];
 			/** Additional parameters of the authorization request, such as `prompt: consent`. A session that does not meet `max_age` or `acr_values` needs a new login. */
 			params?: Record<string, string>;
+			/** Which of `max_age` and `acr_values` to send without enforcing them, for a provider whose ID token does not confirm them. Users can then avoid them. Default: none. */
+			hints?: string | string[];
 			/** Required claims, by name. A value is a string, a number, a boolean, or a list of which one must match. It must equal the whole claim, or an element if the claim is a list. For `scope` and `scp`, all its space-separated words must be granted. Dots select nested claims, as in `realm_access.roles`. */
 			claims?: Record<string, unknown>;
 			/** Keep the claim `email` although `email_verified` is false. Anybody may have entered such an address. Default: false. */

@@ -117,6 +117,11 @@ func TestUpgradeWarnings(t *testing.T) {
 		"pattern under strictPaths": {
 			state.LevelDeny, []resource.Object{strict, pattern}, "gets 400. This may affect route default/all",
 		},
+		"enforced login parameter": {
+			state.LevelDeny,
+			[]resource.Object{routeWith("all", "/*", `[{"oidc":{"params":{"acr_values":"otp"}}}]`)},
+			"acr_values. This may affect route default/all",
+		},
 		"pattern without it": {state.LevelDeny, []resource.Object{pattern}, ""},
 		"after the change":   {state.LevelTokens, []resource.Object{pdf}, ""},
 	} {

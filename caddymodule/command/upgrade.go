@@ -1,10 +1,11 @@
 package command
 
 import (
-	"encoding/json"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/tidwall/gjson"
 
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -109,6 +110,9 @@ var behaviorChanges = []behaviorChange{
 	) bool {
 		return r.service != nil && slices.ContainsFunc(r.service.RetryOn, func(status int) bool { return status < 500 })
 	}},
+	{state.LevelFindings, "oidc rejects logins that do not confirm max_age and acr_values", func(r storedRoute) bool {
+		return r.hasOption("oidc", "params.max_age") || r.hasOption("oidc", "params.acr_values")
+	}},
 	{state.LevelFindings, "literalPaths forwards the segments . and .. as sent", func(r storedRoute) bool {
 		return r.service != nil && r.service.LiteralPaths
 	}},
@@ -165,10 +169,10 @@ func (r storedRoute) count(matches func(storedStep) bool) (n int) {
 	return n
 }
 
+// hasOption reports whether a step of a policy sets an option. Dots in the name select nested members.
 func (r storedRoute) hasOption(policy, name string) bool {
 	return slices.ContainsFunc(r.steps, func(s storedStep) bool {
-		var options map[string]json.RawMessage
-		return s.Policy == policy && json.Unmarshal(s.Options, &options) == nil && options[name] != nil
+		return s.Policy == policy && gjson.GetBytes(s.Options, name).Exists()
 	})
 }
 

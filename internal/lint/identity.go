@@ -12,3 +12,9 @@ var (
 			"never gets the step's value.",
 		"Remove the header from one of them, or verify the user with the policy `authenticate`.")
 )
+
+// UnusedAuthenticate needs the compiled modules of a route: see internal/gateway/check.
+var UnusedAuthenticate = define("unused-authenticate",
+	"A module exports `authenticate`, but its route has no guard. Unlike other hooks, this one runs only in the "+
+		"policy `authenticate`.",
+	"Add `authenticate: { module: NAME }` to `use`. If the route needs no login, set `public: true`.")

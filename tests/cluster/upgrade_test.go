@@ -161,6 +161,12 @@ var leveledFeatures = []feature{
 		`{"use": [{"jwt": {"secret": "k", "trust_unverified_email": true}}]}`,
 		`"trust_unverified_email":`,
 	},
+	{
+		state.LevelFindings,
+		"/api/v1/namespace/hinting",
+		`{"use": [{"oidc": {"issuer": "https://127.0.0.1:1", "client_id": "a", "secret": "k", "hints": "max_age"}}]}`,
+		`"hints":`,
+	},
 	{state.LevelRoutes, "/api/v1/namespace/problems", `{"errors": "json"}`, `"errors":"json"`},
 	{
 		state.LevelRoutes,

@@ -34,8 +34,15 @@ const (
 		const user = ctx.request().headers.get("X-Session");
 		if (!user) return new Response("log in", { status: 401 });
 		ctx.request().headers.set("X-User", user);
+	};
+	export const authenticate = (ctx) => {
+		const { headers } = ctx.request();
+		if (headers.get("X-Forwarded-For").startsWith("10.")) headers.set("X-Role", "staff");
+		if (headers.has("X-Session")) return { sub: headers.get("X-Session") };
 	};`
 )
+
+var customLogin = object{"authenticate": object{"module": "login", "headers": object{"X-Subject": "sub"}}}
 
 // loginSteps are ways to tell the application about a client.
 var loginSteps = map[string]object{
@@ -46,6 +53,9 @@ var loginSteps = map[string]object{
 	"forward_auth": {"caddy": forwardAuth, "guard": true},
 	"header":       {"caddy": "request_header X-User {header.X-Session}"},
 	"role":         {"caddy": "request_header X-Role staff"},
+	"authenticate": customLogin,
+	"or a guest":   {"auth": object{"optional": true, "any": []object{customLogin}}},
+	"or a key":     {"auth": object{"any": []object{customLogin, {"key-auth": object{}}}}},
 	"token": {"auth": object{
 		"optional": true, "any": []object{{"jwt": object{"secret": "tokens", "headers": object{"X-Subject": "sub"}}}},
 	}},

@@ -28,7 +28,8 @@ const (
 	orderedFunc     = "ph_ordered" // the same for < and >, where an unset placeholder is ''
 	stringFunc      = "ph_string"  // for comparisons with a string, which the number in {port} never equals
 	listFunc        = "ph_list"    // for the right side of in
-	typedListFunc   = "ph_typed_list"
+	itemsFunc       = "ph_items"   // see [Condition.AnyItem]
+	typedItemsFunc  = "ph_typed_items"
 )
 
 var requestType = sync.OnceValue(func() *cel.Type { return cel.OpaqueType("http.Request") })
@@ -87,9 +88,12 @@ func newEnvironment(ctx caddy.Context) (*cel.Env, error) {
 	) ref.Val {
 		return types.NewStringList(types.DefaultTypeAdapter, in.list(string(key.(types.String))))
 	}))
-	all = append(all, function(typedListFunc, cel.StringType, cel.DynType, func(in input, key ref.Val) ref.Val {
+	all = append(all, function(itemsFunc, cel.StringType, cel.DynType, func(in input, key ref.Val) ref.Val {
+		return types.NewStringList(types.DefaultTypeAdapter, in.items(string(key.(types.String))))
+	}))
+	all = append(all, function(typedItemsFunc, cel.StringType, cel.DynType, func(in input, key ref.Val) ref.Val {
 		var items []ref.Val
-		for _, item := range in.list(string(key.(types.String))) {
+		for _, item := range in.items(string(key.(types.String))) {
 			items = append(items, typed(item))
 		}
 		return types.NewRefValList(types.DefaultTypeAdapter, items)

@@ -1,10 +1,13 @@
 package condition
 
 import (
+	"strings"
+
 	"cel.dev/cel-go/common/ast"
 	celops "cel.dev/cel-go/common/operators"
 	"cel.dev/cel-go/common/types"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
@@ -19,7 +22,17 @@ func (c *Condition) AnyItem() *Condition {
 }
 
 // itemReaders has the function that lists the items of a claim, for each function that reads it as one value.
-var itemReaders = map[string]string{placeholderFunc: listFunc, stringFunc: listFunc, typedFunc: typedListFunc}
+var itemReaders = map[string]string{placeholderFunc: itemsFunc, stringFunc: itemsFunc, typedFunc: typedItemsFunc}
+
+// items is like list, but does not split a claim that is a string. A rule for read-only tokens, `scope == 'read'`, must
+// not apply to the scope "read write".
+func (in input) items(key string) []string {
+	claim := request.StateOf(in.r).State.Identity.Claims.Lookup(strings.TrimPrefix(key, policyinfo.UserPrefix))
+	if text, ok := claim.(string); ok && in.placeholder(key) == text {
+		return nil
+	}
+	return in.list(key)
+}
 
 // itemRewriter edits a syntax tree for [Condition.AnyItem].
 type itemRewriter struct {
@@ -93,9 +106,8 @@ func (w *itemRewriter) copy(e ast.Expr) ast.Expr {
 func claimIn(comparison ast.CallExpr) ast.Expr {
 	for _, operand := range append([]ast.Expr{comparison.Target()}, comparison.Args()...) {
 		if reader := operand.AsCall(); itemReaders[reader.FunctionName()] != "" && len(reader.Args()) == 2 {
-			if name, _ := reader.Args()[1].AsLiteral().(types.String); policyinfo.PartsOf(
-				string(name),
-			) == policyinfo.User {
+			name, _ := reader.Args()[1].AsLiteral().(types.String)
+			if policyinfo.PartsOf(string(name)) == policyinfo.User {
 				return operand
 			}
 		}

@@ -108,10 +108,14 @@ func (a *authenticate) verify(
 	s := request.StateOf(r)
 	// Namespaces share this handler, so the script belongs to the route.
 	script := s.Chain.Source.Authenticators[int(s.Index)][a.position]
+	sent := r.Header.Clone()
 	verdict, err := script.Authenticate(w, r, s.Chain.Match.HookInfo(request.ClientIP(r), &s.Trace))
 	if err != nil || verdict.Responded { // the request ends here, so no other method is tried
 		return func(http.ResponseWriter, *http.Request) error { return err }, nil
 	}
+	// A cache must know what the hook tells the upstream besides its claims, such as the tenant that a user has
+	// selected. These headers also stay if another method of auth admits the request.
+	s.AddIdentity(r.Header, changedHeaders(sent, r.Header))
 	if verdict.Rejection != nil {
 		return nil, fmt.Errorf("module %s: %w", a.Module, verdict.Rejection)
 	}
@@ -129,6 +133,16 @@ func (a *authenticate) verify(
 		setClaimHeaders(r, claims, a.Headers)
 		return next.ServeHTTP(w, r)
 	}, nil
+}
+
+// changedHeaders returns the names of the headers that have new values, except those that only serve logging.
+func changedHeaders(before, after http.Header) (names []string) {
+	for name, values := range after {
+		if !slices.Equal(values, before[name]) && !request.IsInformative(name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 func (*authenticate) presented(_ *http.Request, failure error) bool {

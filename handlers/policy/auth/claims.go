@@ -56,10 +56,11 @@ func setClaimHeaders(r *http.Request, claims identity.Claims, headers map[string
 	}
 }
 
-// withoutUnverifiedEmail removes an address that the issuer has not verified, because it may be somebody else's. Some
-// issuers send email_verified as a string. Those that omit it are trusted.
+// withoutUnverifiedEmail returns the claims without email if email_verified is false, because a user can sign up with
+// another person's address. The string "false" and the number 0 count as false. If email_verified is missing, as it is
+// with many issuers, email is kept.
 func withoutUnverifiedEmail(claims identity.Claims) identity.Claims {
-	if strings.EqualFold(claims.Text("email_verified"), "false") {
+	if verified := claims.Text("email_verified"); strings.EqualFold(verified, "false") || verified == "0" {
 		claims = maps.Clone(claims)
 		delete(claims, "email")
 	}

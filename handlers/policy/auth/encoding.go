@@ -72,11 +72,11 @@ func (o *OIDC) UnmarshalJSON(data []byte) error {
 // is empty.
 func featureLevel(data []byte, nonStringClaims map[string]json.RawMessage) int {
 	var given struct {
-		Tenants, CA json.RawMessage
-		TrustEmail  json.RawMessage `json:"trust_unverified_email"`
+		Tenants, CA, Hints json.RawMessage
+		TrustEmail         json.RawMessage `json:"trust_unverified_email"`
 	}
 	_ = json.Unmarshal(data, &given) // the caller reports invalid JSON
-	if given.TrustEmail != nil {
+	if given.TrustEmail != nil || given.Hints != nil {
 		return state.LevelFindings
 	}
 	if len(nonStringClaims) > 0 || given.Tenants != nil || given.CA != nil {

@@ -41,7 +41,7 @@ func (o *OIDC) Findings(where policy.LintContext) lint.Findings {
 			Claims: o.Claims, ClaimValues: decodeClaims(o.ClaimValues), Place: placeOf(o.env, where),
 		}),
 		ClientID: o.ClientID, LoggedOut: o.LoggedOut, Params: o.Params,
-		MalformedMaxAge: o.Params["max_age"] != "" && assuranceOf(o.Params).MaxAge == nil,
+		MalformedMaxAge: o.Params[paramMaxAge] != "" && assuranceOf(o.Params, nil).MaxAge == nil,
 		WantsLogout:     o.Logout != "" || o.LoggedOut != "",
 		Callback:        cmp.Or(o.Callback, defaultCallback), Logout: cmp.Or(o.Logout, defaultLogout),
 	}.Findings()

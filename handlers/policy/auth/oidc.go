@@ -59,6 +59,10 @@ type OIDC struct {
 	// `max_age` or `acr_values` needs a new login.
 	Params map[string]string `json:"params,omitempty"`
 
+	// Which of `max_age` and `acr_values` to send without enforcing them, for a provider whose ID token does not
+	// confirm them. Users can then avoid them. Default: none.
+	Hints policy.StringList `json:"hints,omitempty"`
+
 	// Required claims, by name. A value is a string, a number, a boolean, or a list of which one must match. It must
 	// equal the whole claim, or an element if the claim is a list. For `scope` and `scp`, all its space-separated words
 	// must be granted. Dots select nested claims, as in `realm_access.roles`.
@@ -151,7 +155,12 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 			return fmt.Errorf("params: %s is reserved for this policy", name)
 		}
 	}
-	o.demands = assuranceOf(o.Params)
+	for _, name := range o.Hints {
+		if name != paramMaxAge && name != paramACRValues {
+			return fmt.Errorf("hints: %q must be max_age or acr_values; no other parameter is enforced", name)
+		}
+	}
+	o.demands = assuranceOf(o.Params, o.Hints)
 	if len(o.Scopes) == 0 {
 		o.Scopes = policy.StringList{"profile", "email"}
 	}
@@ -276,7 +285,7 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 		return caddyhttp.Error(http.StatusServiceUnavailable, err)
 	}
 	if claims == nil {
-		return c.beginLogin(w, r, errors.New("nobody is logged in"))
+		return c.beginLogin(w, r, errors.New("the request has no valid session"))
 	}
 	if err := o.demands.check(claims); err != nil { // routes that demand less share the session
 		return c.beginLogin(w, r, err)
@@ -315,6 +324,7 @@ func (o *OIDC) AdjustTraits(t *policy.Traits) {
 //	    client_secret <secret>
 //	    scopes        <names...>
 //	    param         <name> <value>
+//	    hints         <names...>
 //	    claim         <name> <values...>
 //	    header        <name> <claim>
 //	    callback      <path>
@@ -334,6 +344,7 @@ func (o *OIDC) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		"client_secret": options.String(d, &o.ClientSecret),
 		"scopes":        options.Strings(d, &o.Scopes),
 		"param":         options.Pair(d, &o.Params),
+		"hints":         options.Strings(d, &o.Hints),
 		"claim":         claimOption(d, &o.Claims, &o.ClaimValues),
 		"header":        options.Pair(d, &o.Headers),
 		"callback":      options.String(d, &o.Callback),

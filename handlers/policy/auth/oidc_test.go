@@ -158,7 +158,7 @@ func TestOIDC(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.Jar.SetCookies(at, []*http.Cookie{{Name: "theme", Value: "dark"}})
-	b.want(data, s.URL, 401, "nobody is logged in")
+	b.want(data, s.URL, 401, "the request has no valid session")
 
 	// Two tabs, the first of which is done last. A path that looks like another host stays here.
 	first, second := b.back(s.URL+"//evil.test/?a=b"), b.back(s.URL+"/2")

@@ -19,14 +19,29 @@ type assurance struct {
 	ACR    []string `json:",omitempty"` // one must match
 }
 
-// assuranceOf reads the parameters max_age and acr_values. A malformed max_age gets a warning instead of an error,
-// because stored steps can have one.
-func assuranceOf(params map[string]string) assurance {
-	a := assurance{ACR: strings.Fields(params["acr_values"])}
-	if seconds, err := strconv.ParseUint(params["max_age"], 10, 64); err == nil {
+// The authorization parameters that are enforced.
+const (
+	paramMaxAge    = "max_age"
+	paramACRValues = "acr_values"
+)
+
+// assuranceOf reads the parameters max_age and acr_values, unless hints lists them. A malformed max_age gets a warning
+// instead of an error, because stored steps can have one.
+func assuranceOf(params map[string]string, hints []string) (a assurance) {
+	if !slices.Contains(hints, paramACRValues) {
+		a.ACR = slices.DeleteFunc(strings.Fields(params[paramACRValues]), selectsLoginPage)
+	}
+	seconds, err := strconv.ParseUint(params[paramMaxAge], 10, 64)
+	if err == nil && !slices.Contains(hints, paramMaxAge) {
 		a.MaxAge = &seconds
 	}
 	return a
+}
+
+// selectsLoginPage reports whether an entry of acr_values is one that IdentityServer defines to choose a login page,
+// and not a strength. These must work without the option hints, which a cluster accepts only after its upgrade.
+func selectsLoginPage(value string) bool {
+	return strings.HasPrefix(value, "idp:") || strings.HasPrefix(value, "tenant:")
 }
 
 // check says why the login with these claims is not good enough, or returns nil.

@@ -28,6 +28,8 @@ func TestLoginAssurance(t *testing.T) {
 		{`"acr_values": "otp key"`, claims{"acr": "key"}, ""},
 		{`"acr_values": "otp key"`, claims{"acr": "password"}, "not in params.acr_values"},
 		{`"acr_values": "otp"`, nil, "not in params.acr_values"},
+		{`"acr_values": "idp:staff tenant:acme"`, nil, ""},
+		{`"acr_values": "idp:staff otp"`, nil, "not in params.acr_values"},
 	} {
 		t.Run(tt.params, func(t *testing.T) {
 			id := openid.New(t)
@@ -51,6 +53,23 @@ func TestLoginAssurance(t *testing.T) {
 	}
 }
 
+func TestLoginHints(t *testing.T) {
+	for _, tt := range []struct {
+		hints   string
+		status  int
+		problem string
+	}{
+		{`["max_age", "acr_values"]`, 303, ""},
+		{`"max_age"`, 403, "params.acr_values"},
+		{`"acr_values"`, 403, "params.max_age"},
+	} {
+		id, b := openid.New(t), newBrowser(t)
+		s := newShop(t, id.URL, `, "params": {"max_age": "60", "acr_values": "otp"}, "hints": `+tt.hints)
+		b.want(html, s.URL, 303, "acr_values=otp")
+		b.want(html, b.back(s.URL), tt.status, tt.problem)
+	}
+}
+
 func TestCallbackWithoutIssuer(t *testing.T) {
 	for legacy, status := range map[bool]int{false: 502, true: 303} {
 		id, b := openid.New(t), newBrowser(t)
@@ -64,7 +83,14 @@ func TestUnverifiedEmail(t *testing.T) {
 		verified any
 		trust    bool
 		want     int
-	}{{true, false, 200}, {nil, false, 200}, {false, false, 403}, {"false", false, 403}, {false, true, 200}} {
+	}{
+		{true, false, 200},
+		{nil, false, 200},
+		{false, false, 403},
+		{"false", false, 403},
+		{0, false, 403},
+		{false, true, 200},
+	} {
 		id, b := openid.New(t), newBrowser(t)
 		id.Claims = map[string]any{"email_verified": tt.verified}
 		trust := fmt.Sprintf(`, "trust_unverified_email": %t`, tt.trust)

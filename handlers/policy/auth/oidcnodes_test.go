@@ -40,7 +40,7 @@ func TestOIDCNodes(t *testing.T) {
 	}
 	b.want(html, one.URL+"/oauth2/logout", 303, id.URL+"/end?a=b&client_id=shop&id_token_hint=")
 	nodes.to = hosts(two.URL)
-	b.want(data, one.URL, 401, "nobody is logged in")
+	b.want(data, one.URL, 401, "the request has no valid session")
 }
 
 // Routes with other options have the same sessions. The token that renews one works once.

@@ -30,8 +30,7 @@ type user struct {
 	identity    uint64
 	certificate uint64 // the site may pass it to the upstream in any way
 	// shared is true if the other fields may be equal for different users. Such a slot has only public responses, so
-	// its
-	// requests do not get the pages of anonymous clients either.
+	// its requests do not get the pages of anonymous clients either.
 	shared bool
 }
 

@@ -78,10 +78,8 @@ func (c classes) denialOf(p *router.Route, program programOf) (d denial) {
 func (c classes) exemptAddresses(p *router.Route) *policyinfo.AddressTest {
 	everyone := func(cidr string) bool { return strings.HasSuffix(cidr, "/0") }
 	for _, g := range c.admitting(p) {
-		if test := when.Reads(
-			g.When,
-		).Address; test != nil && test.Negated &&
-			!slices.ContainsFunc(test.Ranges, everyone) {
+		test := when.Reads(g.When).Address
+		if test != nil && test.Negated && !slices.ContainsFunc(test.Ranges, everyone) {
 			return test
 		}
 	}

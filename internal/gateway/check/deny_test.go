@@ -20,6 +20,7 @@ func TestFindings(t *testing.T) {
 		a       = "route a GET /a >s "
 		closed  = a + "|" + deny
 		modules = "module check requestModifier; module respond requestHandler; module tag responseModifier|"
+		app     = "module app authenticate=()=>{},requestHandler"
 		when    = `{"login":{},"when":"x"}`
 		office  = `{"login":{},"when":"client_ip('10.0.0.0/8','::1')"} `
 		outside = `{"login":{},"when":"!(client_ip('::1','10.0.0.0/8'))"} `
@@ -126,6 +127,11 @@ func TestFindings(t *testing.T) {
 		"subtree of a parameter":    {site, "route a GET /a/{id} >s login", "add /a/{id}/* to its paths"},
 		"subtree of a directory":    {site, "route a GET /a/ >s login", "add /a/* to its paths"},
 		"subtree of another method": {"route b GET /* >s", "route a POST /a >s login", ""},
+
+		"login that never runs":    {app, "route a GET /a +app", "add authenticate: { module: app } to use"},
+		"login added to a module":  {"module app requestHandler; route a GET /a +app", app, "no step runs the hook"},
+		"login of a public route":  {app, "route a GET /a +app public", ""},
+		"login of a guarded route": {app, "route a GET /a +app login", ""},
 
 		"address or login": {deny, a + office + outside, ""},
 		"address twice":    {deny, a + office + office, "each of its guards has a condition"},

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"maps"
 	"net/http"
 	"path"
@@ -8,16 +9,19 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// identityWarnings checks the identity headers of the services that change, or whose routes do.
+// identityWarnings checks the identity headers of the services that change, or whose routes do, and the hooks that
+// should identify users.
 func (c *checker) identityWarnings() {
 	if len(c.errs) > 0 {
 		return
 	}
 	for _, d := range c.exposure.drafts() {
+		c.unusedLogins(d)
 		routes := d.routesOfAffectedServices()
 		for _, name := range slices.Sorted(maps.Keys(routes)) {
 			if service := d.service(name); service != nil {
@@ -26,6 +30,48 @@ func (c *checker) identityWarnings() {
 			}
 		}
 	}
+}
+
+// unusedLogins reports routes that have no guard although one of their modules exports authenticate. Its author may
+// expect that hook to run by itself, as the others do.
+func (c *checker) unusedLogins(d *draft) {
+	count := 0
+	for _, name := range d.affected() {
+		p := d.route(name)
+		if p == nil || p.Resource.Public || len(d.classes.admitting(p)) > 0 {
+			continue
+		}
+		if module := c.unusedLogin(p); module != "" {
+			c.warn(lint.UnusedAuthenticate.At(p.Resource.Key(), "use",
+				"route %s: no step runs the hook authenticate of module %s: add authenticate: { module: %[2]s } to use",
+				name, module))
+			if count++; count == maxOpenings {
+				return
+			}
+		}
+	}
+}
+
+// unusedLogin returns a module of a route that exports authenticate, unless a step runs such a hook. Otherwise it
+// returns "".
+func (c *checker) unusedLogin(p *router.Route) string {
+	modules := p.Resource.Entries()
+	for _, step := range p.Steps {
+		for _, m := range step.Modules() {
+			if m.Authenticates {
+				return ""
+			}
+			modules = append(modules, m.Name)
+		}
+	}
+	for _, module := range modules {
+		// Only the modules that the change has compiled are checked, so that editing a service stays fast.
+		key := resource.Key{Kind: "module", Namespace: p.Resource.Namespace, Name: module}
+		if has(cmp.Or(c.programs[routeEntry{p.Resource, module}], c.alone[key]), hook.Authenticate) {
+			return module
+		}
+	}
+	return ""
 }
 
 // routesOfAffectedServices returns all routes of each service that has an affected route. The affected ones come

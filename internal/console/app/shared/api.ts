@@ -81,6 +81,8 @@ function renewToken(refused: boolean): Promise<void> {
 
 async function failure(response: Response): Promise<ApiError> {
   const text = await response.text();
+  // A login in front of the admin API, such as dgate_oidc, sends only a page load to its provider.
+  if (response.status === 401 && !text) return new ApiError(401, "Your session has ended. Reload the page to log in.");
   try {
     const body = JSON.parse(text);
     return new ApiError(response.status, body.error ?? text, body.code, body.fields);

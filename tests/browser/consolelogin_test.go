@@ -1,0 +1,47 @@
+package browser
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/openid"
+)
+
+// A user logs in to the console at a provider, guards a route with a module, and loses the session.
+func TestConsoleBehindLogin(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t)
+	id := openid.New(t)
+	id.Ask = true
+	c := harness.Start(t, strings.Replace(consoleFile, "dgate_admin\n", fmt.Sprintf(`dgate_oidc {
+		issuer %s
+		client_id %s
+		client_secret %q
+		logged_out /dgate/
+	}
+	dgate_admin
+	`, id.URL, openid.ClientID, openid.ClientSecret), 1))
+	put(t, c, "module/default/login", `{"payload": `+encoded(`export const authenticate = () => {}`)+`}`)
+	put(t, c, "route/default/orders", `{"paths": ["/orders"]}`)
+	want(t, b.open(c.Site+"/dgate/"), loginPage)
+	b.click("#ada")
+
+	p := openConsole(t, b, c.Site)
+	p.show("#/route/default/orders")
+	p.choose("select.add", "authenticate")
+	p.errorAt("authenticate.module", "Module is required")
+	p.replace("authenticate.module", "login")
+	p.press(".policies .offers button", "Claims")
+	p.replace("authenticate.claims[0]", "roles")
+	p.replace("authenticate.claims.roles", "staff")
+	p.save()
+	want(t, get(t, c, "route/default/orders"), `"use":[{"authenticate":{"module":"login","claims":{"roles":"staff"}}}]`)
+	p.show("#/history")
+	p.see("main", "ada")
+
+	want(t, b.open(c.Site+"/oauth2/logout"), loginPage)
+	p.show("#/module/default/login")
+	p.see("body", "Reload the page to log in")
+}
