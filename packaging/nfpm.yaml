@@ -30,6 +30,10 @@ contents:
   - src: packaging/Caddyfile
     dst: /etc/dgate/Caddyfile
     type: config|noreplace
+  - dst: /etc/dgate/resources.d
+    type: dir
+  - src: packaging/resources.yaml # postinstall copies it, but only for a new installation
+    dst: /usr/share/dgate/resources.yaml
   - src: LICENSE
     dst: /usr/share/doc/dgate/copyright
 

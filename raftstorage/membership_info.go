@@ -1,6 +1,7 @@
 package raftstorage
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net/http"
@@ -145,8 +146,7 @@ func (ms *membership) untouched() bool {
 				if err != nil {
 					return err
 				}
-				first := rec.Key == resource.Key{Kind: "namespace", Name: resource.DefaultNamespace}
-				if clean = first && rec.CreatedAt.Equal(rec.UpdatedAt); !clean {
+				if clean = preinstalled(rec); !clean {
 					return nil
 				}
 			}
@@ -157,4 +157,15 @@ func (ms *membership) untouched() bool {
 		return nil
 	})
 	return err == nil && clean
+}
+
+// preinstalled reports whether a resource is the namespace default as a new store has it, or with only the safe
+// defaults. A Linux package starts a node with those before its user can tell it which cluster to join.
+func preinstalled(rec state.Record) bool {
+	safe := resource.SafeNamespace(resource.DefaultNamespace)
+	if rec.Key != safe.Key() {
+		return false
+	}
+	data, err := resource.Encode(resource.InProject(safe, resource.ProjectOf(rec.Data)))
+	return rec.CreatedAt.Equal(rec.UpdatedAt) || err == nil && bytes.Equal(data, rec.Data)
 }

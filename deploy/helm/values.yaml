@@ -16,6 +16,11 @@ image:
 # installation and keeps it. Required with helm template and Argo CD, which cannot read the generated one.
 existingSecret: ""
 
+# Whether the pods load the project dgate-chart, which gives the namespace default the safe defaults: each route then
+# needs a guard or "public: true". auto does so for a new installation, unless caddyfile.dgate names resource files.
+# helm template and Argo CD cannot tell whether an installation is new, so they need true.
+project: auto
+
 # The Service for clients. The admin API has its own, which is always of the type ClusterIP.
 service:
   type: ClusterIP

@@ -1,6 +1,6 @@
 project: api-key
 namespaces:
-  - { name: default, preserveHost: true }
+  - { name: default, denyByDefault: true, strictPaths: true, preserveHost: true, errors: json }
 services:
   - name: reports
     urls: [http://localhost:8081]
@@ -16,4 +16,5 @@ routes:
     paths: [/reports/*]
     methods: [GET]
     service: reports
-    modules: [api-key]
+    use:
+      - { module: api-key, guard: true } # it decides who may use the route

@@ -1,6 +1,6 @@
 project: error-page
 namespaces:
-  - { name: default, preserveHost: true }
+  - { name: default, denyByDefault: true, strictPaths: true, preserveHost: true, errors: json }
 services:
   - name: shop
     urls: [http://localhost:8081]
@@ -15,3 +15,4 @@ routes:
     methods: [GET]
     service: shop
     modules: [sorry]
+    public: true

@@ -3,8 +3,10 @@
 project: hello
 namespaces:
   - name: default
+    denyByDefault: true # each route needs a guard, such as "use: [key-auth: {}]", or "public: true"
+    strictPaths: true # /Admin and /admin/ cannot avoid the authentication of /admin
     preserveHost: true # upstreams without TLS get the client's Host header
-    errors: json # 404, 502 and other errors of the gateway have a JSON body
+    errors: json # 404, 401 and other errors of the gateway have a JSON body
 services:
   - name: greeter
     urls: [http://localhost:8081]
@@ -18,3 +20,4 @@ routes:
     methods: [GET]
     service: greeter
     modules: [hello]
+    public: true

@@ -1,4 +1,6 @@
 project: hono
+namespaces:
+  - { name: default, denyByDefault: true, strictPaths: true, preserveHost: true, errors: json }
 modules:
   - name: app
     payloadFile: app.ts
@@ -7,3 +9,4 @@ routes:
     paths: [/*]
     methods: ["*"]
     modules: [app]
+    public: true

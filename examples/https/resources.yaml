@@ -1,12 +1,12 @@
 project: https
 namespaces:
-  - name: ada
-  - name: bob
+  - { name: ada, denyByDefault: true, strictPaths: true, preserveHost: true, errors: json }
+  - { name: bob, denyByDefault: true, strictPaths: true, preserveHost: true, errors: json }
 modules:
   - { name: shop, namespace: ada, payloadFile: shop.ts }
   - { name: shop, namespace: bob, payloadFile: shop.ts }
 routes:
-  - { name: all, namespace: ada, paths: [/], methods: [GET], modules: [shop] }
-  - { name: all, namespace: bob, paths: [/], methods: [GET], modules: [shop] }
+  - { name: all, namespace: ada, paths: [/], methods: [GET], modules: [shop], public: true }
+  - { name: all, namespace: bob, paths: [/], methods: [GET], modules: [shop], public: true }
 domains:
   - { name: shop, namespace: ada, patterns: [ada.test] }

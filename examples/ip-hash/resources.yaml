@@ -1,6 +1,6 @@
 project: ip-hash
 namespaces:
-  - { name: default, preserveHost: true }
+  - { name: default, denyByDefault: true, strictPaths: true, preserveHost: true, errors: json }
 services:
   - name: colours
     urls: [http://localhost:8081, http://localhost:8082]
@@ -14,3 +14,4 @@ routes:
     methods: [GET]
     service: colours
     modules: [ip-hash]
+    public: true

@@ -7,6 +7,10 @@ services:
   - { name: anthropic, urls: ["{env.ANTHROPIC_URL}"], credential: { secret: anthropic, header: X-Api-Key } }
 namespaces:
   - name: default
+    denyByDefault: true
+    strictPaths: true
+    preserveHost: true
+    errors: json
     use:
       - key-auth: {}
       - rate-limit: { limit: 2000000, window: month, count: tokens, plans: { heavy: 20000000 } }

@@ -1,4 +1,6 @@
 project: merge
+namespaces:
+  - { name: default, denyByDefault: true, strictPaths: true, preserveHost: true, errors: json }
 modules:
   - name: overview
     payloadFile: overview.ts
@@ -7,3 +9,4 @@ routes:
     paths: ["/overview/{user}"]
     methods: [GET]
     modules: [overview]
+    public: true

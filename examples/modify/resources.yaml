@@ -1,6 +1,6 @@
 project: modify
 namespaces:
-  - { name: default, preserveHost: true }
+  - { name: default, denyByDefault: true, strictPaths: true, preserveHost: true, errors: json }
 services:
   - name: shop
     urls: [http://localhost:8081]
@@ -14,3 +14,4 @@ routes:
     methods: [GET]
     service: shop
     modules: [tenant]
+    public: true

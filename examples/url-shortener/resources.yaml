@@ -1,4 +1,6 @@
 project: url-shortener
+namespaces:
+  - { name: default, denyByDefault: true, strictPaths: true, preserveHost: true, errors: json }
 collections:
   - name: links
     schema:
@@ -15,3 +17,4 @@ routes:
     paths: [/, "/{id}"]
     methods: [GET, POST]
     modules: [shortener]
+    public: true

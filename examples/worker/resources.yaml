@@ -1,4 +1,6 @@
 project: worker
+namespaces:
+  - { name: default, denyByDefault: true, strictPaths: true, preserveHost: true, errors: json }
 modules:
   - name: worker
     payloadFile: worker.ts
@@ -7,3 +9,4 @@ routes:
     paths: [/*]
     methods: ["*"]
     modules: [worker]
+    public: true

@@ -89,7 +89,7 @@ func TestChartDefaults(t *testing.T) {
 	wantError(t, k.helm("replicas=1"), "previous number of replicas")
 	k.deploy()
 	k.awaitSame(id, 3)
-	g.cli("route", "create", "again", "paths=/again", "methods=GET", "modules=hello")
+	g.cli("route", "create", "again", "paths=/again", "methods=GET", "modules=hello", "public=true")
 	after, err := k.secret("dgate")
 	if check(t, err); !cmp.Equal(secret, after) {
 		t.Error("the Secret has changed")
@@ -98,6 +98,35 @@ func TestChartDefaults(t *testing.T) {
 	t.Log("the volumes are not used with a new secret")
 	k.must("DELETE", core+"/secrets/dgate", "", nil)
 	wantError(t, k.helm(), "set existingSecret")
+}
+
+func TestChartProject(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	k := newKubernetes(t)
+	deploy := func(step string, wantDefaults bool, values ...string) {
+		t.Helper()
+		k.deploy(append(values, "replicas=1")...)
+		awaitCluster(t, k.container, "dgate-0")
+		stored, err := k.container("dgate-0").exec("caddy", "dgate", "namespace", "get", "default")
+		if check(t, err); strings.Contains(stored, "denyByDefault") != wantDefaults {
+			t.Fatalf("after %s, the namespace is %s", step, stored)
+		}
+	}
+	deploy("an installation as by an older chart", false, "project=false")
+	deploy("an upgrade", false, "project=auto")
+	k.uninstall()
+	deploy("an installation with the old volume", false)
+	k.uninstall()
+	k.must("DELETE", core+"/persistentvolumeclaims/data-dgate-0", "", nil)
+	k.awaitNone("persistentvolumeclaims")
+	deploy("a new installation", true)
+
+	rendered, err := run("helm", "template", "dgate", chart)
+	if check(t, err); strings.Contains(rendered, "denyByDefault") {
+		t.Error("helm template declares the project, although its output may be applied to an existing gateway")
+	}
 }
 
 func TestChartScaling(t *testing.T) {
@@ -209,6 +238,7 @@ func TestChartRendersValues(t *testing.T) {
 		"shutdownDelaySeconds=46": "terminationGracePeriodSeconds: 101\n",
 		"storage.size=1.5Gi":      "storage: 1.5Gi",
 		"backup.interval=1w":      "interval 1w\n",
+		"project=true":            "project: dgate-chart\n",
 		"podLabels.team=edge":     `"team": "edge"`,
 
 		"service.type=LoadBalancer,service.loadBalancerSourceRanges={192.0.2.0/24}": `loadBalancerSourceRanges: ["192.0.2.0/24"]`,

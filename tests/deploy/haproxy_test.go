@@ -110,9 +110,10 @@ func (c *haproxyCluster) caddyfile(i int, probes string) string {
 		join = "join " + c.nodes[0].Raft
 	}
 	return strings.NewReplacer(
-		"\tdgate\n}\n\n:8080", "admin {$ADMIN_ADDR}\ndefault_bind 127.0.0.1\n"+
+		"\tdgate {", "admin {$ADMIN_ADDR}\ndefault_bind 127.0.0.1\n"+
 			"dgate {\ncluster {\nsecret \"three nodes behind HAProxy\"\nlisten {$RAFT_ADDR}\n"+join+
-			"\n}\n}\n}\n:{$SITE_PORT}",
+			"\n}",
+		":8080", ":{$SITE_PORT}",
 		"dgate_probes", probes,
 	).Replace(string(packaged))
 }

@@ -80,21 +80,21 @@ func TestMaintainerScripts(t *testing.T) {
 	newNetwork(t) // for its empty /run
 	check(t, os.MkdirAll("/run/systemd/system", 0o755))
 	for _, c := range []struct{ name, call, want, unwanted string }{
-		{"dpkg installs", "postinstall configure", "preset.*restart", "disable"},
-		{"dpkg upgrades or reinstalls", "postinstall configure 1.2.3", " restart", "preset"},
+		{"dpkg installs", "postinstall configure", "project.yaml.*preset.*restart", "disable"},
+		{"dpkg upgrades or reinstalls", "postinstall configure 1.2.3", " restart", "preset|project.yaml"},
 		{"dpkg removes", "preremove remove", "stop", "disable"},
-		{"rpm installs", "postinstall 1", "preset.* start", "disable"},
-		{"rpm upgrades", "postinstall 2", "try-restart", "preset"},
+		{"rpm installs", "postinstall 1", "project.yaml.*preset.* start", "disable"},
+		{"rpm upgrades", "postinstall 2", "try-restart", "preset|project.yaml"},
 		{"rpm removes", "preremove 0", "disable --now", "start"},
 	} {
 		// The service never starts, which must not fail the script.
 		const control = `case "$*" in *start*) exit 1 ;; esac`
 		log := standIns(t, map[string]string{
-			"getent": "", "install": "", "systemctl": control, "deb-systemd-invoke": control,
+			"getent": "", "find": "", "install": "", "systemctl": control, "deb-systemd-invoke": control,
 		})
 		_, err := run("sh", strings.Fields(repository+"packaging/scripts/"+c.call)...)
 		calls := readFile(t, log)
-		if err != nil || submatches("(?s)("+c.want+")", calls) == nil || strings.Contains(calls, c.unwanted) {
+		if err != nil || submatches("(?s)("+c.want+")", calls) == nil || submatches("("+c.unwanted+")", calls) != nil {
 			t.Errorf("%s: want %q and not %q, got error %v and\n%s", c.name, c.want, c.unwanted, err, calls)
 		}
 	}

@@ -56,6 +56,9 @@ pod beyond that number finds no snippet and does not start.
 			{{- end }}
 			{{- include "dgate.lines" (list 3 $extra.cluster) }}
 		}
+		{{- if include "dgate.project" . }}
+		resources resources.yaml
+		{{- end }}
 		{{- if .Values.backup.enabled }}
 		backup {{ if .Values.backup.existingClaim }}/backups{{ else }}/data/backups{{ end }} {
 			interval {{ .Values.backup.interval }}

@@ -32,6 +32,26 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 
 {{/*
+The resource file of the chart's project, or nothing. Its defaults would close the routes of an existing gateway, so
+"auto" keeps what the pods have, and otherwise needs proof that there is no data. Without access to the cluster, the
+lookup of a list returns nothing, not even an empty list.
+*/}}
+{{- define "dgate.project" -}}
+{{- $wanted := .Values.project -}}
+{{- if not (kindIs "bool" $wanted) -}}
+{{- $name := include "dgate.name" . -}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- $volume := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name) -}}
+{{- $new := and (not $running) (not $volume) (lookup "apps/v1" "StatefulSet" .Release.Namespace "") -}}
+{{- $declared := dig "spec" "template" "metadata" "annotations" "dgate.io/resources" "" $running -}}
+{{- $ownFiles := regexMatch `(?m)^\s*resources\s` .Values.caddyfile.dgate -}}
+{{- $beforeProjects := regexMatch `^v?0\.[1-4]\.0(@|$)` .Values.image.tag -}}
+{{- $wanted = and (or $new $declared) (not $ownFiles) (not $beforeProjects) -}}
+{{- end -}}
+{{- if $wanted }}{{ .Files.Get "resources.yaml" | trim }}{{ end -}}
+{{- end -}}
+
+{{/*
 Fails if a rollout would stop a ready pod while another is down. Kubernetes replaces pods from the highest number
 down, and does not look at the lower ones: https://github.com/kubernetes/kubernetes/issues/96218
 */}}

@@ -16,6 +16,10 @@ metadata:
     # Part of the pod, unlike a ConfigMap: a change rolls the pods, and an invalid one cannot reach those that still run.
     dgate.io/caddyfile: |
       {{- include "dgate.caddyfile" . | trim | nindent 6 }}
+    {{- with include "dgate.project" . }}
+    dgate.io/resources: |
+      {{- nindent 6 . }}
+    {{- end }}
 spec:
   {{- include "dgate.pod" . | nindent 2 }}
   # shutdown_delay, grace_period, and time to close the store.
@@ -91,6 +95,10 @@ spec:
         items:
           - path: Caddyfile
             fieldRef: { fieldPath: "metadata.annotations['dgate.io/caddyfile']" }
+          {{- if include "dgate.project" . }}
+          - path: resources.yaml
+            fieldRef: { fieldPath: "metadata.annotations['dgate.io/resources']" }
+          {{- end }}
     - name: secrets
       secret:
         secretName: {{ include "dgate.secretName" . | quote }}

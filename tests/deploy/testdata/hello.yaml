@@ -4,4 +4,4 @@ modules:
   - name: hello
     payloadFile: hello.js
 routes:
-  - { name: hello, paths: [/hello], methods: [GET], modules: [hello] }
+  - { name: hello, paths: [/hello], methods: [GET], modules: [hello], public: true }

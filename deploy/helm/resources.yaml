@@ -1,0 +1,7 @@
+project: dgate-chart
+namespaces:
+  - name: default
+    denyByDefault: true
+    strictPaths: true
+    preserveHost: true
+    errors: json

@@ -1,0 +1,3 @@
+project: cluster
+namespaces:
+  - { name: default, denyByDefault: true, strictPaths: true, preserveHost: true, errors: json }

@@ -1,0 +1,9 @@
+# Add services and routes here or in other files of this directory, then run: systemctl reload dgate
+# To use dgate-cli apply instead, delete this file, and pass --adopt the first time.
+project: dgate-package # what you remove from these files is removed from the gateway
+namespaces:
+  - name: default
+    denyByDefault: true # each route needs a guard, such as "use: [key-auth: {}]", or "public: true"
+    strictPaths: true # /Admin and /admin/ cannot avoid the authentication of /admin
+    preserveHost: true # upstreams without TLS get the client's Host header
+    errors: json # 404, 401 and other errors of the gateway have a JSON body
