@@ -47,6 +47,28 @@ func TestUnusedNodeIsConfiguredToJoin(t *testing.T) {
 	c.same()
 }
 
+// A Linux package has stored the safe defaults before its node is told to join.
+func TestNodeWithSafeDefaultsJoins(t *testing.T) {
+	t.Parallel()
+	c := alone(t)
+	write(t, c.nodes[0], service("a", "http://a"))
+	i := c.add(joining, func(_ int, cfg *Config) { cfg.Cluster.Join = nil })
+	joinWith := func(tags ...string) error {
+		namespace := resource.SafeNamespace(resource.DefaultNamespace)
+		namespace.Tags = tags
+		op, err := state.Put(resource.InProject(namespace, "dgate-package"), state.Condition{})
+		must(t, err)
+		write(t, c.nodes[i], op)
+		return c.nodes[i].Join(t.Context(), []string{c.nodes[0].Status().Address})
+	}
+	if joinWith("edited") == nil {
+		t.Fatal("the node has discarded its user's settings")
+	}
+	must(t, joinWith())
+	c.voters(2)
+	c.same()
+}
+
 // Of two unused nodes that are told to join each other, one does.
 func TestUnusedNodesJoinEachOther(t *testing.T) {
 	t.Parallel()

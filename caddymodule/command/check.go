@@ -15,7 +15,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
-	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // Exit codes of check.
@@ -73,6 +72,10 @@ only warnings. Warnings of rules that are newer than 0.4.0 count only with
 		"environment `variable` that {env.…} may expand in any string, and that modules can read; may be repeated",
 	)
 	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfileUsage)
+	cmd.Flags().String(
+		settingsFlag, "",
+		"`fields` of the namespace of -n, if no file lists it: 'denyByDefault: true', or the output of namespace get",
+	)
 	cli.FindingFlags(
 		cmd, &options, "with --strict=all, exit with 2 on any warning; otherwise, only on the rules of 0.4.0",
 	)
@@ -90,6 +93,8 @@ func check(cmd *cobra.Command, names, env []string, namespace string, options li
 			return err
 		case backup && (len(names) > 1 || cmd.Flags().Changed("namespace")):
 			return fmt.Errorf("%s is a backup, which is checked as a whole: omit other files and -n", name)
+		case backup && cmd.Flags().Changed(settingsFlag):
+			return fmt.Errorf("%s is a backup, which contains its namespaces: omit --%s", name, settingsFlag)
 		case backup:
 			return checkBackup(cmd, name, env, options)
 		}
@@ -155,27 +160,19 @@ func try(
 	if err != nil {
 		return files, nil, err
 	}
-	warnings, err = app.CheckResources(cmd.Context(), withNamespace(files.Resources, namespace))
+	var settings []byte
+	if flag := cmd.Flag(settingsFlag); flag.Changed {
+		settings = []byte(flag.Value.String())
+	}
+	resources, err := withNamespace(files.Resources, namespace, settings)
+	if err != nil {
+		return files, nil, fmt.Errorf("--%s: %w", settingsFlag, err)
+	}
+	warnings, err = app.CheckResources(cmd.Context(), resources)
 	for _, pattern := range files.Unmatched {
 		warnings = append(warnings, lint.NoFileMatches.New("no file matches %s", pattern))
 	}
 	return files, warnings, err
-}
-
-// withNamespace adds the namespace given with -n, if some resource refers to it but no file defines it.
-func withNamespace(resources manifest.Resources, name string) manifest.Resources {
-	namespace := &resource.Namespace{Name: name}
-	needs := func(r manifest.Resource) bool {
-		return slices.ContainsFunc(r.References(), func(ref resource.Reference) bool {
-			return ref.Target == namespace.Key()
-		})
-	}
-	lists := func(r manifest.Resource) bool { return r.Key() == namespace.Key() }
-	if name == resource.DefaultNamespace || !slices.ContainsFunc(resources, needs) ||
-		slices.ContainsFunc(resources, lists) {
-		return resources
-	}
-	return append(manifest.Resources{{Object: namespace}}, resources...)
 }
 
 // validator is the part of the dgate app that check needs. Importing the app's package would be an import cycle.

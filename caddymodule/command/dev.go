@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli"
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/watch"
 )
 
@@ -116,7 +117,7 @@ type dev struct {
 	env         []string
 	site, admin string
 	screen      *screen
-	imported    watch.Set // the files that modules are bundled from
+	imported    watch.Set // the files that resources name, and that modules import
 	applied     bool      // whether any version has been applied
 }
 
@@ -179,6 +180,8 @@ func (d *dev) config() ([]byte, error) {
 	})
 }
 
-// stamps returns the stamps used to detect file changes. They cover all files in the directory, and all imported files,
-// even those outside the directory.
-func (d *dev) stamps() []watch.Stamp { return append(watch.Below(d.dir), d.imported.Stamps()...) }
+// stamps returns the stamps used to detect file changes. They cover the resource files and what those name or import,
+// even outside the directory. Other files are left out, because one of them may be this command's output.
+func (d *dev) stamps() []watch.Stamp {
+	return append(watch.Below(manifest.Eligible, d.dir), d.imported.Stamps()...)
+}

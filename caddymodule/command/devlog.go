@@ -11,6 +11,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/text"
 	"github.com/dgate-io/caddy-dgate/internal/text/codeframe"
 )
 
@@ -157,9 +158,10 @@ func (s *screen) request(e entry) {
 		went += ", handled by " + e.DGate.Policy
 	}
 	if e.DGate.Reason != "" {
-		went += ": " + e.DGate.Reason
+		went += ": " + text.Printable(e.DGate.Reason)
 	}
-	fmt.Fprintf(s.out, "%s %s %s %s\n", s.style.Paint(color, fmt.Sprint(e.Status)), e.Request.Method, e.Request.URI,
+	fmt.Fprintf(s.out, "%s %s %s %s\n", s.style.Paint(color, fmt.Sprint(e.Status)), e.Request.Method,
+		text.PrintableLine(e.Request.URI),
 		s.style.Paint(codeframe.Gray, fmt.Sprintf("%.1f ms, %s", e.Duration*1000, went)))
 }
 

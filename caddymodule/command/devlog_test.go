@@ -14,14 +14,14 @@ func TestDevLog(t *testing.T) {
 		`{"level":"error","logger":"http.log.error","msg":"no such secret"}`,
 		`{"logger":"http.log.access","status":503,"request":{"method":"GET","uri":"/a"},"dgate":{"route":"a","policy":"oidc","reason":"no such secret"}}`,
 		`{"logger":"http.log.access","status":401,"request":{"method":"GET","uri":"/a"},"dgate":{"route":"a","policy":"jwt","reason":"the request has no token"}}`,
-		`{"logger":"http.log.access","status":405,"request":{"method":"PUT","uri":"/a"}}`,
+		`{"logger":"http.log.access","status":405,"request":{"method":"PUT","uri":"/a\u202e"}}`,
 	} {
 		fmt.Fprint(w, line)
 	}
 	const want = `error: no such secret
 503 GET /a 0.0 ms, route a, handled by oidc
 401 GET /a 0.0 ms, route a, handled by jwt: the request has no token
-405 PUT /a 0.0 ms, no route for this method
+405 PUT /a� 0.0 ms, no route for this method
 `
 	if out.String() != want {
 		t.Errorf("%s\nwant:\n%s", &out, want)

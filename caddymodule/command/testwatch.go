@@ -23,7 +23,10 @@ const testPause = 30 * time.Millisecond
 // files.
 func (t tests) again(ctx context.Context, out io.Writer, paths []string) error {
 	folders := foldersOf(paths)
-	seen := watch.Below(folders...)
+	// A test may read any file, but a log is probably this command's output.
+	notLog := func(name string) bool { return filepath.Ext(name) != ".log" && name != "nohup.out" }
+	stamps := func() []watch.Stamp { return watch.Below(notLog, folders...) }
+	seen := stamps()
 	run := func(ctx context.Context, changed []string) {
 		names, err := moduletest.Find(paths)
 		if own := slices.DeleteFunc(slices.Clone(changed), func(name string) bool {
@@ -42,8 +45,8 @@ func (t tests) again(ctx context.Context, out io.Writer, paths []string) error {
 		}
 	}
 	run(ctx, nil)
-	w := watch.Start(testPause, seen, func() []watch.Stamp { return watch.Below(folders...) }, func(context.Context) {
-		now := watch.Below(folders...)
+	w := watch.Start(testPause, seen, stamps, func(context.Context) {
+		now := stamps()
 		changed := watch.Changed(seen, now)
 		seen = now
 		fmt.Fprintf(out, "\n%s changed\n", strings.Join(changed[:min(len(changed), 3)], ", "))

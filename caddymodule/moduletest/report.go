@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/text"
 	"github.com/dgate-io/caddy-dgate/internal/text/codeframe"
 )
 
@@ -115,7 +116,7 @@ func (r *Report) failure(path string, err error) {
 
 // text prints a message, coloring the lines of a diff.
 func (r *Report) text(message string) {
-	for line := range strings.Lines(strings.TrimRight(message, "\n")) {
+	for line := range strings.Lines(text.Printable(strings.TrimRight(message, "\n"))) {
 		line = strings.TrimRight(line, "\n")
 		switch {
 		case strings.HasPrefix(line, "-"):

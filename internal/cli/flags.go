@@ -31,6 +31,10 @@ type flags struct {
 
 	findings lint.Options // only for commands that change resources
 
+	// Those of create only.
+	yes          bool
+	safeDefaults bool
+
 	// Those of documents only.
 	limit  int
 	offset int

@@ -169,23 +169,13 @@ func (s *session) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 	if v.name == "create" || v.name == "set" || v.name == "delete" {
 		s.strictFlag(cmd)
 	}
+	if v.name == "create" {
+		s.createFlags(cmd, kind)
+	}
 	if dryRuns[v.name] != nil {
 		cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the changes without applying them")
 	}
 	return cmd
-}
-
-func runCreate(ctx context.Context, s *session, client *adminclient.Client, in *input) error {
-	before, _ := client.Untraced().Get(ctx, in.key()) // if it cannot be read, there is nothing to tell
-	written, err := in.put(ctx, client, in.body(), nil, adminclient.Condition{})
-	if err != nil {
-		return in.withHint(err)
-	}
-	if note := replaced(in.kind, in.key(), before, written.Object); note != "" {
-		fmt.Fprintln(s.stderr, note)
-	}
-	s.warn(written.Warnings...)
-	return s.print(in.kind, in.echo(s.terminal))
 }
 
 func runDelete(ctx context.Context, s *session, client *adminclient.Client, in *input) error {

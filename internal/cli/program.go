@@ -15,6 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/divide"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/text"
 	"github.com/dgate-io/caddy-dgate/internal/text/envfile"
 	"github.com/dgate-io/caddy-dgate/internal/version"
 )
@@ -92,8 +93,8 @@ func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout
 	if cmd == root {
 		err = cmp.Or(verbFirst(root, args), err)
 	}
-	if text := err.Error(); text != "" {
-		fmt.Fprintln(stderr, text)
+	if message := err.Error(); message != "" {
+		fmt.Fprintln(stderr, text.Printable(message))
 	}
 	if code, ok := errors.AsType[exitError](err); ok {
 		return code.code

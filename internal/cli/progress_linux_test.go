@@ -13,8 +13,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli"
 )
 
-// openTerminal returns a pseudo-terminal, and a function that closes it and returns what it has shown.
-func openTerminal(t *testing.T) (terminal *os.File, screen func() string) {
+// openTerminal returns a pseudo-terminal in which lines were typed, and a function that closes it and returns
+// what it has shown.
+func openTerminal(t *testing.T, typed ...string) (terminal *os.File, screen func() string) {
 	t.Helper()
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
@@ -28,6 +29,9 @@ func openTerminal(t *testing.T) (terminal *os.File, screen func() string) {
 	terminal, err = os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		t.Skip(err)
+	}
+	for _, line := range typed {
+		fmt.Fprintln(master, line)
 	}
 	shown := make(chan []byte)
 	go func() {

@@ -74,6 +74,14 @@ func (in *input) over(before map[string]json.RawMessage) (json.RawMessage, error
 		}
 		return merge(before["data"], in.values["data"])
 	}
+	// The body has a version, so the server takes its numbers for ones that it has sent, and does not check them.
+	for _, p := range in.pairs {
+		if f, ok := in.kind.FieldByName(p.key); ok && f.Type == "duration" {
+			if err := resource.CheckUnit(f.Name, in.values[f.Name]); err != nil {
+				return nil, fmt.Errorf("input error: %w", err)
+			}
+		}
+	}
 	merged := maps.Clone(before)
 	if rule, ok := deduced[in.kind.Name]; ok && in.values[rule.from] != nil {
 		delete(merged, rule.field) // it belongs to the file of before

@@ -117,3 +117,14 @@ func TestCreateAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestSetNeedsUnits(t *testing.T) {
+	sh := newShell(t, nil)
+	sh.must(t, "service create s urls=http://a.test", "service set s connectTimeout=30ns")
+	sh.must(t, "service set s requestTimeout:=30000000000") // the stored 30 is not an error
+	for _, line := range []string{"service set s requestTimeout:=30", "service set s requestTimeout:=30 --dry-run"} {
+		if got := sh.run(t, line); got.Code != 1 || !strings.Contains(got.Stderr, "requestTimeout needs a unit") {
+			t.Errorf("%s: %+v", line, got)
+		}
+	}
+}

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
 // maxCell is the width of the widest cell, in characters.
@@ -119,14 +119,7 @@ func cell(f *resource.Field, value json.RawMessage) string {
 }
 
 // oneLine keeps what breaks lines and tables out of a text.
-func oneLine(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return unicode.ReplacementChar
-		}
-		return r
-	}, text)
-}
+func oneLine(s string) string { return text.PrintableLine(s) }
 
 // shorten keeps a cell from being wider than [maxCell].
 func shorten(text string) string {

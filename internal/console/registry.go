@@ -31,7 +31,7 @@ type field struct {
 	Refers   string   `json:"refers,omitempty"` // to resources of this kind
 }
 
-// registryJSON describes all kinds and policies.
+// registryJSON describes all kinds and policies, and the settings of a new namespace.
 func registryJSON() ([]byte, error) {
 	var kinds []kind
 	for _, k := range resource.All {
@@ -50,7 +50,8 @@ func registryJSON() ([]byte, error) {
 		return nil, err
 	}
 	return json.Marshal(struct {
-		Kinds    []kind              `json:"kinds"`
-		Policies []policyinfo.Policy `json:"policies"`
-	}{kinds, policies})
+		Kinds         []kind              `json:"kinds"`
+		Policies      []policyinfo.Policy `json:"policies"`
+		SafeNamespace *resource.Namespace `json:"safeNamespace"`
+	}{kinds, policies, resource.SafeNamespace("")})
 }

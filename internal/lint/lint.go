@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
 // Rule is the name of a kind of warning. Users write it in their pipelines, so a released name never changes.
@@ -72,9 +73,9 @@ func (r Resource) String() string {
 // String returns the message, followed by the rule in brackets.
 func (f Finding) String() string {
 	if f.Rule == "" {
-		return f.Message
+		return text.Printable(f.Message)
 	}
-	return f.Message + " [" + string(f.Rule) + "]"
+	return text.Printable(f.Message) + " [" + string(f.Rule) + "]"
 }
 
 // New returns a finding that is about no single resource.

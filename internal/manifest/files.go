@@ -44,7 +44,8 @@ func expand(patterns []string) (files []file, unmatched []string, err error) {
 // extensions are those of the files that a directory stands for, in whatever case.
 var extensions = []string{".yaml", ".yml", ".json"}
 
-func eligible(name string) bool {
+// Eligible reports whether a file with this base name is read when its directory is.
+func Eligible(name string) bool {
 	return !strings.HasPrefix(name, ".") && slices.Contains(extensions, strings.ToLower(filepath.Ext(name)))
 }
 
@@ -78,7 +79,7 @@ func within(dir string) ([]file, error) {
 	}
 	var files []file
 	for _, e := range entries {
-		if !e.IsDir() && eligible(e.Name()) {
+		if !e.IsDir() && Eligible(e.Name()) {
 			files = append(files, file{filepath.Join(dir, e.Name()), true})
 		}
 	}

@@ -64,8 +64,8 @@ type Reader struct {
 	// StdinFile is where the standard input is from: the name of that file is in mistakes, and payload files are
 	// relative to it. Default: "stdin", in the working directory.
 	StdinFile string
-	// Watch is called with each payload file, and with each path that its bundle depends on, also if reading fails.
-	// Calls may be concurrent. Optional.
+	// Watch is called with each file that a resource names, and with each path that a bundle depends on, also if
+	// reading fails. Calls may be concurrent. Optional.
 	Watch func(path string)
 	// Bundles spares bundling modules again. Optional, and not for use with Watch.
 	Bundles *npm.Cache

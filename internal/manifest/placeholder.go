@@ -176,6 +176,9 @@ func (l *loader) valueOf(f *resource.Field, source, name string) (string, error)
 		if !filepath.IsAbs(name) {
 			name = filepath.Join(l.dir, name)
 		}
+		if l.reader.Watch != nil {
+			l.reader.Watch(name)
+		}
 		data, err := readText(name, resource.MaxSecretSize+2)
 		if err != nil {
 			return "", err

@@ -31,7 +31,7 @@ func Unread(patterns []string) (note string) {
 			case err != nil || path == ".":
 			case e.IsDir() && (e.Name()[0] == '.' || e.Name() == "node_modules"):
 				return fs.SkipDir
-			case strings.Contains(path, "/") && e.Type().IsRegular() && eligible(e.Name()) &&
+			case strings.Contains(path, "/") && e.Type().IsRegular() && Eligible(e.Name()) &&
 				!slices.ContainsFunc(read, func(f file) bool { return filepath.Clean(f.name) == name }):
 				if data, err := readText(name, maxUnreadSize); err == nil && namesKind.Match(data) {
 					if trees, err := parse(data); err == nil && onlyLists(trees) {

@@ -302,7 +302,7 @@ func setField(target reflect.Value, field *Field, m member, typed bool) error {
 		return Invalid(m.name, shown, "must be %s", expected[field.Type])
 	}
 	if typed && field.Type == "duration" {
-		return checkUnit(m)
+		return CheckUnit(m.name, m.value)
 	}
 	return nil
 }

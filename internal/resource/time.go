@@ -66,14 +66,14 @@ func (d *Duration) UnmarshalJSON(data []byte) error {
 // it are seconds or milliseconds that somebody forgot to name.
 const leastNumber = Duration(time.Millisecond)
 
-// checkUnit refuses a number that cannot be meant as nanoseconds.
-func checkUnit(m member) error {
+// CheckUnit refuses a number that cannot be meant as nanoseconds.
+func CheckUnit(field string, value json.RawMessage) error {
 	var n int64
-	if json.Unmarshal(m.value, &n) != nil || n <= 0 || Duration(n) >= leastNumber {
+	if json.Unmarshal(value, &n) != nil || n <= 0 || Duration(n) >= leastNumber {
 		return nil
 	}
 	return Invalid(
-		m.name, string(m.value),
+		field, string(value),
 		`needs a unit: %d is %s; write "%[1]ds" or "%[1]dms", or "%[1]dns" if that is intended`, n, Duration(n),
 	)
 }

@@ -36,8 +36,8 @@ func Files(names []string) []Stamp {
 	return out
 }
 
-// Below are the stamps of all files in folders and those below them, but for hidden ones and packages.
-func Below(folders ...string) []Stamp {
+// Below are the stamps of the files in and below folders whose base names are wanted, but for hidden ones and packages.
+func Below(wanted func(name string) bool, folders ...string) []Stamp {
 	var names []string
 	for _, folder := range folders {
 		_ = filepath.WalkDir(folder, func(path string, entry os.DirEntry, err error) error {
@@ -48,7 +48,7 @@ func Below(folders ...string) []Stamp {
 				if entry.IsDir() {
 					return filepath.SkipDir
 				}
-			case !entry.IsDir():
+			case !entry.IsDir() && wanted(entry.Name()):
 				names = append(names, path)
 			}
 			return nil

@@ -62,6 +62,7 @@ func TestConsole(t *testing.T) {
 		{"live", c.Site, consoleLive},
 		{"change", c.Site, consoleChange},
 		{"file", c.Site, consoleFileOf},
+		{"menus", c.Site, consoleMenus},
 		{"order", c.Site, consoleOrder},
 		{"delete", c.Site, consoleDelete},
 		{"exposure", c.Site, consoleExposure},
@@ -146,7 +147,7 @@ func consoleChange(t *testing.T, c *harness.Caddy, p page) {
 	p.fill("service", "far")
 	p.see(".field .bad", `"shop" is not a valid pattern`)
 	p.do(chromedp.SendKeys(`[data-at="paths[0]"]`, kb.Home+"/{id:[0-9]{1,3}}/"))
-	p.choose("select.add", "cors")
+	p.addPolicy("use", "cors")
 	p.fill("cors.origins[0]", "https://shop.example")
 	p.press(".offers button", "Condition")
 	p.do(chromedp.SendKeys(`[data-at="use[0]"] [data-at="when"]`, "method('GET')"))

@@ -19,7 +19,7 @@ func (p page) errorAt(field, text string) {
 func consoleOptions(t *testing.T, c *harness.Caddy, p page) {
 	put(t, c, "route/default/options", `{"paths": ["/options"], "use": [{"key-auth": {"headers": {"X-Old": "id"}}}]}`)
 	p.show("#/route/default/options")
-	p.choose("select.add", "rate-limit")
+	p.addPolicy("use", "rate-limit")
 	p.texts(".policies .field:not([hidden]) .name", "Headers|Limit|Window")
 	p.texts(".policies li:first-child .offers button", "Key header|Key query|Key cookie|Plans|Tags|Forward|Condition")
 	p.errorAt("rate-limit.limit", "Limit is required")
@@ -40,7 +40,7 @@ func consoleOptions(t *testing.T, c *harness.Caddy, p page) {
 	p.replace("key-auth.headers.X-Plan", "plan")
 	p.press(".map button", "×")
 
-	p.choose("select.add", "validate")
+	p.addPolicy("use", "validate")
 	p.replace("validate.body", "{\n  type: 1}")
 	p.errorAt("validate.body", "Body is not valid JSON: expected a name in double quotes at line 2, column 3")
 	p.press("[aria-label='Remove validate']", "")
@@ -51,8 +51,8 @@ func consoleOptions(t *testing.T, c *harness.Caddy, p page) {
 		`"use":[{"key-auth":{"headers":{"X-Plan":"plan"}}},{"rate-limit":{"limit":5,"window":"1m","plans":{"gold":50}}}]`,
 	)
 
-	p.choose("select.add", "auth")
-	p.choose("[data-at='auth.any']", "jwt")
+	p.addPolicy("use", "auth")
+	p.addPolicy("auth.any", "jwt")
 	p.errorAt("jwt.issuer", "Issuer, jwks, key or secret is required")
 	p.await(
 		`!document.querySelector("[data-at='jwt.shared_secret']") && !/on a site/i.test(document.querySelector(".form").textContent)`,
@@ -115,7 +115,7 @@ func consoleNewResources(t *testing.T, c *harness.Caddy, p page) {
 	}
 	p.show("#/namespace/+/default/name=fair")
 	create("namespace")
-	want(t, get(t, c, "namespace/fair"), `"strictPaths":true`)
+	want(t, get(t, c, "namespace/fair"), `"denyByDefault":true,"strictPaths":true,"preserveHost":true,"errors":"json"`)
 	p.show("#/module/+/fair")
 	p.press("button", "Run")
 	p.see(".answer-body", "hello")
@@ -147,7 +147,7 @@ func consoleNewResources(t *testing.T, c *harness.Caddy, p page) {
 		`{"paths": ["/hello"], "modules": ["starter"], "use": [{"key-auth": {}}, {"rate-limit": {"limit": 9, "window": "30d"}}]}`,
 	)
 	put(t, c, "route/fair/orders", `{"paths": ["/orders"], "service": "stall", "use": [{"key-auth": {}}]}`)
-	put(t, c, "route/fair/site", `{"paths": ["/*"], "service": "stall"}`)
+	put(t, c, "route/fair/site", `{"paths": ["/*"], "service": "stall", "public": true}`)
 	for path, body := range map[string]string{"/hello": `{"greeting":"hello"}`, "/orders": ""} {
 		a, err := harness.Do(t.Context(), harness.Request{
 			Method: "GET", URL: c.Site + path, Header: http.Header{"Host": {"fair.example"}, "X-Api-Key": {key}},

@@ -64,7 +64,11 @@ func TestFirstSteps(t *testing.T) {
 		p.do(chromedp.SetValue("[name=preserveHost]", "false"))
 		p.press("button", "Create service and route")
 		request(p, "/")
-		want(t, get(t, c, "namespace/default"), `"denyByDefault":true,"strictPaths":true,"preserveHost":true`)
+		want(
+			t,
+			get(t, c, "namespace/default"),
+			`"denyByDefault":true,"strictPaths":true,"preserveHost":true,"errors":"json"`,
+		)
 		want(t, get(t, c, "service/default/api"), `"requestTimeout":600000000000`)
 		want(
 			t,

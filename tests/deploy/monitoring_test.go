@@ -40,6 +40,7 @@ func TestMonitoring(t *testing.T) {
 	}
 	// Nothing listens at the pod's port 1, so no certificate can be obtained.
 	k.deploy(
+		"project=false",
 		"monitoring.serviceMonitor=true,monitoring.prometheusRule=true,monitoring.dashboard=true,monitoring.labels.release=watch",
 		"https.enabled=true,caddyfile.tls=ca https://127.0.0.1:1/directory",
 	)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
 // The bounds of a call.
@@ -296,7 +297,7 @@ func (c *Client) redirect(method string, from *url.URL, resp *http.Response) (*u
 	case c.address.socket != "" && !sameOrigin(from, to):
 		return nil, &Error{
 			Status:  resp.StatusCode,
-			Message: "cannot follow a redirect from a Unix socket to " + printable(to.String()),
+			Message: "cannot follow a redirect from a Unix socket to " + text.Printable(to.String()),
 		}
 	}
 	return to, nil

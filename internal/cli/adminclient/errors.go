@@ -8,10 +8,10 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
 // ErrRedirect is what a call ends with when the server names another address and the client
@@ -60,7 +60,7 @@ func (e *Error) foreign(target *url.URL) {
 func notOurs(target *url.URL) string {
 	shown := *target
 	shown.RawQuery = ""
-	return fmt.Sprintf("unexpected response from %s; is --admin right?", printable(shown.Redacted()))
+	return fmt.Sprintf("unexpected response from %s; is --admin right?", text.Printable(shown.Redacted()))
 }
 
 // maxPlainError is how much is shown of an error that is not JSON.
@@ -78,7 +78,7 @@ func errorFrom(status int, contentType string, body []byte) *Error {
 		e := &Error{Status: status}
 		line, _, _ := strings.Cut(strings.TrimSpace(string(body)), "\n")
 		if strings.HasPrefix(contentType, "text/plain") && len(line) <= maxPlainError && utf8.ValidString(line) {
-			e.Message = printable(line)
+			e.Message = text.Printable(line)
 		}
 		if e.Message == http.StatusText(status) {
 			e.Message = ""
@@ -86,15 +86,5 @@ func errorFrom(status int, contentType string, body []byte) *Error {
 		return e
 	}
 	answer.Error = cmp.Or(answer.Error, strings.Join(answer.Errors, "; "))
-	return &Error{Status: status, Code: answer.Code, Message: printable(answer.Error), Fields: answer.Fields}
-}
-
-// printable keeps a server from writing control sequences to somebody's terminal.
-func printable(s string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) && r != '\n' && r != '\t' {
-			return unicode.ReplacementChar
-		}
-		return r
-	}, s)
+	return &Error{Status: status, Code: answer.Code, Message: text.Printable(answer.Error), Fields: answer.Fields}
 }

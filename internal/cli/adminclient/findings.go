@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
 // strictQuery returns the query for a write, with what the options say about warnings. In strict mode, it first checks
@@ -67,7 +68,7 @@ func printableFindings(found lint.Findings, messages []string) lint.Findings {
 		found = lint.FromMessages("", messages)
 	}
 	for i, f := range found {
-		found[i].Rule, found[i].Message = lint.Rule(printable(string(f.Rule))), printable(f.Message)
+		found[i].Rule, found[i].Message = lint.Rule(text.Printable(string(f.Rule))), text.Printable(f.Message)
 	}
 	return found
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
 // Condition is what must hold for a write to be done. The zero value is nothing.
@@ -180,5 +181,5 @@ func itemPath(key resource.Key) ([]string, error) {
 // unexpected is the error of an answer that cannot be read.
 func unexpected(answer *Answer) error {
 	kind, _, _ := strings.Cut(answer.Header.Get("Content-Type"), ";")
-	return fmt.Errorf("unexpected response (%d, %s); is --admin right?", answer.Status, printable(kind))
+	return fmt.Errorf("unexpected response (%d, %s); is --admin right?", answer.Status, text.Printable(kind))
 }

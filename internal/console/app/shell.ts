@@ -29,7 +29,9 @@ const views: Record<string, { title: string; everywhere?: boolean; open: (path: 
 };
 
 const main = h("main", { id: "main", tabindex: -1 });
-const nav = h("nav", { "aria-label": "Pages" });
+const nav = h("nav", { "aria-label": "Pages", on: { click: () => expand(false) } });
+/** On a phone, this button shows and hides the navigation. */
+const menu = button("Menu", () => expand(menu.ariaExpanded !== "true"), { class: "menu" });
 const draftList = h("div", { class: "drafts" });
 const namespaces = switcher(switched);
 /** The views that were left with unsaved changes, by address. */
@@ -55,6 +57,7 @@ export function shell(access: Access) {
     h("a", { class: "brand", href: "#/overview" }, "DGate"),
     namespaces.element,
     find,
+    menu,
     nav,
     who(access),
   );
@@ -66,6 +69,10 @@ export function shell(access: Access) {
     if ([shown, ...drafts.values()].some((view) => view?.unsaved?.())) e.preventDefault();
   });
   show();
+}
+
+function expand(expanded: boolean) {
+  menu.ariaExpanded = String(expanded);
 }
 
 function connectionBanner(): HTMLElement {
@@ -154,6 +161,7 @@ function show() {
   fill(main, shown.element);
   draft?.resume?.();
   main.scrollTop = 0;
+  expand(false);
   document.title = `${shown.title} · DGate`;
   namespaces.refresh();
   listDrafts();
@@ -162,7 +170,7 @@ function show() {
     if (a.hash === href(current)) a.setAttribute("aria-current", "page");
     else a.removeAttribute("aria-current");
   }
-  nav.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
+  nav.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest" });
 }
 
 function listDrafts() {

@@ -5,7 +5,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"unicode"
+
+	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
 // Style is how a frame looks.
@@ -77,12 +78,7 @@ func (s Style) cut(line string, start, room int) string {
 }
 
 // shown is a line without tabs and control characters, and how many columns it has.
-func shown(line string) (columns int, text string) {
-	text = strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return unicode.ReplacementChar
-		}
-		return r
-	}, strings.ReplaceAll(strings.TrimSuffix(line, "\r"), "\t", "  "))
-	return len([]rune(text)), text
+func shown(line string) (columns int, printable string) {
+	printable = text.PrintableLine(strings.ReplaceAll(strings.TrimSuffix(line, "\r"), "\t", "  "))
+	return len([]rune(printable)), printable
 }

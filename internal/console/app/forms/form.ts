@@ -17,7 +17,7 @@ import { written } from "./values.ts";
 
 /** Optional fields that a form shows even while they are empty. The others are under "More". */
 const prominent: Record<string, string[]> = {
-  namespace: ["denyByDefault", "strictPaths", "preserveHost", "use"],
+  namespace: ["denyByDefault", "strictPaths", "preserveHost", "errors", "use"],
   service: ["requestTimeout", "totalTimeout", "use", "proxy"],
   route: ["hosts", "methods", "public", "use"],
   collection: ["schema", "visibility"],

@@ -49,31 +49,38 @@ export function policyList(at: string, value: unknown, changed: () => void, only
     number();
     changed();
   });
-  const more = h(
-    "select",
-    {
-      class: "add",
-      "data-at": at,
-      "aria-label": "Add a policy",
-      on: {
-        change: () => {
-          add(
-            more.value === "module" ? { module: "" } : { [more.value]: takesText(more.value) ? "" : {} },
-            true,
-          );
-          more.value = "";
-          changed();
-        },
-      },
-    },
-    h("option", { value: "" }, "Add a policy …"),
-    ...(only ?? [...policies.map((p) => p.name), "module"]).map((name) => h("option", { value: name }, name)),
-  );
+  const more = policyMenu(at, only ?? [...policies.map((p) => p.name), "module"], (name) => {
+    add({ [name]: name === "module" || takesText(name) ? "" : {} }, true);
+    changed();
+  });
   return {
     element: h("div", {}, list, more),
     group: true,
     value: () => (rows.length ? rows.map((row) => row.value()) : undefined),
   };
+}
+
+/** Only the button or Enter adds the policy, because a select reports a change for every letter and arrow key. */
+function policyMenu(at: string, names: string[], add: (name: string) => void): HTMLElement {
+  const confirm = () => {
+    add(select.value);
+    select.value = "";
+    select.focus();
+    submit.disabled = true;
+  };
+  const keydown = (e: KeyboardEvent) => {
+    if (e.key !== "Enter" || !select.value) return;
+    e.preventDefault();
+    confirm();
+  };
+  const submit = button("Add", confirm, { disabled: true });
+  const select: HTMLSelectElement = h(
+    "select",
+    { "data-at": at, "aria-label": "Policy to add", on: { keydown, change: () => (submit.disabled = !select.value) } },
+    h("option", { value: "" }, "Choose a policy …"),
+    ...names.map((name) => h("option", { value: name }, name)),
+  );
+  return h("div", { class: "add policy-menu" }, select, submit);
 }
 
 function takesText(name: string): boolean {

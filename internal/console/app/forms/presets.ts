@@ -1,3 +1,4 @@
+import registry from "registry.json";
 import type { Resource } from "../shared/registry.ts";
 import { encodeText } from "./values.ts";
 
@@ -14,7 +15,7 @@ export const requestHandler: DGate.RequestHandler = (ctx) => {
 
 /** What new resources start with, by kind. The API's own defaults are off and unlimited, for compatibility. */
 export const presets: Record<string, Resource> = {
-  namespace: { strictPaths: true, preserveHost: true },
+  namespace: registry.safeNamespace,
   service: { requestTimeout: "10m" }, // long enough for long polling, and for uploads that pause
   module: { payload: encodeText(starter) },
 };

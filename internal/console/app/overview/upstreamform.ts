@@ -24,8 +24,8 @@ async function projectDefaults(name: string): Promise<Operation[]> {
   const namespace = (await list("namespace")).find((n) => n.name === name);
   if (!namespace) return [];
   const before = written(kindOf("namespace")!, namespace);
-  if (before.denyByDefault && before.strictPaths && "preserveHost" in before) return [];
-  const put = { preserveHost: true, ...before, denyByDefault: true, strictPaths: true };
+  if (Object.keys(presets.namespace!).every((field) => field in before)) return [];
+  const put = { ...presets.namespace, ...before };
   return [{ kind: "namespace", put, ifVersion: namespace.version! }];
 }
 
@@ -95,7 +95,7 @@ export function upstreamForm(namespace: string, done: (created: Created) => void
       "p",
       { class: "muted" },
       `Creates a service and a route in the namespace ${namespace}. The route is public until you add a policy.`,
-      isEverywhere() && " If it is the first, the namespace gets denyByDefault, strictPaths and preserveHost.",
+      isEverywhere() && " If it is the first, the namespace gets denyByDefault and the other safe defaults.",
     ),
     labelled("Upstream URL", url, `The address of your API, as the gateway reaches it. Requests time out after ${presets.service!.requestTimeout}.`),
     labelled("Path prefix", prefix, "It is removed before a request is proxied, and added to redirects."),

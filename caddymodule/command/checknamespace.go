@@ -1,0 +1,53 @@
+package command
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// settingsFlag is the flag of check that describes the namespace of -n.
+const settingsFlag = "namespace-settings"
+
+// withNamespace adds the namespace given with -n, if some resource refers to it but no file defines it. settings has
+// its fields in YAML or JSON, or is nil. Settings that would have no effect are an error.
+func withNamespace(resources manifest.Resources, name string, settings []byte) (manifest.Resources, error) {
+	key := resource.Key{Kind: "namespace", Name: cmp.Or(name, resource.DefaultNamespace)}
+	needed := slices.ContainsFunc(resources, func(r manifest.Resource) bool {
+		return slices.ContainsFunc(r.References(), func(ref resource.Reference) bool { return ref.Target == key })
+	})
+	listed := slices.ContainsFunc(resources, func(r manifest.Resource) bool { return r.Key() == key })
+	missing := needed && !listed && key.Name != resource.DefaultNamespace
+	switch {
+	case settings == nil && !missing:
+		return resources, nil
+	case settings == nil:
+		return append(manifest.Resources{{Object: &resource.Namespace{Name: name}}}, resources...), nil
+	case listed:
+		return nil, fmt.Errorf("the files list %s, so omit the flag", key)
+	case !needed:
+		return nil, fmt.Errorf("no resource is in %s; name theirs with -n", key)
+	}
+	namespace, err := decodeSettings(key, settings)
+	return append(manifest.Resources{{Object: namespace}}, resources...), err
+}
+
+func decodeSettings(key resource.Key, settings []byte) (resource.Object, error) {
+	data, err := manifest.JSON(settings)
+	if err != nil {
+		return nil, err
+	}
+	kind, _ := resource.ByName(key.Kind)
+	namespace, err := resource.Decode(kind, data, resource.Strict)
+	if err != nil {
+		return nil, err
+	}
+	if name := namespace.Key().Name; name != "" && name != key.Name {
+		return nil, fmt.Errorf("they are for namespace %s, not %s; remove the name, or pass -n %[1]s", name, key.Name)
+	}
+	namespace.SetKey(key)
+	return namespace, namespace.Validate()
+}

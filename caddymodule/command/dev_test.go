@@ -1,0 +1,35 @@
+package command
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
+)
+
+func TestDevWatchesOnlyItsInputs(t *testing.T) {
+	d := &dev{dir: t.TempDir()}
+	write := func(name, text string) {
+		if err := os.WriteFile(filepath.Join(d.dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write("r.yaml", `{modules: [{name: m, payloadFile: m.ts}], secrets: [{name: s, data: "{file.key}"}]}`)
+	write("m.ts", `export * from "./lib";`)
+	write("lib.ts", `export const requestHandler = () => {};`)
+	write("key", "secret")
+	if _, err := (manifest.Reader{Watch: d.imported.Add}).Read([]string{d.dir}); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]bool{
+		"dev.log": false, "out.txt": false, "r.yaml": true, "new.yml": true, "m.ts": true, "lib.ts": true, "key": true,
+	} {
+		before := d.stamps()
+		write(name, "x")
+		if got := !slices.Equal(before, d.stamps()); got != want {
+			t.Errorf("writing %s applies the files: %t, want %t", name, got, want)
+		}
+	}
+}

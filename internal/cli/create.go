@@ -1,0 +1,73 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+func (s *session) createFlags(cmd *cobra.Command, kind *resource.Kind) {
+	cmd.Flags().BoolVarP(&s.flags.yes, "yes", "y", false, "on a terminal, replace an existing one without asking")
+	if kind.Name == "namespace" {
+		cmd.Flags().BoolVar(
+			&s.flags.safeDefaults, "safe-defaults", false,
+			"start with denyByDefault and the other settings of a new project; key=value overrides them",
+		)
+	}
+}
+
+func runCreate(ctx context.Context, s *session, client *adminclient.Client, in *input) error {
+	if s.flags.safeDefaults {
+		if err := in.addSafeDefaults(); err != nil {
+			return err
+		}
+	}
+	before, _ := client.Untraced().Get(ctx, in.key()) // if it cannot be read, there is nothing to tell
+	// A script inherits the standard input of its terminal, so redirected output also means that nobody is asked.
+	interactive := s.terminal && isTerminal(s.stdin) && isTerminal(s.stderr)
+	if before != nil && interactive && !s.flags.yes {
+		fmt.Fprintf(
+			s.stderr, "%s already exists: create replaces all its fields, and set only those that you give\n",
+			oneLine(in.key().String()),
+		)
+		if err := s.confirm(false); err != nil {
+			return err
+		}
+	}
+	written, err := in.put(ctx, client, in.body(), nil, adminclient.Condition{})
+	if err != nil {
+		return in.withHint(err)
+	}
+	if note := replaced(in.kind, in.key(), before, written.Object); note != "" {
+		fmt.Fprintln(s.stderr, note)
+	}
+	s.warn(written.Warnings...)
+	if interactive && in.kind.Name == "namespace" && in.values["denyByDefault"] == nil {
+		fmt.Fprintln(
+			s.stderr, "note: its routes are public unless they have a guard; "+
+				"for the settings of a new project, repeat the command with --safe-defaults",
+		)
+	}
+	return s.print(in.kind, in.echo(s.terminal))
+}
+
+// addSafeDefaults sets the fields of a namespace that were not given.
+func (in *input) addSafeDefaults() error {
+	data, err := resource.PlainJSON(resource.SafeNamespace(in.key().Name))
+	if err != nil {
+		return err
+	}
+	var values map[string]json.RawMessage
+	if err := json.Unmarshal(data, &values); err != nil {
+		return err
+	}
+	maps.Copy(values, in.values)
+	in.values = values
+	return nil
+}

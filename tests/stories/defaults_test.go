@@ -1,0 +1,51 @@
+package stories
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"go.yaml.in/yaml/v4"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+func TestStartingPointsHaveTheSafeDefaults(t *testing.T) {
+	names, err := filepath.Glob("../../examples/*/resources.yaml")
+	if err != nil || len(names) == 0 {
+		t.Fatal("no examples: ", err)
+	}
+	for _, dir := range []string{"caddymodule/command/template", "packaging", "deploy/helm"} {
+		names = append(names, "../../"+dir+"/resources.yaml")
+	}
+	files := map[string]string{
+		"the tutorial": between(t, read(t, "../../docs/tutorial.md"), "```yaml resources.yaml\n", "```"),
+	}
+	for _, name := range names {
+		files[name] = read(t, name)
+	}
+	var want map[string]any
+	data, err := resource.PlainJSON(resource.SafeNamespace(""))
+	if err != nil || yaml.Unmarshal(data, &want) != nil {
+		t.Fatalf("%s: %v", data, err)
+	}
+	for name, text := range files {
+		var file struct {
+			Project    string
+			Namespaces []map[string]any
+		}
+		if err := yaml.Unmarshal([]byte(text), &file); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if file.Project == "" || len(file.Namespaces) == 0 {
+			t.Errorf("%s lacks a project or a namespace", name)
+		}
+		for _, got := range file.Namespaces {
+			got["name"] = ""
+			delete(got, "use")
+			if diff := cmp.Diff(want, got); diff != "" {
+				t.Errorf("%s (-want +got):\n%s", name, diff)
+			}
+		}
+	}
+}
