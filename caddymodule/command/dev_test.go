@@ -17,10 +17,11 @@ func TestDevWatchesOnlyItsInputs(t *testing.T) {
 		}
 	}
 	write("r.yaml", `{modules: [{name: m, payloadFile: m.ts}], secrets: [{name: s, data: "{file.key}"}]}`)
+	write("routes.yaml", `routes: [{name: r, paths: [/], modules: [m]}]`)
 	write("m.ts", `export * from "./lib";`)
 	write("lib.ts", `export const requestHandler = () => {};`)
 	write("key", "secret")
-	if _, err := (manifest.Reader{Watch: d.imported.Add}).Read([]string{d.dir}); err != nil {
+	if _, err := (manifest.Reader{Env: os.LookupEnv, Watch: d.imported.Add}).Read([]string{d.dir}); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]bool{

@@ -151,6 +151,16 @@ func (w *Writer) load(ctx context.Context, node string, files Files, mode LoadMo
 	a := w.attempt(nil)
 	a.db = w.Store.DB()
 	loaded := Loaded{Recorded: a.db.UsedLevel() >= files.Level()}
+	switch misplaced, err := misplacedDefaults(a.db, files); {
+	case err != nil:
+		return loaded, err
+	case misplaced:
+		loaded.Warnings = lint.Findings{lint.FileEditSkipped.New(
+			"skipping the package's defaults, because this gateway was set up without them: delete %s",
+			files.Listed[0].File,
+		)}
+		return loaded, nil
+	}
 	var changes []Change
 	var records []state.Op
 	var found lint.Findings

@@ -147,7 +147,7 @@ func consoleChange(t *testing.T, c *harness.Caddy, p page) {
 	p.fill("service", "far")
 	p.see(".field .bad", `"shop" is not a valid pattern`)
 	p.do(chromedp.SendKeys(`[data-at="paths[0]"]`, kb.Home+"/{id:[0-9]{1,3}}/"))
-	p.addPolicy("use", "cors")
+	p.choose("select.add", "cors")
 	p.fill("cors.origins[0]", "https://shop.example")
 	p.press(".offers button", "Condition")
 	p.do(chromedp.SendKeys(`[data-at="use[0]"] [data-at="when"]`, "method('GET')"))

@@ -9,19 +9,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
-// addPolicy adds a step to a list of policies, such as use.
-func (p page) addPolicy(list, name string) {
-	p.t.Helper()
-	menu := `select[data-at="` + list + `"]`
-	p.choose(menu, name)
-	p.press(menu+" + button", "Add")
-}
-
 // Typing in the policy menu adds one step, and a phone's menu shows all sections at once.
 func consoleMenus(_ *testing.T, _ *harness.Caddy, p page) {
 	p.show("#/route/+/default")
-	p.fill("use", "key-auth"+kb.Enter)
-	p.texts(".policies summary b", "key-auth")
+	p.fill("use", "key"+kb.Escape+kb.End+kb.ArrowUp+kb.ArrowDown+kb.Tab)
+	p.texts(".policies summary b", "module")
+	p.fill("use", "k"+kb.Enter) // one letter, because the browser starts a new search after a pause
+	p.texts(".policies summary b", "module|key-auth")
 
 	p.do(chromedp.EmulateViewport(390, 700))
 	p.do(chromedp.Click(".side .menu"))

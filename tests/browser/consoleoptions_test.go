@@ -19,7 +19,7 @@ func (p page) errorAt(field, text string) {
 func consoleOptions(t *testing.T, c *harness.Caddy, p page) {
 	put(t, c, "route/default/options", `{"paths": ["/options"], "use": [{"key-auth": {"headers": {"X-Old": "id"}}}]}`)
 	p.show("#/route/default/options")
-	p.addPolicy("use", "rate-limit")
+	p.choose("select.add", "rate-limit")
 	p.texts(".policies .field:not([hidden]) .name", "Headers|Limit|Window")
 	p.texts(".policies li:first-child .offers button", "Key header|Key query|Key cookie|Plans|Tags|Forward|Condition")
 	p.errorAt("rate-limit.limit", "Limit is required")
@@ -40,7 +40,7 @@ func consoleOptions(t *testing.T, c *harness.Caddy, p page) {
 	p.replace("key-auth.headers.X-Plan", "plan")
 	p.press(".map button", "×")
 
-	p.addPolicy("use", "validate")
+	p.choose("select.add", "validate")
 	p.replace("validate.body", "{\n  type: 1}")
 	p.errorAt("validate.body", "Body is not valid JSON: expected a name in double quotes at line 2, column 3")
 	p.press("[aria-label='Remove validate']", "")
@@ -51,8 +51,8 @@ func consoleOptions(t *testing.T, c *harness.Caddy, p page) {
 		`"use":[{"key-auth":{"headers":{"X-Plan":"plan"}}},{"rate-limit":{"limit":5,"window":"1m","plans":{"gold":50}}}]`,
 	)
 
-	p.addPolicy("use", "auth")
-	p.addPolicy("auth.any", "jwt")
+	p.choose("select.add", "auth")
+	p.choose("[data-at='auth.any']", "jwt")
 	p.errorAt("jwt.issuer", "Issuer, jwks, key or secret is required")
 	p.await(
 		`!document.querySelector("[data-at='jwt.shared_secret']") && !/on a site/i.test(document.querySelector(".form").textContent)`,

@@ -22,7 +22,7 @@ func TestGoPolicyForm(t *testing.T) {
 	p.fill("name", "downloads")
 	p.fill("paths[0]", "/files/*")
 	p.press(".methods label", "GET")
-	p.addPolicy("use", "signed-url")
+	p.choose("select.add", "signed-url")
 	p.see(".policies .help", "Requires a URL that is signed")
 	p.see(`.field:has([data-at="signed-url.secret"]) .bad`, "Secret is required")
 	p.fill("signed-url.secret", "link-key")

@@ -37,7 +37,7 @@ export function differences(result: Result): HTMLElement {
         h(
           "dt",
           {},
-          field ? labelOf(field) : name,
+          field ? labelOf(field) : name === "project" ? "Project" : name,
           " ",
           h("code", {}, d.field.slice(name.length).replace(/^\./, "")),
         ),

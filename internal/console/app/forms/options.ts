@@ -7,7 +7,7 @@ import { mapRows } from "./map.ts";
 const hints: Record<string, [string, string]> = {
   "authenticate.claims": ["Claim", "Text or JSON"],
   "authenticate.headers": ["Header", "Claim"],
-  identityHeaders: ["Header", "sub, consumer or a claim"],
+  identityHeaders: ["Header", "such as sub"],
   "jwt.claims": ["Claim", "Text or JSON"],
   "jwt.headers": ["Header", "Claim"],
   "key-auth.headers": ["Header", "id, plan, tags or key"],

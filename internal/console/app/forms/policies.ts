@@ -60,27 +60,35 @@ export function policyList(at: string, value: unknown, changed: () => void, only
   };
 }
 
-/** Only the button or Enter adds the policy, because a select reports a change for every letter and arrow key. */
+/**
+ * A closed select reports a change for every letter and arrow key. A policy that is chosen in this way is therefore
+ * added only on Enter, or when the focus leaves.
+ */
 function policyMenu(at: string, names: string[], add: (name: string) => void): HTMLElement {
+  let browsing = false;
   const confirm = () => {
-    add(select.value);
+    const name = select.value;
     select.value = "";
-    select.focus();
-    submit.disabled = true;
+    browsing = false;
+    if (name) add(name);
   };
   const keydown = (e: KeyboardEvent) => {
-    if (e.key !== "Enter" || !select.value) return;
-    e.preventDefault();
-    confirm();
+    const opensList = e.key === " " || e.key === "Enter" || e.altKey;
+    browsing = !opensList;
+    if (e.key === "Escape") select.value = "";
+    if (e.key === "Enter" && select.value) {
+      e.preventDefault();
+      confirm();
+    }
   };
-  const submit = button("Add", confirm, { disabled: true });
+  const on = { keydown, pointerdown: () => (browsing = false), change: () => browsing || confirm(), blur: confirm };
   const select: HTMLSelectElement = h(
     "select",
-    { "data-at": at, "aria-label": "Policy to add", on: { keydown, change: () => (submit.disabled = !select.value) } },
-    h("option", { value: "" }, "Choose a policy …"),
+    { class: "add", "data-at": at, "aria-label": "Add a policy", on },
+    h("option", { value: "" }, "Add a policy …"),
     ...names.map((name) => h("option", { value: name }, name)),
   );
-  return h("div", { class: "add policy-menu" }, select, submit);
+  return select;
 }
 
 function takesText(name: string): boolean {

@@ -1,0 +1,35 @@
+package change_test
+
+import (
+	"os"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+func TestPackagedDefaultsAreOnlyForNewGateways(t *testing.T) {
+	for _, isNew := range []bool{true, false} {
+		read, err := manifest.Reader{Env: os.LookupEnv}.Read([]string{"../../packaging/resources.yaml"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		f, listed := newFleet(t, state.LevelProjects), read.Resources[0].Object
+		if !isNew {
+			f.command("s=1", "r=1")
+		}
+		files := change.Files{Project: read.Project, Listed: []change.Listed{{Object: listed}}}
+		for _, mode := range []change.LoadMode{change.Edited, change.Reloaded} {
+			loaded, err := f.Load(t.Context(), "node", files, mode)
+			if err != nil {
+				t.Fatal(err)
+			}
+			stored, _, err := state.Load[*resource.Namespace](f.store.DB(), listed.Key())
+			if err != nil || stored.DenyByDefault != isNew || (len(loaded.Warnings) == 0) != isNew {
+				t.Errorf("new gateway: %t; got %+v, %v, %v", isNew, stored, loaded.Warnings, err)
+			}
+		}
+	}
+}
