@@ -122,6 +122,14 @@ func TestUpgradeWarnings(t *testing.T) {
 			[]resource.Object{routeWith("all", "/*", `[{"oidc":{"params":{"acr_values":"otp"}}}]`)},
 			"acr_values. This may affect route default/all",
 		},
+		"Worker with a service": {
+			state.LevelDeny,
+			[]resource.Object{
+				&resource.Module{Name: "w", Namespace: "default", Payload: []byte("export default { fetch() {} }")},
+				&resource.Route{Name: "site", Namespace: "default", Service: "up", Modules: []string{"w"}},
+			},
+			"route's service. This may affect route default/site",
+		},
 		"pattern without it": {state.LevelDeny, []resource.Object{pattern}, ""},
 		"after the change":   {state.LevelTokens, []resource.Object{pdf}, ""},
 	} {

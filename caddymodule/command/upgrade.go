@@ -32,6 +32,7 @@ type storedRoute struct {
 	// matching the other route.
 	besideUnchecked bool
 	strictPaths     bool // of its namespace
+	worker          bool // its entry module has a default export, as a Worker does
 }
 
 type storedStep struct {
@@ -41,6 +42,9 @@ type storedStep struct {
 
 // suffixedParameter matches a path pattern such as /{name}.pdf.
 var suffixedParameter = regexp.MustCompile(`\{\w+\}[^/]`)
+
+// defaultExport matches the default export of a module, also as bundlers write it.
+var defaultExport = regexp.MustCompile(`\b(export|as)\s+default\b`)
 
 var behaviorChanges = []behaviorChange{
 	{
@@ -112,6 +116,9 @@ var behaviorChanges = []behaviorChange{
 	}},
 	{state.LevelFindings, "oidc rejects logins that do not confirm max_age and acr_values", func(r storedRoute) bool {
 		return r.hasOption("oidc", "params.max_age") || r.hasOption("oidc", "params.acr_values")
+	}},
+	{state.LevelFindings, "a Worker runs in front of its route's service", func(r storedRoute) bool {
+		return r.Service != "" && r.worker
 	}},
 	{state.LevelFindings, "literalPaths forwards the segments . and .. as sent", func(r storedRoute) bool {
 		return r.service != nil && r.service.LiteralPaths
@@ -200,7 +207,12 @@ func upgradeWarnings(objs []resource.Object, level int) (warnings lint.Findings)
 // precede their routes in objs.
 func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 	steps, services := map[resource.Key][]storedStep{}, map[resource.Key]*resource.Service{}
-	strictPaths := map[string]bool{}
+	strictPaths, workers := map[string]bool{}, map[resource.Key]bool{}
+	for _, obj := range objs {
+		if m, ok := obj.(*resource.Module); ok {
+			workers[m.Key()] = defaultExport.Match(m.Payload)
+		}
+	}
 	for _, obj := range objs {
 		if holder, ok := obj.(resource.PolicyHolder); ok {
 			for _, s := range holder.Steps() {
@@ -216,10 +228,12 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 			namespace, service := resource.MustKind("namespace").KeyOf(o.Namespace), resource.MustKind("service").KeyOf(
 				o.Namespace, o.Service,
 			)
+			worker := len(o.Modules) > 0 && workers[resource.MustKind("module").KeyOf(o.Namespace, o.Modules[0])]
 			routes = append(routes, storedRoute{
 				Route:       o,
 				service:     services[service],
 				strictPaths: strictPaths[o.Namespace],
+				worker:      worker,
 				steps:       slices.Concat(steps[namespace], steps[service], steps[o.Key()]),
 			})
 		}
