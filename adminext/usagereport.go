@@ -2,6 +2,7 @@ package adminext
 
 import (
 	"bufio"
+	"context"
 	"encoding/csv"
 	"encoding/json"
 	"fmt"
@@ -13,8 +14,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tidwall/gjson"
-
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -23,7 +22,7 @@ import (
 
 // usageReporter is an [App] that can report each consumer's usage in the current or the previous period.
 type usageReporter interface {
-	UsageReport(namespace string, previous bool) func(*resource.Consumer) []ratelimit.PeriodUsage
+	GatherUsage(ctx context.Context, namespace string, previous bool) adminapi.UsageReport
 }
 
 // usageParams maps each query parameter of a usage report to its allowed values. A nil list allows any value.
@@ -48,7 +47,7 @@ func checkUsageParams(query url.Values) error {
 	return nil
 }
 
-// usageReport streams the usage of all consumers of a namespace, and then that of the deleted ones.
+// usageReport streams the usage of all consumers of a namespace, and then that of deleted ones and of users.
 func usageReport(c *call) (*reply, error) {
 	query := c.r.URL.Query()
 	if err := checkUsageParams(query); err != nil {
@@ -65,15 +64,16 @@ func usageReport(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	deleted, err := c.deletedConsumers(namespace)
-	if err != nil {
-		return nil, err
-	}
 	app, ok := c.app.(usageReporter)
 	if !ok {
 		return nil, refuse(http.StatusNotImplemented, resource.BadRequest, "this server keeps no usage")
 	}
-	usageOf := app.UsageReport(namespace, query.Get("period") == "previous")
+	report := app.GatherUsage(c.r.Context(), namespace, query.Get("period") == "previous")
+	if report.Rest == nil { // totals outlive their namespace
+		if err := c.db.View(func(r *state.Reader) error { return checkNamespace(r, namespace) }); err != nil {
+			return nil, err
+		}
+	}
 
 	encoder, media := usageJSON, "application/json"
 	if query.Get("format") == "csv" {
@@ -84,12 +84,14 @@ func usageReport(c *call) (*reply, error) {
 	header.Set("Cache-Control", "no-store")
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("X-DGate-Index", strconv.FormatUint(c.shownIndex(), 10))
+	for _, node := range report.Missing {
+		header.Add(adminapi.MissingHeader, node)
+	}
 	out := bufio.NewWriterSize(c.w, 64<<10) // writes need no error checks: Flush returns the first error
 	write, end := encoder(out)
 	for len(page) > 0 {
 		for i := range page {
-			delete(deleted, page[i].Name) // it was restored
-			for _, row := range usageOf(&page[i]) {
+			for _, row := range report.Of(&page[i]) {
 				write(&row)
 			}
 		}
@@ -98,41 +100,14 @@ func usageReport(c *call) (*reply, error) {
 			panic(http.ErrAbortHandler) // a partial report must not look complete
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(deleted)) {
-		for _, row := range usageOf(&resource.Consumer{Name: name, Plan: deleted[name]}) {
-			if row.Used > 0 {
-				write(&row)
-			}
+	if report.Rest != nil {
+		for row := range report.Rest {
+			write(&row)
 		}
 	}
 	end()
 	_ = out.Flush() // an error means that the client has disconnected
 	return &reply{sent: true}, nil
-}
-
-// deletedConsumers returns the last plan of each consumer whose deletion is in the history.
-func (c *call) deletedConsumers(namespace string) (map[string]string, error) {
-	plans := map[string]string{}
-	return plans, c.db.View(func(r *state.Reader) error {
-		for t, err := range r.History(0) {
-			if err != nil {
-				return err
-			}
-			for _, change := range t.Changes {
-				key := change.Key
-				if _, known := plans[key.Name]; known || key.Kind != "consumer" || key.Namespace != namespace ||
-					change.After.Exists() {
-					continue
-				}
-				record, _, err := r.Content(key, change.Before)
-				if err != nil {
-					return err
-				}
-				plans[key.Name] = gjson.GetBytes(record.Data, "plan").Str
-			}
-		}
-		return nil
-	})
 }
 
 // consumersAfter returns the next page of consumers after name, with only their names and plans. Reading in pages keeps
@@ -150,7 +125,7 @@ func (c *call) consumersAfter(namespace, name string) (page []resource.Consumer,
 			}
 			page = append(page, resource.Consumer{Name: record.Key.Name, Plan: stored.Plan})
 		}
-		return checkNamespace(r, namespace)
+		return nil
 	})
 	return page, err
 }

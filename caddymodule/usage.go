@@ -1,13 +1,24 @@
 package caddymodule
 
 import (
+	"context"
+
 	limits "github.com/dgate-io/caddy-dgate/handlers/policy/ratelimit"
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// UsageReport returns a function that lists a consumer's quota usage in namespace, for the admin API. The usage is
-// that of the current quota period, or of the preceding one if previous is true.
+// UsageReport returns a function that lists a consumer's quota usage in namespace, as far as this node knows it.
+// The usage is that of the current quota period, or of the preceding one if previous is true.
 func (a *App) UsageReport(namespace string, previous bool) func(*resource.Consumer) []ratelimit.PeriodUsage {
-	return limits.Report(a.node.Limiter, a.node.Gateway.Table(), namespace, previous)
+	of, _ := limits.Report(a.node.Limiter, a.node.Gateway.Table(), namespace, previous)
+	return of
+}
+
+// GatherUsage asks all nodes for the usage of a namespace in the current or the previous period, for the admin API.
+func (a *App) GatherUsage(ctx context.Context, namespace string, previous bool) (report adminapi.UsageReport) {
+	report.Missing = a.node.GatherTotals(ctx, namespace)
+	report.Of, report.Rest = limits.Report(a.node.Limiter, a.node.Gateway.Table(), namespace, previous)
+	return report
 }

@@ -33,12 +33,12 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (state.SnapshotHeader, e
 func (s *store) backup(ctx context.Context, now time.Time, w io.Writer) (header state.SnapshotHeader, err error) {
 	f, err := newSpool(s.cfg.Dir)
 	if err == nil {
-		if header, err = s.db.Backup(&stoppable{withContext(ctx, f), s.stop}, now); err != nil {
+		if header, err = s.db.BackupWith(&stoppable{withContext(ctx, f), s.stop}, now, s.cfg.BackupUsage); err != nil {
 			err = errors.Join(err, f.discard())
 		}
 	}
 	if state.NoSpace(err) {
-		return s.db.Backup(w, now)
+		return s.db.BackupWith(w, now, s.cfg.BackupUsage)
 	}
 	if err != nil {
 		return header, err

@@ -37,6 +37,10 @@ type Config struct {
 	Told map[string]func(from string, message []byte) error
 	// Asked holds the handlers for [Node.Ask] requests, by subject. Both the question and the result are sent as JSON.
 	Asked map[string]func(ctx context.Context, question []byte) (any, error)
+	// BackupUsage, if set, adds records to each backup, for counts that bypass the log.
+	BackupUsage func(add func(record []byte) error) error
+	// RestoreUsage, if set, gets each of those records after a restore, on the node that has run [Node.Restore].
+	RestoreUsage func(record []byte) error
 	// SnapshotEntries is the number of log entries between snapshots. Default: 8,192.
 	SnapshotEntries uint64
 	// SnapshotBytes is how many bytes the log must grow by to trigger a snapshot. If the state is larger than this, the

@@ -102,6 +102,11 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 	s.log().Warn("a backup was restored",
 		zap.String("cluster", header.ClusterID), zap.Uint64("index", header.Index), zap.Time("taken", header.Taken),
 		zap.Any("resources", counts))
+	if s.cfg.RestoreUsage != nil {
+		if err := state.ScanUsage(io.NewSectionReader(f, 0, size), s.cfg.RestoreUsage); err != nil {
+			return fmt.Errorf("the resources are restored, but not the usage: %w", err)
+		}
+	}
 	return nil
 }
 

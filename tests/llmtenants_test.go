@@ -189,7 +189,7 @@ func TestUsageReport(t *testing.T) {
 
 	g.wantText(
 		"CSV", g.cli("usage", "-o", "csv"), "consumer,plan,quota,model,", "\nada,,budget,,month,",
-		",tokens,2000,33,,,\n", `ada,,,"'=1,2",month,`, ",30,10,0,20\n",
+		",tokens,2000,33,,,,,,,\n", `ada,,,"'=1,2",month,`, ",30,10,0,20,0,0,,\n",
 	)
 	g.wantText("the table", g.cli("usage", "-o", "table"), "CONSUMER", " =1,2 ", "\nc999 ")
 	for period, want := range map[string][2]int{"current": {1003, 33}, "previous": {1001, 0}} {

@@ -358,7 +358,7 @@ declare namespace DGate {
 			max_body?: string | number;
 			/** Whether providers accept `stream_options`, with which streams of Chat Completions report their usage. With false, it is removed from requests. An entry of models can override it. Default: true. */
 			stream_options?: boolean;
-			/** Lets clients list, read, continue and delete the completions and responses that the provider has stored, also those of other clients. Default: such requests get 403. */
+			/** Lets clients list, read, continue and delete the completions and responses that the provider has stored, also those of other clients. Default: clients can read, continue and delete only their own responses. */
 			allow_stored?: boolean;
 		};
 		/** Sends a copy of each completed request to another server, and ignores the response. The copy has all request headers and `X-DGate-Mirror: true`; requests with that header are not mirrored again. */

@@ -27,6 +27,8 @@ func (n *Node) startLimits(ctx context.Context) {
 	if mixed {
 		n.background.Go(func() { n.followUpgrade(ctx) })
 	}
+	n.carryOver()
+	n.background.Go(func() { n.followOlderCounts(ctx) })
 	n.background.Go(func() { keep(ctx) })
 	n.background.Go(func() { n.Limiter.Share(ctx, others{n.Store, limitsSubject}) })
 }
@@ -65,6 +67,9 @@ func (n *Node) Usage(consumer *resource.Consumer, reset bool) ([]adminext.Quota,
 		return nil, resource.Errorf(
 			resource.Conflict, "resetting usage needs feature level %d: upgrade all nodes first", state.LevelQuotas,
 		)
+	}
+	if reset {
+		n.carryOver()
 	}
 	return ratelimit.Usage(n.Limiter, n.Gateway.Table(), consumer, reset), nil
 }

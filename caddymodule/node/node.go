@@ -126,8 +126,9 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 		},
 		Asked: map[string]func(context.Context, []byte) (any, error){
 			healthSubject: n.serveHealth, statsSubject: n.serveStats, selfCheckSubject: n.serveSelfCheck,
-			rewrapSubject: n.serveRewrap,
+			rewrapSubject: n.serveRewrap, totalsSubject: n.serveTotals,
 		},
+		BackupUsage: limiter.Backup, RestoreUsage: limiter.Restore,
 	})
 	n.Keys = keyring.New(n.measured(), n.kekSource())
 	n.Keys.Approve = n.approveRewrap

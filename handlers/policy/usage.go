@@ -18,27 +18,28 @@ type Usage struct {
 	Input, Cached, Output int
 	// Estimated is true if the provider has not reported all counts.
 	Estimated bool
+	// CacheWrite is the part of Input that the provider has written to its cache.
+	CacheWrite int
 }
 
 // MaxUsage bounds each count of a [Usage].
 const MaxUsage = 500_000_000
 
 // ReportUsage charges the input and output tokens of a request to the limits with `count: tokens` that it has passed,
-// and records them for the access log, tail and the consumer's usage. Call it after the response has ended, once for
+// and records them for the access log, tail and the usage report. Call it after the response has ended, once for
 // each model, from a policy with [Traits.ReportsUsage].
 func (e *Env) ReportUsage(r *http.Request, u Usage) {
-	u.Input, u.Cached, u.Output = min(max(u.Input, 0), MaxUsage), min(
-		max(u.Cached, 0), MaxUsage,
-	), min(max(u.Output, 0), MaxUsage)
+	for _, n := range []*int{&u.Input, &u.Cached, &u.CacheWrite, &u.Output} {
+		*n = min(max(*n, 0), MaxUsage)
+	}
 	ctx, state := r.Context(), request.StateOf(r)
 	extra := state.Extra()
 	if extra.Usage == nil {
 		extra.Usage = &tail.Usage{Model: u.Model}
 	}
 	sum := extra.Usage
-	sum.Input, sum.Cached, sum.Output, sum.Estimated =
-		sum.Input+u.Input, sum.Cached+u.Cached, sum.Output+u.Output, sum.Estimated ||
-			u.Estimated
+	sum.Input, sum.Cached, sum.Output = sum.Input+u.Input, sum.Cached+u.Cached, sum.Output+u.Output
+	sum.CacheWrite, sum.Estimated = sum.CacheWrite+u.CacheWrite, sum.Estimated || u.Estimated
 	budgets := state.Budgets()
 	for i, budget := range budgets {
 		claim := budget.Claim
@@ -47,10 +48,30 @@ func (e *Env) ReportUsage(r *http.Request, u Usage) {
 		}
 		claim.Mode, claim.Cost = ratelimit.Charge, u.Input+u.Output
 		rehearsal.Decide(ctx, e.Limiter, &claim)
+		if budget.Entry != nil {
+			e.Limiter.AddTotal(*budget.Entry, ratelimit.Amounts{Used: int64(claim.Cost)})
+		}
 	}
-	if consumer := state.State.Identity.Consumer; consumer != nil && rehearsal.Of(ctx) == nil {
-		e.Limiter.AddUsage(state.Namespace, consumer.Name, ratelimit.ModelUsage{
-			Model: u.Model, Input: int64(u.Input), Cached: int64(u.Cached), Output: int64(u.Output),
-		})
+	if rehearsal.Of(ctx) == nil && u.Input+u.Output > 0 {
+		e.billModel(r, u)
 	}
+}
+
+// billModel adds tokens to the total of their model.
+func (e *Env) billModel(r *http.Request, u Usage) {
+	state := request.StateOf(r)
+	account, plan := request.AccountOf(r)
+	if c := state.State.Identity.Consumer; c != nil { // an application pays for its users
+		account, plan = ratelimit.Account{Consumer: c.Name}, c.Plan
+	}
+	if account == (ratelimit.Account{}) {
+		return
+	}
+	amounts := ratelimit.Amounts{
+		Input: int64(u.Input), Cached: int64(u.Cached), CacheWrite: int64(u.CacheWrite), Output: int64(u.Output),
+	}
+	if u.Estimated {
+		amounts.Estimated = amounts.Input + amounts.Output
+	}
+	e.Limiter.AddTokens(ratelimit.ModelEntry(state.Namespace, account, plan, u.Model), amounts)
 }

@@ -1,16 +1,31 @@
 package adminapi
 
 import (
+	"iter"
 	"strconv"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
+
+// UsageReport has the rows of a namespace's usage report.
+type UsageReport struct {
+	// Of returns the rows of an existing consumer.
+	Of func(*resource.Consumer) []ratelimit.PeriodUsage
+	// Rest yields the rows that Of has not returned. It is nil if nothing was used.
+	Rest iter.Seq[ratelimit.PeriodUsage]
+	// Missing names the nodes whose latest counts the rows may lack.
+	Missing []string
+}
+
+// MissingHeader is the response header of a usage report that has one value for each of its missing nodes.
+const MissingHeader = "X-DGate-Missing"
 
 // UsageColumns is the header of a usage report as CSV or as a table.
 var UsageColumns = []string{
 	"consumer", "plan", "quota", "model", "window", "start", "end", "count", "limit", "used", "input", "cached",
-	"output",
+	"output", "cache_write", "estimated", "issuer", "user",
 }
 
 // UsageCells returns the values of [UsageColumns].
@@ -19,34 +34,12 @@ func UsageCells(u *ratelimit.PeriodUsage) []string {
 	start, end := u.Start.Format(time.RFC3339), u.End.Format(time.RFC3339)
 	if u.ModelUsage == nil {
 		return []string{
-			u.Consumer,
-			u.Plan,
-			u.Quota,
-			"",
-			u.Window,
-			start,
-			end,
-			u.Count,
-			strconv.Itoa(u.Limit),
-			number(u.Used),
-			"",
-			"",
-			"",
+			u.Consumer, u.Plan, u.Quota, "", u.Window, start, end, u.Count, strconv.Itoa(u.Limit), number(u.Used),
+			"", "", "", "", "", u.Issuer, u.User,
 		}
 	}
 	return []string{
-		u.Consumer,
-		u.Plan,
-		"",
-		u.Model,
-		u.Window,
-		start,
-		end,
-		u.Count,
-		"",
-		number(u.Used),
-		number(u.Input),
-		number(u.Cached),
-		number(u.Output),
+		u.Consumer, u.Plan, "", u.Model, u.Window, start, end, u.Count, "", number(u.Used), number(u.Input),
+		number(u.Cached), number(u.Output), number(u.CacheWrite), number(u.Estimated), u.Issuer, u.User,
 	}
 }

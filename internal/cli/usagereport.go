@@ -22,8 +22,9 @@ func (s *session) usageReportCommand() *cobra.Command {
 	var period string
 	cmd := &cobra.Command{
 		Use: "usage", Short: "List the quotas and LLM tokens of all consumers, for billing", GroupID: groupNode,
-		Long: `List what each consumer of a namespace has used of each calendar quota and of
-each model, in the current or the previous day, week or month.
+		Long: `List what each consumer and user of a namespace has used of each calendar quota
+and of each model, in the current or the previous day, week or month. Resetting,
+renaming or deleting a quota or a consumer does not change these totals.
 
 The output formats are table, json and csv.`,
 		Example: "  " + s.program.Name + " usage\n  " + s.program.Name + " usage -n shop --period previous -o csv",
@@ -42,7 +43,8 @@ The output formats are table, json and csv.`,
 			}
 			return s.connected(cmd, func(client *adminclient.Client) error {
 				download := func(w io.Writer) error {
-					_, err := client.Download(cmd.Context(), adminclient.Get(query, "api", "v1", "usage"), w)
+					header, err := client.Download(cmd.Context(), adminclient.Get(query, "api", "v1", "usage"), w)
+					s.warnMissing(header.Values(adminapi.MissingHeader))
 					return err
 				}
 				if show == nil {
@@ -55,7 +57,8 @@ The output formats are table, json and csv.`,
 				if err := show(out, body); err != nil {
 					return err
 				}
-				return out.Flush()
+				_, err := io.Copy(io.Discard, body) // wait for the end of download, which prints the warning
+				return cmp.Or(err, out.Flush())
 			})
 		},
 	}

@@ -17,6 +17,10 @@ var (
 	unstableLimitKey = define("unstable-limit-key",
 		"`by` of a rate limit changes although the client stays the same, so the client starts again at zero.",
 		"Count by `{client_ip}` or `{http.auth.user.id}`, and give plans their limits with `plans`.")
+	unnamedQuota = define("unnamed-quota",
+		"A rate limit with a calendar period has no `name`. Renaming its resource or editing its `when` gives all "+
+			"clients a new allowance, and starts a new row in the usage report.",
+		"Set `name`. That also starts a new allowance, so for a limit in use, do it when a period begins.")
 	misspelledPlan = define("misspelled-plan",
 		"A consumer's plan is almost one that a rate limit lists, so the consumer gets the default limit.",
 		"Correct the plan.")
@@ -34,6 +38,7 @@ type RateLimit struct {
 	Unset    []string // as in [Condition]
 	Plans    []string
 	Calendar bool // the window is a calendar period
+	Named    bool
 	Place    Place
 }
 
@@ -81,6 +86,8 @@ func (l RateLimit) Findings() (f Findings) {
 	}
 	f.addIf(l.Calendar && reads("http.auth.user.id") && reads("http.auth.user.plan"), unstableLimitKey, "by",
 		"forgets a user's usage when the plan changes, because by has the plan: remove it, and set limits with plans")
+	f.addIf(l.Calendar && !l.Named, unnamedQuota, "name",
+		"has a calendar period but no name, so an edit or a rename can restart its counts at zero: set name")
 	for _, plan := range l.Plans {
 		f.addIf(looksLikeList(plan), literalValue, "plans",
 			"compares plans with %q literally: list each plan; limit applies to all others", plan)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/llmapi"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 var (
@@ -17,6 +18,10 @@ var (
 		"A route with `llm` also forwards endpoints that the policy does not know, such as files. There, all clients "+
 			"share what the provider stores under your key.",
 		"List the paths that clients need, such as `/v1/chat/completions` and `/v1/models`.")
+	unchargedBudget = define("uncharged-budget",
+		"Every `llm` step of a route has a condition, but a limit of tokens also applies to other requests. "+
+			"Their tokens are neither limited nor billed.",
+		"Add an `llm` step without `when` after the others, or give the limit the same `when`.")
 	llmNoFailover = define("llm-no-failover",
 		"A model has several entries, but an error response from one does not lead to the next.",
 		"Set `retryOn` on the service, such as `[429, 503]`.")
@@ -53,7 +58,27 @@ func LLMRoute(route *resource.Route, steps []resource.Step, service func(name st
 			route.Paths[other],
 		)
 	}
+	f.addIf(skipsBudget(steps), unchargedBudget, "use",
+		"a request that skips llm passes the limit of tokens without being charged: "+
+			"add an llm step without when, or give the limit the same when")
 	return f.Of(route.Key())
+}
+
+// skipsBudget reports whether a request may pass a limit of tokens, but none of the steps that count them.
+func skipsBudget(steps []resource.Step) bool {
+	var budgets, counters []string // their conditions
+	for _, step := range steps {
+		switch traits := policyinfo.TraitsOf(step.Policy, step.Options); {
+		case traits.NeedsUsage:
+			budgets = append(budgets, step.When)
+		case traits.ReportsUsage && step.When == "":
+			return false
+		case traits.ReportsUsage:
+			counters = append(counters, step.When)
+		}
+	}
+	// Without any step that counts, the route is invalid.
+	return counters != nil && slices.ContainsFunc(budgets, func(c string) bool { return !slices.Contains(counters, c) })
 }
 
 func knownEndpoint(pattern string) bool {

@@ -13,19 +13,21 @@ type Kind int
 
 // The kinds of endpoints.
 const (
-	Other     Kind = iota // unknown; it may read or change what the provider stores
-	Generates             // uses input and output tokens
-	Renders               // the same, but the output is audio or images
-	Embeds                // uses only input tokens
-	Counts                // uses no tokens unless it reports some, such as counting them
-	Models                // lists the models, or describes one
-	Stored                // lists, reads, changes or deletes stored completions or responses
+	Other       Kind = iota // unknown; it may read or change what the provider stores
+	Generates               // uses input and output tokens
+	Renders                 // the same, but the output is audio or images
+	Transcribes             // the same as Generates, but the input is audio
+	Embeds                  // uses only input tokens
+	Counts                  // uses no tokens unless it reports some, such as counting them
+	Models                  // lists the models, or describes one
+	Stored                  // lists, reads, changes or deletes stored completions or responses
 )
 
 // posts has the kinds of POST requests, by the last segment of the path.
 var posts = map[string]Kind{
 	"completions": Generates, "responses": Generates, "compact": Generates, "messages": Generates, "chat": Generates,
 	"generate": Generates, "interactions": Generates, "generations": Renders, "speech": Renders,
+	"edits": Renders, "variations": Renders, "transcriptions": Transcribes, "translations": Transcribes,
 	"embeddings": Embeds, "embed": Embeds, "rerank": Embeds,
 	"count_tokens": Counts, "input_tokens": Counts, "tokenize": Counts, "detokenize": Counts, "moderations": Counts,
 	"show": Counts,

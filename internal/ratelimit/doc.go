@@ -10,4 +10,6 @@
 //
 // A window can exceed the limit by what other nodes have admitted and this one has not heard of yet. Between connected
 // nodes, that excess overdraws the bucket, so that later windows admit less.
+//
+// The usage totals for billing are separate from these counters, but are shared and saved with them.
 package ratelimit

@@ -21,10 +21,13 @@ const saving = time.Minute
 // node can be rolled back.
 const extraSuffix = ".extra"
 
+// totalsSuffix names the file of the usage totals, which an older release leaves alone after a rollback.
+const totalsSuffix = ".totals"
+
 // Keep loads the counts of long windows from a file, if there is one. What it returns saves them there every minute,
 // and when its context ends.
 func (l *Limiter) Keep(path string, logger func() *zap.Logger) func(context.Context) {
-	for _, path := range []string{path, path + extraSuffix} {
+	for _, path := range []string{path, path + extraSuffix, path + totalsSuffix} {
 		saved, err := os.ReadFile(path) //nolint:gosec // it is in the data directory
 		if err == nil {
 			err = l.load(saved)
@@ -79,10 +82,17 @@ func (l *Limiter) version() (sum uint64) {
 		sum += s.changes
 		s.mu.Unlock()
 	}
-	return sum
+	return sum + l.totals.changes.Load()
 }
 
-func (l *Limiter) save(path string) error {
+func (l *Limiter) save(path string) (err error) {
+	if l.totals.changes.Load() > 0 {
+		err = l.writeMessages(path+totalsSuffix, func(tell func([]byte) error) error { return l.TellTotals("", tell) })
+	}
+	return errors.Join(err, l.saveCounters(path))
+}
+
+func (l *Limiter) saveCounters(path string) error {
 	if l.Mixed() {
 		return errors.Join(
 			l.write(path+extraSuffix, snapshot, func(c *counter) bool { return c.durable() && !c.fitsLegacy() }),
@@ -95,12 +105,16 @@ func (l *Limiter) save(path string) error {
 	return atomicfile.Remove(path + extraSuffix)
 }
 
-// write replaces a file atomically.
 func (l *Limiter) write(path string, k kind, selected func(*counter) bool) error {
+	return l.writeMessages(path, func(tell func([]byte) error) error { return l.snapshot(k, selected, tell) })
+}
+
+// writeMessages replaces a file atomically.
+func (l *Limiter) writeMessages(path string, messages func(tell func([]byte) error) error) error {
 	return atomicfile.Stream(path, atomicfile.Options{}, func(f *os.File) error {
 		w := bufio.NewWriter(f) // Flush returns the first error
 		_, _ = w.Write(make([]byte, 8))
-		_ = l.snapshot(k, selected, func(message []byte) error {
+		_ = messages(func(message []byte) error {
 			_, _ = w.Write(binary.AppendUvarint(nil, uint64(len(message))))
 			_, err := w.Write(message)
 			return err

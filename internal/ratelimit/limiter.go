@@ -3,6 +3,7 @@ package ratelimit
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"hash/maphash"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -34,6 +35,7 @@ type Limiter struct {
 	urgent   chan struct{} // has a value if the file should be saved now
 	upgrade  upgrade
 	models   modelNames
+	totals   totals
 
 	reservations reservations
 	skipOwners   atomic.Pointer[func() bool]
@@ -49,7 +51,8 @@ var Process = New() //nolint:gochecknoglobals // see above
 func New() *Limiter {
 	now := time.Now()
 	return &Limiter{
-		id:     rand.Uint64(), //nolint:gosec // it only has to be another one each time
+		id:     totalsMark<<randomIDBits | rand.Uint64N(1<<randomIDBits), //nolint:gosec // it only has to be new
+		totals: totals{seed: maphash.MakeSeed()},
 		began:  now.Add(-time.Duration(now.UnixNano()) - 3*MaxWindow),
 		urgent: make(chan struct{}, 1),
 		others: map[string]*other{},
@@ -61,6 +64,8 @@ func (l *Limiter) now() int64 { return int64(time.Since(l.began) + clock.Ahead()
 
 // Forget forgets all that was counted here, as if the limiter were new.
 func (l *Limiter) Forget() {
+	l.totals.each(func(s *totalShard) { s.all, s.unsent = nil, nil })
+	l.totals.ofUsers.Store(0)
 	for i := range l.shards {
 		s := &l.shards[i]
 		s.mu.Lock()
@@ -154,4 +159,7 @@ func (l *Limiter) hear(from *header, t *told, at, before int64) {
 		s.changes++
 	}
 	c.hear(from, t, min(at, now), before, now)
+	if t.expires != 0 && !keepsTotals(from.node) {
+		l.totals.uncarried.Store(true)
+	}
 }

@@ -15,11 +15,12 @@ import (
 type kind byte
 
 const (
-	legacy    kind = 1 + iota // the only kind that format 2 reads, for updates and snapshots
-	update                    // what the sender has admitted in the last interval
-	snapshot                  // counts of any age
-	positions                 // not counts, but entries of [position]
-	models                    // the same entries, for the names of models
+	legacy     kind = 1 + iota // the only kind that format 2 reads, for updates and snapshots
+	update                     // what the sender has admitted in the last interval
+	snapshot                   // counts of any age
+	positions                  // not counts, but entries of [position]
+	models                     // the same entries, for the names of models
+	totalParts                 // usage totals, which releases up to 0.4.0 cannot read
 )
 
 // maxMessage is about how long a message gets.
@@ -68,7 +69,7 @@ var errMessage = errors.New("cannot decode a rate limit message from another nod
 
 // read takes in a message that was written at a time; see [counter.hear]. It returns the header.
 func (l *Limiter) read(message []byte, at, before int64) (from header, err error) {
-	if len(message) < headerSize || kind(message[0]) < legacy || kind(message[0]) > models {
+	if len(message) < headerSize || kind(message[0]) < legacy || kind(message[0]) > totalParts {
 		return from, errMessage
 	}
 	from = header{kind(message[0]), binary.LittleEndian.Uint64(message[1:])}
@@ -78,6 +79,8 @@ func (l *Limiter) read(message []byte, at, before int64) (from header, err error
 			if t := readTold(&m, from.kind); !m.failed {
 				l.hear(&from, &t, at, before)
 			}
+		} else if from.kind == totalParts {
+			l.readTotal(&m, from.node)
 		} else if key, p := readPosition(&m); !m.failed && from.kind == models {
 			l.addModel(key, p)
 		} else if !m.failed {

@@ -39,3 +39,11 @@ func (l *Limiter) OwnedByOther(namespace, id, user string) bool {
 	l.addCounts(&own, byUser, l.now())
 	return all.sum > 0 && own.sum == 0
 }
+
+// Owns reports whether a user is known to be an owner of an ID.
+func (l *Limiter) Owns(namespace, id, user string) bool {
+	var own tally
+	_, byUser := ownerKeys(namespace, id, user)
+	l.addCounts(&own, byUser, l.now())
+	return own.sum > 0
+}

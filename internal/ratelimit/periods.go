@@ -51,19 +51,23 @@ func (c *counter) retention(now int64) time.Duration {
 	return day
 }
 
-// PeriodUsage is what a consumer has used in a period: of a quota, or of a model.
+// PeriodUsage is what a consumer or user has used in a period: of a quota, or of a model.
 type PeriodUsage struct {
-	Consumer string `json:"consumer"`
-	Plan     string `json:"plan,omitempty"`
+	Account
+	Plan string `json:"plan,omitempty"`
 	// Quota is the name of the limit, or else its resource and condition.
 	Quota  string `json:"quota,omitempty"`
 	Window string `json:"window"`
 	Period
 	// Count is "requests" or "tokens".
 	Count string `json:"count"`
-	// Limit is that of the consumer's current plan.
+	// Limit is that of the consumer's current plan. Without the consumer or the limit, it is the last that applied.
 	Limit int   `json:"limit,omitempty"`
 	Used  int64 `json:"used"`
 	// ModelUsage is nil for a quota.
 	*ModelUsage
+	// CacheWrite is the part of a model's input that the provider has written to its prompt cache.
+	CacheWrite int64 `json:"cache_write,omitempty"`
+	// Estimated is the part of a model's tokens that comes from attempts without complete counts from the provider.
+	Estimated int64 `json:"estimated,omitempty"`
 }

@@ -63,6 +63,9 @@ func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 		for name, o := range l.meet(names) {
 			informing.Go(func() {
 				l.inform(o, func(message []byte) error {
+					if kind(message[0]) == totalParts && l.lacksTotals(o) {
+						return nil
+					}
 					ctx, cancel := context.WithTimeout(o.ctx, timeout)
 					defer cancel()
 					return cluster.Tell(ctx, name, message)
@@ -70,6 +73,7 @@ func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 			})
 		}
 		l.changes(l.tellAll)
+		l.shareTotals()
 		if l.relayDue.Swap(false) {
 			l.relay()
 		}
@@ -81,6 +85,13 @@ func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 	l.sharing.Store(false)
 	l.meet(nil)
 	informing.Wait()
+}
+
+// lacksTotals reports whether a node is known to be of an older release. After its upgrade, it is told everything.
+func (l *Limiter) lacksTotals(o *other) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return o.id != 0 && !keepsTotals(o.id)
 }
 
 // meet gives the nodes that are new, and has those end that are gone.
@@ -217,7 +228,10 @@ func (l *Limiter) everything(tell func(message []byte) error) error {
 	if l.Mixed() {
 		return l.snapshot(legacy, (*counter).fitsLegacy, tell)
 	}
-	return l.snapshot(snapshot, func(*counter) bool { return true }, tell)
+	if err := l.snapshot(snapshot, func(*counter) bool { return true }, tell); err != nil {
+		return err
+	}
+	return l.TellTotals("", tell)
 }
 
 // snapshot tells of the selected counters, with the counts of all nodes, and drops finished ones. Unless the kind is

@@ -46,12 +46,7 @@ func (l *Limiter) SetMixed(mixed bool) {
 	}
 	u.mixed.Store(mixed)
 	u.mu.Unlock()
-	l.saveSoon()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, o := range l.others {
-		o.forget() // the legacy format leaves some things out
-	}
+	l.publish() // the legacy format leaves some things out
 }
 
 // LoadedLegacy reports whether [Limiter.Keep] has loaded counts that were saved by position.

@@ -71,6 +71,21 @@ func (l *Limiter) AddUsage(namespace, consumer string, u ModelUsage) {
 	}
 }
 
+// ModelEntry returns the entry for the tokens of a model.
+func ModelEntry(namespace string, account Account, plan, model string) Entry {
+	item := Item{Model: model, Window: "month", Count: "tokens"}
+	return Entry{Namespace: namespace, Account: account, Item: item, Plan: plan, Calendar: Months()}
+}
+
+// AddTokens adds to the total of a [ModelEntry], and for a consumer also to the counts of [Limiter.Usage].
+func (l *Limiter) AddTokens(e Entry, a Amounts) {
+	e.Model = l.useModel(NewKey("models", e.Namespace), e.Model)
+	l.AddTotal(e, a)
+	if e.Consumer != "" {
+		l.AddUsage(e.Namespace, e.Consumer, ModelUsage{e.Model, a.Input, a.Cached, a.Output})
+	}
+}
+
 // Models returns the sorted names of the models that a namespace may have used in this month or the last.
 func (l *Limiter) Models(namespace string) []string {
 	l.models.mu.Lock()

@@ -15,6 +15,18 @@ import (
 // for deduplication, and cluster-specific resources such as members and locks. The format is that of a snapshot with a
 // different magic prefix. The given time is recorded as [SnapshotHeader.Taken].
 func (db *DB) Backup(w io.Writer, at time.Time) (SnapshotHeader, error) {
+	return db.BackupWith(w, at, nil)
+}
+
+// levelUsage is the [FeatureLevel] that adds usage records to backups.
+const levelUsage = 15
+
+// BackupWith is like [DB.Backup], but appends the records that usage adds, for [ScanUsage]. They are omitted until all
+// members are upgraded, because older releases could not restore the backup. usage may be nil.
+func (db *DB) BackupWith(
+	w io.Writer, at time.Time, usage func(add func(record []byte) error) error,
+) (SnapshotHeader, error) {
+	withUsage := usage != nil && db.UsedLevel() >= levelUsage
 	s, err := db.beginSnapshot()
 	if err != nil {
 		return SnapshotHeader{}, err
@@ -27,7 +39,10 @@ func (db *DB) Backup(w io.Writer, at time.Time) (SnapshotHeader, error) {
 		if err := s.resources(out, func(kind string) bool { return !slices.Contains(clusterKinds, kind) }); err != nil {
 			return err
 		}
-		return s.history(out)
+		if err := s.history(out); err != nil || !withUsage {
+			return err
+		}
+		return usage(func(record []byte) error { return out.record(sectionUsage, indexKey(out.count), record) })
 	})
 	if err != nil {
 		return SnapshotHeader{}, fmt.Errorf("write backup: %w", err)
@@ -53,8 +68,10 @@ func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 			_, err = s.record(key).Object()
 		}
 		return err
-	}, func(section, []byte, []byte) error {
-		level = max(level, LevelTrials)
+	}, func(s section, _, _ []byte) error {
+		if level = max(level, LevelTrials); s == sectionUsage {
+			level = max(level, levelUsage)
+		}
 		return nil
 	})
 	if err != nil {
@@ -83,17 +100,31 @@ func ScanBackup(r io.Reader, wanted func(kind string) bool, visit func(Record) e
 	return m.header(), nil
 }
 
-// readBackup calls add for each resource of a backup, then history for each history record. It checks the backup's
-// structure but does not interpret resources.
+// ScanUsage calls visit for each usage record of a backup, which [VerifyBackup] must have accepted.
+func ScanUsage(r io.Reader, visit func(record []byte) error) error {
+	_, err := readSnapshot(r, backupMagic, func(s section, _, value []byte) error {
+		if s != sectionUsage {
+			return nil
+		}
+		return visit(value)
+	})
+	return err
+}
+
+// readBackup calls add for each resource of a backup, then other for each history and usage record. It checks the
+// backup's structure but does not interpret resources.
 func readBackup(
-	r io.Reader, add func(key resource.Key, value []byte) error, history func(s section, key, value []byte) error,
+	r io.Reader, add func(key resource.Key, value []byte) error, other func(s section, key, value []byte) error,
 ) (meta, error) {
 	return readSnapshot(r, backupMagic, func(s section, recordKey, value []byte) error {
 		if s == sectionHistory || s == sectionContent {
 			if err := checkHistory(s, recordKey, value); err != nil {
 				return err
 			}
-			return history(s, recordKey, value)
+			return other(s, recordKey, value)
+		}
+		if s == sectionUsage {
+			return other(s, recordKey, value)
 		}
 		if kind, _, _ := strings.Cut(string(recordKey), "\x00"); s != sectionResource ||
 			slices.Contains(clusterKinds, kind) {

@@ -197,7 +197,12 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 	defer l.rollback()
 	_, err := readBackup(newPartReader(tx, r.restore.ID), func(key resource.Key, value []byte) error {
 		return r.put(l, tx, key, value)
-	}, l.add)
+	}, func(s section, key, value []byte) error {
+		if s == sectionUsage { // it is not part of the state
+			return nil
+		}
+		return l.add(s, key, value)
+	})
 	if err != nil {
 		return err
 	}

@@ -43,6 +43,7 @@ const (
 	sectionChunk    section = 3
 	sectionHistory  section = 4 // since feature level 7
 	sectionContent  section = 5 // since feature level 7
+	sectionUsage    section = 6 // only in backups, since levelUsage; key: a sequence number
 )
 
 // SnapshotHeader describes a snapshot or a backup.

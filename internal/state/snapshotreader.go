@@ -101,6 +101,9 @@ func readSnapshot(r io.Reader, magic string, add func(s section, key, value []by
 		if err != nil {
 			return m, err
 		}
+		if s == sectionUsage && magic != backupMagic {
+			return m, errMalformed
+		}
 		if s < lastSection || s == lastSection && bytes.Compare(key, lastKey) <= 0 {
 			return m, errors.New("its records are out of order")
 		}
@@ -153,7 +156,7 @@ func decodeRecord(msg []byte) (s section, key, value []byte, err error) {
 		}
 		return err
 	})
-	if err == nil && (s < sectionResource || s > sectionContent) {
+	if err == nil && (s < sectionResource || s > sectionUsage) {
 		err = unknownf("it has the unknown section %d", s)
 	}
 	return s, key, value, err

@@ -67,6 +67,9 @@ var config = template.Must(template.New("").Parse(`{
 }
 
 http://:{$SITE_PORT} {
+{{- if .AccessLog}}
+	log
+{{- end}}
 	dgate
 }
 {{- if .HTTPS}}
@@ -93,6 +96,7 @@ type settings struct {
 	Join      []string
 	Expect    int
 	Role      string
+	AccessLog bool
 	HTTPS     bool // a site with the certificates of domains
 }
 

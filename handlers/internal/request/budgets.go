@@ -15,6 +15,8 @@ import (
 type Budget struct {
 	Limiter *ratelimit.Limiter
 	Claim   ratelimit.Claim
+	// Entry is the total to which the tokens are billed, or nil.
+	Entry *ratelimit.Entry
 	// Service is the service that lists the limit, or "".
 	Service string
 	// Reject sets the headers of a rejection and returns its error. The decision passes if the budget is only reserved.

@@ -17,6 +17,8 @@ type Extra struct {
 	// Budgets are the counters to which Usage is charged.
 	Budgets []Budget
 	Usage   *tail.Usage
+	// Billed lists the request quotas to whose totals an attempt has added.
+	Billed *Counted
 
 	// Admitted runs between the last step and the route's hooks. It may be nil.
 	Admitted func(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error
@@ -84,6 +86,9 @@ func logUsage(enc zapcore.ObjectEncoder, u *tail.Usage) {
 	enc.AddInt("input_tokens", u.Input)
 	enc.AddInt("cached_tokens", u.Cached)
 	enc.AddInt("output_tokens", u.Output)
+	if u.CacheWrite > 0 {
+		enc.AddInt("cache_write_tokens", u.CacheWrite)
+	}
 	if u.Estimated {
 		enc.AddBool("estimated", true)
 	}

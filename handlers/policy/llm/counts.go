@@ -2,6 +2,7 @@ package llm
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/tidwall/gjson"
 
@@ -9,8 +10,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/llmapi"
 )
 
-// tally is a number of tokens. input includes cached.
-type tally struct{ input, cached, output int }
+// tally is a number of tokens. input includes cached and cacheWrite.
+type tally struct{ input, cached, cacheWrite, output int }
 
 // iteration is work that Anthropic reports beside the message, such as compaction or an advisor.
 type iteration struct {
@@ -21,7 +22,7 @@ type iteration struct {
 // counts is what a response says about its tokens.
 type counts struct {
 	tally
-	cacheWrite int // the part of input that Anthropic has written to its cache
+	model      string // that the response names, or ""
 	iterations []iteration
 	stored     stored
 
@@ -40,6 +41,11 @@ func (c *counts) read(doc gjson.Result) {
 		c.failed = c.streamed == 0
 	}
 	c.stored.read(doc)
+	if c.model == "" {
+		if name := first(doc, "model", "response.model", "message.model").Str; validModel(name) {
+			c.model = strings.Clone(name)
+		}
+	}
 	for _, api := range readers {
 		if first(doc, api.marks...).Type != gjson.Null {
 			api.read(c, doc)
@@ -69,7 +75,7 @@ func (c *counts) usage(call *call) []policy.Usage {
 	if c.failed && c.tally == (tally{}) {
 		return nil
 	}
-	u := policy.Usage{Input: c.input, Cached: c.cached, Output: c.output, Estimated: !c.final}
+	u := policy.Usage{Input: c.input, Cached: c.cached, CacheWrite: c.cacheWrite, Output: c.output, Estimated: !c.final}
 	if c.input == 0 && c.iterations == nil && (!c.final || c.output > 0 && !c.noInput) {
 		u.Input, u.Estimated = call.estimate, true
 	}
@@ -84,6 +90,7 @@ func (c *counts) usage(call *call) []policy.Usage {
 			to = &all[len(all)-1]
 		}
 		to.Input, to.Cached, to.Output = to.Input+step.input, to.Cached+step.cached, to.Output+step.output
+		to.CacheWrite += step.cacheWrite
 	}
 	return all
 }

@@ -15,8 +15,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	services "github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/llmapi"
 )
+
+// defaultModel stands for a model that neither the request nor the response names.
+const defaultModel = "(default)"
 
 // exchange is a call on its way through the entries of its model.
 type exchange struct {
@@ -102,7 +106,18 @@ func (x *exchange) try(
 		return false, err
 	}
 	x.call.prepare(out, body)
+	defer x.chargeTimeout(out, x.state.Fault)
 	return policy.TryService(x.client, out, next, attempt)
+}
+
+// chargeTimeout charges the input of an attempt that was sent but got no response in time, because the provider has
+// probably processed it. earlier is the last fault before the attempt.
+func (x *exchange) chargeTimeout(r *http.Request, earlier *services.Fault) {
+	fault := x.state.Fault
+	if timedOut := fault != earlier && fault != nil && fault.Overdue; timedOut && x.call.kind != llmapi.Counts {
+		x.sent = false // so that it is not charged again if the client has left too
+		x.charge(r, policy.Usage{Model: cmp.Or(x.model, defaultModel), Input: x.call.estimate, Estimated: true})
+	}
 }
 
 // reserve runs after the last step, when the user and all budgets are known.
@@ -152,7 +167,8 @@ func (x *exchange) report(r *http.Request) {
 	if user := ownerOf(r); provider != nil && user != "" && rehearsal.Of(r.Context()) == nil {
 		x.env.Limiter.AddOwner(x.state.Namespace, user, provider.counts.stored.all())
 	}
-	all := cmp.Or(provider, x.client).counts.usage(x.call)
+	counts := &cmp.Or(provider, x.client).counts
+	all := counts.usage(x.call)
 	switch {
 	case all == nil, provider != nil && provider.reader == nil, all[0].Estimated && x.call.kind == llmapi.Counts:
 		return
@@ -162,7 +178,13 @@ func (x *exchange) report(r *http.Request) {
 	case x.Models == nil: // the client has left before any provider has confirmed the name
 		x.model = policy.OtherLabel
 	}
-	all[0].Model = x.model
+	all[0].Model = cmp.Or(x.model, counts.model, defaultModel)
+	x.charge(r, all...)
+	x.state.Extra().Usage.Model = all[0].Model // and not that of an earlier attempt
+}
+
+// charge adds tokens to the budgets of the current attempt, the totals, the access log and the metrics.
+func (x *exchange) charge(r *http.Request, all ...policy.Usage) {
 	for _, u := range all {
 		x.env.ReportUsage(r, u)
 		policy.Add(r, inputTokens, u.Model, u.Input)

@@ -32,7 +32,7 @@ type LLM struct {
 	StreamOptions *bool `json:"stream_options,omitempty"`
 
 	// Lets clients list, read, continue and delete the completions and responses that the provider has stored, also
-	// those of other clients. Default: such requests get 403.
+	// those of other clients. Default: clients can read, continue and delete only their own responses.
 	AllowStored *bool `json:"allow_stored,omitempty"`
 
 	env    *policy.Env
@@ -83,7 +83,8 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 		return invalid("This gateway cannot count the tokens of a WebSocket. Use HTTP requests.")
 	}
 	kind, extra := kindOf(r), request.StateOf(r).Extra()
-	if err := l.checkStored(kind); err != nil {
+	ids, err := l.storedIDs(r, kind)
+	if err != nil {
 		return err
 	}
 	c, err := readCall(r, kind, int64(l.MaxBody))
@@ -92,17 +93,24 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	}
 	defer func() { extra.Admitted = nil }()
 	r = gateway.Prepare(r, func(out *http.Request) { extra.WithholdCredentials(out, policy.User(out)) })
+	if c != nil && ids != nil { // only serveRead checks their owner
+		return storedError()
+	}
 	if c != nil {
 		return l.serve(w, r, next, c)
 	}
-	extra.Admitted = l.serveRead
+	extra.Admitted = func(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+		return l.serveRead(w, r, next, ids)
+	}
 	return next.ServeHTTP(w, r)
 }
 
-// serveRead handles a request without a body after the later steps, which may reject or rewrite it.
-func (l *LLM) serveRead(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+// serveRead handles a request without a body after the later steps, which may reject or rewrite it. ids are the
+// stored responses that it named before those steps.
+func (l *LLM) serveRead(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, ids []string) error {
 	kind := kindOf(r)
-	if err := cmp.Or(l.checkStored(kind), l.checkPath(r, kind)); err != nil {
+	rewritten, err := l.storedIDs(r, kind)
+	if err := cmp.Or(err, l.checkPath(r, kind), l.checkOwn(r, append(ids, rewritten...))); err != nil {
 		return err
 	}
 	if kind == llmapi.Models && l.Models != nil {
@@ -112,16 +120,6 @@ func (l *LLM) serveRead(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 }
 
 func (l *LLM) allowsStored() bool { return l.AllowStored != nil && *l.AllowStored }
-
-func (l *LLM) checkStored(kind llmapi.Kind) error {
-	if kind != llmapi.Stored || l.allowsStored() {
-		return nil
-	}
-	return policy.Reject(
-		http.StatusForbidden,
-		"Stored completions, responses and models are shared by all clients of this gateway. Access to them needs its option allow_stored.",
-	)
-}
 
 // kindOf classifies a request by its path, and by the paths that its route and service turn that into.
 func kindOf(r *http.Request) llmapi.Kind {

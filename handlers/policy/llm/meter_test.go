@@ -67,6 +67,7 @@ func generate(t testing.TB, path string, stream bool, words int) (response, poli
 	reported := provider.Reported("m")
 	return response{media: w.Header().Get("Content-Type"), body: w.Body.Bytes()}, policy.Usage{
 		Input: reported.Input, Cached: reported.Cached, Output: reported.Output,
+		CacheWrite: map[string]int{"/v1/messages": 100}[path],
 	}
 }
 

@@ -75,7 +75,12 @@ func (l *LLM) entries(c *call, routeService string) (all []Entry, _ error) {
 	if l.Models == nil {
 		return []Entry{{Model: c.model}}, nil
 	}
-	if c.choosesModel != "" {
+	switch {
+	case c.form:
+		return nil, invalid("This gateway cannot restrict the model of an upload. It needs an llm step without models.")
+	case c.model == "":
+		return nil, modelRequired()
+	case c.choosesModel != "":
 		return nil, invalid("This gateway selects the model by the member model only. Remove %s.", c.choosesModel)
 	}
 	for _, m := range c.mentions {

@@ -26,7 +26,7 @@ var readers = []struct {
 // reportMembers are the members of a response that say what it has cost, and what the provider has stored.
 var reportMembers = []string{
 	`"usage"`, `"error"`, `"x_groq"`, `"meta"`, `"usageMetadata"`, `"prompt_eval_count"`, `"eval_count"`,
-	`"id"`, `"object"`, `"conversation"`, `"container"`, `"output"`, `"store"`,
+	`"id"`, `"object"`, `"conversation"`, `"container"`, `"output"`, `"store"`, `"model"`,
 }
 
 // first returns the first of some members that is not null.
@@ -61,12 +61,16 @@ func readChat(c *counts, doc gjson.Result) {
 	c.cached = max(c.cached, highest(u, "prompt_tokens_details.cached_tokens",
 		// Mistral, DeepSeek, Moonshot, proxies of Anthropic
 		"num_cached_tokens", "prompt_cache_hit_tokens", "cached_tokens", "cache_read_input_tokens"))
+	c.cacheWrite = max(
+		c.cacheWrite, highest(u, "prompt_tokens_details.cache_write_tokens", "cache_creation_input_tokens"),
+	)
 }
 
 // readResponses reads OpenAI's Responses and images.
 func readResponses(c *counts, doc gjson.Result) {
 	u, status := first(doc, "response.usage", "usage"), doc.Get("response.status").Str
 	c.input, c.cached = highest(u, "input_tokens"), highest(u, "input_tokens_details.cached_tokens")
+	c.cacheWrite = highest(u, "input_tokens_details.cache_write_tokens")
 	c.output = max(highest(u, "output_tokens"), highest(u, "total_tokens")-c.input)
 	c.final = u.Get("input_tokens").Type == gjson.Number && status != "in_progress" && status != "queued"
 }
@@ -80,7 +84,7 @@ func readMessages(c *counts, doc gjson.Result) {
 		if first(u, "cache_read_input_tokens", "cache_creation_input_tokens", "iterations").Type == gjson.Null {
 			t.input, t.cached = t.input+c.cached+c.cacheWrite, c.cached
 		} else {
-			c.cacheWrite = highest(u, "cache_creation_input_tokens")
+			c.cacheWrite = t.cacheWrite
 		}
 		c.input, c.cached = t.input, t.cached
 	}
@@ -99,12 +103,8 @@ func readMessages(c *counts, doc gjson.Result) {
 
 // messageTokens converts Anthropic's counts, whose input_tokens exclude the cache.
 func messageTokens(u gjson.Result) tally {
-	cached := highest(u, "cache_read_input_tokens")
-	return tally{
-		highest(u, "input_tokens") + cached + highest(u, "cache_creation_input_tokens"),
-		cached,
-		highest(u, "output_tokens"),
-	}
+	cached, written := highest(u, "cache_read_input_tokens"), highest(u, "cache_creation_input_tokens")
+	return tally{highest(u, "input_tokens") + cached + written, cached, written, highest(u, "output_tokens")}
 }
 
 // readCohere reads Cohere's chat and embed. Only the former has tokens, of which the cached ones are a part.
@@ -115,7 +115,7 @@ func readCohere(c *counts, doc gjson.Result) {
 		units, images = u.Get("billed_units"), highest(u, "billed_units.image_tokens")
 	}
 	c.tally = tally{
-		highest(units, "input_tokens") + images, highest(u, "cached_tokens"), highest(units, "output_tokens"),
+		highest(units, "input_tokens") + images, highest(u, "cached_tokens"), 0, highest(units, "output_tokens"),
 	}
 	c.final = c.input > 0
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"mime"
 	"net/http"
 	"slices"
 	"strconv"
@@ -27,7 +28,8 @@ type call struct {
 	original, body atomic.Pointer[[]byte]
 
 	kind         llmapi.Kind
-	model        string
+	form         bool      // whether the body is multipart/form-data instead of JSON
+	model        string    // "" if the provider chooses
 	mentions     []mention // in original
 	choosesModel string    // what else in the request may select a model, or ""
 	stream       bool
@@ -49,6 +51,10 @@ func validModel(name string) bool {
 
 func invalid(format string, args ...any) error {
 	return policy.Reject(http.StatusBadRequest, format, args...)
+}
+
+func modelRequired() error {
+	return invalid("model is required, and must be a string of %s.", modelSyntax)
 }
 
 // endpoint returns the last segment of the path, such as completions.
@@ -93,6 +99,11 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 	if kind == llmapi.Models { // as a call, it would get the list of the provider
 		return nil, invalid("A request for the list of models must not have a body.")
 	}
+	if kind == llmapi.Renders || kind == llmapi.Transcribes {
+		if media, params, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); media == "multipart/form-data" {
+			return readForm(body, params["boundary"], kind)
+		}
+	}
 	root := gjson.ParseBytes(body)
 	if !json.Valid(body) || !root.IsObject() { // unlike gjson, encoding/json bounds the depth
 		return nil, invalid("The request body must be a JSON object.")
@@ -103,9 +114,11 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 		return nil, err
 	}
 	model, stream, options, background, messages := top[0], top[1], top[2], top[3], top[4]
+	// At an unknown endpoint, a call without a model may start work whose tokens no response reports, such as a batch.
+	omitted := model.Type == gjson.Null && kind != llmapi.Other
 	switch {
-	case model.Type != gjson.String || !validModel(model.Str):
-		return nil, invalid("model is required, and must be a string of %s.", modelSyntax)
+	case !omitted && !validModel(model.Str):
+		return nil, modelRequired()
 	case stream.Type != gjson.Null && !stream.IsBool():
 		return nil, invalid("stream must be true or false.")
 	case background.Type != gjson.Null && background.Type != gjson.False:
@@ -215,7 +228,7 @@ func (c *call) setStreamOptions(body []byte, accepted bool) ([]byte, error) {
 	switch c.hideUsage = accepted && c.lacksUsage; {
 	case c.hideUsage:
 		return sjson.SetBytes(body, "stream_options.include_usage", true)
-	case !accepted:
+	case !accepted && !c.form:
 		return sjson.DeleteBytes(body, "stream_options")
 	}
 	return body, nil

@@ -2,8 +2,10 @@ package llm
 
 import (
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tidwall/gjson"
 
@@ -79,6 +81,56 @@ func ownerOf(r *http.Request) string {
 		return who.Subject
 	}
 	return who.Issuer + " " + who.Subject
+}
+
+func storedError() error {
+	return policy.Reject(http.StatusForbidden,
+		"Stored completions, responses and models are shared by all clients of this gateway. "+
+			"You can read and delete your own responses; other access needs its option allow_stored.")
+}
+
+// oneResponse matches the path of a stored response, with its prefix and its ID.
+var oneResponse = regexp.MustCompile(`^(.*)/(?:responses|interactions)/([^/]+)(?:/input_items)?$`)
+
+// storedIDs returns the IDs of the responses that a request reads or deletes, which its user must own. It rejects all
+// other requests for stored data.
+func (l *LLM) storedIDs(r *http.Request, kind llmapi.Kind) (ids []string, _ error) {
+	if kind != llmapi.Stored || l.allowsStored() {
+		return nil, nil
+	}
+	if r.Method != http.MethodGet && r.Method != http.MethodDelete {
+		return nil, storedError()
+	}
+	for _, path := range append(upstreamPaths(r), r.URL.Path) {
+		if llmapi.KindOf(r.Method, path) != llmapi.Stored {
+			continue
+		}
+		match := oneResponse.FindStringSubmatch(path)
+		if match == nil || llmapi.KindOf(r.Method, match[1]) == llmapi.Stored {
+			return nil, storedError()
+		}
+		ids = append(ids, match[2])
+	}
+	return ids, nil
+}
+
+// checkOwn rejects a request unless its user is the recorded owner of all IDs. It waits a moment for an unknown one,
+// because another node may have served that response just now.
+func (l *LLM) checkOwn(r *http.Request, ids []string) error {
+	namespace, user, deadline := request.StateOf(r).Namespace, ownerOf(r), time.Now().Add(time.Second)
+	for _, id := range ids {
+		for !l.env.Limiter.Owns(namespace, id, user) {
+			if user == "" || time.Now().After(deadline) {
+				return storedError()
+			}
+			select {
+			case <-time.After(50 * time.Millisecond):
+			case <-r.Context().Done():
+				return storedError()
+			}
+		}
+	}
+	return nil
 }
 
 // checkOwner rejects the ID of another user's stored data. name says where the request has it.

@@ -22,6 +22,6 @@ func (l *RateLimit) Findings(where policy.LintContext) lint.Findings {
 	}
 	return slices.Concat(window, lint.RateLimit{
 		By: l.By, Unset: options.UnsetPlaceholders(policyinfo.ReadsOf(l.By)), Plans: slices.Sorted(maps.Keys(l.Plans)),
-		Calendar: l.Period != "", Place: lint.Place{Site: site, Routed: where.Routed},
+		Calendar: l.Period != "", Named: l.Name != "", Place: lint.Place{Site: site, Routed: where.Routed},
 	}.Findings())
 }

@@ -64,6 +64,7 @@ type RateLimit struct {
 	measure     string // in keys: the window, and the unit unless that is requests
 	id          string // the options that identify counters
 	calendar    *ratelimit.Calendar
+	billed      bool           // whether it is a calendar quota of each user, which has totals
 	pool        ratelimit.Pool // of the counters for values of By
 	defaultRule limitRule
 	plans       map[string]limitRule
@@ -167,6 +168,8 @@ func (l *RateLimit) prepareKey() error {
 	if l.measure = l.window; l.countsTokens() {
 		l.measure += "/" + tokens
 	}
+	_, perUser := l.consumer(&resource.Consumer{Name: "any", Plan: "any"})
+	l.billed = perUser && l.calendar != nil && !l.env.Site
 	l.id = l.measure + " " + l.By
 	if l.env.Site {
 		l.id = fmt.Sprint(l.id, l.Limit, l.Burst, l.Plans)

@@ -2,7 +2,10 @@ package ratelimit
 
 import (
 	"cmp"
+	"iter"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/clock"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
@@ -10,10 +13,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// billedQuota is a calendar quota in a report.
+// billedQuota is a calendar quota that exists now.
 type billedQuota struct {
 	use
-	label  string
+	item   ratelimit.Item
 	period ratelimit.Period
 	limits []*RateLimit // that share the counter
 }
@@ -26,65 +29,144 @@ func (q *billedQuota) limit(plan string) (highest int) {
 	return highest
 }
 
-// Report returns a function that lists a consumer's calendar quotas and tokens by model, in the current or the previous
-// period. It is for the dgate app.
-func Report(
-	limiter *ratelimit.Limiter, table *gateway.Table, namespace string, previous bool,
-) func(*resource.Consumer) []ratelimit.PeriodUsage {
-	now, quotas := clock.Now(), billedQuotas(limiter, table, namespace)
-	for _, q := range quotas {
-		q.period = q.calendar.Period(now, previous)
-	}
-	month, models := ratelimit.Months().Period(now, previous), limiter.Models(namespace)
-	return func(c *resource.Consumer) (rows []ratelimit.PeriodUsage) {
-		for _, q := range quotas {
-			who, _ := q.consumer(c)
-			if used := limiter.Used(q.key(q.place, who), q.period); used > 0 || q.afterKeyAuth {
-				rows = append(rows, ratelimit.PeriodUsage{
-					Consumer: c.Name, Plan: c.Plan, Quota: q.label, Window: q.Period, Period: q.period,
-					Count: cmp.Or(q.Count, "requests"), Limit: q.limit(c.Plan), Used: used,
-				})
-			}
-		}
-		for _, u := range limiter.UsageIn(month, namespace, c.Name, models) {
-			rows = append(rows, ratelimit.PeriodUsage{
-				Consumer: c.Name, Plan: c.Plan, Window: "month", Period: month, Count: tokens, Used: u.Input + u.Output,
-				ModelUsage: &u,
-			})
-		}
-		return rows
+func (q *billedQuota) entryOf(consumer, plan string) ratelimit.Entry {
+	return ratelimit.Entry{
+		Namespace: q.namespace(), Account: ratelimit.Account{Consumer: consumer}, Item: q.item, Plan: plan,
+		Limit: q.limit(plan), Calendar: q.calendar,
 	}
 }
 
-// billedQuotas lists each counter once, with the highest of its limits, so that nothing is billed twice.
-func billedQuotas(limiter *ratelimit.Limiter, table *gateway.Table, namespace string) (all []*billedQuota) {
-	known := map[ratelimit.Key]*billedQuota{}
-	for u := range uses(limiter, table) {
-		who, ok := u.consumer(&resource.Consumer{Name: "any", Plan: "any"})
-		if !ok || u.calendar == nil || u.namespace() != namespace {
-			continue
-		}
-		key := u.key(u.place, who)
-		if q := known[key]; q != nil {
-			if !slices.Contains(q.limits, u.RateLimit) {
-				q.limits = append(q.limits, u.RateLimit)
-			}
-			if q.afterKeyAuth = q.afterKeyAuth || u.afterKeyAuth; cmp.Or(
-				cmp.Compare(u.Limit, q.Limit), cmp.Compare(u.Timezone, q.Timezone),
-			) > 0 {
-				q.RateLimit = u.RateLimit
-			}
-			continue
-		}
-		label := u.owner.Kind + " " + u.owner.Name
-		if u.when != "" {
-			label += " when " + u.when
-		}
-		known[key] = &billedQuota{use: u, label: cmp.Or(u.Name, label), limits: []*RateLimit{u.RateLimit}}
-		all = append(all, known[key])
+// Report lists the usage totals of a namespace in the current or the previous period. It is for the dgate app.
+//
+// of returns the rows of an existing consumer, with its present plan and limits, and with the quotas that it has not
+// used. rest yields the rows of all other accounts. It is nil if the namespace has no totals.
+func Report(
+	limiter *ratelimit.Limiter, table *gateway.Table, namespace string, previous bool,
+) (of func(*resource.Consumer) []ratelimit.PeriodUsage, rest iter.Seq[ratelimit.PeriodUsage]) {
+	now := clock.Now()
+	r := &report{
+		quotas: billedQuotas(limiter, table, now, previous)[namespace],
+		totals: map[ratelimit.Account][]ratelimit.Total{},
+		listed: map[string]bool{},
 	}
-	slices.SortFunc(all, func(a, b *billedQuota) int {
-		return cmp.Or(cmp.Compare(a.label, b.label), cmp.Compare(a.id, b.id))
+	for _, t := range limiter.Totals(namespace, now, previous) {
+		r.totals[t.Account] = append(r.totals[t.Account], t)
+	}
+	if len(r.totals) == 0 {
+		return r.of, nil
+	}
+	return r.of, r.rest
+}
+
+type report struct {
+	quotas []*billedQuota
+	totals map[ratelimit.Account][]ratelimit.Total
+	listed map[string]bool // the consumers that exist
+}
+
+func (r *report) of(c *resource.Consumer) []ratelimit.PeriodUsage {
+	r.listed[c.Name] = true
+	byItem := map[ratelimit.Item]ratelimit.Total{}
+	for _, t := range r.totals[ratelimit.Account{Consumer: c.Name}] {
+		t.Plan = c.Plan
+		byItem[t.Item] = t
+	}
+	for _, q := range r.quotas {
+		if t, used := byItem[q.item]; used || q.afterKeyAuth {
+			t.Entry, t.Period = q.entryOf(c.Name, c.Plan), cmp.Or(t.Period, q.period)
+			byItem[q.item] = t
+		}
+	}
+	return rowsOf(slices.Collect(maps.Values(byItem)))
+}
+
+// rest yields deleted consumers, and then users.
+func (r *report) rest(yield func(ratelimit.PeriodUsage) bool) {
+	for _, account := range slices.SortedFunc(maps.Keys(r.totals), func(a, b ratelimit.Account) int {
+		return cmp.Or(cmp.Compare(a.Issuer, b.Issuer), cmp.Compare(a.User, b.User), cmp.Compare(a.Consumer, b.Consumer))
+	}) {
+		if r.listed[account.Consumer] {
+			continue
+		}
+		for _, row := range rowsOf(r.totals[account]) {
+			if !yield(row) {
+				return
+			}
+		}
+	}
+}
+
+// rowsOf converts the totals of one account. Quotas come before models.
+func rowsOf(totals []ratelimit.Total) (rows []ratelimit.PeriodUsage) {
+	slices.SortFunc(totals, func(a, b ratelimit.Total) int {
+		return cmp.Or(
+			cmp.Compare(a.Model, b.Model), cmp.Compare(a.Quota, b.Quota), cmp.Compare(a.Window, b.Window),
+			cmp.Compare(a.Count, b.Count), cmp.Compare(a.By, b.By),
+		)
 	})
+	for _, t := range totals {
+		row := ratelimit.PeriodUsage{
+			Account: t.Account, Plan: t.Plan, Quota: t.Quota, Window: t.Window, Period: t.Period, Count: t.Count,
+			Limit: t.Limit, Used: t.Used,
+		}
+		if t.Quota == "" {
+			row.ModelUsage = &ratelimit.ModelUsage{Model: t.Model, Input: t.Input, Cached: t.Cached, Output: t.Output}
+			row.Used, row.CacheWrite, row.Estimated = t.Input+t.Output, t.CacheWrite, t.Estimated
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+// CarryOver copies the counts of older releases to the totals. Their keys are hashes, so it tries each quota and model
+// for each consumer in plans. It is for the dgate app.
+func CarryOver(limiter *ratelimit.Limiter, table *gateway.Table, plans map[resource.Key]string) {
+	now := clock.Now()
+	for _, previous := range []bool{true, false} {
+		quotas, month := billedQuotas(limiter, table, now, previous), ratelimit.Months().Period(now, previous)
+		for c, plan := range plans {
+			for _, q := range quotas[c.Namespace] {
+				who, _ := q.consumer(&resource.Consumer{Name: c.Name, Plan: plan})
+				limiter.CarryQuota(q.entryOf(c.Name, plan), q.period, q.key(q.place, who))
+			}
+			account := ratelimit.Account{Consumer: c.Name}
+			for _, model := range limiter.Models(c.Namespace) {
+				limiter.CarryModel(ratelimit.ModelEntry(c.Namespace, account, plan, model), month)
+			}
+		}
+	}
+}
+
+// billedQuotas lists each counter once, by namespace, with the highest of its limits.
+func billedQuotas(
+	limiter *ratelimit.Limiter, table *gateway.Table, now time.Time, previous bool,
+) map[string][]*billedQuota {
+	type identity struct {
+		namespace string
+		item      ratelimit.Item
+	}
+	known := map[identity]*billedQuota{}
+	for u := range uses(limiter, table) {
+		if !u.billed {
+			continue
+		}
+		id := identity{u.namespace(), u.item(u.place)}
+		if known[id] == nil {
+			known[id] = &billedQuota{use: u, item: id.item}
+		}
+		q := known[id]
+		if !slices.Contains(q.limits, u.RateLimit) {
+			q.limits = append(q.limits, u.RateLimit)
+		}
+		q.afterKeyAuth = q.afterKeyAuth || u.afterKeyAuth
+		if cmp.Or(cmp.Compare(u.Limit, q.Limit), cmp.Compare(u.Timezone, q.Timezone)) > 0 {
+			q.RateLimit = u.RateLimit
+		}
+	}
+	all := map[string][]*billedQuota{}
+	for id, q := range known {
+		q.period = q.calendar.Period(now, previous)
+		all[id.namespace] = append(all[id.namespace], q)
+	}
 	return all
 }

@@ -41,11 +41,18 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 		)
 	}
 
-	earlier := state.Counted
+	earlier, throttled := state.Counted, false
+	if entry := l.entry(r, at, rule); entry != nil && !earlier.Has(key) {
+		defer func() { // also if the response breaks off
+			if !throttled {
+				l.bill(state, key, entry)
+			}
+		}()
+	}
 	state.Counted = &request.Counted{Key: key, Earlier: earlier}
 	err := next.ServeHTTP(w, r)
 	state.Counted = earlier
-	if state.Throttled(w, err) {
+	if throttled = state.Throttled(w, err); throttled {
 		rehearsal.Refund(ctx, l.env.Limiter, d.Receipt)
 		if items := header["Ratelimit"]; item < len(items) && items[item] == remaining {
 			d.Left++

@@ -100,7 +100,7 @@ func (l *RateLimit) serveTokens(w http.ResponseWriter, r *http.Request, next cad
 		return reject(d)
 	}
 	state.Limited, extra.Budgets = false, append(extra.Budgets, request.Budget{
-		Limiter: l.env.Limiter, Claim: claim, Service: at.service(), Reject: reject,
+		Limiter: l.env.Limiter, Claim: claim, Entry: l.entry(r, at, rule), Service: at.service(), Reject: reject,
 	})
 	return next.ServeHTTP(w, r)
 }

@@ -60,6 +60,8 @@ type Usage struct {
 	Cached    int    `json:"cached"`
 	Output    int    `json:"output"`
 	Estimated bool   `json:"estimated,omitempty"`
+	// CacheWrite is a part of Input, like Cached.
+	CacheWrite int `json:"cache_write,omitempty"`
 }
 
 // End is when the request ended.

@@ -42,6 +42,8 @@ type Fault struct {
 	// Err says what happened. It is nil if the upstream has responded with Status.
 	Err    error
 	Status int
+	// Overdue is true if the request was sent, and the response did not begin in time.
+	Overdue bool
 }
 
 // Upstream returns the address of the upstream that was tried last, or "".
@@ -105,7 +107,7 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (verdict, error)
 	default:
 		v.evidence = x.suspicion(x.waited >= longWait)
 	}
-	v.fault = &Fault{URL: x.target.label(), Err: x.describe(err)}
+	v.fault = &Fault{URL: x.target.label(), Err: x.describe(err), Overdue: timedOut && x.Stage == http1.Sent}
 	return v, v.fault.Err
 }
 

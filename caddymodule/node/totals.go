@@ -1,0 +1,120 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tidwall/gjson"
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/handlers/policy/ratelimit"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+const (
+	totalsSubject = "totals"
+	// gatherTimeout is how long another node may take to send its totals.
+	gatherTimeout = 10 * time.Second
+	// carryInterval is how often the counts of nodes of an older release are copied to the totals.
+	carryInterval = 5 * time.Second
+)
+
+// totalsRequest asks a node to send the usage totals of a namespace to the node To.
+type totalsRequest struct{ Namespace, To string }
+
+// GatherTotals brings this node's usage totals of a namespace up to date. It returns the names of the nodes that have
+// not sent theirs.
+func (n *Node) GatherTotals(ctx context.Context, namespace string) (missing []string) {
+	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
+	defer cancel()
+	ids := n.Store.Others()
+	failures := make([]error, len(ids))
+	var wg sync.WaitGroup
+	for i, id := range ids {
+		wg.Go(func() { failures[i] = n.Store.Ask(ctx, id, totalsSubject, totalsRequest{namespace, n.Store.ID()}, nil) })
+	}
+	n.carryOver()
+	wg.Wait()
+	for i, id := range ids {
+		if failures[i] != nil {
+			missing = append(missing, n.Store.NameOf(id))
+		}
+	}
+	slices.Sort(missing)
+	return missing
+}
+
+// serveTotals responds to a [totalsRequest]. The totals go in messages of their own, because one may not hold them all.
+func (n *Node) serveTotals(ctx context.Context, question []byte) (any, error) {
+	var req totalsRequest
+	if err := json.Unmarshal(question, &req); err != nil {
+		return nil, err
+	}
+	if !n.Open() {
+		return nil, errors.New("the node has not loaded its totals yet")
+	}
+	return nil, n.Limiter.TellTotals(req.Namespace, func(message []byte) error {
+		return n.Store.Tell(ctx, req.To, limitsSubject, message)
+	})
+}
+
+// followOlderCounts runs carryOver until ctx is done, so that renaming a limit during an upgrade loses little.
+func (n *Node) followOlderCounts(ctx context.Context) {
+	for {
+		select {
+		case <-time.After(carryInterval):
+			n.carryOver()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// carryOver copies the counts of releases up to 0.4.0 to the totals, if new ones have arrived.
+func (n *Node) carryOver() {
+	n.Limiter.CarryIfDue(func() {
+		db := n.Store.DB()
+		if db == nil { // the node is closing
+			return
+		}
+		table, plans := n.Gateway.Table(), map[resource.Key]string{}
+		if err := db.View(func(r *state.Reader) error { return readPlans(r, table, plans) }); err != nil {
+			n.logger().Error("failed to carry over the usage that an older release has counted", zap.Error(err))
+		}
+		ratelimit.CarryOver(n.Limiter, table, plans)
+	})
+}
+
+// readPlans finds the plan of each consumer that exists, or whose deletion is in the history.
+func readPlans(r *state.Reader, table *gateway.Table, plans map[resource.Key]string) error {
+	for namespace := range table.Namespaces {
+		for record, err := range r.After(context.Background(), "consumer", namespace, "", "") {
+			if err != nil {
+				return err
+			}
+			plans[record.Key] = gjson.GetBytes(record.Data, "plan").Str
+		}
+	}
+	for t, err := range r.History(0) {
+		if err != nil {
+			return err
+		}
+		for _, change := range t.Changes {
+			if _, known := plans[change.Key]; known || change.Key.Kind != "consumer" || change.After.Exists() {
+				continue
+			}
+			record, _, err := r.Content(change.Key, change.Before)
+			if err != nil {
+				return err
+			}
+			plans[change.Key] = gjson.GetBytes(record.Data, "plan").Str
+		}
+	}
+	return nil
+}

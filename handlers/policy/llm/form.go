@@ -1,0 +1,46 @@
+package llm
+
+import (
+	"bytes"
+	"io"
+	"mime/multipart"
+
+	"github.com/dgate-io/caddy-dgate/internal/llmapi"
+)
+
+// readForm reads a call that uploads audio or images. Its body goes to the provider unchanged.
+func readForm(body []byte, boundary string, kind llmapi.Kind) (*call, error) {
+	c := &call{kind: kind, form: true}
+	parts, size := multipart.NewReader(bytes.NewReader(body), boundary), 0
+	for {
+		var value []byte
+		part, err := parts.NextRawPart()
+		if err == io.EOF { //nolint:errorlint // a wrapped one means that the form is truncated
+			break
+		}
+		if err == nil {
+			value, err = io.ReadAll(part)
+		}
+		if err != nil {
+			return nil, invalid("The request body is not valid multipart/form-data.")
+		}
+		switch name := part.FormName(); {
+		case name == "model" && c.model != "":
+			return nil, invalid("The request body has model twice.")
+		case name == "model":
+			if c.model = string(value); !validModel(c.model) {
+				return nil, invalid("model must be a string of %s.", modelSyntax)
+			}
+		case name == "stream":
+			c.stream = bytes.EqualFold(value, []byte("true"))
+		case part.FileName() != "":
+			size += len(value) / mediaRatio
+		default:
+			size += len(value)
+		}
+	}
+	c.estimate = max(tokens(size), 1)
+	c.reservation = c.mostTokens(0, 0)
+	c.original.Store(&body)
+	return c, nil
+}

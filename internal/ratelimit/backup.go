@@ -1,0 +1,31 @@
+package ratelimit
+
+import "encoding/binary"
+
+// Backup encodes the totals and the counters that survive a restart. Each record is like a file with one message.
+func (l *Limiter) Backup(add func(record []byte) error) error {
+	tell := func(message []byte) error {
+		record := binary.LittleEndian.AppendUint64(nil, uint64(l.now()))
+		return add(append(binary.AppendUvarint(record, uint64(len(message))), message...))
+	}
+	if err := l.snapshot(snapshot, (*counter).durable, tell); err != nil {
+		return err
+	}
+	return l.TellTotals("", tell)
+}
+
+// Restore merges a record of [Limiter.Backup] into the counts of all nodes. Later counts and resets stay in effect.
+func (l *Limiter) Restore(record []byte) error {
+	defer l.publish()
+	return l.load(record)
+}
+
+// publish has everything saved and sent to the other nodes.
+func (l *Limiter) publish() {
+	l.saveSoon()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, o := range l.others {
+		o.forget()
+	}
+}

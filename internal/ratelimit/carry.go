@@ -1,0 +1,53 @@
+package ratelimit
+
+// Releases up to 0.4.0 keep no totals, so their counts are copied from the counters of limits. Those have a part for
+// each start of a node, like totals. Any node can therefore copy the parts of older nodes, as often as it likes.
+
+// The ID of a node that keeps totals begins with totalsMark. Older nodes relay and save counts under their IDs, so the
+// mark reaches wherever the counts do.
+const (
+	totalsMark   = 0xb111e
+	randomIDBits = 44
+)
+
+func keepsTotals(node uint64) bool { return node>>randomIDBits == totalsMark }
+
+// CarryIfDue runs carry if counts of an older release have arrived since the last run. It waits for a run in progress.
+func (l *Limiter) CarryIfDue(carry func()) {
+	l.totals.carrying.Lock()
+	defer l.totals.carrying.Unlock()
+	if l.totals.uncarried.Swap(false) {
+		carry()
+	}
+}
+
+// CarryQuota copies what older releases have counted for a quota's key to the total of an entry.
+func (l *Limiter) CarryQuota(e Entry, p Period, key Key) {
+	l.carry(e, p, key, func(n int64) Amounts { return Amounts{Used: n} })
+}
+
+// CarryModel copies the tokens that older releases have counted for a consumer's model to its total.
+func (l *Limiter) CarryModel(e Entry, month Period) {
+	key := func(kind string) Key { return usageKey(e.Namespace, e.Consumer, e.Model, kind) }
+	l.carry(e, month, key("input"), func(n int64) Amounts { return Amounts{Input: n} })
+	l.carry(e, month, key("cached"), func(n int64) Amounts { return Amounts{Cached: n} })
+	l.carry(e, month, key("output"), func(n int64) Amounts { return Amounts{Output: n} })
+}
+
+func (l *Limiter) carry(e Entry, p Period, key Key, amounts func(count int64) Amounts) {
+	key = key.dated(p.date)
+	s := l.shard(key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c := s.counters[key]
+	if c == nil {
+		return
+	}
+	to, under := totalKey{e.Namespace, e.Account, e.Item, p.date}, terms{0, e.Plan, e.Limit, e.Calendar}
+	for _, other := range c.others {
+		if !keepsTotals(other.node) && other.sum > 0 {
+			// After a reset, the node counts from zero again, so it needs another part.
+			l.totals.merge(to, under, totalPart{other.node ^ uint64(c.reset), amounts(int64(other.sum))})
+		}
+	}
+}

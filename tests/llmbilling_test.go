@@ -1,0 +1,161 @@
+package tests
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/tests/llmtest"
+)
+
+// awaitBill waits until the usage report as CSV has some parts.
+func (g *gateway) awaitBill(parts ...string) {
+	g.t.Helper()
+	g.eventually(func() error {
+		out := g.cli("usage", "-o", "csv")
+		for _, part := range parts {
+			if !strings.Contains(out, part) {
+				return fmt.Errorf("want %q in\n%s", part, out)
+			}
+		}
+		return nil
+	})
+}
+
+// TestLLMTimeouts: an attempt that times out is charged its input, and one that finds no provider is not. The request
+// is billed once.
+func TestLLMTimeouts(t *testing.T) {
+	t.Parallel()
+	g := startLLM(t)
+	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		<-r.Context().Done()
+	}))
+	t.Cleanup(silent.Close)
+	g.service("silent", fields{"requestTimeout": "1s"}, silent.URL)
+	g.spare.Close()
+	slow := fields{"service": "silent", "model": "slow"}
+	quota := with("rate-limit", fields{"name": "calls", "limit": 77, "window": "month"})
+	for status, llm := range map[string]fields{
+		" 504 ": models(slow), " 200 ": models(fields{"service": "spare", "model": "down"}, slow, fields{}),
+	} {
+		g.put("route", "llm", llmRoute(budget(1e6), llm, quota))
+		g.wantText("the response", g.do(g.call(chatPath, "fast", false, "")).String(), status)
+	}
+	g.awaitBill(",requests,77,2,", ",tokens,,26,26,0,0,0,26,,\n")
+	g.awaitUsage("ada", map[string]llmtest.Tokens{"slow": {Input: 26}, "fast": g.main.Reported("fast")})
+}
+
+// TestLLMOrdinaryCalls: calls without a model, and uploads, reach the provider unchanged and are charged.
+func TestLLMOrdinaryCalls(t *testing.T) {
+	t.Parallel()
+	g := startLLM(t)
+	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		w.Header().Set("X-Size", fmt.Sprint(len(body)))
+		_, _ = io.WriteString(w, r.Header.Get("X-Reply"))
+	}))
+	t.Cleanup(provider.Close)
+	g.service("main", nil, provider.URL)
+	send := func(path, body, reply string) string {
+		r := g.call("/v1/"+path, "", false, "")
+		if r.Body = strings.NewReader(body); body[0] == '-' {
+			r.Header.Set("Content-Type", "multipart/form-data; boundary=b")
+		}
+		r.Header.Set("X-Reply", reply)
+		return g.do(r).String()
+	}
+	const part, usage = "--b\r\nContent-Disposition: form-data; name=", `"usage":{"input_tokens":9,"output_tokens":1}}`
+	model := func(name string) string { return part + "model\r\n\r\n" + name + "\r\n" }
+	file := part + "file; filename=a\r\n\r\n" + strings.Repeat("\xff", 32000) + "\r\n--b--\r\n"
+	calls := [][3]string{
+		{"moderations", `{"input":"hello"}`, `{"results":[]}`},
+		{"responses", `{"prompt":{"id":"p"}}`, `{"model":"chosen",` + usage},
+		{"audio/transcriptions", model("ear") + file, "{" + usage},
+		{"audio/translations", model("whisper") + file, "12 more byte"},
+		{"images/edits", file, "{" + usage},
+	}
+	g.put("route", "llm", llmRoute(budget(1e6), with("llm", fields{"stream_options": false})))
+	for _, c := range calls {
+		g.wantText(c[0], send(c[0], c[1], c[2]), " 200 ", fmt.Sprint("X-Size: ", len(c[1])))
+	}
+	for _, c := range [][3]string{
+		{"batches", `{"input_file_id":"f"}`, "model is required"},
+		{"responses", `{"model":7}`, "must be a string"},
+		{"files", file, "JSON object"},
+		{"images/edits", model("a") + model("b") + file, "model twice"},
+		{"images/edits", file[:999], "not valid multipart"},
+	} {
+		g.wantText(c[0], send(c[0], c[1], ""), " 400 ", c[2])
+	}
+	g.put("route", "llm", llmRoute(budget(1e6), models(fields{})))
+	for _, c := range calls {
+		g.wantText("with models, "+c[0], send(c[0], c[1], c[2]), " 400 ")
+	}
+	reported := llmtest.Tokens{Input: 9, Output: 1}
+	g.awaitUsage("ada", map[string]llmtest.Tokens{
+		"chosen": reported, "ear": reported, "(default)": reported, "whisper": {Input: 10, Output: 3},
+	})
+}
+
+// TestLLMOwnResponse: only its owner can read and delete a stored response, which is not charged again.
+func TestLLMOwnResponse(t *testing.T) {
+	t.Parallel()
+	g, post := startScriptedLLM(t)
+	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"usage":{"input_tokens":9}}`)
+	}))
+	t.Cleanup(provider.Close)
+	for _, name := range []string{"ada", "bob"} {
+		post(name, "/v1/responses", `"input":""`, `{"id":"of-`+name+`","object":"response","usage":{"input_tokens":9}}`)
+	}
+	g.service("main", nil, provider.URL)
+	route := llmRoute()
+	route["use"] = []fields{with("llm", fields{}), with("key-auth", fields{}), budget(1e6)}
+	g.put("route", "llm", route)
+	for request, status := range map[string]string{
+		"GET /of-ada": " 200 ", "GET /of-ada/input_items": " 200 ", "DELETE /of-ada": " 200 ",
+		"DELETE /of-bob": " 403 ", "GET /unknown": " 403 ", "GET ": " 403 ", "POST /of-ada/cancel": " 403 ",
+		"GET /of-bob/responses/of-ada": " 403 ",
+	} {
+		method, path, _ := strings.Cut(request, " ")
+		r := g.call("/v1/responses"+path, "", false, "")
+		r.Method, r.Body = method, nil
+		g.wantText(request, g.do(r).String(), status)
+	}
+	r := g.call("/v1/responses/of-bob", "m", false, "")
+	r.Method = http.MethodDelete
+	g.wantText("with a body", g.do(r).String(), " 403 ")
+	g.awaitUsage("ada", map[string]llmtest.Tokens{"m": {Input: 9}})
+}
+
+// TestBillingFindings: a budget that requests can pass for free, and a calendar quota without a name, get warnings.
+func TestBillingFindings(t *testing.T) {
+	t.Parallel()
+	g := startLLM(t)
+	const (
+		limit = `{"rate-limit": {"limit": 9, "window": "day", "count": "tokens", "name": "b"}`
+		some  = `, "when": "method('POST')"}`
+	)
+	for use, want := range map[string]string{
+		limit + `}, {"llm": {}` + some:                   "uncharged-budget",
+		limit + `}, {"llm": {}` + some + `, {"llm": {}}`: "",
+		limit + some + `, {"llm": {}` + some:             "",
+		`{"rate-limit": {"limit": 9, "window": "day"}}`:  "unnamed-quota",
+		`{"rate-limit": {"limit": 9, "window": "1d"}}`:   "",
+	} {
+		r := g.call("", "", false, "")
+		r.Method, r.URL = http.MethodPut, g.Admin+"/dgate/api/v1/route/default/r"
+		r.Header = http.Header{"Content-Type": {"application/json"}}
+		r.Body = strings.NewReader(`{"paths": ["/v1/messages"], "service": "main", "use": [` + use + `]}`)
+		got := g.do(r)
+		for _, rule := range []string{"uncharged-budget", "unnamed-quota"} {
+			if got.Status >= 300 || strings.Contains(got.Body, rule) != (rule == want) {
+				t.Errorf("%s: want the finding %q, got %s", use, want, got)
+			}
+		}
+	}
+}
