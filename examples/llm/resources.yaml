@@ -13,7 +13,7 @@ namespaces:
     errors: json
     use:
       - key-auth: {}
-      - rate-limit: { limit: 2000000, window: month, count: tokens, plans: { heavy: 20000000 } }
+      - rate-limit: { name: budget, limit: 2000000, window: month, count: tokens, plans: { heavy: 20000000 } }
       - llm: {}
 routes:
   - { name: openai, paths: [/v1/chat/completions, /v1/responses, /v1/embeddings], methods: [POST], service: openai }
