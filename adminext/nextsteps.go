@@ -21,6 +21,10 @@ func nextSteps(s Status) []string {
 	todo := []string{}
 	add := func(format string, args ...any) { todo = append(todo, fmt.Sprintf(format, args...)) }
 	switch {
+	case s.Superseded && s.Diverged != "":
+		add("this node has diverged from the leader: %s; then restart Caddy here", s.Diverged)
+	case s.Diverged != "":
+		add("this node has diverged from the leader and is rejoining: %s; if this lasts, see its log", s.Diverged)
 	case s.Superseded:
 		add(
 			"this node stopped participating because another node started with a copy of its data directory, or that directory is an outdated copy: stop Caddy here and restart it with an empty data_dir",
@@ -33,12 +37,6 @@ func nextSteps(s Status) []string {
 		add("%s", s.Joining)
 	case moved(s) != "":
 		todo = append(todo, splitBrainSteps(s)...)
-	}
-	if s.Diverged != "" {
-		add(
-			"this node has diverged from the leader and is resynchronizing: %s; please report it as a bug, with the logs of both",
-			s.Diverged,
-		)
 	}
 	if s.Halted != "" {
 		add("this node has stopped applying changes: %s", s.Halted)

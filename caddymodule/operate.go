@@ -34,7 +34,7 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 	asking.Go(func() { checks = o.app.node.PeerChecks(ctx) })
 	found, err := o.Node.Members(ctx)
 	asking.Wait()
-	checks[o.ID()] = node.PeerCheck{Failed: o.app.node.SelfCheck().Checks()}
+	checks[o.ID()] = node.PeerCheck{Failed: o.app.node.SelfCheck().Checks(), WithoutJoin: o.Status().WithoutJoin}
 	// Without a leader, every member fails the leader check. The cluster status reports that once, so the check is
 	// omitted from each member's FailedChecks below.
 	leaderless := !slices.ContainsFunc(found, func(m raftstorage.Member) bool { return m.Leader })
@@ -55,6 +55,9 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 		})
 		if len(member.FailedChecks) > 0 && (m.Problem == "" || strings.HasPrefix(m.Problem, "spare: ")) {
 			member.Problem = adminapi.SelfCheckFailed(member.FailedChecks)
+		}
+		if member.Problem == "" && m.Storage == "ok" && checks[m.ID].WithoutJoin {
+			member.Problem = adminapi.WithoutJoin
 		}
 		if m.Self {
 			member.Name, member.Version = cmp.Or(m.Name, self.Name), cmp.Or(m.Version, self.Version)

@@ -2,10 +2,12 @@ package caddymodule
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/keyring"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -22,15 +24,13 @@ func (a *App) Ready(ctx context.Context) error {
 		)
 	case status.Removed:
 		return resource.Errorf(resource.Overloaded, "this node was removed from the cluster")
+	case status.Diverged != "":
+		return resource.Errorf(
+			resource.Overloaded, "this node's data has diverged from the leader's: %s", status.Diverged,
+		)
 	case status.Superseded:
 		return resource.Errorf(
 			resource.Overloaded, "another process with a copy of this node's data directory has taken its place",
-		)
-	case status.Diverged != "":
-		return resource.Errorf(
-			resource.Overloaded,
-			"this node's data has diverged from the leader's and is being fetched again: %s",
-			status.Diverged,
 		)
 	case status.Halted != "":
 		return resource.Errorf(resource.Internal, "%s", status.Halted)
@@ -57,8 +57,15 @@ func (a *App) Ready(ctx context.Context) error {
 	if err := a.node.CheckCompiled(ctx); err != nil {
 		return resource.Errorf(resource.Overloaded, "%v", err)
 	}
-	if c := a.node.Compare(); c.Own {
+	switch c := a.node.Compare(); {
+	case c.Own:
 		return selfCheckError(c.Faults)
+	case status.Members == 1 && slices.Contains(c.Faults.Checks(), adminapi.CheckSecrets):
+		// There is no peer to compare with, but this node once had the key, so the fault is its own.
+		return resource.Errorf(
+			resource.Overloaded, "%v: restore the file %s in data_dir, or the encryption_key or cluster secret "+
+				"that was used; see dgate-cli status", selfCheckError(c.Faults), keyring.FileName,
+		)
 	}
 	return nil
 }
@@ -74,7 +81,10 @@ func (a *App) ReadyForTraffic(ctx context.Context) error {
 	}
 	// A node with a wrong cluster secret cannot compare its self-check, because its peers reject it.
 	s := a.node.Store.Status()
-	if s.Removed || s.Superseded || !s.Edge && (s.Elsewhere != "" || s.Apart != "" && a.node.Keys.Locked() != "") {
+	lockedOut := s.Apart != "" && a.node.Keys.Locked() != ""
+	leftBehind := s.Elsewhere != "" || s.Diverged != "" || lockedOut
+	excluded := s.Removed || s.Superseded
+	if excluded || leftBehind && !s.Edge { // all edges can be left behind at once
 		return a.Ready(ctx)
 	}
 	if stalled := s.Leader == "" || s.StorageFailed != "" || s.Halted != ""; stalled && a.node.Outdated() {

@@ -165,7 +165,7 @@ type Member struct {
 	// configuration fix, and should not be removed.
 	Apart string
 	// Problem explains why the member is unreachable, has not been promoted to voter, or has lost its server ID to
-	// another process. Otherwise it is "".
+	// another process, or says that its clock is wrong. Otherwise it is "".
 	Problem string
 }
 

@@ -187,8 +187,9 @@ func (s *store) stopMember() error {
 }
 
 // start starts raft with the configuration c on p's port. If this node was interrupted while discarding its previous
-// cluster ([data.dropCluster]), start finishes that first. It also restores the newest snapshot if the state is older.
-func (s *store) start(c *Cluster, p place) error {
+// cluster ([data.dropCluster]), start finishes that first. It also restores the newest snapshot if the state is older,
+// and opens the cluster port if p has none.
+func (s *store) start(c *Cluster, p place) (err error) {
 	if s.pledge.Promises().Dropping {
 		err := s.emptyState()
 		if err == nil {
@@ -201,9 +202,15 @@ func (s *store) start(c *Cluster, p place) error {
 	if err := s.restoreNewestSnapshot(); err != nil {
 		return err
 	}
+	given := p
+	if p.port == nil {
+		if p, err = s.open(c, nil, place{}); err != nil {
+			return err
+		}
+	}
 	m, err := s.startMember(c, p)
 	if err != nil {
-		return err
+		return errors.Join(err, p.leave(given))
 	}
 	s.cluster.Store(c)
 	s.place = p
@@ -240,6 +247,9 @@ func (s *store) restart(whileStopped func() error) error {
 		return err
 	}
 	err := whileStopped()
+	if s.membership.isReplaced() {
+		return err // raft must stay stopped
+	}
 	if failed := s.start(s.cluster.Load(), s.place); failed != nil {
 		err = errors.Join(err, failed)
 		s.revive(failed)
@@ -299,17 +309,7 @@ func (s *store) reviveOnce() bool {
 	default:
 		return false // the previous raft instance is still shutting down and using the log
 	}
-	c, p := s.cluster.Load(), s.place
-	var err error
-	if c != nil && p.port == nil {
-		p, err = s.open(c, nil, place{})
-	}
-	if err == nil {
-		if err = s.start(c, p); err != nil {
-			err = errors.Join(err, p.leave(s.place))
-		}
-	}
-	if err != nil {
+	if err := s.start(s.cluster.Load(), s.place); err != nil {
 		s.broken(err)
 		s.log().Error("failed to restart raft; retrying", zap.Error(err))
 		return false

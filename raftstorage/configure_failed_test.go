@@ -1,10 +1,7 @@
 package raftstorage
 
 import (
-	"bytes"
-	"io"
 	"testing"
-	"time"
 
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
@@ -31,28 +28,4 @@ func TestFailedConfigureKeepsSecret(t *testing.T) {
 	if err := n.Configure(&wrong); err != nil {
 		t.Errorf("the same without the mistake: %v", err)
 	}
-}
-
-// A snapshot of the leader waits for a copy of its state that is on its way, and is not undone by that.
-func TestRestoreWaitsForCopy(t *testing.T) {
-	t.Parallel()
-	n := start(t, Config{Dir: t.TempDir(), timing: quick()})
-	write(t, n, service("a", "http://a"))
-	var newer bytes.Buffer
-	if _, err := n.DB().Snapshot(&newer); err != nil {
-		t.Fatal(err)
-	}
-	s := n.store
-	s.applying.Lock() // as while a copy is taken over
-	restored := make(chan error, 1)
-	go func() { restored <- (&fsm{m: s.raftNode.Load()}).Restore(io.NopCloser(&newer)) }()
-	select {
-	case err := <-restored:
-		t.Errorf("it does not wait: %v", err)
-		s.applying.Unlock()
-		return
-	case <-time.After(50 * time.Millisecond):
-	}
-	s.applying.Unlock()
-	must(t, <-restored)
 }

@@ -18,6 +18,7 @@ type contact struct {
 	called  time.Time // when the server's last pulse (periodic status report) arrived
 	from    string    // source host of the server's requests
 	applied confirmed
+	clock   clockReading
 	level   int // feature level that the server reported when last queried
 
 	follows time.Time // start of uninterrupted contact with this leader, or zero
@@ -102,7 +103,7 @@ func (t *contacts) pulse(g nodeInfo) {
 	now := time.Now()
 	t.said(g)
 	t.located(g.ID, g.Address, now)
-	t.edit(g.ID, func(c *contact) { c.called = now })
+	t.edit(g.ID, func(c *contact) { c.called, c.clock = now, readClock(g) })
 }
 
 // answer records the result of this leader's query to a server.

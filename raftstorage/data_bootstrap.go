@@ -56,7 +56,7 @@ func (d *data) bootstrapAs(servers []raft.Server) error {
 // that recovery is unfinished, or if the file holds the cluster's original ID ([state.DB.SealID]).
 func (d *data) checkClusterID() error {
 	id := d.db.ClusterID()
-	if d.files == nil || id == "" {
+	if d.cfg.Memory || id == "" {
 		return d.keepClusterID()
 	}
 	path := d.cfg.path(clusterIDFile)
@@ -99,7 +99,7 @@ func (d *data) keepClusterID() error {
 }
 
 func (d *data) writeClusterID() error {
-	if d.files == nil {
+	if d.cfg.Memory {
 		return nil
 	}
 	d.keeping.Lock()

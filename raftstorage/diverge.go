@@ -4,16 +4,108 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
-	"os"
-	"time"
 
-	"go.uber.org/zap"
+	"github.com/hashicorp/raft"
 
 	"github.com/dgate-io/caddy-dgate/internal/state"
-	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
+	"github.com/dgate-io/caddy-dgate/raftstorage/internal/disk"
 )
+
+// A node's state must be a prefix of its leader's log. Raft ensures that only if no disk forgets. When disks are
+// restored from snapshots of different ages, the older ones can elect a leader, and write other entries at indexes that
+// the newest has applied. Raft would merge the two histories, or let the abandoned one win the next election. So a
+// server compares logs with a peer before it asks for the peer's vote or replicates to it.
+
+// entryID identifies a log entry. Index and term are not enough, because restored servers use terms a second time.
+type entryID struct {
+	Index uint64 `json:"index"`
+	Term  uint64 `json:"term"`
+	// Appended is when the leader created the entry, in Unix nanoseconds, or 0 if unknown. Raft replicates this time
+	// with the entry. It is only compared for equality, so it does not matter whether the clock was right.
+	Appended int64 `json:"appended,omitempty"`
+}
+
+// collides reports whether two entries of one index differ although raft would take them for the same.
+func (e entryID) collides(other entryID) bool {
+	known := e.Appended != 0 && other.Appended != 0
+	return known && e.Term == other.Term && e.Appended != other.Appended
+}
+
+// entryAt identifies an entry of the log. It returns the zero value if the entry cannot be read, usually because a
+// snapshot has replaced it. It does not wait for a failing disk.
+func (m *raftNode) entryAt(index uint64) entryID {
+	var entry raft.Log
+	if disk.Safely(func() error { return m.retrying.Logs.GetLog(index, &entry) }) != nil {
+		return entryID{}
+	}
+	id := entryID{Index: index, Term: entry.Term}
+	if !entry.AppendedAt.IsZero() {
+		id.Appended = entry.AppendedAt.UnixNano()
+	}
+	return id
+}
+
+// appliedEntry identifies the last entry that the state contains.
+func (m *raftNode) appliedEntry() entryID {
+	index, term := m.s.db.AppliedEntry()
+	if logged := m.entryAt(index); logged.Term == term {
+		return logged
+	}
+	return entryID{Index: index, Term: term}
+}
+
+// lacks reports whether an entry is known not to be part of this server's log.
+func (m *raftNode) lacks(e entryID) bool {
+	ours := m.entryAt(e.Index)
+	if ours.Index == 0 {
+		return e.Index > m.raft.LastIndex()
+	}
+	return ours.Term != e.Term || ours.collides(e)
+}
+
+// conflict says why this server cannot lead g in term, or returns "". Unless a disk has forgotten something, a server
+// that has a conflict could not win or keep that term anyway.
+func (m *raftNode) conflict(g nodeInfo, term uint64) string {
+	if e := g.AppliedEntry; m.lacks(e) {
+		return fmt.Sprintf("it has applied entry %d of term %d, which server %s lacks", e.Index, e.Term, m.s.id())
+	}
+	// Raft overwrites unapplied entries by itself, but only if their terms differ from the leader's.
+	e := g.LastEntry
+	if m.entryAt(e.Index).collides(e) || e.Term == term && m.lacks(e) {
+		return fmt.Sprintf("its entry %d is from another leader of term %d", e.Index, e.Term)
+	}
+	return ""
+}
+
+// mayLead implements [wire.Options.MayLead]. A server that it rejects has no leader, and so fails its probes.
+func (m *raftNode) mayLead(address raft.ServerAddress, term uint64) error {
+	if m.s.raftNode.Load() != m { // m.raft may not be set yet
+		return errors.New("raft is still starting")
+	}
+	if why := m.s.divergence(); why != "" {
+		return fmt.Errorf("this node has diverged: %s", why)
+	}
+	g, err := m.s.membership.ask(m.ctx, string(address))
+	if err != nil {
+		return err
+	}
+	if why := m.conflict(g, term); why != "" {
+		return fmt.Errorf("cannot lead server %s: %s", g.ID, why)
+	}
+	return nil
+}
+
+// confirmConflict returns a member's conflict with this leader, if a quorum is on the leader's side. A leader that has
+// been deposed without knowing it lacks entries too. The proof is a committed entry, because raft's VerifyLeader also
+// counts non-voters.
+func (m *raftNode) confirmConflict(ctx context.Context, g nodeInfo) string {
+	term := m.raft.CurrentTerm()
+	why := m.conflict(g, term)
+	if why == "" || m.barrier(ctx) != nil || m.raft.CurrentTerm() != term {
+		return ""
+	}
+	return why
+}
 
 // compareStates compares hash with db's hash at index. compared is false if db has no hash for that index. diverged
 // describes a mismatch, or is "".
@@ -26,93 +118,3 @@ func compareStates(db *state.DB, index uint64, hash string) (compared bool, dive
 }
 
 func short(hash string) string { return hash[:min(len(hash), 12)] }
-
-// copyPause is the minimum time between attempts to copy the leader's state, which can be large.
-const copyPause = 30 * time.Second
-
-// compared handles the result of a state comparison with the leader. diverged describes the mismatch, or is "" if the
-// states match. A mismatch indicates a bug, and is repaired by copying the leader's state. Calls to compared must not
-// overlap.
-func (s *store) compared(ctx context.Context, diverged string) {
-	if diverged == "" || s.db.Halted() != nil {
-		s.diverged.Store(nil)
-		return
-	}
-	if time.Since(s.copied) < copyPause {
-		return
-	}
-	s.copied = time.Now()
-	if s.diverged.Swap(&diverged) == nil {
-		s.log().Error(
-			"this node's state has diverged from the cluster; replacing it with the leader's. Please report this",
-			zap.String("difference", diverged),
-		)
-	}
-	if err := s.resync(ctx); err != nil {
-		s.log().Error("failed to copy the leader's state; retrying later", zap.Error(err))
-		return
-	}
-	s.log().Warn("this node's state matches the leader's again", zap.Uint64("index", s.db.Applied()))
-	s.diverged.Store(nil)
-}
-
-// serveSnapshot streams the leader's state, including all committed entries.
-func (s *store) serveSnapshot(ctx context.Context, from peer.Identity, r *http.Request) (any, error) {
-	if _, err := s.serveBarrier(ctx, from, r); err != nil {
-		return nil, err
-	}
-	snap, err := s.db.BeginSnapshot()
-	if err != nil {
-		return nil, err
-	}
-	return stream(func(w io.Writer) error {
-		defer snap.Release()
-		return snap.Write(w)
-	}), nil
-}
-
-// stream is an RPC result that writes the response body itself, instead of being encoded as JSON.
-type stream func(w io.Writer) error
-
-// WriteTo implements [io.WriterTo]. The count is unused and always 0.
-func (f stream) WriteTo(w io.Writer) (int64, error) { return 0, f(w) }
-
-// resync replaces the local state with a copy of the leader's. This node applies no log entries meanwhile, so the local
-// state cannot advance past the copy.
-func (s *store) resync(ctx context.Context) error {
-	s.applying.Lock()
-	defer s.applying.Unlock()
-	f, err := os.CreateTemp(s.cfg.Dir, "resync-*")
-	if err != nil {
-		return fmt.Errorf("copy the state: %w", err)
-	}
-	defer func() { _ = errors.Join(f.Close(), os.Remove(f.Name())) }() // only a temporary file
-	if err := s.rpc.callLeader(ctx, "snapshot", nil, f); err != nil {
-		return fmt.Errorf("copy the state: %w", err)
-	}
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return fmt.Errorf("copy the state: %w", err)
-	}
-	header, err := state.VerifySnapshot(f)
-	if err != nil {
-		return fmt.Errorf("copy the state: %w", err)
-	}
-	if header.Index < s.db.Applied() {
-		return fmt.Errorf(
-			"copy the state: the copy is at index %d, but this node is at index %d", header.Index, s.db.Applied(),
-		)
-	}
-	// Wait for the local commit index to reach the copy's index, because the state must never be ahead of the log.
-	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("the log does not catch up"))
-	defer cancel()
-	if err := until(ctx, func() bool { return s.raftNode.Load().raft.CommitIndex() >= header.Index }); err != nil {
-		return fmt.Errorf("copy the state: %w", err)
-	}
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return fmt.Errorf("copy the state: %w", err)
-	}
-	if err := s.commit.Advance(header.Index); err != nil {
-		return err
-	}
-	return s.db.Restore(f)
-}

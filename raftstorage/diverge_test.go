@@ -14,13 +14,11 @@ func TestDivergedByNothing(t *testing.T) {
 	f := c.follower()
 	c.same()
 	s := c.nodes[f].store
-	s.applying.Lock()
 	if o := s.db.Apply([]state.Entry{
 		{Index: s.db.Applied() + 1, Term: s.db.AppliedTerm(), NoOp: true},
 	}); o[0].Err != nil {
 		t.Fatal(o[0].Err)
 	}
-	s.applying.Unlock()
 	write(t, c.nodes[c.leads()], service("missed", "http://a"))
 	c.same()
 	c.eventually("be well again", func() bool { return c.nodes[f].Status().Diverged == "" })
@@ -36,9 +34,7 @@ func TestComparedSoon(t *testing.T) {
 	s := c.nodes[f].store
 	data, err := (&state.Command{Time: time.Now(), Ops: []state.Op{service("wrong", "http://a")}}).Encode()
 	must(t, err)
-	s.applying.Lock()
 	s.db.Apply([]state.Entry{{Index: s.db.Applied() + 1, Term: s.db.AppliedTerm(), Data: data}})
-	s.applying.Unlock()
 	write(t, c.nodes[c.leads()], service("right", "http://a"))
 	stop(t, c.nodes[f])
 	c.open(f)

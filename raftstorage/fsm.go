@@ -1,6 +1,7 @@
 package raftstorage
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -29,8 +30,6 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		entries[i] = entryOf(l)
 	}
 	defer func(began time.Time) { f.m.s.cfg.Applied(time.Since(began)) }(time.Now())
-	f.m.s.applying.RLock()
-	defer f.m.s.applying.RUnlock()
 	haltedBefore := f.m.s.db.Halted() != nil
 	var outcomes []state.Outcome
 	f.m.retrying.Retry("write state", func() error {
@@ -91,13 +90,14 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 
 // Restore implements raft.FSM. Raft calls it when a leader sends a snapshot.
 func (f *fsm) Restore(r io.ReadCloser) error {
-	// Wait until store.resync has finished copying the leader's state. That copy could otherwise overwrite this
-	// snapshot with older data.
-	f.m.s.applying.RLock()
-	defer f.m.s.applying.RUnlock()
-	err := errors.Join(f.m.s.db.Restore(r), r.Close())
-	if err == nil {
-		f.m.s.upkeep.snapshotTaken(f.m.s.db.Applied())
+	var start bytes.Buffer
+	header, err := state.ReadSnapshotHeader(io.TeeReader(r, &start))
+	// After a repair, the state is newer than the leader's snapshot, and must not move backwards.
+	if err == nil && header.Index >= f.m.s.db.Applied() {
+		err = f.m.s.db.Restore(io.MultiReader(&start, r))
+	}
+	if err = errors.Join(err, r.Close()); err == nil {
+		f.m.s.upkeep.snapshotTaken(header.Index)
 		f.m.s.followClusterID()
 		// The snapshot is already durable. The commit index is advanced only so that a later loss of the snapshot is
 		// detected.

@@ -51,6 +51,7 @@ func defaultMemberTiming() memberTiming {
 type host interface {
 	id() raft.ServerID
 	log() *zap.Logger
+	now() time.Time
 	clusterConfig() *Cluster
 	running() *raftNode    // may be stopped; nil before the first start
 	stoppedReason() string // why raft does not run, or ""
@@ -66,8 +67,10 @@ type host interface {
 	bootstrapAs(servers []raft.Server) error
 	dropCluster(joining string) error
 	finishRecovery(context.Context) error
-	compared(ctx context.Context, diverged string) // handles the result of a state comparison with the leader
-	retire()                                       // stops raft permanently; the last state is still served
+	divergence() string               // why the state must be replaced, or ""
+	repair(why string, from nodeInfo) // replaces the state with that of the leader that from names
+	checkNoLeader(context.Context, []raft.Server) error
+	retire() // stops raft permanently; the last state is still served
 }
 
 // membership tracks the members of the cluster, including this node, and handles joining and leaving. It lives as long
@@ -91,7 +94,7 @@ type membership struct {
 	joining      atomic.Pointer[string] // why this node has not been admitted yet; "" once it has
 	joinNow      chan struct{}          // wakes maintainMembership, to join or report status now
 	mu           sync.Mutex
-	extra        []string // addresses from Node.Join
+	extra        []string // addresses to join through, from Node.Join or a repair
 	target       string   // the cluster that this node asked to join; not persisted
 	removed      bool
 	confirmed    bool   // a leader has confirmed membership since this process started
@@ -136,9 +139,9 @@ func (ms *membership) methods() map[string]method {
 }
 
 // allowsOtherClusters reports whether servers of other clusters may call the named RPC. They need these RPCs to find
-// out that this server is in a different cluster.
+// out that this server is in a different cluster, and to follow a recovery.
 func allowsOtherClusters(name string) bool {
-	return name == "hello" || name == methodPulse || name == "join" || name == methodStray
+	return slices.Contains([]string{"hello", methodPulse, "join", methodStray, "snapshot"}, name)
 }
 
 // raftNow returns the current raft instance, which may be stopped, or nil before the first start.

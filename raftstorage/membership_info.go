@@ -40,6 +40,11 @@ type nodeInfo struct {
 	Replaced      string            `json:"replaced,omitempty"`
 	Removed       bool              `json:"removed,omitempty"`
 	Problems      map[string]string `json:"problems,omitempty"` // by server ID; set only by the leader
+	// AppliedEntry and LastEntry identify the ends of the server's state and log, and Clock is its time. They are zero
+	// up to DGate 0.4.0.
+	AppliedEntry entryID   `json:"applied_entry,omitzero"`
+	LastEntry    entryID   `json:"last_entry,omitzero"`
+	Clock        time.Time `json:"clock,omitzero"`
 }
 
 // storesEntries reports whether the server can append to its log, and so count toward a quorum.
@@ -60,7 +65,7 @@ func (ms *membership) nodeInfo() nodeInfo {
 	c := ms.clusterConfig()
 	g := nodeInfo{
 		ID: string(ms.id()), Address: ms.advertised(), Cluster: ms.boundTo(), Level: ms.level, Nonce: ms.nonce,
-		Contact: -1, Untouched: ms.untouched(),
+		Contact: -1, Untouched: ms.untouched(), Clock: ms.now(),
 	}
 	g.Applied, g.Hash = ms.db.AppliedHash()
 	if c != nil {
@@ -78,6 +83,7 @@ func (ms *membership) nodeInfo() nodeInfo {
 		r := m.raft
 		address, leader := m.following()
 		g.Last, g.Leader, g.LeaderAddress = r.LastIndex(), string(leader), string(address)
+		g.AppliedEntry, g.LastEntry = m.appliedEntry(), m.entryAt(g.Last)
 		if server, ok := findServer(servers, g.Leader); ok {
 			g.LeaderAddress = ms.whereIs(server)
 		}
@@ -107,7 +113,7 @@ func (ms *membership) ask(ctx context.Context, address string) (nodeInfo, error)
 	err := ms.call(ctx, address, "hello", nil, &g)
 	if err == nil {
 		ms.noteReportedProblem(g)
-		ms.contacts.edit(g.ID, func(c *contact) { c.level = g.Level })
+		ms.contacts.edit(g.ID, func(c *contact) { c.level, c.clock = g.Level, readClock(g) })
 	}
 	return g, err
 }

@@ -92,7 +92,7 @@ func (ms *membership) seek(ctx context.Context) string {
 		problems = append(problems, strings.Split(err.Error(), "\n")...)
 	}
 	var waiting []form.Server
-	var exists string // an existing cluster, which rules out bootstrapping another
+	exists := ms.db.ClusterID() // an existing cluster, which rules out bootstrapping another
 	for i, g := range infos {
 		if errs[i] == nil && g.Member && g.ID != string(ms.id()) {
 			exists = cmp.Or(exists, g.Cluster, g.ID)
@@ -185,6 +185,9 @@ func (ms *membership) requestJoin(ctx context.Context, g nodeInfo) error {
 	}
 	if g.Servers == 0 || c == nil {
 		return errors.New("it is not in a cluster")
+	}
+	if err := ms.checkCluster(g); err != nil {
+		return err
 	}
 	v := ms.pledge.Promises()
 	if v.Cluster() != "" && v.Cluster() != g.Cluster && (v.Promised != nil || c.Expect > 0) {

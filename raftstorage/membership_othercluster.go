@@ -2,10 +2,12 @@ package raftstorage
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 )
 
@@ -43,6 +45,21 @@ func (ms *membership) noteCluster(g nodeInfo) {
 	ms.contacts.edit(g.ID, func(c *contact) { before, c.cluster = c.cluster, now })
 	if _, member := findServer(ms.servers(), g.ID); member && err != nil && before != now {
 		ms.log().Warn("a member of this cluster is in another one", zap.String("address", g.Address), zap.Error(err))
+	}
+}
+
+// followRecovery moves an edge to the cluster of g, which was recovered from its own, unless its own can still have a
+// leader. Other servers wait for an operator, who may want to recover from their logs instead.
+func (ms *membership) followRecovery(ctx context.Context, g nodeInfo) {
+	c, servers := ms.clusterConfig(), ms.servers()
+	self, member := findServer(servers, string(ms.id()))
+	edge := c != nil && c.Edge && self.Suffrage != raft.Voter
+	removed := !member || ms.isRemoved()
+	if !edge || removed || g.LeaderAddress == "" {
+		return
+	}
+	if ms.checkNoLeader(ctx, servers) == nil {
+		ms.repair("its cluster was recovered as cluster "+g.Cluster, g)
 	}
 }
 

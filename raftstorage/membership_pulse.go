@@ -26,6 +26,8 @@ type echo struct {
 	nodeInfo
 	// Known holds the responder's last known addresses of other servers.
 	Known map[string]whereabouts `json:"known,omitempty"`
+	// Recovered is true if the responder's cluster was made from the caller's, by [Node.Recover].
+	Recovered bool `json:"recovered,omitempty"`
 	// Decided is true if the responder could determine the caller's membership, which usually only the leader can.
 	// Otherwise the caller ignores the fields below.
 	Decided bool `json:"decided,omitempty"`
@@ -33,8 +35,8 @@ type echo struct {
 	Gone bool `json:"gone,omitempty"`
 	// ReplacedBy says why the calling process must stop using its server ID, or is "".
 	ReplacedBy string `json:"replaced_by,omitempty"`
-	// Compared is true if the leader could compare the caller's state with its own. Diverged describes the difference,
-	// if any.
+	// Compared is true if the leader could compare the caller's state with its own. Diverged says why the caller's
+	// files must be replaced, or is "". It takes precedence over ReplacedBy, except up to DGate 0.4.0.
 	Compared bool   `json:"compared,omitempty"`
 	Diverged string `json:"diverged,omitempty"`
 }
@@ -120,6 +122,9 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 	if a.Cluster != ms.db.ClusterID() {
 		ms.notifyStray(ctx, a.nodeInfo)
 		ms.handleOtherCluster(a.nodeInfo)
+		if a.Recovered {
+			ms.followRecovery(ctx, a.nodeInfo)
+		}
 		return
 	}
 	ms.noteReportedProblem(a.nodeInfo)
@@ -132,7 +137,14 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 	}
 	ms.contacts.said(a.nodeInfo)
 	ms.contacts.located(a.ID, a.Address, now)
-	if !a.Decided {
+	switch {
+	case !a.Decided:
+		return
+	case a.Diverged != "" && ms.db.Halted() == nil:
+		ms.repair(a.Diverged, a.nodeInfo)
+		return
+	case a.ReplacedBy == "" && ms.divergence() != "": // an earlier attempt may have removed this server already
+		ms.repair(ms.divergence(), a.nodeInfo)
 		return
 	}
 	ms.mu.Lock()
@@ -155,8 +167,6 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 		wake(ms.joinNow)
 	case a.ReplacedBy != "":
 		ms.supersede(a.ReplacedBy)
-	case a.Compared:
-		ms.compared(ctx, a.Diverged)
 	}
 }
 
@@ -171,7 +181,8 @@ func (ms *membership) rejoinAfterLeave(leader nodeInfo) {
 	wake(ms.joinNow)
 }
 
-// supersede permanently stops raft and closes the cluster port, because another process has taken over this server ID.
+// supersede permanently stops raft and closes the cluster port, because another process has taken over this server ID,
+// or because a repair has failed for good.
 func (ms *membership) supersede(why string) {
 	ms.mu.Lock()
 	first := ms.replaced == ""
@@ -197,7 +208,8 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 	}
 	answer := echo{nodeInfo: ms.nodeInfo()}
 	if theirs := r.Header.Get(headerCluster); theirs == "" || theirs != ms.db.ClusterID() {
-		return answer, nil // the sender detects the mismatch from the cluster ID in the response
+		_, answer.Recovered, _ = ms.db.Get(recoveredKey(theirs)) // on error, the next pulse tries again
+		return answer, nil                                       // the sender detects the mismatch from the cluster ID in the response
 	}
 	answer.Known = ms.contacts.whereabouts()
 	records, _, err := ms.records()
@@ -218,12 +230,30 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 		answer.Decided, answer.Gone = true, true
 		return answer, nil
 	}
+	if why := ms.running().confirmConflict(ctx, g); why != "" {
+		answer.Decided, answer.Diverged = true, why
+		return answer, nil
+	}
 	replaced, err := ms.autopilot.upsert(ctx, g)
 	if err != nil {
 		ms.log().Warn("failed to record a member", zap.String("member", g.ID), zap.Error(err))
 		return answer, nil
 	}
 	answer.Decided, answer.ReplacedBy = true, replaced
-	answer.Compared, answer.Diverged = compareStates(ms.db, g.Applied, g.Hash)
+	switch {
+	case replaced == "":
+		answer.Compared, answer.Diverged = compareStates(ms.db, g.Applied, g.Hash)
+	case replaced != copied(g.ID) && !ms.runsTwice(ctx, g, records[g.ID].Address):
+		answer.Diverged = "its data directory is older than what this server has acknowledged"
+	}
 	return answer, nil
+}
+
+// runsTwice reports whether another process responds at address with the server ID of g. A repair of g would then
+// remove that process from the cluster.
+func (ms *membership) runsTwice(ctx context.Context, g nodeInfo, address string) bool {
+	ctx, cancel := context.WithTimeout(ctx, ms.timing.ask/2) // g is waiting for a response
+	defer cancel()
+	other, err := ms.ask(ctx, address)
+	return err == nil && other.ID == g.ID && other.Nonce != g.Nonce
 }

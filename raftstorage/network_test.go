@@ -193,13 +193,11 @@ func TestDiverged(t *testing.T) {
 	cmd := state.Command{ID: s.counter.next(s.session), Time: time.Now(), Ops: []state.Op{op}}
 	data, err := cmd.Encode()
 	must(t, err)
-	s.applying.Lock()
 	if o := s.db.Apply([]state.Entry{
 		{Index: s.db.Applied() + 1, Term: s.db.AppliedTerm(), Data: data},
 	}); o[0].Err != nil {
 		t.Fatal(o[0].Err)
 	}
-	s.applying.Unlock()
 	write(t, c.nodes[c.leads()], service("right", "http://a"))
 	c.same()
 	if got := names(t, c.nodes[f], "service"); len(got) != 2 || got[0] != "right" {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -41,6 +42,9 @@ func (n *Node) Members(ctx context.Context) ([]Member, error) {
 	for i, server := range servers {
 		members[i] = describe(server, records[string(server.ID)], infos[i], errs[i], leader)
 		members[i].Self = server.ID == s.id()
+		if skew := s.describeSkew(server.ID); skew != "" && errs[i] == nil {
+			members[i].Problem = strings.TrimSuffix(skew+"; "+members[i].Problem, "; ")
+		}
 		if l, _ := s.leading.get(); !l.known() && leader.ID == "" && errs[i] == nil && infos[i].hasLiveLeader() {
 			members[i].Problem = "it follows the leader " + infos[i].Leader +
 				", which this node cannot reach: fix the network, and do not recover"

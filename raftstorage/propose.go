@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -59,7 +58,7 @@ func (s *store) propose(ctx context.Context, cmd state.Command) (state.Outcome, 
 		return state.Outcome{}, err
 	}
 	cmd.ID = s.counter.next(s.session)
-	cmd.Time = time.Now().UTC()
+	cmd.Time = s.now().UTC()
 	cmd.Proposer = string(s.id())
 	cmd.Since = s.db.Applied()
 	data, err := cmd.Encode()
@@ -179,6 +178,10 @@ func (s *store) withLeaderTimeout(ctx context.Context) (context.Context, context
 // applied unless [neverApplied] reports true.
 func (s *store) tryWith(ctx context.Context, l leader, cmd *state.Command, data []byte) (state.Outcome, error) {
 	if l.self {
+		data, err := s.limitTime(*cmd, data)
+		if err != nil {
+			return state.Outcome{Err: err}, nil
+		}
 		return s.raftNode.Load().try(ctx, state.Split(data))
 	}
 	leaderCtx, end := s.leading.whileLeading(ctx, l)
@@ -250,6 +253,9 @@ func (s *store) servePropose(ctx context.Context, from peer.Identity, r *http.Re
 	// Wait for the cluster to reach the feature level that cmd needs, instead of rejecting cmd at once. The sender may
 	// already have applied the entry that raises the level, while this leader has not.
 	if err := s.membership.awaitLevel(ctx, cmd.Level()); err != nil {
+		return nil, err
+	}
+	if data, err = s.limitTime(*cmd, data); err != nil {
 		return nil, err
 	}
 	if err := s.counter.admit(len(data)); err != nil {

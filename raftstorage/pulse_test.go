@@ -147,8 +147,13 @@ func TestDirectoryOfBefore(t *testing.T) {
 	}
 	c.cfgs[2].Dir = before
 	c.open(2)
-	c.eventually("be refused", func() bool { return c.nodes[2].Status().Superseded })
-	write(t, c.nodes[0], service("after", "http://a"))
+	c.repaired(2, id)
+	for i := range 2 {
+		c.cuts.set(i, c.cfgs[2].Cluster.Listen, false)
+	}
+	write(t, c.nodes[2], service("after", "http://a"))
+	c.voters(3)
+	c.same()
 }
 
 // A member that starts again applies changes while its pulse is on its way. That it has done so

@@ -21,6 +21,7 @@ import (
 type raftNode struct {
 	s         *store
 	raft      *raft.Raft
+	files     *disk.Log // nil if Config.Memory is set
 	retrying  *disk.RetryingStore
 	logs      *disk.LogCache
 	nudges    nudges
@@ -65,6 +66,7 @@ func (s *store) startMember(c *Cluster, p place) (_ *raftNode, err error) {
 	}
 	m := &raftNode{
 		s:         s,
+		files:     s.files,
 		address:   raft.ServerAddress(p.address),
 		port:      p.port,
 		networked: c != nil,
@@ -83,7 +85,7 @@ func (s *store) startMember(c *Cluster, p place) (_ *raftNode, err error) {
 	} else {
 		m.transport = wire.New(wire.Options{
 			Port: p.port.Raft(), Advertise: m.address, Addresses: &s.addresses, Self: s.id,
-			Cluster: s.membership.boundTo, Foreign: s.refused,
+			Cluster: s.membership.boundTo, Foreign: s.refused, MayLead: m.mayLead,
 			Starting: m.retrying.Start, Stalled: m.retrying.Stalled, Link: s.cfg.link, Done: m.ctx.Done(),
 			Logger: newLogger(s.cfg.Logger),
 		})

@@ -60,6 +60,7 @@ func (s *store) recover(ctx context.Context, seen uint64) error {
 	if err := s.restart(func() error { return s.appendRecovery(id, s.place.address) }); err != nil {
 		return fmt.Errorf("recover: %w", err)
 	}
+	s.repairs.needed.Store(nil) // this node's state is the cluster's now
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("timed out"))
 	defer cancel()
 	if err := until(ctx, func() bool { return s.db.ClusterID() == id }); err != nil {
@@ -109,6 +110,11 @@ func (s *store) checkNoLeader(ctx context.Context, servers []raft.Server) error 
 	return nil
 }
 
+// recoveredKey names the record which says that this cluster was recovered from the one with the given ID.
+func recoveredKey(cluster string) resource.Key {
+	return resource.Key{Kind: state.Setting, Name: "recovered-from-" + cluster}
+}
+
 // finishRecovery completes a pending [Node.Recover] by committing the new cluster ID. The leader's background loop
 // calls it until it succeeds, even after a restart.
 func (s *store) finishRecovery(ctx context.Context) error {
@@ -122,6 +128,7 @@ func (s *store) finishRecovery(ctx context.Context) error {
 		defer cancel()
 		if _, err := s.propose(ctx, state.Command{
 			ClusterID: id, ReplaceID: true, Anew: s.membership.allSupport(state.LevelAnew),
+			Ops: []state.Op{{Key: recoveredKey(s.db.ClusterID()), Data: []byte("true")}},
 		}); err != nil {
 			return fmt.Errorf("new id of the cluster: %w", err)
 		}

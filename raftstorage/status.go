@@ -41,18 +41,21 @@ type Status struct {
 	SnapshotIndex uint64
 	// SnapshotTime is when the newest snapshot was taken. It is zero if there is no snapshot.
 	SnapshotTime time.Time
-	// Rebuilt says why the state was rebuilt when the node was opened, or "".
+	// Rebuilt says why the state was rebuilt when the node was opened, or replaced since, or "".
 	Rebuilt string
 	// Members is how many servers the cluster has, and FaultTolerance how many voters can be lost before quorum is
 	// lost.
 	Members, FaultTolerance int
 	// Edge is true if this node never votes. A voter that is reconfigured as an edge reports false until it is demoted.
 	Edge bool
+	// WithoutJoin is true if this node has peers, but would start a new cluster if it lost its data.
+	WithoutJoin bool
 	// Joining explains why this node has not joined a cluster or cannot take part in it. It is "" for a working member.
 	Joining string
 	// Removed is true if this node was removed from its cluster. It keeps serving its last state.
 	Removed bool
-	// Superseded is true if another process has taken over this server ID, using a copy of the data directory.
+	// Superseded is true if another process has taken over this server ID, using a copy of the data directory. If
+	// Diverged is set too, this node has given up its ID but could not replace its files.
 	Superseded bool
 	// Elsewhere describes the members that [Node.Recover] has moved to a new cluster without this node. It is "" if
 	// there are none, or if this node has a leader. It is also set if this node has lost its data and started a new
@@ -61,8 +64,8 @@ type Status struct {
 	// Apart explains why this node has no leader although peers are running: either this node and its peers reject each
 	// other's credentials, or the leader cannot connect to this node. Otherwise it is "".
 	Apart string
-	// Diverged describes how this node's state differs from the leader's, or is "". A diverged state is replaced with a
-	// copy of the leader's.
+	// Diverged describes how this node's state differs from the leader's, or is "". Such a node sets its files aside,
+	// and rejoins as a new server.
 	Diverged string
 }
 
@@ -77,7 +80,7 @@ func (n *Node) Status() Status {
 		return Status{}
 	}
 	at, leader := m.following()
-	applied, hash := s.db.AppliedHash() // read before LastIndex, so that Applied never exceeds LastIndex
+	applied, hash := s.db.AppliedHash() // read before LastIndex, so that Applied exceeds it only after a repair
 	st := Status{
 		ID:            string(s.id()),
 		ClusterID:     s.db.ClusterID(),
@@ -121,12 +124,16 @@ func (m *raftNode) inCluster(st *Status) {
 		self = self || server.ID == m.s.id()
 	}
 	st.Members, st.FaultTolerance = len(servers), max(voters-1, 0)/2
-	st.Removed = len(servers) > 0 && (!self || m.s.membership.isRemoved())
-	st.Superseded = m.s.membership.isReplaced()
-	if why := m.s.diverged.Load(); why != nil {
-		st.Diverged = *why
+	st.Superseded, st.Diverged = m.s.membership.isReplaced(), m.s.divergence()
+	// A repair removes this server, and then replays raft configurations from before it rejoined.
+	if repairing := st.Diverged != "" || st.LastIndex <= m.s.repairs.index.Load(); !repairing {
+		st.Removed = len(servers) > 0 && (!self || m.s.membership.isRemoved())
+	}
+	if done := m.s.repairs.done.Load(); done != nil {
+		st.Rebuilt = *done
 	}
 	if c := m.s.cluster.Load(); c != nil {
 		st.Name, st.Address, st.Edge = c.NodeName, string(m.address), c.Edge && !votes
+		st.WithoutJoin = len(servers) > 1 && c.bootstrapsAlone()
 	}
 }

@@ -11,9 +11,10 @@ import (
 
 // storageFailure returns the current storage failure and its remedy as a no_leader error, or nil.
 func (s *store) storageFailure() error {
-	g := s.retryingStore()
-	s.checkPlace(g)
-	err := g.Failed()
+	if m := s.raftNode.Load(); m != nil {
+		m.checkPlace()
+	}
+	err := s.retryingStore().Failed()
 	if err == nil {
 		return nil
 	}
@@ -32,17 +33,17 @@ func (s *store) retryingStore() *disk.RetryingStore {
 	return s.retrying
 }
 
-// checkPlace records a storage failure in g while raft.db is missing from its path or has been replaced. Writes cannot
+// checkPlace records a storage failure while raft.db is missing from its path or has been replaced. Writes cannot
 // detect that: they still succeed on the open file, but the data is lost when the file is closed.
-func (s *store) checkPlace(g *disk.RetryingStore) {
-	if s.files == nil {
+func (m *raftNode) checkPlace() {
+	if m.files == nil || m.ctx.Err() != nil { // a repair moves the file while raft is stopped
 		return
 	}
-	moved, err := s.files.Moved()
+	moved, err := m.files.Moved()
 	if moved {
-		err = &goneError{s.cfg.Dir, err}
+		err = &goneError{m.s.cfg.Dir, err}
 	}
-	g.Note("look for "+disk.LogFile, err)
+	m.retrying.Note("look for "+disk.LogFile, err)
 }
 
 // goneError reports that the data directory was removed or replaced while in use.

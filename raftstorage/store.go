@@ -29,14 +29,12 @@ type store struct {
 	standstill  atomic.Pointer[string] // why raft does not run, see revive
 	reviving    atomic.Bool
 
-	applying  sync.RWMutex // read-locked to apply entries; write-locked while resync replaces the state
-	session   [8]byte      // random first half of every command ID
-	counter   counter      // generates the second half of command IDs and limits commands in flight
+	session   [8]byte // random first half of every command ID
+	counter   counter // generates the second half of command IDs and limits commands in flight
 	leading   leadership
 	addresses wire.Addresses
-	diverged  atomic.Pointer[string]
-	copied    time.Time // when this node last tried to copy the leader's state
-	strangers silence   // rate-limits logs about servers of other clusters
+	repairs   repairs
+	strangers silence // rate-limits logs about servers of other clusters
 	stopOnce  sync.Once
 	wg        sync.WaitGroup // goroutines that exit when the stop channel is closed
 	locks     *lock.Manager  // this node's locks; on the leader, also session expiry

@@ -6,10 +6,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/caddyserver/caddy/v2"
+	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
@@ -77,8 +77,16 @@ func Release(key Key) error {
 	return err
 }
 
-// isCommand reports whether Caddy was started with one of the named subcommands.
-func isCommand(names ...string) bool { return len(os.Args) > 1 && slices.Contains(names, os.Args[1]) }
+// isCommand reports whether Caddy was started with one of the named subcommands. Flags may precede the subcommand, so
+// it is found by cobra, as in Caddy.
+func isCommand(names ...string) bool {
+	root := new(cobra.Command)
+	for _, name := range names {
+		root.AddCommand(&cobra.Command{Use: name})
+	}
+	found, _, err := root.Find(os.Args[1:])
+	return err == nil && found != root
+}
 
 // IsValidating reports whether this process only validates configurations and never starts them.
 func IsValidating() bool { return isCommand("validate", "adapt") }

@@ -26,18 +26,22 @@ const (
 	probeReuse = time.Second
 )
 
-// SelfCheck returns this node's faults: unreadable secrets; modules, policies or routes that failed to load; and a
-// missing or unreachable leader. It makes no network calls.
+// SelfCheck returns this node's faults: unreadable secrets; modules, policies or routes that failed to load; a
+// missing or unreachable leader; and a missing join list. It makes no network calls.
 func (n *Node) SelfCheck() adminapi.Faults {
 	if !n.Open() {
 		return nil
 	}
 	faults := n.resourceFaults()
-	switch status := n.Store.Status(); {
+	status := n.Store.Status()
+	switch {
 	case status.Leader == "":
 		faults = append(faults, adminapi.Fault{Check: adminapi.CheckLeader, Error: "no leader"})
 	case status.LeaderUnreachable != "":
 		faults = append(faults, adminapi.Fault{Check: adminapi.CheckLeader, Error: status.LeaderUnreachable})
+	}
+	if status.WithoutJoin {
+		faults = append(faults, adminapi.Fault{Check: adminapi.CheckJoin, Error: adminapi.WithoutJoin})
 	}
 	return faults
 }
@@ -84,6 +88,8 @@ type PeerCheck struct {
 	// Pool names the group of nodes that are assumed to share a load balancer. It is empty for nodes of an earlier
 	// release.
 	Pool string `json:"pool"`
+	// WithoutJoin is true if the node has no join list.
+	WithoutJoin bool `json:"without_join,omitempty"`
 }
 
 // pool returns the name of the group of nodes that can take over each other's traffic. Edge nodes form a separate pool,
@@ -105,8 +111,9 @@ func (n *Node) serveSelfCheck(ctx context.Context, _ []byte) (any, error) {
 	serving := err == nil && n.CheckServing(ctx) == nil && n.Gateway.AwaitModules(ctx) == nil && !caddy.Exiting()
 	faults := n.SelfCheck()
 	check := PeerCheck{Failed: faults.Checks(), Applied: applied, Serving: serving, Pool: n.pool()}
+	check.WithoutJoin = n.Store.Status().WithoutJoin
 	check.Faults = len(slices.DeleteFunc(faults, func(f adminapi.Fault) bool {
-		return f.Check == adminapi.CheckLeader
+		return f.Check == adminapi.CheckLeader || f.Check == adminapi.CheckJoin
 	}))
 	return check, nil
 }

@@ -13,17 +13,23 @@ const (
 	CheckPolicies = "policies"
 	CheckRoutes   = "routes"
 	CheckLeader   = "leader"
+	// CheckJoin only warns. The node works until it loses its disk, so no probe or rolling restart fails.
+	CheckJoin = "join"
 )
 
-// Checks lists the parts of the self-check.
+// Checks lists the parts of the self-check that can fail.
 var Checks = []string{CheckSecrets, CheckModules, CheckPolicies, CheckRoutes, CheckLeader}
+
+// WithoutJoin is the warning of [CheckJoin].
+const WithoutJoin = "its cluster block has no join, so it would start an empty cluster if it lost its data: " +
+	"list all nodes in join, and reload"
 
 // Degraded is the status of a readiness probe that passes despite faults, because no other node does better.
 const Degraded = "degraded"
 
 // Fault is a finding of a node's self-check.
 type Fault struct {
-	// Check is one of [Checks].
+	// Check is one of [Checks], or [CheckJoin].
 	Check string `json:"check"`
 	// Error names the resource and the cause.
 	Error string `json:"error"`
@@ -35,7 +41,9 @@ type Faults []Fault
 // Checks names the checks that have failed.
 func (faults Faults) Checks() (names []string) {
 	for _, f := range faults {
-		names = append(names, f.Check)
+		if f.Check != CheckJoin {
+			names = append(names, f.Check)
+		}
 	}
 	return slices.Compact(names)
 }

@@ -15,16 +15,17 @@ type progress struct {
 	mu      sync.Mutex
 	index   uint64
 	problem error
-	changed chan struct{} // closed when index grows
+	changed chan struct{} // closed when index changes
 }
 
 func (p *progress) init() { p.changed = make(chan struct{}) }
 
-// reach records that everything up to index is live, except for what problem describes.
+// reach records that everything up to index is live, except for what problem describes. The index decreases if a
+// diverged state has been replaced.
 func (p *progress) reach(index uint64, problem error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.index, p.problem = max(p.index, index), problem
+	p.index, p.problem = index, problem
 	close(p.changed)
 	p.changed = make(chan struct{})
 }

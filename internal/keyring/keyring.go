@@ -115,6 +115,9 @@ func (k *Keyring) unwrap(db *state.DB, rec state.Record) (*dataKey, error) {
 		return nil, err
 	}
 	if dk, err = unwrap(rec.Data, keks, db.SealID(), rec.Key.Name); err != nil {
+		if Locked(err) && len(keks) == 0 && k.source.File != "" {
+			err = fmt.Errorf("%w (%s does not exist)", err, k.source.File)
+		}
 		return nil, err
 	}
 	k.remember(rec.Data, dk)

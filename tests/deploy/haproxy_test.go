@@ -30,11 +30,19 @@ defaults
 	timeout client 1m
 	timeout server 1m
 	timeout check 1m
-listen dgate
-	bind %s
-	http-response set-header X-Server %%s
-	option httpchk GET %s
 	default-server check inter 1s fall 2 rise 1
+frontend dgate
+	bind %[1]s
+	http-response set-header X-Server %%s
+	http-response set-header X-Pool %%b
+	use_backend any if { nbsrv(current) eq 0 }
+	default_backend current
+backend current
+	option httpchk GET %[2]s
+%[4]s
+backend any
+	option httpchk GET %[3]s
+%[4]s
 `
 
 // haproxyModule stores a document for each request.
@@ -56,7 +64,7 @@ type haproxyCluster struct {
 }
 
 // TestHAProxyRollingUpgrade follows docs/upgrading.md: it upgrades three nodes from the previous release under load,
-// changes to the traffic probe, and restarts them again. No request fails, and no write is lost.
+// changes to the readiness probes, and restarts them again. No request fails, and no write is lost.
 func TestHAProxyRollingUpgrade(t *testing.T) {
 	t.Parallel()
 	previous := os.Getenv("DGATE_OLD_CADDY")
@@ -86,11 +94,11 @@ func TestHAProxyRollingUpgrade(t *testing.T) {
 		c.awaitOK(n.Site + "/read")
 	}
 
-	c.restartAll("/dgate/healthz")
+	c.restartAll("/dgate/healthz", "/dgate/healthz")
 	for i, n := range c.nodes {
 		check(t, errors.Join(n.Write(c.caddyfile(i, "dgate_probes")), n.Reload()))
 	}
-	c.restartAll("/dgate/readyz/traffic")
+	c.restartAll("/dgate/readyz", "/dgate/readyz/traffic")
 
 	for _, n := range c.nodes {
 		c.expectWritten(n)
@@ -99,6 +107,61 @@ func TestHAProxyRollingUpgrade(t *testing.T) {
 	for _, n := range c.nodes {
 		check(t, n.Kill()) // without the delay
 	}
+}
+
+// TestHAProxyPools: an isolated node accepts a revoked key, but gets no requests until the others lose their quorum.
+func TestHAProxyPools(t *testing.T) {
+	t.Parallel()
+	c := &haproxyCluster{t: t}
+	for i := range 3 {
+		n := harness.New(t, "")
+		c.nodes = append(c.nodes, n)
+		check(t, errors.Join(n.Write(c.caddyfile(i, "dgate_probes")), n.Start()))
+		defer n.Kill() // without the delay
+	}
+	c.awaitCluster()
+	const key = "a-key-that-will-be-revoked"
+	api, cutOff := c.nodes[0].Admin+"/dgate/api/v1/", c.nodes[2]
+	for _, put := range [][2]string{
+		{"consumer/default/ada", `{}`},
+		{"key/default/ada", `{"consumer": "ada", "value": "` + key + `"}`},
+		{"route/default/open", `{"paths": ["/open"], "public": true, "use": [{"caddy": "respond ok"}]}`},
+		{"route/default/keyed", `{"paths": ["/keyed"], "use": [{"key-auth": {}}, {"caddy": "respond ok"}]}`},
+	} {
+		check(t, harness.Put(api+put[0], put[1]))
+	}
+	// awaitAll waits until every server of a pool responds with a status.
+	awaitAll := func(url string, status int, pool string) {
+		t.Helper()
+		check(t, harness.Await(func() error {
+			for range 2 * len(c.nodes) {
+				got, err := harness.Do(t.Context(), harness.Request{URL: url, Header: http.Header{"X-Api-Key": {key}}})
+				if err != nil || got.Status != status || got.Header.Get("X-Pool") != pool {
+					return errors.Join(err, fmt.Errorf("%s: %v, want %d from the pool %q", url, got, status, pool))
+				}
+			}
+			return nil
+		}))
+	}
+	awaitAll(cutOff.Site+"/keyed", http.StatusOK, "")
+
+	otherSecret := strings.Replace(c.caddyfile(2, "dgate_probes"), "three nodes", "one node", 1)
+	check(t, errors.Join(cutOff.Kill(), cutOff.Write(otherSecret), cutOff.Start()))
+	check(t, harness.Await(func() error {
+		got, err := harness.Do(t.Context(), harness.Request{Method: http.MethodDelete, URL: api + "key/default/ada"})
+		if err == nil && got.Status >= http.StatusInternalServerError {
+			err = errors.New(got.Body)
+		}
+		return err
+	}))
+	c.awaitOK(cutOff.Site + "/dgate/readyz/traffic")
+	awaitAll(cutOff.Site+"/keyed", http.StatusOK, "")
+	address, stop := c.startHAProxy("/dgate/readyz", "/dgate/readyz/traffic")
+	defer stop()
+	awaitAll("http://"+address+"/keyed", http.StatusUnauthorized, "current")
+
+	check(t, c.nodes[1].Kill())
+	awaitAll("http://"+address+"/open", http.StatusOK, "any")
 }
 
 // caddyfile is the packaged one for a node, with a directive that serves the probes.
@@ -143,17 +206,23 @@ func (c *haproxyCluster) awaitCluster() (leader int) {
 	return leader
 }
 
-// restartAll restarts each node, the leader last, while clients send requests to an HAProxy that checks a path.
-func (c *haproxyCluster) restartAll(probe string) {
+// startHAProxy starts an HAProxy whose two pools check these paths.
+func (c *haproxyCluster) startHAProxy(current, fallback string) (address string, stop func()) {
 	address, config := ports.Free(c.t), filepath.Join(c.t.TempDir(), "haproxy.cfg")
-	lines := []string{fmt.Sprintf(haproxyConfig, address, probe)}
+	var servers strings.Builder
 	for i, n := range c.nodes {
-		lines = append(lines, fmt.Sprintf("\tserver n%d %s\n", i, strings.TrimPrefix(n.Site, "http://")))
+		fmt.Fprintf(&servers, "\tserver n%d %s\n", i, strings.TrimPrefix(n.Site, "http://"))
 	}
-	check(c.t, os.WriteFile(config, []byte(strings.Join(lines, "")), 0o600))
+	check(c.t, os.WriteFile(config, fmt.Appendf(nil, haproxyConfig, address, current, fallback, &servers), 0o600))
 	haproxy, err := harness.Run(exec.Command("haproxy", "-db", "-f", config), logFile(c.t, "HAProxy"))
 	check(c.t, err)
-	defer haproxy.Kill()
+	return address, func() { haproxy.Kill() }
+}
+
+// restartAll restarts each node, the leader last, while clients send requests to an HAProxy that checks these paths.
+func (c *haproxyCluster) restartAll(current, fallback string) {
+	address, stopHAProxy := c.startHAProxy(current, fallback)
+	defer stopHAProxy()
 	c.awaitOK("http://" + address + "/read")
 
 	ctx, stop := context.WithCancel(c.t.Context())

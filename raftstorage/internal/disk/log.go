@@ -65,7 +65,10 @@ func OpenLog(d Dir) (*Log, error) {
 	if err := os.MkdirAll(d.Path, 0o700); err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
-	if err := os.Chmod(d.Path, 0o700); err != nil {
+	// Only its owner can change the mode of a directory, and the root of a volume often belongs to root. The files in
+	// it
+	// are private either way.
+	if err := os.Chmod(d.Path, 0o700); err != nil && !errors.Is(err, os.ErrPermission) {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
 	report, err := checkLog(d)

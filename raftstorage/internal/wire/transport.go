@@ -30,6 +30,8 @@ type Transport struct {
 	sending          chan struct{}
 	heartbeatWaiters heartbeatWaiters
 	sizeLimits       sizeLimits
+	mayLead          func(raft.ServerAddress, uint64) error
+	approved         sync.Map        // by server ID, the term for which mayLead has succeeded
 	done             <-chan struct{} // closed when raft stops
 }
 
@@ -46,6 +48,10 @@ type Options struct {
 	Link      func(address string) error // optional; simulates network partitions in tests
 	Done      <-chan struct{}            // closed when raft ends
 	Logger    hclog.Logger
+	// MayLead returns an error if this node must not lead the server at address in term. That server then gets no vote
+	// requests, heartbeats, entries or snapshots. It is called once per term, and again after a request has failed,
+	// because the server may have restarted with other files.
+	MayLead func(address raft.ServerAddress, term uint64) error
 }
 
 // New makes a transport.
@@ -56,7 +62,7 @@ func New(o Options) *Transport {
 	})
 	return &Transport{
 		NetworkTransport: trans, addresses: o.Addresses, self: o.Self(),
-		starting: o.Starting, stalled: o.Stalled, link: o.Link,
+		starting: o.Starting, stalled: o.Stalled, link: o.Link, mayLead: o.MayLead,
 		sending: make(chan struct{}, maxSending), done: o.Done,
 	}
 }
@@ -114,6 +120,27 @@ func (t *Transport) dialTarget(id raft.ServerID, target raft.ServerAddress) (raf
 	return joinTarget(id, target), nil
 }
 
+// lead calls send with a server's dial target, if [Options.MayLead] allows it.
+func (t *Transport) lead(
+	id raft.ServerID, target raft.ServerAddress, term uint64, send func(raft.ServerAddress) error,
+) error {
+	target, err := t.dialTarget(id, target)
+	if err != nil {
+		return err
+	}
+	if approved, _ := t.approved.Load(id); approved != term {
+		_, address := splitTarget(target)
+		if err := t.mayLead(address, term); err != nil {
+			return err
+		}
+		t.approved.Store(id, term)
+	}
+	if err = send(target); err != nil {
+		t.approved.Delete(id)
+	}
+	return err
+}
+
 // SetHeartbeatHandler implements raft.Transport. Raft calls it just before starting its goroutines, so it also runs the
 // Starting callback.
 func (t *Transport) SetHeartbeatHandler(handler func(raft.RPC)) {
@@ -144,14 +171,12 @@ func (t *Transport) Append(
 	if err := t.stalled(); err != nil {
 		return err
 	}
-	target, err := t.dialTarget(id, target)
-	if err != nil {
+	return t.lead(id, target, args.Term, func(target raft.ServerAddress) error {
+		sent := shorten(args, t.sizeLimits.of(id))
+		err := t.NetworkTransport.AppendEntries(id, target, args, resp)
+		t.sizeLimits.adjust(id, sent, err)
 		return err
-	}
-	sent := shorten(args, t.sizeLimits.of(id))
-	err = t.NetworkTransport.AppendEntries(id, target, args, resp)
-	t.sizeLimits.adjust(id, sent, err)
-	return err
+	})
 }
 
 // AppendEntriesPipeline implements raft.Transport.
@@ -171,11 +196,9 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 func (t *Transport) RequestVote(
 	id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse,
 ) error {
-	target, err := t.dialTarget(id, target)
-	if err != nil {
-		return err
-	}
-	return t.NetworkTransport.RequestVote(id, target, args, resp)
+	return t.lead(id, target, args.Term, func(target raft.ServerAddress) error {
+		return t.NetworkTransport.RequestVote(id, target, args, resp)
+	})
 }
 
 // RequestPreVote implements raft.WithPreVote.
@@ -220,11 +243,9 @@ func (t *Transport) InstallSnapshot(
 	default:
 		return errSending
 	}
-	target, err := t.dialTarget(id, target)
-	if err != nil {
-		return err
-	}
-	return t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
+	return t.lead(id, target, args.Term, func(target raft.ServerAddress) error {
+		return t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
+	})
 }
 
 // EncodePeer implements raft.Transport.

@@ -1,0 +1,54 @@
+package raftstorage
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+func putOp(t testing.TB, obj resource.Object) state.Op {
+	t.Helper()
+	op, err := state.Put(obj, state.Condition{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return op
+}
+
+// One wrong clock deletes nothing, whether its node follows or leads.
+func TestWrongClock(t *testing.T) {
+	t.Parallel()
+	for _, size := range []int{2, 3} {
+		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
+			t.Parallel()
+			c := alone(t)
+			c.grow(2, 2, func(_ int, cfg *Config) { cfg.skew = 17 * time.Hour })
+			c.grow(size, size)
+			wrong := c.nodes[1]
+			write(t, c.nodes[0], putOp(t, &resource.Collection{Name: "c", Namespace: "default"}))
+			write(t, c.nodes[0], putOp(t, &resource.Document{
+				ID: "session", Collection: "c", Namespace: "default", Data: []byte(`1`),
+				ExpiresAt: resource.Time{Time: time.Now().Add(time.Hour)},
+			}))
+			for i, leader := range c.nodes[:2] {
+				c.eventually("lead", func() bool { return leader.Transfer(t.Context(), leader.ID()) == nil })
+				write(t, wrong, service(numbered("s", i), "http://a"))
+				must(t, leader.store.removeExpired(t.Context()))
+				if names(t, wrong, "document") == nil {
+					t.Fatalf("the document is gone while node %d leads", i)
+				}
+				c.eventually("report only the wrong clock", func() bool {
+					all, err := leader.Members(t.Context())
+					return err == nil && !slices.ContainsFunc(all, func(m Member) bool {
+						return strings.Contains(m.Problem, "its clock is") != (m.ID == wrong.ID())
+					})
+				})
+			}
+		})
+	}
+}

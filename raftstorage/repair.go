@@ -1,0 +1,203 @@
+package raftstorage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/raftstorage/internal/form"
+	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
+)
+
+// A running node whose files do not fit its cluster is repaired like one that finds them damaged at startup: it sets
+// them aside, and rejoins as a new server. It first fetches the leader's state, so that it never serves an empty one.
+
+// repairs is the progress of this node's repairs.
+type repairs struct {
+	needed  atomic.Pointer[string] // why a repair is needed, or nil
+	running atomic.Bool
+	done    atomic.Pointer[string] // describes the last repair, or nil
+	index   atomic.Uint64          // the index of the state that the last repair fetched
+}
+
+// divergence says why this node's state must be replaced, or returns "".
+func (s *store) divergence() string {
+	if why := s.repairs.needed.Load(); why != nil {
+		return *why
+	}
+	return ""
+}
+
+// repair starts an attempt to rejoin through the leader that from names, unless one is running.
+func (s *store) repair(why string, from nodeInfo) {
+	if !s.repairs.running.CompareAndSwap(false, true) {
+		return
+	}
+	if s.repairs.needed.Swap(&why) == nil {
+		s.log().Error(
+			"this node's state has diverged from the cluster; rejoining as a new server", zap.String("reason", why),
+		)
+	}
+	ctx := s.raftNode.Load().ctx
+	s.later(func() {
+		defer s.repairs.running.Store(false)
+		if err := s.rejoin(ctx, from); err != nil {
+			s.log().Error("failed to rejoin the cluster", zap.Error(err))
+			sleep(ctx, s.cfg.timing.members.joinMost) // the state can be large, so do not fetch it with every pulse
+		}
+	})
+}
+
+// rejoin leaves the cluster, fetches the leader's state, and restarts raft as a new server with that state.
+func (s *store) rejoin(ctx context.Context, from nodeInfo) error {
+	if err := s.checkAsideLimit(); err != nil {
+		return s.abandonRepair(err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.timing.open)
+	defer cancel()
+	// Leave first. The leader refuses if its quorum needs this server, which can never vote again without its files.
+	if from.Cluster == s.db.ClusterID() {
+		err := s.call(ctx, from.LeaderAddress, "remove", removal{ID: string(s.id())}, nil)
+		if err != nil && resource.CodeOf(err) != resource.NotFound {
+			return fmt.Errorf("leave the cluster: %w", err)
+		}
+	}
+	f, err := os.CreateTemp(s.cfg.Dir, "resync-*")
+	if err != nil {
+		return fmt.Errorf("data directory: %w", err)
+	}
+	defer func() { _ = errors.Join(f.Close(), os.Remove(f.Name())) }() // only a temporary file
+	header, err := s.fetchState(ctx, from, f)
+	if err != nil {
+		return fmt.Errorf("fetch the leader's state: %w", err)
+	}
+	peers := s.membership.places([]string{from.LeaderAddress})
+	return s.restart(func() error {
+		s.abandon(s.place, place{}) // the port's certificate names the old server
+		s.place = place{}
+		if err := s.startOver(header, f); err != nil {
+			return s.abandonRepair(err)
+		}
+		s.membership.rejoinThrough(peers)
+		return nil
+	})
+}
+
+// abandonRepair takes this node out of service until it is restarted. It returns err, which is the reason.
+func (s *store) abandonRepair(err error) error {
+	why := fmt.Sprintf("%s; the repair failed: %v", s.divergence(), err)
+	s.repairs.needed.Store(&why)
+	s.membership.supersede(why)
+	return err
+}
+
+// fetchState writes the state of the leader that from names to f, verifies it, and rewinds f.
+func (s *store) fetchState(ctx context.Context, from nodeInfo, f *os.File) (header state.SnapshotHeader, err error) {
+	if err := s.call(ctx, from.LeaderAddress, "snapshot", nil, f); err != nil {
+		return header, err
+	}
+	if _, err := f.Seek(0, io.SeekStart); err != nil {
+		return header, err
+	}
+	if header, err = state.VerifySnapshot(f); err != nil {
+		return header, err
+	}
+	if header.ClusterID != from.Cluster {
+		return header, fmt.Errorf("it is of cluster %s instead of %s", header.ClusterID, from.Cluster)
+	}
+	_, err = f.Seek(0, io.SeekStart)
+	return header, err
+}
+
+// startOver makes this node a new server with an empty log and the state in r. Raft must be stopped. When the log
+// arrives, the entries that the state contains are skipped.
+func (s *store) startOver(header state.SnapshotHeader, r io.Reader) error {
+	done := "this node rejoined as a new server, because " + s.divergence()
+	if s.cfg.Memory {
+		s.openMemoryLog()
+		s.setID(raft.ServerID(newServerID()))
+	} else {
+		dir, err := s.replaceFiles(header)
+		if err != nil {
+			return err
+		}
+		done += "; its files are in " + dir
+	}
+	s.upkeep.snapshotIndex.Store(0)
+	s.upkeep.taken.Store(0)
+	s.completed.Store(0)
+	if err := s.db.Restore(r); err != nil {
+		return err
+	}
+	s.log().Warn(done)
+	s.repairs.done.Store(&done)
+	s.repairs.index.Store(header.Index)
+	s.repairs.needed.Store(nil)
+	return s.keepClusterID()
+}
+
+// replaceFiles moves this server's files to dir, and creates those of a new server for the state that header describes.
+// The old state stays open and readable.
+func (d *data) replaceFiles(header state.SnapshotHeader) (dir string, err error) {
+	if dir, err = setAside(d.cfg, time.Now()); err != nil {
+		return "", err
+	}
+	if err := errors.Join(d.files.Close(), d.commit.Reset()); err != nil {
+		return "", err
+	}
+	if err := d.openLog(); err != nil {
+		return "", err
+	}
+	err = d.pledge.Change(func(v *form.Promises) error {
+		*v = form.Promises{Joining: header.ClusterID}
+		return nil
+	})
+	if err != nil {
+		return "", err
+	}
+	id, err := serverID(d.cfg, true)
+	if err != nil {
+		return "", err
+	}
+	d.setID(raft.ServerID(id))
+	// After a crash, this index keeps the node from serving a state that it has rebuilt from only a part of the log.
+	return dir, d.commit.Advance(header.Index)
+}
+
+// rejoinThrough makes a repaired server join through its former peers, even if it has no join list.
+func (ms *membership) rejoinThrough(peers []string) {
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	ms.extra, ms.removed, ms.told = peers, false, ""
+}
+
+// serveSnapshot streams the leader's state, including all committed entries.
+func (s *store) serveSnapshot(ctx context.Context, from peer.Identity, r *http.Request) (any, error) {
+	if _, err := s.serveBarrier(ctx, from, r); err != nil {
+		return nil, err
+	}
+	snap, err := s.db.BeginSnapshot()
+	if err != nil {
+		return nil, err
+	}
+	return stream(func(w io.Writer) error {
+		defer snap.Release()
+		return snap.Write(w)
+	}), nil
+}
+
+// stream is an RPC result that writes the response body itself, instead of being encoded as JSON.
+type stream func(w io.Writer) error
+
+// WriteTo implements [io.WriterTo]. The count is unused and always 0.
+func (f stream) WriteTo(w io.Writer) (int64, error) { return 0, f(w) }

@@ -1,0 +1,62 @@
+package tests
+
+import (
+	"errors"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestMemberWithoutJoinIsReported(t *testing.T) {
+	t.Parallel()
+	first := startGateway(t, probedCaddyfile("", probedCluster("")))
+	first.awaitBody("cluster/status", http.StatusOK, `"selfCheck":[]`)
+	second := startGateway(t, probedCaddyfile("", probedCluster("role edge\njoin "+first.Raft)))
+	first.awaitBody("cluster/status", http.StatusOK, `"check":"join"`)
+	second.awaitBody("cluster/status", http.StatusOK, first.Raft+"): its cluster block has no join")
+	first.cli("cluster", "ready") // a rolling upgrade goes on
+	if err := errors.Join(
+		first.Write(probedCaddyfile("", probedCluster("join "+second.Raft))), first.Reload(),
+	); err != nil {
+		t.Fatal(err)
+	}
+	if status := first.cli("status"); strings.Contains(status, "has no join") {
+		t.Errorf("with join: %s", status)
+	}
+}
+
+func TestLostKeyFileFailsReadyz(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	key := filepath.Join(dir, "encryption.key")
+	g := startGateway(t, probedCaddyfile("", "data_dir "+dir))
+	g.put("secret", "s", fields{"data": "a value"})
+	if err := errors.Join(os.Rename(key, key+".away"), g.Restart()); err != nil {
+		t.Fatal(err)
+	}
+	g.awaitBody("readyz", http.StatusServiceUnavailable, "encryption.key")
+	g.awaitBody("cluster/status", http.StatusOK, key+" does not exist")
+	g.expectStatus(g.Site+"/dgate/readyz/traffic", http.StatusOK) // routes without secrets work
+	if err := os.Rename(key+".away", key); err != nil {
+		t.Fatal(err)
+	}
+	g.awaitBody("readyz", http.StatusOK, `"ok"`)
+}
+
+func TestValidateAfterFlagsCreatesNoStore(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, probedCaddyfile("", ""))
+	dir, config := filepath.Join(t.TempDir(), "data"), filepath.Join(t.TempDir(), "Caddyfile")
+	text := "{\nstorage dgate {\ndata_dir " + dir + "\n}\ndgate {\ndata_dir " + dir + "\n}\n}\nlocalhost {\ndgate\n}\n"
+	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := g.Command(t.Context(), "caddy", "--config", config, "validate").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the data directory exists: %v", err)
+	}
+}
