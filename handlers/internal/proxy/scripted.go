@@ -22,13 +22,19 @@ func (p *Proxy) Scripted() upstream.Forwarder { return scripted{p} }
 // localAddr is the remote address of a request from this process. As for a Unix socket, X-Forwarded-For omits it.
 const localAddr = "@"
 
-// prepare gives r the context that Caddy's proxy and transport expect. A mirrored request keeps its client.
+// prepare gives r the context that Caddy's proxy and transport expect. A mirrored request keeps its client. w is
+// nil on the fast path.
 func prepare(w http.ResponseWriter, r *http.Request) *http.Request {
-	server, _ := r.Context().Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	r.RemoteAddr, r.Host = cmp.Or(r.RemoteAddr, localAddr), cmp.Or(r.Host, r.URL.Host)
 	if r.ProtoMajor == 0 { // as after a redirect
 		r.Proto, r.ProtoMajor, r.ProtoMinor = "HTTP/1.1", 1, 1
 	}
+	if w == nil && r.RemoteAddr == localAddr { // there is no client to look up, and nothing reads placeholders
+		ctx := context.WithValue(r.Context(), caddy.ReplacerCtxKey, caddy.NewEmptyReplacer())
+		vars := map[string]any{caddyhttp.TrustedProxyVarKey: true}
+		return r.WithContext(context.WithValue(ctx, caddyhttp.VarsCtxKey, vars))
+	}
+	server, _ := r.Context().Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	r = caddyhttp.PrepareRequest(r, caddy.NewReplacer(), w, server)
 	if r.RemoteAddr == localAddr {
 		caddyhttp.SetVar(r.Context(), caddyhttp.TrustedProxyVarKey, true) // the script may set X-Forwarded-*

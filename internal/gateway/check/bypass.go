@@ -61,18 +61,30 @@ func (d *draft) neighborhood() *neighborhood {
 			near = append(near, p)
 		}
 	}
-	n.guarded = slices.DeleteFunc(exposedBy(near, near), func(p *router.Route) bool {
-		return len(d.classes.admitting(p)) == 0
-	})
-	if len(n.guarded) == 0 {
+	if n.guarded = exposedBy(near, near); n.guarded == nil {
 		return nil
 	}
-	routes := make(map[string]*router.Route, len(near))
-	for _, p := range near {
-		routes[p.Resource.Name] = p
-	}
-	n.router = routerOf(routes)
+	n.router = d.laxRouter()
 	return n
+}
+
+// laxRouter returns the router of the draft, without strictPaths. It indexes only the affected routes.
+func (d *draft) laxRouter() *router.Router {
+	before, after := map[string]*router.Route{}, map[string]*router.Route{}
+	for _, name := range d.affected() {
+		if p := d.stored(name); p != nil {
+			before[name] = p
+		}
+		if p := d.route(name); p != nil {
+			after[name] = p
+		}
+	}
+	if d.base == nil {
+		return routerOf(after)
+	}
+	rt := router.New(after, before, d.base.Router, false)
+	rt.Methods = slices.Concat(d.base.Router.Methods, rt.Methods) // New has seen only the affected routes
+	return rt
 }
 
 // routePath is one of the paths of a route.
@@ -92,6 +104,9 @@ func (n *neighborhood) newBypasses(
 	}
 	return func(yield func(routePath, *audit.Bypass) bool) {
 		for _, p := range n.guarded {
+			if !slices.ContainsFunc(p.Guards, func(g router.Guard) bool { return n.draft.classes.admits(p, g) }) {
+				continue
+			}
 			for i, path := range p.Resource.Paths {
 				found := find(n.router, p, i)
 				isNew := found != nil && prefixesMeet(n.prefix, strings.ToLower(found.Path)) && !existed(p, path)

@@ -75,15 +75,19 @@ func (c *checker) unusedLogin(p *router.Route) string {
 }
 
 // routesOfAffectedServices returns all routes of each service that has an affected route. The affected ones come
-// first, sorted by name.
+// first, sorted by name. The others are left out if no step sets an identity header, because no warning is about them.
 func (d *draft) routesOfAffectedServices() map[string][]*router.Route {
-	routes := map[string][]*router.Route{}
+	routes, setsHeaders := map[string][]*router.Route{}, false
 	for _, name := range d.affected() {
 		if p := d.route(name); p != nil && p.Resource.Service != "" {
 			routes[p.Resource.Service] = append(routes[p.Resource.Service], p)
+			setsHeaders = setsHeaders || len(p.Protections) > len(p.Guards)
 		}
 	}
 	if d.base == nil || len(routes) == 0 {
+		return routes
+	}
+	if !setsHeaders && !d.base.Router.SetsIdentityHeaders() {
 		return routes
 	}
 	for _, p := range d.base.Routes {

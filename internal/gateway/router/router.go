@@ -30,7 +30,7 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 		*rt = *prev
 	}
 	rt.hosts, rt.strict = maps.Clone(rt.hosts), strict
-	moved, gained := false, map[Guard]int{}
+	moved, methodsChange, gained := false, false, map[Guard]int{}
 	for name, old := range before {
 		if p, kept := routes[name]; !kept || p.self() != old.self() {
 			rt.remove(old.self())
@@ -38,6 +38,7 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 				gained[g]--
 			}
 			moved = moved || !kept
+			methodsChange = methodsChange || unusual(old.self().Resource) != nil
 		}
 	}
 	for name, p := range routes {
@@ -47,13 +48,27 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 				gained[g]++
 			}
 			moved = moved || !known || !SameRequests(p.self().Resource, old.self().Resource)
+			methodsChange = methodsChange || unusual(p.self().Resource) != nil
 		}
 	}
 	rt.countGuards(gained)
 	if moved {
-		rt.Methods, rt.Clashes = namedMethods(routes), clashes(routes)
+		rt.Clashes = clashes(routes)
+	}
+	if methodsChange {
+		rt.Methods = namedMethods(routes)
 	}
 	return rt
+}
+
+// SetsIdentityHeaders reports whether a step of some route sets a header from verified credentials.
+func (rt *Router) SetsIdentityHeaders() bool {
+	for g := range rt.guards {
+		if g.header != "" {
+			return true
+		}
+	}
+	return false
 }
 
 func (rt *Router) add(p *Route) {

@@ -235,7 +235,7 @@ func (x *exchange) do(client *http.Client, r *http.Request) error {
 	if resp.StatusCode == http.StatusSwitchingProtocols {
 		context.AfterFunc(x.ctx, func() { _ = resp.Body.Close() }) // net/http ignores the context after an upgrade
 	}
-	x.redirected = resp.Request.URL.String() != r.URL.String()
+	x.redirected = resp.Request.URL != r.URL && resp.Request.URL.String() != r.URL.String()
 	return nil
 }
 

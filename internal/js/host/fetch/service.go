@@ -3,10 +3,10 @@ package fetch
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/dop251/goja"
@@ -46,7 +46,7 @@ func (c *Client) Service() js.Export {
 
 // toService parses the arguments of service(name).fetch, and throws if they are invalid.
 func (c *Client) toService(vm *js.VM, name string, call goja.FunctionCall) (*Request, *service) {
-	what, input := fmt.Sprintf("service(%q).fetch", name), call.Argument(0)
+	what, input := "service("+strconv.Quote(name)+").fetch", call.Argument(0)
 	namespace := native.Namespace(vm, what)
 	if c.Services == nil {
 		vm.ThrowType("%s: services are not available here", what)
