@@ -133,6 +133,10 @@ type Status struct {
 	// Candidates summarizes the current rehearsals and canaries, and the outcomes of recent canaries. It is set only in
 	// the cluster status.
 	Candidates []string `json:"candidates,omitempty"`
+	// Failing describes the dependencies and background tasks that are failing on any node, and Events the last events
+	// of all nodes. Both are set only in the cluster status.
+	Failing []string `json:"failing,omitempty"`
+	Events  []string `json:"events,omitempty"`
 	// Next lists suggested actions, most important first. It is set only in the cluster status.
 	Next []string `json:"next"`
 	// Clustered is true if the configuration has a cluster that other nodes can join.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -53,7 +54,13 @@ func (c *call) readRequest(dst any) error {
 }
 
 func clusterStatus(c *call) (*reply, error) {
-	return okReply(c.fullStatus())
+	var failing, events []string
+	var asking sync.WaitGroup // so that an unreachable node delays the response only once
+	asking.Go(func() { failing, events = c.eventSummaries() })
+	status, err := c.fullStatus()
+	asking.Wait()
+	status.Failing, status.Events = failing, events
+	return okReply(status, err)
 }
 
 // fullStatus returns the node's status with members, candidates and next steps.

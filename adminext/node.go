@@ -67,6 +67,8 @@ var nodePaths = []struct {
 		[]string{"stats", "failures"},
 		statistics(statsFailures, "since", "until", "route", "service", "status", "consumer", "limit"),
 	},
+	{[]string{"stats", "events"}, statistics(statsEvents, "since", "until", "limit")},
+	{[]string{"stats", "runs"}, statistics(statsRuns, "module", "limit")},
 	{[]string{"stats", "upstreams"}, statistics(statsUpstreams)},
 	{[]string{"stats", "certificates"}, statistics(statsCertificates)},
 	{[]string{"stats", "quotas"}, statistics(statsQuotas, "limit")},

@@ -51,6 +51,7 @@ func statistics(run statsQuery, params ...string) methods {
 		if q.Namespaces, err = c.visible(values.Get("namespace")); err != nil {
 			return nil, err
 		}
+		q.NodeEvents = c.rights.everywhere()
 		reporter, err := c.stats()
 		if err != nil {
 			return nil, err
@@ -89,6 +90,7 @@ func parseStatsQuery(values url.Values, now time.Time) (q traffic.Query, err err
 	q.Route, q.Service, q.Consumer, q.APIKey = values.Get("route"), values.Get("service"), values.Get(
 		"consumer",
 	), values.Get("key")
+	q.Module = values.Get("module")
 	if q.From, err = parseMoment("since", cmp.Or(values.Get("since"), "1h"), now); err != nil {
 		return q, err
 	}

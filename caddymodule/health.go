@@ -8,8 +8,12 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/caddymodule/node"
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
+
+// Events returns the node's events, for the directives of sites.
+func (a *App) Events() *event.Log { return a.node.Events() }
 
 // Health implements [adminext.App].
 func (a *App) Health(namespace, service string) (adminext.ServiceHealth, error) {

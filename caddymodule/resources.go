@@ -15,6 +15,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/js/npm"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
@@ -87,6 +88,9 @@ func expand(option string, values []string) ([]string, error) {
 	return expanded, nil
 }
 
+// filesTask is failing for as long as Caddy runs without the resources of its files.
+const filesTask = "resource files"
+
 // store applies the resources from the resource files to the store. If the store has no leader or no space, the node
 // serves the previously stored resources and retries in the background.
 func (a *App) store(ctx context.Context) error {
@@ -94,20 +98,23 @@ func (a *App) store(ctx context.Context) error {
 	if a.node.Running() {
 		mode = change.Reloaded
 	}
+	log := a.node.Events().Watch(a.logger).With(event.StateOf(filesTask))
 	recorded, err := a.load(ctx, mode)
 	if mode == change.Edited && a.onlyStoreConflicts(ctx, err) {
 		// Caddy has to start, because only its admin API can remove what is in the way.
-		a.logger.Error(
+		log.Error(
 			"resource files conflict with stored resources; serving the stored ones until you resolve that and run "+
 				"caddy reload --force", zap.Error(err),
 		)
 		if _, err := a.load(ctx, change.RevokeOnly); err != nil {
-			a.logger.Error("keys and tokens that the resource files have replaced are still valid", zap.Error(err))
+			a.node.Events().Watch(a.logger).Error(
+				"keys and tokens that the resource files have replaced are still valid", zap.Error(err),
+			)
 		}
 		return nil
 	}
 	if resource.Passes(err) {
-		a.logger.Error("resource files are not stored yet", zap.Error(err))
+		log.Error("resource files are not stored yet", zap.Error(err))
 	} else if err != nil || len(a.objects) == 0 && a.files.Project == "" {
 		return err
 	}
@@ -121,7 +128,7 @@ func (a *App) store(ctx context.Context) error {
 			err = a.maintain(background, recorded, restore)
 		}
 		if err != nil && background.Err() == nil && !errors.Is(err, state.ErrClosed) {
-			a.logger.Error("resource files were rejected", zap.Error(err))
+			log.Error("resource files were rejected", zap.Error(err))
 		}
 	})
 	return nil
@@ -227,6 +234,10 @@ func (a *App) load(ctx context.Context, mode change.LoadMode) (recorded bool, er
 	}
 	if err != nil {
 		return false, a.refused(err)
+	}
+	applied := mode == change.Edited || mode == change.Reloaded
+	if applied && a.node.Events().Set(event.Subject{Task: filesTask}, nil, nil) {
+		a.logger.Info("resource files are stored now")
 	}
 	// Load checks only what has changed, but a credential that could be guessed deserves a warning every time.
 	warnings := slices.DeleteFunc(loaded.Warnings, func(f lint.Finding) bool {

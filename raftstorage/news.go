@@ -7,6 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/event"
 )
 
 // This file logs cluster events for operators. Raft's own messages about them are debug output; see [routine].
@@ -29,7 +31,9 @@ func (m *raftNode) logLeaderChanges(ctx context.Context) {
 		case <-changed:
 		case <-late:
 			if told = len(m.servers()) > 0 && !m.s.membership.isRemoved(); told {
-				m.s.log().Warn("the cluster has no leader and rejects writes; see dgate-cli status")
+				m.s.log().Warn(
+					"the cluster has no leader and rejects writes; see dgate-cli status", event.StateOf("cluster"),
+				)
 			}
 		case <-ctx.Done():
 			return
@@ -38,11 +42,12 @@ func (m *raftNode) logLeaderChanges(ctx context.Context) {
 }
 
 func (m *raftNode) tellLeader(now leader) {
+	log := m.s.log().With(event.StateOf("cluster"))
 	if now.self {
-		m.s.log().Info("this node is the cluster leader", zap.Uint64("term", now.term))
+		log.Info("this node is the cluster leader", zap.Uint64("term", now.term))
 		return
 	}
-	m.s.log().Info("another node is the cluster leader", m.s.membership.named(now.id, now.address)...)
+	log.Info("another node is the cluster leader", m.s.membership.named(now.id, now.address)...)
 }
 
 // logReachability logs members that have become unreachable or reachable again. errs holds the query errors by ID.

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/tests/acme"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
@@ -309,6 +310,7 @@ func testACME(t *testing.T, n, domains int) {
 		}
 		h.domain("refused", map[string]any{"patterns": []string{"refused.test"}, "tags": []string{"again"}})
 		c.served("refused.test")
+		(&gateway{t: t, Caddy: h.Caddy}).awaitEvent("certificate", event.Failing)
 		for i, h := range c.all {
 			if a, err := harness.Get(h.Admin + "/dgate/metrics"); err != nil ||
 				strings.Contains(a.Body, `dgate_domain_certificate_failing{domain="refused"`) {

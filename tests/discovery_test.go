@@ -15,6 +15,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
@@ -203,6 +204,8 @@ func TestDiscoveryUnderLoad(t *testing.T) {
 		return nil
 	})
 	g.reaches("dns-balanced", 1)
+	g.awaitEvent("discovery", event.Changed)
+	g.awaitEvent("discovery", event.Failing)
 }
 
 func TestDiscoveryDetails(t *testing.T) {

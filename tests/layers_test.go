@@ -17,7 +17,7 @@ const module = "github.com/dgate-io/caddy-dgate"
 var layers = [][]string{
 	{
 		"internal/atomicfile", "internal/clock", "internal/drain", "internal/duration", "internal/httpmsg",
-		"internal/httpwriter", "internal/memoize", "internal/llmapi", "internal/text",
+		"internal/httpwriter", "internal/memoize", "internal/llmapi", "internal/text", "internal/event",
 	},
 	{
 		"internal/change/candidate", "internal/text/codeframe", "internal/http1", "internal/js/jsx",

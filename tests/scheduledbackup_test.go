@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/adminext"
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
@@ -69,6 +70,8 @@ func TestScheduledBackup(t *testing.T) {
 		return s.File == first.File && time.Since(s.Time) > time.Second
 	})
 	g.expectLastBackup(first.Time.Unix())
+	g.awaitEvent("backup", event.Failing)
+	g.awaitEvent("backup", event.Recovered)
 
 	if err := errors.Join(g.Stop(), os.RemoveAll(filepath.Join(g.Dir, "store")), g.Start()); err != nil {
 		t.Fatal(err)

@@ -20,6 +20,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/certs/internal/domaintls"
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -83,6 +84,9 @@ type Store interface {
 // Keeper tracks and manages the certificates of domains on one node.
 type Keeper struct {
 	*domaintls.Directory
+	// Events records failed issuances and renewals. It may be replaced before [Keeper.Start].
+	Events *event.Log
+
 	node     Node
 	limiter  *domaintls.Limiter
 	log      *domaintls.Log
@@ -100,6 +104,7 @@ func New(node Node) *Keeper {
 	return &Keeper{
 		Directory: domaintls.New(node.Keys), node: node, limiter: domaintls.NewLimiter(), log: domaintls.NewLog(),
 		watching: make(chan struct{}, 1), fetching: make(chan struct{}, 1), moved: make(chan struct{}, 1),
+		Events: new(event.Log),
 	}
 }
 

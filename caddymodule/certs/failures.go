@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/certs/internal/domaintls"
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -97,6 +98,7 @@ func (k *Keeper) forget(ctx context.Context, storage certmagic.Storage, now time
 // obtained records that a certificate was issued for name.
 func (k *Keeper) obtained(storage certmagic.Storage, name string) {
 	record, _ := k.log.Get(name)
+	k.report(name, nil)
 	k.log.Obtained(name)
 	if record.Type == "" || storage == nil {
 		return
@@ -104,6 +106,21 @@ func (k *Keeper) obtained(storage certmagic.Storage, name string) {
 	ctx, cancel := context.WithTimeout(context.Background(), failureTimeout)
 	defer cancel()
 	_ = storage.Delete(ctx, failureKey(name)) // a leftover record is harmless once there is a certificate
+}
+
+// report records the result of an issuance, which Caddy logs, in the namespace of the name's domain. A failure also
+// ends when no domain has the name any more, or when this node sees a certificate that another has obtained.
+func (k *Keeper) report(name string, err error) {
+	domain, refused := k.Allow(name)
+	if refused != nil {
+		return
+	}
+	before, _ := k.log.Get(name)
+	k.Events.Set(event.Subject{Namespace: domain.Namespace, Task: "certificate", Name: name}, err, func() bool {
+		_, refused := k.Allow(name)
+		now, _ := k.log.Get(name)
+		return refused == nil && now.Leaf.Equal(before.Leaf)
+	})
 }
 
 // storePause is the retry delay when issuance fails because the store has no leader or no disk space. The hostname
@@ -116,6 +133,8 @@ func (k *Keeper) failed(storage certmagic.Storage, name, issuers string, err err
 	if refused != nil {
 		return
 	}
+	problem, _ := problemOf(err)
+	defer k.report(name, errors.New(problem)) // last, when k.log has the old certificate
 	k.limiter.Failed(name)
 	ctx, cancel := context.WithTimeout(context.Background(), failureTimeout)
 	defer cancel()

@@ -14,9 +14,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/certs"
 	"github.com/dgate-io/caddy-dgate/internal/backup"
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/keyring"
+	"github.com/dgate-io/caddy-dgate/internal/version"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 
@@ -57,6 +59,7 @@ type Config struct {
 	node   *Node
 	ctx    caddy.Context
 	events *caddyevents.App
+	loaded time.Time   // when provisioning began, which is before any request can meet the configuration
 	began  atomic.Bool // all apps of the configuration have started
 
 	startup    context.Context // ends when they have, or when the configuration is unloaded
@@ -73,7 +76,8 @@ func (n *Node) NewConfig(ctx caddy.Context) (*Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("events: %w", err)
 	}
-	c := &Config{node: n, ctx: ctx, events: events.(*caddyevents.App)}
+	n.connectEvents()
+	c := &Config{node: n, ctx: ctx, events: events.(*caddyevents.App), loaded: time.Now()}
 	c.startup, c.endStartup = context.WithCancel(context.WithoutCancel(ctx))
 	for _, name := range []string{"started", "stopping"} {
 		if err = c.events.On(name, c); err != nil {
@@ -86,8 +90,9 @@ func (n *Node) NewConfig(ctx caddy.Context) (*Config, error) {
 
 // Handle implements [caddyevents.Handler]. It is called when the whole configuration has started, and when it is
 // about to stop.
-func (c *Config) Handle(_ context.Context, event caddy.Event) error {
-	if event.Name() == "started" {
+func (c *Config) Handle(_ context.Context, e caddy.Event) error {
+	if e.Name() == "started" {
+		c.recordStart()
 		c.began.Store(true)
 		c.endStartup()
 		// Apply the backup settings only after a successful start. A configuration that fails to start must not delete
@@ -101,6 +106,16 @@ func (c *Config) Handle(_ context.Context, event caddy.Event) error {
 		time.AfterFunc(c.stepDownDelay(), c.node.stepDown)
 	}
 	return nil
+}
+
+// recordStart adds the event for a configuration that has just started.
+func (c *Config) recordStart() {
+	verb := "started"
+	if c.node.Running() {
+		verb = "reloaded"
+	}
+	c.node.Events().
+		Add(c.loaded, event.Changed, event.Subject{Task: "Caddy"}, verb+" with DGate "+version.Get().String())
 }
 
 // Prepare lets Caddy modules use the store while c is still being provisioned.
@@ -187,7 +202,7 @@ func (n *Node) Use(s *Settings) error {
 	return nil
 }
 
-// logger returns the logger of the running configuration.
-func (n *Node) logger() *zap.Logger { return n.settings.Load().Logger }
+// logger returns the logger of the running configuration, for background work. Its warnings are also events.
+func (n *Node) logger() *zap.Logger { return n.Events().Watch(n.settings.Load().Logger) }
 
 var _ caddyevents.Handler = (*Config)(nil)

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -85,6 +86,7 @@ func (n *Node) watchPurges() (follow func(context.Context), err error) {
 			if err != nil {
 				n.logger().Error(
 					"failed to read the store; cache purges from other nodes are no longer applied", zap.Error(err),
+					event.StateOf("cache purges"),
 				)
 				return
 			}

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/adminext"
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/schedule"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
@@ -38,6 +39,9 @@ func (n *Node) scheduler() *schedule.Keeper {
 	return &schedule.Keeper{
 		Jobs: func() ([]schedule.Job, <-chan struct{}) {
 			modules, changed := n.Gateway.Scheduled()
+			n.Events().KeepRuns(func(namespace, name string) bool {
+				return n.Gateway.CheckScheduled(resource.Key{Kind: "module", Namespace: namespace, Name: name}) == nil
+			})
 			jobs := make([]schedule.Job, len(modules))
 			for i, m := range modules {
 				jobs[i] = jobOf(m)
@@ -61,7 +65,7 @@ func (n *Node) scheduler() *schedule.Keeper {
 		Once: n.Store.Once,
 		Run: func(ctx context.Context, job schedule.Job, due time.Time) error {
 			namespace, name, _ := strings.Cut(strings.TrimPrefix(job.Name, scheduledJobs), "/")
-			return n.Gateway.RunScheduled(ctx, resource.Key{Kind: "module", Namespace: namespace, Name: name}, due)
+			return n.runJob(ctx, resource.Key{Kind: "module", Namespace: namespace, Name: name}, due)
 		},
 		Ended: func(ctx context.Context, job schedule.Job, due time.Time, err error) {
 			ended := doneRuns
@@ -85,7 +89,26 @@ func (n *Node) RunScheduled(ctx context.Context, module resource.Key) error {
 	if err != nil {
 		return err
 	}
-	n.holding(ctx, lock, func(ctx context.Context) { err = n.Gateway.RunScheduled(ctx, module, time.Now()) })
+	n.holding(ctx, lock, func(ctx context.Context) { err = n.runJob(ctx, module, time.Now()) })
+	return err
+}
+
+// runJob runs a scheduled module, and adds the run to the events. The caller holds the job's lock.
+func (n *Node) runJob(ctx context.Context, module resource.Key, due time.Time) error {
+	began := time.Now()
+	err := n.Gateway.RunScheduled(ctx, module, due)
+	if n.Gateway.CheckScheduled(module) != nil { // deleted meanwhile, so no later run could end a failure
+		return err
+	}
+	run := event.Run{Namespace: module.Namespace, Module: module.Name, Time: began.UTC(), Took: time.Since(began)}
+	if err != nil {
+		run.Error = n.Gateway.ScheduledReason(module, err)
+	}
+	// If the store has no results or cannot be read, this node's own last run counts as the previous one.
+	done, _, _ := n.Store.LastRun(doneRuns + jobName(module))
+	failed, _, _ := n.Store.LastRun(failedRuns + jobName(module))
+	previous, _ := time.Parse(time.RFC3339, max(done, failed))
+	n.Events().Ran(run, previous, failed > done)
 	return err
 }
 
@@ -138,6 +161,7 @@ func (n *Node) followSchedules(ctx context.Context) {
 		if err != nil {
 			n.logger().Warn("failed to read the last run of a scheduled module", zap.String("job", job), zap.Error(err))
 		} else if run.server == n.Store.ID() && !run.done && !run.failed {
+			n.logger().Warn("a scheduled run did not finish before Caddy exited", zap.String("job", job))
 			recording.Go(func() { n.recordRun(ctx, failedRuns+job, run.slot) })
 		}
 	}

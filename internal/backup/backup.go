@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/event"
 )
 
 const (
@@ -60,6 +62,9 @@ type Scheduler struct {
 	status Status
 }
 
+// task is the name of scheduled backups in events.
+const task = "backup"
+
 // New returns a scheduler that is disabled until [Scheduler.Configure].
 func New(source Source, logger func() *zap.Logger) *Scheduler {
 	return &Scheduler{source: source, logger: logger, changed: make(chan struct{}, 1)}
@@ -105,6 +110,9 @@ func (s *Scheduler) Run(ctx context.Context) {
 				}
 			}
 			timer = time.After(min(s.step(ctx, known, options), longestPause))
+		} else if applied.Dir != "" {
+			applied = options
+			s.logger().Info("scheduled backups are turned off", event.StateOf(task))
 		}
 		select {
 		case <-timer:
@@ -136,7 +144,8 @@ func (s *Scheduler) step(ctx context.Context, files series, options Options) tim
 	}
 	file, err := files.add(began, func(w io.Writer) error { return s.source.Backup(ctx, w) })
 	if err == nil {
-		s.logger().Info("wrote a backup", zap.String("file", file.Path), zap.Int64("bytes", file.Size))
+		s.logger().
+			Info("wrote a backup", zap.String("file", file.Path), zap.Int64("bytes", file.Size), event.StateOf(task))
 		s.update(func(status *Status) { status.Last = file })
 		if err = files.prune(file, options.Keep); err != nil {
 			err = fmt.Errorf("delete old backups: %w", err)
@@ -146,7 +155,9 @@ func (s *Scheduler) step(ctx context.Context, files series, options Options) tim
 		return 0
 	}
 	if err != nil {
-		s.logger().Error("the scheduled backup failed", zap.String("dir", options.Dir), zap.Error(err))
+		s.logger().Error(
+			"the scheduled backup failed", zap.String("dir", options.Dir), zap.Error(err), event.StateOf(task),
+		)
 		s.update(func(status *Status) { status.Problem, status.Failures = err, status.Failures+1 })
 		return options.Interval
 	}

@@ -73,6 +73,8 @@ func (s *session) printStatus(data json.RawMessage) error {
 	var status struct {
 		Members    []adminapi.Member `json:"members"`
 		Candidates []string          `json:"candidates"`
+		Events     []string          `json:"events"`
+		Failing    []string          `json:"failing"`
 		Next       []string          `json:"next"`
 	}
 	members, err := membersOf(data)
@@ -84,7 +86,7 @@ func (s *session) printStatus(data json.RawMessage) error {
 	}
 	own := slices.DeleteFunc(members, func(m member) bool {
 		// next includes the faults
-		return slices.Contains([]string{"members", "candidates", "next", "selfCheck"}, m.name)
+		return slices.Contains([]string{"members", "candidates", "events", "failing", "next", "selfCheck"}, m.name)
 	})
 	if err := s.print(nil, objectOf(own)); err != nil {
 		return err
@@ -94,6 +96,8 @@ func (s *session) printStatus(data json.RawMessage) error {
 		return err
 	}
 	s.printList("Candidates", status.Candidates)
+	s.printList("Last events", status.Events)
+	s.printList("Failing", status.Failing)
 	s.printList("Next", status.Next)
 	return nil
 }

@@ -152,3 +152,29 @@ func (s *session) printQuotas(list traffic.Quotas) error {
 		nil,
 	)
 }
+
+func (s *session) printEvents(list traffic.Events) error {
+	var rows [][]any
+	for _, e := range list.Events {
+		rows = append(rows, []any{localTime(e.Time), e.Node, cmp.Or(e.Namespace, "-"), e.Summary()})
+	}
+	if err := s.printRows("TIME\tNODE\tNAMESPACE\tEVENT", "no events", rows, list.More, list.Missing); err != nil {
+		return err
+	}
+	var failing []string
+	for _, e := range list.Failing {
+		failing = append(failing, e.String())
+	}
+	s.printList("Failing", failing)
+	return nil
+}
+
+func (s *session) printRuns(list traffic.Runs) error {
+	var rows [][]any
+	for _, r := range list.Runs {
+		rows = append(rows, []any{
+			localTime(r.Time), r.Module, r.Namespace, r.Node, short(r.Took), cmp.Or(r.Error, "ok"),
+		})
+	}
+	return s.printRows("TIME\tMODULE\tNAMESPACE\tNODE\tTOOK\tRESULT", "no runs", rows, list.More, list.Missing)
+}

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"maps"
@@ -9,7 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
 // moduleRetry is the pause before modules that failed to load are tried again. The cause may be temporary, such as a
@@ -55,9 +58,19 @@ func (g *Gateway) precompile(ctx context.Context) {
 		for b := range bundlesOf(g.Table().served()) {
 			if tried, err := b.Loaded(); ctx.Err() == nil && (!tried || again && err != nil) {
 				b.Precompile(ctx)
+				g.reportLoad(ctx, b)
 			}
 		}
 		g.precompiled.reach(0, nil)
+	}
+}
+
+// reportLoad adds an event if a bundle has failed to load. The self-check reports it for as long as that lasts.
+func (g *Gateway) reportLoad(ctx context.Context, b *script.Bundle) {
+	_, err := b.Loaded()
+	if failed, ok := errors.AsType[*js.Error](err); ok && ctx.Err() == nil {
+		subject := event.Subject{Namespace: b.Modules[0].Namespace, Task: "module", Name: b.Modules[0].Name}
+		g.Scripts.Events.Warn(subject, "cannot be loaded", script.Reason(failed, b.Modules))
 	}
 }
 

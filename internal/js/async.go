@@ -221,5 +221,10 @@ func (vm *VM) Must(err error) {
 
 // ThrowType throws a TypeError. It does not return.
 func (vm *VM) ThrowType(format string, args ...any) {
-	panic(vm.rt.NewTypeError("%s", fmt.Sprintf(format, args...)))
+	err := Errorf(format, args...)
+	obj := vm.rt.NewTypeError("%s", err.Error())
+	if len(vm.causes) < maxCauses/2 { // leave room for the causes that decide how a run has failed
+		vm.remember(obj, err)
+	}
+	panic(obj)
 }

@@ -113,6 +113,16 @@ func (k *Remote) find(ctx context.Context, id, algorithm string, fits func(key a
 	return found, nil
 }
 
+// Name returns the issuer, or else the URL of the keys.
+func (k *Remote) Name() string { return k.name }
+
+// Problem returns the error of the last fetch, or nil. After an error, the cached keys may be stale.
+func (k *Remote) Problem() error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.lastErr
+}
+
 // known returns the matching cached key, which need not have an ID, and the time of the last successful fetch.
 func (k *Remote) known(id, algorithm string, fits func(key any) bool) (found any, read time.Time) {
 	k.mu.Lock()

@@ -49,6 +49,9 @@ type InvalidError struct{ Reason string }
 
 func (r *InvalidError) Error() string { return r.Reason }
 
+// ErrSignature rejects a token that none of the known keys has signed.
+var ErrSignature = invalid("the signature does not match any of the issuer's keys")
+
 func invalid(format string, args ...any) error { return &InvalidError{fmt.Sprintf(format, args...)} }
 
 // Verify returns the claims of a token, which must not be modified. The error is an [*InvalidError] unless the keys
@@ -99,7 +102,7 @@ func (r *Rules) verifySignature(ctx context.Context, text string) (*signed, erro
 		return nil, err
 	}
 	if s.key == nil {
-		return nil, invalid("the signature does not match any of the issuer's keys")
+		return nil, ErrSignature
 	}
 	if s.std, err = registeredClaims(s.all); err != nil {
 		return nil, err

@@ -1,15 +1,15 @@
 package browser
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
-// The panel of a route begins with the change that its failures followed.
+// The panel of a route lists the changes before its first failure, also after a flood of failures.
 func TestOverviewBlame(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t)
@@ -54,12 +54,12 @@ func TestOverviewBlame(t *testing.T) {
 		"keyed": "key default/globex", "signed": "secret default/signing", "checkout": "module default/prices",
 	} {
 		p.press(".ranking.routes button", route)
-		p.see(".inspector .changes li:first-child", "changed "+change)
-		p.see(".inspector .changes li:first-child", "last change that affects "+route)
+		p.see(".inspector .began", "No healthy step of "+route)
+		p.see(".inspector .changes", "changed "+change)
 	}
 	p.press(".ranking.routes button", "checkout")
-	p.see(".inspector .changes li:last-child", "changed service default/shop")
-	p.see(".inspector .changes li:last-child", "after the failures began")
+	p.see(".inspector .began", "checkout")
+	p.await(`!document.querySelector(".inspector .changes").textContent.includes("changed service")`)
 	p.see(".causes li", "Stored details")
 
 	// The mouse is on Live's list before the stored requests arrive.
@@ -81,145 +81,27 @@ func TestOverviewBlame(t *testing.T) {
 	p.await(`document.querySelector("[name=name]")?.value === "api-2"`)
 }
 
-// The cause may be a resource that the failing route does not name.
-func TestIndirectBlame(t *testing.T) {
+// Events are markers, a reload can be a cause, and a failing job leads to its runs.
+func TestOverviewEvents(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)
-	upstream := harness.NewUpstream(t, "up", harness.HTTP).URL
-	urls := fmt.Sprintf(`"urls": [%q]`, upstream)
-	broken := moduleOf(`export const requestModifier = () => { throw new Error("no price list"); };`)
-	put(t, c, "secret/default/settings", `{"data": "{}"}`)
-	put(t, c, "module/default/step", moduleOf(`export const requestModifier = () => {};`))
-	put(t, c, "module/default/broken", broken)
-	put(t, c, "module/default/reader", moduleOf(`import { getSecret } from "dgate/secret";
-		export const requestModifier = () => { JSON.parse(getSecret("settings")); };`))
-	put(t, c, "module/default/caller", moduleOf(`import { service } from "dgate";
-		export const requestModifier = async () => { await service('users').fetch("/"); };`))
-	put(t, c, "service/default/app", `{`+urls+`}`)
-	put(t, c, "service/default/users", `{`+urls+`}`)
-	put(t, c, "service/default/stepped", `{`+urls+`, "use": [{"module": "step"}]}`)
-	cases := []struct{ route, fields, resource, body, reason string }{
-		{
-			"reads",
-			`"service": "app", "modules": ["reader"]`,
-			"secret/default/settings",
-			`{"data": "<"}`,
-			"is not valid JSON",
-		},
-		{
-			"calls",
-			`"service": "app", "modules": ["caller"]`,
-			"service/default/users",
-			`{` + strings.Replace(urls, "http", "https", 1) + `}`,
-			"service users: …",
-		},
-		{"steps", `"service": "stepped"`, "module/default/step", broken, "no price list"},
-		{"inherits", `"service": "app"`, "namespace/default", `{"use": [{"module": "broken"}]}`, "no price list"},
+	job := moduleOf(`export const scheduled = () => { throw new Error("no feed"); };`)
+	put(t, c, "module/default/rates", `{"schedule": "@every 1s", `+job[1:])
+	put(t, c, "route/default/keyed", `{"paths": ["/keyed"], "use": [{"key-auth": {}}]}`)
+	reload := c.Command(t.Context(), "caddy", "reload", "--force", "-c", c.Caddyfile, "-a", "caddyfile")
+	if err := errors.Join(reload.Run(), c.AwaitLog("a scheduled run failed")); err != nil {
+		t.Fatal(err)
 	}
-	for _, tc := range cases {
-		put(t, c, "route/default/"+tc.route, `{"paths": ["/`+tc.route+`"], `+tc.fields+`}`)
-		send(t, c, 1, "/"+tc.route, "", http.StatusOK)
-		put(t, c, tc.resource, tc.body)
-		put(t, c, "secret/default/after-"+tc.route, `{"data": "x"}`)
-		send(t, c, 5, "/"+tc.route, "", http.StatusInternalServerError)
-	}
+	send(t, c, 5, "/keyed", "", http.StatusUnauthorized)
 	p := openConsole(t, b, c.Site)
-	for _, tc := range cases {
-		p.press(".ranking.routes button", tc.route)
-		p.see(".inspector .changes li:first-child", "changed "+strings.Replace(tc.resource, "/", " ", 1))
-		p.see(".causes li", tc.reason)
-	}
-}
-
-// Requests fail on a wider route, because their own no longer matches.
-func TestReroutedBlame(t *testing.T) {
-	t.Parallel()
-	b := newBrowser(t)
-	c := harness.Start(t, consoleFile)
-	put(t, c, "service/default/app", fmt.Sprintf(`{"urls": [%q]}`, harness.NewUpstream(t, "up", harness.HTTP).URL))
-	route := func(name, fields string) { put(t, c, "route/default/"+name, `{"service": "app", `+fields+`}`) }
-	edits := map[string]string{
-		"moved": `"paths": ["/elsewhere"]`, "narrowed": `"paths": ["/narrowed/a/{id}"], "methods": ["POST"]`,
-	}
-	route("other", `"paths": ["/other"]`)
-	for name, edit := range edits {
-		route(name+"-item", `"paths": ["/`+name+`/a/{id}"]`)
-		route(name, `"paths": ["/`+name+`/*"], "use": [{"key-auth": {}}]`)
-		route(name+"-item", edit)
-		route("other", `"paths": ["/other/`+name+`"]`)
-		send(t, c, 5, "/"+name+"/a/7", "", http.StatusUnauthorized)
-	}
-	p := openConsole(t, b, c.Site)
-	for name := range edits {
-		p.press(".ranking.routes button", name)
-		p.see(".inspector .changes li:first-child", "changed route default/"+name+"-item")
-	}
-}
-
-// An unrelated change of the same kind follows each cause.
-func TestBlameSkipsUnrelatedEdits(t *testing.T) {
-	t.Parallel()
-	b := newBrowser(t)
-	c := harness.Start(t, consoleFile)
-	const key = "globex-0123456789abcdefgh"
-	put(t, c, "namespace/default", `{"strictPaths": true}`)
-	put(t, c, "service/default/app", fmt.Sprintf(`{"urls": [%q]}`, harness.NewUpstream(t, "up", harness.HTTP).URL))
-	put(t, c, "consumer/default/globex", `{}`)
-	put(t, c, "key/default/globex", `{"consumer": "globex", "value": "`+key+`"}`)
-	route := func(name, fields string) { put(t, c, "route/default/"+name, `{"service": "app", `+fields+`}`) }
-	route("other", `"paths": ["/other"]`)
-	route("site", `"paths": ["/site/*"]`)
-	route("either", `"paths": ["/either"], "use": [{"auth": {"any": [{"key-auth": {}}]}}]`)
-
-	remove(t, c, "key/default/globex")
-	route("admin", `"paths": ["/site/admin/*"], "use": [{"key-auth": {}}]`)
-	put(t, c, "consumer/default/globex", `{"plan": "gold"}`)
-	route("other", `"paths": ["/another"]`)
-	send(t, c, 5, "/either", key, http.StatusUnauthorized)
-	send(t, c, 5, "/site/admin", "", http.StatusBadRequest)
-	send(t, c, 5, "/another?status=429", "", http.StatusTooManyRequests)
-
-	p := openConsole(t, b, c.Site)
-	for name, change := range map[string]string{
-		"either": "deleted key default/globex", "site": "created route default/admin",
-	} {
-		p.press(".ranking.routes button", name)
-		p.see(".inspector .changes li:first-child", change)
-	}
-	p.press(".ranking.routes button", "other")
-	p.see(".causes li", "Response from")
-}
-
-// No route matches after a change.
-func TestUnroutedBlame(t *testing.T) {
-	t.Parallel()
-	b := newBrowser(t)
-	var many strings.Builder // more than the history lists
-	for i := range 101 {
-		fmt.Fprintf(&many, `{"kind": "consumer", "put": {"name": "c%d"}},`, i)
-	}
-	for change, operations := range map[string]string{
-		"created consumer": many.String() + `{"kind": "route", "delete": {"namespace": "default", "name": "shop"}}`,
-		"created domain":   `{"kind": "domain", "put": {"name": "shop", "patterns": ["shop.test"]}}`,
-	} {
-		c := harness.Start(t, consoleFile)
-		put(t, c, "route/default/shop", `{"paths": ["/shop"]}`)
-		put(t, c, "route/default/other", `{"paths": ["/other"]}`)
-		a, err := harness.Do(t.Context(), harness.Request{
-			Method: "POST",
-			URL:    c.Admin + "/dgate/api/v1/apply",
-			Body:   strings.NewReader(`{"operations": [` + operations + `]}`),
-		})
-		if err != nil || a.Status != http.StatusOK {
-			t.Fatal(a, err)
-		}
-		put(t, c, "route/default/other", `{"paths": ["/another"]}`)
-		send(t, c, 5, "/shop", "", http.StatusNotFound)
-		v := visitor{page: openConsole(t, b, c.Site)}
-		v.clickSpike("tone-client")
-		v.see(".inspector .changes li:first-child", change)
-	}
+	p.press(".ranking.routes button", "keyed")
+	p.see(".inspector .changes", "reloaded with DGate")
+	p.press(".marker.problem", "")
+	p.see(".inspector .event", "job rates")
+	p.press(".inspector button", "Close")
+	p.press(".tasks a", "job rates")
+	p.see(".runs li", "no feed")
 }
 
 // A row of the ranking works as soon as it appears, even if the charts and the history load later.

@@ -191,10 +191,7 @@ func TestFirstSuspect(t *testing.T) {
 	// Each round starts with a bar, which leaves a slow machine the most time to finish within it.
 	bars := make([]time.Time, len(shops))
 	round := func(orders int) {
-		<-time.After(time.Until(time.Now().Truncate(barWidth).Add(barWidth)))
-		if _, err := harness.Get(c.Admin + "/dgate/stats"); err != nil { // takes a sample, which ends the previous bar
-			t.Fatal(err)
-		}
+		nextBar(t, c)
 		var wg sync.WaitGroup
 		for i, s := range shops {
 			wg.Go(func() { bars[i] = s.traffic(t, orders) })
@@ -222,12 +219,13 @@ func TestFirstSuspect(t *testing.T) {
 			const first = ".inspector div > .causes > li:first-child"
 			p.see(first, in.want)
 			if in.instance == nil {
-				p.see(".inspector .changes li:first-child", "changed "+in.kind+" "+s.name+"/"+in.resource)
+				p.see(".inspector .changes li", "changed "+in.kind+" "+s.name+"/"+in.resource)
 				return
 			}
 			p.see(first, s.bad)
 			p.see(".inspector .instances", s.good)
-			p.see(".inspector .changes li:first-child", "created service")
+			p.see(".inspector .began", "last healthy step")
+			p.await(`!document.querySelector(".inspector").textContent.includes("created service")`)
 		})
 	}
 }

@@ -158,7 +158,7 @@ func TestOverviewIncidents(t *testing.T) {
 		v := &visitor{page: openConsole(t, b, "http://"+c.Raft)}
 		v.do(chromedp.SendKeys("#token", reader+kb.Enter))
 		v.clickSpike("tone-server")
-		v.clickOn(".inspector .changes li:first-child .entry", "prices")
+		v.clickOn(".inspector .changes .entry", "changed module default/prices")
 		v.see(".inspector ins", "no price list")
 		v.await(`!/Revert|Add an API/.test(document.querySelector(".overview").textContent)`)
 	})
@@ -167,7 +167,7 @@ func TestOverviewIncidents(t *testing.T) {
 		v.see(".ranking.routes tbody tr:first-child", "checkout")
 		v.clickSpike("tone-server")
 		v.see(".causes li:first-child", "no price list")
-		v.clickOn(".inspector .changes li:first-child .entry", "changed module default/prices")
+		v.clickOn(".inspector .changes .entry", "changed module default/prices")
 		v.see(".inspector ins", "no price list")
 		v.clickOn(".inspector button", "Revert …")
 		v.see(".revert del", "no price list")
@@ -196,7 +196,7 @@ func TestOverviewChart(t *testing.T) {
 
 	// Markers that are close together share a button, and none is lost.
 	p.await(
-		`[...document.querySelector(".markers").children].reduce((n, e) => n + (parseInt(e.ariaLabel.replace("99+ changes (", "")) || 1), 0) >= 212`,
+		`[...document.querySelector(".markers").children].reduce((n, e) => n + (parseInt(e.ariaLabel.replace("99+ changes and events (", "")) || 1), 0) >= 212`,
 	)
 	p.await(`[...document.querySelectorAll(".markers")].every((lane) => [...lane.children].every((e) =>
 		!e.nextSibling || e.getBoundingClientRect().right <= e.nextSibling.getBoundingClientRect().left))`)
@@ -234,7 +234,7 @@ func TestOverviewChart(t *testing.T) {
 	p.see(".inspector", "Newer failures have replaced their details")
 	p.see(".inspector .warn", "web2")
 	p.see(".inspector .causes", "5xxbroken")
-	p.see(".inspector .changes li:first-child", "last change that affects broken")
+	p.see(".inspector .changes li:first-child", "created route default/broken")
 
 	if err := harness.Put(c.Admin+"/dgate/candidate?canary=5%25", `{"operations": [
 		{"kind": "route", "put": {"name": "tried", "paths": ["/tried"], "methods": ["GET"], "modules": ["throws"]}}]}`); err != nil {

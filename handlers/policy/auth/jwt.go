@@ -18,6 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/identity"
 	"github.com/dgate-io/caddy-dgate/internal/jwt"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
@@ -94,6 +95,7 @@ type JWT struct {
 	required claimRules
 	level    int // see featureLevel
 	shared   issuerRef
+	events   *request.Reporter
 	keys     jwt.Keys // nil if Secret is set
 	cache    *jwt.Cache
 	metadata *protectedResource // nil without Resource
@@ -123,6 +125,7 @@ func (*JWT) CaddyModule() caddy.ModuleInfo {
 func (j *JWT) Provision(ctx caddy.Context) (err error) {
 	j.env.LogWarnings(ctx, j)
 	j.env = cmp.Or(j.env, policy.SiteEnv())
+	j.events = request.NewReporter(ctx, j.env.Site, j.env.Values)
 	if j.Leeway == 0 {
 		j.Leeway = caddy.Duration(jwt.Leeway)
 	}
@@ -229,8 +232,15 @@ func (j *JWT) check(r *http.Request) (map[string]any, error) {
 		}
 	}
 	claims, err := rules.Verify(r.Context(), text)
+	stale := j.reportKeys(r.Context())
 	if invalid, ok := errors.AsType[*jwt.InvalidError](err); ok {
-		return nil, &bearerError{http.StatusUnauthorized, "invalid_token", invalid.Reason}
+		rejected := &bearerError{http.StatusUnauthorized, "invalid_token", invalid.Reason}
+		if stale != nil && errors.Is(err, jwt.ErrSignature) { // the client gets only the challenge of rejected
+			subject := request.SubjectOf(r.Context(), "JWT", request.StateOf(r).Route)
+			j.events.Warn(r.Context(), subject, "a token got 401 while the issuer's keys are stale", "")
+			return nil, fmt.Errorf("%w, which are stale: %s", rejected, traffic.Redact(stale.Error(), "", nil))
+		}
+		return nil, rejected
 	}
 	if err != nil {
 		return nil, err

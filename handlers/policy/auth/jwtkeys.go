@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/jwt"
 )
 
@@ -70,6 +72,18 @@ func (j *JWT) useRemoteKeys(key issuerKey) error {
 	if err == nil {
 		j.keys = shared.keys
 	}
+	return err
+}
+
+// reportKeys records the result of the last fetch of the issuer's keys, if any, and returns its error. It runs for each
+// request, because namespaces share the keys, and each must learn of a failure.
+func (j *JWT) reportKeys(ctx context.Context) error {
+	remote, ok := j.keys.(*jwt.Remote)
+	if !ok {
+		return nil
+	}
+	err := remote.Problem()
+	j.events.Attempted(ctx, request.SubjectOf(ctx, "JWKS", remote.Name()), err)
 	return err
 }
 

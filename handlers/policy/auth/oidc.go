@@ -189,6 +189,7 @@ func (o *OIDC) Provision(ctx caddy.Context) (err error) {
 	}
 	o.provider = shared.provider
 	o.provider.logger.Store(ctx.Logger())
+	o.provider.events.Store(request.NewReporter(ctx, o.env.Site, o.env.Values))
 	return nil
 }
 

@@ -20,6 +20,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/oauth2"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/jwt"
 )
 
@@ -38,6 +39,7 @@ type provider struct {
 	client   *http.Client
 	keys     *jwt.Remote                             // for multi-tenant ID tokens
 	logger   atomic.Pointer[zap.Logger]              // of the newest configuration
+	events   atomic.Pointer[request.Reporter]        // likewise
 	renewals *lru.Cache[[sha256.Size]byte, *renewal] // by refresh token, old and new ones
 
 	mu        sync.Mutex // held during discovery
@@ -79,18 +81,26 @@ func (p *provider) discover(ctx context.Context) (*metadata, error) {
 	if p.meta != nil {
 		pause = metadataTTL
 	}
-	if time.Since(p.attempted) < pause {
-		return p.meta, p.err
+	if time.Since(p.attempted) >= pause {
+		meta, err := p.fetchMetadata(context.WithoutCancel(ctx)) // other requests wait for the result
+		if p.attempted, p.err = time.Now(), err; err == nil {
+			p.meta = meta
+		}
 	}
-	meta, err := p.fetchMetadata(context.WithoutCancel(ctx)) // other requests wait for the result
-	p.attempted, p.err = time.Now(), nil
-	switch {
-	case err == nil:
-		p.meta = meta
-	case p.meta == nil:
-		p.err = fmt.Errorf("OpenID Connect discovery failed: %w", err)
+	p.report(ctx, "OIDC discovery", p.err)
+	if p.meta == nil {
+		return nil, fmt.Errorf("OpenID Connect discovery failed: %w", p.err)
 	}
-	return p.meta, p.err
+	return p.meta, nil
+}
+
+// report records the result of a call to the provider, in the namespace of the request.
+func (p *provider) report(ctx context.Context, task string, err error) {
+	if err != nil { // the libraries append the response's body, which may repeat a token, after a line break
+		line, _, _ := strings.Cut(err.Error(), "\n")
+		err = errors.New(line)
+	}
+	p.events.Load().Attempted(ctx, request.SubjectOf(ctx, task, p.issuer), err)
 }
 
 func (p *provider) fetchMetadata(ctx context.Context) (*metadata, error) {
@@ -196,6 +206,10 @@ func (p *provider) renew(ctx context.Context, config *oauth2.Config, s *session)
 	}
 	if time.Now().After(r.session.Renew) && time.Since(r.attempted) >= jwt.RetryInterval {
 		next, err := p.refresh(context.WithoutCancel(ctx), config, r.session)
+		// invalid_grant is the normal end of one user's session, and says nothing about the provider.
+		if rejected, ok := errors.AsType[*oauth2.RetrieveError](err); !ok || rejected.ErrorCode != "invalid_grant" {
+			p.report(ctx, "OIDC refresh", err)
+		}
 		if r.attempted, r.err = time.Now(), err; next != nil {
 			r.session = next
 			p.renewals.Add(next.refreshHash(), r)
@@ -248,6 +262,7 @@ func (p *provider) addUserInfo(ctx context.Context, meta *metadata, token *oauth
 		return
 	}
 	info, err := p.userInfo(ctx, meta, token, s)
+	p.report(ctx, "OIDC UserInfo", err)
 	if err != nil {
 		p.logger.Load().Warn(
 			"cannot fetch UserInfo; claims may be missing or stale", zap.String("issuer", p.issuer), zap.Error(err),

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/site"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
@@ -51,6 +52,7 @@ type Cache struct {
 	bypassed bool
 	place    func() *site.Place // nil for a step
 	logger   *zap.Logger
+	events   *request.Reporter
 }
 
 const (
@@ -93,7 +95,7 @@ func (*Cache) CaddyModule() caddy.ModuleInfo {
 func (c *Cache) Provision(ctx caddy.Context) (err error) {
 	c.env.LogWarnings(ctx, c)
 	c.env = cmp.Or(c.env, policy.SiteEnv())
-	c.logger = ctx.Logger()
+	c.logger, c.events = ctx.Logger(), request.NewReporter(ctx, c.env.Site, c.env.Values)
 	if c.env.Site {
 		c.place = c.findPlace(ctx)
 	}

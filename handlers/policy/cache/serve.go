@@ -2,6 +2,7 @@ package cache
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"net/http"
 	"strconv"
@@ -159,6 +160,7 @@ func (c *Cache) revalidate(r *http.Request, earlier http.Header, next caddyhttp.
 		why:     "stale",
 		subject: request.IdentityOf(client).Subject,
 	}
+	subject := request.SubjectOf(client.Context(), "cache revalidation", request.StateOf(client).Route)
 	go func() {
 		defer cancel()
 		defer func() {
@@ -167,6 +169,23 @@ func (c *Cache) revalidate(r *http.Request, earlier http.Header, next caddyhttp.
 				c.logger.Error("background revalidation panicked", zap.Any("panic", problem), zap.Stack("stack"))
 			}
 		}()
-		_ = q.run(w, r, next) // whoever asks when the time is over gets the error
+		// Clients get an error only when the entry is too old. Until then, the event is the only sign of it.
+		_ = q.run(w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
+			err := next.ServeHTTP(w, r)
+			c.events.Attempted(ctx, subject, revalidationProblem(q.status, err))
+			return err
+		}))
 	}()
+}
+
+// revalidationProblem describes a failed revalidation, or returns nil. status is 0 if there was no response. It omits
+// the message of err, which may be an exception with data of the request.
+func revalidationProblem(status int, err error) error {
+	if status == 0 && err != nil {
+		status = request.StatusOf(err)
+	}
+	if status < http.StatusInternalServerError {
+		return nil
+	}
+	return fmt.Errorf("the request ended with %d", status)
 }

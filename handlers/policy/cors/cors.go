@@ -2,6 +2,7 @@
 package cors
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -17,6 +18,7 @@ import (
 	"golang.org/x/net/idna"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
@@ -44,6 +46,7 @@ type CORS struct {
 	MaxAge caddy.Duration `json:"max_age,omitempty"`
 
 	env      *policy.Env
+	events   *request.Reporter
 	any      bool
 	exact    []string
 	wildcard [][2]string // what is before and after the star
@@ -73,6 +76,8 @@ func (*CORS) CaddyModule() caddy.ModuleInfo {
 // Provision implements [caddy.Provisioner].
 func (c *CORS) Provision(ctx caddy.Context) error {
 	c.env.LogWarnings(ctx, c)
+	env := cmp.Or(c.env, policy.SiteEnv())
+	c.events = request.NewReporter(ctx, env.Site, env.Values)
 	if len(c.Origins) == 0 {
 		return errors.New("origins are required, such as https://example.com")
 	}
@@ -158,6 +163,10 @@ func (c *CORS) allows(origin string) bool {
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (c *CORS) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	origin := r.Header.Get("Origin")
+	if crossOrigin(r, origin) && !c.allows(origin) { // only the browser fails such a request
+		subject := request.SubjectOf(r.Context(), "CORS", request.StateOf(r).Route)
+		c.events.Warn(r.Context(), subject, "an origin is not allowed", origin)
+	}
 	if r.Method == http.MethodOptions && origin != "" && r.Header.Get("Access-Control-Request-Method") != "" {
 		c.preflight(w.Header(), r.Header, origin)
 		w.WriteHeader(http.StatusNoContent)
@@ -169,7 +178,14 @@ func (c *CORS) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	return next.ServeHTTP(a, r)
 }
 
-func (c *CORS) preflight(response, request http.Header, origin string) {
+// crossOrigin reports whether a request comes from a page of another host. Browsers also send Origin with a POST to
+// the page's own.
+func crossOrigin(r *http.Request, origin string) bool {
+	_, host, _ := strings.Cut(origin, "://")
+	return origin != "" && !strings.EqualFold(host, r.Host) && r.Header.Get("Sec-Fetch-Site") != "same-origin"
+}
+
+func (c *CORS) preflight(response, asked http.Header, origin string) {
 	response["Vary"] = append(response["Vary"], "Origin, Access-Control-Request-Method, Access-Control-Request-Headers")
 	if !c.allows(origin) {
 		return
@@ -177,10 +193,10 @@ func (c *CORS) preflight(response, request http.Header, origin string) {
 	c.setOrigin(response, origin)
 	methods, headers := strings.Join(c.Methods, ", "), strings.Join(c.Headers, ", ")
 	if slices.Contains(c.Methods, "*") { // which browsers take for a name if there are credentials
-		methods = request.Get("Access-Control-Request-Method")
+		methods = asked.Get("Access-Control-Request-Method")
 	}
 	if headers == "" || slices.Contains(c.Headers, "*") { // which does not stand for Authorization
-		headers = strings.Join(request["Access-Control-Request-Headers"], ", ")
+		headers = strings.Join(asked["Access-Control-Request-Headers"], ", ")
 	}
 	response.Set("Access-Control-Allow-Methods", methods)
 	if headers != "" {

@@ -24,6 +24,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -51,6 +52,7 @@ type Mirror struct {
 
 	env       *policy.Env
 	logger    *zap.Logger
+	events    *request.Reporter
 	to        *url.URL
 	share     float64           // from 0 to 1
 	transport http.RoundTripper // for to
@@ -145,6 +147,7 @@ func (m *Mirror) Provision(ctx caddy.Context) error {
 	m.MaxBody = cmp.Or(m.MaxBody, defaultMirrorBody)
 	m.Concurrency = cmp.Or(m.Concurrency, defaultMirrorCount)
 	m.transport, m.timeout = m.env.Transport(), mirrorTimeout
+	m.events = request.NewReporter(ctx, m.env.Site, m.env.Values)
 	m.logger, m.slots = ctx.Logger(), make(chan struct{}, m.Concurrency)
 	return nil
 }
@@ -192,6 +195,7 @@ func (m *Mirror) observe(copier gateway.Copier, r *http.Request) (done func()) {
 	to, err := copier(r.Context(), m.Service)
 	if err != nil {
 		m.logger.Debug("mirrored request failed", zap.Error(err))
+		m.events.Attempted(r.Context(), m.subject(r), err)
 		request.StateOf(r).Stats.Count(requestsCounter, "failed")
 		return func() {}
 	}
@@ -220,11 +224,17 @@ func (m *Mirror) record(r, c *http.Request, to http.RoundTripper) (send func()) 
 			}
 			t.SetField("mirror", "copied")
 			copies.Add(1)
-			go m.send(c, to, t.Stats)
+			go m.send(c, to, t.Stats, m.subject(r))
 		default:
+			m.events.Warn(r.Context(), m.subject(r), "copies are dropped because concurrency is exhausted", "")
 			dropCopy(t)
 		}
 	}
+}
+
+// subject names the mirror in events.
+func (m *Mirror) subject(r *http.Request) event.Subject {
+	return request.SubjectOf(r.Context(), "mirror", cmp.Or(m.Service, m.To))
 }
 
 // dropCopy notes that there is no copy of a request.
@@ -254,7 +264,7 @@ func (m *Mirror) copyOf(r *http.Request) *http.Request {
 }
 
 // send sends a copy and ignores the response.
-func (m *Mirror) send(c *http.Request, to http.RoundTripper, stats *gateway.RouteStats) {
+func (m *Mirror) send(c *http.Request, to http.RoundTripper, stats *gateway.RouteStats, subject event.Subject) {
 	defer func() {
 		<-m.slots
 		if copies.Add(-1) == 0 {
@@ -269,9 +279,14 @@ func (m *Mirror) send(c *http.Request, to http.RoundTripper, stats *gateway.Rout
 	res, err := to.RoundTrip(c.WithContext(ctx))
 	if err != nil {
 		m.logger.Debug("mirrored request failed", zap.Error(err))
+		m.events.Attempted(ctx, subject, err)
 		stats.Count(requestsCounter, "failed")
 		return
 	}
+	if res.StatusCode >= http.StatusInternalServerError {
+		err = fmt.Errorf("it responded with %d", res.StatusCode)
+	}
+	m.events.Attempted(ctx, subject, err)
 	if !request.IsStream(res.Header) {
 		_, _ = io.CopyN(io.Discard, res.Body, int64(m.MaxBody)) // so that the connection can be used again
 	}

@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
@@ -70,6 +71,20 @@ func (s *Runner) report(level zapcore.Level, what string) (some bool) {
 	}
 	s.failures = nil
 	return some
+}
+
+// reportBackground records the result of a hook's ctx.waitUntil work, which no client sees, in the node's events.
+func (s *Runner) reportBackground(err error) {
+	if errors.Is(err, context.Canceled) {
+		return
+	}
+	if failed, ok := errors.AsType[*js.Error](err); ok {
+		err = errors.New(Reason(failed, s.modules))
+	}
+	s.runtime.Events.Attempted(
+		event.Subject{Namespace: s.names.Namespace, Task: "waitUntil", Name: s.names.Module},
+		err,
+	)
 }
 
 // logRequest logs a failure that no script has caused, and that the client does not see.

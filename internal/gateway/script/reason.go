@@ -21,7 +21,9 @@ var (
 			`object is not iterable|atob: the string is not valid base64|The operation timed out\.)$`,
 	)
 	// fixedStart matches how messages begin that go on with a value.
-	fixedStart = regexp.MustCompile(`^(?:Invalid URL|Value is not an object): `)
+	fixedStart = regexp.MustCompile(
+		`^(?:Invalid URL|Invalid time zone specified|Value is not an object|(?:collection|document) not found): `,
+	)
 	// failedService matches the start of an error of service().fetch.
 	failedService = regexp.MustCompile(`^service(?: |\(")([\w.-]+)(?::?|"\)\.fetch:(?: there is no service)?) `)
 	// fixedCause matches how the errors of fetch end. It has no variable part, which could be data.
@@ -30,7 +32,7 @@ var (
 )
 
 // Reason describes the failure of one of the modules without data of the request. A script can put
-// anything into an exception, so its message is kept only as far as it is written in the source.
+// anything into an exception, so its message is kept only as far as it is written in the source, or by the gateway.
 func Reason(failed *js.Error, modules []*resource.Module) string {
 	if !slices.Contains([]js.Kind{js.Throw, js.Reject, js.Panic, js.Refused}, failed.Kind) {
 		return failed.Error()
@@ -38,7 +40,9 @@ func Reason(failed *js.Error, modules []*resource.Module) string {
 	name := errorName.FindString(failed.Message)
 	message := failed.Message[len(name):]
 	known := writtenPrefix(message, modules)
-	if parts := engineMessage.FindStringSubmatch(message); parts != nil {
+	if own := hostMessage(failed.Err, modules); own != "" && !failedService.MatchString(message) {
+		known = own
+	} else if parts := engineMessage.FindStringSubmatch(message); parts != nil {
 		identifier := strings.Join(parts[1:], "")
 		if known = message; writtenPrefix(identifier, modules) != identifier {
 			known = strings.Replace(message, identifier, "…", 1)
@@ -60,6 +64,9 @@ func Reason(failed *js.Error, modules []*resource.Module) string {
 func safeCause(failed *js.Error) string {
 	if cause, ok := errors.AsType[*net.OpError](failed.Err); ok {
 		return " " + cause.Error()
+	}
+	if code := resource.CodeOf(failed.Err); code != resource.Internal {
+		return " (" + string(code) + ")"
 	}
 	if strings.HasPrefix(failed.Message, "SyntaxError: invalid character ") {
 		return " is not valid JSON"

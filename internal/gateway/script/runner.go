@@ -16,6 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // Runner runs the hooks of one request. It borrows a VM when the first of them is due, and keeps
@@ -31,6 +32,8 @@ type Runner struct {
 	pool    *js.Pool    // that vm belongs to
 	leave   func()      // to call before vm is returned; see [change.View.Enter]
 	before  savedHeader // the response headers that earlier handlers have set
+
+	modules []*resource.Module // for the reasons of failures
 
 	record *Record     // nil for a step, before which no cache stores
 	state  *hook.State // or nil
@@ -52,7 +55,8 @@ func (c *Bundle) newRunner(
 ) *Runner {
 	info.Late, info.MaxBody = u.late, u.maxBody()
 	return &Runner{
-		program: u, runtime: c.runtime, names: names, w: w, r: r, traced: traced,
+		program: u, runtime: c.runtime, modules: c.Modules,
+		names: names, w: w, r: r, traced: traced,
 		scope: hook.NewScope(w, r, info), before: saveHeader(w.Header()), state: info.State,
 	}
 }
@@ -194,6 +198,7 @@ func (s *Runner) linger(vm *js.VM, finish func() error) {
 		defer pool.Put(vm)
 		defer leave()
 		err := finish()
+		s.reportBackground(err)
 		if err == nil || errors.Is(err, context.Canceled) { // the client left before the work was registered
 			return false
 		}

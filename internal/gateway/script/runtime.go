@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
@@ -24,7 +25,8 @@ type Options struct {
 // Runtime holds what all bundles share: the engine, the settings, the counters and the background tasks.
 type Runtime struct {
 	Engine *js.Engine
-	Tail   *tail.Hub // set before the first request; may be nil
+	Tail   *tail.Hub  // set before the first request; may be nil
+	Events *event.Log // replaced before the first request by that of the node, if there is one
 
 	options atomic.Pointer[Options]
 	tasks   backgroundTasks
@@ -35,7 +37,11 @@ type Runtime struct {
 func NewRuntime(engine js.Options) *Runtime {
 	engine = hook.WithHooks(engine)
 	engine.Data, engine.CheckData = []string{"options", "bodies"}, checkBodies
-	return &Runtime{Engine: js.NewEngine(engine), modules: modules{byName: map[telemetry.Names]*moduleStats{}}}
+	return &Runtime{
+		Events:  new(event.Log),
+		Engine:  js.NewEngine(engine),
+		modules: modules{byName: map[telemetry.Names]*moduleStats{}},
+	}
 }
 
 // Configure changes the settings, from the next request on.

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 )
 
@@ -47,6 +48,8 @@ const (
 	topicFailures     topic = "failures"
 	topicUpstreams    topic = "upstreams"
 	topicCertificates topic = "certificates"
+	topicEvents       topic = "events"
+	topicRuns         topic = "runs"
 )
 
 type nodeRequest struct {
@@ -63,6 +66,9 @@ type responseOf[C any] struct {
 	Failures     []tail.Event
 	Upstreams    []Upstream
 	Certificates []Certificate
+	Events       []event.Event
+	Failing      []event.Event
+	Runs         []event.Run
 	More         int // the number of items that were left out
 
 	id string // of the node
@@ -101,6 +107,10 @@ func (r *Reporter) local(t topic, q *Query) *nodeResponse {
 		res.Failures = r.Recorder.failures.list(q.selects)
 		slices.Reverse(res.Failures)
 		res.Failures, res.More = truncate(res.Failures, q.Limit)
+	case topicEvents:
+		r.Recorder.events(q, res)
+	case topicRuns:
+		res.Runs, res.More = newestRuns(slices.DeleteFunc(r.Recorder.Events.Runs(event.MaxRuns), q.hidesRun), q.Limit)
 	case topicUpstreams:
 		res.Upstreams, res.More = truncate(
 			slices.SortedFunc(r.Node.UnhealthyUpstreams(q.Sees), compareUpstreams), MaxRows,

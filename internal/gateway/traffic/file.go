@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 )
 
@@ -34,6 +35,8 @@ type fileHeader struct {
 	Series   [2][]series
 	Frames   [2]int
 	Keys     []keyTime
+	Events   []event.Event
+	Runs     []event.Run
 }
 
 var errDamaged = errors.New("the file is damaged, or has the format of another release")
@@ -41,6 +44,7 @@ var errDamaged = errors.New("the file is damaged, or has the format of another r
 // encode writes the file format.
 func (r *Recorder) encode(to io.Writer) error {
 	header := fileHeader{Failures: r.failures.list(func(*tail.Event) bool { return true }), Keys: r.keys.list()}
+	header.Events, header.Runs = r.Events.Events(), r.Events.Runs(event.MaxRuns)
 	var frames []frame
 	r.mu.Lock()
 	header.Sampled = r.sampled
@@ -67,8 +71,8 @@ func (r *Recorder) encode(to io.Writer) error {
 	return err
 }
 
-// decode replaces the histories with those of a file, and adds its failures and keys. After an error nothing has
-// changed.
+// decode replaces the histories with those of a file, and adds its failures, events and keys. After an error nothing
+// has changed.
 func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 	coarse, err := verify(file, size)
 	if err != nil {
@@ -97,6 +101,7 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 			h.replace(n, n, f)
 		}
 	}
+	r.Events.Restore(header.Events, header.Runs)
 	for _, key := range header.Keys {
 		r.KeyUsed(key.ID, key.Used)
 	}
@@ -158,7 +163,8 @@ type keeper struct {
 func (k *keeper) version() uint64 {
 	k.recorder.mu.Lock()
 	defer k.recorder.mu.Unlock()
-	return k.recorder.version + k.recorder.failures.version() + k.recorder.keys.changes.Load()
+	return k.recorder.version + k.recorder.failures.version() + k.recorder.keys.changes.Load() +
+		k.recorder.Events.Version()
 }
 
 func (k *keeper) load() {
@@ -208,8 +214,14 @@ func (k *keeper) save() {
 	switch {
 	case err == nil:
 		k.saved = version
+		if k.failing {
+			k.logger().Info("request statistics are saved again", event.StateOf("statistics"))
+		}
 	case !k.failing:
-		k.logger().Warn("failed to save request statistics; a restart would lose the newest", zap.Error(err))
+		k.logger().Warn(
+			"failed to save request statistics; a restart would lose the newest", zap.Error(err),
+			event.StateOf("statistics"),
+		)
 		fallthrough
 	default:
 		pause = max(pause, time.Minute)

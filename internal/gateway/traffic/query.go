@@ -48,6 +48,11 @@ type Query struct {
 	// APIKey is the name of an API key, and KeyIDs are the keys whose last use a node is asked for.
 	APIKey string
 	KeyIDs []uint64
+
+	// NodeEvents includes the problems of nodes, which belong to no namespace.
+	NodeEvents bool
+	// Module is the name of a scheduled module, for its runs.
+	Module string
 }
 
 // Sees reports whether the query selects a namespace.

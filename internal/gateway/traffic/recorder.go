@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 )
 
@@ -21,6 +22,9 @@ const (
 
 // Recorder keeps the statistics and the failed requests of one node. Its methods may be called from any goroutine.
 type Recorder struct {
+	// Events are saved and merged together with the statistics.
+	Events event.Log
+
 	queueing sync.Mutex
 	queue    []changed
 
@@ -141,6 +145,7 @@ func (r *Recorder) Start(path string, logger func() *zap.Logger) func(context.Co
 			case <-ctx.Done():
 			}
 			r.Tick(time.Now())
+			r.Events.Sweep()
 			file.saveIfDue()
 		}
 		r.Tick(time.Now())

@@ -124,8 +124,8 @@ func drawService(rt *rapid.T) resource.Service {
 	return res
 }
 
-// event is a request, a fault or an edit, after a pause. Requests run concurrently.
-type event struct {
+// action is a request, a fault or an edit, after a pause. Requests run concurrently.
+type action struct {
 	pause    time.Duration
 	upstream int
 	client   *behaviour
@@ -135,7 +135,7 @@ type event struct {
 	edit     *resource.Service
 }
 
-func (e event) GoString() string {
+func (e action) GoString() string {
 	if e.client != nil {
 		e.mode = "a client: " + e.client.name
 	}
@@ -149,8 +149,8 @@ func TestClientsAreIndependent(t *testing.T) {
 	seedtest.Check(t, 250, func(rt *rapid.T) {
 		res, n := drawService(rt), rapid.IntRange(1, 3).Draw(rt, "upstreams")
 		working := rapid.IntRange(0, n).Draw(rt, "working") // the first ones never fail
-		events := rapid.SliceOfN(rapid.Custom(func(rt *rapid.T) event {
-			e := event{
+		events := rapid.SliceOfN(rapid.Custom(func(rt *rapid.T) action {
+			e := action{
 				pause: rapid.SampledFrom([]time.Duration{
 					0, 0, 300 * time.Millisecond, 2 * time.Second, 40 * time.Second,
 				}).Draw(rt, "pause"),
@@ -182,7 +182,7 @@ func TestClientsAreIndependent(t *testing.T) {
 	})
 }
 
-func play(ctx context.Context, res resource.Service, n, working int, events []event) (problems []string) {
+func play(ctx context.Context, res resource.Service, n, working int, events []action) (problems []string) {
 	var mu sync.Mutex
 	complain := func(format string, args ...any) {
 		mu.Lock()
@@ -245,8 +245,8 @@ func play(ctx context.Context, res resource.Service, n, working int, events []ev
 	return problems
 }
 
-// violation returns the invariant that the request of an event has broken, or "".
-func (c *client) violation(e event, working, n int) string {
+// violation returns the invariant that the request of an action has broken, or "".
+func (c *client) violation(e action, working, n int) string {
 	s, seen, declined := c.used, 0, 0
 	for _, v := range c.visits {
 		switch {

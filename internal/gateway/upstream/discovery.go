@@ -57,16 +57,16 @@ type lookup struct {
 	stop   context.CancelFunc
 }
 
-// startLookup calls changed after each change of the list.
-func startLookup(key lookupKey, logger func() *zap.Logger, changed func()) *lookup {
+// startLookup keeps the addresses of a name up to date, until the lookup is stopped.
+func (ps *Pools) startLookup(key lookupKey) *lookup {
 	ctx, stop := context.WithCancel(context.Background())
 	l := &lookup{key: key, ready: make(chan struct{}), wake: make(chan struct{}, 1), stop: stop}
 	l.result.Store(new(lookupResult))
 	go func() {
-		l.refresh(ctx, logger, changed)
+		l.refresh(ctx, ps)
 		close(l.ready)
 		for l.sleep(ctx) {
-			l.refresh(ctx, logger, changed)
+			l.refresh(ctx, ps)
 		}
 	}()
 	return l
@@ -95,17 +95,18 @@ func (l *lookup) sleep(ctx context.Context) bool {
 }
 
 // refresh looks the name up once.
-func (l *lookup) refresh(ctx context.Context, logger func() *zap.Logger, changed func()) {
+func (l *lookup) refresh(ctx context.Context, ps *Pools) {
 	endpoints, err := l.key.resolve(ctx, l.result.Load().endpoints)
 	if ctx.Err() != nil {
 		return
 	}
-	before, log := l.result.Load(), logger().With(zap.String("name", l.key.host))
+	before, log := l.result.Load(), ps.log().With(zap.String("name", l.key.host))
 	if len(endpoints) == 0 {
 		endpoints = before.endpoints
 		l.hurry()
 	}
 	l.result.Store(&lookupResult{endpoints, err})
+	ps.reportLookup(l, before)
 	switch {
 	case err != nil && before.err == nil:
 		log.Warn("service discovery failed", zap.Int("addresses_in_use", len(endpoints)), zap.Error(err))
@@ -116,7 +117,7 @@ func (l *lookup) refresh(ctx context.Context, logger func() *zap.Logger, changed
 		log.Info(
 			"discovered addresses have changed", zap.Int("from", len(before.endpoints)), zap.Int("to", len(endpoints)),
 		)
-		changed()
+		ps.rediscovered()
 	}
 }
 

@@ -132,7 +132,7 @@ func (ps *Pools) bindService(
 	for _, t := range s.targets {
 		if key, ok := s.lookupKey(t, options); ok {
 			if ps.lookups[key] = cmp.Or(ps.lookups[key], oldLookups[key]); ps.lookups[key] == nil {
-				ps.lookups[key] = startLookup(key, ps.log, ps.rediscovered)
+				ps.lookups[key] = ps.startLookup(key)
 			}
 			lookups, results = append(lookups, ps.lookups[key]), append(results, ps.lookups[key].result.Load())
 		}
@@ -146,7 +146,7 @@ func (ps *Pools) bindService(
 		for _, t := range p.targets {
 			key := trackerKey{s.Resource.Namespace, s.Resource.Name, s.canary, t.label(), t.Dial}
 			if t.health = cmp.Or(ps.health[key], oldHealth[key]); t.health == nil {
-				t.health = &tracker{key: key, logger: ps.log}
+				t.health = &tracker{key: key, logger: ps.log, report: ps.reportHealth}
 			}
 			if ps.health[key] = t.health; s.canary != "" {
 				key.canary = ""

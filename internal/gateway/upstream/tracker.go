@@ -47,6 +47,7 @@ type trackerKey struct {
 type tracker struct {
 	key    trackerKey
 	logger func() *zap.Logger
+	report func(*tracker) // is called when the upstream becomes unhealthy or recovers
 
 	state    atomic.Uint32 // a condition; it changes under mu
 	inFlight atomic.Int64
@@ -100,6 +101,9 @@ func (h *tracker) set(c condition, on bool) {
 		after |= c
 	}
 	h.state.Store(uint32(after))
+	if (before^after)&(skipped|condemned) != 0 {
+		h.report(h)
+	}
 	switch {
 	case before&condemned == 0 && after&condemned != 0:
 		h.outSince = time.Now()
@@ -120,7 +124,7 @@ func (h *tracker) forCanary(id string) *tracker {
 		if before != nil && before.key.canary == id {
 			return before
 		}
-		own := &tracker{key: h.key, logger: h.logger}
+		own := &tracker{key: h.key, logger: h.logger, report: h.report}
 		own.key.canary = id
 		if h.canary.CompareAndSwap(before, own) {
 			return own
@@ -276,16 +280,26 @@ func (h *tracker) describe(to *TargetHealth) {
 	defer h.mu.Unlock()
 	c := h.condition()
 	to.Fails, to.Counted, to.Ejected = max(h.streak, len(h.counted)), len(h.counted), c&condemned != 0
-	switch {
-	case c&skipped != 0:
-		to.Healthy, to.Error, to.Since = false, h.reason, h.since
-	case c&condemned != 0:
-		to.Healthy, to.Error, to.Since = false, "fails its health checks", h.outSince
-		if h.lastCheck != "" {
-			to.Error += "; last active check: " + h.lastCheck
-		}
-		if len(h.counted) > 0 {
-			to.Error += "; recent passive failures: " + strconv.Itoa(len(h.counted))
-		}
+	if c&(skipped|condemned) != 0 {
+		to.Healthy = false
+		to.Error, to.Since = h.problem()
 	}
+}
+
+// problem says why and since when the upstream is unhealthy. It returns "" for a healthy one. The caller holds mu.
+func (h *tracker) problem() (text string, since time.Time) {
+	switch c := h.condition(); {
+	case c&skipped != 0:
+		return h.reason, h.since
+	case c&condemned == 0:
+		return "", since
+	}
+	text = "fails its health checks"
+	if h.lastCheck != "" {
+		text += "; last active check: " + h.lastCheck
+	}
+	if len(h.counted) > 0 {
+		text += "; recent passive failures: " + strconv.Itoa(len(h.counted))
+	}
+	return text, h.outSince
 }

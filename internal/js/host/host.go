@@ -5,6 +5,7 @@ package host
 import (
 	"slices"
 
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/abort"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/asynchooks"
@@ -47,6 +48,8 @@ type Deps struct {
 	Cache *storage.Cache
 	// Limiter backs "dgate/limit".
 	Limiter *ratelimit.Limiter
+	// Events records that "dgate/jwt" cannot fetch keys. It may be nil.
+	Events *event.Log
 }
 
 // Modules returns the host modules.
@@ -56,7 +59,7 @@ func Modules(deps Deps) []js.Module {
 		crypto.Module(),
 		state.Module(deps.Documents),
 		secret.Module(deps.Secrets),
-		jwt.Module(deps.Fetch.Transport()),
+		jwt.Module(deps.Fetch.Transport(), deps.Events),
 		limit.Module(deps.Limiter),
 		deps.Cache.Module(),
 		util.Module(),

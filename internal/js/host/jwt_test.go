@@ -44,7 +44,7 @@ func keys(t *testing.T) string {
 
 func TestJWTModule(t *testing.T) {
 	host := hosttest.Host{
-		Modules: []js.Module{jwt.Module(http.DefaultTransport)},
+		Modules: []js.Module{jwt.Module(http.DefaultTransport, nil)},
 		Prelude: `import { sign, verify } from "dgate/jwt";
 			const secret = "0123456789abcdef".repeat(3), other = "0123456789abcdeF".repeat(3), expiresIn = "1h";
 			const claims = (token, part = 1) => JSON.parse(atob(token.split(".")[part]));

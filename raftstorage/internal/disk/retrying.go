@@ -14,6 +14,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/event"
 )
 
 // Options configure a [RetryingStore].
@@ -120,14 +122,18 @@ func (s *RetryingStore) Note(what string, err error) {
 		s.broken(fmt.Errorf("%s: %w", what, err))
 	}
 	i := slices.IndexFunc(s.failures, func(f failure) bool { return f.what == what })
+	if i < 0 && err == nil {
+		return
+	}
+	task := event.StateOf("storage (" + what + ")")
 	switch {
-	case i < 0 && err != nil:
+	case i < 0:
 		s.failures = append(s.failures, failure{what, err, time.Now()})
-		s.Logger().Error("storage is failing; retrying", zap.String("operation", what), zap.Error(err))
-	case i >= 0 && err == nil:
+		s.Logger().Error("storage is failing; retrying", zap.String("operation", what), zap.Error(err), task)
+	case err == nil:
 		s.failures = slices.Delete(s.failures, i, i+1)
-		s.Logger().Info("storage recovered", zap.String("operation", what))
-	case i >= 0:
+		s.Logger().Info("storage recovered", zap.String("operation", what), task)
+	default:
 		s.failures[i].err = err
 	}
 }

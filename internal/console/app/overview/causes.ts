@@ -1,3 +1,4 @@
+import { api, data } from "../shared/api.ts";
 import { type Child, h } from "../shared/dom.ts";
 import { caller, type Period } from "../shared/filter.ts";
 import { amount, clock, count, took } from "../shared/format.ts";
@@ -6,7 +7,6 @@ import { statusClass } from "../shared/status.ts";
 import type { Seen } from "../shared/stream.ts";
 import { type Evidence, gather, lookback } from "./evidence.ts";
 import { delay, failures, type Finding, ranked, rise, slowInstances, slowRoutes } from "./findings.ts";
-import { usesOf } from "./involving.ts";
 
 /** How many slow routes are examined. Each takes a request. */
 const maxSlowRoutes = 10;
@@ -18,7 +18,7 @@ export async function diagnose(
   signal: AbortSignal,
 ): Promise<{ findings: Finding[]; now: Evidence; before: Evidence }> {
   const serviceOf = async (namespace = "default", route?: string) =>
-    route && (await usesOf(signal, "route", namespace, route)).service;
+    route && (await data<{ service?: string }>(api("route", namespace, route), { signal }).catch(() => undefined))?.service; // it may be deleted
   const service = subject.service ?? (await serviceOf(subject.namespace, subject.route));
   const now = await gather(subject, service, period, signal);
   const from = now.from - Math.max(lookback, period.to - period.from);

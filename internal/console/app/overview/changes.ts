@@ -1,23 +1,40 @@
 import { data } from "../shared/api.ts";
 import { type Child, h } from "../shared/dom.ts";
+import { type Period, periodQuery } from "../shared/filter.ts";
 import { ago, clock } from "../shared/format.ts";
 import type { Marker } from "../shared/markers.ts";
+import { stats } from "../shared/metrics.ts";
 import { inScope } from "../shared/scope.ts";
 import { author, type Transaction, what } from "../views/transaction.ts";
+import { eventEntry, type Events, type NodeEvent, summary } from "./events.ts";
+
+export type Entry = Transaction | NodeEvent;
+
+export const isEvent = (entry: Entry): entry is NodeEvent => "task" in entry;
+export const timeOf = (entry: Entry) => Date.parse(entry.time);
+
+/** Identifies an entry across updates. */
+export const keyOf = (entry: Entry) => (isEvent(entry) ? `${entry.time} ${entry.node} ${entry.task}` : String(entry.index));
 
 const pageSize = 200,
   maxPages = 10;
 
-/** ChangeLog has the newest transactions of the history. */
+/** ChangeLog has the newest transactions of the history, and the events of a period. */
 export class ChangeLog {
   /** Those of the chosen namespace, newest first. */
   all: Transaction[] = [];
   /** If the range has too many to load: the time of the oldest that was loaded. */
   cutAt: string | undefined;
+  events: Events = { events: [], more: 0, failing: [], missing: [] };
   private newest: number | undefined;
 
+  async load(period: Period, signal: AbortSignal) {
+    const events = stats<Events>("events", { ...periodQuery(period), limit: "1000" }, signal);
+    [this.events] = await Promise.all([events, this.loadHistory(period.from, signal)]);
+  }
+
   /** Loads the transactions back to a time and some before it, unless there is no new one. */
-  async load(from: number, signal: AbortSignal) {
+  private async loadHistory(from: number, signal: AbortSignal) {
     const [latest] = await data<Transaction[]>("history?limit=1", { signal });
     if (latest?.index === this.newest) return;
     const loaded: Transaction[] = [];
@@ -35,16 +52,27 @@ export class ChangeLog {
     );
   }
 
+  /** The transactions and the events, newest first. */
+  entries(): Entry[] {
+    return [...this.events.events, ...this.all].sort((a, b) => timeOf(b) - timeOf(a));
+  }
+
   markers(): Marker[] {
-    return this.all.map((t) => ({ index: t.index, time: Date.parse(t.time), text: what(t), canary: !!t.canary }));
+    return this.entries().map((entry) => ({
+      key: keyOf(entry),
+      time: timeOf(entry),
+      text: isEvent(entry) ? summary(entry) : what(entry),
+      canary: !isEvent(entry) && !!entry.canary,
+      problem: isEvent(entry) && (entry.type === "failing" || entry.type === "warning"),
+    }));
   }
 }
 
-/** A list of transactions, each a button that opens it. */
+/** A list of events and transactions. Each transaction is a button that opens it. */
 export function changeList(
-  list: Transaction[],
+  list: Entry[],
   open: (index: number) => void,
-  note?: (t: Transaction) => Child,
+  note?: (entry: Entry) => Child,
 ): HTMLElement {
   const item = (t: Transaction) =>
     h(
@@ -54,5 +82,6 @@ export function changeList(
       h("small", {}, [clock(t.time), ago(t.time), t.author ? author(t) : t.source].filter(Boolean).join(" · ")),
       note?.(t),
     );
-  return h("ul", { class: "entries changes" }, ...list.map((t) => h("li", {}, item(t))));
+  const items = list.map((entry) => h("li", {}, isEvent(entry) ? eventEntry(entry, note?.(entry)) : item(entry)));
+  return h("ul", { class: "entries changes" }, ...items);
 }

@@ -9,8 +9,9 @@ import { clock, count } from "../shared/format.ts";
 import { qualified, type Query, type Ranking, stats, type TimeSeries } from "../shared/metrics.ts";
 import { choice, head } from "../shared/view.ts";
 import { watchlists } from "./attention.ts";
-import { changeList, ChangeLog } from "./changes.ts";
+import { changeList, ChangeLog, isEvent } from "./changes.ts";
 import { Charts } from "./charts.ts";
+import { problems } from "./events.ts";
 import { Inspector } from "./inspector.ts";
 import { ranking, rankingSize } from "./ranking.ts";
 
@@ -32,6 +33,7 @@ export class Dashboard {
   private readonly log = new ChangeLog();
   private readonly alerts = h("div", { class: "alerts", role: "status" });
   private readonly changes = h("div", { class: "tile-body" });
+  private readonly tasks = h("div", { class: "tile-body", tabindex: 0 }, h("p", { class: "muted" }, "Loading …"));
   private readonly watchlists = watchlists();
   private readonly routes = ranking("route", (term) => this.inspect(term));
   private readonly services = ranking("service", (term) => this.inspect(term));
@@ -81,6 +83,7 @@ export class Dashboard {
       h("header", {}, h("h2", {}, "Recent changes"), link(["history"], "History")),
       this.changes,
     );
+    const tasks = h("section", { class: "card tile tasks" }, h("header", {}, h("h2", {}, "Background tasks")), this.tasks);
     this.element = h(
       "div",
       { class: "view overview" },
@@ -103,7 +106,7 @@ export class Dashboard {
         "div",
         { class: "board" },
         this.charts.totals,
-        h("div", { class: "watchlists" }, ...this.watchlists.map((w) => w.element), changes),
+        h("div", { class: "watchlists" }, ...this.watchlists.map((w) => w.element), tasks, changes),
         this.charts.element,
         !name && h("div", { class: "rankings" }, this.routes.element, this.services.element),
       ),
@@ -140,7 +143,7 @@ export class Dashboard {
       charts,
       ...(this.subject.route || this.subject.service ? [] : (["routes", "services"] as const)).map(async (kind) => {
         const response = await stats<Ranking>(kind, { ...range, limit: String(rankingSize) }, signal);
-        await Promise.allSettled([charts]); // a row opens the inspector, which needs their period and the changes
+        await Promise.allSettled([charts]); // a row opens the inspector, which needs their period
         if (!signal.aborted) this[kind].draw(response);
         return response.missing;
       }),
@@ -157,8 +160,9 @@ export class Dashboard {
     const series = await stats<TimeSeries>("", { ...query, ...this.subject }, signal);
     this.shown = { from: Date.parse(series.from), to: Date.parse(series.to) };
     try {
-      await this.log.load(this.shown.from, signal);
-      const recent = this.log.all.slice(0, 4);
+      await this.log.load(this.shown, signal);
+      refill(this.tasks, ...problems(this.log.events));
+      const recent = this.log.entries().filter((entry) => !isEvent(entry) || entry.type === "changed").slice(0, 4);
       refill(
         this.changes,
         recent.length
@@ -168,7 +172,7 @@ export class Dashboard {
     } finally {
       if (!signal.aborted) this.charts.draw(series, this.log.markers());
     }
-    return series.missing;
+    return [...series.missing, ...this.log.events.missing];
   }
 
   private async loadFaults(signal: AbortSignal) {

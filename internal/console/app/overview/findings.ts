@@ -13,7 +13,7 @@ export interface Finding {
   /** How many requests are affected, and how many would be at the rate of the time before. Both can be estimates. */
   count: number;
   expected: number;
-  slow?: { percentile: string; now: number; usual: number; against: string };
+  slow?: { field: "p50" | "p95" | "p99"; percentile: string; now: number; usual: number; against: string };
 }
 
 /** Is equal for requests that failed for the same reason. Only the reasons of guards are regular enough to compare. */
@@ -74,7 +74,7 @@ function slower(suspect: Suspect, row: Ranked, reference: Ranked | undefined, ag
     const now = row[field] ?? 0,
       usual = reference?.[field] ?? Infinity;
     if (now >= 2 * usual && now - usual >= 20e6)
-      return { suspect, events: [], count: row.requests * share, expected: 0, slow: { percentile, now, usual, against } };
+      return { suspect, events: [], count: row.requests * share, expected: 0, slow: { field, percentile, now, usual, against } };
   }
   return undefined;
 }

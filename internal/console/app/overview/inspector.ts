@@ -1,18 +1,16 @@
 import { periodText } from "../shared/axes.ts";
 import { button, type Child, fill, h, href } from "../shared/dom.ts";
 import { Filter, type Period, periodQuery, periodSegment, term } from "../shared/filter.ts";
-import { amount, clock, count } from "../shared/format.ts";
+import { amount, count } from "../shared/format.ts";
 import type { Marker } from "../shared/markers.ts";
 import { errors, stats, type TimeSeries } from "../shared/metrics.ts";
-import { changePanel, type Transaction } from "../views/transaction.ts";
+import { changePanel } from "../views/transaction.ts";
 import { requestPanel } from "../views/request.ts";
+import { blame } from "./blame.ts";
 import { causeEntry, diagnose } from "./causes.ts";
-import { changeList, type ChangeLog } from "./changes.ts";
-import { like } from "./evidence.ts";
+import { changeList, type ChangeLog, isEvent, keyOf } from "./changes.ts";
 import { type Finding, ranked, type Suspect } from "./findings.ts";
 import { instanceTable } from "./instances.ts";
-import { involving } from "./involving.ts";
-import { onset } from "./onset.ts";
 
 /** How many causes the panel lists, and how many changes of a marker. */
 const maxCauses = 10,
@@ -61,16 +59,17 @@ export class Inspector {
       });
   }
 
-  /** Shows the change of a marker, or lists them if it has several. */
+  /** Shows the change of a marker, or lists its changes and events. */
   showMarkers(markers: Marker[]) {
     this.options.select();
-    if (markers.length === 1) return this.showChange(markers[0]!.index);
-    const indexes = new Set(markers.slice(0, maxChanges).map((m) => m.index));
-    const listed = this.options.log.all.filter((t) => indexes.has(t.index));
+    const keys = new Set(markers.slice(0, maxChanges).map((m) => m.key));
+    const listed = this.options.log.entries().filter((entry) => keys.has(keyOf(entry))),
+      only = listed.length === 1 && listed[0];
+    if (only && !isEvent(only)) return this.showChange(only.index);
     const page: HTMLElement = h(
       "div",
       {},
-      this.header(count(markers.length, "change")),
+      this.header(count(markers.length, "event", "changes and events")),
       changeList(listed, (index) => this.showChange(index, () => this.show(page))),
       markers.length > maxChanges && h("p", {}, h("a", { href: href("history") }, "History has the others")),
     );
@@ -121,15 +120,8 @@ export class Inspector {
       partial = events.length < errors(total),
       groups = ranked(findings, slowFirst),
       [first] = groups;
-    const began =
-      first && !first.slow
-        ? await onset(first.suspect, first.events.length ? first.events : undefined, period, signal)
-        : undefined;
     const about: Suspect = first?.suspect ?? { namespace: query.namespace, route: query.route, service };
     const instances = now.instances.filter((row) => row.namespace === about.namespace && row.name === about.service);
-    // If another upstream serves the same requests well, the route and its modules are not the cause.
-    const isolated = about.failedUpstream && !about.canary && instances.some((row) => !like(about.status!, row));
-    const suspect = isolated ? { namespace: about.namespace, service: about.service } : first || subject ? about : undefined;
     const open = ({ events: [seen], suspect: { namespace = "", route, service } }: Finding) => {
       const name = route ?? service;
       if (seen) this.show(requestPanel(seen, () => this.close()), back);
@@ -161,37 +153,8 @@ export class Inspector {
         ),
       instances.length > 0 && h("h3", {}, `Upstreams of ${about.service}`),
       instances.length > 0 && instanceTable(instances),
-      h("h3", {}, "Changes before"),
-      began !== undefined &&
-        h("p", { class: "muted began" }, `The failures had begun by ${clock(new Date(began).toISOString())}.`),
-      await this.changesBefore(began ?? period.to, period.to, suspect, signal, back),
+      ...(await blame(first, period, (index) => this.showChange(index, back), signal)),
     ];
-  }
-
-  /**
-   * Lists the last changes before failures began, first the last one that involves the suspect. Those that involve it
-   * between then and `end` follow.
-   */
-  private async changesBefore(
-    began: number,
-    end: number,
-    suspect: Suspect | undefined,
-    signal: AbortSignal,
-    back: () => void,
-  ): Promise<HTMLElement> {
-    const all = this.options.log.all.filter((t) => Date.parse(t.time) < end),
-      before = all.filter((t) => Date.parse(t.time) <= began);
-    const involves = suspect ? await involving(suspect, all, signal) : () => false;
-    const involved = before.find(involves),
-      later = all.filter((t) => Date.parse(t.time) > began && involves(t)).slice(-3);
-    const listed = [...new Set([...(involved ? [involved] : []), ...before.slice(0, 3), ...later])];
-    if (!listed.length)
-      return h("p", { class: "muted" }, "See ", h("a", { href: href("history") }, "History"), " for older changes.");
-    const note = (t: Transaction) =>
-      t === involved
-        ? h("span", { class: "badge" }, `last change that affects ${suspect!.route ?? suspect!.service ?? "routing"}`)
-        : later.includes(t) && h("span", { class: "badge" }, "after the failures began");
-    return changeList(listed, (index) => this.showChange(index, back), note);
   }
 }
 

@@ -1,13 +1,37 @@
 import { ended, type Period, periodQuery } from "../shared/filter.ts";
-import { type Counts, type Failures, stats, type TimeSeries } from "../shared/metrics.ts";
-import type { Seen } from "../shared/stream.ts";
+import { type Counts, type Failures, type Query, stats, type TimeSeries } from "../shared/metrics.ts";
 import { like, lookback } from "./evidence.ts";
-import { causeOf, type Suspect } from "./findings.ts";
+import { causeOf, type Finding } from "./findings.ts";
+
+/** When the failures or delays of a finding began. */
+export interface Onset {
+  /** The start of the last healthy step before them, if there is one. A change during that step may follow its requests. */
+  healthy: number | undefined;
+  /** The time by which they had begun. */
+  began: number;
+}
+
+type Step = Counts & Period;
+
+/** In milliseconds: the usual step of a whole day's series, and how late a busy node may end a step. */
+const dayStep = 300_000,
+  samplingDelay = 2000;
+
+/** Loads the steps that have requests, back to the oldest data. The recent ones are as short as possible. */
+async function stepsUntil(subject: Query, to: number, signal: AbortSignal): Promise<Step[]> {
+  const load = async (period: Period) => {
+    const { points, step } = await stats<TimeSeries>("", { ...subject, ...periodQuery(period) }, signal);
+    return points.map((p) => ({ ...p, from: Date.parse(p.time), to: Date.parse(p.time) + step / 1e6 }));
+  };
+  const from = Math.floor((to - lookback) / dayStep) * dayStep;
+  const [older, recent] = await Promise.all([load({ from: 0, to: from }), load({ from, to })]);
+  return [...older.filter((step) => step.to <= from), ...recent].filter((step) => step.requests);
+}
 
 /**
  * Returns the first point of the last run of failures. A point with less than a tenth of the run's failure rate is
- * healthy, and the run begins after enough healthy requests that five would have failed at that rate. Routine failures,
- * at the lower quartile of all rates, are not part of the run.
+ * healthy, and the run begins after enough healthy requests that chance explains them in under 1 % of cases.
+ * Routine failures, at the lower quartile of all rates, are not part of the run.
  */
 function firstOfRun<T extends Counts>(points: T[], status: number): T | undefined {
   const rates = points.filter((p) => p.requests).map((p) => like(status, p) / p.requests),
@@ -21,35 +45,49 @@ function firstOfRun<T extends Counts>(points: T[], status: number): T | undefine
       rate = requests && failed / requests;
     if (n > point.requests * (rate / 10 + (routine < rate / 3 ? 2 * routine : 0))) {
       [first, failed, requests, healthy] = [point, failed + n, requests + healthy + point.requests, 0];
-    } else if (first && (healthy += point.requests) * rate >= 5) break;
+    } else if (first && (1 - rate) ** (healthy += point.requests) < 0.01) break;
   }
   return first;
 }
 
-/**
- * Returns the time by which the failures of a suspect had begun, which may be before the period but not after it.
- * It goes by the counts, because nodes drop records. `cause` has the suspect's records in the period.
- */
-export async function onset(
-  suspect: Suspect,
-  cause: Seen[] | undefined,
-  period: Period,
-  signal: AbortSignal,
-): Promise<number | undefined> {
-  const { namespace, route, service, status = 500 } = suspect;
-  const subject = route && status >= 400 ? { namespace, route } : { namespace, service };
-  const to = cause ? Math.ceil(ended(cause[0]!)) + 1 : period.to;
-  const range = periodQuery({ from: Math.min(period.from, to - lookback), to });
-  const { points, step } = await stats<TimeSeries>("", { ...subject, ...range }, signal);
-  const first = (subject.route || subject.service) && firstOfRun(points, status);
-  if (!first) return cause && ended(cause.at(-1)!);
-  const from = Date.parse(first.time),
-    bar = { from, to: Math.min(from + step / 1e6, period.to) };
-  const { events } = await stats<Failures>("failures", { ...subject, ...periodQuery(bar), limit: "1000" }, signal);
-  const matches = (seen: Seen) => (cause ? causeOf(seen) === causeOf(suspect) : seen.status === status);
-  const same = [...events, ...(cause ?? [])].filter((seen) => matches(seen) && ended(seen) >= from);
-  const recorded = Math.min(period.to, ...same.map(ended));
-  // If the bar has records of a similar status only, the run began with another cause.
-  const other = cause && events.some((seen) => Math.floor(seen.status! / 100) === Math.floor(status / 100));
-  return other ? recorded : Math.min(recorded, bar.to);
+/** Returns the end of the first step in the last run of slow ones. */
+function firstDelay({ suspect, slow }: Finding, steps: Step[]): number | undefined {
+  // The steps are those of the whole service, in which one slow upstream may show only in the highest percentile.
+  const field = suspect.upstream ? "p99" : slow!.field;
+  let first: Step | undefined;
+  for (const step of [...steps].reverse()) {
+    if ((step[field] ?? 0) >= (slow!.usual + slow!.now) / 2) first = step;
+    else if (first) break;
+  }
+  return first?.to;
+}
+
+/** Returns the time of the first failure. The counts say in which step it is, because nodes drop records. */
+async function firstFailure({ suspect, events: known }: Finding, subject: Query, steps: Step[], signal: AbortSignal) {
+  const { status = 500 } = suspect,
+    first = firstOfRun(steps, status);
+  if (!first) return known.length ? ended(known.at(-1)!) : undefined;
+  const load = async (to: number, only?: string) => {
+    const query = { ...subject, ...periodQuery({ from: first.from, to }), status: only, limit: "1000" };
+    return (await stats<Failures>("failures", query, signal)).events;
+  };
+  const [inStep, inRun] = await Promise.all([load(first.to), load(steps.at(-1)!.to, String(status))]);
+  const same = [...inStep, ...inRun, ...known].filter((seen) => causeOf(seen) === causeOf(suspect) && ended(seen) >= first.from);
+  if (!same.length) return first.to;
+  const recorded = Math.min(...same.map(ended));
+  // If the step has records of a similar status only, the run began with another cause.
+  const other = inStep.some((seen) => Math.floor(seen.status! / 100) === Math.floor(status / 100));
+  return other || recorded < first.to + samplingDelay ? recorded : first.to;
+}
+
+/** Finds the onset of a finding, which may be before its period but not after it. */
+export async function onset(finding: Finding, period: Period, signal: AbortSignal): Promise<Onset> {
+  const { namespace, route, service, status = 500 } = finding.suspect,
+    subject = route && status >= 400 ? { namespace, route } : { namespace, service },
+    [newest] = finding.events;
+  const steps = await stepsUntil(subject, newest ? Math.ceil(ended(newest)) + 1 : period.to, signal);
+  const first = finding.slow ? firstDelay(finding, steps) : await firstFailure(finding, subject, steps, signal);
+  if (first === undefined) return { healthy: undefined, began: period.to };
+  // Times lose their fractions of a millisecond when they are parsed, so an event of the failed request can seem later.
+  return { healthy: steps.filter((step) => step.to < first).at(-1)?.from, began: Math.ceil(first) };
 }

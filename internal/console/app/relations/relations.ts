@@ -10,6 +10,7 @@ import { healthCard } from "./health.ts";
 import { keyUseCard } from "./keyuse.ts";
 import { keysCard } from "./keys.ts";
 import { pipelineCard } from "./pipeline.ts";
+import { runsCard } from "./runs.ts";
 import { usageCard } from "./usage.ts";
 import { usersCard } from "./users.ts";
 
@@ -40,6 +41,7 @@ export function relations(kind: Kind, resource: Resource): Card[] {
       ];
     case "module":
       return [
+        ...(resource.schedule ? [runsCard(namespace, name)] : []),
         usersCard(kind, resource, {
           title: "Used by",
           among: ["namespace", "service", "route"],

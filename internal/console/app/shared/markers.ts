@@ -3,12 +3,13 @@ import type { Period } from "./filter.ts";
 import { refill } from "./focus.ts";
 import { clock, count } from "./format.ts";
 
-/** An event on the time axis: a change, or a step of a canary. */
+/** A point on the time axis: a change, a step of a canary, or an event of a node. */
 export interface Marker {
-  index: number;
+  key: string;
   time: number;
   text: string;
   canary: boolean;
+  problem: boolean;
 }
 
 /** The least distance between two buttons, in pixels. Closer markers share one. */
@@ -65,10 +66,10 @@ export class MarkerLane {
       "button",
       {
         type: "button",
-        class: group.some((m) => m.canary) ? "marker canary" : "marker",
+        class: ["marker", ...(["canary", "problem"] as const).filter((kind) => group.some((m) => m[kind]))].join(" "),
         tabindex: newest ? 0 : -1,
-        "data-key": first.index,
-        "aria-label": size ? `${size} changes${exact}, the last at ${line(first)}` : `Change at ${line(first)}`,
+        "data-key": first.key,
+        "aria-label": size ? `${size} changes and events${exact}, the last at ${line(first)}` : `At ${line(first)}`,
         on: { click: () => this.open(group), pointerenter: show, focus: show, pointerleave: hide, blur: hide },
       },
       h("span", {}, size),

@@ -4,7 +4,6 @@ package domexception
 
 import (
 	_ "embed"
-	"fmt"
 
 	"github.com/dop251/goja"
 
@@ -25,22 +24,26 @@ func class(vm *js.VM) goja.Value { return script.Object(vm) }
 // Error is a Go error that scripts see as a DOMException. [js.VM.Throw] throws it
 // and [js.Async] rejects with it.
 type Error struct {
-	name, message string
+	name  string
+	cause *js.FormattedError
 }
 
 // Errorf returns an Error with a formatted message and the given DOMException name, such as "OperationError".
 func Errorf(name, format string, args ...any) *Error {
-	return &Error{name, fmt.Sprintf(format, args...)}
+	return &Error{name, js.Errorf(format, args...)}
 }
 
 // Error returns the message.
-func (e *Error) Error() string { return e.message }
+func (e *Error) Error() string { return e.cause.Error() }
+
+// Unwrap returns the message with its format.
+func (e *Error) Unwrap() error { return e.cause }
 
 // Name returns the DOMException name, such as "OperationError".
 func (e *Error) Name() string { return e.name }
 
 // Object converts e to a JavaScript DOMException.
-func (e *Error) Object(vm *js.VM) *goja.Object { return New(vm, e.name, e.message) }
+func (e *Error) Object(vm *js.VM) *goja.Object { return New(vm, e.name, e.Error()) }
 
 // New returns a new DOMException.
 func New(vm *js.VM, name, message string) *goja.Object {
@@ -51,5 +54,5 @@ func New(vm *js.VM, name, message string) *goja.Object {
 
 // Throw throws a new DOMException. It does not return.
 func Throw(vm *js.VM, name, format string, args ...any) {
-	panic(New(vm, name, fmt.Sprintf(format, args...)))
+	vm.Throw(Errorf(name, format, args...))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/dop251/goja"
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 	"github.com/dgate-io/caddy-dgate/internal/jwt"
@@ -29,9 +30,10 @@ const (
 	maxIssuers = 100
 )
 
-// Module returns the module "dgate/jwt". It fetches the public keys of token issuers through transport.
-func Module(transport http.RoundTripper) js.Module {
-	r := &remotes{client: jwt.Client(transport), known: map[string]*jwt.Remote{}}
+// Module returns the module "dgate/jwt". It fetches the public keys of token issuers through transport, and reports
+// failures to events, which may be nil.
+func Module(transport http.RoundTripper, events *event.Log) js.Module {
+	r := &remotes{client: jwt.Client(transport), events: events, known: map[string]*jwt.Remote{}}
 	return js.Module{
 		Name:    "dgate/jwt",
 		Exports: []js.Export{native.Function("verify", 2, r.verify), native.Function("sign", 2, sign)},
@@ -41,6 +43,7 @@ func Module(transport http.RoundTripper) js.Module {
 // remotes caches the published keys of issuers, for all scripts.
 type remotes struct {
 	client *http.Client
+	events *event.Log
 	mu     sync.Mutex
 	known  map[string]*jwt.Remote // by URL and issuer
 }
@@ -90,8 +93,15 @@ func (r *remotes) verify(vm *js.VM, call goja.FunctionCall) goja.Value {
 	if scheme, rest, ok := strings.Cut(text, " "); ok && strings.EqualFold(scheme, "Bearer") {
 		text = strings.TrimSpace(rest)
 	}
+	var namespace string // the script of a site may have none
+	if scope, ok := vm.Scope().(interface{ Namespace() string }); ok {
+		namespace = scope.Namespace()
+	}
 	return js.Async(vm, func(ctx context.Context) ([]byte, error) {
 		claims, err := rules.Verify(ctx, text)
+		if remote, ok := rules.Keys.(*jwt.Remote); ok && r.events != nil {
+			r.events.Attempted(event.Subject{Namespace: namespace, Task: "JWKS", Name: remote.Name()}, remote.Problem())
+		}
 		if invalid, ok := errors.AsType[*jwt.InvalidError](err); ok {
 			return nil, native.Coded(resource.Errorf(resource.Unauthorized, "%s", invalid.Reason))
 		}

@@ -1,7 +1,6 @@
 package jwt
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -45,7 +44,7 @@ func read(vm *js.VM, what string, v goja.Value, names ...string) options {
 }
 
 func (o options) fail(format string, args ...any) {
-	o.vm.ThrowType("%s: %s", o.what, fmt.Sprintf(format, args...))
+	o.vm.ThrowType("%s: %s", o.what, js.Errorf(format, args...))
 }
 
 // only checks the mutually exclusive options listed in names. It returns the name of the option that is set, or "" if

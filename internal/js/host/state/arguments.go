@@ -27,7 +27,7 @@ type arguments struct {
 func (a *arguments) name(i int, expected string) string {
 	v := a.call.Argument(i)
 	if !goja.IsString(v) {
-		a.vm.ThrowType("%s: expected the %s, a string, got %s", a.what, expected, native.TypeName(v))
+		a.vm.ThrowType("%s: expected the "+expected+", a string, got %s", a.what, native.TypeName(v))
 	}
 	return a.wellFormed(expected, v)
 }
@@ -46,7 +46,7 @@ func (a *arguments) wellFormed(name string, v goja.Value) string {
 func (a *arguments) object(i int, expected string) properties {
 	obj, ok := a.call.Argument(i).(*goja.Object)
 	if !ok {
-		a.vm.ThrowType("%s: expected an object like %s, got %s", a.what, expected, native.TypeName(a.call.Argument(i)))
+		a.vm.ThrowType("%s: expected an object like "+expected+", got %s", a.what, native.TypeName(a.call.Argument(i)))
 	}
 	return properties{a, obj}
 }

@@ -1,0 +1,65 @@
+package request
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
+	"github.com/dgate-io/caddy-dgate/internal/event"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+)
+
+// Reporter records the events of a policy.
+type Reporter struct{ log func() *event.Log }
+
+// NewReporter returns the reporter for a policy with the given shared values. A directive uses the events of the dgate
+// app. Without one, and in test gateways, events are only logged.
+func NewReporter(ctx caddy.Context, site bool, values *sync.Map) *Reporter {
+	logger := ctx.Logger()
+	// The lookup waits for the first request, because a later handler may be what loads the app.
+	return &Reporter{sync.OnceValue(func() *event.Log {
+		if site {
+			app, _ := ctx.AppIfConfigured("dgate") // nil on error
+			if app, ok := app.(interface{ Events() *event.Log }); ok {
+				return app.Events()
+			}
+		} else if values != nil {
+			if log, ok := values.Load(event.ValueKey{}); ok {
+				return log.(*event.Log)
+			}
+		}
+		return &event.Log{Logger: func() *zap.Logger { return logger }}
+	})}
+}
+
+// SubjectOf returns a subject in the namespace of the request that ctx belongs to. Call it before the request ends.
+func SubjectOf(ctx context.Context, task, name string) event.Subject {
+	subject := event.Subject{Task: task, Name: name}
+	if s, ok := caddyhttp.GetVar(ctx, stateKey).(*State); ok {
+		subject.Namespace = s.Namespace
+	}
+	return subject
+}
+
+// Attempted is like [event.Log.Attempted], but removes from err what may come from a request or a response.
+func (r *Reporter) Attempted(ctx context.Context, s event.Subject, err error) {
+	if rehearsal.Of(ctx) != nil {
+		return
+	}
+	if err != nil {
+		err = errors.New(traffic.Redact(Reason(err), "", nil))
+	}
+	r.log().Attempted(s, err)
+}
+
+// Warn is like [event.Log.Warn].
+func (r *Reporter) Warn(ctx context.Context, s event.Subject, message, detail string) {
+	if rehearsal.Of(ctx) == nil {
+		r.log().Warn(s, message, detail)
+	}
+}

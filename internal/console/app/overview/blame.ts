@@ -1,0 +1,78 @@
+import { badge } from "../shared/card.ts";
+import { type Child, h, link } from "../shared/dom.ts";
+import type { Period } from "../shared/filter.ts";
+import { clock } from "../shared/format.ts";
+import { changeList, ChangeLog, type Entry, isEvent, timeOf } from "./changes.ts";
+import { bySubject, subjectOf } from "./events.ts";
+import type { Finding, Suspect } from "./findings.ts";
+import { type Onset, onset } from "./onset.ts";
+
+/** How many entries are listed. Without a time to begin at, older ones say little. */
+const maxListed = 200,
+  maxUnbounded = 10;
+
+/** How long after the first failed request a health check may notice its cause, in milliseconds. */
+const noticeTime = 30_000;
+
+/** Reports whether an entry can reach the routes of a namespace. A domain can take the hosts of any other. */
+function reaches(entry: Entry, namespace: string): boolean {
+  if (isEvent(entry)) return !entry.namespace || entry.namespace === namespace;
+  if (entry.more || !entry.changes.length) return true; // not all of its changes are known
+  if (entry.canary) return (entry.canary.namespace || namespace) === namespace;
+  return entry.changes.some((c) => c.kind === "domain" || (c.key.namespace ?? c.key.name) === namespace);
+}
+
+function creates(entry: Entry, { namespace, route }: Suspect = {}): boolean {
+  const created = isEvent(entry) ? [] : entry.changes.filter((c) => c.kind === "route" && c.action === "created");
+  return created.some(({ key }) => key.namespace === namespace && key.name === route);
+}
+
+function describe({ suspect, slow }: Finding, { healthy, began }: Onset): string {
+  const name = suspect.route ?? suspect.service ?? "the traffic",
+    first = `its first ${slow ? "slow requests" : "failure"} (by ${clock(new Date(began))})`;
+  return healthy === undefined
+    ? `No healthy step of ${name} is known. These came last before ${first}.`
+    : `Between the last healthy step of ${name} (${clock(new Date(healthy))}) and ${first}.`;
+}
+
+/**
+ * Lists the changes and events between the last healthy step of a finding and its first failure. Without a finding, it
+ * lists those of the period.
+ */
+export async function blame(
+  finding: Finding | undefined,
+  period: Period,
+  open: (index: number) => void,
+  signal: AbortSignal,
+): Promise<Child[]> {
+  const span = finding ? await onset(finding, period, signal) : { healthy: period.from, began: period.to },
+    { healthy = 0, began } = span,
+    namespace = finding?.suspect.namespace,
+    log = new ChangeLog();
+  await log.load({ from: healthy || Math.min(period.from, began - noticeTime), to: began + noticeTime }, signal);
+  const relevant = (entry: Entry) => !namespace || reaches(entry, namespace),
+    entries = log.entries().filter(relevant),
+    before = entries.filter((entry) => timeOf(entry) <= began);
+  // The list of a route that has never been healthy begins with its creation.
+  const creation = before.find((entry) => creates(entry, finding?.suspect)),
+    from = healthy || (creation ? timeOf(creation) : 0),
+    between = before.filter((entry) => timeOf(entry) >= from),
+    limit = from ? maxListed : maxUnbounded;
+  const noticed = entries.filter(isEvent).filter((e) => e.type === "failing" && timeOf(e) > began),
+    listed = [...between.slice(0, limit), ...noticed];
+  // A cached copy can hide a failing dependency for hours, so these may have begun long before the last healthy step.
+  const named = new Set(listed.filter(isEvent).map(subjectOf)),
+    failing = bySubject(log.events.failing).filter((e) => relevant(e) && !named.has(subjectOf(e)));
+  const { missing, more } = log.events,
+    cut = between.length > limit || more > 0 || !!log.cutAt;
+  return [
+    h("h3", {}, "Changes and events"),
+    h("p", { class: "muted began" }, finding ? describe(finding, span) : "In this period."),
+    !between.length && !cut && h("p", { class: "nothing" }, "No change or event was recorded in that time."),
+    listed.length > 0 && changeList(listed, open, (entry) => timeOf(entry) > began && badge("noticed just afterwards")),
+    cut && h("p", { class: "muted" }, "There are too many to list. ", link(["history"], "History"), " has all changes."),
+    missing.length > 0 && h("p", { class: "warn" }, `Missing: the events of ${missing.join(", ")}.`),
+    failing.length > 0 &&
+      h("section", { class: "failing" }, h("h3", {}, "Also failing now"), changeList(failing.slice(0, maxListed), open)),
+  ];
+}

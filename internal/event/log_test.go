@@ -1,0 +1,87 @@
+package event
+
+import (
+	"errors"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"go.uber.org/zap"
+)
+
+var errDown = errors.New("down")
+
+func expect(t *testing.T, events []Event, want ...string) {
+	t.Helper()
+	var got []string
+	for _, e := range events {
+		got = append(got, e.Summary())
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func TestFloodsKeepOtherEvents(t *testing.T) {
+	var l Log
+	l.Set(Subject{Task: "rare"}, errDown, nil)
+	for range MaxEvents {
+		l.Set(Subject{Task: "noisy"}, errDown, nil)
+		l.Set(Subject{Task: "noisy"}, nil, nil)
+	}
+	if n := len(l.Events()); n != MaxEvents {
+		t.Errorf("%d events", n)
+	}
+	expect(t, l.Events()[:1], "rare failing: down")
+	for i := range MaxEvents {
+		l.Add(time.Now(), Changed, Subject{Task: strconv.Itoa(i)}, "")
+	}
+	expect(t, l.Failing(), "rare failing: down") // although its event is gone
+}
+
+func TestAttempts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l Log
+		s := Subject{Task: "mirror", Name: "http://ada:secret@copy/a?key=secret"}
+		const failing, recovered = "mirror http://copy/a failing: down", "mirror http://copy/a recovered"
+		for range 100 {
+			l.Attempted(s, errDown)
+			l.Attempted(s, nil)
+		}
+		expect(t, l.Events(), failing, recovered, failing)
+		time.Sleep(settle)
+		l.Attempted(s, nil)
+		expect(t, l.Failing())
+		l.Attempted(s, errDown)
+		expect(t, l.Failing(), failing)
+		time.Sleep(lapse)
+		expect(t, l.Failing())
+	})
+}
+
+func TestWarningsAreLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l Log
+		for i := range 100 {
+			l.Warn(Subject{Task: "a"}, "b", strconv.Itoa(i/2))
+		}
+		time.Sleep(time.Minute)
+		l.Warn(Subject{Task: "a"}, "b", "0")
+		l.Warn(Subject{Task: "a"}, "b", "new")
+		expect(t, l.Events(), "a: b: 0", "a: b: 1", "a: b: 2", "a: b: 3", "a: b: 4", "a: b: new")
+	})
+}
+
+func TestWatch(t *testing.T) {
+	var l Log
+	logger := l.Watch(zap.NewNop())
+	logger.Info("routine")
+	logger.Warn("cannot save", zap.String("file", "f"), zap.Error(errDown))
+	logger.With(StateOf("disk")).Error("full")
+	logger.Error("still full", StateOf("disk"))
+	expect(t, l.Failing(), "disk failing: still full")
+	logger.Info("fine", StateOf("disk"))
+	expect(t, l.Events(), "node: cannot save: file f, down", "disk failing: full", "disk recovered")
+}

@@ -1,0 +1,60 @@
+package event
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// A warning is repeated after repeatPause. With other details, it is recorded up to maxPerMinute times a minute,
+// because clients may choose the details.
+const (
+	repeatPause  = 10 * time.Minute
+	maxPerMinute = 5
+)
+
+type warningKey struct {
+	subject Subject
+	message string
+}
+
+type warning struct {
+	time   time.Time
+	detail string
+}
+
+func (w warning) expired() bool { return time.Since(w.time) >= repeatPause }
+
+// Warn records and logs a problem, unless it repeats a recent one. The message is a constant, and detail has what
+// varies.
+func (l *Log) Warn(s Subject, message, detail string) {
+	if e, ok := l.warn(s, message, detail); ok {
+		l.write(e)
+	}
+}
+
+func (l *Log) warn(s Subject, message, detail string) (e Event, ok bool) {
+	key, detail := warningKey{s, message}, detail[:min(len(detail), 2*maxText)]
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	recent := l.warned[key]
+	repeated := slices.ContainsFunc(recent, func(w warning) bool { return w.detail == detail && !w.expired() })
+	flood := len(recent) >= maxPerMinute && time.Since(recent[len(recent)-maxPerMinute].time) < time.Minute
+	if repeated || flood {
+		return e, false
+	}
+	if l.warned == nil {
+		l.warned = map[warningKey][]warning{}
+	}
+	l.warned[key] = append(slices.DeleteFunc(recent, warning.expired), warning{time.Now(), strings.Clone(detail)})
+	e = newEvent(time.Now(), Warning, s, withDetail(message, detail))
+	l.push(e)
+	return e, true
+}
+
+func withDetail(message, detail string) string {
+	if detail == "" {
+		return message
+	}
+	return message + ": " + detail
+}

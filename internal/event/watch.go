@@ -1,0 +1,77 @@
+package event
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+)
+
+// Watch returns a logger whose warnings and errors also become events of the node, whatever the configured log level.
+// Background work that logs through it therefore cannot fail unnoticed.
+func (l *Log) Watch(logger *zap.Logger) *zap.Logger {
+	return logger.WithOptions(zap.WrapCore(func(core zapcore.Core) zapcore.Core {
+		return zapcore.NewTee(core, watcher{LevelEnabler: zap.InfoLevel, log: l})
+	}))
+}
+
+// StateOf is an invisible field for the loggers of [Log.Watch]. With it, a warning or an error says that a task of the
+// node is failing, and an entry at level INFO says that it works.
+func StateOf(task string) zap.Field {
+	return zap.Field{Type: zapcore.SkipType, Interface: Subject{Task: task}}
+}
+
+// watcher turns log entries into events.
+type watcher struct {
+	zapcore.LevelEnabler
+	log    *Log
+	fields []zap.Field
+}
+
+// With implements [zapcore.Core].
+func (w watcher) With(fields []zap.Field) zapcore.Core {
+	w.fields = slices.Concat(w.fields, fields)
+	return w
+}
+
+// Check implements [zapcore.Core].
+func (w watcher) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {
+	if w.Enabled(entry.Level) {
+		return checked.AddCore(entry, w)
+	}
+	return checked
+}
+
+// Write implements [zapcore.Core].
+func (w watcher) Write(entry zapcore.Entry, fields []zap.Field) error {
+	var subject Subject
+	var details []string
+	for _, f := range slices.Concat(w.fields, fields) {
+		switch value := f.Interface.(type) {
+		case Subject:
+			subject = value
+		case error:
+			details = append(details, value.Error())
+		default:
+			if f.String != "" {
+				details = append(details, fmt.Sprintf("%s %s", f.Key, f.String))
+			}
+		}
+	}
+	detail, failed := strings.Join(details, ", "), entry.Level >= zap.WarnLevel
+	switch {
+	case subject.Task != "" && failed:
+		w.log.Set(subject, errors.New(withDetail(entry.Message, detail)), nil)
+	case subject.Task != "":
+		w.log.Set(subject, nil, nil)
+	case failed:
+		w.log.warn(Subject{Task: "node"}, entry.Message, detail)
+	}
+	return nil
+}
+
+// Sync implements [zapcore.Core].
+func (watcher) Sync() error { return nil }

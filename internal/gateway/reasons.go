@@ -1,0 +1,22 @@
+package gateway
+
+import (
+	"errors"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// ScheduledReason is [script.Reason] for an error of [Gateway.RunScheduled].
+func (g *Gateway) ScheduledReason(key resource.Key, err error) string {
+	failed, ok := errors.AsType[*js.Error](err)
+	if !ok {
+		return err.Error()
+	}
+	var modules []*resource.Module
+	if n, err := g.scheduledIn(key); err == nil {
+		modules = n.scheduled[key.Name].modules
+	}
+	return script.Reason(failed, modules)
+}

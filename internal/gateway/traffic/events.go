@@ -1,0 +1,119 @@
+package traffic
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/event"
+)
+
+// Events lists what has happened on the nodes, newest first.
+type Events struct {
+	Events []event.Event `json:"events"`
+	// More is the number of further events in the range.
+	More int `json:"more"`
+	// Failing has what is failing now, whatever the range. The time of a job is that of its last run.
+	Failing []event.Event `json:"failing"`
+	// Missing names the nodes that did not respond.
+	Missing []string `json:"missing"`
+}
+
+// Runs lists the last runs of scheduled modules, newest first.
+type Runs struct {
+	Runs []event.Run `json:"runs"`
+	// More is the number of further runs that the nodes have kept.
+	More int `json:"more"`
+	// Missing names the nodes that did not respond.
+	Missing []string `json:"missing"`
+}
+
+// hides reports whether an event is outside the query's scope. Everybody may see a start or reload, because it can
+// break any route. A node's other events may name the resources of any namespace.
+func (q *Query) hides(e event.Event) bool {
+	if e.Namespace == "" {
+		return !q.NodeEvents && e.Type != event.Changed
+	}
+	return !q.Sees(e.Namespace)
+}
+
+func (q *Query) hidesRun(r event.Run) bool {
+	return !q.Sees(r.Namespace) || q.Module != "" && q.Module != r.Module
+}
+
+func newestEvents(events []event.Event, limit int) (newest []event.Event, more int) {
+	slices.SortStableFunc(events, func(a, b event.Event) int { return b.Time.Compare(a.Time) })
+	return truncate(events, limit)
+}
+
+func newestRuns(runs []event.Run, limit int) (newest []event.Run, more int) {
+	slices.SortFunc(runs, func(a, b event.Run) int { return b.Time.Compare(a.Time) })
+	return truncate(runs, limit)
+}
+
+// events fills in this node's events, its failing tasks, and its last run of each job.
+func (r *Recorder) events(q *Query, res *nodeResponse) {
+	res.Events, res.More = newestEvents(slices.DeleteFunc(r.Events.Events(), func(e event.Event) bool {
+		inRange := !e.Time.Before(q.From) && (q.To.IsZero() || e.Time.Before(q.To))
+		return !inRange || q.hides(e)
+	}), q.Limit)
+	res.Failing = limitFailing(slices.DeleteFunc(r.Events.Failing(), q.hides))
+	res.Runs = slices.DeleteFunc(r.Events.Runs(1), q.hidesRun)
+}
+
+// limitFailing returns at most MaxRows tasks. Those of the nodes come first, so that no number of failing upstreams
+// hides them.
+func limitFailing(failing []event.Event) []event.Event {
+	slices.SortFunc(failing, func(a, b event.Event) int {
+		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), b.Time.Compare(a.Time))
+	})
+	failing, _ = truncate(failing, MaxRows)
+	return failing
+}
+
+// Events returns the events of all nodes.
+func (r *Reporter) Events(ctx context.Context, q Query) Events {
+	p := r.poll()
+	all := p.collect(ctx, topicEvents, q)
+	runs, _ := newestRuns(all.Runs, len(all.Runs))
+	seen := map[event.Subject]bool{}
+	for _, run := range runs {
+		if !seen[run.Job()] && run.Error != "" {
+			all.Failing = append(all.Failing, event.Event{
+				Time: run.Time, Type: event.Failing, Subject: run.Job(), Message: run.Error, Node: run.Node,
+			})
+		}
+		seen[run.Job()] = true
+	}
+	events, more := newestEvents(all.Events, q.Limit)
+	return Events{events, all.More + more, limitFailing(all.Failing), p.missing}
+}
+
+// Runs returns the runs of all nodes.
+func (r *Reporter) Runs(ctx context.Context, q Query) Runs {
+	p := r.poll()
+	all := p.collect(ctx, topicRuns, q)
+	runs, more := newestRuns(all.Runs, q.Limit)
+	return Runs{runs, all.More + more, p.missing}
+}
+
+// collect concatenates the events and runs of the nodes, and adds the name of its node to each.
+func (p *poll) collect(ctx context.Context, t topic, q Query) (all nodeResponse) {
+	for _, n := range p.ask(ctx, t, q) {
+		name := p.Cluster.NameOf(n.id)
+		for _, e := range n.Events {
+			e.Node = name
+			all.Events = append(all.Events, e)
+		}
+		for _, e := range n.Failing {
+			e.Node = name
+			all.Failing = append(all.Failing, e)
+		}
+		for _, run := range n.Runs {
+			run.Node = name
+			all.Runs = append(all.Runs, run)
+		}
+		all.More += n.More
+	}
+	return all
+}

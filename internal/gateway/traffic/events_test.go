@@ -1,0 +1,29 @@
+package traffic
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/event"
+)
+
+// A job that fails on one node recovers when it succeeds on another.
+func TestJobMovesBetweenNodes(t *testing.T) {
+	nodes, began, q := newCluster("a", "b", "old"), time.Now(), Query{Limit: 10}
+	run := event.Run{Namespace: "shop", Module: "rates", Time: began, Error: "no feed"}
+	nodes["a"].Recorder.Events.Ran(run, time.Time{}, false)
+	got := nodes["b"].Events(t.Context(), q)
+	if len(got.Failing) != 1 || got.Failing[0].Node != "A" || !slices.Equal(got.Missing, []string{"OLD"}) {
+		t.Errorf("after the failure: %+v", got)
+	}
+	run.Time, run.Error = began.Add(time.Second), ""
+	nodes["b"].Recorder.Events.Ran(run, began, true)
+	got = nodes["a"].Events(t.Context(), q)
+	if len(got.Failing) != 0 || len(got.Events) != 2 || got.Events[0].Type != event.Recovered {
+		t.Errorf("after the success: %+v", got)
+	}
+	if runs := nodes["a"].Runs(t.Context(), q).Runs; len(runs) != 2 || runs[0].Node != "B" {
+		t.Errorf("runs: %+v", runs)
+	}
+}
