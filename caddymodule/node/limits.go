@@ -2,11 +2,16 @@ package node
 
 import (
 	"context"
+	"errors"
 	"path/filepath"
+	"slices"
 	"time"
+
+	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/ratelimit"
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -30,7 +35,30 @@ func (n *Node) startLimits(ctx context.Context) {
 	n.carryOver()
 	n.background.Go(func() { n.followOlderCounts(ctx) })
 	n.background.Go(func() { keep(ctx) })
-	n.background.Go(func() { n.Limiter.Share(ctx, others{n.Store, limitsSubject}) })
+	n.background.Go(func() { n.Limiter.Share(ctx, limitPeers{others{n.Store, limitsSubject}, n}) })
+}
+
+// limitPeers reports the nodes that do not receive this node's counts, and therefore admit too many requests.
+type limitPeers struct {
+	others
+	node *Node
+}
+
+// Tell sends counts to another node.
+func (p limitPeers) Tell(ctx context.Context, to string, message []byte) error {
+	err := p.others.Tell(ctx, to, message)
+	if errors.Is(ctx.Err(), context.Canceled) { // one of the two nodes is leaving
+		return err
+	}
+	subject := event.Subject{Task: "rate limit sharing", Name: "with " + to}
+	if p.node.Events().Set(subject, err, func() bool { return slices.Contains(p.Others(), to) }) {
+		message := "another node receives rate limit counts again"
+		if err != nil {
+			message = "another node does not receive rate limit counts"
+		}
+		p.node.logger().Info(message, zap.String("node", p.NameOf(to)), zap.Error(err))
+	}
+	return err
 }
 
 // mixed reports whether the cluster may have members whose release predates [state.LevelQuotas]. Those members

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
+	"github.com/dgate-io/caddy-dgate/internal/event"
 )
 
 // saving is between two times that counts are saved.
@@ -42,7 +43,7 @@ func (l *Limiter) Keep(path string, logger func() *zap.Logger) func(context.Cont
 	return func(ctx context.Context) {
 		ticker := time.NewTicker(saving)
 		defer ticker.Stop()
-		for due := false; ; {
+		for due, failing := false, false; ; {
 			select {
 			case <-ticker.C:
 			case <-l.urgent:
@@ -52,9 +53,16 @@ func (l *Limiter) Keep(path string, logger func() *zap.Logger) func(context.Cont
 			stopping := ctx.Err() != nil // if it ends while saving, that may have missed some
 			if now := l.version(); due || now != last || stopping && len(l.urgent) > 0 {
 				if err := l.save(path); err == nil {
-					last, due = now, false
+					if failing {
+						logger().Info("rate limit counters are saved again", event.StateOf("rate limit file"))
+					}
+					last, due, failing = now, false, false
 				} else {
-					logger().Warn("failed to save rate limit counters; a restart would reset them", zap.Error(err))
+					failing = true
+					logger().Warn(
+						"failed to save rate limit counters; a restart would reset them", zap.Error(err),
+						event.StateOf("rate limit file"),
+					)
 				}
 			}
 			if stopping {
