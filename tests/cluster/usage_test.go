@@ -51,12 +51,12 @@ func startBilling(t *testing.T, program string, random *rand.Rand) *billing {
 func (b *billing) change(method, path, body string) {
 	b.t.Helper()
 	b.must(await(harness.Patience, func() error {
-		a, err := b.nodes[0].want(method, "/api/v1/"+path, body)
-		if err == nil {
-			b.served(a.header.Get("X-DGate-Index"))
-		}
+		_, err := b.nodes[0].want(method, "/api/v1/"+path, body)
 		return err
 	}))
+	s, err := b.nodes[0].status() // after a restore, X-DGate-Index is ahead of the index of the table
+	b.must(err)
+	b.served(fmt.Sprint(s.Table.Index))
 }
 
 func (b *billing) addConsumer(name string) {
