@@ -30,6 +30,13 @@ func (c *call) reportOf(rec *candidate.Record) (report *candidate.Report) {
 		report = candidate.NewReport(rec, time.Now())
 		report.Conclude(rec, time.Now())
 	}
+	if c.rights.meet(writes) != nil { // only a role that can deploy a module could read bodies anyway
+		for _, f := range report.Findings {
+			for i := range f.Examples {
+				f.Examples[i].Body = candidate.BodyDiff{}
+			}
+		}
+	}
 	return report
 }
 

@@ -33,7 +33,13 @@ func readTrial(rawQuery string) (*candidate.Record, error) {
 		)
 	}
 	for _, pair := range [...][2]string{
-		{"step", "canary"}, {"max4xx", "canary"}, {"minRequests", "step"}, {"maxUndecided", "rehearse"},
+		{"step", "canary"},
+		{"max4xx", "canary"},
+		{"minRequests", "step"},
+		{"maxUndecided", "rehearse"},
+		{"canaryBy", "canary"},
+		{"maxLatency", "canary"},
+		{"acceptUntested", "rehearse"},
 	} {
 		if query.Get(pair[0]) != "" && query.Get(pair[1]) == "" {
 			return nil, resource.Errorf(resource.BadRequest, "%s has no effect without %s", pair[0], pair[1])
@@ -47,6 +53,11 @@ func readTrial(rawQuery string) (*candidate.Record, error) {
 		return nil, err
 	}
 	r := &candidate.Record{Mode: candidate.Rehearsal, Ends: time.Now().Add(d).UTC()}
+	for _, list := range query["acceptUntested"] {
+		if list != "" {
+			r.AcceptUntested = append(r.AcceptUntested, strings.Split(list, ",")...)
+		}
+	}
 	return r, readPercentage(query, "maxUndecided", &r.MaxUndecided)
 }
 
@@ -56,7 +67,7 @@ func ignoredParameters(query url.Values) (warnings lint.Findings) {
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		switch name {
 		case "rehearse", "maxUndecided", "canary", "step", "minRequests", "max4xx", "id", "namespace", "strict",
-			"ignore",
+			"ignore", "canaryBy", "maxLatency", "acceptUntested",
 			"consistency", "index", "dryRun":
 		case "maxErrors":
 			if query.Get("canary") == "" {
@@ -90,6 +101,7 @@ func readCanary(query url.Values) (*candidate.Record, error) {
 	r := &candidate.Record{
 		Mode:             candidate.Canary,
 		Share:            shares[0],
+		By:               query.Get("canaryBy"),
 		MaxErrors:        defaultMaxErrors,
 		DefaultMaxErrors: query.Get("maxErrors") == "",
 	}
@@ -104,6 +116,16 @@ func readCanary(query url.Values) (*candidate.Record, error) {
 			)
 		}
 		r.Max4xx = &limit
+	}
+	if query.Has("canaryBy") && r.By != candidate.ByRequest && r.By != candidate.ByAddress {
+		return nil, resource.Errorf(resource.BadRequest, "canaryBy must be request or address, not %q", r.By)
+	}
+	if text := query.Get("maxLatency"); query.Has("maxLatency") {
+		limit, err := duration.Parse(text)
+		if err != nil || limit < time.Millisecond || limit > maxDuration {
+			return nil, resource.Errorf(resource.BadRequest, "maxLatency must be from 1ms to 24h, not %q", text)
+		}
+		r.MaxLatency = limit
 	}
 	if query.Get("step") == "" {
 		if len(shares) > 1 {

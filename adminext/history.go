@@ -172,7 +172,7 @@ func revert(c *call) (*reply, error) {
 	if err := c.wholeTransaction(index); err != nil {
 		return nil, err
 	}
-	undo, err := history.Revert(c.db, index)
+	undo, err := history.Revert(c.db, index, history.Credentials(c.r.URL.Query().Get("credentials")))
 	if err != nil {
 		return nil, err
 	}
@@ -233,6 +233,7 @@ func (c *call) undo(undo *history.Undo) (*reply, error) {
 	}
 	origin := c.origin()
 	origin.Reverts = undo.Reverts
+	origin.Rollback = undo.Reverts == 0 && c.db.UsedLevel() >= state.LevelRollback
 	c.r = c.r.WithContext(state.WithOrigin(c.r.Context(), origin))
 	body, warnings, err := c.applyOrPlan(changes, dryRun)
 	if err != nil {

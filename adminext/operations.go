@@ -59,7 +59,8 @@ func (d describer) batch() object {
 
 // nodeOperations describes the endpoints that are not specific to a resource kind. The map is keyed by method and path.
 func (d describer) nodeOperations() map[string]operation {
-	const canary, period = "canary step minRequests maxErrors max4xx strict ignore", "namespace since until "
+	const canary = "canary canaryBy step minRequests maxErrors max4xx maxLatency strict ignore"
+	const period = "namespace since until "
 	batch, applied := requiredBody(d.Define("Batch", d.batch)), d.ok(adminapi.Applied{})
 	status, report := d.ok(Status{}), d.ok(candidate.Report{})
 	probe := responses{
@@ -163,7 +164,11 @@ func (d describer) nodeOperations() map[string]operation {
 		},
 		"GET /candidate": {"getCandidate", "Get a candidate's report", "id namespace", nil, report},
 		"PUT /candidate": {
-			"startCandidate", "Start a rehearsal or a canary", "rehearse maxUndecided " + canary, batch, report,
+			"startCandidate",
+			"Start a rehearsal or a canary",
+			"rehearse maxUndecided acceptUntested " + canary,
+			batch,
+			report,
 		},
 		"DELETE /candidate": {"abortCandidate", "Abort a candidate", "id namespace", nil, report},
 		"GET /candidate/diff": {
@@ -183,8 +188,14 @@ func (d describer) nodeOperations() map[string]operation {
 			nil,
 			d.ok([]resource.Transaction{}),
 		},
-		"GET /history/{index}":         {"getTransaction", "Get a transaction", "", nil, d.ok(resource.Transaction{})},
-		"POST /history/{index}/revert": {"revert", "Undo a transaction", "dryRun strict ignore", nil, applied},
+		"GET /history/{index}": {"getTransaction", "Get a transaction", "", nil, d.ok(resource.Transaction{})},
+		"POST /history/{index}/revert": {
+			"revert",
+			"Undo a transaction",
+			"credentials dryRun strict ignore",
+			nil,
+			applied,
+		},
 		"POST /history/rollback": {
 			"rollback",
 			"Restore an earlier version of a resource",

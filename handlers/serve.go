@@ -92,7 +92,7 @@ func (h *Gateway) match(r *http.Request) routing {
 	}
 	request.Normalize(r)
 	table := gw.Table()
-	route.state.Outdated = table.Outdated()
+	route.state.Outdated, route.state.State.Table = table.Outdated(), table.Index
 	route.Match, route.Err = gw.MatchIn(table, h.Namespace, r)
 	if candidate := gw.CandidateFor(table, h.Namespace, r); candidate != nil {
 		env := rollout.Env{Gateway: gw, Table: table, Chains: h.app.Policies().chains, Queue: &h.app.Policies().queue}

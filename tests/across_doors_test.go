@@ -206,11 +206,15 @@ func (c *crossing) candidate(t *testing.T) {
 }
 
 func (c *crossing) revert(t *testing.T) {
+	revert := []string{"revert", "--yes"}
+	if c.kind.Credential {
+		revert = append(revert, "--credentials=restore")
+	}
 	c.change(t)
-	c.run(t, "revert", fmt.Sprint(c.history(1)[0]), "--yes")
+	c.run(t, append(revert, fmt.Sprint(c.history(1)[0]))...)
 	c.same(t, "revert of a change")
 	c.command(t, "delete", "x")
-	c.run(t, "revert", fmt.Sprint(c.history(1)[0]), "--yes")
+	c.run(t, append(revert, fmt.Sprint(c.history(1)[0]))...)
 	c.same(t, "revert of a delete")
 }
 

@@ -23,17 +23,14 @@ import (
 
 // crossedKind is a resource of a kind with a value for each field that can be set, and where the kind is left out.
 type crossedKind struct {
-	fields  string            // in JSON; others come from these
-	change  []string          // arguments of `dgate-cli <kind> set`; default: tags=b
-	without map[string]string // doors that the kind does not go through, with the reason
-	sealed  string            // why a file that was exported cannot bring a deleted one back
+	fields string   // in JSON; others come from these
+	change []string // arguments of `dgate-cli <kind> set`; default: tags=b
+	sealed string   // why a file that was exported cannot bring a deleted one back
 }
 
 // tellSecret is a module that knows what the admin API does not say.
 const tellSecret = `import { getSecret } from "dgate/secret";
 export const requestHandler = () => new Response(getSecret("x"));`
-
-const notReverted = "somebody may have had a reason to revoke it; a rollback, which names it, brings it back"
 
 // crossedKinds has one for each kind, by name. They are in the namespace shop, where there are the service, module,
 // collection and consumer base.
@@ -63,18 +60,15 @@ var crossedKinds = map[string]crossedKind{
 		change: []string{`data:={"n":2}`},
 	},
 	"secret": {
-		fields:  `{"data": "open sesame", "tags": ["a"]}`,
-		sealed:  "the value is not exported",
-		without: map[string]string{"revert": notReverted},
+		fields: `{"data": "open sesame", "tags": ["a"]}`,
+		sealed: "the value is not exported",
 	},
 	"consumer": {fields: `{"plan": "gold", "data": {"n": 1}, "tags": ["a"]}`},
 	"key": {
-		fields:  `{"consumer": "base", "value": "the-text-of-this-key", "expiresAt": "2100-01-01T00:00:00Z", "tags": ["a"]}`,
-		without: map[string]string{"revert": notReverted},
+		fields: `{"consumer": "base", "value": "the-text-of-this-key", "expiresAt": "2100-01-01T00:00:00Z", "tags": ["a"]}`,
 	},
 	"token": {
-		fields:  `{"role": "write", "namespaces": ["shop"], "value": "the-text-of-this-token", "expiresAt": "2100-01-01T00:00:00Z", "tags": ["a"]}`,
-		without: map[string]string{"revert": notReverted},
+		fields: `{"role": "write", "namespaces": ["shop"], "value": "the-text-of-this-token", "expiresAt": "2100-01-01T00:00:00Z", "tags": ["a"]}`,
 	},
 }
 
@@ -285,7 +279,7 @@ func TestAcrossKinds(t *testing.T) {
 		c := &crossing{gateway: g, kind: kind, writes: writes}
 		c.cross(t, text.Replace(of.fields))
 		for _, door := range doors {
-			table.try(t, kind.Name, door.name, of.without[door.name], func(t *testing.T) { door.pass(c, t) })
+			table.try(t, kind.Name, door.name, "", func(t *testing.T) { door.pass(c, t) })
 		}
 		all = append(all, c)
 	}

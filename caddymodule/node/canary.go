@@ -54,7 +54,7 @@ func (p *canaryPilot) steer(ctx context.Context, t *gateway.Candidate) {
 }
 
 // trafficBefore returns the request counts of the busiest routes for the 15 minutes before a canary began.
-func (n *Node) trafficBefore(ctx context.Context, rec *candidate.Record) map[candidate.Route]candidate.Group {
+func (n *Node) trafficBefore(ctx context.Context, rec *candidate.Record) map[candidate.Route]candidate.Earlier {
 	ctx, cancel := context.WithTimeout(ctx, countsPause)
 	defer cancel()
 	q := traffic.Query{
@@ -67,12 +67,15 @@ func (n *Node) trafficBefore(ctx context.Context, rec *candidate.Record) map[can
 	if rec.Namespace != "" {
 		q.Namespaces = []string{rec.Namespace}
 	}
-	routes := map[candidate.Route]candidate.Group{}
+	routes := map[candidate.Route]candidate.Earlier{}
 	for _, row := range n.Stats.Ranking(ctx, q).Rows {
 		if row.Name != "" {
-			routes[candidate.Route{Namespace: row.Namespace, Name: row.Name}] = candidate.Group{
-				Served:   candidate.Served{Requests: row.Requests, Failures: row.Status.ServerError + row.Canceled},
-				Rejected: row.Status.ClientError - row.Canceled,
+			routes[candidate.Route{Namespace: row.Namespace, Name: row.Name}] = candidate.Earlier{
+				Group: candidate.Group{
+					Served:   candidate.Served{Requests: row.Requests, Failures: row.Status.ServerError + row.Canceled},
+					Rejected: row.Status.ClientError - row.Canceled,
+				},
+				Latency: candidate.Latency{P50: row.P50, P95: row.P95},
 			}
 		}
 	}
@@ -91,6 +94,9 @@ func (p *canaryPilot) abort(ctx context.Context, rec *candidate.Record, reason s
 		return
 	}
 	message := "the canary was aborted: its error rate is too high"
+	if rec.MaxLatency > 0 {
+		message = "the canary was aborted: its error rate or latency is too high"
+	}
 	if outdated {
 		message = "the canary was aborted: it is out of date"
 	}
@@ -135,7 +141,7 @@ func newCanaryMetrics(d *descs) canaryMetrics {
 	return canaryMetrics{
 		share: d.add(
 			"canary_share",
-			"Share of the clients that a canary serves, from 0 to 1; 0 once it is aborted.",
+			"Share of the clients or requests that a canary serves, from 0 to 1; 0 once it is aborted.",
 			"namespace",
 		),
 		requests: d.add(

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // candidateSubject labels the messages in which nodes exchange their request counts for a candidate (a rehearsal or
@@ -146,7 +147,10 @@ func (n *Node) followCandidate(ctx context.Context, t *gateway.Candidate) {
 	var pilot *canaryPilot
 	if t.Record.Mode == candidate.Canary && t.Record.Aborted == "" {
 		pilot = &canaryPilot{node: n}
-		t.Tally.Judge.SetEarlier(n.trafficBefore(ctx, t.Record))
+		t.Tally.SetEarlier(n.trafficBefore(ctx, t.Record))
+	}
+	if t.Record.Mode == candidate.Rehearsal {
+		t.Tally.SetInUse(n.changesInUse(ctx, t))
 	}
 	for last := t.Record; ctx.Err() == nil; t = n.Gateway.Table().Candidate(id) {
 		if pilot != nil && (t == nil || t.Record.Aborted != "") {
@@ -172,6 +176,14 @@ func (n *Node) followCandidate(ctx context.Context, t *gateway.Candidate) {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// changesInUse returns the positions of the changes of t whose resources this node has used. If it cannot tell, it
+// returns all.
+func (n *Node) changesInUse(ctx context.Context, t *gateway.Candidate) []int {
+	routed := n.Gateway.InUse(ctx)
+	read, err := n.Data.InUse(ctx, t.Record.Namespace)
+	return t.Overlay.Positions(func(key resource.Key) bool { return err != nil || routed[key] || read(key) })
 }
 
 // openGrace is how long a rehearsal that has ended still waits for in-flight requests before its counts become

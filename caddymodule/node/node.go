@@ -141,6 +141,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 		js.Options{Failed: n.metrics.failed},
 	)
 	n.Gateway.Attach(n.Data, tail.New(others{n.Store, tailSubject}), traffic.NewRecorder())
+	n.Gateway.Cache = cache
 	n.Data.Traffic = n.Gateway.Traffic
 	n.Stats = &traffic.Reporter{
 		Recorder: n.Gateway.Traffic,

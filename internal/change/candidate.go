@@ -88,7 +88,7 @@ func withEvent(ctx context.Context, db *state.DB, c *candidate.Record, action, d
 }
 
 // shareOf describes the share of a canary for the history.
-func shareOf(c *candidate.Record) string { return candidate.Percent(c.Share) + " of the clients" }
+func shareOf(c *candidate.Record) string { return candidate.Portion(c.Share, c.By) }
 
 // CanaryEnd finds the transaction that has promoted or aborted a canary, or nil.
 func CanaryEnd(db *state.DB, id string) (end *state.Transaction, err error) {

@@ -56,8 +56,7 @@ func (a *attempt) try(ctx context.Context, c *candidate.Record) (Results, error)
 	if err := a.setScope(ctx, c); err != nil {
 		return Results{}, err
 	}
-	cached, err := a.cacheWarnings(c)
-	if err != nil {
+	if err := checkAccepted(c); err != nil {
 		return Results{}, err
 	}
 	if c.Mode == candidate.Rehearsal && a.inOwnFiles(ctx) {
@@ -68,7 +67,7 @@ func (a *attempt) try(ctx context.Context, c *candidate.Record) (Results, error)
 			),
 		)
 	}
-	warnings = slices.Concat(warnings, canaryWarnings(c), cached)
+	warnings = slices.Concat(warnings, canaryWarnings(c))
 	if err := CheckStrict(ctx, warnings); err != nil {
 		return Results{}, err
 	}
@@ -85,6 +84,19 @@ func (a *attempt) try(ctx context.Context, c *candidate.Record) (Results, error)
 	a.agreed, a.kept = true, true // try again if another candidate has changed meanwhile
 	index, err := a.writer.commit(withEvent(ctx, a.db, c, action, shareOf(c)), ops...)
 	return Results{Index: index, Warnings: warnings}, err
+}
+
+// checkAccepted rejects a name in c.AcceptUntested that is not one of its changes.
+func checkAccepted(c *candidate.Record) error {
+	for _, name := range c.AcceptUntested {
+		if !slices.ContainsFunc(c.Changes, func(one candidate.Change) bool { return one.Is(name) }) {
+			return resource.Errorf(
+				resource.BadRequest, "acceptUntested must name a changed resource, such as %s, not %q",
+				c.Changes[0].Name(), name,
+			)
+		}
+	}
+	return nil
 }
 
 // inOwnFiles reports whether this node's resource files have one of the changes of a candidate.

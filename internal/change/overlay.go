@@ -77,6 +77,16 @@ func (o *Overlay) Changes(key resource.Key) bool {
 	return ok
 }
 
+// Positions returns the positions in the candidate's record of the changes whose resources are selected.
+func (o *Overlay) Positions(selected func(resource.Key) bool) (positions []int) {
+	for key, c := range o.changes {
+		if selected(key) {
+			positions = append(positions, c.position)
+		}
+	}
+	return positions
+}
+
 // Deletes reports whether it deletes a resource.
 func (o *Overlay) Deletes(key resource.Key) bool { return o.changes[key].Delete }
 
@@ -164,15 +174,33 @@ func (v *View) Enter(namespace, module string) (leave func()) {
 		return func() {}
 	}
 	key, before := moduleReader{namespace, module, v.mode == InCanary}, v.reads.Load()
+	v.checkReader(key)
+	return func() {
+		if v.reads.Load() != before {
+			v.overlay.addReader(key)
+		}
+	}
+}
+
+// SharesCache notes that the request uses dgate/storage. Like the variables of a module, that can pass what one
+// request has read to others.
+func (v *View) SharesCache(namespace string) {
+	key := moduleReader{namespace, "dgate/storage", v.mode == InCanary}
+	v.checkReader(key)
+	if v.reads.Load() > 0 {
+		v.overlay.addReader(key)
+	}
+}
+
+func (v *View) checkReader(key moduleReader) {
 	if _, ok := v.overlay.readers.Load(key); ok {
 		v.ranReader.Store(true)
 	}
-	return func() {
-		if v.reads.Load() != before {
-			v.overlay.readers.Store(key, true)
-			v.overlay.readers.Store(moduleReader{namespace, module, false}, true)
-		}
-	}
+}
+
+func (o *Overlay) addReader(key moduleReader) {
+	o.readers.Store(key, true)
+	o.readers.Store(moduleReader{key.namespace, key.module, false}, true)
 }
 
 // RanReader reports whether the request has run a module that read a changed resource for an earlier request. The

@@ -167,10 +167,10 @@ func (s *session) canaryLines(r *candidate.Report) string {
 	}
 	text := fmt.Sprintf(
 		s.wording(
-			"%s of the clients; %[3]d of %[2]d requests are affected\n",
-			"%s of the clients; of %d requests, the changes touch %d\n",
+			"%s; %[3]d of %[2]d requests are affected\n",
+			"%s; of %d requests, the changes touch %d\n",
 		),
-		candidate.Percent(r.Share), r.Requests, r.Touched,
+		candidate.Portion(r.Share, r.By), r.Requests, r.Touched,
 	) +
 		tabbed(func(w *tabwriter.Writer) {
 			fmt.Fprintf(w, "  with the changes\t%d requests\t%d failed\n", r.Canary.Requests, r.Canary.Failures)
@@ -183,6 +183,7 @@ func (s *session) canaryLines(r *candidate.Report) string {
 			r.Unanswered.Live,
 		)
 	}
+	text += latencyLine(r) + emptyStepLines(r, 0)
 	if r.Schedule == nil || r.State != candidate.Running {
 		return text
 	}
@@ -194,6 +195,38 @@ func (s *session) canaryLines(r *candidate.Report) string {
 		return text + "next: " + next + "; " + oneLine(r.Waiting) + "\n"
 	}
 	return text + fmt.Sprintf("next: %s, in %s\n", next, max(0, time.Until(r.Schedule.Due)).Round(time.Second))
+}
+
+func latencyLine(r *candidate.Report) string {
+	if r.Latency.Live.P50 == 0 && r.Latency.Canary.P50 == 0 {
+		return ""
+	}
+	of := func(l candidate.Latency) string {
+		if l.P50 == 0 {
+			return "unknown"
+		}
+		return fmt.Sprintf("median %.1f ms, p95 %.1f ms", l.P50.Seconds()*1000, l.P95.Seconds()*1000)
+	}
+	label := "latency"
+	if r.MaxLatency > 0 {
+		label += " (allowed increase: " + readableDuration(r.MaxLatency) + ")"
+	}
+	return fmt.Sprintf("%s: %s with the changes; %s without\n", label, of(r.Latency.Canary), of(r.Latency.Live))
+}
+
+// emptyStepLines warns of the steps, from the given share on, that have tested nothing.
+func emptyStepLines(r *candidate.Report, from float64) string {
+	advice := "with few clients, use --canary-by request"
+	if r.By == candidate.ByRequest {
+		advice = "use a longer --step"
+	}
+	var text strings.Builder
+	for _, share := range r.EmptySteps {
+		if share >= from {
+			fmt.Fprintf(&text, "warning: the step of %s served no request; %s\n", candidate.Percent(share), advice)
+		}
+	}
+	return text.String()
 }
 
 func (s *session) rejectedLine(n candidate.ByGroup, limit *float64) string {
@@ -265,9 +298,16 @@ func findingLines(r *candidate.Report) string {
 		fmt.Fprintf(text, "%7d  %s\n", f.Count, oneLine(f.Text))
 		for _, e := range f.Examples {
 			fmt.Fprintf(text, "         %s\n", oneLine(strings.TrimSuffix(e.Method+" "+e.URL+": "+e.Detail, ": ")))
+			if e.Body != (candidate.BodyDiff{}) {
+				fmt.Fprintf(text, "           - %s\n           + %s\n", bodyLine(e.Body.Old), bodyLine(e.Body.New))
+			}
 		}
 	}
 	return response.String() + upstream.String()
+}
+
+func bodyLine(excerpt string) string {
+	return oneLine(strings.NewReplacer("\n", `\n`, "\r", `\r`, "\t", `\t`).Replace(excerpt))
 }
 
 func verdictLine(r *candidate.Report) string {

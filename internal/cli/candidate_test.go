@@ -125,24 +125,6 @@ func TestApplyOfRevertedCanary(t *testing.T) {
 	}
 }
 
-func TestCanaryWarnsAboutCache(t *testing.T) {
-	sh := newShell(t, map[string]string{
-		"m.ts":          `import { setCache } from "dgate/storage"; export const requestModifier = () => setCache("a", 1)`,
-		"stored.yaml":   "modules: [{name: m, payloadFile: m.ts}]",
-		"module.yaml":   "modules: [{name: m, payloadFile: m.ts, tags: [a]}]",
-		"service.yaml":  "services: [{name: s, urls: [http://a]}]",
-		"consumer.yaml": "consumers: [{name: c}]",
-	})
-	sh.run(t, "apply -f FILES/stored.yaml")
-	for name, want := range map[string]int{"module": 1, "service": 1, "consumer": 0} {
-		got := sh.run(t, "apply --canary 5% -f FILES/"+name+".yaml")
-		if got.Code != 0 || strings.Count(got.Stderr, "module default/m uses dgate/storage") != want {
-			t.Errorf("%s: %+v, want %d warnings", name, got, want)
-		}
-		sh.run(t, "candidate abort")
-	}
-}
-
 // Just after an abort, healthy nodes have not sent their final counts yet.
 func TestWaitForFinalCounts(t *testing.T) {
 	app := admintest.New(t)

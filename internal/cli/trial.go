@@ -27,7 +27,8 @@ type trial struct {
 	canary, maxErrors, maxUndecided, minRequests string
 	wait                                         bool
 
-	accept string
+	accept, by string
+	untested   []string
 }
 
 func (t *trial) register(s *session, cmd *cobra.Command) {
@@ -44,7 +45,7 @@ func (t *trial) register(s *session, cmd *cobra.Command) {
 	flags.StringVar(&t.accept, "accept", "", "ignore differences of this `impact` in a rehearsal's exit code: upstream")
 	flags.StringVar(
 		&t.canary, "canary", "",
-		"apply the changes to this `share` of clients, such as 5%, or with --step to 5%,25%,100% in turn",
+		"apply the changes to this `share` of traffic, such as 5%, or with --step to 5%,25%,100% in turn",
 	)
 	flags.Var(
 		(*duration.Flag)(&t.step), "step", "`duration` of each canary step; the canary is promoted after the last one",
@@ -61,6 +62,21 @@ func (t *trial) register(s *session, cmd *cobra.Command) {
 		"max-4xx",
 		"",
 		"percentage `points` by which the canary's rate of 4xx responses may exceed the baseline (default: not judged)",
+	)
+	flags.String(
+		"max-latency", "",
+		"`duration` by which the canary's median and p95 latency may exceed the baseline (default: not judged)",
+	)
+	flags.StringVar(
+		&t.by, "canary-by", "",
+		"`unit` of a canary's share: request, or address to keep each client on one version (default address)",
+	)
+	_ = cmd.RegisterFlagCompletionFunc("canary-by", cobra.FixedCompletions(
+		[]string{candidate.ByRequest, candidate.ByAddress}, cobra.ShellCompDirectiveNoFileComp,
+	))
+	flags.StringSliceVar(
+		&t.untested, "accept-untested", nil,
+		"changed `resources` that a conclusive rehearsal need not exercise, such as module/refund",
 	)
 	flags.BoolVar(&t.wait, "wait", false, "wait until the canary is promoted or aborted")
 	cmd.PreRunE = func(*cobra.Command, []string) error {
@@ -81,6 +97,9 @@ func (t *trial) register(s *session, cmd *cobra.Command) {
 			{"step", "canary"},
 			{"wait", "canary"},
 			{"max-4xx", "canary"},
+			{"max-latency", "canary"},
+			{"canary-by", "canary"},
+			{"accept-untested", "rehearse"},
 			{"min-requests", "step"},
 			{"max-undecided", "rehearse"},
 		} {
@@ -104,7 +123,7 @@ func (t *trial) query(cmd *cobra.Command) url.Values {
 	for flag, name := range map[string]string{
 		"rehearse": "rehearse", "max-undecided": "maxUndecided", "canary": "canary", "step": "step",
 		"min-requests": "minRequests", "max-errors": "maxErrors",
-		"max-4xx": "max4xx",
+		"max-4xx": "max4xx", "max-latency": "maxLatency", "canary-by": "canaryBy",
 	} {
 		if f := cmd.Flags().Lookup(flag); f.Changed {
 			query.Set(name, f.Value.String())
@@ -113,7 +132,21 @@ func (t *trial) query(cmd *cobra.Command) url.Values {
 	if t.canary == "" {
 		query.Del("maxErrors") // the command has already warned about it
 	}
+	query["acceptUntested"] = t.untested
 	return query
+}
+
+// unsupported returns a flag of a canary that an older server has ignored, or "".
+func (t *trial) unsupported(cmd *cobra.Command, r *candidate.Report) string {
+	switch {
+	case cmd.Flags().Changed("max-4xx") && r.Max4xx == nil:
+		return "--max-4xx"
+	case cmd.Flags().Changed("max-latency") && r.MaxLatency == 0:
+		return "--max-latency"
+	case t.by == candidate.ByRequest && r.By != t.by:
+		return "--canary-by"
+	}
+	return ""
 }
 
 // run tries the changes of a plan.
@@ -136,17 +169,17 @@ func (t *trial) run(s *session, cmd *cobra.Command, client *adminclient.Client, 
 	if t.canary == "" {
 		return w.rehearsal(t.accept)
 	}
-	if cmd.Flags().Changed("max-4xx") && report.Max4xx == nil {
+	if flag := t.unsupported(cmd, report); flag != "" {
 		if _, err := client.Abort(cmd.Context(), report.ID); err != nil {
-			return fmt.Errorf("this server does not support --max-4xx, and the canary could not be aborted: %w", err)
+			return fmt.Errorf("this server does not support %s, and the canary could not be aborted: %w", flag, err)
 		}
-		return errors.New(
-			"this server does not support --max-4xx, so the canary was aborted: upgrade the server or omit the flag",
+		return fmt.Errorf(
+			"this server does not support %s, so the canary was aborted: upgrade the server or omit the flag", flag,
 		)
 	}
 	if _, err := fmt.Fprintf(
-		s.notes(cmd), "%s of the clients are served by these changes; see %s candidate status\n",
-		candidate.Percent(report.Share), s.program.Name,
+		s.notes(cmd), "%s are served by these changes; see %s candidate status\n",
+		candidate.Portion(report.Share, report.By), s.program.Name,
 	); err != nil {
 		return err
 	}
@@ -222,7 +255,7 @@ func progress(r *candidate.Report) string {
 		)
 	}
 	return fmt.Sprintf(
-		"%s of the clients: %d requests, %d failed", candidate.Percent(r.Share), r.Canary.Requests, r.Canary.Failures,
+		"%s: %d requests, %d failed", candidate.Portion(r.Share, r.By), r.Canary.Requests, r.Canary.Failures,
 	)
 }
 
@@ -270,7 +303,7 @@ func (w *waiter) rehearsal(accept string) error {
 func (w *waiter) canary() error {
 	ctx, stop := signal.NotifyContext(w.cmd.Context(), os.Interrupt)
 	defer stop()
-	share, waiting, rejected, limit := w.report.Share, false, w.report.Rejected, w.report.Max4xx
+	last, waiting := w.report, false // the last report of the running canary
 	var ended time.Time
 	err := w.until(ctx, func(r *candidate.Report) bool {
 		if r.State != candidate.Running {
@@ -279,14 +312,15 @@ func (w *waiter) canary() error {
 			}
 			return !r.Pending && (len(r.Missing) == 0 || time.Since(ended) > finalGrace)
 		}
-		if r.Share != share {
+		if r.Share != last.Share {
 			w.showProgress("")
-			fmt.Fprintf(w.notes(w.cmd), "%s of the clients are served by these changes\n", candidate.Percent(r.Share))
+			fmt.Fprint(w.stderr, emptyStepLines(r, last.Share))
+			fmt.Fprintf(w.notes(w.cmd), "%s are served by these changes\n", candidate.Portion(r.Share, r.By))
 		} else if r.Waiting != "" && !waiting {
 			w.showProgress("")
 			fmt.Fprintln(w.notes(w.cmd), oneLine(r.Waiting))
 		}
-		share, waiting, rejected = r.Share, r.Waiting != "", r.Rejected
+		last, waiting = r, r.Waiting != ""
 		return false
 	})
 	switch {
@@ -300,7 +334,7 @@ func (w *waiter) canary() error {
 		return err
 	}
 	if w.report.State == candidate.Promoted { // the history has no counts
-		fmt.Fprint(w.notes(w.cmd), w.rejectedLine(rejected, limit))
+		fmt.Fprint(w.notes(w.cmd), w.rejectedLine(last.Rejected, last.Max4xx), latencyLine(last))
 	}
 	if err := w.printReport(w.cmd, w.report); err != nil || w.report.State == candidate.Promoted {
 		return err

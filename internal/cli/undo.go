@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
 // undoing are the flags of commands that undo changes.
@@ -54,13 +57,15 @@ func (u *undoing) run(s *session, cmd *cobra.Command, undo func(dryRun bool) (*a
 
 func (s *session) revertCommand() *cobra.Command {
 	var u undoing
+	var credentials string
 	cmd := &cobra.Command{
 		Use: "revert <index>", Short: "Undo a transaction", GroupID: groupHistory,
 		Long: `Undo all changes of a transaction in the history.
 
 Fails if one of its resources has changed since, or if a newer resource depends
-on one that would be deleted. Secrets, keys and tokens are not restored: see
-rollback. Asks for confirmation if run in a terminal.`,
+on one that would be deleted. If it changed or deleted secrets, keys or tokens,
+--credentials must say what to do with them. Empties dgate/storage in the
+affected namespaces. Asks for confirmation if run in a terminal.`,
 		Example: "  " + s.program.Name + " revert 1240 --dry-run",
 		Args:    takesIndex("revert"), ValidArgsFunction: s.completeIndexes,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -70,13 +75,29 @@ rollback. Asks for confirmation if run in a terminal.`,
 			}
 			return s.connected(cmd, func(client *adminclient.Client) error {
 				return u.run(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
-					return client.Revert(cmd.Context(), index, dryRun)
+					effects, err := client.Revert(cmd.Context(), index, credentials, dryRun)
+					if err == nil && credentials != "keep" && slices.ContainsFunc(effects.Warnings, skipsCredential) {
+						return nil, errors.New(
+							"this server cannot restore credentials: use --credentials keep, and rollback for each",
+						)
+					}
+					return effects, err
 				})
 			})
 		},
 	}
+	cmd.Flags().
+		StringVar(&credentials, "credentials", "", "`restore|keep` changed and deleted secrets, keys and tokens")
+	_ = cmd.RegisterFlagCompletionFunc(
+		"credentials", cobra.FixedCompletions([]string{"restore", "keep"}, cobra.ShellCompDirectiveNoFileComp),
+	)
 	u.register(s, cmd)
 	return cmd
+}
+
+// skipsCredential recognizes the warning of a server up to 0.4.0, which always keeps credentials and names no rules.
+func skipsCredential(f lint.Finding) bool {
+	return strings.Contains(f.Message, "revert does not restore secrets")
 }
 
 func (s *session) rollbackCommand() *cobra.Command {

@@ -125,21 +125,13 @@ func (b *builder) candidates(next *Table) *tableCandidates {
 			return c.overlay == old.Overlay && c.record.Aborted == "" && c.stale == nil
 		}) {
 			old.Overlay.End()
-			if old.Runs() && old.Record.Mode == candidate.Canary && !b.promoted(old.Record.ID) {
-				old.Tally.Discard()
-			}
 		}
 	}
+	b.announceCanaries(all.running)
 	if len(all.all) == 0 {
 		return nil
 	}
 	return all
-}
-
-// promoted reports whether the history shows that a canary was promoted.
-func (b *builder) promoted(id string) bool {
-	end, err := change.CanaryEnd(b.db, id)
-	return err == nil && end != nil && end.Canary.Action == candidate.Promoted
 }
 
 // candidate compiles one candidate. running are the older ones.
@@ -158,9 +150,6 @@ func (b *builder) candidate(c *storedCandidate, next *Table, running map[string]
 		t.table, t.Problem = b.overlay(c, next)
 	}
 	c.stale, t.Outdated = t.Problem, t.Problem != nil // it must not resume after it was reported as broken
-	if t.Outdated {
-		t.Tally.Discard()
-	}
 	if before := b.table.Candidate(c.record.ID); t.Problem != nil && (before == nil || before.Problem == nil) {
 		b.gateway.options.Load().Logger.Warn(
 			"ignoring the candidate: it conflicts with the current resources", zap.Error(t.Problem),

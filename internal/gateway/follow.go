@@ -29,7 +29,7 @@ func (g *Gateway) Load(db *state.DB) (*Follower, error) {
 	b := &builder{gateway: g, db: db, bundles: g.Scripts.NewBundles()}
 	var index uint64
 	err := db.View(func(r *state.Reader) error {
-		index = r.Index()
+		index, b.lastTransaction = r.Index(), r.LastTransaction()
 		return b.readAll(r)
 	})
 	if err != nil {
@@ -67,6 +67,7 @@ func (f *Follower) Follow(ctx context.Context) error {
 		var index uint64
 		err = f.db.ViewChanges(f.sub, func(r *state.Reader, more []state.Change, missed bool) error {
 			index = r.Index()
+			f.builder.followHistory(r)
 			if resync || missed {
 				return f.builder.readAll(r)
 			}
@@ -99,6 +100,8 @@ type builder struct {
 	bundles    script.Bundles
 	stored     storedCandidates
 	table      *Table
+
+	lastTransaction uint64 // the newest one that followHistory has seen
 }
 
 // readAll reads everything.

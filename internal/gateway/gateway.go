@@ -22,6 +22,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/storage"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -76,6 +77,8 @@ type Gateway struct {
 	// Tail streams requests and script logs, and Traffic keeps statistics. Both are nil without [Gateway.Attach].
 	Tail    *tail.Hub
 	Traffic *traffic.Recorder
+	// Cache is that of dgate/storage, or nil. It is set before [Gateway.Load].
+	Cache *storage.Cache
 	// NewReplayGateway returns a gateway whose scripts have no effect, for rehearsals. It is set before the first
 	// request.
 	NewReplayGateway func() *Gateway

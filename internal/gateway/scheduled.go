@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/storage"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -70,6 +71,9 @@ func (g *Gateway) scheduledIn(key resource.Key) (*Namespace, error) {
 
 // RunScheduled runs the hook scheduled of a module, for a time that its schedule has. The log also has why it fails.
 func (g *Gateway) RunScheduled(ctx context.Context, key resource.Key, due time.Time) error {
+	if t := g.Table(); t != nil {
+		ctx = storage.Caller{Table: t.Index}.With(ctx)
+	}
 	n, err := g.scheduledIn(key)
 	if err != nil {
 		return err

@@ -77,6 +77,12 @@ func (f *frame) Shared() any { return shared{f} }
 // Namespace returns the running hook's namespace. All requests on a VM have the same namespace.
 func (s shared) Namespace() string { return s.f.Namespace() }
 
+// Table returns [State.Table], for dgate/storage.
+func (f *frame) Table() uint64 { return f.s.info.State.Table }
+
+// Table returns that of the running hook's request.
+func (s shared) Table() uint64 { return s.f.Table() }
+
 // Loops returns the CDN-Loop header of the running hook's request.
 func (s shared) Loops() []string { return s.f.loops }
 

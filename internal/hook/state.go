@@ -23,6 +23,9 @@ type State struct {
 
 	hostRead, hostSet bool // by any script of the request
 
+	// Table is the index of the routing table that serves the request, or 0 outside a route.
+	Table uint64
+
 	// Watched is true if a client of /dgate/tail is watching the request. Only then are Steps recorded.
 	Watched bool
 	Steps   []tail.Step

@@ -18,10 +18,6 @@ var (
 	StaleRehearsal = define("stale-rehearsal",
 		"Resources have changed since the rehearsal began, so its verdict may no longer hold.",
 		"Rehearse again.")
-	CanarySharesCache = define("canary-shares-cache",
-		"A canary and all other clients share `dgate/storage`. A cached value can hide the change from the canary, or "+
-			"pass it to everyone.",
-		"If the change affects a cached value, give the value a new id. Otherwise ignore this rule for the module.")
 	CanaryNewCollection = define("canary-new-collection",
 		"A collection that a canary creates does not exist until the promotion, so writes to it fail.",
 		"Apply the collection first.")
@@ -30,8 +26,8 @@ var (
 		"Run `dgate-cli candidate abort`.")
 
 	CredentialNotReverted = define("credential-not-reverted",
-		"`revert` does not restore secrets, keys and tokens, because their old values may have leaked.",
-		"Use `rollback` for the credential, if its old value is safe.")
+		"`revert --credentials keep` leaves a secret, key or token as it is, so the old resources get its new value.",
+		"Use `--credentials restore` if the old value is safe.")
 	NothingToUndo = define("nothing-to-undo",
 		"Everything is already as it was before the change.",
 		"Check the number of the change with `dgate-cli history`.")

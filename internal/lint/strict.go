@@ -102,7 +102,7 @@ func (r Rule) IsNew() bool { return !r.FailsStrict() && !slices.Contains(tolerat
 
 // toleratedRules had warnings in 0.4.0, but did not fail --strict. This list is final too.
 var toleratedRules = []Rule{
-	CanarySharesCache, RehearsedOwnFiles, FileEditSkipped, FileNotChecked, EmptyBackup, UnreadableBackup,
+	RehearsedOwnFiles, FileEditSkipped, FileNotChecked, EmptyBackup, UnreadableBackup,
 	RevivedCredential,
 	IneffectiveFlag, ExportTooLarge, IncompleteReport, RepeatedOption,
 }

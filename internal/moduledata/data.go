@@ -14,7 +14,7 @@ import (
 
 // Data is what modules read and write.
 type Data struct {
-	// Traffic records the use of API keys. It is set before the first request, and may be nil.
+	// Traffic records the use of keys, secrets and collections. It is set before the first request, and may be nil.
 	Traffic *traffic.Recorder
 
 	writer func(context.Context) (*change.Writer, error)
@@ -87,6 +87,10 @@ func (d *Data) Secret(ctx context.Context, namespace, name string) (value string
 		return "", false, err
 	}
 	value, err = d.keys.Open(key, "data", stored.Data)
+	d.noteUse(key)
+	if run := rehearsal.Of(ctx); run != nil && run.Start.Secrets != nil {
+		run.Start.Secrets.Store(value, true)
+	}
 	return value, err == nil, err
 }
 

@@ -20,7 +20,7 @@ func (d *Data) Document(
 ) (doc *resource.Document, ok bool, err error) {
 	var rec state.Record
 	err = d.view(ctx, func(r reader) (err error) {
-		if _, err := readable(r, caller, collectionKey(key.Namespace, key.Collection)); err != nil {
+		if _, err := d.readable(r, caller, collectionKey(key.Namespace, key.Collection)); err != nil {
 			return err
 		}
 		rec, ok, err = r.get(documentKey(key))
@@ -37,7 +37,7 @@ func (d *Data) Document(
 func (d *Data) Documents(ctx context.Context, caller string, page hoststate.Page) ([]*resource.Document, error) {
 	var recs []state.Record
 	err := d.view(ctx, func(r reader) error {
-		if _, err := readable(r, caller, collectionKey(page.Namespace, page.Collection)); err != nil {
+		if _, err := d.readable(r, caller, collectionKey(page.Namespace, page.Collection)); err != nil {
 			return err
 		}
 		var size int64
@@ -103,6 +103,7 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 	}
 	docs := make([]*resource.Document, len(changes))
 	for i, r := range results.Each {
+		d.noteUse(collectionKey(changes[i].Namespace, changes[i].Collection))
 		docs[i], _ = r.Object.(*resource.Document) // nil if it was deleted
 	}
 	return docs, nil
@@ -111,7 +112,7 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 // DeleteDocument implements the host module's store.
 func (d *Data) DeleteDocument(ctx context.Context, key hoststate.Key, cond *hoststate.Condition) error {
 	err := d.view(ctx, func(r reader) error {
-		_, err := readable(r, key.Namespace, collectionKey(key.Namespace, key.Collection))
+		_, err := d.readable(r, key.Namespace, collectionKey(key.Namespace, key.Collection))
 		return err
 	})
 	if err != nil {

@@ -65,6 +65,10 @@ const (
 	LevelModuleLimits = 15
 	// LevelProjects adds the project of a resource, which older versions would drop when they update it.
 	LevelProjects = 15
+	// LevelByRequest adds "by", "maxLatency" and "acceptUntested" to candidates.
+	LevelByRequest = 15
+	// LevelRollback adds [Origin.Rollback].
+	LevelRollback = 15
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data.
@@ -94,6 +98,9 @@ func levelOfCandidate(data []byte) int {
 	cmd, err := Decode(record.Command)
 	if err != nil || record.Aborted != "" { // an undecodable or aborted candidate is never served
 		return LevelTrials
+	}
+	if record.By == candidate.ByRequest || record.MaxLatency != 0 || record.AcceptUntested != nil {
+		return max(LevelByRequest, levelOf(cmd.changes))
 	}
 	// An older leader would drop these when it advances the canary, and judge the promotion by other warnings.
 	if record.Schedule != nil && (record.StrictAll || record.Ignore != nil) {
@@ -137,6 +144,9 @@ func (c *Command) levelWith(changes []change) int {
 	}
 	if c.Origin != nil && c.Origin.Canary.ID != "" {
 		level = max(level, LevelRollouts)
+	}
+	if c.Origin != nil && c.Origin.Rollback {
+		level = max(level, LevelRollback)
 	}
 	return level
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"iter"
@@ -114,4 +115,14 @@ func checkHistory(s section, key, value []byte) error {
 		err = errors.New("a history value does not match its hash")
 	}
 	return err
+}
+
+// LastTransaction returns the index of the newest transaction without decoding it, or 0 if the history is empty.
+func (r *Reader) LastTransaction() uint64 {
+	if bucket := r.tx.Bucket(bucketHistory); bucket != nil {
+		if key, _ := bucket.Cursor().Last(); len(key) == 8 {
+			return binary.BigEndian.Uint64(key)
+		}
+	}
+	return 0
 }

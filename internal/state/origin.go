@@ -13,6 +13,8 @@ type Origin struct {
 	Source string
 	// Reverts is the [Transaction.Index] of the earlier change that this change undoes, or 0.
 	Reverts uint64
+	// Rollback is set if the change restores an earlier version of a resource. It needs [LevelRollback].
+	Rollback bool
 	// Canary is set if the change starts, adjusts, promotes or aborts a canary.
 	Canary CanaryEvent
 }
@@ -56,6 +58,9 @@ func (o *Origin) encode() []byte {
 	if o.Canary.ID != "" {
 		b = appendString(b, 8, o.Canary.encode())
 	}
+	if o.Rollback {
+		b = appendVarint(b, 9, 1)
+	}
 	return b
 }
 
@@ -73,6 +78,8 @@ func decodeOrigin(msg []byte) (*Origin, error) {
 			o.Reverts, err = f.varint()
 		case 8:
 			err = o.Canary.decode(f.data)
+		case 9:
+			o.Rollback = f.num != 0
 		default:
 			return unknownField("the author of a change", f)
 		}

@@ -49,6 +49,8 @@ func consoleRollout(t *testing.T, c *harness.Caddy, p page) {
 	send(t, c, 20, "/rolled", "", http.StatusInternalServerError)
 	p.see(".verdict", "The canary was aborted")
 	p.see("tbody .bad", "100 %")
+	p.see("dd", "median")
+	p.see("dd", "request")
 	p.await(`!!document.querySelector(".lines.tone-canary")?.getAttribute("d")`)
 
 	p.press("a.primary", "Continue editing")

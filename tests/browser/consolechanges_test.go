@@ -39,6 +39,17 @@ func consoleHistory(t *testing.T, c *harness.Caddy, p page) {
 	p.see(".row", "reverted "+undone)
 	p.see(".row span:first-child", undone)
 	want(t, get(t, c, "service/default/past"), `"urls":["http://127.0.0.1:1"]`)
+
+	put(t, c, "secret/default/past", `{"data": "one", "tags": ["old"]}`)
+	put(t, c, "secret/default/past", `{"data": "two"}`)
+	p.show("#/secret/default/past")
+	p.press(".head a", "History")
+	p.press(".row", "changed secret default/past")
+	p.press(".panel button", "Revert …")
+	p.press(".panel button", "Restore credentials")
+	p.press(".panel .primary", "Revert")
+	p.see(".row", "reverted")
+	want(t, get(t, c, "secret/default/past"), `"old"`)
 }
 
 func consoleCandidate(t *testing.T, c *harness.Caddy, p page) {

@@ -138,6 +138,24 @@ var leveledFeatures = []feature{
 		`"schedule":`,
 	},
 	{
+		state.LevelByRequest,
+		"/candidate?canary=5&canaryBy=request",
+		`{"operations": [{"kind": "service", "put": {"name": "tried", "urls": ["http://up.test"]}}]}`,
+		`"by":"request"`,
+	},
+	{
+		state.LevelByRequest,
+		"/candidate?canary=5&maxLatency=1s",
+		`{"operations": [{"kind": "service", "put": {"name": "tried", "urls": ["http://up.test"]}}]}`,
+		`"maxLatency":`,
+	},
+	{
+		state.LevelByRequest,
+		"/candidate?rehearse=1h&acceptUntested=service/tried",
+		`{"operations": [{"kind": "service", "put": {"name": "tried", "urls": ["http://up.test"]}}]}`,
+		`"rehearsal"`,
+	},
+	{
 		state.LevelProjects,
 		"/api/v1/consumer/default/member",
 		`{"operations": [{"kind": "consumer", "project": "shop", "put": {"name": "member"}}]}`,
@@ -346,6 +364,10 @@ func (c *cluster) acceptsFeaturesUpTo(level int, writer *node) {
 			if !strings.Contains(string(got.body), feature.marker) {
 				c.t.Errorf("%s has %s, want %s in it", n.name, got, feature.marker)
 			}
+		}
+		if strings.HasPrefix(feature.path, "/candidate") { // it would block the next one
+			_, err := writer.want(http.MethodDelete, "/candidate", "")
+			c.must(err)
 		}
 	}
 }

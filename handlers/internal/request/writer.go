@@ -3,7 +3,6 @@ package request
 import (
 	"io"
 	"net/http"
-	"sync/atomic"
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 )
@@ -15,8 +14,8 @@ type Writer struct {
 	Request  *http.Request
 	Status   int  // 0 until the final header is written
 	Complete bool // whether the handler returned normally
-	// Responding is set with the final header, unless it is nil.
-	Responding *atomic.Bool
+	// Responding is called with the final header, unless it is nil.
+	Responding func()
 
 	edit func(http.Header) // see EditLast
 }
@@ -40,7 +39,7 @@ func EditLast(w http.ResponseWriter, edit func(http.Header)) {
 func (w *Writer) WriteHeader(status int) {
 	if w.Status == 0 && (status >= 200 || status == http.StatusSwitchingProtocols) {
 		if w.Status = status; w.Responding != nil {
-			w.Responding.Store(true)
+			w.Responding()
 		}
 		w.Headers.add(w.Header(), w.Request)
 		if w.edit != nil {

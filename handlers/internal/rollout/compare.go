@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
 	"github.com/dgate-io/caddy-dgate/internal/change"
@@ -25,38 +26,74 @@ type comparison struct {
 	live, next MatchResult
 	table      *gateway.Table // the live one
 	status     int            // the status that the client got
+	affected   bool           // false if only a cached value may have kept the request from using a change
+
+	expired func(key any) bool // set by replayCold
 }
 
 // rehearsalState is shared by the requests of one rehearsal.
 type rehearsalState struct {
 	policies *chain.Set         // the chains of both tables
 	limiter  *ratelimit.Limiter // for the limits that the live request has not met
+	secrets  sync.Map           // see [rehearsal.Start]
 }
 
 func newRehearsalState(live *chain.Set) *rehearsalState {
 	return &rehearsalState{policies: live.ForRehearsal(), limiter: ratelimit.New()}
 }
 
+// verdict is the result of one pair of replays.
+type verdict struct {
+	candidate.Difference
+	live, next *outcome
+	undecided  string
+}
+
 // compare replays the request against both tables and adds the result to the tally.
 func (c *comparison) compare() {
-	live := c.replayLive()
-	next := c.replayNext(live)
-	d, undecided := c.judge(live, next)
-	tally := c.candidate.Tally
-	if undecided != "" {
-		tally.Undecided(undecided)
+	v, tally := c.replayBoth(), c.candidate.Tally
+	if v.undecided != "" && !c.affected { // both versions did the same with the cached values
+		v.Difference, v.undecided = candidate.Difference{}, ""
+	}
+	exercised := c.exercised(v.live, v.next)
+	if v.undecided == "" {
+		for _, cold := range c.replayCold(v.next.hits) {
+			v = worse(v, cold)
+			if cold.undecided == "" {
+				exercised = append(exercised, c.exercised(cold.live, cold.next)...)
+			}
+		}
+	}
+	if v.undecided != "" {
+		tally.Undecided(v.undecided)
 		return
 	}
-	tally.Exercised(c.exercised(live, next))
-	if !differs(d) {
+	tally.Exercised(exercised)
+	if !differs(v.Difference) {
 		tally.Same()
 		return
 	}
-	detail := next.reason
-	if next.hookErr != nil {
-		detail = next.hookErr.Error()
+	example := c.recording.example(v.next.reason)
+	if v.next.hookErr != nil {
+		example.Detail = v.next.hookErr.Error()
 	}
-	tally.Differs(d, c.recording.example(detail))
+	if strings.Contains(v.Parts, responseBody) {
+		example.Body = diffBodies(v.live.body, v.next.body, &c.state.secrets)
+	}
+	tally.Differs(v.Difference, example)
+}
+
+func (c *comparison) replayBoth() (v verdict) {
+	v.live = c.replayLive()
+	v.next = c.replayNext(v.live)
+	v.Difference, v.undecided = c.judge(v.live, v.next)
+	return v
+}
+
+func (c *comparison) newRun() *rehearsal.Run {
+	run := rehearsal.NewRun(c.state.limiter, c.recording.start)
+	run.Expired = c.expired
+	return run
 }
 
 // judge returns the difference between two replays, or else why the request is undecided.
@@ -107,13 +144,13 @@ func (c *comparison) varying(live, next *outcome) (toClient, toUpstream []string
 }
 
 func (c *comparison) replayNext(live *outcome) *outcome {
-	return c.run(c.recording, c.next, rehearsal.NewRun(c.state.limiter, c.recording.start), live)
+	return c.run(c.recording, c.next, c.newRun(), live)
 }
 
 // replayLive replays the request against the live table. If no upstream response was recorded, as after a cache hit,
 // it uses the status that the client got.
 func (c *comparison) replayLive() *outcome {
-	v := c.run(c.recording, c.live, rehearsal.NewRun(c.state.limiter, c.recording.start), nil)
+	v := c.run(c.recording, c.live, c.newRun(), nil)
 	if v.stopped {
 		v.status = c.status
 	}

@@ -71,6 +71,7 @@ func effectParts(effects []rehearsal.Effect) (writes, settings parts, _ error) {
 type responseRecorder struct {
 	httpwriter.Recorder
 	hash  hash.Hash   // of the body
+	body  []byte      // its beginning
 	begun atomic.Bool // set at its first byte
 }
 
@@ -82,13 +83,16 @@ func newResponseRecorder(header http.Header) *responseRecorder {
 // Write implements [http.ResponseWriter].
 func (w *responseRecorder) Write(p []byte) (int, error) {
 	w.begun.Store(w.Size+len(p) > 0)
+	w.body = append(w.body, p[:min(len(p), maxRecordedBody-len(w.body))]...)
 	return w.Recorder.Write(p)
 }
+
+const responseBody = "response body"
 
 // parts splits the response.
 func (w *responseRecorder) parts() parts {
 	w.Flush()
-	p := parts{"response body": string(w.hash.Sum(nil))}
+	p := parts{responseBody: string(w.hash.Sum(nil))}
 	for name, values := range w.Sent {
 		p["response header "+name] = strings.Join(values, "\n")
 	}

@@ -44,6 +44,8 @@ type outcome struct {
 	buffered atomic.Bool // a stream had ended before the client got any of it
 	delivery parts       // the settings of the service that apply to responses
 	response parts       // so far, if the replay was stopped
+	body     []byte      // the beginning of its body
+	hits     []any       // see [rehearsal.Run.Hits]
 	effects  parts       // what modules have written
 
 	steps []tail.Step  // the hooks that have run
@@ -129,7 +131,7 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 	}
 	result.effects, result.settings = rp.effects(ctx, run)
 	result.Names, result.steps, result.undecided = m.Names(), state.State.Steps, run.Why()
-	result.hookErr = state.State.Failure
+	result.hookErr, result.body, result.hits = state.State.Failure, to.body, run.Hits()
 	if result.stopped {
 		return result
 	}

@@ -1,11 +1,9 @@
-// Package rollout applies a candidate to live requests: a canary serves a share of the clients, and a
+// Package rollout applies a candidate to live requests: a canary serves a share of them, and a
 // rehearsal replays requests without side effects and compares the results.
 package rollout
 
 import (
-	"context"
 	"net/http"
-	"sync/atomic"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
@@ -15,6 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/storage"
 )
 
 // Env is what canaries and rehearsals need from the running configuration.
@@ -62,10 +61,12 @@ func Begin(
 	}
 	req := &Request{candidate: cand, env: env, live: live, next: next, rerouted: rerouted}
 	ctx, served, mode := r.Context(), live, change.Baseline
-	req.open.Client, req.open.Route = request.ClientIP(r), countedRoute(next, live)
+	req.open.Route = countedRoute(next, live)
+	cand.Record.Assign(&req.open, request.ClientIP(r))
+	var caller storage.Caller
 	switch {
-	case cand.Record.Takes(req.open.Client):
-		req.open.InCanary, state.InCanary = true, true
+	case req.open.InCanary:
+		state.InCanary, caller.Canary = true, cand.Record.ID
 		state.SetField("canary", cand.Record.ID)
 		ctx, served, mode = cand.On(ctx), next, change.InCanary
 	case cand.Record.Mode == candidate.Canary:
@@ -75,10 +76,11 @@ func Begin(
 		req.recording = newRecording(r, state, cand.Applied())
 		ctx = req.recording.start.With(ctx)
 	}
-	if cand.Record.Mode == candidate.Canary {
-		ctx = context.WithValue(ctx, candidate.OpenKey{}, &req.open)
-	}
 	req.view = cand.Overlay.View(mode)
+	if cand.Record.Mode == candidate.Canary {
+		caller.Shares = req.view.SharesCache
+		ctx = caller.With(ctx)
+	}
 	*r = *r.WithContext(req.view.With(ctx)) // in place: the replacer has the pointer
 	if req.upgrade && rerouted {            // it may not end before the rehearsal does
 		req.countUpgrade()
@@ -102,14 +104,19 @@ func countedRoute(next, live MatchResult) candidate.Route {
 
 func (req *Request) affected() bool { return req.usesChange() || req.view.RanReader() }
 
+// mayHideChange reports whether a rehearsed request got a cached value, whose computation may use a change.
+func (req *Request) mayHideChange() bool {
+	return req.recording != nil && req.recording.start.SawCached()
+}
+
 func (req *Request) usesChange() bool { return req.rerouted || len(req.view.Used()) > 0 }
 
-// Responding returns the flag to set when the response header is written, or nil.
-func (req *Request) Responding() *atomic.Bool {
+// Responding returns the function to call when the response header is written, or nil.
+func (req *Request) Responding() func() {
 	if req == nil {
 		return nil
 	}
-	return &req.open.Responding
+	return req.open.Respond
 }
 
 func (req *Request) countUpgrade() {
@@ -166,10 +173,8 @@ func (req *Request) End(sent, status int, state *request.State) {
 		return
 	}
 	switch {
-	case !req.affected():
+	case !req.affected() && !req.mayHideChange():
 		tally.Untouched()
-	case req.open.Mixed():
-		tally.Touched()
 	case req.upgrade:
 		req.countUpgrade()
 	case req.rehearse(sent, state):
@@ -189,10 +194,8 @@ func (req *Request) countServed(status int, failed bool) {
 		return
 	}
 	tally.Touched()
-	if !req.open.Mixed() {
-		req.open.Route.Indirect = !req.usesChange()
-		tally.Served(&req.open, status, failed)
-	}
+	req.open.Route.Indirect = !req.usesChange()
+	tally.Served(&req.open, status, failed)
 }
 
 // failed reports whether a request counts against its group in a canary. A client that gives up does, because a
@@ -214,10 +217,11 @@ func (req *Request) rehearse(status int, live *request.State) bool {
 	}
 	rehearser := req.env.Gateway.Rehearser(id)
 	state := req.env.Queue.stateOf(id, req.env.Chains, rehearser)
+	req.recording.start.Secrets = &state.secrets
 	c := &comparison{
 		replayer:  replayer{rehearser, state, req.candidate},
 		recording: req.recording, live: req.live, next: req.next, table: req.env.Table,
-		status: status,
+		status: status, affected: req.affected(),
 	}
 	return req.env.Queue.add(func() {
 		defer tally.End()

@@ -23,7 +23,7 @@ func (c *comparison) whyUndecided(live, next *outcome) string {
 		return "the upstream request asks for another encoding, range or condition than the live response has"
 	case live.stopped != next.stopped:
 		return "the upstream's response is not known"
-	case !c.reproduced(live.status, cached):
+	case c.expired == nil && !c.reproduced(live.status, cached):
 		return "the replay did not reproduce the live status"
 	// unless a policy rejects it anyway
 	case !sameCaching(c.live.Match, c.next.Match) && (cached || next.policy == "" || len(next.steps) > 0):

@@ -14,9 +14,9 @@ func TestTakes(t *testing.T) {
 	taken := 0
 	for i := range 10_000 {
 		client := fmt.Sprintf("10.0.%d.%d", i/250, i%250)
-		if small.Takes(client) {
+		if small.takes(client) {
 			taken++
-			if !large.Takes(client) {
+			if !large.takes(client) {
 				t.Fatalf("%s is only in the smaller share", client)
 			}
 		}
@@ -25,7 +25,7 @@ func TestTakes(t *testing.T) {
 		t.Errorf("%d of 10,000 clients, want 5%%", taken)
 	}
 	for share, want := range map[float64]bool{0: false, 1: true} {
-		if r := (Record{Mode: Canary, Share: share}); r.Takes("10.0.0.1") != want {
+		if r := (Record{Mode: Canary, Share: share}); r.takes("10.0.0.1") != want {
 			t.Errorf("a share of %v takes a client: %t", share, !want)
 		}
 	}

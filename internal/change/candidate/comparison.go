@@ -32,6 +32,8 @@ type limits struct {
 	tests float64
 	// usual is the baseline's rate on all routes.
 	usual float64
+	// least is the rate that is harmless even if the baseline's is lower.
+	least float64
 	// young is set while the canary has no history that could tell a burst from the usual rate.
 	young bool
 }
@@ -87,6 +89,7 @@ func (c *comparison) totals(l limits) pair {
 	default:
 		p[baseline] = sample{1, l.usual}.times(certain)
 	}
+	p[baseline].failed = max(p[baseline].failed, l.least*p[baseline].n)
 	return p
 }
 

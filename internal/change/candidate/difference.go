@@ -3,7 +3,6 @@ package candidate
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 )
 
@@ -34,6 +33,8 @@ type Difference struct {
 	Error string `json:"error,omitempty"`
 	// Parts are what else differs, such as "request header X-User, response body".
 	Parts string `json:"parts,omitempty"`
+	// Cold is set if the difference shows only once values in dgate/storage have expired.
+	Cold bool `json:"cold,omitempty"`
 	// Impact is [ImpactResponse] or [ImpactUpstream]. [Sum] takes "" for the former.
 	Impact string `json:"impact,omitempty"`
 	// Unknown says why the responses could not be compared, for [ImpactUpstream].
@@ -65,6 +66,9 @@ func (d Difference) String() string {
 	if d.Parts != "" {
 		what = append(what, "differs in "+d.Parts)
 	}
+	if d.Cold {
+		what = append(what, "once dgate/storage has no value")
+	}
 	if d.Unknown != "" {
 		what = append(what, "response not compared: "+d.Unknown)
 	}
@@ -78,6 +82,14 @@ type Example struct {
 	URL string `json:"url"`
 	// Detail is what the policy or the module says.
 	Detail string `json:"detail,omitempty"`
+	// Body shows a changed response body. Only one example of a finding has it.
+	Body BodyDiff `json:"body,omitzero"`
+}
+
+// BodyDiff has an excerpt of two bodies, from just before their first difference.
+type BodyDiff struct {
+	Old string `json:"old"`
+	New string `json:"new"`
 }
 
 // Finding is a difference, and how often it was seen.
@@ -91,7 +103,14 @@ type Finding struct {
 // add keeps some examples, each once.
 func (f *Finding) add(examples ...Example) {
 	for _, e := range examples {
-		if len(f.Examples) < maxExamples && !slices.Contains(f.Examples, e) {
+		known := false
+		for _, kept := range f.Examples {
+			known = known || kept == Example{e.Method, e.URL, e.Detail, kept.Body}
+			if kept.Body != (BodyDiff{}) {
+				e.Body = BodyDiff{}
+			}
+		}
+		if len(f.Examples) < maxExamples && !known {
 			f.Examples = append(f.Examples, e)
 		}
 	}

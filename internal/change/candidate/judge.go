@@ -13,6 +13,8 @@ const (
 	extraSteps = 4
 	// maxWait is how long a step waits for responses, and for the end of a burst.
 	maxWait = 5 * time.Minute
+	// slowMargin is the share of slow requests that a canary may add, such as those that open its connections.
+	slowMargin = 0.01
 	// shownRoutes is how many routes a report lists.
 	shownRoutes = 20
 )
@@ -28,7 +30,7 @@ type Decision struct {
 // Judge decides about a canary by the counts of all nodes. The zero value is ready, and safe for concurrent use.
 type Judge struct {
 	mu       sync.Mutex
-	earlier  map[Route]Group
+	earlier  map[Route]Earlier
 	byRoute  map[Route]*judgedRoute
 	routes   []*judgedRoute // the total first
 	nodes    int
@@ -36,6 +38,10 @@ type Judge struct {
 	tested   uint64 // requests of the canary that record has not skipped
 	limits   [signals]limits
 	timeline Timeline
+
+	share      float64 // of the current step
+	before     uint64  // the canary's requests in earlier steps
+	emptySteps []float64
 
 	due       time.Time // of the step that the next two are about
 	heldSince time.Time
@@ -47,9 +53,7 @@ type judgedRoute struct {
 	by          [signals]comparison
 }
 
-// SetEarlier provides the requests of routes before the canary began, which stand in for a missing baseline. It
-// precedes [Judge.Observe].
-func (j *Judge) SetEarlier(routes map[Route]Group) {
+func (j *Judge) setEarlier(routes map[Route]Earlier) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.earlier = routes
@@ -59,10 +63,8 @@ func (j *Judge) SetEarlier(routes map[Route]Group) {
 func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decision {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.limits[failures].margin, j.limits[rejections].margin = rec.MaxErrors, 1
-	if rec.Max4xx != nil {
-		j.limits[rejections].margin = *rec.Max4xx
-	}
+	j.setMargins(rec)
+	j.enterStep(rec.Schedule, rec.Share)
 	backlog := c.Restarted && nodes > max(j.nodes, 1)
 	j.nodes, j.second = nodes, j.second+1
 	for _, counts := range c.Routes {
@@ -90,6 +92,36 @@ func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decisio
 	return Decision{Abort: reason, Advance: reason == ""}
 }
 
+// setMargins takes over the limits of a canary. A margin of 1 turns a signal off.
+func (j *Judge) setMargins(rec *Record) {
+	j.limits[failures].margin, j.limits[rejections].margin = rec.MaxErrors, 1
+	if rec.Max4xx != nil {
+		j.limits[rejections].margin = *rec.Max4xx
+	}
+	for signal := aboveMedian; signal < signals; signal++ {
+		l := &j.limits[signal]
+		l.margin, l.least = 1, percentiles[signal].above
+		if rec.MaxLatency > 0 {
+			l.margin = slowMargin
+		}
+	}
+}
+
+// enterStep notes, once the share has widened, whether the previous step has served no request.
+func (j *Judge) enterStep(schedule *Schedule, share float64) {
+	if schedule == nil || share <= j.share {
+		return
+	}
+	if j.share > 0 && len(j.routes) > 0 {
+		served := j.routes[0].Canary.Requests
+		if served == j.before {
+			j.emptySteps = append(j.emptySteps, j.share)
+		}
+		j.before = served
+	}
+	j.share = share
+}
+
 // record adds what a route has counted since the last call. A backlog is what other nodes counted before this one
 // restarted. They have judged it, and its bursts cannot be told apart here, so only its baseline is kept.
 func (j *Judge) record(rec *Record, counts RouteCounts, backlog bool, now time.Time) {
@@ -106,8 +138,8 @@ func (j *Judge) record(rec *Record, counts RouteCounts, backlog bool, now time.T
 		j.timeline.add(Groups{live, tried}, rec.Share, now)
 	}
 	for signal, l := range j.limits {
-		// a limit may be set later
-		if total := j.routes[0]; l.margin < 1 || signal == failures || r.Live.Rejected+r.Canary.Rejected > 0 {
+		forLaterLimit := signal == failures || signal == rejections && r.Live.Rejected+r.Canary.Rejected > 0
+		if total := j.routes[0]; l.margin < 1 || forLaterLimit {
 			p := pair{sampleOf(live.Judged[signal]), sampleOf(tried.Judged[signal])}
 			r.by[signal].add(p, j.second, l.margin, r != total && total.by[signal].outage())
 			if !rec.widens() {
@@ -118,7 +150,7 @@ func (j *Judge) record(rec *Record, counts RouteCounts, backlog bool, now time.T
 }
 
 // maxUsual caps the rates that stand in for a baseline. They may be those of an outage, or of an earlier canary.
-var maxUsual = [...]float64{failures: 0.1, rejections: 0.5}
+var maxUsual = [...]float64{failures: 0.1, rejections: 0.5, aboveMedian: 0.5, aboveP95: 0.05}
 
 func (j *Judge) route(route Route) *judgedRoute {
 	if r := j.byRoute[route]; r != nil {
@@ -174,6 +206,12 @@ func (j *Judge) find(wanted func(*judgedRoute, *comparison, limits) bool) string
 }
 
 func (r *judgedRoute) describe(signal int) string {
+	if slow := r.Canary.Judged[signal]; signal >= aboveMedian {
+		return fmt.Sprintf(
+			"%d of %d requests with the changes exceeded the baseline's %s latency by more than the limit%s",
+			slow.Failures, slow.Requests, percentiles[signal].name, r.place(),
+		)
+	}
 	verb, tried, live := "have failed", r.Canary.Failures, r.Live.Failures
 	if signal == rejections {
 		verb, tried, live = "got a 4xx status", r.Canary.Rejected, r.Live.Rejected
@@ -274,6 +312,8 @@ func (j *Judge) Describe(r *Report) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	r.Timeline = Timeline{j.timeline.Step, slices.Clone(j.timeline.Points)}
+	j.enterStep(r.Schedule, r.Share)
+	r.EmptySteps = slices.Clone(j.emptySteps)
 	if r.State != Running {
 		return
 	}

@@ -43,7 +43,7 @@ func TestJudge(t *testing.T) {
 	staged := func(seconds int) *run { return newRun(2, time.Duration(seconds)*time.Second, 0.2, 1) }
 	afterErrors := func(failed uint64) *run {
 		r := newRun(1, time.Minute, 1)
-		r.judge.SetEarlier(map[Route]Group{{Namespace: "n", Name: "r"}: {Served: Served{1000, failed}}})
+		r.judge.setEarlier(map[Route]Earlier{{Namespace: "n", Name: "r"}: {Group: Group{Served: Served{1000, failed}}}})
 		return r
 	}
 	twoFail := func(status, healthy int) func(*run, int) {

@@ -9,22 +9,23 @@ import (
 type Open struct {
 	// InCanary is set if the canary serves it.
 	InCanary bool
-	// Route and Client are what it counts for in a canary.
+	// Route and Client are what it counts for in a canary. Client is empty with [ByRequest].
 	Route  Route
 	Client string
 	// Affected reports whether the candidate affects it, as far as it has got.
 	Affected func() bool
-	// Responding is set when its response header is written.
-	Responding atomic.Bool
 
-	began time.Time
-	mark  *Mark // of the candidate
-	mixed atomic.Bool
+	began      time.Time
+	latency    atomic.Int64 // the time until its response header, or 0 before that
+	maxLatency time.Duration
 }
+
+// Respond notes that the response header is being written. Only the first call has an effect.
+func (o *Open) Respond() { o.latency.CompareAndSwap(0, max(1, int64(time.Since(o.began)))) }
 
 // Open registers a request, unless the tally is finished.
 func (t *Tally) Open(request *Open) {
-	request.began, request.mark = time.Now(), t.mark
+	request.began = time.Now()
 	t.openMu.Lock()
 	defer t.openMu.Unlock()
 	if !t.finished {
@@ -34,6 +35,7 @@ func (t *Tally) Open(request *Open) {
 
 // Close removes a request that has ended. If it returns true, the caller counts the request and calls [Tally.End].
 func (t *Tally) Close(request *Open) bool {
+	request.Respond() // Caddy writes the header of an error later
 	t.openMu.Lock()
 	defer t.openMu.Unlock()
 	if !t.open[request] {
@@ -77,7 +79,7 @@ func (t *Tally) unanswered() map[Route]Groups {
 	defer t.openMu.Unlock()
 	waiting := map[Route]Groups{}
 	for request := range t.open {
-		if request.Responding.Load() || !request.Affected() || request.Mixed() {
+		if request.latency.Load() != 0 || !request.Affected() {
 			continue
 		}
 		groups := waiting[request.Route]

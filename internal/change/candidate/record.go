@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"time"
@@ -15,8 +16,16 @@ import (
 const (
 	// Rehearsal decides requests by the candidate after they have been answered, without any effect.
 	Rehearsal = "rehearsal"
-	// Canary serves a share of the clients by the candidate.
+	// Canary serves a share of the traffic by the candidate.
 	Canary = "canary"
+)
+
+// The ways in which a canary selects its share.
+const (
+	// ByAddress keeps each client address in one group.
+	ByAddress = "address"
+	// ByRequest draws the group of each request at random, so both groups have the same mix of clients.
+	ByRequest = "request"
 )
 
 // Record is a candidate as it is stored. A namespace has one at a time.
@@ -29,9 +38,11 @@ type Record struct {
 	Namespace string `json:"namespace,omitempty"`
 	// Mode is one of [Rehearsal] and [Canary].
 	Mode string `json:"mode"`
-	// Share is how many of the clients a canary serves, from 0 to 1.
+	// Share is how much of the traffic a canary serves, from 0 to 1.
 	Share float64 `json:"share,omitempty"`
-	// Seed selects those clients. Default: the ID.
+	// By is [ByAddress] or [ByRequest]. Default: by address.
+	By string `json:"by,omitempty"`
+	// Seed selects the addresses. Default: the ID.
 	Seed string `json:"seed,omitempty"`
 	// Schedule is set for a canary that advances and is promoted by itself.
 	Schedule *Schedule `json:"schedule,omitempty"`
@@ -41,6 +52,10 @@ type Record struct {
 	DefaultMaxErrors bool `json:"-"`
 	// Max4xx is like MaxErrors for responses with 4xx. Without it, they are not judged.
 	Max4xx *float64 `json:"max4xx,omitempty"`
+	// MaxLatency is by how much its median and 95th percentile may exceed the baseline's. If 0, they are not judged.
+	MaxLatency time.Duration `json:"maxLatency,omitempty"`
+	// AcceptUntested names the changes that a conclusive rehearsal need not exercise; see [Change.Is].
+	AcceptUntested []string `json:"acceptUntested,omitempty"`
 	// MaxUndecided is the share of the affected requests that a conclusive rehearsal may leave undecided, from 0 to 1.
 	MaxUndecided float64 `json:"maxUndecided,omitempty"`
 	// Author has made it, if that is known.
@@ -93,6 +108,7 @@ func (r *Record) KeepLimits(running *Record) {
 		r.MaxErrors = running.MaxErrors
 	}
 	r.Max4xx = cmp.Or(r.Max4xx, running.Max4xx)
+	r.By, r.MaxLatency = cmp.Or(r.By, running.By), cmp.Or(r.MaxLatency, running.MaxLatency)
 	r.Strict, r.StrictAll = r.Strict || running.Strict, r.StrictAll || running.StrictAll
 	r.Ignore = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Ignore, running.Ignore))))
 }
@@ -123,8 +139,20 @@ func (r *Record) Overlaps(namespace string) bool {
 	return r.Namespace == "" || namespace == "" || r.Namespace == namespace
 }
 
-// Takes tells whether a client is one of the share. All nodes say the same.
-func (r *Record) Takes(client string) bool {
+// Assign decides the group of a request from a client address.
+func (r *Record) Assign(request *Open, client string) { r.assign(request, client, rand.Float64) }
+
+func (r *Record) assign(request *Open, client string, random func() float64) {
+	request.maxLatency = r.MaxLatency
+	if r.By == ByRequest { // a client's own failures cancel out, so the tally need not tell clients apart
+		request.InCanary = random() < r.Share
+		return
+	}
+	request.InCanary, request.Client = r.takes(client), client
+}
+
+// takes tells whether a client address is one of the share. All nodes say the same.
+func (r *Record) takes(client string) bool {
 	if r.Mode != Canary {
 		return false
 	}
@@ -135,6 +163,14 @@ func (r *Record) Takes(client string) bool {
 
 // Percent formats a share.
 func Percent(share float64) string { return strconv.FormatFloat(share*100, 'g', 12, 64) + "%" }
+
+// Portion describes the share of a canary with the given [Record.By], as in "5% of the requests".
+func Portion(share float64, by string) string {
+	if by == ByRequest {
+		return Percent(share) + " of the requests"
+	}
+	return Percent(share) + " of the clients"
+}
 
 // Scope describes the namespace of a candidate.
 func Scope(namespace string) string {

@@ -54,6 +54,11 @@ type Report struct {
 	Share     float64    `json:"share,omitempty"`
 	MaxErrors float64    `json:"maxErrors,omitempty"`
 	Max4xx    *float64   `json:"max4xx,omitempty"`
+	// By and MaxLatency are those of the [Record].
+	By         string        `json:"by,omitempty"`
+	MaxLatency time.Duration `json:"maxLatency,omitempty"`
+	// EmptySteps are the shares of the finished steps in which the canary served no affected request.
+	EmptySteps []float64 `json:"emptySteps,omitempty"`
 	// Warning describes a rate of a running canary that is above its limit, but not yet significantly.
 	Warning  string   `json:"warning,omitempty"`
 	Timeline Timeline `json:"timeline,omitzero"`
@@ -83,7 +88,7 @@ type Report struct {
 func NewReport(rec *Record, now time.Time) *Report {
 	r := &Report{
 		ID: rec.ID, Namespace: rec.Namespace, Mode: rec.Mode, State: Running, Reason: rec.Aborted, Author: rec.Author,
-		Began: rec.Began,
+		Began: rec.Began, By: rec.By, MaxLatency: rec.MaxLatency,
 		Share: rec.Share, MaxErrors: rec.MaxErrors, Max4xx: rec.Max4xx, Schedule: rec.Schedule, Changes: rec.Changes,
 		Nodes: []string{}, Missing: []string{}, Counts: Sum(),
 	}
@@ -103,30 +108,17 @@ func NewReport(rec *Record, now time.Time) *Report {
 
 // Conclude completes a report whose state, nodes and counts are set.
 func (r *Report) Conclude(rec *Record, now time.Time) {
-	exercised := make([]bool, len(r.Changes))
-	for _, i := range r.Exercised {
-		if i >= 0 && i < len(exercised) {
-			exercised[i] = true
-		}
-	}
-	r.Exercised = nil
-	if r.Mode == Rehearsal {
-		r.Unanswered = ByGroup{}
-	}
 	if r.Mode == Canary {
 		if r.Stopped != "" && r.State == Running {
 			r.State, r.Reason = Aborted, r.Stopped
 		}
 		return
 	}
-	for i, c := range r.Changes {
-		if !exercised[i] {
-			r.Untested = append(r.Untested, c)
-		}
-	}
+	untested := r.findUntested(rec.AcceptUntested)
+	r.Exercised, r.InUse, r.Unanswered = nil, nil, ByGroup{}
 	if r.Counts.Changed > r.ChangedUpstream {
 		r.Verdict, r.Impact = Changed, ImpactResponse
-	} else if r.Reasons = r.reasons(rec); r.Counts.Changed > 0 {
+	} else if r.Reasons = r.reasons(rec, untested); r.Counts.Changed > 0 {
 		r.Verdict, r.Impact = Changed, ImpactUpstream
 	} else if len(r.Reasons) > 0 {
 		r.Verdict = Inconclusive
@@ -136,7 +128,7 @@ func (r *Report) Conclude(rec *Record, now time.Time) {
 }
 
 // reasons lists why a rehearsal without findings does not show that nothing would change.
-func (r *Report) reasons(rec *Record) (all []string) {
+func (r *Report) reasons(rec *Record, untested string) (all []string) {
 	open := r.Skipped + r.Unverified
 	for _, n := range r.Undecided {
 		open += n
@@ -150,8 +142,8 @@ func (r *Report) reasons(rec *Record) (all []string) {
 	if float64(open) > rec.MaxUndecided*float64(r.Touched) {
 		all = append(all, fmt.Sprintf("%d of %d affected requests were not decided", open, r.Touched))
 	}
-	if len(r.Untested) == len(r.Changes) {
-		all = append(all, "no decided request exercised the changes")
+	if untested != "" {
+		all = append(all, untested)
 	}
 	if len(r.Missing) > 0 {
 		all = append(all, "the results of some nodes are missing")
@@ -174,7 +166,7 @@ func (r *Report) Summary() string {
 		return text + ": " + r.Reason
 	case r.Mode == Canary && r.State == Running:
 		text += fmt.Sprintf(
-			" for %s of the clients; %d of %d requests failed", Percent(r.Share), r.Canary.Failures, r.Canary.Requests,
+			" for %s; %d of %d requests failed", Portion(r.Share, r.By), r.Canary.Failures, r.Canary.Requests,
 		)
 		return strings.TrimSuffix(text+"; "+r.Waiting, "; ")
 	case r.State == Over:

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 )
 
 const (
@@ -19,6 +20,8 @@ const (
 const (
 	failures = iota
 	rejections
+	aboveMedian // this and the next are about latency; see percentiles
+	aboveP95
 	signals
 )
 
@@ -51,8 +54,11 @@ func (g *Group) add(o Group) {
 	}
 }
 
-// sample returns the requests of all clients.
+// sample returns the requests of all clients. Latency is counted only for those that are judged.
 func (g Group) sample(signal int) sample {
+	if signal >= aboveMedian {
+		return sampleOf(g.Judged[signal])
+	}
 	return sampleOf(Served{g.Requests, [signals]uint64{g.Failures, g.Rejected}[signal]})
 }
 
@@ -96,10 +102,27 @@ type routeTallies struct {
 	mu      sync.Mutex
 	total   routeTally
 	byRoute map[Route]*routeTally
+	latency [2]histogram // by group
+	earlier map[Route]Earlier
+}
+
+// Earlier has the requests of a route before a canary began, which stand in for a missing baseline.
+type Earlier struct {
+	Group
+	Latency
+}
+
+// SetEarlier provides the earlier requests of routes. It precedes [Judge.Observe].
+func (t *Tally) SetEarlier(routes map[Route]Earlier) {
+	t.Judge.setEarlier(routes)
+	t.routes.mu.Lock()
+	defer t.routes.mu.Unlock()
+	t.routes.earlier = routes
 }
 
 type routeTally struct {
 	Groups
+	usual    histogram // the latency of the baseline's successful requests
 	requests [clientBuckets]uint64
 	// recent counts the failures of each client, by group and signal. All are halved when one reaches maxRecent.
 	recent [2][signals][clientBuckets]uint8
@@ -111,14 +134,50 @@ const maxRecent = 8
 func (t *Tally) Served(request *Open, status int, failed bool) {
 	hash := fnv.New32a()
 	_, _ = hash.Write([]byte(request.Client))
-	client, hit := int(hash.Sum32()%clientBuckets), [signals]bool{failed, !failed && status >= http.StatusBadRequest}
+	client, took, group := int(hash.Sum32()%clientBuckets), time.Duration(request.latency.Load()), baseline
+	if request.InCanary {
+		group = canary
+	}
+	rejected := !failed && status >= http.StatusBadRequest
+	seen := [signals]Served{failures: oneRequest(failed), rejections: oneRequest(rejected)}
 	all := &t.routes
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	all.total.count(request.InCanary, client, hit, &all.total)
-	if route := all.of(request.Route); route != nil {
-		route.count(request.InCanary, client, hit, &all.total)
+	all.latency[group].observe(took)
+	route := all.of(request.Route)
+	if !failed && !rejected { // errors are often quick, and their repair is no slowdown
+		usual := &cmp.Or(route, &all.total).usual
+		seen[aboveMedian], seen[aboveP95] = all.slow(request, usual, aboveMedian), all.slow(request, usual, aboveP95)
+		if group == baseline {
+			usual.observe(took)
+		}
 	}
+	all.total.count(group, client, seen, &all.total)
+	if route != nil {
+		route.count(group, client, seen, &all.total)
+	}
+}
+
+func oneRequest(failed bool) Served {
+	if failed {
+		return Served{Requests: 1, Failures: 1}
+	}
+	return Served{Requests: 1}
+}
+
+// slow returns what a request adds to a signal of latency: nothing if there is no limit, or nothing to compare with.
+func (all *routeTallies) slow(request *Open, usual *histogram, signal int) Served {
+	if request.maxLatency == 0 {
+		return Served{}
+	}
+	limit := usual.threshold(signal, all.earlier[Route{Namespace: request.Route.Namespace, Name: request.Route.Name}])
+	if limit == 0 {
+		return Served{}
+	}
+	if request.InCanary {
+		limit += request.maxLatency
+	}
+	return oneRequest(time.Duration(request.latency.Load()) > limit)
 }
 
 // of returns the tally of a route, or nil if it is not counted separately.
@@ -133,19 +192,15 @@ func (all *routeTallies) of(route Route) *routeTally {
 	return r
 }
 
-func (r *routeTally) count(inCanary bool, client int, hit [signals]bool, total *routeTally) {
-	g, recent := &r.Live, &r.recent[baseline]
-	if inCanary {
-		g, recent = &r.Canary, &r.recent[canary]
-	}
-	g.Requests++
+func (r *routeTally) count(group, client int, seen [signals]Served, total *routeTally) {
+	g := r.of(group == canary)
+	g.Served.add(seen[failures])
+	g.Rejected += seen[rejections].Failures
 	r.requests[client]++
-	for signal, counter := range [signals]*uint64{&g.Failures, &g.Rejected} {
-		clients, one := &recent[signal], Served{Requests: 1}
+	for signal, one := range seen {
+		clients := &r.recent[group][signal]
 		ignored := r.ignores(clients, client, total)
-		if hit[signal] {
-			one.Failures = 1
-			*counter++
+		if one.Failures > 0 {
 			if clients[client]++; clients[client] == maxRecent {
 				for i := range clients {
 					clients[i] /= 2
@@ -175,6 +230,14 @@ func (r *routeTally) ignores(recent *[clientBuckets]uint8, client int, total *ro
 		onRoute, inTotal = onRoute+r.requests[i], inTotal+total.requests[i]
 	}
 	return 3*inTotal < total.Live.Requests+total.Canary.Requests && 10*onRoute < 9*(r.Live.Requests+r.Canary.Requests)
+}
+
+func (all *routeTallies) latencies() (l Latencies) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	l.Live.Buckets = slices.Clone(all.latency[baseline].buckets)
+	l.Canary.Buckets = slices.Clone(all.latency[canary].buckets)
+	return l
 }
 
 // counts returns the total, followed by the routes. waiting has their requests in progress.

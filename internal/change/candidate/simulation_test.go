@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 )
 
-var rollouts = flag.Int("rollouts", 12, "harmless and harmful `rollouts` for each row of TestRolloutsAtScale")
+var rollouts = flag.Int("rollouts", 12, "harmless and harmful `rollouts` for each row of a simulation")
 
 // run drives the tallies of some nodes and a judge in virtual time, as a node's pilot does.
 type run struct {
@@ -130,14 +130,6 @@ func (s scenario) simulate(random *rand.Rand, background, added float64) (state 
 
 // TestRolloutsAtScale produces the table in docs/canary-statistics.md.
 func TestRolloutsAtScale(t *testing.T) {
-	// tooMany reports whether more than 1% were wrong. A short run or another seed gets an allowance for chance.
-	tooMany := func(wrong, of int) bool {
-		limit := float64(of) / 100
-		if of < 500 || !seedtest.Default() {
-			limit += 1 + 3*math.Sqrt(limit)
-		}
-		return float64(wrong) > limit
-	}
 	var all, allAborted, allMissed int
 	for i, s := range []scenario{
 		{rate: 1, step: 385}, {rate: 10, step: 60}, {rate: 100, step: 60}, {rate: 1000, step: 60},
@@ -195,4 +187,13 @@ func TestRolloutsAtScale(t *testing.T) {
 			"of %d rollouts, %d harmless ones were aborted, and %d harmful ones promoted", all, allAborted, allMissed,
 		)
 	}
+}
+
+// tooMany reports whether more than 1% were wrong. A short run or another seed gets an allowance for chance.
+func tooMany(wrong, of int) bool {
+	limit := float64(of) / 100
+	if of < 500 || !seedtest.Default() {
+		limit += 1 + 3*math.Sqrt(limit)
+	}
+	return float64(wrong) > limit
 }

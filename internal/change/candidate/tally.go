@@ -47,12 +47,16 @@ type Counts struct {
 	Rejected ByGroup `json:"rejected,omitzero"`
 	// Unanswered are the requests of both that are waiting for their response.
 	Unanswered ByGroup `json:"unanswered,omitzero"`
+	// Latency is that of the requests in Live and Canary.
+	Latency Latencies `json:"latency,omitzero"`
 	// Routes has both groups by route. Between nodes, it has all routes and begins with the total.
 	Routes []RouteCounts `json:"routes,omitempty"`
 	// Stopped is why a node has stopped a canary on its own.
 	Stopped string `json:"stopped,omitempty"`
 	// Exercised are the positions in [Record.Changes] of the changes that decided requests have used.
 	Exercised []int `json:"exercised,omitempty"`
+	// InUse are the positions of the changes whose resources were in use before a rehearsal. Only nodes exchange it.
+	InUse []int `json:"inUse,omitempty"`
 	// Restarted is set if a node has started after the candidate.
 	Restarted bool `json:"restarted,omitempty"`
 }
@@ -75,7 +79,6 @@ type Tally struct {
 	routes                                routeTallies
 	stopped                               atomic.Pointer[string]
 	restarted                             atomic.Bool
-	mark                                  *Mark // separate, because cached values outlive the tally
 
 	openMu   sync.Mutex // taken before mu
 	open     map[*Open]bool
@@ -87,6 +90,7 @@ type Tally struct {
 	undecided map[string]uint64
 	findings  map[Difference]*Finding
 	exercised map[int]bool
+	inUse     []int
 
 	changedUpstream, unverified uint64
 }
@@ -94,7 +98,6 @@ type Tally struct {
 // NewTally makes one.
 func NewTally() *Tally {
 	return &Tally{
-		mark:      new(Mark),
 		undecided: map[string]uint64{},
 		findings:  map[Difference]*Finding{},
 		open:      map[*Open]bool{},
@@ -112,10 +115,7 @@ func (t *Tally) Touched() { t.requests.Add(1); t.touched.Add(1) }
 func (t *Tally) Skipped() { t.skipped.Add(1) }
 
 // Stop makes this node serve all clients without the canary. It reports whether it is the first call.
-func (t *Tally) Stop(reason string) bool {
-	t.Discard()
-	return t.stopped.CompareAndSwap(nil, &reason)
-}
+func (t *Tally) Stop(reason string) bool { return t.stopped.CompareAndSwap(nil, &reason) }
 
 // Stopped reports whether [Tally.Stop] was called.
 func (t *Tally) Stopped() bool { return t.stopped.Load() != nil }
@@ -130,6 +130,13 @@ func (t *Tally) Exercised(positions []int) {
 	for _, i := range positions {
 		t.exercised[i] = true
 	}
+}
+
+// SetInUse provides [Counts.InUse].
+func (t *Tally) SetInUse(positions []int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.inUse = positions
 }
 
 // Same counts a request that would be answered in the same way.
@@ -191,6 +198,7 @@ func (t *Tally) Counts() Counts {
 		Touched:   t.touched.Load(),
 		Skipped:   t.skipped.Load(),
 		Restarted: t.restarted.Load(),
+		Latency:   t.routes.latencies(),
 	}
 	c.Routes = t.routes.counts(t.unanswered())
 	live, tried := c.Routes[0].Live, c.Routes[0].Canary
@@ -201,7 +209,7 @@ func (t *Tally) Counts() Counts {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	c.Exercised = slices.Collect(maps.Keys(t.exercised))
+	c.Exercised, c.InUse = slices.Collect(maps.Keys(t.exercised)), t.inUse
 	c.Decided, c.Changed, c.Undecided = t.decided+t.untouched.Load(), t.changed, maps.Clone(t.undecided)
 	c.ChangedUpstream, c.Unverified = t.changedUpstream, t.unverified
 	for _, f := range t.findings {
@@ -215,6 +223,7 @@ func (t *Tally) Counts() Counts {
 // Sum adds up what several nodes have counted.
 func Sum(all ...Counts) Counts {
 	sum := Counts{Undecided: map[string]uint64{}, Findings: []Finding{}, Routes: sumRoutes(all)}
+	sum.Latency = sumLatencies(all)
 	at := map[Difference]int{}
 	for _, c := range all {
 		sum.Requests += c.Requests
@@ -230,6 +239,7 @@ func Sum(all ...Counts) Counts {
 		sum.Unanswered.add(c.Unanswered)
 		sum.Stopped, sum.Restarted = cmp.Or(sum.Stopped, c.Stopped), sum.Restarted || c.Restarted
 		sum.Exercised = append(sum.Exercised, c.Exercised...)
+		sum.InUse = append(sum.InUse, c.InUse...)
 		for why, n := range c.Undecided {
 			sum.Undecided[why] += n
 		}
@@ -238,12 +248,12 @@ func Sum(all ...Counts) Counts {
 			i, known := at[f.Difference]
 			if !known {
 				at[f.Difference] = len(sum.Findings)
+				f.Examples = slices.Clone(f.Examples) // the caller may edit the sum
 				sum.Findings = append(sum.Findings, f)
 				continue
 			}
 			same := &sum.Findings[i]
 			same.Count += f.Count
-			same.Examples = slices.Clone(same.Examples)
 			same.add(f.Examples...)
 		}
 	}

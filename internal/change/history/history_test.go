@@ -167,7 +167,7 @@ func TestRevertAll(t *testing.T) {
 				t.Fatalf("only %d changes were accepted", len(past))
 			}
 			for _, m := range slices.Backward(past) {
-				if err := w.undo(history.Revert(w.db(), m.index)); err != nil {
+				if err := w.undo(history.Revert(w.db(), m.index, "")); err != nil {
 					t.Fatalf("revert %d: %v", m.index, err)
 				}
 				if diff := cmp.Diff(m.before, w.contents()); diff != "" {
@@ -196,7 +196,7 @@ func TestRevertRefuses(t *testing.T) {
 	first := w.must("ada", service("s", 1))
 	second := w.must("bob", route("r", "s"))
 	third := w.must("", service("s", 2))
-	revert := func(index uint64) error { return w.undo(history.Revert(w.db(), index)) }
+	revert := func(index uint64) error { return w.undo(history.Revert(w.db(), index, "")) }
 	refused(
 		t,
 		revert(first),
@@ -234,19 +234,19 @@ func TestCredentialsStay(t *testing.T) {
 	made := w.must("ada", secret("s", "old value"), service("a", 1))
 	leaked := w.must("ada", secret("s", "new value"), service("a", 2))
 	gone := w.must("ada", del("secret", "s"))
-	_, err := history.Revert(w.db(), gone)
+	_, err := history.Revert(w.db(), gone, history.Keep)
 	refused(
 		t,
 		err,
-		"nothing to revert: secret default/s stays deleted: revert does not restore secrets, keys or tokens; use rollback",
+		"nothing to revert: secret default/s stays deleted, because credentials are kept",
 	)
 
-	u, err := history.Revert(w.db(), leaked)
+	u, err := history.Revert(w.db(), leaked, history.Keep)
 	if err := w.undo(u, err); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(
-		[]string{"secret default/s stays deleted: revert does not restore secrets, keys or tokens; use rollback"},
+		[]string{"secret default/s stays deleted, because credentials are kept"},
 		u.Warnings.Messages(),
 	); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -285,7 +285,7 @@ func TestCredentialsStay(t *testing.T) {
 	}
 	// One that the transaction has made goes with it.
 	made = w.must("ada", secret("other", "some value"))
-	if err := w.undo(history.Revert(w.db(), made)); err != nil {
+	if err := w.undo(history.Revert(w.db(), made, "")); err != nil {
 		t.Fatal(err)
 	}
 	if w.contents()["secret default/other"] != "" {
@@ -364,7 +364,7 @@ func TestDomainComesBackWithItsKey(t *testing.T) {
 	second := w.must("ada", domain(2))
 	third := w.must("ada", del("domain", "d"))
 	for _, index := range []uint64{third, second} {
-		if err := w.undo(history.Revert(w.db(), index)); err != nil {
+		if err := w.undo(history.Revert(w.db(), index, "")); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -27,10 +27,22 @@ type step struct {
 	cond state.Condition
 }
 
+// Credentials says what a revert does with the secrets, keys and tokens that a transaction has changed or deleted.
+// Neither choice is a safe default: an old value may have leaked, and a new one may not be meant for the old upstream.
+type Credentials string
+
+// The choices. Without one, such a transaction is not reverted.
+const (
+	Restore Credentials = "restore"
+	Keep    Credentials = "keep"
+)
+
 // Revert undoes a whole transaction. It is refused if a resource has changed since, if something that came later
-// needs what would go, or if something is gone that is needed by what would come back. Secrets, keys and tokens do not
-// come back: they are left as they are, unless the transaction made them.
-func Revert(db *state.DB, index uint64) (*Undo, error) {
+// needs what would go, or if something is gone that is needed by what would come back.
+func Revert(db *state.DB, index uint64, credentials Credentials) (*Undo, error) {
+	if credentials != "" && credentials != Restore && credentials != Keep {
+		return nil, resource.Errorf(resource.BadRequest, "credentials must be restore or keep, not %q", credentials)
+	}
 	u := &Undo{Reverts: index}
 	return u, db.View(func(r *state.Reader) error {
 		t, err := r.Transaction(index)
@@ -57,11 +69,14 @@ func Revert(db *state.DB, index uint64) (*Undo, error) {
 				index,
 			)
 		}
-		j := &judge{r: r, undo: u, after: index}
+		j := &judge{r: r, undo: u, after: index, credentials: credentials}
 		for _, rev := range t.Changes {
 			if err := j.revert(rev); err != nil {
 				return err
 			}
+		}
+		if len(j.undecided) > 0 {
+			return errUndecided(index, j.undecided)
 		}
 		if err := j.links(); err != nil {
 			return err
@@ -73,6 +88,27 @@ func Revert(db *state.DB, index uint64) (*Undo, error) {
 		}
 		return j.err(fmt.Sprintf("transaction %d cannot be reverted", index))
 	})
+}
+
+// errUndecided asks for a choice of [Credentials]. Its field lets the console offer one.
+func errUndecided(index uint64, credentials []string) error {
+	names := strings.Join(shortened(credentials), ", ")
+	err := resource.Errorf(
+		resource.Conflict,
+		"nothing was reverted, because transaction %d changed or deleted %s: use --credentials restore to bring back "+
+			"the old values, even revoked ones, or --credentials keep to revert only the rest", index, names,
+	)
+	err.Fields = []*resource.FieldError{resource.Invalid("credentials", "", "must be restored or kept: %s", names)}
+	return err
+}
+
+// shortened replaces the end of a long list with a count.
+func shortened(list []string) []string {
+	const shown = 10
+	if more := len(list) - shown; more > 0 {
+		return append(list[:shown:shown], fmt.Sprintf("and %d more", more))
+	}
+	return list
 }
 
 // Changes are those that do it, in one transaction.
@@ -101,6 +137,9 @@ type judge struct {
 	after    uint64 // transactions after this one are newer
 	newer    map[resource.Key]*state.Transaction
 	problems []string
+
+	credentials Credentials
+	undecided   []string // the credentials that need that choice
 }
 
 func (j *judge) problem(format string, args ...any) {
@@ -112,11 +151,7 @@ func (j *judge) err(what string) error {
 	if len(j.problems) == 0 {
 		return nil
 	}
-	const shown = 10
-	if more := len(j.problems) - shown; more > 0 {
-		j.problems = append(j.problems[:shown], fmt.Sprintf("and %d more", more))
-	}
-	return resource.Errorf(resource.Conflict, "%s: %s", what, strings.Join(j.problems, "; "))
+	return resource.Errorf(resource.Conflict, "%s: %s", what, strings.Join(shortened(j.problems), "; "))
 }
 
 // revert adds the step that undoes one revision.
@@ -125,16 +160,20 @@ func (j *judge) revert(rev state.Revision) error {
 	if err != nil {
 		return err
 	}
+	revives := credential(rev.Key) && rev.Before.Exists()
 	switch is := state.ContentOf(now.Data); {
 	case is == rev.Before:
 		return nil // it is undone already
-	case credential(rev.Key) && rev.Before.Exists():
+	case revives && j.credentials == "":
+		j.undecided = append(j.undecided, rev.Key.String())
+		return nil
+	case revives && j.credentials == Keep:
 		state := "is left unchanged"
 		if now.Data == nil {
 			state = "stays deleted"
 		}
 		j.undo.Warnings = append(j.undo.Warnings, lint.CredentialNotReverted.At(
-			rev.Key, "", "%s %s: revert does not restore secrets, keys or tokens; use rollback", rev.Key, state,
+			rev.Key, "", "%s %s, because credentials are kept", rev.Key, state,
 		))
 		return nil
 	case is != rev.After:

@@ -15,6 +15,8 @@ type Start struct {
 	Time time.Time
 	// Seed determines the random numbers of the replays, and is their request id.
 	Seed string
+	// Secrets collects, as its keys, the secret values that replays read, so that reports can hide them. It may be nil.
+	Secrets *sync.Map
 
 	values sync.Map
 	limits decisions
@@ -26,16 +28,6 @@ type StartKey struct{}
 // With returns the context for the live request.
 func (s *Start) With(ctx context.Context) context.Context {
 	return context.WithValue(context.WithValue(ctx, runKey{}, s), StartKey{}, s)
-}
-
-// Saw records a value outside the store before the live request reads or changes it. The first one for a key counts.
-func (s *Start) Saw(key any, value []byte) { s.values.LoadOrStore(key, value) }
-
-// Seen returns what [Start.Saw] has recorded.
-func (s *Start) Seen(key any) (value []byte, ok bool) {
-	v, ok := s.values.Load(key)
-	value, _ = v.([]byte)
-	return value, ok
 }
 
 // Effect is something that a replay would have written.

@@ -17,6 +17,8 @@ import (
 type Run struct {
 	// Start is the state that the run reads.
 	Start *Start
+	// Expired reports whether the run must miss a key in dgate/storage. It may be nil.
+	Expired func(key any) bool
 
 	limiter *ratelimit.Limiter
 	locals  sync.Map
@@ -24,6 +26,7 @@ type Run struct {
 
 	mu      sync.Mutex
 	effects []Effect
+	hits    []any
 	why     string // it cannot be decided
 }
 

@@ -151,20 +151,23 @@ func (c *Client) report(ctx context.Context, call Call) (*candidate.Report, erro
 	return r, json.Unmarshal(data, r)
 }
 
-// Revert undoes a transaction, or says what it would do.
-func (c *Client) Revert(ctx context.Context, index uint64, dryRun bool) (*Effects, error) {
-	return c.undo(ctx, []string{"history", strconv.FormatUint(index, 10), "revert"}, nil, dryRun)
+// Revert undoes a transaction, or says what it would do. credentials is restore, keep or empty.
+func (c *Client) Revert(ctx context.Context, index uint64, credentials string, dryRun bool) (*Effects, error) {
+	query := url.Values{}
+	if credentials != "" {
+		query.Set("credentials", credentials)
+	}
+	return c.undo(ctx, []string{"history", strconv.FormatUint(index, 10), "revert"}, query, nil, dryRun)
 }
 
 // Rollback brings back a version of a resource, or says what that would change. Version 0 is the last one that was
 // different.
 func (c *Client) Rollback(ctx context.Context, key resource.Key, version uint64, dryRun bool) (*Effects, error) {
 	body := map[string]any{"kind": key.Kind, "key": key.Fields(), "version": version}
-	return c.undo(ctx, []string{"history", "rollback"}, body, dryRun)
+	return c.undo(ctx, []string{"history", "rollback"}, url.Values{}, body, dryRun)
 }
 
-func (c *Client) undo(ctx context.Context, path []string, body any, dryRun bool) (*Effects, error) {
-	query := url.Values{}
+func (c *Client) undo(ctx context.Context, path []string, query url.Values, body any, dryRun bool) (*Effects, error) {
 	if dryRun {
 		query.Set("dryRun", "true")
 	}

@@ -27,7 +27,7 @@ func CanaryNotes(g *gateway.Gateway, ns string, r *http.Request) (notes []string
 			notes = append(notes, name+" was aborted: "+reason)
 		} else if t.Runs() {
 			notes = append(notes, fmt.Sprintf(
-				"%s serves %s of the clients; %s", name, candidate.Percent(rec.Share),
+				"%s serves %s; %s", name, candidate.Portion(rec.Share, rec.By),
 				canaryEffect(g, t, table, n, ns, r),
 			))
 		}

@@ -240,6 +240,12 @@ func (b Bundles) Keep(used map[*Bundle]bool) {
 	}
 }
 
+// Imports reports whether the entry module compiles, and imports the named one, directly or indirectly.
+func (c *Bundle) Imports(ctx context.Context, module string) bool {
+	u, err := c.load(ctx)
+	return err == nil && u.prog.Imports(module)
+}
+
 // WithOthers is a module with all others of its namespace behind it.
 func WithOthers(m *resource.Module, all map[string]*resource.Module) []*resource.Module {
 	modules := []*resource.Module{m}

@@ -48,27 +48,34 @@ export function askForCanary(start: (query: string) => Promise<unknown>, from?: 
   const running = from?.mode === "canary" ? from : undefined,
     share = running?.share ?? 0;
   const shares = running ? (running.schedule?.shares.filter((s) => s >= share) ?? [share]) : [0.05, 0.25, 1];
-  const inputs: HTMLInputElement[] = [];
-  const field = (name: string, label: string, value: string | number, help: string) => {
-    const id = `canary-${name}`,
-      input = h("input", { id, name, value, required: name === "canary", autocomplete: "off", "aria-describedby": `${id}-help` });
+  const inputs: (HTMLInputElement | HTMLSelectElement)[] = [];
+  const labeled = (input: HTMLInputElement | HTMLSelectElement, label: string, help: string) => {
+    const id = (input.id = `canary-${input.name}`);
+    input.setAttribute("aria-describedby", `${id}-help`);
     inputs.push(input);
     return h("div", {}, h("label", { for: id }, label), input, h("div", { id: `${id}-help`, class: "note" }, help));
   };
+  const field = (name: string, label: string, value: string | number, help: string) =>
+    labeled(h("input", { name, value, required: name === "canary", autocomplete: "off" }), label, help);
+  const by = h("select", { name: "canaryBy" }, h("option", {}, "request"), h("option", {}, "address"));
+  if (running) by.value = running.by ?? "address";
   const step = running ? running.schedule && duration(running.schedule.step) : "5m";
   const fields = h(
     "div",
     { class: "canary-fields" },
-    field("canary", "Steps, in % of clients", shares.map(points).join(", "), "In ascending order. The change is promoted after the last one."),
+    field("canary", "Steps, in % of traffic", shares.map(points).join(", "), "In ascending order. The change is promoted after the last one."),
+    labeled(by, "Assign by", "By address, each client stays on one version. That needs many clients."),
     field("step", "Duration of each step", step ?? "", "Empty: stay at one share until you promote."),
     field("minRequests", "Minimum requests", running?.schedule?.minRequests ?? 20, "Before the automatic promotion."),
     field("maxErrors", "Allowed rise of server errors", running ? points(running.maxErrors ?? 0) : 1, "In percentage points. More aborts the canary."),
     field("max4xx", "Allowed rise of 4xx", running?.max4xx === undefined ? "" : points(running.max4xx), "Empty: no limit, as for a new guard."),
+    field("maxLatency", "Allowed rise of latency", running?.maxLatency ? duration(running.maxLatency) : "", "Such as 100ms. Empty: no limit."),
   );
   const query = () => {
     const given = new URLSearchParams(inputs.map((i) => [i.name, i.value.trim().replace(/\s+%/g, "%")]).filter(([, value]) => value));
     if (!given.has("step")) given.delete("minRequests");
     if (running?.max4xx !== undefined && !given.has("max4xx")) given.set("max4xx", "100"); // an omitted limit is kept
+    if (running?.maxLatency && !given.has("maxLatency")) given.set("maxLatency", "24h");
     return given.toString();
   };
   const verdict = from && verdictOf(from),

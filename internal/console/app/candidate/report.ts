@@ -1,4 +1,4 @@
-import { count, percent } from "../shared/format.ts";
+import { count, percent, took } from "../shared/format.ts";
 
 /** The affected requests of a canary or its baseline. `rejected` got a 4xx status. */
 export interface Group {
@@ -19,7 +19,7 @@ export interface Finding {
   status?: number;
   newStatus?: number;
   error?: string;
-  examples: { method: string; url: string; detail?: string }[];
+  examples: { method: string; url: string; detail?: string; body?: { old: string; new: string } }[];
 }
 
 export interface Change {
@@ -46,6 +46,10 @@ export interface Report extends Groups {
   share?: number;
   maxErrors?: number;
   max4xx?: number;
+  by?: "request" | "address";
+  maxLatency?: number;
+  latency?: Record<keyof Groups, { p50: number; p95: number }>;
+  emptySteps?: number[];
   schedule?: { shares: number[]; step: number; due: string; minRequests: number };
   waiting?: string;
   warning?: string;
@@ -105,6 +109,11 @@ export function totals(r: Report): Groups {
   };
 }
 
+export function latencyOf(r: Report, group: keyof Groups): string {
+  const latency = r.latency?.[group];
+  return latency?.p50 ? `median ${took(latency.p50)}, p95 ${took(latency.p95)}` : "–";
+}
+
 export type Signal = "failures" | "rejected";
 
 export function rate(group: Group, signal: Signal): number {
@@ -148,7 +157,7 @@ function canaryVerdict(r: Report): Verdict {
   const all = totals(r),
     { live, canary } = all;
   if (!canary.requests) {
-    const detail = "Clients are assigned by IP address, so a small share may have none";
+    const detail = r.by === "request" ? undefined : "Clients are assigned by IP address, so a small share may have none";
     return { tone: "muted", label: "Waiting", text: "No canary requests yet", detail };
   }
   const compare = (signal: Signal, verb: string) =>
@@ -166,7 +175,8 @@ function canaryVerdict(r: Report): Verdict {
       text: compare("rejected", "got a 4xx status"),
       detail: detail ?? (r.max4xx === undefined ? "This canary has no limit for 4xx responses" : undefined),
     };
-  if (failing || r.warning) return { tone: severe ? "bad" : "warn", label: "More server errors", text, detail };
+  if (failing) return { tone: severe ? "bad" : "warn", label: "More server errors", text, detail };
+  if (r.warning) return { tone: "warn", label: "Above a limit", text, detail };
   if (rate(canary, "failures") > 0.5) return { tone: "warn", label: "Most requests fail", text };
   if (r.missing.length) return { tone: "warn", label: "Incomplete", text, detail: "Some nodes have not reported" };
   if (canary.requests < (r.schedule?.minRequests ?? 20)) return { tone: "muted", label: "Too few requests", text };

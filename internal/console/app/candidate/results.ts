@@ -2,7 +2,7 @@ import { type Child, h } from "../shared/dom.ts";
 import { facts } from "../shared/facts.ts";
 import { amount, clock, duration, percent } from "../shared/format.ts";
 import { pathOf, title } from "../shared/registry.ts";
-import { type Change, exceeds, type Finding, type Groups, isActive, points, type Report, severities, severityOf, type Signal, totals } from "./report.ts";
+import { type Change, exceeds, type Finding, type Groups, isActive, latencyOf, points, type Report, severities, severityOf, type Signal, totals } from "./report.ts";
 
 export function section(heading: string, ...body: Child[]): HTMLElement {
   return h("section", { class: "card" }, h("h2", {}, heading), ...body);
@@ -22,11 +22,12 @@ export function stages(r: Report): HTMLElement {
   let now = until ? `until ${clock(until)}` : "running";
   if (r.state !== "running") now = isActive(r) ? "finished" : "stopped";
   else if (r.waiting) now = "extended";
+  const past = (s: number) => (r.emptySteps?.includes(s) ? "served no request" : "passed");
   const steps =
     r.mode === "rehearsal"
       ? [stage("Rehearsal", 0, now), stage("Canary", 1, "some clients")]
       : (schedule?.shares ?? [share]).map((s) =>
-          stage(`${points(s)} %`, s - share, s === share ? now : s < share ? "passed" : duration(schedule!.step)),
+          stage(`${points(s)} %`, s - share, s === share ? now : s < share ? past(s) : duration(schedule!.step)),
         );
   return h("ol", { class: "stages", "aria-label": "Stages" }, ...steps, stage("Live", 1, "all clients"));
 }
@@ -52,6 +53,7 @@ function finding(f: Finding): HTMLElement {
   const examples = f.examples.flatMap((e, i) => [
     h("li", { class: "path" }, `${e.method} ${e.url}`),
     e.detail && e.detail !== f.examples[i + 1]?.detail && h("li", { class: "path cause" }, e.detail),
+    e.body && h("li", { class: "path cause" }, h("del", {}, e.body.old), h("ins", {}, e.body.new)),
   ]);
   return h("li", {}, h("b", {}, amount(f.count)), h("div", {}, f.text, h("ul", { class: "muted" }, ...examples)));
 }
@@ -84,6 +86,10 @@ function routes(r: Report): HTMLElement {
   return section(
     "Canary vs baseline",
     h("table", {}, h("thead", {}, h("tr", {}, h("th", {}, "Route"), ...columns)), h("tbody", {}, ...rows, row("Total", totals(r)))),
+    facts([
+      ["Canary latency", latencyOf(r, "canary")],
+      ["Baseline latency", latencyOf(r, "live")],
+    ]),
   );
 }
 
@@ -97,6 +103,8 @@ function details(r: Report): HTMLElement {
       ["Started", `${clock(r.began)}${r.author ? `, by ${r.author}` : ""}`],
       ["Server error limit", limit(r.maxErrors ?? 0)],
       ["4xx limit", limit(r.max4xx)],
+      ["Latency limit", r.mode === "canary" && (r.maxLatency ? `baseline + ${duration(r.maxLatency)}` : "none")],
+      ["Assigned by", r.mode === "canary" && (r.by ?? "address")],
       ["Not exercised", r.untested?.map(resourceName).join(", ")],
       ["Missing nodes", r.missing.join(", ")],
     ]),

@@ -65,7 +65,7 @@ export class Editor {
       class: "primary",
     });
     this.rehearse.title = "Test the change against live requests for a minute, without affecting them";
-    this.canary.title = "Apply the change to a growing share of clients, and roll it back if more requests fail";
+    this.canary.title = "Apply the change to a growing share of the traffic, and roll it back if more requests fail";
     const values = asChosen(kind, stored);
     this.form = new Form(kind, { ...values, ...draft?.edits }, this.exists, () => this.changed());
     this.form.element.addEventListener("keydown", (e) => this.key(e));

@@ -1,6 +1,6 @@
 import { differences, type Result } from "../forms/difference.ts";
 import { mayWrite } from "../shared/access.ts";
-import { exactData, withWarnings } from "../shared/api.ts";
+import { ApiError, exactData, withWarnings } from "../shared/api.ts";
 import { button, type Child, fill, h, link } from "../shared/dom.ts";
 import { count, date } from "../shared/format.ts";
 import { tell, warningLines } from "../shared/notice.ts";
@@ -120,21 +120,32 @@ function changed(change: Change): HTMLElement {
 }
 
 /** Shows what reverting would do, and asks for confirmation. */
-async function plan(index: number, place: HTMLElement, reverted: () => void) {
+async function plan(index: number, place: HTMLElement, reverted: () => void, credentials = "") {
   const revert = (query: string) =>
-    withWarnings<{ results: Result[] }>(`history/${index}/revert${query}`, { method: "POST", body: {} });
+    withWarnings<{ results: Result[] }>(`history/${index}/revert?credentials=${credentials}${query}`, { method: "POST", body: {} });
   const failed = (e: Error) =>
     fill(
       place,
       h("p", { class: "bad", role: "alert" }, e.message),
       button("Try again", () => void plan(index, place, reverted)),
     );
+  const refused = (e: Error) => {
+    const question = e instanceof ApiError && e.fields.find((f) => f.field === "credentials");
+    if (!question) return failed(e);
+    const choice = (label: string, value: string) => button(label, () => void plan(index, place, reverted, value));
+    fill(
+      place,
+      h("p", { role: "alert" }, `These credentials ${question.problem}.`),
+      h("p", { class: "muted" }, "Restoring makes revoked values valid again. Keeping gives the new values to the old resources."),
+      h("div", { class: "filters" }, choice("Restore credentials …", "restore"), choice("Keep credentials …", "keep")),
+    );
+  };
   const run = () =>
     revert("").then(({ warnings }) => {
       tell(`Change ${index} was reverted.`, warnings);
       reverted();
     }, failed);
-  await revert("?dryRun=true").then(
+  await revert("&dryRun=true").then(
     ({ results, warnings }) =>
       fill(
         place,
@@ -147,6 +158,6 @@ async function plan(index: number, place: HTMLElement, reverted: () => void) {
           button("Revert", () => void run(), { class: "primary" }),
         ),
       ),
-    failed,
+    refused,
   );
 }

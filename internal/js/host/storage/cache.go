@@ -8,7 +8,6 @@ import (
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
-	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/clock"
 )
 
@@ -28,30 +27,33 @@ type Cache struct {
 	size    int
 	live    *Cache // if set, this Cache has no entries of its own and only reads from live; see Replayed
 
+	undone   map[string]uint64 // by namespace, the index of the first table after its latest undo
+	canaries map[string]string // the IDs of the running canaries, by namespace or "" for all
+
 	computing flights
 }
 
 func (c *Cache) flights() *flights { return &c.computing }
 
-type key struct{ namespace, id string }
+type key struct {
+	namespace, id string
+	generation
+}
 
 // entry is a cached value. The value is immutable.
 type entry struct {
 	value   []byte
-	expires time.Time       // the zero time means that the entry never expires
-	canary  *candidate.Mark // set if a canary wrote the entry
+	expires time.Time // the zero time means that the entry never expires
 }
 
-// valid reports whether the entry has neither expired nor been discarded with its canary.
-func (e entry) valid() bool {
-	return !e.canary.Discarded() && (e.expires.IsZero() || clock.Now().Before(e.expires))
-}
+// valid reports whether the entry has not expired.
+func (e entry) valid() bool { return e.expires.IsZero() || clock.Now().Before(e.expires) }
 
 func (k key) size(e entry) int { return len(k.namespace) + len(k.id) + len(e.value) + overhead }
 
 // New returns an empty cache.
 func New() *Cache {
-	c := new(Cache)
+	c := &Cache{undone: map[string]uint64{}}
 	// fails only for sizes below 1
 	c.entries, _ = simplelru.NewLRU(math.MaxInt, func(k key, e entry) { c.size -= k.size(e) })
 	return c
@@ -68,29 +70,28 @@ func (c *Cache) peek(k key) []byte {
 }
 
 // get returns the value for k, or nil if it is missing or expired. The caller must not modify the value.
-func (c *Cache) get(k key) []byte { return c.lookup(k).value }
-
-func (c *Cache) lookup(k key) entry {
+func (c *Cache) get(k key) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e, ok := c.entries.Get(k)
 	if ok && !e.valid() {
 		c.entries.Remove(k)
-		return entry{}
+		return nil
 	}
-	return e
+	return e.value
 }
 
 // set stores value under k, and evicts the least recently used entries if the cache is too large. A zero expires means
 // that the value does not expire.
 func (c *Cache) set(k key, value []byte, expires time.Time) {
-	c.add(k, entry{value: value, expires: expires})
-}
-
-func (c *Cache) add(k key, e entry) {
 	k.id = strings.Clone(k.id) // a substring would keep its whole source, such as a body, in memory
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.add(k, entry{value, expires})
+}
+
+// add is set for a caller that holds c.mu.
+func (c *Cache) add(k key, e entry) {
 	c.entries.Remove(k)
 	c.entries.Add(k, e)
 	for c.size += k.size(e); c.size > maxTotal; {

@@ -10,7 +10,7 @@ import (
 func TestBound(t *testing.T) {
 	t.Parallel()
 	c := New()
-	k := func(i int) key { return key{"ns", fmt.Sprint(i)} }
+	k := func(i int) key { return key{namespace: "ns", id: fmt.Sprint(i)} }
 	const size = 1 << 20
 	fits := maxTotal / (size + overhead + 3)
 	for i := range fits {

@@ -24,24 +24,27 @@ func (c *Cache) getOrSetCache() js.Export {
 // join takes the arguments of getOrSetCache. It returns {finish, fail} if the caller must compute the value. Otherwise
 // it returns {value}, with the value or a promise for it. That promise yields undefined if the caller must try again.
 func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
-	k := keyOf(vm, getOrSet, call.Argument(0))
+	k := c.keyOf(vm, getOrSet, call.Argument(0))
 	native.Callback(vm, getOrSet, call.Argument(1))
 	ttl := ttlOption(vm, getOrSet, call.Argument(2))
 	if _, later := goja.AssertFunction(ttl); !later {
 		lifetime(vm, getOrSet, ttl) // an invalid option also fails when the value is cached
 	}
-	s := c.storeFor(vm, k)
-	canary, ok := s.(duringCanary)
-	value, f, leads := s.flights().join(s, flightKey{k, ok && canary.request.InCanary})
+	s, caller := c.storeFor(vm, k), callerOf(vm)
+	value, f, leads := s.flights().join(s, k)
 	turn := vm.Runtime().CreateObject(nil)
 	switch {
 	case leads:
-		l := &leader{vm: vm, call: vm.Context(), store: s, flight: f, ttl: ttl}
+		l := &leader{vm: vm, call: vm.Context(), caller: caller, store: s, flight: f, ttl: ttl}
 		l.unwatch = context.AfterFunc(l.call, func() { s.flights().end(f, outcome{}, nil) })
 		native.Set(vm, turn, "finish", vm.Runtime().ToValue(l.finish))
 		native.Set(vm, turn, "fail", vm.Runtime().ToValue(l.fail))
 	case f != nil:
-		native.Set(vm, turn, "value", js.Async(vm, f.wait, parseOutcome))
+		wait := func(ctx context.Context) ([]byte, error) {
+			defer caller.share(k.namespace)
+			return f.wait(ctx)
+		}
+		native.Set(vm, turn, "value", js.Async(vm, wait, parseOutcome))
 	default:
 		native.Set(vm, turn, "value", native.ParseJSON(vm, value))
 	}
@@ -60,6 +63,7 @@ type leader struct {
 	vm      *js.VM
 	call    context.Context
 	unwatch func() bool
+	caller  Caller
 	store   store
 	flight  *flight
 	ttl     goja.Value
@@ -75,7 +79,7 @@ func (l *leader) finish(call goja.FunctionCall) goja.Value {
 		}
 	}
 	lives := lifetime(vm, getOrSet, ttl)
-	l.end(outcome{value: data}, func() { save(vm, l.store, l.flight.key.key, data, lives) })
+	l.end(outcome{value: data}, func() { save(vm, l.store, l.flight.key, data, lives) })
 	return native.ParseJSON(vm, data)
 }
 
@@ -92,6 +96,7 @@ func (l *leader) fail(call goja.FunctionCall) goja.Value {
 
 func (l *leader) end(o outcome, save func()) {
 	l.unwatch()
+	l.caller.share(l.flight.key.namespace)
 	if l.call.Err() != nil { // the outcome may be a consequence of the cancellation
 		o = outcome{}
 	}

@@ -9,18 +9,12 @@ import (
 // runs on its caller's VM and ends with that call, and another caller must then take over.
 type flights struct {
 	mu      sync.Mutex
-	running map[flightKey]*flight
-}
-
-// flightKey separates the groups of a canary, so that neither gets the failures or the latency of the other.
-type flightKey struct {
-	key
-	inCanary bool
+	running map[key]*flight
 }
 
 // flight is one computation.
 type flight struct {
-	key     flightKey
+	key     key
 	once    sync.Once
 	done    chan struct{} // closed once outcome is set
 	outcome outcome
@@ -34,17 +28,17 @@ type outcome struct {
 
 // join returns the value in s, or else the flight that computes it. If leads is true, the flight is new, and the
 // caller must end it.
-func (fs *flights) join(s store, k flightKey) (value []byte, f *flight, leads bool) {
+func (fs *flights) join(s store, k key) (value []byte, f *flight, leads bool) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	if value = s.get(k.key); value != nil {
+	if value = s.get(k); value != nil {
 		return value, nil, false
 	}
 	if f = fs.running[k]; f != nil {
 		return nil, f, false
 	}
 	if fs.running == nil {
-		fs.running = map[flightKey]*flight{}
+		fs.running = map[key]*flight{}
 	}
 	f = &flight{key: k, done: make(chan struct{})}
 	fs.running[k] = f
@@ -68,13 +62,12 @@ func (fs *flights) end(f *flight, o outcome, save func()) {
 	})
 }
 
-// forget keeps the running computations of k from being joined or cached. They may have read the data that a script is
+// forget keeps the running computation of k from being joined or cached. It may have read the data that a script is
 // about to replace or invalidate.
 func (fs *flights) forget(k key) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	delete(fs.running, flightKey{k, false})
-	delete(fs.running, flightKey{k, true})
+	delete(fs.running, k)
 }
 
 // wait returns the outcome of f.

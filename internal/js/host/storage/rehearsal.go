@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
@@ -29,9 +28,6 @@ func (c *Cache) storeFor(vm *js.VM, k key) store {
 	if c.live == nil {
 		if start, ok := vm.ContextValue(rehearsal.StartKey{}).(*rehearsal.Start); ok {
 			start.Saw(k, c.peek(k))
-		}
-		if request, ok := vm.ContextValue(candidate.OpenKey{}).(*candidate.Open); ok {
-			return duringCanary{c, request}
 		}
 		return c
 	}
@@ -61,8 +57,7 @@ func (r replay) get(k key) []byte {
 	// If no value of k was recorded for this request, record the live value now. Saw never overwrites a recorded value,
 	// so all replays of the request read the same one.
 	r.run.Start.Saw(k, r.live.peek(k))
-	value, _ := r.run.Start.Seen(k)
-	return value
+	return r.run.Cached(k)
 }
 
 func (r replay) set(k key, value []byte, expires time.Time) {

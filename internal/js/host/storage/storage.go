@@ -27,7 +27,7 @@ func (c *Cache) Module() js.Module {
 }
 
 // keyOf validates an id argument and returns its cache key.
-func keyOf(vm *js.VM, what string, id goja.Value) key {
+func (c *Cache) keyOf(vm *js.VM, what string, id goja.Value) key {
 	if !goja.IsString(id) {
 		vm.ThrowType("%s: expected the id of the cached value, a string, got %s", what, native.TypeName(id))
 	}
@@ -38,17 +38,23 @@ func keyOf(vm *js.VM, what string, id goja.Value) key {
 	if len(name) > maxID {
 		vm.Work(len(name), func() { name = fmt.Sprintf("%s%x", name[:maxID], sha256.Sum256([]byte(name))) })
 	}
-	return key{native.Namespace(vm, what), name}
+	namespace, caller := native.Namespace(vm, what), callerOf(vm)
+	caller.share(namespace)
+	return key{namespace, name, c.generationOf(caller, namespace)}
 }
 
 // setCache implements setCache(id, value, {ttl}), which stores a copy of the value as JSON.
 func (c *Cache) setCache(vm *js.VM, call goja.FunctionCall) goja.Value {
-	k := keyOf(vm, "setCache", call.Argument(0))
+	k := c.keyOf(vm, "setCache", call.Argument(0))
 	lives := lifetime(vm, "setCache", ttlOption(vm, "setCache", call.Argument(2)))
 	data := encode(vm, "setCache", call.Argument(1))
 	s := c.storeFor(vm, k)
 	s.flights().forget(k)
 	save(vm, s, k, data, lives)
+	// A script outside both groups of a canary, such as a schedule, has no counterpart that updates the canary's copy.
+	if lives == 0 || callerOf(vm).Shares == nil {
+		c.invalidateCopies(k)
+	}
 	return goja.Undefined()
 }
 
@@ -117,7 +123,7 @@ func describe(v goja.Value) string {
 
 // getCache implements getCache(id), which returns a copy of the value or null.
 func (c *Cache) getCache(vm *js.VM, call goja.FunctionCall) goja.Value {
-	k := keyOf(vm, "getCache", call.Argument(0))
+	k := c.keyOf(vm, "getCache", call.Argument(0))
 	data := c.storeFor(vm, k).get(k)
 	if data == nil {
 		return goja.Null()
@@ -127,8 +133,9 @@ func (c *Cache) getCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 // deleteCache implements deleteCache(id), which reports whether the entry existed.
 func (c *Cache) deleteCache(vm *js.VM, call goja.FunctionCall) goja.Value {
-	k := keyOf(vm, "deleteCache", call.Argument(0))
+	k := c.keyOf(vm, "deleteCache", call.Argument(0))
 	s := c.storeFor(vm, k)
 	s.flights().forget(k)
+	c.invalidateCopies(k)
 	return vm.Runtime().ToValue(s.remove(k))
 }

@@ -1,0 +1,82 @@
+package rollout
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"unicode/utf8"
+
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+)
+
+// An excerpt has at most maxExcerpt bytes, of which excerptLead precede the first difference.
+const (
+	maxExcerpt  = 120
+	excerptLead = 30
+)
+
+// diffBodies shows where two bodies begin to differ, without the secrets. It returns nothing if they are not text.
+func diffBodies(live, next []byte, secrets *sync.Map) candidate.BodyDiff {
+	hide := hider(secrets)
+	before, after := hide.Replace(decompressed(live)), hide.Replace(decompressed(next))
+	same := 0
+	for same < min(len(before), len(after)) && before[same] == after[same] {
+		same++
+	}
+	diff := candidate.BodyDiff{Old: excerpt(before, same), New: excerpt(after, same)}
+	if diff.Old == diff.New || !utf8.ValidString(diff.Old+diff.New) {
+		return candidate.BodyDiff{}
+	}
+	return diff
+}
+
+// hider replaces the keys of secrets, also where they are in a JSON string.
+func hider(secrets *sync.Map) *strings.Replacer {
+	var values, pairs []string
+	for secret := range secrets.Range {
+		if value := strings.TrimSpace(secret.(string)); value != "" {
+			var quoted strings.Builder
+			encoder := json.NewEncoder(&quoted)
+			encoder.SetEscapeHTML(false) // as in JSON.stringify
+			_ = encoder.Encode(value)    // it cannot fail for a string
+			values = append(values, value, strings.TrimSuffix(quoted.String()[1:], "\"\n"))
+		}
+	}
+	slices.SortFunc(values, func(a, b string) int { return len(b) - len(a) }) // one may begin with another
+	for _, value := range values {
+		pairs = append(pairs, value, "[secret]")
+	}
+	return strings.NewReplacer(pairs...)
+}
+
+// decompressed undoes gzip, which one version may pass on while a hook of the other decodes it.
+func decompressed(body []byte) string {
+	if r, err := gzip.NewReader(bytes.NewReader(body)); err == nil {
+		body, _ = io.ReadAll(io.LimitReader(r, maxRecordedBody)) // the beginning of a truncated body will do
+	}
+	return string(body)
+}
+
+// excerpt returns the whole characters around a position in text.
+func excerpt(text string, at int) string {
+	boundary := func(i int) int {
+		for i < len(text) && !utf8.RuneStart(text[i]) {
+			i++
+		}
+		return min(i, len(text))
+	}
+	from := boundary(max(0, at-excerptLead))
+	to := boundary(from + maxExcerpt)
+	part := text[from:to]
+	if from > 0 {
+		part = "…" + part
+	}
+	if to < len(text) {
+		part += "…"
+	}
+	return part
+}

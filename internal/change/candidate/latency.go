@@ -1,0 +1,96 @@
+package candidate
+
+import (
+	"math"
+	"time"
+)
+
+// Latency is the time until the response header. It excludes the body, which may be a stream or go to a slow client.
+type Latency struct {
+	// P50 and P95 are within 10% of the exact percentiles, or 0 without requests.
+	P50 time.Duration `json:"p50"`
+	P95 time.Duration `json:"p95"`
+	// Buckets is the histogram that they come from. Only nodes exchange it.
+	Buckets []uint64 `json:"buckets,omitempty"`
+}
+
+// Latencies has the latency of both groups of a canary.
+type Latencies struct {
+	Live   Latency `json:"live"`
+	Canary Latency `json:"canary"`
+}
+
+// sumLatencies merges the histograms of several nodes.
+func sumLatencies(all []Counts) Latencies {
+	var live, tried histogram
+	for _, c := range all {
+		live.merge(c.Latency.Live.Buckets)
+		tried.merge(c.Latency.Canary.Buckets)
+	}
+	return Latencies{live.summary(), tried.summary()}
+}
+
+// perOctave is the number of buckets over which the latency doubles. The first bucket ends at 1 µs.
+const perOctave = 8
+
+// histogram counts latencies in buckets of exponentially growing width.
+type histogram struct {
+	buckets []uint64
+	n       float64
+}
+
+func (h *histogram) observe(took time.Duration) {
+	h.add(int(math.Ceil(perOctave*math.Log2(max(1, float64(took.Microseconds()))))), 1)
+}
+
+func (h *histogram) merge(buckets []uint64) {
+	for i, n := range buckets {
+		h.add(i, n)
+	}
+}
+
+func (h *histogram) add(bucket int, n uint64) {
+	for len(h.buckets) <= bucket {
+		h.buckets = append(h.buckets, 0)
+	}
+	h.buckets[bucket] += n
+	h.n += float64(n)
+}
+
+// at returns the upper bound of the bucket with the request of the given rank, counted from the fastest.
+func (h *histogram) at(rank float64) time.Duration {
+	rank = min(rank, h.n)
+	for i, n := range h.buckets {
+		if rank -= float64(n); rank <= 0 {
+			return time.Duration(math.Exp2(float64(i)/perOctave) * float64(time.Microsecond))
+		}
+	}
+	return 0
+}
+
+func (h *histogram) summary() Latency { return Latency{P50: h.at(h.n / 2), P95: h.at(h.n * 0.95)} }
+
+// percentiles turn latencies into rates, which the tests for error rates can judge: the canary's median is too high
+// if more than half of its requests take longer than the baseline's median plus the limit.
+var percentiles = [...]struct {
+	name   string
+	above  float64 // the share of the requests that take longer
+	enough float64 // how many requests it takes to estimate
+}{
+	aboveMedian: {"median", 0.5, 10},
+	aboveP95:    {"95th percentile", 0.05, 100},
+}
+
+// threshold returns the latency above which a request of the baseline h counts for a signal, or 0 if that is not known
+// yet. It errs on the high side by three standard errors, because at a share of 100% no new request corrects it.
+func (h *histogram) threshold(signal int, earlier Earlier) time.Duration {
+	switch p := percentiles[signal]; {
+	case h.n >= p.enough:
+		return h.at(h.n*(1-p.above) + 3*math.Sqrt(h.n*p.above*(1-p.above)))
+	case float64(earlier.Requests) < p.enough:
+		return 0
+	case signal == aboveMedian:
+		return earlier.P50
+	}
+	return earlier.P95
+}

@@ -1,0 +1,65 @@
+package candidate
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// path joins the kind and the given fields of the key, as far as it has them.
+func (c Change) path(fields ...string) string {
+	path := []string{c.Kind}
+	for _, field := range fields {
+		if value := c.Key[field]; value != "" {
+			path = append(path, value)
+		}
+	}
+	return strings.Join(path, "/")
+}
+
+// Name returns the resource as KIND/NAMESPACE/NAME.
+func (c Change) Name() string { return c.path("namespace", "collection", "name", "id") }
+
+// Is reports whether name is the result of [Change.Name], with or without the namespace.
+func (c Change) Is(name string) bool {
+	return name == c.Name() || name == c.path("collection", "name", "id")
+}
+
+// findUntested sets r.Untested, and returns why they make a rehearsal inconclusive, or "".
+func (r *Report) findUntested(accepted []string) string {
+	exercised, inUse := setOf(r.Exercised), setOf(r.InUse)
+	var needed []string
+	allAccepted := len(accepted) > 0
+	for i, c := range r.Changes {
+		if exercised[i] {
+			continue
+		}
+		r.Untested = append(r.Untested, c)
+		if slices.ContainsFunc(accepted, c.Is) {
+			continue
+		}
+		allAccepted = false
+		if inUse[i] && c.Action != "created" {
+			needed = append(needed, c.Name())
+		}
+	}
+	if len(r.Untested) == len(r.Changes) && !allAccepted {
+		return "no decided request exercised the changes"
+	}
+	if len(needed) == 0 {
+		return ""
+	}
+	const shown = 10
+	if more := len(needed) - shown; more > 0 {
+		needed = append(needed[:shown], fmt.Sprintf("and %d more", more))
+	}
+	return "in use, but not exercised: " + strings.Join(needed, ", ") + " (send requests, or use --accept-untested)"
+}
+
+func setOf(positions []int) map[int]bool {
+	set := map[int]bool{}
+	for _, i := range positions {
+		set[i] = true
+	}
+	return set
+}

@@ -1,0 +1,42 @@
+package rehearsal
+
+import "slices"
+
+// maxHits bounds [Run.Hits], because each costs a pair of replays.
+const maxHits = 4
+
+// Saw records a value of dgate/storage, or nil, before the live request reads or changes it. The first one for a key
+// counts.
+func (s *Start) Saw(key any, value []byte) { s.values.LoadOrStore(key, value) }
+
+// SawCached reports whether [Start.Saw] has recorded a value other than nil.
+func (s *Start) SawCached() bool {
+	for _, value := range s.values.Range {
+		if value.([]byte) != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// Cached returns what [Start.Saw] has recorded, unless it has expired for this run.
+func (r *Run) Cached(key any) []byte {
+	seen, _ := r.Start.values.Load(key)
+	value, _ := seen.([]byte)
+	if value == nil || r.Expired != nil && r.Expired(key) {
+		return nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.hits) < maxHits && !slices.Contains(r.hits, key) {
+		r.hits = append(r.hits, key)
+	}
+	return value
+}
+
+// Hits returns the first keys for which [Run.Cached] has returned a value, in order.
+func (r *Run) Hits() []any {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.hits)
+}

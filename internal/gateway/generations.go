@@ -1,0 +1,50 @@
+package gateway
+
+import (
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// followHistory tells the cache of dgate/storage about the promotions and undos since the last call.
+func (b *builder) followHistory(r *state.Reader) {
+	cache, seen := b.gateway.Cache, b.lastTransaction
+	b.lastTransaction = r.LastTransaction()
+	if cache == nil || b.lastTransaction == seen {
+		return
+	}
+	index := r.Index()
+	for t, err := range r.History(0) {
+		switch {
+		case err != nil: // it must not block changes
+			b.gateway.options.Load().Logger.Error("dgate/storage may keep outdated values", zap.Error(err))
+		case t.Index <= seen:
+			return
+		case t.Canary.Action == candidate.Promoted:
+			cache.Promote(t.Canary.ID)
+		case t.Reverts != 0 || t.Rollback:
+			for _, rev := range t.Changes {
+				namespace := rev.Key.Namespace
+				if rev.Key.Kind == "namespace" {
+					namespace = rev.Key.Name
+				}
+				cache.Undo(namespace, index)
+			}
+		}
+	}
+}
+
+// announceCanaries tells that cache which of the running candidates have a generation in it.
+func (b *builder) announceCanaries(running map[string]*Candidate) {
+	if b.gateway.Cache == nil {
+		return
+	}
+	ids := map[string]string{}
+	for namespace, c := range running {
+		if c.Record.Mode == candidate.Canary {
+			ids[namespace] = c.Record.ID
+		}
+	}
+	b.gateway.Cache.SetCanaries(ids)
+}

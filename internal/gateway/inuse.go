@@ -1,0 +1,37 @@
+package gateway
+
+import (
+	"context"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// InUse returns the routed resources for which the statistics of this node have requests, and the scheduled modules.
+// Domains have no statistics, so they count with their namespace.
+func (g *Gateway) InUse(ctx context.Context) map[resource.Key]bool {
+	table, used := g.Table(), map[resource.Key]bool{}
+	for _, series := range g.Traffic.Series() {
+		n := table.Namespaces[series.Namespace]
+		if series.Kind == traffic.Service {
+			used[resource.Key{Kind: "service", Namespace: series.Namespace, Name: series.Name}] = true
+		} else if n != nil {
+			for _, key := range (Match{Route: n.Routes[series.Name]}).Resources(func(string) bool { return true }, true) {
+				used[key] = true
+			}
+		}
+	}
+	for _, n := range table.Namespaces {
+		for _, s := range n.scheduled {
+			for i, m := range s.modules {
+				if i == 0 || s.code.Imports(ctx, m.Name) {
+					used[m.Key()] = true
+				}
+			}
+		}
+	}
+	for d := range table.Domains.All() {
+		used[d.Key()] = used[resource.Key{Kind: "namespace", Name: d.Namespace}]
+	}
+	return used
+}

@@ -1,0 +1,19 @@
+package traffic
+
+import "time"
+
+// Series returns the routes and services for which this node has statistics.
+func (r *Recorder) Series() (keys []Key) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.sample(time.Now().Unix())
+	for _, s := range r.details.series {
+		if s.Last != 0 {
+			keys = append(keys, s.Key)
+		}
+	}
+	return keys
+}
+
+// WasUsed reports whether this node remembers a call of [Recorder.KeyUsed] with the ID.
+func (r *Recorder) WasUsed(id uint64) bool { return r.keys.find([]uint64{id})[0] != 0 }

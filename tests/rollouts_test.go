@@ -1,0 +1,126 @@
+package tests
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+// One client is in both groups, and its slow responses abort the canary.
+func TestCanaryByRequestWithLatency(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, canarySite)
+	g.route("r", "", `export const requestHandler = () => new Response("old")`, nil)
+	writeFile(t, g.Caddy, "r.ts",
+		`export const requestHandler = () => new Promise((done) => setTimeout(done, 150, new Response("new")))`)
+	writeFile(t, g.Caddy, "new.yaml", "modules: [{name: r, payloadFile: r.ts}]")
+	for _, tt := range [][2]string{
+		{"--canary-by request", "needs --canary"},
+		{"--canary 5 --canary-by user", "must be request or address"},
+		{"--canary 5 --max-latency=", "must be from 1ms"},
+		{"--canary 5 --canary-by request --max-latency 20ms", "5% of the requests"},
+		{"--canary 25", "25% of the requests"}, // omitted settings are kept
+	} {
+		g.wantText(tt[0], g.cli(strings.Fields("apply -f new.yaml "+tt[0])...), tt[1])
+	}
+	g.awaitReport("", func(r *candidate.Report) bool {
+		for range 20 {
+			g.asClient(1, "/r")
+		}
+		return hasEnded(r)
+	})
+	g.wantText("status", g.cli("candidate", "status"),
+		"latency by more than the limit", "latency (allowed increase: 20ms): median", "ms without")
+}
+
+func TestRehearsalOfUntestedChanges(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, canarySite)
+	const key = "the-key-of-ada-0123456789"
+	for _, name := range []string{"s", "idle"} {
+		g.put("secret", name, fields{"data": "old"})
+		g.put("collection", name, fields{})
+		g.put("consumer", name, fields{})
+	}
+	g.put("key", "s", fields{"consumer": "s", "value": key})
+	g.route("busy", "", `export const requestHandler = () => new Response("7")`, nil)
+	g.route("idle", "", `export const requestHandler = () => new Response("7")`, nil)
+	g.route("rare", "", `import { getSecret } from "dgate/secret"; import { getDocument } from "dgate/state";
+		export const requestHandler = async () => new Response(getSecret("s") + await getDocument("a", "s"))`,
+		use(with("key-auth", fields{})))
+	g.wantText("the rare request", g.do(harness.Request{
+		URL: g.Site + "/rare", Header: http.Header{"Authorization": {"Bearer " + key}},
+	}).Body, "old")
+
+	changes := []operation{responder("busy", "7", 200), responder("rare", "", 500), responder("idle", "", 500)}
+	for _, name := range []string{"s", "idle"} {
+		changes = append(changes,
+			operation{Kind: "secret", Put: fields{"name": name, "data": "new"}},
+			operation{Kind: "collection", Put: fields{"name": name, "tags": []string{"a"}}},
+			operation{Kind: "consumer", Put: fields{"name": name, "plan": "gold"}},
+		)
+	}
+	for accepted, want := range map[string]string{
+		"": "exercised: module/default/rare, secret/default/s, collection/default/s, consumer/default/s (",
+		"module/rare,collection/default/s,consumer/s":  "exercised: secret/default/s (",
+		"module/rare,collection/s,consumer/s,secret/s": candidate.Unchanged,
+	} {
+		id := g.try("rehearse=1h&acceptUntested="+accepted, changes...).ID
+		g.asClient(0, "/busy")
+		g.awaitReport(id, func(r *candidate.Report) bool { return strings.Contains(outcomeOf(r), want) })
+		g.cli("candidate", "abort")
+	}
+	writeFile(t, g.Caddy, "new.yaml", "consumers: [{name: s, plan: gold}]")
+	for name, want := range map[string]string{"consumer/s": "verdict: unchanged", "s": "such as consumer/default/s"} {
+		g.wantText(name, g.cli("apply", "-f", "new.yaml", "--rehearse", "1s", "--accept-untested", name), want)
+	}
+}
+
+func TestRehearsalShowsBodies(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, canarySite)
+	const code = `import { getSecret } from "dgate/secret"; export const requestHandler = () =>
+		Response.json({ a: "é".repeat(99), price: "seven", key: getSecret("s"), z: "é".repeat(99) })`
+	g.put("secret", "s", fields{"data": `open "sesame"`})
+	g.route("r", "", code, nil)
+	changed := []byte(strings.Replace(code, "seven", "eight", 1))
+	id := g.try("rehearse=1h", operation{Kind: "module", Put: fields{"name": "r", "payload": changed}}).ID
+	g.asClient(0, "/r")
+	g.awaitReport(id, func(r *candidate.Report) bool { return r.Changed == 1 })
+	for _, role := range []string{"read", "write"} {
+		token := "the-text-of-this-token-" + role
+		g.cli("token", "create", role, "role="+role, "namespaces=default", "value="+token)
+		for _, path := range []string{"/dgate/candidate", "/dgate/candidates"} {
+			got := g.do(harness.Request{URL: g.Site + path, Header: http.Header{"Authorization": {"Bearer " + token}}})
+			if got.Status != http.StatusOK || strings.Contains(got.Body, "seven") != (role == "write") {
+				t.Errorf("the role %s gets %s", role, got)
+			}
+		}
+	}
+	g.wantText("status", g.cli("candidate", "status"), "- …é", `"seven","key":"[secret]"`, "+ …é", `"eight"`, "é…\n")
+}
+
+func TestRevertOfCredentials(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, canarySite)
+	const code = `import { getSecret } from "dgate/secret";
+		export const requestHandler = () => new Response("old code, " + getSecret("s"))`
+	g.put("secret", "s", fields{"data": "old key"})
+	g.route("r", "", code, nil)
+	writeFile(t, g.Caddy, "r.ts", strings.Replace(code, "old", "new", 1))
+	writeFile(t, g.Caddy, "new.yaml", "{modules: [{name: r, payloadFile: r.ts}], secrets: [{name: s, data: new key}]}")
+	g.cli("apply", "-f", "new.yaml")
+	index := g.lastIndex()
+	for _, tt := range []struct{ flag, says, serves string }{
+		{"--yes", "secret default/s: use --credentials restore", "new code, new key"},
+		{"--credentials=yes", "must be restore or keep", "new code, new key"},
+		{"--credentials=keep", "secret default/s is left unchanged", "old code, new key"},
+		{"--credentials=restore", "done", "old code, old key"},
+	} {
+		g.wantText(tt.flag, g.cli("revert", index, tt.flag), tt.says)
+		g.wantText(tt.flag, g.asClient(0, "/r"), tt.serves)
+	}
+}
