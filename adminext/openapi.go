@@ -54,6 +54,7 @@ var parameters = map[string]struct{ typ, help string }{
 	"maxLatency":     {"string", "Duration that a canary may add to the median and the 95th percentile."},
 	"maxUndecided":   {"string", "Percentage of requests that a rehearsal may leave undecided."},
 	"minRequests":    {"integer", "Number of requests that each step of a canary needs."},
+	"module":         {"string", "Only this module."},
 	"name":           {"string", "Only resources with this name."},
 	"namespace":      {"string", "Name of the namespace. Most lists take * for all."},
 	"offset":         {"integer", "Number of documents to skip. Ignored if after is set."},

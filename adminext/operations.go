@@ -235,6 +235,12 @@ func (d describer) nodeOperations() map[string]operation {
 			nil,
 			d.ok(traffic.Failures{}),
 		},
+		"GET /stats/events": {
+			"listEvents", "List events, and what is failing now", period + "limit", nil, d.ok(traffic.Events{}),
+		},
+		"GET /stats/runs": {
+			"listRuns", "List the last runs of scheduled modules", "namespace module limit", nil, d.ok(traffic.Runs{}),
+		},
 		"GET /stats/upstreams": {
 			"listUpstreamAlerts", "List unhealthy upstreams", "namespace", nil, d.ok(traffic.Upstreams{}),
 		},

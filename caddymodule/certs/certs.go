@@ -71,6 +71,8 @@ type Node struct {
 	Config func() *Config
 	// Logger returns the logger of the running configuration.
 	Logger func() *zap.Logger
+	// Events records failed issuances and renewals.
+	Events *event.Log
 }
 
 // Store is the part of the replicated store that a [Keeper] uses.
@@ -84,9 +86,6 @@ type Store interface {
 // Keeper tracks and manages the certificates of domains on one node.
 type Keeper struct {
 	*domaintls.Directory
-	// Events records failed issuances and renewals. It may be replaced before [Keeper.Start].
-	Events *event.Log
-
 	node     Node
 	limiter  *domaintls.Limiter
 	log      *domaintls.Log
@@ -104,7 +103,6 @@ func New(node Node) *Keeper {
 	return &Keeper{
 		Directory: domaintls.New(node.Keys), node: node, limiter: domaintls.NewLimiter(), log: domaintls.NewLog(),
 		watching: make(chan struct{}, 1), fetching: make(chan struct{}, 1), moved: make(chan struct{}, 1),
-		Events: new(event.Log),
 	}
 }
 

@@ -116,7 +116,7 @@ func (k *Keeper) report(name string, err error) {
 		return
 	}
 	before, _ := k.log.Get(name)
-	k.Events.Set(event.Subject{Namespace: domain.Namespace, Task: "certificate", Name: name}, err, func() bool {
+	k.node.Events.Set(event.Subject{Namespace: domain.Namespace, Task: "certificate", Name: name}, err, func() bool {
 		_, refused := k.Allow(name)
 		now, _ := k.log.Get(name)
 		return refused == nil && now.Leaf.Equal(before.Leaf)

@@ -76,7 +76,6 @@ func (n *Node) NewConfig(ctx caddy.Context) (*Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("events: %w", err)
 	}
-	n.connectEvents()
 	c := &Config{node: n, ctx: ctx, events: events.(*caddyevents.App), loaded: time.Now()}
 	c.startup, c.endStartup = context.WithCancel(context.WithoutCancel(ctx))
 	for _, name := range []string{"started", "stopping"} {

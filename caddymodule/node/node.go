@@ -24,6 +24,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers"
 	"github.com/dgate-io/caddy-dgate/internal/backup"
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/check"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
@@ -135,13 +136,16 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.Fetch = fetch.New(fetch.Options{Forbidden: forbidden.list()})
 	n.Data = moduledata.New(n.openedComplete, n.Keys)
 	n.Fetch.Services, n.Fetch.Declared = n.service, n.declares
-	cache := storage.New()
+	cache, recorder := storage.New(), traffic.NewRecorder()
 	n.Gateway = n.newGateway(
-		host.Deps{Fetch: n.Fetch, Documents: n.Data, Cache: cache, Limiter: n.Limiter},
+		host.Deps{Fetch: n.Fetch, Documents: n.Data, Cache: cache, Limiter: n.Limiter, Events: &recorder.Events},
 		js.Options{Failed: n.metrics.failed},
 	)
-	n.Gateway.Attach(n.Data, tail.New(others{n.Store, tailSubject}), traffic.NewRecorder())
+	n.Gateway.Attach(n.Data, tail.New(others{n.Store, tailSubject}), recorder)
 	n.Gateway.Cache = cache
+	n.Events().Logger = func() *zap.Logger { return n.settings.Load().Logger }
+	n.Gateway.Scripts.Events = n.Events()
+	n.PolicyValues.Store(event.ValueKey{}, n.Events())
 	n.Data.Traffic = n.Gateway.Traffic
 	n.Stats = &traffic.Reporter{
 		Recorder: n.Gateway.Traffic,
@@ -154,7 +158,8 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.Storage = newStorage(n)
 	n.Backups = backup.New(backupSource{n.Store}, n.logger)
 	n.Certs = certs.New(certs.Node{
-		Store: n.Store, Keys: n.Keys, Storage: n.Storage, Logger: n.logger, Config: func() *certs.Config {
+		Store: n.Store, Keys: n.Keys, Storage: n.Storage, Logger: n.logger, Events: n.Events(),
+		Config: func() *certs.Config {
 			if c := n.config(); c != nil {
 				return c.Certs
 			}
@@ -354,7 +359,9 @@ func (n *Node) serve(ctx context.Context) (opened bool, err error) {
 func (n *Node) follow(ctx context.Context, follower *gateway.Follower) {
 	defer close(n.followed)
 	if err := follower.Follow(ctx); err != nil {
-		n.logger().Error("failed to read the store; keeping the current routing table", zap.Error(err))
+		n.logger().Error(
+			"failed to read the store; keeping the current routing table", zap.Error(err), event.StateOf("routing"),
+		)
 	}
 }
 

@@ -11,8 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/dgate-io/caddy-dgate/handlers/policy/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
@@ -22,16 +20,6 @@ import (
 
 // Events returns the node's reloads, and the failures of its dependencies and background tasks.
 func (n *Node) Events() *event.Log { return &n.Gateway.Traffic.Events }
-
-// connectEvents makes policies, scripts and certificates report to the node's events. Only the first call has an
-// effect.
-func (n *Node) connectEvents() {
-	events := n.Events()
-	if _, done := n.PolicyValues.LoadOrStore(event.ValueKey{}, events); !done {
-		events.Logger = func() *zap.Logger { return n.settings.Load().Logger }
-		n.Gateway.Scripts.Events, n.Certs.Events = events, events
-	}
-}
 
 // startStats loads the request statistics, and samples and saves them until ctx ends.
 func (n *Node) startStats(ctx context.Context) {
