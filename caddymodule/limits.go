@@ -27,10 +27,10 @@ type Limits struct {
 	// always blocked. Default: `any`.
 	Fetch string `json:"fetch,omitempty"`
 
-	// Highest `cpu` that a stored module may set in its `limits`. Default: 5s, or `cpu` if that is higher.
+	// Highest `cpu` that a stored module may set in its `limits`. Default: `cpu` if that is set, or else 5s.
 	MaxCPU caddy.Duration `json:"max_cpu,omitempty"`
 
-	// Highest `timeout` that a stored module may set in its `limits`. Default: 15m, or `timeout` if that is higher.
+	// Highest `timeout` that a stored module may set in its `limits`. Default: `timeout` if that is set, or else 15m.
 	MaxTimeout caddy.Duration `json:"max_timeout,omitempty"`
 }
 
@@ -39,12 +39,13 @@ const (
 	defaultMaxTimeout = 15 * time.Minute
 )
 
-// maximum returns the highest limits that a module may set.
+// maximum returns the highest limits that a module may set. A limit that the operator has written down binds every
+// module, unless the operator also allows more.
 func (l *Limits) maximum() script.MaxLimits {
 	l = cmp.Or(l, new(Limits))
 	return script.MaxLimits{
-		CPU:     cmp.Or(time.Duration(l.MaxCPU), max(time.Duration(l.CPU), defaultMaxCPU)),
-		Timeout: cmp.Or(time.Duration(l.MaxTimeout), max(time.Duration(l.Timeout), defaultMaxTimeout)),
+		CPU:     cmp.Or(time.Duration(l.MaxCPU), time.Duration(l.CPU), defaultMaxCPU),
+		Timeout: cmp.Or(time.Duration(l.MaxTimeout), time.Duration(l.Timeout), defaultMaxTimeout),
 	}
 }
 

@@ -46,4 +46,11 @@ func TestLimitsOfAModule(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(g.asClient(0, "/own"), "CPU limit of 150ms")
+
+	if err := g.load(config("cpu 120ms\ntimeout 1m")); err != nil {
+		t.Fatal(err)
+	}
+	expect(g.asClient(0, "/own"), "CPU limit of 120ms")
+	longer := fields{"payload": []byte(code), "limits": fields{"timeout": "3m"}}
+	expect(fmt.Sprint(g.tryPut("module", "own", longer)), "at most 1m0s")
 }

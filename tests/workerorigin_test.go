@@ -222,6 +222,36 @@ func TestFetchOwnHost(t *testing.T) {
 	g.wantText("site", call(far, "/alone?call=moved"), `"far"`)
 }
 
+// As in a container, the request arrives at another address than the one that its Host names.
+func TestFetchOwnHostThroughLoopback(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, harness.DefaultCaddyfile)
+	_, sitePort := splitURL(g.Site)
+	_, farPort := splitURL(serveElsewhere(t, harness.NewUpstream(t, "far", harness.HTTP)))
+	call := func(port string) string {
+		return g.do(harness.Request{URL: "/alone?call=own", Header: http.Header{"Host": {"127.0.0.2:" + port}}}).Body
+	}
+	g.route("leaf", "", `export const requestHandler = () => new Response("a sibling")`, nil)
+	g.route("alone", "", callingWorker, nil)
+	g.wantText("bound to one address", call(sitePort), "not known to be this gateway")
+	g.restartWith(strings.Replace(harness.DefaultCaddyfile, "default_bind 127.0.0.1", "", 1))
+	g.wantText("own port", call(sitePort), "a sibling")
+	g.wantText("other port", call(farPort), "use the port that Caddy listens on")
+}
+
+func TestServiceFailureHasCode(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, harness.DefaultCaddyfile)
+	g.service("dead", nil, harness.NewUpstream(t, "dead", harness.Dead).URL)
+	for _, call := range []string{"fetch", `service("dead").fetch`} {
+		g.route("front", "dead", `import { service } from "dgate";
+		export default { fetch: (request) => `+call+`(request).catch((e) => new Response(e.cause?.code)) }`, nil)
+		for _, method := range []string{"GET", "POST"} {
+			g.wantText(call+" "+method, g.do(harness.Request{Method: method, URL: "/front"}).Body, "ECONNREFUSED")
+		}
+	}
+}
+
 func TestBackgroundFailures(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, canarySite)

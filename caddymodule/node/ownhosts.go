@@ -23,6 +23,12 @@ func (n *Node) declares(ctx context.Context, host string) bool {
 	return domain != nil && slices.Contains(domain.Patterns, resource.HostPattern{Form: resource.HostExact, Text: host})
 }
 
+// ownsPort reports whether the request's server listens on port at all addresses, which leaves none to other programs.
+func ownsPort(ctx context.Context, port string) bool {
+	server, _ := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
+	return server != nil && slices.Contains(server.Listen, ":"+port)
+}
+
 func hasSite(server *caddyhttp.Server, host string) bool {
 	same := func(name string) bool { return strings.EqualFold(name, host) }
 	for _, route := range server.Routes {

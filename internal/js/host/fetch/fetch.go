@@ -77,6 +77,9 @@ type Client struct {
 	// Declared reports whether the configuration names a canonical host as one of the gateway's own; see [Origin]. It
 	// may be nil, and must not change while scripts run.
 	Declared func(ctx context.Context, host string) bool
+	// OwnsPort reports whether the request's server listens on a port at all addresses. It may be nil, and must not
+	// change while scripts run.
+	OwnsPort func(ctx context.Context, port string) bool
 	// Instead, if not nil, handles every request in place of the network and the services, for example to keep a
 	// replayed request from sending anything. It must not change while scripts run.
 	Instead http.RoundTripper

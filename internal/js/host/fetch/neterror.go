@@ -6,6 +6,8 @@ import (
 	"errors"
 	"io"
 	"net"
+	"os"
+	"strings"
 	"syscall"
 
 	"github.com/dop251/goja"
@@ -44,22 +46,25 @@ func errorCode(err error) string {
 		name      x509.HostnameError
 		invalid   x509.CertificateInvalidError
 	)
+	// Services are dialed by Caddy, whose DialError has no Unwrap method and keeps only the text of its cause.
+	says := func(text string) bool { return strings.HasSuffix(err.Error(), ": "+text) }
+	is := func(cause error) bool { return errors.Is(err, cause) || says(cause.Error()) }
 	switch {
-	case errors.As(err, &lookup) && lookup.IsNotFound:
+	case errors.As(err, &lookup) && lookup.IsNotFound, says("no such host"):
 		return "ENOTFOUND"
 	case lookup != nil:
 		return "EAI_AGAIN"
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case is(syscall.ECONNREFUSED):
 		return "ECONNREFUSED"
 	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return "ECONNRESET"
 	case errors.Is(err, syscall.EPIPE):
 		return "EPIPE"
-	case errors.Is(err, syscall.EHOSTUNREACH):
+	case is(syscall.EHOSTUNREACH):
 		return "EHOSTUNREACH"
-	case errors.Is(err, syscall.ENETUNREACH):
+	case is(syscall.ENETUNREACH):
 		return "ENETUNREACH"
-	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &network) && network.Timeout():
+	case is(context.DeadlineExceeded), is(os.ErrDeadlineExceeded), errors.As(err, &network) && network.Timeout():
 		return "ETIMEDOUT"
 	case errors.As(err, &authority):
 		return "UNABLE_TO_VERIFY_LEAF_SIGNATURE"

@@ -129,8 +129,15 @@ func (c *Client) destination(out outgoing, r *http.Request) (_ http.RoundTripper
 	ownPort := port(u) == listening || declared && standardPort(u)
 	isLocal := host == local.String() || host == "localhost" && local.IsLoopback()
 	switch {
-	case clientsPort && !ownPort:
+	case isLoopback(host) && c.OwnsPort != nil && c.OwnsPort(ctx, port(u)):
+		return rules.transport, true, nil // in a container, requests for localhost arrive at another address
+	case clientsPort && !ownPort && standardPort(u):
 		return nil, false, chosenByClient(u)
+	case clientsPort && !ownPort:
+		return nil, false, refused(
+			"%s is in the client's Host header, but the request arrived at another port: "+
+				"use the port that Caddy listens on, or service(name).fetch", u.Host,
+		)
 	case declared || isLocal:
 		return rules.transport, ownPort || standardPort(u), nil
 	}
@@ -170,5 +177,10 @@ func listener(ctx context.Context) (ip netip.Addr, port string) {
 }
 
 func hostname(u *url.URL) string { return resource.CanonicalHost(u.Host) }
+
+func isLoopback(host string) bool {
+	ip, _ := netip.ParseAddr(host) // the zero value is no loopback address
+	return host == "localhost" || ip.IsLoopback()
+}
 
 func standardPort(u *url.URL) bool { return port(u) == "80" || port(u) == "443" }
