@@ -120,6 +120,13 @@ func (r *Run) survive() {
 	vm.slot.enter()
 }
 
+// reportLost calls [Pool.Lost], unless the call has failed, which its caller reports.
+func (vm *VM) reportLost(cause *Error) {
+	if vm.lost != nil && vm.run.err == nil {
+		vm.lost(cause)
+	}
+}
+
 // handOver handles the unfinished work of a call that is ending: it keeps timers for later calls, or marks the VM to be
 // discarded.
 func (r *Run) handOver() {
@@ -134,6 +141,7 @@ func (r *Run) handOver() {
 	case l.busy():
 		if vm.retired = true; r.err == nil {
 			vm.warning = warnCanceled
+			vm.reportLost(nil)
 		}
 	}
 	if vm.unread != nil {

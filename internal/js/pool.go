@@ -25,6 +25,11 @@ const (
 // Pool holds the VMs of one program. It reuses the most recently returned VM first, so that surplus VMs stay idle and
 // are discarded after a minute. A Pool has no VMs until the first Get.
 type Pool struct {
+	// Lost is told about work that a successful call has not awaited: its exception, or nil if it was canceled. Lost
+	// may
+	// be nil, and is set before the first Get.
+	Lost func(*Error)
+
 	engine      *Engine
 	prog        *Program
 	limits      Limits
@@ -137,7 +142,7 @@ func (p *Pool) create(ctx context.Context, s *share) (*VM, error) {
 		return nil, err
 	}
 	p.count++
-	vm.share = s
+	vm.share, vm.lost = s, p.Lost
 	return vm, nil
 }
 

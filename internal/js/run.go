@@ -249,6 +249,7 @@ func (r *Run) End() {
 	r.handOver()
 	vm.active, vm.scope, vm.token = false, nil, nil
 	for _, e := range r.Unhandled() {
+		vm.reportLost(e)
 		vm.log.Error("unhandled promise rejection",
 			zap.String("hook", r.hook), zap.String("error", e.Message), zap.String("stack", e.Stack))
 	}

@@ -121,14 +121,15 @@ func (t *timers) reset() {
 	}
 }
 
-// uncaught handles an error from a callback that the script does not await. An exception is only logged. An interrupt,
-// a stack overflow or a Go panic fails the running call.
+// uncaught handles an error from a callback that the script does not await. An exception is only reported. An
+// interrupt, a stack overflow or a Go panic fails the running call.
 func (vm *VM) uncaught(err error, msg string) {
 	e := vm.failure(err, Throw)
 	if vm.dead {
 		vm.run.fail(e)
 		return
 	}
+	vm.reportLost(e)
 	vm.log.Error(msg, zap.String("hook", vm.run.hook), zap.String("error", e.Message), zap.String("stack", e.Stack))
 }
 

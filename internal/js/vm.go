@@ -18,6 +18,7 @@ type VM struct {
 	prog   *Program
 	limits Limits
 	log    *zap.Logger
+	lost   func(*Error) // see [Pool.Lost]
 
 	slot   slot
 	loop   loop

@@ -120,8 +120,12 @@ func (c *Bundle) load(ctx context.Context) (*program, error) {
 	}
 	u := &program{
 		prog: prog, limits: limits, env: env, stats: c.stats, bodies: bodyTypes(prog, c.Modules),
-		late:  waitsUntil(c.Modules),
-		pools: newPools(func() *js.Pool { return c.runtime.Engine.NewPool(prog, limits, c.runtime.logger(c.name())) }),
+		late: waitsUntil(c.Modules),
+		pools: newPools(func() *js.Pool {
+			pool := c.runtime.Engine.NewPool(prog, limits, c.runtime.logger(c.name()))
+			pool.Lost = c.reportLost
+			return pool
+		}),
 	}
 	c.current.Store(u)
 	c.failed.Store(nil)

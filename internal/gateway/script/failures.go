@@ -87,6 +87,16 @@ func (s *Runner) reportBackground(err error) {
 	)
 }
 
+// reportLost records an event for [js.Pool.Lost], because the request or the job itself counts as a success.
+func (c *Bundle) reportLost(cause *js.Error) {
+	subject := event.Subject{Namespace: c.name().Namespace, Task: "module", Name: c.name().Module}
+	if cause == nil {
+		c.runtime.Events.Warn(subject, "work that it did not await was canceled", "")
+		return
+	}
+	c.runtime.Events.Warn(subject, "work that it did not await has failed", Reason(cause, c.Modules))
+}
+
 // logRequest logs a failure that no script has caused, and that the client does not see.
 func (s *Runner) logRequest(err error) {
 	s.runtime.logFailure(zapcore.WarnLevel, requestRescued, s.names, "", err)

@@ -2,6 +2,7 @@ package script
 
 import (
 	"bytes"
+	"crypto/tls"
 	"errors"
 	"net"
 	"regexp"
@@ -73,6 +74,9 @@ func safeCause(failed *js.Error) string {
 	}
 	if cause := fixedCause.FindString(failed.Message); cause != "" {
 		return " " + cause
+	}
+	if cause, ok := errors.AsType[*tls.CertificateVerificationError](failed.Err); ok {
+		return " " + cause.Err.Error()
 	}
 	return ""
 }

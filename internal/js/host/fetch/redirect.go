@@ -1,11 +1,11 @@
 package fetch
 
 import (
-	"errors"
 	"net/http"
 	"net/url"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
@@ -29,7 +29,7 @@ func (t lenientLocation) RoundTrip(r *http.Request) (*http.Response, error) {
 // to other ports, and puts the whole URL in Referer.
 func redirected(req *http.Request, via []*http.Request) error {
 	if len(via) > maxRedirects {
-		return errors.New("stopped after 20 redirects")
+		return js.Errorf("stopped after 20 redirects")
 	}
 	req.URL.RawQuery = text.PercentEncode(req.URL.RawQuery, `"<>`) // net/http would send even spaces unescaped
 	last := via[len(via)-1]
@@ -54,7 +54,7 @@ func redirected(req *http.Request, via []*http.Request) error {
 		return nil
 	}
 	if last.GetBody == nil {
-		return errors.New("a redirect cannot be followed with a body that is a stream")
+		return js.Errorf("a redirect cannot be followed with a body that is a stream")
 	}
 	body, err := last.GetBody()
 	req.Body, req.GetBody, req.ContentLength = body, last.GetBody, last.ContentLength

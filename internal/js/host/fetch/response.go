@@ -137,13 +137,13 @@ func (c *classes) readResponse(what string, options goja.Value) *Response {
 func (c *classes) statusArg(what string, v goja.Value) int {
 	n := v.ToFloat()
 	if n != float64(int(n)) || n < 200 || n > 599 {
-		c.rangeError(what + ": " + v.String() + " is not a status: expected an integer from 200 to 599")
+		c.rangeError(what + ": " + v.ToNumber().String() + " is not a status: expected an integer from 200 to 599")
 	}
 	return int(n)
 }
 
 func (c *classes) rangeError(text string) {
-	panic(native.Construct(c.vm, "RangeError", c.vm.Runtime().ToValue(text)))
+	c.vm.Throw(&js.RangeError{Message: text})
 }
 
 // nullBodyStatuses lists the status codes that allow no body.
@@ -196,7 +196,8 @@ func responseRedirect(c *classes, call goja.FunctionCall) goja.Value {
 		n := v.ToFloat()
 		if !slices.Contains(redirects, n) {
 			c.rangeError(
-				"Response.redirect: " + v.String() + " is not a redirect status: expected 301, 302, 303, 307 or 308",
+				"Response.redirect: " + v.ToNumber().String() +
+					" is not a redirect status: expected 301, 302, 303, 307 or 308",
 			)
 		}
 		r.status = int(n)

@@ -1,7 +1,6 @@
 package fetch
 
 import (
-	"errors"
 	"net"
 	"net/url"
 	"regexp"
@@ -10,13 +9,14 @@ import (
 
 	whatwg "github.com/nlnwa/whatwg-url/url"
 
+	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/weburl"
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
 
 var (
-	errNoURL  = errors.New("expected an absolute one that begins with http:// or https://")
-	errScheme = errors.New("expected one that begins with http:// or https://")
+	errNoURL  = js.Errorf("expected an absolute one that begins with http:// or https://")
+	errScheme = js.Errorf("expected one that begins with http:// or https://")
 )
 
 // notInURI matches the characters %, | and ^, which RFC 3986 forbids but the WHATWG URL parser may leave unescaped. It
