@@ -138,6 +138,7 @@ const (
 	joiningFile    = "joining"     // exists while a node without a log waits to be admitted
 	partialFile    = "catching-up" // exists until a joining node has caught up
 	rebuildingFile = "rebuilding"  // exists until a lost state has been fully rebuilt
+	repairingFile  = "repairing"   // exists once a node has left its cluster to replace its files
 )
 
 func (c Config) withDefaults() Config {

@@ -158,7 +158,7 @@ func setAside(cfg Config, now time.Time) (dir string, err error) {
 		return dir, err
 	}
 	if err := move(append(
-		[]string{disk.LogFile, disk.SnapshotDir, disk.CommitFile, rebuildingFile}, state.FileNames()...,
+		[]string{disk.LogFile, disk.SnapshotDir, disk.CommitFile, rebuildingFile, repairingFile}, state.FileNames()...,
 	)...); err != nil {
 		return dir, err
 	}

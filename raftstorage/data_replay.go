@@ -72,7 +72,12 @@ func (d *data) replay() error {
 		)
 	}
 	committed = max(committed, recorded)
-	if err := d.applyLog(committed); err != nil {
+	if err = d.applyLog(committed, fillBatch); state.NoSpace(err) {
+		// A full disk has only the space that the discarded state took. A transaction needs room for a copy of each
+		// page that it changes, so smaller ones may still fit.
+		err = d.applyLog(committed, 1)
+	}
+	if err != nil {
 		d.log().Error("failed to apply the committed log entries", zap.Error(err))
 		return nil // not fatal: raft delivers the entries again once it runs
 	}
@@ -118,7 +123,7 @@ func (d *data) lastAsSoleVoter(last uint64) (index uint64, err error) {
 }
 
 // applyLog applies the command and configuration entries up to the index last. Like raft, it skips other entry types.
-func (d *data) applyLog(last uint64) error {
+func (d *data) applyLog(last uint64, batchSize int) error {
 	var batch []state.Entry
 	for i := max(d.db.Applied(), d.upkeep.snapshotIndex.Load()) + 1; i <= last; i++ {
 		var l raft.Log
@@ -128,7 +133,7 @@ func (d *data) applyLog(last uint64) error {
 		if l.Type == raft.LogCommand || l.Type == raft.LogConfiguration {
 			batch = append(batch, entryOf(&l))
 		}
-		if len(batch) == 0 || len(batch) < fillBatch && i < last {
+		if len(batch) == 0 || len(batch) < batchSize && i < last {
 			continue
 		}
 		// Checking the last outcome is enough: a failure of this node, such as a disk error, also fails all later

@@ -209,7 +209,8 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 	answer := echo{nodeInfo: ms.nodeInfo()}
 	if theirs := r.Header.Get(headerCluster); theirs == "" || theirs != ms.db.ClusterID() {
 		_, answer.Recovered, _ = ms.db.Get(recoveredKey(theirs)) // on error, the next pulse tries again
-		return answer, nil                                       // the sender detects the mismatch from the cluster ID in the response
+		// The sender detects the mismatch from the cluster ID in the response.
+		return answer, nil
 	}
 	answer.Known = ms.contacts.whereabouts()
 	records, _, err := ms.records()

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/form"
@@ -61,6 +62,9 @@ func (s *store) recover(ctx context.Context, seen uint64) error {
 		return fmt.Errorf("recover: %w", err)
 	}
 	s.repairs.needed.Store(nil) // this node's state is the cluster's now
+	if err := atomicfile.Remove(s.cfg.path(repairingFile)); err != nil {
+		return fmt.Errorf("recover: %w", err)
+	}
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.timing.propose, errors.New("timed out"))
 	defer cancel()
 	if err := until(ctx, func() bool { return s.db.ClusterID() == id }); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/form"
@@ -36,6 +37,15 @@ func (s *store) divergence() string {
 		return *why
 	}
 	return ""
+}
+
+// resumeRepair continues a repair that a restart has interrupted, as soon as a leader responds. The node would
+// otherwise conclude that an operator has removed it.
+func (s *store) resumeRepair() {
+	if s.has(repairingFile) {
+		why := "it was restarted during a repair"
+		s.repairs.needed.Store(&why)
+	}
 }
 
 // repair starts an attempt to rejoin through the leader that from names, unless one is running.
@@ -70,6 +80,9 @@ func (s *store) rejoin(ctx context.Context, from nodeInfo) error {
 		err := s.call(ctx, from.LeaderAddress, "remove", removal{ID: string(s.id())}, nil)
 		if err != nil && resource.CodeOf(err) != resource.NotFound {
 			return fmt.Errorf("leave the cluster: %w", err)
+		}
+		if err := atomicfile.Write(s.cfg.path(repairingFile), nil, !s.cfg.Memory); err != nil {
+			return fmt.Errorf("data directory: %w", err)
 		}
 	}
 	f, err := os.CreateTemp(s.cfg.Dir, "resync-*")

@@ -271,6 +271,35 @@ func TestRepairKeepsQuorum(t *testing.T) {
 	write(t, c.nodes[c.leads()], service("a", "http://a"))
 }
 
+func TestRestartDuringRepair(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, joining, fixedPort(t))
+	c.grow(2, 1, fixedPort(t), func(_ int, cfg *Config) { cfg.Cluster.Edge = true })
+	c.same()
+	s, id := c.nodes[1].store, c.nodes[1].ID()
+	s.configuring.Lock() // holds the repair back before it replaces the files
+	s.repair("a test says so", c.nodes[0].store.membership.nodeInfo())
+	c.eventually("fetch the state", func() bool {
+		found, _ := filepath.Glob(c.cfgs[1].path("resync-*"))
+		return found != nil
+	})
+	interrupted := c.diskSnapshot(1)
+	c.isolate(1, true)
+	s.configuring.Unlock()
+	stop(t, c.nodes[1])
+	c.cfgs[1].Dir = interrupted
+	c.open(1)
+	c.isolate(1, false)
+	c.repaired(1, id)
+	write(t, c.nodes[0], service("after", "http://a"))
+	c.same()
+	stop(t, c.nodes[1])
+	c.open(1)
+	if why := c.nodes[1].Status().Diverged; why != "" {
+		t.Errorf("the repair begins again: %s", why)
+	}
+}
+
 func TestOlderSnapshotKeepsState(t *testing.T) {
 	t.Parallel()
 	n := start(t, Config{Dir: t.TempDir()})

@@ -64,6 +64,24 @@ func leaveFree(t *testing.T, dir string, free int64) {
 	must(t, f.Close())
 }
 
+// After a crash, the state is rebuilt in little more than the space that it took before.
+func TestCrashOnFullDisk(t *testing.T) {
+	t.Parallel()
+	cfg := Config{Dir: smallDisk(t, 24<<20)}
+	n := start(t, cfg)
+	const services = 250
+	for _, i := range seedtest.Rand(1, 2).Perm(services) {
+		write(t, n, service(numbered("s", i), "http://a/"+strings.Repeat("x", 600)))
+	}
+	stop(t, n)
+	must(t, os.WriteFile(cfg.path("dirty"), nil, 0o600))
+	leaveFree(t, cfg.Dir, 32<<10)
+	n = start(t, cfg)
+	if got := len(names(t, n, "service")); got != services {
+		t.Errorf("%d of %d services were rebuilt", got, services)
+	}
+}
+
 // TestSmallDisk has a cluster of three in which the disk of one is full from time to time, while it is
 // restarted, gets entries, snapshots and backups. Its state never differs.
 func TestSmallDisk(t *testing.T) {

@@ -64,6 +64,7 @@ func openStore(ctx context.Context, cfg Config, c *Cluster) (_ *store, err error
 	if err := s.findPartial(c); err != nil {
 		return nil, err
 	}
+	s.resumeRepair()
 	s.membership = s.newMembership()
 	s.rpc = s.newRPC()
 	s.restorer = &restorer{&s.data, s.propose}

@@ -66,8 +66,7 @@ func OpenLog(d Dir) (*Log, error) {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
 	// Only its owner can change the mode of a directory, and the root of a volume often belongs to root. The files in
-	// it
-	// are private either way.
+	// it are private either way.
 	if err := os.Chmod(d.Path, 0o700); err != nil && !errors.Is(err, os.ErrPermission) {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
