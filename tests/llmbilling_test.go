@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/llmtest"
 )
 
@@ -83,7 +84,7 @@ func TestLLMOrdinaryCalls(t *testing.T) {
 		g.wantText(c[0], send(c[0], c[1], c[2]), " 200 ", fmt.Sprint("X-Size: ", len(c[1])))
 	}
 	for _, c := range [][3]string{
-		{"batches", `{"input_file_id":"f"}`, "model is required"},
+		{"batches", `{"input_file_id":"f"}`, "need a route without llm"},
 		{"responses", `{"model":7}`, "must be a string"},
 		{"files", file, "JSON object"},
 		{"images/edits", model("a") + model("b") + file, "model twice"},
@@ -158,4 +159,63 @@ func TestBillingFindings(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestExitBillsOpenRequests: a stream that outlasts the grace period is billed, and its client sees that it broke off.
+func TestExitBillsOpenRequests(t *testing.T) {
+	t.Parallel()
+	g := startLLM(t)
+	endless := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		w.Header().Set("Content-Type", "text/event-stream")
+		_, _ = io.WriteString(w, `data: {"choices":[{"delta":{"content":"word"}}]}`+"\n\n")
+		_ = http.NewResponseController(w).Flush()
+		<-r.Context().Done()
+	}))
+	t.Cleanup(endless.Close)
+	g.service("main", nil, endless.URL)
+	quota := with("rate-limit", fields{"name": "calls", "limit": 77, "window": "month"})
+	g.put("route", "llm", llmRoute(quota, with("llm", fields{})))
+	res := g.open(g.call(chatPath, "endless", true, ""))
+	defer res.Body.Close()
+	if err := g.Restart(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := io.ReadAll(res.Body); err == nil {
+		t.Error("the stream looks complete")
+	}
+	g.awaitBill(",requests,77,1,", ",endless,")
+}
+
+// TestBackupWithoutUsage: a restore warns if the backup has something to bill, but no counts.
+func TestBackupWithoutUsage(t *testing.T) {
+	t.Parallel()
+	g := startLLM(t)
+	check := func(want bool) error {
+		base := g.Admin + "/dgate/cluster/"
+		backup := g.do(harness.Request{Method: http.MethodPost, URL: base + "backup"})
+		got := g.do(harness.Request{
+			Method: http.MethodPost, URL: base + "restore", Body: strings.NewReader(backup.Body),
+			Header: http.Header{"Content-Type": {"application/octet-stream"}},
+		})
+		if got.Status != http.StatusOK || strings.Contains(got.Body, "backup-without-usage") != want {
+			return fmt.Errorf("want a warning: %t, got %s", want, got)
+		}
+		return nil
+	}
+	for _, c := range []struct {
+		step fields
+		want bool
+	}{
+		{with("rate-limit", fields{"limit": 9, "window": "1m"}), false},
+		{with("rate-limit", fields{"limit": 9, "window": "month"}), true},
+		{with("llm", fields{}), true},
+	} {
+		g.put("route", "llm", llmRoute(c.step))
+		if err := check(c.want); err != nil {
+			t.Fatal(err)
+		}
+	}
+	g.do(g.call(chatPath, "m", false, ""))
+	g.eventually(func() error { return check(false) })
 }

@@ -34,8 +34,9 @@ func (n *Node) startLimits(ctx context.Context) {
 	}
 	n.carryOver()
 	n.background.Go(func() { n.followOlderCounts(ctx) })
-	n.background.Go(func() { keep(ctx) })
-	n.background.Go(func() { n.Limiter.Share(ctx, limitPeers{others{n.Store, limitsSubject}, n}) })
+	settled := n.afterLastBill(ctx)
+	n.background.Go(func() { keep(settled) })
+	n.background.Go(func() { n.Limiter.Share(settled, limitPeers{others{n.Store, limitsSubject}, n}) })
 }
 
 // limitPeers reports the nodes that do not receive this node's counts, and therefore admit too many requests.

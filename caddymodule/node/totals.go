@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/caddyserver/caddy/v2"
 	"github.com/tidwall/gjson"
 	"go.uber.org/zap"
 
@@ -23,6 +24,9 @@ const (
 	gatherTimeout = 10 * time.Second
 	// carryInterval is how often the counts of nodes of an older release are copied to the totals.
 	carryInterval = 5 * time.Second
+	// settleTimeout is how long an exit waits for requests to be billed. llm may wait 2 seconds for a provider's
+	// counts.
+	settleTimeout = 3 * time.Second
 )
 
 // totalsRequest asks a node to send the usage totals of a namespace to the node To.
@@ -62,6 +66,22 @@ func (n *Node) serveTotals(ctx context.Context, question []byte) (any, error) {
 	return nil, n.Limiter.TellTotals(req.Namespace, func(message []byte) error {
 		return n.Store.Tell(ctx, req.To, limitsSubject, message)
 	})
+}
+
+// afterLastBill returns a context that ends after ctx, once the totals are final. Caddy leaves requests running when
+// its
+// grace period ends, and they would be free if the process exited before they have ended.
+func (n *Node) afterLastBill(ctx context.Context) context.Context {
+	settled, done := context.WithCancel(context.WithoutCancel(ctx))
+	context.AfterFunc(ctx, func() {
+		defer done()
+		if caddy.Exiting() {
+			patience, cancel := context.WithTimeout(settled, settleTimeout)
+			defer cancel()
+			n.Limiter.Settle(patience)
+		}
+	})
+	return settled
 }
 
 // followOlderCounts runs carryOver until ctx is done, so that renaming a limit during an upgrade loses little.

@@ -10,6 +10,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
+// BackupWithoutUsage is the rule for a restore that cannot bring back what was billed.
+var BackupWithoutUsage = define("backup-without-usage",
+	"The backup has calendar quotas or `llm` steps, but no counts. Either nothing was counted, or a node ran 0.4.0 "+
+		"or earlier. On new nodes, quotas and the usage report start at zero.",
+	"Bill the time before the restore from an exported report, the access log or the provider's figures.")
+
 var (
 	constantLimitKey = define("constant-limit-key",
 		"`by` of a rate limit has no placeholder, so one client can use up the limit of all.",

@@ -22,13 +22,10 @@ const saving = time.Minute
 // node can be rolled back.
 const extraSuffix = ".extra"
 
-// totalsSuffix names the file of the usage totals, which an older release leaves alone after a rollback.
-const totalsSuffix = ".totals"
-
 // Keep loads the counts of long windows from a file, if there is one. What it returns saves them there every minute,
 // and when its context ends.
 func (l *Limiter) Keep(path string, logger func() *zap.Logger) func(context.Context) {
-	for _, path := range []string{path, path + extraSuffix, path + totalsSuffix} {
+	for _, path := range []string{path, path + extraSuffix} {
 		saved, err := os.ReadFile(path) //nolint:gosec // it is in the data directory
 		if err == nil {
 			err = l.load(saved)
@@ -39,6 +36,7 @@ func (l *Limiter) Keep(path string, logger func() *zap.Logger) func(context.Cont
 			)
 		}
 	}
+	l.loadTotals(path+totalsSuffix, logger)
 	last := l.version()
 	return func(ctx context.Context) {
 		ticker := time.NewTicker(saving)
@@ -95,7 +93,7 @@ func (l *Limiter) version() (sum uint64) {
 
 func (l *Limiter) save(path string) (err error) {
 	if l.totals.changes.Load() > 0 {
-		err = l.writeMessages(path+totalsSuffix, func(tell func([]byte) error) error { return l.TellTotals("", tell) })
+		err = l.saveTotals(path + totalsSuffix)
 	}
 	return errors.Join(err, l.saveCounters(path))
 }
@@ -113,16 +111,12 @@ func (l *Limiter) saveCounters(path string) error {
 	return atomicfile.Remove(path + extraSuffix)
 }
 
+// write replaces a file atomically.
 func (l *Limiter) write(path string, k kind, selected func(*counter) bool) error {
-	return l.writeMessages(path, func(tell func([]byte) error) error { return l.snapshot(k, selected, tell) })
-}
-
-// writeMessages replaces a file atomically.
-func (l *Limiter) writeMessages(path string, messages func(tell func([]byte) error) error) error {
 	return atomicfile.Stream(path, atomicfile.Options{}, func(f *os.File) error {
 		w := bufio.NewWriter(f) // Flush returns the first error
 		_, _ = w.Write(make([]byte, 8))
-		_ = messages(func(message []byte) error {
+		_ = l.snapshot(k, selected, func(message []byte) error {
 			_, _ = w.Write(binary.AppendUvarint(nil, uint64(len(message))))
 			_, err := w.Write(message)
 			return err

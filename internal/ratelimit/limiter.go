@@ -36,6 +36,7 @@ type Limiter struct {
 	upgrade  upgrade
 	models   modelNames
 	totals   totals
+	unbilled unbilled
 
 	reservations reservations
 	skipOwners   atomic.Pointer[func() bool]

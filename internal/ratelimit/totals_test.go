@@ -2,7 +2,9 @@ package ratelimit
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -113,6 +115,36 @@ func TestCarryAcrossReset(t *testing.T) {
 		use(older, 10)
 		older.Reset(&claim)
 		use(older, 15)
+	})
+}
+
+// TestDamagedTotals: after a flipped bit or a truncation, the totals are either right, or absent and their file kept.
+func TestDamagedTotals(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		first, path := New(), filepath.Join(t.TempDir(), "counts")
+		first.AddTotal(quotaEntry(Account{User: "ada"}, Months()), Amounts{Used: 1500})
+		if err := first.save(path); err != nil {
+			t.Fatal(err)
+		}
+		saved, err := os.ReadFile(path + totalsSuffix)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i := range saved {
+			flipped := slices.Clone(saved)
+			flipped[i] ^= 64
+			for _, damaged := range [][]byte{flipped, saved[:i]} {
+				if err := os.WriteFile(path+totalsSuffix, damaged, 0o600); err != nil {
+					t.Fatal(err)
+				}
+				l, want := New(), map[string]int64{"ada": 1500}
+				l.Keep(path, zap.NewNop)
+				if os.Remove(path+totalsSuffix+".unreadable") == nil {
+					clear(want)
+				}
+				wantTotals(t, l, false, want)
+			}
+		}
 	})
 }
 

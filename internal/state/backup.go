@@ -84,6 +84,7 @@ func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 
 // ScanBackup calls visit for each resource of a backup whose kind is wanted.
 func ScanBackup(r io.Reader, wanted func(kind string) bool, visit func(Record) error) (SnapshotHeader, error) {
+	hasUsage := false
 	m, err := readBackup(r, func(key resource.Key, value []byte) error {
 		if !wanted(key.Kind) {
 			return nil
@@ -93,11 +94,16 @@ func ScanBackup(r io.Reader, wanted func(kind string) bool, visit func(Record) e
 			return err
 		}
 		return visit(s.record(key))
-	}, func(section, []byte, []byte) error { return nil })
+	}, func(s section, _, _ []byte) error {
+		hasUsage = hasUsage || s == sectionUsage
+		return nil
+	})
 	if err != nil {
 		return SnapshotHeader{}, fmt.Errorf("read backup: %w", err)
 	}
-	return m.header(), nil
+	header := m.header()
+	header.HasUsage = hasUsage
+	return header, nil
 }
 
 // ScanUsage calls visit for each usage record of a backup, which [VerifyBackup] must have accepted.

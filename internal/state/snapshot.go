@@ -60,6 +60,8 @@ type SnapshotHeader struct {
 	Level int
 	// WriterLevel is the [FeatureLevel] of the release that made a backup. It is 0 for releases below level 14.
 	WriterLevel int
+	// HasUsage is true if a backup has usage records. Only [ScanBackup] sets it.
+	HasUsage bool
 }
 
 // Snapshot is a point-in-time view of the state. It keeps the database from reusing space, so release it promptly.

@@ -52,6 +52,7 @@ func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	ctx, stop := x.provider.detach(gateway.Observe(r, x.observe).Context())
 	defer stop()
 	defer x.unreserve()
+	defer l.env.Limiter.ExpectBill(r)()
 	defer x.report(r) // also if the response breaks off
 	extra.Admitted = x.reserve
 	tracked, budgets := len(entries) > 1 && rehearsal.Of(ctx) == nil, len(extra.Budgets)

@@ -114,9 +114,11 @@ func readCall(r *http.Request, kind llmapi.Kind, limit int64) (*call, error) {
 		return nil, err
 	}
 	model, stream, options, background, messages := top[0], top[1], top[2], top[3], top[4]
-	// At an unknown endpoint, a call without a model may start work whose tokens no response reports, such as a batch.
-	omitted := model.Type == gjson.Null && kind != llmapi.Other
+	omitted := model.Type == gjson.Null
 	switch {
+	case omitted && kind == llmapi.Other: // it may start work whose tokens no response reports, such as a batch
+		return nil, invalid("model is required, because this gateway does not know what this endpoint costs. " +
+			"Endpoints without a model, such as batches, need a route without llm.")
 	case !omitted && !validModel(model.Str):
 		return nil, modelRequired()
 	case stream.Type != gjson.Null && !stream.IsBool():

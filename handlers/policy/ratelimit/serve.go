@@ -43,6 +43,7 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 
 	earlier, throttled := state.Counted, false
 	if entry := l.entry(r, at, rule); entry != nil && !earlier.Has(key) {
+		defer l.env.Limiter.ExpectBill(r)()
 		defer func() { // also if the response breaks off
 			if !throttled {
 				l.bill(state, key, entry)

@@ -8,7 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -17,20 +20,24 @@ import (
 const maxUnrelated = 20
 
 // Revived compares a backup with the store. It returns a warning for each key, token and secret that a restore would
-// bring back after it was deleted, replaced or restricted, and one for an empty backup.
+// bring back after it was deleted, replaced or restricted, and one for a backup that is empty or lacks usage.
 func Revived(db *state.DB, backup io.Reader) (warnings lint.Findings, err error) {
 	type revival struct {
 		key    resource.Key
 		reason string
 	}
 	var found []revival
-	empty := true
+	empty, billed := true, false
 	wanted := func(kind string) bool {
 		_, public := resource.ByName(kind)
 		empty = empty && (!public || kind == "namespace") // every cluster starts with a namespace
-		return credential(resource.Key{Kind: kind})
+		return credential(resource.Key{Kind: kind}) || slices.Contains([]string{"namespace", "service", "route"}, kind)
 	}
 	header, err := state.ScanBackup(backup, wanted, func(was state.Record) error {
+		if !credential(was.Key) {
+			billed = billed || slices.ContainsFunc(gjson.GetBytes(was.Data, "use").Array(), bills)
+			return nil
+		}
 		reason, err := revocation(db, was)
 		if reason != "" {
 			found = append(found, revival{was.Key, reason})
@@ -46,6 +53,10 @@ func Revived(db *state.DB, backup io.Reader) (warnings lint.Findings, err error)
 			"",
 			"the backup has no resources other than namespaces, so the restore deletes all routes, services and other data",
 		)
+	}
+	if billed && !header.HasUsage {
+		warnings.Add(lint.BackupWithoutUsage, "",
+			"the backup has no usage, so quotas and the usage report have only what these nodes have counted")
 	}
 	var unknown []string
 	for _, r := range found {
@@ -73,6 +84,11 @@ func Revived(db *state.DB, backup io.Reader) (warnings lint.Findings, err error)
 		)
 	}
 	return warnings, nil
+}
+
+// bills reports whether a stored step can add to the usage report.
+func bills(step gjson.Result) bool {
+	return step.Get("llm").Exists() || ratelimit.IsPeriod(step.Get("rate-limit.window").Str)
 }
 
 // grant is what a key or token allows.
