@@ -162,3 +162,32 @@ func TestRehearsalWithWarmCache(t *testing.T) {
 		g.wantText(tt.compute, outcomeOf(g.rehearsed(tt.change, "r")), tt.want)
 	}
 }
+
+// A canary must not lift a ban, but computes again what a request has stored after a miss.
+func TestCanaryReadsProvidedValues(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, canarySite)
+	g.put("secret", "s", fields{"data": "old"})
+	g.put("module", "job", fields{"schedule": "@yearly", "payload": []byte(
+		cacheImports + `export const scheduled = () => setCache("runs", getCache("runs") + 1)`,
+	)})
+	g.route("r", "", cacheImports+`export const requestHandler = (ctx) => {
+		if (!getCache("token")) setCache("token", getSecret("s"));
+		if (!getCache("late")) ctx.waitUntil(new Promise((done) => setTimeout(done)).then(() => setCache("late", 1)));
+		if (ctx.request().path.endsWith("ban")) setCache("ban", "yes");
+		if (ctx.request().path.endsWith("lift")) return Response.json(deleteCache("ban"));
+		return Response.json(["token", "ban", "runs", "late"].map((id) => getCache(id)));
+	}`, nil)
+	g.cli("schedule", "run", "job")
+	g.eventually(func() error {
+		if got := g.asClient(0, "/r/ban"); got != `["old","yes",1,1]` {
+			return fmt.Errorf("before the canary: %s", got)
+		}
+		return nil
+	})
+	g.try("canary=100", secretChange("new"))
+	g.wantText("the canary", g.asClient(0, "/r"), `["new","yes",1,null]`)
+	g.cli("schedule", "run", "job")
+	g.wantText("a deletion", g.asClient(0, "/r/lift"), "true")
+	g.wantText("after both", g.asClient(0, "/r"), `["new",null,2,`)
+}

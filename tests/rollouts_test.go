@@ -1,6 +1,7 @@
 package tests
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -100,7 +101,14 @@ func TestRehearsalShowsBodies(t *testing.T) {
 			}
 		}
 	}
-	g.wantText("status", g.cli("candidate", "status"), "- …é", `"seven","key":"[secret]"`, "+ …é", `"eight"`, "é…\n")
+	for _, args := range []string{"status", "status -o json", "list -o json"} {
+		got := g.cli(strings.Fields("candidate " + args)...)
+		if !strings.Contains(got, "response body") || strings.Contains(got, "seven") {
+			t.Errorf("the piped output of %s is %s", args, got)
+		}
+	}
+	g.wantText("status", g.cli("candidate", "status", "--show-bodies"),
+		"- …é", `"seven","key":"[secret]"`, "+ …é", `"eight"`, "é…\n")
 }
 
 func TestRevertOfCredentials(t *testing.T) {
@@ -123,4 +131,21 @@ func TestRevertOfCredentials(t *testing.T) {
 		g.wantText(tt.flag, g.cli("revert", index, tt.flag), tt.says)
 		g.wantText(tt.flag, g.asClient(0, "/r"), tt.serves)
 	}
+}
+
+func TestRollbackKeepsNewSecretFromOldUpstream(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, canarySite)
+	deploy := func(path, secret string) {
+		writeFile(t, g.Caddy, "new.yaml", fmt.Sprintf(
+			"{services: [{name: v, urls: [%q], credential: {secret: s}}], secrets: [{name: s, data: %s}]}",
+			g.Site+path, secret,
+		))
+		g.wantText("apply", g.cli("apply", "-f", "new.yaml"), "applied")
+	}
+	deploy("/old", "old")
+	deploy("/new", "new")
+	g.wantText("a new secret", g.cli("rollback", "service", "v"), "use revert "+g.lastIndex()+" --credentials")
+	deploy("/newer", "new")
+	g.wantText("the same secret", g.cli("rollback", "service", "v"), "done")
 }

@@ -36,6 +36,7 @@ several, select one with -n; -n '*' selects the one that covers all namespaces.`
 		"status", "Show how the candidate affects requests on all nodes", http.MethodGet, "candidate",
 	)
 	status.Example = "  " + s.program.Name + " candidate status"
+	s.showBodiesFlag(status)
 	status.RunE = func(cmd *cobra.Command, _ []string) error {
 		return s.call(
 			cmd,
@@ -119,7 +120,29 @@ func (s *session) checkCanaries(ctx context.Context, client *adminclient.Client,
 	return s.checkStrict()
 }
 
+func (s *session) showBodiesFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(
+		&s.flags.showBodies, "show-bodies", false,
+		"print a rehearsal's excerpts of response bodies even if the output is not a terminal",
+	)
+}
+
+// hideBodies keeps the data of clients out of CI logs, whose readers need no role on the gateway.
+func (s *session) hideBodies(reports ...*candidate.Report) {
+	if s.terminal || s.flags.showBodies {
+		return
+	}
+	for _, r := range reports {
+		for _, f := range r.Findings {
+			for i := range f.Examples {
+				f.Examples[i].Body = candidate.BodyDiff{}
+			}
+		}
+	}
+}
+
 func (s *session) printCandidates(cmd *cobra.Command, all []*candidate.Report) error {
+	s.hideBodies(all...)
 	if s.forPrograms(cmd) {
 		return s.printValue(all)
 	}
@@ -136,6 +159,7 @@ func (s *session) printCandidates(cmd *cobra.Command, all []*candidate.Report) e
 
 // printReport prints for people, or as -o asks for.
 func (s *session) printReport(cmd *cobra.Command, r *candidate.Report) error {
+	s.hideBodies(r)
 	if s.forPrograms(cmd) {
 		return s.printValue(r)
 	}

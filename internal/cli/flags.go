@@ -31,6 +31,8 @@ type flags struct {
 
 	findings lint.Options // only for commands that change resources
 
+	showBodies bool // only for commands that report on a rehearsal
+
 	// Those of create only.
 	yes          bool
 	safeDefaults bool

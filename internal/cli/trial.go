@@ -78,6 +78,7 @@ func (t *trial) register(s *session, cmd *cobra.Command) {
 		&t.untested, "accept-untested", nil,
 		"changed `resources` that a conclusive rehearsal need not exercise, such as module/refund",
 	)
+	s.showBodiesFlag(cmd)
 	flags.BoolVar(&t.wait, "wait", false, "wait until the canary is promoted or aborted")
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		ways := slices.DeleteFunc([]string{
@@ -100,6 +101,7 @@ func (t *trial) register(s *session, cmd *cobra.Command) {
 			{"max-latency", "canary"},
 			{"canary-by", "canary"},
 			{"accept-untested", "rehearse"},
+			{"show-bodies", "rehearse"},
 			{"min-requests", "step"},
 			{"max-undecided", "rehearse"},
 		} {

@@ -72,7 +72,7 @@ func (g *Gateway) scheduledIn(key resource.Key) (*Namespace, error) {
 // RunScheduled runs the hook scheduled of a module, for a time that its schedule has. The log also has why it fails.
 func (g *Gateway) RunScheduled(ctx context.Context, key resource.Key, due time.Time) error {
 	if t := g.Table(); t != nil {
-		ctx = storage.Caller{Table: t.Index}.With(ctx)
+		ctx = storage.Caller{Table: t.Index, Scheduled: true}.With(ctx)
 	}
 	n, err := g.scheduledIn(key)
 	if err != nil {

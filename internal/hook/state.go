@@ -2,6 +2,7 @@ package hook
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
@@ -47,11 +48,12 @@ func (s *State) Step(began time.Time, kind, name string) {
 }
 
 // bags holds the custom properties that scripts have set on response.locals, ctx, request and response. They are stored
-// as JSON between hooks. The background work is here too, to keep State small.
+// as JSON between hooks. The other fields are here too, to keep State small.
 type bags struct {
 	locals, ctx, request, response []byte
 
 	background func() (failed bool)
+	lookups    []string // see frame.NoteLookup
 }
 
 // Background returns a function that waits for the ctx.waitUntil work of all hooks, or nil if there is none. The
@@ -83,6 +85,7 @@ func (s *State) Clone() State {
 	out.values = maps.Clone(s.values)
 	if s.kept != nil {
 		kept := *s.kept
+		kept.lookups = slices.Clone(kept.lookups)
 		out.kept = &kept
 	}
 	return out

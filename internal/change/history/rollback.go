@@ -49,8 +49,40 @@ func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 		if err := j.links(); err != nil {
 			return err
 		}
+		if key.Kind == "service" && now.Data != nil && len(u.steps) > 0 {
+			if err := j.checkSecret(u.steps[0].was, now, versions[:i]); err != nil {
+				return err
+			}
+		}
 		return j.err(fmt.Sprintf("%s cannot be rolled back", key))
 	})
+}
+
+// checkSecret refuses to give a service its old URLs if its secret was set together with one of the undone versions,
+// as in a move to another vendor.
+func (j *judge) checkSecret(was, now state.Record, undone []known) error {
+	before, err := was.Object()
+	if err != nil {
+		return err
+	}
+	after, err := now.Object()
+	if err != nil {
+		return err
+	}
+	old := before.(*resource.Service)
+	name := resource.CredentialOf(old).Secret
+	if name == "" || slices.Equal(old.URLs, after.(*resource.Service).URLs) {
+		return nil
+	}
+	key := resource.MustKind("secret").KeyOf(old.Namespace, name)
+	secret, found, err := j.r.Get(key)
+	if found && slices.ContainsFunc(undone, func(v known) bool { return v.version == secret.Version }) {
+		j.problem(
+			"its old URLs would get the new value of %s: use revert %d --credentials restore, or keep",
+			key, secret.Version,
+		)
+	}
+	return err
 }
 
 // known is a version of a resource.

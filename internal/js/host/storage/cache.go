@@ -42,8 +42,9 @@ type key struct {
 
 // entry is a cached value. The value is immutable.
 type entry struct {
-	value   []byte
-	expires time.Time // the zero time means that the entry never expires
+	value    []byte
+	expires  time.Time // the zero time means that the entry never expires
+	provided bool      // see provided.go
 }
 
 // valid reports whether the entry has not expired.
@@ -84,13 +85,17 @@ func (c *Cache) get(k key) []byte {
 // set stores value under k, and evicts the least recently used entries if the cache is too large. A zero expires means
 // that the value does not expire.
 func (c *Cache) set(k key, value []byte, expires time.Time) {
+	c.put(k, entry{value: value, expires: expires})
+}
+
+func (c *Cache) put(k key, e entry) {
 	k.id = strings.Clone(k.id) // a substring would keep its whole source, such as a body, in memory
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.add(k, entry{value, expires})
+	c.add(k, e)
 }
 
-// add is set for a caller that holds c.mu.
+// add is put for a caller that holds c.mu.
 func (c *Cache) add(k key, e entry) {
 	c.entries.Remove(k)
 	c.entries.Add(k, e)

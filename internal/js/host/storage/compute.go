@@ -30,6 +30,7 @@ func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
 	if _, later := goja.AssertFunction(ttl); !later {
 		lifetime(vm, getOrSet, ttl) // an invalid option also fails when the value is cached
 	}
+	noteLookup(vm, k)
 	s, caller := c.storeFor(vm, k), callerOf(vm)
 	value, f, leads := s.flights().join(s, k)
 	turn := vm.Runtime().CreateObject(nil)

@@ -21,6 +21,8 @@ type Caller struct {
 	Table uint64
 	// Canary is the ID of the canary that serves it, or "".
 	Canary string
+	// Scheduled is set for a scheduled job.
+	Scheduled bool
 	// Shares is set in both groups of a canary. It is called whenever the script may pass a value to other requests,
 	// or get one from them.
 	Shares func(namespace string)
@@ -57,10 +59,10 @@ func (c *Cache) generationOf(caller Caller, namespace string) generation {
 	return generation{min(since, cmp.Or(caller.Table, since)), caller.Canary}
 }
 
-// invalidateCopies removes the id of k from the other generations that are in use.
-func (c *Cache) invalidateCopies(k key) {
+// invalidateCopies removes the id of k from the other generations that are in use, and reports whether one had it.
+func (c *Cache) invalidateCopies(k key) (existed bool) {
 	if c.live != nil { // a replay has no effect
-		return
+		return false
 	}
 	c.mu.Lock()
 	since, running := c.undone[k.namespace], cmp.Or(c.canaries[k.namespace], c.canaries[""])
@@ -68,9 +70,10 @@ func (c *Cache) invalidateCopies(k key) {
 	for _, canary := range [...]string{"", running} {
 		if other := (key{k.namespace, k.id, generation{since, canary}}); other != k {
 			c.computing.forget(other)
-			c.remove(other)
+			existed = c.remove(other) || existed
 		}
 	}
+	return existed
 }
 
 // Undo gives a namespace an empty cache, from the routing table with the given index on.

@@ -50,6 +50,9 @@ func (c *Cache) setCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	data := encode(vm, "setCache", call.Argument(1))
 	s := c.storeFor(vm, k)
 	s.flights().forget(k)
+	if c.live == nil && provides(vm, k) {
+		s = providing{c}
+	}
 	save(vm, s, k, data, lives)
 	// A script outside both groups of a canary, such as a schedule, has no counterpart that updates the canary's copy.
 	if lives == 0 || callerOf(vm).Shares == nil {
@@ -124,7 +127,11 @@ func describe(v goja.Value) string {
 // getCache implements getCache(id), which returns a copy of the value or null.
 func (c *Cache) getCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	k := c.keyOf(vm, "getCache", call.Argument(0))
+	noteLookup(vm, k)
 	data := c.storeFor(vm, k).get(k)
+	if data == nil && k.canary != "" {
+		data = c.inherited(k)
+	}
 	if data == nil {
 		return goja.Null()
 	}
@@ -136,6 +143,6 @@ func (c *Cache) deleteCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	k := c.keyOf(vm, "deleteCache", call.Argument(0))
 	s := c.storeFor(vm, k)
 	s.flights().forget(k)
-	c.invalidateCopies(k)
-	return vm.Runtime().ToValue(s.remove(k))
+	hadCopy := c.invalidateCopies(k)
+	return vm.Runtime().ToValue(s.remove(k) || hadCopy)
 }
