@@ -22,7 +22,7 @@ func TestOrders(t *testing.T) {
 		`{"key-auth":{"key_header":["X-Key","api_key"]}}`:                         "1 key-auth sees no header api_key unless the global option servers has: expected_underscore_headers api_key",
 		`{"jwt":{}},{"cors":{}}`:                                                  "1 jwt rejects preflight requests before 2 cors can respond to them: move it after that step",
 
-		`{"rate-limit":{"window":"month","by":"{http.auth.user.plan}/{http.auth.user.id}"}}`: "1 rate-limit forgets a user's usage when the plan changes, because by has the plan: remove it, and set limits with plans",
+		`{"rate-limit":{"name":"q","window":"month","by":"{http.auth.user.plan}/{http.auth.user.id}"}}`: "1 rate-limit forgets a user's usage when the plan changes, because by has the plan: remove it, and set limits with plans",
 	}
 	for use, want := range tests {
 		n := &resource.Route{Use: []byte("[" + use + "]")}

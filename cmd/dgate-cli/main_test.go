@@ -16,6 +16,9 @@ func TestDependencies(t *testing.T) {
 		t.Skip("go list does not work here:", err)
 	}
 	for pkg := range strings.FieldsSeq(string(out)) {
+		if strings.HasPrefix(pkg, "github.com/hashicorp/golang-lru/") { // a map and a list, without dependencies
+			continue
+		}
 		for _, heavy := range []string{
 			"github.com/caddyserver/", "github.com/dop251/goja", "github.com/hashicorp/", "go.etcd.io/",
 		} {

@@ -18,14 +18,14 @@ type State struct {
 	// Failure is the first error from a hook, or nil. It stays set even if another hook then responds.
 	Failure error
 
+	// Table is the index of the routing table that serves the request, or 0 outside a route.
+	Table uint64
+
 	// Examined is true once a hook, a step or the site has examined the client without naming a user. The upstream may
 	// then know more about the client than Identity says, so a cache stores only public responses.
 	Examined bool
 
 	hostRead, hostSet bool // by any script of the request
-
-	// Table is the index of the routing table that serves the request, or 0 outside a route.
-	Table uint64
 
 	// Watched is true if a client of /dgate/tail is watching the request. Only then are Steps recorded.
 	Watched bool

@@ -66,8 +66,8 @@ func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 
 // logins returns the key, and the JWT or password, that the client has sent for the gateway.
 func (e *Extra) logins(s *State, user string) (all []string) {
-	if s.Removed != nil {
-		all = append(all, s.Removed.Value)
+	if removed := s.Removed(); removed != nil {
+		all = append(all, removed.Value)
 	}
 	_, token, _ := strings.Cut(e.Sent.Get("Authorization"), " ")
 	token = strings.TrimSpace(token)
@@ -103,4 +103,16 @@ func (e *Extra) withholdCookies(h http.Header, service *resource.Service) {
 	if h.Del("Cookie"); len(kept) > 0 {
 		h.Set("Cookie", strings.TrimSpace(strings.Join(kept, ";")))
 	}
+}
+
+// SetRemoved records a credential that a step has taken out of the request, for later steps that look in the same
+// places.
+func (s *State) SetRemoved(c *RemovedCredential) { s.ensureFields().removed = c }
+
+// Removed returns the credential of [State.SetRemoved], or nil.
+func (s *State) Removed() *RemovedCredential {
+	if s.fields == nil {
+		return nil
+	}
+	return s.fields.removed
 }

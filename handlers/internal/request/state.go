@@ -36,9 +36,6 @@ type State struct {
 	Chain   *Chain       // the one that is running, or nil
 	Counted *Counted     // by the rate limits that the request has passed
 
-	// Removed is a credential that a step has taken out of the request, for later steps that look in the same places.
-	Removed *RemovedCredential
-
 	Revision uint64       // of the route; see [gateway.Match.Revision]
 	Outdated *atomic.Bool // of the routing table; nil before a gateway has seen the request
 
@@ -61,13 +58,15 @@ type fields struct {
 	list  []field
 	short [2]field
 	extra *Extra // not cloned: it belongs to the client's request
+
+	removed *RemovedCredential
 }
 
 func (f *fields) clone() *fields {
 	if f == nil {
 		return nil
 	}
-	out := new(fields)
+	out := &fields{removed: f.removed}
 	out.list = append(out.short[:0], f.list...)
 	return out
 }

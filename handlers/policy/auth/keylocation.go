@@ -40,7 +40,7 @@ func (k *KeyAuth) key(r *http.Request) (key string, several bool) {
 	if k.KeyCookie != "" {
 		take(cookieValues(r, k.KeyCookie)...)
 	}
-	if removed := request.StateOf(r).Removed; removed != nil && removed.Places == k.places {
+	if removed := request.StateOf(r).Removed(); removed != nil && removed.Places == k.places {
 		take(removed.Value)
 	}
 	if key == "" && k.bareKeys { // beside a key, a value without a scheme is for the upstream
@@ -51,7 +51,7 @@ func (k *KeyAuth) key(r *http.Request) (key string, several bool) {
 
 // strip removes a key from a request, and leaves every other byte as it is.
 func (k *KeyAuth) strip(r *http.Request, key string) {
-	request.StateOf(r).Removed = &request.RemovedCredential{Places: k.places, Value: key}
+	request.StateOf(r).SetRemoved(&request.RemovedCredential{Places: k.places, Value: key})
 	for _, name := range k.KeyHeader {
 		if name != authorization ||
 			slices.ContainsFunc(r.Header[name], func(value string) bool {
