@@ -29,7 +29,7 @@ func runCreate(ctx context.Context, s *session, client *adminclient.Client, in *
 		}
 	}
 	before, _ := client.Untraced().Get(ctx, in.key()) // if it cannot be read, there is nothing to tell
-	// A script inherits the standard input of its terminal, so redirected output also means that nobody is asked.
+	// A script inherits the standard input of its terminal, so there is no prompt with redirected output either.
 	interactive := s.terminal && isTerminal(s.stdin) && isTerminal(s.stderr)
 	if before != nil && interactive && !s.flags.yes {
 		fmt.Fprintf(

@@ -71,7 +71,7 @@ const maxText = 512
 // urlSecrets matches a URL from its "://". The group excludes the user information and the query.
 var urlSecrets = regexp.MustCompile(`://(?:[^\s/]*@)?([^\s"?]*)[^\s"]*`)
 
-// sanitize removes the parts of URLs that may hold credentials, and bounds the length of a text.
+// sanitize removes the parts of URLs that may hold credentials, and truncates the string.
 func sanitize(text string) string {
 	text = urlSecrets.ReplaceAllString(text, "://$1")
 	if len(text) > maxText {

@@ -47,7 +47,13 @@ func (l *Limiter) Settle(ctx context.Context) {
 		}
 	}
 	l.unbilled.mu.Unlock()
-	for l.unbilled.remain() && ctx.Err() == nil {
-		time.Sleep(10 * time.Millisecond)
+	poll := time.NewTicker(10 * time.Millisecond)
+	defer poll.Stop()
+	for l.unbilled.remain() {
+		select {
+		case <-poll.C:
+		case <-ctx.Done():
+			return
+		}
 	}
 }

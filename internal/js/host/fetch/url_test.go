@@ -19,7 +19,7 @@ func TestNormalURLsAgreeWithWHATWG(t *testing.T) {
 	}
 	compared := 0
 	for range 50_000 {
-		raw := pick(1, "http:// http:// https:// HTTP:// http:/ http:/// ftp://") +
+		raw := pick(1, "http:// https:// http:// HTTP:// http:/ http:/// ftp://") +
 			pick(3, "a api.test 127.0.0.1 . - -- 0 0x7f 256 A xn-- _ u@ [::1]") +
 			pick(1, "/ / / :8080/ :80/ :443/ :080/ :0/ :/ :65536/ :+1/ ?") +
 			pick(4, `a B 7 / . .. ? & = + , : ~ _ %2e # \ '`)
