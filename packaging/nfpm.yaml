@@ -32,7 +32,7 @@ contents:
     type: config|noreplace
   - dst: /etc/dgate/resources.d
     type: dir
-  - src: packaging/resources.yaml # postinstall copies it, but only for a new installation
+  - src: packaging/resources.d/project.yaml # postinstall copies it, but only for a new installation
     dst: /usr/share/dgate/resources.yaml
   - src: LICENSE
     dst: /usr/share/doc/dgate/copyright

@@ -12,7 +12,7 @@ import (
 
 func TestPackagedDefaultsAreOnlyForNewGateways(t *testing.T) {
 	for _, isNew := range []bool{true, false} {
-		read, err := manifest.Reader{Env: os.LookupEnv}.Read([]string{"../../packaging/resources.yaml"})
+		read, err := manifest.Reader{Env: os.LookupEnv}.Read([]string{"../../packaging/resources.d/project.yaml"})
 		if err != nil {
 			t.Fatal(err)
 		}
