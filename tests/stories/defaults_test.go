@@ -15,7 +15,8 @@ func TestStartingPointsHaveTheSafeDefaults(t *testing.T) {
 	if err != nil || len(names) == 0 {
 		t.Fatal("no examples: ", err)
 	}
-	for _, dir := range []string{"caddymodule/command/template", "packaging", "deploy/helm"} {
+	names = append(names, "../../packaging/resources.d/project.yaml")
+	for _, dir := range []string{"caddymodule/command/template", "deploy/helm"} {
 		names = append(names, "../../"+dir+"/resources.yaml")
 	}
 	files := map[string]string{
