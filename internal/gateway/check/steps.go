@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
@@ -51,7 +52,7 @@ func newRun(of resource.PolicyHolder, chain []resource.PolicyHolder) run {
 
 // leads returns a function that reports whether a path has a route in the same namespace after the changes. It returns
 // nil unless of is a route.
-func (c *checker) leads(of resource.PolicyHolder) func(path string) bool {
+func (c *checker) leads(of resource.PolicyHolder, changes func() map[string]*changedRoutes) func(path string) bool {
 	own, ok := of.(*resource.Route)
 	if !ok {
 		return nil
@@ -59,21 +60,39 @@ func (c *checker) leads(of resource.PolicyHolder) func(path string) bool {
 	namespace := own.Namespace
 	return func(path string) bool {
 		q := router.Probe{Host: draftRoute(own, nil, false).HostKeys()[0], When: [2]string{own.When}}
-		routes, changed := map[string]*router.Route{}, map[string]bool{}
-		for _, run := range c.runs {
-			if route, ok := run.of.(*resource.Route); ok && route.Namespace == namespace {
-				routes[route.Name], changed[route.Name] = draftRoute(route, nil, false), true
-			}
-		}
-		if found := routerOf(routes).Find(q, http.MethodGet, path); found != nil {
+		changed := changes()[namespace]
+		if found := changed.router.Find(q, http.MethodGet, path); found != nil {
 			return true
 		}
 		if c.table.Namespaces[namespace] == nil {
 			return false
 		}
 		found := c.table.Namespaces[namespace].Router.Find(q, http.MethodGet, path)
-		return found != nil && !changed[found.Route.Resource.Name]
+		return found != nil && changed.byName[found.Route.Resource.Name] == nil
 	}
+}
+
+// changedRoutes has the routes of one namespace that the changes affect.
+type changedRoutes struct {
+	byName map[string]*router.Route
+	router *router.Router
+}
+
+// changedRoutes returns the affected routes by namespace.
+func (c *checker) changedRoutes() map[string]*changedRoutes {
+	namespaces := map[string]*changedRoutes{}
+	for _, run := range c.runs {
+		if route, ok := run.of.(*resource.Route); ok {
+			if namespaces[route.Namespace] == nil {
+				namespaces[route.Namespace] = &changedRoutes{byName: map[string]*router.Route{}}
+			}
+			namespaces[route.Namespace].byName[route.Name] = draftRoute(route, nil, false)
+		}
+	}
+	for _, changed := range namespaces {
+		changed.router = routerOf(changed.byName)
+	}
+	return namespaces
 }
 
 // caches reports whether a changed route has a cache.
@@ -135,8 +154,9 @@ func (c *checker) stepWarnings() {
 		return
 	}
 	described := map[[sha256.Size]byte]lint.Step{}
+	changes := sync.OnceValue(c.changedRoutes) // few policies ask, but one of a namespace asks for each route
 	for _, run := range c.runs {
-		leads, steps := c.leads(run.of), make([]*lint.Step, len(run.steps))
+		leads, steps := c.leads(run.of, changes), make([]*lint.Step, len(run.steps))
 		for i, step := range run.steps {
 			steps[i] = c.describe(step, leads, described)
 			place := run.places[i]
