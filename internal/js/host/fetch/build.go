@@ -15,15 +15,15 @@ import (
 )
 
 // build converts r to an http.Request with the context of x and the body b. The caller must own b exclusively; see
-// [body.take].
-func (r *Request) build(x *exchange, b *body) (*http.Request, error) {
+// [body.take]. to is the service that receives the request, or nil.
+func (r *Request) build(x *exchange, b *body, to *service) *http.Request {
 	target := *r.url
 	target.Fragment, target.RawFragment = "", ""
-	req, err := http.NewRequestWithContext(x.ctx, r.method, target.String(), nil)
-	if err != nil {
-		return nil, typeError("fetch: " + err.Error())
+	// The method and the URL are valid, so http.NewRequest would only parse the URL again.
+	req := &http.Request{
+		Method: r.method, URL: &target, Host: target.Host, Header: r.outgoing(),
+		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1,
 	}
-	req.Header = r.outgoing()
 	if host := r.header.Get("Host"); host != "" && !r.c.isIncomingHost(host) {
 		req.Host = host
 	}
@@ -39,7 +39,11 @@ func (r *Request) build(x *exchange, b *body) (*http.Request, error) {
 		req.GetBody = func() (io.ReadCloser, error) { return b.reader(), nil } // lets a redirect resend the body
 		req.Body, req.ContentLength = b.reader(), b.size()
 	}
-	return req, nil
+	ctx := x.ctx
+	if to != nil {
+		ctx = context.WithValue(ctx, serviceKey{}, to)
+	}
+	return req.WithContext(ctx)
 }
 
 // pipe returns a Go reader from which net/http can read b.stream, the request body. If the stream fails, the fetch x is

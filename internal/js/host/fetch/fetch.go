@@ -184,15 +184,7 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 	if req.signal != nil {
 		abort.Listen(x.ctx, vm, req.signal, x.abort)
 	}
-	r, err := req.build(x, content)
-	if err != nil {
-		x.end()
-		return rejected(vm, vm.Error(err))
-	}
-	if to != nil {
-		r = r.WithContext(context.WithValue(r.Context(), serviceKey{}, to))
-	}
-	r = out.attach(r)
+	r := out.attach(req.build(x, content, to))
 	client := c.clientFor(req.redirect)
 	var response goja.Value
 	response, x.aborted = js.Cancelable(vm,

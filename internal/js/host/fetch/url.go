@@ -1,10 +1,8 @@
 package fetch
 
 import (
-	"net"
 	"net/url"
 	"regexp"
-	"strconv"
 	"strings"
 
 	whatwg "github.com/nlnwa/whatwg-url/url"
@@ -28,45 +26,6 @@ func parseURL(raw string) (*url.URL, error) {
 	if err := weburl.CheckSize(raw); err != nil {
 		return nil, err
 	}
-	if u := parseNormalURL(raw); u != nil {
-		return u, nil
-	}
-	return normalizeURL(raw)
-}
-
-// parseNormalURL returns nil unless raw is plainly a URL that the WHATWG parser would leave as it is. Most are, and
-// that parser takes a twentieth of the time of a whole fetch.
-func parseNormalURL(raw string) *url.URL {
-	const nameCharacters = "abcdefghijklmnopqrstuvwxyz0123456789-."
-	const urlCharacters = nameCharacters + "ABCDEFGHIJKLMNOPQRSTUVWXYZ_~:/?&=+,"
-	if strings.Trim(raw, urlCharacters) != "" || strings.Contains(raw, "/.") {
-		return nil
-	}
-	u, err := url.Parse(raw)
-	if err != nil || u.Path == "" {
-		return nil
-	}
-	if u.Scheme != "http" && u.Scheme != "https" {
-		return nil
-	}
-	host, port, hasPort := strings.Cut(u.Host, ":")
-	if strings.Trim(host, nameCharacters) != "" || strings.Contains(host, "xn--") {
-		return nil
-	}
-	// A name that ends in a number is an IPv4 address, which has other spellings, such as 0x7f.1.
-	if lastLabel := host[strings.LastIndexByte(host, '.')+1:]; lastLabel < "a" && net.ParseIP(host) == nil {
-		return nil
-	}
-	if hasPort {
-		number, err := strconv.ParseUint(port, 10, 16)
-		if mayBeDefault := number == 80 || number == 443; err != nil || mayBeDefault || port[0] == '0' {
-			return nil
-		}
-	}
-	return u
-}
-
-func normalizeURL(raw string) (*url.URL, error) {
 	parsed, err := whatwg.Parse(raw)
 	if err != nil {
 		return nil, errNoURL
