@@ -34,7 +34,7 @@ const head = `# Packages
 
 Written by ` + "`go test ./tests/packages -update`" + `, which calls each of these packages in a module. Do not edit.
 
-See [npm packages](../web.md#npm-packages) for how to import them. Other packages work if
+See [npm packages](web.md#npm-packages) for how to import them. Other packages work if
 they use only the supported APIs.
 
 | package | version | works |

@@ -19,14 +19,11 @@ func TestDocs(t *testing.T) {
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("the pages use curl: ", err)
 	}
-	pages, err := filepath.Glob("../../docs/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	ran := 0
-	for _, page := range pages {
-		if page == tutorialPage {
-			continue // see TestTutorial
+	for _, page := range markdownFiles(t) {
+		name, inManual := strings.CutPrefix(page, "../../docs/")
+		if !inManual || page == tutorialPage { // see TestExamples and TestTutorial
+			continue
 		}
 		text := read(t, page)
 		files := namedBlocks(text)
@@ -35,7 +32,7 @@ func TestDocs(t *testing.T) {
 			continue
 		}
 		ran++
-		t.Run(strings.TrimSuffix(filepath.Base(page), ".md"), func(t *testing.T) {
+		t.Run(strings.TrimSuffix(filepath.Base(name), ".md"), func(t *testing.T) {
 			t.Parallel()
 			runPage(t, text)
 		})

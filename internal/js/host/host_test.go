@@ -78,9 +78,9 @@ func TestBuiltIn(t *testing.T) {
 // named finds names in a page.
 var named = regexp.MustCompile("`([\\w/]+)`")
 
-// TestPage compares the table of docs/web.md with what there is.
+// TestPage compares the table of docs/reference/web.md with what there is.
 func TestPage(t *testing.T) {
-	data, err := os.ReadFile("../../../docs/web.md")
+	data, err := os.ReadFile("../../../docs/reference/web.md")
 	if err != nil {
 		t.Fatal(err)
 	}
