@@ -94,7 +94,7 @@ export function upstreamForm(namespace: string, done: (created: Created) => void
     h(
       "p",
       { class: "muted" },
-      `Creates a service and a route in the namespace ${namespace}. The route is public until you add a policy.`,
+      `Creates a service and a route in the namespace ${namespace}. The route is public until you add a guard, such as key-auth.`,
       isEverywhere() && " If it is the first, the namespace gets denyByDefault and the other safe defaults.",
     ),
     labelled("Upstream URL", url, `The address of your API, as the gateway reaches it. Requests time out after ${presets.service!.requestTimeout}.`),
