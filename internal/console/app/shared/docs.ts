@@ -40,7 +40,7 @@ const policies = new Map([
 
 /** A link to the manual for a view or a kind of resource. */
 export function pageDocs(name: string): HTMLElement {
-  return docsLink(pages.get(name) ?? "console.md", "Docs");
+  return docsLink(pages.get(name) ?? "on-call.md", "Docs");
 }
 
 /** A link to the manual for a policy, unless it comes from a plugin. */
