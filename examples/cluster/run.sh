@@ -34,7 +34,7 @@ await ready
 echo "three nodes formed a cluster"
 
 $caddy dgate --admin localhost:2019 module create hello payload@=hello.ts >/dev/null
-$caddy dgate --admin localhost:2019 route create hello "paths=/hello/{name}" methods=GET modules=hello public=true >/dev/null
+$caddy dgate --admin localhost:2019 route create hello "paths=/hello/{name}" methods=GET use:='[{"module":"hello"}]' public=true >/dev/null
 echo "created a route on node one"
 
 await curl -sf localhost:8083/hello/ada
@@ -45,7 +45,7 @@ echo "killed node one"
 await curl -sf localhost:8082/hello/bob # the route may not have reached this node yet
 echo "node two: $(curl -sf localhost:8082/hello/bob)"
 
-change() { $caddy dgate --admin localhost:2020 route create bye "paths=/bye/{name}" methods=GET modules=hello public=true; }
+change() { $caddy dgate --admin localhost:2020 route create bye "paths=/bye/{name}" methods=GET use:='[{"module":"hello"}]' public=true; }
 await change
 await curl -sf localhost:8083/bye/eve
 echo "node three, with a route created on node two: $(curl -sf localhost:8083/bye/eve)"

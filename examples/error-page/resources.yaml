@@ -14,5 +14,6 @@ routes:
     paths: [/*]
     methods: [GET]
     service: shop
-    modules: [sorry]
+    use:
+      - module: sorry
     public: true

@@ -4,6 +4,7 @@ namespaces:
 services:
   - name: files
     urls: [http://localhost:8081]
+    identityHeaders: { X-User: sub } # the user that signed-url identifies
     requestTimeout: 10m
 secrets:
   - name: link-key

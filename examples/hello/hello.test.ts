@@ -2,7 +2,7 @@ import { expect, gateway, test } from "dgate/test";
 
 const gw = gateway("resources.yaml", {
   upstreams: {
-    greeter: (request) => Response.json({ message: `hello ${request.headers.get("X-User")}` }),
+    greeter: (request) => Response.json({ message: `hello ${request.headers.get("X-Greet")}` }),
   },
 });
 

@@ -19,5 +19,6 @@ routes:
     paths: [/hello, /hello/*]
     methods: [GET]
     service: greeter
-    modules: [hello]
+    use:
+      - module: hello
     public: true

@@ -8,5 +8,6 @@ routes:
   - name: app
     paths: [/*]
     methods: ["*"]
-    modules: [app]
+    use:
+      - module: app
     public: true

@@ -13,5 +13,5 @@ routes:
     paths: [/*]
     methods: [GET]
     service: colours
-    modules: [ip-hash]
+    modules: [ip-hash] # fetchUpstream cannot run in "use"
     public: true

@@ -8,5 +8,6 @@ routes:
   - name: overview
     paths: ["/overview/{user}"]
     methods: [GET]
-    modules: [overview]
+    use:
+      - module: overview
     public: true

@@ -13,5 +13,6 @@ routes:
     paths: ["/{tenant}/*"]
     methods: [GET]
     service: shop
-    modules: [tenant]
+    use:
+      - module: tenant
     public: true

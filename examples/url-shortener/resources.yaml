@@ -16,5 +16,6 @@ routes:
   - name: shortener
     paths: [/, "/{id}"]
     methods: [GET, POST]
-    modules: [shortener]
+    use:
+      - module: shortener
     public: true

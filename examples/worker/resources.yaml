@@ -8,5 +8,6 @@ routes:
   - name: worker
     paths: [/*]
     methods: ["*"]
-    modules: [worker]
+    use:
+      - module: worker
     public: true

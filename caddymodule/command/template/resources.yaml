@@ -13,9 +13,11 @@ routes:
   - name: hello
     paths: ["/hello/{name}"]
     methods: [GET]
-    modules: [hello]
+    use:
+      - module: hello
     public: true
 services:
   - name: backend # a route proxies to it with "service: backend"
     urls: [http://localhost:3000]
+    identityHeaders: { X-User: sub } # the caller that a guard has verified; clients cannot set it
     requestTimeout: 10m # until the response headers; lower it unless clients use long polling or pause uploads
