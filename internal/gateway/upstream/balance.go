@@ -108,7 +108,7 @@ func (x *Exchange) rank(t *Target, now time.Time) int {
 		return rank
 	}
 	own, most := h.condition(), x.passive().maxRequests()
-	if own&out != 0 || most > 0 && h.inFlight.Load() >= int64(most) {
+	if own&out != 0 || h.full(most) {
 		return excluded
 	}
 	rank |= h.rank(now)
@@ -136,6 +136,9 @@ func (h *tracker) rank(now time.Time) (bits int) {
 	return bits
 }
 
+// full reports whether the upstream has reached a limit on requests in flight. A limit of 0 means none.
+func (h *tracker) full(limit int) bool { return limit > 0 && h.inFlight.Load() >= int64(limit) }
+
 // hasNext reports whether any target is available for another attempt.
 func (x *Exchange) hasNext() bool {
 	now := time.Now()
@@ -147,10 +150,12 @@ func (x *Exchange) untroubled() bool {
 	if x.target != nil || x.Canary != "" {
 		return false
 	}
-	most := int64(x.passive().maxRequests())
+	most := x.passive().maxRequests()
 	for _, t := range x.targets {
-		if h := t.health; t.priority != 0 ||
-			h != nil && (h.condition()&^failing != 0 || most > 0 && h.inFlight.Load() >= most) {
+		if t.priority != 0 {
+			return false
+		}
+		if h := t.health; h != nil && (h.condition()&^failing != 0 || h.full(most)) {
 			return false
 		}
 	}
@@ -173,9 +178,9 @@ func (x *Exchange) pick(picker Picker, eligible []*Target) *Target {
 func (x *Exchange) take(t *Target, probe bool) bool {
 	next := attempt{target: t, tracker: x.trackerOf(t), probe: probe}
 	if h := next.tracker; h != nil {
-		next.reserved, next.requests, next.fails, next.served = true, int(
-			h.inFlight.Add(1)-1,
-		), int(h.recent.Load()), h.served.Load()
+		next.reserved = true
+		next.requests = int(h.inFlight.Add(1) - 1)
+		next.fails, next.served = int(h.recent.Load()), h.served.Load()
 		if most := x.passive().maxRequests(); most > 0 && next.requests >= most {
 			next.release()
 			return false

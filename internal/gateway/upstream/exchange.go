@@ -6,8 +6,9 @@
 // Caddy's reverse proxy sees one round trip. policy.TryService starts a new exchange, which shares the count of
 // repetitions through [Attempts].
 //
-// Each attempt gets one verdict (verdict.go). Health (tracker.go), the statistics of the service and the outcome of the
-// request all follow from that.
+// Each attempt gets one verdict. The health of the upstream, the statistics of the service and the outcome of the
+// request all follow from that. To learn how, read the comment on verdict (verdict.go), then that on tracker
+// (tracker.go).
 package upstream
 
 import (
@@ -184,8 +185,8 @@ func (x *Exchange) prepare(w http.ResponseWriter, r *http.Request) (_ *http.Requ
 		x.started = time.Now()
 		x.timeouts.since = x.started
 	}
-	if r.Body != nil && r.Body != http.NoBody && r.ContentLength != 0 && r.Method != http.MethodConnect &&
-		!x.Service.replayed {
+	hasBody := r.Body != nil && r.Body != http.NoBody && r.ContentLength != 0
+	if hasBody && r.Method != http.MethodConnect && !x.Service.replayed {
 		x.timeouts.upload = &upload{ReadCloser: r.Body, w: w, left: r.ContentLength, limit: x.Service.stallLimit()}
 		r.Body = x.timeouts.upload
 	}

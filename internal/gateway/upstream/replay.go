@@ -133,7 +133,8 @@ func (x *Exchange) Settings() (sending, delivery map[string]string, err error) {
 			}
 		}
 	}
-	if !x.targets[0].Transport.Scripted && s.auth != nil && s.auth.overlay != nil &&
+	sendsCredentials := !x.targets[0].Transport.Scripted && s.auth != nil
+	if sendsCredentials && s.auth.overlay != nil &&
 		slices.ContainsFunc(CredentialKeys(s.Resource), s.auth.overlay.Changes) {
 		sending["service secret"] = "changed"
 	}

@@ -47,8 +47,9 @@ func (x *Exchange) request(ctx context.Context, req *http.Request, ownHost bool)
 	if x.Traced && h["Traceparent"] != nil { // Caddy has asked for it to be passed on
 		propagation.TraceContext{}.Inject(ctx, propagation.HeaderCarrier(h))
 	}
-	// HTTP/2 rejects the offer
-	if upgrade := h["Upgrade"]; len(upgrade) == 1 && upgrade[0] == "h2c" && (t.Transport.TLS || t.Transport.HTTP2) {
+	upgrade := h["Upgrade"]
+	offersH2C := len(upgrade) == 1 && upgrade[0] == "h2c"
+	if offersH2C && (t.Transport.TLS || t.Transport.HTTP2) { // the connection may use HTTP/2, which rejects the offer
 		delete(h, "Upgrade")
 		delete(h, "Connection")
 	}

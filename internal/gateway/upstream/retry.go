@@ -32,8 +32,8 @@ var errNoUpstream = errors.New("no upstreams available")
 func (x *Exchange) RoundTrip(req *http.Request, via *Via) (*http.Response, error) {
 	x.body = newRequestBody(req, &x.pools.buffered)
 	// Over HTTP/3, only a read shows that there is no body. Some upstreams reject a GET that announces one.
-	if req.ProtoMajor == 3 && req.ContentLength < 0 && x.body != nil &&
-		(isSafe(req.Method) || req.Method == http.MethodDelete) {
+	mayBeEmpty := req.ProtoMajor == 3 && req.ContentLength < 0 && x.body != nil
+	if mayBeEmpty && (isSafe(req.Method) || req.Method == http.MethodDelete) {
 		if x.body.buffer(0); x.body.empty() {
 			x.body, req.Body, req.ContentLength = nil, nil, 0
 		}
@@ -107,8 +107,7 @@ func (x *Exchange) attempts(req *http.Request, via *Via) (*http.Response, error)
 	switch {
 	case ctx.Err() != nil:
 		failure = cmp.Or(failure, context.Cause(ctx))
-	case x.target != nil && x.Attempts.Outcome != tail.Gateway && x.timeouts.upload.progress().err == nil &&
-		x.timeouts.overdue():
+	case x.upstreamsRanOutOfTime():
 		failure = x.describe(errTotalTimeout)
 		x.conclude(verdict{outcome: tail.Upstream})
 	case x.held != nil:
@@ -118,6 +117,13 @@ func (x *Exchange) attempts(req *http.Request, via *Via) (*http.Response, error)
 		x.conclude(verdict{outcome: tail.Upstream, fault: &Fault{Err: errNoUpstream}})
 	}
 	return nil, failure
+}
+
+// upstreamsRanOutOfTime reports whether totalTimeout has passed, and neither the gateway nor the client's upload is the
+// reason that the request has failed.
+func (x *Exchange) upstreamsRanOutOfTime() bool {
+	triedUpstream := x.target != nil && x.Attempts.Outcome != tail.Gateway
+	return triedUpstream && x.timeouts.upload.progress().err == nil && x.timeouts.overdue()
 }
 
 // failed ends an attempt without a response. It reports whether another may follow, and returns the error of the
@@ -155,17 +161,21 @@ func (x *Exchange) failed(req *http.Request, err error) (again bool, _ error) {
 		return true, failure
 	}
 	if x.Service.settings.ownRetries() {
-		return x.withinOwnLimits() && (!seen || req.Method == http.MethodGet && x.resend(x.maxResends())), failure
+		if !x.withinOwnLimits() {
+			return false, failure
+		}
+		return !seen || req.Method == http.MethodGet && x.resend(x.maxResends()), failure
 	}
 	if !seen {
 		x.done = append(x.done, x.withAddress(x.target.Dial)...)
 		if x.hasNext() || !errors.Is(err, errTimeout) {
 			return x.hasNext(), failure
 		}
-		// there is no other, and it may only be slow
+		// Connecting has timed out and no other upstream is left. This one may only be slow, so it stays eligible.
 		x.done = slices.DeleteFunc(x.done, func(t *Target) bool { return t == x.target })
 	}
-	return idempotent(req.Method) && x.body.empty() && x.hasNext() && x.resend(x.maxResends()), failure
+	repeatable := idempotent(req.Method) && x.body.empty()
+	return repeatable && x.hasNext() && x.resend(x.maxResends()), failure
 }
 
 // withAddress returns the targets that are dialed at an address.
@@ -186,7 +196,8 @@ func (x *Exchange) maxResends() int {
 	return x.Service.Resource.Retries
 }
 
-// resend counts a repetition, unless the request has had most of them, at this service or others.
+// resend counts a repetition and returns true, unless the request has reached the limit most. Repetitions at other
+// services count too.
 func (x *Exchange) resend(most int) bool {
 	if int(x.Attempts.resent) >= most {
 		return false
@@ -199,8 +210,13 @@ func (x *Exchange) resend(most int) bool {
 func (x *Exchange) withinOwnLimits() bool {
 	lb := &x.Service.settings.LoadBalancing
 	counted, timed := lb.Retries != nil && *lb.Retries > 0, lb.TryDuration != nil && *lb.TryDuration > 0
-	return (counted || timed) && (!counted || x.retries < *lb.Retries) &&
-		(!timed || time.Since(x.timeouts.upload.progress().after(x.started)) < time.Duration(*lb.TryDuration))
+	switch {
+	case counted && x.retries >= *lb.Retries:
+		return false
+	case timed:
+		return time.Since(x.timeouts.upload.progress().after(x.started)) < time.Duration(*lb.TryDuration)
+	}
+	return counted
 }
 
 // pause waits before another attempt, and reports whether there is still time for it.

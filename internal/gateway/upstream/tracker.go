@@ -19,17 +19,16 @@ const (
 	maxFails = 3
 )
 
-// condition is a set of reasons to avoid an upstream.
+// condition is a set of reasons to avoid an upstream. [tracker] explains what sets and clears each.
 type condition uint32
 
 const (
-	failing condition = 1 << iota // its last attempt has failed
-	skipped                       // it is tried only if no other is left
-	// it fails its passive checks, but requests may have caused that; it is the very last resort
-	demoted
-	ejected // it certainly fails its passive checks
-	down    // it fails its active checks
-	unready // it has failed an active check and passed none; like demoted, it is the last resort
+	failing condition = 1 << iota // a streak of failures has begun; alone, this does not affect selection
+	skipped                       // it is tried only as a probe, or if no better upstream is left
+	demoted                       // it fails its passive checks, but requests may have caused that
+	ejected                       // it certainly fails its passive checks
+	down                          // it fails its active checks
+	unready                       // it has failed an active check and passed none
 
 	out       = ejected | down // it gets no requests
 	condemned = out | demoted  // it fails its health checks
@@ -43,7 +42,56 @@ type trackerKey struct {
 	address            string
 }
 
-// tracker is the health of one address of one URL of one service, on this node.
+// tracker is the health of one address of one URL of one service, on this node. Nodes do not share health, and a
+// canary has trackers of its own, so that its failures do not affect other requests.
+//
+// Requests should avoid a broken upstream, but a client must not be able to take a service out with requests that make
+// its upstreams fail. So doubtful evidence only moves an upstream to the back of the line, and it takes certain
+// evidence and a configured check to exclude it. Three mechanisms run side by side, each with its own conditions.
+//
+// # Skipping
+//
+// This needs no configuration. Exchanges drive it with the evidence of each [verdict]. An upstream becomes skipped
+// after one unreachable attempt, or after three failures (troubled or suspect) without a healthy attempt between them.
+// After 1s, one client request at a time may try it again; that attempt is called the probe. Each failed probe doubles
+// the wait, up to 30s. The header of a healthy response ends the skipping, if its attempt began at least 1s after the
+// skipping did. Only the end of that response resets the streak and the wait.
+//
+// # Passive checks
+//
+// With fail_duration, exchanges also have failures remembered for that long: verdicts that are unreachable, suspect or
+// listed. While there are max_fails of them (1 by default), the upstream is demoted. While max_fails of them are
+// certain, it is ejected. A failure is certain if there was no connection, or if its status is in unhealthy_status and
+// the request had not yet failed at another upstream. Successes erase nothing: a timer lets the failures expire.
+//
+// # Active checks
+//
+// A [checker] sends requests of its own. The upstream is down after as many failed checks in a row as the option fails
+// says, and recovers likewise by the option passes. If its very first check fails, it is unready until one passes.
+//
+// # Selection
+//
+// Exchange.rank reads the conditions. A request prefers, in this order:
+//
+//  1. upstreams in good standing, and skipped ones whose probe is due;
+//  2. other skipped ones;
+//  3. those at which it has already failed, if it may try them again;
+//  4. demoted and unready ones.
+//
+// It never goes to one that is ejected or down, or that has unhealthy_request_count requests in flight. If that leaves
+// none to try, the client gets 503.
+//
+// # Example
+//
+// A busy service has the upstreams A and B, and no health checks.
+//
+//	0s  A refuses a connection, and is skipped. B serves that request and the following ones.
+//	1s  A refuses the probe, which B then serves. The wait doubles to 2s.
+//	2s  A has restarted, but gets no requests yet.
+//	3s  A responds to the probe with 200, and takes turns with B again.
+//
+// With max_fails 2 and fail_duration 30s, the failure at 1s would also eject A. It would get no request, not even a
+// probe, until the first failure expires at 30s.
 type tracker struct {
 	key    trackerKey
 	logger func() *zap.Logger
@@ -58,21 +106,21 @@ type tracker struct {
 	meter    traffic.Meter
 
 	checker *checker // nil without active checks; Pools.mu guards it
-	version [32]byte // of the settings that the checks have run with; likewise
+	version [32]byte // of the settings that the checks have run with; Pools.mu guards it
 
 	mu          sync.Mutex
 	streak      int           // failures since the last success
 	reason      string        // of the last of them
-	unreachable bool          // that was a connection error
-	since       time.Time     // attempts that began earlier do not change skipped
+	unreachable bool          // whether the last failure was a failure to connect
+	since       time.Time     // when skipping last began or ended; attempts that began earlier do not affect it
 	interval    time.Duration // between probes; 0 after a success
 	until       time.Time     // when a probe is due
 	probing     bool
-	lostAt      time.Time // when a reused connection was first lost since the response lostAfter
-	lostAfter   uint64
+	lostAt      time.Time // when a reused connection was first lost with served at its value of lostAfter
+	lostAfter   uint64    // if served has grown beyond this, lostAt is outdated
 
 	counted   []countedFailure // within fail_duration, oldest first
-	certain   int              // those of them that are
+	certain   int              // how many of counted are certain
 	maxFails  int
 	expiry    *time.Timer // of counted[0]
 	lastCheck string      // the result of the last active check, or ""
@@ -173,7 +221,7 @@ func (h *tracker) responded(began time.Time) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	// which also bounds the log of a flapping upstream
+	// Skipping lasts at least firstSkip, which also limits how often a flapping upstream is logged.
 	if h.condition()&skipped != 0 && began.Sub(h.since) >= firstSkip {
 		h.log().Info("upstream is healthy again", zap.Duration("after", time.Since(h.since)))
 		h.since = began

@@ -58,14 +58,34 @@ func (a *Attempts) Upstream() string {
 type evidence uint8
 
 const (
-	inconclusive evidence = iota
-	healthy
-	troubled    // it counts toward skipping, but not for passive checks
-	suspect     // it has failed on a working connection, which a request can cause
-	unreachable // there was no connection
+	inconclusive evidence = iota // neither a success nor a failure
+	healthy                      // it works, even if it responds with an error status
+	troubled                     // a failure that counts toward skipping, but not for passive checks
+	suspect                      // a failure that counts for both, but that the request may have caused
+	unreachable                  // there was no connection, which no request can cause
 )
 
-// verdict is the result of an attempt. Each attempt has one, which health, statistics and the request's outcome read.
+// verdict is the result of an attempt. It answers two separate questions: outcome says to whom statistics attribute the
+// result, and evidence says what the upstream's [tracker] should learn. A plain 500 is the upstream's error, yet it
+// shows that the upstream is alive. The usual cases are:
+//
+//	What happened                                    outcome   evidence
+//	a status below 400                               Success   healthy
+//	a 4xx                                            Client    healthy, or inconclusive if retryOn has it
+//	a 5xx                                            Upstream  healthy, or troubled if retryOn has it
+//	no connection could be made                      Upstream  unreachable
+//	a timeout, a lost connection, a broken response  Upstream  suspect
+//	an idle connection had just been closed          Upstream  inconclusive, unless that keeps happening
+//	the client's upload failed                       Client    inconclusive
+//	the client left within longWait                  Client    inconclusive
+//	the client left later, still without a response  Upstream  inconclusive, but see judgeDeparture
+//
+// A timeout, or a failure after longWait, is inconclusive instead of suspect if the upstream has completed other
+// requests meanwhile: one slow endpoint does not make it unhealthy. Whatever the evidence, a response is listed if
+// unhealthy_status or unhealthy_latency applies to it, and then counts for passive checks.
+//
+// The exchange records one verdict for each attempt, as soon as it is final: when the attempt fails (judgeFailure),
+// when the response header settles the matter (judgeStatus), or else when the response has ended (judgeBody).
 type verdict struct {
 	outcome  tail.Outcome
 	status   int  // for statistics
@@ -83,8 +103,10 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (verdict, error)
 	}
 	v := verdict{outcome: tail.Upstream, status: http.StatusBadGateway}
 	timedOut := isTimeout(err)
-	// perhaps behind other requests
+	// With max_conns_per_host, the time may have run out while the attempt waited behind other requests.
 	queued := timedOut && x.Service.settings.Transport.MaxConnsPerHost > 0 && !failedIn(err, "dial")
+	closedAsIdle := x.Stale && x.waited < longWait
+	// An empty case leaves the evidence inconclusive.
 	switch {
 	case ctx.Err() != nil:
 		return x.judgeDeparture(upload), x.describe(fmt.Errorf(
@@ -101,7 +123,7 @@ func (x *Exchange) judgeFailure(ctx context.Context, err error) (verdict, error)
 	case x.Stage == http1.Connecting, timedOut:
 		v.evidence = x.suspicion(!x.passive().tooSlow(x.waited)) // unhealthy_latency applies even if others were served
 	case upload.slow: // upstreams close connections to slow clients
-	case x.Stale && x.waited < longWait && x.tracker != nil && !x.tracker.lostAgain(x.began):
+	case closedAsIdle && x.tracker != nil && !x.tracker.lostAgain(x.began):
 	case upload.unfinished: // an upstream may also reject an upload by closing
 		v.evidence = troubled
 	default:
@@ -136,8 +158,8 @@ func judgeUpload(ctx context.Context, upload progress) (verdict, bool) {
 	return verdict{outcome: tail.Client, status: failure.Status, replaces: true}, true
 }
 
-// judgeDeparture returns the verdict on an attempt whose client has left before the response. That names an upstream
-// that has kept the client waiting, but counts against it only if it has not even accepted the connection.
+// judgeDeparture returns the verdict on an attempt whose client has left before the response. If the upstream has
+// kept the client waiting, the fault names it. Its health suffers only if it has not even accepted the connection.
 func (x *Exchange) judgeDeparture(upload progress) verdict {
 	v := verdict{outcome: tail.Client, status: httpmsg.StatusClientClosed}
 	if x.waited < longWait || upload.waiting {
@@ -184,7 +206,8 @@ func (x *Exchange) judgeStatus(status int) verdict {
 	}
 	if checks := x.passive(); checks.counts() {
 		upload := x.timeouts.upload.progress()
-		v.listed = upload.err == nil && !upload.waiting && (checks.listsStatus(status) || checks.tooSlow(x.waited))
+		clientAtFault := upload.err != nil || upload.waiting
+		v.listed = !clientAtFault && (checks.listsStatus(status) || checks.tooSlow(x.waited))
 	}
 	return v
 }
@@ -255,11 +278,21 @@ func (x *Exchange) conclude(v verdict) {
 	}
 }
 
-// recordHealth applies a verdict to the upstream. One request counts at most once against each.
+// failedToServe reports whether an attempt got no usable response: none, a broken one, or one with a status of retryOn.
+// That adds to the upstream's total of failures even if the evidence is inconclusive.
+func (x *Exchange) failedToServe(v verdict) bool {
+	if v.fault == nil {
+		return false
+	}
+	broken := v.status == http.StatusBadGateway && v.fault.Err != nil
+	return x.retriesOn(v.fault.Status) || broken
+}
+
+// recordHealth applies a verdict to the upstream. However often a request is retried, it counts at most once against
+// the health of each upstream.
 func (x *Exchange) recordHealth(v verdict) {
 	h, failed := x.tracker, v.evidence >= troubled
-	if failed ||
-		v.fault != nil && (x.retriesOn(v.fault.Status) || v.status == http.StatusBadGateway && v.fault.Err != nil) {
+	if failed || x.failedToServe(v) {
 		h.failures.Add(1)
 	}
 	x.endProbe(failed || v.listed)
@@ -288,7 +321,7 @@ func (x *Exchange) recordHealth(v verdict) {
 }
 
 // countSuspects gives passive checks the failures on working connections. If several upstreams have failed in that way
-// and none has responded, the request is the likely cause.
+// and none has responded, the request is the likely cause, and passive checks count none of them.
 func (x *Exchange) countSuspects(responded bool) {
 	if responded || len(x.suspects) == 1 {
 		for _, h := range x.suspects {
