@@ -11,7 +11,7 @@ func HasDots(path string) bool { return hasSegment(path, 1) }
 // GoesUp tells whether an escaped path has a segment that is "..".
 func GoesUp(path string) bool { return hasSegment(path, 2) }
 
-// hasSegment looks for a segment of at least some dots and nothing else.
+// hasSegment reports whether a path has a dot segment with at least the given number of dots.
 func hasSegment(path string, least int) bool {
 	for rest := path; rest != ""; {
 		i := strings.IndexByte(rest, '/')

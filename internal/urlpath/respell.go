@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// Last is the end of an escaped path that stands for its last n bytes.
+// Last returns the end of an escaped path that decodes to n bytes: for /a%20b and 2, that is %20b.
 func Last(escaped string, n int) string {
 	at := len(escaped)
 	for ; n > 0 && at > 0; n-- {
@@ -94,7 +94,7 @@ func lower(s string) string {
 	return string(b)
 }
 
-// shown is a text as scripts see it: what is not UTF-8 are replacement characters.
+// shown returns a text as scripts see it, with replacement characters for invalid UTF-8.
 func shown(s string) string {
 	if utf8.ValidString(s) {
 		return s

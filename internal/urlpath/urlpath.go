@@ -1,5 +1,9 @@
 // Package urlpath works on the paths of URLs as they are sent, with their escapes: it compares them,
 // cleans them and changes parts of them. It knows no requests, and nothing of queries.
+//
+// A path has three forms: escaped as it is sent (/a%20b%2Fc), normal for comparing (/a b%2Fc), and fully decoded
+// (/a b/c). [Readings] lists the other paths that a server may take it for. Package router explains how those keep a
+// request from avoiding a guard.
 package urlpath
 
 import (
@@ -10,8 +14,8 @@ import (
 )
 
 // Normal is the path of a URL in the form in which paths and patterns are compared: decoded, except
-// for %2F, which is not a slash. A % that would look like the beginning of %2F or %25 is %25. What
-// parts of it stand for is told by [Value].
+// for %2F, which is not a slash. A % that would look like the beginning of %2F or %25 is %25. Use
+// [Value] to decode a part of the result fully.
 func Normal(u *url.URL) string {
 	if u.RawPath != "" { // otherwise no slash is escaped
 		if escaped := u.EscapedPath(); hasEscapedSlash(escaped) {
@@ -36,7 +40,7 @@ func Normalize(escaped string) string {
 	return strings.Join(parts, "%2F")
 }
 
-// Value is what a part of a normal path stands for.
+// Value decodes the escapes that remain in a part of a normal path: a%2Fb becomes a/b.
 func Value(normal string) string {
 	if strings.IndexByte(normal, '%') < 0 {
 		return normal
@@ -69,7 +73,7 @@ func decode(text string) string {
 	return b.String()
 }
 
-// unit is the length of what stands for the first byte of a path: 3 for an escape, or 1.
+// unit returns 3 if a path begins with a valid escape such as %2F, and otherwise 1.
 func unit(escaped string) int {
 	if len(escaped) >= 3 && escaped[0] == '%' && isHex(escaped[1]) && isHex(escaped[2]) {
 		return 3

@@ -14,7 +14,7 @@ import (
 
 // Ambiguity says that an upstream may take a request for one of other routes, with steps that its own route lacks.
 type Ambiguity struct {
-	// Routes are those routes. The missing steps are all portable. If it is empty, the request cannot proceed.
+	// Routes are those routes, whose missing steps are all portable. Without any, the request cannot proceed.
 	Routes []*Route
 	// Err is the response to a request that does not pass them.
 	Err *httpmsg.StatusError
@@ -36,8 +36,8 @@ func ambiguousPath(format string, args ...any) *httpmsg.StatusError {
 }
 
 // checkAmbiguity looks up each reading of a request: of its path, its method and its repeated values. It returns a 400
-// error, or sets m.Ambiguity, if one has a step that can reject it and that the matched route lacks. It follows the
-// lookup of c, for the normal path.
+// error, or sets m.Ambiguity, if one has a step that can reject it and that the matched route lacks. The last lookup
+// of s must be the one that has found c for path, which is in normal form.
 func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpmsg.StatusError {
 	var readings []string
 	if !m.Route.LiteralPaths && m.ambiguous() {
@@ -95,7 +95,8 @@ func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpms
 						"an upstream may read %q as %q, which is not public (denyByDefault)", m.Path, s.reading,
 					)
 				}
-				if owner != nil && owner.Route == m.Route && m.Route.judgesParams &&
+				sameRoute := owner != nil && owner.Route == m.Route
+				if sameRoute && m.Route.judgesParams &&
 					!slices.Equal(s.params(matched, path), s.params(owner, s.reading)) {
 					return ambiguousPath(
 						"an upstream may read %q as %q, with other parameters than a step of route %s sees", m.Path,
@@ -123,8 +124,11 @@ func (p *Route) withholds(owner *Entry) bool {
 	if !p.publishes() || owner != nil && owner.Route == p {
 		return false
 	}
-	return owner == nil || owner.Route.Resource.Service != p.Resource.Service || owner.Route.RewriteKey != "" ||
-		p.RewriteKey != ""
+	if owner == nil {
+		return true
+	}
+	rewritten := owner.Route.RewriteKey != "" || p.RewriteKey != ""
+	return owner.Route.Resource.Service != p.Resource.Service || rewritten
 }
 
 // params returns the parameters of an entry for a path that it matches, without the wildcard.
@@ -169,8 +173,11 @@ func (s *search) checkReading(m *Match, owner *Entry, method, path string) *http
 // require makes a request meet the steps of an entry, which may be nil, that its route lacks. It adds the entry's route
 // to m.Ambiguity if they are all portable, and otherwise returns a 400 error. reading is a path or a pattern.
 func (s *search) require(m *Match, owner *Entry, method, reading string) *httpmsg.StatusError {
-	if owner == nil || owner.Route == m.Route ||
-		m.Route == unrouted && owner.Route.LiteralPaths && reading != urlpath.Normal(s.request.URL) {
+	if owner == nil || owner.Route == m.Route {
+		return nil
+	}
+	// A route with literalPaths does not claim other spellings of its paths from a request that has no route.
+	if m.Route == unrouted && owner.Route.LiteralPaths && reading != urlpath.Normal(s.request.URL) {
 		return nil
 	}
 	return s.requireSteps(m, owner, owner.Route.checks, method, reading)
@@ -235,7 +242,10 @@ func (s *search) checkSpellings(m *Match, method, path string) *httpmsg.StatusEr
 // lookup of the same path, whose folded form it takes from s.
 func (s *search) checkLooseMatches(m *Match, owner *Entry, method, path string) (err *httpmsg.StatusError) {
 	visit := func(c *Entry) {
-		if err != nil || !lacksGuard(m.Route, c.Route) || owner != nil && compareReach(c, owner) > 0 {
+		if err != nil || !lacksGuard(m.Route, c.Route) {
+			return
+		}
+		if wider := owner != nil && compareReach(c, owner) > 0; wider {
 			return
 		}
 		if !c.serves(method) && (method != http.MethodHead || !c.serves(http.MethodGet)) {
@@ -265,8 +275,9 @@ func (s *search) checkLooseMatches(m *Match, owner *Entry, method, path string) 
 	return err
 }
 
-// areTwins reports whether two patterns without a wildcard differ only in letter case or a trailing slash. Who lists
-// both gives each its own validation and limits: otherwise one of them could never be reached.
+// areTwins reports whether two patterns without a wildcard differ only in letter case or a trailing slash. A user who
+// lists both /items and /items/ means them to differ, so they need each other's guards, but not each other's validation
+// and limits. Otherwise one of them could never be reached.
 func areTwins(a, b *Entry) bool {
 	loose := func(c *Entry) resource.Pattern {
 		return resource.ParsePattern(strings.ToLower(strings.TrimSuffix(c.Pattern().Text, "/")))
@@ -303,8 +314,11 @@ func (rt *Router) hasOtherGuards(p *Route) bool {
 // ambiguous reports whether the path may have other readings. With stripPath, the pattern /a* turns /ab into
 // the segment /b.
 func (m *Match) ambiguous() bool {
-	return urlpath.Ambiguous(m.Path) ||
-		m.stripped > 0 && int(m.stripped) < len(m.Path) && m.Path[m.stripped-1] != '/' && m.Path[m.stripped] != '/'
+	if urlpath.Ambiguous(m.Path) {
+		return true
+	}
+	partlyStripped := m.stripped > 0 && int(m.stripped) < len(m.Path)
+	return partlyStripped && m.Path[m.stripped-1] != '/' && m.Path[m.stripped] != '/'
 }
 
 // readings returns the escaped request paths that an upstream may not tell from this one. The error is a 400

@@ -1,4 +1,39 @@
 // Package router finds the namespace of a host and the route of a request, and rejects paths that could avoid a guard.
+//
+// # Ambiguous paths
+//
+// The router takes //admin and /admin for different paths, but many upstreams do not. A client could thus reach a
+// guarded handler through an open route. Rejecting or normalizing all such paths would break APIs that have %2F in a
+// name. So the request keeps its route and its spelling, but must also satisfy the route of each reading: each request
+// that an upstream may take it for. [Router.Match] works in these stages:
+//
+//  1. It finds the route of the path as sent.
+//  2. It resolves the segments "." and "..". If the result belongs to another pattern, the response is 400. So it is
+//     for dot segments that only some servers see, as in /a/..%2Fb and /a/..;/b, even if no route has a guard.
+//  3. It lists the readings. [urlpath.Readings] merges slashes, and takes %2F and backslashes for slashes. Only with
+//     strictPaths on the namespace are ;parameters, letter case and a trailing slash ignored too. A method is also read
+//     in upper case, and a repeated field that a route's condition tests is read as each of its values.
+//  4. It looks up each reading; the entry that would serve it is called its owner. A step of the owner is missing if it
+//     can reject requests, and the matched route does not have it with the same options ([Route.Enforces]).
+//
+// If no step is missing, the request proceeds. If all missing steps are portable, the match has an [Ambiguity].
+// Portable steps judge by the client alone, as key-auth, ip and rate-limit do. The router runs none of them: its caller
+// does, on a copy of the request, and turns their 401 or 403 into 400. Any other missing step, such as validation or a
+// module that may reject, means 400 at once, whatever credentials the request has.
+//
+// Three more cases get 400: too many readings to check, a reading that changes path parameters by which a step of the
+// route decides, and a reading that leaves what a public route publishes under denyByDefault.
+//
+// A service with literalPaths declares that its upstream reads a path in only one way, so the paths of its routes have
+// no other readings and no hidden dots. It also gets dot segments as sent, unless a guard or a rewrite depends on them.
+//
+// For example, the route site has /* and no steps, and the route admin has /admin/* and key-auth. All of these match
+// site:
+//
+//	/files/a%2Fb    The reading /files/a/b belongs to site too. The request is forwarded as sent.
+//	/admin%2Fusers  The reading /admin/users belongs to admin. With a valid key, site forwards the request as sent.
+//	                Without one, the response is 400.
+//	/Admin/users    With strictPaths, it needs a key in the same way. Otherwise it is forwarded without one.
 package router
 
 import (

@@ -72,7 +72,10 @@ func (s *search) lookup(method, path string) *Entry {
 		return c
 	}
 	get := s.best(http.MethodGet, path)
-	if c == nil || get != nil && Compare(get, c) < 0 && lacksGuard(c.Route, get.Route) {
+	if c == nil {
+		return get
+	}
+	if getPrecedes := get != nil && Compare(get, c) < 0; getPrecedes && lacksGuard(c.Route, get.Route) {
 		return get
 	}
 	return c
@@ -86,7 +89,10 @@ func (s *search) best(method, path string) *Entry {
 		tree.Visit(s.folded, func(c *Entry) {
 			if c.Route.condition != nil {
 				s.conditional = append(s.conditional, c)
-			} else if (best == nil || c.precedes(best)) && c.serves(method) && s.matches(c.matcher, path) {
+				return
+			}
+			better := best == nil || c.precedes(best)
+			if better && c.serves(method) && s.matches(c.matcher, path) {
 				best = c
 			}
 		})
