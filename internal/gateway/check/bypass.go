@@ -45,9 +45,12 @@ func (d *draft) neighborhood() *neighborhood {
 	var changed []*router.Route
 	for _, name := range d.affected() {
 		from, to := d.stored(name), d.route(name)
-		if to != nil && to.Resource.Service != "" &&
-			(from == nil || d.gainsGuard(to) || !router.SameRequests(from.Resource, to.Resource) ||
-				from.Resource.Service != to.Resource.Service) {
+		if to == nil || to.Resource.Service == "" {
+			continue
+		}
+		rerouted := from == nil || !router.SameRequests(from.Resource, to.Resource) ||
+			from.Resource.Service != to.Resource.Service
+		if rerouted || d.gainsGuard(to) {
 			changed = append(changed, to)
 		}
 	}

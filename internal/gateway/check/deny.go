@@ -25,6 +25,7 @@ func (c classes) denialOf(p *router.Route, program programOf) (d denial) {
 	if p.Resource.Public {
 		return d
 	}
+	hasHandler := func(module string) bool { return module != "" && has(program(p, module), hook.RequestHandler) }
 	conditional, unmarked := false, ""
 	for i, step := range p.Steps {
 		g := asGuard(step)
@@ -35,8 +36,7 @@ func (c classes) denialOf(p *router.Route, program programOf) (d denial) {
 		case traits.Admits:
 			conditional = true
 		case traits.Guard != policyinfo.UnknownGuard:
-		case !conditional && !d.all &&
-			(traits.Opaque || step.Module != "" && has(program(p, step.Module), hook.RequestHandler)):
+		case !conditional && !d.all && (traits.Opaque || hasHandler(step.Module)):
 			d = denial{
 				step.When == "",
 				g.String() +
@@ -115,10 +115,10 @@ func (c *checker) checkDenials() {
 				continue
 			}
 			key, denied := to.Resource.Key(), e.denialOf(to, e.programs.after)
+			edited := c.changed[key] || from == nil
 			switch {
 			case denied.reason == "":
-				if skipped := e.skippedStep(to); skipped != "" &&
-					(c.changed[key] || from == nil || e.skippedStep(from) != skipped) {
+				if skipped := e.skippedStep(to); skipped != "" && (edited || e.skippedStep(from) != skipped) {
 					if count++; count <= maxOpenings {
 						c.warn(lint.DeniedByDefault.At(
 							key,
@@ -137,7 +137,7 @@ func (c *checker) checkDenials() {
 				)
 				fe.Sentence = "use: " + fe.Problem
 				c.reject(key, fe)
-			case c.changed[key] || from == nil || !from.NeedsGuard() || e.denialOf(from, e.programs.before) != denied:
+			case edited || !from.NeedsGuard() || e.denialOf(from, e.programs.before) != denied:
 				if count++; count <= maxOpenings {
 					which := map[bool]string{true: "all", false: "some"}[denied.all]
 					c.warn(lint.DeniedByDefault.At(

@@ -45,8 +45,9 @@ func (c *checker) detourWarning(of resource.Key, steps []resource.Step, ref reso
 	}
 	for _, step := range service.Steps() {
 		traits := c.exposure.traitsOf(asGuard(step))
-		if (traits.Guard != policyinfo.NoGuard || traits.NeedsUsage && !ref.IsModelEntry()) &&
-			!slices.ContainsFunc(steps, func(own resource.Step) bool { return asGuard(own) == asGuard(step) }) {
+		protects := traits.Guard != policyinfo.NoGuard || traits.NeedsUsage && !ref.IsModelEntry()
+		sameStep := func(own resource.Step) bool { return asGuard(own) == asGuard(step) }
+		if protects && !slices.ContainsFunc(steps, sameStep) {
 			c.warn(lint.GuardDetour.At(
 				of, ref.Field,
 				"%s %s: %s: requests reach service %s without its step %s: list that step here too", of.Kind, of.Name,

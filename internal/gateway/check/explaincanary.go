@@ -16,7 +16,8 @@ func CanaryNotes(g *gateway.Gateway, ns string, r *http.Request) (notes []string
 	n := g.NamespaceFor(table, ns, r)
 	for _, t := range table.Candidates() {
 		rec := t.Record
-		if rec.Mode != candidate.Canary || rec.Namespace != "" && (n == nil || n.Resource.Name != rec.Namespace) {
+		coversRequest := rec.Namespace == "" || n != nil && n.Resource.Name == rec.Namespace
+		if rec.Mode != candidate.Canary || !coversRequest {
 			continue
 		}
 		name := "a canary"

@@ -44,7 +44,8 @@ func nearRoutes(
 	host := router.HostKey(resource.CanonicalHost(r.Host))
 	for _, compiled := range n.Routes {
 		p := compiled.Route
-		if common, whole := likeness(p, path); (won == nil || p != won.Route) && (common > 1 || whole) {
+		isWinner := won != nil && p == won.Route
+		if common, whole := likeness(p, path); !isWinner && (common > 1 || whole) {
 			found = append(found, neighbour{p, common, !p.HasHost(host)})
 		}
 	}
@@ -57,8 +58,9 @@ func nearRoutes(
 		if fits && !f.otherHosts {
 			condition = unmet(f.route, r, conditions, method, path, won)
 		}
+		wonByHost := won != nil && won.Host != router.AnyHost
 		switch {
-		case fits && f.otherHosts && (won == nil || won.Host == router.AnyHost):
+		case fits && f.otherHosts && !wonByHost:
 			why = "its hosts are " + abbreviate(f.route.Resource.Hosts)
 		case f.otherHosts:
 			continue
@@ -239,6 +241,6 @@ func related(p resource.HostPattern, host string) bool {
 		return false
 	}
 	name := strings.TrimPrefix(p.Text, ".")
-	return host == name || strings.HasSuffix(host, "."+name) || strings.HasSuffix(name, "."+host) ||
-		resource.Nearest(host, []string{name}) != ""
+	nested := strings.HasSuffix(host, "."+name) || strings.HasSuffix(name, "."+host)
+	return host == name || nested || resource.Nearest(host, []string{name}) != ""
 }

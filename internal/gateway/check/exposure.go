@@ -24,8 +24,41 @@ const (
 	pairCost = 200
 )
 
-// exposure finds the requests that pass a guard before a change, but not after it. It does not compile the
-// new table: it looks at the changed routes and at those that overlap them.
+// exposure finds the requests that must pass a guard before a change, but not after it. A guard is a step that decides
+// who gets in, such as key-auth or ip, or one that might, such as a module. Comparing each route with its old version
+// is not enough: adding or deleting one route moves requests to or from others that nobody has touched.
+//
+// An exposure belongs to one check. It only reads the current table, and its results are warnings. It does not compile
+// the new table, but looks at the changed routes and at those that overlap them, in these stages:
+//
+//  1. Draft. Each changed namespace gets a [draft]. A route is affected if it changes, or if its modules do, or the
+//     steps that it inherits from its namespace or service.
+//  2. Pair. An affected route that keeps its paths, methods, hosts and condition is paired with its old version. Any
+//     other counts as removed, added or both, and [takeovers] pairs its patterns with those that may overlap them. If
+//     hosts move to another namespace ([hostMove]), the routes of the two namespaces are paired. In each pair, "from"
+//     has the requests before the change, and "to" has them afterwards.
+//  3. Compare. A pair is kept if it has a [loss]. A guard that "to" lacks is guard-removed, even if another policy
+//     replaces it. One with looser options, or a new or different condition, is guard-weakened. Nothing is lost if
+//     denyByDefault rejects all requests of "to".
+//  4. Confirm. Overlapping patterns prove nothing, because a third route may take precedence. A takeover becomes an
+//     [opening] only if there is a request that the old router sends to "from" and the new one to "to". Requests that
+//     are left without any route are not reported.
+//  5. Describe. Each opening becomes a warning about "from". Those beyond maxOpenings are only counted.
+//
+// The field public acknowledges that guards are absent, but never that they are weaker. It counts if this change sets
+// it on the route, or if a public route is added or extended to take requests from a route that stays. It does not
+// count for requests that fall to an already public route because their own is deleted.
+//
+// Comparing patterns can be very slow, so all searches share a budget. If that runs out and the table has guards, the
+// change gets the warning exposure-unchecked. Separate passes cover rewritten paths (checkRewrites), route conditions
+// on the client (checkCondition) and running canaries (canaryWarnings).
+//
+// For example, the route admin has GET /admin/* and key-auth, and a change adds the route stats with GET /admin/stats
+// and no steps. The patterns overlap, stats lacks key-auth, and the routers confirm that GET /admin/stats moves:
+//
+//	GET /admin/stats no longer requires key-auth (route stats now takes it from route admin)
+//
+// There would be no such warning if stats were public, or if its pattern were /*, over which /admin/* takes precedence.
 type exposure struct {
 	before   *gateway.Table
 	after    map[string]*draft // by namespace
@@ -207,15 +240,16 @@ func readsClient(p *router.Route) bool {
 	return when.Reads(p.Resource.When).May(policyinfo.Client | policyinfo.User)
 }
 
-// checkCondition records an opening if a route's condition changes that has selected clients by who they are. from and
-// to may be nil.
+// checkCondition records an opening if a route has selected its clients with a condition, such as one on client_ip, and
+// that condition changes. from and to may be nil.
 func (e *exposure) checkCondition(from, to *router.Route) {
-	if from == nil || to == nil || from.Resource.When == to.Resource.When ||
-		!readsClient(from) {
+	if from == nil || to == nil {
 		return
 	}
-	if published := to.Resource.Public && !from.Resource.Public; !published ||
-		readsClient(to) {
+	if from.Resource.When == to.Resource.When || !readsClient(from) {
+		return
+	}
+	if published := to.Resource.Public && !from.Resource.Public; !published || readsClient(to) {
 		rule, phrase := lint.GuardWeakened, "the route's condition on the client has changed"
 		if !when.Reads(from.Resource.When).Does(policyinfo.Client | policyinfo.User) {
 			rule, phrase = lint.OpaqueCondition, "the route's condition has changed, and may depend on the client"

@@ -47,8 +47,8 @@ type handover struct {
 	vacated      bool // another route gets them because theirs is deleted or changed
 }
 
-// lost compares the guards of a stored route with those of a draft's route. If they hold, it compares the identities,
-// which the same service still trusts.
+// lost compares the guards of a stored route with those of a draft's route. If none is lost, it also compares
+// their authentication: the service still trusts identity headers, which clients could forge once no step sets them.
 func (e *exposure) lost(from, to *router.Route, how handover) (l loss) {
 	if e.closed(to) {
 		return l
@@ -63,8 +63,7 @@ func (e *exposure) lost(from, to *router.Route, how handover) (l loss) {
 		known := e.certain(from, g)
 		switch {
 		case kept && phrase == "", !kept && how.acknowledged:
-		case g.Module != "" && !interceptsOn(from, e.programs.before(from, g.Module), g) &&
-			(kept || g.Options != "" || !e.stopsResponding(from, to, how)):
+		case g.Module != "" && !e.moduleHasGuarded(from, to, g, kept, how):
 		case kept:
 			l.add(rule, "use", "may admit more clients: "+phrase, known)
 		case known:
@@ -73,7 +72,8 @@ func (e *exposure) lost(from, to *router.Route, how handover) (l loss) {
 			l.add(lint.GuardRemoved, "use", "is no longer checked by "+g.String()+", which may be a guard", false)
 		}
 	}
-	if denies(from) && !to.NeedsGuard() && !to.Guarded && !how.acknowledged {
+	openToAll := !to.NeedsGuard() && !to.Guarded
+	if denies(from) && openToAll && !how.acknowledged {
 		l.add(lint.GuardRemoved, "use", "no longer gets 403 from denyByDefault", true)
 	}
 	sameService := to.Resource.Service != "" && from.Resource.Service == to.Resource.Service &&
@@ -93,23 +93,35 @@ func (e *exposure) lost(from, to *router.Route, how handover) (l loss) {
 	return l
 }
 
+// moduleHasGuarded reports whether the module g of from may have held back requests, so that losing it matters. kept
+// says whether to still has the module.
+func (e *exposure) moduleHasGuarded(from, to *router.Route, g router.Guard, kept bool, how handover) bool {
+	if interceptsOn(from, e.programs.before(from, g.Module), g) {
+		return true
+	}
+	entryRemoved := !kept && g.Options == ""
+	return entryRemoved && e.stopsResponding(from, to, how)
+}
+
 // stopsResponding reports whether requests get past the requestHandler of a route, which may have blocked them. That
 // is not so if the change itself puts another handler, or a new guarded route, in its place.
 func (e *exposure) stopsResponding(from, to *router.Route, how handover) bool {
 	old, next := from.Resource, to.Resource
-	if old.Service != "" || len(old.Modules) == 0 || to.Guarded && !how.vacated && old.Key() != next.Key() {
+	servedByModule := old.Service == "" && len(old.Modules) > 0
+	takenByGuardedRoute := to.Guarded && !how.vacated && old.Key() != next.Key()
+	if !servedByModule || takenByGuardedRoute {
 		return false
 	}
-	if next.Service == "" &&
-		(!how.vacated ||
-			old.Namespace == next.Namespace && len(next.Modules) > 0 && next.Modules[0] == old.Modules[0]) {
+	sameHandler := old.Namespace == next.Namespace && len(next.Modules) > 0 && next.Modules[0] == old.Modules[0]
+	if next.Service == "" && (!how.vacated || sameHandler) {
 		return false
 	}
 	prog := e.programs.before(from, old.Modules[0])
 	return prog == nil || prog.Has(hook.RequestHandler)
 }
 
-// newIdentities says how to accepts credentials that the optional authentication of from rejects, or returns "".
+// newIdentities describes how the new route accepts credentials that the optional authentication of the old one
+// rejects. It returns "" if there are none.
 func (e *exposure) newIdentities(from, to *router.Route) string {
 	before := e.identifiers(from.Steps)
 	for _, g := range before {
@@ -164,7 +176,8 @@ func (e *exposure) loosening(g, h router.Guard) []string {
 func (e *exposure) weakening(from *router.Route, i int, to *router.Route, does readsParts) (why string, kept bool) {
 	g := from.Guards[i]
 	for j, h := range to.Guards {
-		if h.Policy != g.Policy || h.Module != g.Module || g.Known && !h.Known {
+		sameKind := h.Policy == g.Policy && h.Module == g.Module
+		if !sameKind || g.Known && !h.Known {
 			continue
 		}
 		if g.Module != "" &&
@@ -273,7 +286,9 @@ func interceptsOn(p *router.Route, prog *js.Program, g router.Guard) bool {
 // intercepts reports whether a program, nil if unknown, has a hook that can keep a request from its destination.
 // The requestHandler of a route's entry module is the destination.
 func intercepts(prog *js.Program, g router.Guard) bool {
-	entry := g.Options == ""
-	return prog == nil || prog.Has(hook.RequestModifier) || prog.Has(hook.FetchUpstream) ||
-		!entry && prog.Has(hook.RequestHandler)
+	if prog == nil {
+		return true
+	}
+	respondsAsStep := g.Options != "" && prog.Has(hook.RequestHandler) // only an entry module has no options
+	return prog.Has(hook.RequestModifier) || prog.Has(hook.FetchUpstream) || respondsAsStep
 }

@@ -72,7 +72,8 @@ func (m *hostMove) within(key router.HostKey, budget *overlap.Budget) (found []r
 func shadowed(all *router.Domains, c hostClaim, wildcard router.HostKey) bool {
 	name := "x" + string(wildcard)
 	d := all.Find(name)
-	return d != nil && d.Resource.Namespace != c.namespace && c.pattern.Match(name) &&
+	goesElsewhere := d != nil && d.Resource.Namespace != c.namespace
+	return goesElsewhere && c.pattern.Match(name) &&
 		slices.ContainsFunc(d.Patterns, func(p resource.HostPattern) bool {
 			return p.Form == resource.HostSuffix && p.Text[0] == '.' && router.HostKey(p.Text).Covers(wildcard)
 		})
@@ -115,9 +116,8 @@ func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves [
 		return nil
 	}
 	removed, kept, added := partition(e.before.Domains, changed)
-	oldFallback, newFallback := router.Fallback(
-		e.before.Namespaces, e.before.Domains.Owners, withDefault,
-	), e.newFallback(slices.Concat(kept, added), withDefault)
+	oldFallback := router.Fallback(e.before.Namespaces, e.before.Domains.Owners, withDefault)
+	newFallback := e.newFallback(slices.Concat(kept, added), withDefault)
 	if removed == nil && added == nil && oldFallback == newFallback {
 		return nil
 	}
@@ -161,9 +161,7 @@ func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves [
 func partition(d *router.Domains, changed map[resource.Key]*router.Domain) (removed, kept, added []*router.Domain) {
 	for _, old := range d.Ranked {
 		key := old.Resource.Key()
-		if next, ok := changed[key]; ok &&
-			(next == nil || next.Resource.Priority != old.Resource.Priority ||
-				!slices.Equal(next.Resource.Patterns, old.Resource.Patterns)) {
+		if next, ok := changed[key]; ok && (next == nil || !sameClaims(old.Resource, next.Resource)) {
 			removed = append(removed, old)
 			continue
 		}
@@ -176,12 +174,17 @@ func partition(d *router.Domains, changed map[resource.Key]*router.Domain) (remo
 	})
 }
 
+func sameClaims(a, b *resource.Domain) bool {
+	return a.Priority == b.Priority && slices.Equal(a.Patterns, b.Patterns)
+}
+
 // pairHosts returns the pairs of an old and a new claim that may overlap, and the new domains that decide them.
 func (e *exposure) pairHosts(
 	removed, kept, added []*router.Domain, oldFallback, newFallback hostClaim,
 ) (pairs [][2]hostClaim, after *router.Domains) {
 	pair := func(from, to hostClaim) {
-		if from.namespace != to.namespace && from.mayTake(to) && to.mayTake(from) && e.budget.Spend(pairCost) {
+		mayMove := from.namespace != to.namespace && from.mayTake(to) && to.mayTake(from)
+		if mayMove && e.budget.Spend(pairCost) {
 			pairs = append(pairs, [2]hostClaim{from, to})
 		}
 	}

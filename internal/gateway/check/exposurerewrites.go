@@ -73,7 +73,11 @@ func (e *exposure) checkRewrites(d *draft) {
 	}
 	if !slices.ContainsFunc(d.affected(), func(name string) bool {
 		p := d.route(name)
-		return p != nil && (rewrites(p) && (redirected(p) || d.publishes(p)) || d.gainsGuard(p))
+		if p == nil {
+			return false
+		}
+		opensNewWay := rewrites(p) && (redirected(p) || d.publishes(p))
+		return opensNewWay || d.gainsGuard(p)
 	}) {
 		return
 	}
@@ -91,7 +95,11 @@ func (e *exposure) checkRewrites(d *draft) {
 		e.fund(p)
 		stored := d.stored(p.Resource.Name)
 		e.checkRewrite(p, guarded[p.Resource.Service], func(g router.Guard) bool {
-			return redirected(p) || d.publishes(p) && (stored.Enforces(g) || denies(stored))
+			if redirected(p) {
+				return true
+			}
+			wasProtected := stored.Enforces(g) || denies(stored)
+			return d.publishes(p) && wasProtected
 		})
 	}
 }
@@ -159,11 +167,13 @@ func (d *draft) guardedPaths(routes []*router.Route) map[string][]*guardedPaths 
 // options.
 func (d *draft) gains(p *router.Route, g router.Guard) bool {
 	stored := d.stored(p.Resource.Name)
-	return stored == nil || !router.SameRequests(stored.Resource, p.Resource) ||
-		stored.Resource.Service != p.Resource.Service || stored.RewriteKey != p.RewriteKey ||
-		!slices.ContainsFunc(stored.Guards, func(old router.Guard) bool {
-			return old.Policy == g.Policy && old.Module == g.Module
-		})
+	if stored == nil || !router.SameRequests(stored.Resource, p.Resource) {
+		return true
+	}
+	redirected := stored.Resource.Service != p.Resource.Service || stored.RewriteKey != p.RewriteKey
+	return redirected || !slices.ContainsFunc(stored.Guards, func(old router.Guard) bool {
+		return old.Policy == g.Policy && old.Module == g.Module
+	})
 }
 
 func (d *draft) gainsGuard(p *router.Route) bool {

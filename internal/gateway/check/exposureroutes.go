@@ -122,8 +122,9 @@ func (t *takeovers) pairWithUnmoved(d *draft, prefix string) {
 			gets = append(gets, p.Resource.Name)
 		}
 		for n, other := range found {
-			if order := own.host.Compare(other.host); order < 0 ||
-				order == 0 && outranks(own.pattern(), other.pattern()) || t.moved[p] {
+			order := own.host.Compare(other.host)
+			alwaysWins := order < 0 || order == 0 && outranks(own.pattern(), other.pattern())
+			if alwaysWins || t.moved[p] {
 				continue
 			}
 			next := d.route(p.Resource.Name)
@@ -145,12 +146,12 @@ func (t *takeovers) pairWithUnmoved(d *draft, prefix string) {
 
 // commonPrefix returns plain ASCII text with which all paths of the routes begin.
 func commonPrefix(routes []*router.Route) string {
+	plain := func(c byte) bool { return c < utf8.RuneSelf && strings.IndexByte("{*%", c) < 0 }
 	prefix := routes[0].Patterns[0].Text
 	for _, p := range routes {
 		for _, pattern := range p.Patterns {
 			n := 0
-			for n < min(len(prefix), len(pattern.Text)) && prefix[n] == pattern.Text[n] && prefix[n] < utf8.RuneSelf &&
-				strings.IndexByte("{*%", prefix[n]) < 0 {
+			for n < min(len(prefix), len(pattern.Text)) && prefix[n] == pattern.Text[n] && plain(prefix[n]) {
 				n++
 			}
 			prefix = prefix[:n]
@@ -170,8 +171,8 @@ func outranks(a, b resource.Pattern) bool {
 		i++
 	}
 	variable := func(c byte) bool { return c == '{' || c == '*' }
-	return i < len(a.Text) && i < len(b.Text) && strings.HasSuffix(b.Text[:i], "/") && variable(b.Text[i]) &&
-		!variable(a.Text[i])
+	atSegmentStart := i < min(len(a.Text), len(b.Text)) && strings.HasSuffix(b.Text[:i], "/")
+	return atSegmentStart && variable(b.Text[i]) && !variable(a.Text[i])
 }
 
 func (t *takeovers) pair(from, to endpoint) {
@@ -233,10 +234,11 @@ func (t *takeovers) confirmOn(host router.HostKey, pair takeover, after *router.
 			continue
 		}
 		joinsGET := false
+		isGETRoute := func(c *router.Entry) bool { return c != nil && onlyGET(c.Route) }
 		rival := func(path string) *overlap.Set {
 			if method == http.MethodHead && o.from.Resource.Answers(method) {
 				old, next := t.stored.Router.Find(q, method, path), after.Find(q, method, path)
-				joinsGET = joinsGET || old != nil && onlyGET(old.Route) || next != nil && onlyGET(next.Route)
+				joinsGET = joinsGET || isGETRoute(old) || isGETRoute(next)
 			}
 			return cmp.Or(pair.from.rival(t.stored.Router, q, method, path), pair.to.rival(after, q, method, path))
 		}
@@ -288,9 +290,8 @@ func commonMethods(a, b *resource.Route) []string {
 
 // describePaths names the narrower pattern, or gives an example if the patterns overlap only in part.
 func (t takeover) describePaths(example string) string {
-	from, to, budget := overlap.Path(t.from.pattern()), overlap.Path(t.to.pattern()), overlap.Budget(
-		baseBudget/maxOpenings,
-	)
+	from, to := overlap.Path(t.from.pattern()), overlap.Path(t.to.pattern())
+	budget := overlap.Budget(baseBudget / maxOpenings)
 	switch {
 	case to.Within(from, &budget):
 		return t.to.route.Resource.Paths[t.to.index]

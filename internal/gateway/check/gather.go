@@ -153,7 +153,8 @@ func (c *checker) gatherShared(r *state.Reader) error {
 		}
 	}
 	maps.DeleteFunc(c.holders, func(key resource.Key, holder resource.PolicyHolder) bool {
-		return key.Kind == "route" || holder == nil || resource.ModuleUses(holder) == nil || holder.Validate() != nil
+		sharesModules := key.Kind != "route" && holder != nil && resource.ModuleUses(holder) != nil
+		return !sharesModules || holder.Validate() != nil
 	})
 	c.shared = slices.SortedFunc(maps.Values(c.holders), func(a, b resource.PolicyHolder) int {
 		return strings.Compare(a.Key().String(), b.Key().String())

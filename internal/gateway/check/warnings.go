@@ -23,7 +23,9 @@ func (c *checker) routeWarnings(route *resource.Route, modules []*resource.Modul
 	mayReject := hooks.RequestModifier || hooks.InFront
 	hooks.Cached = changed && mayReject && c.caches(route) // the last is slow
 	for i, m := range modules[1:] {
-		if prog.Imports(m.Name) || slices.Contains(route.Entries(), m.Name) || !changed && !slices.Contains(c.put, m) {
+		used := prog.Imports(m.Name) || slices.Contains(route.Entries(), m.Name)
+		affected := changed || slices.Contains(c.put, m)
+		if used || !affected {
 			continue
 		}
 		alone := append([]*resource.Module{m}, slices.Delete(slices.Clone(modules), i+1, i+2)...)
@@ -61,8 +63,11 @@ func (c *checker) missingServices() {
 				}
 			}
 			exists, changed := after[ref.Target]
-			if _, err := c.table.Service(ref.Target.Namespace, ref.Target.Name); changed && !exists ||
-				!changed && err != nil {
+			if !changed {
+				_, err := c.table.Service(ref.Target.Namespace, ref.Target.Name)
+				exists = err == nil
+			}
+			if !exists {
 				var f lint.Findings
 				f.Add(lint.MissingService, ref.Field, "%s: service %s does not exist", ref.Field, ref.Target.Name)
 				c.warn(f.Of(user.Key())...)
