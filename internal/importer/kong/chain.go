@@ -169,13 +169,15 @@ func (ch *chain) apply(name string, convert func(*plugin) *conversion) {
 	consumers, steps := map[string][]*consumer{}, map[string][]step{}
 	for _, p := range ch.personal[name] {
 		p.used = p.used || ch.identity != identity{} || ch.blocks != nil
-		if ch.identity.placeholder == "" && !ch.identity.unknown && name != "pre-function" ||
-			p.consumer == ch.identity.rejected {
+		indistinguishable := ch.identity.unknown || name == "pre-function" // no condition can select the consumer
+		anonymous := ch.identity.placeholder == "" && !indistinguishable
+		if anonymous || p.consumer == ch.identity.rejected {
 			continue // no request has this consumer
 		}
 		v := convert(p)
 		ch.blocks = append(ch.blocks, v.blocks...)
-		if len(v.steps) > 0 && (ch.identity.unknown || name == "pre-function") || v.uri != nil || v.preserveHost {
+		changesRoute := v.uri != nil || v.preserveHost
+		if len(v.steps) > 0 && indistinguishable || changesRoute {
 			ch.block(p.start, "%s cannot be limited to one consumer on this route", p.what)
 			continue
 		}

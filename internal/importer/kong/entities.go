@@ -253,7 +253,8 @@ func (c *converter) attach(p *plugin) {
 		})
 	key := [2]string{"plugin", fmt.Sprintf("%s %p %p %p", p.name, p.route, p.service, p.consumer)}
 	if twin, ok := c.byName[key].(*plugin); ok && !strings.Contains(p.name, " ") {
-		if !isEmpty(p.node("config")) || !isEmpty(twin.node("config")) || p.has("_config") || twin.has("_config") {
+		hasOwnConfig := !isEmpty(p.node("config")) || !isEmpty(twin.node("config"))
+		if hasOwnConfig || p.has("_config") || twin.has("_config") {
 			c.fail(
 				p.start, "%s is already configured for the same route, service and consumer at %s", p.what,
 				c.where(twin.start),

@@ -83,18 +83,20 @@ func (c *converter) expressionMatches(ch *chain) (all []*match) {
 // require adds a predicate, as a field of the route if possible.
 func (m *match) require(p predicate) (ok bool) {
 	firstPath := p.field == "http.path" && m.path.test == ""
+	setsMethod := p.field == "http.method" && p.operator == "==" && m.methods == nil
+	setsHost := p.field == "http.host" && p.operator == "==" && m.hosts == nil
+	anchored := strings.HasPrefix(p.value, "^") && !strings.Contains(p.value, "|") // in ^a|b, only a is anchored
 	switch {
 	case firstPath && p.operator == "==" && strings.HasPrefix(p.value, "/"):
 		m.path = exactRule(p.value)
 	case firstPath && p.operator == "^=" && strings.HasPrefix(p.value, "/"):
 		m.path = prefixRule(p.value)
-	case firstPath && p.operator == "~" && strings.HasPrefix(p.value, "^") && !strings.Contains(p.value, "|"):
+	case firstPath && p.operator == "~" && anchored:
 		m.path, ok = regexpRule(p.value)
 		return ok
-	case p.field == "http.method" && p.operator == "==" && m.methods == nil && methodName.MatchString(p.value):
+	case setsMethod && methodName.MatchString(p.value):
 		m.methods = []string{p.value}
-	case p.field == "http.host" && p.operator == "==" && m.hosts == nil && !strings.Contains(p.value, "*") &&
-		validHosts([]string{p.value}):
+	case setsHost && !strings.Contains(p.value, "*") && validHosts([]string{p.value}):
 		m.hosts = []string{strings.ToLower(p.value)}
 	case p.condition == "":
 		return false
@@ -205,6 +207,7 @@ func (p predicate) convert(lower bool) string {
 		expr = "(?i)" + expr
 	}
 	expr, ok := braceless(expr)
+	ordinaryHeader := isHeader && headerName.MatchString(header) && !sensitiveName.MatchString(header)
 	var condition string
 	switch {
 	case p.field == "net.src.ip" && validRange(p.value) &&
@@ -212,7 +215,7 @@ func (p predicate) convert(lower bool) string {
 		condition = "remote_ip(" + quote(p.value) + ")"
 	case !ok || comparison == "" && p.operator != "~":
 		return ""
-	case isHeader && headerName.MatchString(header) && !sensitiveName.MatchString(header) && p.operator != "!=":
+	case ordinaryHeader && p.operator != "!=":
 		condition = "header_regexp(" + quoteAll([]string{strings.ReplaceAll(header, "_", "-"), expr}) + ")"
 	case placeholder == "":
 		return ""

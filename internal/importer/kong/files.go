@@ -79,9 +79,9 @@ func (c *converter) read(files []File) (*object, error) {
 
 // inherit fills in the fields that an object lacks, also within its records.
 func (o *object) inherit(defaults *yaml.Node) {
+	isRecord := func(n *yaml.Node) bool { return n != nil && n.Kind == yaml.MappingNode }
 	for name, value := range o.c.object(o.what+": its defaults", defaults).values {
-		if own := o.values[name]; own != nil && value != nil && own.Kind == yaml.MappingNode &&
-			value.Kind == yaml.MappingNode {
+		if own := o.values[name]; isRecord(own) && isRecord(value) {
 			o.values[name] = o.c.inherited(own, value)
 		}
 	}

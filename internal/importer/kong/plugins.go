@@ -178,17 +178,27 @@ var (
 	mayReject = regexp.MustCompile(`exit|error|assert|status|clear_header|ngx|require|load`)
 )
 
+// droppedIfBlank returns the request header that Lua code removes when it is blank, if the code does nothing else.
+func droppedIfBlank(code string) (header string, ok bool) {
+	m := dropBlankHeader.FindStringSubmatch(code)
+	if m == nil {
+		return "", false
+	}
+	local, read, cleared := m[1], m[2], m[6]
+	testsWhatItRead := m[3] == local && m[4] == local && m[5] == local
+	return read, testsWhatItRead && read == cleared && headerName.MatchString(read)
+}
+
 // convertFunction reports the Lua of pre-function and post-function, by phase.
 func convertFunction(p *plugin, v *conversion) {
 	for _, key := range p.config.keys {
 		for _, node := range p.config.scalars(key.Value) {
 			code := strings.Join(strings.Fields(node.Value), " ")
-			m := dropBlankHeader.FindStringSubmatch(code)
+			header, dropsHeader := droppedIfBlank(code)
 			switch {
-			case key.Value == "access" && m != nil && m[1] == m[3] && m[1] == m[4] && m[1] == m[5] && m[2] == m[6] &&
-				headerName.MatchString(m[2]):
+			case key.Value == "access" && dropsHeader:
 				v.steps = append(
-					v.steps, directives("request_header -"+m[2]).only("{header."+m[2]+`}.matches('^\\s*$')`),
+					v.steps, directives("request_header -"+header).only("{header."+header+`}.matches('^\\s*$')`),
 				)
 			case key.Value == "log",
 				key.Value == "header_filter" && !mayReject.MatchString(code) && !marker.MatchString(code):

@@ -36,11 +36,8 @@ func (c *converter) prioritize(matches []*match) {
 		for _, j := range slices.Compact(slices.Sorted(slices.Values(rivals[i]))) {
 			switch winner := ordered[j]; {
 			case m.shadowed || winner.shadowed || !mayOverlap(winner, m):
-			case winner.rank == m.rank &&
-				!(samePattern(winner, m) && winner.path.test == m.path.test &&
-					slices.Equal(winner.conditions, m.conditions)):
-			// either gives the same result
-			case winner.chain == m.chain && !m.strips && m.uri == nil && !samePattern(winner, m):
+			case winner.rank == m.rank && !matchAlike(winner, m):
+			case sameResult(winner, m) && !samePattern(winner, m):
 			case preferred(winner, m):
 				m.excludeEncoded(winner, winner.path.partial)
 			case sameHostClass(winner, m) && samePattern(winner, m) &&
@@ -98,9 +95,9 @@ func findRivals(ordered []*match) [][]int {
 		for end := range len(m.path.literal) {
 			for _, host := range buckets {
 				for _, j := range index[[2]string{host, m.path.literal[:end+1]}] {
-					if other := ordered[j]; i != j &&
-						(other.rank != m.rank ||
-							j < i && samePattern(other, m) && slices.Equal(other.conditions, m.conditions)) {
+					other := ordered[j]
+					earlierTwin := j < i && other.rank == m.rank && samePattern(other, m)
+					if other.rank != m.rank || earlierTwin && slices.Equal(other.conditions, m.conditions) {
 						rivals[max(i, j)] = append(rivals[max(i, j)], min(i, j))
 					}
 				}
@@ -110,10 +107,18 @@ func findRivals(ordered []*match) [][]int {
 	return rivals
 }
 
+// matchAlike reports whether two matches test the path in the same way, and have the same conditions.
+func matchAlike(a, b *match) bool {
+	return samePattern(a, b) && a.path.test == b.path.test && slices.Equal(a.conditions, b.conditions)
+}
+
+// sameResult reports whether it makes no difference to a request that m serves it instead of winner.
+func sameResult(winner, m *match) bool { return winner.chain == m.chain && !m.strips && m.uri == nil }
+
 // mayOverlap reports whether a request may match both. One literal is a prefix of the other.
 func mayOverlap(a, b *match) bool {
-	if a.path.exact && len(b.path.literal) > len(a.path.literal) ||
-		b.path.exact && len(a.path.literal) > len(b.path.literal) {
+	endsBefore := func(x, y *match) bool { return x.path.exact && len(x.path.literal) < len(y.path.literal) }
+	if endsBefore(a, b) || endsBefore(b, a) {
 		return false
 	}
 	if a.methods != nil && b.methods != nil &&
@@ -169,9 +174,12 @@ func sameHostClass(a, b *match) bool {
 }
 
 func samePattern(a, b *match) bool {
-	return a.path.pattern == b.path.pattern ||
-		a.path.literal == b.path.literal && a.path.regexp != "" && b.path.regexp != "" &&
-			resource.ParsePattern(a.path.pattern).Equivalent(resource.ParsePattern(b.path.pattern))
+	if a.path.pattern == b.path.pattern {
+		return true
+	}
+	bothRegexps := a.path.regexp != "" && b.path.regexp != ""
+	return bothRegexps && a.path.literal == b.path.literal &&
+		resource.ParsePattern(a.path.pattern).Equivalent(resource.ParsePattern(b.path.pattern))
 }
 
 // preferred reports whether the gateway is certain to try a before b.
@@ -180,8 +188,9 @@ func preferred(a, b *match) bool {
 	if _, high := hostClasses(b); low > high {
 		return true
 	}
-	return sameHostClass(a, b) && (len(a.path.literal) > len(b.path.literal) ||
-		a.path.literal == b.path.literal && !a.path.plainWildcard() && b.path.plainWildcard())
+	longerPrefix := len(a.path.literal) > len(b.path.literal)
+	narrowerRest := a.path.literal == b.path.literal && !a.path.plainWildcard() && b.path.plainWildcard()
+	return sameHostClass(a, b) && (longerPrefix || narrowerRest)
 }
 
 // yield leaves to the winner all requests that both match.
@@ -263,7 +272,8 @@ func (m *match) excludeEncoded(winner *match, byTest bool) {
 			escapes = append(escapes, strconv.FormatInt(int64(r), 16))
 		}
 	}
-	if winner.guarded && escapes != nil && winner.chain != m.chain && winner.path.test != m.path.test {
+	mayAvoidGuard := winner.guarded && winner.chain != m.chain
+	if mayAvoidGuard && escapes != nil && winner.path.test != m.path.test {
 		m.exclude(and(
 			prefixRule(winner.path.literal).test, "{uri}.matches('(?i)^[^?]*%("+strings.Join(escapes, "|")+")')",
 		))

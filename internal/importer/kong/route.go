@@ -115,8 +115,8 @@ func (c *converter) convertMatch(m *match) (out *output, v *variant, blocks []*F
 		out.steps = slices.Insert(out.steps, 0, c.blockingStep(blocks))
 	}
 	open := m.openPreflights && (m.methods == nil || slices.Contains(m.methods, "OPTIONS"))
-	out.Public = c.DenyByDefault && blocks == nil &&
-		(open || !slices.ContainsFunc(out.steps, func(s step) bool { return s.guard }))
+	admitsGuests := open || !slices.ContainsFunc(out.steps, func(s step) bool { return s.guard })
+	out.Public = c.DenyByDefault && blocks == nil && admitsGuests
 	for i, s := range out.steps {
 		out.steps[i].guard = s.guard && s.policy == "caddy" && c.DenyByDefault // the server knows the other policies
 	}
@@ -146,8 +146,8 @@ func (out *output) forward(m *match) (servicePath string, problem *Finding) {
 	r, rule, base := m.route, m.path, m.route.service.path
 	strips := m.strips && (rule.test != "" || m.concatenates)
 	s := directives("request_header -X-Forwarded-Prefix")
-	if prefix, ok := token(patternEscape.Replace(rule.literal)); ok && strips && rule.regexp == "" &&
-		rule.literal != "/" {
+	stripsFixedPrefix := strips && rule.regexp == "" && rule.literal != "/"
+	if prefix, ok := token(patternEscape.Replace(rule.literal)); ok && stripsFixedPrefix {
 		s = directives("request_header X-Forwarded-Prefix " + prefix)
 		s.local = true
 	}
@@ -255,7 +255,8 @@ func (out *output) replaceURI(rule pathRule, template string) bool {
 		if err != nil {
 			n = re.SubexpIndex(group)
 		}
-		ok = ok && n >= 0 && n <= re.NumSubexp() && !wordStart.MatchString(following) // ${1}x would need braces
+		groupExists := n >= 0 && n <= re.NumSubexp()
+		ok = ok && groupExists && !wordStart.MatchString(following) // ${1}x would need braces
 		return "$" + strconv.Itoa(n)
 	})
 	return ok && out.replacePath(rule, "(?s:.*)", replacement)

@@ -22,7 +22,8 @@ var (
 
 // secret reports whether the value must not appear in a resource that any reader can see.
 func (e edit) secret() bool {
-	return e.action != "remove" && e.action != "rename" && (e.value.external || sensitiveName.MatchString(e.name))
+	setsValue := e.action != "remove" && e.action != "rename"
+	return setsValue && (e.value.external || sensitiveName.MatchString(e.name))
 }
 
 // readEdits reads the entries for some targets.
@@ -38,9 +39,10 @@ func readEdits(p *plugin, v *conversion, targets ...string) (edits []edit) {
 				if target == "headers" || action == "rename" {
 					e.value.text = strings.TrimSpace(e.value.text)
 				}
+				validNames := headerName.MatchString(e.name) &&
+					(action != "rename" || headerName.MatchString(e.value.text))
 				switch {
-				case target == "headers" &&
-					(!headerName.MatchString(e.name) || action == "rename" && !headerName.MatchString(e.value.text)):
+				case target == "headers" && !validNames:
 					v.blocks = append(v.blocks, p.c.report(
 						Blocked, node.Line, "%s: a header name has unsupported characters", section.what,
 					))
@@ -104,8 +106,9 @@ func convertRequestTransformer(p *plugin, v *conversion) {
 	})
 	if slices.ContainsFunc(edits, func(e edit) bool {
 		_, ok := token(e.value.text)
-		return !ok || e.target != "headers" || e.action == "rename" || e.secret() ||
-			strings.Contains(e.value.text, "$(")
+		hasDirective := e.target == "headers" && e.action != "rename"
+		plainValue := ok && !e.secret() && !strings.Contains(e.value.text, "$(")
+		return !hasDirective || !plainValue
 	}) {
 		p.c.transformerModule(p, v, edits)
 		return

@@ -98,7 +98,8 @@ func (c *converter) mark(found []byte) []byte {
 // render replaces the marker of a decK template whose variable is set. As in decK, the value becomes part of the YAML.
 func (c *converter) render(found []byte, line int) []byte {
 	i, err := strconv.Atoi(strings.Trim(string(found), markerStart+markerEnd))
-	if err != nil || i >= len(c.variables) || c.variables[i].pipeline == nil || c.Getenv(c.variables[i].name) == "" {
+	isTemplate := err == nil && i < len(c.variables) && c.variables[i].pipeline != nil
+	if !isTemplate || c.Getenv(c.variables[i].name) == "" {
 		return found
 	}
 	v := c.variables[i]

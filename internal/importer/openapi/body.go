@@ -88,8 +88,10 @@ func (r *reader) addBody(c *checks, place string, body *openapi3.RequestBody) {
 // extractBody moves the schema for JSON to the option body, which stands for application/json and all types with +json.
 func (c *checks) extractBody() {
 	for _, media := range append([]string{"application/json"}, slices.Sorted(maps.Keys(c.content))...) {
-		if schema := c.content[media]; c.schemas["body"] == nil && schema != nil && schema != true &&
-			(isJSON(media) || media == "*/*") {
+		schema := c.content[media]
+		constrains := schema != nil && schema != true
+		coversJSON := isJSON(media) || media == "*/*"
+		if c.schemas["body"] == nil && constrains && coversJSON {
 			c.schemas["body"] = schema
 		}
 	}

@@ -87,7 +87,8 @@ func (r *reader) inheritDiscriminator(schema node, to object) {
 		ref := alternative.member("$ref").text()
 		subtype, at, err := r.lookup(alternative.file, ref)
 		parent := r.discriminating(subtype)
-		if ref == "" || err != nil || parent.value == nil || property != "" && property != propertyOf(parent) {
+		isSubtype := ref != "" && err == nil && parent.value != nil
+		if !isSubtype || property != "" && property != propertyOf(parent) {
 			return
 		}
 		d := r.define(alternative, ref, false)

@@ -82,10 +82,13 @@ func (f *Found) CheckSecurity(existing []*resource.Route, owns func(resource.Key
 				indexOf(stepsOf(route.Use), slices.Concat(authenticators, []string{"caddy", "module"})...) >= 0
 		}
 	}
+	if flagForgotten := wasSecured && !f.secured; !flagForgotten {
+		return nil
+	}
 	for _, route := range f.Routes {
-		// with a digest, the user has edited it
+		// A stored route that has a digest but no guards has lost them by the user's own edit.
 		lacking := !stored[route.Name] || f.listed[route] && recordedDigest(route.Tags) == ""
-		if wasSecured && !f.secured && lacking && !f.open[route] && guardsOf(route.Use) == nil {
+		if lacking && !f.open[route] && guardsOf(route.Use) == nil {
 			return fmt.Errorf(
 				"the route %s would have no authentication, although an earlier import enforced the security requirements; pass --security",
 				route.Name,
@@ -122,8 +125,9 @@ func (f *Found) updateGuards(place string, route *resource.Route, fresh []step, 
 	if fresh != nil && fresh[0]["caddy"] != nil { // the user may have replaced the step that responds 501
 		guarded = guarded || indexOf(steps, "caddy", "module") >= 0
 	}
+	outdatedImport := changed && unedited && recorded != ""
 	switch {
-	case changed && unedited && recorded != "" && (f.secured || indexOf(steps, authenticators...) < 0):
+	case outdatedImport && (f.secured || indexOf(steps, authenticators...) < 0):
 		if fresh == nil && !follows {
 			f.Warnings = append(f.Warnings, Warning{
 				lint.ImportKeepsEdit, place, "keeps guards that the document no longer has; --prune removes them",

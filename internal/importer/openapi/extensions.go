@@ -72,7 +72,8 @@ func (r *reader) accessOf(op node, path ...node) (a access) {
 		requirements = root.member("security")
 	}
 	list, isList := requirements.value.([]any)
-	a.open = isList && len(list) == 0 || requirements.value == nil && r.options.Security
+	declaredOpen := isList && len(list) == 0 // security: []
+	a.open = declaredOpen || requirements.value == nil && r.options.Security
 	a.listed = len(list) > 0
 	objects := append([]node{root, op}, path...)
 	for _, requirement := range requirements.items() {

@@ -26,8 +26,8 @@ func flatten(schema any) (all []object) {
 func allows(schema any, typ string) bool {
 	return slices.ContainsFunc(flatten(schema), func(keywords object) bool {
 		list, _ := keywords["type"].([]any)
-		return keywords["type"] == typ || slices.Contains(list, any(typ)) ||
-			typ == "object" && keywords["type"] == nil && keywords["properties"] != nil
+		implied := typ == "object" && keywords["type"] == nil && keywords["properties"] != nil
+		return keywords["type"] == typ || slices.Contains(list, any(typ)) || implied
 	})
 }
 

@@ -37,8 +37,8 @@ func (r *reader) assertion(keyword string, from, to object) (problem string) {
 	text, isText := value.(string)
 	number, isNumber := value.(json.Number)
 	flag, isFlag := value.(bool)
-	binary := from["format"] == "binary" || from["type"] == "file" ||
-		from["contentMediaType"] != nil && from["contentEncoding"] == nil
+	rawContent := from["contentMediaType"] != nil && from["contentEncoding"] == nil
+	binary := from["format"] == "binary" || from["type"] == "file" || rawContent
 	switch keyword {
 	case "type":
 		if text == "file" {

@@ -36,9 +36,11 @@ func (f *Found) Merge(existing []*resource.Route, follows func(resource.Key) boo
 	for i, route := range f.Routes {
 		claims, place := route.Claims(), "paths."+route.Paths[0]
 		old := byClaim[claims[0].Token]
-		if named := byName[route.Name]; old == nil && named != nil && !matched[named] &&
-			slices.Equal(named.Paths, route.Paths) && slices.Equal(named.Methods, route.Methods) {
-			old = named // it has got hosts or when since; a second route would lack those and its guards
+		named := byName[route.Name]
+		bothUnmatched := old == nil && named != nil && !matched[named]
+		if bothUnmatched && slices.Equal(named.Paths, route.Paths) && slices.Equal(named.Methods, route.Methods) {
+			// The user has added hosts or a condition since the import. A second route would lack those and its guards.
+			old = named
 		}
 		owned := old != nil && follows(old.Key())
 		// a new variant must not lead around the steps of the route that has its requests

@@ -46,9 +46,10 @@ func (r *reader) validate(place string, op *openapi3.Operation, inPath, credenti
 		if p.In == "header" {
 			name = strings.ToLower(name)
 		}
-		// says the specification
+		// The OpenAPI specification says to ignore parameters that describe these headers.
 		ignored := p.In == "header" && slices.Contains([]string{"accept", "content-type", "authorization"}, name)
-		if !ignored && !credentials[option+"."+name] && (p.In != "path" || inPath[name]) {
+		reachesValidation := !credentials[option+"."+name] && (p.In != "path" || inPath[name])
+		if !ignored && reachesValidation {
 			r.addParameter(c, option, name, p)
 		}
 	}

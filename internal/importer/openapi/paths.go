@@ -82,7 +82,8 @@ func (r *reader) patterns(template string, op *openapi3.Operation) (patterns []s
 			}
 			bySchema = true
 		}
-		if form == "*" || !segments.MatchString(form) || strings.HasSuffix(form, "**") && end < len(template) {
+		innerWildcard := strings.HasSuffix(form, "**") && end < len(template)
+		if form == "*" || !segments.MatchString(form) || innerWildcard {
 			checked[name] = true
 			pattern.WriteString("{" + taken.unique(name) + "}")
 			continue

@@ -92,9 +92,8 @@ func (r *reader) define(from node, ref string, inherits bool) *definition {
 		return nil
 	}
 	keywords := n.object()
-	key := variant{
-		at, inherits && keywords["discriminator"] != nil && keywords["oneOf"] == nil && keywords["anyOf"] == nil,
-	}
+	listsSubtypes := keywords["oneOf"] != nil || keywords["anyOf"] != nil
+	key := variant{target: at, base: inherits && keywords["discriminator"] != nil && !listsSubtypes}
 	if d := r.schemas.defs[key]; d != nil {
 		return d
 	}
@@ -152,9 +151,8 @@ func (r *reader) convert(n node, at *target) any {
 		case slices.Contains(withOne, keyword):
 			to[keyword] = r.convert(value, nil)
 		case slices.Contains(withList, keyword) && len(value.items()) > 0:
-			to[keyword] = r.convertList(
-				value, keyword == "allOf" && at != nil && (len(value.items()) > 1 || from["properties"] != nil),
-			)
+			hasSeveralParts := len(value.items()) > 1 || from["properties"] != nil
+			to[keyword] = r.convertList(value, keyword == "allOf" && at != nil && hasSeveralParts)
 		case keyword == "properties" && value.member("$ref").text() != "":
 			r.warn(
 				lint.OpenAPIUnchecked,
@@ -175,7 +173,8 @@ func (r *reader) convert(n node, at *target) any {
 	if to["oneOf"] != nil && to["anyOf"] == nil && from["discriminator"] == nil {
 		r.inheritDiscriminator(n, to)
 	}
-	if to[lossy] != nil && (to["patternProperties"] != nil || to["properties"] == nil && from["properties"] != nil) {
+	droppedProperties := to["properties"] == nil && from["properties"] != nil
+	if to[lossy] != nil && (to["patternProperties"] != nil || droppedProperties) {
 		delete(to, "additionalProperties") // it would apply to the properties that were left out
 	}
 	return to

@@ -30,7 +30,8 @@ func (c candidate) tests() (all []string) {
 		if value == "" || variable.MatchString(value) {
 			value = "*"
 		}
-		if err != nil || !queryWord.MatchString(name) || value != "*" && !queryWord.MatchString(value) {
+		quotable := queryWord.MatchString(name) && (value == "*" || queryWord.MatchString(value))
+		if err != nil || !quotable {
 			return nil
 		}
 		all = append(all, fmt.Sprintf("query({'%s': '%s'})", name, value))

@@ -125,9 +125,10 @@ func (im *Import) findShared(imported []resource.Object) {
 	for _, obj := range im.stored {
 		shared := named[obj.Key()] != nil
 		switch old := obj.(type) {
-		case *resource.Route: // versions of an API have the same operation IDs
-			shared = (shared && im.format == Kong || claimed[old.Claims()[0].Token] != nil) &&
-				(old.Service == "" || named[serviceOf(old)] != nil)
+		case *resource.Route:
+			// A name identifies a route only for Kong. In OpenAPI, versions of an API have the same operation IDs.
+			sameRoute := shared && im.format == Kong || claimed[old.Claims()[0].Token] != nil
+			shared = sameRoute && (old.Service == "" || named[serviceOf(old)] != nil)
 		case *resource.APIKey:
 			shared = hashes[old.Hash] != nil
 		}

@@ -173,7 +173,8 @@ func (p *planner) compare(old, obj resource.Object) {
 	switch obj := obj.(type) {
 	case *resource.APIKey:
 		before, ok := old.(*resource.APIKey)
-		p.grants = p.grants || !ok || before.Consumer != obj.Consumer || !before.ExpiresAt.Equal(obj.ExpiresAt.Time)
+		sameAccess := ok && before.Consumer == obj.Consumer && before.ExpiresAt.Equal(obj.ExpiresAt.Time)
+		p.grants = p.grants || !sameAccess
 	case *resource.Consumer:
 		before, ok := old.(*resource.Consumer)
 		p.grants = p.grants || ok && !slices.Equal(before.Tags, obj.Tags)

@@ -161,11 +161,13 @@ func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 	lost, remaining := 0, slices.Concat(route.Steps(), next.Steps())
 	for i, step := range old.Steps() {
 		list := consumerList.Find(step.Options)
-		follows := !p.owned[route.Key()] && (step.Policy == "rate-limit" || step.Policy == "cors" || list != nil) ||
-			bytes.Contains(list, []byte("-ID"))
+		adjustable := step.Policy == "rate-limit" || step.Policy == "cors" || list != nil
+		mapsConsumerIDs := bytes.Contains(list, []byte("-ID"))
+		follows := !p.owned[route.Key()] && adjustable || mapsConsumerIDs
 		if !slices.ContainsFunc(remaining, func(s resource.Step) bool {
-			return s.Policy == step.Policy && s.Module == step.Module && s.When == step.When &&
-				(follows && bytes.HasPrefix(s.Options, list) || bytes.Equal(s.Options, step.Options))
+			sameStep := s.Policy == step.Policy && s.Module == step.Module && s.When == step.When
+			updated := follows && bytes.HasPrefix(s.Options, list)
+			return sameStep && (updated || bytes.Equal(s.Options, step.Options))
 		}) {
 			lost = i + 1
 		}
