@@ -80,18 +80,22 @@ func (t *storedCandidate) check(r *state.Reader) error {
 		if err != nil {
 			return err
 		}
-		if t.stale == nil && (found != (op.If.Mode == state.AtVersion) || found && rec.Version != op.If.Version) {
+		existed := op.If.Mode == state.AtVersion
+		changed := found != existed || found && rec.Version != op.If.Version
+		if t.stale == nil && changed {
 			t.stale = fmt.Errorf("%s has changed since the candidate was made", op.Key)
 		}
 	}
 	return nil
 }
 
-// untilOver is ctx until a running candidate has come to its end.
+// untilOver returns a context that also ends when the first of the running candidates does.
 func (b *builder) untilOver(ctx context.Context) (context.Context, context.CancelFunc) {
 	var first time.Time
 	for _, t := range b.table.Candidates() {
-		if ends := t.Record.Ends; t.Runs() && !ends.IsZero() && (first.IsZero() || ends.Before(first)) {
+		ends := t.Record.Ends
+		willEnd := t.Runs() && !ends.IsZero()
+		if willEnd && (first.IsZero() || ends.Before(first)) {
 			first = ends
 		}
 	}
@@ -142,8 +146,9 @@ func (b *builder) candidate(c *storedCandidate, next *Table, running map[string]
 	if t.Record.Over(time.Now()) {
 		return t
 	}
-	// they began at the same time
-	if t.Problem == nil && (running[""] != nil || c.record.Namespace == "" && len(running) > 0) {
+	// Candidates can overlap if they began at the same time. The namespace "" stands for all namespaces.
+	overlaps := running[""] != nil || c.record.Namespace == "" && len(running) > 0
+	if t.Problem == nil && overlaps {
 		t.Problem = errors.New("another candidate covers the same requests")
 	}
 	if t.Problem == nil {

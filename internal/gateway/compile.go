@@ -77,8 +77,11 @@ func compile(objs *objects, prev *Namespace, bundles script.Bundles) (_ *Namespa
 
 // upToDate reports whether p, which may be nil, is what compiling the route again would produce.
 func (p *Route) upToDate(route *resource.Route, n *Namespace, objs *objects) bool {
-	if p == nil || p.Resource != route || p.namespace != n.Resource || p.Service != n.Services[route.Service] ||
-		p.Chain.entriesChanged(objs) {
+	if p == nil {
+		return false
+	}
+	sameResources := p.Resource == route && p.namespace == n.Resource && p.Service == n.Services[route.Service]
+	if !sameResources || p.Chain.entriesChanged(objs) {
 		return false
 	}
 	changed := func(m *resource.Module) bool { return m != objs.modules[m.Name] }

@@ -11,8 +11,9 @@ import (
 func (objs *objects) entryServices(route *resource.Route, users []resource.PolicyHolder) (all []*resource.Service) {
 	for _, user := range users {
 		for _, ref := range resource.ServiceUses(user) {
-			if s := objs.services[ref.Target.Name]; s != nil && ref.IsModelEntry() && s.Name != route.Service &&
-				!slices.Contains(all, s) {
+			s := objs.services[ref.Target.Name]
+			otherService := s != nil && s.Name != route.Service
+			if otherService && ref.IsModelEntry() && !slices.Contains(all, s) {
 				all = append(all, s)
 			}
 		}

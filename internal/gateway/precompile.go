@@ -56,7 +56,9 @@ func (g *Gateway) precompile(ctx context.Context) {
 			continue
 		}
 		for b := range bundlesOf(g.Table().served()) {
-			if tried, err := b.Loaded(); ctx.Err() == nil && (!tried || again && err != nil) {
+			tried, err := b.Loaded()
+			due := !tried || again && err != nil
+			if ctx.Err() == nil && due {
 				b.Precompile(ctx)
 				g.reportLoad(ctx, b)
 			}

@@ -125,6 +125,7 @@ func misspelled(a, b string) bool {
 	for i < len(y) && x[i] == y[i] {
 		i++
 	}
-	return strings.EqualFold(a, b) ||
-		len(y) > 2 && !strings.ContainsAny(a+b, "0123456789") && (i == len(x) || bytes.Equal(x[i+1:], y[i:]))
+	areWords := len(y) > 2 && !strings.ContainsAny(a+b, "0123456789")
+	nearlySameLetters := i == len(x) || bytes.Equal(x[i+1:], y[i:])
+	return strings.EqualFold(a, b) || areWords && nearlySameLetters
 }

@@ -55,7 +55,9 @@ func CheckIgnore(entry string) error {
 		return fmt.Errorf("%q is not a rule of this release; a warning ends with the name of its rule", name)
 	}
 	kind, path, _ := strings.Cut(target, "/")
-	if k, ok := resource.ByName(kind); forOne && (!ok || k.Name != kind || path == "") {
+	k, ok := resource.ByName(kind)
+	namesResource := ok && k.Name == kind && path != ""
+	if forOne && !namesResource {
 		return fmt.Errorf(
 			"%q is not a resource; write it like %s:route/orders or %[2]s:route/shop/orders", target, name,
 		)

@@ -104,8 +104,10 @@ func memberDifferences(at string, before, after json.RawMessage, depth int) (all
 		return nil
 	}
 	var was, is map[string]json.RawMessage
-	if depth == 0 || json.Unmarshal(before, &was) != nil || json.Unmarshal(after, &is) != nil || was == nil ||
-		is == nil {
+	isObject := func(value json.RawMessage, members *map[string]json.RawMessage) bool {
+		return json.Unmarshal(value, members) == nil && *members != nil
+	}
+	if depth == 0 || !isObject(before, &was) || !isObject(after, &is) {
 		return []Difference{{Field: at, Old: orNull(before), New: orNull(after)}}
 	}
 	names := maps.Clone(was)

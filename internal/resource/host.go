@@ -104,7 +104,8 @@ func ParseHostPattern(pattern string) (HostPattern, error) {
 //nolint:gochecknoglobals // it never changes
 var hostNames = idna.New(idna.MapForLookup(), idna.BidiRule(), idna.StrictDomainName(false))
 
-// toASCII writes labels that are not ASCII as they are sent. A part of a label cannot be.
+// toASCII converts labels that are not ASCII to punycode, as clients send them. Punycode encodes a label as a whole, so
+// such a label cannot have a wildcard in it.
 func (p *HostPattern) toASCII() error {
 	if ascii(p.Text) {
 		return nil
@@ -218,8 +219,9 @@ func NormalHost(header string) (normal string, ok bool) {
 		canonical = strings.ToLower(strings.TrimSuffix(host, "."))
 		last := byte('.')
 		for _, c := range []byte(canonical) {
-			if c == '.' && last == '.' ||
-				!(c >= 'a' && c <= 'z' || c >= '0' && c <= '9' || c == '.' || c == '-' || c == '_') {
+			emptyLabel := c == '.' && last == '.'
+			allowed := c >= 'a' && c <= 'z' || c >= '0' && c <= '9' || c == '.' || c == '-' || c == '_'
+			if emptyLabel || !allowed {
 				return "", false
 			}
 			last = c

@@ -330,7 +330,8 @@ func snakeCase(s string) string {
 	var b strings.Builder
 	for i, r := range s {
 		upper := r >= 'A' && r <= 'Z'
-		if upper && i > 0 && !(s[i-1] >= 'A' && s[i-1] <= 'Z') {
+		afterUpper := i > 0 && s[i-1] >= 'A' && s[i-1] <= 'Z'
+		if upper && i > 0 && !afterUpper {
 			b.WriteByte('_')
 		}
 		if upper {

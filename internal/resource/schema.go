@@ -176,9 +176,10 @@ func tightenFormat(s *jsonschema.Schema, request bool) {
 	case format.Name == "ipv4":
 		invalid = func(text string) bool { return strings.ContainsAny(text, "+-") }
 	case request && slices.Contains([]string{"uri", "uri-reference", "iri", "iri-reference"}, format.Name):
+		asciiOnly := strings.HasPrefix(format.Name, "uri") // unlike an IRI
 		invalid = func(text string) bool {
 			return strings.ContainsFunc(text, func(c rune) bool {
-				return c <= ' ' || strings.ContainsRune("\"<>\\^`{|}\x7f", c) || c > 0x7f && format.Name[0] == 'u'
+				return c <= ' ' || strings.ContainsRune("\"<>\\^`{|}\x7f", c) || c > 0x7f && asciiOnly
 			})
 		}
 	default:

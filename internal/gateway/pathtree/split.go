@@ -45,7 +45,9 @@ func (p *Pattern) needsSplitter() bool {
 	shared := false // whether an earlier parameter is in the same segment
 	for i, each := range p.params {
 		inner := !p.endsSegment(i)
-		if inner && each.suffix == "" || each.expr != nil && (shared || inner && !p.isLast(i)) {
+		undelimited := inner && each.suffix == "" // as a is in {a}{b}
+		hasNeighbor := shared || inner && !p.isLast(i)
+		if undelimited || each.expr != nil && hasNeighbor {
 			return true
 		}
 		shared = !strings.Contains(each.suffix, "/")

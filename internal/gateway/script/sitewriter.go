@@ -147,8 +147,8 @@ func (s *siteWriter) WriteHeader(status int) {
 
 // upgrades reports whether the connection switches protocols.
 func (s *siteWriter) upgrades(status int) bool {
-	return status == http.StatusSwitchingProtocols ||
-		s.runner.r.Method == http.MethodConnect && status >= 200 && status <= 299
+	successful := status >= 200 && status <= 299
+	return status == http.StatusSwitchingProtocols || s.runner.r.Method == http.MethodConnect && successful
 }
 
 // modify starts the hook.
@@ -351,15 +351,16 @@ func framingOf(h http.Header) (f framing) {
 
 func (f framing) restore(h http.Header, res *http.Response, replaced bool) {
 	for i, name := range hook.Framing {
+		describesBody := name == "Content-Length" || name == "Transfer-Encoding" || name == "Trailer"
 		switch {
-		case replaced && (name == "Content-Length" || name == "Transfer-Encoding" || name == "Trailer"), f[i] == nil:
+		case replaced && describesBody, f[i] == nil:
 			delete(h, name)
 		default:
 			h[name] = f[i]
 		}
 	}
-	if replaced && res.ContentLength >= 0 && res.StatusCode != http.StatusNoContent &&
-		res.StatusCode != http.StatusNotModified {
+	hasNewBody := replaced && res.StatusCode != http.StatusNoContent && res.StatusCode != http.StatusNotModified
+	if hasNewBody && res.ContentLength >= 0 {
 		h["Content-Length"] = []string{strconv.FormatInt(res.ContentLength, 10)}
 	}
 }

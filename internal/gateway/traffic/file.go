@@ -135,8 +135,9 @@ func verify(file io.ReaderAt, size int64) (coarse bool, _ error) {
 
 // canAppend reports whether a frame is valid as the next one.
 func (h *history) canAppend(f frame) bool {
-	if !slices.Contains(widths[:], f.Width) || f.Start%f.Width != 0 || f.end() < f.Start ||
-		len(h.frames) > 0 && f.Start < h.frames[len(h.frames)-1].end() {
+	wellFormed := slices.Contains(widths[:], f.Width) && f.Start%f.Width == 0 && f.end() >= f.Start
+	inOrder := len(h.frames) == 0 || f.Start >= h.frames[len(h.frames)-1].end()
+	if !wellFormed || !inOrder {
 		return false
 	}
 	r := reader{rest: f.Data}

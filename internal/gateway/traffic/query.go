@@ -119,7 +119,7 @@ func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 	t := timeline{from, step, make([]Counts, max(to-from, 0)/step)}
 	first, end = h.span(from, to)
 	h.scan(h.frames[first:end], func(k Key) bool {
-		return k.Kind == kind && (name == "" || k.Name == name) && q.Sees(k.Namespace)
+		return k.Kind == kind && passes(name, k.Name) && q.Sees(k.Namespace)
 	},
 		func(f *frame, record *reader) { record.addTo(&t.Points[(f.Start-from)/step]) })
 	return t
@@ -164,8 +164,10 @@ func (q *Query) row(k Key) Key {
 
 // ranks reports whether a series is part of the ranking.
 func (q *Query) ranks(k Key) bool {
-	return k.Kind == q.Kind && q.Sees(k.Namespace) &&
-		(!q.ByAddress || k.Address != "" && (q.Service == "" || q.Service == k.Name))
+	if k.Kind != q.Kind || !q.Sees(k.Namespace) {
+		return false
+	}
+	return !q.ByAddress || k.Address != "" && passes(q.Service, k.Name)
 }
 
 // ranking returns up to MaxRows series. It reads the frames twice, which spares a histogram for each of the others.
@@ -227,8 +229,12 @@ func (h *history) ranked(frames []frame, q *Query) []Key {
 
 // selects reports whether a failed request matches the query. Like the counts, it goes by the end of the request.
 func (q *Query) selects(e *tail.Event) bool {
-	return !e.End().Before(q.From) && (q.To.IsZero() || e.End().Before(q.To)) && q.Sees(e.Namespace) &&
-		(q.Route == "" || q.Route == e.Route) && (q.Service == "" || q.Service == e.Service) &&
-		(q.Consumer == "" || q.Consumer == e.Consumer || q.Consumer == e.User) &&
-		e.Status >= q.MinStatus && (q.MaxStatus == 0 || e.Status <= q.MaxStatus)
+	inPeriod := !e.End().Before(q.From) && (q.To.IsZero() || e.End().Before(q.To))
+	inScope := q.Sees(e.Namespace) && passes(q.Route, e.Route) && passes(q.Service, e.Service)
+	byClient := passes(q.Consumer, e.Consumer) || passes(q.Consumer, e.User)
+	inStatusRange := e.Status >= q.MinStatus && (q.MaxStatus == 0 || e.Status <= q.MaxStatus)
+	return inPeriod && inScope && byClient && inStatusRange
 }
+
+// passes reports whether a name passes a filter of a query. An empty filter selects all names.
+func passes(filter, name string) bool { return filter == "" || filter == name }

@@ -109,8 +109,9 @@ func (s *Set) goStruct(t reflect.Type) Schema {
 			if !strings.Contains(flags, "omit") && t.FieldByIndex(parent).Type.Kind() != reflect.Pointer {
 				required = append(required, name)
 			}
-			if kind := f.Type.Kind(); flags == "" &&
-				(kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Map) {
+			kind := f.Type.Kind()
+			mayBeNil := kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Map
+			if flags == "" && mayBeNil {
 				schema = nullable(schema)
 			}
 			properties[name] = described(schema, f.Tag.Get("help"), "")
