@@ -26,15 +26,19 @@ func (q *fetch) staleIfError(status int, now time.Time) bool {
 	return q.old != nil && isServerError(status) && !q.guarded() && q.old.usable(now, q.old.ifError)
 }
 
-// guarded reports whether the request has passed a guard or a canary behind the cache.
+// guarded reports whether the response depends on a decision that was made behind the cache, and that a hit would skip:
+// a guard or a hook has looked at the client, a canary has taken the request, or a step has identified its user.
 func (q *fetch) guarded() bool {
-	return q.state.Personal() != q.personal || q.state.InCanary && q.key.canary == "" ||
-		request.IdentityOf(q.r).Subject != q.subject
+	passedGuard := q.state.Personal() != q.personal
+	enteredCanary := q.state.InCanary && q.key.canary == ""
+	return passedGuard || enteredCanary || request.IdentityOf(q.r).Subject != q.subject
 }
 
-// newEntry returns an entry for the response, or nil if it cannot be stored.
+// newEntry returns an entry for the response, or nil if it cannot be stored. It checks what has happened to this
+// request, and leaves the rules of HTTP to [Cache.newEntry].
 func (q *fetch) newEntry(now time.Time) *entry {
-	if q.r.Method != http.MethodGet || q.guarded() || q.content != nil && q.content.found.Load() {
+	hadBody := q.content != nil && q.content.found.Load()
+	if q.r.Method != http.MethodGet || q.guarded() || hadBody {
 		return nil
 	}
 	if q.status >= 400 && (q.sent["Range"] != nil || conditional(q.sent)) { // the error may be about these headers
@@ -64,15 +68,18 @@ func (q *fetch) mayStore(e *entry) bool {
 	return e.public || !q.key.user.shared
 }
 
-// variesUnseen reports whether a response depends on a header that a later step has changed, so that the cache cannot
-// select it by the client's headers. Steps derive Accept-Encoding only from the client's value.
+// variesUnseen reports whether Vary names a request header that a later step has set. If a step sets X-Country and the
+// upstream varies by it, a lookup cannot choose the variant, because it runs before that step. Accept-Encoding is
+// exempt, because steps derive it only from the client's value.
 func (q *fetch) variesUnseen(e *entry) bool {
 	return slices.ContainsFunc(e.vary, func(name string) bool {
 		return name != acceptEncoding && q.r.Header[name] != nil && !slices.Equal(q.r.Header[name], q.sent[name])
 	})
 }
 
-// supersede removes what a response with this status shows to be outdated, so that it is not served stale any longer.
+// supersede removes the entries that a new response with this status shows to be outdated, so that they are no longer
+// served stale. A 404 or 410 in place of a success removes the URL for all routes and users. A 5xx, or a status such as
+// 429, says nothing about the resource and removes nothing.
 func (q *fetch) supersede(status int) {
 	switch {
 	case q.old == nil || status >= 500 || forOneRequest(status):

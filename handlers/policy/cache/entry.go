@@ -16,14 +16,14 @@ type entry struct {
 	status int
 	edits
 	body   []byte
-	vary   []string // names of headers that other responses depend on
-	varied []string // what they were
+	vary   []string // the request headers that select this response, from Vary
+	varied []string // their values in the request that fetched it
 
 	generated       time.Time     // when the upstream made it
-	fresh           time.Duration // how old it is when it has to be asked for again
-	whileRevalidate time.Duration // how long it is used after that, while that is done
-	ifError         time.Duration // and if that fails
-	explicit        bool          // whether the upstream has said for how long, and not the option ttl
+	fresh           time.Duration // the age at which it becomes stale
+	whileRevalidate time.Duration // how long it may be served stale during a background refresh
+	ifError         time.Duration // how long it may be served stale if the upstream fails
+	explicit        bool          // whether fresh comes from the upstream, and not from the option ttl
 	authorized      bool          // whether it is also for requests with Authorization
 	public          bool          // whether it may be shared between authenticated users
 
@@ -38,10 +38,13 @@ func (e *entry) usable(now time.Time, after time.Duration) bool {
 	return after > 0 && now.Sub(e.generated) < e.fresh+after
 }
 
-// fits reports whether the entry may serve a request with the headers h, whose response has the headers earlier.
+// fits reports whether the entry may serve a request with the headers h. earlier has the response headers that steps
+// before the cache have already set for that request.
 func (e *entry) fits(h, earlier http.Header) bool {
-	if !e.authorized && len(h["Authorization"]) > 0 || !e.explicit && len(h["Cookie"]) > 0 ||
-		e.outdated != nil && e.outdated.Load() {
+	barredByLogin := !e.authorized && len(h["Authorization"]) > 0
+	barredByCookie := !e.explicit && len(h["Cookie"]) > 0
+	routesChanged := e.outdated != nil && e.outdated.Load()
+	if barredByLogin || barredByCookie || routesChanged {
 		return false
 	}
 	for i, name := range e.vary {
@@ -131,6 +134,9 @@ func (e *entry) satisfies(ranges []string) bool {
 	from, to, isRange := strings.Cut(spec, "-")
 	first, firstErr := strconv.ParseUint(cmp.Or(from, "0"), 10, 63)
 	last, lastErr := strconv.ParseUint(cmp.Or(to, from), 10, 63)
-	return inBytes && isRange && len(ranges) == 1 && firstErr == nil && lastErr == nil &&
-		first < uint64(len(e.body)) && first <= last && (from != "" || last > 0)
+	oneByteRange := inBytes && isRange && len(ranges) == 1
+	wellFormed := firstErr == nil && lastErr == nil && first <= last
+	emptySuffix := from == "" && last == 0 // bytes=-0
+	beginsInBody := first < uint64(len(e.body)) && !emptySuffix
+	return oneByteRange && wellFormed && beginsInBody
 }

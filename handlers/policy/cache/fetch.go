@@ -23,18 +23,18 @@ type fetch struct {
 	cache                           *Cache
 	key                             cacheKey
 	subject                         string  // of the user, before the request was passed on
-	old                             *entry  // what is to be renewed, or nil
+	old                             *entry  // the stale entry that this request refreshes, or nil
 	flight                          *flight // who waits for the response; nil if nobody can
 	state                           *request.State
-	why                             string // as Cache-Status has it
+	why                             string // the fwd parameter of Cache-Status, such as "uri-miss"
 
 	r           *http.Request // of the client
-	sent        http.Header   // what it has sent
+	sent        http.Header   // the headers of r, before later steps edit them
 	asked       time.Time
 	invalidated *atomic.Bool       // whether the URL was invalidated since
-	personal    uint32             // of the state, before the request was passed on
-	cancel      context.CancelFunc // ends what happens upstream
-	needed      atomic.Bool        // whether that goes on when the client has left
+	personal    uint32             // state.Personal() before the request was forwarded
+	cancel      context.CancelFunc // cancels the forwarded request
+	needed      atomic.Bool        // the response is being stored, so it continues if the client leaves
 
 	validating bool   // whether the request has the validators of old
 	content    *probe // the request body, if its length is unknown
@@ -42,8 +42,8 @@ type fetch struct {
 	header      draft // of the response, until it is decided what becomes of it
 	status      int   // 0 until then
 	disposition disposition
-	entry       *entry // for storing
-	body        *relay // likewise
+	entry       *entry // the entry being built, while the disposition is storing
+	body        *relay // collects its body and sends it to the client
 }
 
 // disposition says where a response goes.
@@ -104,7 +104,8 @@ func (q *fetch) addValidators(h http.Header) {
 	}
 }
 
-// left is called when the client is gone.
+// left is called when the client is gone. It cancels the upstream request, unless the response is being stored or other
+// requests wait for it.
 func (q *fetch) left() {
 	if !q.needed.Load() && (q.flight == nil || q.flight.waiting.Load() == 0) {
 		q.cancel()
@@ -258,7 +259,7 @@ func (q *fetch) finish(err error) error {
 		return response.serve(q.ResponseWriter, q.r, now, "dgate; fwd=stale; fwd-status=304")
 	case q.disposition == storing && err == nil && q.header.trailers() == nil:
 		if length := q.header.Get("Content-Length"); length == "" || length == strconv.Itoa(len(q.body.data)) {
-			q.entry.body = bytes.Clone(q.body.data) // which has room for more
+			q.entry.body = bytes.Clone(q.body.data) // without the spare capacity of the buffer
 			q.complete(q.entry, now)
 		}
 	}

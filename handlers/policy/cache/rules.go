@@ -82,9 +82,11 @@ func (c *Cache) newEntry(sent http.Header, status int, response edits, asked, no
 	if d.has("must-understand") && http.StatusText(status) != "" {
 		delete(d, "no-store") // it is for caches that do not know the status
 	}
-	if status < 200 || forOneRequest(status) || status == http.StatusUnauthorized ||
-		d.has("no-store", "private") || len(h["Set-Cookie"]) > 0 || len(h["Trailer"]) > 0 ||
-		request.IsStream(h) {
+	aboutResource := status >= 200 && !forOneRequest(status) && status != http.StatusUnauthorized
+	if !aboutResource || d.has("no-store", "private") || len(h["Set-Cookie"]) > 0 {
+		return nil
+	}
+	if len(h["Trailer"]) > 0 || request.IsStream(h) { // an entry can replay neither
 		return nil
 	}
 	names := listed(h["Vary"])
@@ -113,7 +115,8 @@ func (c *Cache) newEntry(sent http.Header, status int, response edits, asked, no
 		e.fresh, e.explicit = 0, true
 	}
 	if !e.explicit {
-		if c.TTL == 0 || !hasTTL(status) || len(sent["Cookie"]) > 0 || general.has("no-store", "no-cache", "private") {
+		ttlApplies := c.TTL != 0 && hasTTL(status) && len(sent["Cookie"]) == 0
+		if !ttlApplies || general.has("no-store", "no-cache", "private") {
 			return nil
 		}
 		e.generated, e.fresh = now, time.Duration(c.TTL)
@@ -135,7 +138,8 @@ func (c *Cache) newEntry(sent http.Header, status int, response edits, asked, no
 		h.Set("Date", now.UTC().Format(http.TimeFormat))
 	}
 	e.edits = response.with(h)
-	if !e.isFresh(now) && !e.hasValidator() && e.whileRevalidate == 0 && e.ifError == 0 {
+	servesStale := e.whileRevalidate != 0 || e.ifError != 0
+	if !e.isFresh(now) && !e.hasValidator() && !servesStale {
 		return nil // it would never be used
 	}
 	return e

@@ -54,8 +54,9 @@ func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp
 // forUpstream reports whether a GET or HEAD request has something that only the upstream can evaluate: an upgrade, a
 // precondition for the origin server (RFC 9111, section 4.3.2) or a body. In HTTP/3, every length can be unknown.
 func forUpstream(r *http.Request) bool {
-	return r.Header["Upgrade"] != nil || r.Header["If-Match"] != nil || r.Header["If-Unmodified-Since"] != nil ||
-		r.ContentLength > 0 || r.ContentLength < 0 && r.ProtoMajor < 3
+	hasPrecondition := r.Header["If-Match"] != nil || r.Header["If-Unmodified-Since"] != nil
+	hasBody := r.ContentLength > 0 || r.ContentLength < 0 && r.ProtoMajor < 3
+	return r.Header["Upgrade"] != nil || hasPrecondition || hasBody
 }
 
 // serveSafe responds to a GET or HEAD request.
@@ -113,8 +114,11 @@ func (c *Cache) serveSafe(
 
 // uncollapsible reports whether the response to a request is unlikely to serve other clients.
 func uncollapsible(r *http.Request, old *entry) bool {
-	return r.Method != http.MethodGet || r.Header["Authorization"] != nil || r.Header["Range"] != nil ||
-		conditional(r.Header) && (old == nil || !old.hasValidator())
+	if r.Method != http.MethodGet || r.Header["Authorization"] != nil || r.Header["Range"] != nil {
+		return true
+	}
+	// Unless the cache replaces the client's validators with its own, the response may be a 304 for this client alone.
+	return conditional(r.Header) && (old == nil || !old.hasValidator())
 }
 
 // Results, for logs and metrics.
