@@ -23,12 +23,23 @@ const (
 	drainTime = 2 * time.Second
 )
 
-// Upload is the response writer of an HTTP/1.x request with a body. Before net/http sends a response header, it
-// discards up to 256 KiB of the unread body, and whoever reads on sees no gap. It does not if the connection is to be
-// closed, so Upload closes the connection after a response that overtakes its request.
+// Upload is the response writer of an HTTP/1.x request with a body. It is the first of the layers that a body passes;
+// requestBody in package upstream describes them all.
 //
-// [http.ResponseController.EnableFullDuplex] also prevents the gap, but then net/http may take the unread rest of a
-// body for the next request. Upload uses it only for a short body, which End can discard.
+// Before net/http sends a response header, it discards up to 256 KiB of the unread body, to get to the next request on
+// the connection. If the proxy is still forwarding that body, those bytes go missing without an error. net/http
+// discards nothing on a connection that is to be closed. So if a response begins before the body has ended, Upload has
+// the connection closed after that response.
+//
+// It avoids the close in three cases, provided that nothing has read from the body and the request has no Expect
+// header. A short body is one with a Content-Length of at most 256 KiB.
+//
+//   - The status is 400 or more, and no module could still read the body. net/http may discard it.
+//   - The body is short, and the response has a known length or is small enough for net/http to hold back. If the
+//     header has to go out before the handler ends, Upload first reads the body into memory.
+//   - The body is short, and more than 1 KiB of a response of unknown length is written before any flush. Upload calls
+//     [http.ResponseController.EnableFullDuplex], which also stops the discarding. net/http could then take the unread
+//     rest for the next request, so End discards it.
 type Upload struct {
 	caddyhttp.ResponseWriterWrapper
 	request  *http.Request
@@ -57,7 +68,9 @@ type uploadBody struct {
 // GuardUpload replaces the body of r, and returns the writer for its response. The caller must call End. It returns nil
 // for a request that needs no guard. scripted reports that a module may read the body after any status.
 func GuardUpload(w http.ResponseWriter, r *http.Request, scripted bool) *Upload {
-	if r.ProtoMajor != 1 || r.ContentLength == 0 || r.Body == nil || r.Body == http.NoBody || r.GetBody != nil {
+	bodyless := r.ContentLength == 0 || r.Body == nil || r.Body == http.NoBody
+	inMemory := r.GetBody != nil
+	if r.ProtoMajor != 1 || bodyless || inMemory {
 		return nil
 	}
 	u := &Upload{

@@ -24,7 +24,44 @@ const (
 
 var errBodyConsumed = errors.New("cannot retry: the request body has been sent")
 
-// requestBody provides the body for each attempt. It streams the source, and keeps its start as far as it is told to.
+// requestBody provides the body for each attempt of an [Exchange]. A client sends its body once, perhaps slowly, and it
+// may not fit into memory, yet a second attempt needs it from the first byte. So a body is streamed by default, and
+// kept only where that makes another attempt possible.
+//
+// On its way to the upstream, a body passes four layers:
+//
+//  1. request.Upload, for HTTP/1 clients, keeps net/http from discarding unread bytes when the response begins early.
+//     If it must, it closes the client's connection after the response.
+//  2. [upload] times each read from the client. A pause as long as [Service.stallLimit] ends the request with 504
+//     (counted as 408), a body over its size limit with 413, and a broken one with 400. These are the client's
+//     failures: they are not retried, and do not count against the upstream. Once the response header has arrived, the
+//     client may pause for as long as it likes.
+//  3. requestBody is the only reader of that source. Each attempt gets its own reader, which its transport may close
+//     without closing the source. A new attempt cuts the previous reader off from the source.
+//  4. The transport sends the body while it waits for the response, which may come before the body ends.
+//
+// A requestBody works in one of three ways:
+//
+//   - Streamed, the default. Bytes go straight to the transport, so another attempt is possible only before the first
+//     read, as after a refused connection.
+//   - Buffered. The body is read before the first attempt if the service has retryOn and several upstreams, up to the
+//     gateway's body limit (10 MiB by default). So is a body of up to 4 KiB with [Via.Gather]. A two-way stream is not,
+//     nor is a body whose Content-Length exceeds the limit. If a body turns out to be too long, or all bodies together
+//     exceed maxBuffered, the buffered part is sent and the rest is streamed.
+//   - Recorded. On an HTTP/2 connection, the body is streamed and also kept until it exceeds maxRecorded, so that it
+//     can be sent again if the upstream refuses the stream without processing it.
+//
+// Having the bytes does not mean that they are sent again. A status in retryOn moves the request to another upstream if
+// the whole body is in memory; otherwise the client gets that response. If a connection fails after the upstream may
+// have seen the request, a POST or PUT with content is never repeated: see [Exchange.failed].
+//
+// After the last attempt, commit stops keeping bytes, while that attempt may go on reading. When the exchange is over,
+// end frees the buffer and lets no further read reach the client's body.
+//
+// For example, a client PUTs 1 MiB to a service with the HTTP/1 upstreams A, B and C, and retryOn: [503]. The whole
+// body is read first. A refuses the connection, B reads the body and responds with 503, and C gets the same bytes from
+// memory and responds with 200. A body of 50 MiB is streamed instead. It still moves from A to B, because nothing has
+// been read yet, but then its start is gone, and the client gets the 503 of B.
 type requestBody struct {
 	src    io.Reader
 	length int64         // negative if it is unknown
@@ -35,14 +72,14 @@ type requestBody struct {
 
 	mu      sync.Mutex
 	changed sync.Cond
-	data    []byte // the last bytes that were read from src
-	total   int64  // bytes that were read from src
-	keep    int64  // data begins at the start while total does not exceed this
-	err     error  // of src
-	reading bool   // from src
-	async   bool   // src is read on other goroutines, so that a reader can stop waiting
-	current *bodyReader
-	first   bodyReader
+	data    []byte      // the last bytes that were read from src
+	total   int64       // bytes that were read from src
+	keep    int64       // the start is kept until total exceeds this; 0 after commit, -1 after end
+	err     error       // of src
+	reading bool        // from src
+	async   bool        // src is read on other goroutines, so that a reader can stop waiting
+	current *bodyReader // the only reader that may read, or nil
+	first   bodyReader  // that of the first attempt, which saves an allocation
 	unset   http.Header // the trailers of the current attempt, until they are set
 }
 
@@ -69,11 +106,17 @@ func (b *requestBody) buffer(limit int64) {
 
 // keeps reports whether the start of the body is still to be kept. Small bodies always have room.
 func (b *requestBody) keeps() bool {
-	return b.total <= b.keep && b.total == int64(len(b.data)) &&
-		(b.total <= maxRead || b.all.Load() <= max(maxBuffered, b.keep))
+	if b.total > b.keep || !b.hasStart() {
+		return false
+	}
+	return b.total <= maxRead || b.all.Load() <= max(maxBuffered, b.keep)
 }
 
-// spare makes room for a read from src, and marks that as pending.
+// hasStart reports whether data still has every byte that was read from src.
+func (b *requestBody) hasStart() bool { return b.total == int64(len(b.data)) }
+
+// spare grows data, and returns the free space for the next read from src. It marks that read as pending, so the caller
+// must pass the space to fill.
 func (b *requestBody) spare() []byte {
 	size := max(b.total, 512)
 	if b.length >= 0 {
@@ -119,7 +162,7 @@ func (b *requestBody) whole() ([]byte, bool) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.data, b.err == io.EOF && b.total == int64(len(b.data)) //nolint:errorlint // readers return it unwrapped
+	return b.data, b.err == io.EOF && b.hasStart() //nolint:errorlint // readers return it unwrapped
 }
 
 // empty reports whether the body is known to have no content. Requests by HTTP/3 have a body even if nothing comes.
@@ -138,11 +181,14 @@ func (b *requestBody) rewinds() bool {
 	return b.retire()
 }
 
+// retire ends the reader of the current attempt, and reports whether a new one could begin at the first byte. The
+// caller holds mu.
 func (b *requestBody) retire() (rewinds bool) {
 	b.current = nil
 	b.changed.Broadcast()
-	//nolint:errorlint // as above
-	return b.total == int64(len(b.data)) && (!b.reading || b.async) && (b.err == nil || b.err == io.EOF)
+	losingBytes := b.reading && !b.async      // the pending read fills the old attempt's buffer, and not data
+	failed := b.err != nil && b.err != io.EOF //nolint:errorlint // as above
+	return b.hasStart() && !losingBytes && !failed
 }
 
 // attach sets the body of an attempt's request. GetBody marks a body that is in memory.

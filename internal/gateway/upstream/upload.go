@@ -12,8 +12,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 )
 
-// upload watches a request body while it arrives, and cuts it off if it stalls. A nil upload is one that had arrived
-// before the exchange began.
+// upload watches a request body while it arrives, and cuts it off if it stalls. Only the time inside a read counts, so
+// an upstream that is slow to take the body does not make the client look stalled. A nil upload has nothing to watch.
+// [requestBody] describes the whole way of a body.
 type upload struct {
 	io.ReadCloser
 	w    http.ResponseWriter
@@ -85,14 +86,15 @@ func (u *upload) cutIfStalled() {
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if !u.reading || u.err != nil || u.limit == 0 || time.Since(u.active) < u.limit {
+	stalled := u.reading && u.limit != 0 && time.Since(u.active) >= u.limit
+	if !stalled || u.err != nil {
 		return
 	}
 	u.err = &httpmsg.StatusError{
 		Status: http.StatusGatewayTimeout, Err: fmt.Errorf("%w for %s", httpmsg.ErrStalled, u.limit),
 	}
 	if u.w == nil || http.NewResponseController(u.w).SetReadDeadline(time.Unix(1, 0)) != nil {
-		go u.Close() //nolint:errcheck // that of a script ends the read
+		go u.Close() //nolint:errcheck // without a deadline to set, closing a script's body ends the read
 	}
 }
 
@@ -147,7 +149,8 @@ func (p progress) after(t time.Time) time.Time {
 	return t
 }
 
-// stallLimit is how long an upload to the service may pause, or 0.
+// stallLimit is how long an upload to the service may pause, or 0 for no limit. It is requestTimeout, or the
+// transport's response_header_timeout if that is set, and at most totalTimeout.
 func (s *Service) stallLimit() time.Duration {
 	limit := s.Resource.RequestTimeout
 	if own := s.settings.Transport.ResponseHeaderTimeout; own != nil {
