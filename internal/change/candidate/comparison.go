@@ -5,7 +5,8 @@ const (
 	Enough = 20
 	// enoughFailures is how many failures a sequential test needs, and finalFailures how many the final one does.
 	enoughFailures, finalFailures = 5, 3
-	// harm is the rise of the rate that a canary with an elevated rate must rule out.
+	// harm is a rise of the rate, beyond the margin, that would be serious: 10 percentage points. A canary above its
+	// limit counts as elevated until it has served enough requests to rule out such a rise.
 	harm = 0.1
 )
 
@@ -19,8 +20,9 @@ type comparison struct {
 	beside     sample // the baseline in the seconds in which the canary had requests
 	earlier    sample // the route's requests before the canary began
 
-	// unfiltered tests the last share with all of its clients. The canary has served so many requests there, and judged
-	// are those of the clients that were not left out.
+	// unfiltered is the concurrent test of the last share, including the worst clients, whom the tally leaves out. It
+	// catches a canary that has hardly any other clients. served counts the canary's requests at that share, and judged
+	// those of them that the tally has not left out.
 	unfiltered     concurrentTest
 	served, judged float64
 }
@@ -67,11 +69,14 @@ func (c *comparison) outage() bool {
 	return c.filter.best.burst.sum().rate() > 0.25 && !c.filter.lasting()
 }
 
-// young reports whether the canary has had all requests from its first seconds, and for no longer than a burst may
-// last.
+// young reports whether there is too little history to tell a burst from the usual rate: the baseline has had requests
+// in fewer than 8 seconds, and the canary in at most 30. That is so for a canary that begins at 100%, whose totals then
+// include bursts.
 func (c *comparison) young() bool { return c.seconds[baseline] < 8 && c.seconds[canary] <= 30 }
 
-// totals returns the requests outside bursts. A baseline that is too small is replaced by the best that is known.
+// totals returns the requests outside bursts. If that leaves the baseline with fewer than [Enough], it uses the first
+// of these that is large enough: the baseline including bursts, or the baseline plus the route's requests from before
+// the canary. The last resort is an assumed rate, based on that of all routes.
 func (c *comparison) totals(l limits) pair {
 	const certain = 1e6
 	p := c.filter.best.usual
@@ -132,7 +137,8 @@ func (c *comparison) elevated(l limits) bool {
 	}
 	z := p.excess(l.margin)
 	harmful := sample{1, min(1, p[baseline].rate()+l.margin+harm)}.times(p[baseline].n)
-	return (z > 1 || z > 0 && p[canary].n >= busy) && excess(harmful, p[canary], 0) < 4
+	aboveLimit := z > 1 || z > 0 && p[canary].n >= busy
+	return aboveLimit && excess(harmful, p[canary], 0) < 4 // four standard errors below harmful rule it out
 }
 
 // failing reports whether the canary is in what may be a burst or the beginning of lasting harm.
@@ -150,7 +156,8 @@ func (c *comparison) rejectsFinally(l limits) bool {
 			p[baseline] = c.beside
 		}
 	}
-	return p[canary].failed >= finalFailures && p.differs(alphaFinal/l.tests) && p.excess(l.margin) > 2 || c.failing(l)
+	clearlyWorse := p[canary].failed >= finalFailures && p.differs(alphaFinal/l.tests) && p.excess(l.margin) > 2
+	return clearlyWorse || c.failing(l)
 }
 
 // recentRate returns the canary's rate in the latest seconds.

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// extraSteps is by how many times its duration a step is extended while the canary's rate is elevated.
+	// extraSteps limits how long an elevated rate holds a step: one of 1 minute is extended by up to 4 minutes.
 	extraSteps = 4
 	// maxWait is how long a step waits for responses, and for the end of a burst.
 	maxWait = 5 * time.Minute
@@ -27,7 +27,39 @@ type Decision struct {
 	Advance bool
 }
 
-// Judge decides about a canary by the counts of all nodes. The zero value is ready, and safe for concurrent use.
+// Judge decides whether a canary is aborted, continues, or advances to its next share. The zero value is ready, and
+// safe for concurrent use.
+//
+// Comparing two error rates once a second would abort most harmless changes sooner or later: by chance, for one broken
+// client, or for an outage that the change has not caused. So the judge asks for statistical evidence that the canary's
+// rate exceeds that of the baseline, the affected requests that are served without the change, by more than a margin.
+// It does so for each route and for their total, and for each signal: failures, and also 4xx statuses and latency if
+// the [Record] limits them.
+//
+// Each node counts its own requests in a [Tally]. In a canary by address, that leaves out up to two clients with the
+// most recent failures, if the others send enough to judge by. Each node also has its own Judge, in memory, and gives
+// it the sum of all tallies about once a second. The Judge only returns a [Decision]: any node carries out an abort,
+// and only the leader advances. An observation goes through these stages, and ends at the first that decides:
+//
+//  1. Abort on strong evidence, which as a rule takes at least 5 failures. The concurrent test compares the groups
+//     within each second, so an outage that hits both alike is no evidence. If the canary has had seconds without
+//     baseline requests, as at a share of 100%, and has served [Enough] requests, the totals are compared too. These
+//     leave out a burst of failures, until it has lasted as long as the run before it (20 to 90 seconds).
+//  2. Continue if the step is not due yet. A canary without a [Schedule] never gets past this stage.
+//  3. Hold the step while there is doubt. Too many unanswered requests hold it for up to 5 minutes, a rate that looks
+//     elevated for up to 4 more step durations, and a burst in progress for the sum of both. The last step also waits,
+//     without a time limit, for [Schedule.MinRequests], and for [Enough] requests if its rate is elevated. Earlier
+//     steps advance even without any request, because a small share may have no clients.
+//  4. Abort if too many requests are still unanswered, and one of them has waited for 5 minutes. After the last step,
+//     also abort if a burst has not ended, or if a final test finds the canary worse. That test is made only once, so
+//     it needs less evidence, and 3 failures can be enough.
+//  5. Advance. After the last step, that promotes the change.
+//
+// For example, a route has 100 requests a second, and a canary takes 10% of them, by request, with a margin of 1%. Each
+// second, 3 of its 10 requests fail, and none of the other 90. After one second, 3 failures are too few. After two, all
+// 6 failures have fallen to a group with a tenth of the traffic. The concurrent test finds that about 12,000 times as
+// likely for a harmful change as for a harmless one, where 500 would do, and the canary is aborted. Had 27 of the other
+// 90 failed each second too, the canary would have had just its share of the failures, and continued.
 type Judge struct {
 	mu       sync.Mutex
 	earlier  map[Route]Earlier
@@ -43,7 +75,7 @@ type Judge struct {
 	before     uint64  // the canary's requests in earlier steps
 	emptySteps []float64
 
-	due       time.Time // of the step that the next two are about
+	due       time.Time // identifies the step that heldSince and waiting belong to
 	heldSince time.Time
 	waiting   string
 }
@@ -59,7 +91,8 @@ func (j *Judge) setEarlier(routes map[Route]Earlier) {
 	j.earlier = routes
 }
 
-// Observe takes the [Sum] of the counts of so many nodes. It is called about once a second.
+// Observe takes the [Sum] of what the nodes have counted since the canary began, and the number of those nodes. Each
+// call counts as one second.
 func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decision {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -177,7 +210,9 @@ func (j *Judge) judged() []*judgedRoute {
 	return j.routes
 }
 
-// updateLimits applies Bonferroni's correction for the comparisons that have enough failures to reject.
+// updateLimits refreshes what the comparisons of each signal share. Every comparison is another chance of a false
+// alarm, so the allowed probability is divided among them (Bonferroni's correction). Only those with enough failures to
+// reject count, or a thousand healthy routes would make it harder to catch the one that fails.
 func (j *Judge) updateLimits() {
 	tests := 0.0
 	j.find(func(_ *judgedRoute, c *comparison, _ limits) bool {
@@ -193,7 +228,8 @@ func (j *Judge) updateLimits() {
 	}
 }
 
-// find describes a comparison that is wanted, preferably of a route, or returns "".
+// find describes the first comparison for which wanted is true, or returns "". It skips signals that are turned off,
+// and tries the routes before the total, because a reason that names a route is more useful.
 func (j *Judge) find(wanted func(*judgedRoute, *comparison, limits) bool) string {
 	for signal, l := range j.limits {
 		for _, r := range slices.Backward(j.judged()) {
@@ -238,11 +274,11 @@ func (r *judgedRoute) place() string {
 func (j *Judge) hold(rec *Record, now time.Time) string {
 	more := rec.widens()
 	total, held := j.routes[0].Canary, now.Sub(j.heldSince)
-	total.Requests = min(total.Requests, j.tested) // the others are no evidence for a promotion
+	total.Requests = min(total.Requests, j.tested) // requests that record has skipped are no evidence for a promotion
 	if r := j.hanging(rec, false); r != nil && held < maxWait {
 		return fmt.Sprintf("waiting for the responses to %d requests%s", r.Canary.Unanswered, r.place())
 	}
-	// not before: a small share may have no clients
+	// Only the last step waits for MinRequests. An earlier, smaller share may have no clients at all.
 	if !more && j.hanging(rec, true) == nil && total.Requests < rec.Schedule.MinRequests {
 		if total.Unanswered == 0 {
 			j.heldSince = now
@@ -252,8 +288,9 @@ func (j *Judge) hold(rec *Record, now time.Time) string {
 		)
 	}
 	extend := held < extraSteps*rec.Schedule.Step || !more && total.Requests+total.Overdue < Enough
+	awaitRecovery := held < extraSteps*rec.Schedule.Step+maxWait
 	if reason := j.find(func(_ *judgedRoute, c *comparison, l limits) bool {
-		return extend && c.elevated(l) || held < extraSteps*rec.Schedule.Step+maxWait && c.failing(l)
+		return extend && c.elevated(l) || awaitRecovery && c.failing(l)
 	}); reason != "" {
 		return "waiting for more requests, because " + reason
 	}
