@@ -103,8 +103,11 @@ func (h *Gateway) match(r *http.Request) routing {
 
 // fallsThrough reports whether a request with this match error goes to the next handler.
 func (h *Gateway) fallsThrough(err error) bool {
-	return h.Fallthrough && err != nil &&
-		(request.StatusOf(err) == http.StatusNotFound || request.StatusOf(err) == http.StatusForbidden)
+	if !h.Fallthrough || err == nil {
+		return false
+	}
+	status := request.StatusOf(err)
+	return status == http.StatusNotFound || status == http.StatusForbidden
 }
 
 // fallThroughVerified passes a request to next that an upstream may take for one of a guarded route, if it meets the
@@ -178,12 +181,15 @@ func (h *Gateway) writeProblem(route *routing, w *request.Writer, r *http.Reques
 	cors, ok := route.Match.JSONErrors()
 	status, extra := request.StatusOf(err), route.state.PeekExtra()
 	formatted := extra != nil && extra.WriteError != nil
-	if !ok && !formatted || w.Status != 0 || status < http.StatusBadRequest || status == httpmsg.StatusClientClosed {
+	hasFormat := ok || formatted
+	tooLate := w.Status != 0 || status == httpmsg.StatusClientClosed
+	if !hasFormat || tooLate || status < http.StatusBadRequest {
 		return false
 	}
 	request.SetErrorHeaders(w.Header(), err, h.debug)
-	// the chain has ended before its cors step
-	if cors != nil && route.Err == nil && r.Method != http.MethodOptions && !request.HasCORS(w.Header()) {
+	// If the chain has ended before its cors step, a browser would not let the page read the error.
+	routeHasCORS := cors != nil && route.Err == nil
+	if routeHasCORS && r.Method != http.MethodOptions && !request.HasCORS(w.Header()) {
 		// The step sets its headers and returns the nil of this handler.
 		_ = h.app.Policies().chains.ServeCORS(
 			cors, w, r, caddyhttp.HandlerFunc(func(http.ResponseWriter, *http.Request) error { return nil }),

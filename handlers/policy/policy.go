@@ -127,8 +127,8 @@ func Register(spec Spec) {
 		panic(fmt.Sprintf("policy %q: New must return a pointer to a struct, not %T", spec.Name, sample))
 	}
 	for _, c := range spec.Counters {
-		if !validMetric.MatchString(c.Name) || !validMetric.MatchString(c.Label) || c.Label == "namespace" ||
-			c.Label == "route" {
+		reserved := c.Label == "namespace" || c.Label == "route"
+		if !validMetric.MatchString(c.Name) || !validMetric.MatchString(c.Label) || reserved {
 			panic(fmt.Sprintf(
 				"policy %q: counter %q needs a name and its own label, of lowercase letters, digits and underscores",
 				spec.Name,

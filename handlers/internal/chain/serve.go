@@ -118,7 +118,8 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	for i := int(l.from); i < len(l.steps); i++ {
 		st, next := &l.steps[i], &l.links[i+1]
 		applies, ambiguity, err := st.selects(&l.chain, r)
-		if applies && unadmitted && next.admits && (ambiguity != nil || !st.admits(&l.chain, r)) {
+		reliesOnStep := applies && unadmitted && next.admits // passing this step would admit the request
+		if reliesOnStep && (ambiguity != nil || !st.admits(&l.chain, r)) {
 			next.admits = false
 		}
 		if applies && st.class.Caches {
@@ -148,7 +149,8 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		}
 		state.Enter(&l.chain, st.index)
 		err = st.handler.ServeHTTP(w, r, st.watchIdentity(r, next))
-		if err == nil || state.Policy == "" || state.Chain != &l.chain || int(state.Index) != st.index {
+		stoppedHere := err != nil && state.Policy != "" && state.Chain == &l.chain && int(state.Index) == st.index
+		if !stoppedHere {
 			return err
 		}
 		// This step has rejected the request.

@@ -79,8 +79,12 @@ func (s *Set) verifyAs(
 	limited := false
 	for _, st := range slices.Backward(c.steps) {
 		missing := m.Route == nil || !m.Route.Runs(other.Route, st.index)
-		if !st.class.Portable ||
-			!missing && (!limited || st.when != nil || st.traits.Phase != policy.PhaseAuthentication) {
+		if !st.class.Portable {
+			continue
+		}
+		// Authentication that the matched route runs too is still needed here before a limit, which may count by user.
+		identifiesForLimit := limited && st.when == nil && st.traits.Phase == policy.PhaseAuthentication
+		if needed := missing || identifiesForLimit; !needed {
 			continue
 		}
 		limited = limited || st.traits.Phase == policy.PhaseLimit

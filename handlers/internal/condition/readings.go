@@ -52,9 +52,9 @@ func (c *Condition) MatchAs(r *http.Request, as Reading) (bool, error) {
 				picks[field{policyinfo.CookiePrefix, name}] > 0 {
 				return cookieReadings(r, name)[picks[field{policyinfo.CookiePrefix, name}]-1], true
 			}
-			if strings.HasPrefix(key, uriKey) ||
-				strings.HasPrefix(key, "http.request.orig_uri") && original == r.URL.Path ||
-				strings.HasPrefix(key, policyinfo.HeaderPrefix) {
+			readsURL := strings.HasPrefix(key, uriKey) ||
+				strings.HasPrefix(key, "http.request.orig_uri") && original == r.URL.Path // the path was not rewritten
+			if readsURL || strings.HasPrefix(key, policyinfo.HeaderPrefix) {
 				return other.Get(key)
 			}
 			return actual.Get(key)
@@ -65,8 +65,9 @@ func (c *Condition) MatchAs(r *http.Request, as Reading) (bool, error) {
 
 // Varies reports whether the condition can see another method than that of r, or other values of a repeated field.
 func (c *Condition) Varies(r *http.Request) bool {
-	return c.reads.Does(policyinfo.Method) && (r.Method == http.MethodHead || r.Method != strings.ToUpper(r.Method)) ||
-		c.Repeats(r) > 0
+	methodVaries := c.reads.Does(policyinfo.Method) &&
+		(r.Method == http.MethodHead || r.Method != strings.ToUpper(r.Method))
+	return methodVaries || c.Repeats(r) > 0
 }
 
 // MatchAny reports whether the condition holds, or cannot be evaluated, for r at the URL u with any reading of its

@@ -147,7 +147,8 @@ func selectParam(query, name string, nth int) string {
 func setsParam(pair, name string) bool {
 	written := queryName(pair)
 	rest, ok := strings.CutPrefix(request.BracketName(written), name)
-	return ok && (rest == "" || rest[0] == '[') || strings.EqualFold(written, name)
+	itselfOrMember := ok && (rest == "" || rest[0] == '[')
+	return itselfOrMember || strings.EqualFold(written, name)
 }
 
 func queryName(pair string) string {

@@ -77,7 +77,10 @@ func guardProxy(proxy proxyFunc, guard Guard, scripted bool) proxyFunc {
 	filter, ok := guard.(portFilter)
 	return func(r *http.Request) (*url.URL, error) {
 		proxyURL, err := proxy(r)
-		if proxyURL == nil || err != nil || !ok || filter.Minds(portOf(r.URL), scripted) {
+		if proxyURL == nil || err != nil {
+			return nil, err
+		}
+		if needsAddress := !ok || filter.Minds(portOf(r.URL), scripted); needsAddress {
 			return nil, err
 		}
 		if r.URL.Scheme == "http" && (proxyURL.Scheme == "http" || proxyURL.Scheme == "https") {

@@ -90,8 +90,9 @@ func (d *decoder) value(field string, data json.RawMessage, t reflect.Type) (jso
 		t = t.Elem()
 	}
 	custom := reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) && t.String() != stringListType
+	takesObject := t.Kind() == reflect.Struct || t.Kind() == reflect.Map
 	switch {
-	case !custom && data[0] == '{' && (t.Kind() == reflect.Struct || t.Kind() == reflect.Map):
+	case !custom && data[0] == '{' && takesObject:
 		return d.object(field, data, t)
 	case !custom && data[0] == '[' && t.Kind() == reflect.Slice:
 		return d.array(field, data, t.Elem())

@@ -70,8 +70,9 @@ func (c *call) roundTrip(r *http.Request) (*http.Response, error) {
 	}
 	res, err := c.x.RoundTrip(r, &c.via)
 	c.ref.markResponded()
-	if err != nil && c.x.Attempts.Outcome == tail.Upstream ||
-		err == nil && slices.Contains(c.x.Service.Resource.RetryOn, res.StatusCode) {
+	upstreamFailed := err != nil && c.x.Attempts.Outcome == tail.Upstream
+	upstreamDeclined := err == nil && slices.Contains(c.x.Service.Resource.RetryOn, res.StatusCode)
+	if upstreamFailed || upstreamDeclined {
 		c.dropCookie()
 	}
 	if p := &c.placeholders; err == nil {
@@ -82,12 +83,17 @@ func (c *call) roundTrip(r *http.Request) (*http.Response, error) {
 			h["Content-Type"] == nil {
 			h["Content-Type"] = nil // net/http would guess a type despite nosniff
 		}
-		if c.buffer > 0 && res.StatusCode != http.StatusSwitchingProtocols && !request.IsStream(res.Header) &&
-			!upstream.IsRPCStream(res.Header) {
+		if c.buffer > 0 && !openEnded(res) {
 			upstream.Prefetch(res, c.buffer)
 		}
 	}
 	return res, err
+}
+
+// openEnded reports whether a response is a tunnel or a stream, whose messages must not wait for a buffer to fill.
+func openEnded(res *http.Response) bool {
+	return res.StatusCode == http.StatusSwitchingProtocols || request.IsStream(res.Header) ||
+		upstream.IsRPCStream(res.Header)
 }
 
 func (c *call) end() { c.placeholders.took = time.Since(c.placeholders.began) }

@@ -100,9 +100,10 @@ func (t *transports) get(key upstream.TransportKey) (*connPool, error) {
 		pings.SendPingTimeout = pingGRPCAfter
 	}
 	t.byKey[key], rt.fallback.Transport.HTTP2 = rt, pings
-	// A replaced certificate's pool would otherwise stay for ever.
-	// an old and a new pool together could exceed the limit
-	if (key.Named || key.GRPC || key.Certificate != nil) && rt.fallback.MaxConnsPerHost == 0 {
+	// Without renewal, the pool of a certificate that has been replaced would stay for ever. A pool with a limit on its
+	// connections is never renewed, because the old and the new one together could exceed the limit.
+	goesStale := key.Named || key.GRPC || key.Certificate != nil
+	if goesStale && rt.fallback.MaxConnsPerHost == 0 {
 		time.AfterFunc(t.dnsRefresh, func() { t.renew(key, rt, cancel) })
 	}
 	return rt, nil
@@ -157,14 +158,16 @@ func newConnPool(
 	if http2 && !key.TLS {
 		rt.Versions = []string{"h2c"}
 	}
-	if key.Upgrade && !http2 && (rt.Versions == nil || slices.Contains(rt.Versions, "1.1")) {
+	allowsHTTP1 := !http2 && (rt.Versions == nil || slices.Contains(rt.Versions, "1.1"))
+	if key.Upgrade && allowsHTTP1 {
 		rt.Versions = []string{"1.1"}
 	}
 	if err := rt.Provision(ctx); err != nil {
 		return nil, fmt.Errorf("transport: %w", err)
 	}
 	egress.Protect(rt.Transport, guard, key.Scripted)
-	if key.TLS && rt.Transport.TLSClientConfig == nil && (http2 || key.Certificate != nil) {
+	customizesTLS := key.TLS && (http2 || key.Certificate != nil)
+	if customizesTLS && rt.Transport.TLSClientConfig == nil {
 		rt.Transport.TLSClientConfig = new(tls.Config)
 	}
 	if key.Certificate != nil { // also if the upstream names other authorities: its error is then more useful

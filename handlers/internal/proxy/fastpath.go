@@ -37,8 +37,12 @@ func (f *fastPath) accepts(r *http.Request) bool {
 
 // supports reports whether the fast path can send r.
 func (f *fastPath) supports(r *http.Request) bool {
-	if f == nil || r.ProtoMajor > 2 || r.Method == http.MethodConnect || r.ContentLength < 0 || len(r.Trailer) > 0 ||
-		r.TLS != nil && !r.TLS.HandshakeComplete {
+	if f == nil || r.ProtoMajor > 2 || r.Method == http.MethodConnect {
+		return false
+	}
+	needsChunks := r.ContentLength < 0 || len(r.Trailer) > 0
+	earlyData := r.TLS != nil && !r.TLS.HandshakeComplete
+	if needsChunks || earlyData {
 		return false
 	}
 	for _, name := range [...]string{"Upgrade", "Expect", "Incremental"} {

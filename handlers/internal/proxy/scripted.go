@@ -49,8 +49,9 @@ func (s scripted) Forward(w http.ResponseWriter, r *http.Request) error {
 
 // CanSend implements [upstream.Sender].
 func (s scripted) CanSend(r *http.Request) bool {
-	return (r.Method == http.MethodGet || r.Method == http.MethodHead) && (r.Body == nil || r.Body == http.NoBody) &&
-		s.fastPath.supports(r)
+	onlyReads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	bodyless := r.Body == nil || r.Body == http.NoBody
+	return onlyReads && bodyless && s.fastPath.supports(r)
 }
 
 // Send implements [upstream.Sender] with the fast path.

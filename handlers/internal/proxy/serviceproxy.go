@@ -122,8 +122,8 @@ func (s *serviceProxy) serve(f *fastPath, w http.ResponseWriter, r *http.Request
 		c.selector = newSelector(c.selector.policy, service, c.selector.counter)
 		s.selector.Store(c.selector)
 	}
-	if r.Method == http.MethodConnect || r.ContentLength == 0 && r.Header["Upgrade"] != nil ||
-		r.ContentLength < 0 && upstream.IsRPCStream(r.Header) {
+	opensTunnel := r.Method == http.MethodConnect || r.ContentLength == 0 && r.Header["Upgrade"] != nil
+	if opensTunnel || r.ContentLength < 0 && upstream.IsRPCStream(r.Header) {
 		return c.serveWith(s.streams, r)
 	}
 	c.buffer = s.buffer

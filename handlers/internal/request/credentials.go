@@ -73,7 +73,9 @@ func (e *Extra) logins(s *State, user string) (all []string) {
 	token = strings.TrimSpace(token)
 	name, _, _ := (&http.Request{Header: e.Sent}).BasicAuth()
 	jwt := strings.HasPrefix(token, "e") && strings.Count(token, ".") >= 2 // base64 of a JSON object
-	if user != "" && name == user || jwt && (user != "" || s.verified != 0) {
+	byPassword := user != "" && name == user
+	byToken := jwt && (user != "" || s.verified != 0)
+	if byPassword || byToken {
 		all = append(all, token)
 	}
 	return all

@@ -20,7 +20,8 @@ func (s *State) conclude(w *Writer, err error, scripted bool) (tail.Outcome, int
 	status, proxied := w.FinalStatus(err), int(s.Attempts.Status)
 	upload, _ := w.ResponseWriter.(*Upload)
 	aborted, left := !w.Complete && err == nil, w.Request.Context().Err() != nil
-	if proxied == httpmsg.StatusClientClosed && w.Complete && err == nil && s.Outcome == tail.Client && left {
+	blamedOnLeaving := left && proxied == httpmsg.StatusClientClosed && s.Outcome == tail.Client
+	if delivered := w.Complete && err == nil; blamedOnLeaving && delivered {
 		proxied = 0 // the client has left with a complete response
 	}
 	switch {
@@ -45,10 +46,16 @@ func (s *State) conclude(w *Writer, err error, scripted bool) (tail.Outcome, int
 		return tail.Policy, status
 	case status < http.StatusInternalServerError:
 		return tail.Client, status
-	case scripted && (err == nil || js.KindOf(err) != 0 && js.KindOf(err) != js.Busy):
+	case scripted && (err == nil || causedByScript(err)):
 		return tail.Script, status
 	}
 	return tail.Gateway, status
+}
+
+// causedByScript reports whether err is a script's own failure. Being too busy to run a script is the gateway's.
+func causedByScript(err error) bool {
+	kind := js.KindOf(err)
+	return kind != 0 && kind != js.Busy
 }
 
 // concludeAborted decides on a response that has broken off after its header, not by the fault of an upstream.

@@ -98,7 +98,8 @@ func (c *comparison) newRun() *rehearsal.Run {
 
 // judge returns the difference between two replays, or else why the request is undecided.
 func (c *comparison) judge(live, next *outcome) (d candidate.Difference, undecided string) {
-	if live.undecided != "" && next.undecided == "" && next.upstream == "" && next.status != c.status {
+	respondsItself := next.undecided == "" && next.upstream == ""
+	if live.undecided != "" && respondsItself && next.status != c.status {
 		// the candidate rejects a request that was served
 		return difference(&outcome{Names: live.Names, status: c.status}, next, nil), ""
 	}
@@ -130,7 +131,8 @@ func (c *comparison) judge(live, next *outcome) (d candidate.Difference, undecid
 // module's variable. stable is false if even the status or the upstream does.
 func (c *comparison) varying(live, next *outcome) (toClient, toUpstream []string, stable bool) {
 	var pairs [][2]*outcome
-	if c.live.Err == nil && c.next.Err == nil && c.live.Match.RunsScripts() && c.live.Match.SameCode(c.next.Match) {
+	bothRouted := c.live.Err == nil && c.next.Err == nil
+	if bothRouted && c.live.Match.RunsScripts() && c.live.Match.SameCode(c.next.Match) {
 		pairs = append(pairs, [2]*outcome{next, c.replayNext(live)}) // the candidate's variables may vary too
 	}
 	for _, pair := range append(pairs, [2]*outcome{live, c.replayLive()}) {

@@ -36,7 +36,9 @@ func headParts(r *http.Request) parts {
 
 // bodyDigest reads the body of an upstream request. It returns "" if there is none, or only part of it was recorded.
 func bodyDigest(r *http.Request) string {
-	if body, raw := r.Body.(*replayBody); r.Body == nil || r.Body == http.NoBody || raw && !body.complete {
+	body, recorded := r.Body.(*replayBody)
+	truncated := recorded && !body.complete
+	if r.Body == nil || r.Body == http.NoBody || truncated {
 		return ""
 	}
 	digest := sha256.New()

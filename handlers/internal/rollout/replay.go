@@ -125,8 +125,9 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 		run.Undecided("the response did not end within " + maxReplay.String())
 	}
 	extra := state.PeekExtra()
-	// the recording has only the last response
-	if rec.failedOver || extra != nil && extra.FailedOver && !result.stopped {
+	replayFailedOver := extra != nil && extra.FailedOver && !result.stopped
+	// A failover involves several responses, and the recording has only the last one.
+	if rec.failedOver || replayFailedOver {
 		run.Undecided("the request failed over to another service or model")
 	}
 	result.effects, result.settings = rp.effects(ctx, run)
@@ -140,7 +141,8 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 	if err != nil && result.reason == "" {
 		result.reason = request.Reason(err)
 	}
-	if err != nil && to.Status == 0 && r.Method != http.MethodOptions && !request.HasCORS(to.Header()) {
+	errorUnwritten := err != nil && to.Status == 0
+	if errorUnwritten && r.Method != http.MethodOptions && !request.HasCORS(to.Header()) {
 		_ = rp.serveCORS(matched.Match, to, r, nil) // it only sets headers
 	}
 	result.response = responseParts(to, matched.Match, err)

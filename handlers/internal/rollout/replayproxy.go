@@ -89,14 +89,15 @@ func (p *replayProxy) respond(out *http.Request) (*http.Response, error) {
 		if p.outcome.unfit = !formOf(live.head).satisfies(res, formOf(out)); p.outcome.unfit {
 			return nil, nil
 		}
-		if limit > 0 && waited > limit && (live.timeout == 0 || limit < live.timeout) {
+		tightened := limit > 0 && (live.timeout == 0 || limit < live.timeout)
+		if tightened && waited > limit {
 			return nil, httpmsg.Errorf(
 				http.StatusGatewayTimeout, "the response took longer than the timeout of %s", limit,
 			)
 		}
 	}
-	if body, ok := res.Body.(*replayBody); ok && body.Len() > 0 &&
-		(isStream(res.Header) || res.ContentLength < 0 && lasted >= minStream) {
+	trickled := res.ContentLength < 0 && lasted >= minStream
+	if body, ok := res.Body.(*replayBody); ok && body.Len() > 0 && (isStream(res.Header) || trickled) {
 		body.atEnd = func() { p.outcome.buffered.CompareAndSwap(false, !p.begun.Load()) }
 	}
 	return res, nil

@@ -35,6 +35,6 @@ func (f responseForm) satisfies(res *http.Response, wanted responseForm) bool {
 		}
 	}
 	coding := res.Header.Get("Content-Encoding")
-	return f.head == wanted.head &&
-		(coding == "" || f.encoding == wanted.encoding || strings.Contains(wanted.encoding, coding))
+	decodable := coding == "" || f.encoding == wanted.encoding || strings.Contains(wanted.encoding, coding)
+	return f.head == wanted.head && decodable
 }

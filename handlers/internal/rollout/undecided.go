@@ -18,6 +18,7 @@ const cachePolicy = "cache"
 func (c *comparison) whyUndecided(live, next *outcome) string {
 	isCache := func(s resource.Step) bool { return s.Policy == cachePolicy }
 	cached := len(steps(c.live.Match, isCache)) > 0
+	rejectedAnyway := next.policy != "" && len(next.steps) == 0 // by a policy, so a new cache makes no difference
 	switch {
 	case next.unfit:
 		return "the upstream request asks for another encoding, range or condition than the live response has"
@@ -25,8 +26,7 @@ func (c *comparison) whyUndecided(live, next *outcome) string {
 		return "the upstream's response is not known"
 	case c.expired == nil && !c.reproduced(live.status, cached):
 		return "the replay did not reproduce the live status"
-	// unless a policy rejects it anyway
-	case !sameCaching(c.live.Match, c.next.Match) && (cached || next.policy == "" || len(next.steps) > 0):
+	case !sameCaching(c.live.Match, c.next.Match) && (cached || !rejectedAnyway):
 		return "the change alters the policy cache, which a rehearsal does not run"
 	case next.stopped && !c.sameResponsePath(next):
 		return "the live request did not reach the upstream, as after a cache hit, so changed response handling did not run"
@@ -54,10 +54,14 @@ func (c *comparison) sameResponsePath(next *outcome) bool {
 		spec, ok := policy.Lookup(s.Policy)
 		return !ok || spec.Traits.Phase == policy.PhaseAny || spec.Traits.Phase == policy.PhaseCORS
 	}
-	return c.live.Match.SameCode(c.next.Match) &&
-		reflect.DeepEqual(steps(c.live.Match, editsResponses), steps(c.next.Match, editsResponses)) &&
-		!(c.next.Match.RunsScripts() &&
-			c.candidate.Overlay.ChangesAny(next.Namespace, "secret", "collection", "document", "service"))
+	sameHandling := c.live.Match.SameCode(c.next.Match) &&
+		reflect.DeepEqual(steps(c.live.Match, editsResponses), steps(c.next.Match, editsResponses))
+	if !sameHandling {
+		return false
+	}
+	scriptInputsChange := c.next.Match.RunsScripts() &&
+		c.candidate.Overlay.ChangesAny(next.Namespace, "secret", "collection", "document", "service")
+	return !scriptInputsChange
 }
 
 // sameBodySteps reports whether the steps of both chains would do the same to a response body.
@@ -66,8 +70,9 @@ func (c *comparison) sameBodySteps(live, next *outcome) bool {
 		spec, ok := policy.Lookup(s.Policy)
 		return ok && (spec.Traits.Phase == policy.PhaseAny || spec.Traits.ReportsUsage)
 	}
-	return reflect.DeepEqual(steps(c.live.Match, mayEdit), steps(c.next.Match, mayEdit)) &&
-		(!live.stepNeeds.Body && !next.stepNeeds.Body || c.sameResponsePath(next))
+	bodyIsRead := live.stepNeeds.Body || next.stepNeeds.Body
+	sameEditors := reflect.DeepEqual(steps(c.live.Match, mayEdit), steps(c.next.Match, mayEdit))
+	return sameEditors && (!bodyIsRead || c.sameResponsePath(next))
 }
 
 // sameCaching reports whether two routes have the same caches, with the same steps behind them. A step that moves from

@@ -125,8 +125,11 @@ func siteSecret(ctx caddy.Context, option, text string) (string, error) {
 }
 
 func checkURL(option, text string) error {
-	if u, err := url.Parse(text); err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" {
+	if u, err := url.Parse(text); err != nil || !isWebURL(u) {
 		return fmt.Errorf("%s: %q must be a URL such as https://id.example.com/", option, text)
 	}
 	return nil
 }
+
+// isWebURL reports whether u is an absolute http or https URL.
+func isWebURL(u *url.URL) bool { return (u.Scheme == "https" || u.Scheme == "http") && u.Host != "" }

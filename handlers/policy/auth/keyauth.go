@@ -206,8 +206,10 @@ func (k *KeyAuth) lookup(ctx context.Context, namespace, key string) (*policy.Co
 	if err != nil {
 		return nil, err
 	}
-	if len(k.Plans) > 0 && !slices.Contains(k.Plans, c.Plan) ||
-		len(k.Tags) > 0 && !slices.ContainsFunc(c.Tags, func(tag string) bool { return slices.Contains(k.Tags, tag) }) {
+	listed := func(tag string) bool { return slices.Contains(k.Tags, tag) }
+	planAllowed := len(k.Plans) == 0 || slices.Contains(k.Plans, c.Plan)
+	allowed := planAllowed && (len(k.Tags) == 0 || slices.ContainsFunc(c.Tags, listed))
+	if !allowed {
 		return c, &moduledata.RejectedKeyError{Owner: c, Err: fmt.Errorf("consumer %s %w", c.Name, errNotAllowed)}
 	}
 	return c, nil

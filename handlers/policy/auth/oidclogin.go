@@ -91,9 +91,10 @@ func endsSession(err error) bool {
 		return false
 	}
 	status := failure.Response.StatusCode
-	return status < http.StatusInternalServerError && status != http.StatusTooManyRequests &&
-		status != http.StatusRequestTimeout &&
-		!slices.Contains([]string{"temporarily_unavailable", "server_error", "slow_down"}, failure.ErrorCode)
+	unavailable := status >= http.StatusInternalServerError || status == http.StatusTooManyRequests ||
+		status == http.StatusRequestTimeout
+	temporary := []string{"temporarily_unavailable", "server_error", "slow_down"}
+	return !unavailable && !slices.Contains(temporary, failure.ErrorCode)
 }
 
 // config returns the OAuth configuration, without endpoints.

@@ -33,8 +33,8 @@ func newProtectedResource(j *JWT) (*protectedResource, error) {
 		return nil, nil
 	}
 	u, err := url.Parse(j.Resource)
-	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil ||
-		strings.ContainsAny(j.Resource, "?#{*\"\\ ") {
+	plainURL := err == nil && isWebURL(u) && u.User == nil
+	if !plainURL || strings.ContainsAny(j.Resource, "?#{*\"\\ ") {
 		return nil, policy.OptionError(
 			"resource",
 			"must be the URL that clients use, without a query or fragment, such as https://api.example.com/mcp",

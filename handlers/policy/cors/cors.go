@@ -110,9 +110,10 @@ func (c *CORS) allow(origin string) error {
 		c.any = true
 		return nil
 	}
-	u, err := url.Parse(strings.Replace(origin, "://*.", "://star.", 1))
-	if err != nil || u.Scheme == "" || u.Host == "" ||
-		u.Scheme+"://"+u.Host != strings.Replace(origin, "://*.", "://star.", 1) {
+	example := strings.Replace(origin, "://*.", "://star.", 1)
+	u, err := url.Parse(example)
+	absolute := err == nil && u.Scheme != "" && u.Host != ""
+	if !absolute || u.Scheme+"://"+u.Host != example {
 		return fmt.Errorf(
 			"origins: %q must be a scheme and a host, as in https://example.com, https://*.example.com or http://localhost:3000",
 			origin,

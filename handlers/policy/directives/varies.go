@@ -24,7 +24,8 @@ func variesByRequest(text string) bool {
 			line = append(line, d.Val())
 		}
 		setsHeader := line[0] == "request_header"
-		if line[0] == "log_append" || setsHeader && len(line) == 3 && request.IsInformative(line[1]) {
+		onlyInformsUpstream := setsHeader && len(line) == 3 && request.IsInformative(line[1])
+		if line[0] == "log_append" || onlyInformsUpstream {
 			continue
 		}
 		for _, word := range line {

@@ -76,7 +76,9 @@ func (c *counts) usage(call *call) []policy.Usage {
 		return nil
 	}
 	u := policy.Usage{Input: c.input, Cached: c.cached, CacheWrite: c.cacheWrite, Output: c.output, Estimated: !c.final}
-	if c.input == 0 && c.iterations == nil && (!c.final || c.output > 0 && !c.noInput) {
+	inputUnreported := c.input == 0 && c.iterations == nil
+	inputExpected := !c.final || c.output > 0 && !c.noInput
+	if inputUnreported && inputExpected {
 		u.Input, u.Estimated = call.estimate, true
 	}
 	if !c.final && call.kind != llmapi.Embeds && !c.binary {

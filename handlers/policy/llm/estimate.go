@@ -49,8 +49,9 @@ func (e *estimator) add(p []byte) int {
 func estimateInput(body []byte, root gjson.Result) int {
 	var e estimator
 	root.ForEach(func(key, value gjson.Result) bool {
-		if (value.Type == gjson.String || value.Type == gjson.JSON) && key.Str != "model" &&
-			key.Str != "stream_options" && key.Str != "include" {
+		mayHoldText := value.Type == gjson.String || value.Type == gjson.JSON
+		isOption := key.Str == "model" || key.Str == "stream_options" || key.Str == "include"
+		if mayHoldText && !isOption {
 			e.add(body[value.Index:][:len(value.Raw)])
 		}
 		return true

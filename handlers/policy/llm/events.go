@@ -98,10 +98,10 @@ func (e *eventReader) read(event []byte) (onlyUsage bool) {
 		c.addOutput(size)
 		c.final, c.failed = false, false
 	}
-	c.ending = !c.final &&
-		(size == 0 && c.estimate > 0 || bytes.HasPrefix(valueOf(event, `finish_reason"`), []byte(`"`)))
-	// nearly all events
-	if size > 0 && !has(event, `usage"`) && (!e.lines || !has(event, `eval_count"`) && !has(event, `meta"`)) {
+	outputStopped := size == 0 && c.estimate > 0
+	c.ending = !c.final && (outputStopped || bytes.HasPrefix(valueOf(event, `finish_reason"`), []byte(`"`)))
+	// Nearly all events have only output, and need not be parsed.
+	if size > 0 && !e.mayHaveCounts(event) {
 		return false
 	}
 	data := event
@@ -123,6 +123,11 @@ func (e *eventReader) read(event []byte) (onlyUsage bool) {
 	choices := root.Get("choices")
 	return root.Get("usage").IsObject() && choices.Exists() && len(choices.Array()) == 0 &&
 		root.Get("error").Type == gjson.Null
+}
+
+// mayHaveCounts reports whether an event mentions a field in which providers report tokens.
+func (e *eventReader) mayHaveCounts(event []byte) bool {
+	return has(event, `usage"`) || e.lines && (has(event, `eval_count"`) || has(event, `meta"`))
 }
 
 // has reports whether an event has a member whose name ends with suffix, and which is not null.

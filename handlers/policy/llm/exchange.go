@@ -89,7 +89,8 @@ func (x *exchange) try(
 		}
 		defer func() {
 			fault, waiting := x.state.Fault, x.provider.meter == nil && out.Context().Err() == nil
-			x.health.record(t, x.call, began, waiting && fault != earlier && fault != nil && fault.Err != nil)
+			newFailure := fault != earlier && fault != nil && fault.Err != nil
+			x.health.record(t, x.call, began, waiting && newFailure)
 		}()
 	}
 	x.model, x.sent, x.state.Extra().Service = entry.Model, false, entry.Service
@@ -174,7 +175,7 @@ func (x *exchange) report(r *http.Request) {
 	case all == nil, provider != nil && provider.reader == nil, all[0].Estimated && x.call.kind == llmapi.Counts:
 		return
 	case provider != nil, !all[0].Estimated: // a module that responds is charged only what it reports
-	case x.client.responded() || r.Context().Err() == nil || !x.sent || !policy.Proxied(r):
+	case !x.abandoned(r):
 		return
 	case x.Models == nil: // the client has left before any provider has confirmed the name
 		x.model = policy.OtherLabel
@@ -182,6 +183,13 @@ func (x *exchange) report(r *http.Request) {
 	all[0].Model = cmp.Or(x.model, counts.model, defaultModel)
 	x.charge(r, all...)
 	x.state.Extra().Usage.Model = all[0].Model // and not that of an earlier attempt
+}
+
+// abandoned reports whether the client has left without a response after its request was sent to a provider, which may
+// charge for it all the same.
+func (x *exchange) abandoned(r *http.Request) bool {
+	leftEarly := !x.client.responded() && r.Context().Err() != nil
+	return leftEarly && x.sent && policy.Proxied(r)
 }
 
 // charge adds tokens to the budgets of the current attempt, the totals, the access log and the metrics.

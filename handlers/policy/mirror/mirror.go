@@ -133,7 +133,8 @@ func (m *Mirror) Provision(ctx caddy.Context) error {
 	if m.Share != "" {
 		number, percent := strings.CutSuffix(m.Share, "%")
 		share, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-		if err != nil || !percent || !(share > 0 && share <= 100) {
+		inRange := share > 0 && share <= 100 // false for NaN
+		if err != nil || !percent || !inRange {
 			return fmt.Errorf("share: %q must be more than 0%% and at most 100%%, such as 10%%", m.Share)
 		}
 		m.share = share / 100
@@ -163,8 +164,9 @@ func (m *Mirror) checkTarget() (err error) {
 		return nil
 	}
 	m.to, err = url.Parse(m.To)
-	if err != nil || m.to.Scheme != "http" && m.to.Scheme != "https" || m.to.Host == "" || m.to.RawQuery != "" ||
-		m.to.Fragment != "" {
+	isHTTP := err == nil && (m.to.Scheme == "http" || m.to.Scheme == "https")
+	absolute := isHTTP && m.to.Host != ""
+	if !absolute || m.to.RawQuery != "" || m.to.Fragment != "" {
 		return fmt.Errorf("to: %q must be a URL without a query, such as http://staging:8080", m.To)
 	}
 	return nil
@@ -179,8 +181,8 @@ func (m *Mirror) AdjustTraits(t *policy.Traits) {
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (m *Mirror) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	if r.Header[mirrorHeader] != nil || r.Header["Upgrade"] != nil || r.Method == http.MethodConnect ||
-		m.share < 1 && rand.Float64() >= m.share { //nolint:gosec // nothing depends on who guesses it
+	isCopy := r.Header[mirrorHeader] != nil
+	if isCopy || opensTunnel(r) || !m.drawn() {
 		return next.ServeHTTP(w, r)
 	}
 	if m.Service != "" {
@@ -188,6 +190,15 @@ func (m *Mirror) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 	}
 	defer m.record(r, m.copyOf(r), m.transport)() // also if the response breaks off
 	return next.ServeHTTP(w, r)
+}
+
+func opensTunnel(r *http.Request) bool {
+	return r.Header["Upgrade"] != nil || r.Method == http.MethodConnect
+}
+
+// drawn decides at random whether a request belongs to the share that is mirrored.
+func (m *Mirror) drawn() bool {
+	return m.share >= 1 || rand.Float64() < m.share //nolint:gosec // nothing depends on who guesses it
 }
 
 // observe copies a request that is about to be proxied.

@@ -74,8 +74,8 @@ func Usage(
 	rows := map[row]*ratelimit.Quota{}
 	for u := range uses(limiter, table) {
 		who, ok := u.consumer(consumer)
-		if !ok || u.namespace() != consumer.Namespace ||
-			u.Period == "" && time.Duration(u.Window) < ratelimit.MinQuota {
+		isQuota := u.Period != "" || time.Duration(u.Window) >= ratelimit.MinQuota
+		if !ok || u.namespace() != consumer.Namespace || !isQuota {
 			continue
 		}
 		rule := u.ruleOf(consumer.Plan)

@@ -96,8 +96,11 @@ func (l *RateLimit) serveTokens(w http.ResponseWriter, r *http.Request, next cad
 	extra := state.Extra()
 	// such as the list of models, which has those of other services
 	free := extra.Admitted != nil && r.ContentLength == 0
-	if !d.Pass && (at.service() == "" || !free && !slices.ContainsFunc(chain.Source.Steps[index:], chooses)) {
-		return reject(d)
+	if !d.Pass {
+		mayAvoidBudget := at.service() != "" && (free || slices.ContainsFunc(chain.Source.Steps[index:], chooses))
+		if !mayAvoidBudget {
+			return reject(d)
+		}
 	}
 	state.Limited, extra.Budgets = false, append(extra.Budgets, request.Budget{
 		Limiter: l.env.Limiter, Claim: claim, Entry: l.entry(r, at, rule), Service: at.service(), Reject: reject,

@@ -99,7 +99,8 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 	}
 	media, params, valid := mediaTypeOf(r.Header)
 	schema, accepted := v.schemaFor(media)
-	if valid && accepted && schema == nil && r.ContentLength != 0 {
+	acceptedUnchecked := valid && accepted && schema == nil
+	if acceptedUnchecked && r.ContentLength != 0 {
 		return 0, nil, nil
 	}
 	body, err := io.ReadAll(io.LimitReader(r.Body, int64(v.MaxBody)+1))
@@ -124,8 +125,10 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 		}
 	}
 	charset, given := params["charset"]
-	if !valid || schema == nil || strings.Join(r.Header["Content-Encoding"], "") != "" ||
-		given && !strings.EqualFold(charset, "utf-8") {
+	knownType := valid && schema != nil
+	compressed := strings.Join(r.Header["Content-Encoding"], "") != ""
+	otherCharset := given && !strings.EqualFold(charset, "utf-8")
+	if !knownType || compressed || otherCharset {
 		return http.StatusUnsupportedMediaType, []violation{
 			{"headers.content-type", "must be " + v.mediaTypes() + " in UTF-8, and the body not compressed"},
 		}, nil

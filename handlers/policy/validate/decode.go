@@ -87,8 +87,11 @@ func (s *partSchema) group(fields map[string][]string) (trees map[string]*tree, 
 	rest = maps.Clone(fields)
 	for key, texts := range fields {
 		name, brackets, nested := strings.Cut(key, "[")
-		if s.styles[name].Style != "deepObject" ||
-			nested && (s.properties[key] != nil || !strings.HasSuffix(key, "]")) {
+		if s.styles[name].Style != "deepObject" {
+			continue
+		}
+		// The schema may declare a field with the very name a[b], and a[b is no member of a.
+		if literalName := nested && (s.properties[key] != nil || !strings.HasSuffix(key, "]")); literalName {
 			continue
 		}
 		t := top.child(name)
@@ -241,19 +244,23 @@ func (d *decoder) prefersString(s *shape) bool { return d.asString && !s.fixed &
 // values converts the values of a field that may be repeated.
 func (d *decoder) values(texts []string, s *shape) any {
 	hasScalar := slices.ContainsFunc(s.types, func(typ string) bool { return typ != "array" && typ != "null" })
-	if len(texts) == 1 && (!s.is("array") || d.asString && !s.fixed && hasScalar) {
+	prefersScalar := d.asString && !s.fixed && hasScalar
+	if len(texts) == 1 && (!s.is("array") || prefersScalar) {
 		return d.scalar(texts[0], s)
 	}
 	list, items := make([]any, len(texts)), s.items()
 	for i, text := range texts {
 		item := items(i)
-		if d.part == "body" && len(texts) == 1 && item.isObject() && strings.HasPrefix(strings.TrimSpace(text), "[") {
+		if len(texts) == 1 && d.takesJSON(item) && strings.HasPrefix(strings.TrimSpace(text), "[") {
 			return d.json(text) // the whole array in one field
 		}
 		list[i] = d.scalar(text, item)
 	}
 	return list
 }
+
+// takesJSON reports whether a field may hold JSON, which is how a form carries objects.
+func (d *decoder) takesJSON(s *shape) bool { return d.part == "body" && s.isObject() }
 
 // scalar converts a string to the schema's type, if possible. In a form, an object is JSON.
 func (d *decoder) scalar(text string, s *shape) any {
@@ -268,8 +275,7 @@ func (d *decoder) scalar(text string, s *shape) any {
 	switch {
 	case s.is("boolean") && (text == "true" || text == "false"):
 		return text == "true"
-	case d.part == "body" && s.isObject() && strings.HasPrefix(strings.TrimSpace(text), "{") &&
-		json.Valid([]byte(text)):
+	case d.takesJSON(s) && strings.HasPrefix(strings.TrimSpace(text), "{") && json.Valid([]byte(text)):
 		return d.json(text)
 	}
 	return text

@@ -51,8 +51,11 @@ func (s *partSchema) checkForm(fields map[string][]string) []violation {
 		normal := request.BracketName(key)
 		name, _, _ := strings.Cut(normal, "[")
 		member := key != name && s.properties[name] == nil && s.isMember(name) && !s.isMember(key)
-		if s.properties[key] != nil || s.properties[name] == nil && !member ||
-			key == normal && s.styles[name].Style == "deepObject" {
+		if declaredAsSent := s.properties[key] != nil; declaredAsSent {
+			continue
+		}
+		unknown := s.properties[name] == nil && !member
+		if unknown || key == normal && s.styles[name].Style == "deepObject" { // checkFields has covered the latter
 			continue
 		}
 		if read == nil {

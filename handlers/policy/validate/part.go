@@ -120,7 +120,8 @@ func (s *partSchema) checkFields(fields map[string][]string) []violation {
 		field := resource.MemberField(s.part, name)
 		return slices.ContainsFunc(violations, func(v violation) bool {
 			rest, ok := strings.CutPrefix(v.Field, field)
-			return v.Field == s.part || ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
+			atBoundary := rest == "" || rest[0] == '.' || rest[0] == '[' // a.b and a[0] are within a, but ab is not
+			return v.Field == s.part || ok && atBoundary
 		})
 	})
 	if second.violations == nil && !bytes.Equal(first.data, second.data) &&

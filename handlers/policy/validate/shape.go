@@ -54,7 +54,8 @@ func newShape(root any, schemas ...any) *shape {
 		if !s.fixed {
 			s.types = append(s.types, typesOf(node)...)
 		}
-		s.fixed = s.fixed || i == 0 && len(schemas) == 1 && node["type"] != nil
+		onlyRoot := i == 0 && len(schemas) == 1
+		s.fixed = s.fixed || onlyRoot && node["type"] != nil
 	}
 	slices.Sort(s.types)
 	s.types = slices.Compact(s.types)
@@ -153,7 +154,8 @@ func (s *shape) items() func(index int) *shape {
 func resolve(root any, ref string) any {
 	pointer, ok := strings.CutPrefix(ref, "#")
 	pointer, err := url.PathUnescape(pointer)
-	if !ok || err != nil || pointer != "" && pointer[0] != '/' {
+	isPointer := pointer == "" || pointer[0] == '/' // and not an anchor, such as #id
+	if !ok || err != nil || !isPointer {
 		return nil
 	}
 	for _, token := range strings.Split(pointer, "/")[1:] {

@@ -106,7 +106,9 @@ func (s *partSchema) setStyle(name string, style serialization) (declared bool) 
 
 // spreads reports whether the style writes each property of an object as a field of its own.
 func (st serialization) spreads(part string) bool {
-	return part != "path" && part != "headers" && st.Style != "json" && st.Style != "deepObject" && *st.Explode
+	hasFormFields := part != "path" && part != "headers"
+	underOneName := st.Style == "json" || st.Style == "deepObject"
+	return hasFormFields && !underOneName && *st.Explode
 }
 
 // unwrap removes the prefix of the styles label and matrix, and returns the delimiter of items.
