@@ -16,8 +16,9 @@ import (
 func (c *call) admit(e endpoint) error {
 	err := c.rights.meet(e.need)
 	dryRun, invalid := c.flag("dryRun")
-	readOnly := c.r.Method == http.MethodGet || c.r.Method == http.MethodHead || e.need == reads
-	if err == nil && e.dryRun == 0 && !readOnly && (dryRun || invalid != nil) {
+	wantsDryRun := dryRun || invalid != nil
+	wouldChange := e.dryRun == 0 && !c.readOnly(e)
+	if err == nil && wantsDryRun && wouldChange {
 		return resource.Errorf(
 			resource.BadRequest,
 			"this endpoint does not support dryRun, so nothing was changed; preview changes with POST /dgate/api/v1/apply?dryRun=true",
@@ -28,6 +29,11 @@ func (c *call) admit(e endpoint) error {
 	}
 	c.review = true
 	return c.rights.meet(e.dryRun)
+}
+
+// readOnly reports whether the call changes nothing, even without dryRun.
+func (c *call) readOnly(e endpoint) bool {
+	return c.r.Method == http.MethodGet || c.r.Method == http.MethodHead || e.need == reads
 }
 
 // plan reports the effects of changes without applying them.
@@ -51,7 +57,8 @@ func (c *call) authorizeChange(asked *change.Change) error {
 	}
 	asked.Confined = !may.everywhere()
 	err := may.reach(asked.Target(), true)
-	if err != nil && asked.Object != nil && may.see(asked.Target()) == nil && c.keep(asked) {
+	submitsReadOnly := err != nil && asked.Object != nil && may.see(asked.Target()) == nil
+	if submitsReadOnly && c.keep(asked) {
 		return may.meet(writes)
 	}
 	if err != nil {

@@ -237,8 +237,9 @@ func (c *call) candidateSummaries() (lines []string, err error) {
 			if read++; err != nil || read > recentEndsLimit || time.Since(t.Time) > recentEnds {
 				return err
 			}
-			if e := t.Canary; e.ID != "" && !shown[e.Namespace] &&
-				(e.Action == candidate.Promoted || e.Action == candidate.Aborted) {
+			e := t.Canary
+			endsCanary := e.ID != "" && (e.Action == candidate.Promoted || e.Action == candidate.Aborted)
+			if endsCanary && !shown[e.Namespace] {
 				shown[e.Namespace] = true
 				lines = append(lines, canaryEventOf(t).String()+", at "+t.Time.Format(time.RFC3339))
 			}

@@ -37,7 +37,9 @@ func demandsCertificates(server *caddyhttp.Server) bool {
 // serverNames returns the TLS server names that lead to the route that is being provisioned. "" stands for any name.
 func serverNames(server *caddyhttp.Server) (names []string) {
 	i := slices.IndexFunc(server.Routes, func(route caddyhttp.Route) bool { return len(route.HandlersRaw) > 0 })
-	if i < 0 || len(server.Routes[i].MatcherSets) == 0 || server.StrictSNIHost == nil || !*server.StrictSNIHost {
+	hasMatchers := i >= 0 && len(server.Routes[i].MatcherSets) > 0
+	hostIsServerName := server.StrictSNIHost != nil && *server.StrictSNIHost
+	if !hasMatchers || !hostIsServerName {
 		return []string{""}
 	}
 	for _, set := range server.Routes[i].MatcherSets {

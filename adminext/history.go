@@ -22,8 +22,10 @@ const (
 
 // historyPath reports whether a path is history/<index> or history/<index>/revert.
 func historyPath(segments []string) bool {
-	return len(segments) == 2 && segments[0] == "history" ||
-		len(segments) == 3 && segments[0] == "history" && segments[2] == "revert"
+	if len(segments) < 2 || segments[0] != "history" {
+		return false
+	}
+	return len(segments) == 2 || len(segments) == 3 && segments[2] == "revert"
 }
 
 func historyMethods(segments []string) methods {

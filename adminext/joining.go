@@ -2,7 +2,6 @@ package adminext
 
 import (
 	"context"
-	"net/http"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -37,7 +36,7 @@ func (c *call) readsData(e endpoint) bool {
 	switch segments[0] {
 	case "api", "history", "candidate", "candidates":
 		dryRun, _ := c.flag("dryRun") // ignore an invalid value here; the endpoint's handler reports it
-		return c.r.Method == http.MethodGet || c.r.Method == http.MethodHead || e.need == reads || dryRun
+		return c.readOnly(e) || dryRun
 	}
 	return has(segments, "cluster", "backup")
 }

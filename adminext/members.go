@@ -24,7 +24,8 @@ func tolerance(members []Member) int {
 		}
 		voters++
 		cutOff := m.Self && m.Problem == "it does not follow the leader" // a node always reaches itself
-		if m.Reachable && !cutOff && (m.Storage == "" || m.Storage == storageOK) {
+		canStore := m.Storage == "" || m.Storage == storageOK
+		if m.Reachable && !cutOff && canStore {
 			healthy++
 		}
 	}

@@ -73,7 +73,8 @@ func nextSteps(s Status) []string {
 	if warning := s.Backup.warning(); warning != "" {
 		add("%s", warning)
 	}
-	if len(todo) > 0 && (s.Superseded || s.Removed || s.Joining != "") {
+	outsideCluster := s.Superseded || s.Removed || s.Joining != ""
+	if len(todo) > 0 && outsideCluster {
 		return todo // this node's view of the other members is stale
 	}
 	todo = append(append(todo, memberSteps(s)...), s.Services[:min(len(s.Services), shownServices)]...)
@@ -107,7 +108,8 @@ func memberSteps(s Status) []string {
 	peerHasLeader := slices.ContainsFunc(s.Members, func(m Member) bool {
 		return strings.HasPrefix(m.Problem, "it follows the leader ")
 	})
-	if s.Leader == "" && voters > 0 && moved(s) == "" && !anyApart(s) && !peerHasLeader {
+	leaderless := s.Leader == "" && voters > 0 && !peerHasLeader
+	if leaderless && moved(s) == "" && !anyApart(s) {
 		if quorum := voters/2 + 1; reachable < quorum {
 			add(
 				"no quorum: %d of %d voters are reachable, and %d are required for writes: start the others or fix the network. If they are permanently lost, make sure that they cannot start, then run: dgate-cli cluster recover --yes",

@@ -35,8 +35,9 @@ func (h *Handler) serveUntil(closing context.Context, site bool, w http.Response
 	r, release := drain.Limit(closing, w, r, grace, due)
 	defer release()
 	h.ServeHTTP(w, r)
-	if tail && site && closing.Err() != nil && !caddy.Exiting() &&
-		w.Header().Get("Content-Type") == "application/x-ndjson" {
+	streamed := tail && site && w.Header().Get("Content-Type") == "application/x-ndjson"
+	endedByReload := streamed && closing.Err() != nil && !caddy.Exiting()
+	if endedByReload {
 		_, _ = io.WriteString(w, `{"reconnect":true}`+"\n") // the client may be gone
 	}
 }

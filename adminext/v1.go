@@ -41,7 +41,8 @@ func (c *call) scope() (string, error) {
 		return "", nil
 	}
 	given := c.r.URL.Query().Get("namespace")
-	if given == everywhere || given == "" && c.app.DefaultNamespace() == "" && quirkOf(c.kind.Name).listsAll {
+	defaultsToAll := given == "" && c.app.DefaultNamespace() == "" && quirkOf(c.kind.Name).listsAll
+	if given == everywhere || defaultsToAll {
 		return "", nil
 	}
 	return c.namespace(given)

@@ -114,7 +114,8 @@ func (a *autopilot) look(ctx context.Context, servers []raft.Server, records map
 	for _, server := range servers {
 		c := a.contacts.of(string(server.ID))
 		willing := places && server.Suffrage != raft.Voter && records[string(server.ID)].Role != Edge
-		if server.ID == a.id() || willing || c.follows.IsZero() || time.Since(c.called) > 2*a.timing.pulse {
+		outOfTouch := c.follows.IsZero() || time.Since(c.called) > 2*a.timing.pulse
+		if server.ID == a.id() || willing || outOfTouch {
 			asked = append(asked, server)
 		}
 	}
@@ -172,7 +173,8 @@ func (a *autopilot) promote(ctx context.Context, candidates []candidate) error {
 	target, level := a.voterTarget(), a.usedLevel()
 	voters, servers := countVoters(candidates), a.servers()
 	for i, c := range candidates {
-		if voters < target && !c.voter && !c.edge && c.healthProblem(level, a.timing.steady) == "" {
+		spare := !c.voter && !c.edge
+		if voters < target && spare && c.healthProblem(level, a.timing.steady) == "" {
 			candidates[i].reach = a.reached(ctx, servers, c.id, candidates)
 		}
 	}
@@ -192,7 +194,8 @@ func (a *autopilot) promote(ctx context.Context, candidates []candidate) error {
 	server, ok := findServer(a.servers(), next)
 	asked, _ := findServer(servers, next)
 	m := a.running()
-	if !ok || m == nil || server != asked || server.Suffrage == raft.Voter {
+	stillPromotable := ok && server == asked && server.Suffrage != raft.Voter
+	if m == nil || !stillPromotable {
 		return nil // the server was changed or removed during the reachability check
 	}
 	if err := m.result(m.raft.AddVoter(server.ID, server.Address, 0, a.timing.change)); err != nil {

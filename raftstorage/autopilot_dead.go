@@ -44,7 +44,10 @@ func dead(servers []serverHealth, afterVoter, afterOther time.Duration) string {
 		if !p.voter && p.silent > afterOther {
 			return p.id
 		}
-		if p.voter && p.silent > afterVoter && spares > 0 && healthy >= quorum(voters-1) && healthy+spares >= 3 {
+		deadVoter := p.voter && p.silent > afterVoter
+		replaceable := spares > 0 && healthy+spares >= 3
+		keepsQuorum := healthy >= quorum(voters-1)
+		if deadVoter && replaceable && keepsQuorum {
 			return p.id
 		}
 	}

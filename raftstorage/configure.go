@@ -70,7 +70,8 @@ func (s *store) open(c *Cluster, old *Cluster, was place) (p place, err error) {
 	if c == nil {
 		return place{}, nil
 	}
-	if old != nil && was.port != nil && old.Listen == c.Listen && old.Name == c.Name {
+	unchanged := old != nil && old.Listen == c.Listen && old.Name == c.Name
+	if unchanged && was.port != nil {
 		p = was
 		err = trust(p.cred, c)
 	} else {

@@ -73,7 +73,8 @@ func (t *contacts) said(g nodeInfo) {
 	self := string(t.self())
 	t.edit(g.ID, func(c *contact) {
 		c.said, c.applied = g, c.applied.with(g.Nonce, g.Applied)
-		if g.ID != self && (g.Leader != self || g.Contact < 0 || g.Contact >= recentContact.Milliseconds()) {
+		followsUs := g.Leader == self && g.Contact >= 0 && g.Contact < recentContact.Milliseconds()
+		if g.ID != self && !followsUs {
 			c.follows = time.Time{}
 			return
 		}

@@ -75,7 +75,8 @@ func (d *data) closeFiles() (err error) {
 // and otherwise the error to report.
 func (d *data) maySetAside(c *Cluster, err error) error {
 	var damage *disk.DamageError
-	if !errors.As(err, &damage) || c == nil || len(c.Join) == 0 || isEnvironmentError(err) {
+	canRejoin := c != nil && len(c.Join) > 0
+	if !errors.As(err, &damage) || !canRejoin || isEnvironmentError(err) {
 		return err
 	}
 	id, read := os.ReadFile(d.cfg.path(clusterIDFile))

@@ -156,9 +156,12 @@ func (d *data) isFresh() (bool, error) {
 	if len(snaps) > 0 && term >= snaps[0].Term {
 		return false, nil // a snapshot has replaced all of the log
 	}
-	_, waiting := os.Stat(d.cfg.path(joiningFile))
-	switch info, err := os.Stat(d.cfg.path(state.FileName)); {
-	case len(snaps) > 0 || err == nil && info.Size() > 0 && waiting != nil:
+	_, err = os.Stat(d.cfg.path(joiningFile))
+	joining := err == nil
+	info, err := os.Stat(d.cfg.path(state.FileName))
+	hasState := err == nil && info.Size() > 0
+	switch {
+	case len(snaps) > 0 || hasState && !joining:
 		return false, d.logLost()
 	case err != nil && !errors.Is(err, os.ErrNotExist):
 		return false, fmt.Errorf("data directory: %w", err)

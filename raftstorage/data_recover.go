@@ -30,7 +30,11 @@ func (d *data) appendRecovery(id, address string) error {
 // configuration in the log.
 func (d *data) checkRecovering(servers []raft.Server) {
 	id := d.pledge.Promises().Recovering
-	if id == "" || d.db.ClusterID() == id || len(servers) == 1 && servers[0].ID == d.id() {
+	pending := id != "" && d.db.ClusterID() != id
+	if !pending {
+		return
+	}
+	if alreadyAlone := len(servers) == 1 && servers[0].ID == d.id(); alreadyAlone {
 		return
 	}
 	d.log().Warn(

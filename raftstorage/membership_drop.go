@@ -11,10 +11,13 @@ import (
 // the server with the higher cluster ID does so.
 func (ms *membership) handleOtherCluster(g nodeInfo) {
 	c, servers := ms.clusterConfig(), ms.servers()
-	if c == nil || len(c.Join) == 0 || len(servers) != 1 || !g.Member || g.Cluster == "" || ms.db.ClusterID() == "" {
+	seeksPeers := c != nil && len(c.Join) > 0 && len(servers) == 1
+	bothHaveClusters := g.Member && g.Cluster != "" && ms.db.ClusterID() != ""
+	if !seeksPeers || !bothHaveClusters {
 		return
 	}
-	if g.Untouched && ms.untouched() && g.Servers == 1 && ms.db.ClusterID() < g.Cluster {
+	eitherCouldYield := g.Untouched && ms.untouched() && g.Servers == 1
+	if eitherCouldYield && ms.db.ClusterID() < g.Cluster {
 		return // the other server will join our cluster
 	}
 	if err := ms.mayDrop(g); err != nil {

@@ -190,7 +190,9 @@ func (ms *membership) requestJoin(ctx context.Context, g nodeInfo) error {
 		return err
 	}
 	v := ms.pledge.Promises()
-	if v.Cluster() != "" && v.Cluster() != g.Cluster && (v.Promised != nil || c.Expect > 0) {
+	choseAnother := v.Cluster() != "" && v.Cluster() != g.Cluster
+	choiceBinds := v.Promised != nil || c.Expect > 0
+	if choseAnother && choiceBinds {
 		return fmt.Errorf("it is in cluster %s, and this server has committed to cluster %s", g.Cluster, v.Cluster())
 	}
 	if c.Expect == 0 && v.Joining != "" && v.Joining != g.Cluster {

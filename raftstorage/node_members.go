@@ -45,7 +45,9 @@ func (n *Node) Members(ctx context.Context) ([]Member, error) {
 		if skew := s.describeSkew(server.ID); skew != "" && errs[i] == nil {
 			members[i].Problem = strings.TrimSuffix(skew+"; "+members[i].Problem, "; ")
 		}
-		if l, _ := s.leading.get(); !l.known() && leader.ID == "" && errs[i] == nil && infos[i].hasLiveLeader() {
+		l, _ := s.leading.get()
+		seesNoLeader := !l.known() && leader.ID == ""
+		if seesNoLeader && errs[i] == nil && infos[i].hasLiveLeader() {
 			members[i].Problem = "it follows the leader " + infos[i].Leader +
 				", which this node cannot reach: fix the network, and do not recover"
 		}

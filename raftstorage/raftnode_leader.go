@@ -121,8 +121,9 @@ func (m *raftNode) successor(ctx context.Context) (next raft.Server, found bool)
 		}
 		wg.Go(func() {
 			g, err := ms.ask(ctx, ms.whereIs(voter))
-			if err == nil && g.ID == string(voter.ID) && g.Leader == string(m.s.id()) && g.storesEntries() && !g.Edge &&
-				g.Last >= committed {
+			followsUs := err == nil && g.ID == string(voter.ID) && g.Leader == string(m.s.id())
+			canLead := followsUs && g.storesEntries() && !g.Edge
+			if canLead && g.Last >= committed {
 				healthy <- voter
 				cancel()
 			}

@@ -51,7 +51,8 @@ func isKey(name string) bool {
 // missing, Caddy will now create the CA, so begin returns with the lock held. See [authorities.stored] for the release.
 func (s *Storage) begin(ctx context.Context, name string) (made bool, err error) {
 	dir, ok := authorityOf(name)
-	if !ok || !isCACertificate(name) && !isKey(name) || s.authorities.has(dir) {
+	partOfCA := ok && (isCACertificate(name) || isKey(name))
+	if !partOfCA || s.authorities.has(dir) {
 		return false, nil
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, leaderTimeout, errors.New("timed out"))

@@ -170,7 +170,8 @@ func (s *Storage) Read(ctx context.Context, key string) ([]byte, error) {
 		s.fresh.check(ctx, name)
 	}
 	rec, found, err := s.get(name)
-	if err == nil && !found && !challenge && s.fresh.check(ctx, name) {
+	mayBeBehind := err == nil && !found && !challenge
+	if mayBeBehind && s.fresh.check(ctx, name) {
 		rec, found, err = s.get(name)
 	}
 	if err != nil {

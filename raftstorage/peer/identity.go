@@ -132,7 +132,8 @@ func allowsServerAndClient(cert *x509.Certificate) bool {
 	has := func(usage x509.ExtKeyUsage) bool {
 		return slices.Contains(cert.ExtKeyUsage, usage) || slices.Contains(cert.ExtKeyUsage, x509.ExtKeyUsageAny)
 	}
-	return len(cert.ExtKeyUsage) == 0 && len(cert.UnknownExtKeyUsage) == 0 || has(asServer) && has(asClient)
+	unrestricted := len(cert.ExtKeyUsage) == 0 && len(cert.UnknownExtKeyUsage) == 0
+	return unrestricted || has(asServer) && has(asClient)
 }
 
 // checkName checks a custom PKI's certificate against VerifyName.

@@ -75,10 +75,10 @@ func (t Token) String() string {
 // hyphens, underscores and dots, and begins and ends with a letter or digit.
 func CheckName(cluster string) error {
 	const alphanumeric = decimals + lowers + uppers
-	ok := cluster != "" && len(cluster) <= 63 &&
-		strings.Trim(cluster, alphanumeric+"-_.") == "" &&
-		strings.Trim(cluster, "-_.") == cluster && !strings.Contains(cluster, "..")
-	if !ok {
+	validLength := cluster != "" && len(cluster) <= 63
+	validCharacters := strings.Trim(cluster, alphanumeric+"-_.") == ""
+	validPunctuation := strings.Trim(cluster, "-_.") == cluster && !strings.Contains(cluster, "..")
+	if !validLength || !validCharacters || !validPunctuation {
 		return fmt.Errorf(
 			"the name of the cluster, %.70q, must have 1 to 63 letters, digits, hyphens, underscores and dots, and begin and end with a letter or digit",
 			cluster,

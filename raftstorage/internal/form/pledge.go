@@ -142,8 +142,10 @@ func (p *Pledge) promise(asked Proposal) error {
 		if v.Joining != "" {
 			return resource.Errorf(resource.Conflict, "this server is joining cluster %s", v.Joining)
 		}
-		if had := v.Promised; had != nil && had.Cluster != asked.Cluster &&
-			(had.Proposer != asked.Proposer || had.Number >= asked.Number) {
+		had := v.Promised
+		promisedAnother := had != nil && had.Cluster != asked.Cluster
+		supersedes := had != nil && had.Proposer == asked.Proposer && asked.Number > had.Number
+		if promisedAnother && !supersedes {
 			return resource.Errorf(
 				resource.Conflict, "this server has promised %s to form another cluster", had.Proposer,
 			)
