@@ -42,7 +42,8 @@ func (s series) list(now time.Time) ([]File, error) {
 	for _, entry := range slices.Backward(entries) {
 		rest, own := strings.CutPrefix(entry.Name(), s.prefix())
 		at, err := time.Parse(nameLayout, rest)
-		if own && err == nil && at.Format(nameLayout) == rest && entry.Type().IsRegular() && !at.After(now) {
+		inSeries := own && err == nil && at.Format(nameLayout) == rest
+		if inSeries && entry.Type().IsRegular() && !at.After(now) {
 			files = append(files, File{Path: filepath.Join(s.dir, entry.Name()), Time: at})
 		}
 	}

@@ -79,9 +79,8 @@ func (a *answer) end(err error) error {
 	a.err = err
 	c := a.conn
 	stopped := a.stop()
-	//nolint:errorlint // the end itself
-	if err != io.EOF || !stopped || !a.keep || c.failed || a.reader.Buffered() > 0 || c.tls != nil && !drained(c.tls) ||
-		a.upload != nil && !a.upload.succeeded() {
+	complete := err == io.EOF && stopped //nolint:errorlint // readers return it unwrapped
+	if !complete || !a.leavesReusable(c) {
 		c.close()
 		if err != io.EOF && err != errClosed && a.ctx.Err() != nil { //nolint:errorlint // ours
 			a.err = context.Cause(a.ctx)
@@ -93,6 +92,16 @@ func (a *answer) end(err error) error {
 	c.used = true
 	c.idle.put(c)
 	return err
+}
+
+// leavesReusable reports whether c can take another request, now that this response has been read to its end. It may
+// wait a moment for the end of the upload.
+func (a *answer) leavesReusable(c *conn) bool {
+	if !a.keep || c.failed {
+		return false
+	}
+	strayBytes := a.reader.Buffered() > 0 || c.tls != nil && !drained(c.tls)
+	return !strayBytes && (a.upload == nil || a.upload.succeeded())
 }
 
 // switches tells whether the upstream goes on in another protocol. Nobody has asked for it, but it is up to the caller

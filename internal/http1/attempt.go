@@ -129,14 +129,21 @@ func (t *Transport) delegate(req *http.Request, a *Attempt) (*http.Response, err
 		a.Stage, a.Refused, err = Connecting, true, errRefused
 	case d.stopped != nil:
 		a.Stale, err = true, errStale
-	case d.stage == Connected && d.http2 &&
-		(strings.Contains(err.Error(), "invalid ") || strings.Contains(err.Error(), "header list larger")):
-		a.Stage = Rejected // HTTP/2 checks a request only when it has a connection, and its errors have no type
-	case d.stage >= Connected && d.reused && !d.http2 && !d.responding && ctx.Err() == nil:
+	case d.stage == Connected && d.http2 && isInvalidRequest(err):
+		a.Stage = Rejected // HTTP/2 checks a request only when it has a connection
+	case d.reusesHTTP1() && !d.responding && ctx.Err() == nil:
 		a.Stale = timeout == nil || !timeout.Timeout()
 	}
 	return res, err
 }
+
+// isInvalidRequest reports whether HTTP/2 has refused to send a request. These errors have no type, only a text.
+func isInvalidRequest(err error) bool {
+	return strings.Contains(err.Error(), "invalid ") || strings.Contains(err.Error(), "header list larger")
+}
+
+// reusesHTTP1 reports whether the request has got an HTTP/1 connection that was used before. The caller holds mu.
+func (d *delegation) reusesHTTP1() bool { return d.stage >= Connected && d.reused && !d.http2 }
 
 // delegation follows a request through [http.Transport]. That resends some requests on one idle connection after
 // another, and a refused stream for a minute. It has no option to prevent either.

@@ -41,14 +41,16 @@ type Transport struct {
 	requests sync.Pool   // of *bytes.Buffer
 }
 
-// New makes a transport that dials, waits and keeps connections as settings say, and leaves requests that
-// are not ordinary to others. The settings are not changed afterwards. Some cannot be shared with others,
-// such as a limit of all connections: then every request is left to them.
+// New returns a transport that takes its dialer, timeouts and pool sizes from settings, which must not change
+// afterwards. It passes requests that are not ordinary to others. The two have separate pools, so they cannot enforce a
+// common limit such as MaxConnsPerHost. With such a setting, others gets every request.
 func New(settings *http.Transport, others http.RoundTripper) *Transport {
 	t := &Transport{settings: settings, others: others, leases: leases{last: map[net.Conn]*lease{}}}
-	t.able = canWatch && settings.DialContext != nil && !settings.DisableKeepAlives &&
-		settings.MaxConnsPerHost == 0 && settings.MaxIdleConns == 0 && settings.MaxIdleConnsPerHost >= 0 &&
-		(settings.Protocols == nil || settings.Protocols.HTTP1())
+	keepsConnections := !settings.DisableKeepAlives && settings.MaxIdleConnsPerHost >= 0
+	limitsBothPools := settings.MaxConnsPerHost != 0 || settings.MaxIdleConns != 0
+	canPool := canWatch && keepsConnections && !limitsBothPools
+	allowsHTTP1 := settings.Protocols == nil || settings.Protocols.HTTP1()
+	t.able = canPool && allowsHTTP1 && settings.DialContext != nil
 	if t.able {
 		t.tls = tlsConfig(settings)
 	}

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/net/http/httpguts"
 )
 
-// ordinary tells whether the transport sends a request by itself. What net/http would refuse is not ordinary:
-// it says best what is wrong.
+// ordinary reports whether this transport sends a request itself, instead of passing it to net/http. Invalid requests
+// are passed on too, so that the caller gets the usual errors of net/http.
 func (t *Transport) ordinary(req *http.Request) bool {
 	switch req.Method {
 	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete,
@@ -19,9 +19,11 @@ func (t *Transport) ordinary(req *http.Request) bool {
 		return false
 	}
 	u := req.URL
-	if u == nil || u.Scheme != "http" && !t.secures(u) || u.Host == "" || !ascii(u.Host) || req.Close ||
-		req.TransferEncoding != nil || req.Header == nil ||
-		!hasKnownLength(req) || len(req.Trailer) > 0 {
+	if !t.canDial(u) || req.Close || req.Header == nil {
+		return false
+	}
+	framedByLength := req.TransferEncoding == nil && hasKnownLength(req) && len(req.Trailer) == 0
+	if !framedByLength {
 		return false
 	}
 	if !plain(req.Header) || !t.settings.DisableCompression && asksGzip(req) {
@@ -37,6 +39,12 @@ func (t *Transport) ordinary(req *http.Request) bool {
 	return by == nil && err == nil
 }
 
+// canDial reports whether the transport supports the scheme of u, and can use its host without converting it.
+func (t *Transport) canDial(u *url.URL) bool {
+	knownScheme := u != nil && (u.Scheme == "http" || t.secures(u))
+	return knownScheme && u.Host != "" && ascii(u.Host)
+}
+
 // secures tells whether a URL is one of https that the transport does not leave to others.
 func (t *Transport) secures(u *url.URL) bool {
 	if t.tls == nil || u.Scheme != "https" {
@@ -46,7 +54,7 @@ func (t *Transport) secures(u *url.URL) bool {
 	return !other
 }
 
-// plain tells whether a header is valid, and asks for no more than an answer.
+// plain reports whether a header is valid, and has no field that changes how the connection is used.
 func plain(h http.Header) bool {
 	for name, values := range h {
 		if name == "Connection" || name == "Upgrade" || name == "Expect" || !httpguts.ValidHeaderFieldName(name) {

@@ -19,11 +19,12 @@ type field struct {
 	values []string
 }
 
-// rememberedSize is how many bytes a request has at most whose fields are kept. A client could send a megabyte of them
-// to each of many connections.
+// rememberedSize is the largest header, in bytes, whose field names a connection keeps for its next request. Without a
+// limit, a client could make each of many connections hold a megabyte of them.
 const rememberedSize = 4 << 10
 
-// sorted are the fields of a header by name. Requests over a connection often have the same, so their order is kept.
+// sorted returns the fields of a header, sorted by name. Successive requests on a connection often have the same names,
+// in which case it reuses the previous order.
 func (c *conn) sorted(h http.Header) []field {
 	same := len(c.fields) == len(h)
 	for i := 0; same && i < len(c.fields); i++ {
@@ -54,8 +55,8 @@ func (c *conn) write(buf *bytes.Buffer, req *http.Request, trace *httptrace.Clie
 // rejected, and no trace observes it.
 func hasSimpleHeader(req *http.Request, target string, trace *httptrace.ClientTrace) bool {
 	host := cmp.Or(req.Host, req.URL.Host)
-	return !tracesFields(trace) && graphic(host) && !strings.Contains(host, "%") && httpguts.ValidHostHeader(host) &&
-		graphic(target)
+	verbatimHost := graphic(host) && !strings.Contains(host, "%") && httpguts.ValidHostHeader(host)
+	return !tracesFields(trace) && verbatimHost && graphic(target)
 }
 
 // appendHeader appends the bytes that [http.Request.Write] writes for the header of a GET, or of a request with a body.
@@ -91,7 +92,7 @@ func (c *conn) appendHeader(b []byte, req *http.Request, target string) []byte {
 	return append(b, "\r\n"...)
 }
 
-// line appends one that has three parts.
+// line appends a, b, c and a line break.
 func line(to []byte, a, b, c string) []byte {
 	to = append(to, a...)
 	to = append(to, b...)
@@ -99,12 +100,12 @@ func line(to []byte, a, b, c string) []byte {
 	return append(to, "\r\n"...)
 }
 
-// tracesFields tells whether somebody wants to know what is written.
+// tracesFields reports whether a trace has callbacks for the writing of a request.
 func tracesFields(t *httptrace.ClientTrace) bool {
 	return t != nil && (t.WroteHeaderField != nil || t.WroteHeaders != nil || t.WroteRequest != nil)
 }
 
-// graphic tells whether a string has only what can be seen in ASCII.
+// graphic reports whether a string has only visible ASCII characters.
 func graphic(s string) bool {
 	for i := range len(s) {
 		if s[i] <= ' ' || s[i] >= 0x7f {

@@ -23,8 +23,8 @@ func readResponse(r *bufio.Reader, req *http.Request) (*http.Response, error) {
 
 var headerEnd = []byte("\r\n\r\n")
 
-// usual reads the header of an answer that leaves no doubt about its end: it has come whole, in ASCII, with one
-// Content-Length and nothing else that says how to read on. Otherwise it reads nothing and returns nil.
+// usual is the fast parser for the most common response header: one that is already buffered in full, is ASCII, and
+// frames its body with a single Content-Length. For any other, it consumes nothing and returns nil.
 func usual(r *bufio.Reader, req *http.Request) *http.Response {
 	come, _ := r.Peek(r.Buffered()) //nolint:errcheck // it is there
 	end := bytes.Index(come, headerEnd)
@@ -34,7 +34,8 @@ func usual(r *bufio.Reader, req *http.Request) *http.Response {
 	first, lines, _ := strings.Cut(string(come[:end+2]), "\r\n")
 	status, ok := strings.CutPrefix(first, "HTTP/1.1 ")
 	code := statusCode(status)
-	if !ok || code < 200 || code == http.StatusNoContent || code == http.StatusNotModified || !readable(status) {
+	bodyless := code < 200 || code == http.StatusNoContent || code == http.StatusNotModified
+	if !ok || bodyless || !readable(status) {
 		return nil
 	}
 	header, length := fields(lines)

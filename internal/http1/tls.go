@@ -9,12 +9,12 @@ import (
 	"net/http/httptrace"
 )
 
-// tlsConfig is that of connections to https URLs, nil if those are left to others: because they are dialled in a way
-// of their own, or because net/http has yet to add to the settings what it offers.
+// tlsConfig returns the configuration for https URLs, or nil if net/http must handle them: because the settings have
+// their own TLS dialer, or because net/http has yet to add the protocols that it offers to their configuration.
 func tlsConfig(settings *http.Transport) *tls.Config {
-	//nolint:staticcheck // others may set it
-	if settings.DialTLSContext != nil || settings.DialTLS != nil || settings.Protocols != nil ||
-		settings.ForceAttemptHTTP2 {
+	ownDialer := settings.DialTLSContext != nil || settings.DialTLS != nil //nolint:staticcheck // others may set it
+	addsProtocols := settings.Protocols != nil || settings.ForceAttemptHTTP2
+	if ownDialer || addsProtocols {
 		return nil
 	}
 	if settings.TLSClientConfig == nil {

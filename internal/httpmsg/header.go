@@ -53,8 +53,12 @@ func ContentLength(h http.Header) int64 {
 // Connects reports whether a request opens a WebSocket over HTTP/2 or HTTP/3: a CONNECT whose body is the client's side
 // of the WebSocket.
 func Connects(r *http.Request) bool {
-	return r.Method == http.MethodConnect &&
-		(r.ProtoMajor == 2 && r.Header.Get(":protocol") == "websocket" || r.ProtoMajor == 3 && r.Proto == "websocket")
+	if r.Method != http.MethodConnect {
+		return false
+	}
+	overHTTP2 := r.ProtoMajor == 2 && r.Header.Get(":protocol") == "websocket"
+	overHTTP3 := r.ProtoMajor == 3 && r.Proto == "websocket"
+	return overHTTP2 || overHTTP3
 }
 
 // Method is that of a request as routes, policies and modules see it: a WebSocket is a GET in every version of HTTP.

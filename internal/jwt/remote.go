@@ -130,8 +130,12 @@ func (k *Remote) known(id, algorithm string, fits func(key any) bool) (found any
 	read = k.read
 	k.mu.Unlock()
 	for _, key := range keys {
-		if (id == "" || key.KeyID == "" || key.KeyID == id) && (key.Algorithm == "" || key.Algorithm == algorithm) &&
-			key.Use != "enc" && key.IsPublic() && fits(key.Key) {
+		idMatches := id == "" || key.KeyID == "" || key.KeyID == id
+		algorithmMatches := key.Algorithm == "" || key.Algorithm == algorithm
+		if !idMatches || !algorithmMatches {
+			continue
+		}
+		if verifiesSignatures := key.Use != "enc" && key.IsPublic(); verifiesSignatures && fits(key.Key) {
 			found = key.Key
 			break
 		}
@@ -146,9 +150,11 @@ func (k *Remote) signsForTenant(token *signed) bool {
 	keys := k.keys
 	k.mu.Unlock()
 	return slices.ContainsFunc(keys, func(key publishedKey) bool {
-		return token.signedBy(key.Key) &&
-			(key.issuer == "" || strings.Contains(strings.ToLower(key.issuer), TenantPlaceholder) ||
-				strings.Contains(key.issuer, tenant))
+		if !token.signedBy(key.Key) {
+			return false
+		}
+		forAllTenants := key.issuer == "" || strings.Contains(strings.ToLower(key.issuer), TenantPlaceholder)
+		return forAllTenants || strings.Contains(key.issuer, tenant)
 	})
 }
 

@@ -45,7 +45,8 @@ func LoadCalendar(unit, zone string) (*Calendar, error) {
 		return c.(*Calendar), nil
 	}
 	location, err := time.LoadLocation(zone)
-	if err != nil || zone == "Local" || zone != "" && !zoneName.MatchString(zone) { // nodes must agree
+	sameOnAllNodes := zone == "" || zone != "Local" && zoneName.MatchString(zone)
+	if err != nil || !sameOnAllNodes {
 		return nil, fmt.Errorf("must be an IANA time zone such as Europe/Berlin, not %.100q", zone)
 	}
 	c, _ := calendars.LoadOrStore(key, &Calendar{unit: unit, zone: location})

@@ -134,7 +134,8 @@ func (c *counter) decide(q *Claim, also *tally, periodLeft time.Duration, now in
 		c.setPace(r.pace, now)
 	}
 	used := c.used() + also.sum
-	d.Pass = used+cost <= r.limit && (!bucket || cost <= r.burst && c.full-now <= int64(r.burst-cost)*r.pace)
+	withinBurst := !bucket || cost <= r.burst && c.full-now <= int64(r.burst-cost)*r.pace
+	d.Pass = used+cost <= r.limit && withinBurst
 	if d.Pass && q.Mode == Count {
 		c.own.total += cost
 		c.own.add(c.newest, cost)
@@ -184,7 +185,8 @@ func (c *counter) charge(cost uint64, pace int64) Decision {
 // refund takes back a count, and reports whether it was still there.
 func (c *counter) refund(r Receipt, now int64) bool {
 	c.move(now)
-	if r.reset != c.reset || r.part < c.newest-parts || r.part > c.newest || *c.own.at(r.part) < r.cost {
+	inWindow := r.part >= c.newest-parts && r.part <= c.newest
+	if r.reset != c.reset || !inWindow || *c.own.at(r.part) < r.cost {
 		return false
 	}
 	*c.own.at(r.part) -= r.cost

@@ -113,7 +113,10 @@ func (c *file) readMeta() (root uint64, err error) {
 			continue
 		}
 		size, txid := int64(order.Uint32(m[8:])), order.Uint64(m[48:])
-		if size < 512 || size > 1<<20 || (found && (size != c.pageSize || txid < newest)) || (at != 0 && at != size) {
+		plausibleSize := size >= 512 && size <= 1<<20
+		wellPlaced := at == 0 || at == size
+		losesToFirst := found && (size != c.pageSize || txid < newest)
+		if !plausibleSize || !wellPlaced || losesToFirst {
 			continue
 		}
 		found, newest = true, txid
@@ -212,7 +215,9 @@ func (c *file) branch(p *page, low, high []byte, depth int) error {
 		}
 		keys[i] = bytes.Clone(key)
 	}
-	if low != nil && bytes.Compare(keys[0], low) < 0 || high != nil && bytes.Compare(keys[p.count-1], high) >= 0 {
+	startsTooLow := low != nil && bytes.Compare(keys[0], low) < 0
+	endsTooHigh := high != nil && bytes.Compare(keys[p.count-1], high) >= 0
+	if startsTooLow || endsTooHigh {
 		return fmt.Errorf("page %d: keys are out of bounds", p.id)
 	}
 	p.data = nil // release the page's memory before recursing
