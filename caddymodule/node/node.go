@@ -6,18 +6,12 @@ package node
 import (
 	"context"
 	"crypto/rand"
-	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
-	"os"
-	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/caddyserver/caddy/v2"
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/certs"
@@ -38,13 +32,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/moduledata"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
-)
-
-// StartTimeout limits how long a script or a reload waits for the store. stopTimeout limits each stage of closing the
-// node.
-const (
-	StartTimeout = 30 * time.Second
-	stopTimeout  = 10 * time.Second
 )
 
 // Node is the store and the gateway of this process.
@@ -192,81 +179,6 @@ func (n *Node) Writer() *change.Writer {
 // measured returns the store, instrumented with metrics for writes.
 func (n *Node) measured() measuredStore { return measuredStore{n.Store, &n.metrics.store} }
 
-// kekSource returns the source of the node's key-encryption keys. An in-memory store has an ephemeral key in addition
-// to the configured ones.
-func (n *Node) kekSource() keyring.Source {
-	if n.key.Memory {
-		own := keyring.NewKEK()
-		return keyring.Source{Keys: func() []*keyring.KEK {
-			return append(slices.Clip(n.settings.Load().KEKs), own)
-		}}
-	}
-	return keyring.Source{
-		Keys: func() []*keyring.KEK { return n.settings.Load().KEKs },
-		File: filepath.Join(n.key.Dir, keyring.FileName),
-	}
-}
-
-// envKey is the context key for the names of the environment variables that scripts may read. It is needed during
-// provisioning, when scripts are validated before the node has its settings.
-type envKey struct{}
-
-// WithEnv returns a context in which scripts can read the named environment variables. Use it to validate scripts
-// during provisioning, before the node has the new configuration's settings.
-func WithEnv(ctx context.Context, names []string) context.Context {
-	return context.WithValue(ctx, envKey{}, names)
-}
-
-// env returns the environment variables visible to scripts.
-func (n *Node) env(ctx context.Context) map[string]string {
-	settings := n.settings.Load()
-	names, ok := ctx.Value(envKey{}).([]string)
-	if !ok {
-		names = settings.Gateway.Env
-	}
-	lookup := settings.LookupEnv
-	if lookup == nil {
-		lookup = os.LookupEnv //nolint:forbidigo // the option env allows it
-	}
-	env := map[string]string{}
-	for _, name := range names {
-		if value, ok := lookup(name); ok {
-			env[name] = value
-		}
-	}
-	return env
-}
-
-// Open reports whether the store is open.
-func (n *Node) Open() bool {
-	select {
-	case <-n.Ready:
-		return true
-	default:
-		return false
-	}
-}
-
-// Opened opens the store if necessary, and returns a writer for it. If ctx is canceled, Opened returns early but the
-// store continues to open, since other callers may be waiting for it.
-func (n *Node) Opened(ctx context.Context) (*change.Writer, error) {
-	if n.Open() {
-		return n.Writer(), nil
-	}
-	started := make(chan error, 1)
-	go func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), StartTimeout)
-		defer cancel()
-		started <- n.Start(ctx)
-	}()
-	select {
-	case err := <-started:
-		return n.Writer(), err
-	case <-ctx.Done():
-		return nil, fmt.Errorf("open the store: %w", context.Cause(ctx))
-	}
-}
-
 // service looks up a service for a script, opening the store if necessary.
 func (n *Node) service(ctx context.Context, namespace, name string) (base *url.URL, to http.RoundTripper, err error) {
 	if !n.Open() {
@@ -276,131 +188,3 @@ func (n *Node) service(ctx context.Context, namespace, name string) (base *url.U
 	}
 	return n.Gateway.Service(ctx, namespace, name)
 }
-
-// Start opens the store, waits until the stored resources are being served, and unlocks the secrets. It does nothing if
-// the store is already open.
-func (n *Node) Start(ctx context.Context) error {
-	opened, err := n.serve(ctx)
-	if opened {
-		n.Unlock(ctx)
-	}
-	return err
-}
-
-// Unlock makes secrets readable with the encryption keys of the newest configuration. A failure is only logged, because
-// everything that needs no secret keeps working.
-func (n *Node) Unlock(ctx context.Context) {
-	n.unlocked(n.Keys.Unlock(ctx))
-}
-
-// unlocked handles the result of decrypting the data keys, which encrypt secrets. It logs the result, and retries
-// the domain certificates whose private keys were unreadable. It is called whenever the data keys or the
-// configuration change.
-func (n *Node) unlocked(renewed int, err error) {
-	logger := n.logger()
-	n.Certs.Retry()
-	switch {
-	case errors.Is(err, keyring.ErrPostponed):
-		logger.Warn("the key rotation is waiting for other nodes; keep the previous key", zap.Error(err))
-	case err != nil:
-		logger.Error(
-			"failed to decrypt secrets, or to re-encrypt their data keys with the first encryption_key", zap.Error(err),
-		)
-	case renewed > 0:
-		logger.Info(
-			"secrets are encrypted with the first encryption_key now; older ones are not needed any more, except to restore earlier backups",
-		)
-	}
-}
-
-// serve opens the store, builds the first routing table and starts the background work. opened is false if the store
-// was already open.
-func (n *Node) serve(ctx context.Context) (opened bool, err error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.closed {
-		return false, errors.New("the store has been closed")
-	}
-	if n.started {
-		return false, nil
-	}
-	if err := n.Store.Open(ctx); err != nil {
-		return false, err // the error already names the store
-	}
-	follower, err := n.Gateway.Load(n.Store.DB())
-	if err != nil {
-		return false, fmt.Errorf("read the store: %w", err)
-	}
-	followPurges, err := n.watchPurges()
-	if err != nil {
-		return false, fmt.Errorf("read the store: %w", err)
-	}
-	following, cancel := context.WithCancel(context.Background())
-	n.started, n.cancel = true, cancel
-	n.startLimits(following) // must run before any change is applied to the routing table
-	n.startStats(following)
-	go n.follow(following, follower)
-	n.background.Go(func() { n.Keys.Watch(following, n.unlocked) })
-	n.background.Go(func() { followPurges(following) })
-	n.startSchedules(following)
-	n.background.Go(func() { n.Backups.Run(following) })
-	n.background.Go(func() { n.followCandidates(following) })
-	go n.announceAll(following, n.Store.DB().Subscribe(n.Gateway.Table().Index))
-	n.Certs.Start(following)
-	close(n.Ready)
-	n.Storage.serve()
-	n.logger().Info(
-		"serving stored resources", zap.String("data", n.key.String()), zap.Uint64("index", n.Gateway.Table().Index),
-	)
-	return true, nil
-}
-
-// follow keeps the gateway's table up to date until the node is closed.
-func (n *Node) follow(ctx context.Context, follower *gateway.Follower) {
-	defer close(n.followed)
-	if err := follower.Follow(ctx); err != nil {
-		n.logger().Error(
-			"failed to read the store; keeping the current routing table", zap.Error(err), event.StateOf("routing"),
-		)
-	}
-}
-
-// Destruct implements [caddy.Destructor]. It closes the node once no configuration uses it. If the process is exiting,
-// closing is deferred; see [Node.closeAtExit].
-func (n *Node) Destruct() error {
-	if n.closeAtExit() {
-		return nil
-	}
-	return n.close()
-}
-
-// close closes the store, after waiting for scripts that may still need it.
-func (n *Node) close() error {
-	late, done := context.WithTimeout(context.Background(), stopTimeout)
-	n.Gateway.Finish(late)
-	done()
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.closed = true
-	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
-	defer cancel()
-	err := n.Storage.close()
-	if n.started {
-		n.endSchedules()
-		if caddy.Exiting() {
-			n.stepDown()
-		}
-		n.cancel()
-		n.Gateway.Tail.Close()
-		<-n.followed
-		n.background.Wait()
-		n.Certs.Wait()
-		select {
-		case <-n.announced:
-		case <-ctx.Done(): // a handler of events is still busy
-		}
-	}
-	return errors.Join(err, n.Store.Close(ctx))
-}
-
-var _ caddy.Destructor = (*Node)(nil)

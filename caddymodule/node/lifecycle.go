@@ -1,0 +1,154 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/caddyserver/caddy/v2"
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/event"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+)
+
+// StartTimeout limits how long a script or a reload waits for the store. stopTimeout limits each stage of closing the
+// node.
+const (
+	StartTimeout = 30 * time.Second
+	stopTimeout  = 10 * time.Second
+)
+
+// Open reports whether the store is open.
+func (n *Node) Open() bool {
+	select {
+	case <-n.Ready:
+		return true
+	default:
+		return false
+	}
+}
+
+// Opened opens the store if necessary, and returns a writer for it. If ctx is canceled, Opened returns early but the
+// store continues to open, since other callers may be waiting for it.
+func (n *Node) Opened(ctx context.Context) (*change.Writer, error) {
+	if n.Open() {
+		return n.Writer(), nil
+	}
+	started := make(chan error, 1)
+	go func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), StartTimeout)
+		defer cancel()
+		started <- n.Start(ctx)
+	}()
+	select {
+	case err := <-started:
+		return n.Writer(), err
+	case <-ctx.Done():
+		return nil, fmt.Errorf("open the store: %w", context.Cause(ctx))
+	}
+}
+
+// Start opens the store, waits until the stored resources are being served, and unlocks the secrets. It does nothing if
+// the store is already open.
+func (n *Node) Start(ctx context.Context) error {
+	opened, err := n.serve(ctx)
+	if opened {
+		n.Unlock(ctx)
+	}
+	return err
+}
+
+// serve opens the store, builds the first routing table and starts the background work. opened is false if the store
+// was already open.
+func (n *Node) serve(ctx context.Context) (opened bool, err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.closed {
+		return false, errors.New("the store has been closed")
+	}
+	if n.started {
+		return false, nil
+	}
+	if err := n.Store.Open(ctx); err != nil {
+		return false, err // the error already names the store
+	}
+	follower, err := n.Gateway.Load(n.Store.DB())
+	if err != nil {
+		return false, fmt.Errorf("read the store: %w", err)
+	}
+	followPurges, err := n.watchPurges()
+	if err != nil {
+		return false, fmt.Errorf("read the store: %w", err)
+	}
+	following, cancel := context.WithCancel(context.Background())
+	n.started, n.cancel = true, cancel
+	n.startLimits(following) // must run before any change is applied to the routing table
+	n.startStats(following)
+	go n.follow(following, follower)
+	n.background.Go(func() { n.Keys.Watch(following, n.unlocked) })
+	n.background.Go(func() { followPurges(following) })
+	n.startSchedules(following)
+	n.background.Go(func() { n.Backups.Run(following) })
+	n.background.Go(func() { n.followCandidates(following) })
+	go n.announceAll(following, n.Store.DB().Subscribe(n.Gateway.Table().Index))
+	n.Certs.Start(following)
+	close(n.Ready)
+	n.Storage.serve()
+	n.logger().Info(
+		"serving stored resources", zap.String("data", n.key.String()), zap.Uint64("index", n.Gateway.Table().Index),
+	)
+	return true, nil
+}
+
+// follow keeps the gateway's table up to date until the node is closed.
+func (n *Node) follow(ctx context.Context, follower *gateway.Follower) {
+	defer close(n.followed)
+	if err := follower.Follow(ctx); err != nil {
+		n.logger().Error(
+			"failed to read the store; keeping the current routing table", zap.Error(err), event.StateOf("routing"),
+		)
+	}
+}
+
+// Destruct implements [caddy.Destructor]. It closes the node once no configuration uses it. If the process is exiting,
+// closing is deferred; see [Node.closeAtExit].
+func (n *Node) Destruct() error {
+	if n.closeAtExit() {
+		return nil
+	}
+	return n.close()
+}
+
+// close closes the store, after waiting for scripts that may still need it.
+func (n *Node) close() error {
+	late, done := context.WithTimeout(context.Background(), stopTimeout)
+	n.Gateway.Finish(late)
+	done()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.closed = true
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
+	defer cancel()
+	err := n.Storage.close()
+	if n.started {
+		n.endSchedules()
+		if caddy.Exiting() {
+			n.stepDown()
+		}
+		n.cancel()
+		n.Gateway.Tail.Close()
+		<-n.followed
+		n.background.Wait()
+		n.Certs.Wait()
+		select {
+		case <-n.announced:
+		case <-ctx.Done(): // a handler of events is still busy
+		}
+	}
+	return errors.Join(err, n.Store.Close(ctx))
+}
+
+var _ caddy.Destructor = (*Node)(nil)
