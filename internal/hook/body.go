@@ -33,8 +33,9 @@ var errBodySent = &js.TypeError{
 // still read the body. Call it before passing the request on, if another hook may run afterwards. If the body was too
 // large to copy, the later hook gets an error rather than a partial body.
 func (s *Scope) PassBody() {
-	if r := s.r; r.ContentLength != 0 && r.ContentLength <= smallUpload && r.Body != nil && !s.body.loaded &&
-		!httpmsg.Connects(r) {
+	r := s.r
+	mayBeSmall := r.ContentLength != 0 && r.ContentLength <= smallUpload && r.Body != nil // an unknown length is -1
+	if mayBeSmall && !s.body.loaded && !httpmsg.Connects(r) {
 		s.upload = newUpload(r)
 		r.Body = s.upload
 	}

@@ -42,8 +42,9 @@ func (f *frame) cookieValue(s string) string {
 			"response.cookie: a value cannot hold %q: use encodeURIComponent, and decodeURIComponent for reading", s[i],
 		)
 	}
-	quoted := strings.Contains(s, `"`)
-	if !quoted && strings.ContainsAny(s, " ,") || strings.TrimSpace(s) != s || unquote(s) != s {
+	quotedByConvention := !strings.Contains(s, `"`) && strings.ContainsAny(s, " ,")
+	changedByParsing := strings.TrimSpace(s) != s || unquote(s) != s
+	if quotedByConvention || changedByParsing {
 		return `"` + s + `"`
 	}
 	return s

@@ -241,10 +241,11 @@ func (p *partial) restore() {
 	}
 	failed := p.opaque && resp.StatusCode >= http.StatusBadRequest
 	multipart := p.ranged && p.sent.Header["Content-Range"] == nil
+	// The hook's Content-Type is meant for the content, and not for an error page or a multipart envelope.
+	notContent := failed || multipart
 	replaced := p.described || p.whole != nil
 	for _, name := range contentHeaders {
-		// The hook's Content-Type is meant for the content, and not for an error page or a multipart envelope.
-		if failed || multipart || replaced && !p.edited[name] {
+		if notContent || replaced && !p.edited[name] {
 			copyField(h, p.sent.Header, name)
 		}
 	}

@@ -88,8 +88,10 @@ func (s *Scope) beginStream(a *fetch.Answer) {
 // it may have meant to reject the request. Other hooks get a warning, once per VM.
 func (f *frame) checkUnused(v goja.Value) error {
 	obj, _ := v.(*goja.Object)
+	responded := f.s.wrote || f.s.status != 0
+	returnedWriter := obj != nil && obj == f.responseObj // as in "return ctx.response()"
 	switch {
-	case f.s.wrote || f.s.status != 0 || goja.IsUndefined(v) || obj != nil && obj == f.responseObj:
+	case responded || returnedWriter || goja.IsUndefined(v):
 	case f.hook == RequestModifier && f.s.info.Guard:
 		return errors.New(
 			"a guard must return a Response to reject the request, or nothing to accept it; got " + native.TypeName(v),
@@ -100,8 +102,7 @@ func (f *frame) checkUnused(v goja.Value) error {
 		f.vm.Logger().Warn(
 			"requestHandler returned a value that is not a Response, and nothing was sent: return Response.json(…), or call ctx.response().json(…)",
 		)
-	case f.hook == RequestModifier &&
-		(v.SameAs(f.c.rt.ToValue(false)) || obj != nil && (obj.ClassName() == "Error" || obj.Get("status") != nil)):
+	case f.hook == RequestModifier && f.looksLikeRejection(v):
 		f.c.unused = true
 		f.vm.Logger().Warn(
 			"requestModifier returned a value that is not a Response, so the request continues: to reject it, return new Response(null, { status: 403 })",
@@ -222,4 +223,14 @@ func setLength(h http.Header, length int64) {
 		return
 	}
 	h["Content-Length"] = []string{strconv.FormatInt(length, 10)}
+}
+
+// looksLikeRejection reports whether a hook probably returned v to reject the request: v is false, an Error, or an
+// object such as { status: 403 }.
+func (f *frame) looksLikeRejection(v goja.Value) bool {
+	if v.SameAs(f.c.rt.ToValue(false)) {
+		return true
+	}
+	obj, _ := v.(*goja.Object)
+	return obj != nil && (obj.ClassName() == "Error" || obj.Get("status") != nil)
 }

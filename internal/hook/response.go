@@ -159,7 +159,10 @@ func (f *frame) redirectTo(target string, status int) {
 // resolveTarget makes a relative redirect target absolute, and leaves all others as they are.
 func resolveTarget(from, target string) string {
 	u, err := url.Parse(target)
-	if err != nil || u.Scheme != "" || u.Host != "" || strings.HasPrefix(target, "//") {
+	if err != nil {
+		return target
+	}
+	if namesOrigin := u.Scheme != "" || u.Host != "" || strings.HasPrefix(target, "//"); namesOrigin {
 		return target
 	}
 	from = "/" + strings.TrimLeft(from, "/") // two slashes would name another host

@@ -116,7 +116,9 @@ func (r *ResponseRun) Finish() error {
 	}
 	if err == nil {
 		r.up.finish()
-		if up := r.up; up.src == nil && !r.delivered && !up.wrote && up.resp.Body != http.NoBody {
+		up := r.up
+		bodyUntouched := up.src == nil && !r.delivered && !up.wrote
+		if bodyUntouched && up.resp.Body != http.NoBody {
 			up.resp.Body = nil
 		}
 	}

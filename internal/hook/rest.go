@@ -30,7 +30,8 @@ func (s *Scope) SendRest() error {
 	default:
 		err = s.send(a)
 	}
-	if err == nil && s.wrote && u.pending() && u.work != nil {
+	responded := err == nil && s.wrote
+	if responded && u.pending() && u.work != nil {
 		_ = http.NewResponseController(s.w).Flush() // flushing may be unsupported
 		u.await(false)
 	}

@@ -106,8 +106,11 @@ func (f *frame) finish(r *js.Run, result func(*frame, goja.Value) error) error {
 	v, err := r.WaitEach(before)
 	if err == nil {
 		obj, _ := v.(*goja.Object)
-		verdict := f.decides() && obj == nil && v != nil && !goja.IsUndefined(v)
-		if (obj == nil || obj == f.responseObj) && !verdict && f.hook != FetchUpstream && !f.vm.Member(f.hook) {
+		returnedPrimitive := obj == nil && v != nil && !goja.IsUndefined(v)
+		verdict := returnedPrimitive && f.decides()
+		mayBeResponse := obj != nil && obj != f.responseObj
+		mustReturnValue := f.hook == FetchUpstream || f.vm.Member(f.hook)
+		if !mayBeResponse && !verdict && !mustReturnValue {
 			result = nil
 		}
 		if result != nil || f.bagged() {
@@ -138,8 +141,12 @@ func (f *frame) finish(r *js.Run, result func(*frame, goja.Value) error) error {
 
 // acceptsEarly reports whether a guard is about to accept a request without awaiting work that may be its check.
 func (f *frame) acceptsEarly() bool {
-	accepts := f.s.info.Guard && f.decides() && !f.s.wrote && f.s.status == 0
-	return accepts && (f.late == nil || len(f.late.promises) == 0) && js.Unawaited(f.vm)
+	if !f.s.info.Guard || !f.decides() {
+		return false
+	}
+	rejected := f.s.wrote || f.s.status != 0
+	usedWaitUntil := f.late != nil && len(f.late.promises) > 0
+	return !rejected && !usedWaitUntil && js.Unawaited(f.vm)
 }
 
 // flush sends the hook's buffered output to the client. It is called only when the hook is about to wait: flushing

@@ -68,7 +68,8 @@ func (s *Scope) Broken() error { return s.broken }
 // breakOff handles a hook's failure. If the script had started a response body without ending it, breakOff stores err
 // in s.broken to mark the response as truncated.
 func (s *Scope) breakOff(err error) {
-	if s.wrote && s.open && s.r.Method != http.MethodHead && bodyAllowed(cmp.Or(s.status, http.StatusOK)) {
+	unfinished := s.wrote && s.open
+	if unfinished && s.r.Method != http.MethodHead && bodyAllowed(cmp.Or(s.status, http.StatusOK)) {
 		s.broken = err
 	}
 }

@@ -94,7 +94,8 @@ func (u *upload) receive(p []byte) int {
 // for a body larger than smallUpload. The caller holds u.mu.
 func (u *upload) whole() ([]byte, bool) {
 	n := int64(len(u.seen))
-	return u.seen, n <= smallUpload && (n == u.size || u.size < 0 && errors.Is(u.err, io.EOF))
+	reachedEnd := n == u.size || u.size < 0 && errors.Is(u.err, io.EOF)
+	return u.seen, n <= smallUpload && reachedEnd
 }
 
 // pending reports whether more of the body may still arrive. u may be nil.

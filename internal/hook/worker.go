@@ -98,5 +98,9 @@ func (c *vmCache) hasEnv() bool {
 	if s, earlier := c.vm.Scope().(shared); earlier {
 		f, ok = s.f, true
 	}
-	return ok && f.Namespace() != "" && (f.hook == Scheduled || f.hook == RequestHandler && c.vm.Member(RequestHandler))
+	if !ok || f.Namespace() == "" {
+		return false
+	}
+	isWorkersFetch := f.hook == RequestHandler && c.vm.Member(RequestHandler)
+	return f.hook == Scheduled || isWorkersFetch
 }

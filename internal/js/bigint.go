@@ -141,7 +141,8 @@ func (vm *VM) parseBigInt(s goja.String) goja.Value {
 		digits = digits[1:]
 	}
 	n, ok := new(big.Int).SetString(digits, base)
-	if !ok || digits[0] == '-' || digits[0] == '+' || strings.Contains(digits, "_") {
+	validOnlyInGo := ok && (digits[0] == '-' || digits[0] == '+' || strings.Contains(digits, "_"))
+	if !ok || validOnlyInGo {
 		vm.Throw(&SyntaxError{Message: "Cannot convert " + truncate(s.String(), maxName) + " to a BigInt"})
 	}
 	if text != "" && text[0] == '-' {

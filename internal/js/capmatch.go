@@ -33,9 +33,12 @@ func (vm *VM) installMatching() error {
 	genericSplit := native(proto.GetSymbol(goja.SymSplit))
 	split := vm.Func("[Symbol.split]", 2, func(call goja.FunctionCall) goja.Value {
 		re, ok := call.This.(*goja.Object)
-		// the only own property is lastIndex
-		if ok && isRegExp(re) && re.Prototype() == proto && len(re.GetOwnPropertyNames()) == 1 &&
-			proto.Get("exec") == execFn && proto.Get("constructor") == vm.regex {
+		if !ok || !isRegExp(re) {
+			return genericSplit(call)
+		}
+		// The shortcut is only correct if the script has overridden nothing that split would call.
+		plainInstance := re.Prototype() == proto && len(re.GetOwnPropertyNames()) == 1 // only lastIndex
+		if plainInstance && proto.Get("exec") == execFn && proto.Get("constructor") == vm.regex {
 			return vm.splitAt(exec, re, call)
 		}
 		return genericSplit(call)

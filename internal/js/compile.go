@@ -80,7 +80,9 @@ func (e *Engine) Check(ctx context.Context, src Source, lim Limits) (warnings li
 	if err == nil && p.SelfContained {
 		e.programs.put(contentHash([]Source{src}, uint64(lim.CPU)), p)
 	}
-	if failed, ok := errors.AsType[*Error](err); ok && p.Stubbed && failed.Kind != Cancelled && failed.touched {
+	failed, ok := errors.AsType[*Error](err)
+	usedStub := ok && p.Stubbed && failed.touched
+	if usedStub && failed.Kind != Cancelled {
 		err = nil
 	}
 	return slices.Concat(warnings, p.warnings, e.lint(p, src)), err

@@ -48,8 +48,10 @@ func parseDate(s string, zone *time.Location) float64 {
 		ok = d.readLegacy(s)
 	}
 	midnight := d.hour == 24 && d.minute+d.second+d.milli == 0
-	if !ok || d.month < 1 || d.month > 12 || d.day < 1 || d.day > 31 || d.hour > 23 && !midnight || d.minute > 59 ||
-		d.second > 59 {
+	validDay := 1 <= d.month && d.month <= 12 && 1 <= d.day && d.day <= 31
+	validHour := d.hour <= 23 || midnight
+	validTime := validHour && d.minute <= 59 && d.second <= 59
+	if !ok || !validDay || !validTime {
 		return math.NaN()
 	}
 	t := float64(
@@ -125,7 +127,7 @@ func (d *dateFields) readLegacy(s string) bool {
 				return false
 			}
 			rest = s[n:]
-		case c >= 'a' && c <= 'z' || c >= 0x80 && strings.TrimSpace(token) != "":
+		case isDateWord(token):
 			if d.readWord(token, timed, started) {
 				if !timed && !d.zoned {
 					rest = strings.TrimPrefix(rest, "-") // as in 18-Apr-2021
@@ -150,7 +152,8 @@ func (d *dateFields) readWord(word string, timed, started bool) bool {
 		d.month = i + 1
 		return true
 	}
-	if timed && d.hour <= 12 && (word == "am" || word == "pm") {
+	onTwelveHourClock := timed && d.hour <= 12
+	if onTwelveHourClock && (word == "am" || word == "pm") {
 		if d.hour %= 12; word == "pm" {
 			d.hour += 12
 		}
@@ -175,7 +178,11 @@ func zoneHours(name string) (hours int, ok bool) {
 // setDay sets the year, month and day from the numbers that are not part of the time of day. The first number is the
 // year if it cannot be a day.
 func (d *dateFields) setDay(numbers []string) bool {
-	if len(numbers) == 0 || len(numbers) > 3 || d.month != 0 && len(numbers) > 2 {
+	most := 3
+	if d.month != 0 { // the month was given by name
+		most = 2
+	}
+	if len(numbers) == 0 || len(numbers) > most {
 		return false
 	}
 	numbers = append(numbers, "1", "1")
@@ -196,4 +203,13 @@ func (d *dateFields) setDay(numbers []string) bool {
 		d.year = 1950 + (d.year+50)%100
 	}
 	return true
+}
+
+// isDateWord reports whether a token of a lowercased date is a word. Non-ASCII text is one unless it is white space.
+func isDateWord(token string) bool {
+	c := token[0]
+	if c >= 0x80 {
+		return strings.TrimSpace(token) != ""
+	}
+	return 'a' <= c && c <= 'z'
 }

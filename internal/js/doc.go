@@ -4,13 +4,13 @@
 // [Engine.Compile] builds a program with package compiler and runs its top level once. [Engine.NewPool] creates a pool
 // that provides a [VM] for each call. [VM.Start] runs a hook on the caller's goroutine until it settles or has to wait;
 // [Run.Resume] and [Run.Wait] continue it; [Run.End] cancels any remaining work (leftover.go). A script has no
-// goroutine of its own, except for asynchronous Go work that it has started.
+// goroutine of its own, except for asynchronous Go work that it has started. The comment of [VM] explains when a VM
+// is created, reused and discarded.
 //
 // # Limits
 //
 // Each [Engine] has one watchdog, which stops when no script is running. It interrupts a script that exceeds its CPU
-// limit, heap limit or timeout, or whose context is canceled. A VM is never reused after an interrupt, a stack overflow
-// or a Go panic, because goja's promises no longer settle on it.
+// limit, heap limit or timeout, or whose context is canceled.
 //
 // goja checks for interrupts only between instructions. Built-ins that could run or allocate without bound in a single
 // call are limited separately, in guards.go, cap*.go and checkpoint.go: sizes are bounded, and native functions check

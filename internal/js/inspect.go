@@ -264,7 +264,10 @@ func (in *inspector) property(o *goja.Object, key string, depth int) {
 
 func isIdentifier(s string) bool {
 	for i, r := range s {
-		if r != '_' && r != '$' && (r|0x20 < 'a' || r|0x20 > 'z') && (i == 0 || r < '0' || r > '9') {
+		isLetter := 'a' <= r|0x20 && r|0x20 <= 'z'
+		mayStart := isLetter || r == '_' || r == '$'
+		laterDigit := i > 0 && '0' <= r && r <= '9'
+		if !mayStart && !laterDigit {
 			return false
 		}
 	}

@@ -107,7 +107,8 @@ func flagOf(v goja.Value) goja.Flag {
 // defineString defines a property with a string key. It also handles assignments to new properties.
 func (i *instance) defineString(target *goja.Object, key string, d goja.PropertyDescriptor) bool {
 	assigned := d.Writable.Bool() && d.Enumerable.Bool() && d.Configurable.Bool() && d.Value != nil
-	if assigned && !i.names[key] && !i.data.Has(key) && i.data.Set(key, d.Value) {
+	assignsNewProperty := assigned && !i.names[key] && !i.data.Has(key)
+	if assignsNewProperty && i.data.Set(key, d.Value) {
 		return true
 	}
 	if !i.define(target, i.vm.rt.ToValue(key), d) {

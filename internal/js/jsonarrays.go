@@ -17,7 +17,8 @@ func unproxied(fill bool, names ...string) []builtinLimit {
 			}
 			vm.capLength(name, obj)
 			n := vm.lazyOf(obj)
-			if n == nil || !n.array || !n.filled && !fill {
+			isLazyArray := n != nil && n.array
+			if !isLazyArray || !n.filled && !fill {
 				return original(call)
 			}
 			if !n.filled {

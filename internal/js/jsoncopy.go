@@ -8,7 +8,8 @@ package js
 func (w *jsonWriter) canCopy() bool {
 	if !w.plainProtos {
 		s := w.vm.json
-		w.plainProtos = w.replacer == nil && !w.selected && w.gap == "" &&
+		defaultFormat := w.replacer == nil && !w.selected && w.gap == ""
+		w.plainProtos = defaultFormat &&
 			!w.vm.inherits(s.arrayPrototype, "toJSON") && !w.vm.inherits(s.objectPrototype, "toJSON")
 	}
 	return w.plainProtos
@@ -17,7 +18,9 @@ func (w *jsonWriter) canCopy() bool {
 // untouched copies the source text of n to the output, and reports whether it did. It does nothing if a script has
 // accessed n or if serializing n could give different output.
 func (w *jsonWriter) untouched(n *lazyJSON) bool {
-	if w.plainProtos = false; n.filled || n.values != nil || !w.canCopy() || w.vm.inherits(n.target, "toJSON") {
+	w.plainProtos = false // make canCopy check again
+	accessed := n.filled || n.values != nil
+	if accessed || !w.canCopy() || w.vm.inherits(n.target, "toJSON") {
 		return false
 	}
 	w.copy(n, n.start())

@@ -161,8 +161,11 @@ func (s *jsonScanner) scanObject(span *jsonSpan) int {
 		}
 		hash := byte(len(key))*37 + byteAt(key, 0)*11 + byteAt(key, len(key)/2)*5 + byteAt(key, len(key)-1)
 		word, bit := &seen[hash>>6], uint64(1)<<(hash&63)
-		if span.count++; span.count > maxCheckedKeys || isDigit(byteAt(key, 0)) && arrayIndex(key) >= 0 ||
-			*word&bit != 0 && slices.Contains(s.keys[first:], key) {
+		span.count++
+		checked := span.count <= maxCheckedKeys
+		reordered := checked && isDigit(byteAt(key, 0)) && arrayIndex(key) >= 0 // JavaScript lists such keys first
+		duplicate := checked && *word&bit != 0 && slices.Contains(s.keys[first:], key)
+		if !checked || reordered || duplicate {
 			s.quirks |= quirkKeys
 		} else {
 			*word |= bit

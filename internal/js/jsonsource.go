@@ -156,7 +156,8 @@ func findMember(list []jsonMember, places map[string]int32, key string) int {
 
 // arrayIndex parses key as an array index, or returns -1.
 func arrayIndex(key string) int64 {
-	if key == "" || len(key) > len("4294967294") || key[0] == '0' && len(key) > 1 {
+	zeroPadded := len(key) > 1 && key[0] == '0'
+	if key == "" || len(key) > len("4294967294") || zeroPadded {
 		return -1
 	}
 	var n int64

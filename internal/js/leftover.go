@@ -9,10 +9,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// A call can end while its script still has a pending promise. If the promise is stored in a module variable, the next
-// call would find it pending forever, or rejected because of another client. A VM is therefore reused only if its
-// unfinished work can still complete. This is true for timers, which are kept, and for small response bodies, which are
-// buffered. Any other unfinished work retires the VM, which means that the pool discards it.
+// This file handles the work that a call leaves unfinished. The comment of [VM] explains the rules.
 
 const (
 	// maxKeptTimers and maxKeptIntervals bound the number of timers that finished calls may leave on a VM.
@@ -101,7 +98,8 @@ func (vm *VM) bufferUnread() {
 // The VM is discarded after the call, because that code may have left module variables inconsistent.
 func (r *Run) survive() {
 	vm, timers := r.vm, &r.vm.loop.timers
-	if !vm.foreign || !timers.resumed || vm.runaways == maxRunaways || r.err == nil {
+	earlierTimerFailed := vm.foreign && timers.resumed && r.err != nil
+	if !earlierTimerFailed || vm.runaways == maxRunaways {
 		return
 	}
 	if !slices.Contains([]Kind{CPU, Stack, Heap, Busy}, r.err.Kind) || vm.Context().Err() != nil {
@@ -194,14 +192,17 @@ func catchUp(ctx context.Context, vm *VM) bool {
 	}
 	r := vm.begin(context.WithoutCancel(ctx), "", betweenCalls{vm})
 	r.start(func(goja.Value, ...goja.Value) (goja.Value, error) {
-		for now := time.Now(); len(timers.kept) > 0 && !timers.kept[0].due.After(now) && !vm.retired && !vm.dead; {
+		for now := time.Now(); len(timers.kept) > 0 && !timers.kept[0].due.After(now) && vm.reusable(); {
 			timers.fire(vm, &timers.kept)
 		}
 		return goja.Undefined(), nil
 	}, nil)
-	failed := vm.retired || vm.dead || vm.loop.busy()
+	failed := !vm.reusable() || vm.loop.busy()
 	if r.End(); failed {
 		vm.warning = warnTimerIO
 	}
-	return !vm.retired && !vm.dead
+	return vm.reusable()
 }
+
+// reusable reports whether vm is neither dead nor retired.
+func (vm *VM) reusable() bool { return !vm.dead && !vm.retired }

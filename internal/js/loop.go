@@ -98,7 +98,10 @@ func (l *loop) busy() bool { return l.pending > l.waived }
 // its timers must run, because the call may be awaiting a promise that one of them resolves.
 func (l *loop) nextTimers() *timerQueue {
 	t := &l.timers
-	if len(t.kept) > 0 && !l.busy() && (len(t.list) == 0 || !t.kept[0].due.After(t.list[0].due)) {
+	if len(t.kept) == 0 || l.busy() {
+		return &t.list
+	}
+	if keptIsFirst := len(t.list) == 0 || !t.kept[0].due.After(t.list[0].due); keptIsFirst {
 		return &t.kept
 	}
 	return &t.list

@@ -23,11 +23,10 @@ const (
 )
 
 // Pool holds the VMs of one program. It reuses the most recently returned VM first, so that surplus VMs stay idle and
-// are discarded after a minute. A Pool has no VMs until the first Get.
+// are discarded after a minute. A Pool has no VMs until the first Get. See [VM] for the life of a VM.
 type Pool struct {
-	// Lost is told about work that a successful call has not awaited: its exception, or nil if it was canceled. Lost
-	// may
-	// be nil, and is set before the first Get.
+	// Lost, if not nil, is called for work that a successful call has not awaited. It gets the work's exception, or
+	// nil if the work was canceled. Set it before the first Get.
 	Lost func(*Error)
 
 	engine      *Engine
@@ -208,7 +207,7 @@ func (p *Pool) Put(vm *VM) {
 		vm.warning = ""
 	}
 	s := vm.share
-	worn := vm.dead || vm.retired || vm.uses >= poolUses
+	worn := !vm.reusable() || vm.uses >= poolUses
 	if worn {
 		p.engine.discard(vm)
 	}

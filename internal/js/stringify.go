@@ -232,10 +232,13 @@ func (w *jsonWriter) object(obj *goja.Object, lazy *lazyJSON) bool {
 		return false
 	}
 	t := obj.ExportType()
-	if w.warn && (t == promiseType || t == mapType || t == setType && class != "Array") {
+	isSet := t == setType && class != "Array"
+	losesContent := t == promiseType || t == mapType || isSet
+	if w.warn && losesContent {
 		WarnOnce(w.vm, "a Promise, Map or Set becomes {} in JSON: await it, or convert it to an array")
 	}
-	if class != "Date" && t != nil && t != objectType && t != setType && t.Implements(marshaler) { // a Go value
+	mayBeGoValue := class != "Date" && t != objectType && t != setType
+	if mayBeGoValue && t != nil && t.Implements(marshaler) {
 		data, err := obj.Export().(json.Marshaler).MarshalJSON()
 		if err != nil {
 			w.vm.Throw(err)

@@ -9,8 +9,63 @@ import (
 	"go.uber.org/zap"
 )
 
-// VM is a goja runtime with a program loaded. It belongs to the goroutine that got it from the pool, until it is put
-// back. Only the functions that Pending returns may be called from other goroutines.
+// VM is a goja runtime with a program loaded. Creating one runs the modules' top-level code, which is too slow to do
+// for each request, so a [Pool] reuses VMs. Module variables therefore survive from one request to the next, separately
+// in each VM. The rules below keep one request's failure or unfinished work from breaking a later request.
+//
+// # States
+//
+//	         top level ran              Start
+//	loading ---------------> borrowed --------> in a call
+//	                          ^  |  |  <--------
+//	                   GetFor |  |  |    End
+//	                          |  |  | Put, if not reusable
+//	                          |  |  +---------------------> discarded
+//	                          |  v Put                          ^
+//	                          idle -----------------------------+
+//
+// Loading: [Pool.GetFor] creates a VM if none is idle. Timers and operations that the top level leaves pending are
+// canceled with a warning, and the VM is used anyway. If the top level fails, or awaits a timer or I/O, GetFor fails.
+//
+// Borrowed: the VM belongs to the goroutine that got it, until [Pool.Put]. Other goroutines may only call the functions
+// that [VM.Pending] returns, and the watchdog may interrupt the script. The borrower can make several calls, one after
+// another. A call lasts from [VM.Start] to [Run.End], and keeps the VM even while it waits for I/O.
+//
+// Idle: the VM belongs to the pool, and nothing runs on it, not even timers. It is discarded after a minute, when the
+// pool is closed, or when the engine needs room for another pool's VM.
+//
+// # Dead and retired VMs
+//
+// Put discards a VM that is dead, is retired, or has run 100,000 calls. An ordinary exception is no reason to.
+//
+// A VM is dead after an interrupt (as for the CPU or heap limit), a stack overflow or a Go panic. goja's promises no
+// longer settle on it, so every further call fails, even for the same borrower.
+//
+// A retired VM still works, and its borrower can make more calls. But a module variable may hold a promise that will
+// never settle, or one that was rejected because of this client, so no other request gets the VM. [Run.End] decides by
+// what the call leaves behind:
+//
+//   - The hook has not settled, or the call was canceled or timed out while it waited: the VM is retired.
+//   - An operation such as a fetch is pending: it is canceled, and the VM is retired. Operations that the script has
+//     itself canceled do not count.
+//   - Response bodies are unread: they are buffered. If that takes more than 1 MiB or 25 ms, the VM is retired.
+//   - Timers are pending: they are kept, if the scope is a [SharedScope], as that of hooks is. Too many retire the VM.
+//
+// A kept timer that is due runs when the VM is next borrowed, or while a later call waits with no operation pending. In
+// the first case, GetFor runs it in a call of its own. If the timer then exceeds a limit, starts an operation or needs
+// a request, GetFor discards the VM and gets another, so the borrower sees no error. GetFor does the same if a
+// condition of [ReuseWhile] no longer holds. For the second case, see [Run.survive].
+//
+// # Example
+//
+// A module has "let n = 0", and its hook increments n.
+//
+//   - At 0 s, a request creates VM 1. The hook sets n to 1, and calls setTimeout(() => n = 10, 1000). End keeps the
+//     timer, and Put makes the VM idle. At 1 s, nothing happens.
+//   - At 5 s, a request borrows VM 1. GetFor runs the timer first, so the hook sets n to 11. This time it starts a
+//     fetch and returns without awaiting it. The call succeeds, but End cancels the fetch, and Put discards the retired
+//     VM.
+//   - At 6 s, a request creates VM 2. The top level runs again, and the hook sets n to 1.
 type VM struct {
 	scriptMemory
 

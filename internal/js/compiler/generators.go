@@ -26,9 +26,7 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 	walk(program, func(node any) {
 		switch n := node.(type) {
 		case *ast.Binding:
-			if id, ok := n.Target.(*ast.Identifier); ok && n.Initializer != nil &&
-				(strings.HasPrefix(id.Name.String(), "__asyncGenerator") ||
-					strings.HasPrefix(id.Name.String(), "__yieldStar")) {
+			if id, ok := n.Target.(*ast.Identifier); ok && n.Initializer != nil && isGeneratorHelper(id.Name.String()) {
 				helper, method = n, nil
 			}
 		case *ast.BinaryExpression:
@@ -40,8 +38,9 @@ func correctAsyncGenerators(program *ast.Program, code string) {
 				method = target.Member
 			}
 		case *ast.NewExpression: // In new __await(promise, 1), replace 1 with k === "return" ? 1 : 2.
-			if helper != nil && method != nil && len(n.ArgumentList) == 2 && n.New < helper.Initializer.Idx1() &&
-				isNumber(n.ArgumentList[1]) {
+			isFlagged := len(n.ArgumentList) == 2 && isNumber(n.ArgumentList[1])
+			sawHelperMethod := helper != nil && method != nil
+			if isFlagged && sawHelperMethod && n.New < helper.Initializer.Idx1() {
 				n.ArgumentList[1] = &ast.ConditionalExpression{
 					Test:       equal(method, &ast.StringLiteral{Idx: n.New, Value: "return"}),
 					Consequent: n.ArgumentList[1], Alternate: &ast.NumberLiteral{Idx: n.New, Value: int64(2)},
@@ -118,4 +117,9 @@ func asMethod(function ast.Expression) ast.Expression {
 	method := program.Body[0].(*ast.ExpressionStatement).Expression.(*ast.DotExpression)
 	method.Left.(*ast.ObjectLiteral).Value[0].(*ast.PropertyKeyed).Value = function
 	return method
+}
+
+// isGeneratorHelper reports whether name is one of esbuild's helpers for async generators, or a numbered copy of one.
+func isGeneratorHelper(name string) bool {
+	return strings.HasPrefix(name, "__asyncGenerator") || strings.HasPrefix(name, "__yieldStar")
 }

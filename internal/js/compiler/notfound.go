@@ -25,8 +25,9 @@ func (b *bundler) notFound(args api.OnResolveArgs) api.OnResolveResult {
 	// safe for a file path, because the resolver reads no files if args.ResolveDir is empty. But the resolver would
 	// accept URLs, including data: URLs, so they must be rejected here.
 	url := strings.Contains(strings.TrimPrefix(args.Path, "node:"), ":") || strings.HasPrefix(args.Path, "//")
+	safeForResolver := !url && args.ResolveDir == ""
 	switch {
-	case !call || url || reserved(args.Path) || args.ResolveDir != "":
+	case !call || !safeForResolver || reserved(args.Path):
 		return api.OnResolveResult{Errors: []api.Message{{Text: message}}}
 	case b.absent && args.Kind == api.ResolveJSRequireCall:
 		return api.OnResolveResult{Path: "MODULE_NOT_FOUND:" + args.Path, Namespace: nsAbsent}

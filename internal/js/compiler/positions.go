@@ -98,4 +98,4 @@ func findWord(re *regexp.Regexp, code []byte) []int {
 
 // isASCIIName reports whether c is an ASCII identifier character. Non-ASCII bytes are excluded, because they may belong
 // to a Unicode space or a byte order mark.
-func isASCIIName(c byte) bool { return c < utf8.RuneSelf && isWordByte(c) || '0' <= c && c <= '9' }
+func isASCIIName(c byte) bool { return c < utf8.RuneSelf && isWordByte(c) || isDigit(c) }

@@ -115,7 +115,9 @@ func (r *branch) step(src *Source, p previousToken) error {
 		f.elses = 0
 	}
 	// An operand directly after another operand starts a new statement, by automatic semicolon insertion.
-	if p.operand && (r.tok == tokOperand && !r.isTemplate() || r.tok == tokKeyword && r.startsStatement()) {
+	beginsOperand := r.tok == tokOperand && !r.isTemplate() // a template would be a tagged one
+	beginsStatement := r.tok == tokKeyword && r.startsStatement()
+	if p.operand && (beginsOperand || beginsStatement) {
 		r.endStatement(f)
 	}
 	if r.regex {
@@ -130,8 +132,9 @@ func (r *branch) step(src *Source, p previousToken) error {
 		return src.errorAt(TooLarge, r.start, msg)
 	}
 	rest := r.src[r.start:]
-	if r.tok == tokOperator && strings.HasPrefix(rest, "<!--") ||
-		r.tok == tokPostfix && r.newline && strings.HasPrefix(rest, "-->") {
+	opensComment := r.tok == tokOperator && strings.HasPrefix(rest, "<!--")
+	closesComment := r.tok == tokPostfix && r.newline && strings.HasPrefix(rest, "-->")
+	if opensComment || closesComment {
 		return src.errorAt(Syntax, r.start, "HTML-like comments are not supported")
 	}
 	return nil
@@ -192,10 +195,12 @@ func (r *branch) open(p previousToken) {
 	c := r.src[r.pos-1]
 	if r.last == '}' {
 		r.closeBracket()
-	} else if p.operand && c != '{' || p.operand && r.last == '`' {
+	} else if p.operand && (c != '{' || r.last == '`') {
 		r.op(r.top()) // a call, an index or a tagged template counts as an operator
 	}
-	sequence := c == '{' || c == '(' && !p.operand || c == '[' && p.operand
+	isGrouping := c == '(' && !p.operand // and not a call
+	isIndex := c == '[' && p.operand     // and not an array literal
+	sequence := c == '{' || isGrouping || isIndex
 	r.frames = append(r.frames, frame{sequence: sequence})
 }
 

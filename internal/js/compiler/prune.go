@@ -62,13 +62,15 @@ func usageOf(code string) *usage {
 			member := scanner{src: rest}
 			member.next()
 			key, after := [2]string{name, rest[:member.pos]}, strings.TrimPrefix(rest[member.pos:], "?.")
-			u.members[key] = u.members[key] || !constructs && strings.HasPrefix(after, "(") ||
-				strings.HasPrefix(after, "`")
+			called := !constructs && strings.HasPrefix(after, "(")
+			tagsTemplate := strings.HasPrefix(after, "`")
+			u.members[key] = u.members[key] || called || tagsTemplate
 			u.partial[name]++
 			continue
 		}
 		u.whole[name]++
-		if len(s.control) == 0 && (name == "__export" || name == "__name") && strings.HasSuffix(code[:s.start], "\n") {
+		startsTopLevelLine := len(s.control) == 0 && strings.HasSuffix(code[:s.start], "\n")
+		if startsTopLevelLine && (name == "__export" || name == "__name") {
 			u.calls = append(u.calls, s.start)
 		}
 	}
@@ -130,8 +132,12 @@ func pruneNamespaces(code string) string {
 	for range maxNamespaceDepth {
 		for _, at := range u.calls {
 			call := exportCall.FindStringSubmatch(line(at))
-			if call == nil || u.whole[call[1]] != 2 || !strings.HasSuffix(code[:at], "\nvar "+call[1]+" = {};\n") ||
-				u.reflects(call[1]) {
+			if call == nil {
+				continue
+			}
+			usedAsWhole := u.whole[call[1]] != 2 // the declaration and this call are two uses
+			declaredAbove := strings.HasSuffix(code[:at], "\nvar "+call[1]+" = {};\n")
+			if usedAsWhole || !declaredAbove || u.reflects(call[1]) {
 				continue
 			}
 			u.whole[call[1]] = 0 // skip this namespace in later passes

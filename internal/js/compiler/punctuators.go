@@ -10,9 +10,10 @@ import (
 func (s *scanner) slash() {
 	end, risky := regexEnd(s.src[s.pos:])
 	divide := s.operand
-	if end > 0 && risky &&
-		(s.ambiguous || s.operand && s.newline || s.last == '>' || s.last == '+' || s.last == '-' ||
-			s.tok == tokPostfix) {
+	mayStartStatement := s.operand && s.newline
+	mayFollowOperand := s.last == '>' || s.last == '+' || s.last == '-' || s.tok == tokPostfix // as in f<T> or i++
+	couldBeEither := s.ambiguous || mayStartStatement || mayFollowOperand
+	if end > 0 && risky && couldBeEither {
 		other := s.clone()
 		if divide {
 			other.takeRegex(end)
@@ -70,7 +71,8 @@ func regexEnd(s string) (end int, risky bool) {
 			risky = risky || s[i-1] == '/'
 		case '/':
 			if !class {
-				return i + 1, risky || i+1 < len(s) && (s[i+1] == '/' || s[i+1] == '*')
+				opensComment := i+1 < len(s) && (s[i+1] == '/' || s[i+1] == '*')
+				return i + 1, risky || opensComment
 			}
 			risky = true
 		}

@@ -88,7 +88,7 @@ func (s *scanner) next() token {
 	switch {
 	case isWordByte(c):
 		s.word()
-	case '0' <= c && c <= '9' || c == '.' && s.pos+1 < len(s.src) && isDigit(s.src[s.pos+1]):
+	case isDigit(c), c == '.' && s.pos+1 < len(s.src) && isDigit(s.src[s.pos+1]):
 		s.number()
 	case c == '"' || c == '\'':
 		s.str(c)
@@ -171,7 +171,8 @@ func isWordByte(c byte) bool {
 func (s *scanner) word() {
 	for s.pos < len(s.src) {
 		c := s.src[s.pos]
-		if !isWordByte(c) && !isDigit(c) || c >= utf8.RuneSelf && s.atUnicodeSpace() {
+		wideSpace := c >= utf8.RuneSelf && s.atUnicodeSpace()
+		if wideSpace || !isWordByte(c) && !isDigit(c) {
 			break
 		}
 		s.pos++
@@ -200,7 +201,8 @@ func (s *scanner) atUnicodeSpace() bool {
 
 func (s *scanner) number() {
 	s.alnum()
-	if s.pos < len(s.src) && s.src[s.pos] == '.' && (s.src[s.start] != '0' || s.pos == s.start+1) {
+	mayHaveFraction := s.src[s.start] != '0' || s.pos == s.start+1 // unlike 0x1f or 017
+	if mayHaveFraction && s.pos < len(s.src) && s.src[s.pos] == '.' {
 		s.pos++
 		if s.pos < len(s.src) && (isDigit(s.src[s.pos]) || s.src[s.pos]|0x20 == 'e') {
 			s.alnum()
@@ -214,8 +216,9 @@ func (s *scanner) alnum() {
 	hex := s.src[s.start] == '0' && s.start+1 < len(s.src) && s.src[s.start+1]|0x20 == 'x'
 	for ; s.pos < len(s.src); s.pos++ {
 		c := s.src[s.pos]
+		startsExponent := !hex && s.pos > s.start && s.src[s.pos-1]|0x20 == 'e'
 		switch {
-		case (c == '+' || c == '-') && !hex && s.pos > s.start && s.src[s.pos-1]|0x20 == 'e':
+		case startsExponent && (c == '+' || c == '-'):
 		case isDigit(c), c == '_', 'a' <= c|0x20 && c|0x20 <= 'z':
 		default:
 			return

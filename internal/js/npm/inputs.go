@@ -147,8 +147,12 @@ func (in *inputs) addBase(dir, base string) (found bool) {
 }
 
 func (in *inputs) addImport(build api.PluginBuild, args api.OnResolveArgs) {
-	if in == nil || args.Namespace != "file" || args.Kind == api.ResolveEntryPoint || builtIn(args.Path) ||
-		isRelative(args.Path) && packageOf(args.Importer) != "" {
+	if in == nil {
+		return
+	}
+	importedByFile := args.Namespace == "file" && args.Kind != api.ResolveEntryPoint
+	withinPackage := isRelative(args.Path) && packageOf(args.Importer) != ""
+	if !importedByFile || builtIn(args.Path) || withinPackage {
 		return
 	}
 	key := importKey(fmt.Sprintf(importFormat, args.Kind, args.ResolveDir, args.Path))

@@ -69,7 +69,8 @@ func (f File) bundle() (code []byte, ok bool, err error) {
 	if b.syntaxOnly && !hasJSX(f.Path) && !f.importsAny(f.isPackage) {
 		return nil, false, nil // the compiler reports the error, or accepts the file as TypeScript with JSX
 	}
-	if err != nil || len(out.meta.Inputs) == 1 && !(b.configured && hasJSX(f.Path)) {
+	needsTSConfig := b.configured && hasJSX(f.Path)
+	if err != nil || len(out.meta.Inputs) == 1 && !needsTSConfig {
 		return nil, false, err
 	}
 	if hooks := b.plain(out); len(hooks) > 0 {

@@ -91,7 +91,8 @@ func (t *translator) plainClass() error {
 		if err != nil {
 			return err
 		}
-		if c == "-" && previous != "" && !t.peek("]") && (isClassEscape(previous) || isClassEscape(t.src[t.pos:])) {
+		looksLikeRange := c == "-" && previous != "" && !t.peek("]")
+		if looksLikeRange && (isClassEscape(previous) || isClassEscape(t.src[t.pos:])) { // as in [\w-a]
 			c = `\-`
 		}
 		t.out.WriteString(c)
@@ -134,7 +135,9 @@ func (t *translator) operands() (*set, error) {
 			return s, nil
 		case t.peek("--"), t.peek("&&"):
 			operator := t.src[t.pos : t.pos+2]
-			if n == 0 || before == "" && n > 1 || before != "" && before != operator {
+			followsUnion := before == "" && n > 1                // as in [ab--c]
+			mixesOperators := before != "" && before != operator // as in [a--b&&c]
+			if n == 0 || followsUnion || mixesOperators {
 				return nil, errOperands(operator)
 			}
 			before = operator
@@ -186,8 +189,11 @@ func (t *translator) operand() (*set, error) {
 		return t.quoted()
 	}
 	c, err := t.member()
-	if err != nil || !t.peek("-") || t.peek("--") || isClassEscape(c) {
+	if err != nil {
 		return &set{members: []string{c}}, err
+	}
+	if startsRange := t.peek("-") && !t.peek("--") && !isClassEscape(c); !startsRange {
+		return &set{members: []string{c}}, nil
 	}
 	t.pos++
 	if t.pos >= len(t.src) || t.peek("]") {

@@ -34,8 +34,9 @@ func Linear(w Written) *regexp.Regexp {
 
 // linearSource translates w to Go's syntax for [Linear]. It returns "" if w is not eligible.
 func linearSource(w Written) string {
-	if w.Has('v') ||
-		!strings.Contains(w.Source, ")*") && !strings.Contains(w.Source, ")+") && !strings.Contains(w.Source, "){") {
+	repeatsGroup := strings.Contains(w.Source, ")*") || strings.Contains(w.Source, ")+") ||
+		strings.Contains(w.Source, "){")
+	if w.Has('v') || !repeatsGroup {
 		return ""
 	}
 	var out strings.Builder
@@ -52,9 +53,9 @@ func linearSource(w Written) string {
 			if piece, n = linearCharacter(rest, inClass, w.Has('i')); n == 0 {
 				return ""
 			}
-			if inClass && isClassEscape(rest) &&
-				(strings.HasSuffix(out.String(), "-") ||
-					strings.HasPrefix(rest[n:], "-") && !strings.HasPrefix(rest[n:], "-]")) {
+			beforeHyphen := strings.HasPrefix(rest[n:], "-") && !strings.HasPrefix(rest[n:], "-]")
+			looksLikeRange := beforeHyphen || strings.HasSuffix(out.String(), "-")
+			if inClass && isClassEscape(rest) && looksLikeRange {
 				return "" // in JavaScript, a hyphen next to a class escape does not form a range
 			}
 		case inClass:
@@ -74,7 +75,8 @@ func linearSource(w Written) string {
 			inner := choice[len(choice)-1]
 			choice = choice[:len(choice)-1]
 			choice[len(choice)-1] = choice[len(choice)-1] || inner
-			ambiguous = ambiguous || inner && len(rest) > 1 && strings.IndexByte("*+{", rest[1]) >= 0
+			isRepeated := len(rest) > 1 && strings.IndexByte("*+{", rest[1]) >= 0
+			ambiguous = ambiguous || inner && isRepeated
 		case c == '.' && w.Has('s'):
 			piece = "(?s:.)"
 		case c == '.':
@@ -141,7 +143,9 @@ func linearCharacter(s string, inClass, ignoreCase bool) (piece string, n int) {
 			return "", 0
 		}
 	}
-	if r > 0xffff || !utf8.ValidRune(r) || ignoreCase && r >= utf8.RuneSelf {
+	needsSurrogates := r > 0xffff || !utf8.ValidRune(r)
+	needsUnicodeFolding := ignoreCase && r >= utf8.RuneSelf
+	if needsSurrogates || needsUnicodeFolding {
 		return "", 0
 	}
 	return fmt.Sprintf(`\x{%x}`, r), n

@@ -145,7 +145,7 @@ func (t *translator) pattern() error {
 			if err := t.class(); err != nil {
 				return err
 			}
-		case t.shared && t.peek("(?<") && !t.peek("(?<=") && !t.peek("(?<!"):
+		case t.shared && opensNamedGroup(t.src[t.pos:]):
 			name := t.name(len("(?<"))
 			t.out.WriteString("(?<" + numbered(name, seen[name]) + ">")
 			seen[name]++
@@ -190,8 +190,7 @@ func (t *translator) countNames() (groups int) {
 			class = true
 		case rest[0] == ']':
 			class = false
-		case !class && strings.HasPrefix(rest, "(?<") && !strings.HasPrefix(rest, "(?<=") &&
-			!strings.HasPrefix(rest, "(?<!"):
+		case !class && opensNamedGroup(rest):
 			name, _, _ := strings.Cut(rest[len("(?<"):], ">")
 			i += len(name)
 			t.names[name]++
@@ -246,4 +245,9 @@ func shorten(s string) string {
 		return string(r[:20]) + "…"
 	}
 	return s
+}
+
+// opensNamedGroup reports whether s starts with "(?<name>", as opposed to a lookbehind.
+func opensNamedGroup(s string) bool {
+	return strings.HasPrefix(s, "(?<") && !strings.HasPrefix(s, "(?<=") && !strings.HasPrefix(s, "(?<!")
 }

@@ -112,15 +112,17 @@ func rewrite(w Written, posix bool) (source, problem string) {
 			}
 		case classes > 0:
 		case c == "(":
-			if open = append(open, -1); t.peek("?<=") || t.peek("?<!") || t.unicode && (t.peek("?=") || t.peek("?!")) {
+			open = append(open, -1)
+			lookbehind := t.peek("?<=") || t.peek("?<!")
+			lookahead := t.peek("?=") || t.peek("?!")
+			if lookbehind || t.unicode && lookahead { // without the flag u, a lookahead may be repeated
 				open[len(open)-1] = len(pieces)
 			}
 		case c == ")" && len(open) > 0:
 			assertion, open = open[len(open)-1], open[:len(open)-1]
 		}
 		pieces = append(pieces, c)
-		if assertion >= 0 &&
-			(t.peek("*") || t.peek("+") || t.peek("?") || t.peek("{") && quantifierLength(t.src[t.pos:]) > 0) {
+		if assertion >= 0 && t.atQuantifier() {
 			problem = cmp.Or(
 				problem,
 				c+t.src[t.pos:t.pos+1]+
@@ -149,8 +151,9 @@ func (t *translator) extension() bool {
 func invalidEscape(s string, inClass bool, groups int, named bool) (meant string, n int) {
 	digits := s[1 : len(s)-len(strings.TrimLeft(s[1:], "0123456789"))]
 	number, _ := strconv.Atoi(digits) // on overflow, number is larger than any group number
+	isBackreference := digits != "" && digits[0] != '0' && number <= groups
 	switch c := s[1]; {
-	case digits == "0", digits != "" && c != '0' && !inClass && number <= groups:
+	case digits == "0", isBackreference && !inClass:
 	case octalEscape.MatchString(s):
 		n = len(octalEscape.FindString(s))
 		code, _ := strconv.ParseUint(s[1:n], 8, 8) // octalEscape has validated the digits
@@ -160,4 +163,12 @@ func invalidEscape(s string, inClass bool, groups int, named bool) (meant string
 		return fmt.Sprintf(`\x%02x`, c), 2
 	}
 	return "", 0
+}
+
+// atQuantifier reports whether a quantifier begins at the current position.
+func (t *translator) atQuantifier() bool {
+	if t.peek("{") {
+		return quantifierLength(t.src[t.pos:]) > 0
+	}
+	return t.peek("*") || t.peek("+") || t.peek("?")
 }

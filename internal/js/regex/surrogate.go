@@ -60,7 +60,11 @@ func (t *translator) surrogates() bool {
 	}
 	rest := t.src[t.pos:]
 	at := surrogate.FindStringIndex(rest[:min(len(rest), len(`\ud800`))])
-	if at == nil || at[0] > 1 || at[0] == 1 && (rest[0] != '\\' || rest[1] == '\\') {
+	if at == nil {
+		return false
+	}
+	needlesslyEscaped := at[0] == 1 && rest[0] == '\\' && rest[1] != '\\' // a backslash before a literal character
+	if at[0] != 0 && !needlesslyEscaped {
 		return false
 	}
 	units := []string{rest[at[0]:at[1]]}

@@ -84,7 +84,8 @@ func randomInt(vm *js.VM, call goja.FunctionCall) goja.Value {
 		low, high = high, call.Argument(1).ToFloat()
 	}
 	const safe = 1 << 53
-	if low != float64(int64(low)) || high != float64(int64(high)) || low < -safe || high > safe {
+	integers := low == float64(int64(low)) && high == float64(int64(high))
+	if !integers || low < -safe || high > safe {
 		vm.ThrowType("randomInt: expected safe integers, as in randomInt(max) or randomInt(min, max)")
 	}
 	if high <= low {

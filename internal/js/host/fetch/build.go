@@ -103,6 +103,9 @@ func (r *Request) outgoing() http.Header {
 // upgrades reports whether r is a WebSocket handshake and the running hook may upgrade its client's connection.
 func (r *Request) upgrades() bool {
 	scope, ok := r.c.vm.Scope().(interface{ MayUpgrade() bool })
-	return ok && r.method == http.MethodGet && strings.EqualFold(r.header.Get("Upgrade"), "websocket") &&
-		scope.MayUpgrade()
+	if !ok {
+		return false
+	}
+	isHandshake := r.method == http.MethodGet && strings.EqualFold(r.header.Get("Upgrade"), "websocket")
+	return isHandshake && scope.MayUpgrade()
 }

@@ -66,8 +66,7 @@ func (e *encoder) decide(head []byte) {
 	isGzip := coding == "gzip" || coding == "x-gzip"
 	switch {
 	case isGzip && bytes.HasPrefix(head, []byte(gzipMagic)):
-	case a.copied, !isGzip && isText(head),
-		coding == "zstd" && len(head) >= 4 && string(head[:4]) != zstdMagic && string(head[1:4]) != zstdSkippable:
+	case a.copied, !isGzip && isText(head), coding == "zstd" && cannotBeZstd(head):
 		delete(a.Header, "Content-Encoding")
 	case isGzip:
 		e.zip, a.Size = gzip.NewWriter(&e.zipped), -1
@@ -84,7 +83,9 @@ func isText(head []byte) bool {
 	}
 	for i, r := range string(head[:min(len(head), sample)]) {
 		cut := i > utf8.UTFMax && i > min(len(head), sample)-utf8.UTFMax
-		if r == utf8.RuneError && !cut || r < ' ' && r != '\t' && r != '\n' && r != '\r' {
+		invalid := r == utf8.RuneError && !cut
+		control := r < ' ' && r != '\t' && r != '\n' && r != '\r'
+		if invalid || control {
 			return false
 		}
 	}
@@ -96,4 +97,9 @@ func isText(head []byte) bool {
 func declaresCoding(status int, h http.Header) bool {
 	list, err := Codings(h["Content-Encoding"])
 	return status != http.StatusPartialContent && (err != nil || len(list) > 0)
+}
+
+// cannotBeZstd reports whether head, the start of a body, is long enough to show that it begins no Zstandard frame.
+func cannotBeZstd(head []byte) bool {
+	return len(head) >= 4 && string(head[:4]) != zstdMagic && string(head[1:4]) != zstdSkippable
 }

@@ -99,7 +99,8 @@ func (c *classes) readRequest(what string, input, options goja.Value) *Request {
 		r.timeout, r.signal, r.leaves = from.timeout, from.signal, from.leaves
 		r.header, r.origin = from.header.Clone(), from.origin
 		r.options(what, options)
-		if r.body == nil && !given(options, "body") && (!given(options, "method") || hasBody(r.method)) {
+		overridesBody := r.body != nil || given(options, "body")
+		if !overridesBody && (!given(options, "method") || hasBody(r.method)) {
 			r.takeBody(from)
 		}
 		return r

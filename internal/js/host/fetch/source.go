@@ -157,8 +157,9 @@ func (s *source) async(vm *js.VM, limit int64, convert func(*js.VM, []byte) goja
 		err  error
 	}
 	bodies := vm.BodiesFor(s.size)
-	if body, ok := s.r.(interface{ Arrived() bool }); ok && bodies == nil && s.x != nil && s.x.ctx.Err() == nil &&
-		body.Arrived() {
+	body, ok := s.r.(interface{ Arrived() bool })
+	mayReadInline := ok && bodies == nil && s.x != nil // a large body may have to wait for memory
+	if mayReadInline && s.x.ctx.Err() == nil && body.Arrived() {
 		return native.Promise(vm, func() goja.Value { // the body has already arrived, so no goroutine is needed
 			data, err := s.all(limit, nil)
 			if err != nil {

@@ -121,7 +121,8 @@ func newRule(vm *js.VM, limit int, window goja.Value, o options) (ratelimit.Rule
 // integer returns an integer argument, and throws if it is out of range.
 func integer(vm *js.VM, name string, v goja.Value, least, most int) int {
 	n := v.ToFloat()
-	if !goja.IsNumber(v) || n != math.Trunc(n) || n < float64(least) || n > float64(most) {
+	isInteger := goja.IsNumber(v) && n == math.Trunc(n)
+	if !isInteger || n < float64(least) || n > float64(most) {
 		vm.ThrowType("take: the %s must be an integer from %d to %d", name, least, most)
 	}
 	return int(n)

@@ -145,7 +145,9 @@ func (p properties) integer(name string, fallback, limit int) int {
 	if v == nil {
 		return fallback
 	}
-	if f := v.ToFloat(); goja.IsNumber(v) && f >= 0 && f <= float64(limit) && f == float64(int(f)) {
+	f := v.ToFloat()
+	isInteger := goja.IsNumber(v) && f == float64(int(f))
+	if isInteger && f >= 0 && f <= float64(limit) {
 		return int(f)
 	}
 	got := native.TypeName(v)

@@ -106,7 +106,8 @@ func (p params) bytes(name string) []byte { return bytesOf(p.vm, p.what+": "+nam
 func (p params) integer(name string, low, high int) int {
 	v := p.get(name)
 	f := v.ToFloat()
-	if native.Missing(v) || f != float64(int(f)) || f < float64(low) || f > float64(high) {
+	isInteger := !native.Missing(v) && f == float64(int(f))
+	if !isInteger || f < float64(low) || f > float64(high) {
 		domexception.Throw(
 			p.vm, "OperationError", "%s: %s is %s, expected an integer from %d to %d", p.what, name, v, low, high,
 		)

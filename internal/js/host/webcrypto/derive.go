@@ -40,7 +40,8 @@ func deriveBits(vm *js.VM, args []goja.Value) job {
 		return derivation(p, keyArg(p, args[1]), 0)
 	}
 	bits := args[2].ToFloat()
-	if bits != float64(int(bits)) || int(bits)%8 != 0 || bits <= 0 || bits > 8*maxDerived {
+	wholeBytes := bits == float64(int(bits)) && int(bits)%8 == 0
+	if !wholeBytes || bits <= 0 || bits > 8*maxDerived {
 		domexception.Throw(
 			vm, "OperationError", "deriveBits: the length is %s bits, expected a multiple of 8 up to %d", args[2],
 			8*maxDerived,
@@ -106,7 +107,8 @@ func agreement(p params, k *key, n int) job {
 	public := keyOf(p.vm, p.what+": public", p.get("public"))
 	theirs, ok := public.material.(*ecdsa.PublicKey)
 	ours, isPrivate := k.material.(*ecdsa.PrivateKey)
-	if !ok || !isPrivate || public.scheme != k.scheme || public.curve != k.curve {
+	compatible := public.scheme == k.scheme && public.curve == k.curve
+	if !ok || !isPrivate || !compatible {
 		domexception.Throw(
 			p.vm, "InvalidAccessError", "%s: public must be an ECDH public key on the curve %s", p.what, k.curve,
 		)
@@ -146,8 +148,9 @@ func gcm(p params, k *key) (c cipher.AEAD, iv, additional []byte) {
 		tag = p.integer("tagLength", 96, 128)
 	}
 	var err error
+	bothNonstandard := tag != 128 && len(iv) != 12 // crypto/cipher can vary only one of the two sizes
 	switch block := blockOf(p, k); {
-	case len(iv) == 0 || tag%8 != 0 || tag != 128 && len(iv) != 12:
+	case len(iv) == 0 || tag%8 != 0 || bothNonstandard:
 		domexception.Throw(
 			p.vm, "OperationError",
 			"%s: expected an iv (12 bytes recommended) and a tagLength of 128, got %d bytes and %d bits", p.what,

@@ -142,7 +142,7 @@ func (k *key) checkECDSA(pub *ecdsa.PublicKey) error {
 
 func (k *key) checkSecret(n int) error {
 	switch {
-	case k.scheme.aes() && n != 16 && n != 24 && n != 32:
+	case k.scheme.aes() && !isAESKeySize(n):
 		return dataError("%s keys have 16, 24 or 32 bytes, not %d", k.scheme.name, n)
 	case n == 0 && k.scheme.name == "HMAC":
 		return dataError("the key is empty")
@@ -151,3 +151,6 @@ func (k *key) checkSecret(n int) error {
 	}
 	return nil
 }
+
+// isAESKeySize reports whether an AES key can have n bytes.
+func isAESKeySize(n int) bool { return n == 16 || n == 24 || n == 32 }

@@ -134,7 +134,8 @@ func (w *jwk) material(k *key) (any, error) {
 
 func (w *jwk) rsa() (any, error) {
 	e := new(big.Int).SetBytes(w.E)
-	if !e.IsInt64() || e.Int64() > 1<<31-1 || e.Int64() < 3 || len(w.N) == 0 {
+	validExponent := e.IsInt64() && 3 <= e.Int64() && e.Int64() <= 1<<31-1
+	if !validExponent || len(w.N) == 0 {
 		return nil, dataError("the members n and e are not a valid public key")
 	}
 	if len(w.N) > maxModulus/8 {

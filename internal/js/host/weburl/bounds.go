@@ -84,7 +84,8 @@ func segments(path string) error {
 
 func isScheme(s string) bool {
 	for i, r := range s {
-		if (r < 'a' || r > 'z') && (i == 0 || !strings.ContainsRune("0123456789+-.", r)) {
+		isLetter := 'a' <= r && r <= 'z'
+		if !isLetter && (i == 0 || !strings.ContainsRune("0123456789+-.", r)) {
 			return false
 		}
 	}

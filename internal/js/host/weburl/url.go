@@ -153,7 +153,9 @@ var parts = map[string]struct {
 // Get implements goja.DynamicObject.
 func (w *webURL) Get(key string) goja.Value {
 	rt := w.c.vm.Runtime()
-	if p := w.params; p != nil && p.changed && (key == "href" || key == "search") {
+	p := w.params
+	queryIsStale := p != nil && p.changed
+	if queryIsStale && (key == "href" || key == "search") {
 		w.u.SetSearch(p.String())
 		p.changed = false
 	}

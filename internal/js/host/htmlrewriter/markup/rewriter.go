@@ -169,7 +169,9 @@ func (r *Rewriter) step() (u *Unit, err error) {
 func (r *Rewriter) startTag(t token) (*Unit, error) {
 	name, top := lower(atom.String(tagName(t.raw))), r.top()
 	known := traitsByName()[name]
-	if top.inside != htmlNS && known.breaksOut || top.namespace == htmlNS && traitsByName()[top.name].endedBy[name] {
+	leavesForeignContent := top.inside != htmlNS && known.breaksOut                    // as in <svg><p>
+	impliesEndTag := top.namespace == htmlNS && traitsByName()[top.name].endedBy[name] // as in <li><li>
+	if leavesForeignContent || impliesEndTag {
 		r.token = t
 		return r.pop(nil), nil
 	}
@@ -183,7 +185,11 @@ func (r *Rewriter) startTag(t token) (*Unit, error) {
 		u.Namespace = mathMLNS
 	}
 	isHTML := u.Namespace == htmlNS
-	u.Void = isHTML && known.void || !isHTML && u.SelfClosing
+	if isHTML {
+		u.Void = known.void // HTML ignores the slash in <div/>
+	} else {
+		u.Void = u.SelfClosing
+	}
 	r.in.started(name, isHTML && known.rawText)
 	m := r.match(u, &top.matches)
 	if u.Void {

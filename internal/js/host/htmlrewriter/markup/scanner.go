@@ -70,7 +70,8 @@ func (s *scanner) write(p []byte) {
 // next returns the next token. It returns the zero token if more input is needed or the input has ended.
 func (s *scanner) next(allowCDATA bool) (token, error) {
 	rest := s.buf[s.pos:]
-	if len(rest) == 0 || s.z == nil && !s.eof && s.rescans+len(rest) > freeRescans {
+	postponeRescan := s.z == nil && !s.eof && s.rescans+len(rest) > freeRescans
+	if len(rest) == 0 || postponeRescan {
 		return token{}, nil
 	}
 	if s.z == nil {

@@ -165,7 +165,12 @@ func parseNth(text string) (func(int) bool, error) {
 	}
 	a, _ := strconv.Atoi(m[1] + m[2]) // 0 if absent
 	b, _ := strconv.Atoi(m[4] + m[5] + m[6])
-	return func(i int) bool { return i == b || a != 0 && (i-b)%a == 0 && (i-b)/a > 0 }, nil
+	return func(i int) bool { // whether i = a*n + b for some n >= 0
+		if a == 0 {
+			return i == b
+		}
+		return (i-b)%a == 0 && (i-b)/a >= 0
+	}, nil
 }
 
 // find is like strings.IndexAny, but skips brackets, strings and escapes, and returns len(text) if there is no match.

@@ -124,7 +124,8 @@ func (u *Unit) RemoveAttribute(name string) {
 
 // Rename changes the name of an element or end tag.
 func (u *Unit) Rename(name string) error {
-	if name == "" || name[0]|0x20 < 'a' || name[0]|0x20 > 'z' || strings.ContainsAny(name, space+"/><\x00") {
+	startsWithLetter := name != "" && 'a' <= name[0]|0x20 && name[0]|0x20 <= 'z'
+	if !startsWithLetter || strings.ContainsAny(name, space+"/><\x00") {
 		return fmt.Errorf("%q is not a tag name", name)
 	}
 	u.Name, u.newName, u.changed = lower(name), name, true
