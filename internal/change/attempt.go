@@ -13,11 +13,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// maxAttempts is how often a change is tried whose ground changes while it is made: a document that
-// was checked with a schema that is replaced, or a secret that is kept while it is replaced.
+// maxAttempts is how often a change is tried if what it depends on keeps changing. For example, a schema may be
+// replaced after a document was validated against it, or a secret after the change decided to keep its stored value.
 const maxAttempts = 3
 
-// maxCounts is how often a document is counted up that others count up as well, and that has a schema.
+// maxCounts replaces maxAttempts for incrementing a document that has a schema, where concurrent writes are normal.
 const maxCounts = 100
 
 // attempt is one try of some changes.
@@ -41,14 +41,18 @@ func (w *Writer) attempt(changes []Change) *attempt {
 	return &attempt{writer: w, changes: changes, found: &mistakes{several: len(changes) > 1}}
 }
 
-// outdated tells that the attempt failed because something changed since it looked, and not because of what the
-// caller demands.
+// outdated reports whether the attempt failed only because something that it had read has changed since, so that
+// another attempt may succeed. A failed precondition of the caller does not count.
 func (a *attempt) outdated(err error) bool {
-	return errors.Is(err, state.ErrOutdated) ||
-		a.kept && err != nil && resource.CodeOf(err) == resource.PreconditionFailed && a.demands() == nil
+	if errors.Is(err, state.ErrOutdated) {
+		return true
+	}
+	conditionFailed := err != nil && resource.CodeOf(err) == resource.PreconditionFailed
+	// If the caller's conditions hold, the one that failed was added by the attempt.
+	return conditionFailed && a.kept && a.demands() == nil
 }
 
-// demands tells whether the conditions of the caller hold.
+// demands returns an error unless the caller's preconditions hold.
 func (a *attempt) demands() error {
 	ops := make([]state.Op, len(a.changes))
 	for i, c := range a.changes {
@@ -57,20 +61,26 @@ func (a *attempt) demands() error {
 	return a.db.Check(ops)
 }
 
-// catchUpTime is how long a change that is refused waits for what others may have agreed on.
+// catchUpTime is how long [attempt.behind] waits for this node to apply what the cluster has committed.
 const catchUpTime = 2 * time.Second
 
-// behind tells that the attempt failed because of what this node has or has not, and that it has
-// everything now: somebody who created a service on one node creates its route on another. Otherwise
-// it gives the error to answer. If nobody can tell what was agreed on, mistakes are answered as this
-// node sees them, but not that a condition does not hold: who asks for that relies on the answer.
+// behind handles a rejection that may only mean that this node lags. For example, a user creates a service on one node,
+// and then its route on another, which has not received the service yet. behind waits until this node has caught up,
+// and reports that the change should be tried again. Otherwise it returns the error for the caller.
+//
+// If the node cannot catch up, the rejection stands. The exception is a failed precondition, which becomes the error
+// no_leader: callers act on that answer, so it must not come from stale data.
 func (a *attempt) behind(ctx context.Context, err error) (again bool, answer error) {
 	f, ok := a.writer.Store.(follower)
-	if !ok || err == nil || a.flawed || a.agreed || !slices.Contains(ofState, resource.CodeOf(err)) {
+	if !ok || err == nil {
+		return false, err
+	}
+	rejectedByLocalState := !a.flawed && !a.agreed && slices.Contains(ofState, resource.CodeOf(err))
+	if !rejectedByLocalState {
 		return false, err
 	}
 	condition := resource.CodeOf(err) == resource.PreconditionFailed
-	if !condition && f.Leads() { // one that leads no more and does not know it yet may say so, too
+	if !condition && f.Leads() { // a deposed leader may still believe that it leads, so preconditions need the barrier
 		return false, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, catchUpTime)
@@ -93,7 +103,7 @@ var ofState = []resource.Code{
 	resource.ValidationFailed, resource.NotFound, resource.Conflict, resource.InUse, resource.PreconditionFailed,
 }
 
-// look finds what is wrong with the changes, but for what only shows when they are applied.
+// look validates and compiles the changes without storing them. Applying them can still reveal other errors.
 func (a *attempt) look(ctx context.Context) (warnings lint.Findings, err error) {
 	if err := allowed(ctx, a.changes); err != nil {
 		return nil, err
@@ -146,7 +156,7 @@ func (a *attempt) store(ctx context.Context, warnings lint.Findings) (Results, e
 	return a.propose(ctx, warnings)
 }
 
-// propose has the operations agreed on, and waits until they are in use.
+// propose commits the operations through Raft, and waits until they are in effect on this node.
 func (a *attempt) propose(ctx context.Context, warnings lint.Findings) (Results, error) {
 	a.agreed = true
 	outcome, err := a.writer.Store.Propose(ctx, slices.Concat(a.ops, a.beside)...)
@@ -194,8 +204,8 @@ func (a *attempt) compiler() Code {
 	return nil
 }
 
-// compile asks the code whether it could run what the changes leave. Its mistakes are reported
-// together with those that were found before.
+// compile checks that the gateway could run the resources as they would be after the changes. It returns its errors
+// together with those that the attempt has already found.
 func (a *attempt) compile(ctx context.Context) (warnings lint.Findings, err error) {
 	code := a.compiler()
 	if slices.ContainsFunc(a.changes, func(c Change) bool {
@@ -217,8 +227,8 @@ func (a *attempt) compile(ctx context.Context) (warnings lint.Findings, err erro
 	return warnings, a.found.err()
 }
 
-// live waits until the change is in use. It is stored by then, and the error must say so. What
-// was stored like this already is waited for as well: whoever stored it may have given up waiting.
+// live waits until the change is in effect on this node. The change is already stored, so every error says that. live
+// also waits if the write changed nothing, because it may be the retry of a write that timed out here.
 func (a *attempt) live(ctx context.Context, outcome state.Outcome) error {
 	code := a.compiler()
 	if code == nil {

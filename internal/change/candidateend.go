@@ -93,7 +93,8 @@ func checkAuthor(db *state.DB, c *Candidate) error {
 	}
 	reaches := slices.Contains(token.Namespaces, resource.Everywhere) ||
 		slices.Contains(token.Namespaces, c.Namespace) && !changes("namespace")
-	if token.Role == resource.RoleAdmin || token.Role == resource.RoleWrite && reaches && !changes("token") {
+	mayWrite := token.Role == resource.RoleWrite && reaches && !changes("token")
+	if token.Role == resource.RoleAdmin || mayWrite {
 		return nil
 	}
 	return resource.Errorf(resource.Conflict, "token %s, which started it, may no longer make its changes", name)
@@ -184,8 +185,12 @@ func (w *Writer) Advance(ctx context.Context, seen *candidate.Record) (warnings 
 		return nil, err
 	}
 	c, err := candidateByID(db, seen.ID)
-	if err != nil || c.Aborted != "" || c.Schedule == nil || !c.Schedule.Due.Equal(seen.Schedule.Due) {
+	if err != nil || c.Aborted != "" {
 		return nil, err
+	}
+	rescheduled := c.Schedule == nil || !c.Schedule.Due.Equal(seen.Schedule.Due)
+	if rescheduled {
+		return nil, nil
 	}
 	ctx = state.WithOrigin(ctx, state.Origin{Author: c.Author, Source: sourceCanary})
 	ctx = asStrictAs(ctx, c.Record)

@@ -117,7 +117,8 @@ func (w *Writer) resealed(ctx context.Context, others []*Candidate) sealing {
 			continue
 		}
 		for _, op := range ops {
-			if op.Key.Kind != "secret" && op.Key.Kind != "domain" || op.Only || op.Delete {
+			hasCiphertext := op.Key.Kind == "secret" || op.Key.Kind == "domain"
+			if !hasCiphertext || op.Only || op.Delete {
 				continue
 			}
 			if c, err := changeOf(op); err == nil {
@@ -299,8 +300,8 @@ func (a *attempt) place(c *candidate.Record, others []*Candidate) (ops []state.O
 // continues reports whether c has the changes of a running canary.
 func (a *attempt) continues(c *candidate.Record, running *Candidate) bool {
 	theirs, err := Operations(running.Record)
-	if err != nil || c.Mode != candidate.Canary || running.Mode != candidate.Canary ||
-		running.Namespace != c.Namespace {
+	bothCanaries := c.Mode == candidate.Canary && running.Mode == candidate.Canary
+	if err != nil || !bothCanaries || running.Namespace != c.Namespace {
 		return false
 	}
 	return slices.EqualFunc(sortedChanges(a.ops), sortedChanges(theirs), func(x, y state.Op) bool {

@@ -180,16 +180,22 @@ func opErrors(err error) []*state.OpError {
 	return opErrors(errors.Unwrap(err))
 }
 
-// asStored gives an operation the bytes that are stored, if they mean the same. Earlier versions
-// stored JSON in the spelling that it came in: to spell it anew is no change.
+// asStored replaces op.Data with the stored bytes if both encode the same resource. Earlier releases stored JSON fields
+// as the client had formatted them, and normalizing such a field must not count as a change.
 func (a *attempt) asStored(op *state.Op) error {
 	isJSON := func(f resource.Field) bool { return f.Type == "json" }
 	if !slices.ContainsFunc(resource.MustKind(op.Key.Kind).Fields, isJSON) {
 		return nil
 	}
 	obj, rec, err := state.Load[resource.Object](a.db, op.Key)
-	if obj == nil || err != nil || bytes.Equal(rec.Data, op.Data) || obj.Validate() != nil {
+	if obj == nil || err != nil {
 		return err
+	}
+	if bytes.Equal(rec.Data, op.Data) {
+		return nil
+	}
+	if canonical := obj.Validate() == nil; !canonical { // Validate also normalizes obj
+		return nil
 	}
 	data, err := resource.Encode(obj)
 	if err == nil && bytes.Equal(data, op.Data) {

@@ -1,10 +1,9 @@
-// Package change takes a change all the way: validate, check, compile, propose, live.
+// Package change validates, compiles and commits changes to resources, and waits until they are in effect.
 //
-// Everything that writes resources, the admin API and resource files alike, goes through a
-// [Writer], so that a change is refused for the same reasons wherever it comes from, and an
-// accepted one is in use on this node when the call returns.
+// Everything that writes resources, the admin API and resource files alike, goes through a [Writer]. So a change is
+// rejected for the same reasons wherever it comes from, and an accepted one is in effect on this node when the call
+// returns. The comment of [loader] explains which parts of a node's resource files become changes.
 //
-// The package decodes nothing and fills in nothing: a resource without a namespace is a mistake
-// here, and what an absent one stands for is for the caller to say. It does not decide what is
-// stored either; package state does, once more, when the change is applied.
+// The package decodes no input and fills in no defaults. For example, a missing namespace is an error here, so the
+// caller must supply it. Its checks are not final either: package state checks a change again when it applies it.
 package change

@@ -48,7 +48,7 @@ func (f Files) withoutProject() Files {
 type LoadMode int
 
 const (
-	// Edited applies new and edited resources.
+	// Edited applies new and edited resources. It is the mode of a node that starts.
 	Edited LoadMode = iota
 	// Reloaded also restores resources that were changed or deleted since, except credentials.
 	Reloaded
@@ -74,16 +74,9 @@ type Loaded struct {
 // maxLoads is how often a load is tried while other nodes load their files.
 const maxLoads = 10
 
-// Load applies the resource files of a node, in one transaction if they fit.
-// A resource is applied if
-//
-//   - no node has applied this edition of it before,
-//   - the node goes back to it from a later edition, which is a rollback,
-//   - the mode is [Reloaded], it is no credential, and no node has applied a later edition, or
-//   - it is missing, is no credential, and a resource that is applied refers to it.
-//
-// So a node that restarts, is new, or catches up with the others' files overwrites nothing. The files of a project
-// are judged in the same way as a whole, and also delete the members that they do not list.
+// Load applies the resource files of a node, in one transaction if they fit. It applies what was edited or rolled back
+// in the files, so a node that restarts, is new, or catches up with the others' files overwrites nothing. The files of
+// a project also delete the members that they do not list. The comment of [loader] explains the rules.
 func (w *Writer) Load(ctx context.Context, node string, files Files, mode LoadMode) (loaded Loaded, err error) {
 	db := w.Store.DB()
 	if len(files.Listed) == 0 && files.Project == "" { // there is only something to do if the node had files before
@@ -100,8 +93,8 @@ func (w *Writer) Load(ctx context.Context, node string, files Files, mode LoadMo
 		}
 		loaded, err = w.load(ctx, node, files, mode)
 		switch code := resource.CodeOf(err); {
-		case code == resource.PreconditionFailed:
-		// valid files must not keep the node from starting
+		case code == resource.PreconditionFailed: // a concurrent write, so plan again
+		// The files may be valid with the withheld changes, so this failure must not keep the node from starting.
 		case loaded.withheld && mode == Edited && slices.Contains(ofState, code):
 			loaded.Warnings = append(
 				loaded.Warnings,

@@ -15,16 +15,87 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// The editions kept of each resource. The total bounds the size of a command that changes all resources.
+// A listing keeps at most maxEditions, and fewer if the files have many resources: totalEditions bounds the size of a
+// command that changes all listings. An edition that has been dropped counts as an edit if a node loads it again.
 const (
 	maxEditions   = 200
 	totalEditions = 50_000
 )
 
-// joinTime is how long a node may have a record without being a member.
+// joinTime is how long the record of a node that is not a cluster member is kept. The node may still be joining.
 const joinTime = time.Hour
 
-// loader decides which resources of a node's files to apply, and updates their listings.
+// loader decides which resources of a node's files (the Caddyfile's option resources) to apply. A loader serves one try
+// of [Writer.Load]. It plans the changes and the records described below, which Load then stores together.
+//
+// # The problem
+//
+// Every node loads its own files at each start and reload, but all nodes share one store, which the admin API changes
+// too. If a load simply applied the files, a restart would undo commands, and a node with old files would undo a
+// deployment. Comparing a file with the store does not help, because it does not show which of the two has changed. So
+// the store also records what the files have contained.
+//
+// # The records
+//
+// An [edition] is one content that a resource has had in some node's files. The resource's [listing], which all nodes
+// share, holds its recent editions, each with a serial number. The highest serial is the latest edition. In addition,
+// each node has its own record, with the highest serial that it has loaded of each resource.
+//
+// A command changes the resource, but not these records. The exception is a command that applies an edit which the
+// node's files have too; see [ownEdits].
+//
+// # One resource
+//
+// [loader.decide] looks up the file's content in the listing:
+//
+//   - It is not there. This is an edit: it is applied, whatever is stored, and becomes the latest edition.
+//   - Its serial is lower than the node's. The node has gone back to an earlier file, which is a rollback: the edition
+//     is applied, and becomes the latest under a new serial.
+//   - It is the latest edition. A start (mode [Edited]) leaves the store alone. A reload (mode [Reloaded]) applies it
+//     again, which undoes commands. Credentials are exempt, so that a reload does not bring back a revoked key.
+//   - Otherwise, the node lags behind another node's files. Neither a start nor a reload applies it.
+//
+// A listed resource that is missing from the store is also applied if an applied one refers to it, unless it is a
+// credential. A resource that differs from the store and is not applied is reported in [Loaded.Skipped].
+//
+// For example, the nodes A and B list a service with retries: 1. The last two columns are the nodes' serials.
+//
+//	event                        verdict   stored retries   A   B
+//	A starts                     edit      1                1   -
+//	B starts                     latest    1                1   1
+//	a command sets 9                       9                1   1
+//	B restarts                   latest    9                1   1
+//	A reloads with retries: 5    edit      5                2   1
+//	B reloads, still with 1      lags      5                2   1
+//	A reloads with 1 again       rollback  1                3   1
+//
+// # Projects and deletion
+//
+// Without a project, a resource that is removed from the files stays in the store, with a warning. It is deleted only
+// if it conflicts with an applied resource, as a renamed route does; see [loader.noteLeftover].
+//
+// Files that declare a project also delete the members of the project that they do not list. But a resource that the
+// files lack may have been removed from them, or added in a later version. So the project as a whole has a listing too,
+// and the same four cases give the files an [age]:
+//
+//   - Outdated files, those of a node that lags, apply and delete nothing.
+//   - Edited or rolled back files also apply each resource whose edition is not the latest, and delete unlisted
+//     members.
+//   - The latest files delete unlisted members on a reload. A start keeps those that a command has created.
+//
+// Deletion is postponed while the files are [Files.Incomplete], although their edits apply. [loader.reasonToSpare] has
+// the exact rules. If the edits of a project conflict with the store at a start, Load tries again as for a reload.
+//
+// # Canaries
+//
+// The files may already contain a change that a canary is still testing, or that was aborted. Loading it would give it
+// all traffic. Such an edition is withheld: neither a start nor a reload applies or records it, until the canary is
+// promoted or a command applies it. Edits of unrelated resources still apply. See [loader.markWithheld].
+//
+// # Concurrent loads
+//
+// Each record is written on the condition that it has not changed since it was read. If two nodes load an edit at once,
+// one of them fails that condition, and plans again with a new loader.
 type loader struct {
 	*attempt
 	files  Files
@@ -32,20 +103,20 @@ type loader struct {
 	age    age
 	lags   bool // whether the cluster has a later edition of one of the resources
 	mode   LoadMode
-	keep   int // editions of each resource
-	room   int // for serials in after
+	keep   int // how many editions each listing keeps
+	room   int // the size of after beyond which serials of removed resources are dropped
 	// before and after have the serials that the node loaded last time and this time, by listing name.
 	before, after map[string]uint64
 	items         []item
 	records       []state.Op
 	// warnings about deleted credentials that are applied again, and about withheld resources
 	revived   lint.Findings
-	withholds bool // whether there are any
+	withholds bool // whether any item is withheld
 	// withheldRemovals are the unlisted members whose deletion is part of a canary that was not promoted.
 	withheldRemovals map[resource.Key]bool
 	inTheWay         map[resource.Key]bool // see [loader.displacedByEdits]
 	removals         []Change
-	left             lint.Findings // about resources that are no longer listed
+	left             lint.Findings // warnings about resources that are no longer listed
 }
 
 // item is the decision about one resource.
@@ -54,8 +125,8 @@ type item struct {
 	digest   string // see [digests]; empty until it is known
 	secret   string
 	owner    string // the project of the stored resource
-	version  uint64 // of the stored resource
-	same     bool   // whether that equals the listed one
+	version  uint64 // of the stored resource, or 0 if there is none
+	same     bool   // whether the stored resource equals the listed one
 	apply    bool
 	withheld bool // see [loader.markWithheld]
 }
@@ -64,7 +135,7 @@ func loaderKey(node string) resource.Key {
 	return resource.Key{Kind: state.Listed, Namespace: loaders, Name: node}
 }
 
-// plan fills items and records.
+// plan decides what to apply (l.items) and delete (l.removals), and prepares the updated records (l.records).
 func (l *loader) plan(ctx context.Context, node string) error {
 	listed := l.files.Listed
 	own, err := readJSON(l.db, loaderKey(node), &l.before)
@@ -185,7 +256,8 @@ func (l *loader) write(key resource.Key, old state.Record, value any) error {
 	return err
 }
 
-// decide reports whether to apply a resource, and records its edition.
+// decide reports whether to apply a resource, by the four cases described at [loader]. It updates the listing, and sets
+// the node's serial in l.after.
 func (l *loader) decide(ctx context.Context, it item, list *listing, name string) (apply bool, err error) {
 	key := listingKey(listedAs(name))
 	public, secret := it.digest, it.secret
@@ -306,7 +378,8 @@ func (l *loader) forgetNodes(self string) error {
 	})
 }
 
-// split returns the changes and the skipped resources.
+// split turns the plan into the changes to store, and the resources that differ from the store but are skipped. It
+// first adds the missing resources that applied ones refer to, directly or indirectly.
 func (l *loader) split() (changes []Change, skipped []Listed, err error) {
 	missing := map[resource.Key]*item{}
 	var applied []*item
@@ -331,8 +404,9 @@ func (l *loader) split() (changes []Change, skipped []Listed, err error) {
 		if !it.same && !it.apply && !it.withheld {
 			skipped = append(skipped, it.Listed)
 		}
+		needsWrite := !it.same || it.Recheck || it.owner != l.files.Project
 		switch {
-		case it.apply && (!it.same || it.Recheck || it.owner != l.files.Project):
+		case it.apply && needsWrite:
 			changes = append(changes, Change{Object: it.Object, Adopt: adopts})
 		case adopts:
 			c, err := l.adoption(it.Object.Key())

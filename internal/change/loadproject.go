@@ -11,8 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// age is how a node's version of a project relates to those that the cluster has loaded. A project is judged as a
-// whole, because a resource that the files lack may have been removed, or may have been added in a later version.
+// age is how a node's version of a whole project relates to those that the cluster has loaded; see [loader].
 type age int
 
 const (
@@ -144,9 +143,12 @@ func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 // revocable reports whether deleting a resource can only take access away.
 func revocable(key resource.Key) bool { return key.Kind == "key" || key.Kind == "token" }
 
-// noteLeftover looks at a resource outside the project that this node's files have listed, and that no file defines any
-// more. It stays, unless it conflicts with what they list now, as a route does with itself under a new name.
-// Even then, it stays if a command has taken it over: an earlier load found it removed, and it differs from the files.
+// noteLeftover handles a leftover: a stored resource outside the project that this node's files used to list, and that
+// no file defines any more. Normally it stays, with a warning.
+//
+// It is deleted if it conflicts with a resource that is being applied. For example, after a route is renamed in the
+// file, the old route has the same paths as the new one. But a leftover that a command has taken over is not deleted.
+// That is the case if its removal was recorded by an earlier load, and its content matches none of its editions.
 func (l *loader) noteLeftover(key resource.Key, list *listing, justRemoved bool) error {
 	obj, rec, err := state.Load[resource.Object](l.db, key)
 	if obj == nil || err != nil {
@@ -188,8 +190,9 @@ func (l *loader) releaseUnlisted() error {
 		}
 	}
 	slices.Sort(names)
-	// A later load decides about the deletions, and needs to know then what this node used to list.
-	postponed := l.age == outdatedFiles || inProject && (l.files.Incomplete || l.withholds)
+	// If this load cannot decide about deletions, a later one does, and needs to know what this node used to list.
+	partial := l.files.Incomplete || l.withholds
+	postponed := l.age == outdatedFiles || inProject && partial
 	for _, name := range names {
 		key := listedAs(name)
 		if postponed && !pruned[name] {

@@ -138,7 +138,11 @@ func ViewOf(ctx context.Context) *View {
 
 // Applies reports whether the request sees the changes.
 func (v *View) Applies() bool {
-	return v != nil && (v.mode == InReplay || v.mode == InCanary && !v.overlay.ended.Load())
+	if v == nil {
+		return false
+	}
+	inRunningCanary := v.mode == InCanary && !v.overlay.ended.Load()
+	return v.mode == InReplay || inRunningCanary
 }
 
 // Use notes that the request depends on some resources, and reports whether the candidate changes one of them.

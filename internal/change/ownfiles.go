@@ -8,7 +8,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// ownEdits are the changes that this node's resource files have too, although it has not loaded them yet.
+// ownEdits are the changes of a command that this node's resource files have too, although it has not loaded them yet.
+// This happens when a user edits such a file, and runs dgate-cli apply -f on it instead of reloading Caddy.
 type ownEdits struct {
 	node   string
 	listed int                     // how many resources the files have
@@ -36,23 +37,29 @@ func (a *attempt) readOwnEdits(ctx context.Context) (own ownEdits) {
 	for _, c := range a.changes {
 		one, inFile := byKey[c.Target()]
 		_, wasInFile := loaded[listingKey(c.Target()).Name]
-		if c.Object == nil && wasInFile && !inFile ||
-			c.Object != nil && c.Increment == nil && inFile && a.sameEdition(c.Object, one.Object) {
+		deletedInBoth := c.Object == nil && wasInFile && !inFile
+		replaces := c.Object != nil && c.Increment == nil
+		sameInBoth := replaces && inFile && a.sameEdition(c.Object, one.Object)
+		if deletedInBoth || sameInBoth {
 			own.edits[c.Target()] = one
 		}
 	}
 	return own
 }
 
-// sameEdition compares the values of secrets only for a caller who may replace them: a preview has no Sealer.
+// sameEdition reports whether two resources have the same content. It compares the values of secrets only for a caller
+// who may replace them. A preview, which has no Sealer, could otherwise be used to confirm a guess.
 func (a *attempt) sameEdition(changed, listed resource.Object) bool {
 	if listed.Validate() != nil { // for the canonical form
 		return false
 	}
 	public, secret, err := digests(changed)
 	listedPublic, listedSecret, listedErr := digests(listed)
-	return err == nil && listedErr == nil && public == listedPublic &&
-		(secret == listedSecret || a.writer.Sealer == nil)
+	if err != nil || listedErr != nil {
+		return false
+	}
+	ignoreSecrets := a.writer.Sealer == nil
+	return public == listedPublic && (ignoreSecrets || secret == listedSecret)
 }
 
 // recordOwnEdits records the edits as if the node had loaded them. Its next start then does not undo a revert, and a

@@ -57,8 +57,11 @@ func (a *attempt) withholdStored(ctx context.Context) error {
 			list := lists[withheldKey(op.Key)]
 			recorded := list != nil &&
 				slices.ContainsFunc(list.Editions, func(e edition) bool { return e.Canary == c.ID })
-			// it may have been applied since
-			if recorded || op.Only || op.Delete || a.db.Check([]state.Op{state.Require(op.Key, op.If)}) != nil {
+			if recorded || op.Only || op.Delete {
+				continue
+			}
+			changedSince := a.db.Check([]state.Op{state.Require(op.Key, op.If)}) != nil
+			if changedSince { // perhaps by a command that applied this very change
 				continue
 			}
 			if one, err := a.writer.RestoreChange(state.Record{Key: op.Key, Data: op.Data}, op.If); err == nil {
@@ -160,7 +163,9 @@ func readWithheld(db *state.DB) (map[resource.Key]*listing, error) {
 }
 
 // markWithheld marks the items that belong to a canary which was not promoted. Its resources may depend on each other,
-// so all of them are withheld while one is as the canary had it. An edit of another one need not be the fix.
+// so new edits of them are withheld too, as long as the files list any one of them as the canary had it. For example,
+// if an aborted canary changed a module and a route, editing only the route applies neither: the module may be at
+// fault.
 func (l *loader) markWithheld(ctx context.Context) error {
 	if err := l.withholdStored(ctx); err != nil {
 		return err

@@ -144,7 +144,8 @@ func (w *Writer) Apply(ctx context.Context, changes ...Change) (results Results,
 	return results, err
 }
 
-// attempts has run make changes, again and again as long as their ground changes meanwhile.
+// attempts calls run with a new attempt at the changes. It retries, up to a limit, if run failed because it had read
+// stale data; see [attempt.outdated] and [attempt.behind].
 func (w *Writer) attempts(ctx context.Context, changes []Change, run func(*attempt) error) error {
 	for n := 1; ; n++ {
 		a := w.attempt(changes)
@@ -153,7 +154,11 @@ func (w *Writer) attempts(ctx context.Context, changes []Change, run func(*attem
 		if !again && n == 1 {
 			again, err = a.behind(ctx, err)
 		}
-		if n >= maxAttempts && !a.counts || n == maxCounts || !again {
+		limit := maxAttempts
+		if a.counts {
+			limit = maxCounts
+		}
+		if !again || n >= limit {
 			return err
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// Rollback brings back a version of one resource, also of one that was deleted. Version 0 is the last one that was
-// different from what there is.
+// Rollback restores a version of one resource, even if the resource was deleted. Version 0 selects the latest version
+// that differs from the current content.
 func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 	u := &Undo{}
 	return u, db.View(func(r *state.Reader) error {
@@ -24,7 +24,8 @@ func Rollback(db *state.DB, key resource.Key, version uint64) (*Undo, error) {
 		}
 		is := state.ContentOf(now.Data)
 		i := slices.IndexFunc(versions, func(v known) bool {
-			return v.version == version || version == 0 && v.content.Exists() && v.content != is
+			differsFromCurrent := v.content.Exists() && v.content != is
+			return v.version == version || version == 0 && differsFromCurrent
 		})
 		switch {
 		case len(versions) == 0:
