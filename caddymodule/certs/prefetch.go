@@ -70,8 +70,10 @@ func (k *Keeper) due(
 			continue
 		}
 		version := k.version(domain)
-		if before, ok := tries[name]; ok && before.config == config && before.version == version &&
-			(before.until.IsZero() || now.Before(before.until)) {
+		before, tried := tries[name]
+		unchanged := tried && before.config == config && before.version == version
+		retryDue := !before.until.IsZero() && !now.Before(before.until)
+		if unchanged && !retryDue {
 			if !before.until.IsZero() {
 				next = min(next, before.until.Sub(now))
 			}

@@ -103,7 +103,8 @@ func check(cmd *cobra.Command, names, env []string, namespace string, options li
 		fmt.Fprintln(cmd.ErrOrStderr(), note)
 	}
 	files, warnings, err := try(cmd, names, env, namespace)
-	if err == nil && len(files.Kinds) == 0 && cmd.Flags().NArg() == 0 && !cmd.Flags().Changed("file") {
+	filesNamed := cmd.Flags().NArg() > 0 || cmd.Flags().Changed("file")
+	if err == nil && len(files.Kinds) == 0 && !filesNamed {
 		return cli.Exit(exitErrors, "no resource files in this directory; specify them with -f <file>")
 	}
 	err = report(cmd, findingsOf(files.Resources, warnings, err), len(files.Resources), options)

@@ -95,8 +95,9 @@ var behaviorChanges = []behaviorChange{
 		func(r storedRoute) bool {
 			reads := func(s storedStep) bool {
 				condition := when.Reads(s.When)
-				return s.Module != "" || s.Policy == "caddy" && strings.Contains(string(s.Options), "request_header") ||
-					condition.SetsCaptures && condition.May(policyinfo.Headers)
+				editsHeaders := s.Policy == "caddy" && strings.Contains(string(s.Options), "request_header")
+				capturesHeaders := condition.SetsCaptures && condition.May(policyinfo.Headers)
+				return s.Module != "" || editsHeaders || capturesHeaders
 			}
 			return r.count(func(s storedStep) bool { return s.Policy == "cache" }) > 0 &&
 				len(r.Modules)+r.count(reads) > 0

@@ -95,7 +95,7 @@ func Find(paths []string) (files []string, err error) {
 			switch {
 			case err != nil:
 				return err
-			case d.IsDir() && name != path && (d.Name() == "node_modules" || strings.HasPrefix(d.Name(), ".")):
+			case d.IsDir() && name != path && belongsToTool(d.Name()):
 				return filepath.SkipDir
 			case !d.IsDir() && (name == path || isTest.MatchString(name)):
 				files = append(files, filepath.Clean(name))
@@ -129,3 +129,6 @@ func None(files []string, filter string) error {
 	}
 	return ErrNone
 }
+
+// belongsToTool reports whether a directory is one such as node_modules or .git, whose tests are not the project's.
+func belongsToTool(dir string) bool { return dir == "node_modules" || strings.HasPrefix(dir, ".") }

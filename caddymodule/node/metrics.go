@@ -271,5 +271,6 @@ func (m *clusterMetrics) collect(
 		out <- gauge(m.members, float64(count), string(role))
 	}
 	out <- gauge(m.tolerance, float64(s.FaultTolerance))
-	out <- gauge(m.member, boolToFloat(s.Joining == "" && !s.Removed && !s.Superseded && s.Diverged == ""))
+	excluded := s.Removed || s.Superseded || s.Diverged != ""
+	out <- gauge(m.member, boolToFloat(s.Joining == "" && !excluded))
 }

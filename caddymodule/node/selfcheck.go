@@ -108,7 +108,8 @@ func (n *Node) serveSelfCheck(ctx context.Context, _ []byte) (any, error) {
 	}
 	applied := n.Store.DB().Applied()
 	_, err := n.Gateway.CurrentTable(ctx, n.Store.DB())
-	serving := err == nil && n.CheckServing(ctx) == nil && n.Gateway.AwaitModules(ctx) == nil && !caddy.Exiting()
+	caughtUp := err == nil && n.CheckServing(ctx) == nil && n.Gateway.AwaitModules(ctx) == nil
+	serving := caughtUp && !caddy.Exiting()
 	faults := n.SelfCheck()
 	check := PeerCheck{Failed: faults.Checks(), Applied: applied, Serving: serving, Pool: n.pool()}
 	check.WithoutJoin = n.Store.Status().WithoutJoin

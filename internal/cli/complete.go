@@ -137,7 +137,8 @@ func (s *session) completeArgs(kind *resource.Kind, allowed []string) cobra.Comp
 		if field == nameField {
 			target, refers = kind, cmd.Name() != "create" && !slices.ContainsFunc(args, isName)
 		}
-		if f, ok := kind.FieldByName(field); ok && refers && !f.Secret && slices.Contains(allowed, field) {
+		takesStoredName := refers && slices.Contains(allowed, field)
+		if f, ok := kind.FieldByName(field); ok && takesStoredName && !f.Secret {
 			start := strings.LastIndexAny(word, "=,") + 1
 			if found := s.storedNames(cmd, target.Name, args, word[start:]); len(found) > 0 {
 				for i := range found {

@@ -33,9 +33,10 @@ func (s *session) readInput(kind *resource.Kind, args []string, allowed []string
 	}
 	keys := kind.KeyFields()
 	last := keys[len(keys)-1]
-	// A word behind a name that was given by its key is no second name.
+	// In "name=a b", b is reported as an unexpected argument, and not as a second name.
 	first := len(positional) > 0 && positional[0] == args[0]
-	if len(positional) > 0 && slices.Contains(allowed, last) && (first || !names(kind, pairs, last, positional[0])) {
+	mayBeName := len(positional) > 0 && slices.Contains(allowed, last)
+	if mayBeName && (first || !names(kind, pairs, last, positional[0])) {
 		pairs = append(pairs, pair{key: last, op: asText, value: positional[0]})
 		positional = positional[1:]
 	}
@@ -124,7 +125,8 @@ var errEverywhere = errors.New("input error: " + everywhere + " as a namespace i
 // maxHint is the longest value that an error repeats.
 const maxHint = 100
 
-// withHint says how a file is sent, if the server refused the name of one as its content.
+// withHint adds advice to err if the user seems to have sent a file's name instead of its content, by writing
+// payload=auth.ts for payload@=auth.ts.
 func (in *input) withHint(err error) error {
 	refused, ok := errors.AsType[*adminclient.Error](err)
 	if !ok {
@@ -133,8 +135,9 @@ func (in *input) withHint(err error) error {
 	for _, p := range in.pairs {
 		field, ok := in.kind.FieldByName(p.key)
 		wrong := func(f *resource.FieldError) bool { return ok && f.Field == field.Name }
-		if ok && field.Type == "bytes" && p.op == asText && len(p.value) <= maxHint && p.value != "" &&
-			slices.ContainsFunc(refused.Fields, wrong) {
+		takesFile := ok && field.Type == "bytes"
+		mayBeFileName := p.op == asText && p.value != "" && len(p.value) <= maxHint
+		if takesFile && mayBeFileName && slices.ContainsFunc(refused.Fields, wrong) {
 			return fmt.Errorf("%w; to send a file: %s@=%s", err, p.key, p.value)
 		}
 	}

@@ -32,7 +32,8 @@ func (s *session) printKeyUses(list traffic.KeyUses) error {
 // printStored prints the result of get or list. On a terminal, it adds the last use of keys.
 func (s *session) printStored(ctx context.Context, client *adminclient.Client, in *input, data json.RawMessage) error {
 	table := s.flags.output == formatTable
-	if !s.terminal || in.kind.Name != "key" || !table && !isObject(data) {
+	keysOnTerminal := s.terminal && in.kind.Name == "key"
+	if !keysOnTerminal || !table && !isObject(data) {
 		return s.print(in.kind, data)
 	}
 	var uses traffic.KeyUses

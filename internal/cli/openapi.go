@@ -48,7 +48,7 @@ func (im *importer) openAPI(cmd *cobra.Command, file string) error {
 	return err
 }
 
-// storeOpenAPI changes the routes that are there, and makes the others.
+// storeOpenAPI updates the imported routes that already exist, and creates the others.
 func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi.Found) error {
 	s := im.session
 	client, err := s.client(cmd.Flags().Changed)
@@ -67,8 +67,11 @@ func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi
 		return im.storeOpenAPIProject(cmd, target, found)
 	}
 	routes, follows := reimport.All[*resource.Route](target.stored), func(key resource.Key) bool {
-		service, ok := target.Stored(key).(*resource.Service)
-		return im.prune && target.Owns(key) && (!ok || !found.Edited(service))
+		if !im.prune || !target.Owns(key) {
+			return false
+		}
+		service, isService := target.Stored(key).(*resource.Service)
+		return !isService || !found.Edited(service)
 	}
 	found.SkipForeign(routes, target.Foreign)
 	again := found.Merge(routes, follows)

@@ -94,8 +94,8 @@ func (s *session) showChange(action, kind string, key map[string]string, fields 
 		text := describe(kind, d)
 		if s.terminal {
 			text = strings.ReplaceAll(text, "0001-01-01T00:00:00Z", "(none)")
-			if kind == "namespace" && key["name"] == resource.DefaultNamespace && d.Field == "tags" &&
-				string(d.Old) == `["default"]` {
+			isDefaultNamespace := kind == "namespace" && key["name"] == resource.DefaultNamespace
+			if isDefaultNamespace && d.Field == "tags" && string(d.Old) == `["default"]` {
 				text += "  # DGate added this tag at its first start"
 			}
 		}

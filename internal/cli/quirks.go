@@ -48,10 +48,11 @@ var deduced = map[string]struct {
 	}},
 }
 
-// deduce sets such a field, unless it was given.
+// deduce sets a field listed in [deduced] from the extension of the file that p names, unless the user has set it.
 func deduce(in *input, p pair) {
 	rule, ok := deduced[in.kind.Name]
-	if !ok || p.key != rule.from || p.op != asFile || in.values[rule.field] != nil {
+	isSourceFile := ok && p.key == rule.from && p.op == asFile
+	if !isSourceFile || in.values[rule.field] != nil {
 		return
 	}
 	extension := strings.ToLower(filepath.Ext(p.value))

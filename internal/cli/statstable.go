@@ -82,7 +82,8 @@ func (s *session) printFailures(failures traffic.Failures) error {
 	var rows [][]any
 	for _, e := range slices.Backward(failures.Events) {
 		why := strings.Trim(cmp.Or(e.Policy, e.FailedUpstream)+": "+e.Reason, ": ")
-		if why == "" && e.Upstream != "" && e.Status/100 == 4 && e.Status != 499 {
+		rejectedByUpstream := e.Upstream != "" && e.Status/100 == 4 && e.Status != 499 // 499: the client left
+		if why == "" && rejectedByUpstream {
 			why = "response from " + e.Upstream
 		}
 		rows = append(rows, []any{

@@ -53,8 +53,9 @@ func withUnits(kind *resource.Kind, data json.RawMessage) json.RawMessage {
 	}
 	for i, m := range members {
 		var d time.Duration
-		if f, ok := kind.FieldByName(m.name); ok && f.Type == "duration" && json.Unmarshal(m.value, &d) == nil &&
-			d != 0 {
+		f, ok := kind.FieldByName(m.name)
+		isDuration := ok && f.Type == "duration"
+		if isDuration && json.Unmarshal(m.value, &d) == nil && d != 0 {
 			members[i].value = quote(readableDuration(d))
 		}
 	}

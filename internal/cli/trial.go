@@ -91,7 +91,9 @@ func (t *trial) register(s *session, cmd *cobra.Command) {
 			return errors.New("--accept takes the value upstream, and needs --rehearse; nothing was applied")
 		}
 		// An empty variable in a pipeline must not turn a test into a plain apply.
-		if flags.Changed("rehearse") && t.rehearse == 0 || flags.Changed("canary") && t.canary == "" {
+		emptyRehearse := flags.Changed("rehearse") && t.rehearse == 0
+		emptyCanary := flags.Changed("canary") && t.canary == ""
+		if emptyRehearse || emptyCanary {
 			return fmt.Errorf("--%s needs a value such as 60s or 5%%; nothing was applied", ways[0])
 		}
 		for _, pair := range [...][2]string{
@@ -270,8 +272,8 @@ func (w *waiter) rehearsal(accept string) error {
 		if r.State == candidate.Over && over.IsZero() {
 			over = time.Now()
 		}
-		return r.State != candidate.Running &&
-			(r.State != candidate.Over || len(r.Missing) == 0 || time.Since(over) > finalGrace)
+		awaitsNodes := r.State == candidate.Over && len(r.Missing) > 0 && time.Since(over) <= finalGrace
+		return r.State != candidate.Running && !awaitsNodes
 	})
 	if ctx.Err() != nil {
 		latest, err := w.client.Abort(context.WithoutCancel(ctx), w.report.ID)

@@ -92,7 +92,11 @@ func (*Flag) Type() string { return "duration" }
 
 // Join returns the value of an option from its arguments: one, or a number and its unit, as in 5 min.
 func Join(args []string) (value string, ok bool) {
-	return strings.Join(args, " "), len(args) == 1 ||
-		len(args) == 2 && strings.Trim(args[0], "0123456789.") == "" &&
-			strings.IndexFunc(args[1], unicode.IsLetter) == 0
+	value = strings.Join(args, " ")
+	if len(args) != 2 {
+		return value, len(args) == 1
+	}
+	isNumber := strings.Trim(args[0], "0123456789.") == ""
+	isUnit := strings.IndexFunc(args[1], unicode.IsLetter) == 0
+	return value, isNumber && isUnit
 }

@@ -92,8 +92,8 @@ func within(dir string) ([]file, error) {
 // namesKind finds what may be a list of resources in a text that cannot be parsed.
 var namesKind = regexp.MustCompile(`(?m)(^|[{,\s])["']?(` + strings.Join(plurals(), "|") + `)["']?\s*:`)
 
-// isOther tells whether a file is of another program, such as a tsconfig.json: it has keys, and none
-// of them is a kind of resource, nor like one with a list of mappings.
+// isOther reports whether a file belongs to another program, as tsconfig.json does. Such a file has keys, but none of
+// them is a resource kind. A key that seems to be a misspelled kind counts as one if it holds a list of mappings.
 func isOther(trees []*yaml.Node) bool {
 	keys := false
 	for _, tree := range trees {
@@ -113,8 +113,8 @@ func isOther(trees []*yaml.Node) bool {
 			}
 			list := value.Kind == yaml.SequenceNode && len(value.Content) > 0 &&
 				target(value.Content[0]).Kind == yaml.MappingNode
-			list = list && (!openAPI || key != "servers" && key != "security") // they resemble services and secrets
-			if list && resource.Nearest(key, plurals()) != "" {
+			openAPIKey := openAPI && (key == "servers" || key == "security") // they resemble services and secrets
+			if list && !openAPIKey && resource.Nearest(key, plurals()) != "" {
 				return false
 			}
 		}

@@ -65,7 +65,10 @@ func (l *loader) load(f file) {
 	}
 	trees, err := parse(data)
 	other := isOther(trees) || lookalike.MatchString(filepath.Base(f.name)) && !onlyLists(trees)
-	if f.chosen && (err != nil && !namesKind.Match(data) || err == nil && other) {
+	if err != nil { // the file cannot be parsed, so judge by its text
+		other = !namesKind.Match(data)
+	}
+	if f.chosen && other {
 		l.foreign[f.name] = true
 		if !slices.Contains(ofTools[:], filepath.Base(f.name)) {
 			l.passed = append(l.passed, f.name)

@@ -18,10 +18,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// expand replaces the placeholders in the texts of a resource: {env.NAME} by the value of a variable
-// and {file.PATH} by the text of a file. Both are for fields that errors do not repeat, which are
-// secrets, keys and certificates. Other fields can be seen by whoever may read resources: they take
-// only the variables that the operator has listed.
+// expand replaces the placeholders in a resource's fields: {env.NAME} with the value of a variable, and {file.PATH}
+// with the text of a file. Secrets, keys and certificates, whose values never appear in errors, accept both. Other
+// fields are visible to anyone who may read resources, so they accept only the variables that the operator has listed.
 func (l *loader) expand(kind *resource.Kind, node *yaml.Node, fields []member) (_ []member, ok bool) {
 	literal := false
 	if m := memberOf(fields, literalKey); m != nil {
@@ -41,7 +40,10 @@ func (l *loader) expand(kind *resource.Kind, node *yaml.Node, fields []member) (
 	var unknown []*resource.Field
 	for i := range fields {
 		f, known := kind.FieldByName(fields[i].name)
-		if !known || !takesPlaceholders(f) || literal && !takesSecrets(f) {
+		if !known || !takesPlaceholders(f) {
+			continue
+		}
+		if literal && !takesSecrets(f) {
 			continue
 		}
 		missing := len(l.missing)
@@ -139,8 +141,10 @@ func (l *loader) fillText(f *resource.Field, text string) (string, error) {
 	filled := known.ReplaceAllStringFunc(text, func(found string) string {
 		parts := known.FindStringSubmatch(found)
 		value, err := l.valueOf(f, parts[1], parts[2])
-		optional := f.Quiet && l.reader.WithoutSecrets && (f.Name != "cert" || !l.reader.NeedsCertificates)
-		if optional && (errors.Is(err, errUnset) || errors.Is(err, errEmpty) || errors.Is(err, fs.ErrNotExist)) {
+		neededCertificate := f.Name == "cert" && l.reader.NeedsCertificates
+		optional := f.Quiet && l.reader.WithoutSecrets && !neededCertificate
+		hasNoValue := errors.Is(err, errUnset) || errors.Is(err, errEmpty) || errors.Is(err, fs.ErrNotExist)
+		if optional && hasNoValue {
 			l.missing = append(l.missing, found)
 			return standIn(err)
 		}

@@ -118,14 +118,16 @@ func (e *Error) Problem() string {
 	return fmt.Sprintf("this is not valid UTF-8 (it has the byte 0x%02x); save the file as UTF-8", e.Byte)
 }
 
-// Word returns a key or a token without what is no part of it: space around it, a byte-order mark,
-// and the quotes that `docker run --env-file` leaves around values. It decodes as [Decode] does.
+// Word cleans up a key or token. It removes surrounding space, a byte-order mark, and the quotes that `docker run
+// --env-file` leaves around values. It decodes s as [Decode] does.
 func Word(s string) string {
 	if decoded, err := Decode([]byte(s)); err == nil {
 		s = string(decoded)
 	}
 	s = strings.TrimSpace(s)
-	if n := len(s); n > 1 && s[0] == s[n-1] && (s[0] == '"' || s[0] == '\'') {
+	n := len(s)
+	opensQuote := n > 1 && (s[0] == '"' || s[0] == '\'')
+	if opensQuote && s[n-1] == s[0] {
 		return strings.TrimSpace(s[1 : n-1])
 	}
 	return s

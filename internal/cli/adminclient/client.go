@@ -281,14 +281,15 @@ func (c *Client) authorize(req *http.Request) {
 	}
 }
 
-// redirect decides whether to go where the answer points.
+// redirect returns the target of a redirect response, or an error if the client must not follow it.
 func (c *Client) redirect(method string, from *url.URL, resp *http.Response) (*url.URL, error) {
 	if !c.options.Follow {
 		return nil, ErrRedirect
 	}
 	to, err := from.Parse(resp.Header.Get("Location"))
+	isHTTP := err == nil && (to.Scheme == "http" || to.Scheme == "https")
 	switch {
-	case err != nil || resp.Header.Get("Location") == "" || (to.Scheme != "http" && to.Scheme != "https"):
+	case !isHTTP || resp.Header.Get("Location") == "":
 		return nil, &Error{Status: resp.StatusCode, Message: "it redirects to an address that cannot be followed"}
 	case method != http.MethodGet && resp.StatusCode != http.StatusTemporaryRedirect &&
 		resp.StatusCode != http.StatusPermanentRedirect:

@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// Forward is a handler that has the server answer, with the credentials of the client unless a request has its own.
-// Paths begin with /dgate. It takes the place of the guards against other pages in the browser, so whoever serves it
-// must know that requests come from its own page.
+// Forward returns a handler that proxies requests under /dgate to the server. It adds the client's credentials unless a
+// request has its own. It removes the headers by which the server detects cross-site requests, so the caller must
+// itself ensure that requests come from its own page.
 func (c *Client) Forward(errors *log.Logger) http.Handler {
 	return &httputil.ReverseProxy{
 		Transport: c.http.Transport, FlushInterval: -1, ErrorLog: errors,

@@ -117,7 +117,9 @@ func (p *parser) assignment() error {
 	}
 	quoted := strings.HasPrefix(value, `"`) || strings.HasPrefix(value, "'")
 	closed := quoted && len(value) > 1 && closes(value, value[:1])
-	if commented && (quoted && !closed || !quoted && value == before) {
+	hashInQuotes := quoted && !closed        // as in KEY="a # b"
+	hashInWord := !quoted && value == before // as in KEY=a#b
+	if commented && (hashInQuotes || hashInWord) {
 		warn(
 			"the value of " + name +
 				" is cut off at #, which starts a comment even in quotes; set it in the environment instead",

@@ -96,8 +96,8 @@ func (d *Directory) entry(res *resource.Domain, before *entry) *entry {
 	if res.Cert == "" {
 		return e
 	}
-	if before != nil && before.err == nil && before.own != nil && before.res.Cert == res.Cert &&
-		before.res.PrivateKey == res.PrivateKey {
+	parsedBefore := before != nil && before.err == nil && before.own != nil
+	if parsedBefore && before.res.Cert == res.Cert && before.res.PrivateKey == res.PrivateKey {
 		e.own = before.own
 		return e
 	}

@@ -49,8 +49,8 @@ func (limits *Limits) of(o Order) []limit {
 		{"per_hour", "", limits.PerHour, hour},
 		{perNamespace, o.Namespace, limits.PerNamespace, hour},
 	}
-	if registered := registeredDomain(o.Name); limits.PerRegisteredDomain > 0 && registered != "" &&
-		(limits.Issuers == "" || limits.Issuers == o.Issuers) {
+	coversIssuers := limits.Issuers == "" || limits.Issuers == o.Issuers
+	if registered := registeredDomain(o.Name); limits.PerRegisteredDomain > 0 && registered != "" && coversIssuers {
 		all = append(all, limit{perRegisteredDomain, registered, limits.PerRegisteredDomain, week})
 	}
 	return all

@@ -195,7 +195,9 @@ func (l *Log) Reconsider() {
 func (l *Log) Waits(name string, now time.Time, version uint64, issuers string) (Record, bool) {
 	for _, scope := range Scopes(name) {
 		r, _ := l.Get(scope)
-		if now.Before(r.Next) && version <= r.Version && (r.Issuers == "" || issuers == "" || r.Issuers == issuers) {
+		domainChanged := version > r.Version
+		issuersChanged := r.Issuers != "" && issuers != "" && r.Issuers != issuers
+		if now.Before(r.Next) && !domainChanged && !issuersChanged {
 			return r, true
 		}
 	}
