@@ -81,7 +81,7 @@ func (g *gateway) routeAndStep(name, code string) []string {
 // documentedModifiers returns the modules of the manual and the examples that have a responseModifier.
 func documentedModifiers(t *testing.T) (modules []string) {
 	fence := regexp.MustCompile("(?s)```ts[^\n]*\n(.*?)```")
-	for _, pattern := range []string{"../README.md", "../docs/*.md", "../examples/*/*.ts"} {
+	for _, pattern := range []string{"../README.md", "../docs/*.md", "../docs/reference/*.md", "../examples/*/*.ts"} {
 		files, _ := filepath.Glob(pattern)
 		for _, file := range files {
 			text, err := os.ReadFile(file)

@@ -62,7 +62,7 @@ func TestSchemaAcceptsExamples(t *testing.T) {
 	fence := regexp.MustCompile("(?s)```yaml[^\n]*\n((?:#[^\n]*\n)*(\\w+):.*?)```")
 	for _, pattern := range []string{
 		"../examples/*/resources.yaml", "../caddymodule/command/template/*.yaml", "testdata/formats/*.yaml",
-		"../docs/*.md", "stories/testdata/pages/*.md",
+		"../docs/*.md", "../docs/reference/*.md", "stories/testdata/pages/*.md",
 	} {
 		before := len(files)
 		names, _ := filepath.Glob(pattern)
@@ -75,7 +75,7 @@ func TestSchemaAcceptsExamples(t *testing.T) {
 				files = append(files, string(text))
 			}
 			for _, block := range fence.FindAllStringSubmatch(string(text), -1) {
-				if kind, ok := resource.ByName(block[2]); ok && kind.Plural == block[2] {
+				if kind, ok := resource.ByName(block[2]); ok && kind.Plural == block[2] || block[2] == "project" {
 					files = append(files, block[1])
 				} else if block[2] == "use" || block[2] == "proxy" {
 					files = append(files, service+strings.ReplaceAll(block[1], "\n", "\n  "))

@@ -15,7 +15,7 @@ var routeKind = Kind{
 	Help: "Hosts, paths and methods to match, the service to proxy to, and the modules to run.",
 	New:  func() Object { return new(Route) },
 	Examples: map[string][]string{
-		"create": {"hi paths=/hi,/hi/{id} methods=GET,POST modules=hi"},
+		"create": {`hi paths=/hi,/hi/{id} methods=GET,POST use:='[{"module":"hi"}]' public=true`},
 		"set":    {"hi methods=GET"},
 	},
 	Stage: StageBulk,

@@ -45,6 +45,7 @@ func TestReadme(t *testing.T) {
 
 	module := between(t, readme, "<<'TS'\n", "TS\n")
 	write(t, filepath.Join(dir, "hi.ts"), module)
+	write(t, filepath.Join(dir, "hi.yaml"), between(t, readme, "<<'YAML'\n", "YAML\n"))
 	for line := range strings.SplitSeq(readme, "\n") {
 		command, ok := strings.CutPrefix(line, "$ ./caddy ")
 		if !ok {

@@ -128,7 +128,7 @@ func (s scenario) simulate(random *rand.Rand, background, added float64) (state 
 	})
 }
 
-// TestRolloutsAtScale produces the table in docs/reference/canary-statistics.md.
+// TestRolloutsAtScale produces the figures in docs/reference/canary-statistics.md.
 func TestRolloutsAtScale(t *testing.T) {
 	var all, allAborted, allMissed int
 	for i, s := range []scenario{
