@@ -10,6 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // Trace records what happens to a request.
@@ -55,9 +56,7 @@ func (g *Gateway) Serve(
 	}
 	if p.Bundle == nil {
 		if p.Service == nil {
-			return httpmsg.Errorf(
-				http.StatusNotImplemented, "route %s has neither a service nor a module", p.Resource.Name,
-			)
+			return unanswered(p.Resource)
 		}
 		return g.forward(w, r, p, g.pools.NewExchange(r.Context(), req), fw)
 	}
@@ -142,4 +141,13 @@ func (m Match) HookInfo(client string, trace *Trace) hook.Info {
 		info.Service = m.Route.Service.Resource
 	}
 	return info
+}
+
+// unanswered returns the error for a request that has passed all steps of a route without a service.
+func unanswered(route *resource.Route) error {
+	problem := "has neither a service nor a module"
+	if len(route.Entries()) > 0 {
+		problem = "has no service, and no module in its use has responded: export a requestHandler"
+	}
+	return httpmsg.Errorf(http.StatusNotImplemented, "route %s %s", route.Name, problem)
 }
