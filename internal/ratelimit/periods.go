@@ -61,7 +61,8 @@ type PeriodUsage struct {
 	Period
 	// Count is "requests" or "tokens".
 	Count string `json:"count"`
-	// Limit is that of the consumer's current plan. Without the consumer or the limit, it is the last that applied.
+	// Limit is that of the consumer's current plan. In the previous period, or without the consumer or the limit, it
+	// is the last that applied.
 	Limit int   `json:"limit,omitempty"`
 	Used  int64 `json:"used"`
 	// ModelUsage is nil for a quota.

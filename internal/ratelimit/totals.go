@@ -107,7 +107,7 @@ type total struct {
 	parts []totalPart
 }
 
-// terms describe a total in reports, once its consumer or limit no longer exists.
+// terms describe a total in reports, once its period has ended, or its consumer or limit no longer exists.
 type terms struct {
 	at       int64 // in Unix nanoseconds; the latest terms win
 	plan     string

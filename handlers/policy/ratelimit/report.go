@@ -29,6 +29,15 @@ func (q *billedQuota) limit(plan string) (highest int) {
 	return highest
 }
 
+// pastLimit returns the limit to report for a total of a period that has ended. A total has the limit of its last
+// request. If that is still one of the limits that share the counter, the highest is reported, as during the period.
+func (q *billedQuota) pastLimit(t ratelimit.Total) int {
+	if slices.ContainsFunc(q.limits, func(l *RateLimit) bool { return l.ruleOf(t.Plan).Limit() == t.Limit }) {
+		return q.limit(t.Plan)
+	}
+	return t.Limit
+}
+
 func (q *billedQuota) entryOf(consumer, plan string) ratelimit.Entry {
 	return ratelimit.Entry{
 		Namespace: q.namespace(), Account: ratelimit.Account{Consumer: consumer}, Item: q.item, Plan: plan,
@@ -39,7 +48,8 @@ func (q *billedQuota) entryOf(consumer, plan string) ratelimit.Entry {
 // Report lists the usage totals of a namespace in the current or the previous period. It is for the dgate app.
 //
 // of returns the rows of an existing consumer, with its present plan and limits, and with the quotas that it has not
-// used. rest yields the rows of all other accounts. It is nil if the namespace has no totals.
+// used. What it used in the previous period keeps the plan and limit of that time, because invoices depend on them.
+// rest yields the rows of all other accounts. It is nil if the namespace has no totals.
 func Report(
 	limiter *ratelimit.Limiter, table *gateway.Table, namespace string, previous bool,
 ) (of func(*resource.Consumer) []ratelimit.PeriodUsage, rest iter.Seq[ratelimit.PeriodUsage]) {
@@ -48,6 +58,7 @@ func Report(
 		quotas: billedQuotas(limiter, table, now, previous)[namespace],
 		totals: map[ratelimit.Account][]ratelimit.Total{},
 		listed: map[string]bool{},
+		ended:  previous,
 	}
 	for _, t := range limiter.Totals(namespace, now, previous) {
 		r.totals[t.Account] = append(r.totals[t.Account], t)
@@ -62,17 +73,24 @@ type report struct {
 	quotas []*billedQuota
 	totals map[ratelimit.Account][]ratelimit.Total
 	listed map[string]bool // the consumers that exist
+	ended  bool            // whether the period is over
 }
 
 func (r *report) of(c *resource.Consumer) []ratelimit.PeriodUsage {
 	r.listed[c.Name] = true
 	byItem := map[ratelimit.Item]ratelimit.Total{}
 	for _, t := range r.totals[ratelimit.Account{Consumer: c.Name}] {
-		t.Plan = c.Plan
+		if !r.ended {
+			t.Plan = c.Plan
+		}
 		byItem[t.Item] = t
 	}
 	for _, q := range r.quotas {
-		if t, used := byItem[q.item]; used || q.afterKeyAuth {
+		switch t, used := byItem[q.item]; {
+		case used && r.ended:
+			t.Limit = q.pastLimit(t)
+			byItem[q.item] = t
+		case used || q.afterKeyAuth:
 			t.Entry, t.Period = q.entryOf(c.Name, c.Plan), cmp.Or(t.Period, q.period)
 			byItem[q.item] = t
 		}
