@@ -30,7 +30,7 @@ func (s *session) backupCommand() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use: "backup", Short: "Back up the store to a file", GroupID: groupNode,
-		Long: `Write a consistent backup of all resources, documents, secrets and certificates.
+		Long: `Write a consistent backup of resources, documents, secrets, certificates and usage.
 Works on any node, even without a leader. Secrets stay encrypted, and the keys
 are not in the backup: keep a separate copy of encryption_key, the cluster secret
 or the encryption.key file.
