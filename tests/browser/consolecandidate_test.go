@@ -7,6 +7,23 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
+// checkSharedOutage gives the running canary the figures of one whose upstream has died. They are recorded, because
+// chance decides whether the server warns about such a canary.
+func checkSharedOutage(p page) {
+	p.run(`(window.realFetch = fetch, window.fetch = async (...args) => {
+		const response = await realFetch(...args);
+		if (!response.url.endsWith("/candidates")) return response;
+		const body = await response.json();
+		for (const report of body.data) Object.assign(report, {
+			canary: {requests: 127, failures: 76}, live: {requests: 113, failures: 74},
+			warning: "76 of 127 requests have failed with the changes, and 74 of 113 without them",
+		});
+		return Response.json(body);
+	}, "")`)
+	p.see(".candidate", "Both versions fail")
+	p.run(`(window.fetch = realFetch, "")`)
+}
+
 // A harmful change is rehearsed, aborted as a canary, repaired in its draft, and promoted.
 func consoleRollout(t *testing.T, c *harness.Caddy, p page) {
 	const (
@@ -46,6 +63,7 @@ func consoleRollout(t *testing.T, c *harness.Caddy, p page) {
 	p.see("dialog [role=alert]", "ascending order")
 	startCanary("100", "1h")
 	p.see(".stages [aria-current]", "100 %")
+	checkSharedOutage(p)
 	send(t, c, 20, "/rolled", "", http.StatusInternalServerError)
 	p.see(".verdict", "The canary was aborted")
 	p.see("tbody .bad", "100 %")

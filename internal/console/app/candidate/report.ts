@@ -176,7 +176,9 @@ function canaryVerdict(r: Report): Verdict {
       detail: detail ?? (r.max4xx === undefined ? "This canary has no limit for 4xx responses" : undefined),
     };
   if (failing) return { tone: severe ? "bad" : "warn", label: "More server errors", text, detail };
-  if (r.warning) return { tone: "warn", label: "Above a limit", text, detail };
+  // The server also warns during an outage that the baseline shares, although the canary is then no worse.
+  const bothFail = [live, canary].every((group) => rate(group, "failures") > (r.maxErrors ?? 0));
+  if (r.warning) return { tone: "warn", label: bothFail ? "Both versions fail" : "Above a limit", text, detail };
   if (rate(canary, "failures") > 0.5) return { tone: "warn", label: "Most requests fail", text };
   if (r.missing.length) return { tone: "warn", label: "Incomplete", text, detail: "Some nodes have not reported" };
   if (canary.requests < (r.schedule?.minRequests ?? 20)) return { tone: "muted", label: "Too few requests", text };

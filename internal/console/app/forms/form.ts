@@ -18,7 +18,7 @@ import { written } from "./values.ts";
 /** Optional fields that a form shows even while they are empty. The others are under "More". */
 const prominent: Record<string, string[]> = {
   namespace: ["denyByDefault", "strictPaths", "preserveHost", "errors", "use"],
-  service: ["requestTimeout", "totalTimeout", "use", "proxy"],
+  service: ["requestTimeout", "totalTimeout", "identityHeaders", "use", "proxy"],
   route: ["hosts", "methods", "public", "use"],
   collection: ["schema", "visibility"],
   document: ["expiresAt"],
@@ -44,7 +44,9 @@ export class Form {
     const isKey = (f: Field) => kind.keys.includes(f.name);
     const rank = (f: Field) => (isKey(f) ? 0 : f.name === "proxy" ? 2 : 1);
     const shown = this.controls.filter(([f]) => !(stored && isKey(f))).sort(([a], [b]) => rank(a) - rank(b));
-    const first = (f: Field) => f.required || f.name in given || f.refers || prominent[kind.name]?.includes(f.name);
+    // A route's field `modules` is the older way to run a module. New routes list theirs in `use`.
+    const isUsual = (f: Field) => (f.refers && f.name !== "modules") || prominent[kind.name]?.includes(f.name);
+    const first = (f: Field) => f.required || f.name in given || isUsual(f);
     const fieldRow = ([field, control]: [Field, Control]) => {
       const input = () => (control.element.lastElementChild ?? control.element) as HTMLInputElement;
       return row(

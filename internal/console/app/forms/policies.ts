@@ -82,10 +82,11 @@ function policyMenu(at: string, names: string[], add: (name: string) => void): H
     }
   };
   const on = { keydown, pointerdown: () => (browsing = false), change: () => browsing || confirm(), blur: confirm };
+  const label = names.includes("module") ? "Add a policy or module" : "Add a policy";
   const select: HTMLSelectElement = h(
     "select",
-    { class: "add", "data-at": at, "aria-label": "Add a policy", on },
-    h("option", { value: "" }, "Add a policy …"),
+    { class: "add", "data-at": at, "aria-label": label, on },
+    h("option", { value: "" }, `${label} …`),
     ...names.map((name) => h("option", { value: name }, name)),
   );
   return select;

@@ -7,7 +7,7 @@ export const requestModifier: DGate.RequestModifier = (ctx) => {
   ctx.request().headers.set("X-Greeting", "hello");
 };
 
-// Responds on routes that have no service.
+// Responds instead of the route's service. Delete it to proxy.
 export const requestHandler: DGate.RequestHandler = (ctx) => {
   ctx.response().json({ greeting: ctx.request().headers.get("X-Greeting") });
 };
