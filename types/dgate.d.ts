@@ -21,7 +21,7 @@ declare namespace DGate {
 		preserveHost?: boolean;
 		/** json: errors that the gateway generates are application/problem+json. Without it, Caddy's handle_errors responds. */
 		errors?: string;
-		/** Policies (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's. */
+		/** Policies and modules (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's. */
 		use?: Step[];
 	}
 
@@ -69,7 +69,7 @@ declare namespace DGate {
 		tags?: string[];
 		/** A subset of Caddy's reverse_proxy JSON: load_balancing, health_checks, transport, headers, flush_interval, request_buffers, response_buffers, stream_timeout, stream_buffer_size, stream_close_delay. Overrides the other fields. */
 		proxy?: any;
-		/** Policies (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's. */
+		/** Policies and modules (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's. */
 		use?: Step[];
 	}
 
@@ -117,11 +117,11 @@ declare namespace DGate {
 		service?: string;
 		/** Namespace of the route, its service and its modules. */
 		namespace: string;
-		/** Modules: the first is the entry whose hooks run, the others can be imported. */
+		/** The older way to run a module; prefer a module step in use. Only the hooks of the first run; the others can be imported. */
 		modules?: string[];
 		/** Free-form labels, visible to modules. */
 		tags?: string[];
-		/** Policies (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's. */
+		/** Policies and modules (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's. */
 		use?: Step[];
 	}
 

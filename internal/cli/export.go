@@ -34,7 +34,7 @@ applied to the same server. For another server, fill in the values, or omit
 secrets with --secrets=false.
 
 The output is collected in a temporary file, so a failed export writes nothing.`,
-		Example: "  " + s.program.Name + " export > gateway.yaml\n  " + s.program.Name +
+		Example: "  " + s.program.Name + " export --project shop > gateway.yaml\n  " + s.program.Name +
 			" export -n prod --dir ./dgate --documents",
 		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {

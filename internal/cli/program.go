@@ -136,8 +136,9 @@ func (s *session) rootCommand() *cobra.Command {
 		Annotations: map[string]string{cobra.CommandDisplayNameAnnotation: s.program.Name},
 		Short:       "Manage the resources of a DGate gateway",
 		Long:        rootHelp,
-		Example: "  " + s.program.Name + " service create users urls=http://10.0.0.1:8080\n  " + s.program.Name +
-			" route create users 'paths=/users/*' methods=GET service=users",
+		Example: "  " + s.program.Name + " apply -f resources.yaml\n  " +
+			s.program.Name + " service create users urls=http://10.0.0.1:8080\n  " +
+			s.program.Name + ` route create users 'paths=/users/*' service=users use:='[{"key-auth":{}}]'`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		// A script for the shell completes programs, not the commands of another one.
@@ -183,6 +184,9 @@ const (
 )
 
 const rootHelp = `Manage the resources of a DGate gateway.
+
+Keep them in a resource file that declares a project, and deploy it with apply.
+To start a project, run "caddy dgate init <directory>".
 
 Values are given as key=value; lists are separated by commas, durations are
 written like 50ms. key:=json takes a JSON value, key@=file the content of a file.`

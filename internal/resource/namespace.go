@@ -28,7 +28,7 @@ type Namespace struct {
 	StrictPaths   bool            `json:"strictPaths,omitempty" dgate:"level=8" help:"Reject requests that avoid a guard only through letter case, a trailing slash or ;parameters in the path, which some frameworks ignore."`
 	PreserveHost  Toggle          `json:"preserveHost,omitzero" dgate:"level=15" help:"Send the client's Host header to upstreams that do not use TLS, as reverse_proxy does. A service or route can override it."`
 	Errors        string          `json:"errors,omitempty" dgate:"level=12,choices=json" label:"Error format" help:"json: errors that the gateway generates are application/problem+json. Without it, Caddy's handle_errors responds."`
-	Use           json.RawMessage `json:"use,omitempty" dgate:"quiet,level=3" label:"Policies" help:"Policies (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
+	Use           json.RawMessage `json:"use,omitempty" dgate:"quiet,level=3" label:"Policies" help:"Policies and modules (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
 	Meta          `json:"-"`
 }
 

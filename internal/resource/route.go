@@ -44,9 +44,9 @@ type Route struct {
 	Rewrite       string          `json:"rewrite,omitempty" dgate:"level=12" help:"Path to send upstream, with the parameters and the wildcard of the pattern: /v2/users/{id}/{*}."`
 	Service       string          `json:"service,omitempty" help:"Service to proxy to; without one, a module must respond."`
 	Namespace     string          `json:"namespace" dgate:"default=default" help:"Namespace of the route, its service and its modules."`
-	Modules       []string        `json:"modules,omitempty" help:"Modules: the first is the entry whose hooks run, the others can be imported."`
+	Modules       []string        `json:"modules,omitempty" help:"The older way to run a module; prefer a module step in use. Only the hooks of the first run; the others can be imported."`
 	Tags          []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
-	Use           json.RawMessage `json:"use,omitempty" dgate:"quiet,level=3" label:"Policies" help:"Policies (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
+	Use           json.RawMessage `json:"use,omitempty" dgate:"quiet,level=3" label:"Policies" help:"Policies and modules (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
 	Meta          `json:"-"`
 }
 

@@ -49,7 +49,7 @@ type Service struct {
 	DisableQueryParams bool            `json:"disableQueryParams,omitempty" label:"Drop query" help:"Drop the client's query parameters."`
 	Tags               []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
 	Proxy              json.RawMessage `json:"proxy,omitempty" dgate:"quiet" help:"A subset of Caddy's reverse_proxy JSON: load_balancing, health_checks, transport, headers, flush_interval, request_buffers, response_buffers, stream_timeout, stream_buffer_size, stream_close_delay. Overrides the other fields."`
-	Use                json.RawMessage `json:"use,omitempty" dgate:"quiet,level=3" label:"Policies" help:"Policies (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
+	Use                json.RawMessage `json:"use,omitempty" dgate:"quiet,level=3" label:"Policies" help:"Policies and modules (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
 	Meta               `json:"-"`
 }
 
