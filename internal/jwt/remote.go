@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -34,7 +35,7 @@ const (
 type Remote struct {
 	url    string // empty for discovery
 	issuer string
-	name   string // for messages
+	name   string
 	client *http.Client
 
 	fetching  sync.Mutex // held during a fetch
@@ -53,8 +54,8 @@ type publishedKey struct {
 
 // NewRemote returns the key set at a URL or, without one, the set that OpenID Connect discovery finds for an issuer.
 // It is fetched on first use.
-func NewRemote(url, issuer string, client *http.Client) *Remote {
-	return &Remote{url: url, issuer: issuer, name: cmp.Or(issuer, url), client: client}
+func NewRemote(address, issuer string, client *http.Client) *Remote {
+	return &Remote{url: address, issuer: issuer, name: cmp.Or(issuer, address), client: client}
 }
 
 // Client returns an HTTP client for issuers, with limits on time and response size.
@@ -85,7 +86,7 @@ func (k *Remote) find(ctx context.Context, id, algorithm string, fits func(key a
 	found, read := k.known(id, algorithm, fits)
 	if run := rehearsal.Of(ctx); run != nil { // a rehearsal sends no requests
 		if found == nil {
-			run.Undecided("no cached key of " + k.name + " matches the token")
+			run.Undecided("no cached key of " + redactURL(k.name) + " matches the token")
 		}
 		return found, nil
 	}
@@ -113,7 +114,7 @@ func (k *Remote) find(ctx context.Context, id, algorithm string, fits func(key a
 	return found, nil
 }
 
-// Name returns the issuer, or else the URL of the keys.
+// Name returns the issuer, or else the URL of the keys. It may contain credentials, which the event log removes.
 func (k *Remote) Name() string { return k.name }
 
 // Problem returns the error of the last fetch, or nil. After an error, the cached keys may be stale.
@@ -176,8 +177,8 @@ func (k *Remote) refresh(ctx context.Context, known bool) {
 }
 
 func (k *Remote) fetch(ctx context.Context) ([]publishedKey, error) {
-	url := k.url
-	if url == "" {
+	address := k.url
+	if address == "" {
 		var found struct {
 			Issuer string `json:"issuer"`
 			JWKS   string `json:"jwks_uri"`
@@ -190,14 +191,14 @@ func (k *Remote) fetch(ctx context.Context) ([]publishedKey, error) {
 		if err := CheckDiscoveredIssuer(found.Issuer, k.issuer); err != nil {
 			return nil, err
 		}
-		if url = found.JWKS; url == "" {
+		if address = found.JWKS; address == "" {
 			return nil, errors.New("the discovery document has no jwks_uri")
 		}
 	}
 	var raw struct {
 		Keys []json.RawMessage `json:"keys"`
 	}
-	if err := k.get(ctx, url, &raw); err != nil {
+	if err := k.get(ctx, address, &raw); err != nil {
 		return nil, err
 	}
 	keys := []publishedKey{}
@@ -210,26 +211,26 @@ func (k *Remote) fetch(ctx context.Context) ([]publishedKey, error) {
 		}
 	}
 	if len(keys) == 0 {
-		return nil, errors.New(url + " has no keys")
+		return nil, errors.New(redactURL(address) + " has no keys")
 	}
 	return keys, nil
 }
 
-// get reads a JSON document.
-func (k *Remote) get(ctx context.Context, url string, to any) error {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+// get reads a JSON document. Its errors reach logs and modules, so their URLs are redacted.
+func (k *Remote) get(ctx context.Context, address string, to any) error {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
-		return err
+		return redactError(err)
 	}
 	// Kubernetes offers its keys only as the latter
 	r.Header.Set("Accept", "application/json, application/jwk-set+json")
 	res, err := k.client.Do(r)
 	if err != nil {
-		return err
+		return redactError(err)
 	}
 	defer res.Body.Close() //nolint:errcheck // it was read
 	if res.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s responded with %s", url, res.Status)
+		return fmt.Errorf("%s responded with %s", redactURL(address), res.Status)
 	}
 	data, err := io.ReadAll(res.Body)
 	if err != nil {
@@ -239,7 +240,25 @@ func (k *Remote) get(ctx context.Context, url string, to any) error {
 		err = json.Unmarshal(data, to)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", url, err)
+		return fmt.Errorf("%s: %w", redactURL(address), err)
 	}
 	return nil
+}
+
+// redactURL removes the parts of a URL that may hold credentials: the user information and the query.
+func redactURL(address string) string {
+	u, err := url.Parse(address)
+	if err != nil {
+		return "an invalid URL"
+	}
+	u.User, u.RawQuery = nil, ""
+	return u.String()
+}
+
+// redactError redacts the URL in an error of net/http, which itself hides only the password.
+func redactError(err error) error {
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		return &url.Error{Op: failed.Op, URL: redactURL(failed.URL), Err: failed.Err}
+	}
+	return err
 }
