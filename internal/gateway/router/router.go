@@ -8,8 +8,8 @@
 // that an upstream may take it for. [Router.Match] works in these stages:
 //
 //  1. It finds the route of the path as sent.
-//  2. It resolves the segments "." and "..". If the result belongs to another pattern, the response is 400. So it is
-//     for dot segments that only some servers see, as in /a/..%2Fb and /a/..;/b, even if no route has a guard.
+//  2. It resolves the segments "." and "..". If the result belongs to another pattern, the response is 400. Hidden dots,
+//     which only some servers see, as in /a/..%2Fb and /a/..;/b, get 400 wherever they lead, even without any guard.
 //  3. It lists the readings. [urlpath.Readings] merges slashes, and takes %2F and backslashes for slashes. Only with
 //     strictPaths on the namespace are ;parameters, letter case and a trailing slash ignored too. A method is also read
 //     in upper case, and a repeated field that a route's condition tests is read as each of its values.
