@@ -14,12 +14,16 @@ import (
 type backupSource struct{ *raftstorage.Node }
 
 // Ready implements [backup.Source]. It fails if this node no longer receives changes from its cluster, because a
-// backup would then look recent but hold stale data.
+// backup would then look recent but hold stale data. A node that only lacks a leader is ready: it may have the last
+// copy of the data.
 func (s backupSource) Ready(ctx context.Context) error {
 	if _, err := s.CaughtUp(ctx); err != nil {
 		return err
 	}
-	if status := s.Status(); status.Removed || status.Superseded || status.Halted != "" || status.Diverged != "" {
+	status := s.Status()
+	excluded := status.Removed || status.Superseded
+	leftBehind := status.Halted != "" || status.Diverged != "" || status.Elsewhere != ""
+	if excluded || leftBehind {
 		return errors.New("this node does not follow its cluster")
 	}
 	return nil
