@@ -32,6 +32,7 @@ func newLogger(to func() *zap.Logger) hclog.Logger {
 // logReachability log what operators need to know about those events.
 var routine = []string{
 	"no known peers, aborting election",
+	"not part of stable configuration, aborting election", // an edge or spare has lost its leader
 	"heartbeat timeout reached, not part of a stable configuration or a non-voter, not triggering a leader election",
 	"heartbeat timeout reached, starting election",
 	"Election timeout reached, restarting election",

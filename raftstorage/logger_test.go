@@ -20,6 +20,7 @@ func TestLogger(t *testing.T) {
 	l := newLogger(func() *zap.Logger { return current }).With("peer", "b")
 	l.Info("entering leader state")
 	l.Warn("heartbeat timeout reached, starting election")
+	l.Warn("not part of stable configuration, aborting election")
 	l.Error("failed to get log", "index", 1, "error", raft.ErrLogNotFound)
 	l.Named("snapshot").Error("failed", "error", errors.New("no space"), "servers", hclog.Fmt("%d of %d", 1, 3), "odd")
 	got := first.TakeAll()
