@@ -50,7 +50,8 @@ const joinTime = time.Hour
 //
 //   - It is not there. This is an edit: it is applied, whatever is stored, and becomes the latest edition.
 //   - Its serial is lower than the node's. The node has gone back to an earlier file, which is a rollback: the edition
-//     is applied, and becomes the latest under a new serial.
+//     is applied, at a start as well as a reload, and becomes the latest under a new serial. So the same old file is a
+//     rollback on a node that has loaded a newer one, but only lags on a node that has not.
 //   - It is the latest edition. A start (mode [Edited]) leaves the store alone. A reload (mode [Reloaded]) applies it
 //     again, which undoes commands. Credentials are exempt, so that a reload does not bring back a revoked key.
 //   - Otherwise, the node lags behind another node's files. Neither a start nor a reload applies it.
