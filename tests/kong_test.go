@@ -172,7 +172,8 @@ func testImportKong(t *testing.T, deny bool) {
 		strings.Contains(out, kongSecret) {
 		t.Fatalf("exit code %d\n%s", code, out)
 	}
-	if _, out := g.importKong(text); !strings.Contains(out, "nothing to change") {
+	if _, out := g.importKong(text); !strings.Contains(out, "nothing to change") ||
+		strings.Contains(out, "[forgeable-identity]") {
 		t.Errorf("the second import:\n%s", out)
 	}
 	if out := g.cli("audit"); strings.Contains(out, "public: true") != deny {
@@ -199,6 +200,7 @@ func testImportKong(t *testing.T, deny bool) {
 		},
 		{"GET /key?apikey=short&a", "", 200, "query=a"},
 		{"OPTIONS /key", forged, 200, user + "="},
+		{"GET /id", forged, 200, user + "=|X-Consumer-Id=|X-Anonymous-Consumer="},
 		{"GET /admin", adaKey, 403, ""},
 		{"GET /deny", adaKey, 200, "Apikey=short|X-Consumer-Groups=staff"},
 		{"GET /deny", bobKey, 403, ""},

@@ -93,6 +93,7 @@ func (ch *chain) authenticate() {
 			optional = append(optional, p)
 		}
 	}
+	ch.authenticates = required != nil || optional != nil
 	rules, first := ch.readACL(), len(ch.steps)
 	switch {
 	case required != nil:
@@ -127,6 +128,23 @@ const clearIdentity = `request_header -X-Consumer-*
 request_header -X-Credential-Identifier
 request_header -X-Anonymous-Consumer
 `
+
+// clearIdentityOnOpenRoutes adds that step to the routes without authentication, if another route of their service has
+// it. Kong passes the client's headers there, but the upstream cannot tell them from verified ones. The service's
+// identityHeaders would not do: they know the consumer only for key-auth, and neither Kong's usernames nor its IDs.
+func clearIdentityOnOpenRoutes(chains []*chain) {
+	getsIdentity := map[*service]bool{}
+	for _, ch := range chains {
+		if ch.authenticates && ch.route.service != nil {
+			getsIdentity[ch.route.service] = true
+		}
+	}
+	for _, ch := range chains {
+		if !ch.authenticates && getsIdentity[ch.route.service] {
+			ch.steps = slices.Insert(ch.steps, 0, step{policy: "caddy", options: clearIdentity, local: true})
+		}
+	}
+}
 
 // method converts a plugin. sole says that no other plugin can accept the request instead.
 func (ch *chain) method(p *plugin, rules acl, sole bool) (m method) {

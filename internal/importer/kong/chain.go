@@ -31,6 +31,7 @@ type chain struct {
 	strips         bool
 	concatenates   bool // path_handling v1
 	guarded        bool
+	authenticates  bool // whether it has an authentication plugin, and so the step clearIdentity
 	openPreflights bool // whether authentication skips OPTIONS
 
 	general  map[string]*plugin   // by name, the one that applies to any consumer

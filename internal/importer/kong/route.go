@@ -19,6 +19,7 @@ type output struct {
 }
 
 func (c *converter) convertRoutes() {
+	var chains []*chain
 	var matches []*match
 	for _, r := range c.routes {
 		switch {
@@ -30,12 +31,14 @@ func (c *converter) convertRoutes() {
 		case !servesHTTP(r.texts("protocols")) || r.service != nil && r.service.scheme == "":
 			c.report(Omitted, r.start, "%s is for TCP or UDP; only HTTP is proxied", r.what)
 		default:
-			matches = append(matches, c.matches(c.newChain(r))...)
+			ch := c.newChain(r)
+			chains, matches = append(chains, ch), append(matches, c.matches(ch)...)
 		}
 	}
 	if c.errs != nil {
 		return
 	}
+	clearIdentityOnOpenRoutes(chains)
 	c.prioritize(matches)
 	var outputs []*output
 	merged, named := map[string]*output{}, map[*route]bool{}
