@@ -13,6 +13,11 @@ var (
 		"Remove the header from one of them, or verify the user with the policy `authenticate`.")
 )
 
+// UnreachableGuard needs the compiled modules of a route: see internal/gateway/check.
+var UnreachableGuard = define("unreachable-guard",
+	"A guard never runs, because a module before it has a `requestHandler`, which responds to every request.",
+	"Put the guard before the module. If the route needs no guard, set `public: true`.")
+
 // UnusedAuthenticate needs the compiled modules of a route: see internal/gateway/check.
 var UnusedAuthenticate = define("unused-authenticate",
 	"A module exports `authenticate`, but its route has no guard. Unlike other hooks, this one runs only in the "+

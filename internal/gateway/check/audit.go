@@ -69,6 +69,9 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 			When:  p.Resource.When,
 			Route: name, Service: p.Resource.Service, Public: p.Resource.Public, Guards: []audit.Guard{},
 		}
+		if module, _, found := c.responderBeforeGuard(p, program); found {
+			e.Access = c.accessOf(draftRoute(p.Resource, p.Steps[:module+1], false))
+		}
 		for _, g := range p.Guards {
 			e.Guards = append(e.Guards, audit.Guard{
 				Name: g.String(), When: g.When, Unknown: !c.certain(p, g), Partial: g.Known && !c.admits(p, g),

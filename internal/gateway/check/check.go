@@ -33,6 +33,7 @@ var checks = []func(*checker){
 	(*checker).missingServices,
 	(*checker).draftChanges,
 	(*checker).checkDenials, // needs the programs
+	(*checker).unreachableGuards,
 	(*checker).detourWarnings,
 	(*checker).llmWarnings,
 	(*checker).exposureWarnings, // skips a change that has errors

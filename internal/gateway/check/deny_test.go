@@ -133,6 +133,16 @@ func TestFindings(t *testing.T) {
 		"login of a public route":  {app, "route a GET /a +app public", ""},
 		"login of a guarded route": {app, "route a GET /a +app login", ""},
 
+		"guard after a handler":  {modules, a + `{"module":"respond"} login`, "route a: login never runs"},
+		"guard before a handler": {modules, a + `login {"module":"respond"}`, ""},
+		"guard after a modifier": {modules, a + `{"module":"check"} login`, ""},
+		"second guard after a handler": {
+			modules + deny, a + `login {"module":"respond"} {"module":"check","guard":true}`, "module check never runs",
+		},
+		"handler before the service's guard": {
+			modules + "service s login", a + `{"module":"respond"}`, "route a: login never runs",
+		},
+
 		"address or login": {deny, a + office + outside, ""},
 		"address twice":    {deny, a + office + office, "each of its guards has a condition"},
 		"address that no guard accepts": {
@@ -198,7 +208,7 @@ func TestAuditClassification(t *testing.T) {
 	}
 	want := map[string]string{
 		"open": "public all", "public": "public", "list": "public all", "module": "unknown all",
-		"declared": "guarded", "when": "conditional some", "early": "guarded all",
+		"declared": "guarded", "when": "conditional some", "early": "unknown all",
 		"office": "guarded some", "all": "conditional some",
 	}
 	compare(want)

@@ -227,6 +227,21 @@ func TestExposure(t *testing.T) {
 		},
 		"handler's route is renamed": {handler + a + "+m", "-route a; route b GET /a +m", ""},
 		"handler beside a handler":   {handler + "module n requestHandler; route a * /* +m", "route b GET /b +n", ""},
+		"options of a public handler": {
+			handler + a + `public {"module":"m"}`, a + `public {"module":"m","options":{"x":1}}`, "",
+		},
+		"options of a handler that may check access": {
+			handler + a + `{"module":"m"}`, a + `{"module":"m","options":{"x":1}}`,
+			weaker + "module m differs in x (route a)",
+		},
+		"guarded handler is renamed": {
+			handler + a + `login {"module":"m"}`, "module n requestHandler;" + a + `login {"module":"n"}`, "",
+		},
+		"handler loses its guard": {handler + a + `login {"module":"m"}`, a + `{"module":"m"}`, lost},
+		"handler step gives way to a service": {
+			handler + a + `login {"module":"m"}`, a + "login >s",
+			"GET /a is no longer checked by module m, which may be a guard (route a)",
+		},
 		"declared guard removed": {
 			checker + a + `{"module":"m","guard":true}`, a, "GET /a no longer requires module m (route a)",
 		},

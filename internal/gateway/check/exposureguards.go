@@ -96,11 +96,27 @@ func (e *exposure) lost(from, to *router.Route, how handover) (l loss) {
 // moduleHasGuarded reports whether the module g of from may have held back requests, so that losing it matters. kept
 // says whether to still has the module.
 func (e *exposure) moduleHasGuarded(from, to *router.Route, g router.Guard, kept bool, how handover) bool {
+	if !how.vacated && e.isDestination(from, g) && responder(to, to.Steps, e.programs.after) >= 0 {
+		return false // the change edits the handler's step, or puts another handler in its place
+	}
 	if interceptsOn(from, e.programs.before(from, g.Module), g) {
 		return true
 	}
 	entryRemoved := !kept && g.Options == ""
 	return entryRemoved && e.stopsResponding(from, to, how)
+}
+
+// isDestination reports whether the module g only produces the responses of a stored route. That is assumed of a
+// requestHandler with nothing behind it, if the route is declared public or has another guard.
+func (e *exposure) isDestination(p *router.Route, g router.Guard) bool {
+	i := responder(p, p.Steps, e.programs.before)
+	if i < 0 || p.Steps[i].Module != g.Module {
+		return false
+	}
+	nothingBehind := i == len(p.Steps)-1 && p.Resource.Service == "" && len(p.Resource.Modules) == 0
+	checksRequests := p.Steps[i].Guard || has(e.programs.before(p, g.Module), hook.RequestModifier)
+	accessDeclared := p.Resource.Public || p.Guarded
+	return nothingBehind && accessDeclared && !checksRequests
 }
 
 // stopsResponding reports whether requests get past the requestHandler of a route, which may have blocked them. That
