@@ -252,6 +252,43 @@ func TestServiceFailureHasCode(t *testing.T) {
 	}
 }
 
+func TestUncaughtOriginFailure(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, harness.DefaultCaddyfile)
+	g.service("dead", nil, harness.NewUpstream(t, "dead", harness.Dead).URL)
+	silent := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-t.Context().Done() })
+	g.service("silent", fields{"requestTimeout": "50ms"}, serveElsewhere(t, silent))
+	const throwing = `export default { fetch: (request) => fetch(request).catch(() => { throw new Error("bug"); }) }`
+	for _, c := range []struct {
+		service, worker string
+		want            int
+	}{
+		{"dead", passingWorker, http.StatusBadGateway},
+		{"silent", passingWorker, http.StatusGatewayTimeout},
+		{"dead", throwing, http.StatusInternalServerError},
+	} {
+		g.route("front", c.service, c.worker, nil)
+		for _, r := range []harness.Request{
+			{Method: "GET", URL: "/front"},
+			{Method: "POST", URL: "/front", Body: strings.NewReader("x")},
+		} {
+			if got := g.do(r); got.Status != c.want {
+				t.Errorf("%s to %s: got %s, want %d", r.Method, c.service, got, c.want)
+			}
+		}
+	}
+}
+
+func TestUpstreamAsResponseOptionsNamesFix(t *testing.T) {
+	t.Parallel()
+	g := startWithKey(t, harness.DefaultCaddyfile)
+	g.route("copy", "up", `export const responseModifier = (ctx, upstream) => new Response("", upstream)`, nil)
+	g.expectStatus(g.Site+"/copy", http.StatusInternalServerError)
+	if err := g.AwaitLog(`status is a function.*upstream\.statusCode`); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestBackgroundFailures(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, canarySite)

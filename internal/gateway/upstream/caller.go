@@ -42,6 +42,7 @@ type caller struct {
 	pools    *Pools
 	request  Request
 	relative bool // each request has its own path, which begins with that of the service
+	origin   bool // the requests replace the client's; see [Pools.Origin]
 }
 
 // RoundTrip implements [http.RoundTripper].
@@ -70,19 +71,24 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 	case <-a.begun:
 		return a.res, nil
 	case err := <-a.failed:
-		return nil, c.failure(err)
+		return nil, c.failure(r.Context(), err)
 	}
 }
 
 // failure is the error of a request without a response.
-func (c *caller) failure(err error) error {
+func (c *caller) failure(ctx context.Context, err error) error {
+	code := httpmsg.UpstreamError(ctx, err).Status
 	if status, ok := errors.AsType[*httpmsg.StatusError](err); ok {
 		err = status.Err
 	}
-	if strings.HasPrefix(err.Error(), "service "+c.request.Service.Resource.Name) {
-		return err
+	if name := c.request.Service.Resource.Name; !strings.HasPrefix(err.Error(), "service "+name) {
+		err = fmt.Errorf("service %s: %w", name, err)
 	}
-	return fmt.Errorf("service %s: %w", c.request.Service.Resource.Name, err)
+	// A 4xx would blame the client for a request that the Worker has made.
+	if c.origin && code >= http.StatusInternalServerError {
+		return &httpmsg.StatusError{Status: code, Err: err}
+	}
+	return err
 }
 
 // Sender is a [Forwarder] that can return the response to a simple request, instead of writing it. That saves a
@@ -103,7 +109,7 @@ func (c *caller) send(sender Sender, x *Exchange, r *http.Request) (*http.Respon
 	}
 	if err != nil {
 		x.finish()
-		return nil, c.failure(cmp.Or(x.err, err))
+		return nil, c.failure(r.Context(), cmp.Or(x.err, err))
 	}
 	res.Status, res.Request = statusLine(res.StatusCode), r
 	return res, nil

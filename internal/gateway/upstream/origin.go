@@ -3,8 +3,9 @@ package upstream
 import "net/http"
 
 // Origin returns a transport for the requests that a Worker sends in place of req. They may be concurrent and outlive
-// the client's request, so they record nothing in it.
+// the client's request, so they record nothing in it. If the service fails and the Worker does not catch the error, the
+// client gets the same status as without the Worker.
 func (ps *Pools) Origin(req Request) http.RoundTripper {
 	req.Hooks, req.Steps, req.Attempts = nil, nil, nil
-	return &caller{pools: ps, request: req}
+	return &caller{pools: ps, request: req, origin: true}
 }

@@ -135,6 +135,9 @@ func (c *classes) readResponse(what string, options goja.Value) *Response {
 
 // statusArg validates a response status.
 func (c *classes) statusArg(what string, v goja.Value) int {
+	if _, method := goja.AssertFunction(v); method { // as in new Response(body, upstream)
+		c.rangeError(what + ": status is a function: in responseModifier, pass { status: upstream.statusCode }")
+	}
 	n := v.ToFloat()
 	if n != float64(int(n)) || n < 200 || n > 599 {
 		c.rangeError(what + ": " + v.ToNumber().String() + " is not a status: expected an integer from 200 to 599")
