@@ -20,6 +20,7 @@ var UnreachableGuard = define("unreachable-guard",
 
 // UnusedAuthenticate needs the compiled modules of a route: see internal/gateway/check.
 var UnusedAuthenticate = define("unused-authenticate",
-	"A module exports `authenticate`, but its route has no guard. Unlike other hooks, this one runs only in the "+
-		"policy `authenticate`.",
-	"Add `authenticate: { module: NAME }` to `use`. If the route needs no login, set `public: true`.")
+	"A module exports `authenticate`, but its route has no other guard. Unlike other hooks, this one runs only in "+
+		"the policy `authenticate`.",
+	"Add `authenticate: { module: NAME }` to `use`. If the route needs no login, set `public: true`. "+
+		"If the module calls the function itself, do not export it.")

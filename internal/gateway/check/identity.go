@@ -33,15 +33,18 @@ func (c *checker) identityWarnings() {
 }
 
 // unusedLogins reports routes that have no guard although one of their modules exports authenticate. Its author may
-// expect that hook to run by itself, as the others do.
+// expect that hook to run by itself, as the others do. Marking that module with guard: true does not run the hook
+// either, so it does not count as a guard here.
 func (c *checker) unusedLogins(d *draft) {
 	count := 0
 	for _, name := range d.affected() {
 		p := d.route(name)
-		if p == nil || p.Resource.Public || len(d.classes.admitting(p)) > 0 {
+		if p == nil || p.Resource.Public {
 			continue
 		}
-		if module := c.unusedLogin(p); module != "" {
+		module := c.unusedLogin(p)
+		isOtherGuard := func(g router.Guard) bool { return g.Module != module }
+		if module != "" && !slices.ContainsFunc(d.classes.admitting(p), isOtherGuard) {
 			c.warn(lint.UnusedAuthenticate.At(p.Resource.Key(), "use",
 				"route %s: no step runs the hook authenticate of module %s: add authenticate: { module: %[2]s } to use",
 				name, module))
