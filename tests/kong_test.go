@@ -201,6 +201,7 @@ func testImportKong(t *testing.T, deny bool) {
 		{"GET /key?apikey=short&a", "", 200, "query=a"},
 		{"OPTIONS /key", forged, 200, user + "="},
 		{"GET /id", forged, 200, user + "=|X-Consumer-Id=|X-Anonymous-Consumer="},
+		{"GET /id", "X-Consumer-Region: eu", 200, "X-Consumer-Region=eu"},
 		{"GET /admin", adaKey, 403, ""},
 		{"GET /deny", adaKey, 200, "Apikey=short|X-Consumer-Groups=staff"},
 		{"GET /deny", bobKey, 403, ""},

@@ -129,6 +129,16 @@ request_header -X-Credential-Identifier
 request_header -X-Anonymous-Consumer
 `
 
+// clearKongsIdentity is like clearIdentity, but keeps an application's own headers, such as X-Consumer-Region.
+// clearIdentity itself must stay as it is: a later import would take another text for a step that the service has lost.
+const clearKongsIdentity = `request_header -X-Consumer-ID
+request_header -X-Consumer-Custom-ID
+request_header -X-Consumer-Username
+request_header -X-Consumer-Groups
+request_header -X-Credential-Identifier
+request_header -X-Anonymous-Consumer
+`
+
 // clearIdentityOnOpenRoutes adds that step to the routes without authentication, if another route of their service has
 // it. Kong passes the client's headers there, but the upstream cannot tell them from verified ones. The service's
 // identityHeaders would not do: they know the consumer only for key-auth, and neither Kong's usernames nor its IDs.
@@ -141,7 +151,7 @@ func clearIdentityOnOpenRoutes(chains []*chain) {
 	}
 	for _, ch := range chains {
 		if !ch.authenticates && getsIdentity[ch.route.service] {
-			ch.steps = slices.Insert(ch.steps, 0, step{policy: "caddy", options: clearIdentity, local: true})
+			ch.steps = slices.Insert(ch.steps, 0, step{policy: "caddy", options: clearKongsIdentity, local: true})
 		}
 	}
 }
