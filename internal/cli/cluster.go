@@ -214,7 +214,8 @@ two clusters accept writes (split brain), and they cannot be merged.
 
 Every entry in the node's log is treated as committed, and entries that only the
 lost nodes had are gone. Members of the old cluster are rejected; to reuse them,
-empty their data_dir before they start, and join them again.`,
+empty their data_dir before they start, and join them again. Their join option
+must list this node, or they can start an empty cluster of their own.`,
 		Example: "  " + s.program.Name + " cluster recover --yes --last-index 4711",
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
