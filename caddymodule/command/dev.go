@@ -100,7 +100,8 @@ func address(addr string, given bool) (string, error) {
 		addr := net.JoinHostPort(host, strconv.Itoa(next))
 		l, err := net.Listen("tcp", addr) //nolint:noctx // it is closed at once
 		if err == nil {
-			return addr, l.Close()
+			bound := l.Addr().(*net.TCPAddr).Port // the system's choice, if the port is 0
+			return net.JoinHostPort(host, strconv.Itoa(bound)), l.Close()
 		}
 		if given {
 			return "", fmt.Errorf("%w; specify another address, or omit it to use the next free port", err)
