@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -67,7 +68,7 @@ func (a *autopilot) leadAlone(ctx context.Context) {
 }
 
 // leadOnce runs one reconciliation pass. It finishes any pending [Node.Recover], updates the member records, raises the
-// feature level if possible, and promotes or demotes at most one server.
+// feature level if possible, and promotes, demotes or replaces at most one server.
 func (a *autopilot) leadOnce(ctx context.Context) error {
 	if err := a.finishRecovery(ctx); err != nil {
 		return err
@@ -110,7 +111,9 @@ const pulseValidity = 2 * time.Minute
 // sends no pulses, does not follow this leader, or is eligible for promotion.
 func (a *autopilot) look(ctx context.Context, servers []raft.Server, records map[string]memberRecord) []candidate {
 	var asked []raft.Server
-	places := len(votersOf(servers)) < a.voterTarget()
+	voters := votersOf(servers)
+	down := func(s raft.Server) bool { return a.contacts.of(string(s.ID)).downtime() > 0 }
+	places := len(voters) < a.voterTarget() || slices.ContainsFunc(voters, down)
 	for _, server := range servers {
 		c := a.contacts.of(string(server.ID))
 		willing := places && server.Suffrage != raft.Voter && records[string(server.ID)].Role != Edge
@@ -137,7 +140,7 @@ func (a *autopilot) look(ctx context.Context, servers []raft.Server, records map
 		known := a.contacts.of(id)
 		c := candidate{
 			id: id, voter: server.Suffrage == raft.Voter, edge: records[id].Role == Edge, level: known.said.Level,
-			reach:   notAsked,
+			reach: notAsked, downtime: known.downtime(),
 			storage: known.said.Storage, apart: apart(problems[id], known.calledFrom(), a.whereIs(server)),
 			dialled: now.Sub(known.called) < pulseValidity,
 		}
@@ -162,7 +165,7 @@ func (a *autopilot) voterTarget() int {
 	return usualVoters
 }
 
-// promote promotes or demotes at most one server.
+// promote promotes, demotes or replaces at most one server.
 func (a *autopilot) promote(ctx context.Context, candidates []candidate) error {
 	edge := demotion(candidates)
 	if edge != "" {
@@ -170,15 +173,15 @@ func (a *autopilot) promote(ctx context.Context, candidates []candidate) error {
 			return err
 		}
 	}
-	target, level := a.voterTarget(), a.usedLevel()
-	voters, servers := countVoters(candidates), a.servers()
+	level, servers := a.usedLevel(), a.servers()
+	open, replaced := vacancy(candidates, a.voterTarget(), a.timing.replace)
 	for i, c := range candidates {
 		spare := !c.voter && !c.edge
-		if voters < target && spare && c.healthProblem(level, a.timing.steady) == "" {
+		if open && spare && c.healthProblem(level, a.timing.steady) == "" {
 			candidates[i].reach = a.reached(ctx, servers, c.id, candidates)
 		}
 	}
-	next, problems := promotion(candidates, target, level, a.timing.steady)
+	next, problems := promotion(candidates, open, level, a.timing.steady)
 	if edge != "" {
 		problems[edge] = errVoteNeeded.Error()
 	}
@@ -188,6 +191,16 @@ func (a *autopilot) promote(ctx context.Context, candidates []candidate) error {
 	}
 	if next == "" {
 		return nil
+	}
+	if replaced != "" {
+		// Demote first. Neither step then needs more running voters than there are, and if the leader fails between
+		// them, its successor fills the vacancy. The old voter remains a member, and is a spare if it returns.
+		if err := a.demote(ctx, replaced); errors.Is(err, errVoteNeeded) {
+			return nil // another voter has just failed too
+		} else if err != nil {
+			return err
+		}
+		a.log().Warn("a spare replaces a voter that is down", zap.String("voter", replaced), zap.String("spare", next))
 	}
 	a.changing.Lock()
 	defer a.changing.Unlock()
@@ -210,8 +223,8 @@ var errVoteNeeded = errors.New(
 	"it has the role edge, but remains a voter until the other voters have a quorum without it",
 )
 
-// demote makes server id a non-voter. It is used for voters that are configured never to vote (Cluster.Edge). If id is
-// this leader, demote transfers leadership instead, and the next leader performs the demotion.
+// demote makes server id a non-voter. It is used for voters that are down, or configured never to vote (Cluster.Edge).
+// If id is this leader, demote transfers leadership instead, and the next leader performs the demotion.
 func (a *autopilot) demote(ctx context.Context, id string) error {
 	a.changing.Lock()
 	defer a.changing.Unlock()

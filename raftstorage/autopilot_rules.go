@@ -21,16 +21,17 @@ const (
 // candidate holds the facts from which the leader decides whether to promote or demote a server. It is unrelated to
 // raft's candidate state.
 type candidate struct {
-	id      string
-	voter   bool          // the raft configuration lists the server as a voter
-	edge    bool          // configured never to vote
-	contact time.Duration // duration of uninterrupted contact with this leader; 0 if not following
-	lag     uint64        // number of entries by which the server's log trails the leader's
-	dialled bool          // the server has reached the leader at the leader's advertised address
-	level   int           // the highest feature level that the server supports
-	apart   string        // why the server is unreachable although it is running, or ""
-	storage string        // the server's storage error, or ""
-	behind  uint64        // how far the server's applied index trails the leader's
+	id       string
+	voter    bool          // the raft configuration lists the server as a voter
+	edge     bool          // configured never to vote
+	contact  time.Duration // duration of uninterrupted contact with this leader; 0 if not following
+	downtime time.Duration // how long the server has not responded to this leader; 0 if it responds
+	lag      uint64        // number of entries by which the server's log trails the leader's
+	dialled  bool          // the server has reached the leader at the leader's advertised address
+	level    int           // the highest feature level that the server supports
+	apart    string        // why the server is unreachable although it is running, or ""
+	storage  string        // the server's storage error, or ""
+	behind   uint64        // how far the server's applied index trails the leader's
 	// reach says why a voter cannot connect to the server. It is "" if all voters can, and notAsked before the check.
 	reach string
 }
@@ -71,11 +72,34 @@ func (c candidate) healthProblem(level int, steady time.Duration) string {
 // spareProblem is the status of a non-voter that is not promoted because there are enough voters.
 func spareProblem(voters int) string { return fmt.Sprintf("spare: %d voters are enough", voters) }
 
-// promotion picks the next server to promote; next is "" if there is none. Servers are promoted one at a time. problems
-// explains, by server ID, why the other non-voters are not promoted.
-func promotion(servers []candidate, target, level int, steady time.Duration) (next string, problems map[string]string) {
+// standbyProblem is the status of a spare while a voter is down. Unlike [spareProblem], it fails [Node.Rejoined], so
+// that a rollout does not stop a second voter before the first has been replaced.
+const standbyProblem = "spare: it replaces a voter that is down, unless that voter returns first"
+
+// vacancy says whether the cluster needs a new voter, because it has fewer than target or because one has been down for
+// longer than patience. In the second case, replaced is the ID of that voter.
+func vacancy(servers []candidate, target int, patience time.Duration) (open bool, replaced string) {
+	if countVoters(servers) < target {
+		return true, ""
+	}
+	for _, c := range servers {
+		if c.voter && c.downtime > patience {
+			return true, c.id
+		}
+	}
+	return false, ""
+}
+
+// promotion picks the server to promote if there is an open [vacancy]; next is "" if there is none. Servers are
+// promoted one at a time. problems explains, by server ID, why the other non-voters are not promoted.
+func promotion(
+	servers []candidate, open bool, level int, steady time.Duration,
+) (next string, problems map[string]string) {
 	problems = map[string]string{}
-	voters := countVoters(servers)
+	notNeeded := spareProblem(countVoters(servers))
+	if slices.ContainsFunc(servers, func(c candidate) bool { return c.voter && c.downtime > 0 }) {
+		notNeeded = standbyProblem
+	}
 	willing := slices.DeleteFunc(slices.Clone(servers), func(c candidate) bool { return c.voter || c.edge })
 	slices.SortFunc(willing, func(a, b candidate) int {
 		return cmp.Or(cmp.Compare(b.contact, a.contact), cmp.Compare(a.id, b.id))
@@ -83,10 +107,10 @@ func promotion(servers []candidate, target, level int, steady time.Duration) (ne
 	for _, c := range willing {
 		problem := c.problem(level, steady)
 		switch {
-		case problem == "" && voters < target && next == "":
+		case problem == "" && open && next == "":
 			next = c.id
-		case voters >= target && (problem == "" || problem == notAsked):
-			problems[c.id] = spareProblem(voters)
+		case !open && (problem == "" || problem == notAsked):
+			problems[c.id] = notNeeded
 		case problem == "":
 			problems[c.id] = "" // eligible, but only one server is promoted per pass
 		default:

@@ -5,51 +5,107 @@ import (
 	"time"
 )
 
-func TestDeadServers(t *testing.T) {
+func TestVacancy(t *testing.T) {
 	t.Parallel()
-	const day = 24 * time.Hour
-	alive := func(id string) serverHealth { return serverHealth{id: id, voter: true, healthy: true} }
-	spare := serverHealth{id: "spare", healthy: true}
-	gone := func(after time.Duration) serverHealth { return serverHealth{id: "gone", voter: true, silent: after} }
+	up := candidate{id: "up", voter: true}
+	restarting := candidate{id: "restarting", voter: true, downtime: 29 * time.Second}
+	lost := candidate{id: "lost", voter: true, downtime: 31 * time.Second}
 	tests := map[string]struct {
-		servers []serverHealth
-		want    string
+		servers  []candidate
+		open     bool
+		replaced string
 	}{
-		"nobody": {servers: []serverHealth{alive("a"), alive("b"), alive("c"), spare}},
-		"a voter, and a spare": {
-			servers: []serverHealth{alive("a"), alive("b"), gone(25 * time.Hour), spare}, want: "gone",
-		},
-		"not yet":  {servers: []serverHealth{alive("a"), alive("b"), gone(23 * time.Hour), spare}},
-		"no spare": {servers: []serverHealth{alive("a"), alive("b"), gone(25 * time.Hour)}},
-		"the spare is an edge": {
-			servers: []serverHealth{alive("a"), alive("b"), gone(25 * time.Hour), {id: "e", edge: true, healthy: true}},
-		},
-		"the spare is gone too": {
-			servers: []serverHealth{alive("a"), alive("b"), gone(25 * time.Hour), {id: "s", silent: day}},
-		},
-		"too few remain": {servers: []serverHealth{alive("a"), gone(25 * time.Hour), spare}},
-		"two of five": {
-			servers: []serverHealth{
-				alive("a"), alive("b"), alive("c"), gone(25 * time.Hour), gone(25 * time.Hour), spare,
-			},
-			want: "gone",
-		},
-		"half of what remains is bad": {
-			servers: []serverHealth{alive("a"), alive("b"), gone(0), gone(0), gone(25 * time.Hour), spare},
-		},
-		"an edge": {
-			servers: []serverHealth{alive("a"), {id: "e", edge: true, silent: 73 * time.Hour}}, want: "e",
-		},
-		"an edge, not yet": {
-			servers: []serverHealth{alive("a"), {id: "e", edge: true, silent: 71 * time.Hour}},
+		"all voters are up": {servers: []candidate{up, up, up}},
+		"a voter restarts":  {servers: []candidate{up, up, restarting}},
+		"a spare is lost":   {servers: []candidate{up, up, up, {id: "spare", downtime: time.Hour}}},
+		"a voter is lost":   {servers: []candidate{up, up, lost}, open: true, replaced: "lost"},
+		"too few voters":    {servers: []candidate{up, lost}, open: true},
+		"more voters than the target": {
+			servers: []candidate{up, up, up, restarting, lost}, open: true, replaced: "lost",
 		},
 	}
 	for name, tt := range tests {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			if got := dead(tt.servers, day, 3*day); got != tt.want {
-				t.Errorf("%q is removed, want %q", got, tt.want)
-			}
-		})
+		if open, replaced := vacancy(tt.servers, 3, 30*time.Second); open != tt.open || replaced != tt.replaced {
+			t.Errorf("%s: got %t and %q, want %t and %q", name, open, replaced, tt.open, tt.replaced)
+		}
 	}
+}
+
+// role returns the role of the member id as node i sees it, or "" if there is no such member.
+func (c *cluster) role(i int, id string) MemberRole {
+	c.t.Helper()
+	return members(c.t, c.nodes[i])[id].Role
+}
+
+// A rollout replaces machines one by one, as an autoscaling group does, and nobody removes the old ones.
+func TestSparesReplaceStoppedVoters(t *testing.T) {
+	t.Parallel()
+	soon := func(_ int, cfg *Config) { cfg.timing.members.replace = 300 * time.Millisecond }
+	c := newCluster(t, 1, joining, soon)
+	c.grow(3, 3, soon)
+	ids := []string{c.nodes[0].Status().ID, c.nodes[1].Status().ID, c.nodes[2].Status().ID}
+	for old, id := range ids {
+		stop(t, c.nodes[old])
+		fresh := c.add(joining, soon, func(i int, cfg *Config) { cfg.Cluster.Join = []string{c.address(i - 1)} })
+		c.eventually("give the vote to the new node", func() bool {
+			return c.role(old+1, c.nodes[fresh].Status().ID) == Voter && c.role(old+1, id) == NonVoter
+		})
+		c.rejoins(fresh)
+		write(t, c.nodes[fresh], service(numbered("after", old), "http://a"))
+	}
+
+	// The old machines return with their data, in which they are still voters.
+	for old := range ids {
+		c.open(old)
+	}
+	c.same()
+	for old := range ids {
+		c.rejoins(old)
+	}
+	c.voters(3)
+	if got := names(t, c.nodes[0], "service"); len(got) != len(ids) {
+		t.Errorf("services %v, want one for each replacement", got)
+	}
+}
+
+func TestSpareHoldsRolloutWhileVoterIsDown(t *testing.T) {
+	t.Parallel()
+	never := func(_ int, cfg *Config) { cfg.timing.members.replace = time.Hour }
+	c := newCluster(t, 1, joining, never)
+	c.grow(3, 3, never)
+	c.grow(4, 3, never)
+	const voter, spare = 1, 3
+	c.rejoins(spare)
+	stop(t, c.nodes[voter])
+	c.eventually("hold the rollout", func() bool {
+		status := members(t, c.nodes[0])[c.nodes[spare].Status().ID]
+		return status.Problem == standbyProblem && c.probe(spare) != nil
+	})
+	c.open(voter)
+	c.rejoins(spare)
+}
+
+func TestDeadVoterStaysUntilReplaced(t *testing.T) {
+	t.Parallel()
+	soon := func(_ int, cfg *Config) {
+		m := &cfg.timing.members
+		m.autopilot, m.replace, m.dead = 50*time.Millisecond, 300*time.Millisecond, time.Second
+	}
+	c := newCluster(t, 1, joining, soon)
+	c.grow(3, 3, soon)
+	c.grow(4, 3, soon, func(_ int, cfg *Config) { cfg.Cluster.Edge = true })
+	voter, edge := c.nodes[1].Status().ID, c.nodes[3].Status().ID
+	stop(t, c.nodes[1])
+	stop(t, c.nodes[3])
+	c.eventually("remove the edge", func() bool { return c.role(0, edge) == "" })
+	if got := c.role(0, voter); got != Voter {
+		t.Fatalf("without a spare, the role of the stopped voter is %q", got)
+	}
+
+	spare := c.nodes[c.add(joining, soon)].Status().ID
+	c.eventually(
+		"replace and remove the voter",
+		func() bool { return c.role(0, spare) == Voter && c.role(0, voter) == "" },
+	)
+	write(t, c.nodes[0], service("a", "http://a"))
 }

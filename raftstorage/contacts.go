@@ -34,6 +34,15 @@ type contact struct {
 	cluster string // the server's cluster ID, if it differs from ours
 }
 
+// downtime returns how long the server has not responded to this leader, or 0 if it responds. It restarts whenever the
+// leader changes.
+func (c contact) downtime() time.Duration {
+	if c.silent.IsZero() {
+		return 0
+	}
+	return max(time.Since(c.silent), 1)
+}
+
 // contacts tracks every server that this node has heard of, including itself.
 type contacts struct {
 	self      func() raft.ServerID

@@ -83,36 +83,6 @@ func TestReplacingEveryNode(t *testing.T) {
 	t.Logf("%d writes", len(w.acked))
 }
 
-func TestAutopilotReplacesDeadVoter(t *testing.T) {
-	t.Parallel()
-	quickly := func(_ int, cfg *Config) {
-		cfg.timing.members.autopilot, cfg.timing.members.deadVoter = 50*time.Millisecond, 300*time.Millisecond
-	}
-	c := newCluster(t, 1, joining, quickly)
-	c.grow(4, 3, quickly)
-	leader := c.leads()
-	var dead int
-	for i, n := range c.nodes {
-		if m := members(t, n)[n.Status().ID]; i != leader && m.Role == Voter {
-			dead = i
-		}
-	}
-	id := c.nodes[dead].Status().ID
-	stop(t, c.nodes[dead])
-	c.eventually("put the spare in its place", func() bool {
-		all := members(t, c.nodes[leader])
-		voters := 0
-		for _, m := range all {
-			if m.Role == Voter {
-				voters++
-			}
-		}
-		_, still := all[id]
-		return !still && voters == 3 && len(all) == 3
-	})
-	write(t, c.nodes[leader], service("a", "http://a"))
-}
-
 func TestRemovalKeepsQuorum(t *testing.T) {
 	t.Parallel()
 	c := alone(t)

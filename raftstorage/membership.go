@@ -33,9 +33,11 @@ type memberTiming struct {
 	autopilot time.Duration // interval between checks for dead servers
 	// alone is how long after startup [Node.Rejoined] waits for any peer to respond before it assumes that all are
 	// down. The peers' DNS names may not resolve at first.
-	alone     time.Duration
-	deadVoter time.Duration // delay before an unresponsive voter is removed
-	deadEdge  time.Duration // delay before an unresponsive non-voter is removed
+	alone time.Duration
+	// replace is how long a voter may be unresponsive before a spare takes over its vote. It is longer than a restart,
+	// so that a rolling upgrade changes no roles.
+	replace time.Duration
+	dead    time.Duration // delay before an unresponsive non-voter is removed
 }
 
 func defaultMemberTiming() memberTiming {
@@ -43,7 +45,7 @@ func defaultMemberTiming() memberTiming {
 		ask: 2 * time.Second, joinFirst: time.Second, joinMost: 15 * time.Second,
 		pulse: 2 * time.Second, lead: 2 * time.Second, steady: steadyContact, silent: 5 * time.Second,
 		alone:  15 * time.Second,
-		change: 5 * time.Second, autopilot: 10 * time.Second, deadVoter: 24 * time.Hour, deadEdge: 72 * time.Hour,
+		change: 5 * time.Second, autopilot: 10 * time.Second, replace: 30 * time.Second, dead: 72 * time.Hour,
 	}
 }
 

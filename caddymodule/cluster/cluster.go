@@ -63,8 +63,8 @@ type Cluster struct {
 	Expect int `json:"expect,omitempty"`
 
 	// `voter` nodes form the Raft quorum: writes need a majority of them. At most five vote; the rest are
-	// spares, promoted when a voter is removed. `edge` nodes never vote: they serve all traffic and
-	// forward writes to the leader. Default: `voter`.
+	// spares, promoted when a voter is removed or down for 30 seconds. `edge` nodes never vote: they serve
+	// all traffic and forward writes to the leader. Default: `voter`.
 	Role string `json:"role,omitempty"`
 
 	// Whether this node leaves the cluster when Caddy stops, other than by a reload. For nodes that
