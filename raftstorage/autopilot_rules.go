@@ -72,10 +72,6 @@ func (c candidate) healthProblem(level int, steady time.Duration) string {
 // spareProblem is the status of a non-voter that is not promoted because there are enough voters.
 func spareProblem(voters int) string { return fmt.Sprintf("spare: %d voters are enough", voters) }
 
-// standbyProblem is the status of a spare while a voter is down. Unlike [spareProblem], it fails [Node.Rejoined], so
-// that a rollout does not stop a second voter before the first has been replaced.
-const standbyProblem = "spare: it replaces a voter that is down, unless that voter returns first"
-
 // vacancy says whether the cluster needs a new voter, because it has fewer than target or because one has been down for
 // longer than patience. In the second case, replaced is the ID of that voter.
 func vacancy(servers []candidate, target int, patience time.Duration) (open bool, replaced string) {
@@ -96,10 +92,7 @@ func promotion(
 	servers []candidate, open bool, level int, steady time.Duration,
 ) (next string, problems map[string]string) {
 	problems = map[string]string{}
-	notNeeded := spareProblem(countVoters(servers))
-	if slices.ContainsFunc(servers, func(c candidate) bool { return c.voter && c.downtime > 0 }) {
-		notNeeded = standbyProblem
-	}
+	voters := countVoters(servers)
 	willing := slices.DeleteFunc(slices.Clone(servers), func(c candidate) bool { return c.voter || c.edge })
 	slices.SortFunc(willing, func(a, b candidate) int {
 		return cmp.Or(cmp.Compare(b.contact, a.contact), cmp.Compare(a.id, b.id))
@@ -110,7 +103,7 @@ func promotion(
 		case problem == "" && open && next == "":
 			next = c.id
 		case !open && (problem == "" || problem == notAsked):
-			problems[c.id] = notNeeded
+			problems[c.id] = spareProblem(voters)
 		case problem == "":
 			problems[c.id] = "" // eligible, but only one server is promoted per pass
 		default:

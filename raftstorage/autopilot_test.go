@@ -77,10 +77,9 @@ func TestSpareHoldsRolloutWhileVoterIsDown(t *testing.T) {
 	const voter, spare = 1, 3
 	c.rejoins(spare)
 	stop(t, c.nodes[voter])
-	c.eventually("hold the rollout", func() bool {
-		status := members(t, c.nodes[0])[c.nodes[spare].Status().ID]
-		return status.Problem == standbyProblem && c.probe(spare) != nil
-	})
+	if c.probe(spare) == nil {
+		t.Error("the spare passes its startup probe, so a rollout would stop a second voter")
+	}
 	c.open(voter)
 	c.rejoins(spare)
 }

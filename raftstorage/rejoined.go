@@ -36,21 +36,39 @@ func (n *Node) Rejoined(ctx context.Context) error {
 	if err := s.catchUp(ctx); err != nil {
 		return fmt.Errorf("this node has not caught up with the leader: %w", err)
 	}
-	if !c.Edge && ms.awaitsPromotion() {
-		return errors.New("this node has not been promoted to voter yet")
+	if c.Edge {
+		return nil
 	}
-	return nil
+	return ms.awaitsPromotion(ctx)
 }
 
-// awaitsPromotion reports whether this server is a non-voter that the cluster still needs as a voter. The leader's
-// report (ms.told) decides that, not the local Cluster.Expect. During a scale-up, the local value can exceed the
-// leader's, so relying on it would mean waiting for a promotion that never comes.
-func (ms *membership) awaitsPromotion() bool {
+// awaitsPromotion returns an error if this server is a non-voter that the cluster may need as a voter.
+func (ms *membership) awaitsPromotion(ctx context.Context) error {
 	voters := votersOf(ms.servers())
-	_, votes := findServer(voters, string(ms.id()))
+	if _, votes := findServer(voters, string(ms.id())); votes {
+		return nil
+	}
+	// The leader's report decides whether there are enough voters, not the local Cluster.Expect. During a scale-up, the
+	// local value can exceed the leader's, so relying on it would mean waiting for a promotion that never comes.
 	ms.mu.Lock()
-	defer ms.mu.Unlock()
-	return !votes && ms.told != spareProblem(len(voters))
+	spare := ms.told == spareProblem(len(voters))
+	ms.mu.Unlock()
+	if !spare {
+		return errors.New("this node has not been promoted to voter yet")
+	}
+	// The leader takes several seconds to notice that a voter has stopped. That is long enough for a rollout to stop a
+	// second one, so ask the voters directly.
+	_, errs := ms.askMembers(ctx, voters)
+	for i, err := range errs {
+		if err != nil {
+			return fmt.Errorf(
+				"this node is a spare, and waits for voter %s to respond or be replaced: %w",
+				voters[i].ID,
+				err,
+			)
+		}
+	}
+	return nil
 }
 
 // checkLeaderless is called when this node has no leader or cannot write. It queries the peers, and returns an error if
