@@ -402,7 +402,7 @@ func (m *upstreamModel) judge(asked visitorPage, respellings []respelling) (kind
 	if kind == "" {
 		return "", ""
 	}
-	if limit := m.knownLimit(w, got, b.first); limit != "" {
+	if limit := m.knownLimit(asked.visitor, w, got, b.first); limit != "" {
 		m.seen["known limit: "+limit]++
 		return "", ""
 	}
@@ -413,7 +413,7 @@ func (m *upstreamModel) judge(asked visitorPage, respellings []respelling) (kind
 }
 
 // knownLimit names the limit of the gateway that lets a spelling get a page, or returns "".
-func (m *upstreamModel) knownLimit(w wire, got, plain reply) string {
+func (m *upstreamModel) knownLimit(v visitor, w wire, got, plain reply) string {
 	for _, s := range m.sites {
 		var served siteRoute // it has no pattern after fallthrough
 		if number, err := strconv.Atoi(
@@ -424,7 +424,13 @@ func (m *upstreamModel) knownLimit(w wire, got, plain reply) string {
 			continue
 		}
 		owner, _ := s.routeOf(*got.page)
+		plainIsAmbiguous := s.strict && got.page.path == "/admin" && plain.status == http.StatusBadRequest
+		entitled := owner != nil && owner.pattern == served.pattern && s.predict(v, *got.page) == "served"
 		switch {
+		case plainIsAmbiguous && entitled:
+			// No guard was avoided. The router assumes that a path condition of /admin/* may hold for /admin, and
+			// rejects that as a precaution. For /admin/ it can evaluate the condition.
+			return "/admin is rejected as a spelling of /admin/"
 		case owner == nil && !plain.through && (!s.deny || !served.public) &&
 			(served.pattern == "" || !hiddenDots.MatchString(w.path)):
 			return "a reading without a route" // or /npm/@scope%2Fname would need a second route
