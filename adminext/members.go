@@ -14,8 +14,8 @@ import (
 // Member is a node of the cluster.
 type Member = adminapi.Member
 
-// tolerance returns how many more voters can fail without losing quorum. Voters that are unreachable or have failing
-// storage count as already failed.
+// tolerance returns how many more voters can fail without losing quorum. Voters that are unreachable, are shutting down
+// or have failing storage count as already failed.
 func tolerance(members []Member) int {
 	voters, healthy := 0, 0
 	for _, m := range members {
@@ -23,9 +23,10 @@ func tolerance(members []Member) int {
 			continue
 		}
 		voters++
+		staysUp := m.Reachable && !m.Exiting
 		cutOff := m.Self && m.Problem == "it does not follow the leader" // a node always reaches itself
 		canStore := m.Storage == "" || m.Storage == storageOK
-		if m.Reachable && !cutOff && canStore {
+		if staysUp && !cutOff && canStore {
 			healthy++
 		}
 	}

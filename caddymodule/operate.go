@@ -46,8 +46,8 @@ func (o operations) Members(ctx context.Context) ([]adminext.Member, error) {
 	for _, m := range found {
 		member := adminext.Member{
 			ID: m.ID, Name: m.Name, Address: m.Address, Role: string(m.Role), Leader: m.Leader, Self: m.Self,
-			Reachable: m.Reachable,
-			Version:   m.Version, Applied: m.Applied, Lag: m.Lag, Hash: m.Hash, LastContact: m.LastContact,
+			Reachable: m.Reachable, Exiting: m.Exiting,
+			Version: m.Version, Applied: m.Applied, Lag: m.Lag, Hash: m.Hash, LastContact: m.LastContact,
 			Storage: m.Storage, Problem: m.Problem, Apart: m.Apart, ClusterID: m.Cluster,
 		}
 		member.FailedChecks = slices.DeleteFunc(checks[m.ID].Failed, func(check string) bool {

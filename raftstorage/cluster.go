@@ -147,6 +147,8 @@ type Member struct {
 	Self bool
 	// Reachable is true if the member responded within a second as a member of this cluster.
 	Reachable bool
+	// Exiting is true if the member is shutting down; see [Config.Exiting].
+	Exiting bool
 	// Cluster is the member's cluster ID if it differs from this node's, and otherwise "".
 	Cluster string
 	// Version is the member's program version, and Level is the highest feature level that it supports.

@@ -33,6 +33,9 @@ type Config struct {
 	// Applied, if set, is called with the time that each batch of entries took to apply. Raft applies nothing more
 	// until the call returns.
 	Applied func(took time.Duration)
+	// Exiting, if set, reports whether the process has begun to shut down. The node still votes while the process
+	// finishes its requests, but tells its peers, so that a rollout does not count on that vote.
+	Exiting func() bool
 	// Told holds the handlers for [Node.Tell] messages, by subject. They may be called concurrently.
 	Told map[string]func(from string, message []byte) error
 	// Asked holds the handlers for [Node.Ask] requests, by subject. Both the question and the result are sent as JSON.

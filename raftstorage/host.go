@@ -10,6 +10,9 @@ import (
 // clusterConfig returns the current configuration, or nil on a standalone node.
 func (s *store) clusterConfig() *Cluster { return s.cluster.Load() }
 
+// exiting reports whether the process has begun to shut down.
+func (s *store) exiting() bool { return s.cfg.Exiting != nil && s.cfg.Exiting() }
+
 // later runs job in a goroutine that [store.close] waits for. Use it for jobs that restart raft. They cannot run in a
 // raftNode's goroutines, because a restart waits for those to exit.
 func (s *store) later(job func()) { s.wg.Go(job) }

@@ -54,6 +54,7 @@ type host interface {
 	id() raft.ServerID
 	log() *zap.Logger
 	now() time.Time
+	exiting() bool
 	clusterConfig() *Cluster
 	running() *raftNode    // may be stopped; nil before the first start
 	stoppedReason() string // why raft does not run, or ""

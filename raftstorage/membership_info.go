@@ -45,6 +45,8 @@ type nodeInfo struct {
 	AppliedEntry entryID   `json:"applied_entry,omitzero"`
 	LastEntry    entryID   `json:"last_entry,omitzero"`
 	Clock        time.Time `json:"clock,omitzero"`
+	// Exiting is true if the server's process is shutting down. DGate 0.4.0 does not report it.
+	Exiting bool `json:"exiting,omitempty"`
 }
 
 // storesEntries reports whether the server can append to its log, and so count toward a quorum.
@@ -65,7 +67,7 @@ func (ms *membership) nodeInfo() nodeInfo {
 	c := ms.clusterConfig()
 	g := nodeInfo{
 		ID: string(ms.id()), Address: ms.advertised(), Cluster: ms.boundTo(), Level: ms.level, Nonce: ms.nonce,
-		Contact: -1, Untouched: ms.untouched(), Clock: ms.now(),
+		Contact: -1, Untouched: ms.untouched(), Clock: ms.now(), Exiting: ms.exiting(),
 	}
 	g.Applied, g.Hash = ms.db.AppliedHash()
 	if c != nil {

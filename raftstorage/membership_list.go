@@ -68,7 +68,7 @@ func describe(server raft.Server, record memberRecord, g nodeInfo, err error, le
 		return m
 	}
 	m.Reachable, m.Applied, m.Hash, m.Storage = true, g.Applied, g.Hash, cmp.Or(g.Storage, "ok")
-	m.Name, m.Version, m.Level = g.Name, g.Version, g.Level
+	m.Name, m.Version, m.Level, m.Exiting = g.Name, g.Version, g.Level, g.Exiting
 	m.Lag = leader.Applied - min(leader.Applied, g.Applied)
 	if g.Contact > 0 {
 		m.LastContact = time.Duration(g.Contact) * time.Millisecond

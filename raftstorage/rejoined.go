@@ -57,14 +57,20 @@ func (ms *membership) awaitsPromotion(ctx context.Context) error {
 		return errors.New("this node has not been promoted to voter yet")
 	}
 	// The leader takes several seconds to notice that a voter has stopped. That is long enough for a rollout to stop a
-	// second one, so ask the voters directly.
-	_, errs := ms.askMembers(ctx, voters)
+	// second one, so ask the voters directly. A voter that is finishing its last requests still responds, but will soon
+	// be down too.
+	infos, errs := ms.askMembers(ctx, voters)
 	for i, err := range errs {
 		if err != nil {
 			return fmt.Errorf(
 				"this node is a spare, and waits for voter %s to respond or be replaced: %w",
 				voters[i].ID,
 				err,
+			)
+		}
+		if infos[i].Exiting {
+			return fmt.Errorf(
+				"this node is a spare, and voter %s is shutting down: it must return or be replaced", voters[i].ID,
 			)
 		}
 	}

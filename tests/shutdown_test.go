@@ -225,6 +225,27 @@ func TestProbesInShutdownDelay(t *testing.T) {
 	}
 }
 
+// A voter still responds to its peers while it finishes its requests. A rollout that counted on it would stop a second
+// voter, and lose the quorum.
+func TestExitingVoterHoldsRollout(t *testing.T) {
+	t.Parallel()
+	first := startGateway(t, probedCaddyfile("", probedCluster("")))
+	joining := probedCluster("join " + first.Raft)
+	startGateway(t, probedCaddyfile("", joining))
+	exiting := startGateway(t, probedCaddyfile("shutdown_delay 1h", joining))
+	defer exiting.Kill() //nolint:errcheck // it would run for an hour
+	first.awaitBody("cluster/status", http.StatusOK, `"faultTolerance":1`)
+	spare := startGateway(t, probedCaddyfile("", joining))
+	spare.awaitStatus(spare.Site+"/dgate/readyz/startup", http.StatusOK)
+
+	if err := exiting.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	spare.awaitBody("readyz/startup", http.StatusServiceUnavailable, "is shutting down")
+	first.awaitBody("cluster/members", http.StatusOK, `"reachable":true,"exiting":true`)
+	first.awaitBody("cluster/status", http.StatusOK, `"faultTolerance":0`)
+}
+
 // A node gets traffic from the moment it has its cluster's resources, and then also without a leader.
 func TestProbesOfJoiningNode(t *testing.T) {
 	t.Parallel()

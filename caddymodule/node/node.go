@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/caddyserver/caddy/v2"
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/certs"
@@ -107,6 +108,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 		Dir: key.Dir, Memory: key.Memory,
 		Logger:  func() *zap.Logger { return n.logger().Named("raft") },
 		Applied: func(took time.Duration) { n.metrics.store.apply.Observe(took.Seconds()) },
+		Exiting: caddy.Exiting,
 		Told: map[string]func(string, []byte) error{
 			limitsSubject:    n.Limiter.Hear,
 			candidateSubject: n.peerCounts.receive,

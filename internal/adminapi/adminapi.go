@@ -78,6 +78,8 @@ type Member struct {
 	Self bool `json:"self"`
 	// Reachable is whether the responding node reaches it.
 	Reachable bool `json:"reachable"`
+	// Exiting is true while the node shuts down. It no longer counts toward the fault tolerance.
+	Exiting bool `json:"exiting,omitempty"`
 	// ClusterID is set if the node has since joined another cluster.
 	ClusterID string `json:"clusterId,omitempty"`
 	// Version is that of DGate on the node.
