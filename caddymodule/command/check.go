@@ -116,10 +116,11 @@ func check(cmd *cobra.Command, names, env []string, namespace string, options li
 	return err
 }
 
-// report prints the findings, or the number of valid resources if there are no findings. The returned error carries the
-// exit code.
+// report prints the findings, and the number of valid resources unless a finding fails the check. Scripts read that
+// line, so a warning that does not change the exit code must not hide it. The returned error carries the exit code.
 func report(cmd *cobra.Command, all []finding, resources int, options lint.Options) error {
 	all = slices.DeleteFunc(all, func(f finding) bool { return options.Accepts(f.asWarning()) })
+	failure := exitFor(all, options)
 	// GetString cannot fail, because --output is a global flag and is always defined.
 	if format, _ := cmd.Flags().GetString("output"); cmd.Flags().Changed("output") {
 		if format != "json" {
@@ -133,10 +134,15 @@ func report(cmd *cobra.Command, all []finding, resources int, options lint.Optio
 	} else {
 		out := cmd.ErrOrStderr()
 		writeFindings(out, styleOf(out), all)
-		if len(all) == 0 {
+		if failure == nil {
 			fmt.Fprintf(cmd.OutOrStdout(), "%d resources are valid\n", resources)
 		}
 	}
+	return failure
+}
+
+// exitFor returns an error with the exit code for the findings, or nil if none of them fails the check.
+func exitFor(all []finding, options lint.Options) error {
 	switch {
 	case slices.ContainsFunc(all, func(f finding) bool { return f.Level == "error" }):
 		return cli.Exit(exitErrors, "")
