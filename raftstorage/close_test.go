@@ -2,9 +2,11 @@ package raftstorage
 
 import (
 	"errors"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
 )
 
@@ -22,23 +24,57 @@ func TestCloseWithoutLeader(t *testing.T) {
 	t.Run("no quorum", func(t *testing.T) {
 		t.Parallel()
 		c := newCluster(t, 3, patient)
-		stop(t, c.nodes[1])
-		stop(t, c.nodes[2])
-		c.eventually("have no leader", func() bool { return c.nodes[0].Status().Leader == "" })
+		// The leader remains. If it stopped, it would start an election that the remaining node might win later.
+		i := c.leads()
+		n := c.nodes[i]
+		stop(t, c.nodes[(i+1)%3])
+		stop(t, c.nodes[(i+2)%3])
+		c.eventually("have no leader", func() bool { return n.Status().Leader == "" && !n.Leads() })
 		given := make(chan error, 1)
 		go func() {
-			_, err := c.nodes[0].Propose(t.Context(), service("waits", "http://a"))
+			_, err := n.Propose(t.Context(), service("waits", "http://a"))
 			given <- err
 		}()
-		counter := &c.nodes[0].store.counter
+		counter := &n.store.counter
 		c.eventually("wait for a leader", func() bool {
 			counter.mu.Lock()
 			defer counter.mu.Unlock()
 			return counter.count > 0
 		})
-		stop(t, c.nodes[0])
+		stop(t, n)
 		if err := <-given; !errors.Is(err, ErrClosed) {
 			t.Errorf("the change that waited: %v", err)
 		}
 	})
+}
+
+// Raft completes the pending proposals before it stops, so each caller learns whether its change was made.
+func TestCloseKeepsOutcomes(t *testing.T) {
+	t.Parallel()
+	noDrain := brisk()
+	noDrain.drain = 0
+	for range 20 {
+		n := start(t, Config{Memory: true, timing: noDrain})
+		var began, ended sync.WaitGroup
+		errs := make([]error, 64)
+		for i := range errs {
+			began.Add(1)
+			ended.Go(func() {
+				op := service(numbered("s", i), "http://a")
+				_, errs[i] = n.Propose(t.Context(), op)
+				began.Done()
+				for errs[i] == nil {
+					_, errs[i] = n.Propose(t.Context(), op)
+				}
+			})
+		}
+		began.Wait()
+		stop(t, n)
+		ended.Wait()
+		for _, err := range errs {
+			if resource.CodeOf(err) != resource.NoLeader {
+				t.Fatalf("got %v, want an error that says that nothing was changed", err)
+			}
+		}
+	}
 }

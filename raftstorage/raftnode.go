@@ -31,7 +31,7 @@ type raftNode struct {
 	networked bool               // the node has a cluster port
 
 	ending  atomic.Bool
-	handing sync.RWMutex    // read-locked while work is submitted to raft; see unlessStopping
+	handing sync.RWMutex    // read-locked during calls of unlessStopping, which finish waits for
 	ctx     context.Context // canceled when the raftNode is stopped
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup

@@ -17,8 +17,10 @@ func (m *raftNode) finish() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), finishTime)
 	defer cancel()
-	if until(ctx, m.handing.TryLock) != nil {
-		return
+	for !m.handing.TryLock() { // succeeds once every call of unlessStopping has returned
+		if m.retrying.Failed() != nil || !sleep(ctx, retryPause) {
+			return
+		}
 	}
 	m.handing.Unlock()
 	if m.retrying.Failed() != nil {

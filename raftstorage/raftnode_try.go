@@ -13,7 +13,17 @@ import (
 
 // try submits one command to raft, without retrying, and waits for its outcome. entries holds the command's log entries
 // in order; a large command has several (see [state.Split]).
-func (m *raftNode) try(ctx context.Context, entries [][]byte) (state.Outcome, error) {
+func (m *raftNode) try(ctx context.Context, entries [][]byte) (outcome state.Outcome, err error) {
+	// Waiting for the outcome delays a shutdown too. Otherwise m.ctx could be canceled after raft has responded but
+	// before this goroutine has read the response, and a known outcome would be reported as unknown.
+	if !m.unlessStopping(func() { outcome, err = m.apply(ctx, entries) }) {
+		return state.Outcome{}, raft.ErrNotLeader
+	}
+	return outcome, err
+}
+
+// apply does the work of [raftNode.try].
+func (m *raftNode) apply(ctx context.Context, entries [][]byte) (state.Outcome, error) {
 	type answer struct {
 		outcome state.Outcome
 		err     error
@@ -21,13 +31,8 @@ func (m *raftNode) try(ctx context.Context, entries [][]byte) (state.Outcome, er
 	answered := make(chan answer, 1)
 	futures := make([]raft.ApplyFuture, len(entries))
 	deadline, _ := ctx.Deadline() // store.propose always sets a deadline
-	handed := m.unlessStopping(func() {
-		for i, e := range entries {
-			futures[i] = m.raft.Apply(e, max(time.Until(deadline), time.Millisecond))
-		}
-	})
-	if !handed {
-		return state.Outcome{}, raft.ErrNotLeader
+	for i, e := range entries {
+		futures[i] = m.raft.Apply(e, max(time.Until(deadline), time.Millisecond))
 	}
 	go func() {
 		var a answer
