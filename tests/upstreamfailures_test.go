@@ -37,6 +37,26 @@ export const requestHandler = async (ctx) => {
 	ctx.response().status(res?.status ?? 502).send(res ? await res.text().catch(() => "incomplete") : "")
 }`
 
+// sendOnce sends a request on a new connection, and describes the response or the error.
+//
+// A server that responds before it has read the whole body resets the connection, so writing the rest can fail.
+// http.Client then returns either that error or the response, whichever it notices first. sendOnce always reads the
+// response.
+func sendOnce(req *http.Request) string {
+	conn, err := new(net.Dialer).DialContext(req.Context(), "tcp", req.URL.Host)
+	if err != nil {
+		return err.Error()
+	}
+	defer conn.Close() //nolint:errcheck // the response was read
+	req.Close = true
+	go func() { _ = req.Write(conn) }()
+	res, err := http.ReadResponse(bufio.NewReader(conn), req)
+	if err != nil {
+		return err.Error()
+	}
+	return http1test.Outcome(res)
+}
+
 // Wherever an upstream fails, and on every path, the client gets the same as from Caddy's reverse proxy, and the
 // upstream sees the request no more often.
 func TestFailingUpstream(t *testing.T) {
@@ -47,8 +67,6 @@ func TestFailingUpstream(t *testing.T) {
 			"\tdgate\n}", plainProxies, "cpu 1s", "cpu 1m", "timeout 2s", "timeout 1m",
 		).Replace(caddyfile),
 	)
-	// so that it never resends a request itself
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	for i, tt := range []struct {
 		method, key string
 		size        int
@@ -103,11 +121,7 @@ func TestFailingUpstream(t *testing.T) {
 					if key != "" {
 						req.Header.Set("Idempotency-Key", key)
 					}
-					res, err := client.Do(req)
-					if err != nil {
-						return err.Error()
-					}
-					return http1test.Outcome(res)
+					return sendOnce(req)
 				}
 				result, err := f.Run(func(addr string) {
 					if upstream = addr; services[path] != nil {
