@@ -41,8 +41,14 @@ func (g *Gateway) Load(db *state.DB) (*Follower, error) {
 }
 
 // Follow compiles changes as they are applied, until ctx is done or the store is closed. It
-// returns an error only if the store cannot be read.
-func (f *Follower) Follow(ctx context.Context) error {
+// returns an error only if the store cannot be read. End ctx only once the gateway accepts no more requests; see
+// [Gateway.Live].
+func (f *Follower) Follow(ctx context.Context) (err error) {
+	defer func() {
+		if err == nil { // after an error, the gateway keeps serving by its last table
+			f.builder.gateway.live.end()
+		}
+	}()
 	var background sync.WaitGroup
 	defer background.Wait()
 	ctx, stop := context.WithCancel(ctx)

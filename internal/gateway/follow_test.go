@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"go.uber.org/zap"
 
@@ -148,4 +149,34 @@ func BenchmarkPutDocument(b *testing.B) {
 			}
 		})
 	}
+}
+
+// A closing node stops compiling before its store completes the last writes. Those writes succeed, but no further
+// change may be checked against the outdated table.
+func TestWriteWhileClosing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, g := changetest.New(t), newGateway()
+		follower, err := g.Load(store.DB())
+		if err != nil {
+			t.Fatal(err)
+		}
+		written := make(chan error, 1)
+		go func() {
+			w := &change.Writer{Store: store, Code: unchecked{g}}
+			_, err := w.Put(t.Context(), &resource.Namespace{Name: "late"}, state.Condition{})
+			written <- err
+		}()
+		synctest.Wait() // the write is stored, and waits for the table
+		closing, cancel := context.WithCancel(t.Context())
+		cancel()
+		if err := follower.Follow(closing); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-written; err != nil {
+			t.Errorf("the write in flight: %v", err)
+		}
+		if _, err := g.CurrentTable(t.Context(), store.DB()); resource.CodeOf(err) != resource.NoLeader {
+			t.Errorf("the table for checking another change: got %v, want the code no_leader", err)
+		}
+	})
 }

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -10,12 +11,16 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
+// errClosing means that the table will not be updated again. Its code tells a writer that nothing was changed.
+var errClosing = resource.Errorf(resource.NoLeader, "this node is shutting down; try another one")
+
 // progress tracks which revision of the store is live, and lets callers wait for one.
 type progress struct {
 	mu      sync.Mutex
 	index   uint64
 	problem error
-	changed chan struct{} // closed when index changes
+	ended   bool          // the node is closing, so index will not change again
+	changed chan struct{} // closed when index or ended changes
 }
 
 func (p *progress) init() { p.changed = make(chan struct{}) }
@@ -30,15 +35,27 @@ func (p *progress) reach(index uint64, problem error) {
 	p.changed = make(chan struct{})
 }
 
+// end records that no later revision will become live.
+func (p *progress) end() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.ended = true
+	close(p.changed)
+	p.changed = make(chan struct{})
+}
+
 // wait blocks until index is live or ctx is done. The error is the one that index or a later
-// revision could not be compiled for.
+// revision could not be compiled for, or errClosing if index will never be live.
 func (p *progress) wait(ctx context.Context, index uint64) error {
 	for {
 		p.mu.Lock()
-		reached, problem, changed := p.index >= index, p.problem, p.changed
+		reached, problem, ended, changed := p.index >= index, p.problem, p.ended, p.changed
 		p.mu.Unlock()
 		if reached {
 			return problem
+		}
+		if ended {
+			return errClosing
 		}
 		select {
 		case <-changed:
@@ -50,7 +67,16 @@ func (p *progress) wait(ctx context.Context, index uint64) error {
 
 // Live blocks until this node routes by index or a later revision, or ctx is done. It also returns the error of a table
 // that failed to compile, in which case the previous one still serves.
-func (g *Gateway) Live(ctx context.Context, index uint64) error { return g.live.wait(ctx, index) }
+//
+// A closing node still completes the writes in flight, but no longer compiles them. Live then returns nil at once,
+// because that node accepts no more requests that it could route by the older table.
+func (g *Gateway) Live(ctx context.Context, index uint64) error {
+	err := g.live.wait(ctx, index)
+	if errors.Is(err, errClosing) {
+		return nil
+	}
+	return err
+}
 
 // Progress returns the revision of the store that was compiled last, and the error of that.
 func (g *Gateway) Progress() (index uint64, problem error) {
@@ -79,7 +105,9 @@ func (g *Gateway) CurrentTable(ctx context.Context, db *state.DB) (*Table, error
 		}
 	}
 	// A table that failed to compile must not block the change that repairs it.
-	if err := g.Live(ctx, index); err != nil && ctx.Err() != nil {
+	err = g.live.wait(ctx, index)
+	canceled := err != nil && ctx.Err() != nil
+	if canceled || errors.Is(err, errClosing) {
 		return nil, err
 	}
 	return g.table.Load(), nil
