@@ -244,6 +244,15 @@ func TestExitingVoterHoldsRollout(t *testing.T) {
 	spare.awaitBody("readyz/startup", http.StatusServiceUnavailable, "is shutting down")
 	first.awaitBody("cluster/members", http.StatusOK, `"reachable":true,"exiting":true`)
 	first.awaitBody("cluster/status", http.StatusOK, `"faultTolerance":0`)
+	if err := harness.Await(func() error {
+		out, err := first.Command(t.Context(), "dgate-cli", "status", "-o", "table", "--admin", first.Admin).Output()
+		if err == nil && !strings.Contains(string(out), "shutting down") {
+			err = fmt.Errorf("status does not say why no failure is tolerated:\n%s", out)
+		}
+		return err
+	}); err != nil {
+		t.Error(err)
+	}
 }
 
 // A node gets traffic from the moment it has its cluster's resources, and then also without a leader.

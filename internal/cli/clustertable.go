@@ -61,6 +61,9 @@ func memberProblem(m adminapi.Member) string {
 	if m.Problem == "" && m.Storage != "" && m.Storage != "ok" {
 		return m.Storage
 	}
+	if m.Problem == "" && m.Exiting {
+		return "shutting down"
+	}
 	return m.Problem
 }
 

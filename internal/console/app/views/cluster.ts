@@ -12,6 +12,7 @@ interface Member {
   leader: boolean;
   self: boolean;
   reachable: boolean;
+  exiting?: boolean;
   version: string;
   applied: number;
   lag: number;
@@ -111,7 +112,8 @@ function nodes(status: Status): HTMLElement {
 
 function node(m: Member): HTMLElement {
   const wrong = m.apart || m.problem || (m.storage && m.storage !== "ok" && m.storage);
-  const state = !m.reachable && !m.self ? "unreachable" : wrong || "healthy";
+  const running = m.exiting ? "shutting down" : "healthy";
+  const state = !m.reachable && !m.self ? "unreachable" : wrong || running;
   return h(
     "tr",
     {},
