@@ -83,13 +83,20 @@ func TestKillAll(t *testing.T) {
 
 // TestPauseLeader: the leader is stopped for a while, as a hypervisor does, and goes on as if nothing had
 // happened. It learns within a second that it leads no more, and has served no stale read as new.
+//
+// A pause of about a second is longer than the leader's lease, but may end before the followers start an election.
+// The leader then steps down without a successor, so the time until there is a leader has the bound of an election.
 func TestPauseLeader(t *testing.T) {
 	count := rounds(t, 1, 100)
 	c := startCluster(t, 3)
 	c.collect(collection)
 	w := startWorkload(t, c.nodes, 6)
 	w.resumed(0)
-	var gaps, corrected spans
+	oneLeader := func() error {
+		_, err := leads(c.nodes)
+		return err
+	}
+	var gaps, corrected, elected spans
 	for range count {
 		leader := c.leader()
 		paused := w.now()
@@ -106,16 +113,21 @@ func TestPauseLeader(t *testing.T) {
 		w.use(c.nodes)
 		c.must(leader.resume())
 		resumed := time.Now()
-		c.must(await(10*time.Second, func() error { // one, and no other who thinks so
-			_, err := leads(c.nodes)
-			return err
+		c.must(await(10*time.Second, func() error { // it has stepped down, or is still the only leader
+			if role, _, err := leader.role(); err != nil || role != "leader" {
+				return err
+			}
+			return oneLeader()
 		}))
 		corrected = append(corrected, time.Since(resumed))
+		c.must(await(10*time.Second, oneLeader))
+		elected = append(elected, time.Since(resumed))
 		c.complete(3)
 		w.more(20)
 	}
 	t.Logf("write gap after SIGSTOP of the leader: %s", gaps)
-	c.bounded("one leader again after SIGCONT", corrected, time.Second)
+	c.bounded("no outdated leader after SIGCONT", corrected, time.Second)
+	c.bounded("one leader again after SIGCONT", elected, 4*time.Second)
 	c.settle(w)
 }
 
