@@ -2,7 +2,8 @@ import { expect, gateway, test } from "dgate/test";
 
 test("the handshake of a WebSocket goes to a mock", async () => {
   const gw = gateway({
-    modules: [{ name: "connects", payload: `
+    // The first use of WebSocket compiles its classes, which can exceed the default CPU limit under the race detector.
+    modules: [{ name: "connects", limits: { cpu: "1s" }, payload: `
       export const requestHandler = () => new Promise((done) => {
         new WebSocket("wss://feed.example/").onerror = (event) => done(new Response(event.message));
       });
