@@ -200,7 +200,7 @@ func bodyShapes(size int) map[string]func() bodyShape {
 	}
 }
 
-// TestAnyBodyCanBeChanged uses the default limits, except that of real time.
+// TestAnyBodyCanBeChanged uses the default heap limit, and the CPU limit that a call gets for a body of this size.
 func TestAnyBodyCanBeChanged(t *testing.T) {
 	if testing.Short() {
 		t.Skip("computes for seconds")
@@ -209,13 +209,30 @@ func TestAnyBodyCanBeChanged(t *testing.T) {
 	if underRace {
 		size /= 10
 	}
+	lim := Limits{CPU: DefaultCPU * time.Duration(1+size/bytesPerCPU), Timeout: time.Hour}
 	for name, shape := range bodyShapes(size) {
 		t.Run(name, func(t *testing.T) {
 			s := shape()
-			if got := changed(t, Limits{Timeout: time.Hour}, s.text, s.code+"; write(b)"); got != s.want {
+			if got := changed(t, lim, s.text, s.code+"; write(b)"); got != s.want {
 				t.Errorf("got %.50s…%s, want %.50s…%s", got, got[max(len(got)-50, 0):], s.want, s.want[len(s.want)-50:])
 			}
 		})
+	}
+}
+
+// TestParsingIsNotCharged parses an object that takes several times the default CPU limit. The script does nothing
+// else, so a slow machine cannot make it fail.
+func TestParsingIsNotCharged(t *testing.T) {
+	if testing.Short() {
+		t.Skip("computes for a second")
+	}
+	size := DefaultBody - 100
+	if underRace {
+		size /= 10
+	}
+	text := bodyShapes(size)["flat object"]().text
+	if got := changed(t, Limits{Timeout: time.Hour}, text, `write(b._0)`); got != "{}" {
+		t.Errorf("got %.50s, want {}", got)
 	}
 }
 
