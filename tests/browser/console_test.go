@@ -127,7 +127,8 @@ func consoleLive(t *testing.T, c *harness.Caddy, p page) {
 	p.see(".panel .console", evil)
 	p.see(".panel .steps", "up")
 	p.see(".panel dd", "default, no domain matches the host")
-	p.do(chromedp.SendKeys(".filter", "404"))
+	// Words match anywhere, so "404" alone would select both requests on a port such as 40445.
+	p.do(chromedp.SendKeys(".filter", "404 nothing"))
 	p.await(`document.querySelectorAll(".live .row").length === 1`)
 	p.press(".choice label", "Routes")
 	p.see(".traffic th", "shop")
