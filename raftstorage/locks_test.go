@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/lock"
 )
 
@@ -21,6 +20,7 @@ func lockable(t *testing.T, size int, ttl time.Duration) *cluster {
 	t.Helper()
 	timing := *lock.DefaultTiming()
 	timing.TTL, timing.Margin, timing.Tick = ttl, ttl/10, 50*time.Millisecond
+	timing.Idle = time.Hour // closing an idle session deletes its locks, which would hide one that has leaked
 	return newCluster(t, size, func(_ int, cfg *Config) { cfg.locks = &timing })
 }
 
@@ -259,15 +259,15 @@ func TestLockTorture(t *testing.T) {
 		mustUnlock(t, c.lock(i, "x"))
 	}
 	c.same()
-	err := c.nodes[0].DB().View(func(r *state.Reader) error {
-		if n := r.Count(state.Lock, "", ""); n > 0 {
-			t.Errorf("%d locks are left behind", n)
+	// The record can outlast the last Unlock. A node that was cut off until just now may take the lock with a session
+	// that is about to run out. It then loses the lock, and the record stays until the leader expires that session.
+	c.eventually("delete the record of the lock", func() bool {
+		_, found, err := c.nodes[0].DB().Get(lock.Key("x"))
+		if err != nil {
+			t.Fatal(err)
 		}
-		return nil
+		return !found
 	})
-	if err != nil {
-		t.Error(err)
-	}
 }
 
 // TestNodeLocks does all of it on a node, which is restarted.
