@@ -200,8 +200,10 @@ func bodyShapes(size int) map[string]func() bodyShape {
 	}
 }
 
-// TestAnyBodyCanBeChanged uses the default heap limit, and the CPU limit that a call gets for a body of this size.
-func TestAnyBodyCanBeChanged(t *testing.T) {
+// largeBodySize returns a size just below the default body limit, or a tenth of it under the race detector. It skips
+// the test in short mode.
+func largeBodySize(t *testing.T) int {
+	t.Helper()
 	if testing.Short() {
 		t.Skip("computes for seconds")
 	}
@@ -209,6 +211,12 @@ func TestAnyBodyCanBeChanged(t *testing.T) {
 	if underRace {
 		size /= 10
 	}
+	return size
+}
+
+// TestAnyBodyCanBeChanged uses the default heap limit, and the CPU limit that a call gets for a body of this size.
+func TestAnyBodyCanBeChanged(t *testing.T) {
+	size := largeBodySize(t)
 	lim := Limits{CPU: DefaultCPU * time.Duration(1+size/bytesPerCPU), Timeout: time.Hour}
 	for name, shape := range bodyShapes(size) {
 		t.Run(name, func(t *testing.T) {
@@ -223,13 +231,7 @@ func TestAnyBodyCanBeChanged(t *testing.T) {
 // TestParsingIsNotCharged parses an object that takes several times the default CPU limit. The script does nothing
 // else, so a slow machine cannot make it fail.
 func TestParsingIsNotCharged(t *testing.T) {
-	if testing.Short() {
-		t.Skip("computes for a second")
-	}
-	size := DefaultBody - 100
-	if underRace {
-		size /= 10
-	}
+	size := largeBodySize(t)
 	text := bodyShapes(size)["flat object"]().text
 	if got := changed(t, Limits{Timeout: time.Hour}, text, `write(b._0)`); got != "{}" {
 		t.Errorf("got %.50s, want {}", got)
