@@ -74,6 +74,11 @@ func (m *raftNode) conflict(g nodeInfo, term uint64) string {
 	if m.entryAt(e.Index).collides(e) || e.Term == term && m.lacks(e) {
 		return fmt.Sprintf("its entry %d is from another leader of term %d", e.Index, e.Term)
 	}
+	for _, start := range g.TermStarts {
+		if m.logView().reusesTerm(start) {
+			return fmt.Sprintf("its entry %d is from another leader of term %d", start.Index, start.Term)
+		}
+	}
 	return ""
 }
 

@@ -45,6 +45,8 @@ type nodeInfo struct {
 	AppliedEntry entryID   `json:"applied_entry,omitzero"`
 	LastEntry    entryID   `json:"last_entry,omitzero"`
 	Clock        time.Time `json:"clock,omitzero"`
+	// TermStarts has the first entry of each term after AppliedEntry's. DGate 0.4.0 does not report it.
+	TermStarts []entryID `json:"term_starts,omitempty"`
 	// Exiting is true if the server's process is shutting down. DGate 0.4.0 does not report it.
 	Exiting bool `json:"exiting,omitempty"`
 }
@@ -86,6 +88,7 @@ func (ms *membership) nodeInfo() nodeInfo {
 		address, leader := m.following()
 		g.Last, g.Leader, g.LeaderAddress = r.LastIndex(), string(leader), string(address)
 		g.AppliedEntry, g.LastEntry = m.appliedEntry(), m.entryAt(g.Last)
+		g.TermStarts = m.logView().termStarts(g.AppliedEntry)
 		if server, ok := findServer(servers, g.Leader); ok {
 			g.LeaderAddress = ms.whereIs(server)
 		}
