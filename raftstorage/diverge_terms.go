@@ -11,8 +11,9 @@ package raftstorage
 // be equal up to there, so the peer would never get our entries 33 to 36. The peer therefore reports where each of its
 // unapplied terms starts: at 33, 35 and 37. Its entry 35 shows the conflict.
 
-// maxTermStarts bounds the reads for one status report. A restored cluster reuses the earliest terms first.
-const maxTermStarts = 32
+// maxTermStarts bounds the size of a status report, and the reads for it. The limit is high because an idle cluster
+// gains an unapplied term with every election, and a conflict in a term that is not reported can go unnoticed.
+const maxTermStarts = 1024
 
 // logView reads a log by term.
 type logView struct {
@@ -39,7 +40,8 @@ func (l logView) firstAfter(index, term uint64) entryID {
 	return l.at(low)
 }
 
-// termStarts returns the first entry of each term that is later than that of applied. There is usually none.
+// termStarts returns the first entry of each term that is later than that of applied: one for each election since
+// the last write.
 func (l logView) termStarts(applied entryID) (starts []entryID) {
 	for e := applied; len(starts) < maxTermStarts; {
 		if e = l.firstAfter(e.Index, e.Term+1); e.Index == 0 {
@@ -50,8 +52,9 @@ func (l logView) termStarts(applied entryID) (starts []entryID) {
 	return starts
 }
 
-// reusesTerm reports whether this log has entries of e's term from another leader, at e's index or later. Earlier ones
-// are harmless if e starts its term: the logs then have that term at no common index.
+// reusesTerm reports whether this log has entries of e's term from another leader, at e's index or later. Such entries
+// before that index are harmless if e starts its term: the logs then have that term at no common index. It reports
+// false if this log has compacted e's index.
 func (l logView) reusesTerm(e entryID) bool {
 	ours := l.at(e.Index)
 	if ours.Index == 0 || ours.Term >= e.Term {
