@@ -33,7 +33,8 @@ func TestRestoredDiskWithUnappliedTerms(t *testing.T) {
 		return len(names(t, c.nodes[0], "service")) == len(acknowledged)
 	})
 	c.same()
-	// A mixed log yields the right state if the entries that it has missed happen to be raft's own, so compare logs too.
+	// A mixed log yields the right state if the entries that it has missed happen to be raft's own,
+	// so compare logs too.
 	restored, other := c.nodes[0].store.raftNode.Load(), c.nodes[1].store.raftNode.Load()
 	for index := uint64(1); index <= c.nodes[1].DB().Applied(); index++ {
 		if restored.entryAt(index).collides(other.entryAt(index)) {
