@@ -237,6 +237,7 @@ func consoleOrder(t *testing.T, c *harness.Caddy, p page) {
 	p.await(`!document.querySelector(".cards").textContent.includes("Loading")`) // which moves the form
 	p.do(chromedp.Focus(".policies li:nth-child(3) .handle"), chromedp.KeyEvent(kb.ArrowUp))
 	order("ip,cache,cors")
+	p.checked() // the preview of the change must not appear during the drag
 	p.do(chromedp.DragAndDrop(".policies li:nth-child(1) .handle", ".policies li:nth-child(3) .handle"))
 	order("cache,cors,ip")
 	p.checked()

@@ -137,7 +137,8 @@ func (p page) run(script string) string {
 	return p.tab.run(script)
 }
 
-// do runs actions of a person.
+// do runs actions of a person. A mouse action measures its element first and sends the events later, so it misses if
+// the page moves in between. After an edit of a form, call checked before such an action.
 func (p page) do(actions ...chromedp.Action[chromedp.Void]) {
 	p.t.Helper()
 	p.await("true")
