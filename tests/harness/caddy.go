@@ -337,17 +337,6 @@ func (c *Caddy) Restart() error {
 	return c.Start()
 }
 
-// Reload runs `caddy reload`. If the config is refused, the error has what the command said.
-func (c *Caddy) Reload() error {
-	ctx, cancel := patient()
-	defer cancel()
-	cmd := c.Command(ctx, "caddy", "reload", "--config", c.Caddyfile, "--adapter", "caddyfile")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("caddy reload: %w:\n%s", err, out)
-	}
-	return nil
-}
-
 // Log returns what the processes of this Caddy have written so far.
 func (c *Caddy) Log() string {
 	text, err := os.ReadFile(c.logFile())
