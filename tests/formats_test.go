@@ -117,11 +117,18 @@ func testFormat(t *testing.T, dir, source string) {
 	s.must(json.Unmarshal(text, &want))
 	format, err := strconv.Atoi(filepath.Base(dir))
 	s.must(err)
-	hasPolicies, hasUsage, hasDeny := format >= 2, format >= 3, format >= 4 // see the YAML files
+	// The YAML files say what each format adds.
+	hasPolicies, hasUsage, hasDeny, hasProject := format >= 2, format >= 3, format >= 4, format >= 5
 
 	if source == "backup" {
+		if hasProject {
+			s.Setenv(clockVariable, s.taken(filepath.Join(dir, "backup")).Format(time.RFC3339Nano))
+		}
 		s.start()
 		s.run("dgate-cli", "restore", filepath.Join(dir, "backup"), "--yes")
+		if hasProject {
+			s.checkUsage()
+		}
 		without(want, "version") // these are the new store's own
 		// A restore drops the transactions that are older than 90 days. TestReleasedBackupHistory, in
 		// internal/state, checks them at a fixed time.
@@ -156,10 +163,16 @@ func testFormat(t *testing.T, dir, source string) {
 			s.checkCanaryLimits()
 		}
 	}
+	if hasProject {
+		s.checkProject()
+		if source != "backup" {
+			s.checkCanaryByRequest()
+		}
+	}
 	if hasPolicies {
 		s.checkPolicies()
 		s.checkKeys()
-		if source == "backup" { // which has neither the candidate nor rate limit counts
+		if source == "backup" { // which has no candidate
 			s.get("/canary", 200)
 		} else {
 			s.checkHistory()
@@ -216,6 +229,9 @@ func writeFormats(t *testing.T, dir string) {
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "policies.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "features.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "deny.yaml"))
+	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "project.yaml"))
+	s.run(cli, "route", "set", "prefixed", "tags=undone")
+	s.run(cli, "rollback", "route", "prefixed")
 	s.run(cli, "route", "set", "listed", "tags=edited")
 	s.run(cli, "secret", "create", "greeting", "data=rotated", "tags=s")
 	s.run(cli, "cluster", "snapshot")
@@ -224,12 +240,15 @@ func writeFormats(t *testing.T, dir string) {
 	s.run(cli, "key", "delete", "listed")
 	s.run(
 		cli, "apply", "-f", filepath.Join(dir, "..", "candidate.yaml"), "--canary", "25%,50%,100%", "--step", "1s",
-		"--min-requests", "1000", "--max-4xx", "90%", "--strict",
+		"--min-requests", "1000", "--max-4xx", "90%", "--strict=all", "--ignore", "guard-removed",
+		"--canary-by", "request", "--max-latency", "1m",
 	)
 	s.awaitLastShare()
 	s.checkCanaryLimits()
+	s.checkCanaryByRequest()
 	s.checkFeatures()
 	s.checkDeny()
+	s.checkProject()
 	s.checkPolicies()
 	s.checkKeys()
 	for range storedQuotaUsed {

@@ -1,6 +1,7 @@
 package tests
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -17,6 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/clock"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+	"github.com/dgate-io/caddy-dgate/internal/state"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
@@ -34,6 +36,15 @@ func (s *stored) written() time.Time {
 	info, err := os.Stat(filepath.Join(s.dir(), "dgate", "rate-limits"))
 	s.must(err)
 	return info.ModTime().Add(time.Second) // tar drops the fraction
+}
+
+// taken returns when a backup was made.
+func (s *stored) taken(backup string) time.Time {
+	data, err := os.ReadFile(backup)
+	s.must(err)
+	header, _, err := state.VerifyBackup(bytes.NewReader(data))
+	s.must(err)
+	return header.Taken
 }
 
 // listResources adds listed.yaml to the Caddyfile.
@@ -96,6 +107,26 @@ func (s *stored) checkCanaryLimits() {
 	var got candidate.Report
 	s.decode("/candidate", &got)
 	s.equal("the canary's limit on 4xx responses", new(0.9), got.Max4xx)
+}
+
+// checkProject checks that what project.yaml lists takes effect. The options that need a server at a stored address
+// are only compared with answers.json.
+func (s *stored) checkProject() {
+	s.get("/login", 401)
+	s.get("/login", 403, "X-Role", "guest")
+	s.contains(s.get("/login", 200, "X-Role", "staff"), `"user":"lin"`)
+	s.get("/trusting", 200, "Authorization", s.bearer("guest"))
+	var route struct{ Project string }
+	s.decode("/api/v1/route/default/prefixed", &route)
+	s.equal("the project of a route", "fixture", route.Project)
+}
+
+// checkCanaryByRequest checks that the stored canary divides requests instead of clients, and has its latency limit.
+func (s *stored) checkCanaryByRequest() {
+	var got candidate.Report
+	s.decode("/candidate", &got)
+	s.equal("what the canary divides", candidate.ByRequest, got.By)
+	s.equal("the canary's latency limit", time.Minute, got.MaxLatency)
 }
 
 // use sends the requests that checkUsage and checkStatistics expect.
