@@ -81,7 +81,7 @@ func TestCheckBackup(t *testing.T) {
 }
 
 func TestCheckReleasedBackups(t *testing.T) {
-	for format := 1; format <= 4; format++ {
+	for format := 1; format <= 5; format++ {
 		backup, err := os.ReadFile(fmt.Sprintf("../../tests/testdata/formats/%d/backup", format))
 		if err != nil {
 			t.Fatal(err)
