@@ -49,5 +49,6 @@ func Explain(ctx context.Context, app App, q explain.Request) (*explain.Answer, 
 			a.Status, a.Error = rejection.Status, rejection.Err.Error()
 		}
 	}
+	check.ExplainChoices(*m, a)
 	return a, nil
 }

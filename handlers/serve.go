@@ -6,10 +6,12 @@ import (
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/rollout"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
+	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 )
 
@@ -146,33 +148,31 @@ func (h *Gateway) run(route *routing, w http.ResponseWriter, r *http.Request) er
 		}
 		return route.Err
 	}
-	gw, match, client := h.app.Gateway(), route.Match, request.ClientIP(r)
+	gw, match := h.app.Gateway(), route.Match
 	if h.debug && match.Module() != "" {
 		w.Header().Set(moduleHeader, match.Module())
 	}
-	route.state.Admitted = false // by the route of an earlier handler
+	// An earlier handler may have had its own route or script.
+	route.state.Admitted = false
+	route.state.State.Restore(hook.Decisions{})
 	route.state.Names, route.state.Stats, route.state.Revision = match.Names(), match.Stats(), match.Revision()
 	match.Stats().InFlight.Add(1)
 	defer match.Stats().InFlight.Add(-1)
 	if match.RunsScripts() {
 		r = telemetry.WithClientTrace(r)
 	}
-	if !match.HasSteps() {
-		return gw.Serve(w, request.PassIdentity(&match, r), match, client, &route.state.Trace, h.app.Proxy())
+	if !match.HasSteps() && !match.RunsScripts() {
+		r = request.PassIdentity(&match, r)
+		return gw.Serve(w, r, match, request.ClientIP(r), &route.state.Trace, h.app.Proxy(), nil)
 	}
 	if h.place != nil && h.place().Examined(r) {
 		route.state.State.Examined = true
 	}
-	return h.app.Policies().Serve(
-		match, w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
-			state := request.StateOf(r) // r may be a detached copy
-			match, err := state.Detour(r.Context(), gw.Via, match)
-			if err != nil {
-				return err
-			}
-			return gw.Serve(w, request.PassIdentity(&match, r), match, client, &state.Trace, h.app.Proxy())
-		}),
-	)
+	end := &chain.End{Chains: h.app.Policies().chains, Gateway: gw, Match: match, Forwarder: h.app.Proxy()}
+	if !match.HasSteps() {
+		return end.ServeHTTP(w, r)
+	}
+	return h.app.Policies().Serve(match, w, r, end)
 }
 
 // writeProblem responds to an error if a policy writes the errors of the route or the namespace has errors: json, and

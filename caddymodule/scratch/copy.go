@@ -54,19 +54,29 @@ func (c *copier) gather(module *resource.Module) error {
 			return err
 		}
 	}
-	routed := false
-	var holder resource.Key // a namespace or a service that lists the module
-	for key, err := range c.reader.Referrers(module.Key()) {
-		if err != nil {
+	for _, ref := range module.References() {
+		if err := c.add(ref.Target); err != nil {
 			return err
 		}
-		if key.Kind == "route" {
-			routed = true
-			if err := c.add(key); err != nil {
+	}
+	routed, importers := false, []resource.Key{}
+	var holder resource.Key // a namespace or a service that lists the module
+	for modules := []resource.Key{module.Key()}; len(modules) > 0; modules = modules[1:] {
+		for key, err := range c.reader.Referrers(modules[0]) {
+			switch {
+			case err != nil:
+			case key.Kind == "route":
+				routed, err = true, c.add(key)
+			case key.Kind == "module": // it imports the module, so its routes run that
+				if !slices.Contains(importers, key) {
+					modules, importers = append(modules, key), append(importers, key)
+				}
+			case holder.Kind == "":
+				holder = key
+			}
+			if err != nil {
 				return err
 			}
-		} else if holder.Kind == "" {
-			holder = key
 		}
 	}
 	if routed {

@@ -159,7 +159,7 @@ func (a *attempt) store(ctx context.Context, warnings lint.Findings) (Results, e
 // propose commits the operations through Raft, and waits until they are in effect on this node.
 func (a *attempt) propose(ctx context.Context, warnings lint.Findings) (Results, error) {
 	a.agreed = true
-	outcome, err := a.writer.Store.Propose(ctx, slices.Concat(a.ops, a.beside)...)
+	outcome, err := a.writer.Store.Propose(ctx, a.withLevel(slices.Concat(a.ops, a.beside))...)
 	if err == nil {
 		err = outcome.Err
 	}
@@ -183,6 +183,14 @@ func (a *attempt) propose(ctx context.Context, warnings lint.Findings) (Results,
 		results.Each = append(results.Each, one)
 	}
 	return results, nil
+}
+
+// withLevel makes operations wait for the feature level of the changes. See [Change.Level].
+func (a *attempt) withLevel(ops []state.Op) []state.Op {
+	for _, c := range a.changes {
+		ops[0].Level = max(ops[0].Level, c.Level)
+	}
+	return ops
 }
 
 // transaction returns the history's index of a command. A changed resource has it as its version, which stays

@@ -82,7 +82,7 @@ func (a *attempt) try(ctx context.Context, c *candidate.Record) (Results, error)
 	}
 	ops = append(ops, records...)
 	a.agreed, a.kept = true, true // try again if another candidate has changed meanwhile
-	index, err := a.writer.commit(withEvent(ctx, a.db, c, action, shareOf(c)), ops...)
+	index, err := a.writer.commit(withEvent(ctx, a.db, c, action, shareOf(c)), a.withLevel(ops)...)
 	return Results{Index: index, Warnings: warnings}, err
 }
 

@@ -53,6 +53,8 @@ type Change struct {
 	Adopt bool
 	// Confined is set by a guard if the caller must learn nothing about other namespaces from warnings.
 	Confined bool
+	// Level is set by [Code.Check] if only the compiled modules show that the changes need a feature level.
+	Level int
 
 	sealed map[string]string // what secret fields are stored as, see [Writer.RestoreChange]
 }

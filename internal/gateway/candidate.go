@@ -28,6 +28,10 @@ type Candidate struct {
 
 	db    *state.DB
 	table *Table // nil unless it runs
+
+	// serviceModules has the namespaces in which the candidate changes a module in the steps of a service. Any route
+	// with fetchUpstream can reach that.
+	serviceModules map[string]bool
 }
 
 // tableCandidates are the candidates of a table.
@@ -127,11 +131,31 @@ func sameRejection(a, b *httpmsg.StatusError) bool {
 // the route itself is unchanged.
 func (t *Candidate) MayReach(m Match) bool {
 	p := m.Route
-	if p == nil || !m.HasSteps() && p.Bundle == nil {
+	if p == nil || !m.HasSteps() && p.Last == nil {
 		return false
 	}
 	return t.Overlay.ChangesAny(p.Names.Namespace, "secret", "consumer", "key", "service") ||
-		m.RunsScripts() && t.Overlay.ChangesAny("", "collection", "document")
+		m.RunsScripts() && t.Overlay.ChangesAny("", "collection", "document") ||
+		t.serviceModules[p.Names.Namespace] && p.ChoosesUpstream(context.Background())
+}
+
+// findServiceModules sets serviceModules.
+func (t *Candidate) findServiceModules(live *Table) {
+	t.serviceModules = map[string]bool{}
+	changed := func(m *resource.Module) bool { return t.Overlay.Changes(m.Key()) }
+	for name, n := range t.table.Namespaces {
+		if n == live.Namespaces[name] {
+			continue
+		}
+		var entries []string
+		for _, s := range n.Services {
+			for _, ref := range resource.ModuleUses(s.Resource) {
+				entries = append(entries, ref.Target.Name)
+			}
+		}
+		modules, _ := resource.WithImports(entries, n.variants.objs.module) // a missing one fails its requests
+		t.serviceModules[name] = slices.ContainsFunc(modules, changed)
+	}
 }
 
 // Resources returns the resources that took part in a request of the candidate's table or the live one. ran reports
@@ -146,7 +170,7 @@ func (m Match) Resources(ran func(module string) bool, proxied bool) (keys []res
 		keys = append(keys, p.Service.Keys()...)
 	}
 	for _, bundle := range p.bundles() {
-		if len(bundle) > 0 && ran(bundle[0].Name) {
+		if ran(bundle[0].Name) {
 			for _, module := range bundle {
 				keys = append(keys, module.Key())
 			}

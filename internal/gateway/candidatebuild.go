@@ -154,6 +154,9 @@ func (b *builder) candidate(c *storedCandidate, next *Table, running map[string]
 	if t.Problem == nil {
 		t.table, t.Problem = b.overlay(c, next)
 	}
+	if t.Problem == nil {
+		t.findServiceModules(next)
+	}
 	c.stale, t.Outdated = t.Problem, t.Problem != nil // it must not resume after it was reported as broken
 	if before := b.table.Candidate(c.record.ID); t.Problem != nil && (before == nil || before.Problem == nil) {
 		b.gateway.options.Load().Logger.Warn(
@@ -188,7 +191,7 @@ func (b *builder) overlay(c *storedCandidate, live *Table) (*Table, error) {
 			delete(t.Namespaces, name)
 			continue
 		}
-		n, err := compile(objs, live.Namespaces[name], b.bundles)
+		n, err := b.compile(objs, live.Namespaces[name])
 		if err != nil {
 			return nil, fmt.Errorf("namespace %s: %w", name, err)
 		}

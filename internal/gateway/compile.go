@@ -104,11 +104,13 @@ func (n *Namespace) compileRoute(route *resource.Route, objs *objects, bundles s
 	if p.Chain, err = newChain(objs, route, p.When, p.Service, bundles); err != nil {
 		return nil, err
 	}
-	if len(route.Modules) > 0 {
-		if p.modules, err = objs.bundle(route, route.Bundle(route.Modules[0])); err != nil {
+	if last := route.Last(); last.Module != "" {
+		modules, err := objs.bundle(route, route.Bundle(last.Module))
+		if err != nil {
 			return nil, err
 		}
-		p.Bundle, p.Names.Module = bundles.Get(p.modules), route.Modules[0]
+		p.Names.Module = last.Module
+		p.Last = bundles.NewStep(modules, p.Names, last.Options)
 	}
 	var steps []resource.Step
 	var owners []resource.Key
@@ -118,7 +120,7 @@ func (n *Namespace) compileRoute(route *resource.Route, objs *objects, bundles s
 	if p.Route, err = router.NewRoute(route, steps, n.Resource.DenyByDefault, owners...); err != nil {
 		return nil, fmt.Errorf("route %s: rewrite %w", route.Name, err)
 	}
-	p.Owner, p.NeedsParams = p, p.Bundle != nil || p.Chain.ScriptSteps() != nil
+	p.Owner, p.NeedsParams = p, p.Scripts() != nil
 	if p.NeedsParams {
 		p.Modules = sync.OnceValue(p.moduleEffects)
 	}
@@ -128,13 +130,13 @@ func (n *Namespace) compileRoute(route *resource.Route, objs *objects, bundles s
 	return p, nil
 }
 
-// bundle returns the named modules for a route.
+// bundle returns the named modules for a route, with their imports.
 func (objs *objects) bundle(route *resource.Route, names []string) ([]*resource.Module, error) {
-	modules := make([]*resource.Module, len(names))
-	for i, name := range names {
-		if modules[i] = objs.modules[name]; modules[i] == nil {
-			return nil, fmt.Errorf("route %s: module not found: %s", route.Name, name)
-		}
+	modules, missing := resource.WithImports(names, objs.module)
+	if missing != "" {
+		return nil, fmt.Errorf("route %s: module not found: %s", route.Name, missing)
 	}
 	return modules, nil
 }
+
+func (objs *objects) module(name string) *resource.Module { return objs.modules[name] }

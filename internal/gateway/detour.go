@@ -11,33 +11,8 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
-
-// Via returns m with another service of its namespace, whose policies do not run. The error is a *StatusError.
-func (g *Gateway) Via(ctx context.Context, m Match, service string) (Match, error) {
-	s, err := g.callable(ctx, m.Route.Names.Namespace, service)
-	if err != nil {
-		return m, httpmsg.Errorf(http.StatusServiceUnavailable, "%w", err)
-	}
-	p := *m.Route
-	p.Service, p.Names.Service = s, service
-	m.Route = &p
-	return m, nil
-}
-
-// Via is [Gateway.Via] for a match that [Rehearser.Match] has not seen. t is nil for the live table.
-func (r *Rehearser) Via(ctx context.Context, t *Candidate, m Match, service string) (Match, error) {
-	if t != nil {
-		ctx = t.On(ctx)
-	}
-	m, err := r.live.Via(ctx, m, service)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	m.Route = r.route(m.Route)
-	return m, err
-}
 
 // RetryOn returns the field of the service, if there is one.
 func (m Match) RetryOn() []int {
@@ -76,9 +51,13 @@ func (g *Gateway) callable(ctx context.Context, namespace, name string) (*upstre
 	if t == nil || g.options.Load().Scripted == nil {
 		return nil, errors.New("services are not available here")
 	}
+	return t.Namespaces[namespace].service(ctx, namespace, name)
+}
+
+// service finds a service that a request is about to use. n is nil if the namespace does not exist.
+func (n *Namespace) service(ctx context.Context, namespace, name string) (*upstream.Service, error) {
 	view := change.ViewOf(ctx)
 	view.Use(resource.Key{Kind: "service", Namespace: namespace, Name: name})
-	n := t.Namespaces[namespace]
 	if n == nil || n.Services[name] == nil {
 		var others []string
 		if n != nil {

@@ -221,6 +221,8 @@ func (b *builder) objects(name string) *objects {
 // publish compiles the dirty namespaces and swaps the table. One that fails to compile keeps its previous version, and
 // does not block the others. A change of domains compiles no namespace.
 func (b *builder) publish(index uint64) {
+	b.gateway.building.Lock()
+	defer b.gateway.building.Unlock()
 	if len(b.dirty) > 0 || b.moved {
 		defer func(began time.Time) { b.gateway.builds.Observe(time.Since(began)) }(time.Now())
 	}
@@ -256,7 +258,7 @@ func (b *builder) publish(index uint64) {
 			delete(b.dirty, name)
 			continue
 		}
-		n, err := compile(objs, next.Namespaces[name], b.bundles)
+		n, err := b.compile(objs, next.Namespaces[name])
 		if err != nil {
 			problem = err
 			continue
@@ -271,7 +273,7 @@ func (b *builder) publish(index uint64) {
 	b.table = next
 	if again {
 		b.gateway.swap(next)
-		b.bundles.Keep(bundlesOf(next.compiled()))
+		b.bundles.Keep(bundlesInUse(next))
 		b.gateway.wakePrecompile()
 	} else {
 		b.gateway.table.Store(next) // which serves the same, and needs the same

@@ -96,6 +96,7 @@ type Gateway struct {
 	rehearsing sync.Mutex
 	rehearsers map[string]*Rehearser // by the ID of their candidate
 
+	building  sync.Mutex // see [variants]
 	swapping  sync.Mutex // held while the table or the options change
 	unmatched RouteStats
 	homeless  RouteStats // the unmatched requests without a namespace

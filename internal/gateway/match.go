@@ -82,8 +82,11 @@ func (m Match) RunsScripts() bool { return m.Route.NeedsParams }
 
 // Module names the modules of the route with their versions, as in "auth@42". It is empty if there are none.
 func (m Match) Module() string {
-	names := make([]string, len(m.Route.modules))
-	for i, module := range m.Route.modules {
+	if m.Route.Last == nil {
+		return ""
+	}
+	names := make([]string, len(m.Route.Last.Modules))
+	for i, module := range m.Route.Last.Modules {
 		names[i] = fmt.Sprintf("%s@%d", module.Name, module.Version)
 	}
 	return strings.Join(names, ", ")
@@ -107,9 +110,8 @@ func (m Match) ScriptReason(failed *js.Error) string {
 }
 
 // bundles returns the modules of the route and of each of its steps.
-func (p *Route) bundles() [][]*resource.Module {
-	all := [][]*resource.Module{p.modules}
-	for _, s := range p.Chain.ScriptSteps() {
+func (p *Route) bundles() (all [][]*resource.Module) {
+	for _, s := range p.Scripts() {
 		all = append(all, s.Modules)
 	}
 	return all

@@ -14,17 +14,14 @@ import (
 // moduleEffects examines the entry module of the route and those of its steps, which may compile them.
 func (p *Route) moduleEffects() map[string]router.Effects {
 	all := map[string]router.Effects{}
-	for _, step := range p.Chain.ScriptSteps() {
-		all[step.Modules[0].Name] = p.effectsBeforeProxy(step.Bundle)
-	}
-	switch {
-	case p.Bundle == nil:
-	case p.Service != nil:
-		all[p.Names.Module] = p.effectsBeforeProxy(p.Bundle)
-	default:
-		all[p.Names.Module] = router.Effects{
-			OnlyResponds: hasOnly(p.Bundle, "requestHandler") && !slices.ContainsFunc(p.modules, maySend),
+	for _, step := range p.Scripts() {
+		effects := p.effectsBeforeProxy(step.Bundle)
+		if step == p.Last && p.Service == nil {
+			effects = router.Effects{
+				OnlyResponds: hasOnly(step.Bundle, "requestHandler") && !slices.ContainsFunc(step.Modules, maySend),
+			}
 		}
+		all[step.Names.Module] = effects
 	}
 	return all
 }
@@ -48,8 +45,8 @@ func (p *Route) proxiesElsewhere(than *router.Route) bool {
 
 // usesOnlyService reports whether the route has a service, and no hook that could choose another upstream.
 func (p *Route) usesOnlyService() bool {
-	staysThere := p.Bundle == nil || hasOnly(p.Bundle, "requestModifier", "responseModifier", "errorHandler")
-	return p.Service != nil && staysThere
+	staysThere := p.Last == nil || hasOnly(p.Last.Bundle, "requestModifier", "responseModifier", "errorHandler")
+	return p.Service != nil && staysThere && !p.ChoosesUpstream(context.Background())
 }
 
 // hasOnly reports whether a bundle compiles, and has no hooks but the named ones.

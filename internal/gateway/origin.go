@@ -3,6 +3,7 @@ package gateway
 import (
 	"crypto/tls"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
@@ -15,15 +16,20 @@ import (
 type origin struct {
 	pools      *upstream.Pools
 	request    upstream.Request
-	path       string // the client's, decoded
-	prefix     string // what stripPath removes, with a final slash; "" if nothing
+	chosen     *url.URL // by fetchUpstream, or nil
+	path       string   // the client's, decoded
+	prefix     string   // what stripPath removes, with a final slash; "" if nothing
 	remoteAddr string
 	tls        *tls.ConnectionState
 }
 
-func (g *Gateway) newOrigin(r *http.Request, m Match, req upstream.Request) *origin {
-	o := &origin{pools: &g.pools, request: req, path: r.URL.Path, remoteAddr: r.RemoteAddr, tls: r.TLS}
-	if m.Route.Resource.StripPath {
+// Origin implements [script.Destination].
+func (d *destination) Origin(r *http.Request) http.RoundTripper {
+	o := &origin{
+		pools: &d.gateway.pools, request: d.request(r), chosen: d.trace.State.Decisions().URL,
+		path: r.URL.Path, remoteAddr: r.RemoteAddr, tls: r.TLS,
+	}
+	if m := d.match; m.Route.Resource.StripPath {
 		o.prefix = strings.TrimSuffix(m.Routing.Stripped(), "/") + "/"
 	}
 	return o
@@ -46,5 +52,5 @@ func (o *origin) RoundTrip(r *http.Request) (*http.Response, error) {
 	// As the client's request, it gets true X-Forwarded-* headers in place of those that the Worker has copied.
 	r = r.WithContext(r.Context())
 	r.RemoteAddr, r.TLS = o.remoteAddr, o.tls
-	return o.pools.Origin(req).RoundTrip(r)
+	return o.pools.Origin(req, o.chosen).RoundTrip(r)
 }

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"context"
 	"net/http"
 
 	oteltrace "go.opentelemetry.io/otel/trace"
@@ -10,7 +11,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
-	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // Trace records what happens to a request.
@@ -27,12 +27,21 @@ func (t *Trace) CalledService() string {
 	return t.Service
 }
 
-// Serve runs the hooks of a request's route and proxies it, after its chain. client is the client's IP address. An
-// error is a *StatusError, and nothing has been written to w.
+// ServiceSteps runs the steps of a service that the last module of a route has chosen, and then [Gateway.Serve] again.
+// m is the result of [Match.Via].
+type ServiceSteps interface {
+	ServeService(m Match, w http.ResponseWriter, r *http.Request) error
+}
+
+// Serve runs the last module of a request's route and proxies it, after its chain. client is the client's IP address.
+// steps may be nil if the route has no modules. An error is a *StatusError or that of a step, and nothing has been
+// written to w.
 func (g *Gateway) Serve(
 	w http.ResponseWriter, r *http.Request, m Match, client string, trace *Trace, fw upstream.Forwarder,
+	steps ServiceSteps,
 ) (err error) {
-	p := m.Route
+	p, decided := m.Route, trace.State.Decisions()
+	trace.State.Judge = hook.NoJudge
 	if m.Routing.Rejection != nil {
 		return m.Routing.Rejection
 	}
@@ -40,67 +49,84 @@ func (g *Gateway) Serve(
 	if err := m.Denied(trace); err != nil {
 		return err
 	}
-	req := m.UpstreamRequest()
-	req.ClientHost = r.Host
-	req.OwnPath = p.Chain != nil && r.URL.EscapedPath() != m.Routing.Path // a step has changed it
-	req.Attempts, req.Steps, req.Traced = &trace.Attempts, &trace.State, telemetry.Traced(r.Context())
-	if t := g.table.Load(); t.Candidates() != nil {
-		req.Canary = canaryOf(r.Context())
-	}
-	if req.Traced {
+	to := destination{gateway: g, match: m, trace: trace, fw: fw, steps: steps, traced: telemetry.Traced(r.Context())}
+	if to.traced && !decided.PastLast {
 		ctx, span := telemetry.StartSpan(
 			r.Context(), "dgate.route", oteltrace.SpanKindInternal, p.Names.Attributes()...,
 		)
 		defer func() { telemetry.EndSpan(span, err) }()
 		r = r.WithContext(ctx)
 	}
-	if p.Bundle == nil {
-		if p.Service == nil {
-			return unanswered(p.Resource)
-		}
-		return g.forward(w, r, p, g.pools.NewExchange(r.Context(), req), fw)
+	if p.Last == nil || decided.PastLast {
+		return to.Forward(w, r, nil)
 	}
-	hooks, err := p.Bundle.Begin(w, r, &trace.Record, m.HookInfo(client, trace), req.Traced)
-	if err != nil {
-		return err
-	}
-	defer hooks.Finish()
-	upstream.RemoveOwnHeaders(r.Header)
 	if p.Chain == nil { // which has done so
 		m.DropIdentityHeaders(r.Header, nil)
 	}
-	switch {
-	case p.Service == nil:
-		err = hooks.Respond()
-	case hooks.RunsInFront():
-		err = hooks.RespondInFront(g.newOrigin(r, m, req), func() error {
-			return g.forward(w, r, p, g.pools.NewExchange(r.Context(), req), fw)
-		})
-	default:
-		err = g.forwardWithHooks(w, r, p, g.pools.NewExchange(r.Context(), req), hooks, fw)
-	}
-	if err == nil {
-		return nil
-	}
-	return hooks.Rescue(err)
+	defer trace.State.Restore(decided) // llm may run the module again, for another service
+	return p.Last.ServeLast(w, r, m.HookInfo(client, trace), &trace.Record, new(to))
 }
 
-// forwardWithHooks runs the hooks of a route around the proxy.
-func (g *Gateway) forwardWithHooks(
-	w http.ResponseWriter, r *http.Request, p *Route, x *upstream.Exchange, hooks *script.Runner, fw upstream.Forwarder,
-) error {
-	prepared, err := hooks.BeforeProxy(x.Redirect)
-	if err != nil || prepared.Responded {
+// destination is the end of a route.
+type destination struct {
+	gateway *Gateway
+	match   Match
+	trace   *Trace
+	fw      upstream.Forwarder
+	steps   ServiceSteps
+	traced  bool
+}
+
+// request describes what the service gets, after the steps and the hooks.
+func (d *destination) request(r *http.Request) upstream.Request {
+	m, decided := &d.match, d.trace.State.Decisions()
+	req := m.UpstreamRequest()
+	if req.ClientHost = r.Host; decided.OwnHost {
+		req.Host, req.ClientHost = r.Host, decided.ClientHost
+	}
+	mayDiffer := m.Route.Chain != nil
+	req.OwnPath = decided.OwnPath || mayDiffer && r.URL.EscapedPath() != m.Routing.Path
+	req.Attempts, req.Steps, req.Traced = &d.trace.Attempts, &d.trace.State, d.traced
+	if t := d.gateway.table.Load(); t.Candidates() != nil {
+		req.Canary = canaryOf(r.Context())
+	}
+	return req
+}
+
+// Forward implements [script.Destination].
+func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *script.Runner) error {
+	req, decided, fw := d.request(r), d.trace.State.Decisions(), d.fw
+	switch {
+	case req.Service != nil:
+	case decided.URL != nil:
+		req.Service = d.match.namespace.variants.unnamed()
+	default:
+		return d.match.Route.unanswered(r.Context())
+	}
+	if req.Replaced = decided.Headers; req.Replaced != nil {
+		req.Header = w.Header()
+	}
+	x := d.gateway.pools.NewExchange(r.Context(), req)
+	if err := x.Redirect(decided.URL); err != nil {
 		return err
 	}
-	x.Hooks, x.Readable, x.OwnPath = hooks, prepared.Reads, x.OwnPath || prepared.Path
-	if prepared.Host {
-		x.Host = r.Host
+	if hooks != nil {
+		if x.Hooks, x.Readable = hooks, hooks.Reads(); hooks.MayRepeat() {
+			hooks.RepeatWith(func(w http.ResponseWriter, r *http.Request) error { return x.Again().Forward(w, r, fw) })
+		}
 	}
-	if hooks.MayRepeat() {
-		hooks.RepeatWith(func(w http.ResponseWriter, r *http.Request) error { return x.Again().Forward(w, r, fw) })
+	return d.gateway.forward(w, r, d.match.Route, x, fw)
+}
+
+// Detour implements [script.Destination].
+func (d *destination) Detour(w http.ResponseWriter, r *http.Request) error {
+	state := &d.trace.State
+	state.Decide().PastLast, state.Judge = true, hook.Guard
+	m, err := d.match.Via(r.Context(), state.Decisions().Service)
+	if err != nil {
+		return err
 	}
-	return hooks.AfterProxy(g.forward(w, r, p, x, fw))
+	return d.steps.ServeService(m, w, r)
 }
 
 // Denied returns the 403 error of denyByDefault, unless a guard has accepted the request or the route needs none.
@@ -144,10 +170,15 @@ func (m Match) HookInfo(client string, trace *Trace) hook.Info {
 }
 
 // unanswered returns the error for a request that has passed all steps of a route without a service.
-func unanswered(route *resource.Route) error {
+func (p *Route) unanswered(ctx context.Context) error {
 	problem := "has neither a service nor a module"
-	if len(route.Entries()) > 0 {
+	switch {
+	case p.ChoosesUpstream(ctx):
+		problem = "has no service, and fetchUpstream has chosen none"
+	case p.Last != nil:
+		problem = "has no service, and module " + p.Names.Module + " has no requestHandler"
+	case len(p.Resource.Entries()) > 0:
 		problem = "has no service, and no module in its use has responded: export a requestHandler"
 	}
-	return httpmsg.Errorf(http.StatusNotImplemented, "route %s %s", route.Name, problem)
+	return httpmsg.Errorf(http.StatusNotImplemented, "route %s %s", p.Resource.Name, problem)
 }

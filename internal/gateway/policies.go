@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
@@ -39,8 +40,13 @@ type Chain struct {
 	Steps []resource.Step
 	// Captures is the condition of the route if it has regular expressions, whose groups the steps can read.
 	Captures *Chain
-	// Inherited is the number of leading steps that come from the namespace.
-	Inherited int
+	// Inherited is the number of leading steps that come from the namespace, and Common the number of those that come
+	// from the namespace or the route. These stay the same if a hook chooses another service.
+	Inherited, Common int
+	// Open is true if the route has a module, so that the steps of another service may follow.
+	Open bool
+	// OnDemand is true for a route with a service that it does not name. No request may ever run such a chain.
+	OnDemand bool
 	// IDs are names of the steps, which stay when their options change.
 	IDs []string
 	// Users are the resources that the steps are of.
@@ -65,15 +71,11 @@ func newChain(
 	var steps []resource.Step
 	var ids []string
 	var of []resource.Key
-	inherited := 0
+	var ends [3]int // of the steps of each user
 	for i, user := range users {
 		own := user.Steps()
-		if i == 0 {
-			inherited = len(own)
-		}
-		steps, ids, of = append(steps, own...), append(ids, stepIDs(user.Key(), own)...), append(
-			of, slices.Repeat([]resource.Key{user.Key()}, len(own))...,
-		)
+		steps, ids = append(steps, own...), append(ids, stepIDs(user.Key(), own)...)
+		of, ends[i] = append(of, slices.Repeat([]resource.Key{user.Key()}, len(own))...), len(steps)
 	}
 	if len(steps) == 0 {
 		return nil, nil
@@ -99,11 +101,14 @@ func newChain(
 	if when.Reads(route.When).SetsCaptures {
 		captures, data = condition, append(data, route.When...)
 	}
+	open := len(route.Modules) > 0 || slices.ContainsFunc(steps, func(s resource.Step) bool { return s.Module != "" })
 	chain := &Chain{
-		Key:       sha256.Sum256(append(data, byte(inherited))),
+		Key:       sha256.Sum256(strconv.AppendBool(append(data, byte(ends[0])), open)),
+		Common:    ends[1],
+		Open:      open,
 		Captures:  captures,
 		Steps:     steps,
-		Inherited: inherited,
+		Inherited: ends[0],
 		IDs:       ids,
 		Users:     of,
 		entries:   entries,
@@ -191,7 +196,7 @@ func (t *Table) Chains() (all []*Chain) {
 		if n.cors != nil {
 			all = append(all, n.cors)
 		}
-		for _, p := range n.Routes {
+		for p := range n.routesAndVariants() {
 			if p.Chain != nil {
 				all = append(all, p.Chain)
 			}
@@ -200,8 +205,8 @@ func (t *Table) Chains() (all []*Chain) {
 	return all
 }
 
-// bundleOf names the modules that a step of a resource runs with. Only a route's own steps can import its modules: one
-// of a namespace or a service is the same program on every route.
+// bundleOf names the modules that a step of a resource runs with, apart from their own imports. Only a route's own
+// steps can import its modules: one of a namespace or a service is the same program on every route.
 func bundleOf(holder resource.Key, route *resource.Route, entry string) []string {
 	if holder.Kind != "route" {
 		return []string{entry}

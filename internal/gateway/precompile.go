@@ -27,10 +27,20 @@ func bundlesOf(namespaces iter.Seq[*Namespace]) map[*script.Bundle]bool {
 			used[s.code] = true
 		}
 		for _, p := range n.Routes {
-			if p.Bundle != nil {
-				used[p.Bundle] = true
+			for _, s := range p.Scripts() {
+				used[s.Bundle] = true
 			}
-			for _, s := range p.Chain.ScriptSteps() {
+		}
+	}
+	return used
+}
+
+// bundlesInUse returns the bundles that must stay open for a table: also those of rehearsals and of variants.
+func bundlesInUse(t *Table) map[*script.Bundle]bool {
+	used := bundlesOf(t.compiled())
+	for n := range t.compiled() {
+		for _, p := range n.compiledVariants() {
+			for _, s := range p.Scripts() {
 				used[s.Bundle] = true
 			}
 		}

@@ -1,15 +1,14 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
-	"net/http"
 	"slices"
 	"sync"
 
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
-	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
 // Rehearser replays requests on an engine whose host modules have no effect. It has no metrics and no log.
@@ -78,24 +77,30 @@ func (r *Rehearser) Match(t *Candidate, m Match) Match {
 		r.candidate = t
 		clear(r.routes)
 	}
-	route := r.routes[m.Route]
-	if route == nil {
-		route = r.route(m.Route)
-		r.routes[m.Route] = route
-	}
-	m.Route = route
+	m.Route = r.route(m.Route)
 	return m
 }
 
-// route is a copy whose scripts, services and counters are those of the rehearser.
+// variant is route for the result of [Match.Via].
+func (r *Rehearser) variant(p *Route) *Route {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.route(p)
+}
+
+// route returns a copy whose scripts, services and counters are those of the rehearser. r.mu must be held.
 func (r *Rehearser) route(p *Route) *Route {
+	if own := r.routes[p]; own != nil {
+		return own
+	}
 	own := *p
-	own.stats = new(RouteStats)
+	r.routes[p] = &own
+	own.stats, own.base, own.rehearser = new(RouteStats), cmp.Or(p.base, p), r
 	if p.Service != nil {
 		own.Service = p.Service.ForReplay()
 	}
-	if p.Bundle != nil {
-		own.Bundle = r.bundles.Get(p.modules)
+	if p.Last != nil {
+		own.Last = p.Last.With(r.bundles)
 	}
 	if p.Chain != nil {
 		chain := *p.Chain
@@ -113,20 +118,16 @@ func (r *Rehearser) route(p *Route) *Route {
 	return &own
 }
 
-// Serve is [Gateway.Serve] for a match of this rehearser.
-func (r *Rehearser) Serve(
-	w http.ResponseWriter, req *http.Request, m Match, client string, trace *Trace, fw upstream.Forwarder,
-) error {
-	return r.own.Serve(w, req, m, client, trace, fw)
-}
+// Gateway returns the gateway that serves the matches of this rehearser.
+func (r *Rehearser) Gateway() *Gateway { return r.own }
 
 // Settle waits for the ctx.waitUntil tasks of replays, and reports whether they have ended before ctx.
 func (r *Rehearser) Settle(ctx context.Context) bool { return r.own.Scripts.Wait(ctx) == 0 }
 
 // SameCode reports whether two matches run the same modules.
 func (m Match) SameCode(other Match) bool {
-	return m.Route.Bundle == other.Route.Bundle &&
-		slices.EqualFunc(m.Route.Chain.ScriptSteps(), other.Route.Chain.ScriptSteps(), func(a, b *script.Step) bool {
-			return a.Bundle == b.Bundle
-		})
+	sameLast := (m.Route.Last == nil) == (other.Route.Last == nil)
+	return sameLast && slices.EqualFunc(m.Route.Scripts(), other.Route.Scripts(), func(a, b *script.Step) bool {
+		return a.Bundle == b.Bundle
+	})
 }

@@ -68,6 +68,7 @@ type Namespace struct {
 	unmatched  *RouteStats
 
 	scheduled map[string]*scheduled // by module
+	variants  *variants
 
 	passesIdentity bool // a service has identity headers
 }
@@ -77,15 +78,25 @@ type Route struct {
 	*router.Route
 	Names   telemetry.Names
 	Service *upstream.Service // nil: modules respond
-	Bundle  *script.Bundle    // nil: no modules
+	Last    *script.Step      // see [resource.Route.Last]; may be nil
 	Chain   *Chain            // nil: no steps
 	When    *Chain            // the route's condition, or nil
 
 	revision  uint64
 	namespace *resource.Namespace
-	modules   []*resource.Module // of Bundle, which may hold earlier versions with the same source
-	header    []string           // the value of X-DGate-Route
+	header    []string // the value of X-DGate-Route
 	stats     *RouteStats
+	base      *Route     // the route of the table, if this is one of its [variants] or a rehearser's copy
+	rehearser *Rehearser // nil unless this is its copy
+}
+
+// Scripts returns the modules of the route's steps, and its last one.
+func (p *Route) Scripts() []*script.Step {
+	all := p.Chain.ScriptSteps()
+	if p.Last != nil {
+		all = append(all, p.Last)
+	}
+	return all
 }
 
 // RouteOf returns the compiled route that a router of a table has found.

@@ -69,7 +69,7 @@ func upstreamURI(t *testing.T, n *Namespace, target string) string {
 	g, r, sent := newGateway(), gatewaytest.Request(t, "GET", target), new(firstAttempt)
 	m, err := g.MatchIn(&Table{Namespaces: map[string]*Namespace{"default": n}}, "default", r)
 	if err == nil {
-		err = g.Serve(httptest.NewRecorder(), r, m, "", new(Trace), sent)
+		err = g.Serve(httptest.NewRecorder(), r, m, "", new(Trace), sent, nil)
 	}
 	if err != nil {
 		return fmt.Sprint(statusOf(err).Status)

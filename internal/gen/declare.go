@@ -98,7 +98,7 @@ func hooks(b *bytes.Buffer) {
 		result := "void | Response | OutgoingResponse"
 		switch i {
 		case hook.FetchUpstream:
-			result = "string | URL | null | Response | OutgoingResponse"
+			result = `import("dgate").ServiceClient | string | URL | null | ` + result
 		case hook.Authenticate:
 			result = "Identity | false | null | " + result
 		case hook.Scheduled:

@@ -53,7 +53,7 @@ func (v *ctxView) Get(key string) goja.Value {
 // request's method and URL. Reads by requestHandler are not recorded. See [Scope.ReadClient].
 func (f *frame) readsClient() {
 	f.s.readClient = f.s.readClient || f.hook != RequestHandler
-	if f.hook == RequestModifier {
+	if f.hook == RequestModifier || f.hook == FetchUpstream {
 		f.s.info.State.Examined = true
 	}
 }

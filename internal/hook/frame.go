@@ -20,11 +20,12 @@ type frame struct {
 	vm *js.VM
 	c  *vmCache
 
-	hook   int
-	loops  []string
-	origin *fetch.Origin // see revealHost
-	late   *late         // the hook's background work, or nil
-	pumped *pumped       // the response that the script is still streaming, or nil
+	hook    int
+	loops   []string
+	origin  *fetch.Origin // see revealHost
+	late    *late         // the hook's background work, or nil
+	pumped  *pumped       // the response that the script is still streaming, or nil
+	refusal *refusal      // nil unless the request has been refused
 	// up is the upstream response while responseModifier runs, and nil otherwise.
 	up *upstream
 

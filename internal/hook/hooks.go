@@ -39,7 +39,7 @@ type Hook struct {
 var Hooks = [...]Hook{
 	FetchUpstream: {
 		Name: "fetchUpstream", Alias: "fetchUpstreamUrl", Params: []string{"ctx"},
-		Doc: "Returns the URL, or a promise of the URL, that the request is sent to.",
+		Doc: "Chooses the upstream: returns service(name), a URL, or nothing for the route's own service.",
 	},
 	RequestModifier: {
 		Name: "requestModifier", Params: []string{"ctx"},
@@ -55,7 +55,7 @@ var Hooks = [...]Hook{
 	},
 	RequestHandler: {
 		Name: "requestHandler", Member: "fetch", Params: []string{"ctx"},
-		Doc: "Handles the request on a route without a service.",
+		Doc: "Responds to the request, in place of an upstream.",
 	},
 	Scheduled: {
 		Name: "scheduled", Params: []string{"event"}, Lenient: true,

@@ -59,6 +59,7 @@ func waitUntil(c *vmCache, call goja.FunctionCall) goja.Value {
 	if f.late == nil {
 		f.late = &late{f: f}
 	}
+	f.refusal.claim()
 	f.late.released.Store(true)
 	f.late.promises = append(f.late.promises, call.Argument(0))
 	return goja.Undefined()

@@ -3,8 +3,8 @@ package hook
 import (
 	"bytes"
 	"errors"
-	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"github.com/dop251/goja"
@@ -31,11 +31,14 @@ func (f *frame) respond(v goja.Value) error {
 	if err != nil {
 		return err
 	}
-	if s.wrote {
+	if err = f.refusal.allow(a.Status); s.wrote {
+		err = errors.New("the hook returned a response after it had sent one")
+	}
+	if err != nil {
 		if a.Body != nil {
 			_ = a.Body.Close() // the body is discarded
 		}
-		return errors.New("the hook returned a response after it had sent one")
+		return err
 	}
 	if a.Socket != nil && !f.MayUpgrade() {
 		return errUpgrade
@@ -61,18 +64,24 @@ type pumped struct {
 	sent   goja.Value // a promise that settles when the body has been sent
 }
 
-// addHeader copies the headers of the Response a to the client's response. They replace existing headers of the same
-// name, except that Set-Cookie values are appended.
+// addHeader copies the headers of the Response a to the client's response.
 func (s *Scope) addHeader(a *fetch.Answer) {
 	h := s.w.Header()
-	for name, values := range a.Header {
-		if name == "Set-Cookie" {
-			values = append(h[name], values...)
-		}
-		h[name] = values
-	}
+	overlay(h, a.Header)
 	if a.Header["X-Content-Type-Options"] != nil && h["Content-Type"] == nil {
 		h["Content-Type"] = nil // net/http would guess a type despite nosniff
+	}
+}
+
+// overlay copies the headers of a Response to h. They replace those of the same name, except that cookies accumulate.
+// A cookie that the Response has copied from h is not repeated.
+func overlay(h, response http.Header) {
+	for name, values := range response {
+		if earlier := h[name]; name == "Set-Cookie" && earlier != nil {
+			copied := func(cookie string) bool { return slices.Contains(values, cookie) }
+			values = append(slices.DeleteFunc(slices.Clone(earlier), copied), values...)
+		}
+		h[name] = values
 	}
 }
 
@@ -203,7 +212,7 @@ func (up *upstream) replaceWith(f *frame, run *js.Run, v goja.Value) error {
 	if up.keep != nil {
 		up.keep(h)
 	}
-	maps.Copy(h, a.Header)
+	overlay(h, a.Header)
 	up.setStatus(a.Status)
 	up.replace(made.Bytes())
 	if coding := a.Header["Content-Encoding"]; coding != nil { // restore the header, which replace has removed

@@ -43,7 +43,7 @@ func (v *responseView) Get(key string) goja.Value {
 	case "locals":
 		return f.locals.open(f, &f.s.bags().locals)
 	case "statusCode":
-		return f.c.rt.ToValue(cmp.Or(f.s.status, http.StatusOK))
+		return f.c.rt.ToValue(cmp.Or(f.s.status, f.defaultStatus()))
 	}
 	if fn := f.c.response.Get(f.vm, f.c, key); fn != nil {
 		return fn
@@ -109,6 +109,7 @@ func (f *frame) statusArg(what string, v goja.Value) int {
 func (f *frame) setStatus(what string, v goja.Value) {
 	status := f.statusArg(what, v)
 	if !f.s.wrote {
+		f.vm.Must(f.refusal.allow(status))
 		f.s.status = status
 	}
 }
@@ -116,7 +117,7 @@ func (f *frame) setStatus(what string, v goja.Value) {
 // write sends data to the client, after the header if that has not been sent.
 func (f *frame) write(data []byte) {
 	s := f.s
-	s.writeHeader(http.StatusOK)
+	s.writeHeader(f.defaultStatus())
 	s.unsent, s.open = true, true
 	if len(data) == 0 {
 		return

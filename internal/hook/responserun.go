@@ -101,6 +101,9 @@ func (r *ResponseRun) Finish() error {
 	if _, object := v.(*goja.Object); err == nil && object {
 		err = r.up.replaceWith(f, r.run, v)
 	}
+	if err == nil && !f.s.wrote {
+		err = f.refusal.allow(r.up.resp.StatusCode)
+	}
 	if err == nil && f.bagged() {
 		err = r.run.Do(func() error { f.closeBags(); return nil })
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
@@ -14,26 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/headers"
-	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
-
-// FetchUpstream runs the fetchUpstream hook and returns the URL it chose, or nil if it responded to the request
-// instead.
-func (s *Scope) FetchUpstream(vm *js.VM) (*url.URL, error) {
-	var target *url.URL
-	err := s.call(vm, FetchUpstream, func(f *frame, v goja.Value) error {
-		if err := f.respond(v); err != nil || s.wrote || s.status != 0 {
-			return err
-		}
-		var err error
-		target, err = f.target(v)
-		return err
-	})
-	if err == nil {
-		s.settle(0)
-	}
-	return target, err
-}
 
 // RequestModifier runs the requestModifier hook. If the hook has responded, the upstream must not be called.
 func (s *Scope) RequestModifier(vm *js.VM) (answered bool, err error) {
@@ -161,6 +141,7 @@ func (f *frame) flush() {
 // end writes the hook's query changes to the request, and records and returns err, the hook's error if any. It also
 // ends r, unless the hook has left ctx.waitUntil work for [Scope.Linger].
 func (f *frame) end(r *js.Run, err error) error {
+	f.refusal.end()
 	if q := f.s.query; q != nil && q.dirty {
 		f.s.r.URL.RawQuery, q.dirty = q.raw(), false
 	}
@@ -180,42 +161,6 @@ func (f *frame) end(r *js.Run, err error) error {
 	r.End()
 	headers.Forget(f.vm)
 	return err
-}
-
-// target parses the return value of fetchUpstream.
-func (f *frame) target(v goja.Value) (*url.URL, error) {
-	raw := ""
-	switch obj, ok := v.(*goja.Object); {
-	case v == nil || goja.IsUndefined(v) || goja.IsNull(v):
-	case goja.IsString(v):
-		raw = v.String()
-	case ok && obj.Get("href") != nil:
-		raw = obj.Get("href").String()
-	default:
-		return nil, errors.New("fetchUpstream returned " + native.TypeName(v) + ", expected a string or a URL")
-	}
-	raw = strings.TrimSpace(raw)
-	if raw == "" {
-		return nil, errors.New("fetchUpstream returned no URL")
-	}
-	if !strings.Contains(raw, "://") {
-		raw = "http://" + raw
-	}
-	u, err := url.Parse(raw)
-	if err != nil {
-		return nil, err
-	}
-	switch u.Scheme {
-	case "http", "https", "h2c", "ws", "wss":
-	default:
-		return nil, errors.New(
-			"fetchUpstream returned a URL with scheme " + u.Scheme + ", expected http, https, h2c, ws or wss",
-		)
-	}
-	if u.Host == "" {
-		return nil, errors.New("fetchUpstream returned a URL without a host")
-	}
-	return u, nil
 }
 
 // RunScheduled runs the scheduled hook for the given due time. If the script used ctx.waitUntil, the caller must call

@@ -25,6 +25,9 @@ type State struct {
 	// then know more about the client than Identity says, so a cache stores only public responses.
 	Examined bool
 
+	// Judge describes the step that the request has entered and not yet passed.
+	Judge Judge
+
 	hostRead, hostSet bool // by any script of the request
 
 	// Watched is true if a client of /dgate/tail is watching the request. Only then are Steps recorded.
@@ -52,6 +55,7 @@ func (s *State) Step(began time.Time, kind, name string) {
 type bags struct {
 	locals, ctx, request, response []byte
 
+	decisions  Decisions
 	background func() (failed bool)
 	lookups    []string // see frame.NoteLookup
 }

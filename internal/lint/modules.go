@@ -39,6 +39,9 @@ var (
 	workerNotCached = define("worker-not-cached",
 		"A Worker in front of a service must see every request, so the route's `cache` stores nothing.",
 		"Remove `cache`, or replace the Worker with a `responseModifier`.")
+	workerWithoutOrigin = define("worker-without-origin",
+		"A Worker responds to every request of a route that has a service, and its `fetch` does not lead to that service.",
+		"Set `origin: true` on the Worker's step, or remove `service`.")
 )
 
 // Hooks describes the compiled modules of a route.
@@ -47,8 +50,8 @@ type Hooks struct {
 	Entry string
 	// All lists the hooks that a module can have.
 	All []string
-	// Any, RequestHandler and RequestModifier say which hooks the entry has.
-	Any, RequestHandler, RequestModifier bool
+	// Any, RequestHandler, RequestModifier and FetchUpstream say which hooks the entry has.
+	Any, RequestHandler, RequestModifier, FetchUpstream bool
 	// InFront is true if the entry is a Worker that runs in front of the service.
 	InFront bool
 	// Unused names the other modules that have hooks, but that nothing runs or imports.
@@ -70,7 +73,7 @@ func RouteHooks(route *resource.Route, h Hooks) (f Findings) {
 	switch {
 	case changed && !h.Any:
 		add(noHooks, "modules", ": module %s has none of the hooks %s", h.Entry, strings.Join(h.All, ", "))
-	case changed && onlyModules && !h.RequestHandler:
+	case changed && onlyModules && !h.RequestHandler && !h.FetchUpstream:
 		add(
 			noTarget, "modules", " has no service, and module %s has no requestHandler, so its requests get 501",
 			h.Entry,
@@ -100,4 +103,16 @@ func RouteHooks(route *resource.Route, h Hooks) (f Findings) {
 		)
 	}
 	return f
+}
+
+// WorkerStep reports on a Worker in the i-th step of a route that has a service. cached is true if the route has a
+// cache.
+func WorkerStep(route *resource.Route, i int, step resource.Step, cached bool) Findings {
+	var f Findings
+	f.addIf(!step.Origin && step.When == "", workerWithoutOrigin, item("use", i),
+		"Worker %s responds in place of service %s: set origin: true on its step to put it in front of the service",
+		step.Module, route.Service)
+	f.addIf(step.Origin && cached, workerNotCached, item("use", i),
+		"cache stores nothing, because Worker %s may reject other clients", step.Module)
+	return f.Of(route.Key())
 }

@@ -39,12 +39,11 @@ func (l *loader) bundle() {
 			Cache: l.reader.Bundles,
 		}
 		// Without a user in these files, the module's routes are elsewhere, and "./name" may be any stored module.
-		if lists, used := importable[m.Key()]; used {
+		if lists, used := importable[m.Key()]; used || m.Imports != nil {
 			file.Module = func(path string) bool {
 				name, sibling := strings.CutPrefix(stem(path), "./")
 				other := func(listed string) bool { return listed != m.Name && stem(listed) == name }
-				return sibling &&
-					slices.ContainsFunc(lists, func(list []string) bool { return slices.ContainsFunc(list, other) })
+				return sibling && slices.ContainsFunc(slices.Concat(slices.Concat(lists...), m.Imports), other)
 			}
 		}
 		switch code, bundled, err := file.Bundle(); {
@@ -58,19 +57,16 @@ func (l *loader) bundle() {
 	}
 }
 
-// importable returns, for each module that the resources use, the lists of modules that it can import there.
+// importable returns, for each module that the resources use or import, the lists of modules that it can import there
+// besides its own imports.
 func (rs Resources) importable() map[resource.Key][][]string {
 	lists := map[resource.Key][][]string{}
 	for _, r := range rs {
-		holder, ok := r.Object.(resource.PolicyHolder)
-		if !ok {
-			continue
-		}
 		var list []string
-		if route, ok := holder.(*resource.Route); ok {
+		if route, ok := r.Object.(*resource.Route); ok {
 			list = route.Modules
 		}
-		for _, ref := range holder.References() {
+		for _, ref := range r.References() {
 			if ref.Target.Kind == "module" {
 				lists[ref.Target] = append(lists[ref.Target], list)
 			}

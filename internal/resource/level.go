@@ -20,6 +20,9 @@ const levelDeny = 14
 // levelCheckScheme introduced the scheme of active health checks.
 const levelCheckScheme = 15
 
+// levelOrigin introduced origin in steps.
+const levelOrigin = 16
+
 // RepeatCount matches a count in a regular expression, such as {2} or {1,3}.
 var RepeatCount = regexp.MustCompile(`\{\d+(,\d*)?\}`)
 
@@ -57,8 +60,11 @@ func (k *Kind) LevelOf(data []byte) int {
 	if r, ok := obj.(*Route); ok && RepeatCount.MatchString(r.When) {
 		level = max(level, levelDeny)
 	}
-	if holder, ok := obj.(interface{ Steps() []Step }); ok {
-		for _, step := range holder.Steps() {
+	if holder, ok := obj.(PolicyHolder); ok {
+		for _, step := range ListedSteps(holder) {
+			if step.hasOriginField {
+				level = max(level, levelOrigin)
+			}
 			level = max(level, policyinfo.TraitsOf(step.Policy, step.Options).Level)
 			if step.Module != "" && k.Name != "route" || PathParams(step.When) != nil {
 				level = max(level, levelRoutes)

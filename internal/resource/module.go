@@ -34,6 +34,7 @@ type Module struct {
 	Namespace string          `json:"namespace" dgate:"default=default" help:"Namespace of the module."`
 	Payload   []byte          `json:"payload" dgate:"required,quiet" label:"Code" help:"Source code, base64 in JSON; payload@=<file> on the command line."`
 	Type      string          `json:"moduleType" dgate:"default=typescript,alias=type,choices=typescript|javascript" label:"Language" help:"Language: typescript or javascript."`
+	Imports   []string        `json:"imports,omitempty" dgate:"level=16" help:"Stored modules that this one can import by name. A change to one of them takes effect here too."`
 	Schedule  string          `json:"schedule,omitempty" dgate:"level=6" help:"Cron schedule of the scheduled hook: minute, hour, day, month and weekday, or @daily, @every 10m. In UTC, unless prefixed with a time zone such as TZ=Europe/Berlin."`
 	Limits    json.RawMessage `json:"limits,omitempty" dgate:"quiet,level=15" help:"Limits for this module's hooks and all that they import, such as {cpu: 1s, timeout: 2m}. Default: the gateway's limits."`
 	Tags      []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
@@ -48,8 +49,8 @@ func (m *Module) SetKey(k Key) { m.Namespace, m.Name = k.Namespace, k.Name }
 
 // Validate implements [Object].
 func (m *Module) Validate() error {
-	m.Tags = unique(m.Tags)
-	errs := checkScoped(m.Name, m.Namespace, m.Tags)
+	m.Imports, m.Tags = unique(m.Imports), unique(m.Tags)
+	errs := append(checkScoped(m.Name, m.Namespace, m.Tags), m.checkImports()...)
 	switch {
 	case len(m.Payload) == 0:
 		errs = append(errs, Invalid("payload", "", "is required"))
@@ -70,5 +71,26 @@ func (m *Module) Validate() error {
 	return errors.Join(append(errs, m.checkLimits()...)...)
 }
 
+func (m *Module) checkImports() (errs []error) {
+	if len(m.Imports) > MaxModules {
+		return one("imports", "must not be more than %d", MaxModules)
+	}
+	for i, name := range m.Imports {
+		if name == m.Name {
+			errs = append(errs, Invalid(index("imports", i), name, "must name another module"))
+		}
+		errs = append(errs, checkName(index("imports", i), name))
+	}
+	return errs
+}
+
 // References implements [Object].
-func (m *Module) References() []Reference { return []Reference{namespaceRef(m.Namespace)} }
+func (m *Module) References() []Reference {
+	refs := []Reference{namespaceRef(m.Namespace)}
+	for i, name := range m.Imports {
+		refs = append(refs, Reference{
+			Field: index("imports", i), Target: Key{Kind: "module", Namespace: m.Namespace, Name: name},
+		})
+	}
+	return refs
+}

@@ -84,7 +84,7 @@ func (r *Route) Validate() error {
 	for i, m := range r.Modules {
 		errs = append(errs, checkName(index("modules", i), m))
 	}
-	return errors.Join(append(errs, checkUse(&r.Use)...)...)
+	return errors.Join(append(errs, checkUse(&r.Use, r)...)...)
 }
 
 func (r *Route) checkPaths() []error {

@@ -90,7 +90,7 @@ func (s *Service) Validate() error {
 			errs = append(errs, Invalid(f.name, f.span.String(), "must not be negative"))
 		}
 	}
-	errs = append(errs, checkUse(&s.Use)...)
+	errs = append(errs, checkUse(&s.Use, nil)...)
 	errs = append(errs, s.checkIdentityHeaders()...)
 	return errors.Join(slices.Concat(errs, s.checkProxy(), s.checkRetryOn(), s.checkAuth(), s.checkDiscovery())...)
 }

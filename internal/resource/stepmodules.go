@@ -1,7 +1,10 @@
 package resource
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/json"
+	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
@@ -50,4 +53,110 @@ func (s Step) authenticator(path string) []StepModule {
 	}
 	m.Options, _ = stepOptions("", given.Options)
 	return []StepModule{m}
+}
+
+// ListedSteps returns all that the use of a resource lists, including a step with origin: true.
+func ListedSteps(holder PolicyHolder) []Step {
+	if r, ok := holder.(*Route); ok {
+		return readUse(r.Use)
+	}
+	return holder.Steps()
+}
+
+// ModuleUses lists the modules that the steps of a resource run.
+func ModuleUses(holder PolicyHolder) (refs []Reference) {
+	for i, step := range ListedSteps(holder) {
+		for _, m := range step.Modules() {
+			target := Key{
+				Kind: "module", Namespace: cmp.Or(holder.Key().Namespace, holder.Key().Name), Name: m.Name,
+			}
+			refs = append(refs, Reference{Field: index("use", i) + m.Path + ".module", Target: target})
+		}
+	}
+	return refs
+}
+
+// Last returns the module that runs after all steps, also those of the service: that of a step with origin: true, or
+// the first of the field modules, which has no options. Its Module is "" if there is none.
+func (r *Route) Last() Step {
+	if len(r.Modules) > 0 {
+		return Step{Module: r.Modules[0]}
+	}
+	if steps := readUse(r.Use); len(steps) > 0 && steps[len(steps)-1].Origin {
+		return steps[len(steps)-1]
+	}
+	return Step{}
+}
+
+// checkOrigin checks the steps with origin: true in a list use. route is nil for that of a service or a namespace.
+func checkOrigin(use json.RawMessage, route *Route) (errs []error) {
+	if !bytes.Contains(use, []byte(`"origin"`)) {
+		return nil
+	}
+	steps := readUse(use)
+	for i, step := range steps {
+		problem := ""
+		switch {
+		case !step.Origin:
+			continue
+		case route == nil:
+			problem = "is only for the steps of a route"
+		case route.Service == "":
+			problem = "needs a service on the route, which becomes the Worker's origin"
+		case len(route.Modules) > 0:
+			problem = "cannot be combined with the field modules: list those in use, or in the imports of the Worker"
+		case i < len(steps)-1:
+			problem = "is only for the last step, because the Worker runs after all others"
+		case step.When != "" || step.Guard:
+			problem = "cannot be combined with when or guard: put the condition on the route, and guards in earlier steps"
+		default:
+			continue
+		}
+		errs = append(errs, one(index("use", i)+".origin", "%s", problem)...)
+	}
+	return errs
+}
+
+// Bundle names the modules that an entry runs with: those of the route can be imported.
+func (r *Route) Bundle(entry string) []string {
+	names := []string{entry}
+	for _, name := range r.Modules {
+		if name != entry {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// Entries are the modules whose hooks run, in order.
+func (r *Route) Entries() (names []string) {
+	for _, step := range r.Steps() {
+		for _, m := range step.Modules() {
+			if !slices.Contains(names, m.Name) {
+				names = append(names, m.Name)
+			}
+		}
+	}
+	if last := r.Last().Module; last != "" {
+		names = append(names, last)
+	}
+	return names
+}
+
+// WithImports returns the named modules, followed by those that they list in imports, directly or indirectly. find
+// returns nil for a module that does not exist. Then missing is its name.
+func WithImports(names []string, find func(name string) *Module) (modules []*Module, missing string) {
+	names = slices.Clone(names)
+	seen := map[string]bool{}
+	for i := 0; i < len(names); i++ {
+		if seen[names[i]] {
+			continue
+		}
+		m := find(names[i])
+		if m == nil {
+			return nil, names[i]
+		}
+		seen[m.Name], modules, names = true, append(modules, m), append(names, m.Imports...)
+	}
+	return modules, ""
 }

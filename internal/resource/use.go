@@ -34,9 +34,12 @@ type Step struct {
 	When string
 	// Guard declares that a module, a caddy step or a plugin admits only the clients that may use the route.
 	Guard bool
+	// Origin makes the route's service the origin of a Worker. See [Route.Last].
+	Origin bool
 
-	hasGuardField bool             // also guard: false, which an older release cannot read
-	derived       *derivedFromStep // nil unless the step comes from [PolicyHolder.Steps]
+	hasOriginField bool             // also origin: false, which an older release cannot read
+	hasGuardField  bool             // also guard: false, which an older release cannot read
+	derived        *derivedFromStep // nil unless the step comes from [PolicyHolder.Steps]
 }
 
 // derivedFromStep holds what is computed once for a step, however many routes inherit it.
@@ -148,8 +151,10 @@ func (n *Namespace) Steps() []Step { return readUse(n.Use) }
 // Steps implements [PolicyHolder].
 func (s *Service) Steps() []Step { return readUse(s.Use) }
 
-// Steps implements [PolicyHolder].
-func (r *Route) Steps() []Step { return readUse(r.Use) }
+// Steps implements [PolicyHolder]. It leaves out a step with origin: true, which runs after those of the service.
+func (r *Route) Steps() []Step {
+	return slices.DeleteFunc(readUse(r.Use), func(s Step) bool { return s.Origin })
+}
 
 // readUse reads a list that was checked.
 func readUse(use json.RawMessage) []Step {
@@ -175,7 +180,15 @@ var (
 
 // checkUse brings a list `use` into canonical form and says what is wrong with it, as far as that can be
 // said without the policies. An empty one is as good as none.
-func checkUse(use *json.RawMessage) (errs []error) {
+// route is nil for the list of a service or a namespace.
+func checkUse(use *json.RawMessage, route *Route) []error {
+	if errs := canonicalUse(use); errs != nil {
+		return errs
+	}
+	return checkOrigin(*use, route)
+}
+
+func canonicalUse(use *json.RawMessage) (errs []error) {
 	given, checked := *use, false
 	canonical := canonicalUses.Get(given, func() bool {
 		errs, checked = normalizeUse(use), true
@@ -266,10 +279,15 @@ func (step *Step) readModule(at string, module json.RawMessage, members map[stri
 	if err := checkName(at+".module", step.Module); err != nil {
 		errs = append(errs, err)
 	}
+	if origin, ok := members["origin"]; ok {
+		if step.hasOriginField = true; json.Unmarshal(origin, &step.Origin) != nil {
+			errs = append(errs, one(at+".origin", "must be true or false")...)
+		}
+	}
 	for _, name := range sorted(members) {
-		if name != "module" && name != "options" {
+		if name != "module" && name != "options" && name != "origin" {
 			errs = append(errs, one(
-				at+selector(name), "cannot be combined with module; only options, when and guard can",
+				at+selector(name), "cannot be combined with module; only options, when, guard and origin can",
 			)...)
 		}
 	}
@@ -287,45 +305,6 @@ func stepOptions(at string, data json.RawMessage) (json.RawMessage, []error) {
 		return nil, one(at, "must be an object with options")
 	}
 	return data, nil
-}
-
-// ModuleUses lists the modules that the steps of a resource run.
-func ModuleUses(holder PolicyHolder) (refs []Reference) {
-	for i, step := range holder.Steps() {
-		for _, m := range step.Modules() {
-			target := Key{
-				Kind: "module", Namespace: cmp.Or(holder.Key().Namespace, holder.Key().Name), Name: m.Name,
-			}
-			refs = append(refs, Reference{Field: index("use", i) + m.Path + ".module", Target: target})
-		}
-	}
-	return refs
-}
-
-// Bundle are the modules that an entry runs with: those of the route can be imported.
-func (r *Route) Bundle(entry string) []string {
-	names := []string{entry}
-	for _, name := range r.Modules {
-		if name != entry {
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
-// Entries are the modules whose hooks run, in order.
-func (r *Route) Entries() (names []string) {
-	for _, step := range r.Steps() {
-		for _, m := range step.Modules() {
-			if !slices.Contains(names, m.Name) {
-				names = append(names, m.Name)
-			}
-		}
-	}
-	if len(r.Modules) > 0 {
-		names = append(names, r.Modules[0])
-	}
-	return names
 }
 
 var (

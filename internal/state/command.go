@@ -61,6 +61,9 @@ type Op struct {
 	// Increment adds to numbers in the document instead of replacing it. Data is the initial value if the document
 	// does not exist.
 	Increment resource.Increment
+	// Level is a feature level that the operation needs although its data does not show that. It only keeps the
+	// command from being proposed too early, and is not encoded.
+	Level int
 	// Only makes the operation a pure precondition: the command fails unless [Op.If] holds, and the resource is not
 	// changed. See [Require].
 	Only bool

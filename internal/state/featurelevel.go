@@ -69,6 +69,9 @@ const (
 	LevelByRequest = 15
 	// LevelRollback adds [Origin.Rollback].
 	LevelRollback = 15
+	// LevelSteps adds fetchUpstream in a step, which older versions would not run, "origin" in steps, and the "imports"
+	// of a module.
+	LevelSteps = 16
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data.
@@ -158,6 +161,7 @@ func (c *Command) Level() int {
 	level := c.levelWith(nil)
 	for _, op := range c.Ops {
 		level = max(level, op.changeType().level(), levelOfData(op.Key, op.Data), levelOfExpiry(expiryOf(op.Expires)))
+		level = max(level, op.Level)
 	}
 	switch {
 	case c.Restore != nil:

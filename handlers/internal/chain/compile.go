@@ -13,6 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
@@ -47,6 +48,7 @@ type step struct {
 	handler policy.Handler       // nil for a module, whose script belongs to the route
 	traits  *policy.Traits
 	class   policyinfo.Traits
+	judge   hook.Judge
 	watched bool // it may examine the client, and a cache follows
 	splits  bool // it edits only some requests, and a cache follows
 }
@@ -71,7 +73,7 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 			c.err = fmt.Errorf("%s: %w", chain.IDs[i], err)
 			return c
 		}
-		steps[i].index = i
+		steps[i].index, steps[i].judge = i, judgeOf(steps[i].class)
 	}
 	for _, st := range steps {
 		if st.when.Reads().Does(policyinfo.Captures) || st.class.Reads.Does(policyinfo.Captures) {
@@ -99,6 +101,19 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		c.err = fmt.Errorf("%s: no step counts tokens: add llm", chain.IDs[i])
 	}
 	return c
+}
+
+// judgeOf says how a step refuses requests.
+func judgeOf(class policyinfo.Traits) hook.Judge {
+	switch {
+	case class.Admits, class.Identifies:
+		return hook.Guard
+	case class.NeverRejects:
+		return hook.NoJudge
+	case class.Guard == policy.UnknownGuard:
+		return hook.MayJudge
+	}
+	return hook.Policy
 }
 
 // rejects reports whether a phase is one that admits or rejects requests.

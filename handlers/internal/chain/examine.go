@@ -14,7 +14,7 @@ import (
 
 // markForCaches finds the steps that a later cache must know about.
 func (c *compiled) markForCaches(chain *gateway.Chain) {
-	cacheFollows := false
+	cacheFollows := chain.Open // a chosen service may have one
 	for i, st := range slices.Backward(c.steps) {
 		if cacheFollows {
 			c.steps[i].watched = c.mayExamine(&st, chain.Steps[st.index].Policy)

@@ -11,31 +11,37 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 )
 
 // run is one request on its way through a chain.
 type run struct {
 	*compiled
+	set   *Set
 	chain request.Chain
 	last  caddyhttp.Handler
 	links []link
 	short [3]link     // holds the links of up to two steps, which saves an allocation
 	sent  http.Header // the client's values of the ambiguous headers
 
-	unverified bool // the request is an ambiguous preflight
+	unverified bool  // the request is an ambiguous preflight
+	detours    uint8 // how often a hook has replaced its service
 }
 
 // link is the rest of a chain after one step.
 type link struct {
 	*run
-	from   int32
-	admits bool // the step is a guard, so a request that gets here has been accepted
+	from   int16
+	after  int16 // the index of the step in the source chain
+	admits bool  // the step is a guard, so a request that gets here has been accepted
 }
 
 // Serve sends a request through the steps of its match, and to last if all of them admit it.
 func (s *Set) Serve(m gateway.Match, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler) error {
-	chain := m.Chain()
+	state, chain := request.StateOf(r), m.Chain()
+	state.State.Judge = hook.Guard // until the first step
 	if chain == nil {
 		return s.Verify(m, w, r, last)
 	}
@@ -44,42 +50,64 @@ func (s *Set) Serve(m gateway.Match, w http.ResponseWriter, r *http.Request, las
 	if c.err != nil {
 		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
 	}
-	state := request.StateOf(r)
+	run := s.newRun(c, m, state, last)
+	s.begin(c, &run.chain, state, r)
+	run.remember(state, r)
+	// A browser sends its preflight without credentials, and the step responds to it.
+	run.unverified = m.Routing.Ambiguity != nil && m.Route.RespondsToPreflight(r)
+	if m.Routing.Ambiguity == nil || run.unverified {
+		return run.end(state, r, run.links[0].ServeHTTP(w, r))
+	}
+	return run.end(state, r, s.Verify(m, w, r, &run.links[0]))
+}
+
+func (s *Set) newRun(c *compiled, m gateway.Match, state *request.State, last caddyhttp.Handler) *run {
 	if c.personal {
 		state.MarkPersonal()
 	}
-	run := &run{compiled: c, chain: request.Chain{Source: chain, Match: m, Params: &c.params, Errors: c}, last: last}
-	s.begin(c, &run.chain, state, r)
-	run.links = append(slices.Grow(run.short[:0], len(c.steps)+1), link{run: run})
-	for i := range c.steps {
-		run.links = append(run.links, link{run, int32(c.steps[i].next), c.steps[i].class.Admits})
+	run := &run{
+		compiled: c, set: s, last: last,
+		chain: request.Chain{Source: m.Chain(), Match: m, Params: &c.params, Errors: c},
 	}
-	if c.ambiguous != nil {
+	run.links = append(slices.Grow(run.short[:0], len(c.steps)+1), link{run: run, after: -1})
+	for i := range c.steps {
+		st := &c.steps[i]
+		//nolint:gosec // a chain has a few lists of resource.MaxSteps
+		run.links = append(run.links, link{run, int16(st.next), int16(st.index), st.class.Admits})
+	}
+	return run
+}
+
+// remember keeps what the client has sent, as far as the steps need that later.
+func (run *run) remember(state *request.State, r *http.Request) {
+	if run.ambiguous != nil && run.sent == nil {
 		run.sent = r.Header.Clone()
 	}
-	if c.reportsUsage {
-		extra := state.Extra()
-		if extra.Sent, extra.SentQuery, extra.Credentials = r.Header.Clone(), r.URL.RawQuery, c.credentials; m.Route.Service != nil {
-			extra.RouteService = m.Route.Service.Resource
-		}
+	if !run.reportsUsage {
+		return
 	}
-	var err error
-	// A browser sends its preflight without credentials, and the step responds to it.
-	if run.unverified = m.Routing.Ambiguity != nil &&
-		m.Route.RespondsToPreflight(r); m.Routing.Ambiguity == nil || run.unverified {
-		err = run.links[0].ServeHTTP(w, r)
-	} else {
-		err = s.Verify(m, w, r, &run.links[0])
+	extra := state.Extra()
+	if run.detours == 0 || extra.Sent == nil {
+		extra.Sent, extra.SentQuery = r.Header.Clone(), r.URL.RawQuery
 	}
+	extra.Credentials = run.credentials
+	if service := run.chain.Match.Route.Service; service != nil {
+		extra.RouteService = service.Resource
+	}
+}
+
+// end records why a request has ended with err, which may be nil, and who writes that error. It returns err.
+func (run *run) end(state *request.State, r *http.Request, err error) error {
 	if err != nil && state.Policy != "" && state.Reason == "" {
 		state.Reason = request.Reason(err)
 	}
 	if err == nil {
 		return nil
 	}
-	if st := c.errorWriter(r); st != nil {
+	if st := run.errorWriter(r); st != nil {
 		extra := state.Extra()
-		extra.WriteError, extra.ErrorPolicy = st.handler.(policy.ErrorWriter).WriteError, chain.Steps[st.index].Policy
+		extra.WriteError = st.handler.(policy.ErrorWriter).WriteError
+		extra.ErrorPolicy = run.chain.Source.Steps[st.index].Policy
 	}
 	return err
 }
@@ -114,6 +142,9 @@ func (s *Set) begin(c *compiled, chain *request.Chain, state *request.State, r *
 func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	state := request.StateOf(r) // not kept in the run: a cache continues with a copy of the request
 	state.Policy, state.Admitted = "", state.Admitted || l.admits
+	if int(l.after) < l.chain.Source.Common && l.diverted(state) {
+		return l.detour(int(l.after), w, r)
+	}
 	unadmitted := !state.Admitted && l.chain.Match.Route.NeedsGuard()
 	for i := int(l.from); i < len(l.steps); i++ {
 		st, next := &l.steps[i], &l.links[i+1]
@@ -125,8 +156,10 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		if applies && st.class.Caches {
 			state.AddIdentity(r.Header, l.identity)
 		}
+		state.State.Judge = st.judge
 		switch {
 		case err != nil:
+			state.State.Judge = hook.Guard // the step may have been one
 			return err
 		case !applies, unadmitted && st.class.Delivers:
 			continue
@@ -148,7 +181,7 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 			})
 		}
 		state.Enter(&l.chain, st.index)
-		err = st.handler.ServeHTTP(w, r, st.watchIdentity(r, next))
+		err = st.serve(w, r, state, st.watchIdentity(r, next))
 		stoppedHere := err != nil && state.Policy != "" && state.Chain == &l.chain && int(state.Index) == st.index
 		if !stoppedHere {
 			return err
@@ -160,6 +193,25 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		}
 		return asAmbiguity(err, ambiguity)
 	}
+	return l.leave(w, r, state, unadmitted)
+}
+
+// serve runs a policy.
+func (st *step) serve(w http.ResponseWriter, r *http.Request, state *request.State, next caddyhttp.Handler) error {
+	if !st.class.Caches && !st.class.Opaque {
+		return st.handler.ServeHTTP(w, r, next)
+	}
+	return script.KeepHeaders(w, r, &state.State, func(w http.ResponseWriter, r *http.Request) error {
+		return st.handler.ServeHTTP(w, r, next)
+	})
+}
+
+// leave follows the last step.
+func (l *link) leave(w http.ResponseWriter, r *http.Request, state *request.State, unadmitted bool) error {
+	if l.diverted(state) { // by a step of the service, whose other steps have run all the same
+		return l.detour(l.chain.Source.Common-1, w, r)
+	}
+	state.State.Judge = hook.Policy
 	for _, name := range l.ambiguous {
 		if slices.Equal(r.Header[name], l.sent[name]) {
 			delete(r.Header, name)
@@ -171,9 +223,9 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		}
 		state.MarkPersonal() // a cache among the steps does not know the user whom Verify has seen
 	}
-	if extra := state.PeekExtra(); extra != nil && extra.Admitted != nil && !unadmitted &&
+	if extra := state.PeekExtra(); extra != nil && extra.BeforeProxy != nil && !unadmitted &&
 		l.chain.Match.Routing.Rejection == nil {
-		return extra.Admitted(w, r, l.last)
+		return extra.BeforeProxy(w, r, l.last)
 	}
 	return l.last.ServeHTTP(w, r)
 }

@@ -67,7 +67,9 @@ func (s *Set) Keep(chains []*gateway.Chain) {
 	}
 	s.round++
 	for _, chain := range chains {
-		s.add(chain).round = s.round
+		if !chain.OnDemand || s.chains[chain.Key] != nil {
+			s.add(chain).round = s.round
+		}
 	}
 	for key, c := range s.chains {
 		if c.round != s.round {
@@ -112,16 +114,42 @@ func (s *Set) Close() {
 	s.Keep(nil)
 }
 
-// acquire returns a compiled chain, which the caller must release.
-func (s *Set) acquire(chain *gateway.Chain) *compiled {
+// find returns a compiled chain, which the caller must release, or nil.
+func (s *Set) find(chain *gateway.Chain) *compiled {
 	s.mu.RLock()
+	defer s.mu.RUnlock()
 	c := s.chains[chain.Key]
 	if c != nil {
 		c.refs.Add(1)
 	}
-	s.mu.RUnlock()
-	if c == nil { // the request was routed by a table that has been replaced since
-		c = s.compile(chain)
+	return c
+}
+
+// acquire returns a compiled chain, which the caller must release.
+func (s *Set) acquire(chain *gateway.Chain) *compiled {
+	if c := s.find(chain); c != nil {
+		return c
+	}
+	return s.compile(chain) // the request was routed by a table that has been replaced since
+}
+
+// acquireOnDemand is acquire for the chain of a chosen service, which it adds to the set. One with an error is not
+// added, or a client could make the node report a problem.
+func (s *Set) acquireOnDemand(chain *gateway.Chain) *compiled {
+	if c := s.find(chain); c != nil {
+		return c
+	}
+	c := s.compile(chain)
+	if c.err != nil {
+		return c
+	}
+	s.updating.Lock()
+	defer s.updating.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.closed && s.chains[chain.Key] == nil {
+		c.refs.Add(1)
+		s.chains[chain.Key] = c
 	}
 	return c
 }

@@ -38,7 +38,8 @@ func namesCredential(name string, known []string) bool {
 // the provider, so only the credential for the gateway is removed. user is the ID of the authenticated user, or "". It
 // replaces the header and the URL of r.
 func (e *Extra) WithholdCredentials(r *http.Request, user string) {
-	service := cmp.Or(StateOf(r).Extra().target, e.RouteService) // the detached request of a cache has no target
+	// The detached request of a cache has no target, and a route whose script chooses a URL may have no service.
+	service := cmp.Or(StateOf(r).Extra().target, e.RouteService, new(resource.Service))
 	shared := service.Credential != nil || e.RouteService != nil && e.RouteService.Credential != nil
 	logins := e.logins(StateOf(r), user)
 	withheld := func(name, value string, known []string) bool {

@@ -20,8 +20,8 @@ type Extra struct {
 	// Billed lists the request quotas to whose totals an attempt has added.
 	Billed *Counted
 
-	// Admitted runs between the last step and the route's hooks. It may be nil.
-	Admitted func(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error
+	// BeforeProxy runs between the last step and the route's last module. It may be nil.
+	BeforeProxy func(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error
 	// These are set if a step reports usage.
 	Sent         http.Header // before the first step
 	SentQuery    string
@@ -55,14 +55,16 @@ func (s *State) PeekExtra() *Extra {
 	return s.fields.extra
 }
 
-// Detour returns the match to serve: m, or the result of via if a policy has chosen another service.
-func (s *State) Detour(
-	ctx context.Context, via func(context.Context, gateway.Match, string) (gateway.Match, error), m gateway.Match,
-) (_ gateway.Match, err error) {
-	if extra := s.PeekExtra(); extra != nil {
-		if extra.Service != "" {
-			m, err = via(ctx, m, extra.Service)
-		}
+// Detour returns the match to serve: m, or m with the service that a policy or else a hook has chosen.
+func (s *State) Detour(ctx context.Context, m gateway.Match) (_ gateway.Match, err error) {
+	extra, service := s.PeekExtra(), s.State.Decisions().Service
+	if extra != nil && extra.Service != "" {
+		service = extra.Service
+	}
+	if service != "" {
+		m, err = m.Via(ctx, service)
+	}
+	if extra != nil {
 		if extra.RetryOn = m.RetryOn(); m.Route.Service != nil {
 			extra.target = m.Route.Service.Resource
 		}

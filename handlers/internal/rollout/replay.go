@@ -12,6 +12,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
@@ -57,6 +58,19 @@ func (o *outcome) ran(module string) bool {
 	return slices.ContainsFunc(o.steps, func(s tail.Step) bool { return strings.HasPrefix(s.Name, module+" ") })
 }
 
+// noteNeeds adds the needs of the modules of a match, and of the chain that the request is in. That is another one if a
+// hook has chosen a service.
+func (o *outcome) noteNeeds(ctx context.Context, m gateway.Match, state *request.State) {
+	if state.Chain != nil {
+		m = state.Chain.Match
+	}
+	for _, step := range m.Route.Scripts() {
+		if o.needs.Add(ctx, step.Bundle); step != m.Route.Last {
+			o.stepNeeds.Add(ctx, step.Bundle)
+		}
+	}
+}
+
 const (
 	// maxReplay bounds a replay. No client would ever end a stream that a script produces in it.
 	maxReplay = time.Minute
@@ -77,9 +91,8 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 	result, to := new(outcome), newResponseRecorder(http.Header{})
 	ctx, cancel := context.WithTimeout(context.Background(), maxReplay)
 	defer cancel()
-	var table *gateway.Candidate
 	if baseline != nil {
-		result.view, table = rp.candidate.Overlay.View(change.InReplay), rp.candidate
+		result.view = rp.candidate.Overlay.View(change.InReplay)
 	}
 	r := rec.replayRequest(result.view.With(ctx), run, to)
 	if matched.Err != nil {
@@ -91,29 +104,17 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 	}
 	state := request.StateOf(r)
 	m := rp.rehearser.Match(rp.candidate, matched.Match)
-	ip := request.ClientIP(r)
-	for _, step := range m.Chain().ScriptSteps() {
-		result.stepNeeds.Add(ctx, step.Bundle)
-	}
-	result.needs = result.stepNeeds
-	result.needs.Add(ctx, m.Route.Bundle)
 	upstream := &replayProxy{outcome: result, recording: rec, run: run, baseline: baseline, begun: &to.begun}
 	upstream.upload, _ = r.Body.(*replayBody)
+	end := &chain.End{Chains: rp.state.policies, Gateway: rp.rehearser.Gateway(), Match: m, Forwarder: upstream}
 	serve := caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		if result.stopped { // a policy has taken that for a failure of the service
 			return errStopped
 		}
-		state := request.StateOf(r)
-		m, err := state.Detour(
-			r.Context(), func(ctx context.Context, _ gateway.Match, service string) (gateway.Match, error) {
-				return rp.rehearser.Via(ctx, table, matched.Match, service)
-			}, m,
-		)
-		if err != nil {
-			return err
-		}
-		return rp.rehearser.Serve(w, request.PassIdentity(&m, r), m, ip, &state.Trace, upstream)
+		result.noteNeeds(ctx, m, request.StateOf(r))
+		return end.ServeHTTP(w, r)
 	})
+	result.noteNeeds(ctx, m, state)
 	state.Names, state.Stats, state.State.Watched = m.Names(), m.Stats(), true
 	if steps := m.Chain(); steps != nil {
 		if err := rp.state.policies.Add(steps); err != nil {
@@ -131,7 +132,7 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 		run.Undecided("the request failed over to another service or model")
 	}
 	result.effects, result.settings = rp.effects(ctx, run)
-	result.Names, result.steps, result.undecided = m.Names(), state.State.Steps, run.Why()
+	result.Names, result.steps, result.undecided = state.Names, state.State.Steps, run.Why()
 	result.hookErr, result.body, result.hits = state.State.Failure, to.body, run.Hits()
 	if result.stopped {
 		return result

@@ -22,6 +22,13 @@ type slot struct {
 	canary      string // the candidate that served the request, or ""
 	user        user
 	edits       uint64 // see [request.Chain]
+	choice      choice
+}
+
+// choice is where earlier hooks have sent a request, if not where its route says.
+type choice struct {
+	service, url string
+	ownHost      bool // the upstream gets routedHost
 }
 
 // user is who a request is authenticated as. The zero value is anonymous.
@@ -52,6 +59,10 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 	}
 	if state.Chain != nil {
 		k.edits = state.Chain.Edits
+	}
+	decided := state.State.Decisions()
+	if k.choice = (choice{service: decided.Service, ownHost: decided.OwnHost}); decided.URL != nil {
+		k.choice.url = decided.URL.String()
 	}
 	if state.InCanary {
 		k.canary = *state.Canary

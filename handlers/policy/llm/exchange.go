@@ -54,7 +54,7 @@ func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	defer x.unreserve()
 	defer l.env.Limiter.ExpectBill(r)()
 	defer x.report(r) // also if the response breaks off
-	extra.Admitted = x.reserve
+	extra.BeforeProxy = x.reserve
 	tracked, budgets := len(entries) > 1 && rehearsal.Of(ctx) == nil, len(extra.Budgets)
 	for {
 		i := max(0, slices.IndexFunc(entries, func(e Entry) bool {

@@ -91,7 +91,7 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	if err != nil {
 		return err
 	}
-	defer func() { extra.Admitted = nil }()
+	defer func() { extra.BeforeProxy = nil }()
 	r = gateway.Prepare(r, func(out *http.Request) { extra.WithholdCredentials(out, policy.User(out)) })
 	if c != nil && ids != nil { // only serveRead checks their owner
 		return storedError()
@@ -99,7 +99,7 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	if c != nil {
 		return l.serve(w, r, next, c)
 	}
-	extra.Admitted = func(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	extra.BeforeProxy = func(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 		return l.serveRead(w, r, next, ids)
 	}
 	return next.ServeHTTP(w, r)

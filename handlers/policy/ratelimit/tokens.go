@@ -54,7 +54,7 @@ func (p place) service() string {
 
 // skippedLLM reports whether a request was rejected before an earlier llm step, which might choose another service.
 func skippedLLM(state *request.State) bool {
-	return state.Extra().Admitted == nil &&
+	return state.Extra().BeforeProxy == nil &&
 		slices.ContainsFunc(state.Chain.Source.Steps[:state.Index], func(s resource.Step) bool {
 			return s.Policy == "llm"
 		})
@@ -95,7 +95,7 @@ func (l *RateLimit) serveTokens(w http.ResponseWriter, r *http.Request, next cad
 	chooses := func(s resource.Step) bool { return s.Policy == "llm" && s.When == "" }
 	extra := state.Extra()
 	// such as the list of models, which has those of other services
-	free := extra.Admitted != nil && r.ContentLength == 0
+	free := extra.BeforeProxy != nil && r.ContentLength == 0
 	if !d.Pass {
 		mayAvoidBudget := at.service() != "" && (free || slices.ContainsFunc(chain.Source.Steps[index:], chooses))
 		if !mayAvoidBudget {

@@ -134,6 +134,9 @@ type checker struct {
 	routes     map[resource.Key]*resource.Route       // nil for deleted ones
 	importable map[string]map[string]*resource.Module // what scheduled modules can import, by namespace and name
 	holders    map[resource.Key]resource.PolicyHolder // of the steps in runs; nil if missing
+	loaded     map[resource.Key]bool                  // the modules that are in modules with their imports
+	// the stored resources that run a changed module, or one that imports it
+	moduleUsers []resource.Key
 	// namespaces and services with modules that the changes touch or use
 	shared []resource.PolicyHolder
 

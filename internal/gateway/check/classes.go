@@ -62,8 +62,8 @@ type programs struct{ before, after programOf }
 func storedPrograms(compile func([]*resource.Module) (*js.Program, error)) programOf {
 	compiled := map[*script.Bundle]*js.Program{}
 	return func(p *router.Route, module string) *js.Program {
-		bundle := gateway.RouteOf(p).Bundle
-		for _, s := range gateway.RouteOf(p).Chain.ScriptSteps() {
+		var bundle *script.Bundle
+		for _, s := range gateway.RouteOf(p).Scripts() {
 			if s.Names.Module == module {
 				bundle = s.Bundle
 			}

@@ -128,23 +128,40 @@ func explainMatch(m gateway.Match, r *http.Request, won *router.Entry, a *explai
 	if m.Routing.Rejection != nil {
 		return
 	}
-	if p.Bundle != nil {
+	if p.Last != nil {
 		a.Module = p.Names.Module
-		a.Hooks = hooksOf(r.Context(), p.Bundle, a)
+		a.Hooks = hooksOf(r.Context(), p.Last.Bundle, a)
 	}
 	if p.Service == nil {
 		return
 	}
 	a.Service = p.Service.Resource.Name
 	a.Upstreams = append(a.Upstreams, m.UpstreamRequest().URLs(r.URL)...)
-	if slices.Contains(a.Hooks, hook.Hooks[hook.FetchUpstream].Name) {
-		a.Notes = append(a.Notes, "fetchUpstream of the module "+p.Names.Module+" chooses the upstream")
-	}
 	var proxy struct {
 		Rewrite json.RawMessage `json:"rewrite"`
 	}
 	if json.Unmarshal(p.Service.Resource.Proxy, &proxy) == nil && proxy.Rewrite != nil {
 		a.Notes = append(a.Notes, "the service's proxy.rewrite changes the URL")
+	}
+}
+
+// ExplainChoices adds to a what follows from the fetchUpstream hooks that run. The states of the steps must be final.
+func ExplainChoices(m gateway.Match, a *explain.Answer) {
+	name := hook.Hooks[hook.FetchUpstream].Name
+	note := func(module string) { a.Notes = append(a.Notes, name+" of the module "+module+" chooses the upstream") }
+	replaceable := false
+	for i, step := range a.Steps {
+		ofService := i >= m.Chain().Common
+		if replaceable && ofService && step.State == explain.Runs {
+			a.Steps[i].State, a.Steps[i].Why = explain.Depends, "on "+name+": another service has its own steps"
+		}
+		if step.State != explain.Skipped && slices.Contains(step.Hooks, name) {
+			note(step.Module)
+			replaceable = replaceable || !ofService
+		}
+	}
+	if slices.Contains(a.Hooks, name) && (a.Service != "" || !slices.Contains(a.Hooks, "requestHandler")) {
+		note(a.Module)
 	}
 }
 

@@ -60,7 +60,7 @@ func canaryEffect(
 			parts = append(parts, "step "+cmp.Or(step.Module, step.Policy))
 		}
 	}
-	if p.Bundle != nil {
+	if p.Last != nil {
 		parts = append(parts, "module "+p.Names.Module)
 	}
 	if p.Service != nil {

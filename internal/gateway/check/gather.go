@@ -13,6 +13,7 @@ import (
 
 // gather collects the changed resources, and the routes and modules that they affect.
 func (c *checker) gather(r *state.Reader) error {
+	c.loaded = map[resource.Key]bool{}
 	c.changed, c.programs = map[resource.Key]bool{}, map[routeEntry]*js.Program{}
 	for _, ch := range c.changes {
 		if user, ok := ch.Object.(resource.PolicyHolder); ok && c.valid(user) && len(user.Steps()) > 0 {
@@ -37,20 +38,18 @@ func (c *checker) gather(r *state.Reader) error {
 			}
 		}
 	}
-	for _, m := range c.put {
-		for source, err := range r.Referrers(m.Key()) {
-			if err != nil {
-				return err
-			}
-			if _, known := c.routes[source]; known || source.Kind != "route" {
-				continue
-			}
-			route, _, err := state.Load[*resource.Route](r, source)
-			if err != nil {
-				return err
-			}
-			c.routes[source] = route
+	if err := c.gatherUsers(r); err != nil {
+		return err
+	}
+	for _, source := range c.moduleUsers {
+		if _, known := c.routes[source]; known || source.Kind != "route" {
+			continue
 		}
+		route, _, err := state.Load[*resource.Route](r, source)
+		if err != nil {
+			return err
+		}
+		c.routes[source] = route
 	}
 	if err := c.gatherImportable(r); err != nil {
 		return err
@@ -70,6 +69,30 @@ func (c *checker) gather(r *state.Reader) error {
 	return nil
 }
 
+// gatherUsers sets moduleUsers.
+func (c *checker) gatherUsers(r *state.Reader) error {
+	var modules []resource.Key
+	seen := map[resource.Key]bool{}
+	for _, m := range c.put {
+		modules, seen[m.Key()] = append(modules, m.Key()), true
+	}
+	for i := 0; i < len(modules); i++ {
+		for source, err := range r.Referrers(modules[i]) {
+			switch {
+			case err != nil:
+				return err
+			case seen[source]:
+			case source.Kind == "module":
+				modules = append(modules, source)
+			default:
+				c.moduleUsers = append(c.moduleUsers, source)
+			}
+			seen[source] = true
+		}
+	}
+	return nil
+}
+
 // valid validates each resource once.
 func (c *checker) valid(obj resource.Object) bool {
 	valid, known := c.validated[obj]
@@ -80,15 +103,25 @@ func (c *checker) valid(obj resource.Object) bool {
 	return valid
 }
 
+// loadModule adds a module and its imports to modules. A missing one is reported elsewhere.
 func (c *checker) loadModule(r *state.Reader, key resource.Key) error {
-	if c.modules[key] != nil {
+	if c.loaded[key] {
 		return nil
 	}
-	m, _, err := state.Load[*resource.Module](r, key)
-	if m != nil { // a missing module is reported elsewhere
+	c.loaded[key] = true
+	if c.modules[key] == nil {
+		m, _, err := state.Load[*resource.Module](r, key)
+		if m == nil {
+			return err
+		}
 		c.modules[key] = m
 	}
-	return err
+	for _, name := range c.modules[key].Imports {
+		if err := c.loadModule(r, resource.Key{Kind: "module", Namespace: key.Namespace, Name: name}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // gatherRuns collects the runs of the resources that change. That of a route has the policies of its namespace
@@ -142,14 +175,13 @@ func (c *checker) gatherShared(r *state.Reader) error {
 			c.holders[ch.Key] = nil
 		}
 	}
-	for _, m := range c.put {
-		for source, err := range r.Referrers(m.Key()) {
-			if _, known := c.holders[source]; err == nil && !known && source.Kind != "route" {
-				c.holders[source], _, err = state.Load[resource.PolicyHolder](r, source)
-			}
+	for _, source := range c.moduleUsers {
+		if _, known := c.holders[source]; !known && source.Kind != "route" {
+			holder, _, err := state.Load[resource.PolicyHolder](r, source)
 			if err != nil {
 				return err
 			}
+			c.holders[source] = holder
 		}
 	}
 	maps.DeleteFunc(c.holders, func(key resource.Key, holder resource.PolicyHolder) bool {

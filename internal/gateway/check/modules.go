@@ -10,6 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
 // routeEntry is a module whose hooks run on a route.
@@ -29,12 +30,27 @@ func (u moduleUse) field(name string) string {
 	return fmt.Sprintf("use[%d]%s.%s", u.index, u.Path, name)
 }
 
-// fits checks the hooks of a module that runs around later steps.
+// fits checks the hooks of a module that runs around later steps, or in front of the service.
 func (u moduleUse) fits(prog *js.Program) error {
-	if u.Authenticates {
+	switch {
+	case u.Authenticates:
 		return nil
+	case u.step.Origin:
+		return script.FitsInFront(prog)
 	}
 	return script.FitsAround(prog)
+}
+
+// withImports returns the named modules of a namespace with their imports. It returns nil if one of them is missing or
+// has errors, which are reported elsewhere.
+func (c *checker) withImports(namespace string, names ...string) []*resource.Module {
+	modules, _ := resource.WithImports(names, func(name string) *resource.Module {
+		if key := (resource.Key{Kind: "module", Namespace: namespace, Name: name}); !c.bad[key] {
+			return c.modules[key]
+		}
+		return nil
+	})
+	return modules
 }
 
 func (c *checker) compile(modules []*resource.Module) (*js.Program, error) {
@@ -88,33 +104,35 @@ func (c *checker) compileShared() {
 
 func (c *checker) compileSharedModule(holder resource.Key, use moduleUse) {
 	module := resource.Key{Kind: "module", Namespace: namespaceOf(holder), Name: use.Name}
-	if c.modules[module] == nil || c.bad[module] {
+	modules := c.withImports(module.Namespace, use.Name)
+	if modules == nil {
 		return
 	}
-	prog, err := c.compile([]*resource.Module{c.modules[module]})
+	prog, err := c.compile(modules)
 	if err == nil {
 		c.alone[module], err = prog, use.fits(prog)
 	}
-	switch {
-	case !c.changed[holder] && !c.changed[module]:
+	switch culprit := c.culprit(holder, modules); {
+	case !c.changed[holder] && culprit == holder:
 	case err == nil:
-		c.checkModuleStep(holder, module, use, prog)
+		c.checkModuleStep(holder, culprit, use, prog)
 	case c.changed[holder]:
 		c.rejectCode(holder, use.field("module"), "", err)
 	default:
-		c.rejectCode(module, "payload", fmt.Sprintf("breaks %s %s: ", holder.Kind, holder.Name), err)
+		c.rejectCode(culprit, "payload", fmt.Sprintf("breaks %s %s: ", holder.Kind, holder.Name), err)
 	}
 }
 
 // compileRoutes checks that the modules of each touched route work together.
 func (c *checker) compileRoutes() {
 	for _, route := range c.touched {
-		for i, step := range route.Steps() {
+		for i, step := range resource.ListedSteps(route) {
 			for _, m := range step.Modules() {
 				use := moduleUse{m, step, i}
-				if _, prog := c.bundle(route, use.field("module"), m.Name); prog != nil {
+				if modules, prog := c.bundle(route, use.field("module"), m.Name); prog != nil {
 					c.rejectCode(route.Key(), use.field("module"), "", use.fits(prog))
-					c.checkModuleStep(route.Key(), c.culprit(route), use, prog)
+					c.checkModuleStep(route.Key(), c.culprit(route.Key(), modules), use, prog)
+					c.workerWarnings(route, use, prog)
 				}
 			}
 		}
@@ -128,13 +146,9 @@ func (c *checker) compileRoutes() {
 
 // bundle compiles an entry of a route with what it can import. After an error, also an earlier one, it returns nil.
 func (c *checker) bundle(route *resource.Route, field, entry string) ([]*resource.Module, *js.Program) {
-	names := route.Bundle(entry)
-	modules := make([]*resource.Module, len(names))
-	for i, name := range names {
-		modules[i] = c.modules[resource.Key{Kind: "module", Namespace: route.Namespace, Name: name}]
-		if modules[i] == nil || c.bad[modules[i].Key()] {
-			return nil, nil
-		}
+	modules := c.withImports(route.Namespace, route.Bundle(entry)...)
+	if modules == nil {
+		return nil, nil
 	}
 	prog, err := c.compile(modules)
 	switch {
@@ -144,19 +158,17 @@ func (c *checker) bundle(route *resource.Route, field, entry string) ([]*resourc
 	case c.changed[route.Key()]:
 		c.rejectCode(route.Key(), field, "", err)
 	default:
-		c.rejectCode(c.culprit(route), "payload", fmt.Sprintf("breaks route %s: ", route.Name), err)
+		c.rejectCode(c.culprit(route.Key(), modules), "payload", fmt.Sprintf("breaks route %s: ", route.Name), err)
 	}
 	return nil, nil
 }
 
-// culprit is the module whose change touches a route.
-func (c *checker) culprit(route *resource.Route) resource.Key {
-	for _, m := range c.put {
-		if m.Namespace == route.Namespace && slices.Contains(slices.Concat(route.Entries(), route.Modules), m.Name) {
-			return m.Key()
-		}
+// culprit returns the first of a holder's modules that changes, or else the holder.
+func (c *checker) culprit(holder resource.Key, modules []*resource.Module) resource.Key {
+	if i := slices.IndexFunc(modules, func(m *resource.Module) bool { return c.changed[m.Key()] }); i >= 0 {
+		return modules[i].Key()
 	}
-	return route.Key()
+	return holder
 }
 
 // checkModuleStep checks a holder's step against the hooks and the options schema of its module. The errors belong
@@ -170,6 +182,9 @@ func (c *checker) checkModuleStep(holder, culprit resource.Key, use moduleUse, p
 			), culprit
 		}
 		c.reject(key, resource.Invalid(field, "", "%s", problem))
+	}
+	if !use.Authenticates && prog.Has(hook.FetchUpstream) {
+		c.changes[0].Level = state.LevelSteps
 	}
 	if use.Authenticates && !prog.Has(hook.Authenticate) {
 		reject("module", "needs the hook authenticate: export a function of that name from module "+use.Name)

@@ -17,12 +17,13 @@ func (c *checker) routeWarnings(route *resource.Route, modules []*resource.Modul
 	hooks := lint.Hooks{
 		Entry: prog.Entry(), All: hook.Names(), Any: script.HasHooks(prog),
 		RequestHandler: prog.Has(hook.RequestHandler), RequestModifier: prog.Has(hook.RequestModifier),
-		InFront:      route.Service != "" && script.RunsInFront(prog),
-		RouteChanged: changed, EntryChanged: slices.Contains(c.put, modules[0]),
+		FetchUpstream: prog.Has(hook.FetchUpstream),
+		InFront:       route.Service != "" && script.RunsInFront(prog),
+		RouteChanged:  changed, EntryChanged: slices.Contains(c.put, modules[0]),
 	}
 	mayReject := hooks.RequestModifier || hooks.InFront
 	hooks.Cached = changed && mayReject && c.caches(route) // the last is slow
-	for i, m := range modules[1:] {
+	for i, m := range modules[1:len(route.Modules)] {      // the imports of modules follow
 		used := prog.Imports(m.Name) || slices.Contains(route.Entries(), m.Name)
 		affected := changed || slices.Contains(c.put, m)
 		if used || !affected {
@@ -34,6 +35,13 @@ func (c *checker) routeWarnings(route *resource.Route, modules []*resource.Modul
 		}
 	}
 	c.warn(lint.RouteHooks(route, hooks)...)
+}
+
+// workerWarnings reports a Worker in a step of a changed route that does not work with the service or the cache.
+func (c *checker) workerWarnings(route *resource.Route, use moduleUse, prog *js.Program) {
+	if c.changed[route.Key()] && route.Service != "" && !use.Authenticates && script.RunsInFront(prog) {
+		c.warn(lint.WorkerStep(route, use.index, use.step, use.step.Origin && c.caches(route))...)
+	}
 }
 
 // ownWarnings adds the warnings that each resource has about itself.

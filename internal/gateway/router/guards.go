@@ -80,8 +80,8 @@ func (p *Route) setGuards(owners []resource.Key) {
 		p.RewriteKey += "stripPath"
 	}
 	p.RewriteKey += p.Resource.Rewrite
-	if len(p.Resource.Modules) > 0 { // the hooks of the others do not run
-		guards = append(guards, Guard{Module: p.Resource.Modules[0]})
+	if last := p.Resource.Last(); last.Module != "" {
+		guards = append(guards, Guard{Module: last.Module, Options: string(last.Options)})
 	}
 	if p.NeedsGuard() && !p.Guarded {
 		closed = []Guard{{Policy: "a guard (denyByDefault)", Options: p.Resource.Name}}

@@ -5,26 +5,25 @@ import (
 
 	"go.uber.org/zap/zapcore"
 
-	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
 // Authenticate runs the hook authenticate, and no other. An error is a *StatusError, and nothing has been written to w.
 func (s *Step) Authenticate(w http.ResponseWriter, r *http.Request, info hook.Info) (verdict hook.Verdict, _ error) {
-	u, err := s.Bundle.load(r.Context())
-	if err == nil {
-		info.Options, err = s.optionsFor(u)
-	}
+	v, err := s.start(w, r, info)
 	if err != nil {
-		return verdict, s.Bundle.runtime.unloaded(r.Context(), s.Names, err)
+		return verdict, err
 	}
-	v := s.Bundle.newRunner(w, r, u, s.Names, info, telemetry.Traced(r.Context()))
-	defer v.Finish()
+	defer v.finish()
+	host := r.Host
 	err = v.run(hook.Authenticate, func(vm *js.VM) (err error) {
 		verdict, err = v.scope.Authenticate(vm)
 		return err
 	})
+	if err == nil && !verdict.Responded {
+		v.decide(hook.Target{}, host)
+	}
 	if err == nil || verdict.Responded {
 		v.report(zapcore.ErrorLevel, tooLate)
 		return verdict, nil

@@ -60,5 +60,5 @@ func (s *Runner) MayRepeat() bool { return s.reads() && httpmsg.AsksPart(s.r) }
 
 // RepeatWith sets the handler that gets the request a second time, if the hook turns out to need that.
 func (s *Runner) RepeatWith(next Next) {
-	s.repeater = hook.NewRepeater(s.r, next, s.preset)
+	s.repeater = hook.NewRepeater(s.r, next, s.state.Decisions().Headers)
 }

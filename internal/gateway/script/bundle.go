@@ -74,6 +74,8 @@ type program struct {
 	stats  *moduleStats
 	bodies hook.BodyTypes
 	late   bool // there may be something to do after the hooks
+
+	warnedOfRefusal, warnedOfTarget atomic.Bool // see [Runner.warnOnce]
 }
 
 // maxBody is how much of a body a script may buffer.
@@ -214,6 +216,12 @@ func (c *Bundle) Hooks(ctx context.Context) (names []string, _ error) {
 		}
 	}
 	return names, nil
+}
+
+// Has reports whether the bundle, which it compiles if necessary, has a hook of [hook.Hooks].
+func (c *Bundle) Has(ctx context.Context, index int) bool {
+	u, err := c.load(ctx)
+	return err == nil && u.prog.Has(index)
 }
 
 // Bundles shares one bundle among all users of the same modules. It is not safe for concurrent use.

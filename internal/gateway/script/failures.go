@@ -3,6 +3,7 @@ package script
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -51,7 +52,7 @@ func (s *Runner) failed(err error) {
 
 // noteFailure makes err the failure of the request, unless that has one.
 func (s *Runner) noteFailure(err error) {
-	if s.state != nil && s.state.Failure == nil {
+	if s.state.Failure == nil {
 		s.state.Failure = err
 	}
 }
@@ -61,7 +62,7 @@ func (s *Runner) noteFailure(err error) {
 func (s *Runner) report(level zapcore.Level, what string) (some bool) {
 	some = len(s.failures) > 0
 	for _, f := range s.failures {
-		if f.err == s.scope.Broken() { //nolint:errorlint // Finish logs this very error
+		if f.err == s.scope.Broken() { //nolint:errorlint // finish logs this very error
 			continue
 		}
 		if what == rescued && f.hook == hook.ErrorHandler {
@@ -95,6 +96,13 @@ func (c *Bundle) reportLost(cause *js.Error) {
 		return
 	}
 	c.runtime.Events.Warn(subject, "work that it did not await has failed", Reason(cause, c.Modules))
+}
+
+// warnOnce logs a warning about the running hook, unless the flag of the program says that it has been logged.
+func (s *Runner) warnOnce(warned *atomic.Bool, what string, err error) {
+	if !warned.Swap(true) {
+		s.runtime.logFailure(zapcore.WarnLevel, what, s.names, hook.Hooks[s.hook].Name, err)
+	}
 }
 
 // logRequest logs a failure that no script has caused, and that the client does not see.

@@ -10,11 +10,8 @@ type Needs struct {
 	Body     bool // they may read or replace the body
 }
 
-// Add includes the needs of a bundle, which may be nil. One that does not compile has none.
+// Add includes the needs of a bundle. One that does not compile has none.
 func (n *Needs) Add(ctx context.Context, b *Bundle) {
-	if b == nil {
-		return
-	}
 	if u, err := b.load(ctx); err == nil {
 		n.Readable = n.Readable || u.reads()
 		n.Body = n.Body || u.bodies.Mentioned || len(u.bodies.Declared) > 0

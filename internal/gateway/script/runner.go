@@ -35,8 +35,8 @@ type Runner struct {
 
 	modules []*resource.Module // for the reasons of failures
 
-	record *Record     // nil for a step, before which no cache stores
-	state  *hook.State // or nil
+	record *Record // nil for a step, before which no cache stores
+	state  *hook.State
 	traced bool
 	hook   int // that runs, in hook.Hooks
 	began  time.Time
@@ -44,70 +44,25 @@ type Runner struct {
 
 	failures []failure // not yet logged
 
-	repeater  *hook.Repeater // nil unless MayRepeat
-	preset    []string       // the response headers that scripts have set before the proxy
-	modifyErr error          // of responseModifier, in the proxy
+	last       Destination    // nil unless the module is the last of its route
+	modifyErr  error          // of its responseModifier, in the proxy
+	repeater   *hook.Repeater // nil unless MayRepeat
+	guard      bool           // the step has guard: true
+	hasService bool
+	setHeaders bool // hooks have set response headers before there is a response
 }
 
-// newRunner prepares a program for a request. The caller must call Finish.
+// newRunner prepares a program for a request. The caller must call around or finish.
 func (c *Bundle) newRunner(
-	w http.ResponseWriter, r *http.Request, u *program, names telemetry.Names, info hook.Info, traced bool,
+	w http.ResponseWriter, r *http.Request, u *program, names telemetry.Names, info hook.Info,
 ) *Runner {
 	info.Late, info.MaxBody = u.late, u.maxBody()
 	return &Runner{
 		program: u, runtime: c.runtime, modules: c.Modules,
-		names: names, w: w, r: r, traced: traced,
+		names: names, w: w, r: r, traced: telemetry.Traced(r.Context()),
 		scope: hook.NewScope(w, r, info), before: saveHeader(w.Header()), state: info.State,
+		guard: info.Guard, hasService: info.Service != nil,
 	}
-}
-
-// modifyRequest runs requestModifier, if there is one.
-func (s *Runner) modifyRequest() (responded bool, err error) {
-	if !s.prog.Has(hook.RequestModifier) {
-		return false, nil
-	}
-	err = s.run(hook.RequestModifier, func(vm *js.VM) error {
-		responded, err = s.scope.RequestModifier(vm)
-		return err
-	})
-	return responded, err
-}
-
-// Rescue runs errorHandler for a request that has failed with cause. If that does not respond, the error has the status
-// of the *StatusError in cause, if any.
-func (s *Runner) Rescue(cause error) error {
-	status := hookFailure(s.r.Context(), cause)
-	upstream := len(s.failures) == 0 // or whatever else is no script
-	if s.scope.Answered() {
-		if upstream {
-			s.logRequest(cause)
-		}
-		s.report(zapcore.ErrorLevel, tooLate)
-		return nil
-	}
-	s.forget()
-	if !s.prog.Has(hook.ErrorHandler) || s.r.Context().Err() != nil || status.Status == http.StatusNotImplemented {
-		status.Logged = s.report(zapcore.ErrorLevel, hookFailed)
-		return status
-	}
-	var responded bool
-	err := s.run(hook.ErrorHandler, func(vm *js.VM) (err error) {
-		responded, err = s.scope.ErrorHandler(vm, causeError{status.Err, status.Status})
-		return err
-	})
-	switch {
-	case responded:
-		if upstream {
-			s.logRequest(cause)
-		}
-		s.report(zapcore.WarnLevel, rescued)
-		return nil
-	case err != nil:
-		status = hookFailure(s.r.Context(), errors.Join(err, cause))
-	}
-	status.Logged = s.report(zapcore.ErrorLevel, hookFailed)
-	s.forget()
-	return status
 }
 
 // run runs a hook on the VM of the request.
@@ -153,12 +108,17 @@ func (s *Runner) borrow() (err error) {
 // returned handles the result of a hook. After an exception the VM is kept, so that errorHandler can see the thrown
 // value. After other failures it may be unusable.
 func (s *Runner) returned(err error) error {
-	s.ended(err)
+	failure := err
+	if errors.Is(err, hook.ErrRefused) { // any client can cause it, so it must not look like an outage
+		failure = nil
+		s.warnOnce(&s.warnedOfRefusal, hook.Hooks[s.hook].Name+" cannot serve a refused request", err)
+	}
+	s.ended(failure)
 	if s.record != nil && s.scope.ReadClient() {
 		s.record.MarkPersonal()
 	}
-	if err != nil {
-		s.failed(err)
+	if failure != nil {
+		s.failed(failure)
 	}
 	switch js.KindOf(err) {
 	case 0, js.Throw, js.Reject:
@@ -198,6 +158,9 @@ func (s *Runner) linger(vm *js.VM, finish func() error) {
 		defer pool.Put(vm)
 		defer leave()
 		err := finish()
+		if errors.Is(err, hook.ErrRefused) { // returned has reported that
+			return false
+		}
 		s.reportBackground(err)
 		if err == nil || errors.Is(err, context.Canceled) { // the client left before the work was registered
 			return false
@@ -209,15 +172,13 @@ func (s *Runner) linger(vm *js.VM, finish func() error) {
 		return true
 	})
 	s.runtime.tasks.start(func() { failed() })
-	if s.state != nil {
-		s.state.AddBackground(failed)
-	}
+	s.state.AddBackground(failed)
 }
 
-// Finish releases the VM and sends the rest of a script's response. If that fails, it aborts the response, so that the
+// finish releases the VM and sends the rest of a script's response. If that fails, it aborts the response, so that the
 // client does not take it for complete. The client of a canceled request may still be reading: a read timeout, a
 // half-closed connection and a revoked key all cancel the context.
-func (s *Runner) Finish() {
+func (s *Runner) finish() {
 	s.release()
 	if err := s.scope.SendRest(); err != nil {
 		if s.r.Context().Err() == nil {
@@ -225,38 +186,5 @@ func (s *Runner) Finish() {
 			s.noteFailure(err)
 		}
 		panic(http.ErrAbortHandler)
-	}
-}
-
-// forget removes the response headers that scripts have set.
-func (s *Runner) forget() {
-	header := s.w.Header()
-	clear(header)
-	s.before.addTo(header)
-}
-
-// savedHeader is a copy of a header. Before the response there are few fields, so a list is smaller than a map.
-type savedHeader []savedField
-
-type savedField struct {
-	name   string
-	values []string
-}
-
-func saveHeader(h http.Header) savedHeader {
-	saved := make(savedHeader, 0, len(h))
-	for name, values := range h {
-		saved = append(saved, savedField{name, values})
-	}
-	return saved
-}
-
-func (s savedHeader) has(name string) bool {
-	return slices.ContainsFunc(s, func(f savedField) bool { return f.name == name })
-}
-
-func (s savedHeader) addTo(h http.Header) {
-	for _, f := range s {
-		h[f.name] = f.values
 	}
 }

@@ -8,9 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -81,6 +79,12 @@ func (c *Bundle) check(ctx context.Context) error {
 		_, err := c.runtime.Engine.Check(ctx, Source(m), *c.own) // which logs its warning
 		errs = append(errs, err)
 	}
+	if u.prog.Has(hook.FetchUpstream) {
+		errs = append(errs, unfit(u.prog,
+			"fetchUpstream: there is no service here to choose an upstream for; "+
+				"use dynamic upstreams in reverse_proxy, requestHandler, or a module in the use of a route",
+		))
+	}
 	return errors.Join(append(errs, FitsAround(u.prog))...)
 }
 
@@ -92,12 +96,7 @@ func FitsAround(prog *js.Program) error {
 	case !HasHooks(prog):
 		return unfit(
 			prog,
-			"has none of the hooks requestModifier, requestHandler, responseModifier and errorHandler, so nothing would run it",
-		)
-	case prog.Has(hook.FetchUpstream):
-		return unfit(
-			prog,
-			"fetchUpstream: there is no service here to choose an upstream for; use dynamic upstreams in reverse_proxy, requestHandler, or the field modules of a route",
+			"has none of the hooks requestModifier, requestHandler, responseModifier, errorHandler and fetchUpstream, so nothing would run it",
 		)
 	}
 	return nil
@@ -118,9 +117,6 @@ func (s *Site) Close() {
 	}
 }
 
-// Next handles the requests to which the modules do not respond. A *StatusError sets the status.
-type Next func(http.ResponseWriter, *http.Request) error
-
 // Serve runs the modules around next. client is the client's IP address. The error is a
 // *StatusError, or one that next has returned; then nothing has been written, unless it was by next.
 func (s *Site) Serve(w http.ResponseWriter, r *http.Request, client string, record *Record, next Next) error {
@@ -131,37 +127,12 @@ func (s *Site) Serve(w http.ResponseWriter, r *http.Request, client string, reco
 		return c.runtime.unloaded(r.Context(), record.Names, err)
 	}
 	info := hook.Info{RemoteAddr: client, State: &record.State, Namespace: s.view}
-	return c.newRunner(w, r, u, record.Names, info, telemetry.Traced(r.Context())).watch(record).around(next)
+	return c.newRunner(w, r, u, record.Names, info).watch(record).around(
+		func(w http.ResponseWriter, r *http.Request) error { return KeepHeaders(w, r, &record.State, next) },
+	)
 }
 
-// pass calls next, and passes its response or error to the hooks.
-func (v *Runner) pass(next Next) error {
-	modifies := v.prog.Has(hook.ResponseModifier)
-	switch {
-	case v.reads():
-		httpmsg.AcceptReadable(v.r.Header)
-	case modifies:
-	case v.prog.Has(hook.ErrorHandler):
-		v.release()
-	default:
-		v.release()
-		return next(v.w, v.r)
-	}
-	if v.MayRepeat() {
-		v.RepeatWith(next)
-	}
-	v.scope.PassBody()
-	w := &siteWriter{runner: v, w: v.w, modifies: modifies}
-	err := w.serve(next)
-	switch {
-	case err == nil || w.begun():
-		return err
-	case w.state == untouched:
-		v.before = saveHeader(v.w.Header()) // the client gets the headers that next has set with its error
-	}
-	return v.Rescue(err)
-}
-
+// HasHooks reports whether a program has a hook that runs without the policy authenticate.
 func HasHooks(p *js.Program) bool {
 	for i, h := range hook.Hooks {
 		if p.Has(i) && !h.Explicit {

@@ -10,7 +10,6 @@ import (
 	"mime"
 	"net"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -26,7 +25,9 @@ type siteWriter struct {
 	modifies bool // there is a responseModifier
 
 	state   writerState
-	status  int                     // of a postponed response
+	status  int                     // that next has written
+	earlier savedHeader             // the headers before next, which a Response of the hook keeps
+	refusal http.Header             // a copy of the header if the response is a refusal, or nil
 	asked   *http.Request           // the request of next
 	run     *hook.ResponseRun       // not finished, or nil
 	cancel  context.CancelCauseFunc // ends next
@@ -154,6 +155,7 @@ func (s *siteWriter) upgrades(status int) bool {
 // modify starts the hook.
 func (s *siteWriter) modify(status int) {
 	v, header := s.runner, s.w.Header()
+	s.status = status
 	s.res = &http.Response{
 		Status: strings.TrimSpace(strconv.Itoa(status) + " " + http.StatusText(status)), StatusCode: status,
 		Proto: v.r.Proto, ProtoMajor: v.r.ProtoMajor, ProtoMinor: v.r.ProtoMinor,
@@ -164,9 +166,13 @@ func (s *siteWriter) modify(status int) {
 		s.fail(err)
 		return
 	}
+	if v.state.Refused(status, false) {
+		s.refusal = header.Clone()
+		v.scope.Refuse(v.vm, status)
+	}
 	v.begin(hook.ResponseModifier)
 	s.run = v.scope.StartResponseModifier(v.vm, s.res, v.bodies, v.repeater)
-	s.run.Keep(v.before.addTo)
+	s.run.Keep(s.earlier.addTo)
 	s.run.Wait()
 	switch {
 	case s.run.Done():
@@ -195,7 +201,9 @@ func (s *siteWriter) finish() {
 	if err == nil && !inTime { // it settled just after next was canceled, so the body is incomplete
 		err = errTimeUp
 	}
-	if err := s.runner.returned(err); err != nil {
+	err = s.runner.returned(err)
+	overruled := s.refusal != nil && errors.Is(err, hook.ErrRefused)
+	if err != nil && !overruled {
 		s.fail(err)
 		return
 	}
@@ -206,6 +214,11 @@ func (s *siteWriter) finish() {
 	}
 	res, header := s.res, s.w.Header()
 	replaced := run.Replaced() || res.Body == http.NoBody
+	if overruled { // the client gets the refusal as it was written
+		clear(header)
+		maps.Copy(header, s.refusal)
+		res, replaced = &http.Response{StatusCode: s.status}, false
+	}
 	s.framing.restore(header, res, replaced)
 	s.w.WriteHeader(res.StatusCode)
 	switch {
@@ -270,8 +283,7 @@ func (s *siteWriter) Write(p []byte) (int, error) {
 const maxPostponed = 64 << 10
 
 // resume starts the hook on a postponed response. The hook may repeat the request as soon as it reads a header, so it
-// is
-// better that next has returned, and has released its locks and connections.
+// is better that next has returned, and has released its locks and connections.
 func (s *siteWriter) resume() (err error) {
 	body, trailers := s.held, s.late
 	s.held, s.late = nil, nil
@@ -338,32 +350,6 @@ func (s *siteWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 
 // Unwrap is for [http.ResponseController].
 func (s *siteWriter) Unwrap() http.ResponseWriter { return s.w }
-
-// framing holds the headers that delimit a body. Scripts cannot change them, except by replacing the body.
-type framing [len(hook.Framing)][]string
-
-func framingOf(h http.Header) (f framing) {
-	for i, name := range hook.Framing {
-		f[i] = slices.Clip(h[name])
-	}
-	return f
-}
-
-func (f framing) restore(h http.Header, res *http.Response, replaced bool) {
-	for i, name := range hook.Framing {
-		describesBody := name == "Content-Length" || name == "Transfer-Encoding" || name == "Trailer"
-		switch {
-		case replaced && describesBody, f[i] == nil:
-			delete(h, name)
-		default:
-			h[name] = f[i]
-		}
-	}
-	hasNewBody := replaced && res.StatusCode != http.StatusNoContent && res.StatusCode != http.StatusNotModified
-	if hasNewBody && res.ContentLength >= 0 {
-		h["Content-Length"] = []string{strconv.FormatInt(res.ContentLength, 10)}
-	}
-}
 
 // eventStream reports whether a response has server-sent events.
 func eventStream(h http.Header) bool {

@@ -6,16 +6,17 @@ import (
 	"sync/atomic"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// Step is a module in a `use` list. Its hooks run around the later steps.
+// Step is a module in a `use` list, or the first in the field modules. Its hooks run around what follows it.
 type Step struct {
 	Bundle  *Bundle
-	Modules []*resource.Module
+	Modules []*resource.Module // those of Bundle may be earlier versions with the same source
 	Names   telemetry.Names
-	options json.RawMessage
+	options json.RawMessage               // nil in the field modules
 	filled  atomic.Pointer[filledOptions] // for the current program
 }
 
@@ -30,17 +31,27 @@ func (s *Step) With(b Bundles) *Step { return b.NewStep(s.Modules, s.Names, s.op
 // Serve runs the hooks around next, as [Site.Serve] does. If denied is not nil, it is returned in place of running a
 // module with a requestHandler.
 func (s *Step) Serve(w http.ResponseWriter, r *http.Request, info hook.Info, denied error, next Next) error {
+	run, err := s.start(w, r, info)
+	switch {
+	case err != nil:
+		return err
+	case denied != nil && run.prog.Has(hook.RequestHandler):
+		return denied
+	}
+	return run.around(next)
+}
+
+// start prepares the hooks of the step for a request. An error is a *StatusError.
+func (s *Step) start(w http.ResponseWriter, r *http.Request, info hook.Info) (*Runner, error) {
 	u, err := s.Bundle.load(r.Context())
 	if err == nil {
 		info.Options, err = s.optionsFor(u)
 	}
 	if err != nil {
-		return s.Bundle.runtime.unloaded(r.Context(), s.Names, err)
+		return nil, s.Bundle.runtime.unloaded(r.Context(), s.Names, err)
 	}
-	if denied != nil && u.prog.Has(hook.RequestHandler) {
-		return denied
-	}
-	return s.Bundle.newRunner(w, r, u, s.Names, info, telemetry.Traced(r.Context())).around(next)
+	upstream.RemoveOwnHeaders(r.Header) // a hook could take the client's for the gateway's
+	return s.Bundle.newRunner(w, r, u, s.Names, info), nil
 }
 
 // optionsFor are the options with the defaults of the module. They were checked when they were stored, but
@@ -49,25 +60,12 @@ func (s *Step) optionsFor(u *program) (json.RawMessage, error) {
 	f := s.filled.Load()
 	if f == nil || f.program != u {
 		f = &filledOptions{program: u}
-		f.options, f.err = FillOptions(u.prog, s.options)
+		if s.options != nil {
+			f.options, f.err = FillOptions(u.prog, s.options)
+		} else if defaults, err := FillOptions(u.prog, json.RawMessage("{}")); err == nil {
+			f.options = defaults // the field modules gives no options, so it requires none
+		}
 		s.filled.Store(f)
 	}
 	return f.options, f.err
-}
-
-// around runs the hooks around next.
-func (v *Runner) around(next Next) error {
-	defer v.Finish()
-	responded, err := v.modifyRequest()
-	switch {
-	case responded, err != nil:
-	case v.prog.Has(hook.RequestHandler):
-		err = v.run(hook.RequestHandler, v.scope.RequestHandler)
-	default:
-		return v.pass(next)
-	}
-	if err == nil {
-		return nil
-	}
-	return v.Rescue(err)
 }

@@ -41,8 +41,9 @@ func (x *Exchange) To(s *Service) http.RoundTripper {
 type caller struct {
 	pools    *Pools
 	request  Request
-	relative bool // each request has its own path, which begins with that of the service
-	origin   bool // the requests replace the client's; see [Pools.Origin]
+	relative bool     // each request has its own path, which begins with that of the service
+	origin   bool     // the requests replace the client's; see [Pools.Origin]
+	chosen   *url.URL // by a script, or nil
 }
 
 // RoundTrip implements [http.RoundTripper].
@@ -50,6 +51,9 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = telemetry.InjectTrace(r)
 	x, fw := c.pools.NewExchange(r.Context(), c.request), c.pools.options.Load().Scripted
 	x.Attempts, x.Traced = new(Attempts), telemetry.Traced(r.Context())
+	if err := x.Redirect(c.chosen); err != nil {
+		return nil, err
+	}
 	if c.relative {
 		x.Path = strings.TrimPrefix(r.URL.EscapedPath(), strings.TrimSuffix(x.Service.targets[0].path, "/"))
 	}

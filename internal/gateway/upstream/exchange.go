@@ -48,6 +48,11 @@ type Request struct {
 	Readable bool   // accept only the content codings that Hooks can read
 	Traced   bool   // record a span for each attempt
 
+	// Replaced names the headers that hooks have set in Header, that of the client's response. The upstream's values
+	// are dropped, except for cookies.
+	Replaced []string
+	Header   http.Header
+
 	// Hooks gets the response that the client is to get, and may be nil. Its error ends the exchange.
 	Hooks interface{ ModifyResponse(*http.Response) error }
 	// Steps is told how long each attempt took, and may be nil.
@@ -113,11 +118,16 @@ func (ps *Pools) NewExchange(ctx context.Context, req Request) *Exchange {
 	return &Exchange{Request: req, pools: ps, pool: p, targets: p.targets, turn: req.Service.nextTurn(p)}
 }
 
-// Redirect replaces the targets with a URL that a script has chosen.
+// Redirect replaces the targets with a URL that a script has chosen, unless that is nil. An error is a *StatusError.
 func (x *Exchange) Redirect(u *url.URL) (err error) {
+	if u == nil {
+		return nil
+	}
 	x.scripted = true
-	x.targets, err = x.Service.scripted(u, x.pool)
-	return err
+	if x.targets, err = x.Service.scripted(u, x.pool); err != nil {
+		return httpmsg.Errorf(http.StatusInternalServerError, "fetchUpstream: %w", err)
+	}
+	return nil
 }
 
 // Forward proxies r with fw. An error is a *StatusError, and nothing has been written to w.

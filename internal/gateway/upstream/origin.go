@@ -1,11 +1,14 @@
 package upstream
 
-import "net/http"
+import (
+	"net/http"
+	"net/url"
+)
 
 // Origin returns a transport for the requests that a Worker sends in place of req. They may be concurrent and outlive
 // the client's request, so they record nothing in it. If the service fails and the Worker does not catch the error, the
-// client gets the same status as without the Worker.
-func (ps *Pools) Origin(req Request) http.RoundTripper {
-	req.Hooks, req.Steps, req.Attempts = nil, nil, nil
-	return &caller{pools: ps, request: req, origin: true}
+// client gets the same status as without the Worker. chosen is as for [Exchange.Redirect].
+func (ps *Pools) Origin(req Request, chosen *url.URL) http.RoundTripper {
+	req.Hooks, req.Steps, req.Attempts, req.Replaced, req.Header = nil, nil, nil, nil, nil
+	return &caller{pools: ps, request: req, origin: true, chosen: chosen}
 }

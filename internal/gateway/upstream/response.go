@@ -42,6 +42,16 @@ func (x *Exchange) modify(res *http.Response) error {
 	if x.tunnel != nil {
 		x.tunnel.intercept(res)
 	}
+	for _, name := range x.Replaced {
+		switch values := x.Header[name]; {
+		case len(values) == 0, name == "Set-Cookie":
+		case name == "Server": // proxies send only the upstream's
+			res.Header[name] = values
+			delete(x.Header, name)
+		default:
+			delete(res.Header, name)
+		}
+	}
 	if x.Hooks == nil {
 		return nil
 	}

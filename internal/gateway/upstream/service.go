@@ -140,6 +140,14 @@ func Compile(res *resource.Service, prev *Service) (*Service, error) {
 	return s, err
 }
 
+// Unnamed returns a service with the default settings and no URL, for a route that has none, but whose script chooses
+// a URL.
+func Unnamed(namespace string) *Service {
+	s, _ := Compile(&resource.Service{Namespace: namespace}, nil) // only URLs and a proxy object can be invalid
+	s.name = nil
+	return s
+}
+
 // target turns a URL into a Target with the settings of s.
 func (s *Service) target(u *url.URL) (*Target, error) {
 	t := &Target{

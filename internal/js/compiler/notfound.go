@@ -52,7 +52,7 @@ func (b *bundler) notFoundMessage(spec, importer string) string {
 	msg := fmt.Sprintf("module %q not found", spec)
 	if name := relativeName(spec, importer); name != "" {
 		return fmt.Sprintf(
-			"%s: list its file as a module named %s, and add %[2]s to the end of modules in the route", msg, name,
+			"%s: list its file as a module named %s, and add %[2]s to the imports of the module", msg, name,
 		)
 	}
 	if names := b.dependencyNames(); len(names) > 0 && !reserved(spec) {
@@ -65,7 +65,7 @@ func (b *bundler) notFoundMessage(spec, importer string) string {
 		msg += "; built in: " + strings.Join(host, ", ")
 	}
 	if !reserved(spec) {
-		msg += "; other imports must be listed in the route's modules, or be npm packages installed next to the file"
+		msg += "; other imports must be listed in the module's imports, or be npm packages installed next to the file"
 	}
 	return msg
 }

@@ -154,6 +154,11 @@ func (s *Set) DefineSteps() error {
 			"Declares that this module, caddy step or plugin admits only the clients that may use the route.",
 			"",
 		),
+		"origin": described(
+			s.option("bool"),
+			"Runs this Worker in front of the route's service, which its fetch then reaches. Only for the last step.",
+			"",
+		),
 	}
 	names := []string{"module"}
 	for _, p := range policies {

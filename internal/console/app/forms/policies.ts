@@ -115,12 +115,14 @@ function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boole
   const guard =
     (name === "module" || name === "caddy" || typeof step.guard === "boolean") &&
     check("guard", step.guard === true, update);
+  const origin = name === "module" && check("origin", step.origin === true, update);
   const typed = (): Step => {
     const condition = when.value() as string | undefined;
     return {
       ...options.value(),
       ...(condition && { when: condition }),
       ...(guard && guard.value() === true && { guard: true }),
+      ...(origin && origin.value() === true && { origin: true }),
     };
   };
   const start = typed();
@@ -134,6 +136,10 @@ function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boole
     const help =
       "It admits only the clients that may use the route, so it counts for denyByDefault. For a login, use the policy authenticate instead.";
     entries.push({ option: { name: "guard", help }, control: guard, shown: step.guard === true });
+  }
+  if (origin) {
+    const help = "The module is a Worker in front of the route's service, which its fetch reaches. It must be the last step.";
+    entries.push({ option: { name: "origin", help }, control: origin, shown: step.origin === true });
   }
   const element = h(
     "li",
@@ -163,7 +169,7 @@ function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boole
 
 /** The options of a step on one line. */
 function brief(name: string, step: Step): string {
-  const flags = [step.guard === true && "guard", step.when && `when ${step.when}`];
+  const flags = [step.guard === true && "guard", step.origin === true && "origin", step.when && `when ${step.when}`];
   if (name === "module") return [step.module, ...flags].filter(Boolean).join(" ");
   const options = step[name];
   const texts = isObject(options)

@@ -2,14 +2,14 @@ import { api, exactData } from "../shared/api.ts";
 import { type Card, card, note } from "../shared/card.ts";
 import { type Child, h, link } from "../shared/dom.ts";
 import type { Resource } from "../shared/registry.ts";
-import { modulesOf, policyOf, stepsOf } from "../shared/use.ts";
+import { modulesOf, policyOf, stepsOf, type Step } from "../shared/use.ts";
 
 /** Lists what a route's requests pass, in order: the policies of its namespace, its own and its service's, then its module. */
 export function pipelineCard(route: Resource): Card {
   const namespace = String(route.namespace);
   const moduleLink = (name: string) => link(["module", namespace, name], name);
-  const steps = (holder: Resource | undefined, origin: Child) =>
-    stepsOf(holder).map((step) =>
+  const steps = (list: Step[], origin: Child) =>
+    list.map((step) =>
       h(
         "li",
         {},
@@ -33,9 +33,10 @@ export function pipelineCard(route: Resource): Card {
       ]),
     render([outer, service]) {
       const all = [
-        ...steps(outer, link(["namespace", namespace], "namespace")),
-        ...steps(route, "this route"),
-        ...steps(service, link(["service", namespace, String(route.service)], "service")),
+        ...steps(stepsOf(outer), link(["namespace", namespace], "namespace")),
+        ...steps(stepsOf(route).filter((step) => !step.origin), "this route"),
+        ...steps(stepsOf(service), link(["service", namespace, String(route.service)], "service")),
+        ...steps(stepsOf(route).filter((step) => step.origin), "this route, in front of the service"),
       ];
       const [entry] = (route.modules ?? []) as string[];
       return [

@@ -5,6 +5,7 @@ export type Step = {
   [policy: string]: unknown;
   when?: string;
   guard?: boolean;
+  origin?: boolean;
   module?: string;
   options?: unknown;
 };

@@ -17,7 +17,7 @@ declare module "dgate" {
 	export function retry<T>(count: number, fn: (attempt: number) => T): T | null;
 
 	/** A service of the same namespace. */
-	interface ServiceClient {
+	export interface ServiceClient {
 		/**
 		 * Sends a request to the service with its load balancing, retries, health checks, timeouts and TLS
 		 * settings, but without its policies. The path must begin with /. A Request keeps its path and query.
@@ -25,7 +25,8 @@ declare module "dgate" {
 		fetch(input: string | Request, init?: RequestInit): Promise<Response>;
 	}
 	/**
-	 * Returns a client for a service. The name is resolved on each fetch.
+	 * Returns a client for a service. The name is resolved on each fetch. Return the client from fetchUpstream to
+	 * proxy the request to that service.
 	 *
 	 * @example
 	 * const res = await service("orders").fetch("/orders/7");

@@ -185,10 +185,18 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 		abort.Listen(x.ctx, vm, req.signal, x.abort)
 	}
 	r := out.attach(req.build(x, content, to))
-	client := c.clientFor(req.redirect)
+	client, permit := c.clientFor(req.redirect), PermitOf(vm)
 	var response goja.Value
 	response, x.aborted = js.Cancelable(vm,
-		func(context.Context) (*exchange, error) { return x, x.do(client, r) },
+		func(context.Context) (*exchange, error) {
+			if permit != nil {
+				if err := permit(x.ctx); err != nil {
+					x.end()
+					return x, err
+				}
+			}
+			return x, x.do(client, r)
+		},
 		func(vm *js.VM, x *exchange) goja.Value {
 			if x.reason != nil {
 				x.end()

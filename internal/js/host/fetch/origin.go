@@ -111,7 +111,7 @@ func (c *Client) roundTripFrom(out outgoing, r *http.Request) (*http.Response, e
 	return to.RoundTrip(r)
 }
 
-const originAdvice = "to reach an origin, list the Worker in the modules of a route that has a service and hosts"
+const originAdvice = "to reach an origin, set origin: true on the Worker's step, in a route that has a service and hosts"
 
 // destination selects the transport for r, and reports whether r may come back to the same route.
 func (c *Client) destination(out outgoing, r *http.Request) (_ http.RoundTripper, mayLoop bool, _ error) {

@@ -38,6 +38,7 @@ type message struct {
 type conn struct {
 	client *fetch.Client
 	origin *fetch.Origin
+	permit func(context.Context) error // see [fetch.PermitOf]
 	bodies *js.Bodies
 	limit  int64 // maximum size in bytes of a received message, and of the send queue
 
@@ -61,7 +62,7 @@ type conn struct {
 func newConn(vm *js.VM, client *fetch.Client) *conn {
 	c := &conn{
 		client: client, origin: fetch.OriginOf(vm), bodies: vm.Bodies(), limit: vm.Limits().Body, call: vm.Context(),
-		wake: make(chan struct{}, 1), done: make(chan struct{}),
+		wake: make(chan struct{}, 1), done: make(chan struct{}), permit: fetch.PermitOf(vm),
 	}
 	c.life, c.abort = context.WithCancel(context.WithoutCancel(c.call)) //nolint:gosec // dial and write call c.abort
 	return c
@@ -70,6 +71,11 @@ func newConn(vm *js.VM, client *fetch.Client) *conn {
 // RoundTrip implements [http.RoundTripper] for the opening handshake. It arranges for the underlying socket to be
 // closed when c.life is done, because a peer can keep [websocket.Conn.Close] waiting indefinitely.
 func (c *conn) RoundTrip(r *http.Request) (*http.Response, error) {
+	if c.permit != nil {
+		if err := c.permit(r.Context()); err != nil {
+			return nil, err
+		}
+	}
 	resp, err := c.client.Upgrade(r, c.origin)
 	if err != nil {
 		return nil, err

@@ -1,0 +1,127 @@
+package chain
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+)
+
+// When fetchUpstream chooses a service, the request moves to the chain that its route would have with that service.
+// Both chains begin with the same steps, so it continues there after the one that has chosen. The steps of the route's
+// own service are left out, unless the choice is made by one of them, or by the module that follows them.
+
+// maxDetours ends a request whose services choose each other.
+const maxDetours = 10
+
+// End is the handler that follows the steps of a route.
+type End struct {
+	Chains    *Set
+	Gateway   *gateway.Gateway
+	Match     gateway.Match
+	Forwarder upstream.Forwarder
+}
+
+// ServeHTTP implements [caddyhttp.Handler].
+func (e *End) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
+	state := request.StateOf(r) // r may be a detached copy
+	m, err := state.Detour(r.Context(), e.Match)
+	if err != nil {
+		return err
+	}
+	return e.Gateway.Serve(w, request.PassIdentity(&m, r), m, request.ClientIP(r), &state.Trace, e.Forwarder, e)
+}
+
+// ServeService implements [gateway.ServiceSteps].
+func (e *End) ServeService(m gateway.Match, w http.ResponseWriter, r *http.Request) error {
+	before, after := new(run), -1
+	if chain := m.Chain(); chain != nil {
+		after = chain.Common - 1
+	}
+	if left := request.StateOf(r).Chain; left != nil {
+		before.chain.Edits = left.Edits
+	}
+	return request.WithStatus(e.Chains.resume(m, before, after, w, r, e))
+}
+
+// diverted reports whether a hook has chosen another service than that of the chain.
+func (l *link) diverted(state *request.State) bool {
+	if !l.chain.Source.Open {
+		return false
+	}
+	service := state.State.Decisions().Service
+	return service != "" && service != l.chain.Match.Route.Names.Service
+}
+
+// detour continues in the chain of the chosen service, after the step with an index.
+func (l *link) detour(after int, w http.ResponseWriter, r *http.Request) error {
+	state := request.StateOf(r)
+	state.State.Judge = hook.Guard // if this fails, the guards of no service have seen the request
+	service := state.State.Decisions().Service
+	if l.detours == maxDetours {
+		return httpmsg.Errorf(
+			http.StatusLoopDetected, "fetchUpstream has changed the service %d times, last to %s", maxDetours, service,
+		)
+	}
+	m, err := l.chain.Match.Via(r.Context(), service)
+	if err != nil {
+		return err
+	}
+	return l.set.resume(m, l.run, after, w, r, l.last)
+}
+
+// resume is Serve for a request that has passed the steps up to an index in another run.
+func (s *Set) resume(
+	m gateway.Match, before *run, after int, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler,
+) error {
+	state := request.StateOf(r)
+	state.Names, state.Revision = m.Names(), m.Revision()
+	if m.Chain() == nil {
+		return last.ServeHTTP(w, r)
+	}
+	m.UseServiceModules(r.Context())
+	c := s.acquireOnDemand(m.Chain())
+	defer s.release(c)
+	if c.err != nil {
+		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
+	}
+	run := s.newRun(c, m, state, last)
+	run.chain.Edits, run.sent = before.chain.Edits, before.sent
+	run.unverified, run.detours = before.unverified, before.detours+1
+	state.Chain = &run.chain
+	if when := m.Chain().Captures; when != nil && c.readsCaptures && before.compiled != nil && !before.readsCaptures {
+		s.setCaptures(when, r)
+	}
+
+	// As in begin, but the identity headers of the common steps were removed at the start, and may be verified by now.
+	var common []string
+	entry := &run.links[0]
+	for _, st := range c.steps {
+		if st.index <= after {
+			entry.from = max(entry.from, int16(st.next)) //nolint:gosec // see newRun
+		}
+		if st.index < m.Chain().Common {
+			for _, name := range st.traits.IdentityHeaders {
+				common = append(common, http.CanonicalHeaderKey(name))
+			}
+		}
+	}
+	m.DropIdentityHeaders(r.Header, slices.Concat(c.credentials.Headers, common))
+	for _, name := range c.identity {
+		if !slices.Contains(common, name) {
+			delete(r.Header, name)
+		}
+	}
+	if run.remember(state, r); before.sent == nil {
+		for _, name := range common {
+			delete(run.sent, name)
+		}
+	}
+	return run.end(state, r, entry.ServeHTTP(w, r))
+}

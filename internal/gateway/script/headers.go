@@ -1,0 +1,113 @@
+package script
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
+)
+
+// A response header that a hook sets before there is a response replaces the upstream's, except that cookies
+// accumulate. The header stays in the ResponseWriter, where later steps and hooks can see and change it. Its name
+// travels in [hook.Decisions], and whatever produces the response leaves out its own values: the proxy does that
+// itself, and [KeepHeaders] does it for caches and for Caddy's handlers.
+
+// noteHeaders adds the headers that the hooks have set to the decisions, and undoes their changes of the framing.
+func (s *Runner) noteHeaders() {
+	header, names := s.w.Header(), s.state.Decisions().Headers
+	for name, values := range header {
+		before := s.before.get(name)
+		if slices.Equal(values, before) {
+			continue
+		}
+		s.setHeaders = true
+		// A hook that adds to the header of an earlier step, such as Vary, replaces nothing.
+		replaces := len(before) == 0 || !hasPrefix(values, before) || name == "Set-Cookie"
+		switch framing := slices.Contains(hook.Framing[:], name); {
+		case framing && before == nil:
+			delete(header, name)
+		case framing:
+			header[name] = before
+		case replaces && !slices.Contains(names, name):
+			names = append(slices.Clip(names), name)
+			s.state.Decide().Headers = names
+		}
+	}
+}
+
+// KeepHeaders calls next, which may respond without the proxy, and removes what that adds to the headers of hooks.
+func KeepHeaders(w http.ResponseWriter, r *http.Request, state *hook.State, next Next) error {
+	names := state.Decisions().Headers
+	if names == nil {
+		return next(w, r)
+	}
+	keeper := new(headerKeeper)
+	keeper.ResponseWriter, keeper.Hook = w, keeper
+	for _, name := range names {
+		if values := w.Header()[name]; len(values) > 0 && name != "Set-Cookie" {
+			keeper.set = append(keeper.set, savedField{name, slices.Clip(values)})
+		}
+	}
+	// A cache must get the upstream's own values, which may forbid storing, and which other clients are to get.
+	state.Decide().Headers = nil
+	defer func() { state.Decide().Headers = names }()
+	return next(keeper, r)
+}
+
+type headerKeeper struct {
+	httpwriter.Interceptor
+	set savedHeader
+}
+
+// BeforeHeader leaves a header alone that a later step has replaced or removed. Proxies do that to Server by
+// themselves.
+func (k *headerKeeper) BeforeHeader(int) {
+	for _, f := range k.set {
+		if hasPrefix(k.Header()[f.name], f.values) || f.name == "Server" {
+			k.Header()[f.name] = f.values
+		}
+	}
+}
+
+func hasPrefix(values, prefix []string) bool {
+	return len(values) >= len(prefix) && slices.Equal(values[:len(prefix)], prefix)
+}
+
+// forget removes the response headers that scripts have set.
+func (s *Runner) forget() {
+	header := s.w.Header()
+	clear(header)
+	s.before.addTo(header)
+}
+
+// savedHeader is a copy of a header. Before the response there are few fields, so a list is smaller than a map.
+type savedHeader []savedField
+
+type savedField struct {
+	name   string
+	values []string
+}
+
+func saveHeader(h http.Header) savedHeader {
+	saved := make(savedHeader, 0, len(h))
+	for name, values := range h {
+		saved = append(saved, savedField{name, values})
+	}
+	return saved
+}
+
+func (s savedHeader) get(name string) []string {
+	for _, f := range s {
+		if f.name == name {
+			return f.values
+		}
+	}
+	return nil
+}
+
+func (s savedHeader) addTo(h http.Header) {
+	for _, f := range s {
+		h[f.name] = f.values
+	}
+}

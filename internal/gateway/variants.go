@@ -1,0 +1,146 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"maps"
+	"net/http"
+	"slices"
+	"sync"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+)
+
+// variants holds the routes of a namespace as they would be if they named another service, which fetchUpstream or llm
+// has chosen. Any route can choose any service, so each is compiled when a request first needs it. Like other routes,
+// it then lasts until one of its resources changes, and keeps its VMs and its cached responses.
+type variants struct {
+	// building is held while a table is built. It guards bundles, which must not close one that a variant has just got.
+	building *sync.Mutex
+	bundles  script.Bundles
+	objs     *objects // without routes
+	unnamed  func() *upstream.Service
+
+	mu     sync.RWMutex
+	routes map[variantKey]*Route
+}
+
+type variantKey struct{ route, service string }
+
+// compile compiles a namespace, with those variants of its previous version that are up to date. prev may be nil.
+func (b *builder) compile(objs *objects, prev *Namespace) (*Namespace, error) {
+	n, err := compile(objs, prev, b.bundles)
+	if err != nil {
+		return nil, err
+	}
+	name := objs.namespace.Name
+	n.variants = &variants{
+		building: &b.gateway.building, bundles: b.bundles, routes: map[variantKey]*Route{},
+		objs: &objects{
+			namespace: objs.namespace, services: maps.Clone(objs.services), modules: maps.Clone(objs.modules),
+		},
+		unnamed: sync.OnceValue(func() *upstream.Service { return upstream.Unnamed(name) }),
+	}
+	for _, p := range prev.compiledVariants() {
+		if p.base == n.Routes[p.Names.Route] && p.upToDate(p.Resource, n, objs) {
+			n.variants.routes[variantKey{p.Names.Route, p.Names.Service}] = p
+		}
+	}
+	return n, nil
+}
+
+// compiledVariants returns the variants that requests have needed. n may be nil.
+func (n *Namespace) compiledVariants() []*Route {
+	if n == nil || n.variants == nil {
+		return nil
+	}
+	n.variants.mu.RLock()
+	defer n.variants.mu.RUnlock()
+	return slices.Collect(maps.Values(n.variants.routes))
+}
+
+// routesAndVariants yields all that requests may be running.
+func (n *Namespace) routesAndVariants() iter.Seq[*Route] {
+	return func(yield func(*Route) bool) {
+		for _, p := range n.Routes {
+			if !yield(p) {
+				return
+			}
+		}
+		slices.Values(n.compiledVariants())(yield)
+	}
+}
+
+func (v *variants) find(key variantKey) *Route {
+	v.mu.RLock()
+	defer v.mu.RUnlock()
+	return v.routes[key]
+}
+
+// variant returns a route of the namespace with one of its services.
+func (n *Namespace) variant(base *Route, service string) (*Route, error) {
+	if service == base.Resource.Service {
+		return base, nil
+	}
+	v, key := n.variants, variantKey{base.Resource.Name, service}
+	if p := v.find(key); p != nil {
+		return p, nil
+	}
+	v.building.Lock()
+	defer v.building.Unlock()
+	if p := v.find(key); p != nil {
+		return p, nil
+	}
+	route := *base.Resource
+	route.Service = service
+	p, err := n.compileRoute(&route, v.objs, v.bundles)
+	if err != nil {
+		return nil, err
+	}
+	if p.base, p.stats = base, base.stats; p.Chain != nil {
+		p.Chain.OnDemand = true
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.routes[key] = p
+	return p, nil
+}
+
+// Via returns m as it would be if its route named another service of the namespace. The caller decides whether the
+// steps of that service run. The error is a *StatusError.
+func (m Match) Via(ctx context.Context, service string) (Match, error) {
+	from := m.Route
+	if _, err := m.namespace.service(ctx, from.Names.Namespace, service); err != nil {
+		return m, httpmsg.Errorf(http.StatusServiceUnavailable, "%w", err)
+	}
+	p, err := m.namespace.variant(cmp.Or(from.base, from), service)
+	if err != nil {
+		return m, httpmsg.Errorf(http.StatusServiceUnavailable, "%w", err)
+	}
+	if from.rehearser != nil {
+		p = from.rehearser.variant(p)
+	}
+	m.Route, m.Routing.Route = p, p.Route
+	return m, nil
+}
+
+// UseServiceModules tells a candidate that a request enters the steps of a chosen service. The route does not show
+// that it runs their modules.
+func (m Match) UseServiceModules(ctx context.Context) {
+	if view := change.ViewOf(ctx); view != nil {
+		for _, module := range slices.Concat(m.Route.bundles()...) {
+			view.Use(module.Key())
+		}
+	}
+}
+
+// ChoosesUpstream reports whether a module of the route has fetchUpstream. It may compile them.
+func (p *Route) ChoosesUpstream(ctx context.Context) bool {
+	chooses := func(s *script.Step) bool { return s != nil && s.Bundle.Has(ctx, hook.FetchUpstream) }
+	return chooses(p.Last) || p.Chain != nil && slices.ContainsFunc(p.Chain.Scripts, chooses)
+}

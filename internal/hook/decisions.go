@@ -1,0 +1,44 @@
+package hook
+
+import "net/url"
+
+// Decisions are what the hooks that have run so far want of the proxy. They travel with the request, so that a module
+// has the same effect wherever it stands.
+type Decisions struct {
+	// Service replaces that of the route, and URL the addresses of the service. fetchUpstream chooses them.
+	Service string
+	URL     *url.URL
+
+	// OwnHost is true if a hook has set request.host, which the upstream then gets regardless of preserveHost.
+	// ClientHost is the value before that.
+	OwnHost    bool
+	ClientHost string
+
+	// OwnPath is true if the path is sent as it is, even if it equals the client's.
+	OwnPath bool
+
+	// Headers names the response headers that hooks have set, and that replace the upstream's. Copies of the request
+	// share the list, so it is never modified.
+	Headers []string
+
+	// PastLast is true if the route's last module has run, and has sent the request to the steps of another service.
+	PastLast bool
+}
+
+// Decisions returns those of the request.
+func (s *State) Decisions() Decisions {
+	if s.kept == nil {
+		return Decisions{}
+	}
+	return s.kept.decisions
+}
+
+// Decide returns the decisions of the request for modification.
+func (s *State) Decide() *Decisions { return &s.bags().decisions }
+
+// Restore undoes the decisions that were made since [State.Decisions] returned d.
+func (s *State) Restore(d Decisions) {
+	if s.kept != nil {
+		s.kept.decisions = d
+	}
+}

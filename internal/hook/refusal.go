@@ -1,0 +1,151 @@
+package hook
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
+)
+
+// A request that a step has refused still passes the errorHandler and responseModifier of earlier modules. They may
+// reword the refusal, but the client gets no content and causes no call:
+//
+//   - The response must remain an error, or be a redirect.
+//   - fetch, service().fetch and WebSocket fail.
+//   - Calls that are passed to ctx.waitUntil, such as an entry for an audit log, wait until the hook has ended. They
+//     are sent unless it has tried to turn the refusal into a success.
+
+// ErrRefused is the error of a hook that has tried to serve a refused request.
+var ErrRefused = errors.New("the request was refused")
+
+var errRefusedCall = fmt.Errorf("%w, so this hook can send nothing outside ctx.waitUntil", ErrRefused)
+
+// Judge says which responses and errors of a step are refusals, if the request ends there.
+type Judge uint8
+
+// The kinds of steps.
+const (
+	NoJudge  Judge = iota // the upstream, a requestHandler or a cache, none of whose responses is a refusal
+	MayJudge              // a module or a directive that is not declared as a guard: 401, 403 and 429
+	Policy                // a policy that checks or limits requests: 4xx
+	Guard                 // all but a success, including its own failure and a redirect to a login
+)
+
+func (j Judge) refuses(status int) bool {
+	switch j {
+	case MayJudge:
+		return status == http.StatusUnauthorized || status == http.StatusForbidden ||
+			status == http.StatusTooManyRequests
+	case Policy:
+		return status >= http.StatusBadRequest && status < http.StatusInternalServerError
+	case Guard:
+		return status >= http.StatusMultipleChoices
+	default:
+		return false
+	}
+}
+
+// Refused reports whether a response with this status refuses the request. isError is true for an error in place of a
+// response. No upstream sends those, so one with a status such as 403 counts whoever returns it.
+func (s *State) Refused(status int, isError bool) bool {
+	refused := s.Judge.refuses(status) || isError && MayJudge.refuses(status)
+	if refused {
+		s.Judge = Guard // for the hooks of earlier modules, however this one rewords it
+	}
+	return refused
+}
+
+// refusal restricts one hook. It is used on the goroutine of the hook's VM.
+type refusal struct {
+	status    int
+	overruled bool // the hook has tried to respond with a success
+	ended     bool // only its background work remains
+
+	held    []context.CancelCauseFunc // these release or reject the calls that wait
+	claimed int                       // how many of them ctx.waitUntil has followed
+}
+
+// Refuse restricts the next hook that runs on vm, because the request has been refused with a status.
+func (s *Scope) Refuse(vm *js.VM, status int) { s.bind(vm).refusal = &refusal{status: status} }
+
+// allow returns an error unless the hook may respond with a status. r may be nil.
+func (r *refusal) allow(status int) error {
+	if r == nil {
+		return nil
+	}
+	stays := status >= http.StatusMultipleChoices && status != http.StatusNotModified
+	// A fallback may serve outdated content with 503, which is no rewording of 401.
+	if stays && (status < http.StatusInternalServerError || r.status >= http.StatusInternalServerError) {
+		return nil
+	}
+	r.overruled = true
+	return fmt.Errorf("%w with %d, so this hook cannot respond with %d", ErrRefused, r.status, status)
+}
+
+// defaultStatus is that of a response for which the script sets none.
+func (f *frame) defaultStatus() int {
+	if f.refusal != nil {
+		return f.refusal.status
+	}
+	return http.StatusOK
+}
+
+// Permit implements the interface of [fetch.PermitOf].
+func (f *frame) Permit() func(context.Context) error {
+	r := f.refusal
+	if r == nil {
+		return nil
+	}
+	decided, decide := context.WithCancelCause(context.Background())
+	r.held = append(r.held, decide)
+	if r.ended {
+		r.claim()
+		r.end()
+	} else {
+		// A call is made before its promise reaches ctx.waitUntil. That has happened by the time the script yields.
+		count := len(r.held)
+		js.Subscribe(f.vm)(func() {
+			if count > r.claimed {
+				decide(errRefusedCall)
+			}
+		})
+	}
+	return func(ctx context.Context) error {
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-decided.Done():
+		}
+		if err := context.Cause(decided); errors.Is(err, ErrRefused) {
+			return err
+		}
+		return nil
+	}
+}
+
+// Permit returns that of the running hook.
+func (s shared) Permit() func(context.Context) error { return s.f.Permit() }
+
+// claim makes the calls that wait a part of the background work. r may be nil.
+func (r *refusal) claim() {
+	if r != nil {
+		r.claimed = len(r.held)
+	}
+}
+
+// end decides on the calls that wait, when the hook has ended. r may be nil.
+func (r *refusal) end() {
+	if r == nil {
+		return
+	}
+	for i, decide := range r.held {
+		if i < r.claimed && !r.overruled {
+			decide(nil)
+		} else {
+			decide(errRefusedCall)
+		}
+	}
+	r.ended, r.held, r.claimed = true, nil, 0
+}
