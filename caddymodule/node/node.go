@@ -125,6 +125,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 	n.Fetch = fetch.New(fetch.Options{Forbidden: forbidden.list()})
 	n.Data = moduledata.New(n.openedComplete, n.Keys)
 	n.Fetch.Services, n.Fetch.Declared, n.Fetch.OwnsPort = n.service, n.declares, ownsPort
+	n.Fetch.TrustsProxy = trustsProxy
 	cache, recorder := storage.New(), traffic.NewRecorder()
 	n.Gateway = n.newGateway(
 		host.Deps{Fetch: n.Fetch, Documents: n.Data, Cache: cache, Limiter: n.Limiter, Events: &recorder.Events},

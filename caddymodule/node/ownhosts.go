@@ -2,9 +2,12 @@ package node
 
 import (
 	"context"
+	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
+	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -27,6 +30,16 @@ func (n *Node) declares(ctx context.Context, host string) bool {
 func ownsPort(ctx context.Context, port string) bool {
 	server, _ := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	return server != nil && slices.Contains(server.Listen, ":"+port)
+}
+
+// trustsProxy reports whether an address is among the trusted_proxies of the request's server. It does not read the
+// request's variables, which have no lock, because background work calls it too.
+func trustsProxy(ctx context.Context, remoteAddr string) bool {
+	server, _ := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
+	r := (&http.Request{RemoteAddr: remoteAddr, URL: new(url.URL)}).WithContext(ctx)
+	r = caddyhttp.PrepareRequest(r, caddy.NewEmptyReplacer(), nil, server)
+	trusted, _ := caddyhttp.GetVar(r.Context(), caddyhttp.TrustedProxyVarKey).(bool)
+	return trusted
 }
 
 func hasSite(server *caddyhttp.Server, host string) bool {

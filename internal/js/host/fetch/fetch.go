@@ -80,6 +80,9 @@ type Client struct {
 	// OwnsPort reports whether the request's server listens on a port at all addresses. It may be nil, and must not
 	// change while scripts run.
 	OwnsPort func(ctx context.Context, port string) bool
+	// TrustsProxy reports whether the request's server accepts X-Forwarded-* headers from a remote address. It may be
+	// nil, and must not change while scripts run.
+	TrustsProxy func(ctx context.Context, remoteAddr string) bool
 	// Instead, if not nil, handles every request in place of the network and the services, for example to keep a
 	// replayed request from sending anything. It must not change while scripts run.
 	Instead http.RoundTripper
@@ -172,7 +175,7 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 		}
 	}
 	content, err := req.body.take(vm)
-	out := OriginOf(vm).outgoing(vm.Context(), req.url, req.origin)
+	out := OriginOf(vm).outgoing(vm.Context(), req.url, req.origin, req.trace)
 	toService := to != nil || out.toService
 	if err == nil && !toService && c.rules.Load().Policy == Off {
 		err = errOff // fail early to avoid a DNS lookup
@@ -248,7 +251,7 @@ func typeError(text string) error { return &js.TypeError{Message: text} }
 // Upgrade sends the opening handshake of a WebSocket under the same rules as fetch. It follows no redirect. The body
 // of a 101 response is the connection, which the caller must close. origin is the result of [OriginOf].
 func (c *Client) Upgrade(r *http.Request, origin *Origin) (*http.Response, error) {
-	out := origin.outgoing(r.Context(), r.URL, nil)
+	out := origin.outgoing(r.Context(), r.URL, nil, nil)
 	if !out.toService && c.rules.Load().Policy == Off {
 		return nil, errOff // fail early to avoid a DNS lookup
 	}

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/weburl"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -19,6 +20,10 @@ import (
 // A URL does not show whether the script took its host from the client or has it as a constant. So the destination
 // never depends on the client's Host: only the incoming Request itself and the route's declared hosts lead to Service.
 // Any other URL that names the client's Host goes where it always goes, if that is known to be the gateway, or fails.
+//
+// The exception is a URL that is traced to the request's own. It means this gateway, whatever it names, so it goes to
+// the listener instead of failing. Other URLs must not, or a client could have the gateway answer in place of, say, an
+// authorization server, by sending that server's address as Host.
 type Origin struct {
 	// URL is the absolute URL of the incoming request.
 	URL *url.URL
@@ -28,12 +33,23 @@ type Origin struct {
 	Service http.RoundTripper
 	// Loops is the CDN-Loop header of the incoming request.
 	Loops []string
+
+	trace weburl.Trace
+}
+
+// Trace returns the URLs that the script has made from that of the incoming request. o may be nil.
+func (o *Origin) Trace() *weburl.Trace {
+	if o == nil {
+		return nil
+	}
+	return &o.trace
 }
 
 // outgoing is what the transport knows about the origin of one fetch and its redirects.
 type outgoing struct {
 	*Origin
 	toService bool // the first request goes to Service
+	traced    bool // its URL was made from that of the incoming request
 }
 
 type outgoingKey struct{}
@@ -46,16 +62,17 @@ func OriginOf(vm *js.VM) *Origin {
 	return nil
 }
 
-// outgoing describes a request for u. from is the origin of the incoming Request that it is a copy of, or nil. o may be
-// nil.
-func (o *Origin) outgoing(ctx context.Context, u *url.URL, from *Origin) outgoing {
+// outgoing describes a request for u. from is the origin of the incoming Request that it is a copy of, or nil. trace
+// is that of u. It and o may be nil.
+func (o *Origin) outgoing(ctx context.Context, u *url.URL, from *Origin, trace *weburl.Trace) outgoing {
+	out := outgoing{Origin: o, traced: trace != nil && trace == o.Trace()}
 	switch {
 	case from != nil && from != o: // that of an earlier client, which must not be sent with this one's identity
 		return outgoing{Origin: from}
-	case o == nil || o.Service == nil:
-		return outgoing{Origin: o}
+	case o != nil && o.Service != nil:
+		out.toService = from == o || out.serves(ctx, u)
 	}
-	return outgoing{Origin: o, toService: from == o || o.serves(ctx, u)}
+	return out
 }
 
 // attach returns r with out in its context.
@@ -67,9 +84,10 @@ func (out outgoing) attach(r *http.Request) *http.Request {
 }
 
 // serves reports whether u is an address of the route itself.
-func (o *Origin) serves(ctx context.Context, u *url.URL) bool {
+func (out outgoing) serves(ctx context.Context, u *url.URL) bool {
 	_, listening := listener(ctx)
-	return o.routeNames(hostname(u)) && (standardPort(u) || port(u) == listening)
+	ownPort := standardPort(u) || port(u) == listening || out.traced && sameOrigin(u, out.URL)
+	return ownPort && out.routeNames(hostname(u))
 }
 
 // routeNames reports whether the route lists a host. A wildcard does not count, because it leaves clients a choice.
@@ -131,12 +149,14 @@ func (c *Client) destination(out outgoing, r *http.Request) (_ http.RoundTripper
 	switch {
 	case isLoopback(host) && c.OwnsPort != nil && c.OwnsPort(ctx, port(u)):
 		return rules.transport, true, nil // in a container, requests for localhost arrive at another address
+	case out.traced && clientsPort && local.IsValid() && !(ownPort && (declared || isLocal)):
+		return c.toListener(net.JoinHostPort(local.String(), listening)), true, nil
 	case clientsPort && !ownPort && standardPort(u):
 		return nil, false, chosenByClient(u)
 	case clientsPort && !ownPort:
 		return nil, false, refused(
 			"%s is in the client's Host header, but the request arrived at another port: "+
-				"use the port that Caddy listens on, or service(name).fetch", u.Host,
+				"fetch new URL(path, request.url), use the port that Caddy listens on, or service(name).fetch", u.Host,
 		)
 	case declared || isLocal:
 		return rules.transport, ownPort || standardPort(u), nil
@@ -148,7 +168,8 @@ func (c *Client) destination(out outgoing, r *http.Request) (_ http.RoundTripper
 func chosenByClient(u *url.URL) error {
 	return refused(
 		"%s is in the client's Host header, and is not known to be this gateway: "+
-			"list its name in the hosts of the route, or use service(name).fetch", u.Host,
+			"fetch new URL(path, request.url), list its name in the hosts of the route, or use service(name).fetch",
+		u.Host,
 	)
 }
 
@@ -164,6 +185,15 @@ func (c *Client) onlyTo(local netip.Addr, refusal error) http.RoundTripper {
 		return c.Allowed(target)
 	}
 	return &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeader}
+}
+
+// toListener returns a transport that connects to address, whatever a URL names. Like that of onlyTo, it shares no
+// connections.
+func (c *Client) toListener(address string) http.RoundTripper {
+	dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return c.dialer().DialContext(ctx, network, address)
+	}
+	return &http.Transport{DialContext: dial, DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeader}
 }
 
 // listener returns the address at which the incoming request arrived, or zero values, as for a Unix socket.

@@ -17,6 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/abort"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/headers"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/weburl"
 )
 
 // Request is the Go state of a JavaScript Request.
@@ -30,6 +31,8 @@ type Request struct {
 	leaves   func(func())  // registers a callback for client disconnects; see RequestInit.Leaves
 	host     string        // the Host header of an incoming request; empty if a script created the Request
 	origin   *Origin       // that of the incoming request whose URL this one has kept, or nil
+	trace    *weburl.Trace // where the URL's origin comes from, or nil
+	href     string        // the URL as a script has read it, or ""
 }
 
 var _ goja.DynamicObject = (*Request)(nil)
@@ -46,7 +49,10 @@ func (r *Request) Get(key string) goja.Value {
 	case "method":
 		return rt.ToValue(r.method)
 	case "url":
-		return rt.ToValue(r.url.String())
+		if r.href == "" {
+			r.href = r.trace.Add(r.url.String())
+		}
+		return rt.ToValue(r.href)
 	case "redirect":
 		return rt.ToValue(r.redirect)
 	case "signal":
@@ -97,7 +103,8 @@ func (c *classes) readRequest(what string, input, options goja.Value) *Request {
 		c.recordIncomingHost(from)
 		r.method, r.url, r.redirect = from.method, from.url, from.redirect
 		r.timeout, r.signal, r.leaves = from.timeout, from.signal, from.leaves
-		r.header, r.origin = from.header.Clone(), from.origin
+		r.header, r.view.Incoming = from.header.Clone(), from.view.Incoming
+		r.origin, r.trace = from.origin, from.trace
 		r.options(what, options)
 		overridesBody := r.body != nil || given(options, "body")
 		if !overridesBody && (!given(options, "method") || hasBody(r.method)) {
@@ -110,6 +117,9 @@ func (c *classes) readRequest(what string, input, options goja.Value) *Request {
 		input = obj.Get("url")
 	}
 	r.url = c.urlArg(what, input)
+	if trace := OriginOf(c.vm).Trace(); trace.Has(input) {
+		r.trace = trace
+	}
 	r.options(what, options)
 	return r
 }
@@ -156,7 +166,7 @@ func (r *Request) options(what string, v goja.Value) {
 		r.method = methodArg(vm, what, v.String())
 	}
 	if v := obj.Get("headers"); !native.Missing(v) {
-		r.header = headers.From(vm, what, v)
+		r.header, r.view.Incoming = headers.From(vm, what, v), headers.AreIncoming(v)
 	}
 	if r.header == nil {
 		r.header = make(http.Header)
@@ -165,6 +175,9 @@ func (r *Request) options(what string, v goja.Value) {
 		r.takeBody(from)
 	} else if v := obj.Get("body"); !native.Missing(v) {
 		r.setBody(what, v)
+	}
+	if isIncoming(vm, obj) {
+		r.redirect = "manual" // like a Worker's request: a redirect and its cookies are meant for the client
 	}
 	r.redirectOption(what, obj)
 	if v := obj.Get("timeout"); !native.Missing(v) {
@@ -244,6 +257,8 @@ type RequestInit struct {
 	URL *url.URL
 	// Origin decides where a fetch of this request goes. It may be nil.
 	Origin *Origin
+	// Trace is that of Origin if URL has the client's own Host, and otherwise nil.
+	Trace *weburl.Trace
 	// Header holds the request headers. It is copied.
 	Header http.Header
 	// Host is the Host header that the script sees. If the script copies that header to an outgoing request, fetch
@@ -274,7 +289,9 @@ func NewRequest(vm *js.VM, init RequestInit) *goja.Object {
 		redirect: "manual",
 		leaves:   init.Leaves,
 		origin:   init.Origin,
+		trace:    init.Trace,
 	}
+	r.view.Incoming = true
 	if r.header == nil {
 		r.header = make(http.Header)
 	}

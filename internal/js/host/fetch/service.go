@@ -57,7 +57,7 @@ func (c *Client) toService(vm *js.VM, name string, call goja.FunctionCall) (*Req
 		vm.ThrowType("%s: %s", what, err)
 	}
 	web := classesOf(vm)
-	if _, whole := native.Data[*Request](input); !whole {
+	if _, whole := native.Data[*Request](input); !whole && !isIncoming(vm, input) {
 		if !goja.IsString(input) || !strings.HasPrefix(input.String(), "/") {
 			vm.ThrowType("%s: expected a path such as \"/orders/7\", or a Request", what)
 		}
@@ -67,7 +67,8 @@ func (c *Client) toService(vm *js.VM, name string, call goja.FunctionCall) (*Req
 	at := *req.url
 	at.Scheme, at.Host = base.Scheme, base.Host
 	urlpath.Set(&at, base.EscapedPath()+at.EscapedPath())
-	req.url, req.origin = &at, nil
+	req.url, req.origin, req.trace = &at, nil, nil
+	c.setForwarded(vm, req)
 	req.countLoop(vm, what)
 	return req, &service{base, to}
 }

@@ -23,7 +23,7 @@ interface RequestInit {
 	/** A Host header overrides the URL's host, unless it is the Host of the incoming request. */
 	headers?: HeadersInit;
 	body?: BodyInit | null;
-	/** Redirect mode. Default: follow, up to 20 times. */
+	/** Redirect mode. Default: follow, up to 20 times; manual if the options are the incoming request. */
 	redirect?: "follow" | "manual" | "error";
 	/** The same as redirect. */
 	redirects?: "follow" | "manual" | "error";

@@ -32,7 +32,8 @@ func (c *cache) headers() *native.Made {
 		class := native.Class[*cache]{
 			Name: "Headers", Methods: webMethods, Iterator: "entries",
 			New: func(c *cache, call goja.ConstructorCall) goja.DynamicObject {
-				return &View{c: c, web: true, h: From(c.vm, "Headers", call.Argument(0))}
+				init := call.Argument(0)
+				return &View{c: c, web: true, h: From(c.vm, "Headers", init), Incoming: AreIncoming(init)}
 			},
 		}
 		c.class = class.Make(c.vm, c)
@@ -70,7 +71,8 @@ var webMethods = map[string]native.Method[*cache]{
 	"forEach":      {Arity: 1, Call: forEach},
 	"getSetCookie": {Call: getSetCookie},
 	"clone": {Call: func(c *cache, call goja.FunctionCall) goja.Value {
-		return c.class.Object(&View{c: c, web: true, h: c.of(call.This).h.Clone()})
+		v := c.of(call.This)
+		return c.class.Object(&View{c: c, web: true, h: v.h.Clone(), Incoming: v.Incoming})
 	}},
 }
 

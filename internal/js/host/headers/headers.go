@@ -29,12 +29,14 @@ type Watcher interface {
 type View struct {
 	// Watcher may be nil.
 	Watcher Watcher
+	// Incoming is true for the headers of the client's request, and for copies of them as a whole.
+	Incoming bool
 
+	web   bool // whether obj is an instance of the standard Headers class
 	c     *cache
 	guard Guard
 	obj   *goja.Object
 	h     http.Header
-	web   bool // whether obj is an instance of the standard Headers class
 }
 
 var _ goja.DynamicObject = (*View)(nil)
@@ -49,6 +51,12 @@ func (v *View) Open(vm *js.VM, guard Guard, h http.Header) *goja.Object {
 	}
 	v.h = h
 	return v.obj
+}
+
+// AreIncoming reports whether v is a [View] that is marked as Incoming.
+func AreIncoming(v goja.Value) bool {
+	view, ok := native.Data[*View](v)
+	return ok && view.Incoming
 }
 
 func (v *View) check() {

@@ -46,7 +46,7 @@ func init() {
 		"forEach": {Arity: 1, Call: forEach},
 		"clone": {Call: func(c *cache, call goja.FunctionCall) goja.Value {
 			v := c.of(call.This)
-			return new(View).Open(c.vm, v.guard, v.read().Clone())
+			return (&View{Incoming: v.Incoming}).Open(c.vm, v.guard, v.read().Clone())
 		}},
 		"getSetCookie": {Call: getSetCookie},
 	}

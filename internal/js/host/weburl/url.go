@@ -72,7 +72,7 @@ func (c *classes) urlClass() *goja.Object {
 		if err != nil {
 			c.invalid(call.Argument(0), err)
 		}
-		return &webURL{c: c, u: u}
+		return c.newURL(u, call.Arguments)
 	}, map[string]native.Method[*classes]{
 		"toString": {Call: hrefOf}, "toJSON": {Call: hrefOf},
 	})
@@ -85,7 +85,7 @@ func (c *classes) urlClass() *goja.Object {
 		if err != nil {
 			return goja.Null()
 		}
-		return c.vm.NewInstance(&webURL{c: c, u: u}, proto)
+		return c.vm.NewInstance(c.newURL(u, call.Arguments), proto)
 	}))
 	return c.url
 }
@@ -125,6 +125,7 @@ type webURL struct {
 	u      *url.Url
 	params *params
 	obj    *goja.Object // the URLSearchParams object backed by params; nil until first used
+	trace  *Trace       // where the origin comes from, or nil
 }
 
 var _ goja.DynamicObject = (*webURL)(nil)
@@ -161,7 +162,7 @@ func (w *webURL) Get(key string) goja.Value {
 	}
 	switch key {
 	case "href":
-		return rt.ToValue(w.u.Href(false))
+		return rt.ToValue(w.trace.Add(w.u.Href(false)))
 	case "origin":
 		return rt.ToValue(origin(w.u))
 	case "searchParams":
@@ -186,6 +187,10 @@ func (w *webURL) Set(key string, v goja.Value) bool {
 		return false
 	}
 	text := v.String()
+	switch key {
+	case "href", "protocol", "host", "hostname", "port":
+		w.trace = nil
+	}
 	if key == "href" {
 		u, err := parseURL(text, "", false)
 		if err != nil {

@@ -1,0 +1,91 @@
+package fetch
+
+import (
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
+)
+
+const (
+	forwardedFor    = "X-Forwarded-For"
+	forwardedProto  = "X-Forwarded-Proto"
+	forwardedHost   = "X-Forwarded-Host"
+	forwardedPrefix = "X-Forwarded-Prefix"
+)
+
+// Peer is the client or proxy that sent the incoming request, and what it claimed. It is a copy, because scripts change
+// the request, and background work outlives it.
+type Peer struct {
+	remoteAddr, scheme, host string
+	sent                     http.Header // the X-Forwarded-* headers that a route would replace
+}
+
+// NewPeer returns the sender of r. ownPrefix says whether the route replaces X-Forwarded-Prefix.
+func NewPeer(r *http.Request, ownPrefix bool) *Peer {
+	p := &Peer{remoteAddr: r.RemoteAddr, scheme: "http", host: r.Host}
+	if r.TLS != nil {
+		p.scheme = "https"
+	}
+	for _, name := range [...]string{forwardedFor, forwardedProto, forwardedHost, forwardedPrefix} {
+		if values := r.Header[name]; len(values) > 0 && (name != forwardedPrefix || ownPrefix) {
+			if p.sent == nil {
+				p.sent = http.Header{}
+			}
+			p.sent[name] = slices.Clone(values)
+		}
+	}
+	return p
+}
+
+// wrote reports whether h has the peer's value of a header. A copy may have joined several lines, or taken one.
+func (p *Peer) wrote(h http.Header, name string) bool {
+	sent, value := p.sent[name], strings.Join(h[name], ", ")
+	return len(sent) > 0 && len(h[name]) > 0 && (value == strings.Join(sent, ", ") || slices.Contains(sent, value))
+}
+
+// isIncoming reports whether v is ctx.request(), which stands for the incoming request without being a Request.
+func isIncoming(vm *js.VM, v goja.Value) bool {
+	scope, ok := vm.Scope().(interface{ IsRequest(goja.Value) bool })
+	return ok && scope.IsRequest(v)
+}
+
+// setForwarded prepares the X-Forwarded-* headers of a request to a service, which trusts them. Values that come from
+// the peer become those of a route. So do missing ones, if the script passes on the incoming headers. Other values are
+// the script's own.
+func (c *Client) setForwarded(vm *js.VM, r *Request) {
+	h, passedOn := r.header, r.view.Incoming
+	names := [...]string{forwardedFor, forwardedProto, forwardedHost, forwardedPrefix}
+	scope, ok := vm.Scope().(interface{ Peer() *Peer })
+	if !ok || !passedOn && !slices.ContainsFunc(names[:], func(name string) bool { return h[name] != nil }) {
+		return
+	}
+	if passedOn && vm.Call() == 0 { // a callback of an earlier request may hold the headers of either peer
+		for _, name := range names {
+			delete(h, name)
+		}
+		return
+	}
+	p := scope.Peer()
+	trusted := p.sent != nil && c.TrustsProxy != nil && c.TrustsProxy(vm.Context(), p.remoteAddr)
+	address, _, _ := net.SplitHostPort(p.remoteAddr) // a Unix socket has none
+	address, _, _ = strings.Cut(address, "%")
+	for i, actual := range [len(names)]string{address, p.scheme, p.host, ""} {
+		name := names[i]
+		copied, claimed := p.wrote(h, name), strings.Join(h[name], ", ")
+		switch {
+		case !copied && (!passedOn || claimed != ""):
+		case trusted && claimed != "" && name == forwardedFor && actual != "":
+			h[name] = []string{claimed + ", " + actual}
+		case trusted && claimed != "" && name != forwardedPrefix: // it stays as the proxy sent it
+		case actual == "":
+			delete(h, name)
+		default:
+			h[name] = []string{actual}
+		}
+	}
+}

@@ -1,0 +1,63 @@
+package weburl
+
+import (
+	"slices"
+	"unsafe"
+
+	"github.com/dop251/goja"
+	"github.com/nlnwa/whatwg-url/url"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+)
+
+// Trace follows the origin of one URL through a script: into the URL objects that are made from it, and into their
+// href. Equal text proves nothing, because a client can send the text of any constant. So strings are compared by
+// identity, and one that a script has assembled is not traced. A nil Trace has nothing.
+type Trace struct{ texts []string }
+
+// The limits of the strings that a Trace keeps in memory.
+const (
+	maxTraced       = 256
+	maxTracedLength = 8 << 10
+)
+
+// Add makes text, which must be newly allocated, a part of t, and returns it.
+func (t *Trace) Add(text string) string {
+	if t != nil && len(t.texts) < maxTraced && len(text) <= maxTracedLength {
+		t.texts = append(t.texts, text)
+	}
+	return text
+}
+
+// Has reports whether v is a URL object or a string that has its origin from t.
+func (t *Trace) Has(v goja.Value) bool {
+	if t == nil {
+		return false
+	}
+	if !goja.IsString(v) {
+		w, ok := native.Data[*webURL](v)
+		return ok && w.trace == t
+	}
+	data := unsafe.StringData(v.String())
+	return slices.ContainsFunc(t.texts, func(text string) bool { return unsafe.StringData(text) == data })
+}
+
+// newURL returns the instance for u, which was parsed from the arguments (url, base).
+func (c *classes) newURL(u *url.Url, args []goja.Value) *webURL {
+	w := &webURL{c: c, u: u}
+	if scope, ok := c.vm.Scope().(interface{ URLTrace() *Trace }); ok {
+		if t := scope.URLTrace(); t.Has(args[0]) || len(args) > 1 && t.Has(args[1]) && keepsOrigin(args[0]) {
+			w.trace = t
+		}
+	}
+	return w
+}
+
+// keepsOrigin reports whether a reference has neither a scheme nor a host, which would replace those of its base.
+func keepsOrigin(reference goja.Value) bool {
+	if !goja.IsString(reference) {
+		return false
+	}
+	u, err := parseURL(reference.String(), "ftp://base.invalid", true)
+	return err == nil && u.Host() == "base.invalid"
+}
