@@ -23,6 +23,7 @@ type frame struct {
 	hook    int
 	loops   []string
 	origin  *fetch.Origin // see revealHost
+	peer    *fetch.Peer   // see Peer
 	late    *late         // the hook's background work, or nil
 	pumped  *pumped       // the response that the script is still streaming, or nil
 	refusal *refusal      // nil unless the request has been refused

@@ -108,6 +108,7 @@ func (l *late) leave(r *js.Run, err error) bool {
 	}
 	switch js.KindOf(err) {
 	case 0, js.Throw, js.Reject:
+		l.f.Peer()
 		l.run, l.f.s.late = r, l
 		l.f.keepUpload(err != nil)
 		return true

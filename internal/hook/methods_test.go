@@ -39,9 +39,12 @@ func TestEveryMethod(t *testing.T) {
 			"setHeader":              {`ctx.setHeader("x-a", 1); return s.headers.get("x-a")`, `"1"`},
 		},
 		"request": {
-			"readBody":  {`return q.readBody().byteLength`, `7`},
-			"readJson":  {`return q.readJson()`, `{"b":1}`},
-			"writeBody": {`q.writeBody("x"); return [q.body, q.contentLength]`, `["x",1]`},
+			"readBody":    {`return q.readBody().byteLength`, `7`},
+			"readJson":    {`return q.readJson()`, `{"b":1}`},
+			"json":        {`return q.json().then((v) => v.b)`, `1`},
+			"text":        {`return q.text().then((v) => v.length)`, `7`},
+			"arrayBuffer": {`return q.arrayBuffer().then((v) => v.byteLength)`, `7`},
+			"writeBody":   {`q.writeBody("x"); return [q.body, q.contentLength]`, `["x",1]`},
 			"writeJson": {
 				`q.writeJson([1]); return [q.body, q.headers.get("content-type")]`, `["[1]","application/json"]`,
 			},
@@ -67,6 +70,9 @@ func TestEveryMethod(t *testing.T) {
 		"upstream": {
 			"readBody":          {`return (await u.readBody()).byteLength`, `8`},
 			"readJson":          {`return await u.readJson()`, `{"up":1}`},
+			"json":              {`return u.json().then((v) => v.up)`, `1`},
+			"text":              {`return u.text().then((v) => v.length)`, `8`},
+			"arrayBuffer":       {`return u.arrayBuffer().then((v) => v.byteLength)`, `8`},
 			"writeBody":         {`return u.writeBody("x").contentLength`, `1`},
 			"writeJson":         {`return u.writeJson([1]).headers.get("content-type")`, `"application/json"`},
 			"status":            {`return u.status(404).statusText`, `"404 Not Found"`},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/weburl"
 )
 
 // SetOrigin makes service the destination of a Worker's requests to its own host.
@@ -21,6 +22,27 @@ func (f *frame) revealHost() {
 	if f.origin == nil && (!s.info.State.hostSet || s.service != nil) {
 		f.origin = &fetch.Origin{URL: absoluteURL(s.r), Route: s.info.Route, Service: s.service, Loops: f.loops}
 	}
+}
+
+// hostTrace returns the trace for a URL with the request's current host, or nil if a script has set that host.
+func (f *frame) hostTrace() *weburl.Trace {
+	if f.s.info.State.hostSet {
+		return nil
+	}
+	return f.origin.Trace()
+}
+
+// URLTrace lets URL objects remember that they were made from the request's URL.
+func (f *frame) URLTrace() *weburl.Trace { return f.origin.Trace() }
+
+// url returns request.url, with the changes that scripts have made so far.
+func (f *frame) url() goja.Value {
+	f.revealHost()
+	u := absoluteURL(f.s.r)
+	if q := f.s.query; q != nil && q.dirty {
+		u.RawQuery = q.raw()
+	}
+	return f.c.str(f.hostTrace().Add(u.String()))
 }
 
 func absoluteURL(r *http.Request) *url.URL {

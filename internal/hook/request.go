@@ -10,6 +10,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
@@ -26,12 +27,27 @@ func (f *frame) request() *goja.Object {
 	return f.requestObj
 }
 
+// IsRequest tells fetch whether v is ctx.request() or ctx.request.
+func (f *frame) IsRequest(v goja.Value) bool {
+	obj, ok := v.(*goja.Object)
+	return ok && (obj == f.requestObj || obj == f.c.callableRequest)
+}
+
+// IsRequest reports whether v is the request of the running hook.
+func (s shared) IsRequest(v goja.Value) bool { return s.f.IsRequest(v) }
+
 // Get implements goja.DynamicObject.
 func (v *requestView) Get(key string) goja.Value {
 	f := (*frame)(v)
 	f.Check()
 	r := f.s.r
+	if overridable(key) && f.s.info.State.kept != nil && f.requestBag.own(f, &f.s.bags().request, key) {
+		f.readsClient()
+		return f.requestBag.get(f, &f.s.bags().request, key)
+	}
 	switch key {
+	case "url":
+		return f.url()
 	case "method":
 		return f.c.str(httpmsg.Method(r))
 	case "path":
@@ -45,6 +61,7 @@ func (v *requestView) Get(key string) goja.Value {
 	f.readsClient()
 	switch key {
 	case "headers":
+		f.requestHeaders.Watcher, f.requestHeaders.Incoming = v, true
 		return f.requestHeaders.Open(f.vm, f, r.Header)
 	case "remoteAddress":
 		return f.c.str(f.s.info.RemoteAddr)
@@ -91,7 +108,10 @@ func (v *requestView) Set(key string, val goja.Value) bool {
 	case "headers", "remoteAddress", "proto", "contentLength", "tls":
 		f.vm.ThrowType("request.%s is read-only", key)
 	default:
-		if f.c.request.Has(key) {
+		if key == "url" {
+			js.WarnOnce(f.vm, "setting request.url does not change the request: set request.path, query or host")
+		}
+		if f.c.request.Has(key) && !overridable(key) {
 			f.vm.ThrowType("request.%s is read-only", key)
 		}
 		return f.requestBag.set(f, &s.bags().request, key, val)
@@ -157,7 +177,7 @@ var requestKeys = []string{"method", "path", "headers", "query", "host", "remote
 func (v *requestView) Has(key string) bool {
 	f := (*frame)(v)
 	f.Check()
-	if slices.Contains(requestKeys, key) {
+	if key == "url" || slices.Contains(requestKeys, key) {
 		return true
 	}
 	return key == "body" || key == "tls" || f.c.request.Has(key) || f.requestBag.own(f, &f.s.bags().request, key)
@@ -208,7 +228,7 @@ func (c *vmCache) requestFields(functions *goja.Object) goja.Proxy {
 	})
 }
 
-var requestMethods = map[string]method{
+var requestMethods = fetchMethods(map[string]method{
 	"readBody": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.current()
 		return f.buffer(f.s.body.read(f))
@@ -231,7 +251,11 @@ var requestMethods = map[string]method{
 		f.s.r.Header["Content-Type"] = []string{"application/json"}
 		return goja.Undefined()
 	}},
-}
+}, func(f *frame, convert func([]byte) (goja.Value, error)) goja.Value {
+	v, err := convert(f.s.body.read(f))
+	f.vm.Must(err)
+	return v
+}, (*vmCache).parseJSON)
 
 // bodyAllowed reports whether a response with this status may have a body.
 func bodyAllowed(status int) bool {

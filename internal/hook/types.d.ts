@@ -29,7 +29,7 @@ declare namespace DGate {
 		/** The request ID; the only property that JSON.stringify includes. */
 		readonly id: string;
 		/** Returns the request. Its fields can also be read and set directly, as in ctx.request.method. */
-		readonly request: (() => IncomingRequest) & RequestFields;
+		readonly request: (() => IncomingRequest) & RequestFields & FetchRequest;
 		/** The script's own response; null in responseModifier, which uses upstream(). */
 		response(): OutgoingResponse;
 		/** The upstream response in responseModifier, null in other hooks. */
@@ -131,7 +131,23 @@ declare namespace DGate {
 	};
 
 	/** The client's request. Changes to it are sent to the upstream. */
-	interface IncomingRequest extends RequestFields, Properties {}
+	interface IncomingRequest extends RequestFields, Omit<FetchRequest, keyof Properties>, Properties {}
+
+	/** The body methods of the Fetch API. Unlike there, the body can be read again, and is still passed on. */
+	interface FetchBody {
+		/** The body as JSON, like readJson. */
+		json<T = any>(): Promise<T>;
+		/** The body as text. */
+		text(): Promise<string>;
+		/** The whole body, like readBody. */
+		arrayBuffer(): Promise<ArrayBuffer>;
+	}
+
+	/** What a request has in common with a Request. A custom property of the same name takes precedence. */
+	interface FetchRequest extends FetchBody {
+		/** The absolute URL, with the client's Host. To change it, set path, query or host. */
+		readonly url: string;
+	}
 
 	/** The fields of a request. */
 	interface RequestFields {
@@ -228,11 +244,13 @@ declare namespace DGate {
 	}
 
 	/** The upstream response, in responseModifier. */
-	interface Upstream {
+	interface Upstream extends FetchBody {
 		/** The headers. */
 		readonly headers: HeaderView;
 		/** The status, from 200 to 599. Can be set. */
 		statusCode: number;
+		/** Whether the status is from 200 to 299. */
+		readonly ok: boolean;
 		/** The status and its text, such as "200 OK". */
 		readonly statusText: string;
 		/** The trailers that have been announced. */
@@ -255,7 +273,7 @@ declare namespace DGate {
 		writeBody(body: Bytes): this;
 		/** Replaces the body with JSON and sets Content-Type. */
 		writeJson(value: any): this;
-		/** Changes the status. */
+		/** Changes the status. To read it, use statusCode. */
 		status(code: number | string): this;
 		/** Turns the response into a redirect with the given status, a previously set one, or 307. */
 		redirect(url: string, status?: number): void;

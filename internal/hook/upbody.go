@@ -38,6 +38,8 @@ type upstream struct {
 	written []byte        // the script's replacement body
 	stream  io.ReadCloser // the body of a returned Response, if it can be read without the VM
 	wrote   bool
+
+	statusReads statusReads
 }
 
 // load is the result of reading a whole response body into memory. raw and err are valid once done is closed.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dop251/goja"
 
+	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/headers"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
@@ -50,6 +51,12 @@ func (v *upstreamView) Get(key string) goja.Value {
 		return f.upstreamHeaders.Open(f.vm, f, resp.Header)
 	case "statusCode":
 		return c.rt.ToValue(resp.StatusCode)
+	case "ok":
+		return c.rt.ToValue(resp.StatusCode >= 200 && resp.StatusCode <= 299)
+	case "status":
+		up.statusReads.read(f.vm)
+	case "url", "redirected":
+		js.WarnOnce(f.vm, "upstream has no url or redirected: read ctx.request().url, or the header Location")
 	case "statusText":
 		return c.str(resp.Status)
 	case "trailer":
@@ -96,7 +103,7 @@ var upstreamKeys = []string{
 func (v *upstreamView) Has(key string) bool {
 	f := (*frame)(v)
 	f.Check()
-	return slices.Contains(upstreamKeys, key) || key == "body" || f.c.upstream.Has(key)
+	return slices.Contains(upstreamKeys, key) || key == "body" || key == "ok" || f.c.upstream.Has(key)
 }
 
 // Delete implements goja.DynamicObject: there is nothing to delete.
@@ -120,20 +127,22 @@ func (up *upstream) redirect(f *frame, target string, status int) {
 	up.replace(nil)
 }
 
-var upstreamMethods = map[string]method{
+// parseUpstreamJSON reads an empty body, as with status 204 or 304, as {}, so that hooks need no special case.
+func (c *vmCache) parseUpstreamJSON(data []byte) (goja.Value, error) {
+	if len(data) == 0 {
+		return c.rt.NewObject(), nil
+	}
+	return c.parseJSON(data)
+}
+
+var upstreamMethods = fetchMethods(map[string]method{
 	"readBody": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.current()
 		return f.answer().read(f, func(data []byte) (goja.Value, error) { return f.buffer(data), nil })
 	}},
 	"readJson": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.current()
-		return f.answer().read(f, func(data []byte) (goja.Value, error) {
-			// an empty body, as with status 204 or 304, reads as {} so that hooks need no special case
-			if len(data) == 0 {
-				return c.rt.NewObject(), nil
-			}
-			return c.parseJSON(data)
-		})
+		return f.answer().read(f, c.parseUpstreamJSON)
 	}},
 	"writeBody": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
@@ -149,7 +158,8 @@ var upstreamMethods = map[string]method{
 	}},
 	"status": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		f := c.current()
-		f.answer().setStatus(f.statusArg("upstream.status", call.Argument(0)))
+		f.answer().statusReads.called()
+		f.up.setStatus(f.statusArg("upstream.status", call.Argument(0)))
 		return f.upstream()
 	}},
 	"redirect": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
@@ -178,4 +188,6 @@ var upstreamMethods = map[string]method{
 	"cookie": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		return c.cookies(setCookiesOf(c.current().answer().resp.Header))
 	}},
-}
+}, func(f *frame, convert func([]byte) (goja.Value, error)) goja.Value {
+	return f.answer().read(f, convert)
+}, (*vmCache).parseUpstreamJSON)

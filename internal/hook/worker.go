@@ -31,7 +31,7 @@ func (f *frame) webRequest() *goja.Object {
 	f.revealHost()
 	init := fetch.RequestInit{
 		Method: httpmsg.Method(r), URL: absoluteURL(r), Header: r.Header, Host: r.Host, Size: r.ContentLength,
-		Origin: f.origin, Client: f.s.info.RemoteAddr, Leaves: f.late.onDisconnect,
+		Origin: f.origin, Trace: f.hostTrace(), Client: f.s.info.RemoteAddr, Leaves: f.late.onDisconnect,
 	}
 	if httpmsg.Connects(r) {
 		init.Header = handshakeHeader(r.Header)

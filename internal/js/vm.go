@@ -159,10 +159,25 @@ func WarnOnce(vm *VM, message string) {
 		return
 	}
 	if _, logged := vm.prog.warned.LoadOrStore(message, true); !logged {
-		at := &Error{Message: message}
-		vm.locate(at, vm.rt.CaptureCallStack(maxFrames, nil))
-		vm.log.Warn(at.Error())
+		vm.warnAt(vm.rt.CaptureCallStack(maxFrames, nil), message)
 	}
+}
+
+// Warning returns a function that is like [WarnOnce], but logs the position at which the script is now. It is for a
+// mistake that shows only later.
+func Warning(vm *VM, message string) (warn func()) {
+	frames := vm.rt.CaptureCallStack(maxFrames, nil)
+	return func() {
+		if _, logged := vm.prog.warned.LoadOrStore(message, true); !logged {
+			vm.warnAt(frames, message)
+		}
+	}
+}
+
+func (vm *VM) warnAt(frames []goja.StackFrame, message string) {
+	at := &Error{Message: message}
+	vm.locate(at, frames)
+	vm.log.Warn(at.Error())
 }
 
 // Scope returns the scope passed to Start. It returns nil while the top level runs and after the call has ended.

@@ -11,6 +11,14 @@ export const requestHandler: DGate.RequestHandler = (ctx) => {
 	ctx.user = "ada"; // not declared in DGate.Properties
 };
 
+export const responseModifier: DGate.ResponseModifier = async (ctx, upstream) => {
+	// @ts-expect-error
+	if (upstream.status !== 200) return;
+	// @ts-expect-error
+	ctx.request().url = "/other";
+	if (upstream.ok) upstream.writeJson([await upstream.json(), await ctx.request().text(), ctx.request.url]);
+};
+
 export const use: DGate.Step[] = [
 	{ cors: { origins: "https://shop.example", max_age: "1h" } },
 	{ validate: { max_body: "64KiB" }, when: "method('POST')" },

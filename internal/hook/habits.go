@@ -1,0 +1,78 @@
+package hook
+
+import (
+	"bytes"
+
+	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+)
+
+// The request and the upstream response are not a Request and a Response, but scripts treat them as such. This file has
+// the methods that they share with those classes, and the warnings for what they cannot share.
+
+// fetchMethods returns table with the body methods of the Fetch API. read returns a promise of the converted body.
+func fetchMethods(
+	table map[string]method,
+	read func(f *frame, convert func([]byte) (goja.Value, error)) goja.Value,
+	parse func(c *vmCache, data []byte) (goja.Value, error),
+) map[string]method {
+	add := func(name, writer string, convert func(*vmCache, []byte) (goja.Value, error)) {
+		table[name] = method{Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
+			f := c.current()
+			if len(call.Arguments) > 0 { // as with ctx.response().json(value)
+				c.vm.ThrowType("%s: expected no argument, because it reads the body; to replace it, call "+writer, name)
+			}
+			return native.Promise(c.vm, func() goja.Value {
+				return read(f, func(data []byte) (goja.Value, error) { return convert(c, data) })
+			})
+		}}
+	}
+	add("json", "writeJson", parse)
+	add("text", "writeBody", func(c *vmCache, data []byte) (goja.Value, error) {
+		return c.str(native.UTF8(bytes.TrimPrefix(data, []byte("\ufeff")))), nil
+	})
+	add("arrayBuffer", "writeBody", func(c *vmCache, data []byte) (goja.Value, error) {
+		return c.vm.ArrayBuffer(bytes.Clone(data)), nil
+	})
+	return table
+}
+
+// overridable reports whether a member of the request gives way to a script's own property of that name. Modules may
+// have used these names before the request had them.
+func overridable(key string) bool {
+	return key == "url" || key == "json" || key == "text" || key == "arrayBuffer"
+}
+
+// statusReads finds a script that takes the method upstream.status for a number. It reads it more often than it calls
+// it.
+type statusReads struct {
+	uncalled int
+	warn     func() // about the first of those reads
+}
+
+func (s *statusReads) read(vm *js.VM) {
+	if s.uncalled++; s.uncalled == 1 {
+		s.warn = js.Warning(
+			vm, "upstream.status is a method, so it never equals a number: read upstream.statusCode or upstream.ok",
+		)
+	}
+}
+
+func (s *statusReads) called() { s.uncalled = max(s.uncalled-1, 0) }
+
+// checkHabits warns about the parts of a responseModifier that had no effect. v is what it returned.
+func (up *upstream) checkHabits(f *frame, v goja.Value) {
+	if up.statusReads.uncalled > 0 {
+		up.statusReads.warn()
+	}
+	// An arrow function also returns the value of an assignment, of a chained call, or of a condition.
+	obj, _ := v.(*goja.Object)
+	meantAsBody := obj != nil && obj != f.upstreamObj || goja.IsString(v) && v.ToBoolean()
+	meantAsStatus := goja.IsNumber(v) && v.ToBoolean() && !up.chosen(up.resp.StatusCode)
+	if !up.wrote && (meantAsBody || meantAsStatus) {
+		js.WarnOnce(f.vm, "responseModifier returned a value that is not a Response, so the upstream's response "+
+			"was sent: call upstream.writeJson(…) or upstream.writeBody(…), or return a Response")
+	}
+}
