@@ -104,6 +104,9 @@ func (r *ResponseRun) Finish() error {
 	if err == nil && !f.s.wrote {
 		err = f.refusal.allow(r.up.resp.StatusCode)
 	}
+	if err == nil {
+		r.up.checkHabits(f, v)
+	}
 	if err == nil && f.bagged() {
 		err = r.run.Do(func() error { f.closeBags(); return nil })
 	}
