@@ -15,6 +15,24 @@ import (
 // bodyNames are the names by which a responseModifier gets at a body, such as readBody.
 var bodyNames = regexp.MustCompile(`\b(?:\w*Body|\w*Json|body|Response|HTMLRewriter)\b`)
 
+// upstreamNames finds the variables that hold the upstream response: the second parameter of responseModifier, and the
+// result of ctx.upstream().
+var upstreamNames = regexp.MustCompile(`\bresponseModifier\b[^(;]*\([^,()]*,\s*(\w+)|(\w+)\s*=\s*\w+\.upstream\(\)`)
+
+// fetchReads finds calls such as x.json(). They count only for the upstream response, because any Response has them.
+var fetchReads = regexp.MustCompile(`(\w+)(?:\(\))?[?!]?\s*\.(?:json|text|arrayBuffer)\b`)
+
+// readsLikeFetch reports whether source calls a body method of the Fetch API on the upstream response.
+func readsLikeFetch(source []byte) bool {
+	names := []string{"upstream"}
+	for _, match := range upstreamNames.FindAllSubmatch(source, -1) {
+		names = append(names, string(match[1])+string(match[2]))
+	}
+	return slices.ContainsFunc(fetchReads.FindAllSubmatch(source, -1), func(match [][]byte) bool {
+		return slices.Contains(names, string(match[1]))
+	})
+}
+
 // waitsUntil reports whether the modules may use ctx.waitUntil.
 func waitsUntil(modules []*resource.Module) bool {
 	return slices.ContainsFunc(modules, func(m *resource.Module) bool {
@@ -24,7 +42,9 @@ func waitsUntil(modules []*resource.Module) bool {
 
 // mentionsBodies reports whether the modules may read or replace a body.
 func mentionsBodies(modules []*resource.Module) bool {
-	return slices.ContainsFunc(modules, func(m *resource.Module) bool { return bodyNames.Match(m.Payload) })
+	return slices.ContainsFunc(modules, func(m *resource.Module) bool {
+		return bodyNames.Match(m.Payload) || readsLikeFetch(m.Payload)
+	})
 }
 
 // bodyTypes returns the response bodies that a program reads. Modules without the export `bodies` rely on two things:
