@@ -24,6 +24,10 @@ var (
 	InvalidBodies = define("invalid-bodies",
 		"The export `bodies` is not a list of media types, so it has no effect.",
 		"Write it as in `export const bodies = [\"text/html\"]`, or rename it.")
+	StatusIsMethod = define("status-is-method",
+		"`responseModifier` compares `upstream.status`, which is the method that sets the status. The result is the "+
+			"same for every response.",
+		"Compare `upstream.statusCode`, or test `upstream.ok`.")
 	TopLevelWork = define("top-level-work",
 		"Top-level code sets a timer or starts asynchronous work, which is canceled once the module has loaded.",
 		"Move it into a hook.")

@@ -18,8 +18,8 @@ type Findings struct {
 	// Globals lists the first use of each undefined global. A use is omitted if the code defines the global itself, or
 	// if a feature test such as typeof x guards the use.
 	Globals []Reference
-	// Patterns holds warnings about regular expressions and Cloudflare Workers features. Each warning includes its
-	// source position.
+	// Patterns holds warnings about regular expressions, Cloudflare Workers features and upstream.status. Each warning
+	// includes its source position.
 	Patterns lint.Findings
 }
 
@@ -53,16 +53,24 @@ func (t *tree) lint(o Options) (found Findings) {
 		known:  map[string]bool{"arguments": true, "require": true, "module": true, "exports": true},
 	}
 	worker := workerOf(t)
+	add := func(rule lint.Rule, node ast.Node, warning string) {
+		if len(found.Patterns) < MaxFindings {
+			if at := t.editable(node.Idx0()); at != "" {
+				found.Patterns.Add(rule, "", "%s: %s", at, warning)
+			}
+		}
+	}
 	walk(t.Program, func(node any) {
 		g.collect(node)
+		for _, comparison := range comparedStatus(node) {
+			add(lint.StatusIsMethod, comparison, "status of the upstream response is a method; compare statusCode")
+		}
 		rule, warning := lint.WorkersDifference, cmp.Or(workersWarning(node), worker.warning(node))
 		if w, ok := constantPattern(node); ok {
 			rule, warning = lint.RegexpSyntax, regex.Warning(w)
 		}
-		if warning != "" && len(found.Patterns) < MaxFindings {
-			if at := t.editable(node.(ast.Node).Idx0()); at != "" {
-				found.Patterns.Add(rule, "", "%s: %s", at, warning)
-			}
+		if warning != "" {
+			add(rule, node.(ast.Node), warning)
 		}
 	})
 	found.Globals = g.unguarded(MaxFindings)
