@@ -133,6 +133,8 @@ export default { fetch(request, env, ctx) {
 		movedSocket: () => socket(moved),
 		constant: () => fetch(to),
 		constantSocket: () => socket(to),
+		constantWithBase: () => fetch(new URL(to, request.url)),
+		constantHost: () => fetch(Object.assign(new URL(own), { host: new URL(to).host })),
 	}[ctx.queryParam("call")]().catch((e) => new Response(e.message, { status: 502 }));
 } }`
 
@@ -158,7 +160,9 @@ func TestHostNeverSelectsServer(t *testing.T) {
 
 	for range 400 {
 		route, to := pick("front", "named", "alone", "step"), pick(near, far)
-		calls := []string{"request", "own", "ownSocket", "header", "constant", "constantSocket"}
+		calls := []string{
+			"request", "own", "ownSocket", "header", "constant", "constantSocket", "constantWithBase", "constantHost",
+		}
 		host, named := pick("127.0.0.1", "localhost", "LocalHost."), near
 		host += pick(":", ":0") + nearPort
 		if route != "named" && random.IntN(2) == 0 {
@@ -175,7 +179,7 @@ func TestHostNeverSelectsServer(t *testing.T) {
 
 		ok := got.Status == http.StatusBadGateway && atOrigin+atPrivate == 0
 		switch inFront := route == "front" || route == "named"; {
-		case call == "request" && inFront:
+		case call == "own", call == "request" && inFront:
 			ok = atOrigin == 1 && atPrivate == 0
 		case strings.HasPrefix(call, "constant"):
 			arrived := atOrigin == 0 && atPrivate == 1
@@ -212,6 +216,10 @@ func TestFetchOwnHost(t *testing.T) {
 		fetch("http://" + ctx.get("host") + ":" + ctx.queryParam("port")).catch((e) => new Response(e.message))`,
 		use(fields{"module": "reader"}))
 	g.wantText("from an earlier hook", call(far, "/later?"), refusal)
+	g.route("url", "", `export const requestHandler = (ctx) =>
+		fetch("http://" + new URL(ctx.request().url).host + ":" + ctx.queryParam("port"))
+			.catch((e) => new Response(e.message))`, nil)
+	g.wantText("from the URL", call(far, "/url?"), refusal)
 	g.route("named", "", callingWorker, fields{"hosts": []string{far}})
 	g.wantText("route", call(far, "/named?call=moved"), `"far"`)
 	g.put("domain", "d", fields{"patterns": []string{far}})
@@ -229,7 +237,8 @@ func TestFetchOwnHostThroughLoopback(t *testing.T) {
 	_, sitePort := splitURL(g.Site)
 	_, farPort := splitURL(serveElsewhere(t, harness.NewUpstream(t, "far", harness.HTTP)))
 	call := func(port string) string {
-		return g.do(harness.Request{URL: "/alone?call=own", Header: http.Header{"Host": {"127.0.0.2:" + port}}}).Body
+		sent := http.Header{"Host": {"127.0.0.2:" + port}}
+		return g.do(harness.Request{URL: "/alone?call=header", Header: sent}).Body
 	}
 	g.route("leaf", "", `export const requestHandler = () => new Response("a sibling")`, nil)
 	g.route("alone", "", callingWorker, nil)
