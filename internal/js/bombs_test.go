@@ -1,10 +1,6 @@
 package js
 
 // bombs are function bodies that would end the process, or not return, if nothing was done about them.
-//
-// No row doubles a string in a template literal, because that is not stopped reliably; see docs/stability.md. goja
-// joins the parts in one instruction without a bound, and garbage collection during such long copies delays the
-// watchdog, whose verdict takes several ticks.
 var bombs = map[string]string{
 	"lazy string, doubled":           `let s = "x".repeat(64); for (let i = 0; i < 34; i++) s += s; return s[0]`,
 	"lazy string, appended":          `const part = "x".repeat(1e7); let s = ""; for (let i = 0; i < 1e4; i++) s = s + part + ","; return s[0]`,
@@ -72,7 +68,8 @@ var bombs = map[string]string{
 	"tagged template":                "const f = (s, ...a) => a; const x = \"x\".repeat(16 << 20); for (let s = x; ; ) s = String.raw`${s}${s}${s}`",
 	"raw, array-like":                `String.raw({ raw: { length: 2 ** 50 } }, 1)`,
 	"raw, sparse":                    `String.raw({ raw: new Array(2 ** 32 - 1) }, 1)`,
-	"template literal":               "const x = \"x\".repeat(16 << 20); for (let s = x; ; ) s = `${s}${x}`",
+	"template literal":               "let s = \"x\".repeat(16 << 20); for (;;) s = `${s}${s}`",
+	"template literal, appended":     "const x = \"x\".repeat(16 << 20); for (let s = x; ; ) s = `${s}${x}`",
 	"concat":                         `let s = "x".repeat(16 << 20); for (;;) s = s.concat(...Array(8).fill(s))`,
 	"plus":                           `let s = "x".repeat(16 << 20); for (;;) s = s + s + s + s + s + s + s + s`,
 	"split string":                   `let s = "x".repeat(16 << 20); s.split("")`,

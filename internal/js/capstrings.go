@@ -15,11 +15,63 @@ import (
 // first read.
 func (vm *VM) checkConcatenation(call goja.FunctionCall) goja.Value {
 	v := call.Argument(0)
-	if s, ok := v.(goja.String); ok && float64(s.Length()) > float64(vm.limits.Heap) {
+	if s, ok := v.(goja.String); ok {
+		vm.checkRope(s)
+	}
+	return v
+}
+
+// checkRope stops the script if s is longer than the heap limit.
+func (vm *VM) checkRope(s goja.String) {
+	if float64(s.Length()) > float64(vm.limits.Heap) {
 		vm.slot.interrupt(Heap)
 		vm.checkpoint()
 	}
-	return v
+}
+
+// flatTemplate is the length up to which copying the parts of a template literal is cheaper than building a rope.
+const flatTemplate = 1 << 10
+
+// joinTemplate converts the parts of a template literal to strings and joins them. A long result is a rope, and has the
+// same limit as the result of +.
+func (vm *VM) joinTemplate(call goja.FunctionCall) goja.Value {
+	if len(call.Arguments) == 1 {
+		return vm.templateText(call.Arguments[0])
+	}
+	parts, length := make([]goja.String, 0, 16), 0
+	for _, v := range call.Arguments {
+		s := vm.templateText(v)
+		parts, length = append(parts, s), length+s.Length()
+	}
+	if length <= flatTemplate {
+		var b goja.StringBuilder
+		b.Grow(length)
+		for _, s := range parts {
+			b.WriteString(s)
+		}
+		return b.String()
+	}
+	rope := parts[0]
+	for _, s := range parts[1:] {
+		rope = rope.Concat(s)
+		vm.checkRope(rope)
+	}
+	return rope
+}
+
+// templateText is the standard's ToString. goja's method of that name returns other primitives than strings unchanged.
+func (vm *VM) templateText(v goja.Value) goja.String {
+	if s, ok := v.(goja.String); ok { // ToString would allocate
+		return s
+	}
+	switch v := v.ToString().(type) {
+	case goja.String:
+		return v
+	case *goja.Symbol:
+		panic(vm.rt.NewTypeError("Cannot convert a Symbol value to a string"))
+	default:
+		return vm.rt.ToValue(v.String()).(goja.String)
+	}
 }
 
 // repeat implements String.prototype.repeat.

@@ -20,8 +20,8 @@
 // (budget.go), and fail with kind Busy if that takes too long.
 //
 // The heap is sampled every 5 ms, and growth.go estimates each call's share of it. goja concatenates strings lazily, so
-// the results of + are also checked against the limit. The garbage of an interrupted script is collected when its VM is
-// discarded.
+// the results of + and of template literals are also checked against the limit. The garbage of an interrupted script is
+// collected when its VM is discarded.
 //
 // The limits assume that scripts are trusted but buggy. They do not stop these deliberate constructions:
 //
@@ -30,7 +30,6 @@
 //   - a regular expression whose exec the script has replaced, or whose [Symbol.replace] it calls directly
 //   - a single match, which runs until its own 200 ms limit regardless of the script's
 //   - a proxy that is one of its own traps
-//   - a template literal of many huge strings
 //   - an array-like object that borrows the array iterator
 //   - replace or split called on an object
 //

@@ -134,7 +134,8 @@ func (b *bundleArg) run() (goja.Value, error) {
 		}
 	}
 	if vm.prog.UsesConcat {
-		return bundle(goja.Undefined(), b.obj, vm.rt.ToValue(vm.checkConcatenation))
+		template := vm.Func("template literal", 0, vm.joinTemplate)
+		return bundle(goja.Undefined(), b.obj, vm.rt.ToValue(vm.checkConcatenation), template)
 	}
 	return bundle(goja.Undefined(), b.obj)
 }

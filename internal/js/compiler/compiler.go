@@ -36,7 +36,7 @@ type HostModule struct {
 // Script is a compiled bundle.
 type Script struct {
 	// Code is the compiled bundle. Running it yields a function, which the runtime must call to load the modules. See
-	// runtimeParam and concatParam for the two arguments of that function.
+	// runtimeParam, concatParam and templateParam for the arguments of that function.
 	Code *goja.Program
 	// Files maps the file names in stack traces to module names.
 	Files map[string]string

@@ -2,25 +2,35 @@ package compiler
 
 import (
 	"github.com/dop251/goja/ast"
+	"github.com/dop251/goja/file"
 	jstoken "github.com/dop251/goja/token"
+	"github.com/dop251/goja/unistring"
 )
 
 // goja concatenates long strings lazily. The + operator builds a rope, and the whole string is allocated when it is
 // first read. Running s += s forty times therefore costs almost nothing, but the next s[0] crashes the process. To
 // prevent this, the compiler adds a length check to each concatenation that may join two long strings and whose result
 // may be stored.
+//
+// goja copies the parts of a template literal in one instruction, without a bound. A loop that doubles a string in this
+// way allocates gigabytes before the heap is next sampled. The compiler therefore replaces template literals with calls
+// of a function that builds a rope for a long result, and checks its length.
 
 // concatParam is the name of the second parameter of the bundle's outermost function. The runtime passes a function
 // that checks the length of a concatenated string and returns the string.
 const concatParam = runtimeParam + "concat"
+
+// templateParam is the name of the third parameter. The runtime passes a function that converts its arguments to
+// strings, in order, and joins them.
+const templateParam = runtimeParam + "template"
 
 // shortLiteral is the maximum length of a string literal that can be appended without a length check. goja allocates at
 // least this many bytes to record a lazy concatenation. Memory use therefore keeps pace with the string's length, and
 // the heap limit catches runaway growth.
 const shortLiteral = 64
 
-// guardConcatenation wraps + and += expressions in a call of the length check named by concatParam. It reports whether
-// it wrapped any expression.
+// guardConcatenation wraps + and += expressions in a call of the length check named by concatParam, and replaces
+// untagged template literals with calls of templateParam. It reports whether it changed any expression.
 func guardConcatenation(program *ast.Program, outer *ast.FunctionLiteral) (guarded bool) {
 	exempt := map[ast.Expression]bool{}
 	consumed := func(operands ...ast.Expression) {
@@ -43,24 +53,49 @@ func guardConcatenation(program *ast.Program, outer *ast.FunctionLiteral) (guard
 				consumed(node.Right)
 			}
 		case *ast.Expression:
-			if e := *node; isSum(e) && !exempt[e] && longOperands(e) > 1 {
+			e := *node
+			if t, ok := e.(*ast.TemplateLiteral); ok && t.Tag == nil && len(t.Expressions) > 0 {
+				*node, guarded = templateCall(t), true
+			} else if isSum(e) && !exempt[e] && longOperands(e) > 1 {
 				exempt[e], guarded = true, true
-				at := e.Idx0()
-				*node = &ast.CallExpression{
-					Callee:           &ast.Identifier{Name: concatParam, Idx: at},
-					LeftParenthesis:  at,
-					ArgumentList:     []ast.Expression{e},
-					RightParenthesis: at,
-				}
+				*node = callParam(concatParam, e.Idx0(), e)
 			}
 		}
 	})
 	if guarded {
-		outer.ParameterList.List = append(outer.ParameterList.List, &ast.Binding{
-			Target: &ast.Identifier{Name: concatParam},
-		})
+		outer.ParameterList.List = append(
+			outer.ParameterList.List,
+			&ast.Binding{Target: &ast.Identifier{Name: concatParam}},
+			&ast.Binding{Target: &ast.Identifier{Name: templateParam}},
+		)
 	}
 	return guarded
+}
+
+// templateCall turns `a${x}b${y}` into template("a", template(x), "b", y). The inner call converts x before y is
+// evaluated, as the standard requires. A chain of + would instead nest as deeply as the template is long.
+func templateCall(t *ast.TemplateLiteral) ast.Expression {
+	var parts []ast.Expression
+	last := len(t.Expressions) - 1
+	for i, element := range t.Elements {
+		if element.Parsed != "" {
+			parts = append(parts, &ast.StringLiteral{Idx: element.Idx, Value: element.Parsed})
+		}
+		switch {
+		case i < last:
+			parts = append(parts, callParam(templateParam, t.Expressions[i].Idx0(), t.Expressions[i]))
+		case i == last:
+			parts = append(parts, t.Expressions[i])
+		}
+	}
+	return callParam(templateParam, t.Expressions[last].Idx0(), parts...)
+}
+
+// callParam returns a call of a parameter of the bundle's outermost function. Its errors have the given position.
+func callParam(name unistring.String, at file.Idx, args ...ast.Expression) ast.Expression {
+	return &ast.CallExpression{
+		Callee: &ast.Identifier{Name: name, Idx: at}, LeftParenthesis: at, ArgumentList: args, RightParenthesis: at,
+	}
 }
 
 func isLogical(operator jstoken.Token) bool {
