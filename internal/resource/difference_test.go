@@ -85,3 +85,11 @@ func TestDifferencesOfBundles(t *testing.T) {
 		}
 	}
 }
+
+func TestDifferencesOfLimits(t *testing.T) {
+	before, after := json.RawMessage(`{"cpu":"1s"}`), json.RawMessage(`{"cpu":"2s"}`)
+	all, err := Differences(&Module{Limits: before}, &Module{Limits: after})
+	if diff := cmp.Diff([]Difference{{Field: "limits", Old: before, New: after}}, all); err != nil || diff != "" {
+		t.Errorf("%v (-want +got):\n%s", err, diff)
+	}
+}
