@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/js/host/domexception"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/hosttest"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/storage"
 )
@@ -82,4 +84,57 @@ func TestGetOrSetCacheAcrossCalls(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A waiting caller gets its copy in the same way on any VM, so these cases use one.
+func TestGetOrSetCacheSharesErrors(t *testing.T) {
+	h := newComputeHost()
+	h.Globals = append(fetch.Globals(), domexception.Global())
+	cases := map[string]hosttest.Case{}
+	for name, tt := range map[string]struct{ thrown, seen, want string }{
+		"properties": {
+			`Object.assign(new TypeError("no"), { status: 401, code: "x", body: { a: [1] } })`,
+			`[e instanceof TypeError, String(e), { ...e }, e.stack === first.stack]`,
+			`[true,"TypeError: no",{"status":401,"code":"x","body":{"a":[1]}},true]`,
+		},
+		"own class": {
+			`new (class extends RangeError { status = 429; get name() { return "Slow" } })("down")`,
+			`[e instanceof RangeError, String(e), e.status]`, `[true,"Slow: down",429]`,
+		},
+		"cause": {
+			`new Error("a", { cause: Object.assign(new SyntaxError("b", { cause: "c" }), { code: 1 }) })`,
+			`[Object.keys(e), e.cause instanceof SyntaxError, e.cause.code, e.cause.cause]`, `[[],true,1,"c"]`,
+		},
+		"aggregate": {
+			`new AggregateError([new URIError("a"), 1], "all")`,
+			`[e instanceof AggregateError, e.message, e.errors.map(String)]`, `[true,"all",["URIError: a","1"]]`,
+		},
+		"DOMException": {
+			`new DOMException("late", "TimeoutError")`,
+			`[e instanceof DOMException, String(e), e.code]`, `[true,"TimeoutError: late",23]`,
+		},
+		"not JSON": {
+			`((e) => Object.assign(e, { self: e, big: 1n, status: 500 }))(new Error("no"))`, `{ ...e }`,
+			`{"status":500}`,
+		},
+		"response": {
+			`Object.assign(new Error(), { response: new Response("", { status: 403 }) })`,
+			`[e.response.ok, e.response.status]`, `[false,403]`,
+		},
+		"object": {
+			`{ status: 401, cause: new Error("a") }`, `[e instanceof Error, e.status, e.cause.message]`,
+			`[false,401,"a"]`,
+		},
+		"string":    {`"no"`, `e`, `"no"`},
+		"null":      {`null`, `e`, `null`},
+		"undefined": {`undefined`, `typeof e`, `"undefined"`},
+		"BigInt":    {`1n`, `e.message`, `"getOrSetCache: compute threw a value that cannot be copied"`},
+	} {
+		cases[name] = hosttest.Case{Want: tt.want, Code: fmt.Sprintf(
+			`const get = (compute) => getOrSetCache(%q, compute).then(() => "no failure", (e) => e);
+			const [first, e] = await Promise.all([get(async () => { throw %s }), get(() => 1)]);
+			return %s`, name, tt.thrown, tt.seen,
+		)}
+	}
+	h.Run(t, cases)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/dop251/goja"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/domexception"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
@@ -17,12 +18,13 @@ var computeSource string
 
 // getOrSetCache returns the export of that name.
 func (c *Cache) getOrSetCache() js.Export {
-	script := native.NewScript("dgate/storage", computeSource, native.Needs(native.Function("join", 3, c.join)))
-	return script.Exports(getOrSet)[0]
+	needs := native.Needs(native.Function("join", 3, c.join), domexception.Global())
+	return native.NewScript("dgate/storage", computeSource, needs).Exports(getOrSet)[0]
 }
 
 // join takes the arguments of getOrSetCache. It returns {finish, fail} if the caller must compute the value. Otherwise
-// it returns {value}, with the value or a promise for it. That promise yields undefined if the caller must try again.
+// it returns {value}, with the value or a promise for it. That promise yields undefined if there is no value. The
+// object then has the property failure if the computation has failed; if not, the caller must try again.
 func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
 	k := c.keyOf(vm, getOrSet, call.Argument(0))
 	native.Callback(vm, getOrSet, call.Argument(1))
@@ -41,11 +43,14 @@ func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
 		native.Set(vm, turn, "finish", vm.Runtime().ToValue(l.finish))
 		native.Set(vm, turn, "fail", vm.Runtime().ToValue(l.fail))
 	case f != nil:
-		wait := func(ctx context.Context) ([]byte, error) {
+		wait := func(ctx context.Context) (outcome, error) {
 			defer caller.share(k.namespace)
 			return f.wait(ctx)
 		}
-		native.Set(vm, turn, "value", js.Async(vm, wait, parseOutcome))
+		native.Set(vm, turn, "value", js.Async(vm, wait, func(vm *js.VM, o outcome) goja.Value {
+			native.Set(vm, turn, "failure", parseOutcome(vm, o.failure))
+			return parseOutcome(vm, o.value)
+		}))
 	default:
 		native.Set(vm, turn, "value", native.ParseJSON(vm, value))
 	}
@@ -84,12 +89,12 @@ func (l *leader) finish(call goja.FunctionCall) goja.Value {
 	return native.ParseJSON(vm, data)
 }
 
-// fail implements fail(name, message). The waiting callers share the failure: if each tried in turn, they would queue
-// up behind a service that is down.
+// fail implements fail(failure), whose argument is JSON, or undefined to abandon the flight. The waiting callers share
+// the failure: if each tried in turn, they would queue up behind a service that is down.
 func (l *leader) fail(call goja.FunctionCall) goja.Value {
 	var o outcome
-	if name := call.Argument(0).String(); name != "AbortError" { // an abort, as by request.signal, concerns one caller
-		o.err = computeError{name, call.Argument(1).String()}
+	if failure := call.Argument(0); goja.IsString(failure) {
+		o.failure = []byte(failure.String())
 	}
 	l.end(o, nil)
 	return goja.Undefined()
@@ -103,12 +108,3 @@ func (l *leader) end(o outcome, save func()) {
 	}
 	l.store.flights().end(l.flight, o, save)
 }
-
-// computeError is the part of a thrown value that other VMs get.
-type computeError struct{ name, message string }
-
-// Error returns the message.
-func (e computeError) Error() string { return e.message }
-
-// Name returns the name of the JavaScript error, for [js.VM.Error].
-func (e computeError) Name() string { return e.name }

@@ -22,8 +22,8 @@ type flight struct {
 
 // outcome is how a flight has ended. It is zero if the flight was abandoned.
 type outcome struct {
-	value []byte
-	err   error
+	value   []byte
+	failure []byte // the thrown value, as compute.js describes it
 }
 
 // join returns the value in s, or else the flight that computes it. If leads is true, the flight is new, and the
@@ -71,11 +71,11 @@ func (fs *flights) forget(k key) {
 }
 
 // wait returns the outcome of f.
-func (f *flight) wait(ctx context.Context) ([]byte, error) {
+func (f *flight) wait(ctx context.Context) (outcome, error) {
 	select {
 	case <-f.done:
-		return f.outcome.value, f.outcome.err
+		return f.outcome, nil
 	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+		return outcome{}, context.Cause(ctx)
 	}
 }
