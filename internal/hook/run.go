@@ -1,16 +1,13 @@
 package hook
 
 import (
-	"context"
 	"errors"
 	"net"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/dop251/goja"
 
-	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/headers"
 )
@@ -161,30 +158,6 @@ func (f *frame) end(r *js.Run, err error) error {
 	r.End()
 	headers.Forget(f.vm)
 	return err
-}
-
-// RunScheduled runs the scheduled hook for the given due time. If the script used ctx.waitUntil, the caller must call
-// finish to complete the background work before releasing the VM. Otherwise finish is nil.
-func RunScheduled(
-	ctx context.Context, vm *js.VM, info Info, schedule string, due time.Time,
-) (finish func() error, err error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://localhost/", http.NoBody)
-	if err != nil {
-		return nil, err
-	}
-	info.Late = true
-	s := NewScope(httpwriter.Discard{}, r, info)
-	f := s.bind(vm)
-	f.hook = Scheduled
-	run := vm.StartWith(f.enter(true), Scheduled, f, func() []goja.Value {
-		event := f.c.rt.NewObject()
-		_ = event.Set("cron", schedule) // cannot fail on a new plain object
-		_ = event.Set("scheduledTime", due.UnixMilli())
-		return []goja.Value{event, f.c.environment(), f.context()}
-	})
-	err = f.finish(run, nil)
-	f.late.answered()
-	return s.Linger(), err
 }
 
 // causeValue converts cause to the JavaScript value that errorHandler gets as its second argument. If cause is a Go

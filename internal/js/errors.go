@@ -30,13 +30,14 @@ const (
 	NotFunction                  // the export with a hook's name is not a function
 	Body                         // tried to buffer a body larger than Limits.Body
 	Refused                      // tried to connect to a forbidden address
+	Unfinished                   // ended with an operation pending; see Run.RequireFinished
 )
 
 var kindNames = [...]string{
 	Syntax: "syntax", Import: "import", Throw: "throw", Reject: "reject", CPU: "cpu", Timeout: "timeout",
 	Heap: "heap", Stack: "stack", NeverSettles: "never_settles", Panic: "panic", Busy: "busy",
 	Cancelled: "cancelled", TooLarge: "too_large", NotFunction: "not_function",
-	Body: "body", Refused: "refused",
+	Body: "body", Refused: "refused", Unfinished: "unfinished",
 }
 
 // String returns a snake_case name, suitable for a metric label.

@@ -32,6 +32,13 @@ const (
 	warnTimers   = "too many timers outlived their hooks, and their VM was discarded: clear those that are no longer needed"
 )
 
+// failUnfinished is the message of an error of kind [Unfinished].
+const failUnfinished = "a fetch, write or other operation was canceled because the hook ended first: await it, pass it to ctx.waitUntil, or abort it if it is not needed"
+
+// RequireFinished makes the call fail, instead of only causing a warning, if [Run.End] has to cancel an operation. End
+// then stores the error in failed.
+func (r *Run) RequireFinished(failed *error) { r.unfinished = failed }
+
 // SharedScope is an optional interface for the scope argument of [VM.Start]. If the scope implements it, pending timers
 // are kept for later calls on the VM. Otherwise they are canceled when the call ends.
 type SharedScope interface {

@@ -18,6 +18,8 @@ type Run struct {
 	promise *goja.Promise // the promise that the hook returned, if any
 	value   goja.Value
 	err     *Error
+
+	unfinished *error // see RequireFinished
 }
 
 // Start calls the hook at that index in Options.Hooks and runs the script until the hook settles or has to wait.
@@ -242,6 +244,9 @@ func (r *Run) End() {
 	vm := r.vm
 	if !vm.active {
 		return
+	}
+	if r.unfinished != nil && r.err == nil && vm.loop.busy() {
+		*r.unfinished = r.fail(&Error{Kind: Unfinished, Message: failUnfinished}).err
 	}
 	if r.err != nil && !r.err.touched {
 		vm.engine.failed(r.hook, r.err.Kind)

@@ -88,7 +88,7 @@ func (s *Runner) reportBackground(err error) {
 	)
 }
 
-// reportLost records an event for [js.Pool.Lost], because the request or the job itself counts as a success.
+// reportLost records an event for [js.Pool.Lost], because the call itself counts as a success.
 func (c *Bundle) reportLost(cause *js.Error) {
 	subject := event.Subject{Namespace: c.name().Namespace, Task: "module", Name: c.name().Module}
 	if cause == nil {

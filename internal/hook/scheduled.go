@@ -1,0 +1,50 @@
+package hook
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+)
+
+// RunScheduled runs the scheduled hook for the given due time. If the script used ctx.waitUntil, the caller must call
+// finish to complete the background work before releasing the VM. Otherwise finish is nil.
+//
+// A job has no other result than its work, so it fails if some of that is canceled when it ends.
+func RunScheduled(
+	ctx context.Context, vm *js.VM, info Info, schedule string, due time.Time,
+) (finish func() error, err error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://localhost/", http.NoBody)
+	if err != nil {
+		return nil, err
+	}
+	info.Late = true
+	s := NewScope(httpwriter.Discard{}, r, info)
+	f := s.bind(vm)
+	f.hook = Scheduled
+	run := vm.StartWith(f.enter(true), Scheduled, f, func() []goja.Value {
+		event := f.c.rt.NewObject()
+		_ = event.Set("cron", schedule) // cannot fail on a new plain object
+		_ = event.Set("scheduledTime", due.UnixMilli())
+		return []goja.Value{event, f.c.environment(), f.context()}
+	})
+	var unfinished error
+	run.RequireFinished(&unfinished)
+	err = f.finish(run, nil)
+	f.late.answered()
+	if background := s.Linger(); background != nil {
+		return func() error {
+			err := background() // which sets unfinished
+			return errors.Join(err, unfinished)
+		}, err
+	}
+	if err == nil {
+		err = unfinished
+	}
+	return nil, err
+}

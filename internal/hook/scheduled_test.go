@@ -1,0 +1,54 @@
+package hook_test
+
+import (
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+)
+
+func TestScheduledUnfinished(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/never" {
+			<-r.Context().Done()
+		}
+		w.Write([]byte("body"))
+	}))
+	t.Cleanup(server.Close)
+	for name, tt := range map[string]struct {
+		code string
+		want js.Kind
+	}{
+		"not awaited":      {`fetch(url)`, js.Unfinished},
+		"forEach":          {`[1, 2].forEach(async () => { await fetch(url) })`, js.Unfinished},
+		"beside waitUntil": {`ctx.waitUntil(fetch(url)); fetch(url + "/never")`, js.Unfinished},
+		"in waitUntil":     {`ctx.waitUntil(fetch(url).then(() => { fetch(url) }))`, js.Unfinished},
+		"an exception":     {`fetch(url); throw new Error("first")`, js.Reject},
+		"awaited":          {`await fetch(url)`, 0},
+		"waitUntil":        {`ctx.waitUntil(fetch(url))`, 0},
+		"a timeout":        {`await fetch(url, { signal: AbortSignal.timeout(3e5) }); setTimeout(() => {}, 3e5)`, 0},
+		"aborted": {
+			`const c = new AbortController(); fetch(url, { signal: c.signal }).catch(() => {}); c.abort()`, 0,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			code := `const url = "` + server.URL + `"; export async function scheduled(_, env, ctx) {` + tt.code + `}`
+			vm := borrow(t, newPool(t, code, js.Limits{}))
+			finish, err := hook.RunScheduled(t.Context(), vm, info(), "@hourly", time.Time{})
+			if finish != nil {
+				err = errors.Join(err, finish())
+			}
+			if js.KindOf(err) != tt.want || tt.want == 0 && err != nil {
+				t.Fatalf("got %v, want kind %v", err, tt.want)
+			}
+			if tt.want == js.Unfinished && !strings.Contains(err.Error(), "await it") {
+				t.Errorf("%v does not name the fix", err)
+			}
+		})
+	}
+}
