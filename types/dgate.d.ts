@@ -2240,7 +2240,7 @@ declare module "dgate/storage" {
 
 	/**
 	 * A copy of the cached value. If there is none, one caller on this node computes and caches it while the
-	 * others wait. If compute throws, they all fail, and nothing is cached.
+	 * others wait. If compute throws, they get a copy of the error, and nothing is cached.
 	 *
 	 * @param options ttl is in seconds, and may be a function of the computed value
 	 */
