@@ -222,6 +222,9 @@ func (a *attempt) compile(ctx context.Context) (warnings lint.Findings, err erro
 	}) {
 		code = a.writer.Code // it knows the plans of the rate limits
 	}
+	if slices.ContainsFunc(a.changes, a.createsSecret) {
+		code = a.writer.Code // it knows what modules read from process.env
+	}
 	if code == nil {
 		return nil, a.found.err()
 	}

@@ -45,6 +45,15 @@ func checkUnused(db *state.DB, secret resource.Key) error {
 	)
 }
 
+// createsSecret reports whether c puts a secret that is not stored yet.
+func (a *attempt) createsSecret(c Change) bool {
+	if _, ok := c.Object.(*resource.Secret); !ok {
+		return false
+	}
+	stored, _, err := state.Load[*resource.Secret](a.db, c.Target())
+	return stored == nil && err == nil
+}
+
 // secretWarnings tells which policies have no secret after the changes, or one that they cannot work with. It is no
 // mistake: the right secret can come later, as when files have all but the secrets.
 func (a *attempt) secretWarnings() (warnings lint.Findings, err error) {

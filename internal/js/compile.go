@@ -36,6 +36,7 @@ type Program struct {
 	firstRun  bool              // true until Engine.tryVM has run the top-level code to set mask, warnings and data
 	warnings  lint.Findings     // warnings about how the module defines its hooks
 	data      map[string][]byte // JSON of the exports that Options.Data names
+	unset     []unsetVariable   // what the first run has not found in process.env
 	regexes   *sharedRegexes
 	english   *sync.Once // warns once that Intl lacks a locale
 	warned    *sync.Map  // the messages that WarnOnce has logged
@@ -67,7 +68,15 @@ func (p *Program) Entry() string { return p.entry }
 //
 // The error joins one *Error per problem; see Errors. The warnings describe code that is accepted but probably
 // unintended.
-func (e *Engine) Check(ctx context.Context, src Source, lim Limits) (warnings lint.Findings, err error) {
+func (e *Engine) Check(ctx context.Context, src Source, lim Limits) (lint.Findings, error) {
+	return e.CheckWithSecrets(ctx, src, lim, func(string) bool { return false })
+}
+
+// CheckWithSecrets is like [Engine.Check], but also reports the secrets that top-level code looks for in process.env.
+// If that code throws, they are the likely cause, and are added to the error.
+func (e *Engine) CheckWithSecrets(
+	ctx context.Context, src Source, lim Limits, isSecret func(name string) bool,
+) (warnings lint.Findings, err error) {
 	lim = lim.withDefaults()
 	p, err := e.build([]Source{src}, true)
 	if err != nil {
@@ -84,6 +93,17 @@ func (e *Engine) Check(ctx context.Context, src Source, lim Limits) (warnings li
 	usedStub := ok && p.Stubbed && failed.touched
 	if usedStub && failed.Kind != Cancelled {
 		err = nil
+	}
+	for _, u := range p.unset {
+		if !isSecret(u.name) {
+			continue
+		}
+		read := u.asSecret()
+		if read.Kind = KindOf(err); read.Kind == Throw || read.Kind == Reject {
+			err = errors.Join(err, read)
+		} else {
+			warnings.Add(lint.TopLevelSecret, "", "%s", read)
+		}
 	}
 	return slices.Concat(warnings, p.warnings, e.lint(p, src)), err
 }

@@ -21,6 +21,9 @@ type Module struct {
 	Exports []Export
 	// Refused, if not empty, is the reason that scripts cannot import the module in this engine.
 	Refused string
+	// HasSecret is set by the module that provides secrets. It reports whether the running call can read a secret of
+	// that name, so that the engine can warn if top-level code has looked for it in process.env.
+	HasSecret func(vm *VM, name string) bool
 }
 
 // Export is one export of a host module. New creates its value; it runs once per VM, on the VM's goroutine, the first
@@ -79,6 +82,7 @@ type Engine struct {
 	globals   map[string]*Export
 	env       func(context.Context) map[string]string
 	failed    func(hook string, kind Kind)
+	hasSecret func(*VM, string) bool // see Module.HasSecret
 	replays   bool
 
 	compilerOptions compiler.Options
@@ -164,6 +168,9 @@ func NewEngine(o Options) *Engine {
 			host.Exports = append(host.Exports, x.Name)
 		}
 		e.modules[m.Name], e.compilerOptions.Host[m.Name] = &o.Modules[i], host
+		if m.HasSecret != nil {
+			e.hasSecret = m.HasSecret
+		}
 	}
 	for i := range builtinGlobals {
 		e.globals[builtinGlobals[i].Name] = &builtinGlobals[i]

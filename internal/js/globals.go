@@ -160,6 +160,9 @@ func newProcess(vm *VM) goja.Value {
 			_ = env.Set(name, value)
 		}
 	}
+	if vm.loading() {
+		vm.recordUnset(env)
+	}
 	_ = p.Set("env", env)
 	if name, err := os.Hostname(); err == nil {
 		_ = p.Set("host", name)

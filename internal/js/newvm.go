@@ -39,6 +39,7 @@ const abandoned = "top-level code sets a timer or starts asynchronous work, whic
 func (vm *VM) load(ctx context.Context) error {
 	r := vm.begin(ctx, "", nil)
 	defer r.End()
+	defer vm.stopRecording()
 	b := &bundleArg{vm: vm}
 	r.start(func(goja.Value, ...goja.Value) (goja.Value, error) { return b.run() }, nil)
 	if !r.done || r.err != nil && r.err.Kind == NeverSettles {

@@ -141,7 +141,7 @@ func (p *Pool) create(ctx context.Context, s *share) (*VM, error) {
 		return nil, err
 	}
 	p.count++
-	vm.share, vm.lost = s, p.Lost
+	vm.share, vm.lost, vm.warned = s, p.Lost, &p.warned
 	return vm, nil
 }
 

@@ -88,6 +88,9 @@ func (r *Run) start(fn goja.Callable, args []goja.Value) *Run {
 // that the watchdog enforces the limits.
 func (r *Run) first(fn goja.Callable, args []goja.Value) {
 	defer r.catch()
+	if r.vm.unset != nil {
+		r.vm.warnUnset()
+	}
 	v, err := fn(goja.Undefined(), args...)
 	switch {
 	case err != nil:

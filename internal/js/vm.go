@@ -2,6 +2,7 @@ package js
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -74,6 +75,7 @@ type VM struct {
 	limits Limits
 	log    *zap.Logger
 	lost   func(*Error) // see [Pool.Lost]
+	warned *sync.Map    // Pool.warned; nil outside a pool
 
 	slot   slot
 	loop   loop
@@ -114,6 +116,7 @@ type VM struct {
 	warning   string            // a warning about unfinished work, which the pool logs
 
 	conditions []func(context.Context) bool // see ReuseWhile
+	unset      []unsetVariable              // nil once warnUnset has run
 }
 
 // scriptMemory groups the VM fields that refer to the goja runtime. These fields keep all of the script's memory alive.
@@ -132,6 +135,7 @@ type scriptMemory struct {
 	causes       []cause           // Go errors that this call has converted to JavaScript errors
 	rejected     []*goja.Promise   // promises of this call that were rejected without a handler
 	context      *asyncContext     // nil until SetAsyncContext sets a value
+	recorder     *unsetRecorder    // nil unless the top level is running and has used process
 	args         [4]goja.Value
 }
 

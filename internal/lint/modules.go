@@ -31,6 +31,10 @@ var (
 	TopLevelWork = define("top-level-work",
 		"Top-level code sets a timer or starts asynchronous work, which is canceled once the module has loaded.",
 		"Move it into a hook.")
+	TopLevelSecret = define("top-level-secret",
+		"Top-level code reads a name from `process.env` that belongs to a secret. It gets `undefined`, and may go on "+
+			"with a default such as a development key.",
+		"Call `getSecret` in a hook, or read `env` in a Worker's `fetch`. A variable can keep the value from there.")
 )
 
 var (

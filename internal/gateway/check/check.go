@@ -22,6 +22,7 @@ var checks = []func(*checker){
 	(*checker).tryProxies,
 	(*checker).tryPolicies,
 	(*checker).compileModules,
+	(*checker).newSecretWarnings,
 	(*checker).compileScheduled,
 	(*checker).compileShared,
 	(*checker).compileRoutes,

@@ -65,7 +65,7 @@ func (c *checker) compileModules() {
 			continue
 		}
 		c.reject(m.Key(), c.options.MaxLimits.Check(resource.LimitsOf(m)))
-		warnings, err := c.engine.Check(c.ctx, script.Source(m), c.options.LimitsOf(m))
+		warnings, err := c.engine.CheckWithSecrets(c.ctx, script.Source(m), c.options.LimitsOf(m), c.secretsOf(m))
 		if err != nil {
 			c.bad[m.Key()] = true
 			c.rejectCode(m.Key(), "payload", "", err)

@@ -28,7 +28,17 @@ func Module(src Source) js.Module {
 		native.Function("getSecret", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
 			return getSecret(vm, src, call.Argument(0))
 		}),
-	}}
+	}, HasSecret: func(vm *js.VM, name string) bool { return exists(vm, src, name) }}
+}
+
+// exists reports whether the running script's namespace has a readable secret. The script does not get the value, so
+// the VM does not depend on it.
+func exists(vm *js.VM, src Source, name string) (found bool) {
+	if of, ok := vm.Scope().(interface{ Namespace() string }); ok && src != nil && of.Namespace() != "" {
+		namespace, ctx := of.Namespace(), vm.Context()
+		vm.Blocking(func() { _, found, _ = src.Secret(ctx, namespace, name) })
+	}
+	return found
 }
 
 // getSecret implements getSecret(name), which returns the secret or null.

@@ -1,0 +1,80 @@
+package check
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// secretsOf returns a test of whether the namespace of m has a secret after the changes. It decrypts nothing.
+func (c *checker) secretsOf(m *resource.Module) func(name string) bool {
+	return func(name string) bool {
+		key := resource.Key{Kind: "secret", Namespace: m.Namespace, Name: name}
+		for _, ch := range slices.Backward(c.changes) {
+			if ch.Target() == key {
+				return ch.Object != nil
+			}
+		}
+		return c.secretStored(key)
+	}
+}
+
+// secretStored reports whether a secret exists before the changes. A damaged one is not worth a warning.
+func (c *checker) secretStored(key resource.Key) bool {
+	secret, _, _ := state.Load[*resource.Secret](c.db, key)
+	return secret != nil
+}
+
+// newSecretWarnings reports the unchanged modules whose top-level code reads a secret that the changes create.
+func (c *checker) newSecretWarnings() {
+	created, changed := map[string][]string{}, map[resource.Key]bool{} // created has names by namespace
+	for _, ch := range c.changes {
+		key := ch.Target()
+		if key.Kind == "module" {
+			changed[key] = true
+		} else if key.Kind == "secret" && ch.Object != nil && !c.secretStored(key) {
+			created[key.Namespace] = append(created[key.Namespace], key.Name)
+		}
+	}
+	for _, namespace := range slices.Sorted(maps.Keys(created)) {
+		names := created[namespace]
+		isNew := func(name string) bool { return slices.Contains(names, name) }
+		for _, m := range c.modulesNaming(namespace, names) {
+			if changed[m.Key()] {
+				continue
+			}
+			// whatever else is wrong with the module is no reason to reject the secret
+			found, _ := c.engine.CheckWithSecrets(c.ctx, script.Source(m), c.options.LimitsOf(m), isNew)
+			found = slices.DeleteFunc(found, func(f lint.Finding) bool { return f.Rule != lint.TopLevelSecret })
+			c.warn(found.Under("payload", "").Of(m.Key())...)
+		}
+	}
+}
+
+// modulesNaming returns the stored modules that mention process and one of the names. Compiling all modules would make
+// creating a secret slow. A module that computes the name is reported when it runs.
+func (c *checker) modulesNaming(namespace string, names []string) (modules []*resource.Module) {
+	_ = c.db.View(func(r *state.Reader) error { // a damaged module is no reason to reject a secret
+		for rec, err := range r.List("module", namespace) {
+			if err != nil {
+				return err
+			}
+			obj, err := rec.Object()
+			if err != nil {
+				return err
+			}
+			m := obj.(*resource.Module)
+			mentions := func(word string) bool { return bytes.Contains(m.Payload, []byte(word)) }
+			if mentions("process") && slices.ContainsFunc(names, mentions) {
+				modules = append(modules, m)
+			}
+		}
+		return nil
+	})
+	return modules
+}

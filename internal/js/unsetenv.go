@@ -1,0 +1,95 @@
+package js
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dop251/goja"
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+)
+
+// Top-level code cannot read secrets. It runs when a module is validated, its result is shared by all namespaces with
+// the same code, and its errors are shown to whoever stores the module. Code that takes a secret from process.env there
+// would silently use its default instead. This file records such reads, so that they can be reported.
+
+// maxUnset bounds the names that a VM records.
+const maxUnset = 1000
+
+// unsetVariable is a name that top-level code has not found in process.env.
+type unsetVariable struct {
+	name string
+	at   Error // only the position
+}
+
+// asSecret describes the read, for a name that belongs to a secret.
+func (u unsetVariable) asSecret() *Error {
+	return &Error{File: u.at.File, Line: u.at.Line, Column: u.at.Column, Message: fmt.Sprintf(
+		`process.env.%s is undefined here, because top-level code cannot read secrets: call getSecret(%[1]q) from "dgate/secret" in a hook`,
+		u.name,
+	)}
+}
+
+// unsetRecorder is the prototype of process.env while the top level runs, so it sees the lookups that find no variable.
+// It has no properties.
+type unsetRecorder struct {
+	vm  *VM
+	env *goja.Object
+	own *goja.Object // the recorder as an object
+}
+
+// loading reports whether the top level is running, which is a VM's first call.
+func (vm *VM) loading() bool { return vm.call == 1 && vm.active }
+
+// recordUnset records the names that are not found in env, until the top level ends.
+func (vm *VM) recordUnset(env *goja.Object) {
+	r := &unsetRecorder{vm: vm, env: env}
+	r.own, vm.recorder = vm.rt.NewDynamicObject(r), r
+	_ = env.SetPrototype(r.own) // cannot fail on a new object
+}
+
+// stopRecording makes process.env a plain object again, and keeps the result of a program's first run.
+func (vm *VM) stopRecording() {
+	if r := vm.recorder; r != nil && r.env.Prototype() == r.own {
+		_ = r.env.SetPrototype(r.own.Prototype()) // if the script has frozen it, the recorder stays and does nothing
+	}
+	if vm.recorder = nil; vm.prog.firstRun {
+		vm.prog.unset = vm.unset
+	}
+}
+
+func (r *unsetRecorder) Get(name string) goja.Value {
+	vm := r.vm
+	known := func(u unsetVariable) bool { return u.name == name }
+	if vm.loading() && len(vm.unset) < maxUnset && !slices.ContainsFunc(vm.unset, known) {
+		u := unsetVariable{name: name}
+		vm.locate(&u.at, vm.rt.CaptureCallStack(maxFrames, nil))
+		vm.unset = append(vm.unset, u)
+	}
+	return nil
+}
+
+func (r *unsetRecorder) Has(name string) bool        { return r.Get(name) != nil }
+func (r *unsetRecorder) Set(string, goja.Value) bool { return false }
+func (r *unsetRecorder) Delete(string) bool          { return true }
+func (r *unsetRecorder) Keys() []string              { return nil }
+
+// secretName is the key of a warning of warnUnset in Pool.warned.
+type secretName string
+
+// warnUnset logs the secrets among the names that the top level has not found, once per pool. It runs in the first call
+// after the top level, which has a scope to look them up in.
+func (vm *VM) warnUnset() {
+	unset := vm.unset
+	vm.unset = nil
+	if vm.engine.hasSecret == nil || vm.warned == nil {
+		return
+	}
+	for _, u := range unset {
+		if _, logged := vm.warned.Load(secretName(u.name)); !logged && vm.engine.hasSecret(vm, u.name) {
+			vm.warned.Store(secretName(u.name), true)
+			vm.log.Warn(u.asSecret().Error(), zap.String("rule", string(lint.TopLevelSecret)))
+		}
+	}
+}
