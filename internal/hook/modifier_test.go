@@ -250,11 +250,11 @@ func TestFetchUpstream(t *testing.T) {
 		"a URL object": {
 			code: `return new URL("/x?y=1", "https://h.org:81")`, want: "https://h.org:81/x?y=1",
 		},
-		"nothing":         {code: ``, err: "Error: fetchUpstream returned no URL"},
-		"null":            {code: `return null`, err: "Error: fetchUpstream returned no URL"},
+		"nothing":         {code: ``, want: "<nil>"},
+		"null":            {code: `return null`, want: "<nil>"},
 		"an empty string": {code: `return ""`, err: "Error: fetchUpstream returned no URL"},
 		"a number": {
-			code: `return 5`, err: "Error: fetchUpstream returned number, expected a string or a URL",
+			code: `return 5`, err: "Error: fetchUpstream returned number, expected a URL, service(name) or nothing",
 		},
 		"another scheme": {
 			code: `return "ftp://x"`,
@@ -277,8 +277,8 @@ func TestFetchUpstream(t *testing.T) {
 				if failure(err) != tt.err {
 					t.Errorf("%s: error %q, want %q", fn, failure(err), tt.err)
 				}
-				if err == nil && u.String() != tt.want {
-					t.Errorf("%s: got %q, want %q", fn, u, tt.want)
+				if err == nil && fmt.Sprint(u.URL) != tt.want {
+					t.Errorf("%s: got %q, want %q", fn, u.URL, tt.want)
 				}
 			}
 		})
@@ -290,7 +290,7 @@ func TestFetchUpstreamAnswers(t *testing.T) {
 	w := httptest.NewRecorder()
 	s := newScope(w, get())
 	u, err := s.FetchUpstream(borrow(t, pool))
-	if u != nil || err != nil || !s.Answered() || w.Code != 403 {
+	if u.URL != nil || err != nil || !s.Answered() || w.Code != 403 {
 		t.Errorf("URL %v, error %v, answered %v, status %d", u, err, s.Answered(), w.Code)
 	}
 }

@@ -53,7 +53,7 @@ func targetURL(v goja.Value) (*url.URL, error) {
 	}
 	raw = strings.TrimSpace(raw)
 	if raw == "" {
-		return nil, errors.New("fetchUpstream returned no URL, but an empty string")
+		return nil, errors.New("fetchUpstream returned no URL")
 	}
 	if !strings.Contains(raw, "://") {
 		raw = "http://" + raw
