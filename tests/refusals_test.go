@@ -355,7 +355,7 @@ func refusals() map[string]refusal {
 			path: "collection",
 			body: `{"name":"c","schema":{"type":"string"}}`,
 			code: "in_use",
-			says: "cannot change while it holds documents",
+			says: "schema rejects the stored document",
 		},
 		"a document that does not fit": {
 			path: "document/default/c/x", body: `{"n":"one"}`, code: "validation_failed", fields: []string{"data.n"},

@@ -153,7 +153,7 @@ declare namespace DGate {
 		name: string;
 		/** Namespace of the collection. */
 		namespace: string;
-		/** JSON Schema (draft 2020-12 by default) that every document must match; without one, any JSON is valid. Cannot change while the collection has documents. */
+		/** JSON Schema (draft 2020-12 by default) that every document must match; without one, any JSON is valid. A new schema is accepted only if all stored documents match it. */
 		schema?: any;
 		/** private: only modules in its namespace have access; public: modules in any namespace may read. */
 		visibility?: string;
@@ -2116,8 +2116,8 @@ declare module "dgate/state" {
 	export function getCollection(name: string, options?: ReadOptions | null): Promise<Collection>;
 
 	/**
-	 * Creates or replaces a collection; omitted fields get their defaults. While it holds documents,
-	 * its schema and type cannot change.
+	 * Creates or replaces a collection; omitted fields get their defaults. If it holds documents, they
+	 * must all match the new schema, and its type cannot change.
 	 */
 	export function addCollection(collection: NewCollection): Promise<Collection>;
 

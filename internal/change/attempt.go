@@ -17,7 +17,8 @@ import (
 // replaced after a document was validated against it, or a secret after the change decided to keep its stored value.
 const maxAttempts = 3
 
-// maxCounts replaces maxAttempts for incrementing a document that has a schema, where concurrent writes are normal.
+// maxCounts replaces maxAttempts where concurrent writes are normal: for incrementing a document that has a schema, and
+// for a write that each step of a schema change makes outdated.
 const maxCounts = 100
 
 // attempt is one try of some changes.
@@ -35,6 +36,7 @@ type attempt struct {
 
 	promotes bool // whether the changes are those of a candidate
 	own      ownEdits
+	schemas  []*schemaChange
 }
 
 func (w *Writer) attempt(changes []Change) *attempt {
@@ -45,7 +47,7 @@ func (w *Writer) attempt(changes []Change) *attempt {
 // another attempt may succeed. A failed precondition of the caller does not count.
 func (a *attempt) outdated(err error) bool {
 	if errors.Is(err, state.ErrOutdated) {
-		return true
+		return len(a.found.fields) == 0
 	}
 	conditionFailed := err != nil && resource.CodeOf(err) == resource.PreconditionFailed
 	// If the caller's conditions hold, the one that failed was added by the attempt.
@@ -96,6 +98,18 @@ func (a *attempt) behind(ctx context.Context, err error) (again bool, answer err
 		}
 	}
 	return false, err
+}
+
+// catchUp waits until this node has what made the leader reject an attempt as outdated. Otherwise, the next attempt
+// would read the same stale data.
+func (a *attempt) catchUp(ctx context.Context) bool {
+	f, ok := a.writer.Store.(follower)
+	if !ok || !a.agreed || f.Leads() {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, catchUpTime)
+	defer cancel()
+	return f.Barrier(ctx) == nil
 }
 
 // ofState are the codes of refusals that depend on what is stored.
@@ -159,11 +173,15 @@ func (a *attempt) store(ctx context.Context, warnings lint.Findings) (Results, e
 // propose commits the operations through Raft, and waits until they are in effect on this node.
 func (a *attempt) propose(ctx context.Context, warnings lint.Findings) (Results, error) {
 	a.agreed = true
-	outcome, err := a.writer.Store.Propose(ctx, a.withLevel(slices.Concat(a.ops, a.beside))...)
-	if err == nil {
-		err = outcome.Err
-	}
+	conditions, err := a.announceSchemas(ctx)
 	if err != nil {
+		a.withdrawSchemas(ctx, conditions)
+		return Results{}, err
+	}
+	a.beside = slices.Concat(a.beside, conditions)
+	outcome, err := a.writer.Store.Propose(ctx, a.withLevel(slices.Concat(a.ops, a.beside))...)
+	if err = explainPending(cmp.Or(err, outcome.Err)); err != nil {
+		a.withdrawSchemas(ctx, conditions)
 		return Results{Index: outcome.Index}, err
 	}
 	results := Results{Index: outcome.Index, Transaction: a.transaction(outcome), Warnings: warnings}

@@ -48,6 +48,9 @@ func (a *attempt) check(ctx context.Context) error {
 	if !known {
 		return nil
 	}
+	if err := a.checkSchemas(ctx); err != nil {
+		return err
+	}
 	if err := a.fillSecrets(withoutSecrets); err != nil {
 		return err
 	}
@@ -129,13 +132,17 @@ func (m *mistakes) state(err error) error {
 	if err == nil || !errors.As(err, &refused) {
 		return err
 	}
-	m.refused = err
 	if len(m.fields) == 0 { // nothing else is wrong: its own words are the best
+		m.refused = err
 		m.fields = append(m.fields, resource.FieldErrors(err)...)
 		m.texts = append(m.texts, err.Error())
 		return nil
 	}
 	for _, op := range opErrors(err) {
+		if errors.Is(op.Err, state.ErrOutdated) { // an invalid document does not say what it was validated against
+			continue
+		}
+		m.refused = err
 		if len(resource.FieldErrors(op.Err)) > 0 {
 			m.add(op.Key, op.Err)
 		} else {

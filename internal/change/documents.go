@@ -1,6 +1,7 @@
 package change
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,15 +27,21 @@ func (a *attempt) checkDocuments() error {
 			if coll, err = a.collection(target); err != nil {
 				return err
 			}
+			if err := coll.readPending(a.db, target); err != nil {
+				return err
+			}
 			found[target] = coll
 		}
 		if coll.collection == nil {
 			continue // that it is missing, or wrong itself, is said elsewhere
 		}
 		a.ops[i].Against = map[resource.Key]string{target: coll.fingerprint}
-		after, err := a.counted(i, doc, coll.collection)
+		after, err := a.counted(i, doc, coll.collection.Schema != nil || coll.pending != nil)
 		if err == nil {
 			err = coll.collection.Check(after)
+		}
+		if err == nil && coll.pending != nil {
+			a.ops[i].Pending = state.Pending{Version: coll.pendingVersion, Violated: coll.pending.Check(after) != nil}
 		}
 		if err != nil && len(resource.FieldErrors(err)) == 0 {
 			return fmt.Errorf("%s: %w", doc.Key(), err)
@@ -46,7 +53,7 @@ func (a *attempt) checkDocuments() error {
 
 // counted is what a change makes of a document, as far as this node knows. If there is a schema that others
 // could count past, the change is made to what was checked, or tried again.
-func (a *attempt) counted(i int, doc *resource.Document, in *resource.Collection) (*resource.Document, error) {
+func (a *attempt) counted(i int, doc *resource.Document, hasSchema bool) (*resource.Document, error) {
 	op := &a.ops[i]
 	if op.Increment == nil {
 		return doc, nil
@@ -63,7 +70,7 @@ func (a *attempt) counted(i int, doc *resource.Document, in *resource.Collection
 	if err != nil {
 		return nil, err
 	}
-	if in.Schema != nil && op.If.Mode != state.Absent && op.If.Mode != state.AtVersion {
+	if hasSchema && op.If.Mode != state.Absent && op.If.Mode != state.AtVersion {
 		op.If, a.kept, a.counts = cond, true, true
 	}
 	obj, err = resource.DecodeStored(resource.MustKind(op.Key.Kind), after)
@@ -77,6 +84,18 @@ func (a *attempt) counted(i int, doc *resource.Document, in *resource.Collection
 type schemaOf struct {
 	collection  *resource.Collection
 	fingerprint string
+	// pending has the schema that someone is about to give the collection, or is nil.
+	pending        *resource.Collection
+	pendingVersion uint64
+}
+
+func (s *schemaOf) readPending(db *state.DB, collection resource.Key) error {
+	rec, found, err := db.Get(state.PendingKey(collection))
+	if err != nil || !found {
+		return err
+	}
+	s.pending, s.pendingVersion = new(resource.Collection), rec.Version
+	return json.Unmarshal(rec.Data, s.pending)
 }
 
 // collection finds a collection in the changes, of which the last one counts, or in the store.
@@ -89,10 +108,10 @@ func (a *attempt) collection(key resource.Key) (*schemaOf, error) {
 		if !ok || a.found.any(key, "schema", "type") {
 			return &schemaOf{}, nil
 		}
-		return &schemaOf{coll, coll.Fingerprint()}, nil
+		return &schemaOf{collection: coll, fingerprint: coll.Fingerprint()}, nil
 	}
 	coll, rec, err := state.Load[*resource.Collection](a.db, key)
-	return &schemaOf{coll, rec.Fingerprint}, err
+	return &schemaOf{collection: coll, fingerprint: rec.Fingerprint}, err
 }
 
 // any tells whether one of the fields of a resource is known to be wrong, as a whole or inside.

@@ -87,7 +87,8 @@ func TestDocuments(t *testing.T) {
 		"another schema": {
 			[]change.Change{{Object: collection("c", texts)}},
 			resource.InUse,
-			"collection c: its schema and type cannot change while it holds documents",
+			`collection default/c: schema rejects the stored document "d" (data must be a string); ` +
+				"update or delete that document first, or relax the schema",
 			nil,
 		},
 		"another schema for all": {

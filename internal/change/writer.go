@@ -157,10 +157,14 @@ func (w *Writer) attempts(ctx context.Context, changes []Change, run func(*attem
 			again, err = a.behind(ctx, err)
 		}
 		limit := maxAttempts
-		if a.counts {
+		stale := errors.Is(err, state.ErrOutdated)
+		if a.counts || stale && a.schemas == nil { // a schema change reads all documents in each attempt
 			limit = maxCounts
 		}
 		if !again || n >= limit {
+			return err
+		}
+		if stale && !a.catchUp(ctx) && n >= maxAttempts {
 			return err
 		}
 	}

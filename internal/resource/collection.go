@@ -39,7 +39,7 @@ const MaxSchemaSize = 128 << 10
 type Collection struct {
 	Name       string          `json:"name" dgate:"required" help:"Name of the collection."`
 	Namespace  string          `json:"namespace" dgate:"default=default" help:"Namespace of the collection."`
-	Schema     json.RawMessage `json:"schema,omitempty" dgate:"quiet" help:"JSON Schema (draft 2020-12 by default) that every document must match; without one, any JSON is valid. Cannot change while the collection has documents."`
+	Schema     json.RawMessage `json:"schema,omitempty" dgate:"quiet" help:"JSON Schema (draft 2020-12 by default) that every document must match; without one, any JSON is valid. A new schema is accepted only if all stored documents match it."`
 	Visibility string          `json:"visibility" dgate:"default=private,choices=private|public" help:"private: only modules in its namespace have access; public: modules in any namespace may read."`
 	Type       string          `json:"type" dgate:"default=document" help:"Collection type: document. Cannot change while the collection has documents."`
 	Tags       []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules."`

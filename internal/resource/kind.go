@@ -90,8 +90,8 @@ type Object interface {
 	References() []Reference
 	// Claims lists what no other resource of the same kind and namespace may claim.
 	Claims() []Claim
-	// Fingerprint identifies the fields that referring resources depend on. It cannot change while there
-	// are referrers. Most resources have none, "".
+	// Fingerprint identifies the fields that referring resources depend on. It can change only if they
+	// are validated again. Most resources have none, "".
 	Fingerprint() string
 }
 

@@ -119,7 +119,7 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 				k = resource.Key{Kind: kind, Name: "l"}
 			}
 			rec, ok := to.get(k)
-			want := map[string]string{DataKey: "old", Job: "old", File: "old", Part: ""}
+			want := map[string]string{DataKey: "old", Job: "old", File: "old", Part: "", PendingSchema: ""}
 			text, other := want[kind]
 			if !other {
 				text = "new"

@@ -53,6 +53,12 @@ type Op struct {
 	// [Record.Fingerprint] at the time. If a fingerprint differs when the operation is applied, the validation is out
 	// of date, and the operation fails with the error code "conflict".
 	Against map[resource.Key]string
+	// Pending is the result of validating a document against the [PendingSchema] of its collection. If the collection
+	// has another one when the operation is applied, the operation fails as it does for Against.
+	Pending Pending
+	// Revalidated lets the fingerprint of a collection change although it has documents. The proposer must have
+	// validated them all, and the command must [Require] the [PendingSchema] that has covered them since.
+	Revalidated bool
 	// Needs lists the resources that this resource depends on. They cannot be deleted while this resource exists,
 	// unless the same command deletes it too. Needs applies only to internal kinds; see [Internal].
 	Needs []resource.Key
@@ -134,7 +140,7 @@ const (
 	MaxOps = 10_000
 	// maxListed limits a command's operations on [Listed] records, which track the resources that resource files
 	// declare. They do not count toward MaxOps, because loading the files takes one for each declared or removed
-	// resource, in addition to the actual changes.
+	// resource, in addition to the actual changes. The same holds for [PendingSchema] records.
 	maxListed = 3 * MaxOps
 	// maxPart is the maximum length of the kind, the namespace and the name in a key.
 	maxPart = 1 << 10
@@ -142,6 +148,9 @@ const (
 	// size.
 	maxToken = 16 << 10
 )
+
+// accompanies reports whether operations on a kind count toward maxListed instead of [MaxOps].
+func accompanies(kind string) bool { return kind == Listed || kind == PendingSchema }
 
 // changeType is the type of a change. Its values are part of the wire format.
 type changeType uint64
@@ -190,13 +199,15 @@ type change struct {
 	expires     int64 // Unix time in milliseconds; 0 means never
 	increment   resource.Increment
 	clusterID   string
+	pending     Pending
+	revalidated bool
 }
 
 // changesOf converts the command's operations to their wire form.
 func (c *Command) changesOf() ([]change, error) {
 	listed := 0
 	for _, op := range c.Ops {
-		if op.Key.Kind == Listed {
+		if accompanies(op.Key.Kind) {
 			listed++
 		}
 	}
@@ -263,8 +274,8 @@ func (op Op) derive() (change, error) {
 	}
 	return change{
 		typ: op.changeType(), key: op.Key, data: op.Data, cond: op.If, refs: refs, claims: obj.Claims(),
-		fingerprint: obj.Fingerprint(),
-		expires:     expiryOf(op.Expires), increment: op.Increment,
+		fingerprint: obj.Fingerprint(), pending: op.Pending, revalidated: op.Revalidated,
+		expires: expiryOf(op.Expires), increment: op.Increment,
 	}, nil
 }
 
@@ -279,12 +290,14 @@ func needed(keys []resource.Key) (refs []resource.Reference) {
 // op converts a change back to an operation.
 func (c change) op() Op {
 	op := Op{
-		Delete:    c.typ == deleteResource,
-		Only:      c.typ == requireResource,
-		Key:       c.key,
-		Data:      c.data,
-		If:        c.cond,
-		Increment: c.increment,
+		Delete:      c.typ == deleteResource,
+		Only:        c.typ == requireResource,
+		Key:         c.key,
+		Data:        c.data,
+		If:          c.cond,
+		Increment:   c.increment,
+		Pending:     c.pending,
+		Revalidated: c.revalidated,
 	}
 	if c.expires != 0 {
 		op.Expires = time.UnixMilli(c.expires).UTC()

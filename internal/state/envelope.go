@@ -59,6 +59,9 @@ const (
 	changeFingerprint protowire.Number = 11
 	changeExpires     protowire.Number = 12
 	changeIncrement   protowire.Number = 13 // nested fields: name, amount
+	changeRevalidated protowire.Number = 14
+	changePending     protowire.Number = 16
+	changeViolated    protowire.Number = 17
 )
 
 // envelope is a decoded log entry. It holds a whole command, one chunk of a command that [Split] divided, or (in large)
@@ -146,7 +149,7 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 	}
 	env := &envelope{}
 	cmd := &env.command
-	listed := 0 // how many changes are of the kind Listed
+	listed := 0 // how many changes count toward maxListed
 	// Check the feature level first, because a newer level may change the meaning of other fields.
 	if err := checkLevel(body[1:]); err != nil {
 		return nil, err
@@ -193,7 +196,7 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 			}
 			ch, err := decodeChange(msg)
 			cmd.changes = append(cmd.changes, ch)
-			if ch.key.Kind == Listed {
+			if accompanies(ch.key.Kind) {
 				listed++
 			}
 			return err
@@ -242,6 +245,13 @@ func (c change) encode() []byte {
 		one := appendVarint(appendString(nil, 1, name), 2, uint64(c.increment[name]))
 		b = protowire.AppendBytes(protowire.AppendTag(b, changeIncrement, protowire.BytesType), one)
 	}
+	if c.revalidated {
+		b = appendVarint(b, changeRevalidated, 1)
+	}
+	b = appendVarint(b, changePending, c.pending.Version)
+	if c.pending.Violated {
+		b = appendVarint(b, changeViolated, 1)
+	}
 	return b
 }
 
@@ -282,6 +292,14 @@ func decodeChange(msg []byte) (change, error) {
 			c.expires = int64(v)
 		case changeIncrement:
 			return c.decodeIncrement(f)
+		case changeRevalidated:
+			v, err = f.varint()
+			c.revalidated = v != 0
+		case changePending:
+			c.pending.Version, err = f.varint()
+		case changeViolated:
+			v, err = f.varint()
+			c.pending.Violated = v != 0
 		default:
 			return unknownField("an operation", f)
 		}

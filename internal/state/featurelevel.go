@@ -72,6 +72,9 @@ const (
 	// LevelSteps adds fetchUpstream in a step, which older versions would not run, "origin" in steps, and the "imports"
 	// of a module.
 	LevelSteps = 16
+	// LevelSchemas adds [PendingSchema], [Op.Pending] and [Op.Revalidated], with which the schema of a collection
+	// changes while it has documents.
+	LevelSchemas = 16
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data.
@@ -84,6 +87,9 @@ func levelOfData(key resource.Key, data []byte) int {
 	}
 	if key.Kind == Listed {
 		return LevelRollouts
+	}
+	if key.Kind == PendingSchema {
+		return LevelSchemas
 	}
 	if k, ok := resource.ByName(key.Kind); ok {
 		return k.LevelOf(data)
@@ -127,11 +133,20 @@ func levelOfExpiry(expires int64) int {
 	return 1
 }
 
+// levelOfValidation returns the level that [Op.Revalidated] and [Op.Pending] need.
+func levelOfValidation(revalidated bool, pending Pending) int {
+	if revalidated || pending != (Pending{}) {
+		return LevelSchemas
+	}
+	return 1
+}
+
 // levelOf returns the highest level that any of the changes needs.
 func levelOf(changes []change) int {
 	level := 1
 	for _, c := range changes {
 		level = max(level, c.typ.level(), levelOfData(c.key, c.data), levelOfExpiry(c.expires))
+		level = max(level, levelOfValidation(c.revalidated, c.pending))
 	}
 	return level
 }
@@ -161,7 +176,7 @@ func (c *Command) Level() int {
 	level := c.levelWith(nil)
 	for _, op := range c.Ops {
 		level = max(level, op.changeType().level(), levelOfData(op.Key, op.Data), levelOfExpiry(expiryOf(op.Expires)))
-		level = max(level, op.Level)
+		level = max(level, op.Level, levelOfValidation(op.Revalidated, op.Pending))
 	}
 	switch {
 	case c.Restore != nil:

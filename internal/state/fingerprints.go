@@ -13,7 +13,7 @@ import (
 //
 // Two rules make this equivalent to validating at apply time. First, a resource is stored only if the fingerprints in
 // its command are still current. Second, a fingerprint cannot change while a resource that was validated against it
-// exists.
+// exists, unless the proposer has validated that resource again; see pending.go.
 
 // checkFingerprints enforces the two fingerprint rules above for one resource.
 func (p *plan) checkFingerprints(e *effect) error {
@@ -34,19 +34,18 @@ func (p *plan) checkFingerprints(e *effect) error {
 			})
 		}
 	}
-	if e.old == nil || e.old.fingerprint == e.new.fingerprint {
+	if e.old == nil || e.old.fingerprint == e.new.fingerprint || e.revalidated {
 		return nil
 	}
 	kinds, err := p.linkedKinds(e, func(other *effect) bool { return !other.checkedAgainst(e) })
 	if err == nil && len(kinds) > 0 {
-		p.fail(
-			e.op,
-			e.key,
-			resource.Errorf(
-				resource.InUse, "%s %s: its %s cannot change while it holds %s", e.key.Kind, e.key.Name,
-				fingerprinted(e.key.Kind), plural(firstKind(kinds)),
+		p.fail(e.op, e.key, &resource.Error{
+			Code: resource.InUse, Err: ErrOutdated, // the proposer has not seen those resources, or the fingerprint
+			Message: fmt.Sprintf(
+				"%s %s: its %s cannot change while it holds %s", e.key.Kind, e.key.Name, fingerprinted(e.key.Kind),
+				plural(firstKind(kinds)),
 			),
-		)
+		})
 	}
 	return err
 }

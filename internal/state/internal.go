@@ -27,13 +27,16 @@ const (
 	Listed = "listed"
 	// Part is a piece of a backup that is about to be restored, see [Restore].
 	Part = "part"
+	// PendingSchema is the schema that a collection is about to get, see [PendingKey]. It needs feature level
+	// [LevelSchemas]. Package change manages it.
+	PendingSchema = "pending-schema"
 )
 
 var (
-	internalKinds = []string{DataKey, Member, Session, Lock, Job, File, Setting, Candidate, Listed, Part}
+	internalKinds = []string{DataKey, Member, Session, Lock, Job, File, Setting, Candidate, Listed, Part, PendingSchema}
 	// clusterKinds are specific to one cluster. They are omitted from backups and survive a restore, except that a
-	// restore deletes all [Part] resources.
-	clusterKinds = []string{Member, Session, Lock, Setting, Candidate, Listed, Part}
+	// restore deletes all [Part] and [PendingSchema] resources.
+	clusterKinds = []string{Member, Session, Lock, Setting, Candidate, Listed, Part, PendingSchema}
 )
 
 // Internal reports whether kind is reserved for the store, as opposed to a user-facing kind registered in package

@@ -35,6 +35,9 @@ type effect struct {
 	old, new *stored              // nil if the resource does not exist
 	checked  []resource.Reference // new.refs with the fingerprints seen at validation; nil without a put
 	op       int                  // index of the last operation on the resource
+	// pending and revalidated are [Op.Pending] and [Op.Revalidated] of that operation.
+	pending     Pending
+	revalidated bool
 }
 
 // failure is the error of one operation.
@@ -68,6 +71,9 @@ func newPlan(tx *bolt.Tx, m *meta, changes []change, index uint64, now time.Time
 		}
 	}
 	if err := p.expire(); err != nil {
+		return nil, err
+	}
+	if err := p.dropPending(); err != nil {
 		return nil, err
 	}
 	for _, e := range p.order {
@@ -149,7 +155,7 @@ func (p *plan) run(i int, c change) error {
 		e.new, e.checked = next, c.refs
 		result.Record = next.record(c.key)
 	}
-	e.op = i
+	e.op, e.pending, e.revalidated = i, c.pending, c.revalidated
 	p.results = append(p.results, result)
 	return nil
 }
@@ -201,6 +207,9 @@ func (p *plan) checkLinks(e *effect) error {
 		}
 	}
 	p.checkClaims(e)
+	if err := p.checkPending(e); err != nil {
+		return err
+	}
 	return p.checkFingerprints(e)
 }
 

@@ -88,6 +88,9 @@ func (r *Reader) Index() uint64 {
 	return m.index
 }
 
+// WithExpired returns a reader of the same state that also shows expired resources which have not been deleted yet.
+func (r *Reader) WithExpired() *Reader { return &Reader{tx: r.tx} }
+
 // Get reads one resource and reports whether it exists. The record stays valid after the view ends.
 func (r *Reader) Get(key resource.Key) (Record, bool, error) {
 	bucket := r.tx.Bucket(bucketResources).Bucket([]byte(key.Kind))

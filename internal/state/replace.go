@@ -266,7 +266,7 @@ func (r *replacement) keep(l *loader, tx *bolt.Tx) error {
 	resources := tx.Bucket(bucketResources)
 	for _, name := range clusterKinds {
 		kind := resources.Bucket([]byte(name))
-		if kind == nil || name == Part {
+		if kind == nil || name == Part || name == PendingSchema {
 			continue
 		}
 		err := kind.ForEach(func(k, v []byte) error {

@@ -185,6 +185,10 @@ var leveledFeatures = []feature{
 		`{"use": [{"oidc": {"issuer": "https://127.0.0.1:1", "client_id": "a", "secret": "k", "hints": "max_age"}}]}`,
 		`"hints":`,
 	},
+	// A schema for a collection that has a document.
+	{1, "/api/v1/collection/default/filled", `{}`, `"filled"`},
+	{1, "/api/v1/document/default/filled/one", `{"n": 1}`, `"n":1`},
+	{state.LevelSchemas, "/api/v1/collection/default/filled", `{"schema": {"required": ["n"]}}`, `"required":["n"]`},
 	{state.LevelRoutes, "/api/v1/namespace/problems", `{"errors": "json"}`, `"errors":"json"`},
 	{
 		state.LevelRoutes,

@@ -52,8 +52,8 @@ declare module "dgate/state" {
 	export function getCollection(name: string, options?: ReadOptions | null): Promise<Collection>;
 
 	/**
-	 * Creates or replaces a collection; omitted fields get their defaults. While it holds documents,
-	 * its schema and type cannot change.
+	 * Creates or replaces a collection; omitted fields get their defaults. If it holds documents, they
+	 * must all match the new schema, and its type cannot change.
 	 */
 	export function addCollection(collection: NewCollection): Promise<Collection>;
 

@@ -1,0 +1,217 @@
+package change
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// Documents are read in pages and validated outside the view, because a long view can block writes.
+const (
+	pageDocuments = 1000
+	pageBytes     = 4 << 20
+)
+
+// maxRejected is how many documents the error for a rejected schema names.
+const maxRejected = 3
+
+// schemaChange replaces the schema of a stored collection. The steps are described in state/pending.go.
+type schemaChange struct {
+	db       *state.DB
+	after    *resource.Collection
+	replaced map[resource.Key]bool // what the same transaction stores or deletes
+	checked  uint64                // documents up to this version are known to match
+}
+
+// checkSchemas validates the stored documents of each collection that gets another schema. It stores nothing, so dry
+// runs use it too. [attempt.announceSchemas] covers the documents that are written afterwards.
+func (a *attempt) checkSchemas(ctx context.Context) error {
+	var replaced map[resource.Key]bool
+	for i, c := range a.changes {
+		after, ok := c.Object.(*resource.Collection)
+		if !ok {
+			continue
+		}
+		before, found, err := a.db.Get(after.Key())
+		if err != nil {
+			return err
+		}
+		if !found || before.Fingerprint == after.Fingerprint() {
+			continue
+		}
+		a.ops[i].Revalidated = true
+		last, err := a.collection(after.Key())
+		if err != nil {
+			return err
+		}
+		if last.collection != after { // it is invalid, or a later change replaces it
+			continue
+		}
+		if replaced == nil {
+			replaced = make(map[resource.Key]bool, len(a.changes))
+			for _, c := range a.changes {
+				replaced[c.Target()] = true
+			}
+		}
+		s := &schemaChange{db: a.db, after: after, replaced: replaced}
+		stored, err := s.check(ctx, time.Now())
+		if resource.CodeOf(err) == resource.InUse {
+			a.found.texts, a.found.refused, err = append(a.found.texts, err.Error()), err, nil
+		}
+		if err != nil {
+			return err
+		}
+		// A cluster with older nodes can still change the schema of an empty collection.
+		if a.ops[i].Revalidated = stored > 0 || a.db.UsedLevel() >= state.LevelSchemas; a.ops[i].Revalidated {
+			a.schemas = append(a.schemas, s)
+		}
+	}
+	return nil
+}
+
+// announceSchemas makes all writers validate against the new schemas, and then validates what they have written since
+// [attempt.checkSchemas]. The command must include the returned conditions. After an error, they are those so far.
+func (a *attempt) announceSchemas(ctx context.Context) (conditions []state.Op, err error) {
+	for _, s := range a.schemas {
+		// Only the schema is stored, so that nodes which load the same files at once share the record.
+		key := state.PendingKey(s.after.Key())
+		data, err := resource.Encode(&resource.Collection{Schema: s.after.Schema, Type: s.after.Type})
+		if err != nil {
+			return conditions, err
+		}
+		// Without an origin, the history does not record this step, even for a canary.
+		outcome, err := a.writer.Store.Propose(state.WithOrigin(ctx, state.Origin{}), state.Op{Key: key, Data: data})
+		if err = cmp.Or(err, outcome.Err); resource.CodeOf(err) == resource.OutcomeUnknown ||
+			resource.CodeOf(err) == resource.IndexTimeout {
+			return conditions, resource.Errorf(
+				resource.NoLeader, "nothing was changed, because the cluster did not respond in time; try again",
+			)
+		} else if err != nil {
+			return conditions, err
+		}
+		conditions = append(conditions, state.Require(key, state.IfVersion(outcome.Results[0].Version)))
+		// That command has deleted expired documents. Any that are left may have expired only by this node's clock.
+		if _, err := s.check(ctx, time.Time{}); err != nil {
+			return conditions, err
+		}
+	}
+	return conditions, nil
+}
+
+// withdrawSchemas deletes the pending schemas of a failed change, which would only slow down writers.
+func (a *attempt) withdrawSchemas(ctx context.Context, conditions []state.Op) {
+	if len(conditions) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(state.WithOrigin(context.WithoutCancel(ctx), state.Origin{}), catchUpTime)
+	defer cancel()
+	for _, c := range conditions {
+		_, _ = a.writer.Store.Propose(ctx, state.Delete(c.Key, c.If)) // it may be gone, and is harmless if it stays
+	}
+}
+
+// explainPending replaces the error for a condition of [attempt.announceSchemas]. The next attempt finds the document.
+func explainPending(err error) error {
+	op, ok := errors.AsType[*state.OpError](err)
+	if !ok || op.Key.Kind != state.PendingSchema {
+		return err
+	}
+	return &resource.Error{
+		Code: resource.Conflict, Err: state.ErrOutdated,
+		Message: fmt.Sprintf(
+			"collection %s/%s: schema was not changed, because others keep writing documents that do not match it, "+
+				"or another schema; update those writers, and try again", op.Key.Namespace, op.Key.Name,
+		),
+	}
+}
+
+// check validates the documents that have changed since its last call, except those that have expired by now. It
+// returns their number, and an error with the code in_use if some do not match.
+func (s *schemaChange) check(ctx context.Context, now time.Time) (stored int, _ error) {
+	checked, failed := s.db.VersionOf(s.db.Applied()), 0
+	var named []string
+	for last := ""; ; {
+		page, err := s.page(ctx, last)
+		if err != nil {
+			return stored, err
+		}
+		if len(page) == 0 {
+			break
+		}
+		last = page[len(page)-1].Key.Name
+		for _, rec := range page {
+			if rec.Version <= s.checked || s.replaced[rec.Key] {
+				continue
+			}
+			obj, err := rec.Object()
+			if err = cmp.Or(err, context.Cause(ctx)); err != nil {
+				return stored, err
+			}
+			doc := obj.(*resource.Document)
+			if doc.ExpiresAt.Passed(now) {
+				checked = min(checked, rec.Version-1)
+				continue
+			}
+			stored++
+			if s.after.Type != resource.TypeDocument {
+				return stored, resource.Errorf(
+					resource.InUse, "%s: type cannot change while it holds documents; delete them first", s.after.Key(),
+				)
+			}
+			err = s.after.Check(doc)
+			wrong := resource.FieldErrors(err)
+			if err != nil && len(wrong) == 0 {
+				return stored, fmt.Errorf("%s: %w", rec.Key, err)
+			}
+			if err == nil {
+				continue
+			}
+			if failed++; failed <= maxRejected {
+				named = append(named, fmt.Sprintf("%q (%s)", doc.ID, wrong[0].Error()))
+			}
+		}
+	}
+	if failed > 0 {
+		return stored, s.rejection(named, failed)
+	}
+	s.checked = checked
+	return stored, nil
+}
+
+// page returns the next documents after the one with the given name in its key.
+func (s *schemaChange) page(ctx context.Context, last string) (page []state.Record, _ error) {
+	prefix, size := resource.InThatCollection(s.after.Name), 0
+	err := s.db.View(func(r *state.Reader) error {
+		for rec, err := range r.WithExpired().After(ctx, "document", s.after.Namespace, prefix, cmp.Or(last, prefix)) {
+			if err != nil {
+				return err
+			}
+			page, size = append(page, rec), size+len(rec.Data)
+			if len(page) == pageDocuments || size >= pageBytes {
+				break
+			}
+		}
+		return nil
+	})
+	return page, err
+}
+
+func (s *schemaChange) rejection(named []string, failed int) error {
+	list, them := "document "+named[0], "that document"
+	if failed > 1 {
+		list, them = "documents "+strings.Join(named, ", "), "those documents"
+	}
+	if failed > len(named) {
+		list += fmt.Sprintf(" and %d more", failed-len(named))
+	}
+	return resource.Errorf(
+		resource.InUse, "%s: schema rejects the stored %s; update or delete %s first, or relax the schema",
+		s.after.Key(), list, them,
+	)
+}

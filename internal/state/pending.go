@@ -1,0 +1,82 @@
+package state
+
+import (
+	"fmt"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// The schema of a collection that has documents changes in three steps, so that applying never decodes a document, and
+// other writers never wait:
+//
+//  1. The proposer stores the new schema as a [PendingSchema]. From then on, whoever writes a document validates it
+//     against both schemas. If it matches only the current one, the write succeeds and deletes the pending schema.
+//  2. The proposer validates the documents that were stored before step 1.
+//  3. It stores the collection with [Op.Revalidated], and requires that the pending schema still has its version.
+//
+// So the outcome depends on whether concurrent writes match the new schema, but not on how many there are. A pending
+// schema that a crash leaves behind rejects no document, and is deleted when the schema next changes.
+
+// PendingKey returns the key of a collection's [PendingSchema].
+func PendingKey(collection resource.Key) resource.Key {
+	return resource.Key{Kind: PendingSchema, Namespace: collection.Namespace, Name: collection.Name}
+}
+
+// Pending is the result of validating a document against a [PendingSchema]. It is zero if there was none.
+type Pending struct {
+	// Version is that of the pending schema.
+	Version uint64
+	// Violated is set if the document does not match it.
+	Violated bool
+}
+
+// dropPending deletes the pending schemas that the command completes, supersedes or violates.
+func (p *plan) dropPending() error {
+	for _, e := range p.order {
+		collection, ok := collectionOf(e)
+		drops := ok && e.pending.Violated
+		if e.key.Kind == "collection" && e.changed() {
+			collection, drops = e.key, e.old == nil || e.new == nil || e.old.fingerprint != e.new.fingerprint
+		}
+		if !drops {
+			continue
+		}
+		pending, err := p.left(PendingKey(collection))
+		if err != nil {
+			return err
+		}
+		if pending == nil {
+			continue
+		}
+		dropped, err := p.effect(PendingKey(collection))
+		if err != nil {
+			return err
+		}
+		dropped.new = nil
+	}
+	return nil
+}
+
+// checkPending records a failure if e stores a document that was not validated against the pending schema.
+func (p *plan) checkPending(e *effect) error {
+	collection, ok := collectionOf(e)
+	if !ok {
+		return nil
+	}
+	pending, err := p.left(PendingKey(collection))
+	if pending != nil && pending.version != e.pending.Version {
+		p.fail(e.op, e.key, &resource.Error{
+			Code: resource.Conflict, Err: ErrOutdated,
+			Message: fmt.Sprintf("the schema of collection %s is being changed; try again", collection.Name),
+		})
+	}
+	return err
+}
+
+// collectionOf returns the collection in which e stores a document, or false if e does something else.
+func collectionOf(e *effect) (resource.Key, bool) {
+	if e.key.Kind != "document" || e.new == nil || len(e.new.refs) == 0 || !e.changed() {
+		return resource.Key{}, false
+	}
+	return e.new.refs[0].Target, true
+}
