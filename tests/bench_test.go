@@ -24,17 +24,25 @@ modules:
   - {name: empty, payloadFile: empty.ts}
   - {name: headers, payloadFile: headers.ts}
   - {name: await, payloadFile: await.ts}
+  - {name: response, payloadFile: modified.ts}
   - {name: json, payloadFile: json.ts}
   - {name: answer, payloadFile: answer.ts}
   - {name: busy, payloadFile: busy.ts}
 routes:
   - {name: none, paths: [/none], methods: [GET, POST], service: up}
-  - {name: empty, paths: [/empty], methods: [GET], service: up, modules: [empty]}
-  - {name: headers, paths: [/headers], methods: [GET], service: up, modules: [headers]}
-  - {name: await, paths: [/await], methods: [GET], service: up, modules: [await]}
-  - {name: json, paths: [/json], methods: [GET], service: up, modules: [json]}
-  - {name: answer, paths: [/answer], methods: [GET], modules: [answer]}
-  - {name: busy, paths: [/busy], methods: [GET], modules: [busy]}
+  - {name: empty, paths: [/empty], methods: [GET], service: up, use: [module: empty]}
+  - {name: empty-modules, paths: [/empty-modules], methods: [GET], service: up, modules: [empty]}
+  - {name: headers, paths: [/headers], methods: [GET], service: up, use: [module: headers]}
+  - {name: headers-modules, paths: [/headers-modules], methods: [GET], service: up, modules: [headers]}
+  - {name: await, paths: [/await], methods: [GET], service: up, use: [module: await]}
+  - {name: await-modules, paths: [/await-modules], methods: [GET], service: up, modules: [await]}
+  - {name: response, paths: [/response], methods: [GET], service: up, use: [module: response]}
+  - {name: response-modules, paths: [/response-modules], methods: [GET], service: up, modules: [response]}
+  - {name: json, paths: [/json], methods: [GET], service: up, use: [module: json]}
+  - {name: json-modules, paths: [/json-modules], methods: [GET], service: up, modules: [json]}
+  - {name: answer, paths: [/answer], methods: [GET], use: [module: answer]}
+  - {name: answer-modules, paths: [/answer-modules], methods: [GET], modules: [answer]}
+  - {name: busy, paths: [/busy], methods: [GET], use: [module: busy]}
 `
 
 var benchmarkModules = map[string]string{
@@ -63,8 +71,9 @@ var benchmarkModules = map[string]string{
 func BenchmarkRequest(b *testing.B) {
 	server := benchmarkServer(b, benchmarkResources)
 	for _, name := range []string{
-		"proxy", "transport", "none", "proxy, POST", "none, POST", "empty", "headers", "await", "json", "answer",
-		"respond", "script", "modified",
+		"proxy", "transport", "none", "proxy, POST", "none, POST", "empty", "empty-modules", "headers",
+		"headers-modules", "await", "await-modules", "response", "response-modules", "json", "json-modules", "answer",
+		"answer-modules", "respond", "script", "modified",
 	} {
 		b.Run(name, func(b *testing.B) {
 			path, method, _ := strings.Cut(name, ", ")
@@ -245,4 +254,23 @@ func quietUpstream(b testing.TB) string {
 		}
 	}()
 	return l.Addr().String()
+}
+
+// A module in use allocates little more than one in the field modules.
+func TestAllocationsOfSteps(t *testing.T) {
+	server := benchmarkServer(t, benchmarkResources)
+	allocations := func(path string) float64 {
+		return testing.AllocsPerRun(200, func() {
+			w := httptest.NewRecorder()
+			server.ServeHTTP(w, benchmarkRequest(path, ""))
+			if w.Code != http.StatusOK {
+				t.Fatal(w.Code, w.Body)
+			}
+		})
+	}
+	for _, path := range []string{"/headers", "/response", "/json", "/answer"} {
+		if step, last := allocations(path), allocations(path+"-modules"); step > 1.1*last {
+			t.Errorf("%s: %v allocations in use, and %v in modules", path, step, last)
+		}
+	}
 }

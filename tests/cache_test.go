@@ -11,6 +11,11 @@ import (
 // Routes do not share responses, and an edit also applies to what is already cached.
 func TestCacheFollowsRoutes(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testCacheFollowsRoutes)
+}
+
+func testCacheFollowsRoutes(t *testing.T) {
+	t.Parallel()
 	for _, place := range []string{"service", "site"} {
 		config, steps := caddyfile, use(with("cache", fields{"ttl": "1h"}))
 		if place == "site" {

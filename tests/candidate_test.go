@@ -240,6 +240,11 @@ func TestRehearsal(t *testing.T) {
 // TestRehearsalOfScripts: what a module does beside deciding is not done, and said if it matters.
 func TestRehearsalOfScripts(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testRehearsalOfScripts)
+}
+
+func testRehearsalOfScripts(t *testing.T) {
+	t.Parallel()
 	up, other := harness.NewUpstream(t, "up", harness.HTTP), harness.NewUpstream(t, "other", harness.HTTP)
 	g := startGateway(t, "")
 	g.service("up", nil, up.URL)

@@ -119,6 +119,11 @@ var largePost = strings.Replace(http1test.Requests["POST"], "Length: 5", "Length
 // those that do: all of them where Caddy is being debugged.
 func TestDirectIsLikeReverseProxy(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testDirectIsLikeReverseProxy)
+}
+
+func testDirectIsLikeReverseProxy(t *testing.T) {
+	t.Parallel()
 	up := rawUpstream{got: map[string][]string{}}
 	dial := listen(t, up.serve)
 	certified := httptest.NewTLSServer(nil)

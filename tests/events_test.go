@@ -50,6 +50,11 @@ func breakable(t *testing.T, working http.Handler) (url string, broken *atomic.B
 // Dependencies break and recover in a random order. After each step, exactly the broken ones are failing.
 func TestNothingFailsSilently(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testNothingFailsSilently)
+}
+
+func testNothingFailsSilently(t *testing.T) {
+	t.Parallel()
 	random := seedtest.Rand(7, 1)
 	g := startGateway(t, caddyfile)
 	g.service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)

@@ -15,6 +15,10 @@ import (
 // What clients get when something goes wrong: section 2.5 of the reference of the original DGate,
 // with what was mended.
 func TestFailures(t *testing.T) {
+	inBothForms(t, testFailures)
+}
+
+func testFailures(t *testing.T) {
 	up, dead := harness.NewUpstream(t, "up", harness.HTTP), harness.NewUpstream(t, "dead", harness.Dead)
 	g := startGateway(t, caddyfile)
 	g.service("up", nil, up.URL)
@@ -153,6 +157,10 @@ func TestFailures(t *testing.T) {
 // Why a request got 500 or more is in one line of the log, at level error, although Caddy keeps errors
 // that handle_errors answers to itself, and in a header where Caddy is being debugged.
 func TestFailuresAreLogged(t *testing.T) {
+	inBothForms(t, testFailuresAreLogged)
+}
+
+func testFailuresAreLogged(t *testing.T) {
 	g := startGateway(
 		t,
 		strings.NewReplacer(
@@ -293,6 +301,10 @@ func TestBalanceAndRetry(t *testing.T) {
 
 // A client that leaves is not waited for, by the upstream or by a script.
 func TestClientLeaves(t *testing.T) {
+	inBothForms(t, testClientLeaves)
+}
+
+func testClientLeaves(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := startGateway(t, caddyfile)
 	g.service("up", nil, up.URL)
@@ -317,6 +329,10 @@ func TestClientLeaves(t *testing.T) {
 // Neither a script nor a service can use the gateway's own admin API, by whatever name; and where
 // scripts may connect to holds for the upstreams that they choose, too.
 func TestOutOfReach(t *testing.T) {
+	inBothForms(t, testOutOfReach)
+}
+
+func testOutOfReach(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := startGateway(t, strings.Replace(caddyfile, "timeout 2s", "timeout 2s\n\t\t\tfetch public", 1))
 	_, port, _ := strings.Cut(strings.TrimPrefix(g.Admin, "http://"), ":")

@@ -16,7 +16,7 @@ import (
 // handlerInBothForms returns the paths of two routes without a service: one has the module in modules, one in use.
 func (g *gateway) handlerInBothForms(name, code string) []string {
 	g.t.Helper()
-	g.route(name, "", code, nil)
+	g.route(name, "", code, fields{"modules": []string{name}})
 	g.route(name+"-step", "", "", use(fields{"module": name}))
 	return []string{"/" + name, "/" + name + "-step"}
 }
@@ -184,6 +184,11 @@ func testServiceFetchForwards(t *testing.T, g *gateway) {
 
 // The client names a port, and perhaps a host, that is not the one at which its request arrives.
 func TestFetchOwnURLThroughMappedPort(t *testing.T) {
+	t.Parallel()
+	inBothForms(t, testFetchOwnURLThroughMappedPort)
+}
+
+func testFetchOwnURLThroughMappedPort(t *testing.T) {
 	t.Parallel()
 	g := startWithKey(t, harness.DefaultCaddyfile)
 	other := harness.NewUpstream(t, "other", harness.HTTP)

@@ -234,6 +234,11 @@ const (
 
 func TestLiteralPathsKeepDots(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testLiteralPathsKeepDots)
+}
+
+func testLiteralPathsKeepDots(t *testing.T) {
+	t.Parallel()
 	up, other := harness.NewUpstream(t, "up", harness.HTTP), harness.NewUpstream(t, "other", harness.HTTP)
 	g := startWithKey(t, caddyfile)
 	g.service("up", fields{"literalPaths": true}, up.URL)
@@ -276,6 +281,11 @@ func TestLiteralPathsKeepDots(t *testing.T) {
 }
 
 func TestEncodedSlashBesideModule(t *testing.T) {
+	t.Parallel()
+	inBothForms(t, testEncodedSlashBesideModule)
+}
+
+func testEncodedSlashBesideModule(t *testing.T) {
 	t.Parallel()
 	g := startWithKey(t, caddyfile)
 	web := harness.NewUpstream(t, "web", harness.HTTP)

@@ -12,6 +12,11 @@ import (
 // TestGlobalHeaders: every answer has them once, and what is more particular wins.
 func TestGlobalHeaders(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testGlobalHeaders)
+}
+
+func testGlobalHeaders(t *testing.T) {
+	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := startGateway(t, strings.NewReplacer(
 		"storage memory", `storage memory

@@ -31,6 +31,10 @@ func leave(t *testing.T, url string, until func() bool) error {
 // What upstreams get to see of a request: section 2.4 of the reference of the original DGate,
 // with what was mended. An empty wanted value means that the field is absent.
 func TestRequestHeaders(t *testing.T) {
+	inBothForms(t, testRequestHeaders)
+}
+
+func testRequestHeaders(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	host := strings.TrimPrefix(up.URL, "http://")
 	g := startGateway(t, strings.Replace(caddyfile, "storage memory", "storage memory\n\t\ttags edge tokyo1", 1))
@@ -149,6 +153,10 @@ func TestRequestHeaders(t *testing.T) {
 
 // What clients get to see of an upstream's answer.
 func TestResponseHeaders(t *testing.T) {
+	inBothForms(t, testResponseHeaders)
+}
+
+func testResponseHeaders(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := startGateway(t, caddyfile)
 	g.service("up", nil, up.URL)

@@ -228,6 +228,10 @@ func TestHandlerResults(t *testing.T) {
 
 // TestServiceHookResults checks hooks around an upstream that echoes requests.
 func TestServiceHookResults(t *testing.T) {
+	inBothForms(t, testServiceHookResults)
+}
+
+func testServiceHookResults(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	other := harness.NewUpstream(t, "other", harness.HTTP)
 	dead := harness.NewUpstream(t, "dead", harness.Dead)

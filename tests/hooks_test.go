@@ -14,6 +14,10 @@ import (
 
 // Failures of an upstream's body are the upstream's, also when a script has read it.
 func TestBrokenBodyInHook(t *testing.T) {
+	inBothForms(t, testBrokenBodyInHook)
+}
+
+func testBrokenBodyInHook(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := startGateway(t, caddyfile)
 	g.service("up", nil, up.URL)
@@ -40,6 +44,10 @@ func TestBrokenBodyInHook(t *testing.T) {
 
 // A small Worker runs as it is: in front of nothing, as a proxy, and with work after its answer.
 func TestWorker(t *testing.T) {
+	inBothForms(t, testWorker)
+}
+
+func testWorker(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := startGateway(t, caddyfile)
 	g.service("up", nil, up.URL)
@@ -110,6 +118,10 @@ func TestWorker(t *testing.T) {
 
 // A stream that a hook returns is passed on piece by piece, and one that breaks off does not look whole.
 func TestReturnedStream(t *testing.T) {
+	inBothForms(t, testReturnedStream)
+}
+
+func testReturnedStream(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := startGateway(t, caddyfile)
 	tests := map[string]string{
@@ -145,6 +157,10 @@ func TestReturnedStream(t *testing.T) {
 
 // What a script sets on the request is what the upstream gets.
 func TestRequestIsSettable(t *testing.T) {
+	inBothForms(t, testRequestIsSettable)
+}
+
+func testRequestIsSettable(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := startGateway(t, caddyfile)
 	g.service("up", nil, up.URL+"/base")

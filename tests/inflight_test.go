@@ -17,6 +17,10 @@ import (
 // What happens to the gateway must not be felt by what is in flight: a slow request, a stream and
 // a WebSocket, each with and without modules, all begun before it and ended after it.
 func TestInFlight(t *testing.T) {
+	inBothForms(t, testInFlight)
+}
+
+func testInFlight(t *testing.T) {
 	text := caddyfile
 	tests := map[string]func(t *testing.T, g *gateway){
 		"a write that changes all they use": func(t *testing.T, g *gateway) {

@@ -14,6 +14,11 @@ import (
 // whatever configuration is loaded.
 func TestMetrics(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testMetrics)
+}
+
+func testMetrics(t *testing.T) {
+	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := startGateway(t, caddyfile)
 	g.service("up", nil, up.URL)

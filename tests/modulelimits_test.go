@@ -8,6 +8,11 @@ import (
 
 func TestLimitsOfAModule(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testLimitsOfAModule)
+}
+
+func testLimitsOfAModule(t *testing.T) {
+	t.Parallel()
 	config := func(limits string) string { return strings.Replace(canarySite, "cpu 10s", limits, 1) }
 	g := startGateway(t, config("max_cpu 2s"))
 	const code = `export async function requestHandler(ctx) {

@@ -73,7 +73,7 @@ func partialUpstream(t *testing.T) (url string, requests func() string) {
 
 // routeAndStep deploys a module in both ways, and returns the prefixes of the two routes.
 func (g *gateway) routeAndStep(name, code string) []string {
-	g.route(name, "up", code, nil)
+	g.route(name, "up", code, fields{"modules": []string{name}})
 	g.route(name+"-step", "up", "", fields{"use": []fields{{"module": name}}})
 	return []string{"/" + name, "/" + name + "-step"}
 }

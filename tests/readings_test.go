@@ -255,6 +255,11 @@ func TestGuardedPathsDoNotFallThrough(t *testing.T) {
 // A cache stores a response only if all that follows it is known to depend on the URL alone.
 func TestCacheKeepsTenantsApart(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testCacheKeepsTenantsApart)
+}
+
+func testCacheKeepsTenantsApart(t *testing.T) {
+	t.Parallel()
 	g := startWithKey(t, caddyfile)
 	up := harness.NewUpstream(t, "tenants", harness.HTTP).URL
 	const byHeader = "header_regexp('t', 'X-Tenant', '^([a-z]+)$')"

@@ -3,6 +3,7 @@ package tests
 import (
 	"encoding/json"
 	"maps"
+	"strings"
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
@@ -69,19 +70,45 @@ func (g *gateway) module(name, code string) {
 	g.put("module", name, fields{"payload": []byte(code)})
 }
 
-// route takes all requests to /<name> and below. Without modules in f there is one of its name,
-// if code is not empty.
+// inBothForms runs a test twice: [gateway.route] adds its modules as steps, and then to the field modules.
+func inBothForms(t *testing.T, test func(*testing.T)) {
+	t.Helper()
+	t.Run("use", test)
+	t.Run("modules", test)
+}
+
+// inModules reports whether the test is the second run of [inBothForms].
+func (g *gateway) inModules() bool {
+	_, form, _ := strings.Cut(g.t.Name()+"/", "/")
+	return strings.HasPrefix(form, "modules/")
+}
+
+// route takes all requests to /<name> and below. Unless code is empty, it is stored as a module of the same name, which
+// runs after the steps in f. A Worker runs in front of the service.
 func (g *gateway) route(name, service, code string, f fields) {
 	g.t.Helper()
 	all := fields{"paths": []string{"/" + name, "/" + name + "/*"}, "methods": []string{"*"}, "stripPath": true}
 	if service != "" {
 		all["service"] = service
 	}
+	maps.Copy(all, f)
 	if code != "" {
 		g.module(name, code)
-		all["modules"] = []string{name}
 	}
-	maps.Copy(all, f)
+	switch {
+	case code == "", all["modules"] != nil:
+	case g.inModules():
+		all["modules"] = []string{name}
+	default:
+		step, steps := fields{"module": name}, []any{}
+		if service != "" && strings.Contains(code, "export default") {
+			step["origin"] = true
+		}
+		if given, err := json.Marshal(all["use"]); err != nil || json.Unmarshal(given, &steps) != nil {
+			g.t.Fatalf("use is not a list: %v", all["use"])
+		}
+		all["use"] = append(steps, step)
+	}
 	g.put("route", name, all)
 }
 

@@ -82,6 +82,11 @@ func TestRehearsalOfUntestedChanges(t *testing.T) {
 
 func TestRehearsalShowsBodies(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testRehearsalShowsBodies)
+}
+
+func testRehearsalShowsBodies(t *testing.T) {
+	t.Parallel()
 	g := startGateway(t, canarySite)
 	const code = `import { getSecret } from "dgate/secret"; export const requestHandler = () =>
 		Response.json({ a: "é".repeat(99), price: "seven", key: getSecret("s"), z: "é".repeat(99) })`

@@ -13,6 +13,11 @@ import (
 // A client may send the rest of its body only after the response has begun, also if nothing has read the body yet.
 func TestResponseBeforeFirstRead(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testResponseBeforeFirstRead)
+}
+
+func testResponseBeforeFirstRead(t *testing.T) {
+	t.Parallel()
 	g := startGateway(t, strings.ReplaceAll(caddyfile, "timeout 2s", "timeout 1m"))
 	g.route("early", "", `export const requestHandler = async (ctx) => {
 		ctx.write("x".repeat(Number(ctx.request().query.get("size"))))
@@ -33,6 +38,11 @@ func TestResponseBeforeFirstRead(t *testing.T) {
 // A half-closed connection cancels the request while the client still reads. It must see that the response is
 // incomplete.
 func TestCanceledStreamIsVisiblyBroken(t *testing.T) {
+	t.Parallel()
+	inBothForms(t, testCanceledStreamIsVisiblyBroken)
+}
+
+func testCanceledStreamIsVisiblyBroken(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, strings.ReplaceAll(caddyfile, "timeout 2s", "timeout 1m"))
 	for name, code := range map[string]string{
@@ -68,6 +78,11 @@ func TestCanceledStreamIsVisiblyBroken(t *testing.T) {
 
 // A script that ignores a short body does not cost the connection, and the body is never taken for a request.
 func TestUnreadBodyKeepsConnection(t *testing.T) {
+	t.Parallel()
+	inBothForms(t, testUnreadBodyKeepsConnection)
+}
+
+func testUnreadBodyKeepsConnection(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, strings.ReplaceAll(caddyfile, "timeout 2s", "timeout 1m"))
 	for name, code := range map[string]string{

@@ -18,6 +18,11 @@ import (
 // Only the service's own URLs get its credential, and no log has it.
 func TestServiceCredential(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testServiceCredential)
+}
+
+func testServiceCredential(t *testing.T) {
+	t.Parallel()
 	up, foreign := harness.NewUpstream(t, "up", harness.HTTP), harness.NewUpstream(t, "foreign", harness.HTTP)
 	for level, option := range map[string]string{"info": "", "debug": "debug\n"} {
 		g := startGateway(t, strings.Replace(withLimits("cpu 10s"), "grace_period", option+"grace_period", 1))

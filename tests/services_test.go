@@ -91,6 +91,11 @@ func overloaded(t *testing.T) string {
 
 func TestRetryOn(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testRetryOn)
+}
+
+func testRetryOn(t *testing.T) {
+	t.Parallel()
 	g := startGateway(t, withLimits("cpu 10s,body 100KiB"))
 	busy, dead, up := overloaded(t), harness.NewUpstream(
 		t, "dead", harness.Dead,

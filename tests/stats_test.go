@@ -63,6 +63,11 @@ func (g *gateway) awaitFailures(query string, n int) (events []tail.Event) {
 // A service is charged with its own responses, and with nothing that happens before or after them.
 func TestStatsBlameTheRightParty(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testStatsBlameTheRightParty)
+}
+
+func testStatsBlameTheRightParty(t *testing.T) {
+	t.Parallel()
 	up, dead := harness.NewUpstream(t, "up", harness.HTTP), harness.NewUpstream(t, "dead", harness.Dead)
 	g := startGateway(t, caddyfile)
 	g.service("s", nil, up.URL)

@@ -14,6 +14,11 @@ import (
 // Whoever watches sees requests with what they went through, and what modules write.
 func TestTail(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testTail)
+}
+
+func testTail(t *testing.T) {
+	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := startGateway(t, caddyfile)
 	g.service("shop", nil, up.URL)

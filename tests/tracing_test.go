@@ -26,6 +26,11 @@ type span struct {
 // names of resources and nothing else.
 func TestTracing(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testTracing)
+}
+
+func testTracing(t *testing.T) {
+	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	c := harness.New(t, strings.Replace(caddyfile, "\tdgate\n}\n", "\ttracing\n\tdgate\n}\n", 1))
 	c.Setenv("OTEL_TRACES_EXPORTER", "console")

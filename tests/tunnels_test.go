@@ -53,6 +53,11 @@ func hijacked(serve func(net.Conn)) http.HandlerFunc {
 // time, and what one side says after the other has finished.
 func TestTunnels(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testTunnels)
+}
+
+func testTunnels(t *testing.T) {
+	t.Parallel()
 	g := startGateway(t, caddyfile)
 	echo := hijacked(func(conn net.Conn) {
 		_, _ = io.WriteString(conn, switching+"hello,")

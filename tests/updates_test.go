@@ -20,6 +20,11 @@ var updates = flag.Int("updates", 60, "how many times TestModuleUpdates changes 
 // `-args -updates 5000` it takes a minute or two.
 func TestModuleUpdates(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testModuleUpdates)
+}
+
+func testModuleUpdates(t *testing.T) {
+	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := startGateway(t, harness.DefaultCaddyfile) // in storage memory the log is on the heap
 	g.service("up", nil, up.URL)

@@ -41,6 +41,11 @@ func (g *gateway) dial(format string, args ...any) (net.Conn, *bufio.Reader) {
 // The statistics and the access log have the same outcome for each way in which a request can end.
 func TestOutcomes(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testOutcomes)
+}
+
+func testOutcomes(t *testing.T) {
+	t.Parallel()
 	g := startGateway(t, strings.Replace(caddyfile, "\tdgate\n}", "\tlog\n\tdgate\n}", 1))
 	up, arrived := harness.NewUpstream(t, "up", harness.HTTP), make(chan struct{}, 1)
 	g.service("up", nil, up.URL)

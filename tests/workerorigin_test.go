@@ -17,6 +17,11 @@ const passingWorker = `export default { fetch: (request) => fetch(request) }`
 
 func TestWorkerOrigin(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testWorkerOrigin)
+}
+
+func testWorkerOrigin(t *testing.T) {
+	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := startGateway(t, withLimits("fetch off"))
 	g.put("secret", "key", fields{"data": "sesame"})
@@ -61,6 +66,11 @@ func TestWorkerOrigin(t *testing.T) {
 
 func TestWorkerOriginStreams(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testWorkerOriginStreams)
+}
+
+func testWorkerOriginStreams(t *testing.T) {
+	t.Parallel()
 	g := startWorkerGateway(t)
 	const transforming = `export default { async fetch(request) {
 		const response = await fetch(request, { body: request.body.pipeThrough(new TransformStream()) });
@@ -83,6 +93,11 @@ func TestWorkerOriginStreams(t *testing.T) {
 }
 
 func TestCacheDoesNotAnswerForWorker(t *testing.T) {
+	t.Parallel()
+	inBothForms(t, testCacheDoesNotAnswerForWorker)
+}
+
+func testCacheDoesNotAnswerForWorker(t *testing.T) {
 	t.Parallel()
 	g := startWithKey(t, harness.DefaultCaddyfile)
 	g.route("front", "up", `export default {
@@ -194,6 +209,11 @@ func TestHostNeverSelectsServer(t *testing.T) {
 
 func TestFetchOwnHost(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testFetchOwnHost)
+}
+
+func testFetchOwnHost(t *testing.T) {
+	t.Parallel()
 	g := startWithKey(t, harness.DefaultCaddyfile)
 	_, sitePort := splitURL(g.Site)
 	_, farPort := splitURL(serveElsewhere(t, harness.NewUpstream(t, "far", harness.HTTP)))
@@ -263,6 +283,11 @@ func TestServiceFailureHasCode(t *testing.T) {
 
 func TestUncaughtOriginFailure(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testUncaughtOriginFailure)
+}
+
+func testUncaughtOriginFailure(t *testing.T) {
+	t.Parallel()
 	g := startGateway(t, harness.DefaultCaddyfile)
 	g.service("dead", nil, harness.NewUpstream(t, "dead", harness.Dead).URL)
 	silent := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-t.Context().Done() })
@@ -299,6 +324,11 @@ func TestUpstreamAsResponseOptionsNamesFix(t *testing.T) {
 }
 
 func TestBackgroundFailures(t *testing.T) {
+	t.Parallel()
+	inBothForms(t, testBackgroundFailures)
+}
+
+func testBackgroundFailures(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, canarySite)
 	dead := harness.NewUpstream(t, "dead", harness.Dead).URL

@@ -117,6 +117,11 @@ var workerCases = []workerCase{
 // TestWorkers runs the cases that TestWorkerd compares with workerd.
 func TestWorkers(t *testing.T) {
 	t.Parallel()
+	inBothForms(t, testWorkers)
+}
+
+func testWorkers(t *testing.T) {
+	t.Parallel()
 	g := startWorkerGateway(t)
 	for _, tt := range workerCases {
 		for handler := range strings.FieldsSeq(tt.handlers) {

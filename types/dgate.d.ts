@@ -83,6 +83,8 @@ declare namespace DGate {
 		payload: string;
 		/** Language: typescript or javascript. */
 		moduleType?: string;
+		/** Stored modules that this one can import by name. A change to one of them takes effect here too. */
+		imports?: string[];
 		/** Cron schedule of the scheduled hook: minute, hour, day, month and weekday, or @daily, @every 10m. In UTC, unless prefixed with a time zone such as TZ=Europe/Berlin. */
 		schedule?: string;
 		/** Limits for this module's hooks and all that they import, such as {cpu: 1s, timeout: 2m}. Default: the gateway's limits. */
@@ -462,8 +464,8 @@ declare namespace DGate {
 }
 
 declare namespace DGate {
-	/** Returns the URL, or a promise of the URL, that the request is sent to. */
-	type FetchUpstream = (ctx: Context) => MaybePromise<string | URL | null | Response | OutgoingResponse>;
+	/** Chooses the upstream: returns service(name), a URL, or nothing for the route's own service. */
+	type FetchUpstream = (ctx: Context) => MaybePromise<import("dgate").ServiceClient | string | URL | null | void | Response | OutgoingResponse>;
 
 	/** Modifies the request before it is proxied, or responds to it. */
 	type RequestModifier = (ctx: Context) => MaybePromise<void | Response | OutgoingResponse>;
@@ -474,7 +476,7 @@ declare namespace DGate {
 	/** Responds to the request when the upstream or another hook fails. */
 	type ErrorHandler = (ctx: Context, error: any) => MaybePromise<void | Response | OutgoingResponse>;
 
-	/** Handles the request on a route without a service. */
+	/** Responds to the request, in place of an upstream. */
 	type RequestHandler = (ctx: Context) => MaybePromise<void | Response | OutgoingResponse>;
 
 	/** Runs on the module's cron schedule, on one node of the cluster. */
@@ -1325,7 +1327,7 @@ declare module "dgate" {
 	export function retry<T>(count: number, fn: (attempt: number) => T): T | null;
 
 	/** A service of the same namespace. */
-	interface ServiceClient {
+	export interface ServiceClient {
 		/**
 		 * Sends a request to the service with its load balancing, retries, health checks, timeouts and TLS
 		 * settings, but without its policies. The path must begin with /. A Request keeps its path and query.
@@ -1333,7 +1335,8 @@ declare module "dgate" {
 		fetch(input: string | Request, init?: RequestInit): Promise<Response>;
 	}
 	/**
-	 * Returns a client for a service. The name is resolved on each fetch.
+	 * Returns a client for a service. The name is resolved on each fetch. Return the client from fetchUpstream to
+	 * proxy the request to that service.
 	 *
 	 * @example
 	 * const res = await service("orders").fetch("/orders/7");
