@@ -33,8 +33,8 @@ const ignored = hidden + "/\nnode_modules/\n.env\n"
 // initCommand returns `caddy dgate init`, which creates a runnable example project.
 func initCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "init <directory>", Short: "Create a project with a module, a route and a test", GroupID: cli.GroupAuthors,
-		Long: "Create a project in a directory: a module, its route, a test, type declarations, a\n" +
+		Use: "init <directory>", Short: "Create a project with modules, routes and tests", GroupID: cli.GroupAuthors,
+		Long: "Create a project in a directory: modules, routes, tests, type declarations, a\n" +
 			"schema for editors, a Caddyfile and a .gitignore. Keeps an existing .gitignore, and\nwrites nothing if one of the other files already exists.",
 		Example: "  caddy dgate init shop",
 		Args: func(_ *cobra.Command, args []string) error {

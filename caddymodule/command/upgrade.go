@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bytes"
 	"regexp"
 	"slices"
 	"strings"
@@ -31,8 +32,8 @@ type storedRoute struct {
 	// namespace lacks, and that other route has a path parameter or wildcard. A request could then bypass the guard by
 	// matching the other route.
 	besideUnchecked bool
-	strictPaths     bool // of its namespace
-	worker          bool // its entry module has a default export, as a Worker does
+	strictPaths     bool   // of its namespace
+	entry           []byte // the source of its last module, or nil
 }
 
 type storedStep struct {
@@ -119,7 +120,7 @@ var behaviorChanges = []behaviorChange{
 		return r.hasOption("oidc", "params.max_age") || r.hasOption("oidc", "params.acr_values")
 	}},
 	{state.LevelFindings, "a Worker runs in front of its route's service", func(r storedRoute) bool {
-		return r.Service != "" && r.worker
+		return r.Service != "" && defaultExport.Match(r.entry)
 	}},
 	{state.LevelFindings, "literalPaths forwards the segments . and .. as sent", func(r storedRoute) bool {
 		return r.service != nil && r.service.LiteralPaths
@@ -159,6 +160,16 @@ var behaviorChanges = []behaviorChange{
 			}) > 0
 		},
 	},
+	{
+		state.LevelSteps,
+		"a hook's response header replaces the upstream's, a host that it sets is sent, and it cannot serve a refused request",
+		func(r storedRoute) bool { return r.count(func(s storedStep) bool { return s.Module != "" }) > 0 },
+	},
+	{state.LevelSteps, "if fetchUpstream returns nothing, the route's service gets the request", func(
+		r storedRoute,
+	) bool {
+		return r.Service != "" && bytes.Contains(r.entry, []byte("fetchUpstream"))
+	}},
 }
 
 // matchesPath reports whether a condition tests the path with path_regexp, or with a method such as matches.
@@ -208,10 +219,10 @@ func upgradeWarnings(objs []resource.Object, level int) (warnings lint.Findings)
 // precede their routes in objs.
 func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 	steps, services := map[resource.Key][]storedStep{}, map[resource.Key]*resource.Service{}
-	strictPaths, workers := map[string]bool{}, map[resource.Key]bool{}
+	strictPaths, payloads := map[string]bool{}, map[resource.Key][]byte{}
 	for _, obj := range objs {
 		if m, ok := obj.(*resource.Module); ok {
-			workers[m.Key()] = defaultExport.Match(m.Payload)
+			payloads[m.Key()] = m.Payload
 		}
 	}
 	for _, obj := range objs {
@@ -229,12 +240,12 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 			namespace, service := resource.MustKind("namespace").KeyOf(o.Namespace), resource.MustKind("service").KeyOf(
 				o.Namespace, o.Service,
 			)
-			worker := len(o.Modules) > 0 && workers[resource.MustKind("module").KeyOf(o.Namespace, o.Modules[0])]
+			entry := payloads[resource.MustKind("module").KeyOf(o.Namespace, o.Last().Module)]
 			routes = append(routes, storedRoute{
 				Route:       o,
 				service:     services[service],
 				strictPaths: strictPaths[o.Namespace],
-				worker:      worker,
+				entry:       entry,
 				steps:       slices.Concat(steps[namespace], steps[service], steps[o.Key()]),
 			})
 		}

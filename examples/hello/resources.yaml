@@ -11,9 +11,14 @@ services:
   - name: greeter
     urls: [http://localhost:8081]
     requestTimeout: 10m
+  - name: beta # nothing listens there
+    urls: [http://localhost:8082]
+    requestTimeout: 10m
 modules:
   - name: hello
     payloadFile: hello.ts
+  - name: ping
+    payloadFile: ping.ts
 routes:
   - name: hello
     paths: [/hello, /hello/*]
@@ -21,4 +26,9 @@ routes:
     service: greeter
     use:
       - module: hello
+    public: true
+  - name: ping
+    paths: [/ping]
+    use:
+      - module: ping
     public: true

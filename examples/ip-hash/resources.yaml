@@ -13,5 +13,6 @@ routes:
     paths: [/*]
     methods: [GET]
     service: colours
-    modules: [ip-hash] # fetchUpstream cannot run in "use"
+    use:
+      - module: ip-hash
     public: true

@@ -9,6 +9,8 @@ namespaces:
 modules:
   - name: hello
     payloadFile: hello.ts
+  - name: proxy
+    payloadFile: proxy.ts
 routes:
   - name: hello
     paths: ["/hello/{name}"]
@@ -16,8 +18,16 @@ routes:
     use:
       - module: hello
     public: true
+  - name: proxy
+    paths: [/proxy]
+    service: stable
+    use:
+      - module: proxy
+    public: true
 services:
   - name: backend # a route proxies to it with "service: backend"
     urls: [http://localhost:3000]
     identityHeaders: { X-User: sub } # the caller that a guard has verified; clients cannot set it
     requestTimeout: 10m # until the response headers; lower it unless clients use long polling or pause uploads
+  - { name: stable, urls: [http://stable.example], requestTimeout: 10m } # examples for the route proxy
+  - { name: beta, urls: [http://beta.example], requestTimeout: 10m }

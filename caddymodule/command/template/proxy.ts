@@ -1,0 +1,21 @@
+// Hooks around the upstream of the proxy route in resources.yaml. Keep those that you need.
+import { service } from "dgate";
+
+// Chooses the upstream. Without a result, that is the route's own service.
+export const fetchUpstream: DGate.FetchUpstream = (ctx) => {
+  if (ctx.query().has("beta")) return service("beta");
+};
+
+// Changes the request, or responds in place of the upstream.
+export const requestModifier: DGate.RequestModifier = (ctx) => {
+  ctx.request().headers.set("X-Request-ID", ctx.id);
+};
+
+// Changes the upstream's response.
+export const responseModifier: DGate.ResponseModifier = (ctx, upstream) => {
+  upstream.headers.del("X-Powered-By");
+};
+
+// Responds if the upstream is unreachable, or another hook fails.
+export const errorHandler: DGate.ErrorHandler = (ctx, error) =>
+  Response.json({ message: "try again later" }, { status: error.status ?? 500 });
