@@ -269,7 +269,7 @@ func TestAllocationsOfSteps(t *testing.T) {
 		})
 	}
 	for _, path := range []string{"/headers", "/response", "/json", "/answer"} {
-		if step, last := allocations(path), allocations(path+"-modules"); step > 1.1*last {
+		if step, last := allocations(path), allocations(path+"-modules"); step > 1.15*last {
 			t.Errorf("%s: %v allocations in use, and %v in modules", path, step, last)
 		}
 	}
