@@ -321,8 +321,8 @@ func TestDocuments(t *testing.T) {
 			400,
 			refused(400, "validation_failed", "")[:9],
 		},
-		"a change of a schema in use": {
-			"PUT", "/collection/ns1/c", `{"schema":{}}`, 400, refused(400, "validation_failed", "")[:9],
+		"a schema that rejects a stored document": {
+			"PUT", "/collection/ns1/c", `{"schema":{"required":["missing"]}}`, 400, refused(400, "in_use", "")[:9],
 		},
 		"methods of one document": {
 			"POST",

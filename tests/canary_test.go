@@ -178,7 +178,7 @@ func TestCanaryWidened(t *testing.T) {
 	g.wantText(
 		"explain",
 		g.cli("explain", "GET", "/r"),
-		"a canary serves 90% of the clients; the change affects this request, which passes route r, module r",
+		"a canary serves 90% of the clients; the change affects this request, which passes route r, step r",
 	)
 	g.wantText(
 		"the metrics", metrics(), `dgate_canary_share{namespace="default"} 0.9`,

@@ -43,8 +43,8 @@ func testFailures(t *testing.T) {
 		"fetchUpstream throws": {
 			service: "up", code: `export const fetchUpstream = () => { throw new Error("x") }`, want: 500,
 		},
-		"fetchUpstream returns nothing": {
-			service: "up", code: `export const fetchUpstream = () => {}`, want: 500,
+		"fetchUpstream returns an empty string": {
+			service: "up", code: `export const fetchUpstream = () => ""`, want: 500,
 		},
 		"fetchUpstream returns a bad URL": {
 			service: "up", code: `export const fetchUpstream = () => "http://a b"`, want: 500,

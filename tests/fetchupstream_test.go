@@ -159,6 +159,7 @@ func TestChoiceReplacesGuardsOfService(t *testing.T) {
 	expect(401, "", "/r")
 	expect(401, ups["a"].URL, "/r")
 	expect(200, "a", "/r")
+	g.wantText("warning", g.cli("route", "set", "r", "tags=a"), "[avoidable-guard]")
 	g.wantText("audit", g.cli("audit"), "conditional")
 	g.wantText("explain", g.cli("explain", "GET", "/r"), "another service has its own steps")
 
@@ -270,5 +271,35 @@ func TestWorkerInFrontOfChosenUpstream(t *testing.T) {
 		if e := g.echo(sentTo(to, "/r")); e.Upstream != want {
 			t.Errorf("to %q: %s responds", to, e.Upstream)
 		}
+	}
+
+	g.module("marks", headerModule(`ctx.setHeader("X-A", "hook")`, ""))
+	g.route("marked", "own", `export default { fetch: (request) => fetch(request) }`, use(fields{"module": "marks"}))
+	if got := gist(g.do(harness.Request{URL: "/marked?header=X-A:up"}), "X-A"); got != "200 | hook" {
+		t.Errorf("with the header of an earlier hook: %s", got)
+	}
+	g.route("moved", "own", `export default { fetch: (request) => fetch(new URL("/r", request.url)) }`, nil)
+	g.do(harness.Request{URL: "/moved"})
+	if err := g.AwaitLog("goes to the gateway again"); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestChoiceByPathParameter(t *testing.T) {
+	t.Parallel()
+	g, ups := startTenants(t)
+	g.service("a", use(with("cors", fields{"origins": []string{"https://a.test"}})), ups["a"].URL)
+	g.route("r", "own", `import { service } from "dgate";
+		export const fetchUpstream = (ctx) => service(ctx.pathParam("tenant"));
+		export const requestModifier = (ctx) => { ctx.setHeader("X-A", ctx.service().name) };
+		export const responseModifier = (ctx, up) => { up.headers.add("X-A", ctx.service().name) };`,
+		fields{"paths": []string{"/{tenant}/users"}, "methods": []string{"GET", "PUT"}})
+	if got := gist(g.do(harness.Request{URL: "/a/users"}), "X-A"); got != "200 | a,a" {
+		t.Errorf("the hooks see the services %s", got)
+	}
+	preflight := sentTo("", "/a/users", "Origin: https://a.test", "Access-Control-Request-Method: PUT")
+	preflight.Method = http.MethodOptions
+	if got := gist(g.do(preflight), "Access-Control-Allow-Origin"); got != "204 | https://a.test" {
+		t.Errorf("a preflight gets %s", got)
 	}
 }

@@ -201,3 +201,19 @@ func TestReleasedDifferencesOfForms(t *testing.T) {
 		}
 	})
 }
+
+func TestRequestsOfTheFetchAPIInHooks(t *testing.T) {
+	t.Parallel()
+	g, up := startGateway(t, harness.DefaultCaddyfile), harness.NewUpstream(t, "up", harness.HTTP)
+	g.service("up", nil, up.URL)
+	g.route("passed", "", `export const requestHandler = (ctx) => fetch("`+up.URL+`", ctx.request())`, nil)
+	e := g.echo(harness.Request{Method: http.MethodPost, URL: "/passed", Body: strings.NewReader("a")})
+	if kind, typed := e.Headers["Content-Type"]; typed || e.Body != "a" {
+		t.Errorf("a body without a type arrives as %q of the type %q", e.Body, kind)
+	}
+	g.route("returned", "up", `export const requestModifier = (ctx) => new Request(ctx.request().url + "/a")`, nil)
+	g.do(harness.Request{URL: "/returned"})
+	if err := g.AwaitLog("requestModifier returned a Request, which has no effect"); err != nil {
+		t.Error(err)
+	}
+}

@@ -138,3 +138,40 @@ func TestRefusalIsNoFailureOfSite(t *testing.T) {
 		}
 	}
 }
+
+// A client must not avoid a guard by making an earlier hook fail.
+func TestFailureBeforeGuardIsRefusal(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, harness.DefaultCaddyfile)
+	g.service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
+	g.module("m", `export const requestModifier = (ctx) => { ctx.request().readJson() };
+		export const errorHandler = () => new Response("content")`)
+	step, guard := fields{"module": "m"}, with("key-auth", fields{})
+	g.route("before", "up", "", use(step, guard))
+	g.route("after", "up", "", use(guard, step))
+	g.route("open", "up", "", use(step))
+	key := http.Header{"Authorization": {"Bearer " + g.consumer("ada")}}
+	for path, want := range map[string]string{"/before": "500", "/after": "200 | content", "/open": "200 | content"} {
+		got := g.do(harness.Request{Method: http.MethodPost, URL: path, Header: key, Body: strings.NewReader("{")})
+		if gist(got) != want {
+			t.Errorf("%s: got %s, want %s", path, gist(got), want)
+		}
+	}
+}
+
+// A promise that a module keeps must not pass the failure of a refused request on to admitted ones.
+func TestRefusedCallIsNotKept(t *testing.T) {
+	t.Parallel()
+	g, up := startGateway(t, harness.DefaultCaddyfile), harness.NewUpstream(t, "up", harness.HTTP)
+	g.service("down", use(with("key-auth", fields{})), harness.NewUpstream(t, "down", harness.Dead).URL)
+	g.route("r", "down", `let page;
+		export const errorHandler = async (ctx, error) => {
+			page ??= fetch("`+up.URL+`?body=sorry").then((response) => response.text());
+			return new Response(await page, { status: error.status });
+		}`, nil)
+	key := http.Header{"Authorization": {"Bearer " + g.consumer("ada")}}
+	refused, admitted := g.do(harness.Request{URL: "/r"}), g.do(harness.Request{URL: "/r", Header: key})
+	if gist(refused) != "401" || gist(admitted) != "502 | sorry" {
+		t.Errorf("refused: %s; admitted: %s", gist(refused), gist(admitted))
+	}
+}

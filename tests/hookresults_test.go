@@ -144,7 +144,7 @@ func TestHandlerResults(t *testing.T) {
 		"pathParams":          {code: `s.json(ctx.pathParams())`, want: `200 {"id":"7","*":"a/b"}`},
 		"ctx.set and get":     {code: `ctx.set("k",1);s.json(ctx.get("k"))`, want: `200 1`},
 		"route and namespace": {
-			code: `s.json([ctx.route().service, ctx.route().modules.length, Array.isArray(ctx.namespace().tags)])`,
+			code: `s.json([ctx.route().service, ctx.route().methods.length, Array.isArray(ctx.namespace().tags)])`,
 			want: `200 ["",1,true]`,
 		},
 		"missing header, query": {
@@ -330,7 +330,7 @@ func testServiceHookResults(t *testing.T) {
 	) + ": connect: connection refused"; refused[0] != want || refused[1] != true {
 		t.Errorf("errorHandler got %q, want %q", refused[0], want)
 	}
-	g.route("hookless", "both", `export const nothing = 1`, nil)
+	g.route("hookless", "both", `export const nothing = 1`, fields{"modules": []string{"hookless"}})
 	seen := map[string]int{}
 	for range 4 {
 		seen[g.echo(harness.Request{URL: "/hookless"}).Upstream]++

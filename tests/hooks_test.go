@@ -13,9 +13,8 @@ import (
 )
 
 // Failures of an upstream's body are the upstream's, also when a script has read it.
-func TestBrokenBodyInHook(t *testing.T) {
-	inBothForms(t, testBrokenBodyInHook)
-}
+// A step aborts the response instead: see TestReleasedDifferencesOfForms.
+func TestBrokenBodyInHook(t *testing.T) { t.Run("modules", testBrokenBodyInHook) }
 
 func testBrokenBodyInHook(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)

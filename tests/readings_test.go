@@ -303,9 +303,9 @@ func testCacheKeepsTenantsApart(t *testing.T) {
 		if first := g.send("GET /" + name + " X-Tenant=acme"); !strings.Contains(first.String(), "acme") {
 			t.Errorf("%s: the response does not show its tenant:\n%s", name, first)
 		}
-		if second := g.send(
-			"GET /" + name + " X-Tenant=globex",
-		); strings.Contains(second.String(), "acme") != tt.stores {
+		tt.stores = tt.stores && (tt.code == "" || g.inModules()) // a step after a cache bypasses it
+		second := g.send("GET /" + name + " X-Tenant=globex")
+		if strings.Contains(second.String(), "acme") != tt.stores {
 			t.Errorf("%s: want stored: %t\n%s", name, tt.stores, second)
 		}
 	}

@@ -53,7 +53,7 @@ func TestSiteBeforeGateway(t *testing.T) {
 		})
 	}
 	if err := g.AwaitLog(
-		`"dgate":\s*\{"namespace":"default","route":"r","service":"up","module":"r","upstream":`,
+		`"dgate":\s*\{"namespace":"default","route":"r","service":"up","upstream":`,
 	); err != nil {
 		t.Error(err)
 	}

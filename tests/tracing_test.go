@@ -92,6 +92,17 @@ func testTracing(t *testing.T) {
 		"handler > dgate.route namespace=default route=throws module=throws failed": true,
 		"dgate.route > dgate.hook hook=requestHandler module=throws failed":         true,
 	}
+	if !g.inModules() { // the span of the route begins after its steps
+		want = map[string]bool{
+			"handler > dgate.hook hook=requestModifier module=ok":                    true,
+			"handler > dgate.hook hook=responseModifier module=ok":                   true,
+			"handler > dgate.hook hook=requestHandler module=throws failed":          true,
+			"handler > dgate.route namespace=default route=ok service=up":            true,
+			"handler > dgate.route namespace=default route=down service=down failed": true,
+			"dgate.route > dgate.upstream namespace=default service=up":              true,
+			"dgate.route > dgate.upstream namespace=default service=down failed":     true,
+		}
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("spans (-want +got):\n%s", diff)
 	}

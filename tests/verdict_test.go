@@ -100,7 +100,9 @@ func TestRehearsalInconclusive(t *testing.T) {
 	}
 	stamp := with("caddy", `request_header X-Stamp "{http.request.uuid} {time.now.unix_ms}"`)
 	g.route("plain", "up", "", use(limit("plain"), stamp))
-	g.route("cached", "up", hook("a"), use(with("cache", fields{"ttl": "1h"})))
+	g.route("cached", "up", hook("a"), fields{
+		"use": []fields{with("cache", fields{"ttl": "1h"})}, "modules": []string{"cached"},
+	})
 	g.route("random", "", counter("a"), nil)
 	route := func(f fields) operation {
 		f["name"], f["paths"], f["methods"], f["stripPath"] = "plain", []string{

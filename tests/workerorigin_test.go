@@ -224,7 +224,7 @@ func testFetchOwnHost(t *testing.T) {
 	g.route("alone", "", callingWorker, nil)
 	for _, host := range []string{"127.0.0.1:" + sitePort, "localhost:" + sitePort} {
 		g.wantText(host, call(host, "/alone?call=own"), "a sibling")
-		g.wantText(host, call(host, "/alone?call=request"), "loop detected after 10 hops: to reach an origin")
+		g.wantText(host, call(host, "/alone?call=request"), "loop detected after 10 hops: to reach the")
 	}
 	g.route("front", "up", callingWorker, fields{"hosts": []string{"localhost"}})
 	g.wantText("in front", call("localhost:"+sitePort, "/front?call=own"), `"up"`)

@@ -528,7 +528,7 @@ declare namespace DGate {
 		upstream(): Upstream;
 		/** The query parameters, the same object as request().query. */
 		query(): Query;
-		/** The service of the route, or null. */
+		/** The service of the route, or the one that fetchUpstream has chosen, or null. */
 		service(): Named<Service> | null;
 		/** The route, or null where there is none. */
 		route(): Named<Route>;
@@ -832,7 +832,7 @@ declare namespace DGate {
 		has(name: string): boolean;
 		/** The values of a header, or of all. */
 		values(name?: string): string[];
-		/** The names, sorted. */
+		/** The names, sorted, and capitalized as in X-Request-Id. So are those of entries, forEach and loops. */
 		keys(): string[];
 		/** Name-value pairs; repeated headers are joined, except for Set-Cookie. */
 		entries(): [string, string][];

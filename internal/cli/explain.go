@@ -108,6 +108,8 @@ func stepState(s explain.Step) string {
 	}
 	if s.When == "" && s.State == explain.Skipped {
 		return text + ", skipped: " + s.Why
+	} else if s.When == "" && s.State == explain.Depends {
+		return text + ", depends " + s.Why
 	} else if s.When == "" {
 		return text
 	}

@@ -2,6 +2,7 @@ package console
 
 import (
 	"encoding/json"
+	"slices"
 	"testing"
 )
 
@@ -27,14 +28,14 @@ func TestDeclarations(t *testing.T) {
 		t.Errorf("%s is not declared", name)
 	}
 	has(all.Types["Context"].Members, "pathParam", "(name: string): string")
-	has(all.Types["Context"].Members, "request", ": (() => IncomingRequest) & RequestFields")
+	has(all.Types["Context"].Members, "request", ": (() => IncomingRequest) & RequestFields & FetchRequest")
 	has(
 		all.Modules["dgate/state"],
 		"getDocument",
 		"<T = any>(id: string, collection: string, options?: ReadOptions | null): Promise<Document<T> | null>",
 	)
 	has(all.Hooks, "requestHandler", "(ctx: Context) => MaybePromise<void | Response | OutgoingResponse>")
-	if got := all.Types["IncomingRequest"].Extends; len(got) != 2 || len(all.Globals) == 0 {
+	if got := all.Types["IncomingRequest"].Extends; !slices.Contains(got, "FetchRequest") || len(all.Globals) == 0 {
 		t.Errorf("%v, %d globals", got, len(all.Globals))
 	}
 	t.Logf("%d bytes", len(data))

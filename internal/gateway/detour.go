@@ -54,6 +54,11 @@ func (g *Gateway) callable(ctx context.Context, namespace, name string) (*upstre
 	return t.Namespaces[namespace].service(ctx, namespace, name)
 }
 
+// ServiceResource returns a service, or nil.
+func (n *Namespace) ServiceResource(name string) *resource.Service {
+	return n.variants.objs.services[name]
+}
+
 // service finds a service that a request is about to use. n is nil if the namespace does not exist.
 func (n *Namespace) service(ctx context.Context, namespace, name string) (*upstream.Service, error) {
 	view := change.ViewOf(ctx)

@@ -16,7 +16,7 @@ func (p *Route) moduleEffects() map[string]router.Effects {
 	all := map[string]router.Effects{}
 	for _, step := range p.Scripts() {
 		effects := p.effectsBeforeProxy(step.Bundle)
-		if step == p.Last && p.Service == nil {
+		if p.Service == nil && p.endsWith(step) {
 			effects = router.Effects{
 				OnlyResponds: hasOnly(step.Bundle, "requestHandler") && !slices.ContainsFunc(step.Modules, maySend),
 			}
@@ -24,6 +24,15 @@ func (p *Route) moduleEffects() map[string]router.Effects {
 		all[step.Names.Module] = effects
 	}
 	return all
+}
+
+// endsWith reports whether a module is the last thing that the route runs, for all its requests, and is no guard.
+func (p *Route) endsWith(module *script.Step) bool {
+	if p.Last != nil {
+		return module == p.Last
+	}
+	last := len(p.Chain.Steps) - 1
+	return p.Chain.Scripts[last] == module && p.Chain.Steps[last].When == "" && !p.Chain.Steps[last].Guard
 }
 
 func (p *Route) effectsBeforeProxy(b *script.Bundle) (e router.Effects) {

@@ -24,10 +24,14 @@ type origin struct {
 }
 
 // Origin implements [script.Destination].
-func (d *destination) Origin(r *http.Request) http.RoundTripper {
+func (d *destination) Origin(w http.ResponseWriter, r *http.Request) http.RoundTripper {
 	o := &origin{
 		pools: &d.gateway.pools, request: d.request(r), chosen: d.trace.State.Decisions().URL,
 		path: r.URL.Path, remoteAddr: r.RemoteAddr, tls: r.TLS,
+	}
+	// The Worker's Response overrides the headers of earlier hooks, so it must not get the upstream's values of them.
+	if names := d.trace.State.Decisions().Headers; names != nil {
+		o.request.Replaced, o.request.Header = names, w.Header().Clone()
 	}
 	if m := d.match; m.Route.Resource.StripPath {
 		o.prefix = strings.TrimSuffix(m.Routing.Stripped(), "/") + "/"

@@ -163,6 +163,9 @@ func (m Match) HookInfo(client string, trace *Trace) hook.Info {
 		Route:      m.Route.Resource,
 		Namespace:  m.Route.namespace,
 	}
+	if m.namespace != nil {
+		info.Services = m.namespace
+	}
 	if m.Route.Service != nil {
 		info.Service = m.Route.Service.Resource
 	}

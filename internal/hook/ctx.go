@@ -207,7 +207,7 @@ var ctxMethods = map[string]method{
 	"query": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value { return c.current().query() }},
 	"service": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.current()
-		return recordOf(f, f.s.info.Service, serviceFields)
+		return recordOf(f, f.s.info.service(), serviceFields)
 	}},
 	"route": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.current()

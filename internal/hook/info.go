@@ -26,10 +26,22 @@ type Info struct {
 	Guard bool
 	// Service backs ctx.service(). It is nil for a route without a service.
 	Service *resource.Service
+	// Services finds one that fetchUpstream has chosen in its place. It may be nil.
+	Services interface {
+		ServiceResource(name string) *resource.Service
+	}
 	// Route backs ctx.route(). It is nil if there is no route.
 	Route *resource.Route
 	// Namespace backs ctx.namespace(). It is nil if there is no namespace.
 	Namespace *resource.Namespace
+}
+
+// service returns the service that gets the request, or nil.
+func (i *Info) service() *resource.Service {
+	if chosen := i.State.Decisions().Service; chosen != "" && i.Services != nil {
+		return i.Services.ServiceResource(chosen)
+	}
+	return i.Service
 }
 
 // serviceFields lists the properties of ctx.service(), named as in the resource's JSON.

@@ -48,9 +48,10 @@ func (j Judge) refuses(status int) bool {
 }
 
 // Refused reports whether a response with this status refuses the request. isError is true for an error in place of a
-// response. No upstream sends those, so one with a status such as 403 counts whoever returns it.
+// response. No upstream sends those, so one with a status such as 403 counts whoever returns it. Before a guard, every
+// error counts: a client could otherwise avoid the guard by making a hook fail, as with malformed JSON.
 func (s *State) Refused(status int, isError bool) bool {
-	refused := s.Judge.refuses(status) || isError && MayJudge.refuses(status)
+	refused := s.Judge.refuses(status) || isError && (s.GuardAhead || MayJudge.refuses(status))
 	if refused {
 		s.Judge = Guard // for the hooks of earlier modules, however this one rewords it
 	}
@@ -102,12 +103,13 @@ func (f *frame) Permit() func(context.Context) error {
 	r.held = append(r.held, decide)
 	if r.ended {
 		r.claim()
-		r.end()
+		r.end(f.vm)
 	} else {
 		// A call is made before its promise reaches ctx.waitUntil. That has happened by the time the script yields.
 		count := len(r.held)
 		js.Subscribe(f.vm)(func() {
 			if count > r.claimed {
+				js.Retire(f.vm) // see refusal.end
 				decide(errRefusedCall)
 			}
 		})
@@ -135,8 +137,9 @@ func (r *refusal) claim() {
 	}
 }
 
-// end decides on the calls that wait, when the hook has ended. r may be nil.
-func (r *refusal) end() {
+// end decides on the calls that wait, when the hook has ended. r may be nil. A VM in which a call is rejected is
+// discarded, because a module variable may keep the promise for requests that are admitted.
+func (r *refusal) end(vm *js.VM) {
 	if r == nil {
 		return
 	}
@@ -144,6 +147,7 @@ func (r *refusal) end() {
 		if i < r.claimed && !r.overruled {
 			decide(nil)
 		} else {
+			js.Retire(vm)
 			decide(errRefusedCall)
 		}
 	}

@@ -111,6 +111,11 @@ func (f *frame) checkUnused(v goja.Value) error {
 		f.vm.Logger().Warn(
 			"requestHandler returned a value that is not a Response, and nothing was sent: return Response.json(…), or call ctx.response().json(…)",
 		)
+	case f.hook == RequestModifier && fetch.IsRequest(v):
+		f.c.unused = true
+		f.vm.Logger().Warn(
+			"requestModifier returned a Request, which has no effect: set path, query, host or headers of ctx.request()",
+		)
 	case f.hook == RequestModifier && f.looksLikeRejection(v):
 		f.c.unused = true
 		f.vm.Logger().Warn(

@@ -138,7 +138,7 @@ func (f *frame) flush() {
 // end writes the hook's query changes to the request, and records and returns err, the hook's error if any. It also
 // ends r, unless the hook has left ctx.waitUntil work for [Scope.Linger].
 func (f *frame) end(r *js.Run, err error) error {
-	f.refusal.end()
+	f.refusal.end(f.vm)
 	if q := f.s.query; q != nil && q.dirty {
 		f.s.r.URL.RawQuery, q.dirty = q.raw(), false
 	}

@@ -25,8 +25,10 @@ type State struct {
 	// then know more about the client than Identity says, so a cache stores only public responses.
 	Examined bool
 
-	// Judge describes the step that the request has entered and not yet passed.
-	Judge Judge
+	// Judge describes the step that the request has entered and not yet passed. GuardAhead is true if a guard follows
+	// that step, or denyByDefault has yet to see one.
+	Judge      Judge
+	GuardAhead bool
 
 	hostRead, hostSet bool // by any script of the request
 

@@ -359,7 +359,7 @@ func TestImportErrors(t *testing.T) {
 				{
 					"import",
 					"main.ts:2:8",
-					`module "nope" not found; modules: lib; built in: dgate/test; other imports must be listed in the route's modules, or be npm packages installed next to the file`,
+					`module "nope" not found; modules: lib; built in: dgate/test; other imports must be listed in the module's imports, or be npm packages installed next to the file`,
 				},
 			},
 		},
@@ -375,7 +375,7 @@ func TestImportErrors(t *testing.T) {
 				{
 					"import",
 					"lib2.js:1:16",
-					`module "fs" not found; modules: lib2; built in: dgate/test; other imports must be listed in the route's modules, or be npm packages installed next to the file`,
+					`module "fs" not found; modules: lib2; built in: dgate/test; other imports must be listed in the module's imports, or be npm packages installed next to the file`,
 				},
 			},
 		},
@@ -385,7 +385,7 @@ func TestImportErrors(t *testing.T) {
 				{
 					"import",
 					"main.ts:1:8",
-					`module "./util.ts" not found: list its file as a module named util, and add util to the end of modules in the route`,
+					`module "./util.ts" not found: list its file as a module named util, and add util to the imports of the module`,
 				},
 			},
 		},
@@ -395,7 +395,7 @@ func TestImportErrors(t *testing.T) {
 				{
 					"import",
 					"main.ts:1:8",
-					`module "../lib" not found; modules: lib; built in: dgate/test; other imports must be listed in the route's modules, or be npm packages installed next to the file`,
+					`module "../lib" not found; modules: lib; built in: dgate/test; other imports must be listed in the module's imports, or be npm packages installed next to the file`,
 				},
 			},
 		},
@@ -405,7 +405,7 @@ func TestImportErrors(t *testing.T) {
 				{
 					"import",
 					"main.ts:1:8",
-					`module "/lib" not found; modules: lib; built in: dgate/test; other imports must be listed in the route's modules, or be npm packages installed next to the file`,
+					`module "/lib" not found; modules: lib; built in: dgate/test; other imports must be listed in the module's imports, or be npm packages installed next to the file`,
 				},
 			},
 		},

@@ -77,3 +77,30 @@ func TestWarningAboutStatusMethod(t *testing.T) {
 		}
 	}
 }
+
+func TestWarningsAboutHeaders(t *testing.T) {
+	e := newTestEngine()
+	const headers = "const { headers, query } = ctx.request(); "
+	for code, want := range map[string]string{
+		`if (ctx.request().headers.get("a") === null) return`:                        "never null",
+		headers + `const token = headers.get("a"); if (null == token) return`:        "never null",
+		headers + `return query.get("limit") ?? "20"`:                                "use ||",
+		`return ctx.query().get("limit") ?? 20`:                                      "use ||",
+		headers + `for (const [name] of headers) name.startsWith("x-internal-")`:     "like X-Internal-",
+		headers + `for (const name of [...headers.keys()]) if (name == "te") return`: "like Te",
+		headers + `headers.forEach((value, name) => name !== "cookie")`:              "like Cookie",
+
+		headers + `return headers.get("a") ?? ""`:                                      "",
+		headers + `let a = headers.get("a"); a ||= null; return a === null`:            "",
+		`return (await ctx.options.load()).headers.get("a") === null`:                          "",
+		`return new Map(ctx.request().headers).get("a") ?? "b"`:                    "",
+		headers + `for (const [name, value] of headers) name == "Te" || value == "te"`: "",
+		headers + `for (const name of headers.keys()) name.toLowerCase() == "te"`:      "",
+		headers + `for (const [n] of headers) n; for (const n of ["a"]) n == "a"`:      "",
+	} {
+		got := strings.Join(warningsOf(e, ts("export const requestModifier = async (ctx) => { "+code+" }")), "\n")
+		if !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", code, got, want)
+		}
+	}
+}

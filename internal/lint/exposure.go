@@ -26,6 +26,10 @@ var (
 	GuardDetour = define("guard-detour",
 		"A step such as `mirror` or `llm` sends requests to a service without that service's guards or token limits.",
 		"List those steps beside the step that names the service.")
+	AvoidableGuard = define("avoidable-guard",
+		"A route has no guard but those of its service. They do not run if `fetchUpstream` chooses another service, "+
+			"which may have none.",
+		"Put a guard on the route, or set `denyByDefault`, under which every request must pass one.")
 	DenyTurnedOff = define("deny-turned-off",
 		"Without `denyByDefault`, routes that have no guard are served even if they are not public.",
 		"Keep the option, and set `public: true` on the routes that need no guard.")

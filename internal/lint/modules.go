@@ -24,10 +24,10 @@ var (
 	InvalidBodies = define("invalid-bodies",
 		"The export `bodies` is not a list of media types, so it has no effect.",
 		"Write it as in `export const bodies = [\"text/html\"]`, or rename it.")
-	StatusIsMethod = define("status-is-method",
-		"`responseModifier` compares `upstream.status`, which is the method that sets the status. The result is the "+
-			"same for every response.",
-		"Compare `upstream.statusCode`, or test `upstream.ok`.")
+	ConstantTest = define("constant-test",
+		"A hook has a test that works with the Fetch API, but has the same result for every request here. "+
+			"`upstream.status` is a method, `get` returns `\"\"` in place of null, and header names are capitalized.",
+		"Use `upstream.statusCode` or `upstream.ok`, `has` or `||`, and `name.toLowerCase()`.")
 	TopLevelWork = define("top-level-work",
 		"Top-level code sets a timer or starts asynchronous work, which is canceled once the module has loaded.",
 		"Move it into a hook.")

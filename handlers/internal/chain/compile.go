@@ -42,15 +42,16 @@ type compiled struct {
 }
 
 type step struct {
-	index   int                  // in the source chain
-	next    int                  // the step that follows if this one runs
-	when    *condition.Condition // nil for all requests
-	handler policy.Handler       // nil for a module, whose script belongs to the route
-	traits  *policy.Traits
-	class   policyinfo.Traits
-	judge   hook.Judge
-	watched bool // it may examine the client, and a cache follows
-	splits  bool // it edits only some requests, and a cache follows
+	index      int                  // in the source chain
+	next       int                  // the step that follows if this one runs
+	when       *condition.Condition // nil for all requests
+	handler    policy.Handler       // nil for a module, whose script belongs to the route
+	traits     *policy.Traits
+	class      policyinfo.Traits
+	judge      hook.Judge
+	guardAhead bool // a later step is a guard
+	watched    bool // it may examine the client, and a cache follows
+	splits     bool // it edits only some requests, and a cache follows
 }
 
 func newCompiled() *compiled {
@@ -82,7 +83,9 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		}
 	}
 	c.steps = arrange(chain, steps)
+	guardAhead := false
 	for i, st := range slices.Backward(c.steps) {
+		c.steps[i].guardAhead, guardAhead = guardAhead, guardAhead || st.class.Admits
 		if cacher, ok := st.handler.(policy.Cacher); ok && c.personal {
 			c.steps[i].handler = cacher.Bypassed()
 		}

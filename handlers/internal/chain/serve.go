@@ -156,7 +156,7 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		if applies && st.class.Caches {
 			state.AddIdentity(r.Header, l.identity)
 		}
-		state.State.Judge = st.judge
+		state.State.Judge, state.State.GuardAhead = st.judge, st.guardAhead || unadmitted
 		switch {
 		case err != nil:
 			state.State.Judge = hook.Guard // the step may have been one
@@ -211,7 +211,7 @@ func (l *link) leave(w http.ResponseWriter, r *http.Request, state *request.Stat
 	if l.diverted(state) { // by a step of the service, whose other steps have run all the same
 		return l.detour(l.chain.Source.Common-1, w, r)
 	}
-	state.State.Judge = hook.Policy
+	state.State.Judge, state.State.GuardAhead = hook.Policy, false
 	for _, name := range l.ambiguous {
 		if slices.Equal(r.Header[name], l.sent[name]) {
 			delete(r.Header, name)

@@ -10,7 +10,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
-	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -73,7 +72,7 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 		if module, _, found := c.responderBeforeGuard(p, program); found {
 			e.Access = c.accessOf(draftRoute(p.Resource, p.Steps[:module+1], false))
 		}
-		if e.Access == audit.Guarded && !p.NeedsGuard() && c.mayLeaveGuards(n.Routes[name], program) {
+		if e.Access == audit.Guarded && c.guardAvoider(p, serviceOf(n.Routes[name]), program) != "" {
 			e.Access = audit.Conditional
 		}
 		for _, g := range p.Guards {
@@ -105,17 +104,11 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 	return endpoints
 }
 
-// mayLeaveGuards reports whether a guarded route relies on the guards of its service, which do not run if a step before
-// them chooses another service.
-func (c classes) mayLeaveGuards(p *gateway.Route, program programOf) bool {
-	if p.Chain == nil {
-		return false
+func serviceOf(p *gateway.Route) *resource.Service {
+	if p.Service == nil {
+		return nil
 	}
-	common := p.Steps[:p.Chain.Common]
-	chooses := slices.ContainsFunc(common, func(step resource.Step) bool {
-		return step.Module != "" && has(program(p.Route, step.Module), hook.FetchUpstream)
-	})
-	return chooses && c.accessOf(draftRoute(p.Resource, common, false)) != audit.Guarded
+	return p.Service.Resource
 }
 
 func (c classes) accessOf(p *router.Route) string {

@@ -36,6 +36,7 @@ var checks = []func(*checker){
 	(*checker).checkDenials, // needs the programs
 	(*checker).unreachableGuards,
 	(*checker).detourWarnings,
+	(*checker).choiceWarnings,
 	(*checker).llmWarnings,
 	(*checker).exposureWarnings, // skips a change that has errors
 	(*checker).identityWarnings,

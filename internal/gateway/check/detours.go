@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
@@ -53,6 +56,47 @@ func (c *checker) detourWarning(of resource.Key, steps []resource.Step, ref reso
 				"%s %s: %s: requests reach service %s without its step %s: list that step here too", of.Kind, of.Name,
 				ref.Field, ref.Target.Name, step.Policy+step.Module,
 			))
+		}
+	}
+}
+
+// guardAvoider returns a module with fetchUpstream if the route relies on the guards of its service, which may be nil.
+// They do not run if that hook chooses another service. Otherwise, it returns "".
+func (c classes) guardAvoider(p *router.Route, service *resource.Service, program programOf) string {
+	if service == nil || service.Use == nil || p.NeedsGuard() || c.accessOf(p) != audit.Guarded {
+		return ""
+	}
+	common := p.Steps[:len(p.Steps)-len(service.Steps())]
+	i := slices.IndexFunc(common, func(step resource.Step) bool {
+		return step.Module != "" && has(program(p, step.Module), hook.FetchUpstream)
+	})
+	if i < 0 || c.accessOf(draftRoute(p.Resource, common, false)) == audit.Guarded {
+		return ""
+	}
+	return common[i].Module
+}
+
+// choiceWarnings reports the routes whose guards fetchUpstream can avoid.
+func (c *checker) choiceWarnings() {
+	if len(c.errs) > 0 {
+		return
+	}
+	e, count := c.exposure, 0
+	for _, d := range e.drafts() {
+		for _, name := range d.affected() {
+			p := d.route(name)
+			if p == nil || p.Resource.Public {
+				continue
+			}
+			if module := e.guardAvoider(p, d.service(p.Resource.Service), e.programs.after); module != "" {
+				c.warn(lint.AvoidableGuard.At(p.Resource.Key(), "use",
+					"route %s: the guards of service %s do not run if fetchUpstream of module %s chooses another service: "+
+						"put a guard on the route, or set denyByDefault",
+					name, p.Resource.Service, module))
+				if count++; count == maxOpenings {
+					return
+				}
+			}
 		}
 	}
 }

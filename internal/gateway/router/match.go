@@ -75,19 +75,18 @@ func (s *search) match(method, path string) (Match, error) {
 	c := s.lookup(method, path)
 	if c == nil {
 		rejection := s.noMatch(method, path)
-		route := s.askedAbout(path)
-		if route == nil {
+		asked := s.askedAbout(path)
+		if asked.Route == nil {
 			return Match{Ambiguity: s.checkUnrouted(rejection, method, escaped)}, rejection
 		}
-		return Match{Route: route, Rejection: rejection}, nil
+		asked.Rejection = rejection
+		return asked, nil
 	}
 	if s.preflight && c.Route.Resource.AnyMethod() {
 		// A route for all methods must not take the preflight of a request that another route will serve.
-		if route := s.askedAbout(path); route != nil && route != c.Route && route.preflights {
-			return Match{
-				Route:     route,
-				Rejection: httpmsg.Errorf(http.StatusMethodNotAllowed, "no route for %s %s", method, path),
-			}, nil
+		if asked := s.askedAbout(path); asked.Route != nil && asked.Route != c.Route && asked.Route.preflights {
+			asked.Rejection = httpmsg.Errorf(http.StatusMethodNotAllowed, "no route for %s %s", method, path)
+			return asked, nil
 		}
 		s.lookup(method, path) // checkAmbiguity continues from the last lookup
 	}
@@ -135,7 +134,8 @@ func paramsOf(pattern *pathtree.Pattern, values []string) []urlpath.Param {
 }
 
 // askedAbout returns the route that a CORS preflight or a PURGE refers to, if it has steps, one of which may respond.
-func (s *search) askedAbout(path string) *Route {
+// Its hooks get the parameters, by which they may choose the service that has such a step.
+func (s *search) askedAbout(path string) (m Match) {
 	var method string
 	switch s.request.Method {
 	case http.MethodOptions:
@@ -144,12 +144,15 @@ func (s *search) askedAbout(path string) *Route {
 		method = http.MethodGet
 	}
 	if method == "" {
-		return nil
+		return m
 	}
 	if c := s.lookup(method, path); c != nil && len(c.Route.Steps) > 0 {
-		return c.Route
+		if m.Route = c.Route; c.Route.NeedsParams {
+			s.matches(c.matcher, path)
+			m.Params = paramsOf(c.matcher, s.values)
+		}
 	}
-	return nil
+	return m
 }
 
 // noMatch returns 405 if the path has routes for other methods, and otherwise 404.

@@ -22,7 +22,7 @@ func (s *Step) Authenticate(w http.ResponseWriter, r *http.Request, info hook.In
 		return err
 	})
 	if err == nil && !verdict.Responded {
-		v.decide(hook.Target{}, host)
+		v.decide(host)
 	}
 	if err == nil || verdict.Responded {
 		v.report(zapcore.ErrorLevel, tooLate)

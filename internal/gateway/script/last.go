@@ -22,7 +22,7 @@ type Destination interface {
 	// Detour sends the request through the steps of the service that fetchUpstream has chosen.
 	Detour(w http.ResponseWriter, r *http.Request) error
 	// Origin returns a transport for the requests that a Worker sends in place of r.
-	Origin(r *http.Request) http.RoundTripper
+	Origin(w http.ResponseWriter, r *http.Request) http.RoundTripper
 }
 
 // ServeLast runs the hooks as the last module of a route. An error is a *StatusError, or that of a later step.
@@ -74,7 +74,7 @@ func (s *Runner) ModifyResponse(res *http.Response) error {
 	}
 	var lent savedHeader
 	for _, name := range s.state.Decisions().Headers {
-		if values := s.w.Header()[name]; len(values) > 0 {
+		if values := s.w.Header()[name]; len(values) > 0 && name != "Server" { // the exchange has copied that one
 			lent = append(lent, savedField{name, values})
 			res.Header[name] = slices.Concat(values, res.Header[name])
 		}
@@ -123,7 +123,7 @@ func FitsInFront(prog *js.Program) error {
 // ctx.passThroughOnException, the service gets the client's request.
 func (s *Runner) handleInFront() error {
 	s.record.MarkPersonal() // like requestModifier, it may reject the next client, so a cache must not respond for it
-	s.scope.SetOrigin(s.last.Origin(s.r))
+	s.scope.SetOrigin(s.last.Origin(s.w, s.r))
 	err := s.run(hook.RequestHandler, s.scope.RequestHandler)
 	if !s.scope.PassThrough(err) {
 		return err

@@ -1,6 +1,7 @@
 package script
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 
@@ -39,12 +40,13 @@ func (s *Runner) around(next Next) error {
 				s.warnOnce(&s.warnedOfTarget, "the result of fetchUpstream is not used, because requestHandler "+
 					"responds in place of any upstream: move one of them to another module", nil)
 			}
+			s.state.GuardAhead = false // no request gets there
 			err = s.handle()
 		case s.last != nil:
-			s.decide(target, host)
+			s.decide(host)
 			return s.passLast(target)
 		default:
-			s.decide(target, host)
+			s.decide(host)
 			return s.pass(next)
 		}
 	}
@@ -67,6 +69,10 @@ func (s *Runner) fetchUpstream() (target hook.Target, err error) {
 			return err
 		})
 	}
+	if target != (hook.Target{}) {
+		d := s.state.Decide()
+		d.Service, d.URL = cmp.Or(target.Service, d.Service), target.URL
+	}
 	return target, err
 }
 
@@ -79,13 +85,7 @@ func (s *Runner) handle() error {
 }
 
 // decide records for the proxy what the hooks have done before it. host is the request's before they ran.
-func (s *Runner) decide(target hook.Target, host string) {
-	if target.Service != "" {
-		s.state.Decide().Service = target.Service
-	}
-	if target != (hook.Target{}) {
-		s.state.Decide().URL = target.URL
-	}
+func (s *Runner) decide(host string) {
 	if s.scope.HostChanged() && !s.state.Decisions().OwnHost {
 		d := s.state.Decide()
 		d.OwnHost, d.ClientHost = true, host

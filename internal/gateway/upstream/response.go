@@ -47,7 +47,6 @@ func (x *Exchange) modify(res *http.Response) error {
 		case len(values) == 0, name == "Set-Cookie":
 		case name == "Server": // proxies send only the upstream's
 			res.Header[name] = values
-			delete(x.Header, name)
 		default:
 			delete(res.Header, name)
 		}

@@ -18,7 +18,7 @@ type Findings struct {
 	// Globals lists the first use of each undefined global. A use is omitted if the code defines the global itself, or
 	// if a feature test such as typeof x guards the use.
 	Globals []Reference
-	// Patterns holds warnings about regular expressions, Cloudflare Workers features and upstream.status. Each warning
+	// Patterns holds warnings about regular expressions, Cloudflare Workers features and [habits]. Each warning
 	// includes its source position.
 	Patterns lint.Findings
 }
@@ -62,9 +62,7 @@ func (t *tree) lint(o Options) (found Findings) {
 	}
 	walk(t.Program, func(node any) {
 		g.collect(node)
-		for _, comparison := range comparedStatus(node) {
-			add(lint.StatusIsMethod, comparison, "status of the upstream response is a method; compare statusCode")
-		}
+		findHabits(node, add)
 		rule, warning := lint.WorkersDifference, cmp.Or(workersWarning(node), worker.warning(node))
 		if w, ok := constantPattern(node); ok {
 			rule, warning = lint.RegexpSyntax, regex.Warning(w)

@@ -177,6 +177,9 @@ func (c *Client) send(vm *js.VM, read func() (*Request, *service)) goja.Value {
 	content, err := req.body.take(vm)
 	out := OriginOf(vm).outgoing(vm.Context(), req.url, req.origin, req.trace)
 	toService := to != nil || out.toService
+	if to == nil {
+		out.warnOfMissedOrigin(vm, req.url)
+	}
 	if err == nil && !toService && c.rules.Load().Policy == Off {
 		err = errOff // fail early to avoid a DNS lookup
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/dop251/goja"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
 // nameOfService is the hidden property in which the result of service(name) has that name.
@@ -19,6 +20,12 @@ func ServiceName(v goja.Value) string {
 		}
 	}
 	return ""
+}
+
+// IsRequest reports whether v is a Request.
+func IsRequest(v goja.Value) bool {
+	_, ok := native.Data[*Request](v)
+	return ok
 }
 
 // PermitOf is called when a script makes a call. It returns nil, unless the running hook is restricted. Then the call

@@ -129,7 +129,22 @@ func (c *Client) roundTripFrom(out outgoing, r *http.Request) (*http.Response, e
 	return to.RoundTrip(r)
 }
 
-const originAdvice = "to reach an origin, set origin: true on the Worker's step, in a route that has a service and hosts"
+const originAdvice = "to reach the route's service, a Worker needs origin: true on its step, " +
+	"and for a URL that it has changed, that host in the route's hosts"
+
+type missedOriginKey struct{}
+
+// warnOfMissedOrigin warns, once per VM, if a Worker in front of a service sends a changed URL of its request to the
+// gateway again.
+func (out outgoing) warnOfMissedOrigin(vm *js.VM, u *url.URL) {
+	if out.traced && out.Service != nil && !out.toService && sameOrigin(u, out.URL) {
+		vm.Value(missedOriginKey{}, func(vm *js.VM) any {
+			vm.Logger().Warn("the Worker has changed the URL of its request, which goes to the gateway again " +
+				"instead of the route's service: list the host in the route's hosts")
+			return true
+		})
+	}
+}
 
 // destination selects the transport for r, and reports whether r may come back to the same route.
 func (c *Client) destination(out outgoing, r *http.Request) (_ http.RoundTripper, mayLoop bool, _ error) {

@@ -171,6 +171,7 @@ func (r *Request) options(what string, v goja.Value) {
 	if r.header == nil {
 		r.header = make(http.Header)
 	}
+	typed := r.header["Content-Type"] != nil
 	if from, ok := native.Data[*Request](obj); ok && from.body != nil {
 		r.takeBody(from)
 	} else if v := obj.Get("body"); !native.Missing(v) {
@@ -178,6 +179,9 @@ func (r *Request) options(what string, v goja.Value) {
 	}
 	if isIncoming(vm, obj) {
 		r.redirect = "manual" // like a Worker's request: a redirect and its cookies are meant for the client
+		if !typed {
+			delete(r.header, "Content-Type") // the body is a string here, but the client has not called it text
+		}
 	}
 	r.redirectOption(what, obj)
 	if v := obj.Get("timeout"); !native.Missing(v) {
