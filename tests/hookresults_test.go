@@ -349,7 +349,7 @@ func testServiceHookResults(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = conn.CloseNow() }()
-	if resp.StatusCode != http.StatusSwitchingProtocols || resp.Header.Get("X-Set") != "1" {
+	if resp.StatusCode != http.StatusSwitchingProtocols || (resp.Header.Get("X-Set") == "1") != g.inModules() {
 		t.Errorf("upgrade: status %d, X-Set %q", resp.StatusCode, resp.Header.Get("X-Set"))
 	}
 }

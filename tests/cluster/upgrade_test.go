@@ -189,6 +189,18 @@ var leveledFeatures = []feature{
 	{1, "/api/v1/collection/default/filled", `{}`, `"filled"`},
 	{1, "/api/v1/document/default/filled/one", `{"n": 1}`, `"n":1`},
 	{state.LevelSchemas, "/api/v1/collection/default/filled", `{"schema": {"required": ["n"]}}`, `"required":["n"]`},
+	// A step with fetchUpstream, which only the module's code shows, a Worker's origin, and imports.
+	{1, "/api/v1/module/default/pick", `{"payload": "ZXhwb3J0IGNvbnN0IGZldGNoVXBzdHJlYW0gPSAoKSA9PiAiYSI="}`, `"pick"`},
+	{state.LevelSteps, "/api/v1/route/default/pick", `{"paths": ["/pick"], "use": [{"module": "pick"}]}`, `"/pick"`},
+	{1, "/api/v1/module/default/front", `{"payload": "ZXhwb3J0IGRlZmF1bHQgeyBmZXRjaCgpIHt9IH0="}`, `"front"`},
+	{1, "/api/v1/service/default/behind", `{"urls": ["http://up.test"]}`, `"behind"`},
+	{
+		state.LevelSteps,
+		"/api/v1/route/default/front",
+		`{"paths": ["/front"], "service": "behind", "use": [{"module": "front", "origin": true}]}`,
+		`"origin":true`,
+	},
+	{state.LevelSteps, "/api/v1/module/default/importer", `{"payload": "MQ==", "imports": ["pick"]}`, `"imports":`},
 	{state.LevelRoutes, "/api/v1/namespace/problems", `{"errors": "json"}`, `"errors":"json"`},
 	{
 		state.LevelRoutes,
