@@ -216,4 +216,25 @@ func TestRequestsOfTheFetchAPIInHooks(t *testing.T) {
 	if err := g.AwaitLog("requestModifier returned a Request, which has no effect"); err != nil {
 		t.Error(err)
 	}
+	g.route("encoded", "up", `export const requestModifier = (ctx) => { ctx.request().path = encodeURI("/a b") }`, nil)
+	g.do(harness.Request{URL: "/encoded"})
+	if err := g.AwaitLog("request.path was set to a percent-encoded value"); err != nil {
+		t.Error(err)
+	}
+}
+
+// The client gets a whole response, so the log must not call it incomplete.
+func TestRescuedResponseModifierAbortsNothing(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, harness.DefaultCaddyfile)
+	g.service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
+	g.route("r", "up", `export const responseModifier = () => { throw new Error("bad") };
+		export const errorHandler = () => new Response("fallback")`, nil)
+	got := gist(g.do(harness.Request{URL: "/r?body=a"}))
+	if err := g.AwaitLog("errorHandler responded"); err != nil || got != "200 | fallback" {
+		t.Fatal(got, err)
+	}
+	if log := g.Log(); strings.Contains(log, "incomplete response") {
+		t.Error(log)
+	}
 }

@@ -58,7 +58,7 @@ func TestRefusalIsNoFailure(t *testing.T) {
 		for service, guard := range guards {
 			g.route("r", service, "", steps)
 			got := g.do(harness.Request{Method: http.MethodDelete, URL: "/r"})
-			if got.Status != guard.want && name != "status" || got.Status < 300 || strings.Contains(got.Body, "content") {
+			if got.Status != guard.want || strings.Contains(got.Body, "content") {
 				t.Errorf("%s after %s: %s", name, service, got)
 			}
 		}

@@ -645,7 +645,7 @@ declare namespace DGate {
 	interface RequestFields {
 		/** The method, in upper case. Can be set, to anything but CONNECT. */
 		method: string;
-		/** The path, unescaped. Can be set; it must begin with / and have no query. */
+		/** The path, percent-decoded. Can be set, also decoded; it must begin with / and have no query. */
 		path: string;
 		/** The headers. */
 		readonly headers: HeaderView;

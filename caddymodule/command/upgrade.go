@@ -162,7 +162,8 @@ var behaviorChanges = []behaviorChange{
 	},
 	{
 		state.LevelSteps,
-		"a hook's response header replaces the upstream's, a host that it sets is sent, and it cannot serve a refused request",
+		"a hook's response header replaces the upstream's, a host that it sets is sent, " +
+			"and it cannot serve a refused request",
 		func(r storedRoute) bool { return r.count(func(s storedStep) bool { return s.Module != "" }) > 0 },
 	},
 	{state.LevelSteps, "if fetchUpstream returns nothing, the route's service gets the request", func(

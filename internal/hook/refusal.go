@@ -51,7 +51,8 @@ func (j Judge) refuses(status int) bool {
 // response. No upstream sends those, so one with a status such as 403 counts whoever returns it. Before a guard, every
 // error counts: a client could otherwise avoid the guard by making a hook fail, as with malformed JSON.
 func (s *State) Refused(status int, isError bool) bool {
-	refused := s.Judge.refuses(status) || isError && (s.GuardAhead || MayJudge.refuses(status))
+	errorRefuses := s.GuardAhead || MayJudge.refuses(status)
+	refused := s.Judge.refuses(status) || isError && errorRefuses
 	if refused {
 		s.Judge = Guard // for the hooks of earlier modules, however this one rewords it
 	}

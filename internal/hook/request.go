@@ -3,6 +3,7 @@ package hook
 import (
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -158,6 +159,10 @@ func (f *frame) setPath(path string) {
 	case added(controls):
 		f.vm.ThrowType("request.path: %q holds control characters", path)
 	}
+	if escape := percentEscape.FindString(path); escape != "" && !strings.Contains(u.Path, escape) {
+		js.WarnOnce(f.vm, "request.path was set to a percent-encoded value, which is encoded again: "+
+			"assign the decoded path, without encodeURIComponent")
+	}
 	escaped := urlpath.Respell(u, path)
 	if escaped != u.EscapedPath() {
 		if urlpath.GoesUp(escaped) {
@@ -167,6 +172,8 @@ func (f *frame) setPath(path string) {
 	}
 	f.s.pathSet = true
 }
+
+var percentEscape = regexp.MustCompile(`%[0-9A-F]{2}`)
 
 // controls are the control characters of ASCII, without the tab.
 const controls = "\x00\x01\x02\x03\x04\x05\x06\x07\x08\n\v\f\r\x0e\x0f\x10\x11\x12\x13\x14\x15\x16\x17\x18\x19\x1a\x1b\x1c\x1d\x1e\x1f\x7f"

@@ -10,8 +10,8 @@ import (
 )
 
 // Scope holds the state of one request for the hooks that handle it. It is created once per request, may be used with
-// several VMs in turn, and is used by one goroutine at a time. Keep the struct within 512 bytes: Go allocates larger
-// objects with pointers more slowly.
+// several VMs in turn, and is used by one goroutine at a time. Keep the struct small: each module of a request
+// allocates one.
 type Scope struct {
 	w    http.ResponseWriter
 	r    *http.Request

@@ -25,9 +25,10 @@ var (
 		"The export `bodies` is not a list of media types, so it has no effect.",
 		"Write it as in `export const bodies = [\"text/html\"]`, or rename it.")
 	ConstantTest = define("constant-test",
-		"A hook has a test that works with the Fetch API, but has the same result for every request here. "+
-			"`upstream.status` is a method, `get` returns `\"\"` in place of null, and header names are capitalized.",
-		"Use `upstream.statusCode` or `upstream.ok`, `has` or `||`, and `name.toLowerCase()`.")
+		"A hook has a test that works with other APIs, but has the same result for every request here. "+
+			"`upstream.status` is a method, `get` returns `\"\"` in place of null, header names are capitalized, "+
+			"and `getCookie` returns an object.",
+		"Use `upstream.statusCode` or `upstream.ok`, `has` or `||`, `name.toLowerCase()`, and the `value` of a cookie.")
 	TopLevelWork = define("top-level-work",
 		"Top-level code sets a timer or starts asynchronous work, which is canceled once the module has loaded.",
 		"Move it into a hook.")
@@ -48,7 +49,7 @@ var (
 		"A Worker in front of a service must see every request, so the route's `cache` stores nothing.",
 		"Remove `cache`, or replace the Worker with a `responseModifier`.")
 	workerWithoutOrigin = define("worker-without-origin",
-		"A Worker responds to every request of a route that has a service, and its `fetch` does not lead to that service.",
+		"A Worker responds to every request of a route that has a service, which its `fetch` does not reach.",
 		"Set `origin: true` on the Worker's step, or remove `service`.")
 )
 
@@ -77,11 +78,12 @@ func RouteHooks(route *resource.Route, h Hooks) (f Findings) {
 	}
 	changed := h.RouteChanged || h.EntryChanged
 	replacesService := h.RequestHandler && !h.InFront
+	responds := h.RequestHandler || h.FetchUpstream
 	onlyModules := route.Service == "" && len(route.Use) == 0
 	switch {
 	case changed && !h.Any:
 		add(noHooks, "modules", ": module %s has none of the hooks %s", h.Entry, strings.Join(h.All, ", "))
-	case changed && onlyModules && !h.RequestHandler && !h.FetchUpstream:
+	case changed && onlyModules && !responds:
 		add(
 			noTarget, "modules", " has no service, and module %s has no requestHandler, so its requests get 501",
 			h.Entry,

@@ -108,7 +108,8 @@ func checkOrigin(use json.RawMessage, route *Route) (errs []error) {
 		case i < len(steps)-1:
 			problem = "is only for the last step, because the Worker runs after all others"
 		case step.When != "" || step.Guard:
-			problem = "cannot be combined with when or guard: put the condition on the route, and guards in earlier steps"
+			problem = "cannot be combined with when or guard: put the condition on the route, " +
+				"and guards in earlier steps"
 		default:
 			continue
 		}

@@ -95,7 +95,8 @@ func (s *Set) resume(
 	run.chain.Edits, run.sent = before.chain.Edits, before.sent
 	run.unverified, run.detours = before.unverified, before.detours+1
 	state.Chain = &run.chain
-	if when := m.Chain().Captures; when != nil && c.readsCaptures && before.compiled != nil && !before.readsCaptures {
+	capturesUnset := before.compiled == nil || !before.readsCaptures
+	if when := m.Chain().Captures; when != nil && c.readsCaptures && capturesUnset {
 		s.setCaptures(when, r)
 	}
 
@@ -104,7 +105,7 @@ func (s *Set) resume(
 	entry := &run.links[0]
 	for _, st := range c.steps {
 		if st.index <= after {
-			entry.from = max(entry.from, int16(st.next)) //nolint:gosec // see newRun
+			entry.from = max(entry.from, int16(st.next))
 		}
 		if st.index < m.Chain().Common {
 			for _, name := range st.traits.IdentityHeaders {

@@ -72,7 +72,6 @@ func (s *Set) newRun(c *compiled, m gateway.Match, state *request.State, last ca
 	run.links = append(slices.Grow(run.short[:0], len(c.steps)+1), link{run: run, after: -1})
 	for i := range c.steps {
 		st := &c.steps[i]
-		//nolint:gosec // a chain has a few lists of resource.MaxSteps
 		run.links = append(run.links, link{run, int16(st.next), int16(st.index), st.class.Admits})
 	}
 	return run

@@ -63,7 +63,8 @@ func (c *checker) detourWarning(of resource.Key, steps []resource.Step, ref reso
 // guardAvoider returns a module with fetchUpstream if the route relies on the guards of its service, which may be nil.
 // They do not run if that hook chooses another service. Otherwise, it returns "".
 func (c classes) guardAvoider(p *router.Route, service *resource.Service, program programOf) string {
-	if service == nil || service.Use == nil || p.NeedsGuard() || c.accessOf(p) != audit.Guarded {
+	serviceHasSteps := service != nil && service.Use != nil
+	if !serviceHasSteps || p.NeedsGuard() || c.accessOf(p) != audit.Guarded {
 		return ""
 	}
 	common := p.Steps[:len(p.Steps)-len(service.Steps())]
@@ -78,25 +79,14 @@ func (c classes) guardAvoider(p *router.Route, service *resource.Service, progra
 
 // choiceWarnings reports the routes whose guards fetchUpstream can avoid.
 func (c *checker) choiceWarnings() {
-	if len(c.errs) > 0 {
-		return
-	}
-	e, count := c.exposure, 0
-	for _, d := range e.drafts() {
-		for _, name := range d.affected() {
-			p := d.route(name)
-			if p == nil || p.Resource.Public {
-				continue
-			}
-			if module := e.guardAvoider(p, d.service(p.Resource.Service), e.programs.after); module != "" {
-				c.warn(lint.AvoidableGuard.At(p.Resource.Key(), "use",
-					"route %s: the guards of service %s do not run if fetchUpstream of module %s chooses another service: "+
-						"put a guard on the route, or set denyByDefault",
-					name, p.Resource.Service, module))
-				if count++; count == maxOpenings {
-					return
-				}
-			}
+	c.warnOfPrivateRoutes(func(d *draft, p *router.Route) (f lint.Finding, found bool) {
+		module := c.exposure.guardAvoider(p, d.service(p.Resource.Service), c.exposure.programs.after)
+		if module == "" {
+			return f, false
 		}
-	}
+		return lint.AvoidableGuard.At(p.Resource.Key(), "use",
+			"route %s: the guards of service %s do not run if fetchUpstream of module %s chooses another "+
+				"service: put a guard on the route, or set denyByDefault",
+			p.Resource.Name, p.Resource.Service, module), true
+	})
 }

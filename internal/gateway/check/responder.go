@@ -30,26 +30,36 @@ func (c classes) responderBeforeGuard(p *router.Route, program programOf) (modul
 
 // unreachableGuards warns of guards that never run, because a module before them responds to every request.
 func (c *checker) unreachableGuards() {
+	e := c.exposure
+	c.warnOfPrivateRoutes(func(_ *draft, p *router.Route) (f lint.Finding, found bool) {
+		module, guard, found := e.responderBeforeGuard(p, e.programs.after)
+		if !found || p.NeedsGuard() && e.denialOf(p, e.programs.after).all { // checkDenials reports the latter
+			return f, false
+		}
+		return lint.UnreachableGuard.At(p.Resource.Key(), "use",
+			"route %s: %s never runs, because the requestHandler of module %s responds first: "+
+				"put the guard before the module",
+			p.Resource.Name, asGuard(p.Steps[guard]).String(), p.Steps[module].Module), true
+	})
+}
+
+// warnOfPrivateRoutes examines the affected routes that are not public, unless the changes have errors.
+func (c *checker) warnOfPrivateRoutes(examine func(*draft, *router.Route) (_ lint.Finding, found bool)) {
 	if len(c.errs) > 0 {
 		return
 	}
-	e, count := c.exposure, 0
-	for _, d := range e.drafts() {
+	count := 0
+	for _, d := range c.exposure.drafts() {
 		for _, name := range d.affected() {
 			p := d.route(name)
 			if p == nil || p.Resource.Public {
 				continue
 			}
-			module, guard, found := e.responderBeforeGuard(p, e.programs.after)
-			if !found || p.NeedsGuard() && e.denialOf(p, e.programs.after).all { // checkDenials reports the latter
-				continue
-			}
-			c.warn(lint.UnreachableGuard.At(p.Resource.Key(), "use",
-				"route %s: %s never runs, because the requestHandler of module %s responds first: "+
-					"put the guard before the module",
-				name, asGuard(p.Steps[guard]).String(), p.Steps[module].Module))
-			if count++; count == maxOpenings {
-				return
+			if f, found := examine(d, p); found {
+				c.warn(f)
+				if count++; count == maxOpenings {
+					return
+				}
 			}
 		}
 	}

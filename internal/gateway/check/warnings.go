@@ -39,7 +39,8 @@ func (c *checker) routeWarnings(route *resource.Route, modules []*resource.Modul
 
 // workerWarnings reports a Worker in a step of a changed route that does not work with the service or the cache.
 func (c *checker) workerWarnings(route *resource.Route, use moduleUse, prog *js.Program) {
-	if c.changed[route.Key()] && route.Service != "" && !use.Authenticates && script.RunsInFront(prog) {
+	isWorker := !use.Authenticates && script.RunsInFront(prog)
+	if isWorker && c.changed[route.Key()] && route.Service != "" {
 		c.warn(lint.WorkerStep(route, use.index, use.step, use.step.Origin && c.caches(route))...)
 	}
 }

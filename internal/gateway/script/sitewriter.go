@@ -272,7 +272,10 @@ func (s *siteWriter) Write(p []byte) (int, error) {
 			return 0, errReplaced
 		}
 	case failed:
-		return 0, s.err
+		// An error ends a long body early. After a whole one, it would only make the proxy log an aborted response.
+		if int64(len(p)) != s.res.ContentLength {
+			return 0, s.err
+		}
 	default:
 		return s.w.Write(p)
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
-// The objects of hooks resemble those of the Fetch API, but differ in three released ways that turn a common test into
+// The objects of hooks resemble those of the Fetch API, but differ in released ways that turn a common test into
 // a constant. Nothing shows that at run time, so the code of each hook is searched for such tests. Only values that
-// come from the hook's parameters through constants count, so a real Response or Headers is never reported.
+// come from the hook's parameters through variables count, so a real Response or Headers is never reported.
 
 // part is what an expression is known to be.
 type part uint8
@@ -30,11 +30,15 @@ const (
 	namesPart  // a list of header names
 	namePart   // one of them
 	statusPart // the method upstream.status
-	eachPart   // the method forEach of headers
+	responsePart
+	getCookiePart // its method getCookie
+	cookiePart    // the result of that
+	eachPart      // the method forEach of headers
 )
 
 var partMembers = map[part]map[unistring.String]part{
-	ctxPart:      {"request": requestPart, "upstream": upstreamPart, "query": queryPart},
+	ctxPart:      {"request": requestPart, "upstream": upstreamPart, "query": queryPart, "response": responsePart},
+	responsePart: {"getCookie": getCookiePart},
 	requestPart:  {"headers": headersPart, "query": queryPart},
 	upstreamPart: {"headers": headersPart, "status": statusPart},
 	headersPart:  {"get": getPart, "keys": namesPart, "entries": headersPart, "forEach": eachPart},
@@ -121,6 +125,8 @@ func (h habits) partOf(e ast.Expression) part {
 		switch p := h.partOf(e.Callee); {
 		case p == getPart:
 			return valuePart
+		case p == getCookiePart:
+			return cookiePart
 		case len(e.ArgumentList) == 0 && p != statusPart: // as in ctx.request()
 			return p
 		}
@@ -132,10 +138,10 @@ func (h habits) visit(node any) {
 	switch n := node.(type) {
 	case *ast.LexicalDeclaration:
 		for _, b := range n.List {
-			if h.bind(b.Target, unknownPart); n.Token == jstoken.CONST {
-				h.bind(b.Target, h.partOf(b.Initializer))
-			}
+			h.bind(b.Target, h.partOf(b.Initializer))
 		}
+	case *ast.AssignExpression:
+		h.bind(n.Left, unknownPart)
 	case *ast.ForOfStatement:
 		if declaration, ok := n.Into.(*ast.ForDeclaration); ok {
 			h.bindItem(declaration.Target, h.partOf(n.Source))
@@ -174,11 +180,14 @@ func (h habits) bindItem(target ast.Node, list part) {
 
 func (h habits) checkComparison(at ast.Node, e, other ast.Expression) {
 	_, isNull := other.(*ast.NullLiteral)
+	_, isString := other.(*ast.StringLiteral)
 	switch p := h.partOf(e); {
 	case p == statusPart:
 		h.report(lint.ConstantTest, at, "status of the upstream response is a method; compare statusCode")
 	case p == valuePart && isNull:
 		h.report(lint.ConstantTest, at, `get returns "" for a missing value, never null; use has`)
+	case p == cookiePart && isString:
+		h.report(lint.ConstantTest, at, "getCookie returns an object, never a string; compare getCookie(name)?.value")
 	default:
 		h.checkName(at, e, other)
 	}

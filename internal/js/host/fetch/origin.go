@@ -132,17 +132,12 @@ func (c *Client) roundTripFrom(out outgoing, r *http.Request) (*http.Response, e
 const originAdvice = "to reach the route's service, a Worker needs origin: true on its step, " +
 	"and for a URL that it has changed, that host in the route's hosts"
 
-type missedOriginKey struct{}
-
-// warnOfMissedOrigin warns, once per VM, if a Worker in front of a service sends a changed URL of its request to the
-// gateway again.
+// warnOfMissedOrigin warns if a Worker in front of a service sends a changed URL of its request to the gateway again.
 func (out outgoing) warnOfMissedOrigin(vm *js.VM, u *url.URL) {
-	if out.traced && out.Service != nil && !out.toService && sameOrigin(u, out.URL) {
-		vm.Value(missedOriginKey{}, func(vm *js.VM) any {
-			vm.Logger().Warn("the Worker has changed the URL of its request, which goes to the gateway again " +
-				"instead of the route's service: list the host in the route's hosts")
-			return true
-		})
+	missed := out.Origin != nil && out.Service != nil && !out.toService
+	if missed && out.traced && sameOrigin(u, out.URL) {
+		js.WarnOnce(vm, "the Worker has changed the URL of its request, which goes to the gateway again "+
+			"instead of the route's service: list the host in the route's hosts")
 	}
 }
 

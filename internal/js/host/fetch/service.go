@@ -37,7 +37,9 @@ func (c *Client) Service() js.Export {
 		}
 		name, obj := call.Argument(0).String(), vm.Runtime().NewObject()
 		// cannot fail on a new plain object
-		_ = obj.DefineDataPropertySymbol(nameOfService, call.Argument(0), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE)
+		_ = obj.DefineDataPropertySymbol(
+			nameOfService, call.Argument(0), goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE,
+		)
 		_ = obj.Set("fetch", vm.Func("fetch", 2, func(call goja.FunctionCall) goja.Value {
 			return c.send(vm, func() (*Request, *service) { return c.toService(vm, name, call) })
 		}))
