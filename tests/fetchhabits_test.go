@@ -217,7 +217,11 @@ func testFetchOwnURLThroughMappedPort(t *testing.T) {
 	// The client can send the very text of a constant, but the gateway must not answer for that server.
 	g.route("equal", "", `export default { fetch: (q) => q.url &&
 		fetch(new URL("/leaf", "http://localhost:`+port+`/equal")).catch((e) => new Response(e.message)) }`, nil)
-	g.wantText("constant", g.do(harness.Request{URL: "/equal", Header: mapped}).Body, "fetch new URL(path, request.url)")
+	g.wantText(
+		"constant",
+		g.do(harness.Request{URL: "/equal", Header: mapped}).Body,
+		"fetch new URL(path, request.url)",
+	)
 	if n := other.Requests(); n != 0 {
 		t.Errorf("the server that the client named got %d requests", n)
 	}

@@ -66,9 +66,18 @@ func TestFetchUpstreamChooses(t *testing.T) {
 		if err := g.AwaitLog(`there is no service \\"c\\" in the namespace default`); err != nil {
 			t.Error(err)
 		}
-		g.wantText("explain", g.cli("explain", "GET", "/bare/x"), "fetchUpstream of the module bare chooses the upstream")
+		g.wantText(
+			"explain",
+			g.cli("explain", "GET", "/bare/x"),
+			"fetchUpstream of the module bare chooses the upstream",
+		)
 
-		g.route("streams", "own", `import { service } from "dgate"; export const fetchUpstream = () => service("a")`, nil)
+		g.route(
+			"streams",
+			"own",
+			`import { service } from "dgate"; export const fetchUpstream = () => service("a")`,
+			nil,
+		)
 		if got, err := harness.Talk(g.Site+"/streams", "hello"); err != nil || got[0] != "hello" {
 			t.Errorf("a WebSocket: %v, %v", got, err)
 		}
@@ -255,8 +264,16 @@ func TestRehearsalOfChoice(t *testing.T) {
 	}
 	rehearse(operation{Kind: "route", Put: converted}, "", "")
 	g.put("route", "r", converted)
-	rehearse(module("chooser", strings.Replace(pickUpstream, "service(to)", `service("b")`, 1)), seenByClient, ups["b"].URL)
-	rehearse(module("marks", `export const responseModifier = (ctx, up) => { up.statusCode = 201 }`), seenByClient, "201")
+	rehearse(
+		module("chooser", strings.Replace(pickUpstream, "service(to)", `service("b")`, 1)),
+		seenByClient,
+		ups["b"].URL,
+	)
+	rehearse(
+		module("marks", `export const responseModifier = (ctx, up) => { up.statusCode = 201 }`),
+		seenByClient,
+		"201",
+	)
 	rehearse(operation{Kind: "service", Put: fields{
 		"name": "a", "urls": []string{ups["a"].URL}, "use": []fields{with("key-auth", fields{})},
 	}}, seenByClient, "401")

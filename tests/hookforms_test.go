@@ -36,7 +36,11 @@ var headerRules = map[string]struct{ before, after, want string }{
 	"later":     {`ctx.setHeader("X-A", "hook")`, `up.headers.set("X-A", "later")`, "200 | later | up=1 | up"},
 	"added":     {`ctx.setHeader("X-A", "hook")`, `up.headers.add("X-A", "b")`, "200 | hook,b | up=1 | up"},
 	"deleted":   {`ctx.setHeader("X-A", "hook")`, `up.headers.del("X-A")`, "200 |  | up=1 | up"},
-	"seen":      {`ctx.setHeader("X-A", "hook")`, `up.writeBody(up.headers.get("X-A"))`, "200 | hook | up=1 | up | hook"},
+	"seen": {
+		`ctx.setHeader("X-A", "hook")`,
+		`up.writeBody(up.headers.get("X-A"))`,
+		"200 | hook | up=1 | up | hook",
+	},
 	"returned": {
 		`ctx.setHeader("X-A", "hook"); ctx.setHeader("Set-Cookie", "hook=1")`,
 		`return new Response("new", { headers: { "Set-Cookie": "new=1", Server: "new" } })`,
@@ -236,5 +240,48 @@ func TestRescuedResponseModifierAbortsNothing(t *testing.T) {
 	}
 	if log := g.Log(); strings.Contains(log, "incomplete response") {
 		t.Error(log)
+	}
+}
+
+func TestFallbackGetsRequestOfRoute(t *testing.T) {
+	t.Parallel()
+	inBothForms(t, func(t *testing.T) {
+		t.Parallel()
+		g := startGateway(t, harness.DefaultCaddyfile)
+		g.service("down", nil, harness.NewUpstream(t, "down", harness.Dead).URL)
+		g.service("standby", nil, harness.NewUpstream(t, "standby", harness.HTTP).URL+"/base")
+		const code = `import { service } from "dgate";
+			export const errorHandler = (ctx) => service("standby").fetch(ctx.request())`
+		g.route("strip", "down", code, nil)
+		g.route("keep", "down", code, fields{"stripPath": false})
+		g.route("rewrite", "down", code, fields{
+			"paths": []string{"/rewrite/{id}"}, "stripPath": false, "rewrite": "/users/{id}",
+		})
+		for path, want := range map[string]string{
+			"/strip/a%23b": "/base/a%23b", "/keep/a": "/base/keep/a", "/rewrite/7": "/base/users/7",
+		} {
+			if e := g.echo(harness.Request{URL: path + "?q=1"}); e.Path != want || e.Query != "q=1" {
+				t.Errorf("%s arrives as %s?%s", path, e.Path, e.Query)
+			}
+		}
+	})
+}
+
+// The usual way to edit headers in a Worker needs a null body for the statuses that allow none.
+func TestWorkerCopiesResponseWithoutBody(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, harness.DefaultCaddyfile)
+	g.service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
+	g.route("r", "up", `export default { async fetch(request) {
+		const response = await fetch(request);
+		return new Response(response.body, response);
+	} }`, nil)
+	for _, status := range []int{http.StatusNoContent, http.StatusNotModified} {
+		for _, body := range []string{"", "content"} {
+			req := harness.Request{Method: "PUT", URL: fmt.Sprint("/r?status=", status), Body: strings.NewReader(body)}
+			if got := g.do(req); got.Status != status {
+				t.Errorf("%d for the body %q: %s", status, body, got)
+			}
+		}
 	}
 }

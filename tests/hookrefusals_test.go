@@ -15,7 +15,7 @@ var fallbacks = map[string]string{
 	"service":  `return service("standby").fetch("/?body=content", { method: "DELETE" })`,
 	"fetch":    `await fetch("STANDBY", { method: "DELETE" }); return new Response("content")`,
 	"response": `return new Response("content")`,
-	"status":   `ctx.status(200).send("content")`,
+	"status":   `ctx.upstream()?.status(200).writeBody("content") ?? ctx.status(200).send("content")`,
 	"queue":    `ctx.waitUntil(fetch("STANDBY", { method: "DELETE" })); return new Response("content", { status: 202 })`,
 	"socket": `const socket = new WebSocket("STANDBY".replace("http", "ws"));
 		await new Promise((done) => { socket.onopen = socket.onerror = done }); socket.close();

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 
@@ -163,6 +164,8 @@ func (m Match) HookInfo(client string, trace *Trace) hook.Info {
 		Route:      m.Route.Resource,
 		Namespace:  m.Route.namespace,
 	}
+	path, _ := m.Routing.UpstreamPath()
+	info.Path, info.ServicePath = m.Routing.Path, cmp.Or(path, "/")
 	if m.namespace != nil {
 		info.Services = m.namespace
 	}

@@ -14,6 +14,8 @@ type Info struct {
 	RemoteAddr string
 	// Params are the path parameters matched by the route's pattern. The wildcard's match is named "*".
 	Params []urlpath.Param
+	// Path is the escaped path that the route has matched, and ServicePath is what stripPath or rewrite make of it.
+	Path, ServicePath string
 	// Options is the JSON object behind ctx.options, or nil.
 	Options json.RawMessage
 	// State is shared by the request's scripts. It may be nil if only one script runs.

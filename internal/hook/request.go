@@ -34,6 +34,15 @@ func (f *frame) IsRequest(v goja.Value) bool {
 	return ok && (obj == f.requestObj || obj == f.c.callableRequest)
 }
 
+// ServicePath returns the path under which a service gets the request, whose own escaped path is given. As on the
+// route, stripPath and rewrite apply unless a step has changed that.
+func (f *frame) ServicePath(path string) string {
+	if path == f.s.info.Path {
+		return f.s.info.ServicePath
+	}
+	return path
+}
+
 // IsRequest reports whether v is the request of the running hook.
 func (s shared) IsRequest(v goja.Value) bool { return s.f.IsRequest(v) }
 
@@ -235,6 +244,7 @@ func (c *vmCache) requestFields(functions *goja.Object) goja.Proxy {
 	})
 }
 
+//nolint:gochecknoglobals // a table
 var requestMethods = fetchMethods(map[string]method{
 	"readBody": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.current()

@@ -135,6 +135,7 @@ func (c *vmCache) parseUpstreamJSON(data []byte) (goja.Value, error) {
 	return c.parseJSON(data)
 }
 
+//nolint:gochecknoglobals // a table
 var upstreamMethods = fetchMethods(map[string]method{
 	"readBody": {Arity: 0, Call: func(c *vmCache, _ goja.FunctionCall) goja.Value {
 		f := c.current()

@@ -17,8 +17,8 @@ func TestTemplateLiterals(t *testing.T) {
 		},
 		"toString, not valueOf": {
 			`const o = { toString: () => 1, valueOf: () => 2 }, p = { [Symbol.toPrimitive]: (hint) => hint };
-			return '${o}${o} ${p} ${p}'`,
-			"11 string string",
+			return '${o}${o} ${p}/${p}'`,
+			"11 string/string",
 		},
 		"order": {
 			`const log = [], f = (n) => (log.push("eval" + n), { toString: () => log.push("text" + n) });

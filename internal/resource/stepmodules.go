@@ -95,7 +95,7 @@ func checkOrigin(use json.RawMessage, route *Route) (errs []error) {
 	}
 	steps := readUse(use)
 	for i, step := range steps {
-		problem := ""
+		var problem string
 		switch {
 		case !step.Origin:
 			continue

@@ -42,7 +42,8 @@ type Answer struct {
 	Route   *Route `json:"route,omitempty"`
 	// Steps are the policies and modules of `use`, in the order in which they see the request.
 	Steps []Step `json:"steps"`
-	// Module runs after the steps: the first of the field modules, or a Worker with origin: true. Hooks are what it has.
+	// Module runs after the steps: the first of the field modules, or a Worker with origin: true. Hooks are
+	// what it has.
 	Module  string   `json:"module,omitempty"`
 	Hooks   []string `json:"hooks,omitempty"`
 	Service string   `json:"service,omitempty"`

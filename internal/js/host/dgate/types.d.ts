@@ -21,8 +21,9 @@ declare module "dgate" {
 		/**
 		 * Sends a request to the service with its load balancing, retries, health checks, timeouts and TLS
 		 * settings, but without its policies. The path must begin with /. A Request keeps its path and query.
+		 * ctx.request() is sent as the route would send it, after stripPath or rewrite.
 		 */
-		fetch(input: string | Request, init?: RequestInit): Promise<Response>;
+		fetch(input: string | Request | DGate.IncomingRequest, init?: RequestInit): Promise<Response>;
 	}
 	/**
 	 * Returns a client for a service. The name is resolved on each fetch. Return the client from fetchUpstream to

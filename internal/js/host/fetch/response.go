@@ -84,7 +84,7 @@ func (c *classes) newResponse(x *exchange) goja.Value {
 	switch {
 	// keep the connection open: the hook may return this Response to its client
 	case r.status == http.StatusSwitchingProtocols:
-	case resp.Body != http.NoBody:
+	case resp.Body != http.NoBody && !slices.Contains(nullBodyStatuses, r.status): // a service wraps even an empty one
 		r.body = &body{src: decoded(x)}
 		js.TrackUnread(c.vm, r.body.src)
 	default:

@@ -68,7 +68,11 @@ func (c *Client) toService(vm *js.VM, name string, call goja.FunctionCall) (*Req
 	req := web.readRequest(what, input, call.Argument(1))
 	at := *req.url
 	at.Scheme, at.Host = base.Scheme, base.Host
-	urlpath.Set(&at, base.EscapedPath()+at.EscapedPath())
+	path := at.EscapedPath()
+	if hook, ok := vm.Scope().(interface{ ServicePath(string) string }); ok && isIncoming(vm, input) {
+		path = hook.ServicePath(path)
+	}
+	urlpath.Set(&at, base.EscapedPath()+path)
 	req.url, req.origin, req.trace = &at, nil, nil
 	c.setForwarded(vm, req)
 	req.countLoop(vm, what)
