@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
@@ -318,5 +320,44 @@ func TestChoiceByPathParameter(t *testing.T) {
 	preflight.Method = http.MethodOptions
 	if got := gist(g.do(preflight), "Access-Control-Allow-Origin"); got != "204 | https://a.test" {
 		t.Errorf("a preflight gets %s", got)
+	}
+}
+
+// Requests compile the variants of a route while the table changes, and none gets past the guard or fails.
+func TestChoiceUnderLoad(t *testing.T) {
+	t.Parallel()
+	g, ups := startTenants(t)
+	key := "Authorization: Bearer " + g.consumer("ada")
+	change := func(i int) {
+		g.module("marks", fmt.Sprintf(`export const responseModifier = (ctx, up) => { up.headers.set("X-A", %d) }`, i))
+		for _, name := range []string{"a", "b"} {
+			steps := []fields{with("key-auth", fields{}), {"module": "marks"}}
+			g.service(name, fields{"use": steps, "retries": i % 2}, ups[name].URL)
+		}
+	}
+	change(0)
+	g.route("r", "own", pickUpstream, nil)
+	var clients sync.WaitGroup
+	var done atomic.Bool
+	defer clients.Wait()
+	defer done.Store(true)
+	for _, to := range []string{"a", "b"} {
+		for want, headers := range map[int][]string{http.StatusOK: {key}, http.StatusUnauthorized: nil} {
+			clients.Go(func() {
+				for !done.Load() {
+					got, err := harness.Do(t.Context(), sentTo(to, g.Site+"/r", headers...))
+					if err != nil || got.Status != want {
+						t.Errorf("to %s: want %d, got %v, %v", to, want, got, err)
+						return
+					}
+				}
+			})
+		}
+	}
+	for i := 1; i <= 20; i++ {
+		change(i)
+		if got := g.do(sentTo("a", "/r", key)).Header.Get("X-A"); got != fmt.Sprint(i) {
+			t.Errorf("after change %d, the service's module has version %s", i, got)
+		}
 	}
 }
