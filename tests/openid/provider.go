@@ -46,6 +46,12 @@ type Provider struct {
 	UserInfo string
 	// Claims are added to ID tokens, and replace ada's claims of the same name.
 	Claims map[string]any
+	// OneIDToken sends no ID token when a session is renewed.
+	OneIDToken bool
+	// Revocation is the status with which the revocation endpoint responds. Without it there is none.
+	Revocation int
+	// SecretInForm accepts only the authentication method client_secret_post.
+	SecretInForm bool
 
 	t   testing.TB
 	key atomic.Pointer[jose.JSONWebKey] // that signs
@@ -80,6 +86,12 @@ func New(t testing.TB) *Provider {
 		if p.UserInfo != "" {
 			about["userinfo_endpoint"] = p.URL + "/userinfo"
 		}
+		if p.Revocation != 0 {
+			about["revocation_endpoint"] = p.URL + "/revoke"
+		}
+		if p.SecretInForm {
+			about["token_endpoint_auth_methods_supported"] = []string{"client_secret_post"}
+		}
 		answer(w, http.StatusOK, about)
 	})
 	mux.HandleFunc("/userinfo", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, p.UserInfo) })
@@ -88,6 +100,7 @@ func New(t testing.TB) *Provider {
 	})
 	mux.HandleFunc("/login", p.login)
 	mux.HandleFunc("POST /token", p.token)
+	mux.HandleFunc("POST /revoke", p.revoke)
 	mux.HandleFunc("/end", func(w http.ResponseWriter, r *http.Request) {
 		if after := r.FormValue("post_logout_redirect_uri"); after != "" {
 			http.Redirect(w, r, after, http.StatusFound) //nolint:gosec // the test has asked for it
@@ -141,8 +154,7 @@ func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 		p.renewed++
 		ok = r.FormValue("refresh_token") == p.refresh
 	}
-	id, secret, _ := r.BasicAuth()
-	if secret, _ = url.QueryUnescape(secret); id != ClientID || secret != ClientSecret || !ok {
+	if !p.fromClient(r) || !ok {
 		answer(w, http.StatusBadRequest, map[string]any{"error": "invalid_grant"})
 		return
 	}
@@ -152,6 +164,9 @@ func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 	}
 	tokens := map[string]any{
 		"access_token": "x", "token_type": "Bearer", "expires_in": expires, "id_token": p.Token(asked.Get("nonce")),
+	}
+	if p.OneIDToken && r.FormValue("grant_type") == "refresh_token" {
+		delete(tokens, "id_token")
 	}
 	if resource := r.FormValue("resource"); resource != "" { // RFC 8707
 		tokens["access_token"] = p.sign(map[string]any{"aud": resource, "scope": asked.Get("scope")})
@@ -164,6 +179,24 @@ func (p *Provider) token(w http.ResponseWriter, r *http.Request) {
 		tokens["refresh_token"] = p.refresh
 	}
 	answer(w, http.StatusOK, tokens)
+}
+
+func (p *Provider) revoke(w http.ResponseWriter, r *http.Request) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.Revocation == http.StatusOK && p.fromClient(r) && r.PostFormValue("token") == p.refresh {
+		p.refresh = ""
+	}
+	w.WriteHeader(p.Revocation)
+}
+
+func (p *Provider) fromClient(r *http.Request) bool {
+	id, secret, _ := r.BasicAuth()
+	secret, _ = url.QueryUnescape(secret)
+	if p.SecretInForm {
+		id, secret = r.PostFormValue("client_id"), r.PostFormValue("client_secret")
+	}
+	return id == ClientID && secret == ClientSecret
 }
 
 // Token returns an ID token of ada.

@@ -14,7 +14,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
@@ -221,11 +220,6 @@ func TestOIDCUserInfo(t *testing.T) {
 		b := newBrowser(t)
 		b.want(html, b.back(s.URL), 303, s.URL)
 		b.want(html, s.URL, want, map[int]string{200: "ada ada@a.test", 403: "the user lacks shop.level=gold"}[want])
-
-		// Who was somebody stays that if the provider cannot say it at a renewal.
-		id.UserInfo = "no JSON"
-		s.change(b, func(s *session) { s.Renew = time.Time{} })
-		b.want(html, s.URL, want, "")
 	}
 }
 

@@ -10,20 +10,16 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"golang.org/x/crypto/chacha20poly1305"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
-	"github.com/dgate-io/caddy-dgate/internal/jwt"
 )
 
 const (
@@ -34,37 +30,6 @@ const (
 	// maxCookies is the maximum number of cookies of a session. Caddy rejects requests with over 16 KiB of headers.
 	maxCookies = 3
 )
-
-// session is stored in the cookies of a logged-in user. Other releases read it, so its field names must not change.
-type session struct {
-	IDToken  string          // verified when it was received
-	UserInfo json.RawMessage `json:",omitempty"` // claims that the ID token lacks, an object
-	Refresh  string          // token that renews the session; empty if there is none
-	Renew    time.Time       // when renewal is due
-	End      time.Time
-	Page     string `json:",omitempty"` // where the login led, for a repeated callback
-}
-
-// claims returns the claims of the ID token and of UserInfo.
-func (s *session) claims() (claims map[string]any, err error) {
-	parts := strings.Split(s.IDToken, ".")
-	if len(parts) != 3 {
-		return nil, errors.New("the session has no ID token")
-	}
-	data, err := base64.RawURLEncoding.DecodeString(parts[1])
-	if err != nil {
-		return nil, err
-	}
-	dec := json.NewDecoder(io.MultiReader(bytes.NewReader(s.UserInfo), bytes.NewReader(data))) // the last one wins
-	dec.UseNumber()
-	for dec.More() {
-		if err := dec.Decode(&claims); err != nil {
-			return nil, err
-		}
-	}
-	jwt.NormalizeNumbers(claims)
-	return claims, nil
-}
 
 // cookieCipher encrypts and authenticates cookies with a key derived from the client secret.
 type cookieCipher struct{ aead cipher.AEAD }

@@ -97,9 +97,9 @@ func TestOIDCInterop(t *testing.T) {
 	}
 
 	_, to := b.get(html, s.URL+"/oauth2/logout")
-	b.want(html, to, 302, accounts.loggedOut)
-	b.want(data, s.URL, 401, "the request has no valid session")
 	if _, _, err := accounts.GetRefreshTokenInfo(t.Context(), "shop", second); err == nil {
 		t.Error("the session goes on at the provider")
 	}
+	b.want(html, to, 302, accounts.loggedOut)
+	b.want(data, s.URL, 401, "the request has no valid session")
 }

@@ -203,10 +203,13 @@ func (c *client) isIssuer(issuer string) bool {
 	})
 }
 
-// logOut ends the session and redirects to the provider's logout endpoint.
+// logOut ends the session, revokes its refresh token, and redirects to the provider's logout endpoint.
 func (c *client) logOut(w http.ResponseWriter, r *http.Request) error {
 	s := c.cookies.session(r)
 	c.cookies.endSession(w, r)
+	if s != nil && s.Refresh != "" {
+		c.provider.revoke(r.Context(), c.config(""), s)
+	}
 	after := c.LoggedOut
 	if strings.HasPrefix(after, "/") {
 		after = origin(r) + after

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -31,6 +30,10 @@ const (
 	metadataTTL = 10 * time.Minute
 	// maxRenewals is how many refresh tokens are remembered for requests that still have an old one.
 	maxRenewals = 1000
+	// userInfoRetry is how soon a session is renewed again after it has lost the claims of UserInfo.
+	userInfoRetry = 30 * time.Second
+	// revocationTimeout is how long a logout waits for the revocation endpoint.
+	revocationTimeout = 5 * time.Second
 )
 
 // provider is an OpenID provider, as seen by one client.
@@ -53,6 +56,7 @@ type metadata struct {
 	*oidc.Provider
 	Issuer      string   `json:"issuer"`
 	EndSession  string   `json:"end_session_endpoint"`
+	Revocation  string   `json:"revocation_endpoint"`
 	AuthMethods []string `json:"token_endpoint_auth_methods_supported"`
 	// SendsIssuer is not a bool, so that a value of another type does not fail discovery.
 	SendsIssuer any `json:"authorization_response_iss_parameter_supported"`
@@ -162,8 +166,7 @@ func (p *provider) exchange(
 			zap.String("issuer", p.issuer),
 		)
 	}
-	p.addUserInfo(ctx, meta, token, s)
-	return s, nil
+	return s, s.setClaims(p.userInfo(ctx, meta, token, id.Subject), nil)
 }
 
 // session verifies a token response. id is nil if the response has no ID token.
@@ -246,53 +249,91 @@ func (p *provider) refresh(ctx context.Context, config *oauth2.Config, old *sess
 		retry.Refresh = token.RefreshToken
 		return &retry, err
 	case id == nil: // a refresh response need not have one
-		s.IDToken = old.IDToken
+		s.IDToken, s.Outdated = old.IDToken, true
 	case before["sub"] != id.Subject:
 		return nil, errors.New("the refreshed ID token has another subject")
 	}
-	s.UserInfo, s.Page = old.UserInfo, old.Page
-	p.addUserInfo(ctx, meta, token, s)
+	s.Page, s.Renewable = old.Page, old.Renewable
+	info := p.userInfo(ctx, meta, token, before["sub"])
+	if err := s.setClaims(info, before); err != nil {
+		return nil, err
+	}
+	if soon := time.Now().Add(userInfoRetry); info == nil && len(s.Renewable) > 0 && soon.Before(s.Renew) {
+		s.Renew = soon
+	}
 	return s, nil
 }
 
-// addUserInfo fetches the claims that the ID token lacks, such as email. A failure is not fatal, because the access
-// token may be restricted to another API.
-func (p *provider) addUserInfo(ctx context.Context, meta *metadata, token *oauth2.Token, s *session) {
+// userInfo returns the claims of the UserInfo endpoint, or nil. A failure is not fatal, because the access token may be
+// restricted to another API.
+func (p *provider) userInfo(
+	ctx context.Context, meta *metadata, token *oauth2.Token, subject any,
+) (claims map[string]json.RawMessage) {
 	if meta.UserInfoEndpoint() == "" {
-		return
+		return nil
 	}
-	info, err := p.userInfo(ctx, meta, token, s)
+	info, err := meta.UserInfo(p.clientContext(ctx), oauth2.StaticTokenSource(token))
+	if err == nil && info.Subject != subject {
+		err = errors.New("UserInfo has another subject")
+	}
+	if err == nil {
+		err = info.Claims(&claims)
+	}
 	p.report(ctx, "OIDC UserInfo", err)
 	if err != nil {
 		p.logger.Load().Warn(
-			"cannot fetch UserInfo; claims may be missing or stale", zap.String("issuer", p.issuer), zap.Error(err),
+			"cannot fetch UserInfo; claims may be missing", zap.String("issuer", p.issuer), zap.Error(err),
 		)
-		return
+		return nil
 	}
-	s.UserInfo = info
+	return claims
 }
 
-// userInfo returns the claims that the ID token lacks.
-func (p *provider) userInfo(
-	ctx context.Context, meta *metadata, token *oauth2.Token, s *session,
-) (json.RawMessage, error) {
-	known, err := (&session{IDToken: s.IDToken}).claims()
+// revoke invalidates the refresh token of a session, so that a copy of its cookie cannot be renewed (RFC 7009). A
+// failure is only reported, because the user must be able to log out while the provider is down.
+func (p *provider) revoke(ctx context.Context, config *oauth2.Config, s *session) {
+	meta, err := p.setEndpoint(ctx, config)
+	if err != nil || meta.Revocation == "" {
+		return
+	}
+	if r, ok := p.renewals.Peek(s.refreshHash()); ok { // another request may have replaced the token
+		r.mu.Lock()
+		if !s.End.After(r.session.End) {
+			s = r.session
+		}
+		r.mu.Unlock()
+	}
+	ctx = context.WithoutCancel(ctx) // the user may close the page at once
+	p.report(ctx, "OIDC revocation", p.postRevocation(ctx, config, meta.Revocation, s.Refresh))
+}
+
+// postRevocation authenticates the client in the same way as a token request.
+func (p *provider) postRevocation(ctx context.Context, config *oauth2.Config, endpoint, token string) error {
+	ctx, cancel := context.WithTimeout(ctx, revocationTimeout)
+	defer cancel()
+	form := url.Values{"token": {token}, "token_type_hint": {"refresh_token"}}
+	inForm := config.Endpoint.AuthStyle == oauth2.AuthStyleInParams
+	if inForm {
+		form.Set("client_id", config.ClientID)
+		form.Set("client_secret", config.ClientSecret)
+	}
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, endpoint, strings.NewReader(form.Encode()))
 	if err != nil {
-		return nil, err
+		return err
 	}
-	info, err := meta.UserInfo(p.clientContext(ctx), oauth2.StaticTokenSource(token))
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	if !inForm {
+		r.SetBasicAuth(url.QueryEscape(config.ClientID), url.QueryEscape(config.ClientSecret))
+	}
+	res, err := p.client.Do(r)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if info.Subject != known["sub"] {
-		return nil, errors.New("UserInfo has another subject")
+	defer res.Body.Close()
+	if res.StatusCode >= http.StatusMultipleChoices {
+		return fmt.Errorf("the revocation endpoint responded with %d", res.StatusCode)
 	}
-	var claims map[string]json.RawMessage
-	if err := info.Claims(&claims); err != nil {
-		return nil, err
-	}
-	maps.DeleteFunc(claims, func(name string, _ json.RawMessage) bool { _, ok := known[name]; return ok })
-	return json.Marshal(claims)
+	return nil
 }
 
 // endSessionURL returns the logout endpoint, or nil if the provider has none or is unreachable.

@@ -1,0 +1,113 @@
+package auth
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/jwt"
+)
+
+// session is stored in the cookies of a logged-in user. Other releases read it, so its field names must not change.
+type session struct {
+	IDToken  string          // verified when it was received
+	UserInfo json.RawMessage `json:",omitempty"` // claims that tokenClaims lacks, an object
+	Refresh  string          // token that renews the session; empty if there is none
+	Renew    time.Time       // when renewal is due
+	End      time.Time
+	Page     string `json:",omitempty"` // where the login led, for a repeated callback
+
+	// Outdated is true if the last renewal brought no ID token.
+	Outdated bool `json:",omitempty"`
+	// Renewable names the claims that the UserInfo endpoint has sent so far. An outdated ID token does not count for
+	// them, because a provider may omit a list such as groups once it is empty.
+	Renewable []string `json:",omitempty"`
+}
+
+var (
+	// loginClaims say how the user logged in. A refreshed ID token need not repeat them (OpenID Connect Core, 12.2).
+	loginClaims = []string{"auth_time", "acr", "amr"}
+	// protocolClaims describe the ID token itself, so UserInfo never replaces them.
+	protocolClaims = []string{"iss", "sub", "aud", "azp", "exp", "iat", "tid"}
+)
+
+// claims returns the claims of the ID token and of UserInfo.
+func (s *session) claims() (map[string]any, error) {
+	claims, err := s.tokenClaims()
+	if err == nil && s.UserInfo != nil {
+		var others map[string]any
+		others, err = parseClaimSet(s.UserInfo)
+		for name, value := range others {
+			if claims[name] == nil {
+				claims[name] = value
+			}
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	jwt.NormalizeNumbers(claims)
+	return claims, nil
+}
+
+// tokenClaims returns the claims of the ID token that have no newer source.
+func (s *session) tokenClaims() (map[string]any, error) {
+	parts := strings.Split(s.IDToken, ".")
+	if len(parts) != 3 {
+		return nil, errors.New("the session has no ID token")
+	}
+	data, err := base64.RawURLEncoding.DecodeString(parts[1])
+	if err != nil {
+		return nil, err
+	}
+	claims, err := parseClaimSet(data)
+	if s.Outdated {
+		for _, name := range s.Renewable {
+			delete(claims, name)
+		}
+	}
+	return claims, err
+}
+
+func parseClaimSet(data []byte) (claims map[string]any, err error) {
+	dec := json.NewDecoder(bytes.NewReader(data))
+	dec.UseNumber()
+	err = dec.Decode(&claims)
+	return claims, err
+}
+
+// setClaims stores the claims that the ID token lacks. info is the UserInfo response, and before has the claims of the
+// session that this one renews. Both may be nil.
+func (s *session) setClaims(info map[string]json.RawMessage, before map[string]any) error {
+	others := map[string]any{}
+	for _, name := range loginClaims {
+		others[name] = before[name]
+	}
+	if info == nil { // otherwise, an unverified address in the ID token would become trusted
+		others["email_verified"] = before["email_verified"]
+	}
+	for name, value := range info {
+		others[name] = value
+		fixed := slices.Contains(protocolClaims, name) || slices.Contains(loginClaims, name)
+		if !fixed && !slices.Contains(s.Renewable, name) {
+			s.Renewable = append(slices.Clip(s.Renewable), name) // the previous session shares the array
+		}
+	}
+	known, err := s.tokenClaims()
+	if err != nil {
+		return err
+	}
+	for name, value := range others {
+		if value == nil || known[name] != nil {
+			delete(others, name)
+		}
+	}
+	if len(others) > 0 {
+		s.UserInfo, err = json.Marshal(others)
+	}
+	return err
+}
