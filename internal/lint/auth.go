@@ -25,6 +25,11 @@ var (
 	unroutedPath = define("unrouted-path",
 		"`jwt` or `oidc` serves a path of its own, such as the login callback, but no route matches that path.",
 		"Add the path to the route.")
+	// MisroutedLogin needs the routing table, so package check reports it.
+	MisroutedLogin = define("misrouted-login",
+		"The `callback` or `logout` path of `oidc` goes to a route without that step, or to the step of another "+
+			"client. Users cannot log in, or cannot log out.",
+		"Add the path to a route with the step. Give each client its own `callback` and `logout`.")
 	ineffectiveScope = define("ineffective-scope",
 		"Scopes are not requested or not required as the options suggest.",
 		"Write the provider's own names in `scopes`. To require a scope in `jwt`, add `scope` or `scp` to `claims`.")

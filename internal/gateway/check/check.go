@@ -40,6 +40,7 @@ var checks = []func(*checker){
 	(*checker).llmWarnings,
 	(*checker).exposureWarnings, // skips a change that has errors
 	(*checker).identityWarnings,
+	(*checker).loginPathWarnings,
 	(*checker).hostWarnings,
 	(*checker).closingWarnings,
 	(*checker).domainWarnings,

@@ -106,6 +106,16 @@ func (rt *Router) SetsIdentityHeaders() bool {
 	return false
 }
 
+// HasGuard reports whether a policy guards any route.
+func (rt *Router) HasGuard(policy string) bool {
+	for g := range rt.guards {
+		if g.Policy == policy {
+			return true
+		}
+	}
+	return false
+}
+
 func (rt *Router) add(p *Route) {
 	for i, path := range p.Resource.Paths {
 		matcher := pathtree.Compile(path)

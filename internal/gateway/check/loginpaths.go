@@ -1,0 +1,156 @@
+package check
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// loginPath is a path that an oidc step serves itself. Steps with an equal one can serve it for each other.
+type loginPath struct{ option, path, issuer, clientID, cookie string }
+
+// loginStep has the paths of an oidc step.
+type loginStep struct {
+	served []loginPath
+	needed []loginPath // without a logout that the user has not asked for
+}
+
+// loginRouting finds out where the login paths of a draft lead. Many routes inherit one step, so it keeps its results.
+type loginRouting struct {
+	*draft
+	steps   map[string]loginStep      // by options
+	routers map[string]*router.Router // by path
+}
+
+// loginPathWarnings reports the paths of oidc steps that another route or client takes. The policy itself reports those
+// that have no route.
+func (c *checker) loginPathWarnings() {
+	if len(c.errs) > 0 {
+		return
+	}
+	for _, d := range c.exposure.drafts() {
+		hadLogin := d.base != nil && d.base.Router.HasGuard("oidc")
+		if !hadLogin && !slices.ContainsFunc(d.affected(), func(name string) bool { return hasLogin(d.route(name)) }) {
+			continue
+		}
+		l := loginRouting{d, map[string]loginStep{}, map[string]*router.Router{}}
+		// One finding for each path is enough, however many routes have the step.
+		first, takers := map[loginPath]*router.Route{}, map[loginPath]*router.Route{}
+		for p := range d.each {
+			for _, step := range p.Steps {
+				for _, path := range l.read(step).needed {
+					if taker := l.taker(p, path); taker != nil && d.example(first[path], p) == p {
+						first[path], takers[path] = p, taker
+					}
+				}
+			}
+		}
+		var found lint.Findings
+		for path, p := range first {
+			found = append(found, misroutedLogin(p, takers[path], path))
+		}
+		slices.SortFunc(found, func(a, b lint.Finding) int { return strings.Compare(a.Message, b.Message) })
+		c.warn(found...)
+	}
+}
+
+func hasLogin(p *router.Route) bool {
+	return p != nil && slices.ContainsFunc(p.Steps, func(step resource.Step) bool { return step.Policy == "oidc" })
+}
+
+// read returns the paths of a step. Other policies than oidc have none.
+func (l loginRouting) read(step resource.Step) loginStep {
+	if step.Policy != "oidc" {
+		return loginStep{}
+	}
+	if s, known := l.steps[string(step.Options)]; known {
+		return s
+	}
+	var o struct {
+		Issuer, Cookie, Callback, Logout string
+
+		ClientID  string `json:"client_id"`
+		LoggedOut string `json:"logged_out"`
+	}
+	_ = json.Unmarshal(step.Options, &o) // tryPolicies reports errors
+	paths := []loginPath{
+		{"callback", cmp.Or(o.Callback, "/oauth2/callback"), o.Issuer, o.ClientID, o.Cookie},
+		{"logout", cmp.Or(o.Logout, "/oauth2/logout"), o.Issuer, o.ClientID, o.Cookie},
+	}
+	s := loginStep{served: paths, needed: paths}
+	if o.Logout == "" && o.LoggedOut == "" {
+		s.needed = paths[:1]
+	}
+	l.steps[string(step.Options)] = s
+	return s
+}
+
+// taker returns the route that gets a login path of p and does not serve it, or nil. A mistake that the change does not
+// touch is left out.
+func (l loginRouting) taker(p *router.Route, want loginPath) *router.Route {
+	for _, host := range p.HostKeys() {
+		q := router.Probe{Host: host, When: [2]string{p.Resource.When}}
+		found := l.routerFor(want.path).Find(q, http.MethodGet, want.path)
+		if found == nil || l.serves(found.Route, want) {
+			continue
+		}
+		if l.affects(p) || l.affects(found.Route) {
+			return found.Route
+		}
+		if before := l.base.Router.Find(q, http.MethodGet, want.path); before == nil || l.affects(before.Route) {
+			return found.Route
+		}
+	}
+	return nil
+}
+
+// serves reports whether a request for a login path can reach the right step of a route.
+func (l loginRouting) serves(p *router.Route, want loginPath) bool {
+	for _, step := range p.Steps {
+		paths := l.read(step).served
+		if slices.Contains(paths, want) {
+			return true
+		}
+		if step.When == "" && slices.ContainsFunc(paths, func(own loginPath) bool { return own.path == want.path }) {
+			return false
+		}
+	}
+	return false
+}
+
+// routerFor returns a router of the routes that may match a path, because indexing all would slow every change.
+func (l loginRouting) routerFor(path string) *router.Router {
+	if l.routers[path] == nil {
+		mayMatch := func(pattern string) bool {
+			if i := strings.IndexAny(pattern, "{*%"); i >= 0 {
+				pattern = pattern[:i]
+			}
+			return strings.HasPrefix(path, strings.TrimSuffix(pattern, "/"))
+		}
+		routes := map[string]*router.Route{}
+		for p := range l.each {
+			if slices.ContainsFunc(p.Resource.Paths, mayMatch) {
+				routes[p.Resource.Name] = p
+			}
+		}
+		l.routers[path] = routerOf(routes)
+	}
+	return l.routers[path]
+}
+
+func misroutedLogin(p, taker *router.Route, path loginPath) lint.Finding {
+	problem := "has no oidc step: add the path to route " + p.Resource.Name
+	if hasLogin(taker) {
+		problem = "has an oidc step with another issuer, client_id, cookie or path: set a separate " + path.option +
+			", and add it to the paths of route " + p.Resource.Name
+	}
+	return lint.MisroutedLogin.At(p.Resource.Key(), "use",
+		"route %s: the %s path %s of oidc goes to route %s, which %s",
+		p.Resource.Name, path.option, path.path, taker.Resource.Name, problem)
+}
