@@ -30,6 +30,8 @@ type visit struct {
 	bearer string
 	// foreign is true if the bearer token may be meant for an authentication handler that runs before the site.
 	foreign bool
+	// granted is what [Site.Roles] gives the user, or nil if that option does not apply.
+	granted *rights
 }
 
 type visitKey struct{}
@@ -47,11 +49,14 @@ func visitOf(r *http.Request) (v visit, site bool) {
 
 // identify sets c.rights to the caller's permissions. A caller whose bearer token matches a token resource gets that
 // token's role and namespaces. An expired token is rejected. So is an unknown one, unless it was meant for an
-// authentication handler that runs before the [Site]. Any other caller gets full access, because either it has already
-// been authenticated or no authentication is required.
+// authentication handler that runs before the [Site]. A user gets what [Site.Roles] grants. Any other caller gets full
+// access, because either it has already been authenticated or no authentication is required.
 func (c *call) identify() error {
 	c.rights = rights{Author: author(c.r), Role: resource.RoleAdmin, Namespaces: []string{resource.Everywhere}}
 	v, _ := visitOf(c.r)
+	if v.granted != nil {
+		c.rights = *v.granted
+	}
 	if v.bearer == "" {
 		return nil
 	}

@@ -88,7 +88,11 @@ func (a *rights) meetFor(what string, n need) error {
 	case least.Role == "" || slices.Index(resource.Roles, a.Role) < slices.Index(resource.Roles, least.Role):
 		return forbidden("%s needs the role %s, and %s has the role %s", what, least.Role, a.Author, a.Role)
 	case least.Everywhere && !a.everywhere():
-		return forbidden("%s needs a token for all namespaces, and %s is limited to %s", what, a.Author, a.names())
+		grant := "token"
+		if a.token == nil {
+			grant = "role"
+		}
+		return forbidden("%s needs a %s for all namespaces, and %s is limited to %s", what, grant, a.Author, a.names())
 	}
 	return nil
 }

@@ -34,7 +34,13 @@ func parseSite(h httpcaddyfile.Helper) (caddyhttp.MiddlewareHandler, error) {
 //	dgate_admin [<matcher>] {
 //	    token <token...>
 //	    require_token
+//	    role read|write|admin {
+//	        claim      <name> <values...>
+//	        namespaces <names...>
+//	    }
 //	}
+//
+// role can be repeated.
 func (s *Site) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	d.Next()
 	if d.NextArg() {
@@ -43,29 +49,69 @@ func (s *Site) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	for nesting := d.Nesting(); d.NextBlock(nesting); {
 		switch d.Val() {
 		case "token":
-			before := len(s.Tokens)
-			for d.NextArg() {
-				token := d.Val()
-				if !d.Token().Quoted() {
-					token = strings.Trim(token, ",") // commas may separate tokens, as they do site addresses
-				}
-				if token != "" || d.Token().Quoted() {
-					s.Tokens = append(s.Tokens, token)
-				}
-			}
-			if len(s.Tokens) == before {
+			tokens := listArgs(d)
+			if len(tokens) == 0 {
 				return d.ArgErr()
 			}
+			s.Tokens = append(s.Tokens, tokens...)
+		case "role":
+			grant, err := parseRole(d)
+			if err != nil {
+				return err
+			}
+			s.Roles = append(s.Roles, grant)
 		case "require_token":
 			if d.NextArg() {
 				return d.ArgErr()
 			}
 			s.RequireToken = true
 		default:
-			return d.Errf("unrecognized dgate_admin option %q; expected token or require_token", d.Val())
+			return d.Errf("unrecognized dgate_admin option %q; expected token, require_token or role", d.Val())
 		}
 	}
 	return nil
+}
+
+// listArgs returns the remaining arguments. Commas may separate them, as they do site addresses.
+func listArgs(d *caddyfile.Dispenser) (list []string) {
+	for d.NextArg() {
+		if d.Token().Quoted() {
+			list = append(list, d.Val())
+		} else if item := strings.Trim(d.Val(), ","); item != "" {
+			list = append(list, item)
+		}
+	}
+	return list
+}
+
+func parseRole(d *caddyfile.Dispenser) (g RoleGrant, err error) {
+	if !d.AllArgs(&g.Role) {
+		return g, d.Err("role takes read, write or admin, and a block with a line such as: claim groups developers")
+	}
+	for nesting := d.Nesting(); d.NextBlock(nesting); {
+		switch d.Val() {
+		case "claim":
+			if g.Claim != "" {
+				return g, d.Err("a role takes one claim; repeat the role for another")
+			}
+			if !d.Args(&g.Claim) {
+				return g, d.ArgErr()
+			}
+			g.Values = listArgs(d)
+		case "namespaces":
+			names := listArgs(d)
+			if len(names) == 0 {
+				return g, d.ArgErr()
+			}
+			g.Namespaces = append(g.Namespaces, names...)
+		default:
+			return g, d.Errf("unrecognized role option %q; expected claim or namespaces", d.Val())
+		}
+	}
+	if err := g.check(); err != nil {
+		return g, d.Errf("role %s: %v", g.Role, err)
+	}
+	return g, nil
 }
 
 var _ caddyfile.Unmarshaler = (*Site)(nil)

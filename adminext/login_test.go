@@ -14,11 +14,12 @@ func TestWarningBehindLogin(t *testing.T) {
 	}
 	const anybody, everyUser, admins = "ANYBODY WHO REACHES", "every user who can log in", "claim groups admins"
 	for site, want := range map[string]string{
-		login("", admins) + "dgate_admin":                        "",
-		login("", admins) + "handle /dgate/* {\n dgate_admin\n}": "",
-		login("", "") + "dgate_admin":                            everyUser,
-		login("/shop/*", admins) + "dgate_admin":                 anybody,
-		"route {\n dgate_admin\n" + login("", admins) + "}":      anybody,
+		login("", admins) + "dgate_admin":                                   "",
+		login("", admins) + "handle /dgate/* {\n dgate_admin\n}":            "",
+		login("", "") + "dgate_admin":                                       everyUser,
+		login("", "") + "dgate_admin {\n role read {\n" + admins + "\n}\n}": "",
+		login("/shop/*", admins) + "dgate_admin":                            anybody,
+		"route {\n dgate_admin\n" + login("", admins) + "}":                 anybody,
 	} {
 		logged, err := validate(t, "http://a {\n"+site+"\n}")
 		if err != nil {

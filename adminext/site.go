@@ -32,7 +32,7 @@ func init() { caddy.RegisterModule(new(Site)) }
 // `localhost` or an IP address, to prevent DNS rebinding.
 //
 // A request with a stored token (a `token` resource) is limited to that token's role and namespaces.
-// Any other accepted request has full access.
+// With `roles`, so is a user who has logged in. Any other accepted request has full access.
 type Site struct {
 	// Static tokens. Requests must send one of these, or a stored token, as `Authorization: Bearer
 	// <token>`. Placeholders such as `{env.DGATE_ADMIN_TOKEN}` are replaced when the configuration is
@@ -42,6 +42,10 @@ type Site struct {
 	Tokens []string `json:"tokens,omitempty"`
 	// Require a token even if no static tokens are configured, so that only stored tokens grant access.
 	RequireToken bool `json:"require_token,omitempty"`
+	// Roles for users who have logged in with `dgate_oidc`. A user gets the highest role that matches, in the
+	// namespaces of all matching entries with that role. Everyone else needs a token. Default: none, and every user
+	// has full access.
+	Roles []RoleGrant `json:"roles,omitempty"`
 
 	handler *Handler
 	closing context.Context     // done when the server stops accepting connections
@@ -58,6 +62,9 @@ func (*Site) CaddyModule() caddy.ModuleInfo {
 // Provision implements [caddy.Provisioner]. If a placeholder in a token expands to nothing, the error names the
 // placeholder. Errors never include a token's value.
 func (s *Site) Provision(ctx caddy.Context) error {
+	if err := s.checkRoles(); err != nil {
+		return err
+	}
 	repl := caddy.NewReplacer()
 	for _, token := range s.Tokens {
 		token, err := repl.ReplaceOrErr(token, true, true)
@@ -103,7 +110,7 @@ func warnIfOpen(ctx caddy.Context, server *caddyhttp.Server) {
 	case len(login.Claims) == 0:
 		ctx.Logger().Warn(
 			"every user who can log in at the provider has full access to dgate_admin; add a line such as "+
-				"claim groups gateway-admins to dgate_oidc",
+				"claim groups gateway-admins to dgate_oidc, or a role to dgate_admin",
 			zap.Strings("listen", addresses),
 		)
 	}
@@ -124,8 +131,8 @@ func (s *Site) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 	return nil
 }
 
-// closed reports whether requests need a token.
-func (s *Site) closed() bool { return len(s.sums) > 0 || s.RequireToken }
+// closed reports whether requests need a token or a role.
+func (s *Site) closed() bool { return len(s.sums) > 0 || s.RequireToken || len(s.Roles) > 0 }
 
 // admit returns the credentials in r, or an error if r must not reach the API. It verifies only the static tokens in
 // s.Tokens. Any other bearer token is verified later, by [call.identify].
@@ -155,6 +162,9 @@ func (s *Site) admit(r *http.Request) (visit, error) {
 		return visit{token: true}, nil
 	case token != "" || !s.closed():
 		return visit{bearer: token, foreign: s.foreign}, nil
+	case len(s.Roles) > 0:
+		granted, err := s.rightsOfUser(r)
+		return visit{granted: granted}, err
 	case s.RequireToken:
 		return visit{}, resource.Errorf(
 			resource.Unauthorized,

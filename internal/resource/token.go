@@ -53,14 +53,14 @@ func (t *Token) SetKey(key Key) { t.Name = key.Name }
 func (t *Token) Validate() error {
 	t.Tags = unique(t.Tags)
 	errs := append(checkTags(t.Tags), checkName("name", t.Name))
-	errs = append(errs, t.checkRights()...)
+	errs = append(errs, t.CheckRights()...)
 	t.Guessable = t.Guessable || Unexpanded(t.Value)
 	errs = append(errs, checkHash("token", &t.Hash, &t.Value)...)
 	return errors.Join(errs...)
 }
 
-// checkRights says what is wrong with what the token may do.
-func (t *Token) checkRights() (errs []error) {
+// CheckRights says what is wrong with what the token may do.
+func (t *Token) CheckRights() (errs []error) {
 	switch {
 	case t.Role == "":
 		errs = append(errs, Invalid("role", "", "is required: %s", strings.Join(Roles, ", ")))

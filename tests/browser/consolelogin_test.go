@@ -45,3 +45,31 @@ func TestConsoleBehindLogin(t *testing.T) {
 	p.show("#/module/default/login")
 	p.see("body", "Reload the page to log in")
 }
+
+func TestConsoleRoleByClaim(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t)
+	id := openid.New(t)
+	id.Claims = map[string]any{"groups": []string{"staff"}}
+	c := harness.Start(t, strings.Replace(consoleFile, "dgate_admin\n", fmt.Sprintf(`dgate_oidc {
+		issuer %s
+		client_id %s
+		client_secret %q
+		logged_out /dgate/
+	}
+	dgate_admin {
+		role read {
+			claim groups staff
+			namespaces default
+		}
+	}
+	`, id.URL, openid.ClientID, openid.ClientSecret), 1))
+	b.open(c.Site + "/dgate/")
+	p := openConsole(t, b, c.Site)
+	p.see(".who", "read-only access in default")
+
+	id.Claims = nil
+	b.open(c.Site + "/oauth2/logout")
+	p = openConsole(t, b, c.Site)
+	p.see("main", "ada has no role")
+}

@@ -17,7 +17,7 @@ export function firstSteps(): Pick<View, "element" | "close"> {
   };
   if (mayWrite(namespace))
     fill(body, progress(0), h("div", { class: "ways" }, upstreamForm(namespace, next), importForm(namespace, next)));
-  else fill(body, empty("Your token cannot create routes. Someone with write access can add an API here."));
+  else fill(body, empty("Your role cannot create routes. Someone with write access can add an API here."));
   return {
     element: h("div", { class: "view start" }, head("Overview", link(["overview", "1h"], "Show the charts")), body),
     close: () => closed.abort(),

@@ -1,0 +1,7 @@
+package request
+
+import "github.com/dgate-io/caddy-dgate/internal/identity"
+
+// VerifiedClaims returns the claims of the user, or nil. Package adminext cannot import this one, and calls the method
+// on the request variable [stateKey].
+func (s *State) VerifiedClaims() identity.Claims { return s.State.Identity.Claims }
