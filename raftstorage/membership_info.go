@@ -1,7 +1,6 @@
 package raftstorage
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"net/http"
@@ -173,10 +172,9 @@ func (ms *membership) untouched() bool {
 // preinstalled reports whether a resource is the namespace default as a new store has it, or with only the safe
 // defaults. A Linux package starts a node with those before its user can tell it which cluster to join.
 func preinstalled(rec state.Record) bool {
-	safe := resource.SafeNamespace(resource.DefaultNamespace)
-	if rec.Key != safe.Key() {
+	if rec.Key != (resource.Key{Kind: "namespace", Name: resource.DefaultNamespace}) {
 		return false
 	}
-	data, err := resource.Encode(resource.InProject(safe, resource.ProjectOf(rec.Data)))
-	return rec.CreatedAt.Equal(rec.UpdatedAt) || err == nil && bytes.Equal(data, rec.Data)
+	obj, err := rec.Object()
+	return rec.CreatedAt.Equal(rec.UpdatedAt) || err == nil && resource.IsAsInstalled(obj)
 }

@@ -17,6 +17,8 @@ declare namespace DGate {
 		denyByDefault?: boolean;
 		/** Reject requests that avoid a guard only through letter case, a trailing slash or ;parameters in the path, which some frameworks ignore. */
 		strictPaths?: boolean;
+		/** Send no 2xx response before all guards without a condition have accepted the request. Remove the identityHeaders of all services, and X-Forwarded-Prefix, from every request. */
+		strictGuards?: boolean;
 		/** Send the client's Host header to upstreams that do not use TLS, as reverse_proxy does. A service or route can override it. */
 		preserveHost?: boolean;
 		/** json: errors that the gateway generates are application/problem+json. Without it, Caddy's handle_errors responds. */
@@ -49,7 +51,7 @@ declare namespace DGate {
 		discovery?: string;
 		/** Sends a secret upstream: {secret: name} as a bearer token, or {secret: name, header: X-Api-Key} as the bare value of that header. */
 		credential?: any;
-		/** Headers that tell the upstream who is calling, such as {X-User: sub, X-Consumer: consumer}. Each gets a verified claim, or consumer, plan, tags or key. The client's own values are removed on every route. */
+		/** Headers that tell the upstream who is calling, such as {X-User: sub, X-Consumer: consumer}. Each gets a verified claim, or consumer, plan, tags or key. A list can state its separator, as in {claim: groups, join: ','}. The client's own values are removed on every route. */
 		identityHeaders?: any;
 		/** Name of a secret with a certificate and its private key in PEM, for mutual TLS. */
 		clientCertificate?: string;

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -137,7 +138,7 @@ func unlistedRouting(db *state.DB, listed map[resource.Key]bool) (changes []chan
 
 // hasSettings reports whether a namespace affects its requests.
 func hasSettings(ns *resource.Namespace) bool {
-	guards := len(ns.Use) > 0 || ns.DenyByDefault || ns.StrictPaths
+	guards := len(ns.Use) > 0 || cmp.Or(ns.DenyByDefault, ns.StrictPaths, ns.StrictGuards)
 	return guards || ns.Errors != "" || ns.PreserveHost != resource.Unset
 }
 

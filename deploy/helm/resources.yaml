@@ -3,5 +3,6 @@ namespaces:
   - name: default
     denyByDefault: true
     strictPaths: true
+    strictGuards: true
     preserveHost: true
     errors: json

@@ -1,6 +1,6 @@
 project: api-key
 namespaces:
-  - { name: default, denyByDefault: true, strictPaths: true, preserveHost: true, errors: json }
+  - { name: default, denyByDefault: true, strictPaths: true, strictGuards: true, preserveHost: true, errors: json }
 services:
   - name: reports
     urls: [http://localhost:8081]

@@ -1,6 +1,6 @@
 project: go-policy
 namespaces:
-  - { name: default, denyByDefault: true, strictPaths: true, preserveHost: true, errors: json }
+  - { name: default, denyByDefault: true, strictPaths: true, strictGuards: true, preserveHost: true, errors: json }
 services:
   - name: files
     urls: [http://localhost:8081]

@@ -1,7 +1,7 @@
 project: https
 namespaces:
-  - { name: ada, denyByDefault: true, strictPaths: true, preserveHost: true, errors: json }
-  - { name: bob, denyByDefault: true, strictPaths: true, preserveHost: true, errors: json }
+  - { name: ada, denyByDefault: true, strictPaths: true, strictGuards: true, preserveHost: true, errors: json }
+  - { name: bob, denyByDefault: true, strictPaths: true, strictGuards: true, preserveHost: true, errors: json }
 modules:
   - { name: shop, namespace: ada, payloadFile: shop.ts }
   - { name: shop, namespace: bob, payloadFile: shop.ts }

@@ -1,6 +1,6 @@
 project: ip-hash
 namespaces:
-  - { name: default, denyByDefault: true, strictPaths: true, preserveHost: true, errors: json }
+  - { name: default, denyByDefault: true, strictPaths: true, strictGuards: true, preserveHost: true, errors: json }
 services:
   - name: colours
     urls: [http://localhost:8081, http://localhost:8082]

@@ -9,6 +9,7 @@ namespaces:
   - name: default
     denyByDefault: true
     strictPaths: true
+    strictGuards: true
     preserveHost: true
     errors: json
     use:

@@ -1,6 +1,6 @@
 project: merge
 namespaces:
-  - { name: default, denyByDefault: true, strictPaths: true, preserveHost: true, errors: json }
+  - { name: default, denyByDefault: true, strictPaths: true, strictGuards: true, preserveHost: true, errors: json }
 modules:
   - name: overview
     payloadFile: overview.ts

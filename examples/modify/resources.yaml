@@ -1,6 +1,6 @@
 project: modify
 namespaces:
-  - { name: default, denyByDefault: true, strictPaths: true, preserveHost: true, errors: json }
+  - { name: default, denyByDefault: true, strictPaths: true, strictGuards: true, preserveHost: true, errors: json }
 services:
   - name: shop
     urls: [http://localhost:8081]

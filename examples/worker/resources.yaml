@@ -1,6 +1,6 @@
 project: worker
 namespaces:
-  - { name: default, denyByDefault: true, strictPaths: true, preserveHost: true, errors: json }
+  - { name: default, denyByDefault: true, strictPaths: true, strictGuards: true, preserveHost: true, errors: json }
 modules:
   - name: worker
     payloadFile: worker.ts

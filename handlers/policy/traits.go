@@ -47,6 +47,7 @@ func (t Traits) classify(handler Handler) policyinfo.Traits {
 	if remover, ok := handler.(interface{ RemovedHeaders() []string }); ok {
 		removed = remover.RemovedHeaders()
 	}
+	server, declares := handler.(interface{ MayServe() bool })
 	return policyinfo.Traits{
 		Guard: t.Guard, Access: t.Access, KeepsRequest: t.KeepsRequest, IdentityHeaders: t.IdentityHeaders,
 		Level: t.Level, RemovedHeaders: removed,
@@ -55,6 +56,7 @@ func (t Traits) classify(handler Handler) policyinfo.Traits {
 		Admits:       t.Guard == KnownGuard,
 		Identifies:   t.Phase == PhaseAuthentication,
 		NeverRejects: t.Guard == NoGuard && !t.Rejects && (t.Phase < PhaseAccess || t.Phase > PhaseValidation),
+		NeverServes:  declares && !server.MayServe(),
 		Portable:     t.Guard != UnknownGuard && t.KeepsRequest && judges,
 		OwnCounters:  counts && !limit.SharesCounters(),
 		Delivers:     caches || t.Phase == PhaseDelivery && t.Guard == NoGuard,

@@ -1,8 +1,6 @@
 package change
 
 import (
-	"reflect"
-
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -16,8 +14,7 @@ func misplacedDefaults(db *state.DB, files Files) (misplaced bool, err error) {
 	if files.Project != packagedProject || len(files.Listed) != 1 {
 		return false, nil
 	}
-	installed := resource.InProject(resource.SafeNamespace(resource.DefaultNamespace), packagedProject)
-	if !reflect.DeepEqual(files.Listed[0].Object, installed) {
+	if !resource.IsAsInstalled(files.Listed[0].Object) {
 		return false, nil
 	}
 	err = db.View(func(r *state.Reader) error {

@@ -21,8 +21,8 @@ func (s *session) auditCommand() *cobra.Command {
 A guard is a step that can reject a client because of who it is. Modules and
 caddy steps may be guards, and are marked with a question mark unless they have
 guard: true. Notes name unguarded routes to a service that is guarded elsewhere,
-paths that strictPaths would protect, and what denyByDefault rejects or would
-reject.
+steps that can respond before a guard, paths that strictPaths would protect, and
+what denyByDefault rejects or would reject.
 
 It covers all namespaces that you may read, or the one given with -n.`,
 		Example: "  " + s.program.Name + " audit\n  " + s.program.Name + " audit -n shop -o json",
@@ -101,7 +101,7 @@ func guardList(e audit.Endpoint) string {
 
 // auditNotes returns at most one note of each kind for a route.
 func auditNotes(endpoints []audit.Endpoint) (notes []string) {
-	shared, bypassed := map[string]bool{}, map[string]bool{}
+	shared, bypassed, qualified := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	for _, e := range endpoints {
 		route := e.Namespace + "/" + e.Route
 		if e.SharesServiceWith != "" && !shared[route] {
@@ -110,6 +110,10 @@ func auditNotes(endpoints []audit.Endpoint) (notes []string) {
 				"route %s has no known guard, but leads to service %s like the guarded route %s", route,
 				cmp.Or(e.SharedService, e.Service), e.SharesServiceWith,
 			))
+		}
+		if e.Caveat != "" && !qualified[route] {
+			qualified[route] = true
+			notes = append(notes, "route "+route+": "+e.Caveat)
 		}
 		if e.Bypass != nil && !bypassed[route] {
 			bypassed[route] = true

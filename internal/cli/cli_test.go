@@ -76,7 +76,7 @@ func TestCommands(t *testing.T) {
 			want: result{
 				1,
 				"",
-				"input error: unused keys found - foo, bar; the keys are name, tags, denyByDefault, strictPaths, preserveHost, errors, use\n",
+				"input error: unused keys found - foo, bar; the keys are name, tags, denyByDefault, strictPaths, strictGuards, preserveHost, errors, use\n",
 			},
 		},
 		"a key that get does not take": {
@@ -659,11 +659,11 @@ func TestCompletion(t *testing.T) {
 		"verbs": {"__completeNoDesc route cre", "create\n:4\n"},
 		"keys": {
 			"__completeNoDesc ns create na",
-			"name=\ntags=\ndenyByDefault=\nstrictPaths=\npreserveHost=\nerrors=\nuse:=\n:6\n",
+			"name=\ntags=\ndenyByDefault=\nstrictPaths=\nstrictGuards=\npreserveHost=\nerrors=\nuse:=\n:6\n",
 		},
 		"keys that are new": {
 			"__completeNoDesc ns create name=x t",
-			"tags=\ndenyByDefault=\nstrictPaths=\npreserveHost=\nerrors=\nuse:=\n:6\n",
+			"tags=\ndenyByDefault=\nstrictPaths=\nstrictGuards=\npreserveHost=\nerrors=\nuse:=\n:6\n",
 		},
 		"files":            {"__completeNoDesc module create name=x payload@=", ":0\n"},
 		"JSON and secrets": {"__completeNoDesc secret create name=x d", "namespace=\ndata@=\ntags=\n:6\n"},

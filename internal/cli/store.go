@@ -235,7 +235,7 @@ func (im *importer) show(cmd *cobra.Command, plans []*plan) error {
 	return err
 }
 
-// keepNamespaceSettings keeps denyByDefault, strictPaths, preserveHost and errors of the namespaces that exist.
+// keepNamespaceSettings keeps the settings of [resource.SafeNamespace] as the existing namespaces have them.
 func keepNamespaceSettings(ctx context.Context, client *adminclient.Client, objs []resource.Object) error {
 	for _, obj := range objs {
 		ns, ok := obj.(*resource.Namespace)
@@ -251,7 +251,7 @@ func keepNamespaceSettings(ctx context.Context, client *adminclient.Client, objs
 			return fmt.Errorf("read %s: %w", ns.Key(), err)
 		}
 		ns.DenyByDefault, ns.StrictPaths, ns.Errors = existing.DenyByDefault, existing.StrictPaths, existing.Errors
-		ns.PreserveHost = existing.PreserveHost
+		ns.PreserveHost, ns.StrictGuards = existing.PreserveHost, existing.StrictGuards
 	}
 	return nil
 }

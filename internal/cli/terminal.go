@@ -87,7 +87,7 @@ func stepNames(steps []json.RawMessage) (names []string) {
 	for _, step := range steps {
 		members, _ := membersOf(step) // the server sends objects
 		for _, m := range members {
-			if m.name != "when" && m.name != "guard" && m.name != "origin" {
+			if !slices.Contains([]string{"when", "guard", "public", "origin"}, m.name) {
 				names = append(names, m.name)
 			}
 		}

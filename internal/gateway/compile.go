@@ -70,7 +70,7 @@ func compile(objs *objects, prev *Namespace, bundles script.Bundles) (_ *Namespa
 		}
 	}
 	n.scheduled = scheduledOf(objs, prev, bundles)
-	n.cors = corsChain(n.Resource)
+	n.cors, n.reservedHeaders = corsChain(n.Resource), reservedHeaders(n)
 	n.Router = router.New(n.Routes, prev.Routes, prev.Router, n.Resource.StrictPaths)
 	return n, nil
 }

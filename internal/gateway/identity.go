@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -17,8 +18,42 @@ func (m Match) DropIdentityHeaders(h http.Header, credentials []string) {
 		return
 	}
 	for name := range m.Route.Service.IdentityHeaders {
-		if !slices.ContainsFunc(credentials, func(other string) bool { return strings.EqualFold(name, other) }) {
+		if !listsHeader(credentials, name) {
 			delete(h, name)
 		}
 	}
+}
+
+// reservedHeaders returns the headers that no client of a namespace may send. An application often has several
+// services, such as one with a longer timeout, and trusts its identity headers through all of them.
+func reservedHeaders(n *Namespace) []string {
+	if !n.Resource.StrictGuards {
+		return nil
+	}
+	names := []string{"X-Forwarded-Prefix"}
+	for _, s := range n.Services {
+		names = slices.AppendSeq(names, maps.Keys(s.IdentityHeaders))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// DropReservedHeaders removes the headers that strictGuards keeps clients from sending. It returns those that it has
+// left because a step reads credentials from them.
+func (m Match) DropReservedHeaders(h http.Header, credentials []string) (left []string) {
+	if m.namespace == nil {
+		return nil
+	}
+	for _, name := range m.namespace.reservedHeaders {
+		if listsHeader(credentials, name) {
+			left = append(left, name)
+		} else {
+			delete(h, name)
+		}
+	}
+	return left
+}
+
+func listsHeader(names []string, name string) bool {
+	return slices.ContainsFunc(names, func(other string) bool { return strings.EqualFold(name, other) })
 }

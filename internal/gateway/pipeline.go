@@ -58,6 +58,9 @@ func (g *Gateway) Serve(
 		defer func() { telemetry.EndSpan(span, err) }()
 		r = r.WithContext(ctx)
 	}
+	if p.Chain == nil && !decided.PastLast { // a chain has done so, and its steps may have set them since
+		m.DropReservedHeaders(r.Header, nil)
+	}
 	if p.Last == nil || decided.PastLast {
 		return to.Forward(w, r, nil)
 	}
@@ -141,6 +144,9 @@ func (m Match) Denied(trace *Trace) error {
 		m.Route.Resource.Name,
 	)
 }
+
+// StrictGuards returns that setting of the route's namespace.
+func (p *Route) StrictGuards() bool { return p.namespace.StrictGuards }
 
 // UpstreamRequest describes what the route sends to its service, unless steps or hooks change it.
 func (m Match) UpstreamRequest() upstream.Request {

@@ -71,6 +71,8 @@ type Namespace struct {
 	variants  *variants
 
 	passesIdentity bool // a service has identity headers
+	// reservedHeaders holds the request headers that strictGuards removes. It is nil without that setting.
+	reservedHeaders []string
 }
 
 // Route is a compiled route.

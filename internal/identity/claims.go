@@ -84,7 +84,7 @@ func (c Claims) List(name string) (items []string) {
 		return strings.Fields(string(words))
 	}
 	if object, ok := claim.(map[string]any); ok {
-		return slices.Collect(maps.Keys(object))
+		return slices.Sorted(maps.Keys(object))
 	}
 	list, ok := claim.([]any)
 	if !ok {
@@ -96,4 +96,17 @@ func (c Claims) List(name string) (items []string) {
 		}
 	}
 	return items
+}
+
+// Items is [Identity.Field] for an entry that states its separator. The caller may change the result.
+func (who Identity) Items(name string) []string {
+	switch name {
+	case "sub", "id", "consumer", "key", "plan":
+		return []string{who.Field(name)}
+	case "tags":
+		if who.Consumer != nil {
+			return slices.Clone(who.Consumer.Tags)
+		}
+	}
+	return who.Claims.List(name)
 }

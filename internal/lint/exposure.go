@@ -33,6 +33,10 @@ var (
 	DenyTurnedOff = define("deny-turned-off",
 		"Without `denyByDefault`, routes that have no guard are served even if they are not public.",
 		"Keep the option, and set `public: true` on the routes that need no guard.")
+	StrictGuardsTurnedOff = define("strict-guards-turned-off",
+		"Without `strictGuards`, a step can respond before a guard, and a service gets a client's value of the "+
+			"headers that only other services list in `identityHeaders`.",
+		"Keep the option, and set `public: true` on the steps that may respond to anyone.")
 	DeniedByDefault = define("denied-by-default",
 		"`denyByDefault` responds with 403 to requests of a route, or skips a step that comes before its first guard.",
 		"Add a guard without `when`, put it first, or set `public: true`.")

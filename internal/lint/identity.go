@@ -4,8 +4,9 @@ package lint
 // see internal/gateway/check.
 var (
 	ForgeableIdentity = define("forgeable-identity",
-		"An upstream trusts a header to name the user, but a route to its service lets clients send that header.",
-		"Add the header to `identityHeaders` of the service. If `forward_auth` sets it, add the step "+
+		"An upstream trusts a header to name the user, but a route to that upstream lets clients send that header.",
+		"Add the header to `identityHeaders` of the service, and set `strictGuards` if the upstream has several "+
+			"services. If `forward_auth` sets it, add the step "+
 			"`caddy: request_header -X-User` to the other routes instead.")
 	ReplacedIdentity = define("replaced-identity",
 		"A step such as `forward_auth` sets a header that is in `identityHeaders` of the service, so the upstream "+
@@ -13,14 +14,21 @@ var (
 		"Remove the header from one of them, or verify the user with the policy `authenticate`.")
 )
 
-// UnreachableGuard needs the compiled modules of a route: see internal/gateway/check.
-var UnreachableGuard = define("unreachable-guard",
-	"A guard never runs, because a module before it has a `requestHandler`, which responds to every request.",
-	"Put the guard before the module. If the route needs no guard, set `public: true`.")
-
-// UnusedAuthenticate needs the compiled modules of a route: see internal/gateway/check.
-var UnusedAuthenticate = define("unused-authenticate",
-	"A module exports `authenticate`, but its route has no other guard. Unlike other hooks, this one runs only in "+
-		"the policy `authenticate`.",
-	"Add `authenticate: { module: NAME }` to `use`. If the route needs no login, set `public: true`. "+
-		"If the module calls the function itself, do not export it.")
+// These rules need the compiled modules of a route: see internal/gateway/check.
+var (
+	UnreachableGuard = define("unreachable-guard",
+		"A guard never runs, because a module before it has a `requestHandler`, which responds to every request.",
+		"Put the guard before the module, or remove the guard.")
+	EarlyResponse = define("early-response",
+		"A module or a `caddy` step runs before a guard. If it responds, the client gets that response without "+
+			"passing the guard. The guards of a service run after all steps of the route.",
+		"Set `strictGuards` on the namespace. If anyone may get the step's responses, set `public: true` on the step.")
+	UnusedAuthenticate = define("unused-authenticate",
+		"A route runs a module that exports `authenticate`, but not that hook. Unlike other hooks, it runs only in "+
+			"the policy `authenticate`, and not with `guard: true`.",
+		"Add `authenticate: { module: NAME }` to `use`. If only other routes need the login, set `public: true`. "+
+			"If the module calls the function itself, do not export it.")
+	SkippedHook = define("skipped-hook",
+		"The policy `authenticate` runs no other hook of its module, such as a `requestModifier` that checks roles.",
+		"Add the step `module: NAME` after the policy, or move the other hooks to a module of their own.")
+)

@@ -1,8 +1,24 @@
 package resource
 
+import "reflect"
+
 // SafeNamespace returns a namespace with the safe defaults: the settings that everything which starts a project
 // writes. They cannot be the defaults of the fields, because that would change existing gateways. A test compares
 // this definition with the resource files of init, the examples, the packages and the chart.
 func SafeNamespace(name string) *Namespace {
-	return &Namespace{Name: name, DenyByDefault: true, StrictPaths: true, PreserveHost: On, Errors: ErrorsJSON}
+	return &Namespace{
+		Name: name, DenyByDefault: true, StrictPaths: true, StrictGuards: true, PreserveHost: On, Errors: ErrorsJSON,
+	}
+}
+
+// IsAsInstalled reports whether obj is the namespace default with nothing but the safe defaults, as a Linux package
+// installs it. The file of 0.5.0, which an upgrade keeps, lacks strictGuards.
+func IsAsInstalled(obj Object) bool {
+	n, ok := obj.(*Namespace)
+	if !ok {
+		return false
+	}
+	safe := SafeNamespace(DefaultNamespace)
+	safe.StrictGuards, safe.Meta = n.StrictGuards, n.Meta
+	return reflect.DeepEqual(n, safe)
 }

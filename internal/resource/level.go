@@ -20,7 +20,7 @@ const levelDeny = 14
 // levelCheckScheme introduced the scheme of active health checks.
 const levelCheckScheme = 15
 
-// levelOrigin introduced origin in steps.
+// levelOrigin introduced origin and public in steps, and join in identityHeaders.
 const levelOrigin = 16
 
 // RepeatCount matches a count in a regular expression, such as {2} or {1,3}.
@@ -57,12 +57,15 @@ func (k *Kind) LevelOf(data []byte) int {
 	if s, ok := obj.(*Service); ok && s.activeCheckScheme() != "" {
 		level = max(level, levelCheckScheme)
 	}
+	if s, ok := obj.(*Service); ok && s.joinsIdentityHeaders() {
+		level = max(level, levelOrigin)
+	}
 	if r, ok := obj.(*Route); ok && RepeatCount.MatchString(r.When) {
 		level = max(level, levelDeny)
 	}
 	if holder, ok := obj.(PolicyHolder); ok {
 		for _, step := range ListedSteps(holder) {
-			if step.hasOriginField {
+			if step.hasOriginField || step.hasPublicField {
 				level = max(level, levelOrigin)
 			}
 			level = max(level, policyinfo.TraitsOf(step.Policy, step.Options).Level)

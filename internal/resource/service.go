@@ -39,7 +39,7 @@ type Service struct {
 	RetryOn            []int           `json:"retryOn,omitempty" dgate:"level=10" help:"Response statuses, such as 429 and 503, after which a request of any method is sent to the next URL."`
 	Discovery          string          `json:"discovery,omitempty" dgate:"level=10,choices=dns|srv" help:"dns: each address of a URL's host is an upstream; srv: each of its SRV records is."`
 	Credential         json.RawMessage `json:"credential,omitempty" dgate:"level=10" help:"Sends a secret upstream: {secret: name} as a bearer token, or {secret: name, header: X-Api-Key} as the bare value of that header."`
-	IdentityHeaders    json.RawMessage `json:"identityHeaders,omitempty" dgate:"level=15" help:"Headers that tell the upstream who is calling, such as {X-User: sub, X-Consumer: consumer}. Each gets a verified claim, or consumer, plan, tags or key. The client's own values are removed on every route."`
+	IdentityHeaders    json.RawMessage `json:"identityHeaders,omitempty" dgate:"level=15" help:"Headers that tell the upstream who is calling, such as {X-User: sub, X-Consumer: consumer}. Each gets a verified claim, or consumer, plan, tags or key. A list can state its separator, as in {claim: groups, join: ','}. The client's own values are removed on every route."`
 	ClientCertificate  string          `json:"clientCertificate,omitempty" dgate:"level=10" help:"Name of a secret with a certificate and its private key in PEM, for mutual TLS."`
 	TLSSkipVerify      bool            `json:"tlsSkipVerify" label:"Skip TLS verification" help:"Do not verify the certificates of https upstreams."`
 	HTTP2Only          bool            `json:"http2Only" label:"HTTP/2 only" help:"Speak only HTTP/2 to the upstreams: h2 over TLS, h2c without."`

@@ -10,18 +10,38 @@ import (
 // maxIdentityHeadersSize bounds the JSON of the field `identityHeaders`, in bytes.
 const maxIdentityHeadersSize = 8 << 10
 
+// IdentityHeader is an entry of a service's identityHeaders.
+type IdentityHeader struct {
+	Claim string `json:"claim"`
+	// Join separates the items of a list. It is "" if the entry is only the name of the claim.
+	Join string `json:"join"`
+}
+
 // IdentityHeadersOf returns the identity headers of a valid service by their canonical names, or nil. s may be nil.
-func IdentityHeadersOf(s *Service) map[string]string {
+func IdentityHeadersOf(s *Service) map[string]IdentityHeader {
 	if s == nil || s.IdentityHeaders == nil {
 		return nil
 	}
-	var written map[string]string
-	_ = json.Unmarshal(s.IdentityHeaders, &written) // Validate has checked it
-	headers := make(map[string]string, len(written))
-	for name, field := range written {
-		headers[textproto.CanonicalMIMEHeaderKey(name)] = field
+	var written map[string]json.RawMessage
+	_ = json.Unmarshal(s.IdentityHeaders, &written) // Validate has checked it, and its entries
+	headers := make(map[string]IdentityHeader, len(written))
+	for name, data := range written {
+		var entry IdentityHeader
+		if json.Unmarshal(data, &entry.Claim) != nil {
+			_ = json.Unmarshal(data, &entry)
+		}
+		headers[textproto.CanonicalMIMEHeaderKey(name)] = entry
 	}
 	return headers
+}
+
+func (s *Service) joinsIdentityHeaders() bool {
+	for _, entry := range IdentityHeadersOf(s) {
+		if entry.Join != "" {
+			return true
+		}
+	}
+	return false
 }
 
 // checkIdentityHeaders validates `identityHeaders`.
@@ -59,7 +79,33 @@ func (s *Service) checkIdentityHeaders() []error {
 
 func isCustomHeader(name string) bool { return strings.HasPrefix(strings.ToLower(name), "x-") }
 
-func identityHeadersShape() shape { return byName(identityHeader, text(identityField)) }
+func identityHeadersShape() shape {
+	claim := text(identityField)
+	joined := object(map[string]shape{"claim": claim, "join": text(listSeparator)})
+	joined.schema["type"], joined.schema["required"] = []string{"string", "object"}, []string{"claim", "join"}
+	return byName(identityHeader, shape{joined.schema, func(at string, v any) []error {
+		members, isObject := v.(map[string]any)
+		if !isObject {
+			return claim.check(at, v)
+		}
+		errs := joined.check(at, v)
+		if errs == nil && len(members) < 2 {
+			return one(at, `needs both claim and join, as in {"claim": "groups", "join": ","}`)
+		}
+		return errs
+	}})
+}
+
+// listSeparator allows only one character, because the ends of two items could form a longer separator.
+func listSeparator(join string) string {
+	if join == " " {
+		return ""
+	}
+	if char := strings.TrimSuffix(join, " "); len(char) != 1 || char[0] <= ' ' || char[0] > '~' {
+		return `must be one ASCII character such as "," or "|", which a space may follow`
+	}
+	return ""
+}
 
 func identityHeader(name string) string {
 	canonical := textproto.CanonicalMIMEHeaderKey(name)

@@ -34,10 +34,13 @@ type Step struct {
 	When string
 	// Guard declares that a module, a caddy step or a plugin admits only the clients that may use the route.
 	Guard bool
+	// Public declares that the step may serve clients whom the later guards have not accepted.
+	Public bool
 	// Origin makes the route's service the origin of a Worker. See [Route.Last].
 	Origin bool
 
 	hasOriginField bool             // also origin: false, which an older release cannot read
+	hasPublicField bool             // also public: false, which an older release cannot read
 	hasGuardField  bool             // also guard: false, which an older release cannot read
 	derived        *derivedFromStep // nil unless the step comes from [PolicyHolder.Steps]
 }
@@ -53,6 +56,9 @@ func (s Step) derive() *derivedFromStep {
 		return s.derived
 	}
 	text := fmt.Appendf(nil, "%q %q %q %t %s", s.Policy, s.Module, s.When, s.Guard, s.Options)
+	if s.Public {
+		text = append(text, " public"...)
+	}
 	return &derivedFromStep{options: string(s.Options), digest: sha256.Sum256(text)}
 }
 
@@ -245,6 +251,14 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 		step.hasGuardField = true
 		delete(members, "guard")
 	}
+	// A plugin may have this name too. Then nothing else names a policy.
+	if public, ok := members["public"]; ok && len(members) > 1 {
+		if json.Unmarshal(public, &step.Public) != nil {
+			return step, one(at+".public", "must be true or false")
+		}
+		step.hasPublicField = true
+		delete(members, "public")
+	}
 	if module, ok := members["module"]; ok {
 		errs = step.readModule(at, module, members)
 		return step, errs
@@ -287,7 +301,7 @@ func (step *Step) readModule(at string, module json.RawMessage, members map[stri
 	for _, name := range sorted(members) {
 		if name != "module" && name != "options" && name != "origin" {
 			errs = append(errs, one(
-				at+selector(name), "cannot be combined with module; only options, when, guard and origin can",
+				at+selector(name), "cannot be combined with module; only options, when, guard, public and origin can",
 			)...)
 		}
 	}

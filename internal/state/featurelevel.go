@@ -75,6 +75,8 @@ const (
 	// LevelSchemas adds [PendingSchema], [Op.Pending] and [Op.Revalidated], with which the schema of a collection
 	// changes while it has documents.
 	LevelSchemas = 16
+	// LevelGuards adds "strictGuards", "public" in steps, and "join" in identity headers.
+	LevelGuards = 16
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data.

@@ -5,5 +5,6 @@ namespaces:
   - name: default
     denyByDefault: true # each route needs a guard, such as "use: [key-auth: {}]", or "public: true"
     strictPaths: true # /Admin and /admin/ cannot avoid the authentication of /admin
+    strictGuards: true # no step serves a client before the guards have accepted it
     preserveHost: true # upstreams without TLS get the client's Host header
     errors: json # 404, 401 and other errors of the gateway have a JSON body

@@ -67,7 +67,7 @@ func TestFirstSteps(t *testing.T) {
 		want(
 			t,
 			get(t, c, "namespace/default"),
-			`"denyByDefault":true,"strictPaths":true,"preserveHost":true,"errors":"json"`,
+			`"denyByDefault":true,"strictPaths":true,"strictGuards":true,"preserveHost":true,"errors":"json"`,
 		)
 		want(t, get(t, c, "service/default/api"), `"requestTimeout":600000000000`)
 		want(

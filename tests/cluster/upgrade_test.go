@@ -201,6 +201,14 @@ var leveledFeatures = []feature{
 		`"origin":true`,
 	},
 	{state.LevelSteps, "/api/v1/module/default/importer", `{"payload": "MQ==", "imports": ["pick"]}`, `"imports":`},
+	{state.LevelGuards, "/api/v1/namespace/ordered", `{"strictGuards": true}`, `"strictGuards":true`},
+	{state.LevelGuards, "/api/v1/namespace/robots", `{"use": [{"caddy": "respond a", "public": true}]}`, `"public":`},
+	{
+		state.LevelGuards,
+		"/api/v1/service/default/joined",
+		`{"urls": ["http://joined.test"], "identityHeaders": {"X-Groups": {"claim": "groups", "join": ","}}}`,
+		`"join":`,
+	},
 	{state.LevelRoutes, "/api/v1/namespace/problems", `{"errors": "json"}`, `"errors":"json"`},
 	{
 		state.LevelRoutes,

@@ -105,7 +105,7 @@ func TestChartProject(t *testing.T) {
 		return
 	}
 	k := newKubernetes(t)
-	deploy := func(step string, wantDefaults bool, values ...string) {
+	deploy := func(step string, wantDefaults bool, values ...string) (strictGuards bool) {
 		t.Helper()
 		k.deploy(append(values, "replicas=1")...)
 		awaitCluster(t, k.container, "dgate-0")
@@ -113,6 +113,7 @@ func TestChartProject(t *testing.T) {
 		if check(t, err); strings.Contains(stored, "denyByDefault") != wantDefaults {
 			t.Fatalf("after %s, the namespace is %s", step, stored)
 		}
+		return strings.Contains(stored, "strictGuards")
 	}
 	deploy("an installation as by an older chart", false, "project=false")
 	deploy("an upgrade", false, "project=auto")
@@ -121,7 +122,13 @@ func TestChartProject(t *testing.T) {
 	k.uninstall()
 	k.must("DELETE", core+"/persistentvolumeclaims/data-dgate-0", "", nil)
 	k.awaitNone("persistentvolumeclaims")
-	deploy("a new installation", true)
+	if !deploy("a new installation", true) || !deploy("its upgrade", true) {
+		t.Error("a new installation lacks strictGuards")
+	}
+	deploy("an installation as by the chart of 0.5.0", true, "strictGuards=false")
+	if deploy("its upgrade", true, "strictGuards=auto") {
+		t.Error("an upgrade has set strictGuards")
+	}
 
 	rendered, err := run("helm", "template", "dgate", chart)
 	if check(t, err); strings.Contains(rendered, "denyByDefault") {

@@ -66,8 +66,8 @@ func init() {
 // ParseChanges reads changes between semicolons: "route ns/name GET,PUT /a,/b step…", "service s step…",
 // "namespace n step…", "domain ns/name pattern…", "module m hook" and "-kind name". A step is a policy or JSON;
 // ">s" sets the service, "+m" the entry module, "strip" stripPath, "strict" strictPaths, "deny" denyByDefault,
-// "literal" literalPaths and "public" public; "@a,b" sets the hosts, "?c" the condition, and "=/x" the rewrite of a
-// route.
+// "guards" strictGuards, "literal" literalPaths and "public" public; "@a,b" sets the hosts, "?c" the condition, and
+// "=/x" the rewrite of a route.
 func ParseChanges(text string) (changes []change.Change) {
 	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ';' }) {
 		words := strings.Fields(line)
@@ -99,7 +99,7 @@ func ParseChanges(text string) (changes []change.Change) {
 				route.StripPath = true
 			case arg == "public":
 				route.Public = true
-			case arg != "strict" && arg != "deny" && arg != "literal":
+			case !slices.Contains([]string{"strict", "deny", "literal", "guards"}, arg):
 				steps = append(steps, `{"`+arg+`":{}}`)
 			}
 		}
@@ -121,6 +121,7 @@ func ParseChanges(text string) (changes []change.Change) {
 				Name:          name,
 				Use:           route.Use,
 				StrictPaths:   slices.Contains(args, "strict"),
+				StrictGuards:  slices.Contains(args, "guards"),
 				DenyByDefault: slices.Contains(args, "deny"),
 			}
 		case "domain":

@@ -38,17 +38,23 @@ lookup of a list returns nothing, not even an empty list.
 */}}
 {{- define "dgate.project" -}}
 {{- $wanted := .Values.project -}}
-{{- if not (kindIs "bool" $wanted) -}}
 {{- $name := include "dgate.name" . -}}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
 {{- $volume := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name) -}}
 {{- $new := and (not $running) (not $volume) (lookup "apps/v1" "StatefulSet" .Release.Namespace "") -}}
 {{- $declared := dig "spec" "template" "metadata" "annotations" "dgate.io/resources" "" $running -}}
+{{- if not (kindIs "bool" $wanted) -}}
 {{- $ownFiles := regexMatch `(?m)^\s*resources\s` .Values.caddyfile.dgate -}}
 {{- $beforeProjects := regexMatch `^v?0\.[1-4]\.0(@|$)` .Values.image.tag -}}
 {{- $wanted = and (or $new $declared) (not $ownFiles) (not $beforeProjects) -}}
 {{- end -}}
-{{- if $wanted }}{{ .Files.Get "resources.yaml" | trim }}{{ end -}}
+{{- $strict := .Values.strictGuards -}}
+{{- if not (kindIs "bool" $strict) -}}
+{{- $strict = and (or $new (contains "strictGuards" $declared)) (not (regexMatch `^v?0\.5\.0(@|$)` .Values.image.tag)) -}}
+{{- end -}}
+{{- $file := .Files.Get "resources.yaml" | trim -}}
+{{- if not $strict }}{{ $file = replace "    strictGuards: true\n" "" $file }}{{ end -}}
+{{- if $wanted }}{{ $file }}{{ end -}}
 {{- end -}}
 
 {{/*

@@ -52,6 +52,7 @@ type step struct {
 	guardAhead bool // a later step is a guard
 	watched    bool // it may examine the client, and a cache follows
 	splits     bool // it edits only some requests, and a cache follows
+	gating
 }
 
 func newCompiled() *compiled {
@@ -92,6 +93,7 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		c.personal = c.personal || !cacheSafe(st.traits, chain.Steps[st.index].When)
 	}
 	c.collectHeaders()
+	c.planGates(chain)
 	c.markForCaches(chain)
 	for _, st := range c.steps {
 		if _, ok := st.handler.(policy.ErrorWriter); ok {

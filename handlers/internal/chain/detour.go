@@ -92,7 +92,7 @@ func (s *Set) resume(
 		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
 	}
 	run := s.newRun(c, m, state, last)
-	run.chain.Edits, run.sent = before.chain.Edits, before.sent
+	run.chain.Edits, run.sent, run.reserved = before.chain.Edits, before.sent, before.reserved
 	run.unverified, run.detours = before.unverified, before.detours+1
 	state.Chain = &run.chain
 	capturesUnset := before.compiled == nil || !before.readsCaptures

@@ -26,6 +26,10 @@ type run struct {
 	short [3]link     // holds the links of up to two steps, which saves an allocation
 	sent  http.Header // the client's values of the ambiguous headers
 
+	// reserved lists the headers of strictGuards that carry credentials, and so are removed after the last step.
+	reserved []string
+
+	strict     bool  // the namespace has strictGuards
 	unverified bool  // the request is an ambiguous preflight
 	detours    uint8 // how often a hook has replaced its service
 }
@@ -51,7 +55,7 @@ func (s *Set) Serve(m gateway.Match, w http.ResponseWriter, r *http.Request, las
 		return &httpmsg.StatusError{Status: http.StatusServiceUnavailable, Err: c.err}
 	}
 	run := s.newRun(c, m, state, last)
-	s.begin(c, &run.chain, state, r)
+	run.reserved = s.begin(c, &run.chain, state, r)
 	run.remember(state, r)
 	// A browser sends its preflight without credentials, and the step responds to it.
 	run.unverified = m.Routing.Ambiguity != nil && m.Route.RespondsToPreflight(r)
@@ -66,7 +70,7 @@ func (s *Set) newRun(c *compiled, m gateway.Match, state *request.State, last ca
 		state.MarkPersonal()
 	}
 	run := &run{
-		compiled: c, set: s, last: last,
+		compiled: c, set: s, last: last, strict: m.Route.StrictGuards(),
 		chain: request.Chain{Source: m.Chain(), Match: m, Params: &c.params, Errors: c},
 	}
 	run.links = append(slices.Grow(run.short[:0], len(c.steps)+1), link{run: run, after: -1})
@@ -79,7 +83,7 @@ func (s *Set) newRun(c *compiled, m gateway.Match, state *request.State, last ca
 
 // remember keeps what the client has sent, as far as the steps need that later.
 func (run *run) remember(state *request.State, r *http.Request) {
-	if run.ambiguous != nil && run.sent == nil {
+	if (run.ambiguous != nil || run.reserved != nil) && run.sent == nil {
 		run.sent = r.Header.Clone()
 	}
 	if !run.reportsUsage {
@@ -125,8 +129,8 @@ func (c *compiled) errorWriter(r *http.Request) *step {
 func (c *compiled) Formatted(r *http.Request) bool { return c.errorWriter(r) != nil }
 
 // begin prepares a request for the first step: it gets the placeholders of its route, and loses the identity headers
-// that the client has sent.
-func (s *Set) begin(c *compiled, chain *request.Chain, state *request.State, r *http.Request) {
+// that the client has sent. The result is that of [gateway.Match.DropReservedHeaders].
+func (s *Set) begin(c *compiled, chain *request.Chain, state *request.State, r *http.Request) (reserved []string) {
 	state.Chain, state.Index = chain, 0
 	if when := chain.Source.Captures; when != nil && c.readsCaptures {
 		s.setCaptures(when, r)
@@ -135,6 +139,7 @@ func (s *Set) begin(c *compiled, chain *request.Chain, state *request.State, r *
 	for _, name := range c.identity {
 		delete(r.Header, name)
 	}
+	return chain.Match.DropReservedHeaders(r.Header, c.credentials.Headers)
 }
 
 // ServeHTTP implements [caddyhttp.Handler].
@@ -156,43 +161,55 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 			state.AddIdentity(r.Header, l.identity)
 		}
 		state.State.Judge, state.State.GuardAhead = st.judge, st.guardAhead || unadmitted
+		state.Withheld = l.strict && (st.guardPending || unadmitted)
 		switch {
 		case err != nil:
 			state.State.Judge = hook.Guard // the step may have been one
 			return err
 		case !applies, unadmitted && st.class.Delivers:
 			continue
-		case unadmitted && st.class.Opaque:
+		case unadmitted && st.class.Opaque && !st.public:
 			return l.chain.Match.Denied(&state.Trace)
-		case st.handler == nil:
-			var denied error
-			if unadmitted && !next.admits {
-				denied = l.chain.Match.Denied(&state.Trace)
-			}
-			info := l.chain.Match.HookInfo(request.ClientIP(r), &state.Trace)
-			info.Guard = st.class.Admits
-			r = request.PassIdentity(&l.chain.Match, r)
-			rest := st.watchIdentity(r, next)
-			return l.chain.Source.Scripts[st.index].Serve(w, r, info, denied, func(
-				w http.ResponseWriter, r *http.Request,
-			) error {
-				return request.WithStatus(rest.ServeHTTP(w, r))
+		case state.Withheld && st.gated:
+			return l.serveGated(st, w, r, func(w http.ResponseWriter) error {
+				return next.runStep(st, w, r, state, ambiguity)
 			})
 		}
-		state.Enter(&l.chain, st.index)
-		err = st.serve(w, r, state, st.watchIdentity(r, next))
-		stoppedHere := err != nil && state.Policy != "" && state.Chain == &l.chain && int(state.Index) == st.index
-		if !stoppedHere {
-			return err
-		}
-		// This step has rejected the request.
-		if state.Limited {
-			next.extendRetryAfter(w.Header(), r)
-			state.Enter(&l.chain, st.index)
-		}
-		return asAmbiguity(err, ambiguity)
+		return next.runStep(st, w, r, state, ambiguity)
 	}
+	state.Withheld = l.strict && unadmitted
 	return l.leave(w, r, state, unadmitted)
+}
+
+// runStep runs the step that precedes l. ambiguity is the result of [step.selects].
+func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *request.State, ambiguity error) error {
+	if st.handler == nil {
+		var denied error
+		if !l.admits && !st.public {
+			denied = l.chain.Match.Denied(&state.Trace)
+		}
+		info := l.chain.Match.HookInfo(request.ClientIP(r), &state.Trace)
+		info.Guard = st.class.Admits
+		r = request.PassIdentity(&l.chain.Match, r)
+		rest := st.watchIdentity(r, l)
+		return l.chain.Source.Scripts[st.index].Serve(w, r, info, denied, func(
+			w http.ResponseWriter, r *http.Request,
+		) error {
+			return request.WithStatus(rest.ServeHTTP(w, r))
+		})
+	}
+	state.Enter(&l.chain, st.index)
+	err := st.serve(w, r, state, st.watchIdentity(r, l))
+	stoppedHere := err != nil && state.Policy != "" && state.Chain == &l.chain && int(state.Index) == st.index
+	if !stoppedHere {
+		return err
+	}
+	// This step has rejected the request.
+	if state.Limited {
+		l.extendRetryAfter(w.Header(), r)
+		state.Enter(&l.chain, st.index)
+	}
+	return asAmbiguity(err, ambiguity)
 }
 
 // serve runs a policy.
@@ -211,7 +228,7 @@ func (l *link) leave(w http.ResponseWriter, r *http.Request, state *request.Stat
 		return l.detour(l.chain.Source.Common-1, w, r)
 	}
 	state.State.Judge, state.State.GuardAhead = hook.Policy, false
-	for _, name := range l.ambiguous {
+	for _, name := range append(slices.Clip(l.ambiguous), l.reserved...) {
 		if slices.Equal(r.Header[name], l.sent[name]) {
 			delete(r.Header, name)
 		}

@@ -106,6 +106,12 @@ func (l *Handler) AdjustTraits(t *policy.Traits) {
 	}
 }
 
+// MayServe reports whether the directives can respond with content, which later guards would not protect.
+func (l *Handler) MayServe() bool {
+	used, err := Allowlist(nil).check(l.text)
+	return err != nil || slices.Contains(used, "respond")
+}
+
 // renameGroups gives the route groups in config unique names, which it also returns. Caddy runs one route of each group
 // in a request, and every step and the site would have a group0.
 func renameGroups(config []byte) (renamed []byte, names []string) {

@@ -18,6 +18,7 @@ type Namespace struct {
 	Hosts         []string `json:"hosts"`
 	StrictPaths   bool     `json:"strictPaths"`
 	DenyByDefault bool     `json:"denyByDefault"`
+	StrictGuards  bool     `json:"strictGuards,omitempty"`
 }
 
 // The values of [Endpoint.Access].
@@ -30,7 +31,7 @@ const (
 	Conditional = "conditional"
 	// Guarded endpoints have a guard that always runs.
 	Guarded = "guarded"
-	// Denied endpoints get 403 from denyByDefault for all requests.
+	// Denied endpoints get 403 from denyByDefault or strictGuards for all requests.
 	Denied = "denied"
 )
 
@@ -49,6 +50,8 @@ type Endpoint struct {
 	Guards  []Guard `json:"guards"`
 	// Public is the field of the route.
 	Public bool `json:"public,omitempty"`
+	// Caveat says why one of the guards may not run although its condition holds.
+	Caveat string `json:"caveat,omitempty"`
 	// Denial is set if denyByDefault rejects requests whatever their credentials, or would if the namespace had it.
 	Denial *Denial `json:"denial,omitempty"`
 	// SharesServiceWith names a guarded route with the same service, if this route has no known guard.

@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -37,7 +38,7 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 			slices.Sort(own)
 			report.Namespaces = append(report.Namespaces, audit.Namespace{
 				Name: name, Hosts: slices.Compact(own), StrictPaths: n.Resource.StrictPaths,
-				DenyByDefault: n.Resource.DenyByDefault,
+				DenyByDefault: n.Resource.DenyByDefault, StrictGuards: n.Resource.StrictGuards,
 			})
 			report.Endpoints = append(report.Endpoints, known.audit(n, program)...)
 		}
@@ -65,13 +66,11 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 	for _, name := range names {
 		p := n.Routes[name].Route
 		e := audit.Endpoint{
-			Access: c.accessOf(p), Namespace: n.Resource.Name, Hosts: p.Resource.Hosts, Methods: p.Resource.Methods,
+			Namespace: n.Resource.Name, Hosts: p.Resource.Hosts, Methods: p.Resource.Methods,
 			When:  p.Resource.When,
 			Route: name, Service: p.Resource.Service, Public: p.Resource.Public, Guards: []audit.Guard{},
 		}
-		if module, _, found := c.responderBeforeGuard(p, program); found {
-			e.Access = c.accessOf(draftRoute(p.Resource, p.Steps[:module+1], false))
-		}
+		e.Access, e.Caveat = c.accessInOrder(p, n.Resource, program)
 		if e.Access == audit.Guarded && c.guardAvoider(p, serviceOf(n.Routes[name]), program) != "" {
 			e.Access = audit.Conditional
 		}
@@ -82,7 +81,7 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 		}
 		if d := c.denialOf(p, program); d.reason != "" {
 			if e.Denial = (&audit.Denial{All: d.all, Reason: d.reason}); d.all && p.NeedsGuard() {
-				e.Access = audit.Denied
+				e.Access, e.Caveat = audit.Denied, ""
 			}
 		}
 		if e.Access == audit.Public || e.Access == audit.Unknown {
@@ -102,6 +101,39 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 	}
 	slices.SortStableFunc(endpoints, func(a, b audit.Endpoint) int { return strings.Compare(a.Path, b.Path) })
 	return endpoints
+}
+
+// accessInOrder is accessOf, but allows for guards that do not run. caveat says why they do not.
+func (c classes) accessInOrder(p *router.Route, n *resource.Namespace, program programOf) (access, caveat string) {
+	steps, o := p.Steps, c.orderOf(p, n.StrictGuards, program)
+	precedes := func(i int, verb string) string {
+		return fmt.Sprintf("%s %s before %s", asGuard(p.Steps[i]), verb, asGuard(p.Steps[o.guard]))
+	}
+	switch {
+	case o.withheld && o.public < 0:
+		return audit.Denied, precedes(o.responder, "responds") + ", which strictGuards turns into 403"
+	case o.responder >= 0:
+		steps, caveat = steps[:o.responder+1], precedes(o.responder, "responds")
+	case o.early >= 0 && o.required >= 0:
+		caveat = precedes(o.early, "can respond") + "; set strictGuards on namespace " + n.Name
+	case o.early >= 0:
+		caveat = precedes(o.early, "can respond")
+	case o.public >= 0:
+		caveat = precedes(o.public, "is public, and can respond")
+	}
+	if module := falseGuard(p, program); module != "" {
+		steps, caveat = slices.Clone(steps), "no step runs the hook authenticate of module "+module
+		for i, step := range steps {
+			steps[i].Guard = step.Guard && step.Module != module
+		}
+	}
+	if caveat == "" {
+		return c.accessOf(p), ""
+	}
+	if access = c.accessOf(draftRoute(p.Resource, steps, false)); access == audit.Guarded {
+		access = audit.Conditional
+	}
+	return access, caveat
 }
 
 func serviceOf(p *gateway.Route) *resource.Service {

@@ -34,7 +34,8 @@ var checks = []func(*checker){
 	(*checker).missingServices,
 	(*checker).draftChanges,
 	(*checker).checkDenials, // needs the programs
-	(*checker).unreachableGuards,
+	(*checker).checkResponders,
+	(*checker).checkLoginHooks,
 	(*checker).detourWarnings,
 	(*checker).choiceWarnings,
 	(*checker).llmWarnings,

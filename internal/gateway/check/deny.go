@@ -9,7 +9,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
-	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/when"
 )
@@ -31,22 +30,28 @@ func (c classes) denialOf(p *router.Route, program programOf) (d denial) {
 		g := asGuard(step)
 		traits := c.traitsOf(g).Declared(step.Guard)
 		switch {
-		case traits.Admits && p.GuardsTheRest(i):
+		case traits.Admits && router.GuardsTheRest(p.Steps, i):
 			return d
 		case traits.Admits:
 			conditional = true
-		case traits.Guard != policyinfo.UnknownGuard:
+		case traits.Guard != policyinfo.UnknownGuard, step.Public:
 		case !conditional && !d.all && (traits.Opaque || hasHandler(step.Module)):
+			fix := "set guard: true on it if it is one"
+			if step.Module != "" && has(program(p, step.Module), hook.Authenticate) {
+				fix = loginAdvice(step.Module)
+			} else if step.When != "" {
+				fix += ", or public: true if anyone may get its responses"
+			}
 			d = denial{
 				step.When == "",
-				g.String() +
-					" can serve requests before a guard has accepted them: move it after a guard, or set guard: true on it if it is one",
+				g.String() + " can serve requests before a guard has accepted them: move it after a guard, or " + fix,
 			}
 			fallthrough
 		case unmarked == "":
 			unmarked = g.String()
 		}
 	}
+	login := unusedLogin(p, program)
 	switch exempt := c.exemptAddresses(p); {
 	case conditional && d.reason != "":
 		return d
@@ -59,6 +64,8 @@ func (c classes) denialOf(p *router.Route, program programOf) (d denial) {
 		return denial{
 			reason: "each of its guards has a condition: add a guard without when, or set public: true to serve the other requests",
 		}
+	case login != "":
+		return denial{true, "it has no guard: " + loginAdvice(login)}
 	case unmarked != "":
 		return denial{
 			true,
@@ -131,12 +138,10 @@ func (c *checker) checkDenials() {
 					}
 				}
 			case c.changed[key] && denied.all:
-				fe := resource.Invalid(
-					"use", "", "denyByDefault of namespace %s would reject every request to this route, because %s",
+				c.rejectSteps(key, fmt.Sprintf(
+					"denyByDefault of namespace %s would reject every request to this route, because %s",
 					key.Namespace, denied.reason,
-				)
-				fe.Sentence = "use: " + fe.Problem
-				c.reject(key, fe)
+				))
 			case edited || !from.NeedsGuard() || e.denialOf(from, e.programs.before) != denied:
 				if count++; count <= maxOpenings {
 					which := map[bool]string{true: "all", false: "some"}[denied.all]

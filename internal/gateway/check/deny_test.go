@@ -17,6 +17,8 @@ import (
 func TestFindings(t *testing.T) {
 	const (
 		deny    = "namespace default deny|"
+		guards  = "namespace default guards|"
+		marked  = `{"module":"app","guard":true} `
 		a       = "route a GET /a >s "
 		closed  = a + "|" + deny
 		modules = "module check requestModifier; module respond requestHandler; module tag responseModifier|"
@@ -130,12 +132,29 @@ func TestFindings(t *testing.T) {
 
 		"login that never runs":    {app, "route a GET /a +app", "add authenticate: { module: app } to use"},
 		"login added to a module":  {"module app requestHandler; route a GET /a +app", app, "no step runs the hook"},
-		"login of a public route":  {app, "route a GET /a +app public", ""},
-		"login of a guarded route": {app, "route a GET /a +app login", ""},
+		"login of a public route":  {app, "route a GET /a +app public", "no step runs the hook"},
+		"login of a guarded route": {app, "route a GET /a +app login", "no step runs the hook"},
+		"login without a guard":    {deny + app, a + `{"module":"app"}`, "error: no guard: add authenticate: {"},
+		"login marked as a guard":  {app, a + "address " + marked, "not even with guard: true"},
+		"that under strictGuards":  {guards + app, a + marked, "error: not even with guard: true"},
+		"that in a stored route":   {app + ";" + a + marked, "namespace default guards", "not even with guard: true"},
+		"login added to a guard": {
+			guards + "module app requestHandler;" + a + marked, app, "error: not even with guard: true",
+		},
 
-		"guard after a handler":  {modules, a + `{"module":"respond"} login`, "route a: login never runs"},
-		"guard before a handler": {modules, a + `login {"module":"respond"}`, ""},
-		"guard after a modifier": {modules, a + `{"module":"check"} login`, ""},
+		"guard after a handler":       {modules, a + `{"module":"respond"} login`, "route a: login never runs"},
+		"guard before a handler":      {modules, a + `login {"module":"respond"}`, ""},
+		"guard after a modifier":      {modules, a + `{"module":"check"} login`, "set strictGuards on namespace default"},
+		"guard after a response hook": {modules, a + `{"module":"tag"} login`, ""},
+		"modifier under strictGuards": {modules + guards, a + `{"module":"check"} login`, ""},
+		"public modifier":             {modules, a + `{"module":"check","public":true} login`, ""},
+		"public handler":              {modules + deny, a + `{"module":"respond","public":true,"when":"x"} login`, ""},
+		"handler of a public route":   {modules + deny, a + `{"module":"respond"} login public`, "login never runs"},
+		"handler under strictGuards":  {modules + guards, a + `{"module":"respond"} login public`, "error: login never"},
+		"strictGuards closes a route": {
+			modules + a + `{"module":"respond"} login`, "namespace default guards", "turns its responses into 403",
+		},
+		"strictGuards turned off": {guards, "namespace default", "strictGuards is turned off"},
 		"second guard after a handler": {
 			modules + deny, a + `login {"module":"respond"} {"module":"check","guard":true}`, "module check never runs",
 		},

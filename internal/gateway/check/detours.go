@@ -79,9 +79,9 @@ func (c classes) guardAvoider(p *router.Route, service *resource.Service, progra
 
 // choiceWarnings reports the routes whose guards fetchUpstream can avoid.
 func (c *checker) choiceWarnings() {
-	c.warnOfPrivateRoutes(func(d *draft, p *router.Route) (f lint.Finding, found bool) {
+	c.warnOfRoutes(func(d *draft, p *router.Route) (f lint.Finding, found bool) {
 		module := c.exposure.guardAvoider(p, d.service(p.Resource.Service), c.exposure.programs.after)
-		if module == "" {
+		if module == "" || p.Resource.Public {
 			return f, false
 		}
 		return lint.AvoidableGuard.At(p.Resource.Key(), "use",

@@ -140,6 +140,11 @@ func (c *checker) exposureWarnings() {
 				abbreviate(d.literal),
 			))
 		}
+		if d.base != nil && d.base.Resource.StrictGuards && !d.res.StrictGuards {
+			c.warn(lint.StrictGuardsTurnedOff.At(d.res.Key(), "strictGuards",
+				"namespace %s: strictGuards is turned off, so steps can respond before guards, "+
+					"and clients can send the identity headers of other services", d.res.Name))
+		}
 		if d.base != nil && d.base.Resource.DenyByDefault && !d.res.DenyByDefault {
 			c.warn(lint.DenyTurnedOff.At(
 				d.res.Key(),

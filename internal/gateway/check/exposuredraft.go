@@ -17,11 +17,12 @@ import (
 type draft struct {
 	base     *gateway.Namespace           // nil if the namespace is new
 	res      *resource.Namespace          // nil if it is deleted
-	newUse   bool                         // whether its own steps or denyByDefault change
+	newUse   bool                         // whether its own steps, denyByDefault or strictGuards change
 	services map[string]*resource.Service // those whose steps or identity headers change
 	routes   map[string]*resource.Route   // those that change, or whose modules do; nil if deleted
 	literal  []string                     // the services that gain literalPaths
 	drafted  map[string]*router.Route
+	runs     map[moduleRun]bool // see runsAnywhere
 	classes  classes
 }
 
@@ -46,8 +47,7 @@ func (e *exposure) readChanges(changes []change.Change, routes map[resource.Key]
 		switch obj := c.Object.(type) {
 		case *resource.Namespace:
 			d := e.draft(obj.Name)
-			d.res, d.newUse = obj, d.base == nil || !bytes.Equal(d.base.Resource.Use, obj.Use) ||
-				d.base.Resource.DenyByDefault != obj.DenyByDefault
+			d.res, d.newUse = obj, d.base == nil || !guardsAlike(d.base.Resource, obj)
 		case *resource.Service:
 			d := e.draft(obj.Namespace)
 			old := d.service(obj.Name)
@@ -58,14 +58,21 @@ func (e *exposure) readChanges(changes []change.Change, routes map[resource.Key]
 				d.services[obj.Name] = obj
 			}
 		case nil:
-			if c.Key.Kind == "namespace" {
+			switch c.Key.Kind {
+			case "namespace":
 				e.draft(c.Key.Name).res = nil
+			case "service": // other services may rely on its identity headers
+				e.draft(c.Key.Namespace)
 			}
 		}
 	}
 	for key, route := range routes {
 		e.draft(key.Namespace).routes[key.Name] = route
 	}
+}
+
+func guardsAlike(a, b *resource.Namespace) bool {
+	return bytes.Equal(a.Use, b.Use) && a.DenyByDefault == b.DenyByDefault && a.StrictGuards == b.StrictGuards
 }
 
 // readModuleChange marks the routes that inherit the steps of a namespace or a service, one of whose modules changes.

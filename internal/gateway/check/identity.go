@@ -1,7 +1,6 @@
 package check
 
 import (
-	"cmp"
 	"maps"
 	"net/http"
 	"path"
@@ -9,72 +8,26 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
-	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// identityWarnings checks the identity headers of the services that change, or whose routes do, and the hooks that
-// should identify users.
+// identityWarnings checks the identity headers of the services that change, or whose routes do.
 func (c *checker) identityWarnings() {
 	if len(c.errs) > 0 {
 		return
 	}
 	for _, d := range c.exposure.drafts() {
-		c.unusedLogins(d)
+		apps := c.applicationsOf(d)
+		c.forgeableElsewhere(d, apps)
 		routes := d.routesOfAffectedServices()
 		for _, name := range slices.Sorted(maps.Keys(routes)) {
 			if service := d.service(name); service != nil {
-				c.forgeableHeaders(d, service, routes[name])
+				c.forgeableHeaders(d, service, routes[name], apps.reserved)
 				c.replacedHeaders(d, service, routes[name])
 			}
 		}
 	}
-}
-
-// unusedLogins reports routes that have no guard although one of their modules exports authenticate. Its author may
-// expect that hook to run by itself, as the others do. Marking that module with guard: true does not run the hook
-// either, so it does not count as a guard here.
-func (c *checker) unusedLogins(d *draft) {
-	count := 0
-	for _, name := range d.affected() {
-		p := d.route(name)
-		if p == nil || p.Resource.Public {
-			continue
-		}
-		module := c.unusedLogin(p)
-		isOtherGuard := func(g router.Guard) bool { return g.Module != module }
-		if module != "" && !slices.ContainsFunc(d.classes.admitting(p), isOtherGuard) {
-			c.warn(lint.UnusedAuthenticate.At(p.Resource.Key(), "use",
-				"route %s: no step runs the hook authenticate of module %s: add authenticate: { module: %[2]s } to use",
-				name, module))
-			if count++; count == maxOpenings {
-				return
-			}
-		}
-	}
-}
-
-// unusedLogin returns a module of a route that exports authenticate, unless a step runs such a hook. Otherwise it
-// returns "".
-func (c *checker) unusedLogin(p *router.Route) string {
-	modules := p.Resource.Entries()
-	for _, step := range p.Steps {
-		for _, m := range step.Modules() {
-			if m.Authenticates {
-				return ""
-			}
-			modules = append(modules, m.Name)
-		}
-	}
-	for _, module := range modules {
-		// Only the modules that the change has compiled are checked, so that editing a service stays fast.
-		key := resource.Key{Kind: "module", Namespace: p.Resource.Namespace, Name: module}
-		if has(cmp.Or(c.programs[routeEntry{p.Resource, module}], c.alone[key]), hook.Authenticate) {
-			return module
-		}
-	}
-	return ""
 }
 
 // routesOfAffectedServices returns all routes of each service that has an affected route. The affected ones come
@@ -118,7 +71,9 @@ func (d *draft) example(a, b *router.Route) *router.Route {
 }
 
 // forgeableHeaders reports the headers that a service has reason to trust, and that clients can send on some route.
-func (c *checker) forgeableHeaders(d *draft, service *resource.Service, routes []*router.Route) {
+func (c *checker) forgeableHeaders(
+	d *draft, service *resource.Service, routes []*router.Route, reserved map[string]bool,
+) {
 	setters := map[string]*router.Route{} // nil for a header that only the service has set
 	if d.base != nil && d.base.Services[service.Name] != nil {
 		for header := range d.base.Services[service.Name].IdentityHeaders {
@@ -141,7 +96,7 @@ func (c *checker) forgeableHeaders(d *draft, service *resource.Service, routes [
 				open = d.example(open, p)
 			}
 		}
-		if open == nil {
+		if open == nil || reserved[header] {
 			continue
 		}
 		if setter := setters[header]; setter == nil {
@@ -189,7 +144,7 @@ func (c *checker) replacedHeaders(d *draft, service *resource.Service, routes []
 		for _, step := range p.Steps {
 			traits := d.classes.traitsOf(asGuard(step))
 			for _, header := range traits.IdentityHeaders {
-				if !traits.Identifies && owned[http.CanonicalHeaderKey(header)] != "" {
+				if !traits.Identifies && owned[http.CanonicalHeaderKey(header)].Claim != "" {
 					c.warn(lint.ReplacedIdentity.At(p.Resource.Key(), "use",
 						"route %s: identityHeaders of service %s replaces the %s that the step %s sets: remove one",
 						p.Resource.Name, service.Name, header, step.Policy))
@@ -202,5 +157,5 @@ func (c *checker) replacedHeaders(d *draft, service *resource.Service, routes []
 
 // serviceOwns reports whether a header is in the identityHeaders of the service of a draft's route.
 func (e *exposure) serviceOwns(p *router.Route, header string) bool {
-	return resource.IdentityHeadersOf(e.draft(p.Resource.Namespace).service(p.Resource.Service))[header] != ""
+	return resource.IdentityHeadersOf(e.draft(p.Resource.Namespace).service(p.Resource.Service))[header].Claim != ""
 }

@@ -190,10 +190,11 @@ func (c *checker) checkModuleStep(holder, culprit resource.Key, use moduleUse, p
 		reject("module", "needs the hook authenticate: export a function of that name from module "+use.Name)
 	}
 	if !use.Authenticates && use.step.Guard && !intercepts(prog, asGuard(use.step)) {
-		reject(
-			"guard",
-			"needs a hook that can stop a request: export requestModifier from module "+use.Name+", or remove guard",
-		)
+		fix := "export requestModifier from module " + use.Name + ", or remove guard"
+		if prog.Has(hook.Authenticate) {
+			fix = "remove guard, and " + loginAdvice(use.Name)
+		}
+		reject("guard", "needs a hook that can stop a request: "+fix)
 	}
 	_, err := script.FillOptions(prog, use.Options)
 	if _, noSchema := errors.AsType[script.SchemaError](err); noSchema {

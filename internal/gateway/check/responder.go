@@ -1,12 +1,14 @@
 package check
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 // responder returns the index of the first step that no request gets past, or -1. That is a module with a
@@ -17,48 +19,108 @@ func responder(p *router.Route, steps []resource.Step, program programOf) int {
 	})
 }
 
-// responderBeforeGuard returns the indexes of a route's responder and of its last guard, if they come in that order.
-func (c classes) responderBeforeGuard(p *router.Route, program programOf) (module, guard int, found bool) {
-	for i, step := range slices.Backward(p.Steps) {
-		if c.traitsOf(asGuard(step)).Declared(step.Guard).Admits {
-			module = responder(p, p.Steps[:i], program)
-			return module, i, module >= 0
-		}
-	}
-	return 0, 0, false
+// stepOrder describes the steps of a route that can respond before one of its guards. An index is -1 if there is no
+// such step.
+type stepOrder struct {
+	guard     int // the last guard
+	required  int // the last guard that every request meets, for which strictGuards waits
+	responder int // a step before guard that no request gets past
+	early     int // the first step before guard whose successful response reaches the client, and is not public
+	public    int // the first step before guard that is marked public
+
+	withheld bool // strictGuards rejects the successful responses of responder
 }
 
-// unreachableGuards warns of guards that never run, because a module before them responds to every request.
-func (c *checker) unreachableGuards() {
-	e := c.exposure
-	c.warnOfPrivateRoutes(func(_ *draft, p *router.Route) (f lint.Finding, found bool) {
-		module, guard, found := e.responderBeforeGuard(p, e.programs.after)
-		if !found || p.NeedsGuard() && e.denialOf(p, e.programs.after).all { // checkDenials reports the latter
-			return f, false
+func (c classes) orderOf(p *router.Route, strictGuards bool, program programOf) stepOrder {
+	o, first := stepOrder{guard: -1, required: -1, early: -1}, -1
+	for i, step := range slices.Backward(p.Steps) {
+		if c.traitsOf(asGuard(step)).Declared(step.Guard).Admits {
+			if o.guard, first = max(o.guard, i), i; router.GuardsTheRest(p.Steps, i) {
+				o.required = max(o.required, i)
+			}
 		}
-		return lint.UnreachableGuard.At(p.Resource.Key(), "use",
-			"route %s: %s never runs, because the requestHandler of module %s responds first: "+
-				"put the guard before the module",
-			p.Resource.Name, asGuard(p.Steps[guard]).String(), p.Steps[module].Module), true
+	}
+	before := p.Steps[:max(o.guard, 0)]
+	o.responder = responder(p, before, program)
+	o.public = slices.IndexFunc(before, func(step resource.Step) bool { return step.Public })
+	for i, step := range slices.Backward(before) {
+		unadmitted := p.NeedsGuard() && i < first
+		switch {
+		case step.Public:
+		case strictGuards && (i < o.required || unadmitted):
+			o.withheld = o.withheld || i == o.responder
+		case (i < o.required || o.required < 0) && c.mayServe(p, step, unadmitted, program):
+			o.early = i
+		}
+	}
+	return o
+}
+
+// mayServe reports whether a step can respond with content. unadmitted is true if denyByDefault has yet to see a
+// guard, and so runs neither a requestHandler nor a step that may reach an upstream.
+func (c classes) mayServe(p *router.Route, step resource.Step, unadmitted bool, program programOf) bool {
+	g := asGuard(step)
+	if step.Module != "" {
+		prog := program(p, step.Module)
+		return intercepts(prog, g) && (!unadmitted || !has(prog, hook.RequestHandler))
+	}
+	traits := c.traitsOf(g)
+	denied := unadmitted && traits.Opaque
+	return traits.Guard == policyinfo.UnknownGuard && !traits.NeverServes && !denied
+}
+
+// checkResponders reports guards that never run, and the routes whose guards need strictGuards.
+func (c *checker) checkResponders() {
+	e := c.exposure
+	c.warnOfRoutes(func(d *draft, p *router.Route) (f lint.Finding, found bool) {
+		o, key := e.orderOf(p, d.res.StrictGuards, e.programs.after), p.Resource.Key()
+		switch {
+		case o.responder < 0 && (o.early < 0 || d.res.StrictGuards):
+		case p.NeedsGuard() && e.denialOf(p, e.programs.after).all: // checkDenials reports that
+		case o.responder >= 0:
+			problem := fmt.Sprintf(
+				"%s never runs, because the requestHandler of module %s responds first: put the guard before the module",
+				asGuard(p.Steps[o.guard]), p.Steps[o.responder].Module,
+			)
+			if o.withheld {
+				problem += "; until then, strictGuards turns its responses into 403"
+			}
+			if !o.withheld || !c.changed[key] {
+				return lint.UnreachableGuard.At(key, "use", "route %s: %s", key.Name, problem), true
+			}
+			c.rejectSteps(key, problem)
+		case o.required >= 0 || p.NeedsGuard():
+			return lint.EarlyResponse.At(key, "use",
+				"route %s: %s can respond before %s has accepted the request: set strictGuards on namespace %s",
+				key.Name, asGuard(p.Steps[o.early]), asGuard(p.Steps[o.guard]), key.Namespace), true
+		}
+		return f, false
 	})
 }
 
-// warnOfPrivateRoutes examines the affected routes that are not public, unless the changes have errors.
-func (c *checker) warnOfPrivateRoutes(examine func(*draft, *router.Route) (_ lint.Finding, found bool)) {
+// rejectSteps records an error in the list use of a resource.
+func (c *checker) rejectSteps(key resource.Key, problem string) {
+	fe := resource.Invalid("use", "", "%s", problem)
+	fe.Sentence = "use: " + fe.Problem
+	c.reject(key, fe)
+}
+
+// warnOfRoutes examines the affected routes, unless the changes have errors. examine may also reject a route, so it
+// sees all of them, although only the first warnings are kept.
+func (c *checker) warnOfRoutes(examine func(*draft, *router.Route) (_ lint.Finding, found bool)) {
 	if len(c.errs) > 0 {
 		return
 	}
-	count := 0
+	counts := map[lint.Rule]int{}
 	for _, d := range c.exposure.drafts() {
 		for _, name := range d.affected() {
 			p := d.route(name)
-			if p == nil || p.Resource.Public {
+			if p == nil {
 				continue
 			}
 			if f, found := examine(d, p); found {
-				c.warn(f)
-				if count++; count == maxOpenings {
-					return
+				if counts[f.Rule]++; counts[f.Rule] <= maxOpenings {
+					c.warn(f)
 				}
 			}
 		}

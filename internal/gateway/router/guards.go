@@ -45,7 +45,7 @@ func (p *Route) setGuards(owners []resource.Key) {
 	for i, step := range p.Steps {
 		traits := step.Traits()
 		p.preflights = p.preflights || traits.Preflights && step.When == ""
-		p.Guarded = p.Guarded || traits.Admits && p.GuardsTheRest(i)
+		p.Guarded = p.Guarded || traits.Admits && GuardsTheRest(p.Steps, i)
 		if traits.RewritesPath {
 			p.RewriteKey += string(step.Options) + step.When
 		}
@@ -94,9 +94,9 @@ func (p *Route) setGuards(owners []resource.Key) {
 
 // GuardsTheRest reports whether every request has met a guard after the i-th step, which is one. That is so if the step
 // has no condition, or the opposite of an earlier guard's, as in "the office's address, or a key".
-func (p *Route) GuardsTheRest(i int) bool {
-	return p.Steps[i].When == "" || slices.ContainsFunc(p.Steps[:i], func(earlier resource.Step) bool {
-		return when.Opposite(earlier.When, p.Steps[i].When) && earlier.Traits().Admits
+func GuardsTheRest(steps []resource.Step, i int) bool {
+	return steps[i].When == "" || slices.ContainsFunc(steps[:i], func(earlier resource.Step) bool {
+		return when.Opposite(earlier.When, steps[i].When) && earlier.Traits().Admits
 	})
 }
 
@@ -108,7 +108,7 @@ func guardOf(step resource.Step) Guard {
 func (p *Route) NeedsGuard() bool { return p.denyByDefault && !p.Resource.Public }
 
 // RespondsToPreflight reports whether r is a CORS preflight request, to which a step of the route responds.
-func (p *Route) RespondsToPreflight(r *http.Request) bool { return p.preflights && isPreflight(r) }
+func (p *Route) RespondsToPreflight(r *http.Request) bool { return p.preflights && IsPreflight(r) }
 
 // Runs reports whether the route has a step of another, with the same condition or without one.
 func (p *Route) Runs(other *Route, step int) bool { return p.Enforces(other.stepGuards[step]) }

@@ -41,11 +41,12 @@ func (rt *Router) searchFor(r *http.Request, conditions Evaluator) *search {
 	if len(rt.hosts) > 0 {
 		s.host = resource.CanonicalHost(r.Host)
 	}
-	s.preflight = isPreflight(r)
+	s.preflight = IsPreflight(r)
 	return s
 }
 
-func isPreflight(r *http.Request) bool {
+// IsPreflight reports whether r is a CORS preflight request.
+func IsPreflight(r *http.Request) bool {
 	return r.Method == http.MethodOptions && r.Header.Get("Origin") != "" &&
 		r.Header.Get("Access-Control-Request-Method") != ""
 }

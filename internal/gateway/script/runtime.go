@@ -56,6 +56,8 @@ type Record struct {
 	State hook.State
 	// Admitted reports that a guard of the current route has accepted the request.
 	Admitted bool
+	// Withheld reports that strictGuards allows no successful response yet, because a guard has not accepted it.
+	Withheld bool
 
 	personal uint32
 }

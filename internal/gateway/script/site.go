@@ -8,8 +8,11 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"go.uber.org/zap"
+
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -78,6 +81,13 @@ func (c *Bundle) check(ctx context.Context) error {
 	for _, m := range c.Modules[1:] { // load has compiled the entry and its imports
 		_, err := c.runtime.Engine.Check(ctx, Source(m), *c.own) // which logs its warning
 		errs = append(errs, err)
+	}
+	if u.prog.Has(hook.Authenticate) {
+		c.runtime.logger(c.name()).Warn(
+			"dgate_js does not run the hook authenticate: call it from requestModifier and do not export it, "+
+				"or use a route with the policy authenticate",
+			zap.String("rule", string(lint.UnusedAuthenticate)),
+		)
 	}
 	if u.prog.Has(hook.FetchUpstream) {
 		errs = append(errs, unfit(u.prog,

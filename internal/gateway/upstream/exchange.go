@@ -167,7 +167,7 @@ type Forwarder interface {
 func (x *Exchange) prepare(w http.ResponseWriter, r *http.Request) (_ *http.Request, err error) {
 	x.client, x.Attempts.Outcome, x.Attempts.Status = r.Context(), 0, 0
 	r = r.WithContext(context.WithValue(x.client, exchangeKey{}, x))
-	x.Service.setIdentityHeaders(r)
+	x.setIdentityHeaders(r)
 	svc, outcome := x.Service.Resource, tail.Upstream
 	if len(x.targets) == 0 {
 		err = httpmsg.Errorf(

@@ -1,18 +1,24 @@
 package upstream
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/http"
+	"slices"
 	"strings"
 
 	"golang.org/x/net/http/httpguts"
+
+	"github.com/dgate-io/caddy-dgate/internal/event"
 )
 
 // Identity provides the values of identity headers.
 type Identity interface {
 	// Field returns the value for an entry of a service's identityHeaders, or "".
 	Field(name string) string
+	// Items returns that value as a new list.
+	Items(name string) []string
 }
 
 type identityKey struct{}
@@ -24,7 +30,8 @@ func WithIdentity(ctx context.Context, who Identity) context.Context {
 
 // setIdentityHeaders replaces the service's identity headers in r, whoever has set them. It gives r another header,
 // because the original may also go to another service.
-func (s *Service) setIdentityHeaders(r *http.Request) {
+func (x *Exchange) setIdentityHeaders(r *http.Request) {
+	s := x.Service
 	if s.IdentityHeaders == nil {
 		return
 	}
@@ -32,15 +39,34 @@ func (s *Service) setIdentityHeaders(r *http.Request) {
 	maps.Copy(header, r.Header)
 	r.Header = header
 	who, known := r.Context().Value(identityKey{}).(Identity)
-	for name, field := range s.IdentityHeaders {
+	for name, entry := range s.IdentityHeaders {
 		delete(header, name)
 		if !known {
 			continue
 		}
-		value := who.Field(field)
+		var value string
+		if entry.Join == "" {
+			value = who.Field(entry.Claim)
+		} else {
+			value = x.joinItems(name, who.Items(entry.Claim), entry.Join)
+		}
 		// HTTP drops spaces at either end, which would turn the user "ada " into "ada".
 		if value != "" && strings.Trim(value, " \t") == value && httpguts.ValidHeaderFieldValue(value) {
 			header[name] = []string{value}
 		}
 	}
+}
+
+// joinItems returns the value of a header with a list. It omits the items that an upstream would take for others when
+// it splits the value and trims the parts. The event does not quote them, because claims are personal data.
+func (x *Exchange) joinItems(header string, items []string, join string) string {
+	separator := cmp.Or(strings.TrimSpace(join), join)
+	kept := slices.DeleteFunc(items, func(item string) bool {
+		return strings.Contains(item, separator) || strings.TrimSpace(item) != item
+	})
+	if service := x.Service.Resource; len(kept) < len(items) && x.pools.Traffic != nil {
+		subject := event.Subject{Namespace: service.Namespace, Task: "identityHeaders", Name: service.Name}
+		x.pools.Traffic.Events.Warn(subject, "a list omits an item with its separator or with outer spaces", header)
+	}
+	return strings.Join(kept, join)
 }

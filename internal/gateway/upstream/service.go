@@ -95,7 +95,7 @@ type Service struct {
 	redirected *sync.Map // names of the routes for which a redirect to a private address has been logged
 
 	// IdentityHeaders has the field of the resource by canonical names, or is nil.
-	IdentityHeaders map[string]string
+	IdentityHeaders map[string]resource.IdentityHeader
 
 	namespace, name []string // the values of X-DGate-Namespace and X-DGate-Service
 }

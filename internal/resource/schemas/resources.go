@@ -154,6 +154,9 @@ func (s *Set) DefineSteps() error {
 			"Declares that this module, caddy step or plugin admits only the clients that may use the route.",
 			"",
 		),
+		"public": described(
+			s.option("bool"), "Lets this step serve clients whom the later guards have not accepted.", "",
+		),
 		"origin": described(
 			s.option("bool"),
 			"Runs this Worker in front of the route's service, which its fetch then reaches. Only for the last step.",

@@ -17,7 +17,7 @@ import { written } from "./values.ts";
 
 /** Optional fields that a form shows even while they are empty. The others are under "More". */
 const prominent: Record<string, string[]> = {
-  namespace: ["denyByDefault", "strictPaths", "preserveHost", "errors", "use"],
+  namespace: ["denyByDefault", "strictPaths", "strictGuards", "preserveHost", "errors", "use"],
   service: ["requestTimeout", "totalTimeout", "identityHeaders", "use", "proxy"],
   route: ["hosts", "methods", "public", "use"],
   collection: ["schema", "visibility"],
@@ -156,7 +156,7 @@ function controlOf(field: Field, value: unknown, changed: () => void, resource: 
   if (field.name === "methods") return methodPicker(field.name, (value ?? []) as string[], changed);
   if (field.name === "credential") return credentialForm(field.name, value, changed);
   if (field.name === "identityHeaders")
-    return optionControl({ ...field, type: "object of string" }, field.name, value, changed);
+    return optionControl({ ...field, type: "object of JSON" }, field.name, value, changed);
   if (field.name === "limits") return limitsForm(field.name, value, changed);
   if (field.name === "proxy") return proxyForm(field, value, changed);
   if (field.type === "bytes") return sourceEditor(field.name, value as string | undefined, changed, resource);

@@ -115,6 +115,9 @@ function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boole
   const guard =
     (name === "module" || name === "caddy" || typeof step.guard === "boolean") &&
     check("guard", step.guard === true, update);
+  const open =
+    (name === "module" || name === "caddy" || typeof step.public === "boolean") &&
+    check("public", step.public === true, update);
   const origin = name === "module" && check("origin", step.origin === true, update);
   const typed = (): Step => {
     const condition = when.value() as string | undefined;
@@ -122,6 +125,7 @@ function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boole
       ...options.value(),
       ...(condition && { when: condition }),
       ...(guard && guard.value() === true && { guard: true }),
+      ...(open && open.value() === true && { public: true }),
       ...(origin && origin.value() === true && { origin: true }),
     };
   };
@@ -136,6 +140,10 @@ function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boole
     const help =
       "It admits only the clients that may use the route, so it counts for denyByDefault. For a login, use the policy authenticate instead.";
     entries.push({ option: { name: "guard", help }, control: guard, shown: step.guard === true });
+  }
+  if (open) {
+    const help = "Anyone may get its responses, without passing the guards that follow it.";
+    entries.push({ option: { name: "public", help }, control: open, shown: step.public === true });
   }
   if (origin) {
     const help = "The module is a Worker in front of the route's service, which its fetch reaches. It must be the last step.";
@@ -169,7 +177,7 @@ function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boole
 
 /** The options of a step on one line. */
 function brief(name: string, step: Step): string {
-  const flags = [step.guard === true && "guard", step.origin === true && "origin", step.when && `when ${step.when}`];
+  const flags = [...["guard", "public", "origin"].filter((flag) => step[flag] === true), step.when && `when ${step.when}`];
   if (name === "module") return [step.module, ...flags].filter(Boolean).join(" ");
   const options = step[name];
   const texts = isObject(options)

@@ -10,6 +10,7 @@ export interface Endpoint {
   route: string;
   guards: { name: string; when?: string; partial?: boolean }[];
   public?: boolean;
+  caveat?: string;
   denial?: { all: boolean; reason: string };
   sharesServiceWith?: string;
   bypass?: { path: string; route: string };
@@ -21,11 +22,11 @@ const levels = {
   conditional: {
     label: "Conditional",
     tone: "warn",
-    text: "Requests that meet no condition skip the guards:",
+    text: "Some requests can skip the guards:",
   },
   guarded: { label: "Guarded", tone: "good", text: "Requests must pass" },
   bypassable: { label: "Bypassable", tone: "bad", text: "Requests that match this route must pass" },
-  denied: { label: "Denied", tone: "bad", text: "All requests get 403 from denyByDefault." },
+  denied: { label: "Denied", tone: "bad", text: "All requests get 403." },
 } as const;
 
 export type Level = keyof typeof levels;
@@ -70,6 +71,7 @@ function render(paths: Endpoint[]): Child[] {
     h("p", {}, accessBadge(access)),
     h("p", {}, levels[access].text, names && ` ${names}.`),
     first.public && note("The route is declared public."),
+    first.caveat && note(`Here, ${first.caveat}.`),
     denial && note(`With denyByDefault, ${denial.all ? "all" : "some"} requests get 403, because ${denial.reason}.`),
     sharesServiceWith && note("The guarded route ", routeLink(sharesServiceWith), " has the same service."),
     bypass &&

@@ -19,6 +19,7 @@ export function pipelineCard(route: Resource): Card {
           step.module ? moduleLink(step.module) : policyOf(step),
           ...(step.module ? [] : modulesOf(step)).flatMap((name) => [" ", moduleLink(name)]),
           step.guard === true && " (guard)",
+          step.public === true && " (public)",
           step.when && h("code", {}, ` when ${step.when}`),
         ),
         h("span", { class: "muted" }, origin instanceof Node ? origin.cloneNode(true) : origin),

@@ -5,6 +5,7 @@ export type Step = {
   [policy: string]: unknown;
   when?: string;
   guard?: boolean;
+  public?: boolean;
   origin?: boolean;
   module?: string;
   options?: unknown;
@@ -18,7 +19,7 @@ export function stepsOf(resource: Resource | undefined): Step[] {
 export function policyOf(step: Step): string {
   if ("module" in step) return "module";
   const keys = Object.keys(step).filter((key) => key !== "when");
-  return keys.find((key) => key !== "guard") ?? keys[0] ?? "";
+  return keys.find((key) => key !== "guard" && key !== "public") ?? keys[0] ?? "";
 }
 
 /** The modules that a step runs: its own, or those of `authenticate`, also as a method of `auth`. */

@@ -1,0 +1,137 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// A module runs in one of two ways: the policy authenticate calls the hook of that name, and a module step calls all
+// others. The author of a module with both kinds may expect either way to run all of it.
+
+// moduleRun is a module, and the way in which a route runs it.
+type moduleRun struct {
+	name          string
+	authenticates bool
+}
+
+func moduleRuns(p *router.Route) (runs []moduleRun) {
+	for _, step := range p.Steps {
+		for _, m := range step.Modules() {
+			runs = append(runs, moduleRun{m.Name, m.Authenticates})
+		}
+	}
+	if last := p.Resource.Last().Module; last != "" {
+		runs = append(runs, moduleRun{name: last})
+	}
+	return runs
+}
+
+// skippedHook is a hook that a route does not call, although it runs the module.
+type skippedHook struct {
+	module string
+	hook   int
+}
+
+func skippedHooks(p *router.Route, program programOf) (skipped []skippedHook) {
+	runs := moduleRuns(p)
+	for _, run := range runs {
+		if slices.Contains(runs, moduleRun{run.name, !run.authenticates}) {
+			continue
+		}
+		prog := program(p, run.name)
+		for h := range hook.Hooks {
+			if called := (h == hook.Authenticate) == run.authenticates; !called && h != hook.Scheduled && has(prog, h) {
+				skipped = append(skipped, skippedHook{run.name, h})
+			}
+		}
+	}
+	return skipped
+}
+
+// unusedLogin returns a module whose hook authenticate a route skips, or "".
+func unusedLogin(p *router.Route, program programOf) string {
+	for _, s := range skippedHooks(p, program) {
+		if s.hook == hook.Authenticate {
+			return s.module
+		}
+	}
+	return ""
+}
+
+// falseGuard returns such a module that has guard: true, or "". It counts as a guard, but may admit everyone.
+func falseGuard(p *router.Route, program programOf) string {
+	for _, step := range p.Steps {
+		if !step.Guard || step.Module == "" {
+			continue
+		}
+		if slices.Contains(skippedHooks(p, program), skippedHook{step.Module, hook.Authenticate}) {
+			return step.Module
+		}
+	}
+	return ""
+}
+
+func loginAdvice(module string) string {
+	return fmt.Sprintf("add authenticate: { module: %s } to use, before the module", module)
+}
+
+// checkLoginHooks reports skipped hooks. One that decides who gets in must run on the route itself. For the others,
+// such as the requestHandler of a login page, any route of the namespace will do.
+func (c *checker) checkLoginHooks() {
+	// Only the modules that the change has compiled are checked, so that editing a service stays fast.
+	compiled := func(p *router.Route, module string) *js.Program {
+		key := resource.Key{Kind: "module", Namespace: p.Resource.Namespace, Name: module}
+		return cmp.Or(c.programs[routeEntry{p.Resource, module}], c.alone[key])
+	}
+	c.warnOfRoutes(func(d *draft, p *router.Route) (f lint.Finding, found bool) {
+		key := p.Resource.Key()
+		if module := falseGuard(p, c.exposure.programs.after); module != "" {
+			problem := fmt.Sprintf(
+				"route %s: no step runs the hook authenticate of module %s, not even with guard: true: %s",
+				key.Name, module, loginAdvice(module),
+			)
+			stored := d.stored(key.Name)
+			isNew := c.changed[key] || stored == nil || falseGuard(stored, c.exposure.programs.before) != module
+			if d.res.StrictGuards && isNew {
+				c.rejectSteps(key, problem)
+				return f, false
+			}
+			return lint.UnusedAuthenticate.At(key, "use", "%s", problem), true
+		}
+		for _, s := range skippedHooks(p, compiled) {
+			isLogin := s.hook == hook.Authenticate
+			switch decides := s.hook == hook.RequestModifier || isLogin && !p.Resource.Public; {
+			case !decides && d.runsAnywhere(moduleRun{s.module, isLogin}):
+			case isLogin:
+				return lint.UnusedAuthenticate.At(key, "use",
+					"route %s: no step runs the hook authenticate of module %s: %s",
+					key.Name, s.module, loginAdvice(s.module)), true
+			default:
+				return lint.SkippedHook.At(key, "use",
+					"route %s: the policy authenticate does not run %s of module %s: add module: %[3]s to use, after it",
+					key.Name, hook.Hooks[s.hook].Name, s.module), true
+			}
+		}
+		return f, false
+	})
+}
+
+// runsAnywhere reports whether a route of the namespace runs a module in the given way.
+func (d *draft) runsAnywhere(run moduleRun) bool {
+	if d.runs == nil {
+		d.runs = map[moduleRun]bool{}
+		for p := range d.each {
+			for _, each := range moduleRuns(p) {
+				d.runs[each] = true
+			}
+		}
+	}
+	return d.runs[run]
+}
