@@ -115,6 +115,7 @@ func TestLLMOwnersAcrossRoutes(t *testing.T) {
 	}
 	for name, guard := range map[string]fields{
 		"one": jwt("one"), "two": jwt("two"), "any": with("auth", fields{"any": []fields{jwt("one"), jwt("two")}}),
+		"lone": with("jwt", fields{"secret": "jwt", "audience": "llm"}),
 		"all": with("auth", fields{
 			"any": []fields{with("key-auth", fields{}), with("jwt", fields{"secret": "jwt", "audience": "llm"})},
 		}),
@@ -144,6 +145,8 @@ func TestLLMOwnersAcrossRoutes(t *testing.T) {
 		g.wantText("auth of "+issuer, send("any", issuer, reference), want)
 		g.wantText("a method without issuer, "+issuer, send("all", issuer, `"previous_response_id":"second"`), want)
 	}
+	g.wantText("that method outside auth", send("lone", "one", `"previous_response_id":"second"`), " 200 ")
+	g.wantText("an issuer that nothing has checked", send("lone", "one", reference), " 403 ")
 	g.wantText("the consumer of that name", post("bob", "/v1/responses", reference, "{}"), " 403 ")
 }
 

@@ -271,7 +271,7 @@ declare namespace DGate {
 		};
 		/** Stores responses to GET requests in memory, per route and user, as the upstream allows with Cache-Control, CDN-Cache-Control, Expires and Vary (RFC 9111, RFC 9213). Concurrent requests for the same response are collapsed into one. A successful unsafe request, such as POST, invalidates its URL, Location and Content-Location on the node that serves it. Responses with Set-Cookie are not stored. The Cache-Status header reports hits and misses. */
 		"cache": {
-			/** Lifetime of responses that have no explicit one. Responses cached this way are not served to requests with a cookie or Authorization. Default: such responses are not stored. */
+			/** Lifetime of responses that have no explicit one. Responses cached this way are not served to requests with a cookie or an unverified Authorization. Default: such responses are not stored. */
 			ttl?: string | number;
 			/** How long stale responses are served during revalidation, or if the upstream fails. Default: their stale-while-revalidate and stale-if-error directives. */
 			stale?: string | number;
@@ -337,7 +337,7 @@ declare namespace DGate {
 			/** Allowed clock skew. Default: 1m. */
 			leeway?: string | number;
 		};
-		/** Admits requests that have the API key of a consumer; keys and consumers are resources of the dgate app. A request with no key, with different keys, or with an unknown or expired key gets the same 401. A consumer without the required plan or tag gets 403. Open streams and WebSockets end when their key is no longer accepted. */
+		/** Admits requests that have the API key of a consumer; keys and consumers are resources of the dgate app. A request with no key, with different keys, or with an unknown or expired key gets the same 401. A consumer without the required plan or tag gets 403. Open streams and WebSockets end when their key is no longer accepted. Beside a key, a bearer token that is not a key is forwarded to the upstream. */
 		"key-auth": {
 			/** Request headers that can carry the key. Authorization takes `Bearer <key>` and, if it is listed here, also the key alone. Default: X-API-Key and Authorization. */
 			key_header?: string | string[];

@@ -16,6 +16,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
+// levelUserKeys is the feature level from which all nodes know a user by the same key in limits and in llm.
+const levelUserKeys = 16
+
 // startLimits loads the saved rate limit counters. It then starts goroutines that save the counters to disk and
 // exchange them with other nodes until ctx is done.
 func (n *Node) startLimits(ctx context.Context) {
@@ -24,6 +27,10 @@ func (n *Node) startLimits(ctx context.Context) {
 		keep = n.Limiter.Keep(filepath.Join(n.key.Dir, "rate-limits"), n.logger)
 	}
 	n.Limiter.SkipOwnersWhile(func() bool { return ctx.Err() == nil && n.Store.DB().UsedLevel() < state.LevelDeny })
+	settled := n.afterLastBill(ctx)
+	n.Limiter.UseFormerNamesWhile(func() bool {
+		return settled.Err() == nil && n.Store.DB().UsedLevel() < levelUserKeys
+	})
 	mixed := n.mixed()
 	n.Limiter.SetMixed(mixed)
 	if mixed || n.Limiter.LoadedLegacy() {
@@ -34,7 +41,6 @@ func (n *Node) startLimits(ctx context.Context) {
 	}
 	n.carryOver()
 	n.background.Go(func() { n.followOlderCounts(ctx) })
-	settled := n.afterLastBill(ctx)
 	n.background.Go(func() { keep(settled) })
 	n.background.Go(func() { n.Limiter.Share(settled, limitPeers{others{n.Store, limitsSubject}, n}) })
 }

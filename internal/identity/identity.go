@@ -10,7 +10,7 @@ import (
 // Identity is what authentication has verified about a request. The zero value is anonymous.
 //
 // A request can have both Claims and a Consumer: an application sends its API key, and the token of its user. Issuer,
-// Subject and Realm then come from the credential that was verified last.
+// Subject and Method then come from the credential that was verified last.
 type Identity struct {
 	// Issuer is who vouches for Subject. It is "" for an API key, and for a token that names no issuer.
 	Issuer string
@@ -20,9 +20,8 @@ type Identity struct {
 	Claims Claims
 	// Consumer is the owner of the API key, or nil.
 	Consumer *moduledata.Consumer
-	// Realm keeps the rate limits of users with the same Subject apart, where one step accepts several issuers. It may
-	// be nil. Unlike Issuer, it comes from the configuration, so a token cannot choose it.
-	Realm *string
+	// Method describes the step that has verified a user. It may be nil.
+	Method *Method
 }
 
 // OfUser returns the identity that verified claims describe.

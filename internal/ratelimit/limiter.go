@@ -39,6 +39,7 @@ type Limiter struct {
 	unbilled unbilled
 
 	reservations reservations
+	formerNames  atomic.Pointer[func() bool]
 	skipOwners   atomic.Pointer[func() bool]
 
 	mu     sync.Mutex
@@ -88,6 +89,7 @@ func (l *Limiter) Decide(q *Claim) Decision {
 	now := l.now()
 	var also tally
 	for _, key := range q.Also {
+		key, _, _ = q.Rule.locate(key, now)
 		l.addCounts(&also, key, now)
 	}
 	key, periodLeft, expires := q.Rule.locate(q.Key, now)

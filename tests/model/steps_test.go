@@ -165,7 +165,7 @@ var stepGenerators = map[string]func(generator, *rapid.T) step{
 	"cors":     generator.cors,
 	"ip":       generator.ip,
 	"jwt":      func(_ generator, t *rapid.T) step { return drawJWT(t).step },
-	"key-auth": func(_ generator, t *rapid.T) step { return drawKeyAuth(t).step },
+	"key-auth": func(_ generator, t *rapid.T) step { return drawKeyAuth(t, new(false)).step },
 	"module":   generator.module,
 	"oidc":     generator.oidc,
 	"authenticate": func(_ generator, t *rapid.T) step {
@@ -307,7 +307,8 @@ func (g generator) oidc(t *rapid.T) step {
 	})
 }
 
-func drawKeyAuth(t *rapid.T) method {
+// drawKeyAuth draws key-auth. When it runs, besideJWT says whether its step also has a method jwt.
+func drawKeyAuth(t *rapid.T, besideJWT *bool) method {
 	options, places := object{"forward": oneIn(t, "forward", 4)}, []place{inKeyHeader, inAuthorization}
 	if rapid.Bool().Draw(t, "other places") {
 		maps.Copy(options, object{"key_header": "X-API-Key", "key_query": "apikey", "key_cookie": "key"})
@@ -336,6 +337,12 @@ func drawKeyAuth(t *rapid.T) method {
 	}
 	s.run = func(v *visit) bool {
 		found := keys(v)
+		if token := v.bearer(); len(found) == 2 && found[1] == token {
+			isKey := token.value == keyValue(v.namespace, token.user, v.keyVersion)
+			if forJWT := *besideJWT && strings.Count(token.value, ".") >= 2; !isKey && !forJWT {
+				found = found[:1] // it is the application's
+			}
+		}
 		if len(found) != 1 || found[0].value != keyValue(v.namespace, found[0].user, v.keyVersion) ||
 			goldOnly && plans[found[0].user] != "gold" {
 			return false
@@ -348,7 +355,7 @@ func drawKeyAuth(t *rapid.T) method {
 		if options["forward"] == false {
 			v.removed = map[string]*credential{toJSON(places): key}
 			for _, p := range places {
-				if p != inAuthorization || v.bearer() != nil {
+				if p != inAuthorization || v.bearer() != nil && v.bearer().value == key.value {
 					v.credentials[p] = nil
 				}
 			}
@@ -361,10 +368,13 @@ func drawKeyAuth(t *rapid.T) method {
 func (generator) auth(t *rapid.T) step {
 	var methods []method
 	var listed []object
+	hasJWT := false
+	drawKey := func(t *rapid.T) method { return drawKeyAuth(t, &hasJWT) }
 	s, optional := step{guard: true, undecided: runStep}, rapid.Bool().Draw(t, "optional")
 	for range pick(t, "methods", 1, 2, 2, 3) {
 		name := pick(t, "method", "jwt", "key-auth")
-		m := map[string]func(*rapid.T) method{"jwt": drawJWT, "key-auth": drawKeyAuth}[name](t)
+		m := map[string]func(*rapid.T) method{"jwt": drawJWT, "key-auth": drawKey}[name](t)
+		hasJWT = hasJWT || name == "jwt"
 		methods, listed, s.identity = append(methods, m), append(
 			listed, object{name: m.options},
 		), append(s.identity, m.identity...)

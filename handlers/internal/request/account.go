@@ -10,13 +10,12 @@ import (
 // AccountOf returns the account and the plan of a request's subject. The account is zero for an anonymous request.
 func AccountOf(r *http.Request) (_ ratelimit.Account, plan string) {
 	who := IdentityOf(r)
-	switch {
-	case who.Subject == "":
+	switch key := who.Key(); {
+	case key.Subject == "":
 		return ratelimit.Account{}, ""
-	case who.Consumer != nil && who.Consumer.Name == who.Subject:
-		return ratelimit.Account{Consumer: who.Subject}, who.Consumer.Plan
-	case who.Realm != nil && *who.Realm != who.Issuer: // the token could name the issuer of another method
-		who.Issuer = strings.TrimSpace(*who.Realm + " " + who.Issuer)
+	case key.IsConsumer():
+		return ratelimit.Account{Consumer: key.Subject}, who.Consumer.Plan
+	default:
+		return ratelimit.Account{Issuer: strings.TrimSpace(who.ReportedIssuer()), User: key.Subject}, who.Field("plan")
 	}
-	return ratelimit.Account{Issuer: who.Issuer, User: who.Subject}, who.Field("plan")
 }

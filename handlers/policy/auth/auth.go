@@ -119,9 +119,6 @@ func (a *Auth) Provision(ctx caddy.Context) (err error) {
 			scripted.position = modules
 			modules++
 		}
-		if j, ok := m.method.(*JWT); ok && len(a.methods) > 1 {
-			j.realm = new(cmp.Or(j.Issuer, m.field))
-		}
 		if err := m.Provision(ctx); err != nil {
 			return resource.Invalid(m.field, "", "is invalid: %s", err)
 		}
@@ -129,7 +126,30 @@ func (a *Auth) Provision(ctx caddy.Context) (err error) {
 			a.resources = mergeResource(a.resources, j.metadata)
 		}
 	}
+	if len(a.methods) > 1 {
+		a.separateMethods(modules > 0)
+	}
 	return nil
+}
+
+// separateMethods keeps the users of the methods apart, and keeps an API key from overriding a token that another
+// method would verify.
+func (a *Auth) separateMethods(hasModule bool) {
+	hasJWT, hasInlineKey := false, false
+	for _, m := range a.methods {
+		switch method := m.method.(type) {
+		case *KeyAuth:
+			method.forOtherMethod = func(token string) bool {
+				return hasModule || hasJWT && strings.Count(token, ".") >= 2
+			}
+		case *JWT:
+			hasJWT, method.method.Label = true, cmp.Or(method.Issuer, m.field)
+			if method.method.Signer == inlineSigner && hasInlineKey {
+				method.method.Signer = m.field
+			}
+			hasInlineKey = hasInlineKey || method.method.Signer == inlineSigner
+		}
+	}
 }
 
 // Cleanup implements [caddy.CleanerUpper].
@@ -243,7 +263,7 @@ func (j *JWT) verify(_ http.ResponseWriter, r *http.Request, next caddyhttp.Hand
 }
 
 func (k *KeyAuth) presented(r *http.Request, _ error) bool {
-	key, _ := k.key(r)
+	key, _, _ := k.key(r)
 	return key != ""
 }
 

@@ -48,7 +48,7 @@ type authenticate struct {
 
 	env      *policy.Env
 	required claimRules
-	realm    string
+	method   identity.Method
 	position int // among the methods of its step that run a module
 }
 
@@ -79,7 +79,7 @@ func (a *authenticate) Provision(caddy.Context) (err error) {
 	if len(a.Plans) > 0 {
 		a.required = append(a.required, claimRule{name: "plan", values: a.Plans})
 	}
-	a.realm = "module:" + a.Module
+	a.method = identity.Method{Signer: "module:" + a.Module, Label: "module:" + a.Module}
 	return checkClaimHeaders(a.Headers)
 }
 
@@ -128,7 +128,7 @@ func (a *authenticate) verify(
 	}
 	return func(w http.ResponseWriter, r *http.Request) error {
 		who := identity.OfUser(claims)
-		who.Issuer, who.Realm = cmp.Or(who.Issuer, a.realm), &a.realm
+		who.Issuer, who.Method = cmp.Or(who.Issuer, a.method.Label), &a.method
 		request.SetIdentity(r, a, who)
 		setClaimHeaders(r, claims, a.Headers)
 		return next.ServeHTTP(w, r)

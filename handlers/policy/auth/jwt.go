@@ -99,7 +99,7 @@ type JWT struct {
 	keys     jwt.Keys // nil if Secret is set
 	cache    *jwt.Cache
 	metadata *protectedResource // nil without Resource
-	realm    *string            // see [identity.Identity.Realm]
+	method   identity.Method
 }
 
 // JWTSpec describes the policy jwt.
@@ -144,8 +144,25 @@ func (j *JWT) Provision(ctx caddy.Context) (err error) {
 	if j.Resource != "" && len(j.Audience) == 0 {
 		j.Audience = policy.StringList{j.Resource}
 	}
-	j.cache = jwt.NewCache()
+	j.cache, j.method.Signer = jwt.NewCache(), j.signer()
 	return j.provisionKeys(ctx)
+}
+
+// inlineSigner is the signer of the options key and shared_secret. It does not depend on their values, so that users
+// keep their counts through a rotation.
+const inlineSigner = "key"
+
+// signer returns the [identity.Method.Signer] of the step.
+func (j *JWT) signer() string {
+	switch {
+	case j.Issuer != "":
+		return ""
+	case j.JWKS != "":
+		return "jwks:" + j.JWKS
+	case j.Secret != "":
+		return "secret:" + j.Secret
+	}
+	return inlineSigner
 }
 
 // Cleanup implements [caddy.CleanerUpper].
@@ -184,7 +201,10 @@ func (j *JWT) accept(r *http.Request, claims map[string]any) {
 		dropCookies(r, checked, func(name string) bool { return name == j.Cookie })
 	}
 	who := identity.OfUser(claims)
-	who.Realm = j.realm
+	who.Method = &j.method
+	if !j.inCookie(r) {
+		request.StateOf(r).VerifiedBearer = true
+	}
 	request.SetIdentity(r, j, who)
 	setClaimHeaders(r, claims, j.Headers)
 }

@@ -29,6 +29,7 @@ import (
 // KeyAuth admits requests that have the API key of a consumer; keys and consumers are resources of the dgate app.
 // A request with no key, with different keys, or with an unknown or expired key gets the same 401. A consumer
 // without the required plan or tag gets 403. Open streams and WebSockets end when their key is no longer accepted.
+// Beside a key, a bearer token that is not a key is forwarded to the upstream.
 //
 // Later handlers and logs have the placeholders `{http.auth.user.id}` (the consumer's name),
 // `{http.auth.user.plan}`, `{http.auth.user.tags}` and `{http.auth.user.key}` (the key's name); modules
@@ -67,6 +68,9 @@ type KeyAuth struct {
 	places    string // identifies where it looks for keys
 	bareKeys  bool   // whether Authorization may have a key without a scheme
 	watches   *sync.Pool
+
+	// forOtherMethod reports whether another method of auth decides about a bearer token. It may be nil.
+	forOtherMethod func(token string) bool
 }
 
 const requestsCounter = "consumer_requests_total"
@@ -181,16 +185,38 @@ var errNotAllowed = errors.New("does not have the required plan or tag")
 
 // check finds the consumer of a request without changing it.
 func (k *KeyAuth) check(r *http.Request) (key string, consumer *policy.Consumer, err error) {
-	key, several := k.key(r)
+	key, token, several := k.key(r)
 	switch {
 	case key == "":
 		err = resource.Errorf(resource.Unauthorized, "the request has no key")
 	case several:
-		err = resource.Errorf(resource.Unauthorized, "the request has several different keys")
-	default:
+		err = severalKeysError()
+	case token != "":
+		err = k.checkApplicationToken(r, token)
+	}
+	if err == nil {
 		consumer, err = k.lookup(r.Context(), k.namespace(r), key)
 	}
 	return key, consumer, err
+}
+
+func severalKeysError() error {
+	return resource.Errorf(resource.Unauthorized, "the request has several different keys")
+}
+
+// checkApplicationToken rejects a bearer token beside a key if it is a credential for the gateway, even an expired one.
+func (k *KeyAuth) checkApplicationToken(r *http.Request, token string) error {
+	if k.forOtherMethod != nil && k.forOtherMethod(token) {
+		return resource.Errorf(resource.Unauthorized, "the request also has a token for another method")
+	}
+	_, err := k.env.Consumers.Consumer(r.Context(), k.namespace(r), token)
+	if _, hasOwner := errors.AsType[*moduledata.RejectedKeyError](err); hasOwner || err == nil {
+		return severalKeysError()
+	}
+	if resource.CodeOf(err) == resource.Unauthorized {
+		return nil
+	}
+	return err
 }
 
 func (k *KeyAuth) namespace(r *http.Request) string {
@@ -233,6 +259,8 @@ func (k *KeyAuth) admit(
 	k.setConsumer(r, consumer)
 	if !k.Forward {
 		k.strip(r, key)
+	} else if lines := r.Header[authorization]; len(lines) == 1 && bearer(lines[0]) == key {
+		request.StateOf(r).VerifiedBearer = true
 	}
 	request.DropConnectionFields(r.Header)
 	for header, field := range k.Headers {

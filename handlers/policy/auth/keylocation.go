@@ -17,8 +17,9 @@ func (k *KeyAuth) keyHeaders() []string {
 	return k.KeyHeader
 }
 
-// key returns the key of a request, or "", and whether it also has a different one.
-func (k *KeyAuth) key(r *http.Request) (key string, several bool) {
+// key returns the key of a request, or "", and whether it also has a different one. A different bearer token beside a
+// key is returned as token instead, because it may be the application's own.
+func (k *KeyAuth) key(r *http.Request) (key, token string, several bool) {
 	take := func(values ...string) {
 		for _, value := range values {
 			if value != "" {
@@ -27,6 +28,10 @@ func (k *KeyAuth) key(r *http.Request) (key string, several bool) {
 		}
 	}
 	for _, name := range k.KeyHeader {
+		if name == authorization && len(r.Header[name]) == 1 {
+			token = bearer(r.Header[name][0])
+			continue
+		}
 		for _, value := range r.Header[name] {
 			if name == authorization {
 				value = bearer(value)
@@ -43,10 +48,13 @@ func (k *KeyAuth) key(r *http.Request) (key string, several bool) {
 	if removed := request.StateOf(r).Removed(); removed != nil && removed.Places == k.places {
 		take(removed.Value)
 	}
+	if key == "" || key == token {
+		key, token = token, ""
+	}
 	if key == "" && k.bareKeys { // beside a key, a value without a scheme is for the upstream
 		take(r.Header[authorization]...)
 	}
-	return key, several
+	return key, token, several
 }
 
 // strip removes a key from a request, and leaves every other byte as it is.
@@ -55,7 +63,7 @@ func (k *KeyAuth) strip(r *http.Request, key string) {
 	for _, name := range k.KeyHeader {
 		if name != authorization ||
 			slices.ContainsFunc(r.Header[name], func(value string) bool {
-				return value == key || bearer(value) != ""
+				return value == key || bearer(value) == key
 			}) {
 			delete(r.Header, name)
 		}

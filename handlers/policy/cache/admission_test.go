@@ -167,7 +167,7 @@ func TestCacheRevalidatesWithPlaceholdersAndState(t *testing.T) {
 			repl.Map(func(key string) (any, bool) { return "mapped", key == "tier" })
 			caddyhttp.SetVar(r.Context(), "tenant", "acme")
 			request.StateOf(r).SetField("field", "logged")
-			request.StateOf(r).State.Identity.Realm = new("staff")
+			request.StateOf(r).State.Identity.Issuer = "staff"
 		}}.run
 		var seen []string
 		ct.answer = func(w http.ResponseWriter, r *http.Request) error {
@@ -176,7 +176,7 @@ func TestCacheRevalidatesWithPlaceholdersAndState(t *testing.T) {
 			seen = append(
 				seen,
 				repl.ReplaceAll(text, "")+
-					fmt.Sprint(request.IdentityOf(r).Realm != nil, state.IdentityHash() == 0, r.Header["Range"]),
+					fmt.Sprint(request.IdentityOf(r).Issuer != "", state.IdentityHash() == 0, r.Header["Range"]),
 			)
 			w.WriteHeader(http.StatusOK)
 			_, err := io.WriteString(w, "body")

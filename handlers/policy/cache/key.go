@@ -8,6 +8,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/identity"
 )
 
 // target is the URL of a request as the cache sees it, after any rewrite.
@@ -33,12 +34,14 @@ type choice struct {
 
 // user is who a request is authenticated as. The zero value is anonymous.
 type user struct {
-	id          string // also set by Caddy's own authentication
+	id          identity.Key // also set by Caddy's own authentication
 	identity    uint64
 	certificate uint64 // the site may pass it to the upstream in any way
 	// shared is true if the other fields may be equal for different users. Such a slot has only public responses, so
 	// its requests do not get the pages of anonymous clients either.
 	shared bool
+	// bearer is true if the Authorization header is what has identified the user. It then does not restrict storing.
+	bearer bool
 }
 
 // cacheKey is a slot and the revision of its route. Responses of a new revision replace those of the old one.
@@ -79,11 +82,11 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 
 func userOf(r *http.Request, state *request.State) user {
 	u := user{
-		id: request.IdentityOf(r).Subject, identity: state.IdentityHash(), certificate: request.CertificateHash(r),
-		shared: state.State.Examined,
+		id: request.IdentityOf(r).Key(), identity: state.IdentityHash(), certificate: request.CertificateHash(r),
+		shared: state.State.Examined, bearer: state.VerifiedBearer,
 	}
-	if r.Header["Authorization"] != nil && u != (user{}) { // with it, only responses for all users are stored
-		return user{shared: true}
+	if r.Header["Authorization"] != nil && !u.bearer && u != (user{}) {
+		u.shared = true // the upstream may find different users in that header
 	}
 	return u
 }

@@ -108,15 +108,18 @@ func TestCachePartitions(t *testing.T) {
 	}
 }
 
-func TestCacheSharesOnlyPublicResponsesBetweenUsers(t *testing.T) {
+func TestCacheWithUnverifiedAuthorization(t *testing.T) {
 	for directive, want := range map[string]string{"public": "1", "s-maxage=60": "1", "must-revalidate": "2"} {
 		ct := newCacheTest(t, "")
 		ct.responds(200, "Cache-Control: max-age=60, "+directive)
 		ct.before = token(new(int), `{}`)
 		ct.request("GET /", "Authorization: a")
-		ct.before = userID("bob")
 		if got := ct.request("GET /", "Authorization: b").Body.String(); got != want {
 			t.Errorf("%s: got response %s, want %s", directive, got, want)
+		}
+		ct.before = userID("bob")
+		if ct.request("GET /", "Authorization: a").Body.String() == "1" {
+			t.Errorf("%s: another user got the response", directive)
 		}
 	}
 }
@@ -160,7 +163,7 @@ func TestCacheRevalidatesAsTheUser(t *testing.T) {
 		ct := newCacheTest(t, `"ttl":"1m","stale":"1h"`)
 		ct.before = steps{consumer(new(int), "ada"), userID("ada")}.run
 		ct.answer = func(w http.ResponseWriter, r *http.Request) error {
-			_, err := fmt.Fprint(w, userOf(r, request.StateOf(r)).id, ct.asked.Load())
+			_, err := fmt.Fprint(w, userOf(r, request.StateOf(r)).id.Subject, ct.asked.Load())
 			return err
 		}
 		ct.request("GET /", "")

@@ -126,7 +126,7 @@ func (x *exchange) chargeTimeout(r *http.Request, earlier *services.Fault) {
 func (x *exchange) reserve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
 	if body := x.call.original.Load(); body != nil && !x.allowsStored() {
 		if err := cmp.Or(
-			x.checkPath(r, x.call.kind), x.checkReferences(gjson.ParseBytes(*body), ownerOf(r), 0),
+			x.checkPath(r, x.call.kind), x.checkReferences(gjson.ParseBytes(*body), x.ownerOf(r), 0),
 		); err != nil {
 			return err
 		}
@@ -166,7 +166,7 @@ func (x *exchange) observe(_ gateway.Copier, r *http.Request) (done func()) {
 func (x *exchange) report(r *http.Request) {
 	provider := x.provider.end() // nil if none has responded
 	x.client.end()
-	if user := ownerOf(r); provider != nil && user != "" && rehearsal.Of(r.Context()) == nil {
+	if user := x.ownerOf(r).name; provider != nil && user != "" && rehearsal.Of(r.Context()) == nil {
 		x.env.Limiter.AddOwner(x.state.Namespace, user, provider.counts.stored.all())
 	}
 	counts := &cmp.Or(provider, x.client).counts

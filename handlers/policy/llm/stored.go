@@ -66,21 +66,19 @@ func appendID(ids []string, id string) []string {
 	return append(ids, strings.Clone(id))
 }
 
-// ownerOf identifies the user of a request on any route: a token's subject includes its issuer, with or without the
-// policy auth. It is "" for an anonymous client.
-func ownerOf(r *http.Request) string {
+// owner has the name under which a user's IDs are recorded now, and the other one under which it may have some. Both
+// are "" for an anonymous client.
+type owner struct{ name, alias string }
+
+func (l *LLM) ownerOf(r *http.Request) owner {
 	who := request.IdentityOf(r)
 	switch {
 	case who.Subject == "":
-		return ""
-	case who.Realm != nil && *who.Realm != who.Issuer: // the method accepts several issuers
-		return *who.Realm + " " + who.Issuer + " " + who.Subject
-	case who.Realm != nil:
-		return *who.Realm + " " + who.Subject
-	case who.Claims == nil, who.Consumer != nil && who.Consumer.Name == who.Subject:
-		return who.Subject
+		return owner{}
+	case l.env.Limiter.UsesFormerNames():
+		return owner{who.FormerOwner(), who.Key().String()}
 	}
-	return who.Issuer + " " + who.Subject
+	return owner{who.Key().String(), who.FormerOwner()}
 }
 
 func storedError() error {
@@ -117,10 +115,10 @@ func (l *LLM) storedIDs(r *http.Request, kind llmapi.Kind) (ids []string, _ erro
 // checkOwn rejects a request unless its user is the recorded owner of all IDs. It waits a moment for an unknown one,
 // because another node may have served that response just now.
 func (l *LLM) checkOwn(r *http.Request, ids []string) error {
-	namespace, user, deadline := request.StateOf(r).Namespace, ownerOf(r), time.Now().Add(time.Second)
+	namespace, user, deadline := request.StateOf(r).Namespace, l.ownerOf(r), time.Now().Add(time.Second)
 	for _, id := range ids {
-		for !l.env.Limiter.Owns(namespace, id, user) {
-			if user == "" || time.Now().After(deadline) {
+		for !l.env.Limiter.Owns(namespace, id, user.name) && !l.env.Limiter.Owns(namespace, id, user.alias) {
+			if user.name == "" || time.Now().After(deadline) {
 				return storedError()
 			}
 			select {
@@ -134,8 +132,9 @@ func (l *LLM) checkOwn(r *http.Request, ids []string) error {
 }
 
 // checkOwner rejects the ID of another user's stored data. name says where the request has it.
-func (l *LLM) checkOwner(namespace, name, id, user string) error {
-	if id == "" || !l.env.Limiter.OwnedByOther(namespace, id, user) {
+func (l *LLM) checkOwner(namespace, name, id string, user owner) error {
+	if id == "" || !l.env.Limiter.OwnedByOther(namespace, id, user.name) ||
+		l.env.Limiter.Owns(namespace, id, user.alias) {
 		return nil
 	}
 	return policy.Reject(
@@ -149,7 +148,7 @@ func (l *LLM) checkPath(r *http.Request, kind llmapi.Kind) error {
 	if kind != llmapi.Other || l.allowsStored() {
 		return nil
 	}
-	namespace, user := request.StateOf(r).Namespace, ownerOf(r)
+	namespace, user := request.StateOf(r).Namespace, l.ownerOf(r)
 	for segment := range strings.SplitSeq(r.URL.Path, "/") {
 		if err := l.checkOwner(namespace, "The ID", segment, user); err != nil {
 			return err
@@ -159,7 +158,7 @@ func (l *LLM) checkPath(r *http.Request, kind llmapi.Kind) error {
 }
 
 // checkReferences rejects a request body, or a value in it, that has the ID of another user's stored data.
-func (x *exchange) checkReferences(value gjson.Result, user string, depth int) (err error) {
+func (x *exchange) checkReferences(value gjson.Result, user owner, depth int) (err error) {
 	const deepest = 3 // the container of a tool
 	value.ForEach(func(key, member gjson.Result) bool {
 		switch strings.ToLower(strings.ToUpper(key.Str)) {

@@ -11,6 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/clock"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/identity"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -111,10 +112,13 @@ func Usage(
 // consumer returns the client that a consumer's requests have, unless that depends on more than the consumer.
 func (l *RateLimit) consumer(c *resource.Consumer) (client, bool) {
 	if l.countsUsers() {
-		return client{byUser, c.Name}, true
+		return client{byUser, c.Name, identity.ConsumerKey(c.Name)}, true
 	}
-	text := strings.NewReplacer("{"+userID+"}", c.Name, "{http.auth.user.plan}", c.Plan).Replace(l.By)
-	return client{byValue, text}, strings.Contains(l.By, "{"+userID+"}") && !strings.Contains(text, "{")
+	if l.By == defaultBy {
+		return client{byValue, c.Name, identity.ConsumerKey(c.Name)}, true
+	}
+	text := strings.NewReplacer(defaultBy, c.Name, "{http.auth.user.plan}", c.Plan).Replace(l.By)
+	return client{kind: byValue, id: text}, strings.Contains(l.By, defaultBy) && !strings.Contains(text, "{")
 }
 
 func (u use) quota(claim ratelimit.Claim) *ratelimit.Quota {

@@ -1,0 +1,137 @@
+package handlers
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/go-jose/go-jose/v4"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// userTest sends requests through lists of steps that share a limiter. It has the secrets a and b, and ada's key k.
+type userTest struct {
+	*testing.T
+	policies *Policies
+}
+
+func newUserTest(t *testing.T) userTest {
+	p := testPolicies(t)
+	p.env.Consumers, p.Limiter = oneKey("k"), ratelimit.New()
+	p.env.Secrets = testSecrets{"a": strings.Repeat("a", 32), "b": strings.Repeat("b", 32)}
+	return userTest{t, p}
+}
+
+func (u userTest) token(secret, issuer, subject string) string {
+	claims := map[string]any{"iss": issuer, "sub": subject, "exp": 9e9}
+	return sign(u.T, jose.HS256, []byte(strings.Repeat(secret, 32)), "", claims)
+}
+
+func (u userTest) send(use, bearer, key string) *httptest.ResponseRecorder {
+	u.Helper()
+	n := &resource.Namespace{Name: "shop", Use: []byte("[" + use + "]")}
+	if err := n.Validate(); err != nil {
+		u.Fatal(err)
+	}
+	chain := &gateway.Chain{Key: sha256.Sum256(n.Use), Steps: n.Steps(), IDs: make([]string, len(n.Steps()))}
+	u.policies.Keep([]*gateway.Chain{chain})
+	r := httptest.NewRequest(http.MethodGet, "/", nil)
+	r.Header.Set("Authorization", "Bearer "+bearer)
+	r.Header.Set("X-Api-Key", key)
+	return serve(u.T, u.policies, chain, r, "192.0.2.1")
+}
+
+func (u userTest) want(status int, use, bearer string) {
+	u.Helper()
+	if got := u.send(use, bearer, "").Code; got != status {
+		u.Errorf("%s: got %d, want %d", use, got, status)
+	}
+}
+
+func jwtOf(secret, issuer string) string {
+	return fmt.Sprintf(`{"jwt": {"secret": %q, "issuer": %q}}`, secret, issuer)
+}
+
+func authOf(methods ...string) string {
+	return `{"auth": {"any": [` + strings.Join(methods, ",") + `]}}`
+}
+
+const anyKey = `{"key-auth": {}}`
+
+// Each of the clients named ada has one counter, however its method is listed.
+func TestOneCounterForEachUser(t *testing.T) {
+	t.Parallel()
+	for _, options := range []string{
+		`"window": "month", "name": "q"`, `"window": "30m"`, `"window": "24h", "by": "{http.auth.user.id}"`,
+	} {
+		u, limit := newUserTest(t), `, {"rate-limit": {"limit": 1, `+options+`}}`
+		for _, c := range []struct{ method, bearer string }{
+			{anyKey, "k"},
+			{jwtOf("a", "staff"), u.token("a", "staff", "ada")},
+			{jwtOf("a", "partners"), u.token("a", "partners", "ada")},
+			{jwtOf("a", ""), u.token("a", "", "ada")},
+			{jwtOf("b", ""), u.token("b", "", "ada")},
+			{jwtOf("b", ""), u.token("b", "staff", "ada")},
+			{jwtOf("a", "https://accounts.google.com"), u.token("a", "accounts.google.com", "ada")},
+		} {
+			u.want(200, c.method+limit, c.bearer)
+			u.want(429, authOf(c.method, jwtOf("b", "other"))+limit, c.bearer)
+			u.want(429, authOf(jwtOf("b", "other"), c.method)+limit, c.bearer)
+		}
+		u.want(429, jwtOf("a", "https://accounts.google.com")+limit, u.token("a", "https://accounts.google.com", "ada"))
+	}
+}
+
+// A count of 0.5.0 is continued where its nodes see it, and still counts when the last of them has gone.
+func TestCountsUnderFormerNames(t *testing.T) {
+	t.Parallel()
+	const limit = `, {"rate-limit": {"limit": 3, "window": "month", "name": "q"}}`
+	token := newUserTest(t).token("a", "staff", "ada")
+	for _, c := range []struct{ method, bearer, former string }{
+		{anyKey, "k", "ada"},
+		{jwtOf("a", "staff"), token, "ada"},
+		{authOf(anyKey, jwtOf("a", "staff")), token, "staff ada"},
+		{authOf(anyKey, jwtOf("a", "")), token, "any[1].jwt ada"},
+	} {
+		u, mixed := newUserTest(t), true
+		limiter := u.policies.Limiter
+		limiter.UseFormerNamesWhile(func() bool { return mixed })
+		u.want(200, c.method+limit, c.bearer)
+		key := ratelimit.NewKey("named", "", "q", "month", "this user", c.former)
+		if used := limiter.Take(key, ratelimit.Months().Rule(3)).Used; used != 2 {
+			t.Errorf("%s: an older node counts %d requests, want 2", c.method, used)
+		}
+		mixed = false
+		u.want(200, c.method+limit, c.bearer)
+		u.want(429, c.method+limit, c.bearer)
+	}
+}
+
+// An Authorization header prevents caching only if no step has verified it.
+func TestCacheWithBearerTokens(t *testing.T) {
+	t.Parallel()
+	u := newUserTest(t)
+	for _, c := range []struct {
+		method, bearer, key string
+		cached              bool
+	}{
+		{jwtOf("a", "staff"), u.token("a", "staff", "ada"), "", true},
+		{jwtOf("a", "staff"), u.token("a", "staff", "bob"), "", true},
+		{`{"key-auth": {"forward": true}}`, "k", "", true},
+		{`{"key-auth": {"forward": true}}`, "of-the-application", "k", false},
+	} {
+		for _, wantHit := range []bool{false, c.cached} {
+			w := u.send(c.method+`, {"cache": {"ttl": "1h"}}`, c.bearer, c.key)
+			status := w.Header().Get("Cache-Status")
+			if strings.Contains(status, "hit") != wantHit || !strings.Contains(w.Body.String(), "Bearer "+c.bearer) {
+				t.Errorf("%+v: got %q with %s, want a hit: %t", c, status, w.Body, wantHit)
+			}
+		}
+	}
+}

@@ -1,0 +1,82 @@
+package identity
+
+import "net/url"
+
+// Key tells users and consumers apart. It is the same on every route, and with or without the policy auth. The zero
+// value has no subject. Keys are saved and sent to other nodes, so their parts must not change.
+type Key struct {
+	// Kind is "consumer", "user", or the [Method.Signer] of a user.
+	Kind            string
+	Issuer, Subject string
+}
+
+// Method is what the configuration says about the step that has verified a user. A token cannot choose it.
+type Method struct {
+	// Signer names the keys or the module of a step that accepts any issuer, so that its users cannot pass for those of
+	// another step. It is "" if the step checks the issuer.
+	Signer string
+	// Label names the method in usage reports, and in what releases up to 0.5.0 have stored. It may be "".
+	Label string
+}
+
+// ConsumerKey returns the key of a consumer.
+func ConsumerKey(name string) Key { return Key{Kind: "consumer", Subject: name} }
+
+// IsConsumer reports whether the key is that of a consumer.
+func (k Key) IsConsumer() bool { return k == ConsumerKey(k.Subject) }
+
+// String returns a text without spaces that differs for different keys.
+func (k Key) String() string {
+	return url.QueryEscape(k.Kind) + ":" + url.QueryEscape(k.Issuer) + ":" + url.QueryEscape(k.Subject)
+}
+
+// Key returns the key of the user or consumer that was verified last.
+func (who Identity) Key() Key {
+	switch {
+	case who.Subject == "":
+		return Key{}
+	case who.Consumer != nil && who.Consumer.Name == who.Subject:
+		return ConsumerKey(who.Subject)
+	}
+	key := Key{Kind: "user", Issuer: who.Issuer, Subject: who.Subject}
+	if who.Method != nil && who.Method.Signer != "" {
+		key.Kind = who.Method.Signer
+	}
+	if key.Issuer == "accounts.google.com" { // Google's tokens have either spelling
+		key.Issuer = "https://accounts.google.com"
+	}
+	return key
+}
+
+// ReportedIssuer returns the issuer as usage reports have it: after the label of its method, if that differs.
+func (who Identity) ReportedIssuer() string {
+	if label := who.label(); label != "" && label != who.Issuer {
+		return label + " " + who.Issuer
+	}
+	return who.Issuer
+}
+
+// FormerClient returns the name under which releases up to 0.5.0 count the subject in rate limits.
+func (who Identity) FormerClient() string {
+	if label := who.label(); label != "" {
+		return label + " " + who.Subject
+	}
+	return who.Subject
+}
+
+// FormerOwner returns the name under which releases up to 0.5.0 record what an LLM provider stores for the subject.
+// Where a token supplies that name, it has a space, so it never equals a [Key.String].
+func (who Identity) FormerOwner() string {
+	withoutIssuer := who.label() == "" && (who.Claims == nil || who.Key().IsConsumer())
+	if withoutIssuer || who.Subject == "" {
+		return who.Subject
+	}
+	return who.ReportedIssuer() + " " + who.Subject
+}
+
+func (who Identity) label() string {
+	if who.Method == nil {
+		return ""
+	}
+	return who.Method.Label
+}
