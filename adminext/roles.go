@@ -95,7 +95,8 @@ func (s *Site) rightsOfUser(r *http.Request) (*rights, error) {
 		}
 	}
 	return nil, forbidden(
-		"%s has no role: no claim of this login matches a role of dgate_admin; ask an administrator for access",
+		"%s has no role: no claim of this login matches a role of dgate_admin; ask an administrator for access, "+
+			"or try again in a minute if the login provider has been failing",
 		user(r),
 	)
 }

@@ -126,8 +126,14 @@ func TestCacheWithBearerTokens(t *testing.T) {
 		{`{"key-auth": {"forward": true}}`, "k", "", true},
 		{`{"key-auth": {"forward": true}}`, "of-the-application", "k", false},
 	} {
-		for _, wantHit := range []bool{false, c.cached} {
+		for range 2 {
 			w := u.send(c.method+`, {"cache": {"ttl": "1h"}}`, c.bearer, c.key)
+			if strings.Contains(w.Header().Get("Cache-Status"), "hit") {
+				t.Errorf("%+v: ttl applies to a request with Authorization", c)
+			}
+		}
+		for _, wantHit := range []bool{false, c.cached} {
+			w := u.send(c.method+`, {"cache": {}}, {"caddy": "header Cache-Control max-age=60"}`, c.bearer, c.key)
 			status := w.Header().Get("Cache-Status")
 			if strings.Contains(status, "hit") != wantHit || !strings.Contains(w.Body.String(), "Bearer "+c.bearer) {
 				t.Errorf("%+v: got %q with %s, want a hit: %t", c, status, w.Body, wantHit)

@@ -80,7 +80,7 @@ func TestWarningsOfSecondServicesAndLoginModules(t *testing.T) {
 	g.module("roles", `export const authenticate = () => {}, requestModifier = () => {}`)
 	g.module("form", `export const authenticate = () => {}, requestHandler = () => {}`)
 	const route = "routes: [{name: r, paths: [/r], public: true, service: "
-	rules := regexp.MustCompile(`forgeable-identity|skipped-hook|unused-authenticate|error`)
+	rules := regexp.MustCompile(`forgeable-identity|removed-header|skipped-hook|unused-authenticate|error`)
 	for _, tt := range []struct{ file, want string }{
 		{`services: [{name: shop, urls: ["http://shop.test"], identityHeaders: {X-User: sub}},
 		  {name: slow, urls: ["http://shop.test:80/up"]}, {name: blog, urls: ["http://blog.test"]}]`, ""},
@@ -91,6 +91,8 @@ func TestWarningsOfSecondServicesAndLoginModules(t *testing.T) {
 		{`services: [{name: blog, urls: ["http://shop.test"]}]`, "forgeable-identity"},
 		{"namespaces: [{name: default, strictGuards: true}]", ""},
 		{route + "slow}]", ""},
+		{route + "slow, use: [rate-limit: {limit: 1, window: 1s, by: '{header.X-Tenant}'}]}]", ""},
+		{`services: [{name: crm, urls: ["http://crm.test"], identityHeaders: {X-Tenant: tenant}}]`, "removed-header"},
 		{route + "slow, use: [authenticate: {module: roles}]}]", "skipped-hook"},
 		{route + "slow, use: [authenticate: {module: roles}, module: roles]}]", ""},
 		{route + "slow, use: [authenticate: {module: form}]}]", "skipped-hook"},

@@ -8,6 +8,10 @@ var (
 		"Add the header to `identityHeaders` of the service, and set `strictGuards` if the upstream has several "+
 			"services. If `forward_auth` sets it, add the step "+
 			"`caddy: request_header -X-User` to the other routes instead.")
+	RemovedHeader = define("removed-header",
+		"A step's condition or options read a request header that `strictGuards` removes, because a service of the "+
+			"namespace lists it in `identityHeaders`. The step never sees a value.",
+		"Use another header, or read the verified claim, as in `{http.auth.user.tenant}`.")
 	ReplacedIdentity = define("replaced-identity",
 		"A step such as `forward_auth` sets a header that is in `identityHeaders` of the service, so the upstream "+
 			"never gets the step's value.",

@@ -15,11 +15,12 @@
 //     request header that Vary names. If earlier code has examined the client without naming a user, different users
 //     may have the same key, and the response must say public or s-maxage.
 //  3. The response header (Cache.newEntry). It rules out storing with no-store, private, Set-Cookie, Vary: *, trailers,
-//     a stream, or a status that concerns only this request, such as 206, 401 or 429. If the request has an
-//     unverified Authorization, the response needs public, s-maxage or must-revalidate. It also needs a lifetime:
-//     s-maxage, max-age or Expires, in this order, or no-cache, which is a lifetime of zero. Failing that, the option
-//     ttl provides one, but only for 200, 203, 204, 300, 301 and 308, and such an entry is neither made from nor served
-//     to a request with a cookie. A valid CDN-Cache-Control takes the place of Cache-Control and Expires.
+//     a stream, or a status that concerns only this request, such as 206, 401 or 429. If the request has Authorization,
+//     the response needs public, s-maxage or must-revalidate, or max-age if that header has identified the user.
+//     It also needs a lifetime: s-maxage, max-age or Expires,
+//     in this order, or no-cache, which is a lifetime of zero. Failing that, the option ttl provides one, but only for
+//     200, 203, 204, 300, 301 and 308, and such an entry is neither made from nor served to a request with a cookie. A
+//     valid CDN-Cache-Control takes the place of Cache-Control and Expires.
 //  4. The body (fetch.finish), which streams to the client while it is collected. It must end without an error, match
 //     its Content-Length and fit into max_body. Finally, cacheStore.put drops the entry if its URL was invalidated, or
 //     anything was purged, after the request was forwarded. Cache-Status was sent before this stage, so it may say
@@ -67,7 +68,7 @@ import (
 // that serves it. Responses with Set-Cookie are not stored. The Cache-Status header reports hits and misses.
 type Cache struct {
 	// Lifetime of responses that have no explicit one. Responses cached this way are not served to requests with a
-	// cookie or an unverified Authorization. Default: such responses are not stored.
+	// cookie or Authorization. Default: such responses are not stored.
 	TTL caddy.Duration `json:"ttl,omitempty"`
 
 	// How long stale responses are served during revalidation, or if the upstream fails. Default: their

@@ -40,7 +40,7 @@ type user struct {
 	// shared is true if the other fields may be equal for different users. Such a slot has only public responses, so
 	// its requests do not get the pages of anonymous clients either.
 	shared bool
-	// bearer is true if the Authorization header is what has identified the user. It then does not restrict storing.
+	// bearer is true if the Authorization header is what has identified the user. Then max-age allows storing.
 	bearer bool
 }
 

@@ -97,10 +97,11 @@ func (c *Cache) newEntry(u user, sent http.Header, status int, response edits, a
 		names = append(names, acceptEncoding) // many upstreams do not say that they have compressed it for this client
 	}
 	e := &entry{
-		status:     status,
-		vary:       names,
-		varied:     valuesOf(sent, names),
-		authorized: u.bearer || d.has("public", "must-revalidate", "s-maxage"),
+		status: status,
+		vary:   names,
+		varied: valuesOf(sent, names),
+		// ttl is no consent of the upstream: one backend's token may ask on behalf of many customers.
+		authorized: d.has("public", "must-revalidate", "s-maxage") || u.bearer && d.has("max-age"),
 	}
 	e.public = d.has("public", "s-maxage")
 	if len(sent["Authorization"]) > 0 && !e.authorized {

@@ -20,6 +20,7 @@ func (c *checker) identityWarnings() {
 	for _, d := range c.exposure.drafts() {
 		apps := c.applicationsOf(d)
 		c.forgeableElsewhere(d, apps)
+		c.removedHeaders(d, apps)
 		routes := d.routesOfAffectedServices()
 		for _, name := range slices.Sorted(maps.Keys(routes)) {
 			if service := d.service(name); service != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/when"
 )
 
 // applications says which identity headers the upstreams of a namespace trust. A service lists them, but its upstream
@@ -139,4 +140,43 @@ func (a applications) forgeable(d *draft, p *router.Route) (header, owner string
 		}
 	}
 	return "", ""
+}
+
+// removedHeaders reports, for each header that strictGuards removes, one route whose steps read it.
+func (c *checker) removedHeaders(d *draft, a applications) {
+	if !d.res.StrictGuards || len(a.reserved) == 0 {
+		return
+	}
+	changed, reported := map[string]resource.IdentityHeader{}, map[string]bool{}
+	for _, s := range d.services {
+		maps.Copy(changed, resource.IdentityHeadersOf(s))
+	}
+	names := d.affected()
+	if len(changed) > 0 {
+		names = d.names(func(*resource.Route) bool { return true })
+	}
+	for _, name := range names {
+		p := d.route(name)
+		if p == nil {
+			continue
+		}
+		for _, header := range d.classes.clientHeaders(p) {
+			concerned := d.affects(p) || changed[header].Claim != ""
+			if concerned && a.reserved[header] && !reported[header] {
+				reported[header] = true
+				c.warn(lint.RemovedHeader.At(p.Resource.Key(), "use",
+					"route %s: a step reads %s, which strictGuards removes because a service lists it in identityHeaders",
+					name, header))
+			}
+		}
+	}
+}
+
+// clientHeaders returns the request headers that the steps of a route read, except those that a step sets from
+// credentials.
+func (c classes) clientHeaders(p *router.Route) (names []string) {
+	for _, step := range p.Steps {
+		names = slices.Concat(names, when.Reads(step.When).Headers, c.traitsOf(asGuard(step)).Reads.Headers)
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return !c.forwards(p, name) })
 }
