@@ -9,6 +9,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/check"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
@@ -42,13 +43,15 @@ func Explain(ctx context.Context, app App, q explain.Request) (*explain.Answer, 
 	if m.Routing.Ambiguity != nil {
 		a.Notes = append(a.Notes, "the request is served if it passes the steps that its other readings require")
 	}
-	request.StateOf(r).Names = m.Names()
-	if err := app.Policies().chains.Explain(*m, r, a.Steps); err != nil {
-		a.Status, a.Error = http.StatusServiceUnavailable, err.Error()
-		if rejection, ok := errors.AsType[*httpmsg.StatusError](err); ok {
-			a.Status, a.Error = rejection.Status, rejection.Err.Error()
+	check.ExplainSplit(*m, r, a, func(m gateway.Match, a *explain.Answer) {
+		request.StateOf(r).Names = m.Names()
+		if err := app.Policies().chains.Explain(m, r, a.Steps); err != nil {
+			a.Status, a.Error = http.StatusServiceUnavailable, err.Error()
+			if rejection, ok := errors.AsType[*httpmsg.StatusError](err); ok {
+				a.Status, a.Error = rejection.Status, rejection.Err.Error()
+			}
 		}
-	}
-	check.ExplainChoices(*m, a)
+		check.ExplainChoices(m, a)
+	})
 	return a, nil
 }

@@ -96,6 +96,7 @@ func (h *Gateway) match(r *http.Request) routing {
 	table := gw.Table()
 	route.state.Outdated, route.state.State.Table = table.Outdated(), table.Index
 	route.Match, route.Err = gw.MatchIn(table, h.Namespace, r)
+	route.Match.Draw(r, nil)
 	if candidate := gw.CandidateFor(table, h.Namespace, r); candidate != nil {
 		env := rollout.Env{Gateway: gw, Table: table, Chains: h.app.Policies().chains, Queue: &h.app.Policies().queue}
 		route.MatchResult, route.rollout = rollout.Begin(env, candidate, h.Namespace, r, route.state, route.MatchResult)

@@ -49,9 +49,13 @@ var fieldEdits = map[string]fieldEdit{
 	"route.forwardPrefix": {"stripPath: true", "true", "", seenUpstream},
 	"route.rewrite":       {"", "/v2", "", seenUpstream},
 	"route.service":       {"", "twin", "", seenUpstream},
-	"route.modules":       {"", "[marks]", "", seenByClient},
-	"route.tags":          {"modules: [tags]", "[a]", "", seenByClient},
-	"route.use":           {"", "[key-auth: {}]", "", seenByClient},
+	"route.split": {
+		"service: '', split: [{service: up, weight: 1}]", "[{service: up, weight: 0}, {service: twin, weight: 1}]",
+		"", seenUpstream,
+	},
+	"route.modules": {"", "[marks]", "", seenByClient},
+	"route.tags":    {"modules: [tags]", "[a]", "", seenByClient},
+	"route.use":     {"", "[key-auth: {}]", "", seenByClient},
 
 	"service.urls":               {"", "['$UP/v2']", "", seenUpstream},
 	"service.retries":            {"", "1", "", seenUpstream},

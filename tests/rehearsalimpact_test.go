@@ -148,6 +148,7 @@ func TestRehearsalImpact(t *testing.T) {
 	t.Parallel()
 	const (
 		browser = `|Accept-Encoding: gzip, br|If-None-Match: "a"|Origin: https://a.test`
+		split   = "service: '', split: [{service: up, weight: 1}, {service: twin, weight: 1}]"
 		limited = "use: [rate-limit: {limit: 1, window: 1h}]"
 		differs = ": route r, differs in "
 	)
@@ -156,6 +157,7 @@ func TestRehearsalImpact(t *testing.T) {
 	}
 	e := startEditor(t)
 	for name, change := range map[string]edit{
+		"a tag on a split":         {"route", split, split + ", tags: [a]", "", seenByNobody},
 		"a tag at the limit":       {"route", limited, limited + ", tags: [a]", "", seenByNobody},
 		"a variable":               {"route", "modules: [toggles]", "modules: [toggles], tags: [a]", "", seenByNobody},
 		"one more path":            {"route", "", "paths: ['/r/*', /s]", "", seenByNobody},

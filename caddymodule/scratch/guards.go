@@ -31,7 +31,9 @@ func adaptGuards(changes []change.Change, r *http.Request, test adminext.ModuleT
 			holder.DenyByDefault = holder.DenyByDefault && !g.skip
 			holder.Use, err = g.adapt(holder.Use)
 		case *resource.Route:
-			holder.Use, err = g.adapt(holder.Use)
+			if holder.Use, err = g.adapt(holder.Use); err == nil && holder.Split != nil {
+				holder.Split, err = g.adaptSplit(holder.Split)
+			}
 		case *resource.Service:
 			holder.Use, err = g.adapt(holder.Use)
 		}
@@ -88,6 +90,20 @@ func (g *guards) adapt(use json.RawMessage) (json.RawMessage, error) {
 		kept = append(kept, step)
 	}
 	return json.Marshal(kept)
+}
+
+// adaptSplit is adapt for the entries of a route's split.
+func (g *guards) adaptSplit(split json.RawMessage) (_ json.RawMessage, err error) {
+	var entries []members
+	if err := json.Unmarshal(split, &entries); err != nil {
+		return nil, err
+	}
+	for _, entry := range entries {
+		if entry["use"], err = g.adapt(entry["use"]); err != nil {
+			return nil, err
+		}
+	}
+	return json.Marshal(entries)
 }
 
 func (g *guards) adaptOptions(policy string, data json.RawMessage) (_ json.RawMessage, err error) {

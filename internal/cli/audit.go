@@ -49,6 +49,9 @@ func (s *session) printAudit(report audit.Report) error {
 		if e.When != "" {
 			e.Path += " when " + shorten(e.When)
 		}
+		if e.Percent != nil {
+			e.Route += fmt.Sprintf(" (%.4g%% %s)", *e.Percent, cmp.Or(e.Service, "no service"))
+		}
 		cells := []string{
 			e.Access,
 			cmp.Or(hostList(e.Hosts), hosts[e.Namespace]),
@@ -139,7 +142,7 @@ func denialNotes(report audit.Report) (notes []string) {
 	for _, n := range report.Namespaces {
 		var routes []string
 		for _, e := range denied[n.Name] {
-			if !e.Denial.All {
+			if !e.Denial.All || e.Percent != nil {
 				e.Route += " (some requests)"
 			}
 			routes = append(routes, e.Route)

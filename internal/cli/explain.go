@@ -76,6 +76,15 @@ func explained(a explain.Answer) string {
 		for _, url := range a.Upstreams {
 			row("upstream", url, "")
 		}
+		for _, share := range a.Split {
+			row(fmt.Sprintf("share %.4g%%", share.Percent), cmp.Or(share.Service, "no service"), share.Error)
+			for i, step := range share.Steps {
+				row(fmt.Sprintf("  step %d", len(a.Steps)+i+1), stepName(step), stepState(step))
+			}
+			for _, url := range share.Upstreams {
+				row("  upstream", url, "")
+			}
+		}
 		for _, note := range a.Notes {
 			row("note", note, "")
 		}

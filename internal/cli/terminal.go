@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -27,6 +28,14 @@ func readable(kind *resource.Kind, data json.RawMessage) (json.RawMessage, error
 		return nil, err
 	}
 	for _, row := range rows {
+		if route := (resource.Route{Split: row["split"]}); kind.Name == "route" && route.Split != nil {
+			var shares []string
+			for _, share := range route.Shares() {
+				shares = append(shares, fmt.Sprintf("%s %.4g%%", share.Service, share.Percent))
+			}
+			row["service"] = quote(strings.Join(shares, ", "))
+			delete(row, "split")
+		}
 		var steps []json.RawMessage
 		if json.Unmarshal(row["use"], &steps) == nil {
 			if row["use"], err = json.Marshal(stepNames(steps)); err != nil {

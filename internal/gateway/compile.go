@@ -54,14 +54,20 @@ func compile(objs *objects, prev *Namespace, bundles script.Bundles) (_ *Namespa
 			n.Routes[name] = before
 			continue
 		}
-		compiled, err := n.compileRoute(route, objs, bundles)
+		stats := new(RouteStats)
+		if before != nil {
+			stats = before.stats
+		}
+		var compiled *Route
+		if route.Split != nil {
+			compiled, err = n.compileSplit(route, before, stats, objs, bundles)
+		} else {
+			compiled, err = n.compileRoute(route, nil, objs, bundles)
+		}
 		if err != nil {
 			return nil, err
 		}
-		compiled.stats = new(RouteStats)
-		if before != nil {
-			compiled.stats = before.stats
-		}
+		compiled.stats = stats
 		n.Routes[name] = compiled
 	}
 	for _, p := range n.Routes {
@@ -80,6 +86,10 @@ func (p *Route) upToDate(route *resource.Route, n *Namespace, objs *objects) boo
 	if p == nil {
 		return false
 	}
+	if p.shares != nil {
+		outdated := func(share *Route) bool { return !share.upToDate(share.Resource, n, objs) }
+		return p.Resource == route && !slices.ContainsFunc(p.shares, outdated)
+	}
 	sameResources := p.Resource == route && p.namespace == n.Resource && p.Service == n.Services[route.Service]
 	if !sameResources || p.Chain.entriesChanged(objs) {
 		return false
@@ -88,9 +98,11 @@ func (p *Route) upToDate(route *resource.Route, n *Namespace, objs *objects) boo
 	return !p.NeedsParams || !slices.ContainsFunc(slices.Concat(p.bundles()...), changed)
 }
 
-// compileRoute compiles one route.
-func (n *Namespace) compileRoute(route *resource.Route, objs *objects, bundles script.Bundles) (_ *Route, err error) {
-	p := &Route{namespace: n.Resource, header: []string{route.Name}}
+// compileRoute compiles one route, or one share of a split unless share is nil.
+func (n *Namespace) compileRoute(
+	route *resource.Route, share *resource.Share, objs *objects, bundles script.Bundles,
+) (_ *Route, err error) {
+	p := &Route{Share: share, namespace: n.Resource, header: []string{route.Name}}
 	p.revision = rand.Uint64() //nolint:gosec // it only has to differ from earlier ones
 	p.Names = telemetry.Names{Namespace: route.Namespace, Route: route.Name, Service: route.Service}
 	if route.Service != "" {
@@ -101,7 +113,7 @@ func (n *Namespace) compileRoute(route *resource.Route, objs *objects, bundles s
 	if route.When != "" {
 		p.When = &Chain{Key: sha256.Sum256([]byte("when " + route.When)), When: route.When}
 	}
-	if p.Chain, err = newChain(objs, route, p.When, p.Service, bundles); err != nil {
+	if p.Chain, err = newChain(objs, route, p, bundles); err != nil {
 		return nil, err
 	}
 	if last := route.Last(); last.Module != "" {

@@ -21,12 +21,13 @@ type Match struct {
 	Routing router.Match
 
 	namespace *Namespace // nil if the request has none
+	turn      uint64     // see [Match.Draw]
 }
 
 // MatchIn finds the route of a request in the namespace ns of t, or in that of its host if ns is empty. The error is a
 // *StatusError: 400 for a malformed host, 404 without a namespace, 403 if the host is not allowed, 421 for a TLS
 // request whose certificate existed only for a domain that is gone, or that of the router. With an error, the match
-// still has its namespace, if any.
+// still has its namespace, if any. The match of a split has its first share until [Match.Draw] is called.
 func (g *Gateway) MatchIn(t *Table, ns string, r *http.Request) (Match, error) {
 	return g.MatchWith(t, ns, r, g.options.Load())
 }
@@ -55,6 +56,9 @@ func (g *Gateway) MatchWith(t *Table, ns string, r *http.Request, conditions rou
 		}
 	}
 	if m.Routing, err = m.namespace.Router.Match(r, conditions); err == nil {
+		if shares := m.Routing.Route.Shares; shares != nil {
+			m.Routing.Route = shares[0]
+		}
 		m.Route = RouteOf(m.Routing.Route)
 	}
 	return m, err

@@ -10,7 +10,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
-	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
@@ -29,8 +28,8 @@ type Policies interface {
 	Keep([]*Chain)
 }
 
-// Chain lists the steps of a route: those of its namespace, its own, those of its service, and the token limits of
-// the other services in the models of llm.
+// Chain lists the steps of a route: those of its namespace, its own, those of its share and its service, and the token
+// limits of the other services in the models of llm.
 type Chain struct {
 	// Key is that of all chains that are the same.
 	Key [sha256.Size]byte
@@ -60,21 +59,22 @@ type Chain struct {
 	scripted bool                // whether any step runs a module
 }
 
-// newChain is the chain of a route, or nil if nothing uses policies. The service may be nil.
-func newChain(
-	objs *objects, route *resource.Route, condition *Chain, s *upstream.Service, bundles script.Bundles,
-) (*Chain, error) {
+// newChain is the chain of a route, or nil if nothing uses policies. p has its condition, share and service.
+func newChain(objs *objects, route *resource.Route, p *Route, bundles script.Bundles) (*Chain, error) {
 	users := []resource.PolicyHolder{objs.namespace, route}
-	if s != nil {
-		users = append(users, s.Resource)
+	if p.Share != nil {
+		users = append(users, p.Share)
+	}
+	if p.Service != nil {
+		users = append(users, p.Service.Resource)
 	}
 	var steps []resource.Step
 	var ids []string
 	var of []resource.Key
-	var ends [3]int // of the steps of each user
+	var ends [4]int // of the steps of each user
 	for i, user := range users {
 		own := user.Steps()
-		steps, ids = append(steps, own...), append(ids, stepIDs(user.Key(), own)...)
+		steps, ids = append(steps, own...), append(ids, stepIDs(user, own)...)
 		of, ends[i] = append(of, slices.Repeat([]resource.Key{user.Key()}, len(own))...), len(steps)
 	}
 	if len(steps) == 0 {
@@ -86,7 +86,7 @@ func newChain(
 	}
 	for _, entry := range entries {
 		own := entry.Steps()
-		for i, id := range stepIDs(entry.Key(), own) {
+		for i, id := range stepIDs(entry, own) {
 			if policyinfo.TraitsOf(own[i].Policy, own[i].Options).NeedsUsage {
 				steps, ids, of = append(steps, own[i]), append(ids, id), append(of, entry.Key())
 			}
@@ -99,7 +99,7 @@ func newChain(
 	}
 	var captures *Chain
 	if when.Reads(route.When).SetsCaptures {
-		captures, data = condition, append(data, route.When...)
+		captures, data = p.When, append(data, route.When...)
 	}
 	open := len(route.Modules) > 0 || slices.ContainsFunc(steps, func(s resource.Step) bool { return s.Module != "" })
 	chain := &Chain{
@@ -155,13 +155,17 @@ func corsChain(n *resource.Namespace) *Chain {
 	}
 	return &Chain{
 		Key: sha256.Sum256(append([]byte("cors "), n.Use...)), Steps: steps, Inherited: len(steps),
-		IDs:   stepIDs(n.Key(), steps),
+		IDs:   stepIDs(n, steps),
 		Users: slices.Repeat([]resource.Key{n.Key()}, len(steps)), Scripts: make([]*script.Step, len(steps)),
 	}
 }
 
 // stepIDs names the steps of a resource: the first cors, the second cors and so on.
-func stepIDs(of resource.Key, steps []resource.Step) []string {
+func stepIDs(holder resource.PolicyHolder, steps []resource.Step) []string {
+	of := holder.Key().String()
+	if share, ok := holder.(*resource.Share); ok {
+		of += fmt.Sprintf(" split[%d]", share.Index)
+	}
 	ids, count := make([]string, len(steps)), map[string]int{}
 	for i, step := range steps {
 		count[step.Policy]++

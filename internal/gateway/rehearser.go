@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -95,7 +94,7 @@ func (r *Rehearser) route(p *Route) *Route {
 	}
 	own := *p
 	r.routes[p] = &own
-	own.stats, own.base, own.rehearser = new(RouteStats), cmp.Or(p.base, p), r
+	own.stats, own.rehearser = new(RouteStats), r
 	if p.Service != nil {
 		own.Service = p.Service.ForReplay()
 	}

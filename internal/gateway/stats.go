@@ -20,6 +20,7 @@ type RouteStats struct {
 	// InFlight counts the requests that have not ended.
 	InFlight atomic.Int64
 
+	turns               atomic.Uint64 // see [Match.Draw]
 	responses, policies telemetry.Counters[Response]
 	labeled             telemetry.Counters[Series]
 	meter               traffic.Meter

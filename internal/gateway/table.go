@@ -83,18 +83,23 @@ type Route struct {
 	Last    *script.Step      // see [resource.Route.Last]; may be nil
 	Chain   *Chain            // nil: no steps
 	When    *Chain            // the route's condition, or nil
+	Share   *resource.Share   // nil unless it is an entry of a split
 
+	shares    []*Route // nil unless it stands for a split
 	revision  uint64
 	namespace *resource.Namespace
 	header    []string // the value of X-DGate-Route
 	stats     *RouteStats
-	base      *Route     // the route of the table, if this is one of its [variants] or a rehearser's copy
+	base      *Route     // the route of the table, if this is one of its [variants]
 	rehearser *Rehearser // nil unless this is its copy
 }
 
 // Scripts returns the modules of the route's steps, and its last one.
 func (p *Route) Scripts() []*script.Step {
 	all := p.Chain.ScriptSteps()
+	for _, share := range p.shares {
+		all = append(all, share.Scripts()...)
+	}
 	if p.Last != nil {
 		all = append(all, p.Last)
 	}

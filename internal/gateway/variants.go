@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"cmp"
 	"context"
 	"iter"
 	"maps"
@@ -68,7 +67,7 @@ func (n *Namespace) compiledVariants() []*Route {
 func (n *Namespace) routesAndVariants() iter.Seq[*Route] {
 	return func(yield func(*Route) bool) {
 		for _, p := range n.Routes {
-			if !yield(p) {
+			if !yield(p) || slices.ContainsFunc(p.shares, func(share *Route) bool { return !yield(share) }) {
 				return
 			}
 		}
@@ -87,6 +86,9 @@ func (n *Namespace) variant(base *Route, service string) (*Route, error) {
 	if service == base.Resource.Service {
 		return base, nil
 	}
+	if share := base.shareOf(service); share != nil {
+		return share, nil
+	}
 	v, key := n.variants, variantKey{base.Resource.Name, service}
 	if p := v.find(key); p != nil {
 		return p, nil
@@ -98,7 +100,7 @@ func (n *Namespace) variant(base *Route, service string) (*Route, error) {
 	}
 	route := *base.Resource
 	route.Service = service
-	p, err := n.compileRoute(&route, v.objs, v.bundles)
+	p, err := n.compileRoute(&route, nil, v.objs, v.bundles)
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +120,10 @@ func (m Match) Via(ctx context.Context, service string) (Match, error) {
 	if _, err := m.namespace.service(ctx, from.Names.Namespace, service); err != nil {
 		return m, httpmsg.Errorf(http.StatusServiceUnavailable, "%w", err)
 	}
-	p, err := m.namespace.variant(cmp.Or(from.base, from), service)
+	if service == from.Names.Service { // several shares may have it
+		return m, nil
+	}
+	p, err := m.namespace.variant(m.tableRoute(), service)
 	if err != nil {
 		return m, httpmsg.Errorf(http.StatusServiceUnavailable, "%w", err)
 	}

@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -79,7 +80,7 @@ func RouteHooks(route *resource.Route, h Hooks) (f Findings) {
 	changed := h.RouteChanged || h.EntryChanged
 	replacesService := h.RequestHandler && !h.InFront
 	responds := h.RequestHandler || h.FetchUpstream
-	onlyModules := route.Service == "" && len(route.Use) == 0
+	onlyModules := !route.Proxies() && len(route.Use) == 0
 	switch {
 	case changed && !h.Any:
 		add(noHooks, "modules", ": module %s has none of the hooks %s", h.Entry, strings.Join(h.All, ", "))
@@ -88,7 +89,7 @@ func RouteHooks(route *resource.Route, h Hooks) (f Findings) {
 			noTarget, "modules", " has no service, and module %s has no requestHandler, so its requests get 501",
 			h.Entry,
 		)
-	case h.RouteChanged && route.Service != "" && replacesService:
+	case h.RouteChanged && route.Proxies() && replacesService:
 		add(hookNotCalled, "service", " has a service, so requestHandler of module %s will not be called", h.Entry)
 	}
 	if h.RouteChanged && h.RequestModifier && h.Cached {
@@ -115,14 +116,14 @@ func RouteHooks(route *resource.Route, h Hooks) (f Findings) {
 	return f
 }
 
-// WorkerStep reports on a Worker in the i-th step of a route that has a service. cached is true if the route has a
-// cache.
-func WorkerStep(route *resource.Route, i int, step resource.Step, cached bool) Findings {
+// WorkerStep reports on a Worker in the step at a field of a route that has a service. cached is true if the route
+// has a cache.
+func WorkerStep(route *resource.Route, field string, step resource.Step, cached bool) Findings {
 	var f Findings
-	f.addIf(!step.Origin && step.When == "", workerWithoutOrigin, item("use", i),
+	f.addIf(!step.Origin && step.When == "", workerWithoutOrigin, field,
 		"Worker %s responds in place of service %s: set origin: true on its step to put it in front of the service",
-		step.Module, route.Service)
-	f.addIf(step.Origin && cached, workerNotCached, item("use", i),
+		step.Module, cmp.Or(route.Service, "of the split"))
+	f.addIf(step.Origin && cached, workerNotCached, field,
 		"cache stores nothing, because Worker %s may reject other clients", step.Module)
 	return f.Of(route.Key())
 }

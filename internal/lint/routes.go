@@ -37,7 +37,7 @@ var (
 // Route returns the findings about a route by itself. reads returns what a condition reads.
 func Route(r *resource.Route, reads func(condition string) policyinfo.Reads) Findings {
 	var f Findings
-	f.addIf(r.Service == "" && len(r.Modules) == 0 && r.Use == nil, noTarget, "service",
+	f.addIf(!r.Proxies() && len(r.Modules) == 0 && r.Use == nil, noTarget, "service",
 		"it has neither a service nor modules, so its requests get 501")
 	for i, path := range r.Paths {
 		problem := pathProblem(path)
@@ -53,8 +53,7 @@ func Route(r *resource.Route, reads func(condition string) policyinfo.Reads) Fin
 		"rewrite sends %s literally; a parameter is written {name}, and the wildcard {*}", reference)
 
 	f.parameters(r, reads(r.When), "when", "when", "")
-	for i, step := range r.Steps() {
-		field := item("use", i)
+	for field, step := range resource.ListedSteps(r) {
 		f.parameters(r, reads(step.When), field+".when", field, " in when")
 		field += "." + step.Policy
 		if options := policyinfo.ReadsOf(string(step.Options)); step.Policy == "rate-limit" {

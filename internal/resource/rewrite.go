@@ -78,7 +78,7 @@ func (r *Route) checkRewrite() (errs []error) {
 	if r.StripPath {
 		errs = one("rewrite", "cannot be combined with stripPath; /{*} keeps only what the wildcard matched")
 	}
-	if r.Service == "" {
+	if !r.Proxies() {
 		errs = append(errs, one(
 			"rewrite", "needs a service, because it changes only the path that is sent upstream",
 		)...)

@@ -43,6 +43,7 @@ type Route struct {
 	ForwardPrefix bool            `json:"forwardPrefix,omitempty" dgate:"level=15" help:"Send what stripPath removes as X-Forwarded-Prefix, and rewrite a Location that lacks it or names the upstream."`
 	Rewrite       string          `json:"rewrite,omitempty" dgate:"level=12" help:"Path to send upstream, with the parameters and the wildcard of the pattern: /v2/users/{id}/{*}."`
 	Service       string          `json:"service,omitempty" help:"Service to proxy to; without one, a module must respond."`
+	Split         json.RawMessage `json:"split,omitempty" dgate:"quiet,level=16" label:"Traffic split" help:"Divides the requests among services, in place of service: [{service: stable, weight: 90}, {service: beta, weight: 10}]. An entry can have its own steps in use."`
 	Namespace     string          `json:"namespace" dgate:"default=default" help:"Namespace of the route, its service and its modules."`
 	Modules       []string        `json:"modules,omitempty" help:"The older way to run a module; prefer a module step in use. Only the hooks of the first run; the others can be imported."`
 	Tags          []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
@@ -70,12 +71,12 @@ func (r *Route) Validate() error {
 	r.Paths, r.Methods = unique(r.Paths), unique(r.Methods)
 	r.Modules, r.Tags = unique(r.Modules), unique(r.Tags)
 	errs := checkScoped(r.Name, r.Namespace, r.Tags)
-	errs = append(errs, r.checkPaths()...)
+	errs = slices.Concat(errs, r.checkPaths(), r.checkSplit())
 	errs = slices.Concat(errs, r.checkMethods(), r.checkHosts(), r.checkWhen(), r.checkRewrite())
 	if r.Service != "" {
 		errs = append(errs, checkName("service", r.Service))
 	}
-	if r.ForwardPrefix && (!r.StripPath || r.Service == "") {
+	if r.ForwardPrefix && (!r.StripPath || !r.Proxies()) {
 		errs = append(errs, Invalid("forwardPrefix", "", "needs stripPath: true and a service"))
 	}
 	if len(r.Modules) > MaxModules {
@@ -150,7 +151,7 @@ func (r *Route) References() []Reference {
 			Field: index("modules", i), Target: Key{Kind: "module", Namespace: r.Namespace, Name: m},
 		})
 	}
-	return slices.Concat(refs, ModuleUses(r), ServiceUses(r))
+	return slices.Concat(refs, r.splitReferences(), ModuleUses(r), ServiceUses(r))
 }
 
 // Claims implements [Object]: each combination of host, method, pattern and condition belongs to one route of the

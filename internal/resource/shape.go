@@ -27,6 +27,7 @@ func (k *Kind) FieldSchema(field string) map[string]any {
 	return map[string]shape{
 		"service.proxy": proxyShape, "service.credential": credentialShape(),
 		"service.identityHeaders": identityHeadersShape(),
+		"route.split":             splitShape(),
 		"module.limits":           limitsShape(),
 	}[k.Name+"."+field].schema
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"iter"
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
@@ -55,22 +56,38 @@ func (s Step) authenticator(path string) []StepModule {
 	return []StepModule{m}
 }
 
-// ListedSteps returns all that the use of a resource lists, including a step with origin: true.
-func ListedSteps(holder PolicyHolder) []Step {
-	if r, ok := holder.(*Route); ok {
-		return readUse(r.Use)
+// ListedSteps yields all steps that a resource lists, each with its field, such as use[0]. For a route, that includes a
+// step with origin: true, and those of its split.
+func ListedSteps(holder PolicyHolder) iter.Seq2[string, Step] {
+	return func(yield func(string, Step) bool) {
+		each := func(list string, steps []Step) bool {
+			for i, step := range steps {
+				if !yield(index(list, i), step) {
+					return false
+				}
+			}
+			return true
+		}
+		r, isRoute := holder.(*Route)
+		if !isRoute {
+			each("use", holder.Steps())
+			return
+		}
+		more := each("use", readUse(r.Use))
+		for i, entry := range r.splitEntries() {
+			more = more && each(index("split", i)+".use", readUse(entry.Use))
+		}
 	}
-	return holder.Steps()
 }
 
 // ModuleUses lists the modules that the steps of a resource run.
 func ModuleUses(holder PolicyHolder) (refs []Reference) {
-	for i, step := range ListedSteps(holder) {
+	for at, step := range ListedSteps(holder) {
 		for _, m := range step.Modules() {
 			target := Key{
 				Kind: "module", Namespace: cmp.Or(holder.Key().Namespace, holder.Key().Name), Name: m.Name,
 			}
-			refs = append(refs, Reference{Field: index("use", i) + m.Path + ".module", Target: target})
+			refs = append(refs, Reference{Field: at + m.Path + ".module", Target: target})
 		}
 	}
 	return refs
@@ -101,7 +118,7 @@ func checkOrigin(use json.RawMessage, route *Route) (errs []error) {
 			continue
 		case route == nil:
 			problem = "is only for the steps of a route"
-		case route.Service == "":
+		case !route.Proxies():
 			problem = "needs a service on the route, which becomes the Worker's origin"
 		case len(route.Modules) > 0:
 			problem = "cannot be combined with the field modules: list those in use, or in the imports of the Worker"
@@ -133,9 +150,9 @@ func (r *Route) Bundle(entry string) []string {
 
 // Entries are the modules whose hooks run, in order.
 func (r *Route) Entries() (names []string) {
-	for _, step := range r.Steps() {
+	for _, step := range ListedSteps(r) {
 		for _, m := range step.Modules() {
-			if !slices.Contains(names, m.Name) {
+			if !step.Origin && !slices.Contains(names, m.Name) {
 				names = append(names, m.Name)
 			}
 		}

@@ -93,30 +93,32 @@ type SecretUse struct {
 func SecretUses(holder PolicyHolder) []SecretUse {
 	namespace := cmp.Or(holder.Key().Namespace, holder.Key().Name)
 	var all []SecretUse
-	var visit func(list string, steps []Step)
-	visit = func(list string, steps []Step) {
-		for i, step := range steps {
-			var options struct {
-				Secret string          `json:"secret"`
-				Any    json.RawMessage `json:"any"`
-			}
-			if step.Policy == "" || len(step.Options) <= len("{}") || json.Unmarshal(step.Options, &options) != nil {
-				continue
-			}
-			field := index(list, i) + "." + step.Policy
-			if options.Secret != "" {
-				all = append(all, SecretUse{
-					Field:  field + ".secret",
-					Step:   step,
-					Secret: Key{Kind: "secret", Namespace: namespace, Name: options.Secret},
-				})
-			}
-			if list == "use" {
-				visit(field+".any", readUse(options.Any))
+	var visit func(at string, step Step, isMethod bool)
+	visit = func(at string, step Step, isMethod bool) {
+		var options struct {
+			Secret string          `json:"secret"`
+			Any    json.RawMessage `json:"any"`
+		}
+		if step.Policy == "" || len(step.Options) <= len("{}") || json.Unmarshal(step.Options, &options) != nil {
+			return
+		}
+		field := at + "." + step.Policy
+		if options.Secret != "" {
+			all = append(all, SecretUse{
+				Field:  field + ".secret",
+				Step:   step,
+				Secret: Key{Kind: "secret", Namespace: namespace, Name: options.Secret},
+			})
+		}
+		if !isMethod {
+			for i, method := range readUse(options.Any) {
+				visit(index(field+".any", i), method, true)
 			}
 		}
 	}
-	visit("use", holder.Steps())
+	for at, step := range ListedSteps(holder) {
+		visit(at, step, false)
+	}
 	if s, ok := holder.(*Service); ok {
 		all = append(all, s.secretUses()...)
 	}
@@ -126,7 +128,7 @@ func SecretUses(holder PolicyHolder) []SecretUse {
 // ServiceUses lists the services that the policies of a resource name in an option `service`, or in the lists of an
 // option `models`.
 func ServiceUses(holder PolicyHolder) (refs []Reference) {
-	for i, step := range holder.Steps() {
+	for at, step := range ListedSteps(holder) {
 		if step.Policy == "" || !bytes.Contains(step.Options, []byte(`"service"`)) {
 			continue
 		}
@@ -138,7 +140,7 @@ func ServiceUses(holder PolicyHolder) (refs []Reference) {
 		add := func(field, name string) {
 			if name != "" {
 				target := Key{Kind: "service", Namespace: cmp.Or(holder.Key().Namespace, holder.Key().Name), Name: name}
-				refs = append(refs, Reference{Field: index("use", i) + "." + step.Policy + "." + field, Target: target})
+				refs = append(refs, Reference{Field: at + "." + step.Policy + "." + field, Target: target})
 			}
 		}
 		add("service", options.Service)
@@ -168,7 +170,7 @@ func readUse(use json.RawMessage) []Step {
 		return nil
 	}
 	return slices.Clone(parsedUses.Get(use, func() []Step {
-		all, _ := parseUse(use)
+		all, _ := parseUse("use", use)
 		for i, step := range all {
 			all[i].derived = step.derive()
 		}
@@ -210,7 +212,7 @@ func normalizeUse(use *json.RawMessage) []error {
 	if errs := checkOptionalJSON("use", use, MaxUseSize); errs != nil || *use == nil {
 		return errs
 	}
-	all, errs := parseUse(*use)
+	all, errs := parseUse("use", *use)
 	if len(all)+len(errs) == 0 {
 		*use = nil
 	}
@@ -218,16 +220,16 @@ func normalizeUse(use *json.RawMessage) []error {
 }
 
 // parseUse reads a list of objects that each name one policy.
-func parseUse(use json.RawMessage) (all []Step, errs []error) {
+func parseUse(at string, use json.RawMessage) (all []Step, errs []error) {
 	var list []json.RawMessage
 	if json.Unmarshal(use, &list) != nil {
-		return nil, one("use", `must be a list of policies, such as [{"cors": {"origins": ["https://example.com"]}}]`)
+		return nil, one(at, `must be a list of policies, such as [{"cors": {"origins": ["https://example.com"]}}]`)
 	}
 	if len(list) > MaxSteps {
-		return nil, one("use", "must not be more than %d", MaxSteps)
+		return nil, one(at, "must not be more than %d", MaxSteps)
 	}
 	for i, data := range list {
-		step, wrong := parseStep(index("use", i), data)
+		step, wrong := parseStep(index(at, i), data)
 		all, errs = append(all, step), append(errs, wrong...)
 	}
 	return all, errs

@@ -77,6 +77,8 @@ const (
 	LevelSchemas = 16
 	// LevelGuards adds "strictGuards", "public" in steps, and "join" in identity headers.
 	LevelGuards = 16
+	// LevelSplits adds the "split" of a route.
+	LevelSplits = 16
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data.

@@ -209,6 +209,12 @@ var leveledFeatures = []feature{
 		`{"urls": ["http://joined.test"], "identityHeaders": {"X-Groups": {"claim": "groups", "join": ","}}}`,
 		`"join":`,
 	},
+	{
+		state.LevelSplits,
+		"/api/v1/route/default/split",
+		`{"paths": ["/split"], "split": [{"service": "behind", "weight": 1}]}`,
+		`"split":[`,
+	},
 	{state.LevelRoutes, "/api/v1/namespace/problems", `{"errors": "json"}`, `"errors":"json"`},
 	{
 		state.LevelRoutes,

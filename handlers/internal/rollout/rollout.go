@@ -51,6 +51,7 @@ func Begin(
 ) (MatchResult, *Request) {
 	var next MatchResult
 	next.Match, next.Err = env.Gateway.MatchCandidate(cand, namespace, r)
+	next.Match.Draw(r, &live.Match)
 	if cand.Record.Mode == candidate.Canary {
 		state.Canary = &cand.Record.ID
 	}

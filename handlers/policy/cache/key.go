@@ -24,6 +24,7 @@ type slot struct {
 	user        user
 	edits       uint64 // see [request.Chain]
 	choice      choice
+	share       int // the index in the route's split
 }
 
 // choice is where earlier hooks have sent a request, if not where its route says.
@@ -62,6 +63,9 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 	}
 	if state.Chain != nil {
 		k.edits = state.Chain.Edits
+		if route := state.Chain.Match.Route; route != nil && route.Share != nil {
+			k.share = route.Share.Index
+		}
 	}
 	decided := state.State.Decisions()
 	if k.choice = (choice{service: decided.Service, ownHost: decided.OwnHost}); decided.URL != nil {

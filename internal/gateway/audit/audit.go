@@ -35,7 +35,7 @@ const (
 	Denied = "denied"
 )
 
-// Endpoint is one path pattern of a route.
+// Endpoint is one path pattern of a route, or of a share of its split.
 type Endpoint struct {
 	Access    string `json:"access"`
 	Namespace string `json:"namespace"`
@@ -48,6 +48,8 @@ type Endpoint struct {
 	Route   string  `json:"route"`
 	Service string  `json:"service,omitempty"`
 	Guards  []Guard `json:"guards"`
+	// Percent is set for a share: the part of the requests that it gets.
+	Percent *float64 `json:"percent,omitempty"`
 	// Public is the field of the route.
 	Public bool `json:"public,omitempty"`
 	// Caveat says why one of the guards may not run although its condition holds.

@@ -52,26 +52,32 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 
 // audit returns the endpoints of the namespace, sorted by path.
 func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []audit.Endpoint) {
-	names := slices.Sorted(maps.Keys(n.Routes))
+	var ways []*router.Route
+	for _, name := range slices.Sorted(maps.Keys(n.Routes)) {
+		ways = append(ways, n.Routes[name].Ways()...)
+	}
 	guarded := map[string]string{} // a guarded route for each service
-	for _, name := range slices.Backward(names) {
-		if p := n.Routes[name]; p.Service != nil && len(c.admitting(p.Route)) > 0 {
-			guarded[p.Resource.Service] = name
+	for _, p := range slices.Backward(ways) {
+		if p.Resource.Service != "" && len(c.admitting(p)) > 0 {
+			guarded[p.Resource.Service] = p.Resource.Name
 		}
 	}
 	avoids := func(p, other *router.Route) bool {
-		return !c.closed(other) &&
+		return p != other && !c.closed(other) &&
 			slices.ContainsFunc(p.Guards, func(g router.Guard) bool { return !other.Enforces(g) })
 	}
-	for _, name := range names {
-		p := n.Routes[name].Route
+	for _, p := range ways {
+		name := p.Resource.Name
 		e := audit.Endpoint{
 			Namespace: n.Resource.Name, Hosts: p.Resource.Hosts, Methods: p.Resource.Methods,
 			When:  p.Resource.When,
 			Route: name, Service: p.Resource.Service, Public: p.Resource.Public, Guards: []audit.Guard{},
 		}
+		if share := gateway.RouteOf(p).Share; share != nil {
+			e.Percent = &share.Percent
+		}
 		e.Access, e.Caveat = c.accessInOrder(p, n.Resource, program)
-		if e.Access == audit.Guarded && c.guardAvoider(p, serviceOf(n.Routes[name]), program) != "" {
+		if e.Access == audit.Guarded && c.guardAvoider(p, n.Resource, program) != "" {
 			e.Access = audit.Conditional
 		}
 		for _, g := range p.Guards {
@@ -94,7 +100,7 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 		}
 		for i, path := range p.Resource.Paths {
 			if e.Path = path; !n.Resource.StrictPaths && len(p.Guards) > 0 {
-				e.Bypass = bypass(n.Router, p, i, avoids)
+				e.Bypass = bypass(n.Router, n.Routes[name].Route, i, avoids)
 			}
 			endpoints = append(endpoints, e)
 		}
@@ -134,13 +140,6 @@ func (c classes) accessInOrder(p *router.Route, n *resource.Namespace, program p
 		access = audit.Conditional
 	}
 	return access, caveat
-}
-
-func serviceOf(p *gateway.Route) *resource.Service {
-	if p.Service == nil {
-		return nil
-	}
-	return p.Service.Resource
 }
 
 func (c classes) accessOf(p *router.Route) string {

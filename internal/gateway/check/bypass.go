@@ -45,11 +45,11 @@ func (d *draft) neighborhood() *neighborhood {
 	var changed []*router.Route
 	for _, name := range d.affected() {
 		from, to := d.stored(name), d.route(name)
-		if to == nil || to.Resource.Service == "" {
+		if to == nil || !to.Resource.Proxies() {
 			continue
 		}
 		rerouted := from == nil || !router.SameRequests(from.Resource, to.Resource) ||
-			from.Resource.Service != to.Resource.Service
+			!slices.EqualFunc(from.Ways(), to.Ways(), sameService)
 		if rerouted || d.gainsGuard(to) {
 			changed = append(changed, to)
 		}
@@ -123,6 +123,14 @@ func (n *neighborhood) newBypasses(
 
 // avoids reports whether another route leads to the upstream of p without one of its guards.
 func (d *draft) avoids(p, other *router.Route) bool {
+	return p != other && slices.ContainsFunc(p.Ways(), func(own *router.Route) bool {
+		return slices.ContainsFunc(other.Ways(), func(theirs *router.Route) bool { return d.wayAvoids(own, theirs) })
+	})
+}
+
+func sameService(a, b *router.Route) bool { return a.Resource.Service == b.Resource.Service }
+
+func (d *draft) wayAvoids(p, other *router.Route) bool {
 	own, theirs := d.service(p.Resource.Service), d.service(other.Resource.Service)
 	if own == nil || theirs == nil || d.classes.closed(other) {
 		return false

@@ -80,6 +80,13 @@ func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Chang
 	for _, check := range checks {
 		check(c)
 	}
+	seen := map[lint.Finding]bool{} // the shares of a split have most of their steps in common
+	c.findings = slices.DeleteFunc(c.findings, func(f lint.Finding) bool {
+		route := c.routes[resource.Key{Kind: f.Resource.Kind, Namespace: f.Resource.Namespace, Name: f.Resource.Name}]
+		repeated := seen[f] && route != nil && route.Split != nil
+		seen[f] = true
+		return repeated
+	})
 	return c.findings, errors.Join(c.errs...)
 }
 
@@ -130,7 +137,7 @@ type checker struct {
 	validated  map[resource.Object]bool               // see valid
 	changed    map[resource.Key]bool                  // the routed resources that the changes put
 	proxies    []*resource.Service                    // changed services with a `proxy` object
-	users      []resource.PolicyHolder                // changed resources with steps
+	users      []resource.PolicyHolder                // valid changed resources that can have steps
 	runs       []run                                  // the steps that requests pass because of changed resources
 	put        []*resource.Module                     // changed modules
 	touched    []*resource.Route                      // routes with modules that change, or whose modules do

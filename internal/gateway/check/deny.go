@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -106,6 +107,14 @@ func (c classes) skippedStep(p *router.Route) string {
 	return ""
 }
 
+// shareNote follows the name of a route in a message about one share of its split.
+func shareNote(p *router.Route) string {
+	if p.Resource.Split == nil {
+		return ""
+	}
+	return " (the share of " + cmp.Or(p.Resource.Service, "no service") + ")"
+}
+
 func has(prog *js.Program, h int) bool { return prog != nil && prog.Has(h) }
 
 // checkDenials rejects the changed routes that denyByDefault would close. It warns of those that it closes in part, and
@@ -116,9 +125,9 @@ func (c *checker) checkDenials() {
 		if !d.res.DenyByDefault {
 			continue
 		}
-		for _, name := range d.affected() {
-			from, to := d.stored(name), d.route(name)
-			if to == nil || to.Resource.Service != "" && d.service(to.Resource.Service) == nil { // reported elsewhere
+		for _, to := range d.ways(d.affected()) {
+			from, name := d.storedWay(to), to.Resource.Name+shareNote(to)
+			if to.Resource.Service != "" && d.service(to.Resource.Service) == nil { // reported elsewhere
 				continue
 			}
 			key, denied := to.Resource.Key(), e.denialOf(to, e.programs.after)
@@ -139,8 +148,8 @@ func (c *checker) checkDenials() {
 				}
 			case c.changed[key] && denied.all:
 				c.rejectSteps(key, fmt.Sprintf(
-					"denyByDefault of namespace %s would reject every request to this route, because %s",
-					key.Namespace, denied.reason,
+					"denyByDefault of namespace %s would reject every request to this route%s, because %s",
+					key.Namespace, shareNote(to), denied.reason,
 				))
 			case edited || !from.NeedsGuard() || e.denialOf(from, e.programs.before) != denied:
 				if count++; count <= maxOpenings {

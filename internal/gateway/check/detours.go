@@ -25,11 +25,10 @@ func (c *checker) detourWarnings() {
 		if len(d.services) == 0 {
 			continue
 		}
-		for _, name := range d.names(func(r *resource.Route) bool {
-			return bytes.Contains(r.Use, []byte(`"service"`))
-		}) {
-			p := d.route(name)
-			if p == nil || c.changed[p.Resource.Key()] {
+		for _, p := range d.ways(d.names(func(r *resource.Route) bool {
+			return r.Split != nil || bytes.Contains(r.Use, []byte(`"service"`))
+		})) {
+			if c.changed[p.Resource.Key()] {
 				continue
 			}
 			for _, ref := range resource.ServiceUses(p.Resource) {
@@ -60,14 +59,13 @@ func (c *checker) detourWarning(of resource.Key, steps []resource.Step, ref reso
 	}
 }
 
-// guardAvoider returns a module with fetchUpstream if the route relies on the guards of its service, which may be nil.
+// guardAvoider returns a module with fetchUpstream if the route relies on the guards of its service or share.
 // They do not run if that hook chooses another service. Otherwise, it returns "".
-func (c classes) guardAvoider(p *router.Route, service *resource.Service, program programOf) string {
-	serviceHasSteps := service != nil && service.Use != nil
-	if !serviceHasSteps || p.NeedsGuard() || c.accessOf(p) != audit.Guarded {
+func (c classes) guardAvoider(p *router.Route, n *resource.Namespace, program programOf) string {
+	common := p.Steps[:min(len(p.Steps), len(n.Steps())+len(p.Resource.Steps()))]
+	if len(common) == len(p.Steps) || p.NeedsGuard() || c.accessOf(p) != audit.Guarded {
 		return ""
 	}
-	common := p.Steps[:len(p.Steps)-len(service.Steps())]
 	i := slices.IndexFunc(common, func(step resource.Step) bool {
 		return step.Module != "" && has(program(p, step.Module), hook.FetchUpstream)
 	})
@@ -80,7 +78,7 @@ func (c classes) guardAvoider(p *router.Route, service *resource.Service, progra
 // choiceWarnings reports the routes whose guards fetchUpstream can avoid.
 func (c *checker) choiceWarnings() {
 	c.warnOfRoutes(func(d *draft, p *router.Route) (f lint.Finding, found bool) {
-		module := c.exposure.guardAvoider(p, d.service(p.Resource.Service), c.exposure.programs.after)
+		module := c.exposure.guardAvoider(p, d.res, c.exposure.programs.after)
 		if module == "" || p.Resource.Public {
 			return f, false
 		}

@@ -49,7 +49,7 @@ func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *e
 		a.Others = append(a.Others, elsewhere(t, n, r, conditions, method, path)...)
 		return nil, a
 	}
-	won := n.Router.EntryOf(m.Route.Route, r, conditions, method, path)
+	won := n.Router.EntryOf(n.Routes[m.Names().Route].Route, r, conditions, method, path)
 	a.Others = append(a.Others, nearRoutes(n, r, conditions, method, path, won)...)
 	explainMatch(m, r, won, a)
 	return &m, a
@@ -101,6 +101,43 @@ func explainMatch(m gateway.Match, r *http.Request, won *router.Entry, a *explai
 		Host:    won.Host.String(),
 		When:    p.Resource.When,
 	}
+	if p.Share == nil {
+		explainWay(m, r, a)
+	}
+}
+
+// ExplainSplit completes the answer of [Explain]. It calls finish to set the states of the steps, for each share of a
+// split or else once.
+func ExplainSplit(m gateway.Match, r *http.Request, a *explain.Answer, finish func(gateway.Match, *explain.Answer)) {
+	if m.Route.Share == nil {
+		finish(m, a)
+		return
+	}
+	for _, share := range m.Shares() {
+		own, common := &explain.Answer{Steps: []explain.Step{}, Upstreams: []string{}}, 0
+		explainWay(share, r, own)
+		if finish(share, own); share.Chain() != nil {
+			common = share.Chain().Common
+		}
+		a.Steps, a.Module, a.Hooks = own.Steps[:common], own.Module, own.Hooks
+		a.Split = append(a.Split, explain.Share{
+			Percent: share.Route.Share.Percent, Status: own.Status, Error: own.Error, Steps: own.Steps[common:],
+			Service: share.Names().Service, Upstreams: own.Upstreams,
+		})
+		for _, note := range own.Notes {
+			if !slices.Contains(a.Notes, note) {
+				a.Notes = append(a.Notes, note)
+			}
+		}
+	}
+	if !slices.ContainsFunc(a.Split, func(share explain.Share) bool { return share.Status == 0 }) {
+		a.Status, a.Error = a.Split[0].Status, a.Split[0].Error
+	}
+}
+
+// explainWay adds the steps, hooks and upstreams of a match to a.
+func explainWay(m gateway.Match, r *http.Request, a *explain.Answer) {
+	p := m.Route
 	if p.Chain != nil {
 		for i, step := range p.Chain.Steps {
 			s := explain.Step{

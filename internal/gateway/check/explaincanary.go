@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
@@ -43,6 +44,9 @@ func canaryEffect(
 	live, liveErr := g.MatchIn(table, ns, r.Clone(r.Context()))
 	next, nextErr := g.MatchCandidate(t, ns, r.Clone(r.Context()))
 	same := gateway.SameMatch(live, liveErr, next, nextErr)
+	if same && live.Route != nil { // the change may concern another share
+		same = slices.EqualFunc(live.Shares(), next.Shares(), func(a, b gateway.Match) bool { return a.Route == b.Route })
+	}
 	switch {
 	case same && t.MayReach(live):
 		return "they get this route, whose policies and modules see the canary's resources"
@@ -52,6 +56,8 @@ func canaryEffect(
 		return "for them, this request has no route"
 	case n == nil || next.Route.Names.Namespace != n.Resource.Name:
 		return "for them, this request goes to another namespace"
+	case next.Route.Share != nil:
+		return "the change affects this request, which goes to the split of route " + next.Names().Route
 	}
 	p := next.Route
 	parts := []string{"route " + p.Resource.Name}

@@ -93,7 +93,7 @@ func (d *draft) service(name string) *resource.Service {
 
 // inherits reports whether the steps change that a route gets from its namespace or service.
 func (d *draft) inherits(route *resource.Route) bool {
-	return d.newUse || d.services[route.Service] != nil
+	return d.newUse || len(d.services) > 0 && route.HasService(func(name string) bool { return d.services[name] != nil })
 }
 
 // affected returns the sorted names of the routes whose patterns or guards may change.
@@ -185,12 +185,51 @@ func (d *draft) route(name string) *router.Route {
 	case (stored == nil || !router.SameRequests(stored.Resource, route)) && route.Validate() != nil:
 		return stored // the change is rejected, and the patterns must not reach a router
 	}
-	steps := slices.Concat(d.res.Steps(), route.Steps())
-	if s := d.service(route.Service); s != nil {
-		steps = append(steps, s.Steps()...)
+	way := func(route *resource.Route, ofShare []resource.Step) *router.Route {
+		steps := slices.Concat(d.res.Steps(), route.Steps(), ofShare)
+		if s := d.service(route.Service); s != nil {
+			steps = append(steps, s.Steps()...)
+		}
+		return draftRoute(route, steps, d.res.DenyByDefault)
 	}
-	d.drafted[name] = draftRoute(route, steps, d.res.DenyByDefault)
+	var shares []*router.Route
+	for _, share := range route.Shares() {
+		shares = append(shares, way(share.Route, share.Steps()))
+	}
+	if shares == nil {
+		d.drafted[name] = way(route, nil)
+	} else {
+		d.drafted[name] = router.NewSplit(route, shares)
+	}
 	return d.drafted[name]
+}
+
+// ways returns the named routes that are not deleted, with the shares of a split in its place.
+func (d *draft) ways(names []string) (all []*router.Route) {
+	for _, name := range names {
+		all = append(all, d.route(name).Ways()...)
+	}
+	return all
+}
+
+// storedWay is stored for a result of ways. Of a split, it returns the share with the same service, or the first.
+func (d *draft) storedWay(p *router.Route) *router.Route {
+	if before := predecessors(d.stored(p.Resource.Name), p); before != nil {
+		return before[0]
+	}
+	return nil
+}
+
+// predecessors returns the ways of a route, which may be nil, that have the service of another way, or else all.
+func predecessors(from, to *router.Route) []*router.Route {
+	if from == nil || from.Shares == nil {
+		return from.Ways()
+	}
+	other := func(p *router.Route) bool { return p.Resource.Service != to.Resource.Service }
+	if same := slices.DeleteFunc(slices.Clone(from.Shares), other); len(same) > 0 {
+		return same
+	}
+	return from.Shares
 }
 
 // stored returns a route as it is before the change, or nil.

@@ -49,7 +49,19 @@ type handover struct {
 
 // lost compares the guards of a stored route with those of a draft's route. If none is lost, it also compares
 // their authentication: the service still trusts identity headers, which clients could forge once no step sets them.
+// Of a split, it returns the first loss of a share.
 func (e *exposure) lost(from, to *router.Route, how handover) (l loss) {
+	for _, next := range to.Ways() {
+		for _, before := range predecessors(from, next) {
+			if l = e.lostOnWay(before, next, how); l.reasons != nil {
+				return l
+			}
+		}
+	}
+	return l
+}
+
+func (e *exposure) lostOnWay(from, to *router.Route, how handover) (l loss) {
 	if e.closed(to) {
 		return l
 	}

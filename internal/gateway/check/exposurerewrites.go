@@ -68,20 +68,19 @@ type guardedPaths struct {
 func (e *exposure) checkRewrites(d *draft) {
 	rewrites := func(p *router.Route) bool { return p.RewriteKey != "" && p.Resource.Service != "" && !e.closed(p) }
 	redirected := func(p *router.Route) bool {
-		stored := d.stored(p.Resource.Name)
+		stored := d.storedWay(p)
 		return stored == nil || stored.RewriteKey != p.RewriteKey || stored.Resource.Service != p.Resource.Service
 	}
-	if !slices.ContainsFunc(d.affected(), func(name string) bool {
-		p := d.route(name)
-		if p == nil {
-			return false
-		}
+	if !slices.ContainsFunc(d.ways(d.affected()), func(p *router.Route) bool {
 		opensNewWay := rewrites(p) && (redirected(p) || d.publishes(p))
 		return opensNewWay || d.gainsGuard(p)
 	}) {
 		return
 	}
-	routes := slices.Collect(d.each)
+	var routes []*router.Route
+	for p := range d.each {
+		routes = append(routes, p.Ways()...)
+	}
 	rewriters := slices.DeleteFunc(slices.Clone(routes), func(p *router.Route) bool { return !rewrites(p) })
 	if len(rewriters) == 0 {
 		return
@@ -93,7 +92,7 @@ func (e *exposure) checkRewrites(d *draft) {
 			continue // it declares one path of the upstream public
 		}
 		e.fund(p)
-		stored := d.stored(p.Resource.Name)
+		stored := d.storedWay(p)
 		e.checkRewrite(p, guarded[p.Resource.Service], func(g router.Guard) bool {
 			if redirected(p) {
 				return true
@@ -166,7 +165,7 @@ func (d *draft) guardedPaths(routes []*router.Route) map[string][]*guardedPaths 
 // gains reports whether a guard of a draft's route protects requests that it did not protect before, whatever its
 // options.
 func (d *draft) gains(p *router.Route, g router.Guard) bool {
-	stored := d.stored(p.Resource.Name)
+	stored := d.storedWay(p)
 	if stored == nil || !router.SameRequests(stored.Resource, p.Resource) {
 		return true
 	}
@@ -177,5 +176,8 @@ func (d *draft) gains(p *router.Route, g router.Guard) bool {
 }
 
 func (d *draft) gainsGuard(p *router.Route) bool {
+	if p.Shares != nil {
+		return slices.ContainsFunc(p.Shares, d.gainsGuard)
+	}
 	return slices.ContainsFunc(p.Guards, func(g router.Guard) bool { return d.classes.certain(p, g) && d.gains(p, g) })
 }

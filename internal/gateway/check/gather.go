@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -16,7 +17,7 @@ func (c *checker) gather(r *state.Reader) error {
 	c.loaded = map[resource.Key]bool{}
 	c.changed, c.programs = map[resource.Key]bool{}, map[routeEntry]*js.Program{}
 	for _, ch := range c.changes {
-		if user, ok := ch.Object.(resource.PolicyHolder); ok && c.valid(user) && len(user.Steps()) > 0 {
+		if user, ok := ch.Object.(resource.PolicyHolder); ok && c.valid(user) {
 			c.users = append(c.users, user)
 		}
 		if ch.Object != nil && gateway.Routed(ch.Target().Kind) {
@@ -142,29 +143,29 @@ func (c *checker) gatherRuns(r *state.Reader) error {
 		known[key] = user
 		return user, err
 	}
-	for _, ch := range c.changes {
-		user, ok := ch.Object.(resource.PolicyHolder)
-		if !ok || !c.valid(user) {
-			continue
+	addRoute := func(route *resource.Route, share resource.PolicyHolder) error {
+		var service resource.PolicyHolder
+		namespace, err := find(resource.Key{Kind: "namespace", Name: route.Namespace})
+		if err == nil && route.Service != "" {
+			service, err = find(resource.Key{Kind: "service", Namespace: route.Namespace, Name: route.Service})
 		}
-		chain := []resource.PolicyHolder{user}
-		if route, ok := user.(*resource.Route); ok {
-			before, err := find(resource.Key{Kind: "namespace", Name: route.Namespace})
-			if err != nil {
-				return err
-			}
-			chain = []resource.PolicyHolder{before, user}
-			if route.Service != "" {
-				after, err := find(resource.Key{Kind: "service", Namespace: route.Namespace, Name: route.Service})
-				if err != nil {
-					return err
-				}
-				chain = append(chain, after)
-			}
-		}
-		c.runs = append(c.runs, newRun(user, chain))
+		c.runs = append(c.runs, newRun(route, []resource.PolicyHolder{namespace, route, share, service}))
+		return err
 	}
-	return nil
+	var errs []error
+	for _, user := range c.users {
+		switch route, isRoute := user.(*resource.Route); {
+		case !isRoute:
+			c.runs = append(c.runs, newRun(user, []resource.PolicyHolder{user}))
+		case route.Split == nil:
+			errs = append(errs, addRoute(route, nil))
+		default:
+			for _, share := range route.Shares() {
+				errs = append(errs, addRoute(share.Route, share))
+			}
+		}
+	}
+	return cmp.Or(errs...)
 }
 
 // gatherShared collects the namespaces and services with module steps that change, that a changed route uses, or whose

@@ -35,8 +35,8 @@ func (c *checker) identityWarnings() {
 // first, sorted by name. The others are left out if no step sets an identity header, because no warning is about them.
 func (d *draft) routesOfAffectedServices() map[string][]*router.Route {
 	routes, setsHeaders := map[string][]*router.Route{}, false
-	for _, name := range d.affected() {
-		if p := d.route(name); p != nil && p.Resource.Service != "" {
+	for _, p := range d.ways(d.affected()) {
+		if p.Resource.Service != "" {
 			routes[p.Resource.Service] = append(routes[p.Resource.Service], p)
 			setsHeaders = setsHeaders || len(p.Protections) > len(p.Guards)
 		}
@@ -47,9 +47,11 @@ func (d *draft) routesOfAffectedServices() map[string][]*router.Route {
 	if !setsHeaders && !d.base.Router.SetsIdentityHeaders() {
 		return routes
 	}
-	for _, p := range d.base.Routes {
-		if others := routes[p.Resource.Service]; others != nil && !d.affects(p.Route) {
-			routes[p.Resource.Service] = append(others, p.Route)
+	for _, stored := range d.base.Routes {
+		for _, p := range stored.Ways() {
+			if others := routes[p.Resource.Service]; others != nil && !d.affects(stored.Route) {
+				routes[p.Resource.Service] = append(others, p)
+			}
 		}
 	}
 	return routes

@@ -92,9 +92,8 @@ func (c *checker) forgeableElsewhere(d *draft, a applications) {
 	if len(a.changed) > 0 {
 		names = d.names(func(*resource.Route) bool { return true })
 	}
-	for _, name := range names {
-		p := d.route(name)
-		if p == nil || reported[p.Resource.Service] || len(reported) == maxOpenings {
+	for _, p := range d.ways(names) {
+		if reported[p.Resource.Service] || len(reported) == maxOpenings {
 			continue
 		}
 		header, owner := a.forgeable(d, p)
@@ -109,7 +108,7 @@ func (c *checker) forgeableElsewhere(d *draft, a applications) {
 		reported[service.Name] = true
 		c.warn(lint.ForgeableIdentity.At(service.Key(), "identityHeaders",
 			"service %s: clients can send %s on route %s, and its upstream may trust that header from service %s: %s",
-			service.Name, header, name, owner, fix))
+			service.Name, header, p.Resource.Name, owner, fix))
 	}
 }
 
@@ -122,7 +121,7 @@ func (a applications) forgeable(d *draft, p *router.Route) (header, owner string
 	for _, address := range addressesOf(service) {
 		maps.Copy(owners, a.trusted[address])
 	}
-	if stored := d.stored(p.Resource.Name); stored != nil && stored.Resource.Service != service.Name {
+	if stored := d.storedWay(p); stored != nil && stored.Resource.Service != service.Name {
 		if previous := d.base.Services[stored.Resource.Service]; previous != nil {
 			for header := range previous.IdentityHeaders {
 				owners[header] = previous.Resource.Name

@@ -18,8 +18,8 @@ func (c *checker) llmWarnings() {
 		if d.res == nil || !d.newUse && len(d.services) == 0 {
 			continue
 		}
-		for _, name := range d.names(d.inherits) {
-			if p := d.route(name); p != nil && !c.changed[p.Resource.Key()] {
+		for _, p := range d.ways(d.names(d.inherits)) {
+			if !c.changed[p.Resource.Key()] {
 				c.llmRouteWarnings(p.Resource, p.Steps)
 			}
 		}

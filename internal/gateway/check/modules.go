@@ -15,19 +15,19 @@ import (
 
 // routeEntry is a module whose hooks run on a route.
 type routeEntry struct {
-	route  *resource.Route
+	route  resource.Key
 	module string
 }
 
 // moduleUse is a module that a step runs.
 type moduleUse struct {
 	resource.StepModule
-	step  resource.Step
-	index int // of the step
+	step resource.Step
+	at   string // the field of the step
 }
 
 func (u moduleUse) field(name string) string {
-	return fmt.Sprintf("use[%d]%s.%s", u.index, u.Path, name)
+	return u.at + u.Path + "." + name
 }
 
 // fits checks the hooks of a module that runs around later steps, or in front of the service.
@@ -94,9 +94,9 @@ func (c *checker) compileScheduled() {
 func (c *checker) compileShared() {
 	c.alone = map[resource.Key]*js.Program{}
 	for _, holder := range c.shared {
-		for i, step := range holder.Steps() {
+		for at, step := range resource.ListedSteps(holder) {
 			for _, m := range step.Modules() {
-				c.compileSharedModule(holder.Key(), moduleUse{m, step, i})
+				c.compileSharedModule(holder.Key(), moduleUse{m, step, at})
 			}
 		}
 	}
@@ -126,9 +126,9 @@ func (c *checker) compileSharedModule(holder resource.Key, use moduleUse) {
 // compileRoutes checks that the modules of each touched route work together.
 func (c *checker) compileRoutes() {
 	for _, route := range c.touched {
-		for i, step := range resource.ListedSteps(route) {
+		for at, step := range resource.ListedSteps(route) {
 			for _, m := range step.Modules() {
-				use := moduleUse{m, step, i}
+				use := moduleUse{m, step, at}
 				if modules, prog := c.bundle(route, use.field("module"), m.Name); prog != nil {
 					c.rejectCode(route.Key(), use.field("module"), "", use.fits(prog))
 					c.checkModuleStep(route.Key(), c.culprit(route.Key(), modules), use, prog)
@@ -153,7 +153,7 @@ func (c *checker) bundle(route *resource.Route, field, entry string) ([]*resourc
 	prog, err := c.compile(modules)
 	switch {
 	case err == nil:
-		c.programs[routeEntry{route, entry}] = prog
+		c.programs[routeEntry{route.Key(), entry}] = prog
 		return modules, prog
 	case c.changed[route.Key()]:
 		c.rejectCode(route.Key(), field, "", err)

@@ -31,7 +31,7 @@ func (c *checker) planWarnings() {
 func (c *checker) plansOf(namespace string) []string {
 	var options struct{ Plans map[string]json.RawMessage }
 	add := func(holder resource.PolicyHolder) {
-		for _, step := range holder.Steps() {
+		for _, step := range resource.ListedSteps(holder) {
 			if step.Policy == "rate-limit" {
 				_ = json.Unmarshal(step.Options, &options) // adds to the map; tryPolicies reports errors
 			}
@@ -51,6 +51,7 @@ func (c *checker) plansOf(namespace string) []string {
 		}
 		for _, r := range n.Routes {
 			stored(r.Resource, r.Resource.Use)
+			stored(r.Resource, r.Resource.Split)
 		}
 	}
 	for _, holder := range c.users {

@@ -113,11 +113,7 @@ func (c *checker) warnOfRoutes(examine func(*draft, *router.Route) (_ lint.Findi
 	}
 	counts := map[lint.Rule]int{}
 	for _, d := range c.exposure.drafts() {
-		for _, name := range d.affected() {
-			p := d.route(name)
-			if p == nil {
-				continue
-			}
+		for _, p := range d.ways(d.affected()) {
 			if f, found := examine(d, p); found {
 				if counts[f.Rule]++; counts[f.Rule] <= maxOpenings {
 					c.warn(f)

@@ -35,16 +35,20 @@ func newRun(of resource.PolicyHolder, chain []resource.PolicyHolder) run {
 		if user == nil {
 			continue
 		}
+		list := "use"
+		if share, ok := user.(*resource.Share); ok {
+			list = fmt.Sprintf("split[%d].use", share.Index)
+		}
 		for i, step := range user.Steps() {
 			name := step.Policy
 			if step.Module != "" {
 				name = "module " + step.Module
 			}
-			if user != of {
+			if user.Key() != of.Key() {
 				name += " of " + user.Key().Kind + " " + user.Key().Name
 			}
 			out.steps = append(out.steps, step)
-			out.places = append(out.places, stepPlace{name, user.Key(), fmt.Sprintf("use[%d]", i)})
+			out.places = append(out.places, stepPlace{name, user.Key(), fmt.Sprintf("%s[%d]", list, i)})
 		}
 	}
 	return out
@@ -122,9 +126,9 @@ func (c *checker) tryPolicies() {
 	}
 	valid := map[[sha256.Size]byte]bool{}
 	for _, user := range c.users {
-		for i, step := range user.Steps() {
+		for at, step := range resource.ListedSteps(user) {
 			if key := step.Digest(); !valid[key] {
-				err := c.options.Policies.Try(fmt.Sprintf("use[%d]", i), step)
+				err := c.options.Policies.Try(at, step)
 				valid[key] = err == nil
 				c.reject(user.Key(), err)
 			}

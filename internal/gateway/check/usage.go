@@ -78,7 +78,19 @@ func (u *usageCheck) weakens(key resource.Key) bool {
 
 // unreported reports whether a route has the problem, and returns the changed resource to which the error belongs.
 func (u *usageCheck) unreported(route *resource.Route) (culprit resource.Key, _ bool) {
-	var all usageSteps
+	if route.Split == nil {
+		return u.unreportedWith(route, usageSteps{})
+	}
+	for _, share := range route.Shares() {
+		if culprit, found := u.unreportedWith(share.Route, usageOf(share)); found {
+			return culprit, true
+		}
+	}
+	return culprit, false
+}
+
+// unreportedWith is unreported for one service. all describes the steps of a share.
+func (u *usageCheck) unreportedWith(route *resource.Route, all usageSteps) (culprit resource.Key, _ bool) {
 	for _, key := range []resource.Key{
 		{Kind: "namespace", Name: route.Namespace},
 		{Kind: "service", Namespace: route.Namespace, Name: route.Service},

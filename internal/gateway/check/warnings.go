@@ -18,7 +18,7 @@ func (c *checker) routeWarnings(route *resource.Route, modules []*resource.Modul
 		Entry: prog.Entry(), All: hook.Names(), Any: script.HasHooks(prog),
 		RequestHandler: prog.Has(hook.RequestHandler), RequestModifier: prog.Has(hook.RequestModifier),
 		FetchUpstream: prog.Has(hook.FetchUpstream),
-		InFront:       route.Service != "" && script.RunsInFront(prog),
+		InFront:       route.Proxies() && script.RunsInFront(prog),
 		RouteChanged:  changed, EntryChanged: slices.Contains(c.put, modules[0]),
 	}
 	mayReject := hooks.RequestModifier || hooks.InFront
@@ -40,8 +40,8 @@ func (c *checker) routeWarnings(route *resource.Route, modules []*resource.Modul
 // workerWarnings reports a Worker in a step of a changed route that does not work with the service or the cache.
 func (c *checker) workerWarnings(route *resource.Route, use moduleUse, prog *js.Program) {
 	isWorker := !use.Authenticates && script.RunsInFront(prog)
-	if isWorker && c.changed[route.Key()] && route.Service != "" {
-		c.warn(lint.WorkerStep(route, use.index, use.step, use.step.Origin && c.caches(route))...)
+	if isWorker && c.changed[route.Key()] && route.Proxies() {
+		c.warn(lint.WorkerStep(route, use.at, use.step, use.step.Origin && c.caches(route))...)
 	}
 }
 

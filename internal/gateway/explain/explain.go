@@ -49,10 +49,22 @@ type Answer struct {
 	Service string   `json:"service,omitempty"`
 	// Upstreams are the URLs that the request can be sent to, after rewriting.
 	Upstreams []string `json:"upstreams"`
+	// Split has the shares of a route with that field. Steps then has only what they have in common.
+	Split []Share `json:"split,omitempty"`
 	// Notes are what can change that.
 	Notes []string `json:"notes"`
 	// Others are near, but do not get the request.
 	Others []Other `json:"others"`
+}
+
+// Share is where a part of the requests goes. Its fields continue those of [Answer].
+type Share struct {
+	Percent   float64  `json:"percent"`
+	Status    int      `json:"status,omitempty"`
+	Error     string   `json:"error,omitempty"`
+	Steps     []Step   `json:"steps"`
+	Service   string   `json:"service,omitempty"`
+	Upstreams []string `json:"upstreams"`
 }
 
 // Domain is a domain that has a host.

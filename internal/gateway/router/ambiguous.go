@@ -42,7 +42,7 @@ func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpms
 	var readings []string
 	if !m.Route.LiteralPaths && m.ambiguous() {
 		if urlpath.HasHiddenDots(m.Path) || urlpath.HasHiddenDots(m.rest) {
-			if m.Route.Resource.Service == "" {
+			if !m.Route.Resource.Proxies() {
 				return httpmsg.Errorf(
 					http.StatusBadRequest, "ambiguous path: a server may find a dot segment in %q", m.Path,
 				)
@@ -114,7 +114,7 @@ func (s *search) checkAmbiguity(m *Match, c *Entry, method, path string) *httpms
 
 // publishes reports whether the route opens a part of a service to everyone, and denyByDefault closes the rest.
 func (p *Route) publishes() bool {
-	return p.denyByDefault && p.Resource.Public && p.Resource.Service != ""
+	return p.denyByDefault && p.Resource.Public && p.Resource.Proxies()
 }
 
 // withholds reports whether a reading of a request to p leaves what is known to be published of p's service. owner is
@@ -128,7 +128,7 @@ func (p *Route) withholds(owner *Entry) bool {
 		return true
 	}
 	rewritten := owner.Route.RewriteKey != "" || p.RewriteKey != ""
-	return owner.Route.Resource.Service != p.Resource.Service || rewritten
+	return !owner.Route.coversServices(p) || rewritten
 }
 
 // params returns the parameters of an entry for a path that it matches, without the wildcard.
@@ -185,6 +185,20 @@ func (s *search) require(m *Match, owner *Entry, method, reading string) *httpms
 
 // requireSteps is require for some of the steps of an entry.
 func (s *search) requireSteps(m *Match, owner *Entry, steps []Guard, method, reading string) *httpmsg.StatusError {
+	if owner.Route.Shares != nil { // the steps belong to the chains of its shares
+		for _, share := range owner.Route.Shares {
+			entry := *owner
+			entry.Route = share
+			own := slices.DeleteFunc(slices.Clone(steps), func(g Guard) bool { return !slices.Contains(share.checks, g) })
+			if err := s.requireSteps(m, &entry, own, method, reading); err != nil {
+				return err
+			}
+			steps = slices.DeleteFunc(slices.Clone(steps), func(g Guard) bool {
+				return g.portable && slices.Contains(own, g) // passing it once is enough
+			})
+		}
+		return nil
+	}
 	for _, g := range steps {
 		required := g.portable && m.Ambiguity != nil && slices.Contains(m.Ambiguity.Routes, owner.Route)
 		if required || m.Route.Enforces(g) || s.gainsNothing(m, owner, g) {

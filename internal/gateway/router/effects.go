@@ -27,7 +27,7 @@ func (s *search) gainsNothing(m *Match, owner *Entry, g Guard) bool {
 	effects := owner.Route.Modules()[g.Module]
 	if effects.OnlyResponds {
 		// A site around the request's route is as good as no route. A narrower one may be there to block a path.
-		return m.Route.Resource.Service != "" && s.surrounds(owner, m)
+		return m.Route.Resource.Proxies() && s.surrounds(owner, m)
 	}
 	// Different addresses can lead to one process, so they count only together with what the operator has declared.
 	declaredOpen := m.Route.Guarded && owner.Route.Resource.Public && !owner.Route.declaresGuard(g.Module)

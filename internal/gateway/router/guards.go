@@ -115,6 +115,9 @@ func (p *Route) Runs(other *Route, step int) bool { return p.Enforces(other.step
 
 // Enforces reports whether the route has the guard, with the same condition or without one.
 func (p *Route) Enforces(g Guard) bool {
+	if p.Shares != nil {
+		return !slices.ContainsFunc(p.Shares, func(share *Route) bool { return !share.Enforces(g) })
+	}
 	return slices.ContainsFunc(p.checks, func(own Guard) bool {
 		return own.Policy == g.Policy && own.Module == g.Module && own.header == g.header && own.Options == g.Options &&
 			own.counters == g.counters && (own.When == "" || own.When == g.When)

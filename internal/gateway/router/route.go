@@ -9,6 +9,8 @@ type Route struct {
 	Patterns []resource.Pattern
 	hosts    []HostKey // nil: all
 
+	// Shares is nil unless the route is the result of [NewSplit]. Its Steps and Guards are then those of all shares.
+	Shares []*Route
 	// Owner is for the caller, to find the rest of the route.
 	Owner any
 	// NeedsParams makes a match capture the path parameters.

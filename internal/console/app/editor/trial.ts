@@ -5,7 +5,7 @@ import { warningLines } from "../shared/notice.ts";
 import type { Resource } from "../shared/registry.ts";
 import { type Step, stepList } from "../shared/steps.ts";
 import { list } from "../shared/store.ts";
-import { modulesOf, stepsOf } from "../shared/use.ts";
+import { stepModules } from "../shared/use.ts";
 import type { Code } from "./code.ts";
 import { lineOf } from "./mistakes.ts";
 
@@ -111,7 +111,7 @@ export class Trial {
       (r) =>
         r.namespace === namespace &&
         ((r.modules as string[] | undefined)?.includes(String(name)) ||
-          stepsOf(r).flatMap(modulesOf).includes(String(name))),
+          stepModules(r).includes(String(name))),
     );
     if (!route || this.url.value !== "/") return;
     const host = (route.hosts as string[] | undefined)?.[0]?.replace("*", "www") ?? "";

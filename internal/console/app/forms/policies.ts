@@ -115,7 +115,7 @@ function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boole
   const guard =
     (name === "module" || name === "caddy" || typeof step.guard === "boolean") &&
     check("guard", step.guard === true, update);
-  const open =
+  const isPublic =
     (name === "module" || name === "caddy" || typeof step.public === "boolean") &&
     check("public", step.public === true, update);
   const origin = name === "module" && check("origin", step.origin === true, update);
@@ -125,7 +125,7 @@ function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boole
       ...options.value(),
       ...(condition && { when: condition }),
       ...(guard && guard.value() === true && { guard: true }),
-      ...(open && open.value() === true && { public: true }),
+      ...(isPublic && isPublic.value() === true && { public: true }),
       ...(origin && origin.value() === true && { origin: true }),
     };
   };
@@ -141,9 +141,9 @@ function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boole
       "It admits only the clients that may use the route, so it counts for denyByDefault. For a login, use the policy authenticate instead.";
     entries.push({ option: { name: "guard", help }, control: guard, shown: step.guard === true });
   }
-  if (open) {
+  if (isPublic) {
     const help = "Anyone may get its responses, without passing the guards that follow it.";
-    entries.push({ option: { name: "public", help }, control: open, shown: step.public === true });
+    entries.push({ option: { name: "public", help }, control: isPublic, shown: step.public === true });
   }
   if (origin) {
     const help = "The module is a Worker in front of the route's service, which its fetch reaches. It must be the last step.";

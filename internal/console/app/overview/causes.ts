@@ -5,6 +5,8 @@ import { amount, clock, count, took } from "../shared/format.ts";
 import { qualified, type Query } from "../shared/metrics.ts";
 import { statusClass } from "../shared/status.ts";
 import type { Seen } from "../shared/stream.ts";
+import type { Resource } from "../shared/registry.ts";
+import { servicesOf } from "../shared/use.ts";
 import { type Evidence, gather, lookback } from "./evidence.ts";
 import { delay, failures, type Finding, ranked, rise, slowInstances, slowRoutes } from "./findings.ts";
 
@@ -17,17 +19,17 @@ export async function diagnose(
   period: Period,
   signal: AbortSignal,
 ): Promise<{ findings: Finding[]; now: Evidence; before: Evidence }> {
-  const serviceOf = async (namespace = "default", route?: string) =>
-    route && (await data<{ service?: string }>(api("route", namespace, route), { signal }).catch(() => undefined))?.service; // it may be deleted
-  const service = subject.service ?? (await serviceOf(subject.namespace, subject.route));
-  const now = await gather(subject, service, period, signal);
+  const servicesBehind = async (namespace = "default", route?: string) =>
+    route ? servicesOf(await data<Resource>(api("route", namespace, route), { signal }).catch(() => undefined)) : []; // it may be deleted
+  const services = subject.service ? [subject.service] : await servicesBehind(subject.namespace, subject.route);
+  const now = await gather(subject, services, period, signal);
   const from = now.from - Math.max(lookback, period.to - period.from);
-  const before = await gather(subject, service, { from, to: now.from }, signal);
+  const before = await gather(subject, services, { from, to: now.from }, signal);
   const instances = slowInstances(now, before);
   const unexplained = async (route: Finding) => {
     const { namespace } = route.suspect,
-      own = await serviceOf(namespace, route.suspect.route);
-    const explains = (f: Finding) => f.suspect.namespace === namespace && f.suspect.service === own && delay(f) > delay(route) / 2;
+      own = await servicesBehind(namespace, route.suspect.route);
+    const explains = (f: Finding) => f.suspect.namespace === namespace && own.includes(f.suspect.service ?? "") && delay(f) > delay(route) / 2;
     return instances.some(explains) ? [] : [route];
   };
   const routes = await Promise.all(ranked(slowRoutes(now, before)).slice(0, maxSlowRoutes).map(unexplained));

@@ -18,17 +18,17 @@ export interface Evidence {
   missing: string[];
 }
 
-/** Loads the evidence about a route, a service or all traffic. The upstreams are limited to those of `service`, if it is set. */
-export async function gather(subject: Query, service: string | undefined, period: Period, signal: AbortSignal): Promise<Evidence> {
+/** Loads the evidence about a route, a service or all traffic. The upstreams are limited to those of `services`, if there are any. */
+export async function gather(subject: Query, services: string[], period: Period, signal: AbortSignal): Promise<Evidence> {
   const range = { namespace: subject.namespace, ...periodQuery(period), limit: "1000" };
   const [failures, ranked, upstreams] = await Promise.all([
     stats<Failures>("failures", { ...subject, ...range }, signal),
     stats<Ranking>("routes", range, signal),
-    stats<Ranking>("instances", { ...range, service }, signal),
+    stats<Ranking>("instances", { ...range, service: services.length === 1 ? services[0] : undefined }, signal),
   ]);
   const { points, step } = await stats<TimeSeries>("", { ...subject, since: ranked.from, until: ranked.to }, signal);
   const routes = subject.service ? [] : ranked.rows.filter((row) => !subject.route || row.name === subject.route),
-    instances = subject.route && !service ? [] : upstreams.rows;
+    instances = subject.route ? upstreams.rows.filter((row) => services.includes(row.name)) : upstreams.rows;
   return {
     from: Date.parse(ranked.from),
     requests: total(subject.service ? instances : routes),

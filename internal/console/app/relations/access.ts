@@ -2,6 +2,7 @@ import { api, data } from "../shared/api.ts";
 import { badge, type Card, card, note } from "../shared/card.ts";
 import { type Child, h, link } from "../shared/dom.ts";
 import type { Resource } from "../shared/registry.ts";
+import { percentText } from "../shared/use.ts";
 
 /** One path of a route, with its guards: see `GET /dgate/api/v1/audit`. */
 export interface Endpoint {
@@ -10,6 +11,8 @@ export interface Endpoint {
   route: string;
   guards: { name: string; when?: string; partial?: boolean }[];
   public?: boolean;
+  service?: string;
+  percent?: number;
   caveat?: string;
   denial?: { all: boolean; reason: string };
   sharesServiceWith?: string;
@@ -70,6 +73,8 @@ function render(paths: Endpoint[]): Child[] {
   return [
     h("p", {}, accessBadge(access)),
     h("p", {}, levels[access].text, names && ` ${names}.`),
+    first.percent !== undefined &&
+      note(`This is the least guarded share of the split: ${percentText(first.percent)} to ${first.service ?? "no service"}.`),
     first.public && note("The route is declared public."),
     first.caveat && note(`Here, ${first.caveat}.`),
     denial && note(`With denyByDefault, ${denial.all ? "all" : "some"} requests get 403, because ${denial.reason}.`),

@@ -2,10 +2,10 @@ import { api, exactData } from "../shared/api.ts";
 import { type Card, card, note } from "../shared/card.ts";
 import { type Child, h, link } from "../shared/dom.ts";
 import type { Resource } from "../shared/registry.ts";
-import { modulesOf, policyOf, stepsOf, type Step } from "../shared/use.ts";
+import { modulesOf, policyOf, type Share, stepsOf, type Step } from "../shared/use.ts";
 
 /** Lists what a route's requests pass, in order: the policies of its namespace, its own and its service's, then its module. */
-export function pipelineCard(route: Resource): Card {
+export function pipelineCard(route: Resource, share: Share): Card {
   const namespace = String(route.namespace);
   const moduleLink = (name: string) => link(["module", namespace, name], name);
   const steps = (list: Step[], origin: Child) =>
@@ -26,17 +26,18 @@ export function pipelineCard(route: Resource): Card {
       ),
     );
   return card({
-    title: "Policies in effect",
+    title: share.percent ? `Policies for ${share.percent} to ${share.service ?? "no service"}` : "Policies in effect",
     load: () =>
       Promise.all([
         exactData<Resource>(api("namespace", namespace)),
-        route.service ? exactData<Resource>(api("service", namespace, String(route.service))) : undefined,
+        share.service ? exactData<Resource>(api("service", namespace, share.service)) : undefined,
       ]),
     render([outer, service]) {
       const all = [
         ...steps(stepsOf(outer), link(["namespace", namespace], "namespace")),
         ...steps(stepsOf(route).filter((step) => !step.origin), "this route"),
-        ...steps(stepsOf(service), link(["service", namespace, String(route.service)], "service")),
+        ...steps(share.steps, "this share"),
+        ...steps(stepsOf(service), link(["service", namespace, String(share.service)], "service")),
         ...steps(stepsOf(route).filter((step) => step.origin), "this route, in front of the service"),
       ];
       const [entry] = (route.modules ?? []) as string[];

@@ -3,6 +3,7 @@ import type { Card } from "../shared/card.ts";
 import { link } from "../shared/dom.ts";
 import type { Kind, Resource } from "../shared/registry.ts";
 import type { Dependent } from "../shared/store.ts";
+import { servicesOf, sharesOf } from "../shared/use.ts";
 import { accessCard } from "./access.ts";
 import { certificatesCard } from "./certificates.ts";
 import { documentsCard } from "./documents.ts";
@@ -22,11 +23,10 @@ export function relations(kind: Kind, resource: Resource): Card[] {
     mayWrite(namespace) && link([other, "+", namespace, `${kind.name}=${name}`], `New ${other}`);
   switch (kind.name) {
     case "route": {
-      const service = resource.service as string | undefined;
-      const upstreams = service
-        ? [healthCard(namespace, service, link(["service", namespace, service], `Service ${service}`))]
-        : [];
-      return [accessCard(resource), pipelineCard(resource), ...upstreams];
+      const upstreams = servicesOf(resource).map((service) =>
+        healthCard(namespace, service, link(["service", namespace, service], `Service ${service}`)),
+      );
+      return [accessCard(resource), ...sharesOf(resource).map((share) => pipelineCard(resource, share)), ...upstreams];
     }
     case "service":
       return [

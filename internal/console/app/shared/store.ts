@@ -2,7 +2,7 @@ import { type ApiError, api, exactData } from "./api.ts";
 import { listed } from "./access.ts";
 import { type Kind, kindOf, nameOf, type Resource } from "./registry.ts";
 import { scope } from "./scope.ts";
-import { modulesOf, stepsOf } from "./use.ts";
+import { servicesOf, stepModules } from "./use.ts";
 
 /** Names with numbers in their order: r2 comes before r10. */
 const order = new Intl.Collator("en", { numeric: true });
@@ -91,6 +91,7 @@ export function references(kind: Kind, resource: Resource): string[] {
   );
   return [
     ...inFields,
-    ...stepsOf(resource).flatMap(modulesOf).map((name) => `module/${name}`),
+    ...(resource.split ? servicesOf(resource) : []).map((name) => `service/${name}`),
+    ...stepModules(resource).map((name) => `module/${name}`),
   ];
 }

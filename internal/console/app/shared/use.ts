@@ -15,6 +15,35 @@ export function stepsOf(resource: Resource | undefined): Step[] {
   return (resource?.use ?? []) as Step[];
 }
 
+/** Where a route sends a part of its requests, after steps of that part alone. */
+export interface Share {
+  service?: string;
+  steps: Step[];
+  /** Such as "10%". It is empty unless the route has a split. */
+  percent: string;
+}
+
+/** The entries of a route's split, or else one share with all its requests. */
+export function sharesOf(route: Resource | undefined): Share[] {
+  const split = route?.split as { service?: string; weight: number; use?: Step[] }[] | undefined;
+  if (!split) return [{ service: route?.service as string | undefined, steps: [], percent: "" }];
+  const total = split.reduce((sum, entry) => sum + entry.weight, 0);
+  return split.map(({ service, weight, use }) => ({ service, steps: use ?? [], percent: percentText((100 * weight) / total) }));
+}
+
+export function percentText(percent: number): string {
+  return `${Number(percent.toPrecision(4))}%`;
+}
+
+export function servicesOf(route: Resource | undefined): string[] {
+  return [...new Set(sharesOf(route).flatMap((share) => share.service ?? []))];
+}
+
+/** The modules that the steps of a resource run, including those of a split. */
+export function stepModules(resource: Resource): string[] {
+  return [...stepsOf(resource), ...sharesOf(resource).flatMap((share) => share.steps)].flatMap(modulesOf);
+}
+
 /** The policy that a step runs, or "module". */
 export function policyOf(step: Step): string {
   if ("module" in step) return "module";

@@ -1,7 +1,7 @@
 import { cell } from "../forms/values.ts";
 import { ago } from "../shared/format.ts";
 import { type Field, type Kind, labelOf, type Resource } from "../shared/registry.ts";
-import { policyOf, stepsOf } from "../shared/use.ts";
+import { policyOf, sharesOf, stepsOf } from "../shared/use.ts";
 
 /** A column of a table of resources. */
 export interface Column {
@@ -64,6 +64,8 @@ function columnOf(field: Field): Column {
           .map((step) => step.module ?? policyOf(step))
           .join(", "),
     };
+  if (field.name === "service")
+    return { label, width: 1, text: (r) => sharesOf(r).map((share) => `${share.service ?? ""} ${share.percent}`.trim()).join(", ") };
   const width = field.type === "json" ? 5 : field.type === "strings" && field.required ? 2 : 1;
   return { label, width, text: (r) => cell(field, r[field.name]) };
 }

@@ -1,0 +1,57 @@
+package router
+
+import (
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// NewSplit returns the route that a router has for a split. shares are the routes of its entries, one of which is drawn
+// only after the match. So the result assumes the worst: it enforces only what all shares enforce, while another
+// spelling of its paths must meet the steps of each.
+func NewSplit(route *resource.Route, shares []*Route) *Route {
+	first := shares[0]
+	p := &Route{
+		Resource: route, Shares: shares, Patterns: first.Patterns, hosts: first.hosts, condition: first.condition,
+		template: first.template, denyByDefault: first.denyByDefault, RewriteKey: first.RewriteKey,
+		Guarded: true, LiteralPaths: true, keepsDots: true, preflights: true,
+	}
+	var headers []Guard
+	for _, share := range shares {
+		p.Guarded, p.preflights = p.Guarded && share.Guarded, p.preflights && share.preflights
+		p.LiteralPaths, p.keepsDots = p.LiteralPaths && share.LiteralPaths, p.keepsDots && share.keepsDots
+		p.NeedsParams, p.judgesParams = p.NeedsParams || share.NeedsParams, p.judgesParams || share.judgesParams
+		p.Steps, p.RewriteKey = append(p.Steps, share.Steps...), max(p.RewriteKey, share.RewriteKey)
+		p.Guards, p.checks = union(p.Guards, share.Guards), union(p.checks, share.checks)
+		p.access, headers = union(p.access, share.access), union(headers, share.Protections[len(share.Guards):])
+	}
+	p.Protections = slices.Concat(p.Guards, headers)
+	return p
+}
+
+func union(all, more []Guard) []Guard {
+	for _, g := range more {
+		if !slices.Contains(all, g) {
+			all = append(all, g)
+		}
+	}
+	return all
+}
+
+// Ways returns the routes by which requests are served: the shares of a split, or else p. It returns nil if p is nil.
+func (p *Route) Ways() []*Route {
+	switch {
+	case p == nil:
+		return nil
+	case p.Shares != nil:
+		return p.Shares
+	}
+	return []*Route{p}
+}
+
+// coversServices reports whether p proxies to each service of another route.
+func (p *Route) coversServices(other *Route) bool {
+	return !other.Resource.HasService(func(name string) bool {
+		return name != "" && !p.Resource.HasService(func(own string) bool { return own == name })
+	})
+}

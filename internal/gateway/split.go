@@ -1,0 +1,90 @@
+package gateway
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// A route with a split is compiled once for each entry, like the [variants] for the services that hooks choose. The
+// table has a route that stands for all of these shares, but only a share is ever served. It is drawn right after the
+// match, so that all steps know the service, and regardless of health, so that no outage moves requests to another.
+
+// compileSplit compiles a route with a split. It keeps the shares of before, which may be nil, that are up to date, so
+// that a change of one service leaves the caches of the others alone, and does not affect them in a canary.
+func (n *Namespace) compileSplit(
+	route *resource.Route, before *Route, stats *RouteStats, objs *objects, bundles script.Bundles,
+) (_ *Route, err error) {
+	p := &Route{namespace: n.Resource}
+	var routed []*router.Route
+	for i, share := range route.Shares() {
+		var compiled *Route
+		if before != nil && before.Resource == route && before.shares[i].upToDate(before.shares[i].Resource, n, objs) {
+			compiled = before.shares[i]
+		} else if compiled, err = n.compileRoute(share.Route, share, objs, bundles); err != nil {
+			return nil, err
+		} else {
+			compiled.stats = stats
+		}
+		p.shares, routed = append(p.shares, compiled), append(routed, compiled.Route)
+	}
+	p.Route, p.When = router.NewSplit(route, routed), p.shares[0].When
+	p.Owner, p.Names.Namespace, p.Names.Route = p, route.Namespace, route.Name
+	return p, nil
+}
+
+// Draw moves a match of a split to the share whose turn it is. If live is not nil, it is the same request's match in
+// the live table. A candidate takes the same turn, so that it differs only where the weights do.
+func (m *Match) Draw(r *http.Request, live *Match) {
+	if m.Route == nil || m.Route.Share == nil {
+		return
+	}
+	switch {
+	case live != nil && live.turn != 0:
+		m.turn = live.turn
+	case router.IsPreflight(r): // it takes no turn from the requests that the services see
+		m.turn = m.Route.stats.turns.Load() + 1
+	default:
+		m.turn = m.Route.stats.turns.Add(1)
+	}
+	rest := percentile(m.turn)
+	for _, p := range m.tableRoute().shares {
+		if p.Share.Weight > 0 && rest >= 0 {
+			m.Route, m.Routing.Route, rest = p, p.Route, rest-p.Share.Percent
+		}
+	}
+}
+
+// percentile maps the turns of a route to points between 0 and 100, where each share has an interval.
+//
+// Any 100 consecutive turns get each integer part once, because 61 and 100 have no common factor. A share can thus be
+// off only at its two ends, by less than one request each. 61/100 is close to the golden ratio, which interleaves the
+// shares, also for clients that alternate. The fraction varies by that ratio, so that a share of 0.1% gets its turns.
+func percentile(turn uint64) float64 {
+	const golden = 0x9e3779b97f4a7c15 // its fraction, times 2⁶⁴
+	fraction := (turn/100 + 1) * golden >> 32
+	return float64(turn%100*61%100) + float64(fraction)/(1<<32)
+}
+
+// tableRoute returns the route of the table of which m has a share or a variant, or which it has itself.
+func (m Match) tableRoute() *Route { return m.namespace.Routes[m.Route.Names.Route] }
+
+// Shares returns a match for each entry of the route's split, or nil.
+func (m Match) Shares() (all []Match) {
+	for _, p := range m.tableRoute().shares {
+		m.Route, m.Routing.Route = p, p.Route
+		all = append(all, m)
+	}
+	return all
+}
+
+// shareOf returns the first share of the route that has a service, or nil.
+func (p *Route) shareOf(service string) *Route {
+	if i := slices.IndexFunc(p.shares, func(share *Route) bool { return share.Names.Service == service }); i >= 0 {
+		return p.shares[i]
+	}
+	return nil
+}

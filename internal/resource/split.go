@@ -1,0 +1,147 @@
+package resource
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/memoize"
+)
+
+// Limits of the field split.
+const (
+	maxShares = 32
+	maxWeight = 1_000_000
+)
+
+// Share is an entry of a route's split. As a [PolicyHolder], it has only the steps of that entry, which run between
+// those of the route and those of the service.
+type Share struct {
+	// Route is a copy of the route that names the entry's service.
+	*Route
+	Index, Weight int
+	// Percent is the part of the route's requests that it gets.
+	Percent float64
+
+	use json.RawMessage
+}
+
+// Steps implements [PolicyHolder].
+func (s *Share) Steps() []Step { return readUse(s.use) }
+
+type splitEntry struct {
+	Service string          `json:"service"`
+	Weight  int             `json:"weight"`
+	Use     json.RawMessage `json:"use"`
+}
+
+var parsedSplits memoize.Table[[]splitEntry] //nolint:gochecknoglobals // the cache of a pure function
+
+// splitEntries returns the entries of the field split. Do not modify them.
+func (r *Route) splitEntries() []splitEntry {
+	if r.Split == nil {
+		return nil
+	}
+	return parsedSplits.Get(r.Split, func() (entries []splitEntry) {
+		_ = json.Unmarshal(r.Split, &entries) // Validate reports errors
+		return entries
+	})
+}
+
+// Shares returns the entries of the field split, or nil.
+func (r *Route) Shares() (shares []*Share) {
+	total := 0
+	for i, entry := range r.splitEntries() {
+		route := *r
+		route.Service, total = entry.Service, total+entry.Weight
+		shares = append(shares, &Share{Route: &route, Index: i, Weight: entry.Weight, use: entry.Use})
+	}
+	for _, share := range shares {
+		share.Percent = 100 * float64(share.Weight) / float64(total)
+	}
+	return shares
+}
+
+// Proxies reports whether the route has a service, or a split among services.
+func (r *Route) Proxies() bool { return r.Service != "" || r.Split != nil }
+
+// HasService reports whether the route's service, or one in its split, has a name that is selected.
+func (r *Route) HasService(selected func(name string) bool) bool {
+	if r.Service != "" {
+		return selected(r.Service)
+	}
+	return slices.ContainsFunc(r.splitEntries(), func(entry splitEntry) bool { return selected(entry.Service) })
+}
+
+func (r *Route) splitReferences() (refs []Reference) {
+	for i, entry := range r.splitEntries() {
+		if entry.Service != "" {
+			target := Key{Kind: "service", Namespace: r.Namespace, Name: entry.Service}
+			refs = append(refs, Reference{Field: index("split", i) + ".service", Target: target})
+		}
+	}
+	return refs
+}
+
+func splitShape() shape {
+	// checkSplit checks the steps, which are parsed from their JSON.
+	steps := shape{
+		jsonSchema{"type": "array", "items": jsonSchema{"type": "object"}}, func(string, any) []error { return nil },
+	}
+	anyName := text(func(string) string { return "" })
+	return list(object(map[string]shape{"service": anyName, "weight": whole(0, maxWeight), "use": steps}))
+}
+
+// checkSplit validates the field split. An empty list is as good as none.
+func (r *Route) checkSplit() []error {
+	if errs := checkOptionalJSON("split", &r.Split, MaxUseSize); errs != nil || r.Split == nil {
+		return errs
+	}
+	var written []any
+	decoder := json.NewDecoder(bytes.NewReader(r.Split))
+	decoder.UseNumber()
+	switch {
+	case decoder.Decode(&written) != nil:
+		return one("split", `must be a list such as [{"service": "a", "weight": 9}, {"service": "b", "weight": 1}]`)
+	case len(written) == 0:
+		r.Split = nil
+		return nil
+	case len(written) > maxShares:
+		return one("split", "must not have more than %d entries", maxShares)
+	case r.Service != "":
+		return one("split", "cannot be combined with service: remove that, and list %s in split", r.Service)
+	}
+	errs := splitShape().check("split", written)
+	if errs != nil {
+		return errs
+	}
+	total := 0
+	for i, entry := range r.splitEntries() {
+		at := index("split", i)
+		if total += entry.Weight; written[i].(map[string]any)["weight"] == nil {
+			errs = append(errs, one(at+".weight", "is required")...)
+		}
+		errs = append(errs, entry.check(at)...)
+	}
+	if errs == nil && total == 0 {
+		return one("split", "needs a weight above 0")
+	}
+	return errs
+}
+
+func (e splitEntry) check(at string) (errs []error) {
+	var steps []Step
+	if e.Use != nil {
+		steps, errs = parseUse(at+".use", e.Use)
+	}
+	if i := slices.IndexFunc(steps, func(s Step) bool { return s.Origin }); i >= 0 {
+		errs = append(errs, one(index(at+".use", i)+".origin", "is only for the route's own use")...)
+	}
+	if e.Service == "" && len(steps) == 0 {
+		return append(errs, one(at+".service", "is required, unless a step in the entry's use responds")...)
+	}
+	if err := checkName(at+".service", e.Service); err != nil && e.Service != "" {
+		errs = append(errs, err)
+	}
+	return errs
+}
