@@ -29,6 +29,7 @@ type bundler struct {
 	tsconfig string // the nearest tsconfig.json above the file, or ""
 	extra    string // code to append to the file
 
+	keepLinks  bool // see [locate]
 	configured bool // the tsconfig.json changes how the file itself is compiled
 	syntaxOnly bool // the last build failed because the file itself does not parse
 
@@ -40,10 +41,11 @@ type bundler struct {
 }
 
 func newBundler(f File) *bundler {
-	b := &bundler{File: f, from: filepath.Dir(f.Path), dir: filepath.Dir(f.Path)}
-	if dir, err := filepath.EvalSymlinks(b.dir); err == nil {
-		b.dir, b.Path = dir, filepath.Join(dir, filepath.Base(f.Path))
+	b := &bundler{File: f, from: filepath.Dir(f.Path)}
+	if b.dir, b.keepLinks = locate(f.Path); b.keepLinks {
+		b.from = b.dir
 	}
+	b.Path = filepath.Join(b.dir, filepath.Base(f.Path))
 	b.project, b.tsconfig = above(b.dir, "package.json"), above(b.from, "tsconfig.json")
 	return b
 }
@@ -53,7 +55,7 @@ func (b *bundler) build(extra string) (*output, error) {
 	b.extra = extra
 	b.watch(b.Path)
 	o := options()
-	o.AbsWorkingDir = b.dir
+	o.AbsWorkingDir, o.PreserveSymlinks = b.dir, b.keepLinks
 	o.Outfile = "module.js"
 	o.EntryPoints = []string{b.Path}
 	o.Plugins = []api.Plugin{{Name: "dgate", Setup: b.setup}}

@@ -184,6 +184,7 @@ func (in *inputs) unchanged(f File, seen *observer) bool {
 	if same < len(in.Imports) {
 		same = 0
 		o := options() // esbuild exposes its resolver only during a build, so run one without entry points
+		_, o.PreserveSymlinks = locate(f.Path)
 		o.Sourcemap, o.Plugins = api.SourceMapNone, []api.Plugin{{Name: "dgate", Setup: func(build api.PluginBuild) {
 			build.OnStart(func() (api.OnStartResult, error) {
 				for key, path := range in.Imports {
