@@ -252,8 +252,12 @@ func (u upload) fromKong() (converted, error) {
 
 func (u upload) fromResourceFile() (converted, error) {
 	listed, err := manifest.ReadUpload(u.Name, u.Content, u.Namespace)
-	found := converted{format: "resources"}
-	for _, r := range listed {
+	if err == nil {
+		u.target.Name = u.Namespace // It may not be stored.
+		err = listed.CheckGuards(func() (*resource.Namespace, error) { return &u.target, nil })
+	}
+	found := converted{format: "resources", warnings: listed.Warnings}
+	for _, r := range listed.Resources {
 		found.objects = append(found.objects, r.Object)
 	}
 	return found, err

@@ -61,6 +61,7 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Files, error) {
 func (a *App) provisionResources() error {
 	files, err := a.readResources(a.bundles)
 	a.objects, a.files = files.Resources, change.Files{Project: files.Project, Incomplete: files.Incomplete}
+	a.warn(files.Warnings)
 	return err
 }
 

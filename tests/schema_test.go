@@ -52,6 +52,9 @@ func TestSchemaAcceptsExamples(t *testing.T) {
 	const service = "services:\n- name: s\n  urls: [http://a]\n  "
 	files := []string{
 		"routes:",
+		"namespaces: [{denyByDefault: '{env.DENY}'}]",
+		"services: [{name: {env.NAME}, urls: '{env.URLS}', retries: {env.N}, retryOn: [{env.CODES...}]}]",
+		service + "proxy: {health_checks: {passive: {max_fails: {env.N}}}}",
 		"modules: [{name: 2024, payload_file: a.ts, type: javascript, literal: true, version: 3}]",
 		service + "use:\n  - key-auth:\n  - rate-limit: {limit: {env.N}, burst: '{env.N}', window: day}",
 	}

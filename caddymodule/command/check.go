@@ -69,7 +69,7 @@ only warnings. Warnings of rules that are newer than 0.4.0 count only with
 	)
 	cmd.Flags().StringSliceVar(
 		&env, "env", nil,
-		"environment `variable` that {env.…} may expand in any string, and that modules can read; may be repeated",
+		"environment `variable` that {env.…} may expand in any value, and that modules can read; may be repeated",
 	)
 	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfileUsage)
 	cmd.Flags().String(
@@ -175,7 +175,13 @@ func try(
 	if err != nil {
 		return files, nil, fmt.Errorf("--%s: %w", settingsFlag, err)
 	}
+	if settings != nil { // Otherwise, only the server knows the guards of the namespace.
+		if err := checkGuards(files, resources[0]); err != nil {
+			return files, nil, err
+		}
+	}
 	warnings, err = app.CheckResources(cmd.Context(), resources)
+	warnings = append(warnings, files.Warnings...)
 	for _, pattern := range files.Unmatched {
 		warnings = append(warnings, lint.NoFileMatches.New("no file matches %s", pattern))
 	}

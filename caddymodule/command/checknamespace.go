@@ -35,6 +35,11 @@ func withNamespace(resources manifest.Resources, name string, settings []byte) (
 	return append(manifest.Resources{{Object: namespace}}, resources...), err
 }
 
+// checkGuards compares the guards that the files show with those of the namespace that [withNamespace] has put first.
+func checkGuards(files manifest.Files, added manifest.Resource) error {
+	return files.CheckGuards(func() (*resource.Namespace, error) { return added.Object.(*resource.Namespace), nil })
+}
+
 func decodeSettings(key resource.Key, settings []byte) (resource.Object, error) {
 	data, err := manifest.JSON(settings)
 	if err != nil {

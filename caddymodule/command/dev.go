@@ -82,7 +82,7 @@ Caddyfile is not read. Press Ctrl+C to stop.`,
 	)
 	cmd.Flags().StringSliceVar(
 		&env, "env", nil,
-		"environment `variable` that {env.…} may expand in any string, and that modules can read; may be repeated",
+		"environment `variable` that {env.…} may expand in any value, and that modules can read; may be repeated",
 	)
 	cmd.Flags().StringSliceVar(&envfiles, "envfile", nil, envfileUsage)
 	return cmd

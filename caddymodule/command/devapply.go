@@ -40,7 +40,7 @@ func (d *dev) apply(ctx context.Context) {
 	if files.Resources != nil {
 		d.screen.resources = files.Resources
 	}
-	for _, f := range findingsOf(files.Resources, results.Warnings, err) {
+	for _, f := range findingsOf(files.Resources, slices.Concat(files.Warnings, results.Warnings), err) {
 		f.write(d.screen.out, d.screen.style)
 	}
 	gray := func(text string) { fmt.Fprintln(d.screen.out, d.screen.style.Paint(codeframe.Gray, text)) }

@@ -29,7 +29,8 @@ const filesHelp = `
 Files are YAML or JSON with one list of resources per kind, in the format of
 export and of the Caddyfile's resources option. For a directory, its .yaml, .yml
 and .json resource files are read; - reads standard input. Resources without a
-namespace go into the one given by -n, or into default.
+namespace go into the one given by -n, or into default. An entry of namespaces
+without a name describes that namespace.
 
 If a file declares a project, as in "project: shop", --prune deletes the members
 of that project that the files no longer list, and nothing else.
@@ -55,7 +56,7 @@ func (f *fileInput) register(s *session, cmd *cobra.Command) {
 	)
 	cmd.Flags().StringSliceVar(
 		&f.env, "env", nil,
-		"environment `variable` that {env.…} may expand in any string, such as urls; may be repeated",
+		"environment `variable` that {env.…} may expand in any value, such as urls; may be repeated",
 	)
 	cmd.Flags().StringSliceVar(&f.envfiles, "envfile", nil, envfile.Usage)
 	cmd.Flags().BoolVar(&f.prune, "prune", false, "delete resources that the files do not list")
@@ -221,6 +222,9 @@ func (f *fileInput) withPlan(
 func (f *fileInput) plan(
 	ctx context.Context, s *session, client *adminclient.Client, files manifest.Files,
 ) (*plan, error) {
+	if err := s.checkGuards(ctx, client, files); err != nil {
+		return nil, err
+	}
 	p := &plan{files: files, status: s.statusLine(), limits: s.program.Limits}
 	for _, r := range files.Resources {
 		p.ops = append(p.ops, adminclient.Operation{Put: r.Object, Adopt: f.adopt})
@@ -240,6 +244,7 @@ func (f *fileInput) plan(
 	for _, r := range files.Resources { // the server gets only the hashes of keys and tokens
 		s.warnAt(lint.Guessable(r.Object), locate)
 	}
+	s.warnAt(files.Warnings, locate)
 	s.warnAt(p.effects.Warnings, locate)
 	return p, nil
 }

@@ -227,9 +227,11 @@ func knownTag(node *yaml.Node, known ...string) error {
 func (c *converter) field(f *resource.Field, node *yaml.Node) (json.RawMessage, error) {
 	switch value := target(node); {
 	case f.Type == "strings" && value.Kind == yaml.SequenceNode:
-		return c.list(value, c.text)
-	case f.Type == "strings", f.Type == "string":
+		return c.list(value, c.textOrVariable)
+	case takesSecrets(f):
 		return c.text(value)
+	case f.Type == "strings", f.Type == "string":
+		return c.textOrVariable(value)
 	case f.Type == "int" && value.Kind == yaml.ScalarNode:
 		if number := wholePoint.ReplaceAllString(value.Value, ""); isNumber(number) { // "3" and 3.0
 			return json.RawMessage(number), nil

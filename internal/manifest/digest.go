@@ -44,6 +44,7 @@ func Digest(patterns []string, bundles *npm.Cache) string {
 		}
 		item, _ := json.Marshal([]string{obj.Key().Kind, string(data)}) // strings
 		h.Write(item)
+		h.Write(obj.undecoded)
 		for _, found := range placeholder.FindAllStringSubmatch(string(data), -1) {
 			if name := found[2]; found[1] == "file" {
 				_ = json.Unmarshal([]byte(`"`+name+`"`), &name) // data is JSON

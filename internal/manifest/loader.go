@@ -13,6 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/schemas"
 	"github.com/dgate-io/caddy-dgate/internal/text"
@@ -34,6 +35,10 @@ type loader struct {
 	missing []string        // placeholders without a value
 	project declaration
 	errs    []*Error
+
+	warnings   lint.Findings
+	unexpanded lint.Findings              // about the resource that is being read
+	moved      struct{ any, routes bool } // what has got its namespace from the reader
 }
 
 func (l *loader) fail(line int, format string, args ...any) {
@@ -159,24 +164,29 @@ func (l *loader) item(kind *resource.Kind, node *yaml.Node) {
 	if !ok {
 		return
 	}
+	l.unexpanded = nil
 	if fields, ok = l.expand(kind, node, fields); !ok {
 		return
+	}
+	var undecoded []byte
+	if l.reader.Env == nil {
+		fields, undecoded = withoutVariables(kind, fields)
 	}
 	obj, err := resource.Decode(kind, object(fields), resource.InFile)
 	if err == nil {
 		if m, ok := obj.(*resource.Module); ok && src.path != "" {
 			m.Payload = src.code
 		}
-		if key := obj.Key(); key.Namespace == "" && kind.Scope != resource.Global {
-			key.Namespace = cmp.Or(l.reader.Namespace, resource.DefaultNamespace)
-			obj.SetKey(key)
-		}
+		l.assignNamespace(kind, obj, fields)
 		if l.reader.Env != nil {
 			err = obj.Validate()
 		}
 	}
 	if err != nil {
 		l.invalid(kind, node, err)
+		for _, cause := range l.unexpanded.Unique() {
+			l.fail(lineOf(node, cause.Field), "%s: %s", kind.Name, cause.Message)
+		}
 		return
 	}
 	where := fmt.Sprintf("%s:%d", l.file, node.Line)
@@ -185,7 +195,8 @@ func (l *loader) item(kind *resource.Kind, node *yaml.Node) {
 		return
 	}
 	l.seen[obj.Key()] = where
-	l.objs = append(l.objs, Resource{obj, where, src.path, l.items})
+	l.objs = append(l.objs, Resource{obj, where, src.path, l.items, undecoded})
+	l.warnings = append(l.warnings, l.unexpanded.Unique().Of(obj.Key())...)
 	if src.module, ok = obj.(*resource.Module); ok && src.path != "" {
 		l.sources = append(l.sources, src)
 	}

@@ -24,6 +24,7 @@ import (
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/npm"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -48,7 +49,7 @@ type Reader struct {
 	// Env looks up the variables in {env.NAME}; one that is not set is a mistake. Without Env
 	// placeholders stay as they are, and resources are not validated.
 	Env func(name string) (value string, ok bool)
-	// Listed are the variables that any text may have. Others are for secrets, keys and certificates.
+	// Listed are the variables that any value may have. Others are for secrets, keys and certificates.
 	Listed []string
 	// WithoutSecrets accepts variables and files that are missing or empty in secrets, keys, tokens and certificates.
 	// The resources are then good for validation only: see [Files.Missing].
@@ -57,7 +58,8 @@ type Reader struct {
 	NeedsCertificates bool
 	// MaxSize bounds each file, in bytes. Default: [MaxFile].
 	MaxSize int64
-	// Namespace is that of resources that name none. Default: [resource.DefaultNamespace].
+	// Namespace is that of resources that name none, and the name of a namespace that has none.
+	// Default: [resource.DefaultNamespace].
 	Namespace string
 	// Stdin is what the file [Stdin] is. Default: that file is a mistake.
 	Stdin io.Reader
@@ -90,6 +92,10 @@ type Files struct {
 	Missing []string
 	// Incomplete is set if one of the patterns yields no resource file, as a volume does that is not mounted.
 	Incomplete bool
+	// Warnings are about what only the files show, so a server cannot report it.
+	Warnings lint.Findings
+
+	origin *Resource // see [Files.CheckGuards]
 }
 
 // Read reads the files that the glob patterns name, in the order of their names. A pattern without
@@ -119,7 +125,11 @@ func (r Reader) Read(patterns []string) (Files, error) {
 		found, _ := matches(pattern) // expand has returned the error
 		return !slices.ContainsFunc(found, func(f file) bool { return !l.foreign[f.name] })
 	})
-	return Files{l.project.id, l.objs, l.kinds, unmatched, l.passed, slices.Compact(l.missing), incomplete}, nil
+	origin := l.leftBehind()
+	return Files{
+		Project: l.project.id, Resources: l.objs, Kinds: l.kinds, Unmatched: unmatched, Passed: l.passed,
+		Missing: slices.Compact(l.missing), Incomplete: incomplete, Warnings: l.warnings.Few(), origin: origin,
+	}, nil
 }
 
 // Resource is a resource and where it was listed, as file:line.
@@ -129,7 +139,8 @@ type Resource struct {
 	// File is the one that payloadFile names, or "".
 	File string
 
-	item int // of those that its file lists, from 0
+	item      int    // of those that its file lists, from 0
+	undecoded []byte // the fields that need [Reader.Env], if there is none
 }
 
 // Resources are what was listed, in dependency order.
@@ -140,10 +151,9 @@ var errUploaded = errors.New("an uploaded file cannot refer to files or environm
 
 // ReadUpload reads and validates one resource file that a client has sent. It uses neither the file system nor the
 // environment: a payloadFile or a placeholder is an error. The name is only for errors.
-func ReadUpload(name string, content []byte, namespace string) (Resources, error) {
-	files, err := Reader{
+func ReadUpload(name string, content []byte, namespace string) (Files, error) {
+	return Reader{
 		Stdin: bytes.NewReader(content), StdinFile: name, Namespace: namespace,
 		Env: func(string) (string, bool) { return "", false }, uploaded: true,
 	}.Read([]string{Stdin})
-	return files.Resources, err
 }

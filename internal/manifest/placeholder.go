@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -64,12 +63,10 @@ func (l *loader) expand(kind *resource.Kind, node *yaml.Node, fields []member) (
 // In a project, it also allows the text of a credential to be in the file.
 const literalKey = "literal"
 
-func takesPlaceholders(f *resource.Field) bool {
-	return f.Type == "string" || f.Type == "strings" || f.Name == useField
-}
+func takesPlaceholders(f *resource.Field) bool { return f.Type != "bytes" }
 
 // takesSecrets reports whether a field takes any variable, and files.
-func takesSecrets(f *resource.Field) bool { return f.Quiet && f.Name != useField }
+func takesSecrets(f *resource.Field) bool { return f.Quiet && f.Type == "string" }
 
 // withoutValues makes a resource valid although the values of some fields are unknown.
 func withoutValues(kind *resource.Kind, fields []member, unknown []*resource.Field) []member {
@@ -87,32 +84,18 @@ func withoutValues(kind *resource.Kind, fields []member, unknown []*resource.Fie
 	return fields
 }
 
-// fill replaces the placeholders in a text, or in each of a list. Anything else is for others to refuse.
+// fill replaces the placeholders in the value of a field. A value of the wrong type is for others to refuse.
 func (l *loader) fill(f *resource.Field, value json.RawMessage) (json.RawMessage, error) {
-	if f.Name == useField {
-		// not Quiet: anyone who reads resources sees the steps
-		return l.fillSteps(&resource.Field{Name: useField}, value)
-	}
-	var text string
-	if json.Unmarshal(value, &text) == nil && string(value) != "null" {
-		filled, err := l.fillText(f, text)
-		if filled == text {
-			return value, err // in its own spelling
-		}
-		return jsonOf(filled), err
-	}
-	var texts []string
-	if json.Unmarshal(value, &texts) != nil || texts == nil {
+	switch {
+	case !takesSecrets(f) && !variableStart.Match(value):
 		return value, nil
+	case f.Type == "json":
+		// The copy is not Quiet, because anyone who reads resources sees steps and data.
+		return l.fillJSON(&resource.Field{Name: f.Name, Type: f.Type}, value)
+	case f.Type == "strings", f.Type == "ints":
+		return l.fillList(f, value)
 	}
-	var errs []error
-	for i := range texts {
-		var err error
-		if texts[i], err = l.fillText(f, texts[i]); err != nil {
-			errs = append(errs, err)
-		}
-	}
-	return jsonOf(texts), errors.Join(errs...)
+	return l.fillScalar(f, value)
 }
 
 // What we replace: in fields that errors do not repeat, and in others.
@@ -172,7 +155,13 @@ func standIn(missing error) string {
 func (l *loader) valueOf(f *resource.Field, source, name string) (string, error) {
 	var value string
 	what := "the environment variable " + name
+	isData := f.Type == "json" && f.Name != useField
+	freeText := isData || !l.reader.uploaded && (f.Name == "tags" || f.Name == useField)
+	bare, isList := strings.CutSuffix(name, listSuffix)
 	switch {
+	case freeText && !isList && !l.allows(name):
+		l.keepAsText(f, name)
+		return "{env." + name + "}", nil
 	case l.reader.uploaded:
 		return "", fmt.Errorf("{%s.%s}: %w", source, name, errUploaded)
 	case source == "file":
@@ -188,16 +177,10 @@ func (l *loader) valueOf(f *resource.Field, source, name string) (string, error)
 			return "", err
 		}
 		value = strings.TrimSuffix(strings.TrimSuffix(string(data), "\n"), "\r")
-	case !f.Quiet && !slices.Contains(l.reader.Listed, name) && (f.Name == "tags" || f.Name == useField):
-		// Both are free text. The server warns about variables that are left in a step.
-		return "{env." + name + "}", nil
-	case !f.Quiet && !slices.Contains(l.reader.Listed, name):
-		return "", fmt.Errorf(
-			"{env.%s} is not expanded in non-secret fields unless %s is allowed: with the env option in the Caddyfile, or with dgate-cli --env %s",
-			name,
-			name,
-			name,
-		)
+	case !f.Quiet && !l.allows(name):
+		return "", notAllowed(bare)
+	case isList:
+		return "", fmt.Errorf("{env.%s} is a list, but a single value is needed here; write {env.%s}", name, bare)
 	default:
 		var set bool
 		if value, set = l.reader.Env(name); !set {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"regexp"
 	"strings"
 
@@ -16,43 +17,70 @@ const useField = "use"
 // string; or a bracket.
 var stepToken = regexp.MustCompile(`\{"env\.([^"\\{}]*)":null\}|"(?:[^"\\]|\\.)*"|[\[\]{}]`)
 
-// fillSteps expands the allowed variables in a list of steps. Everything else keeps its order and spelling.
-func (l *loader) fillSteps(f *resource.Field, steps json.RawMessage) (json.RawMessage, error) {
-	if !bytes.Contains(steps, []byte("env.")) {
-		return steps, nil
-	}
-	const stepDepth = 2
-	var out []byte
-	end, depth := 0, 0
-	for _, at := range stepToken.FindAllSubmatchIndex(steps, -1) {
-		out = append(out, steps[end:at[0]]...)
-		token, condition := steps[at[0]:at[1]], depth == stepDepth && bytes.HasSuffix(out, []byte(`"when":`))
-		var text string
+// fillJSON expands the allowed variables in steps, data or a list. Everything else keeps its order and spelling.
+func (l *loader) fillJSON(f *resource.Field, value json.RawMessage) (json.RawMessage, error) {
+	var out, open []byte // open has the brackets around the token
+	end := 0
+	for _, at := range stepToken.FindAllIndex(value, -1) {
+		out = append(out, value[end:at[0]]...)
+		token := value[at[0]:at[1]]
+		end = at[1]
+		name, isList := strings.CutSuffix(variableName(token), listSuffix)
+		isKey := bytes.HasPrefix(value[end:], []byte(":"))
 		var err error
 		switch {
-		case at[2] >= 0:
-			text, err = l.valueOf(f, "env", string(steps[at[2]:at[3]]))
-			if token = literal(text); condition {
-				token = jsonOf(text)
+		case string(token) == "{", string(token) == "[":
+			open = append(open, token[0])
+		case len(token) == 1:
+			open, out = open[:len(open)-1], bytes.TrimSuffix(out, []byte(",")) // An empty list may have come last.
+		case isList && !isKey && l.allows(name):
+			token, err = l.itemsOf(f, name, token[0] == '{' || f.Type == "ints")
+			if !bytes.HasSuffix(open, []byte("[")) {
+				token = fmt.Appendf(nil, "[%s]", token)
+			} else if len(token) == 0 && value[end] == ',' {
+				end++
 			}
-		case token[0] == '{', token[0] == '[':
-			depth++
-		case token[0] != '"':
-			depth--
-		case variable.Match(token) && json.Unmarshal(token, &text) == nil:
-			if condition && variable.FindString(text) != text {
-				text, err = l.fillCondition(f, text)
-			} else {
-				text, err = l.fillText(f, text)
-			}
-			token = jsonOf(text)
+		default:
+			inStep := f.Name == useField && string(open) == "[{"
+			token, err = l.fillToken(f, token, inStep && bytes.HasSuffix(out, []byte(`"when":`)))
 		}
 		if err != nil {
 			return nil, err
 		}
-		out, end = append(out, token...), at[1]
+		out = append(out, token...)
 	}
-	return append(out, steps[end:]...), nil
+	return append(out, value[end:]...), nil
+}
+
+// fillToken expands a string, or a variable without quotes, whose value decides its type.
+func (l *loader) fillToken(f *resource.Field, token json.RawMessage, condition bool) (json.RawMessage, error) {
+	if name := variableName(token); token[0] == '{' || name != "" && f.Type == "ints" {
+		text, err := l.valueOf(f, "env", name)
+		switch {
+		case condition:
+			return jsonOf(text), err
+		case f.Name == useField: // Modules get JSON in a variable as text, and may parse it.
+			return literal(text), err
+		case !l.allows(name):
+			return token, err
+		case json.Valid([]byte(text)):
+			return jsonOf(json.RawMessage(text)), err
+		}
+		return jsonOf(text), err
+	}
+	var text string
+	if !variable.Match(token) || json.Unmarshal(token, &text) != nil {
+		return token, nil
+	}
+	fill := l.fillText
+	if condition && variable.FindString(text) != text {
+		fill = l.fillCondition
+	}
+	filled, err := fill(f, text)
+	if filled == text {
+		return token, err
+	}
+	return jsonOf(filled), err
 }
 
 // literal returns a value as a number, a boolean or a string. The syntax is valid in JSON and in CEL.

@@ -79,6 +79,7 @@ func (c *checker) closingWarnings() {
 
 // domainWarnings reports patterns and certificates that will not work as intended.
 func (c *checker) domainWarnings() {
+	c.tieWarnings()
 	for _, ch := range c.changes {
 		d, ok := ch.Object.(*resource.Domain)
 		if !ok {

@@ -76,6 +76,7 @@ func (s *Set) Resource(kind *resource.Kind) Schema {
 			switch names := s.addField(properties, kind, f); {
 			// the path of a request can have the key
 			case !f.Required, !s.file && slices.Contains(kind.KeyFields(), f.Name):
+			case kind.Name == "namespace": // without a name, it is the namespace of the files
 			case len(names) == 1:
 				required = append(required, f.Name)
 			default:
@@ -101,8 +102,12 @@ func (s *Set) addField(properties Schema, kind *resource.Kind, f resource.Field)
 		schema = nullable(Array(s.ref("Step")))
 	case f.Choices != nil:
 		schema = s.orVariable(Schema{"type": "string", "enum": f.Choices})
-	case schema == nil:
+	case f.Type == "bytes", f.Type == "string" && f.Quiet:
 		schema = s.value(f.Type)
+	case schema == nil:
+		schema = s.withVariables(s.value(f.Type))
+	default:
+		schema = s.withVariables(schema)
 	}
 	properties[f.Name] = described(schema, f.Help, f.Default)
 	if !s.file {
@@ -217,12 +222,32 @@ func (s *Set) option(typ string) Schema {
 		return AnyOf(s.option(first), s.option(second))
 	}
 	if item, ok := strings.CutPrefix(typ, "list of "); ok {
-		return Array(s.option(item))
+		return s.orVariable(Array(s.option(item)))
 	}
 	if member, ok := strings.CutPrefix(typ, "object of "); ok {
 		return Schema{"type": "object", "additionalProperties": s.option(member)}
 	}
 	return s.orVariable(s.value(typ))
+}
+
+// withVariables applies [Set.orVariable] to a schema and to all values within it.
+func (s *Set) withVariables(schema Schema) Schema {
+	schema = maps.Clone(schema)
+	for _, keyword := range []string{"items", "additionalProperties"} {
+		if inner, ok := schema[keyword].(Schema); ok {
+			schema[keyword] = s.withVariables(inner)
+		}
+	}
+	if properties, ok := schema["properties"].(Schema); ok {
+		properties = maps.Clone(properties)
+		for name, property := range properties {
+			if inner, ok := property.(Schema); ok {
+				properties[name] = s.withVariables(inner)
+			}
+		}
+		schema["properties"] = properties
+	}
+	return s.orVariable(schema)
 }
 
 // orVariable also allows {env.NAME} in a resource file. Without quotes, YAML reads that as a mapping.
@@ -240,6 +265,9 @@ func (s *Set) orVariable(schema Schema) Schema {
 	})
 	// With anyOf, errors would ask for a variable. Editors do not complete values from "else", but from "examples".
 	either := Schema{"if": variable, "else": schema}
+	if help, ok := schema["description"]; ok {
+		either["description"] = help
+	}
 	if schema["type"] == "boolean" {
 		either["examples"] = []bool{true, false}
 	} else if choices, ok := schema["enum"]; ok {

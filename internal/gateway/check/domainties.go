@@ -1,0 +1,99 @@
+package check
+
+import (
+	"fmt"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// rankedPattern is a host pattern with the priority of its domain.
+type rankedPattern struct {
+	form     resource.HostForm
+	text     string
+	priority int
+}
+
+// tieWarnings reports changed domains that share hosts with another namespace at equal priority, whichever one wins.
+func (c *checker) tieWarnings() {
+	changed := map[resource.Key]bool{} // The value says whether the caller may learn of other namespaces.
+	var all []*router.Domain
+	for _, ch := range c.changes {
+		if ch.Target().Kind == "domain" {
+			changed[ch.Target()] = !ch.Confined
+		}
+		if d, ok := ch.Object.(*resource.Domain); ok {
+			all = append(all, router.ParseDomain(d))
+		}
+	}
+	if len(all) == 0 {
+		return
+	}
+	for _, d := range c.table.Domains.Ranked {
+		if _, replaced := changed[d.Resource.Key()]; !replaced {
+			all = append(all, d)
+		}
+	}
+	var found lint.Findings
+	eachTie(all, func(d, rival domainPattern) {
+		if !changed[d.Key()] {
+			return
+		}
+		delete(changed, d.Key()) // One finding for each domain is enough.
+		winner := d
+		if router.CompareDomains(rival.Domain, d.Domain) < 0 {
+			winner = rival
+		}
+		found = append(found, lint.HostClaimedTwice.At(
+			d.Key(), fmt.Sprintf("patterns[%d]", d.index),
+			"domain %s: %s competes with %s of %s at equal priority, and the namespace %s gets those requests",
+			d.Name, d.Patterns[d.index], rival.Patterns[rival.index], rival.Key(), winner.Namespace,
+		))
+	})
+	c.warn(found.Few()...)
+}
+
+// domainPattern is one of the patterns of a domain.
+type domainPattern struct {
+	*resource.Domain
+	index int
+}
+
+// eachTie calls visit, in both orders, with the patterns of different namespaces of which one covers the other.
+func eachTie(all []*router.Domain, visit func(a, b domainPattern)) {
+	holders := map[rankedPattern][]domainPattern{}
+	for _, d := range all {
+		for i, p := range d.Patterns {
+			key := rankedPattern{p.Form, p.Text, d.Resource.Priority}
+			holders[key] = append(holders[key], domainPattern{d.Resource, i})
+		}
+	}
+	for _, d := range all {
+		for i, p := range d.Patterns {
+			own := domainPattern{d.Resource, i}
+			for _, key := range coveringPatterns(p, own.Priority) {
+				for _, rival := range holders[key] {
+					if rival.Namespace != own.Namespace {
+						visit(own, rival)
+						visit(rival, own)
+					}
+				}
+			}
+		}
+	}
+}
+
+// coveringPatterns returns a pattern and the wildcards of its parent domains.
+func coveringPatterns(p resource.HostPattern, priority int) []rankedPattern {
+	keys := []rankedPattern{{p.Form, p.Text, priority}}
+	if p.Form != resource.HostExact && p.Form != resource.HostSuffix {
+		return keys
+	}
+	for i, char := range p.Text {
+		if char == '.' && i > 0 {
+			keys = append(keys, rankedPattern{resource.HostSuffix, p.Text[i:], priority})
+		}
+	}
+	return keys
+}

@@ -1,0 +1,123 @@
+package manifest
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// assignNamespace puts a resource without a namespace into the reader's. A namespace without a name is that one.
+func (l *loader) assignNamespace(kind *resource.Kind, obj resource.Object, fields []member) {
+	key, selected := obj.Key(), cmp.Or(l.reader.Namespace, resource.DefaultNamespace)
+	switch {
+	case kind.Name == "namespace" && memberOf(fields, "name") == nil:
+		key.Name = selected
+	case kind.Scope != resource.Global && key.Namespace == "":
+		key.Namespace = selected
+		l.moved.any, l.moved.routes = true, l.moved.routes || kind.Name == "route"
+	default:
+		return
+	}
+	obj.SetKey(key)
+}
+
+// leftBehind warns about the listed namespaces that do not follow their resources to [Reader.Namespace]. It returns
+// the one that the routes were written for, or nil if there is none or the files describe the new one too.
+func (l *loader) leftBehind() (origin *Resource) {
+	selected := l.reader.Namespace
+	if selected == "" || selected == resource.DefaultNamespace || !l.moved.any {
+		return nil
+	}
+	_, described := l.seen[resource.Key{Kind: "namespace", Name: selected}]
+	undescribedRoutes := l.moved.routes && !described
+	inUse := map[string]bool{}
+	var namespaces Resources
+	for _, r := range l.objs {
+		inUse[r.Key().Namespace] = true
+		if r.Key().Kind == "namespace" && r.Key().Name != selected {
+			namespaces = append(namespaces, r)
+		}
+	}
+	for _, r := range namespaces {
+		name := r.Key().Name
+		// Without -n, the routes would be in default. A single, empty namespace is that of another -n.
+		meantForRoutes := name == resource.DefaultNamespace || len(namespaces) == 1 && !inUse[name]
+		if undescribedRoutes && meantForRoutes {
+			origin = &r
+		} else if inUse[name] {
+			continue
+		}
+		l.warnings = append(l.warnings, lint.NamespaceLeftBehind.At(
+			r.Key(), "name",
+			"namespace %s: its settings apply to %[1]s, although -n puts the resources into %s; "+
+				"remove its name to apply them to %[2]s", name, selected,
+		))
+	}
+	return origin
+}
+
+// CheckGuards fails if [Reader.Namespace] moves routes into a namespace that lacks guards which the files show for
+// them. It calls destination for that namespace only if the files do not list it.
+func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) error {
+	if f.origin == nil {
+		return nil
+	}
+	lost := guardsOf(f.origin.Object.(*resource.Namespace))
+	if len(lost) == 0 {
+		return nil
+	}
+	to, err := destination()
+	if err != nil {
+		return err
+	}
+	for _, guard := range guardsOf(to) {
+		i := slices.Index(lost, guard)
+		if i < 0 {
+			i = slices.Index(lost, guard+withCondition)
+		}
+		if i >= 0 {
+			lost = slices.Delete(lost, i, i+1)
+		}
+	}
+	if len(lost) == 0 {
+		return nil
+	}
+	file, line := splitPlace(f.origin.Place)
+	return &Error{File: file, Line: line, Err: fmt.Errorf(
+		"-n %s would leave the routes without these guards of the namespace %s: %s; "+
+			`remove "name: %[2]s", so that the entry describes the namespace of -n`,
+		to.Name, f.origin.Key().Name, strings.Join(lost, ", "),
+	)}
+}
+
+const withCondition = " with a condition"
+
+// neverGuards are the policies that admit any client. Their traits say so too, but dgate-cli does not link those.
+var neverGuards = []string{"cache", "cors", "llm", "mirror", "rate-limit", "validate"}
+
+// guardsOf names the settings and steps with which a namespace may reject clients. It leaves out options, because
+// issuers and addresses differ between environments.
+func guardsOf(n *resource.Namespace) (guards []string) {
+	for name, on := range map[string]bool{
+		"denyByDefault": n.DenyByDefault, "strictPaths": n.StrictPaths, "strictGuards": n.StrictGuards,
+	} {
+		if on {
+			guards = append(guards, name)
+		}
+	}
+	slices.Sort(guards)
+	for _, step := range n.Steps() {
+		name := cmp.Or(step.Policy, "module "+step.Module)
+		if step.When != "" {
+			name += withCondition
+		}
+		if !slices.Contains(neverGuards, step.Policy) {
+			guards = append(guards, name)
+		}
+	}
+	return guards
+}

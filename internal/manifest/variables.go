@@ -1,0 +1,132 @@
+package manifest
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// listSuffix follows the name of a variable that holds a list, as in {env.ORIGINS...}.
+const listSuffix = "..."
+
+// wholeVariable matches a JSON value that is one variable. Without quotes, YAML has read it as a mapping.
+var wholeVariable = regexp.MustCompile(`^(?:"\{env\.([^"\\{}]*)\}"|\{"env\.([^"\\{}]*)":null\})$`)
+
+// variableName returns the name, with any [listSuffix], of the variable that makes up a JSON value, or "".
+func variableName(value []byte) string {
+	if found := wholeVariable.FindSubmatch(value); found != nil {
+		return string(found[1]) + string(found[2])
+	}
+	return ""
+}
+
+// textOrVariable is like [converter.text], but also takes a variable without quotes.
+func (c *converter) textOrVariable(node *yaml.Node) (json.RawMessage, error) {
+	if target(node).Kind == yaml.MappingNode {
+		if data, err := c.json(node); err == nil && variableName(data) != "" {
+			return jsonOf("{env." + variableName(data) + "}"), nil
+		}
+	}
+	return c.text(node)
+}
+
+func (l *loader) allows(name string) bool {
+	return slices.Contains(l.reader.Listed, strings.TrimSuffix(name, listSuffix))
+}
+
+// fillScalar expands a field with one value, and reads the result as if it were written in the file.
+func (l *loader) fillScalar(f *resource.Field, value json.RawMessage) (json.RawMessage, error) {
+	text, _ := (&member{value: value}).text()
+	if name := variableName(value); name != "" {
+		text = "{env." + name + "}"
+	}
+	filled, err := l.fillText(f, text)
+	if err != nil || filled == text {
+		return value, err // It keeps its own spelling.
+	}
+	return l.convert.field(f, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: filled})
+}
+
+// fillList expands a field with a list of strings or integers. A variable may stand for the whole list.
+func (l *loader) fillList(f *resource.Field, value json.RawMessage) (json.RawMessage, error) {
+	if name := strings.TrimSuffix(variableName(value), listSuffix); name != "" {
+		if !l.allows(name) && !l.reader.uploaded {
+			return nil, notAllowed(name)
+		}
+		value = jsonOf("{env." + name + listSuffix + "}")
+	}
+	return l.fillJSON(f, value)
+}
+
+// itemsOf returns the items of a variable that holds a JSON array, or values with commas between them. The result is
+// JSON without the brackets. Unless typed is set, values with commas between them are all strings.
+func (l *loader) itemsOf(f *resource.Field, name string, typed bool) ([]byte, error) {
+	value, err := l.valueOf(f, "env", name)
+	if err != nil {
+		return nil, err
+	}
+	malformed := fmt.Errorf(`the variable %s must be a list without empty items, such as a,b or ["a","b"]`, name)
+	if strings.HasPrefix(strings.TrimSpace(value), "[") {
+		var array bytes.Buffer
+		if json.Compact(&array, []byte(value)) != nil {
+			return nil, malformed
+		}
+		return array.Bytes()[1 : array.Len()-1], nil
+	}
+	var items [][]byte
+	for item := range strings.SplitSeq(value, ",") {
+		switch item = strings.TrimSpace(item); {
+		case item == "":
+			return nil, malformed
+		case typed:
+			items = append(items, literal(item))
+		default:
+			items = append(items, jsonOf(item))
+		}
+	}
+	return bytes.Join(items, []byte(",")), nil
+}
+
+func notAllowed(name string) error {
+	return fmt.Errorf(
+		"{env.%s} is not expanded in non-secret fields unless %[1]s is allowed: "+
+			"with the env option in the Caddyfile, or with dgate-cli --env %[1]s", name,
+	)
+}
+
+// keepAsText records that a variable in free text is not expanded. The server reports those in steps.
+func (l *loader) keepAsText(f *resource.Field, name string) {
+	if f.Name == useField {
+		return
+	}
+	reason := notAllowed(name)
+	if l.reader.uploaded {
+		reason = fmt.Errorf("{env.%s} is not expanded: %w", name, errUploaded)
+	}
+	l.unexpanded.Add(lint.VariableAsText, f.Name, "%s: %v", f.Name, reason)
+}
+
+// withoutVariables removes the fields that cannot be decoded while their variables have no values, and returns them
+// as JSON.
+func withoutVariables(kind *resource.Kind, fields []member) (_ []member, removed []byte) {
+	fields = slices.DeleteFunc(fields, func(m member) bool {
+		f, known := kind.FieldByName(m.name)
+		if !known || f.Type == "string" || f.Type == "json" {
+			return false
+		}
+		if listOfText := f.Type == "strings" && m.value[0] == '['; listOfText || !variableStart.Match(m.value) {
+			return false
+		}
+		removed = append(removed, object([]member{m})...)
+		return true
+	})
+	return fields, removed
+}
