@@ -2,12 +2,14 @@ package adminext
 
 import (
 	"net/http"
+	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/batch"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
 // apply applies several changes atomically. With dryRun it only reports their effects.
@@ -36,6 +38,10 @@ func (c *call) readBatch() ([]change.Change, error) {
 	changes, err := batch.Decode(data, c.app.DefaultNamespace())
 	if err != nil {
 		return nil, err
+	}
+	namesProject := func(one change.Change) bool { return one.Object != nil && one.Object.Metadata().Project != "" }
+	if c.origin().Source == "" && slices.ContainsFunc(changes, namesProject) {
+		c.r = c.r.WithContext(state.AsDeployment(c.r.Context()))
 	}
 	return changes, c.checkOldPrune(changes)
 }

@@ -41,7 +41,8 @@ func (c *call) shown(all lint.Findings) (found lint.Findings, messages []string)
 	found = c.findings.Shown(all)
 	isCLI := strings.HasPrefix(c.r.UserAgent(), "DGate CLI ")
 	for _, f := range found {
-		if !isCLI || !f.Rule.IsNew() {
+		newForFiles := f.Rule == lint.RevivedCredential && c.origin().Deploys()
+		if isNew := f.Rule.IsNew() || newForFiles; !isCLI || !isNew {
 			messages = append(messages, f.Message)
 		}
 	}

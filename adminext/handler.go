@@ -132,6 +132,10 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 		return nil, err
 	}
 	c.r = c.r.WithContext(change.Guarded(state.WithOrigin(c.r.Context(), c.origin()), c.authorizeChange))
+	// This is no query parameter, because older servers would warn about that, and so fail in strict mode.
+	if c.r.Header.Get("X-DGate-Show-Values") == "true" {
+		c.r = c.r.WithContext(change.WithDetails(c.r.Context()))
+	}
 	if err := c.readStrict(); err != nil {
 		return nil, err
 	}

@@ -152,7 +152,7 @@ func showHistory(c *call) (*reply, error) {
 		}
 		one = shown(t)
 		for i, rev := range t.Changes {
-			fields, known, err := history.Differences(r, rev)
+			fields, known, err := history.Differences(r, rev, change.ComparerOf(c.r.Context()))
 			if err != nil {
 				return err
 			}

@@ -142,8 +142,12 @@ func (a *attempt) look(ctx context.Context) (warnings lint.Findings, err error) 
 	if err != nil {
 		return nil, err
 	}
+	drift, err := a.driftWarnings(ctx)
+	if err != nil {
+		return nil, err
+	}
 	warnings, err = a.compile(ctx)
-	warnings = slices.Concat(warnings, expiryWarnings(a.changes), secrets, files)
+	warnings = slices.Concat(warnings, expiryWarnings(a.changes), secrets, files, drift)
 	return warnings, cmp.Or(err, CheckStrict(ctx, warnings))
 }
 

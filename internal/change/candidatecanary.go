@@ -39,6 +39,9 @@ func (w *Writer) TryAgain(ctx context.Context, c, stored *candidate.Record) (Res
 		changes = append(changes, one)
 	}
 	c.Follows = stored.ID
+	if stored.Deployment {
+		ctx = state.AsDeployment(ctx)
+	}
 	results, err := w.Try(asStrictAs(ctx, stored), c, changes...)
 	if resource.CodeOf(err) == resource.PreconditionFailed {
 		err = changed(err)
@@ -48,7 +51,9 @@ func (w *Writer) TryAgain(ctx context.Context, c, stored *candidate.Record) (Res
 
 // CandidateDiff compares the resources that a candidate changes with the stored ones. It omits those that are not
 // visible.
-func CandidateDiff(r *state.Reader, c *candidate.Record, visible func(resource.Key) bool) ([]resource.Revision, error) {
+func CandidateDiff(
+	r *state.Reader, c *candidate.Record, compare resource.Comparer, visible func(resource.Key) bool,
+) ([]resource.Revision, error) {
 	ops, err := Operations(c)
 	if err != nil {
 		return nil, err
@@ -58,9 +63,9 @@ func CandidateDiff(r *state.Reader, c *candidate.Record, visible func(resource.K
 		if op.Only || !visible(op.Key) {
 			continue
 		}
-		p, err := planned(r, op)
+		p, err := planned(r, op, compare)
 		if err == nil && p.Created {
-			p.Differences, err = createdFields(op)
+			p.Differences, err = createdFields(op, compare)
 		}
 		if err != nil {
 			return nil, err
@@ -71,7 +76,7 @@ func CandidateDiff(r *state.Reader, c *candidate.Record, visible func(resource.K
 	return all, nil
 }
 
-func createdFields(op state.Op) ([]resource.Difference, error) {
+func createdFields(op state.Op, compare resource.Comparer) ([]resource.Difference, error) {
 	kind := resource.MustKind(op.Key.Kind)
 	created, err := resource.DecodeStored(kind, op.Data)
 	if err != nil {
@@ -79,7 +84,7 @@ func createdFields(op state.Op) ([]resource.Difference, error) {
 	}
 	empty := kind.New()
 	empty.SetKey(op.Key)
-	fields, err := resource.Differences(empty, created)
+	fields, err := compare(empty, created)
 	for i := range fields {
 		fields[i].Old = nil
 	}

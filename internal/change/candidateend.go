@@ -50,6 +50,9 @@ func (w *Writer) promote(
 	if err != nil {
 		return nil, results, err
 	}
+	if c.Deployment {
+		ctx = state.AsDeployment(ctx)
+	}
 	var strict error
 	err = w.attempts(ctx, changes, func(a *attempt) error {
 		a.promotes = true

@@ -72,6 +72,7 @@ func (a *attempt) try(ctx context.Context, c *candidate.Record) (Results, error)
 		return Results{}, err
 	}
 	recordStrict(ctx, c)
+	c.Deployment = state.OriginOf(ctx).Deploys()
 	ops, action, err := a.place(c, others)
 	if err != nil {
 		return Results{}, err
@@ -143,7 +144,7 @@ func (a *attempt) pin(c *candidate.Record) error {
 	c.Changes = nil
 	err := a.db.View(func(r *state.Reader) error {
 		for i, op := range a.ops {
-			p, err := planned(r, op)
+			p, err := planned(r, op, resource.Differences)
 			if err != nil {
 				return err
 			}

@@ -34,6 +34,21 @@ type Planned struct {
 	Displaces []resource.Key
 }
 
+type detailsKey struct{}
+
+// WithDetails returns a context whose plans have [resource.Details], also of new resources.
+func WithDetails(ctx context.Context) context.Context {
+	return context.WithValue(ctx, detailsKey{}, true)
+}
+
+// ComparerOf returns the comparison that a context asks for.
+func ComparerOf(ctx context.Context) resource.Comparer {
+	if ctx.Value(detailsKey{}) != nil {
+		return resource.Details
+	}
+	return resource.Differences
+}
+
 // Plan says what [Writer.Apply] would do, and changes nothing. It refuses what Apply would refuse,
 // for the same reasons, and gives the warnings all the same. Changes must be about different resources.
 func (w *Writer) Plan(ctx context.Context, changes ...Change) (Plan, error) {
@@ -52,7 +67,11 @@ func (w *Writer) Plan(ctx context.Context, changes ...Change) (Plan, error) {
 	err = a.db.View(func(r *state.Reader) error {
 		p.Index = r.Index()
 		for i, op := range a.ops {
-			if p.Each[i], err = planned(r, op); err != nil {
+			p.Each[i], err = planned(r, op, ComparerOf(ctx))
+			if p.Each[i].Created && ctx.Value(detailsKey{}) != nil {
+				p.Each[i].Differences, err = createdFields(op, resource.Details)
+			}
+			if err != nil {
 				return err
 			}
 		}
@@ -70,7 +89,7 @@ func (w *Writer) compared(key resource.Key, field, old, plain string) (string, e
 	return resource.Redacted, nil
 }
 
-func planned(r *state.Reader, op state.Op) (Planned, error) {
+func planned(r *state.Reader, op state.Op, compare resource.Comparer) (Planned, error) {
 	before, found, err := r.Get(op.Key)
 	switch {
 	case err != nil:
@@ -90,11 +109,11 @@ func planned(r *state.Reader, op state.Op) (Planned, error) {
 			return Planned{}, err
 		}
 	}
-	p.Differences, err = differences(before, after)
+	p.Differences, err = differences(before, after, compare)
 	return p, err
 }
 
-func differences(before, after state.Record) ([]resource.Difference, error) {
+func differences(before, after state.Record, compare resource.Comparer) ([]resource.Difference, error) {
 	a, err := before.Object()
 	if err != nil {
 		return nil, err
@@ -103,5 +122,5 @@ func differences(before, after state.Record) ([]resource.Difference, error) {
 	if err != nil {
 		return nil, err
 	}
-	return resource.Differences(a, b)
+	return compare(a, b)
 }

@@ -32,6 +32,7 @@ type flags struct {
 	findings lint.Options // only for commands that change resources
 
 	showBodies bool // only for commands that report on a rehearsal
+	showValues bool // only for commands that print a plan
 
 	// Those of create only.
 	yes          bool
@@ -96,6 +97,10 @@ func (s *session) client(given func(flag string) bool) (*adminclient.Client, err
 	if err := s.credentials(&options, given); err != nil {
 		return nil, err
 	}
+	if !given("show-values") {
+		s.flags.showValues = s.terminal
+	}
+	options.ShowValues = s.flags.showValues
 	options.Trace, options.Findings, options.Warn = s.trace(), s.flags.findings, s.warn
 	return adminclient.New(options)
 }

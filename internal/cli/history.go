@@ -140,7 +140,7 @@ func changesOf(t resource.Transaction) string {
 }
 
 func (s *session) showHistoryCommand() *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use: "show <index>", Short: "Show a transaction with the fields that it changed",
 		Example: "  " + s.program.Name + " history show 1240",
 		Args:    takesIndex("history show"), ValidArgsFunction: s.completeIndexes,
@@ -152,6 +152,8 @@ func (s *session) showHistoryCommand() *cobra.Command {
 			return s.call(cmd, adminclient.Get(nil, "history", args[0]), show)
 		},
 	}
+	s.showValuesFlag(cmd)
+	return cmd
 }
 
 // takesIndex is for commands about one transaction.

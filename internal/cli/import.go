@@ -85,6 +85,7 @@ func (s *session) importCommand() *cobra.Command {
 		RunE: im.run,
 	}
 	s.strictFlag(cmd)
+	s.showValuesFlag(cmd)
 	set := cmd.Flags()
 	set.StringVar(
 		&im.from, "from", "", "admin `address` of the original: a URL, which may have credentials and a query",

@@ -174,6 +174,7 @@ func (s *session) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 	}
 	if dryRuns[v.name] != nil {
 		cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the changes without applying them")
+		s.showValuesFlag(cmd)
 	}
 	return cmd
 }

@@ -2,9 +2,11 @@ package cli
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,15 +18,42 @@ import (
 // signs are how a plan shows what becomes of a resource. What does not change is only counted.
 var signs = map[string]string{adminapi.Created: "+", adminapi.Changed: "~", adminapi.Deleted: "-"}
 
+func (s *session) showValuesFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(
+		&s.flags.showValues, "show-values", false,
+		"show all changed values in full, except what may be a credential; the default on a terminal",
+	)
+}
+
+// printPlan prints the JSON of a plan in the output format, with the warnings so far as its findings.
+func (s *session) printPlan(data json.RawMessage) error {
+	if len(s.warnings) == 0 {
+		return s.printData(data)
+	}
+	members, err := membersOf(data)
+	if err != nil {
+		return err
+	}
+	findings, err := resource.PlainJSON(s.warnings)
+	if err != nil {
+		return err
+	}
+	return s.printData(objectOf(append(members, member{"findings", findings})))
+}
+
 // showPlan prints a plan for people, or as -o asks for.
 func (s *session) showPlan(cmd *cobra.Command, p *plan) error {
 	defer s.showUnchecked(cmd, p)
 	if s.forPrograms(cmd) {
-		return s.print(nil, p.effects.JSON)
+		return s.printPlan(p.effects.JSON)
 	}
 	count := map[string]int{}
 	for _, e := range p.effects.Each {
 		count[e.Action]++
+		if e.Action == adminapi.Created { // they all have the project of the files
+			isProject := func(d resource.Difference) bool { return d.Field == "project" }
+			e.Fields = slices.DeleteFunc(slices.Clone(e.Fields), isProject)
+		}
 		s.showChange(e.Action, e.Kind, e.Key, e.Fields)
 	}
 	if !p.differs() {
@@ -91,7 +120,7 @@ func (s *session) showChange(action, kind string, key map[string]string, fields 
 	}
 	fmt.Fprintf(s.stdout, "%s %s\n", sign, nameOf(kind, key))
 	for _, d := range fields {
-		text := describe(kind, d)
+		text := describe(kind, d, s.flags.showValues)
 		if s.terminal {
 			text = strings.ReplaceAll(text, "0001-01-01T00:00:00Z", "(none)")
 			isDefaultNamespace := kind == "namespace" && key["name"] == resource.DefaultNamespace
@@ -132,8 +161,8 @@ func (s *session) unchanged(n int, as string) string {
 	return fmt.Sprintf("%d resources are as %s", n, as)
 }
 
-// describe is a difference on one line.
-func describe(kindName string, d resource.Difference) string {
+// describe is a difference on one line. Unless whole is set, it shortens long values.
+func describe(kindName string, d resource.Difference, whole bool) string {
 	name := oneLine(d.Field)
 	switch {
 	case d.Lines != "":
@@ -145,12 +174,20 @@ func describe(kindName string, d resource.Difference) string {
 	if kind, ok := resource.ByName(kindName); ok {
 		field, _ = kind.FieldByName(d.Field)
 	}
-	value := func(data []byte) string { return cmp.Or(shorten(cell(field, data)), "(none)") }
+	value := func(data []byte) string {
+		text := cmp.Or(cell(field, data), "(none)")
+		if whole {
+			return text
+		}
+		return shorten(text)
+	}
 	if len(d.Old) == 0 || len(d.New) == 0 { // of a resource that there was not before, or is not any more
 		return name + ": " + value(append(d.Old, d.New...))
 	}
 	before, after := value(d.Old), value(d.New)
-	if before == after { // what changes is further back in a long value
+	if before == after && whole { // the type changes, or what is masked
+		before, after = oneLine(string(d.Old)), oneLine(string(d.New))
+	} else if before == after { // what changes is further back in a long value
 		return name
 	}
 	return name + ": " + before + " → " + after

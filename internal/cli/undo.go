@@ -20,6 +20,7 @@ type undoing struct{ yes, dryRun bool }
 
 func (u *undoing) register(s *session, cmd *cobra.Command) {
 	s.strictFlag(cmd)
+	s.showValuesFlag(cmd)
 	cmd.Flags().BoolVarP(&u.yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&u.dryRun, "dry-run", false, "show the changes without applying them")
 }
@@ -32,7 +33,7 @@ func (u *undoing) run(s *session, cmd *cobra.Command, undo func(dryRun bool) (*a
 	}
 	s.warn(effects.Warnings...)
 	if s.forPrograms(cmd) {
-		err = s.print(nil, effects.JSON)
+		err = s.printPlan(effects.JSON)
 	} else {
 		for _, e := range effects.Each {
 			s.showChange(e.Action, e.Kind, e.Key, e.Fields)

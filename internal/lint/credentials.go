@@ -22,9 +22,9 @@ var (
 		"A secret does not have the form that its policy or service needs, so their requests fail.",
 		"Store a value as the message describes.")
 	RevivedCredential = define("revived-credential",
-		"A restore or a resource file brings back a key, token or secret that was deleted or replaced, perhaps "+
-			"because it had leaked.",
-		"Delete or replace it again afterwards, and remove it from the files.")
+		"A restore or a resource file brings back a key, token or secret that was deleted, replaced or restricted, "+
+			"perhaps because it had leaked. Or a file lifts the suspension of a consumer.",
+		"Make the same change in the files. If the credential is already back, revoke it again.")
 )
 
 var alreadyExpired = define("already-expired",

@@ -3,6 +3,7 @@ package moduledata
 import (
 	"context"
 	"encoding/hex"
+	"errors"
 	"sync"
 	"sync/atomic"
 
@@ -22,10 +23,14 @@ type Consumer struct {
 	// JSON is the resource, for scripts.
 	JSON []byte
 
+	suspended bool
 	expiresAt resource.Time // of the key
 	useID     uint64        // the key's [traffic.KeyID]
 	usedAt    *atomic.Int64 // the Unix second that was recorded last
 }
+
+// ErrSuspended is the reason why the keys of a suspended consumer are rejected.
+var ErrSuspended = errors.New("the consumer is suspended")
 
 // RejectedKeyError is the rejection of a key whose owner is known.
 type RejectedKeyError struct {
@@ -58,6 +63,11 @@ func (d *Data) Consumer(ctx context.Context, namespace, text string) (*Consumer,
 		return nil, &RejectedKeyError{
 			found, resource.Errorf(resource.Unauthorized, "the key %s has expired", found.Key),
 		}
+	}
+	if found.suspended {
+		return nil, &RejectedKeyError{found, &resource.Error{
+			Code: resource.Unauthorized, Message: "consumer " + found.Name + " is suspended", Err: ErrSuspended,
+		}}
 	}
 	if at := now.Unix(); found.usedAt.Load() != at && found.usedAt.Swap(at) != at {
 		d.Traffic.KeyUsed(found.useID, at)
@@ -134,6 +144,7 @@ func readConsumer(db *state.DB, view *change.View, id keyID) (found *Consumer, e
 		return nil, err
 	}
 	found.Name, found.Plan, found.Tags, found.JSON = consumer.Name, consumer.Plan, consumer.Tags, consumerRecord.Data
+	found.suspended = consumer.Suspended
 	return found, nil
 }
 

@@ -29,11 +29,7 @@ func Differences(before, after Object) ([]Difference, error) {
 	var all []Difference
 	for _, f := range MustKind(before.Key().Kind).Fields {
 		a, b := f.Value(before), f.Value(after)
-		was, err := PlainJSON(a)
-		if err != nil {
-			return nil, err
-		}
-		is, err := PlainJSON(b)
+		was, is, err := f.encodeBoth(before, after)
 		if err != nil {
 			return nil, err
 		}
@@ -44,6 +40,10 @@ func Differences(before, after Object) ([]Difference, error) {
 			all = append(all, useDifferences(was, is)...)
 			continue
 		}
+		if f.Name == "split" { // no release has hidden it
+			all = append(all, fieldDetails(f.Name, was, is)...)
+			continue
+		}
 		d := Difference{Field: f.Name}
 		if _, module := after.(*Module); !f.Quiet || module && f.Name == "limits" { // which are only numbers
 			d.Old, d.New = was, is
@@ -52,41 +52,41 @@ func Differences(before, after Object) ([]Difference, error) {
 		}
 		all = append(all, d)
 	}
-	if was, is := before.Metadata().Project, after.Metadata().Project; was != is {
-		all = append(all, Difference{Field: "project", Old: []byte(`"` + was + `"`), New: []byte(`"` + is + `"`)})
+	return append(all, projectDifference(before, after)...), nil
+}
+
+// encodeBoth returns the JSON of the field in two resources.
+func (f *Field) encodeBoth(before, after Object) (was, is []byte, err error) {
+	if was, err = PlainJSON(f.Value(before)); err == nil {
+		is, err = PlainJSON(f.Value(after))
 	}
-	return all, nil
+	return was, is, err
+}
+
+func projectDifference(before, after Object) []Difference {
+	if was, is := before.Metadata().Project, after.Metadata().Project; was != is {
+		return []Difference{{Field: "project", Old: []byte(`"` + was + `"`), New: []byte(`"` + is + `"`)}}
+	}
+	return nil
 }
 
 // free are the parts of a list of policies that anything can be in, also passwords: directives of Caddy, and
 // options of modules.
 var free = regexp.MustCompile(`^use\[[0-9]+\]\.(caddy|options)\b`)
 
-// useDifferences compares two lists of policies by step and option. Steps before and after those that
-// changed may have moved.
+// stepDepth has steps compared by policy and by option.
+const stepDepth = 2
+
+// useDifferences compares two lists of policies by step and option.
 func useDifferences(before, after json.RawMessage) []Difference {
 	var was, is []json.RawMessage
 	if json.Unmarshal(before, &was) != nil || json.Unmarshal(after, &is) != nil {
 		return []Difference{{Field: "use"}}
 	}
-	first := 0
-	for len(was) > first && len(is) > first && bytes.Equal(was[first], is[first]) {
-		first++
-	}
-	for len(was) > first && len(is) > first && bytes.Equal(was[len(was)-1], is[len(is)-1]) {
-		was, is = was[:len(was)-1], is[:len(is)-1]
-	}
 	var all []Difference
-	for i := first; i < max(len(was), len(is)); i++ {
-		a, b := json.RawMessage("{}"), json.RawMessage("{}")
-		if i < len(was) {
-			a = was[i]
-		}
-		if i < len(is) {
-			b = is[i]
-		}
-		all = append(all, memberDifferences(index("use", i), a, b, 2)...)
-	}
+	eachChangedItem(was, is, func(i int, a, b json.RawMessage) {
+		all = append(all, memberDifferences(index("use", i), a, b, stepDepth)...)
+	})
 	for i := range all {
 		if free.MatchString(all[i].Field) {
 			all[i].Old, all[i].New = nil, nil
@@ -96,6 +96,28 @@ func useDifferences(before, after json.RawMessage) []Difference {
 		return []Difference{{Field: "use"}}
 	}
 	return all
+}
+
+// eachChangedItem pairs the items of two lists of objects, without the equal ones at both ends, which may have moved.
+// A missing item is an empty object.
+func eachChangedItem(was, is []json.RawMessage, visit func(i int, a, b json.RawMessage)) {
+	first := 0
+	for len(was) > first && len(is) > first && bytes.Equal(was[first], is[first]) {
+		first++
+	}
+	for len(was) > first && len(is) > first && bytes.Equal(was[len(was)-1], is[len(is)-1]) {
+		was, is = was[:len(was)-1], is[:len(is)-1]
+	}
+	for i := first; i < max(len(was), len(is)); i++ {
+		a, b := json.RawMessage("{}"), json.RawMessage("{}")
+		if i < len(was) {
+			a = was[i]
+		}
+		if i < len(is) {
+			b = is[i]
+		}
+		visit(i, a, b)
+	}
 }
 
 // memberDifferences compares two values: by their members if both are objects, down to a depth.
@@ -113,6 +135,10 @@ func memberDifferences(at string, before, after json.RawMessage, depth int) (all
 	names := maps.Clone(was)
 	maps.Copy(names, is)
 	for _, name := range sorted(names) {
+		if name == "headers" && depth == stepDepth { // this policy can set a credential
+			all = append(all, valueDetails(at+selector(name), []string{name}, was[name], is[name])...)
+			continue
+		}
 		all = append(all, memberDifferences(at+selector(name), was[name], is[name], depth-1)...)
 	}
 	return all

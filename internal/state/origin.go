@@ -17,6 +17,22 @@ type Origin struct {
 	Rollback bool
 	// Canary is set if the change starts, adjusts, promotes or aborts a canary.
 	Canary CanaryEvent
+	// Deployment is set if the change comes from files although Source is not "file", as when a command promotes their
+	// rehearsal. It needs [LevelDeployments].
+	Deployment bool
+}
+
+// LevelDeployments is the [FeatureLevel] that adds [Origin.Deployment].
+const LevelDeployments = 16
+
+// Deploys reports whether the change comes from resource files. Any other change is a manual one.
+func (o Origin) Deploys() bool { return o.Source == "file" || o.Deployment }
+
+// AsDeployment returns a context whose changes count as coming from resource files.
+func AsDeployment(ctx context.Context) context.Context {
+	o := OriginOf(ctx)
+	o.Deployment = true
+	return WithOrigin(ctx, o)
 }
 
 type originKey struct{}
@@ -61,6 +77,9 @@ func (o *Origin) encode() []byte {
 	if o.Rollback {
 		b = appendVarint(b, 9, 1)
 	}
+	if o.Deployment {
+		b = appendVarint(b, 10, 1)
+	}
 	return b
 }
 
@@ -80,6 +99,8 @@ func decodeOrigin(msg []byte) (*Origin, error) {
 			err = o.Canary.decode(f.data)
 		case 9:
 			o.Rollback = f.num != 0
+		case 10:
+			o.Deployment = f.num != 0
 		default:
 			return unknownField("the author of a change", f)
 		}

@@ -243,7 +243,7 @@ func (k *KeyAuth) lookup(ctx context.Context, namespace, key string) (*policy.Co
 
 func (k *KeyAuth) reject(w http.ResponseWriter, err error) error {
 	switch {
-	case errors.Is(err, errNotAllowed):
+	case errors.Is(err, errNotAllowed), errors.Is(err, moduledata.ErrSuspended):
 		return caddyhttp.Error(http.StatusForbidden, err)
 	case resource.CodeOf(err) != resource.Unauthorized:
 		return caddyhttp.Error(http.StatusServiceUnavailable, err)

@@ -60,6 +60,8 @@ type Record struct {
 	MaxUndecided float64 `json:"maxUndecided,omitempty"`
 	// Author has made it, if that is known.
 	Author string `json:"author,omitempty"`
+	// Deployment is set if its changes come from resource files.
+	Deployment bool `json:"deployment,omitempty"`
 	// Strict is set if a warning prevents its automatic promotion.
 	Strict bool `json:"strict,omitempty"`
 	// StrictAll extends Strict to the warnings of all rules.

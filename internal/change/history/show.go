@@ -10,7 +10,9 @@ import (
 // Differences are the fields that a transaction has given other values. Of a resource that it made or removed, they
 // are those with values that no other has by itself. It is nil, and known false, if the history does not have both any
 // more.
-func Differences(r *state.Reader, rev state.Revision) (all []resource.Difference, known bool, err error) {
+func Differences(
+	r *state.Reader, rev state.Revision, compare resource.Comparer,
+) (all []resource.Difference, known bool, err error) {
 	before, ok, err := objectOf(r, rev.Key, rev.Before)
 	if !ok || err != nil {
 		return nil, false, err
@@ -19,7 +21,7 @@ func Differences(r *state.Reader, rev state.Revision) (all []resource.Difference
 	if !ok || err != nil {
 		return nil, false, err
 	}
-	if all, err = resource.Differences(before, after); err != nil {
+	if all, err = compare(before, after); err != nil {
 		return nil, false, err
 	}
 	for i := range all {

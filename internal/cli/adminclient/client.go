@@ -44,6 +44,8 @@ type Options struct {
 	Version string
 	// Source is by what means changes are made, for their history: [FromCommand], [FromFile], or "" for others.
 	Source string
+	// ShowValues asks for [resource.Details] in plans and in the history.
+	ShowValues bool
 	// Trace, if set, is called with every exchange, redirects included.
 	Trace func(Exchange)
 	// Findings says which warnings make the server reject a change.
@@ -263,6 +265,9 @@ func (c *Client) request(
 		"DGate CLI %s;os=%s;arch=%s", c.options.Version, runtime.GOOS, runtime.GOARCH,
 	))
 	req.Header.Set("X-DGate-Accept", resource.HostMarker)
+	if c.options.ShowValues {
+		req.Header.Set("X-DGate-Show-Values", "true")
+	}
 	if c.options.Source != "" {
 		req.Header.Set("X-DGate-Source", c.options.Source)
 	}

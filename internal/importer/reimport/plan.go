@@ -162,6 +162,9 @@ func (p *planner) keepSettings(imported []resource.Object) {
 		} else if ok {
 			c.Plan, c.Data = old.Plan, old.Data
 		}
+		if old, ok := p.byKey[c.Key()].(*resource.Consumer); ok {
+			c.Suspended = old.Suspended
+		}
 		if username := p.Usernames[c.Name]; username != c.Name {
 			setData(c, "importUsername", username)
 		}

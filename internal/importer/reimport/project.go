@@ -13,9 +13,9 @@ import (
 // derivedKeyName matches the names that the conversion for a project gives to keys.
 var derivedKeyName = regexp.MustCompile(`-[0-9a-f]{8}(-\d+)?$`)
 
-// Inherit copies from the stored resources what no Kong file can set: the expiry of a key, and the plan and data of a
-// consumer. An import for a project needs nothing else from them, because the server knows the members. usernames is
-// like [Options.Usernames].
+// Inherit copies from the stored resources what no Kong file can set: the expiry of a key, and the plan, data and
+// suspension of a consumer. An import for a project needs nothing else from them, because the server knows the members.
+// usernames is like [Options.Usernames].
 func Inherit(stored, imported []resource.Object, usernames map[string]string) (warnings lint.Findings) {
 	keys, consumers := map[string]*resource.APIKey{}, map[string]*resource.Consumer{}
 	for _, old := range All[*resource.APIKey](stored) {
@@ -45,7 +45,7 @@ func Inherit(stored, imported []resource.Object, usernames map[string]string) (w
 	for _, c := range All[*resource.Consumer](imported) {
 		named, _ := byKey[c.Key()].(*resource.Consumer)
 		if old := cmp.Or(named, consumers[usernames[c.Name]]); old != nil {
-			c.Plan, c.Data = old.Plan, withoutMark(old)
+			c.Plan, c.Data, c.Suspended = old.Plan, withoutMark(old), old.Suspended
 		}
 	}
 	return warnings

@@ -48,6 +48,8 @@ export async function request(path: string, options: Options = {}): Promise<Resp
   for (;;) {
     const token = sessionStorage.getItem(tokenKey);
     const headers: Record<string, string> = { "X-DGate-Source": "console" };
+    // The editor compares the values in its form itself.
+    if (!path.startsWith(api("apply"))) headers["X-DGate-Show-Values"] = "true";
     if (token) headers.Authorization = "Bearer " + token;
     if (options.body !== undefined) headers["Content-Type"] = "application/json";
     const response = await fetch(new URL(path, location.origin + location.pathname), {

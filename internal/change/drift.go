@@ -1,0 +1,238 @@
+package change
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// driftWarnings tells a deployment which manual changes it undoes, and the author of a manual change that a deployment
+// will undo it.
+func (a *attempt) driftWarnings(ctx context.Context) (warnings lint.Findings, err error) {
+	switch {
+	case !a.found.none():
+	case state.OriginOf(ctx).Deploys():
+		warnings, err = a.overwrittenEdits()
+	case ctx.Value(guardKey{}) != nil && !a.promotes: // the author of a candidate was told at its start
+		warnings, err = a.editedMembers()
+	}
+	return warnings.Few(), err
+}
+
+// alters reports whether the i-th change has an effect on the stored record.
+func (a *attempt) alters(i int, stored state.Record) (bool, error) {
+	c := a.changes[i]
+	if c.Object == nil || c.Increment != nil || stored.Data == nil {
+		return true, nil
+	}
+	if bytes.Equal(a.ops[i].Data, stored.Data) {
+		return false, nil
+	}
+	_, same, err := a.stored(c.Object)
+	return !same, err
+}
+
+func (a *attempt) editedMembers() (warnings lint.Findings, _ error) {
+	for i, c := range a.changes {
+		key := c.Target()
+		rec, _, err := a.db.Get(key)
+		if err != nil {
+			return nil, err
+		}
+		project := cmp.Or(resource.ProjectOf(rec.Data), resource.ProjectOf(a.ops[i].Data))
+		if project == "" {
+			continue
+		}
+		var list listing
+		if _, err := readJSON(a.db, listingKey(key), &list); err != nil {
+			return nil, err
+		}
+		alters, err := a.alters(i, rec)
+		if err != nil {
+			return nil, err
+		}
+		if alters && list.latest().Digest == "" { // otherwise, fileWarnings names the file
+			warnings = append(warnings, lint.EditedMember.At(key, "",
+				"%s belongs to the project %s; make sure that its files agree, or their next deployment undoes this",
+				key, project,
+			))
+		}
+	}
+	return warnings, nil
+}
+
+// drift is what manual changes have done to a resource since it was last deployed.
+type drift struct {
+	next    resource.Object    // what the deployment stores, or nil for a deletion
+	now     state.Record       // without data if the resource does not exist
+	earlier []state.Record     // the versions that the changes have replaced, newest first
+	last    *state.Transaction // the newest of the changes, or nil
+	created bool               // whether the oldest of them has created the resource
+	settled bool               // whether the history reaches back to a deployment
+}
+
+func (a *attempt) overwrittenEdits() (warnings lint.Findings, _ error) {
+	drifts := map[resource.Key]*drift{}
+	for i, c := range a.changes {
+		key := c.Target()
+		rec, _, err := a.db.Get(key)
+		if err != nil {
+			return nil, err
+		}
+		alters, err := a.alters(i, rec)
+		if err != nil {
+			return nil, err
+		}
+		member := resource.ProjectOf(rec.Data) != "" || resource.ProjectOf(a.ops[i].Data) != ""
+		watched := member || resource.MustKind(key.Kind).Credential || suspended(rec)
+		if alters && watched {
+			drifts[key] = &drift{next: c.Object, now: rec}
+		}
+	}
+	if len(drifts) == 0 {
+		return nil, nil
+	}
+	if err := a.db.View(func(r *state.Reader) error { return readDrifts(r, drifts) }); err != nil {
+		return nil, err
+	}
+	for _, c := range a.changes {
+		if d := drifts[c.Target()]; d != nil {
+			found, err := d.findings(c.Target(), a.writer.Sealer)
+			if err != nil {
+				return nil, err
+			}
+			warnings = append(warnings, found...)
+		}
+	}
+	return warnings, nil
+}
+
+// readDrifts reads the history back to the last deployment of each resource.
+func readDrifts(r *state.Reader, drifts map[resource.Key]*drift) error {
+	open := len(drifts)
+	wanted := func(rev state.Revision) bool { return drifts[rev.Key] != nil && !drifts[rev.Key].settled }
+	for t, err := range r.History(0) {
+		if err != nil || open == 0 {
+			return err
+		}
+		if !slices.ContainsFunc(t.Changes, wanted) {
+			continue
+		}
+		deployed, err := isDeployment(r, t)
+		if err != nil {
+			return err
+		}
+		for _, rev := range t.Changes {
+			if !wanted(rev) {
+				continue
+			}
+			d := drifts[rev.Key]
+			if d.settled = deployed; deployed {
+				open--
+				continue
+			}
+			d.last, d.created = cmp.Or(d.last, t), !rev.Before.Exists()
+			if rec, known, err := r.Content(rev.Key, rev.Before); err != nil {
+				return err
+			} else if known {
+				d.earlier = append(d.earlier, rec)
+			}
+		}
+	}
+	return nil
+}
+
+// isDeployment reports whether a transaction came from files. Older releases record that only at the start of a canary,
+// and not at its promotion.
+func isDeployment(r *state.Reader, t *state.Transaction) (bool, error) {
+	if t.Deploys() || t.Canary.ID == "" {
+		return t.Deploys(), nil
+	}
+	for event, err := range r.History(t.Index) {
+		if err != nil {
+			return false, err
+		}
+		if event.Canary.ID == t.Canary.ID && event.Canary.Action == candidate.Started {
+			return event.Deploys(), nil
+		}
+	}
+	return true, nil
+}
+
+// findings returns at most one finding.
+func (d *drift) findings(key resource.Key, sealer Sealer) (lint.Findings, error) {
+	report := func(rule lint.Rule, field, action string) (lint.Findings, error) {
+		return lint.Findings{rule.At(key, field, "%s: the files %s%s", key, action, d.source())}, nil
+	}
+	// A suspension can outlast the history.
+	manual := d.last != nil && !d.deployedSuspended() || !d.settled
+	if c, ok := d.next.(*resource.Consumer); ok && !c.Suspended {
+		if manual && suspended(d.now) {
+			return report(lint.RevivedCredential, "suspended", "lift its suspension")
+		}
+	}
+	if d.last == nil {
+		return nil, nil
+	}
+	inProject := func(rec state.Record) bool { return resource.ProjectOf(rec.Data) != "" }
+	member := inProject(d.now) || slices.ContainsFunc(d.earlier, inProject)
+	if d.next == nil {
+		if member && d.created {
+			return report(lint.OverwrittenEdit, "", "delete it after it was restored")
+		}
+		return nil, nil
+	}
+	versions, err := d.versions(sealer)
+	if err != nil {
+		return nil, err
+	}
+	kind := resource.MustKind(key.Kind)
+	if d.now.Data == nil {
+		switch {
+		// A preview must not compare values, so it assumes the worst.
+		case kind.Credential && (sealer == nil || !versions.newCredential(kind)):
+			return report(lint.RevivedCredential, "", "bring it back after it was deleted")
+		case !kind.Credential && member:
+			return report(lint.OverwrittenEdit, "", "bring it back after it was deleted")
+		}
+		return nil, nil
+	}
+	fields := versions.undone(kind)
+	action := "overwrite a manual change of " + strings.Join(fields, ", ")
+	switch {
+	case len(fields) == 0:
+	case kind.Credential && !slices.Equal(fields, []string{"tags"}):
+		return report(lint.RevivedCredential, fields[0], action)
+	case member:
+		return report(lint.OverwrittenEdit, fields[0], action)
+	}
+	return nil, nil
+}
+
+// deployedSuspended reports whether a consumer was suspended before all of the manual changes.
+func (d *drift) deployedSuspended() bool {
+	return !d.created && !slices.ContainsFunc(d.earlier, func(rec state.Record) bool { return !suspended(rec) })
+}
+
+// source says where to read about the last manual change.
+func (d *drift) source() string {
+	if d.last == nil {
+		return ""
+	}
+	return fmt.Sprintf("; see transaction %d (%s)", d.last.Index, cmp.Or(d.last.Author, d.last.Source, "api"))
+}
+
+// suspended reports whether a record is that of a suspended consumer.
+func suspended(rec state.Record) bool {
+	return rec.Key.Kind == "consumer" && gjson.GetBytes(rec.Data, "suspended").Bool()
+}

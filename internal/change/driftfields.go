@@ -1,0 +1,149 @@
+package change
+
+import (
+	"slices"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// fieldValues has the JSON of each field of a resource, but the plaintext of secret fields.
+type fieldValues map[string]string
+
+// versions are those of a [drift], in a form that can be compared.
+type versions struct {
+	next, now fieldValues
+	earlier   []fieldValues
+}
+
+func (d *drift) versions(sealer Sealer) (v versions, err error) {
+	if v.now, err = storedValues(d.now, sealer); err != nil {
+		return v, err
+	}
+	if v.next, err = valuesOf(d.next); err != nil {
+		return v, err
+	}
+	for _, f := range resource.SecretFields(d.next) {
+		if sealer == nil || *f.Value == resource.Redacted {
+			v.next[f.Name] = v.now[f.Name]
+		}
+	}
+	for _, rec := range d.earlier {
+		values, err := storedValues(rec, sealer)
+		if err != nil {
+			return v, err
+		}
+		v.earlier = append(v.earlier, values)
+	}
+	return v, nil
+}
+
+func valuesOf(obj resource.Object) (fieldValues, error) {
+	values := fieldValues{}
+	for _, f := range resource.MustKind(obj.Key().Kind).Fields {
+		data, err := resource.PlainJSON(f.Value(obj))
+		if err != nil {
+			return nil, err
+		}
+		values[f.Name] = string(data)
+	}
+	for _, f := range resource.SecretFields(obj) {
+		values[f.Name] = *f.Value
+	}
+	return values, nil
+}
+
+// storedValues keeps the ciphertext of a secret that it cannot decrypt, which then equals no plaintext.
+func storedValues(rec state.Record, sealer Sealer) (fieldValues, error) {
+	if rec.Data == nil {
+		return nil, nil
+	}
+	obj, err := rec.Object()
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range resource.SecretFields(obj) {
+		if sealer == nil || *f.Value == "" {
+			continue
+		}
+		if plain, err := sealer.Open(rec.Key, f.Name, *f.Value); err == nil {
+			*f.Value = plain
+		}
+	}
+	return valuesOf(obj)
+}
+
+// returns reports whether a field gets a value that a manual change has replaced.
+func (v versions) returns(field string) bool {
+	return slices.ContainsFunc(v.earlier, func(old fieldValues) bool { return old[field] == v.next[field] })
+}
+
+func isCredentialValue(f resource.Field) bool { return f.Secret || f.Name == "hash" }
+
+// newCredential reports whether the deployment gives a credential a value that it has not had.
+func (v versions) newCredential(kind *resource.Kind) bool {
+	return slices.ContainsFunc(kind.Fields, func(f resource.Field) bool {
+		return isCredentialValue(f) && v.next[f.Name] != v.now[f.Name] && !v.returns(f.Name)
+	})
+}
+
+// undone returns the fields in which the deployment does not keep the manual changes.
+func (v versions) undone(kind *resource.Kind) (fields []string) {
+	if len(v.earlier) == 0 {
+		return nil
+	}
+	deployed, rotates := v.earlier[len(v.earlier)-1], v.newCredential(kind)
+	for _, f := range kind.Fields {
+		ofOldValue := isCredentialValue(f) || f.Name == "expiresAt"
+		if v.next[f.Name] == v.now[f.Name] || rotates && ofOldValue {
+			continue
+		}
+		if v.returns(f.Name) || !keepsEdit(deployed[f.Name], v.now[f.Name], v.next[f.Name]) {
+			fields = append(fields, f.Name)
+		}
+	}
+	return fields
+}
+
+// keepsEdit reports whether the JSON value next has all that an edit from before to after has added, and nothing that
+// it has removed. So files can copy a manual step into a list, and change another step at the same time.
+func keepsEdit(before, after, next string) bool {
+	was, is, will := leaves(before), leaves(after), leaves(next)
+	for leaf, n := range is {
+		if n > was[leaf] && will[leaf] < n {
+			return false
+		}
+	}
+	for leaf, n := range was {
+		if n > is[leaf] && will[leaf] > is[leaf] {
+			return false
+		}
+	}
+	return true
+}
+
+// leaves counts the member names and scalars in a JSON value by their paths, which omit the positions in lists.
+func leaves(value string) map[string]int {
+	counts := map[string]int{}
+	var walk func(path string, value gjson.Result)
+	walk = func(path string, value gjson.Result) {
+		if value.Type == gjson.Null {
+			return
+		}
+		if value.Type != gjson.JSON {
+			counts[path+"="+value.Raw]++
+			return
+		}
+		value.ForEach(func(name, item gjson.Result) bool {
+			if value.IsObject() {
+				counts[path+name.Raw]++
+			}
+			walk(path+name.Raw, item)
+			return true
+		})
+	}
+	walk("", gjson.Parse(value))
+	return counts
+}

@@ -1,0 +1,134 @@
+package resource
+
+import (
+	"bytes"
+	"encoding/json"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Plans end up in CI logs and pull requests, which more people read than may read the resources. So this file hides
+// values that have the name or the form of a credential.
+
+var (
+	credentialWord = regexp.MustCompile(
+		`(?i)auth|key|token|secret|pass|pwd|cookie|session|signature|credential|jwt|hmac|salt|^(sig|pin)$`,
+	)
+	// harmlessWord matches words that only contain a credentialWord, and names that describe a credential.
+	harmlessWord = regexp.MustCompile(
+		`(?i)passive|bypass|keyword|authors?$|max.?tokens|^(forward_auth|access-control-.*|www-authenticate)$|` +
+			`.*(url|uri|name|ttl|timeout)$`,
+	)
+
+	// credentialForm matches a credential after its first group.
+	credentialForm = regexp.MustCompile(
+		`(\b(?:[Bb]earer|Basic) +)[\w.~+/=-]+|\$(?:2[a-z]?|argon2\w*)\$[^\s"]+|\beyJ[\w-]+\.[\w.-]+|\bsk[-_][\w-]{8,}|` +
+			`\bdgate_[\w.-]+_[\w-]{20,}|-----BEGIN [A-Z ]*PRIVATE KEY(?s:.*)`,
+	)
+	userInfo   = regexp.MustCompile(`://[^\s/"]+@`)
+	longWord   = regexp.MustCompile(`[A-Za-z0-9+]{20,}`)
+	assignment = regexp.MustCompile(`([\w-]+)(=|\\?": *|\} *[=!]= *)(\\?"[^"]*"|'[^']*'|[^\s&;,"'?{}]+)`)
+
+	directiveWord = regexp.MustCompile(`"(?:\\.|[^"\\])*"|\S+`)
+	// nameWord matches a header, a variable or a placeholder. Its group is the last part of the name.
+	nameWord = regexp.MustCompile(`^"?[+>?]?(?:\{[\w.]+\.)?([\w-]+)\}?"?$`)
+	// noLiteral matches arguments that only refer to a value.
+	noLiteral = regexp.MustCompile(`^(?:[\s"]|Bearer|\{[\w.-]+\})*[{*]?\s*$`)
+)
+
+// openMembers contain names that users choose. Elsewhere, names such as key-auth and secret are DGate's own, and their
+// values are no credentials.
+var openMembers = []string{"options", "data", "proxy", "headers", "params", "caddy"}
+
+func credentialName(name string) bool {
+	return credentialWord.MatchString(harmlessWord.ReplaceAllString(name, ""))
+}
+
+// credentialPath reports whether the names of the members around a value suggest a credential.
+func credentialPath(path []string) bool {
+	open := slices.IndexFunc(path, func(name string) bool { return slices.Contains(openMembers, name) })
+	return open >= 0 && slices.ContainsFunc(path[open:], credentialName)
+}
+
+// maskJSON replaces what may be a credential in the value at a path.
+func maskJSON(path []string, value json.RawMessage) json.RawMessage {
+	var decoded any
+	dec := json.NewDecoder(bytes.NewReader(value))
+	dec.UseNumber()
+	if dec.Decode(&decoded) != nil {
+		return nil
+	}
+	masked, _ := PlainJSON(maskValue(path, decoded)) // it comes from JSON
+	return masked
+}
+
+func maskValue(path []string, value any) any {
+	if _, flag := value.(bool); flag || value == nil {
+		return value
+	}
+	if credentialPath(path) {
+		return Redacted
+	}
+	switch value := value.(type) {
+	case map[string]any:
+		masked := make(map[string]any, len(value))
+		for _, name := range sorted(value) {
+			masked[maskText(name)] = maskValue(append(slices.Clip(path), name), value[name])
+		}
+		return masked
+	case []any:
+		for i := range value {
+			value[i] = maskValue(path, value[i])
+		}
+	case string:
+		if slices.Contains(path, "caddy") {
+			return maskDirectives(maskText(value))
+		}
+		return maskText(value)
+	}
+	return value
+}
+
+// maskText replaces the parts of any text that look like a credential.
+func maskText(text string) string {
+	text = credentialForm.ReplaceAllString(text, "${1}"+Redacted)
+	text = userInfo.ReplaceAllString(text, "://"+Redacted+"@")
+	text = assignment.ReplaceAllStringFunc(text, func(pair string) string {
+		if parts := assignment.FindStringSubmatch(pair); credentialName(parts[1]) {
+			return parts[1] + parts[2] + Redacted
+		}
+		return pair
+	})
+	return longWord.ReplaceAllStringFunc(text, func(word string) string {
+		if strings.ContainsAny(word, "0123456789") {
+			return Redacted
+		}
+		return word
+	})
+}
+
+// maskDirectives replaces what follows the name of a credential in Caddyfile text: the rest of its line, and the block
+// that the line opens, such as that of basic_auth.
+func maskDirectives(text string) string {
+	lines, inBlock := strings.Split(text, "\n"), false
+	for i, line := range lines {
+		content := strings.TrimSpace(line)
+		if inBlock = inBlock && content != "}"; inBlock && content != "" {
+			lines[i] = strings.Replace(line, content, Redacted, 1)
+			continue
+		}
+		for _, word := range directiveWord.FindAllStringIndex(line, -1) {
+			name := nameWord.FindStringSubmatch(line[word[0]:word[1]])
+			if name == nil || !credentialName(name[1]) {
+				continue
+			}
+			if !noLiteral.MatchString(line[word[1]:]) {
+				lines[i] = line[:word[1]] + " " + Redacted
+			}
+			inBlock = strings.HasSuffix(content, "{")
+			break
+		}
+	}
+	return strings.Join(lines, "\n")
+}
