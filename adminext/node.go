@@ -35,6 +35,7 @@ var nodePaths = []struct {
 	{[]string{"api", "v1", "apply"}, methods{http.MethodPost: {run: apply, need: writes, dryRun: reads}}},
 	{[]string{"api", "v1", "compare"}, methods{http.MethodPost: {run: compare, need: writes, dryRun: reads}}},
 	{[]string{"api", "v1", "unlisted"}, methods{http.MethodPost: {run: unlisted, need: reads}}},
+	{[]string{"api", "v1", "project"}, methods{http.MethodGet: {run: listProjects, need: reads}}},
 	{[]string{"api", "v1", "audit"}, methods{http.MethodGet: {run: auditRoutes, need: reads}}},
 	{[]string{"api", "v1", "usage"}, methods{http.MethodGet: {run: usageReport, need: reads}}},
 	{[]string{"api", "v1", "explain"}, methods{http.MethodPost: {run: explained, need: reads}}},

@@ -113,6 +113,7 @@ func (d describer) nodeOperations() map[string]operation {
 			"listUnlisted", "Find what resource files no longer list", "",
 			d.request(adminapi.Listing{}, "listed"), applied,
 		},
+		"GET /api/v1/project": {"listProjects", "List the projects", "namespace", nil, d.ok([]projectSummary{})},
 		"POST /api/v1/import": {
 			"importFile",
 			"Import an OpenAPI, Kong or resource file",

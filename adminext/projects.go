@@ -1,6 +1,7 @@
 package adminext
 
 import (
+	"maps"
 	"net/http"
 	"slices"
 
@@ -11,6 +12,48 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
+
+// projectSummary describes those members of a project that the caller may see.
+type projectSummary struct {
+	Name       string   `json:"name"`
+	Namespaces []string `json:"namespaces"`
+	Members    int      `json:"members"`
+}
+
+// listProjects derives the projects from their members, because nothing else is stored about them.
+func listProjects(c *call) (*reply, error) {
+	members, namespaces := map[string]int{}, map[string]map[string]bool{}
+	only := c.r.URL.Query().Get("namespace")
+	if only == everywhere {
+		only = ""
+	}
+	if only != "" {
+		if err := c.rights.in(only); err != nil {
+			return nil, err
+		}
+	}
+	err := change.EachMember(c.db, func(project string, rec state.Record) {
+		namespace := rec.Key.Namespace
+		if rec.Key.Kind == "namespace" {
+			namespace = rec.Key.Name
+		}
+		if only != "" && namespace != only || c.rights.see(rec.Key) != nil {
+			return
+		}
+		if members[project]++; members[project] == 1 {
+			namespaces[project] = map[string]bool{}
+		}
+		if namespace != "" {
+			namespaces[project][namespace] = true
+		}
+	})
+	list := []projectSummary{}
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		in := slices.Sorted(maps.Keys(namespaces[name]))
+		list = append(list, projectSummary{name, append([]string{}, in...), members[name]})
+	}
+	return okReply(list, err)
+}
 
 // compare says which operations of a batch would have an effect. It changes nothing, with or without dryRun.
 func compare(c *call) (*reply, error) {
@@ -59,7 +102,7 @@ func (c *call) unlistedMembers(project string, listed map[resource.Key]bool) (*r
 		may.Role = resource.RoleWrite
 	}
 	var forbidden lint.Findings
-	changes, kept, err := change.Prune(c.db, project, listed, func(key resource.Key) bool {
+	changes, kept, err := change.Prune(c.db, []string{project}, listed, func(key resource.Key) bool {
 		err := may.reach(key, true)
 		if err != nil && may.see(key) == nil {
 			forbidden = append(forbidden, lint.StillInEffect.At(key, "", "%s is not listed, but stays: %v", key, err))

@@ -109,25 +109,26 @@ type App struct {
 	// Rate limits on certificate issuance for domains.
 	Certificates *certs.Certificates `json:"certificates,omitempty"`
 
-	ctx      caddy.Context
-	logger   *zap.Logger
-	stores   bool // whether Start opens the store
-	key      node.Key
-	acquired bool // whether Cleanup must release the node
-	node     *node.Node
-	config   *node.Config // applied to the node by Start
-	proxy    *handlers.Proxy
-	policies *handlers.Policies
-	headers  handlers.GlobalHeaders
-	tags     []string               // Tags with placeholders expanded
-	keks     []*keyring.KEK         // key-encryption keys, from EncryptionKey and the cluster secrets
-	cluster  *raftstorage.Cluster   // parsed from Cluster; nil for a standalone node
-	allowed  []resource.HostPattern // parsed from AllowedDomains
-	objects  manifest.Resources     // read from the resource files
-	files    change.Files           // their project; load adds the objects
-	bundles  *npm.Cache             // caches the bundled code of the modules in objects
-	modules  *change.ModuleCache    // reused across reloads
-	recheck  bool                   // whether to validate objects again even if they are unchanged
+	ctx          caddy.Context
+	logger       *zap.Logger
+	stores       bool // whether Start opens the store
+	key          node.Key
+	acquired     bool // whether Cleanup must release the node
+	node         *node.Node
+	config       *node.Config // applied to the node by Start
+	proxy        *handlers.Proxy
+	policies     *handlers.Policies
+	headers      handlers.GlobalHeaders
+	tags         []string               // Tags with placeholders expanded
+	keks         []*keyring.KEK         // key-encryption keys, from EncryptionKey and the cluster secrets
+	cluster      *raftstorage.Cluster   // parsed from Cluster; nil for a standalone node
+	allowed      []resource.HostPattern // parsed from AllowedDomains
+	objects      manifest.Resources     // read from the resource files
+	files        change.Files           // their project; load adds the objects
+	projectFiles map[string][]string    // see [manifest.Files.Projects]
+	bundles      *npm.Cache             // caches the bundled code of the modules in objects
+	modules      *change.ModuleCache    // reused across reloads
+	recheck      bool                   // whether to validate objects again even if they are unchanged
 
 	background sync.WaitGroup
 	stop       context.CancelFunc // cancels the background work; nil if there is none

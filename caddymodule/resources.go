@@ -33,7 +33,8 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Files, error) {
 	}
 	unset := false
 	files, err := manifest.Reader{
-		MaxSize: manifest.MaxExport, Bundles: bundles, Listed: a.Env, Env: func(name string) (string, bool) {
+		MaxSize: manifest.MaxExport, Bundles: bundles, Listed: a.Env, SeveralProjects: true,
+		Env: func(name string) (string, bool) {
 			value, set := os.LookupEnv(name) //nolint:forbidigo // secrets may refer to environment variables
 			unset = unset || !set
 			return value, set
@@ -48,8 +49,8 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Files, error) {
 	for _, pattern := range files.Unmatched {
 		a.logger.Warn("no resource file matches", zap.String("pattern", pattern), ruleField(lint.NoFileMatches))
 	}
-	if note := manifest.Unread(patterns); note != "" {
-		a.logger.Warn(note)
+	for _, skipped := range manifest.Unread(patterns) {
+		a.logger.Warn(skipped.Message, ruleField(skipped.Rule))
 	}
 	if len(files.Passed) > 0 {
 		a.logger.Info("skipping files that list no resources", zap.Strings("files", files.Passed))
@@ -60,7 +61,8 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Files, error) {
 // provisionResources reads the resource files that this configuration applies.
 func (a *App) provisionResources() error {
 	files, err := a.readResources(a.bundles)
-	a.objects, a.files = files.Resources, change.Files{Project: files.Project, Incomplete: files.Incomplete}
+	a.objects, a.projectFiles = files.Resources, files.Projects
+	a.files = change.Files{Projects: slices.Sorted(maps.Keys(files.Projects)), Incomplete: files.Incomplete}
 	a.warn(files.Warnings)
 	return err
 }
@@ -116,7 +118,7 @@ func (a *App) store(ctx context.Context) error {
 	}
 	if resource.Passes(err) {
 		log.Error("resource files are not stored yet", zap.Error(err))
-	} else if err != nil || len(a.objects) == 0 && a.files.Project == "" {
+	} else if err != nil || len(a.objects) == 0 && len(a.files.Projects) == 0 {
 		return err
 	}
 	background, stop := context.WithCancel(a.ctx)
@@ -183,7 +185,7 @@ func (a *App) maintain(ctx context.Context, recorded bool, restore string) error
 			restore = last
 			recorded, err = a.retry(ctx, change.RecordOnly)
 		}
-		if err == nil && upgraded && a.files.Project != "" { // the project can adopt its resources now
+		if err == nil && upgraded && len(a.files.Projects) > 0 { // the projects can adopt their resources now
 			recorded, err = a.retry(ctx, change.Edited)
 		}
 		if err == nil {
@@ -268,14 +270,17 @@ func (a *App) currentFiles() (node string, listed []change.Listed, err error) {
 // logSkipped warns, once per file, about resources that were not applied because their stored versions were changed
 // or deleted after the file was last applied.
 func (a *App) logSkipped(skipped []change.Listed) {
-	byFile := map[string][]string{}
+	byFile, projectOf := map[string][]string{}, map[string]string{}
 	for _, l := range skipped {
+		projectOf[l.File] = l.Object.Metadata().Project
 		byFile[l.File] = append(byFile[l.File], l.Object.Key().String())
 	}
 	for _, file := range slices.Sorted(maps.Keys(byFile)) {
 		force := "dgate-cli apply -f " + file
-		if a.files.Project != "" { // another file may declare it
+		if len(a.projectFiles) == 1 { // another file may declare it
 			force = "dgate-cli apply -f " + strings.Join(a.Resources, " -f ")
+		} else if files := a.projectFiles[projectOf[file]]; files != nil { // apply takes one project
+			force = "dgate-cli apply -f " + strings.Join(files, " -f ")
 		}
 		if len(a.Env) > 0 {
 			force += " --env " + strings.Join(a.Env, ",")

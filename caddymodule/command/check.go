@@ -15,6 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // Exit codes of check.
@@ -33,6 +34,7 @@ func checkCommand() *cobra.Command {
 and warnings. Modules are compiled and policies are provisioned. Every referenced
 resource must be in the files, except for the namespace that -n names. Variables
 and files that hold secrets, keys, tokens and certificates may be missing.
+If the files refer to another project, name its files too: -f shop -f platform.
 
 Without arguments, checks the current directory. For a directory, .env is read too.
 
@@ -99,21 +101,35 @@ func check(cmd *cobra.Command, names, env []string, namespace string, options li
 			return checkBackup(cmd, name, env, options)
 		}
 	}
-	if note := manifest.Unread(names); note != "" {
-		fmt.Fprintln(cmd.ErrOrStderr(), note)
-	}
 	files, warnings, err := try(cmd, names, env, namespace)
+	warnings = append(warnings, manifest.Unread(names)...)
 	filesNamed := cmd.Flags().NArg() > 0 || cmd.Flags().Changed("file")
 	if err == nil && len(files.Kinds) == 0 && !filesNamed {
+		printer(cmd)(options.Shown(warnings))
 		return cli.Exit(exitErrors, "no resource files in this directory; specify them with -f <file>")
 	}
 	err = report(cmd, findingsOf(files.Resources, warnings, err), len(files.Resources), options)
+	if len(files.Projects) > 0 && refersOutside(files.Resources) {
+		fmt.Fprintln(cmd.ErrOrStderr(), "if another project has the missing resources, add its files with -f")
+	}
 	if len(files.Missing) > 0 {
 		fmt.Fprintf(
 			cmd.ErrOrStderr(), "not checked, because they have no value here: %s\n", strings.Join(files.Missing, ", "),
 		)
 	}
 	return err
+}
+
+// refersOutside reports whether a resource refers to an unlisted one, other than its namespace.
+func refersOutside(resources manifest.Resources) bool {
+	listed := map[resource.Key]bool{}
+	for _, r := range resources {
+		listed[r.Key()] = true
+	}
+	outside := func(ref resource.Reference) bool { return !listed[ref.Target] && ref.Target.Kind != "namespace" }
+	return slices.ContainsFunc(resources, func(r manifest.Resource) bool {
+		return slices.ContainsFunc(r.References(), outside)
+	})
 }
 
 // report prints the findings, and the number of valid resources unless a finding fails the check. Scripts read that
@@ -159,6 +175,7 @@ func try(
 	reader := manifest.Reader{
 		Env:    os.LookupEnv, //nolint:forbidigo // secrets may refer to environment variables
 		Listed: env, Namespace: namespace, Stdin: cmd.InOrStdin(), WithoutSecrets: true, MaxSize: manifest.MaxExport,
+		SeveralProjects: true,
 	}
 	if files, err = reader.Read(names); err != nil {
 		return files, nil, err

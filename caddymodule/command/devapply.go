@@ -27,14 +27,12 @@ type store interface {
 
 // apply syncs the gateway with the files, or prints the errors.
 func (d *dev) apply(ctx context.Context) {
-	if note := manifest.Unread([]string{d.dir}); note != "" {
-		d.screen.print(note)
-	}
 	began := time.Now()
 	files, results, changes, err := d.store(ctx)
 	if ctx.Err() != nil {
 		return
 	}
+	results.Warnings = append(results.Warnings, manifest.Unread([]string{d.dir})...)
 	d.screen.mu.Lock()
 	defer d.screen.mu.Unlock()
 	if files.Resources != nil {
@@ -100,11 +98,36 @@ func changesTo(db *state.DB, files manifest.Files) (changes []change.Change, kep
 	}
 	var removals []change.Change
 	if files.Project != "" {
-		removals, kept, err = change.Prune(db, files.Project, listed, nil)
+		removals, kept, err = change.Prune(db, []string{files.Project}, listed, nil)
 	} else {
 		removals, err = unlistedRouting(db, listed)
 	}
-	return append(changes, removals...), kept.Few(), err
+	if err != nil {
+		return nil, nil, err
+	}
+	left, err := leftByRename(db, files.Project, listed)
+	return append(changes, removals...), append(kept, left...).Few(), err
+}
+
+// leftByRename warns about the unlisted members of the projects that the files take resources from.
+func leftByRename(db *state.DB, project string, listed map[resource.Key]bool) (found lint.Findings, err error) {
+	var former []string
+	unlisted := map[string][]resource.Key{}
+	err = change.EachMember(db, func(owner string, rec state.Record) {
+		if !listed[rec.Key] {
+			unlisted[owner] = append(unlisted[owner], rec.Key)
+		} else if owner != project && !slices.Contains(former, owner) {
+			former = append(former, owner)
+		}
+	})
+	for _, owner := range former {
+		for _, key := range unlisted[owner] {
+			found = append(found, lint.LeftInProject.At(
+				key, "", "%s is not listed, and stays in project %s", key, owner,
+			))
+		}
+	}
+	return found, err
 }
 
 // unlistedRouting is for files without a project. It returns the deletions of the unlisted resources that affect

@@ -17,10 +17,12 @@ type Listed struct {
 	Recheck bool
 }
 
+func (l Listed) project() string { return l.Object.Metadata().Project }
+
 // Files are the resource files of a node.
 type Files struct {
-	// Project is that of all listed resources, or "".
-	Project string
+	// Projects are those that the files declare. If there is any, each listed resource is a member of one.
+	Projects []string
 	// Listed is in dependency order.
 	Listed []Listed
 	// Incomplete is set if some files may be missing, as when a volume is not mounted. Nothing is deleted then.
@@ -29,7 +31,7 @@ type Files struct {
 
 // Level returns the feature level from which [Writer.Load] records the files.
 func (f Files) Level() int {
-	if f.Project != "" {
+	if len(f.Projects) > 0 {
 		return state.LevelProjects
 	}
 	return state.LevelRollouts
@@ -37,7 +39,7 @@ func (f Files) Level() int {
 
 // withoutProject returns the files as a cluster with older nodes can store them.
 func (f Files) withoutProject() Files {
-	f.Project, f.Listed = "", slices.Clone(f.Listed)
+	f.Projects, f.Listed = nil, slices.Clone(f.Listed)
 	for i, one := range f.Listed {
 		f.Listed[i].Object = resource.InProject(one.Object, "")
 	}
@@ -79,7 +81,7 @@ const maxLoads = 10
 // a project also delete the members that they do not list. The comment of [loader] explains the rules.
 func (w *Writer) Load(ctx context.Context, node string, files Files, mode LoadMode) (loaded Loaded, err error) {
 	db := w.Store.DB()
-	if len(files.Listed) == 0 && files.Project == "" { // there is only something to do if the node had files before
+	if len(files.Listed)+len(files.Projects) == 0 { // there is only something to do if the node had files before
 		if db == nil {
 			return loaded, nil
 		}
@@ -105,7 +107,7 @@ func (w *Writer) Load(ctx context.Context, node string, files Files, mode LoadMo
 			_, err = w.load(ctx, node, files, RevokeOnly)
 			return loaded, err
 		// The edits conflict with what commands have made of other members, and the files are the truth.
-		case files.Project != "" && mode == Edited && slices.Contains(ofState, code):
+		case len(files.Projects) > 0 && mode == Edited && slices.Contains(ofState, code):
 			mode = Reloaded
 		default:
 			return loaded, err
@@ -144,21 +146,17 @@ func (w *Writer) load(ctx context.Context, node string, files Files, mode LoadMo
 	a := w.attempt(nil)
 	a.db = w.Store.DB()
 	loaded := Loaded{Recorded: a.db.UsedLevel() >= files.Level()}
-	switch misplaced, err := misplacedDefaults(a.db, files); {
-	case err != nil:
+	files, found, err := withoutMisplacedDefaults(a.db, node, files)
+	if onlyDefaults := found != nil && len(files.Projects) == 0; err != nil || onlyDefaults {
+		loaded.Warnings = found
 		return loaded, err
-	case misplaced:
-		loaded.Warnings = lint.Findings{lint.FileEditSkipped.New(
-			"skipping the package's defaults, because this gateway was set up without them: delete %s",
-			files.Listed[0].File,
-		)}
-		return loaded, nil
 	}
 	var changes []Change
 	var records []state.Op
-	var found lint.Findings
-	if files.Project != "" && !loaded.Recorded {
-		found.Add(lint.ProjectNotRecorded, "", "project %s takes effect once all nodes are upgraded", files.Project)
+	if len(files.Projects) > 0 && !loaded.Recorded {
+		for _, project := range files.Projects {
+			found.Add(lint.ProjectNotRecorded, "", "project %s takes effect once all nodes are upgraded", project)
+		}
 		files = files.withoutProject()
 	}
 	switch {
@@ -173,7 +171,7 @@ func (w *Writer) load(ctx context.Context, node string, files Files, mode LoadMo
 			if changes, loaded.Skipped, err = l.split(); err != nil {
 				return loaded, err
 			}
-			found, loaded.withheld = slices.Concat(found, l.revived, l.left.Few()), l.withholds
+			found, loaded.withheld = slices.Concat(found, l.revived, l.left.Few()), l.standingOf("").withholds
 		}
 	case mode != RecordOnly:
 		for _, one := range files.Listed {

@@ -2,6 +2,7 @@ package change
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -87,6 +88,9 @@ const joinTime = time.Hour
 // Deletion is postponed while the files are [Files.Incomplete], although their edits apply. [loader.reasonToSpare] has
 // the exact rules. If the edits of a project conflict with the store at a start, Load tries again as for a reload.
 //
+// Each of several projects has its own listing and age, so a node can have an edit of one and lag in another. They are
+// still stored together, because they may refer to each other, and a resource may move between them.
+//
 // # Canaries
 //
 // The files may already contain a change that a canary is still testing, or that was aborted. Loading it would give it
@@ -99,20 +103,18 @@ const joinTime = time.Hour
 // one of them fails that condition, and plans again with a new loader.
 type loader struct {
 	*attempt
-	files  Files
-	listed map[resource.Key]bool
-	age    age
-	lags   bool // whether the cluster has a later edition of one of the resources
-	mode   LoadMode
-	keep   int // how many editions each listing keeps
-	room   int // the size of after beyond which serials of removed resources are dropped
+	files     Files
+	listed    map[resource.Key]bool
+	standings map[string]*standing // by declared project, or under "" for files without one
+	mode      LoadMode
+	keep      int // how many editions each listing keeps
+	room      int // the size of after beyond which serials of removed resources are dropped
 	// before and after have the serials that the node loaded last time and this time, by listing name.
 	before, after map[string]uint64
 	items         []item
 	records       []state.Op
 	// warnings about deleted credentials that are applied again, and about withheld resources
-	revived   lint.Findings
-	withholds bool // whether any item is withheld
+	revived lint.Findings
 	// withheldRemovals are the unlisted members whose deletion is part of a canary that was not promoted.
 	withheldRemovals map[resource.Key]bool
 	inTheWay         map[resource.Key]bool // see [loader.displacedByEdits]
@@ -123,13 +125,14 @@ type loader struct {
 // item is the decision about one resource.
 type item struct {
 	Listed
-	digest   string // see [digests]; empty until it is known
-	secret   string
-	owner    string // the project of the stored resource
-	version  uint64 // of the stored resource, or 0 if there is none
-	same     bool   // whether the stored resource equals the listed one
-	apply    bool
-	withheld bool // see [loader.markWithheld]
+	*standing        // of its project
+	digest    string // see [digests]; empty until it is known
+	secret    string
+	owner     string // the project of the stored resource
+	version   uint64 // of the stored resource, or 0 if there is none
+	same      bool   // whether the stored resource equals the listed one
+	apply     bool
+	withheld  bool // see [loader.markWithheld]
 }
 
 func loaderKey(node string) resource.Key {
@@ -152,8 +155,10 @@ func (l *loader) plan(ctx context.Context, node string) error {
 	if err := l.markWithheld(ctx); err != nil {
 		return err
 	}
-	if err := l.judgeProject(ctx); err != nil {
-		return err
+	for _, project := range l.files.Projects {
+		if err := l.judgeProject(ctx, project); err != nil {
+			return err
+		}
 	}
 	for i := range l.items {
 		it := &l.items[i]
@@ -199,6 +204,10 @@ func (l *loader) plan(ctx context.Context, node string) error {
 
 // readItems compares the listed resources with the stored ones.
 func (l *loader) readItems() error {
+	l.standings = map[string]*standing{"": {}}
+	for _, project := range l.files.Projects {
+		l.standings[project] = new(standing)
+	}
 	l.listed = make(map[resource.Key]bool, len(l.files.Listed))
 	for _, one := range l.files.Listed {
 		if err := one.Object.Validate(); err != nil { // for the canonical form
@@ -213,6 +222,7 @@ func (l *loader) readItems() error {
 			return err
 		}
 		it := item{Listed: one, version: rec.Version, owner: resource.ProjectOf(rec.Data)}
+		it.standing = cmp.Or(l.standings[one.project()], l.standings[""])
 		if h, ok := modules[one.Object.Key()]; ok {
 			it.digest, it.same = h.digest, maphash.Bytes(h.seed, rec.Data) == h.hash
 		} else if it.digest, it.secret, err = digests(one.Object); err != nil {
@@ -270,10 +280,10 @@ func (l *loader) decide(ctx context.Context, it item, list *listing, name string
 	before := l.before[name]
 	i, readable := l.find(key, list, public, secret)
 	oldest := before // going back to an edition with a lower serial is a rollback
-	if l.age == editedFiles {
+	if it.age == editedFiles {
 		oldest = list.latest().Serial // this node may have missed versions of the project
 	}
-	if l.age == outdatedFiles {
+	if it.age == outdatedFiles {
 		if l.after[name] = before; i >= 0 {
 			l.after[name] = max(before, list.Editions[i].Serial)
 		}
@@ -304,7 +314,7 @@ func (l *loader) decide(ctx context.Context, it item, list *listing, name string
 			kind, isResource := resource.ByName(listedAs(name).Kind)
 			return l.mode == Reloaded && isResource && !kind.Credential, nil
 		}
-		l.lags = true
+		it.lags = true
 	case e.Serial == before:
 		// This fails while the keys of a restored backup are missing. The reload that adds them tries again.
 		if sealed, err := l.seal(ctx, key, secret); err == nil {
@@ -400,17 +410,17 @@ func (l *loader) split() (changes []Change, skipped []Listed, err error) {
 		}
 	}
 	for _, it := range l.items {
-		mayAdopt := l.age != outdatedFiles && !it.withheld && l.mayTake(it.owner)
-		adopts := mayAdopt && it.version != 0 && it.owner != l.files.Project
+		mayAdopt := it.age != outdatedFiles && !it.withheld && l.mayTake(it.owner)
+		adopts := mayAdopt && it.version != 0 && it.owner != it.project()
 		if !it.same && !it.apply && !it.withheld {
 			skipped = append(skipped, it.Listed)
 		}
-		needsWrite := !it.same || it.Recheck || it.owner != l.files.Project
+		needsWrite := !it.same || it.Recheck || it.owner != it.project()
 		switch {
 		case it.apply && needsWrite:
 			changes = append(changes, Change{Object: it.Object, Adopt: adopts})
 		case adopts:
-			c, err := l.adoption(it.Object.Key())
+			c, err := l.adoption(it.Object.Key(), it.project())
 			if err != nil {
 				return nil, nil, err
 			}

@@ -1,27 +1,48 @@
 package change
 
 import (
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// packagedProject is declared by the resource file that a new installation of the Linux packages gets.
-const packagedProject = "dgate-package"
+// withoutMisplacedDefaults leaves out the package's project if that is still as installed, but the gateway was set up
+// without it. That happens when a new node joins an older cluster, whose routes the safe defaults would close.
+func withoutMisplacedDefaults(db *state.DB, node string, files Files) (Files, lint.Findings, error) {
+	packaged := func(one Listed) bool { return one.project() == resource.PackagedProject }
+	i := slices.IndexFunc(files.Listed, packaged)
+	if i < 0 || slices.ContainsFunc(files.Listed[i+1:], packaged) || !resource.IsAsInstalled(files.Listed[i].Object) {
+		return files, nil, nil
+	}
+	if misplaced, err := setUpWithoutDefaults(db, node); err != nil || !misplaced {
+		return files, nil, err
+	}
+	skipped := lint.FileEditSkipped.New(
+		"skipping the package's defaults, because this gateway was set up without them: delete %s",
+		files.Listed[i].File,
+	)
+	files.Listed = slices.DeleteFunc(slices.Clone(files.Listed), packaged)
+	files.Projects = slices.DeleteFunc(slices.Clone(files.Projects), func(project string) bool {
+		return project == resource.PackagedProject
+	})
+	return files, lint.Findings{skipped}, nil
+}
 
-// misplacedDefaults reports whether the files are still as the package has installed them, but the gateway was set up
-// without them. That happens when a new node joins an older cluster, whose routes the safe defaults would close.
-func misplacedDefaults(db *state.DB, files Files) (misplaced bool, err error) {
-	if files.Project != packagedProject || len(files.Listed) != 1 {
-		return false, nil
+func setUpWithoutDefaults(db *state.DB, node string) (without bool, err error) {
+	var before map[string]uint64
+	if _, err := readJSON(db, loaderKey(node), &before); err != nil {
+		return false, err
 	}
-	if !resource.IsAsInstalled(files.Listed[0].Object) {
-		return false, nil
-	}
+	loaded := func(project string) bool { _, ok := before[projectListing(project).Name]; return ok }
 	err = db.View(func(r *state.Reader) error {
 		stored, _, err := r.Get(defaultNamespace)
+		owner := resource.ProjectOf(stored.Data)
 		inUse := r.Count("route", resource.DefaultNamespace, "") > 0 || stored.UpdatedAt.After(stored.CreatedAt)
-		misplaced = inUse && resource.ProjectOf(stored.Data) != packagedProject
+		shared := loaded(owner) && loaded(resource.PackagedProject) // both have listed the namespace until now
+		without = inUse && owner != resource.PackagedProject && !shared
 		return err
 	})
-	return misplaced, err
+	return without, err
 }

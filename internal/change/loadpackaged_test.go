@@ -20,7 +20,7 @@ func TestPackagedDefaultsAreOnlyForNewGateways(t *testing.T) {
 		if !isNew {
 			f.command("s=1", "r=1")
 		}
-		files := change.Files{Project: read.Project, Listed: []change.Listed{{Object: listed}}}
+		files := change.Files{Projects: []string{read.Project}, Listed: []change.Listed{{Object: listed}}}
 		for _, mode := range []change.LoadMode{change.Edited, change.Reloaded} {
 			loaded, err := f.Load(t.Context(), "node", files, mode)
 			if err != nil {

@@ -26,6 +26,25 @@ const (
 	outdatedFiles
 )
 
+// standing is what a load has found out about the files of one project.
+type standing struct {
+	age       age
+	lags      bool // whether the cluster has a later edition of one of the resources
+	withholds bool // whether one of the resources is withheld
+}
+
+// standingOf returns the standing that decides about an unlisted resource with this owner. One that is in no declared
+// project may have been in any of the files, so it has to wait for all of them.
+func (l *loader) standingOf(owner string) (all standing) {
+	if slices.Contains(l.files.Projects, owner) {
+		return *l.standings[owner]
+	}
+	for _, s := range l.standings {
+		all = standing{max(all.age, s.age), all.lags || s.lags, all.withholds || s.withholds}
+	}
+	return all
+}
+
 // projectKind is the kind in the listing name of a whole project.
 const projectKind = "project"
 
@@ -33,22 +52,22 @@ func projectListing(project string) resource.Key {
 	return listingKey(resource.Key{Kind: projectKind, Name: project})
 }
 
-// judgeProject sets l.age, and records the edition of the whole project.
-func (l *loader) judgeProject(ctx context.Context) error {
-	if l.files.Project == "" {
-		return nil
-	}
+// judgeProject sets the age of a project, and records its edition as a whole.
+func (l *loader) judgeProject(ctx context.Context, project string) error {
 	var publics, secrets []string
 	for _, it := range l.items {
+		if it.project() != project {
+			continue
+		}
 		if publics = append(publics, it.Object.Key().Kind+it.digest); it.secret != "" {
 			secrets = append(secrets, it.digest+it.secret)
 		}
 	}
-	whole := item{digest: digestOfAll(publics)}
+	whole := item{digest: digestOfAll(publics), standing: l.standings[project]}
 	if secrets != nil {
 		whole.secret = digestOfAll(secrets)
 	}
-	key := projectListing(l.files.Project)
+	key := projectListing(project)
 	return l.update(key, func(list *listing, name string) error {
 		verdict := editedFiles
 		if i, _ := l.find(key, list, whole.digest, whole.secret); i >= 0 && list.Editions[i].Serial >= l.before[name] {
@@ -56,13 +75,13 @@ func (l *loader) judgeProject(ctx context.Context) error {
 				verdict = latestFiles
 			}
 		}
-		if partial := l.files.Incomplete || l.withholds; partial && verdict != outdatedFiles {
+		if partial := l.files.Incomplete || whole.withholds; partial && verdict != outdatedFiles {
 			l.after[name] = l.before[name]
 			return nil
 		}
 		_, err := l.decide(ctx, whole, list, name)
 		if l.mode != RecordOnly {
-			l.age = verdict
+			whole.age = verdict
 		}
 		return err
 	})
@@ -74,15 +93,18 @@ func digestOfAll(digests []string) string {
 	return digest([]byte(strings.Join(digests, " ")))
 }
 
-// mayTake reports whether the files may take over a resource: it has no project, or the one that they declared when
-// this node loaded them last.
+// mayTake reports whether the files may take over a resource: it has no project, or one that they declare, or declared
+// when this node loaded them last. Outdated files do not show whether their project has given it up.
 func (l *loader) mayTake(owner string) bool {
-	_, former := l.before[projectListing(owner).Name]
-	return owner == "" || former && !l.files.Incomplete
+	_, ours := l.before[projectListing(owner).Name]
+	if slices.Contains(l.files.Projects, owner) {
+		ours = l.standings[owner].age != outdatedFiles
+	}
+	return owner == "" || ours && !l.files.Incomplete
 }
 
-// adoption returns the change that moves a stored resource into the project of the files, and leaves it as it is.
-func (l *loader) adoption(key resource.Key) (Change, error) {
+// adoption returns the change that moves a stored resource into a project, and leaves it as it is.
+func (l *loader) adoption(key resource.Key, project string) (Change, error) {
 	obj, rec, err := state.Load[resource.Object](l.db, key)
 	if err != nil {
 		return Change{}, err
@@ -90,17 +112,20 @@ func (l *loader) adoption(key resource.Key) (Change, error) {
 	if obj == nil {
 		return Change{}, resource.Errorf(resource.PreconditionFailed, "%s was deleted meanwhile", key)
 	}
-	obj = resource.InProject(keepingSecrets(obj), l.files.Project)
+	obj = resource.InProject(keepingSecrets(obj), project)
 	return Change{Object: obj, If: state.IfVersion(rec.Version), Adopt: true}, nil
 }
 
-// prune decides which members of the project to delete.
+// prune decides which members of the projects to delete.
 func (l *loader) prune() error {
-	if l.files.Project == "" || l.age == outdatedFiles || l.mode == RecordOnly {
+	projects := slices.DeleteFunc(slices.Clone(l.files.Projects), func(project string) bool {
+		return l.standings[project].age == outdatedFiles
+	})
+	if len(projects) == 0 || l.mode == RecordOnly {
 		return nil
 	}
 	var failed error
-	removals, kept, err := Prune(l.db, l.files.Project, l.listed, func(key resource.Key) bool {
+	removals, kept, err := Prune(l.db, projects, l.listed, func(key resource.Key) bool {
 		reason, err := l.reasonToSpare(key)
 		if err != nil {
 			failed = err
@@ -122,7 +147,11 @@ func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 	if _, err := readJSON(l.db, listingKey(key), &list); err != nil {
 		return "", err
 	}
-	last := list.latest()
+	owner, err := ownerOf(l.db, key)
+	if err != nil {
+		return "", err
+	}
+	project, last := l.standingOf(owner), list.latest()
 	removedHere := last.Digest != "" && last.Serial == l.before[listingKey(key).Name]
 	broughtBack := last.Digest == "" && last.Serial != 0
 	switch {
@@ -130,11 +159,11 @@ func (l *loader) reasonToSpare(key resource.Key) (string, error) {
 	case l.files.Incomplete && !l.inTheWay[key]:
 		return "nothing is deleted while a pattern of the option resources matches no resource file", nil
 	// Revoking a key cannot wait for a canary that has nothing to do with it.
-	case l.withheldRemovals[key], l.withholds && !revocable(key):
+	case l.withheldRemovals[key], project.withholds && !revocable(key):
 		return "the files have the changes of a canary that is running or was aborted", nil
-	case l.lags:
+	case project.lags:
 		return "a later version of the files has been applied", nil
-	case l.mode == Reloaded, removedHere, l.age != latestFiles && !broughtBack:
+	case l.mode == Reloaded, removedHere, project.age != latestFiles && !broughtBack:
 		return "", nil
 	}
 	return "a restart undoes no command; caddy reload --force deletes it", nil
@@ -155,7 +184,7 @@ func (l *loader) noteLeftover(key resource.Key, list *listing, justRemoved bool)
 		return err
 	}
 	owner := obj.Metadata().Project
-	if member := owner != "" && owner == l.files.Project; member || !l.mayTake(owner) {
+	if slices.Contains(l.files.Projects, owner) || !l.mayTake(owner) {
 		return nil
 	}
 	public, _, err := digests(obj)
@@ -177,7 +206,7 @@ func (l *loader) noteLeftover(key resource.Key, list *listing, justRemoved bool)
 
 // releaseUnlisted updates the listings of the resources that are pruned, or that this node no longer lists.
 func (l *loader) releaseUnlisted() error {
-	pruned, inProject := map[string]bool{}, l.files.Project != ""
+	pruned, inProject := map[string]bool{}, len(l.files.Projects) > 0
 	var names []string
 	for _, c := range l.removals {
 		name := listingKey(c.Target()).Name
@@ -190,11 +219,16 @@ func (l *loader) releaseUnlisted() error {
 		}
 	}
 	slices.Sort(names)
-	// If this load cannot decide about deletions, a later one does, and needs to know what this node used to list.
-	partial := l.files.Incomplete || l.withholds
-	postponed := l.age == outdatedFiles || inProject && partial
 	for _, name := range names {
 		key := listedAs(name)
+		owner, err := ownerOf(l.db, key)
+		if err != nil {
+			return err
+		}
+		// If this load cannot decide about deletions, a later one does, and needs to know what this node used to list.
+		project := l.standingOf(owner)
+		partial := l.files.Incomplete || project.withholds
+		postponed := project.age == outdatedFiles || inProject && partial
 		if postponed && !pruned[name] {
 			l.after[name] = l.before[name]
 			continue

@@ -84,7 +84,7 @@ func (a *attempt) recordOwnEdits(ctx context.Context) error {
 				l.release(list, name, l.before[name])
 				return nil
 			}
-			_, err := l.decide(ctx, item{Listed: one}, list, name)
+			_, err := l.decide(ctx, item{Listed: one, standing: new(standing)}, list, name)
 			return err
 		}); err != nil {
 			return err

@@ -1,7 +1,6 @@
 package change
 
 import (
-	"bytes"
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/divide"
@@ -10,13 +9,18 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// Prune returns the changes that remove the members of a project which its files do not list. Together with the
+// Prune returns the changes that remove the members of projects which their files do not list. Together with the
 // listed resources, they make the store match the files. A member stays if spare, which may be nil, reports true for
 // it. It also stays if something that the files do not control depends on it, and a finding then says so.
 func Prune(
-	db *state.DB, project string, listed map[resource.Key]bool, spare func(resource.Key) bool,
+	db *state.DB, projects []string, listed map[resource.Key]bool, spare func(resource.Key) bool,
 ) (changes []Change, kept lint.Findings, err error) {
-	members, err := unlistedMembers(db, project, listed)
+	var members []Change
+	err = EachMember(db, func(project string, rec state.Record) {
+		if !listed[rec.Key] && slices.Contains(projects, project) {
+			members = append(members, Change{Key: rec.Key, If: state.IfVersion(rec.Version)})
+		}
+	})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -60,24 +64,21 @@ func stillNeeded(member, user resource.Key) lint.Finding {
 
 var defaultNamespace = resource.InitialNamespace().Key() //nolint:gochecknoglobals // it never changes
 
-// unlistedMembers returns the deletion of each member that is not listed.
-func unlistedMembers(db *state.DB, project string, listed map[resource.Key]bool) (deletions []Change, err error) {
-	mark := resource.ProjectMark(project)
-	marked := func(stored []byte) bool { return bytes.Contains(stored, mark) }
-	err = db.View(func(r *state.Reader) error {
+// EachMember calls visit for the members of all projects, in reverse dependency order. visit must not use db.
+func EachMember(db *state.DB, visit func(project string, rec state.Record)) error {
+	return db.View(func(r *state.Reader) error {
 		for _, kind := range slices.Backward(resource.All) {
-			for rec, err := range r.Filter(kind.Name, "", marked) {
+			for rec, err := range r.Filter(kind.Name, "", resource.MayHaveProject) {
 				if err != nil {
 					return err
 				}
-				if !listed[rec.Key] && resource.ProjectOf(rec.Data) == project {
-					deletions = append(deletions, Change{Key: rec.Key, If: state.IfVersion(rec.Version)})
+				if project := resource.ProjectOf(rec.Data); project != "" {
+					visit(project, rec)
 				}
 			}
 		}
 		return nil
 	})
-	return deletions, err
 }
 
 // pruning finds the unlisted members that have to stay. A listed resource keeps only its namespace: if it refers to

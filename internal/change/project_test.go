@@ -18,7 +18,7 @@ import (
 )
 
 func filesOf(project string, objs []resource.Object) change.Files {
-	files := change.Files{Project: project}
+	files := change.Files{Projects: strings.Fields(project)}
 	for _, obj := range objs {
 		files.Listed = append(files.Listed, change.Listed{Object: resource.InProject(obj, project), File: "f.yaml"})
 	}

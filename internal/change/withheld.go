@@ -202,7 +202,9 @@ func (l *loader) markWithheld(ctx context.Context) error {
 		all = append(append(all, kept[id]...), edited[id]...)
 	}
 	if all = l.withReferrers(all); len(all) > 0 {
-		l.withholds = true
+		for _, it := range all {
+			it.withholds = true
+		}
 		l.revived = append(l.revived, lint.FileEditSkipped.New(
 			"skipping %s: the change is that of a canary that is running or was aborted; "+
 				"undo it in the files, or apply them with dgate-cli apply -f %s", itemNames(all), all[0].File,

@@ -183,6 +183,7 @@ func (f *fileInput) withPlan(
 		files, err = s.readForReview(cmd, reader, names, err)
 	}
 	status.clear()
+	s.warn(manifest.Unread(names)...)
 	if err != nil {
 		// Local secrets must not reach a server by accident, so .env is only suggested.
 		if _, missing := os.Stat(".env"); missing == nil && len(f.envfiles) == 0 &&
@@ -193,9 +194,6 @@ func (f *fileInput) withPlan(
 	}
 	if len(files.Unmatched) > 0 { // which --prune would take for a list of nothing
 		return fmt.Errorf("no file matches %s", strings.Join(files.Unmatched, ", "))
-	}
-	if note := manifest.Unread(names); note != "" {
-		fmt.Fprintln(s.stderr, note)
 	}
 	for _, name := range files.Passed {
 		fmt.Fprintf(s.stderr, "skipped: %s lists no resources\n", name)
@@ -246,6 +244,13 @@ func (f *fileInput) plan(
 	}
 	s.warnAt(files.Warnings, locate)
 	s.warnAt(p.effects.Warnings, locate)
+	if f.adopt {
+		found, err := p.takeoverWarnings(ctx, client)
+		if err != nil {
+			return nil, err
+		}
+		s.warnAt(found, locate)
+	}
 	return p, nil
 }
 

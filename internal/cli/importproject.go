@@ -63,6 +63,7 @@ func (im *importer) storeOpenAPIProject(cmd *cobra.Command, target *importTarget
 		return target.Owns(key) || target.Stored(key).Metadata().Project == im.projectID
 	}
 	routes := reimport.All[*resource.Route](target.stored)
+	projectNames{target, im.projectID, im.adopt}.assign(services, found.Routes)
 	found.Merge(nil, nil) // records the authentication, for CheckSecurity in the next import
 	if err := found.CheckSecurity(routes, own); err != nil {
 		return err

@@ -244,6 +244,7 @@ func (s *session) nodeCommands() []*cobra.Command {
 		s.auditCommand(),
 		s.clusterCommand(),
 		s.policyCommand(),
+		s.projectCommand(),
 		s.scheduleCommand(),
 		s.statsCommand(),
 		s.usageReportCommand(),

@@ -13,7 +13,7 @@ var (
 		"Pass `--security` and `--audience`, or add a guard to the route yourself.")
 	OpenAPIServer = define("openapi-server",
 		"The service of an imported route is not the server that the description names.",
-		"Correct `servers`, or pass `--service` or `--url`.")
+		"Correct `servers`, or create a service and pass `--service`.")
 
 	KongDiffers = define("kong-differs",
 		"A default of Kong works differently here, or a setting belongs in the Caddyfile.",

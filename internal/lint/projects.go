@@ -18,6 +18,17 @@ var (
 	NamespaceVacated = define("namespace-vacated",
 		"`--prune` deletes all that a project has in a namespace. The files may be those of another environment.",
 		"Give each environment its own `-n` or project name. Ignore this rule if the project is moving.")
+	SkippedFile = define("skipped-file",
+		"A resource file is not read, because it is in a subdirectory or a pattern misses its extension. "+
+			"Pruning deletes the resources that were moved there.",
+		"Move or rename the file, or name it too. If it is not meant to be applied, ignore this rule, or begin the "+
+			"name of its directory with a dot.")
+	LeftInProject = define("left-in-project",
+		"Files take over some members of a project, but do not list the others. After a rename, nothing prunes those.",
+		"List the resource until the project is renamed, or delete it. Ignore this rule if both projects stay in use.")
+	AdoptionMovesRoute = define("adoption-moves-route",
+		"Files take over another project's route and change its paths. Two unrelated routes may just share a name.",
+		"Rename your route, and omit `--adopt`.")
 	ProjectNotRecorded = define("project-not-recorded",
 		"Some nodes do not know projects yet, so Caddy applies its files without deleting anything.",
 		"Finish the upgrade.")

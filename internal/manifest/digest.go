@@ -4,8 +4,10 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -21,12 +23,15 @@ func Digest(patterns []string, bundles *npm.Cache) string {
 	if bundles != nil {
 		bundles.Digests = true
 	}
-	files, err := Reader{MaxSize: MaxExport, Bundles: bundles}.Read(patterns)
+	files, err := Reader{MaxSize: MaxExport, Bundles: bundles, SeveralProjects: true}.Read(patterns)
 	objs := files.Resources
-	if err != nil || len(objs) == 0 && files.Project == "" {
+	if err != nil || len(objs) == 0 && len(files.Projects) == 0 {
 		return ""
 	}
 	h := sha256.New()
+	for _, project := range slices.Sorted(maps.Keys(files.Projects)) { // one that lists nothing deletes its members
+		h.Write([]byte(project + " "))
+	}
 	for _, obj := range objs {
 		file, _ := splitPlace(obj.Place)
 		for _, f := range resource.SecretFields(obj.Object) {

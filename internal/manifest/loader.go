@@ -33,7 +33,7 @@ type loader struct {
 	passed  []string
 	foreign map[string]bool // the files of other programs
 	missing []string        // placeholders without a value
-	project declaration
+	project declarations
 	errs    []*Error
 
 	warnings   lint.Findings
@@ -190,7 +190,8 @@ func (l *loader) item(kind *resource.Kind, node *yaml.Node) {
 		return
 	}
 	where := fmt.Sprintf("%s:%d", l.file, node.Line)
-	if first, ok := l.seen[obj.Key()]; ok {
+	mayShare := l.reader.SeveralProjects && kind.Name == "namespace" // see [loader.shareNamespaces]
+	if first, ok := l.seen[obj.Key()]; ok && !mayShare {
 		l.fail(node.Line, "%s is already defined at %s", obj.Key(), first)
 		return
 	}

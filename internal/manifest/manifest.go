@@ -56,6 +56,8 @@ type Reader struct {
 	WithoutSecrets bool
 	// NeedsCertificates exempts certificates from that, because a plan would show their removal.
 	NeedsCertificates bool
+	// SeveralProjects allows files to declare different projects: see [Files.Projects].
+	SeveralProjects bool
 	// MaxSize bounds each file, in bytes. Default: [MaxFile].
 	MaxSize int64
 	// Namespace is that of resources that name none, and the name of a namespace that has none.
@@ -77,8 +79,10 @@ type Reader struct {
 
 // Files is what resource files have.
 type Files struct {
-	// Project is the [resource.ProjectID] that they declare, or "". Each of the resources has it too.
+	// Project is the [resource.ProjectID] that they declare, or "" if they declare none or several.
 	Project string
+	// Projects has the files of each declared project. If there is any, each resource is a member of one.
+	Projects map[string][]string
 	// Resources are in dependency order.
 	Resources Resources
 	// Kinds are the names of the kinds that there is a list of, even an empty one.
@@ -112,7 +116,7 @@ func (r Reader) Read(patterns []string) (Files, error) {
 		l.load(file)
 	}
 	l.bundle()
-	l.joinProject()
+	projects := l.joinProjects()
 	if err := errors.Join(together(l.errs, func(e *Error) string { return e.Err.Error() })...); err != nil {
 		return Files{}, err
 	}
@@ -127,7 +131,8 @@ func (r Reader) Read(patterns []string) (Files, error) {
 	})
 	origin := l.leftBehind()
 	return Files{
-		Project: l.project.id, Resources: l.objs, Kinds: l.kinds, Unmatched: unmatched, Passed: l.passed,
+		Project: soleProject(l.project.declared), Projects: projects,
+		Resources: l.objs, Kinds: l.kinds, Unmatched: unmatched, Passed: l.passed,
 		Missing: slices.Compact(l.missing), Incomplete: incomplete, Warnings: l.warnings.Few(), origin: origin,
 	}, nil
 }

@@ -1,20 +1,29 @@
 package manifest
 
 import (
+	"bytes"
 	"fmt"
+	"path/filepath"
+	"slices"
 
 	"go.yaml.in/yaml/v4"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// projectKey declares the project of all files that are read together.
+// projectKey declares the project of a file, and of those that are read with it and declare none.
 const projectKey = "project"
 
-// declaration is what the files have said about their project so far.
+// declaration is one use of [projectKey].
 type declaration struct {
-	id    string // see [resource.ProjectID]
-	place string
+	id   string // see [resource.ProjectID]
+	file string
+	line int
+}
+
+// declarations are what the files have said about their projects so far.
+type declarations struct {
+	declared []declaration
 	// plainCredentials count as errors only if there is a project, which a later file may still declare.
 	plainCredentials []*Error
 }
@@ -25,17 +34,23 @@ func (l *loader) declareProject(line int, value *yaml.Node) {
 		l.fail(line, "project must be a name, as in project: shop")
 		return
 	}
-	switch id, err := resource.ProjectID(value.Value, l.reader.Namespace); {
-	case err != nil:
+	id, err := resource.ProjectID(value.Value, l.reader.Namespace)
+	if err != nil {
 		l.fail(line, "%w", err)
-	case l.project.id == "":
-		l.project.id, l.project.place = id, fmt.Sprintf("%s:%d", l.file, line)
-	case l.project.id != id:
-		l.fail(
-			line, "project %s differs from project %s at %s; apply the files of each project separately",
-			id, l.project.id, l.project.place,
-		)
+		return
 	}
+	for _, d := range l.project.declared {
+		if mayDiffer := l.reader.SeveralProjects && d.file != l.file; d.id == id || mayDiffer {
+			continue
+		}
+		advice := "apply the files of each project separately"
+		if d.file == l.file {
+			advice = "give each project its own file"
+		}
+		l.fail(line, "project %s differs from project %s at %s:%d; %s", id, d.id, d.file, d.line, advice)
+		return
+	}
+	l.project.declared = append(l.project.declared, declaration{id, l.file, line})
 }
 
 // notePlainCredentials records the credentials whose text is in the file. Such text may be a reference that another
@@ -59,15 +74,101 @@ func (l *loader) notePlainCredentials(kind *resource.Kind, node *yaml.Node, fiel
 	}
 }
 
-// joinProject makes the resources of all files members of the declared project.
-func (l *loader) joinProject() {
-	if l.project.id == "" {
-		return
+// joinProjects makes each resource a member of the project of its file, and returns [Files.Projects].
+func (l *loader) joinProjects() map[string][]string {
+	if l.project.declared == nil {
+		l.shareNamespaces()
+		return nil
 	}
 	l.errs = append(l.errs, l.project.plainCredentials...)
-	for _, r := range l.objs {
-		r.Metadata().Project = l.project.id
+	projectOf, files := map[string]string{}, map[string][]string{}
+	for _, d := range l.project.declared {
+		projectOf[d.file], files[d.id] = d.id, slices.Compact(append(files[d.id], d.file))
 	}
+	for _, r := range l.objs {
+		file, _ := splitPlace(r.Place)
+		id, known := projectOf[file]
+		if !known {
+			if id = l.project.inheritedBy(file); id == "" {
+				l.failAt(r, `the files declare several projects; add the line "project: NAME" to this one too`)
+			}
+			projectOf[file], files[id] = id, append(files[id], file)
+		}
+		r.Metadata().Project = id
+	}
+	l.shareNamespaces()
+	return files
+}
+
+// inheritedBy returns the project of a file that declares none, or "" if that is ambiguous.
+func (ds declarations) inheritedBy(file string) string {
+	near := ds.nearest(file)
+	// The package's file invites users to add such files, and they must keep working when a team adds its project.
+	if slices.ContainsFunc(near, func(d declaration) bool { return d.id == resource.PackagedProject }) {
+		return resource.PackagedProject
+	}
+	return soleProject(near)
+}
+
+// nearest returns the declarations in the closest directory that contains path and has any, or else all of them.
+func (ds declarations) nearest(path string) []declaration {
+	dir := filepath.Dir(path)
+	if dir == path {
+		return ds.declared
+	}
+	near := slices.DeleteFunc(slices.Clone(ds.declared), func(d declaration) bool {
+		return filepath.Dir(d.file) != dir
+	})
+	if len(near) == 0 {
+		return ds.nearest(dir)
+	}
+	return near
+}
+
+// soleProject returns the project that all declarations name, or "".
+func soleProject(all []declaration) string {
+	if len(all) == 0 || slices.ContainsFunc(all, func(d declaration) bool { return d.id != all[0].id }) {
+		return ""
+	}
+	return all[0].id
+}
+
+// shareNamespaces keeps the first entry of a namespace that several projects list alike. The package's entry yields to
+// any other, because a node may skip it.
+func (l *loader) shareNamespaces() {
+	if l.reader.Env == nil { // only validated resources can be compared
+		return
+	}
+	kept, index := l.objs[:0], map[resource.Key]int{}
+	for _, r := range l.objs {
+		switch i, repeated := index[r.Key()]; {
+		case !repeated:
+			if r.Key().Kind == "namespace" {
+				index[r.Key()] = len(kept)
+			}
+			kept = append(kept, r)
+		case kept[i].Metadata().Project == r.Metadata().Project:
+			l.failAt(r, "%s is already defined at %s", r.Key(), kept[i].Place)
+		case !alike(kept[i].Object, r.Object):
+			l.failAt(r, "%s has other settings at %s; make them equal, or remove one entry", r.Key(), kept[i].Place)
+		case kept[i].Metadata().Project == resource.PackagedProject:
+			kept[i] = r
+		}
+	}
+	l.objs = kept
+}
+
+// alike reports whether two resources differ in nothing but their projects.
+func alike(a, b resource.Object) bool {
+	first, errA := resource.Encode(resource.InProject(a, ""))
+	second, errB := resource.Encode(resource.InProject(b, ""))
+	return errA == nil && errB == nil && bytes.Equal(first, second)
+}
+
+// failAt reports a mistake at the place of a resource.
+func (l *loader) failAt(r Resource, format string, args ...any) {
+	file, line := splitPlace(r.Place)
+	l.errs = append(l.errs, &Error{File: file, Line: line, Err: fmt.Errorf(format, args...)})
 }
 
 // onlyProject reports whether a mapping declares a project and nothing else. Beside keys that are not ours, project

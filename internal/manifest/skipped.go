@@ -1,48 +1,97 @@
 package manifest
 
 import (
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 )
 
-// Bounds of the search in [Unread], which only serves a note.
+// Bounds of the search in [Unread], which only serves warnings.
 const (
-	maxVisited    = 2000
+	maxVisited    = 10_000
 	maxUnreadSize = 1 << 20
 )
 
-// Unread returns a note about the first resource file that the patterns leave out because it is in a subdirectory,
-// or "" if there is none.
-func Unread(patterns []string) (note string) {
-	read, _, _ := expand(patterns) // Read reports the error
-	visited := 0
-	for _, dir := range patterns {
-		_ = fs.WalkDir(os.DirFS(dir), ".", func(path string, e fs.DirEntry, err error) error {
-			name := filepath.Join(dir, path)
-			switch visited++; {
-			case visited > maxVisited || note != "":
-				return fs.SkipAll
-			case err != nil || path == ".":
-			case e.IsDir() && (e.Name()[0] == '.' || e.Name() == "node_modules"):
-				return fs.SkipDir
-			case strings.Contains(path, "/") && e.Type().IsRegular() && Eligible(e.Name()) &&
-				!slices.ContainsFunc(read, func(f file) bool { return filepath.Clean(f.name) == name }):
-				if data, err := readText(name, maxUnreadSize); err == nil && namesKind.Match(data) {
-					if trees, err := parse(data); err == nil && onlyLists(trees) {
-						note = "skipped: " + name + " lists resources, but subdirectories are not read"
-					}
-				}
-			}
-			return nil
-		})
+// Unread warns about the resource files that a directory, or a pattern such as dir/*.yaml, seems to include but does
+// not: those in subdirectories, and those with another extension.
+func Unread(patterns []string) (found lint.Findings) {
+	seen := realPaths{}
+	for _, pattern := range patterns {
+		read, _ := matches(pattern) // Read reports the error
+		for _, f := range read {
+			seen.add(f.name)
+		}
 	}
-	return note
+	limit := len(seen) + maxVisited
+	roots := slices.DeleteFunc(directoriesOf(patterns), func(dir string) bool { return !seen.add(dir) })
+	// The search is breadth-first, so that a large tree of sources does not hide its siblings.
+	for i, dirs := 0, roots; i < len(dirs); i++ {
+		reason := "subdirectories are not read"
+		if i < len(roots) {
+			reason = "no pattern matches its extension"
+		}
+		entries, _ := os.ReadDir(dirs[i]) // what cannot be read cannot be applied either
+		for _, e := range entries {
+			irrelevant := e.Name()[0] == '.' || e.Name() == "node_modules"
+			if irrelevant || e.Type().IsRegular() && !Eligible(e.Name()) {
+				continue
+			}
+			name := filepath.Join(dirs[i], e.Name())
+			switch info, err := os.Stat(name); { // a ConfigMap consists of links
+			case len(seen) > limit:
+				return found.Few()
+			case err != nil || !seen.add(name):
+			case info.IsDir():
+				dirs = append(dirs, name)
+			case info.Mode().IsRegular() && Eligible(e.Name()) && listsResources(name):
+				found.Add(lint.SkippedFile, "", "%s lists resources, but %s", name, reason)
+			}
+		}
+	}
+	return found.Few()
+}
+
+// directoriesOf returns the directories that patterns name, or of which they take all files with one extension.
+func directoriesOf(patterns []string) (dirs []string) {
+	for _, pattern := range patterns {
+		if info, err := os.Stat(pattern); err == nil && info.IsDir() {
+			dirs = append(dirs, pattern)
+		} else if filepath.Base(pattern) == "*"+filepath.Ext(pattern) {
+			found, _ := filepath.Glob(filepath.Dir(pattern)) // Read reports the error
+			dirs = append(dirs, found...)
+		}
+	}
+	return dirs
+}
+
+// realPaths is a set of files and directories, whichever links lead to them.
+type realPaths map[string]bool
+
+// add reports whether the path exists and is new to the set.
+func (s realPaths) add(path string) bool {
+	path, err := filepath.Abs(path)
+	if err == nil {
+		path, err = filepath.EvalSymlinks(path)
+	}
+	if err != nil || s[path] {
+		return false
+	}
+	s[path] = true
+	return true
+}
+
+func listsResources(name string) bool {
+	data, err := readText(name, maxUnreadSize)
+	if err != nil || !namesKind.Match(data) {
+		return false
+	}
+	trees, err := parse(data)
+	return err == nil && onlyLists(trees)
 }
 
 // lookalike matches the names of other programs' files that have the key services or routes.

@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"os"
 	"strings"
 	"testing"
 )
@@ -36,14 +37,23 @@ routes: []
 	if _, err := (Reader{}).Read([]string{dir + "/compose.yaml"}); err == nil {
 		t.Error("a named file was skipped")
 	}
-	if note := Unread([]string{dir}); !strings.Contains(note, "routes.yaml lists resources") {
-		t.Errorf("note: %q", note)
+	if err := os.Symlink("..", dir+"/teams/loop"); err != nil {
+		t.Fatal(err)
+	}
+	for pattern, want := range map[string]string{
+		"":               "routes.yaml lists resources, but subdirectories",
+		"/*.yaml":        "routes.yaml lists resources, but subdirectories",
+		"/teams/a/*.yml": "routes.yaml lists resources, but no pattern matches its extension",
+	} {
+		if found := Unread([]string{dir + pattern}); len(found) != 1 || !strings.Contains(found[0].Message, want) {
+			t.Errorf("%q: %v, want %q", pattern, found, want)
+		}
 	}
 	for _, patterns := range [][]string{
 		{dir, dir + "/teams/*/*.yaml"}, {dir + "/teams/a"}, {dir + "/compose-api.yaml", Stdin},
 	} {
-		if note := Unread(patterns); note != "" {
-			t.Errorf("%s: %s", patterns, note)
+		if found := Unread(patterns); found != nil {
+			t.Errorf("%s: %s", patterns, found)
 		}
 	}
 }

@@ -9,6 +9,9 @@ import (
 // levelProjects introduced [Meta.Project].
 const levelProjects = 15
 
+// PackagedProject is declared by the resource file that a new installation of the Linux packages gets.
+const PackagedProject = "dgate-package"
+
 // ProjectID returns the identity of the project that files declare when they are read with a default namespace, so
 // that the same files can be applied to staging and to production. It is "staging/shop" for the project shop in the
 // namespace staging, and "shop" in the namespace default. A declaration that includes a namespace keeps it.
@@ -34,6 +37,9 @@ const projectMember = `,"project":"`
 
 // ProjectMark returns the bytes that [Encode] writes at the end of each member of a project.
 func ProjectMark(project string) []byte { return []byte(projectMember + project + `"}`) }
+
+// MayHaveProject is a fast filter: it is true for all data that contain a project's member as [Encode] wrote it.
+func MayHaveProject(data []byte) bool { return bytes.Contains(data, []byte(projectMember)) }
 
 // ProjectOf returns the project of a resource that [Encode] wrote, or "". It reads only the end of the data.
 func ProjectOf(data []byte) string {

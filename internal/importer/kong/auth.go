@@ -124,14 +124,8 @@ func (ch *chain) authenticate() {
 }
 
 // clearIdentity removes the headers that Kong overwrites, which an upstream may trust.
-const clearIdentity = `request_header -X-Consumer-*
-request_header -X-Credential-Identifier
-request_header -X-Anonymous-Consumer
-`
-
-// clearKongsIdentity is like clearIdentity, but keeps an application's own headers, such as X-Consumer-Region.
-// clearIdentity itself must stay as it is: a later import would take another text for a step that the service has lost.
-const clearKongsIdentity = `request_header -X-Consumer-ID
+// An application's own headers, such as X-Consumer-Region, pass.
+const clearIdentity = `request_header -X-Consumer-ID
 request_header -X-Consumer-Custom-ID
 request_header -X-Consumer-Username
 request_header -X-Consumer-Groups
@@ -151,7 +145,7 @@ func clearIdentityOnOpenRoutes(chains []*chain) {
 	}
 	for _, ch := range chains {
 		if !ch.authenticates && getsIdentity[ch.route.service] {
-			ch.steps = slices.Insert(ch.steps, 0, step{policy: "caddy", options: clearKongsIdentity, local: true})
+			ch.steps = slices.Insert(ch.steps, 0, step{policy: "caddy", options: clearIdentity, local: true})
 		}
 	}
 }

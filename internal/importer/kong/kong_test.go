@@ -199,7 +199,9 @@ plugins:
 - {name: cors, route: own}
 - {name: oauth2, protocols: [tcp]}
 `)
-	const clear = "caddy request_header -X-Consumer-*\nrequest_header -X-Credential-Identifier\nrequest_header -X-Anonymous-Consumer"
+	const clear = "caddy request_header -X-Consumer-ID\nrequest_header -X-Consumer-Custom-ID\n" +
+		"request_header -X-Consumer-Username\nrequest_header -X-Consumer-Groups\n" +
+		"request_header -X-Credential-Identifier\nrequest_header -X-Anonymous-Consumer"
 	const key = `key-auth {"key_header":["apikey"],"headers":{"X-Consumer-Username":"id"}}`
 	const eve = `rate-limit {"limit":6,"window":"1h","name":"global"} when {http.auth.user.id} == 'eve'`
 	const others = ` when !({http.auth.user.id} in ['ada', 'bob', 'eve'])`

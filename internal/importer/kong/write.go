@@ -133,7 +133,7 @@ func (l *layout) step(s *yaml.Node) {
 	}
 	text := content(options)
 	switch {
-	case options.Value == clearIdentity, options.Value == clearKongsIdentity:
+	case options.Value == clearIdentity:
 		policy = "drop-identity-headers"
 	case options.Value == forwardedHeaders:
 		policy = "forwarded-headers"

@@ -149,6 +149,13 @@ var consumerList = regexp.MustCompile(`^"(basic_auth|request_header X-Consumer-[
 // hidesCredentials matches a directive, in JSON, that removes what basic_auth or jwt verifies.
 var hidesCredentials = regexp.MustCompile(`(?i)request_header -(Authorization|Cookie)(\\n|")`)
 
+// narrowIdentity updates the directive, in JSON, with which imports up to 0.5.0 removed Kong's identity headers.
+var narrowIdentity = strings.NewReplacer(
+	`"request_header -X-Consumer-*\n`,
+	`"request_header -X-Consumer-ID\nrequest_header -X-Consumer-Custom-ID\n`+
+		`request_header -X-Consumer-Username\nrequest_header -X-Consumer-Groups\n`,
+)
+
 // keepServiceSteps appends to a route the steps that its service loses, with those before them, which they may depend
 // on. A route from elsewhere follows new settings of limits and CORS, and new passwords.
 func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
@@ -167,7 +174,8 @@ func (p *planner) keepServiceSteps(route *resource.Route) (changed bool) {
 		if !slices.ContainsFunc(remaining, func(s resource.Step) bool {
 			sameStep := s.Policy == step.Policy && s.Module == step.Module && s.When == step.When
 			updated := follows && bytes.HasPrefix(s.Options, list)
-			return sameStep && (updated || bytes.Equal(s.Options, step.Options))
+			equal := narrowIdentity.Replace(string(s.Options)) == narrowIdentity.Replace(string(step.Options))
+			return sameStep && (updated || equal)
 		}) {
 			lost = i + 1
 		}

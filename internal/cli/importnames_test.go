@@ -1,0 +1,37 @@
+package cli_test
+
+import (
+	"regexp"
+	"testing"
+)
+
+// The APIs have the same title and operation IDs, as generated ones do.
+func TestImportProjectsShareNames(t *testing.T) {
+	t.Parallel()
+	const paths = "/health: {get: {operationId: health}}, /items: {get: {}}"
+	for _, first := range []string{" --project orders", ""} {
+		sh := newShell(t, map[string]string{
+			"orders.yml": apiFile("api", "http://a/orders", paths),
+			"users.yml":  apiFile("api", "http://b/users", paths),
+		})
+		const users = "import FILES/users.yml --preflight --project "
+		sh.must(t, "import FILES/orders.yml --preflight"+first)
+		sh.prints(t, users+"users", 0, "+ route default/users-health", "+ service default/users-api", "0 to change")
+		sh.prints(t, users+"users", 0, "nothing to change")
+		sh.prints(t, users+"people", 1)
+		sh.prints(t, users+"people --adopt --strict=all", 0, "0 to create", "0 to delete")
+		sh.prints(t, users+"people", 0, "nothing to change")
+		sh.prints(t, "import FILES/orders.yml --preflight"+first, 0, "nothing to change")
+	}
+}
+
+// Imports up to 0.5.0 removed all of X-Consumer-*. The narrower step replaces that one, so no route inherits it.
+func TestImportNarrowsKongIdentity(t *testing.T) {
+	t.Parallel()
+	sh := newShell(t, map[string]string{"kong.yml": teamFile("shop", "")})
+	sh.must(t, "import FILES/kong.yml", "route create mine paths=/mine service=shop")
+	narrow := regexp.MustCompile(`(?s)-X-Consumer-ID.*?-X-Consumer-Groups`)
+	sh.save(t, "old.yml", narrow.ReplaceAllString(sh.run(t, "export").Stdout, "-X-Consumer-*"))
+	sh.must(t, "apply -f FILES/old.yml")
+	sh.prints(t, "import FILES/kong.yml --strict", 0, "~ service default/shop", "!default/mine")
+}
