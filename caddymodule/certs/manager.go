@@ -19,12 +19,15 @@ import (
 func init() { caddy.RegisterModule(new(Manager)) }
 
 // Manager serves the custom certificates of domains from memory, as soon as they are stored. A certificate for the
-// exact name takes precedence over a wildcard certificate. For names without one, Caddy proceeds as usual.
+// exact name takes precedence over a wildcard certificate. A name that may not get an automatic certificate either gets
+// that of a domain with `defaultCert`. Otherwise, Caddy proceeds as usual.
 //
 // It requires a permission module, because Caddy would otherwise obtain a certificate for any name that a client
 // requests.
 type Manager struct {
 	app App
+	// ownPermission is true if domains decide which names get automatic certificates, and not another module.
+	ownPermission bool
 }
 
 // CaddyModule implements [caddy.Module].
@@ -55,6 +58,7 @@ func (m *Manager) Provision(ctx caddy.Context) error {
 	if !private.HasPermission(app.(*caddytls.TLS)) {
 		return errNoPermission
 	}
+	m.ownPermission = private.PermissionIs[*Permission](app.(*caddytls.TLS))
 	m.app, err = appOf(ctx)
 	return err
 }
@@ -68,6 +72,8 @@ func (m *Manager) GetCertificate(ctx context.Context, hello *tls.ClientHelloInfo
 	cert := m.app.Certs().Certificate(name)
 	if cert != nil {
 		m.app.Certs().Granted(name)
+	} else if m.ownPermission || hello.ServerName == "" {
+		cert = m.app.Certs().Default(name)
 	}
 	return cert, nil
 }

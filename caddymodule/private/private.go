@@ -63,6 +63,12 @@ func HasPermission(app *caddytls.TLS) bool {
 	return od.Ask != "" || od.PermissionRaw != nil || !reflect.ValueOf(od).Elem().FieldByName("permission").IsNil()
 }
 
+// PermissionIs reports whether the permission module has the type T. [HasPermission] must be true.
+func PermissionIs[T any](app *caddytls.TLS) bool {
+	module := reflect.ValueOf(app.Automation.OnDemand).Elem().FieldByName("permission")
+	return !module.IsNil() && module.Elem().Type() == reflect.TypeFor[T]()
+}
+
 // Client returns an issuer's HTTP client, or nil if the issuer is not ready. The client may be changed only before
 // the configuration starts.
 func Client(issuer *caddytls.ACMEIssuer) *http.Client {

@@ -31,16 +31,17 @@ const MaxPatterns = 1000
 // Domain gives the requests for some hosts to a namespace. Its fields are described by their help
 // tags. What is stored of PrivateKey is encrypted: see package change.
 type Domain struct {
-	Name       string   `json:"name" dgate:"required" help:"Name of the domain."`
-	Namespace  string   `json:"namespace" dgate:"default=default" help:"Namespace whose routes serve the hosts."`
-	Patterns   []string `json:"patterns" dgate:"required" label:"Hosts" help:"Hosts: example.com, *.example.com, api.*, *shop*, * or /regular expression/. Case-insensitive."`
-	Priority   int      `json:"priority" help:"If several domains match a host, the highest priority wins; ties go to the name that sorts last."`
-	Cert       string   `json:"cert" dgate:"quiet" label:"Certificate" help:"Certificate chain, leaf first: PEM or base64-encoded PEM. It must cover the patterns. Matching names that it covers use it instead of an automatic certificate."`
-	PrivateKey string   `json:"key" dgate:"secret" label:"Private key" help:"Private key: PEM or base64-encoded PEM. Returned as **redacted**; sending that back keeps the stored key."`
-	TLS        string   `json:"tls" dgate:"default=auto,choices=auto|each|off" help:"On-demand certificates. auto: for exact names; each: also one per name under a wildcard such as *.example.com; off: none."`
-	Prefetch   bool     `json:"prefetch,omitempty" help:"Obtain certificates for exact names as soon as the domain is stored, instead of at the first TLS handshake."`
-	Tags       []string `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
-	Meta       `json:"-"`
+	Name        string   `json:"name" dgate:"required" help:"Name of the domain."`
+	Namespace   string   `json:"namespace" dgate:"default=default" help:"Namespace whose routes serve the hosts."`
+	Patterns    []string `json:"patterns" dgate:"required" label:"Hosts" help:"Hosts: example.com, *.example.com, api.*, *shop*, * or /regular expression/. Case-insensitive."`
+	Priority    int      `json:"priority" help:"If several domains match a host, the highest priority wins; ties go to the name that sorts last."`
+	Cert        string   `json:"cert" dgate:"quiet" label:"Certificate" help:"Certificate chain, leaf first: PEM or base64-encoded PEM. It must cover the patterns. Matching names that it covers use it instead of an automatic certificate."`
+	PrivateKey  string   `json:"key" dgate:"secret" label:"Private key" help:"Private key: PEM or base64-encoded PEM. Returned as **redacted**; sending that back keeps the stored key."`
+	DefaultCert bool     `json:"defaultCert,omitempty" dgate:"level=16" label:"Default certificate" help:"Also serve cert in handshakes without a server name, or with one that gets no other certificate. Among several such domains, priority decides."`
+	TLS         string   `json:"tls" dgate:"default=auto,choices=auto|each|off" help:"On-demand certificates. auto: for exact names; each: also one per name under a wildcard such as *.example.com; off: none."`
+	Prefetch    bool     `json:"prefetch,omitempty" help:"Obtain certificates for exact names as soon as the domain is stored, instead of at the first TLS handshake."`
+	Tags        []string `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
+	Meta        `json:"-"`
 }
 
 // Key implements [Object].
@@ -57,6 +58,9 @@ func (d *Domain) Validate() error {
 	patterns, wrong := d.checkPatterns()
 	errs = append(errs, wrong...)
 	errs = append(errs, checkEnum("tls", &d.TLS, "must be auto, each or off", TLSAuto, TLSEach, TLSOff))
+	if d.DefaultCert && d.Cert == "" {
+		errs = append(errs, Invalid("defaultCert", "", "needs cert and key"))
+	}
 	return errors.Join(append(errs, d.checkCertificate(patterns)...)...)
 }
 

@@ -184,6 +184,18 @@ func (d *Directory) CertificateOf(name string) (cert *tls.Certificate, of resour
 	return nil, resource.Key{}
 }
 
+// Default returns the default certificate, or nil if there is none or if name is to get a certificate of its own.
+func (d *Directory) Default(name string) *tls.Certificate {
+	cert := d.table.Load().fallback
+	if cert == nil {
+		return nil
+	}
+	if _, err := d.Allow(name); err == nil || errors.Is(err, ErrOwn) {
+		return nil
+	}
+	return cert
+}
+
 // Elsewhere finds the hostnames in names whose requests are routed outside the namespace of the domain identified by
 // key. It maps each to the namespace that receives its requests. The domain's custom certificate is not served for
 // these hostnames.
@@ -213,7 +225,7 @@ func (d *Directory) Granted(name string) {
 // Misdirected reports whether a domain once provided a certificate for host, but none does now. host is a request's
 // host, as returned by [resource.CanonicalHost].
 func (d *Directory) Misdirected(host string) bool {
-	if !d.seen.has(host) {
+	if !d.seen.has(host) || d.table.Load().fallback != nil {
 		return false
 	}
 	_, err := d.Allow(host)

@@ -44,6 +44,8 @@ type table struct {
 
 	named map[string][]*entry // domains by the exact names in their certificates, in rank order
 	wild  map[string][]*entry // domains by the wildcard suffixes in their certificates, in rank order
+
+	fallback *tls.Certificate // that of the first usable domain with defaultCert, or nil
 }
 
 // newTable sorts the domains in entries by priority, highest first, and indexes their patterns and custom
@@ -121,6 +123,9 @@ func decide(rulings map[string]ruling, text string, e *entry, allows bool) {
 func (t *table) enterOwn(e *entry) {
 	if e.own == nil {
 		return
+	}
+	if e.res.DefaultCert && e.err == nil && t.fallback == nil {
+		t.fallback = e.own
 	}
 	for _, name := range namesOf(e.own) {
 		if rest, ok := strings.CutPrefix(name, "*"); ok {
