@@ -14,10 +14,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy/cache"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/cors"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/directives"
+	"github.com/dgate-io/caddy-dgate/handlers/policy/headers"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/ip"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/llm"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/mirror"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/ratelimit"
+	"github.com/dgate-io/caddy-dgate/handlers/policy/redirect"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/validate"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -34,10 +36,12 @@ func init() {
 		cache.Spec(),
 		cors.Spec(),
 		directives.Spec(),
+		headers.Spec(),
 		ip.Spec(),
 		models,
 		mirror.Spec(),
 		ratelimit.Spec(),
+		redirect.Spec(),
 		validate.Spec(),
 	}
 	slices.SortStableFunc(builtin, func(a, b policy.Spec) int { return cmp.Compare(a.Traits.Phase, b.Traits.Phase) })

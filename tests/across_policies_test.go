@@ -51,6 +51,12 @@ var crossedPolicies = map[string]crossed{
 		found:  "route cors, differs in response header Access-Control-Allow-Origin",
 		logged: `"policy":"cors"}`, metric: `dgate_policy_answers_total{code="204",namespace="default",policy="cors",`,
 	},
+	"headers": {
+		use: `[{"headers": {"response_set": {"X-Literal": "a"}}}]`, shows: "X-Literal: a",
+		logged: `"upstream":"[^"]+"}`, metric: `dgate_requests_total{code="200",namespace="default",`,
+		other: `[{"headers": {"response_set": {"X-Literal": "b"}}}]`, changed: "X-Literal: b",
+		found: "route headers, differs in response header X-Literal",
+	},
 	"ip": {
 		use: `[{"ip": {"deny": "192.0.2.1"}}]`, site: `dgate_ip { deny 192.0.2.1 }`,
 		pass:   map[string]string{"X-Forwarded-For": "192.0.2.2"},
@@ -283,8 +289,8 @@ func TestAcrossPolicies(t *testing.T) {
 	t.Parallel()
 	var names []string
 	for _, info := range handlers.PolicyInfos() {
-		// it takes only JSON requests, and is no directive: llm_test.go combines it with the same features
-		if info.Name != "llm" {
+		// llm takes only JSON requests: llm_test.go combines it with the same features. No request passes redirect.
+		if info.Name != "llm" && info.Name != "redirect" {
 			names = append(names, info.Name)
 		}
 	}

@@ -104,6 +104,13 @@ var fieldEdits = map[string]fieldEdit{
 	"cors.credentials":    {anOrigin, "true", withOrigin, seenByClient},
 	"cors.max_age":        {anOrigin, "1m", withPreflight, seenByClient},
 
+	"headers.request_set":     {"request_remove: X-B", "{X-A: a}", "", seenUpstream},
+	"headers.request_add":     {"request_remove: X-B", "{X-A: a}", "", seenUpstream},
+	"headers.request_remove":  {"request_remove: X-B", "Origin", withOrigin, seenUpstream},
+	"headers.response_set":    {"request_remove: X-B", "{X-A: a}", "", seenByClient},
+	"headers.response_add":    {"request_remove: X-B", "{X-A: a}", "", seenByClient},
+	"headers.response_remove": {"request_remove: X-B", "Content-Type", "", seenByClient},
+
 	"ip.allow": {"allow: 127.0.0.1", "192.0.2.1", "", seenByClient},
 	"ip.deny":  {"deny: 192.0.2.1", "127.0.0.1", "", seenByClient},
 
@@ -171,6 +178,13 @@ var fieldEdits = map[string]fieldEdit{
 	"rate-limit.plans":    {aLimit, "{gold: 2000}", withKey, seenByClient},
 	"rate-limit.name":     {aLimit, "a", "", seenByClient},
 	"rate-limit.count":    {aLimit, "tokens", withJSON, seenByClient},
+
+	"redirect.scheme": {"host: a.test", "https", "", seenByClient},
+	"redirect.host":   {"host: a.test", "b.test", "", seenByClient},
+	"redirect.port":   {"host: a.test", "81", "", seenByClient},
+	"redirect.path":   {"host: a.test", "/a", "", seenByClient},
+	"redirect.prefix": {"host: a.test", "/a", "", seenByClient},
+	"redirect.status": {"host: a.test", "301", "", seenByClient},
 
 	"validate.body":          {"body: {}", "{required: [b]}", withJSON, seenByClient},
 	"validate.content":       {"body: {}", "{text/plain: true}", "POST /r/1|Content-Type: text/plain||a", seenByClient},

@@ -146,12 +146,14 @@ func Register(spec Spec) {
 	policyinfo.Register(policyinfo.Entry{
 		Policy:   info,
 		Counters: spec.Counters,
-		Replaces: spec.Name == policyinfo.Authenticate && !spec.yields(),
+		Replaces: slices.Contains(laterNames, spec.Name) && !spec.yields(),
 		Traits: func(data json.RawMessage) policyinfo.Traits {
 			class := known.Get(data, func() policyinfo.Traits {
 				handler, traits, _ := spec.Decode(new(Env), data) // invalid options have the zero traits
 				class := traits.classify(handler)
-				class.Reads = policyinfo.ReadsOf(string(data))
+				if _, literal := handler.(interface{ HasLiteralOptions() }); !literal {
+					class.Reads = policyinfo.ReadsOf(string(data))
+				}
 				return class
 			})
 			class.IdentityHeaders = slices.Clone(class.IdentityHeaders)
@@ -160,9 +162,11 @@ func Register(spec Spec) {
 	})
 }
 
-// yields reports whether s is the built-in policy authenticate. Plugins could use that name before it existed, so it
-// leaves the name to them, whichever is registered first.
-func (s Spec) yields() bool { return s.Name == policyinfo.Authenticate && s.Traits.Level > 0 }
+// laterNames are those of the built-in policies that were added after plugins could take a name.
+var laterNames = []string{policyinfo.Authenticate, "headers", "redirect"}
+
+// yields reports whether s is a built-in policy that leaves its name to a plugin, whichever is registered first.
+func (s Spec) yields() bool { return slices.Contains(laterNames, s.Name) && s.Traits.Level > 0 }
 
 // Lookup returns a registered policy.
 func Lookup(name string) (Spec, bool) {

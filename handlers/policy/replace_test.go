@@ -9,16 +9,22 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-func TestPluginKeepsTheNameAuthenticate(t *testing.T) {
+func TestPluginKeepsItsName(t *testing.T) {
+	for _, name := range []string{policyinfo.Authenticate, "headers", "redirect"} {
+		t.Run(name, func(t *testing.T) { pluginKeeps(t, name) })
+	}
+}
+
+func pluginKeeps(t *testing.T, name string) {
 	before := maps.Clone(registry)
 	t.Cleanup(func() { registry = before })
-	plugin := Spec{Name: policyinfo.Authenticate, Help: "plugin", New: func(*Env) Handler { return new(namesake) }}
+	plugin := Spec{Name: name, Help: "plugin", New: func(*Env) Handler { return new(namesake) }}
 	builtin := Spec{Name: plugin.Name, New: plugin.New, Traits: Traits{Level: state.LevelFindings}}
 	for _, order := range [][2]Spec{{plugin, builtin}, {builtin, plugin}} {
 		delete(registry, plugin.Name)
 		Register(order[0])
 		Register(order[1])
-		if got, _ := Lookup(plugin.Name); got.Help != plugin.Help {
+		if got, _ := Lookup(plugin.Name); got.Help != plugin.Help || !policyinfo.Replaced(name) {
 			t.Error("the built-in policy has replaced the plugin")
 		}
 		if got := (resource.Step{Policy: plugin.Name, Options: []byte(`{"module":"pam"}`)}).Modules(); got != nil {

@@ -56,7 +56,7 @@ func Route(r *resource.Route, reads func(condition string) policyinfo.Reads) Fin
 	for field, step := range resource.ListedSteps(r) {
 		f.parameters(r, reads(step.When), field+".when", field, " in when")
 		field += "." + step.Policy
-		if options := policyinfo.ReadsOf(string(step.Options)); step.Policy == "rate-limit" {
+		if options := policyinfo.TraitsOf(step.Policy, step.Options).Reads; step.Policy == "rate-limit" {
 			f.parameters(r, options, field+".by", field, " in by")
 		} else if step.Policy != "" {
 			f.parameters(r, options, field, field, "")

@@ -181,6 +181,13 @@ var stepGenerators = map[string]func(generator, *rapid.T) step{
 			options: pick(t, "options", object{"ttl": "1h"}, object{"ttl": "1h"}, object{}), undecided: skipStep,
 		}
 	},
+	"headers": func(generator, *rapid.T) step {
+		return step{options: object{"response_set": object{"X-Frame-Options": "DENY"}}}
+	},
+	"redirect": func(generator, *rapid.T) step {
+		options := object{"scheme": "https", "host": "moved.test"}
+		return step{options: options, guard: true, run: func(*visit) bool { return false }}
+	},
 	"llm": func(generator, *rapid.T) step { // no POST has a model
 		return step{
 			options: object{}, undecided: runStep, run: func(v *visit) bool { return v.method != http.MethodPost },

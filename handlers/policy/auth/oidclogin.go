@@ -16,7 +16,6 @@ import (
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 	"github.com/coreos/go-oidc/v3/oidc"
-	"golang.org/x/net/http/httpguts"
 	"golang.org/x/oauth2"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
@@ -250,28 +249,8 @@ func originalURL(r *http.Request) *url.URL {
 	return r.URL
 }
 
-// origin returns the scheme and host that the browser requested, honoring trusted proxies.
-func origin(r *http.Request) string {
-	o := url.URL{Scheme: "http", Host: r.Host}
-	if r.TLS != nil {
-		o.Scheme = "https"
-	}
-	if trusted, _ := caddyhttp.GetVar(r.Context(), caddyhttp.TrustedProxyVarKey).(bool); trusted {
-		if scheme := strings.ToLower(firstForwarded(r, "X-Forwarded-Proto")); scheme == "http" || scheme == "https" {
-			o.Scheme = scheme
-		}
-		if host := firstForwarded(r, "X-Forwarded-Host"); host != "" && httpguts.ValidHostHeader(host) {
-			o.Host = host
-		}
-	}
-	return o.String()
-}
-
-// firstForwarded returns the value that the outermost proxy set. Later proxies append theirs.
-func firstForwarded(r *http.Request, header string) string {
-	first, _, _ := strings.Cut(r.Header.Get(header), ",")
-	return strings.TrimSpace(first)
-}
+// origin returns the scheme and host that the browser requested.
+func origin(r *http.Request) string { return request.Origin(r).String() }
 
 func constantTimeEqual(a, b string) bool {
 	return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1

@@ -13,7 +13,10 @@ import { same, scalar } from "./values.ts";
 import { flow } from "./yaml.ts";
 
 /** Options that an empty step shows although they are optional, because most uses need them. */
-const usual = ["cache.ttl", "ip.allow", "jwt.issuer", "jwt.audience", "mirror.to", "oidc.secret", "validate.body"];
+const usual = [
+  "cache.ttl", "headers.request_set", "headers.response_set", "ip.allow", "jwt.issuer", "jwt.audience", "mirror.to",
+  "oidc.secret", "redirect.host", "redirect.path", "validate.body",
+];
 
 /** The policies that `auth` can list. */
 const methods = ["key-auth", "jwt", "authenticate"];

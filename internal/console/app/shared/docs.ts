@@ -27,6 +27,7 @@ const policies = new Map([
   ["cache", "policies.md#cache"],
   ["caddy", "policies.md#caddy"],
   ["cors", "policies.md#cors"],
+  ["headers", "reference/steps.md#headers"],
   ["ip", "policies.md#ip"],
   ["jwt", "authentication.md#jwt"],
   ["key-auth", "keys.md#the-key-auth-policy"],
@@ -35,6 +36,7 @@ const policies = new Map([
   ["module", "policies.md#modules"],
   ["oidc", "authentication.md#oidc"],
   ["rate-limit", "rate-limits.md"],
+  ["redirect", "reference/steps.md#redirect"],
   ["validate", "policies.md#validate"],
 ]);
 

@@ -1,0 +1,97 @@
+package headers
+
+import (
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"golang.org/x/net/http/httpguts"
+
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
+)
+
+// operation is the second half of an option's name.
+type operation string
+
+const (
+	remove operation = "remove"
+	set    operation = "set"
+	add    operation = "add"
+)
+
+type edit struct {
+	operation   operation
+	name, value string // the name is in canonical form
+	suppress    bool   // the server would supply a value of its own for a header that is absent
+}
+
+// edits are the changes to one message, in order.
+type edits []edit
+
+// newEdits checks the options for one side, which is "request" or "response".
+func newEdits(side string, removed []string, replaced, added map[string]string) (edits, error) {
+	var all edits
+	for _, name := range removed {
+		all = append(all, edit{operation: remove, name: name})
+	}
+	for _, name := range slices.Sorted(maps.Keys(replaced)) {
+		all = append(all, edit{operation: set, name: name, value: replaced[name]})
+	}
+	for _, name := range slices.Sorted(maps.Keys(added)) {
+		all = append(all, edit{operation: add, name: name, value: added[name]})
+	}
+	isSet := map[string]bool{}
+	for i := range all {
+		e := &all[i]
+		e.name = http.CanonicalHeaderKey(e.name)
+		e.suppress = side == "response" && (e.name == "Content-Type" || e.name == "Date")
+		option := side + "_" + string(e.operation)
+		if problem := e.problem(side); problem != "" {
+			return nil, policy.OptionError(option, "cannot have the header %q: %s", e.name, problem)
+		}
+		if e.operation == set && isSet[e.name] {
+			return nil, policy.OptionError(option, "has %s twice; put the second value in %s_add", e.name, side)
+		}
+		isSet[e.name] = e.operation == set
+	}
+	return all, nil
+}
+
+// framing lists the headers that belong to a connection, or delimit a message.
+var framing = []string{"Connection", "Content-Length", "Keep-Alive", "Te", "Trailer", "Transfer-Encoding", "Upgrade"}
+
+// setByProxy lists the request headers whose edits the proxy would overwrite.
+var setByProxy = []string{"Host", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"}
+
+// problem says why an edit cannot work, or returns "". It leaves out the value, which may be a credential.
+func (e *edit) problem(side string) string {
+	switch {
+	case !httpguts.ValidHeaderFieldName(e.name), strings.Contains(e.name, "*"):
+		return "write a name such as X-Env, without spaces, colons or wildcards"
+	case !httpguts.ValidHeaderFieldValue(e.value):
+		return "remove line breaks and other control characters from its value"
+	case slices.Contains(framing, e.name):
+		return "the server manages it for each connection"
+	case side == "request" && slices.Contains(setByProxy, e.name):
+		return "the proxy sets it after all steps; use the service's proxy.headers.request"
+	case side == "request" && strings.HasPrefix(e.name, "X-Dgate-"):
+		return "that prefix is the gateway's; to send no such headers, set the service's hideDGateHeaders"
+	}
+	return ""
+}
+
+func (all edits) apply(h http.Header) {
+	for _, e := range all {
+		switch {
+		case e.operation == set:
+			h[e.name] = []string{e.value}
+		case e.operation == add:
+			h[e.name] = append(slices.Clip(h[e.name]), e.value) // a cache may share the slice with other responses
+		case e.suppress:
+			h[e.name] = nil
+		default:
+			delete(h, e.name)
+		}
+	}
+}

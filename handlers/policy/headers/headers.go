@@ -1,0 +1,103 @@
+// Package headers implements the policy headers, which edits headers with literal values.
+package headers
+
+import (
+	"errors"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// Headers removes, sets and adds headers of requests and responses, in that order. Values are literal: placeholders
+// are not expanded.
+type Headers struct {
+	// Request headers to set, replacing the client's values.
+	RequestSet map[string]string `json:"request_set,omitempty"`
+
+	// Request headers to add after the client's values.
+	RequestAdd map[string]string `json:"request_add,omitempty"`
+
+	// Names of request headers to remove.
+	RequestRemove policy.StringList `json:"request_remove,omitempty"`
+
+	// Response headers to set, replacing the upstream's values.
+	ResponseSet map[string]string `json:"response_set,omitempty"`
+
+	// Response headers to add after the upstream's values.
+	ResponseAdd map[string]string `json:"response_add,omitempty"`
+
+	// Names of response headers to remove.
+	ResponseRemove policy.StringList `json:"response_remove,omitempty"`
+
+	request, response edits
+}
+
+// Spec describes the policy headers.
+func Spec() policy.Spec {
+	return policy.Spec{
+		Name: "headers", Example: "headers: { response_set: { X-Frame-Options: DENY } }",
+		New:    func(*policy.Env) policy.Handler { return new(Headers) },
+		Traits: policy.Traits{Guard: policy.NoGuard, Rehearsal: policy.Run, CacheSafe: true, Level: state.LevelSteps},
+	}
+}
+
+// Provision implements [caddy.Provisioner].
+func (p *Headers) Provision(caddy.Context) (err error) {
+	if p.request, err = newEdits("request", p.RequestRemove, p.RequestSet, p.RequestAdd); err != nil {
+		return err
+	}
+	if p.response, err = newEdits("response", p.ResponseRemove, p.ResponseSet, p.ResponseAdd); err != nil {
+		return err
+	}
+	if len(p.request)+len(p.response) == 0 {
+		return errors.New("at least one header is required, as in request_set: { X-Env: staging }")
+	}
+	return nil
+}
+
+// AdjustTraits implements [policy.TraitsAdjuster].
+func (p *Headers) AdjustTraits(t *policy.Traits) {
+	t.KeepsRequest = len(p.RequestSet)+len(p.RequestAdd)+len(p.RequestRemove) == 0
+}
+
+// HasLiteralOptions tells the gateway that braces in the options are not placeholders.
+func (*Headers) HasLiteralOptions() {}
+
+// RemovedHeaders returns the request headers whose values a client cannot get past the step.
+func (p *Headers) RemovedHeaders() []string {
+	return append(slices.Sorted(maps.Keys(p.RequestSet)), p.RequestRemove...)
+}
+
+// ServeHTTP implements [caddyhttp.MiddlewareHandler].
+func (p *Headers) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	p.request.apply(r.Header)
+	if len(p.response) == 0 {
+		return next.ServeHTTP(w, r)
+	}
+	out := &responseWriter{pending: p.response}
+	out.ResponseWriter, out.Hook = w, out
+	err := next.ServeHTTP(out, r)
+	out.pending.apply(w.Header()) // an error is written after the chain has returned
+	return err
+}
+
+// responseWriter edits the final header of a response.
+type responseWriter struct {
+	httpwriter.Interceptor
+	pending edits
+}
+
+// BeforeHeader applies the edits once.
+func (w *responseWriter) BeforeHeader(status int) {
+	if httpwriter.Final(status) {
+		w.pending.apply(w.Header())
+		w.pending = nil
+	}
+}
