@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"errors"
 	"net/http"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/rollout"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
@@ -176,9 +178,14 @@ func (h *Gateway) run(route *routing, w http.ResponseWriter, r *http.Request) er
 	return h.app.Policies().Serve(match, w, r, end)
 }
 
-// writeProblem responds to an error if a policy writes the errors of the route or the namespace has errors: json, and
-// reports whether it has.
+// writeProblem responds to an error if it is a redirect, a policy writes the errors of the route or the namespace has
+// errors: json, and reports whether it has.
 func (h *Gateway) writeProblem(route *routing, w *request.Writer, r *http.Request, err error) bool {
+	if errors.Is(err, router.ErrDirectory) {
+		w.Header().Set("Location", request.Directory(r))
+		w.WriteHeader(router.ErrDirectory.Status)
+		return true
+	}
 	cors, ok := route.Match.JSONErrors()
 	status, extra := request.StatusOf(err), route.state.PeekExtra()
 	formatted := extra != nil && extra.WriteError != nil

@@ -4,7 +4,8 @@ namespaces:
 services:
   - name: reports
     urls: [http://localhost:8081]
-    requestTimeout: 10m
+    requestTimeout: 15m
+    retries: 1
 secrets:
   - name: api-key
     data: "{env.API_KEY}"

@@ -4,7 +4,8 @@ namespaces:
 services:
   - name: shop
     urls: [http://localhost:8081]
-    requestTimeout: 10m
+    requestTimeout: 15m
+    retries: 1
     retries: 0
 modules:
   - name: sorry

@@ -5,7 +5,8 @@ services:
   - name: files
     urls: [http://localhost:8081]
     identityHeaders: { X-User: sub } # the user that signed-url identifies
-    requestTimeout: 10m
+    requestTimeout: 15m
+    retries: 1
 secrets:
   - name: link-key
     data: "{env.LINK_KEY}"

@@ -11,10 +11,12 @@ namespaces:
 services:
   - name: greeter
     urls: [http://localhost:8081]
-    requestTimeout: 10m
+    requestTimeout: 15m
+    retries: 1
   - name: beta # nothing listens there
     urls: [http://localhost:8082]
-    requestTimeout: 10m
+    requestTimeout: 15m
+    retries: 1
 modules:
   - name: hello
     payloadFile: hello.ts

@@ -4,7 +4,8 @@ namespaces:
 services:
   - name: colours
     urls: [http://localhost:8081, http://localhost:8082]
-    requestTimeout: 10m
+    requestTimeout: 15m
+    retries: 1
 modules:
   - name: ip-hash
     payloadFile: ip-hash.ts

@@ -4,7 +4,8 @@ namespaces:
 services:
   - name: shop
     urls: [http://localhost:8081]
-    requestTimeout: 10m
+    requestTimeout: 15m
+    retries: 1
 modules:
   - name: tenant
     payloadFile: tenant.ts

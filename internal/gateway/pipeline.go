@@ -88,6 +88,10 @@ func (d *destination) request(r *http.Request) upstream.Request {
 	if req.ClientHost = r.Host; decided.OwnHost {
 		req.Host, req.ClientHost = r.Host, decided.ClientHost
 	}
+	if req.ForwardPrefix {
+		routes, own := m.namespace.Router, m.Route.Route
+		req.Elsewhere = func(host, path string) bool { return routes.LeadsElsewhere(own, host, path) }
+	}
 	mayDiffer := m.Route.Chain != nil
 	req.OwnPath = decided.OwnPath || mayDiffer && r.URL.EscapedPath() != m.Routing.Path
 	req.Attempts, req.Steps, req.Traced = &d.trace.Attempts, &d.trace.State, d.traced

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
 	"time"
 )
 
@@ -16,6 +17,20 @@ const StatusClientClosed = 499
 // ErrStalled is the cause of a request whose upload was cut off. That also cancels the context of an HTTP/1.1 request,
 // although its client still gets the response.
 var ErrStalled = errors.New("the client's upload has stalled")
+
+// ErrBodyTimeout is the [ErrStalled] of a body that Caddy's server has cut off.
+var ErrBodyTimeout = fmt.Errorf(
+	"%w for longer than Caddy allows: raise read_body_idle, and any read_body, in the timeouts of the option servers",
+	ErrStalled,
+)
+
+// BodyTimeout returns a 408 error if a read of the client's body has failed at the server's deadline, or else nil.
+func BodyTimeout(err error) *StatusError {
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		return nil
+	}
+	return &StatusError{Status: http.StatusRequestTimeout, Err: ErrBodyTimeout}
+}
 
 // ClientLeft reports whether a request has failed with err because its client has left.
 func ClientLeft(ctx context.Context, err error) bool {

@@ -138,7 +138,7 @@ func consoleNewResources(t *testing.T, c *harness.Caddy, p page) {
 	p.replace("identityHeaders.X-User", "sub")
 	create("service")
 	want(t, get(t, c, "service/fair/stall"), `"identityHeaders":{"X-User":"sub"}`)
-	want(t, get(t, c, "service/fair/stall"), `"requestTimeout":600000000000`, `"credential":{"secret":"upstream"}`)
+	want(t, get(t, c, "service/fair/stall"), `"requestTimeout":900000000000`, `"credential":{"secret":"upstream"}`)
 
 	put(t, c, "domain/fair/fair", `{"patterns": ["fair.example"], "tls": "off"}`)
 	put(t, c, "consumer/fair/acme", `{}`)

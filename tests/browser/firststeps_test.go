@@ -69,7 +69,7 @@ func TestFirstSteps(t *testing.T) {
 			get(t, c, "namespace/default"),
 			`"denyByDefault":true,"strictPaths":true,"strictGuards":true,"preserveHost":true,"errors":"json"`,
 		)
-		want(t, get(t, c, "service/default/api"), `"requestTimeout":600000000000`)
+		want(t, get(t, c, "service/default/api"), `"requestTimeout":900000000000`)
 		want(
 			t,
 			get(t, c, "route/default/api"),

@@ -424,7 +424,8 @@ func (m *upstreamModel) knownLimit(v visitor, w wire, got, plain reply) string {
 			continue
 		}
 		owner, _ := s.routeOf(*got.page)
-		plainIsAmbiguous := s.strict && got.page.path == "/admin" && plain.status == http.StatusBadRequest
+		turnedAway := plain.status == http.StatusBadRequest || plain.status == http.StatusFound
+		plainIsAmbiguous := s.strict && got.page.path == "/admin" && turnedAway
 		entitled := owner != nil && owner.pattern == served.pattern && s.predict(v, *got.page) == "served"
 		switch {
 		case plainIsAmbiguous && entitled:

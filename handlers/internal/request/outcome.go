@@ -13,6 +13,9 @@ import (
 // returns the status that the request counts as. scripted reports whether its route runs modules.
 func (s *State) Conclude(w *Writer, err error, scripted bool) (status int) {
 	s.Result, status = s.conclude(w, err, scripted)
+	if s.BodyTimeout || errors.Is(err, httpmsg.ErrBodyTimeout) {
+		s.Reason = httpmsg.ErrBodyTimeout.Error()
+	}
 	return status
 }
 

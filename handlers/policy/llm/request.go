@@ -18,6 +18,7 @@ import (
 	"github.com/tidwall/sjson"
 
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/llmapi"
 )
 
@@ -180,6 +181,9 @@ func readBody(r *http.Request, limit int64) ([]byte, error) {
 	var err error
 	if r.ContentLength <= limit {
 		body, err = io.ReadAll(io.LimitReader(r.Body, limit+1))
+	}
+	if timeout := httpmsg.BodyTimeout(err); timeout != nil {
+		return nil, timeout
 	}
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return nil, tooLargeError(tooLarge.Limit)

@@ -104,6 +104,9 @@ func (v *Validate) checkBody(r *http.Request) (status int, violations []violatio
 		return 0, nil, nil
 	}
 	body, err := io.ReadAll(io.LimitReader(r.Body, int64(v.MaxBody)+1))
+	if timeout := httpmsg.BodyTimeout(err); timeout != nil {
+		return 0, nil, timeout
+	}
 	if err != nil {
 		return 0, nil, caddyhttp.Error(http.StatusBadRequest, fmt.Errorf("read the body: %w", err))
 	}

@@ -152,7 +152,7 @@ func (s *search) checkUnrouted(rejection *httpmsg.StatusError, method, escaped s
 		urlpath.Set(s.request.URL, m.Path)
 	}
 	path := urlpath.Normalize(m.Path)
-	err := s.checkAmbiguity(&m, s.lookup(method, path), method, path)
+	err := s.checkPath(&m, s.lookup(method, path), method, path)
 	if err, s.err = cmp.Or(err, s.err), nil; err != nil {
 		return &Ambiguity{Err: err}
 	}

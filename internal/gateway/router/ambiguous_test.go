@@ -60,7 +60,7 @@ func routeOrStatus(t *testing.T, n *Router, request string) string {
 		return fmt.Sprint(se.Status)
 	}
 	if m.Ambiguity != nil {
-		return "400" // for a guest
+		return fmt.Sprint(m.Ambiguity.Err.Status) // for a guest
 	}
 	return m.Route.Resource.Name
 }
@@ -79,7 +79,8 @@ func TestAmbiguousPaths(t *testing.T) {
 					/a/..%5cadmin/x /a/..;/admin/x /a/%2e.;v=1/admin;w/x /a/..%3B/admin/x /a//..%2Fadmin/x /a%2Fb/..%5Cadmin/x
 					/admin/..%2Fx /a/..%2Fb /a/..%2FAdmin //host/admin/x /a/..//admin/x HEAD//admin/x get/admin/x ` +
 					tangled,
-				"open/400":    "/Admin/x /ADM%C4%B0N/x /admin /admin;v=1/x /;/admin/x //ADMIN;x HEAD/Admin/x /ADMIN/LOGIN",
+				"open/302":    "/admin HEAD/admin",
+				"open/400":    "/Admin/x /ADM%C4%B0N/x /Admin /admin;v=1/x /;/admin/x //ADMIN;x HEAD/Admin/x /ADMIN/LOGIN",
 				"open/open":   "/ /a//b /a%2Fb /a/...%2F..b /a;.. /a;b /A/ /administrator /a/admin/x /admin%252Fx POST//admin/x //admin/login HEAD/admin/login",
 				"admin/admin": "/admin/x /admin//x /%61dmin/X/ HEAD/admin/x",
 				"login/login": "/admin/login",

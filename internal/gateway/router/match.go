@@ -55,7 +55,7 @@ func (m *Match) Stripped() string {
 }
 
 // Match finds the route of a request. The error is an *httpmsg.StatusError: 404, 405, that of a condition, or 400 if
-// the path is ambiguous or its dot segments lead out of the pattern.
+// the path is ambiguous or its dot segments lead out of the pattern. It can also be [ErrDirectory].
 func (rt *Router) Match(r *http.Request, conditions Evaluator) (Match, error) {
 	path := urlpath.Normal(r.URL)
 	if path == "" || path[0] != '/' {
@@ -100,7 +100,7 @@ func (s *search) match(method, path string) (Match, error) {
 	if err := m.capture(s, c, path); err != nil {
 		return Match{}, err
 	}
-	if err := s.checkAmbiguity(&m, c, method, path); err != nil {
+	if err := s.checkPath(&m, c, method, path); err != nil {
 		return Match{}, err
 	}
 	return m, nil

@@ -24,6 +24,8 @@
 // Three more cases get 400: too many readings to check, a reading that changes path parameters by which a step of the
 // route decides, and a reading that leaves what a public route publishes under denyByDefault.
 //
+// A GET for /x that would get 400 because of a route /x/* is redirected to /x/ instead ([ErrDirectory]).
+//
 // A service with literalPaths declares that its upstream reads a path in only one way, so the paths of its routes have
 // no other readings and no hidden dots. It also gets dot segments as sent, unless a guard or a rewrite depends on them.
 //

@@ -14,6 +14,9 @@ import (
 
 // hookFailure adds the status to the error of a hook.
 func hookFailure(ctx context.Context, err error) *httpmsg.StatusError {
+	if timeout := httpmsg.BodyTimeout(err); timeout != nil && errors.Is(err, hook.ErrRequestBody) {
+		return timeout
+	}
 	se, ok := errors.AsType[*httpmsg.StatusError](err)
 	if httpmsg.ClientLeft(ctx, err) && (!ok || se.Status != httpmsg.StatusClientClosed) {
 		return &httpmsg.StatusError{Status: httpmsg.StatusClientClosed, Err: err}

@@ -44,6 +44,9 @@ type Request struct {
 	Stripped                 string // the start of the client's path that stripPath has removed, escaped
 	ClientHost               string // the client's Host header, or "" if the response is not for a client
 
+	// Elsewhere reports whether a public URL belongs to another application. It may be nil.
+	Elsewhere func(host, path string) bool
+
 	Host     string // overrides the Host header, unless it is ""
 	Readable bool   // accept only the content codings that Hooks can read
 	Traced   bool   // record a span for each attempt
@@ -219,6 +222,7 @@ func (x *Exchange) finish() {
 	x.release()
 	x.held.drop()
 	x.timeouts.upload.unlimit()
+	x.reportBodyTimeout()
 	x.Attempts.Consumed = x.Attempts.Consumed || !x.timeouts.upload.progress().active.IsZero()
 	x.body.end()
 }

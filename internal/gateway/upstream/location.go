@@ -55,7 +55,11 @@ func (x *Exchange) makePublic(to *url.URL) bool {
 		root := new(url.URL)
 		urlpath.Set(root, cmp.Or(x.target.path, "/"))
 		*to = *root.ResolveReference(to)
-	case to.Host == "" || hasHost(to, x.ClientHost):
+	case to.Host == "":
+	case hasHost(to, x.ClientHost):
+		if x.Elsewhere != nil && x.Elsewhere(to.Host, cmp.Or(to.EscapedPath(), "/")) {
+			return false
+		}
 	case x.namesUpstream(to):
 		// Only the client knows its scheme and port for sure, since there may be other proxies on the way.
 		to.Scheme, to.User, to.Host = "", nil, ""

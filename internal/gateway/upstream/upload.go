@@ -2,12 +2,15 @@ package upstream
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"sync"
 	"time"
+
+	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 )
@@ -27,6 +30,8 @@ type upload struct {
 	paused  bool      // a read has taken long
 	active  time.Time // when a read last began or ended
 	err     error     // io.EOF, or a *StatusError
+
+	returned chan struct{} // is closed when the pending read returns; nil unless someone waits for that
 }
 
 // Read implements [io.Reader].
@@ -47,6 +52,10 @@ func (u *upload) Read(p []byte) (int, error) {
 	}
 	if err != nil && u.err == nil {
 		u.err = uploadError(err)
+	}
+	if u.returned != nil {
+		close(u.returned)
+		u.returned = nil
 	}
 	return n, u.err
 }
@@ -71,6 +80,9 @@ func (u *upload) beginRead() error {
 func uploadError(err error) error {
 	if err == io.EOF { //nolint:errorlint // readers return it unwrapped
 		return err
+	}
+	if timeout := httpmsg.BodyTimeout(err); timeout != nil {
+		return timeout
 	}
 	status := http.StatusBadRequest
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
@@ -138,6 +150,42 @@ func (u *upload) progress() progress {
 	paused := u.paused || u.reading && time.Since(u.active) >= longWait
 	return progress{
 		active: u.active, unfinished: u.left != 0, slow: u.left != 0 && paused, waiting: u.reading, err: u.err,
+	}
+}
+
+// result is progress for a verdict. Over HTTP/1.1, a read that fails cancels the request just before it returns, and
+// only its error tells the server's timeout from a client that has left.
+func (u *upload) result(ctx context.Context) progress {
+	if u == nil || u.w == nil || ctx.Err() == nil {
+		return u.progress()
+	}
+	returned := make(chan struct{})
+	u.mu.Lock()
+	if u.reading && u.err == nil && time.Since(u.active) >= longWait {
+		u.returned = returned
+	} else {
+		close(returned)
+	}
+	u.mu.Unlock()
+	select {
+	case <-returned:
+	case <-time.After(longWait):
+	}
+	return u.progress()
+}
+
+// reportBodyTimeout records that Caddy has cut off the request body. It also logs that once for each version of the
+// service, because the client of a stream sees only a reset.
+func (x *Exchange) reportBodyTimeout() {
+	if !errors.Is(x.timeouts.upload.progress().err, httpmsg.ErrBodyTimeout) {
+		return
+	}
+	x.Attempts.BodyTimeout = true
+	if _, reported := x.Service.redirected.LoadOrStore(httpmsg.ErrBodyTimeout, true); !reported {
+		svc := x.Service.Resource
+		x.pools.log().Warn(
+			httpmsg.ErrBodyTimeout.Error(), zap.String("namespace", svc.Namespace), zap.String("service", svc.Name),
+		)
 	}
 }
 

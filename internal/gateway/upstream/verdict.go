@@ -32,7 +32,9 @@ type Attempts struct {
 	Status uint16
 	// Consumed reports that an exchange has read from the request body.
 	Consumed bool
-	resent   uint8 // attempts after an upstream may have seen the request
+	// BodyTimeout reports that Caddy's server has cut off the request body.
+	BodyTimeout bool
+	resent      uint8 // attempts after an upstream may have seen the request
 }
 
 // Fault is an attempt that got no response, a broken one, a 5xx or one with a status of retryOn.
@@ -97,7 +99,7 @@ type verdict struct {
 
 // judgeFailure returns the verdict on an attempt without a response, and the error of its request.
 func (x *Exchange) judgeFailure(ctx context.Context, err error) (verdict, error) {
-	upload := x.timeouts.upload.progress()
+	upload := x.timeouts.upload.result(ctx)
 	if v, ok := judgeUpload(ctx, upload); ok {
 		return v, upload.err
 	}
@@ -215,7 +217,7 @@ func (x *Exchange) judgeStatus(status int) verdict {
 // judgeBody returns the verdict on an attempt whose response header was acceptable, when its request has ended.
 func (x *Exchange) judgeBody(ctx context.Context, end bodyEnd) verdict {
 	v := x.judgeStatus(end.status)
-	upload := x.timeouts.upload.progress()
+	upload := x.timeouts.upload.result(ctx)
 	switch {
 	case end.grpc != nil:
 		v = x.judgeGRPC(end.grpc)

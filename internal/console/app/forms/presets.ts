@@ -16,6 +16,6 @@ export const requestHandler: DGate.RequestHandler = (ctx) => {
 /** What new resources start with, by kind. The API's own defaults are off and unlimited, for compatibility. */
 export const presets: Record<string, Resource> = {
   namespace: registry.safeNamespace,
-  service: { requestTimeout: "10m" }, // long enough for long polling, and for uploads that pause
+  service: { requestTimeout: "15m", retries: 1 }, // the timeout outlasts a ten-minute poll
   module: { payload: encodeText(starter) },
 };

@@ -1,0 +1,79 @@
+package router
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+)
+
+// ErrDirectory redirects a request for /x to /x/. That reaches no upstream, so it avoids no guard. It is temporary,
+// because browsers would remember a permanent redirect after the routes have changed.
+var ErrDirectory = httpmsg.Errorf(http.StatusFound, "the path is redirected to its directory, with a trailing slash")
+
+// directory returns the route whose pattern /x/* would serve a GET for /x if that had a slash, or nil.
+func (s *search) directory(m *Match, method, path string) *Route {
+	reads := method == http.MethodGet || method == http.MethodHead
+	if !reads || strings.HasSuffix(path, "/") || urlpath.Ambiguous(m.Path) {
+		return nil
+	}
+	// A condition that fails for the other path must not fail this request.
+	defer func(err *httpmsg.StatusError) { s.err = err }(s.err)
+	s.reading, s.nth = path+"/", 0
+	c := s.lookup(method, s.reading)
+	if c == nil || !c.matcher.Wildcard() || !s.matches(c.matcher, s.reading) {
+		return nil
+	}
+	if rest := s.values[len(s.values)-1]; rest != "" && rest != "/" {
+		return nil
+	}
+	return c.Route
+}
+
+// checkPath is checkAmbiguity, except that it redirects /x to /x/ if the steps of /x/* would reject it as ambiguous, or
+// if a browser would resolve the links of an application under forwardPrefix against the wrong directory.
+func (s *search) checkPath(m *Match, c *Entry, method, path string) *httpmsg.StatusError {
+	err := s.checkAmbiguity(m, c, method, path)
+	ambiguous := s.strict && (err != nil || m.Ambiguity != nil)
+	atBarePrefix := m.Route.Resource.ForwardPrefix && m.Stripped() == m.Path && isNavigation(s.request)
+	if !ambiguous && !atBarePrefix {
+		return err
+	}
+	switch dir := s.directory(m, method, path); {
+	case dir == nil:
+	case atBarePrefix && dir.Resource.ForwardPrefix && sameApplication(m.Route, dir):
+		return ErrDirectory
+	case !ambiguous || !lacksGuard(m.Route, dir):
+	case err != nil:
+		return ErrDirectory
+	default: // a client that passes the steps is served at /x
+		m.Ambiguity.Err = ErrDirectory
+	}
+	return err
+}
+
+// isNavigation reports whether a browser is loading a page. Without HTTPS, browsers do not send Sec-Fetch-Mode.
+func isNavigation(r *http.Request) bool {
+	if mode := r.Header.Get("Sec-Fetch-Mode"); mode != "" {
+		return mode == "navigate"
+	}
+	return strings.HasPrefix(r.Header.Get("Accept"), "text/html")
+}
+
+// sameApplication reports whether two routes of a namespace are one, or have the same service.
+func sameApplication(a, b *Route) bool {
+	return a.Resource.Name == b.Resource.Name || a.Resource.Service != "" && a.Resource.Service == b.Resource.Service
+}
+
+// LeadsElsewhere reports whether an escaped path belongs to another application than that of p, by a pattern that
+// begins with literal text. Patterns such as /* and / say nothing, since they also match the paths that p strips.
+func (rt *Router) LeadsElsewhere(p *Route, host, path string) bool {
+	c := rt.Find(Probe{Host: HostKey(resource.CanonicalHost(host))}, http.MethodGet, urlpath.Normalize(path))
+	if c == nil || sameApplication(p, c.Route) {
+		return false
+	}
+	pattern := c.Pattern().Text
+	return len(pattern) > 1 && pattern[1] != '*' && pattern[1] != '{'
+}
