@@ -52,7 +52,7 @@ type LoadMode int
 const (
 	// Edited applies new and edited resources. It is the mode of a node that starts.
 	Edited LoadMode = iota
-	// Reloaded also restores resources that were changed or deleted since, except credentials.
+	// Reloaded also restores resources that were changed or deleted since, except credentials and suspended consumers.
 	Reloaded
 	// RecordOnly applies nothing, and records that the node has applied the files earlier.
 	RecordOnly
@@ -188,6 +188,11 @@ func (w *Writer) load(ctx context.Context, node string, files Files, mode LoadMo
 		return loaded, nil
 	}
 	warnings, err := w.applyListed(ctx, changes, records)
+	// The listings also know of deletions that have left the history, so both can report one revival.
+	warnings = slices.DeleteFunc(warnings, func(f lint.Finding) bool {
+		same := func(other lint.Finding) bool { return other.Rule == f.Rule && other.Resource == f.Resource }
+		return f.Rule == lint.RevivedCredential && slices.ContainsFunc(found, same)
+	})
 	loaded.Warnings = append(warnings, found...)
 	return loaded, err
 }

@@ -54,7 +54,8 @@ const joinTime = time.Hour
 //     is applied, at a start as well as a reload, and becomes the latest under a new serial. So the same old file is a
 //     rollback on a node that has loaded a newer one, but only lags on a node that has not.
 //   - It is the latest edition. A start (mode [Edited]) leaves the store alone. A reload (mode [Reloaded]) applies it
-//     again, which undoes commands. Credentials are exempt, so that a reload does not bring back a revoked key.
+//     again, which undoes commands. Credentials and suspended consumers are exempt, so that a reload gives nobody
+//     their access back.
 //   - Otherwise, the node lags behind another node's files. Neither a start nor a reload applies it.
 //
 // A listed resource that is missing from the store is also applied if an applied one refers to it, unless it is a
@@ -131,6 +132,7 @@ type item struct {
 	owner     string // the project of the stored resource
 	version   uint64 // of the stored resource, or 0 if there is none
 	same      bool   // whether the stored resource equals the listed one
+	suspended bool   // whether the stored resource is a suspended consumer
 	apply     bool
 	withheld  bool // see [loader.markWithheld]
 }
@@ -221,7 +223,7 @@ func (l *loader) readItems() error {
 		if err != nil {
 			return err
 		}
-		it := item{Listed: one, version: rec.Version, owner: resource.ProjectOf(rec.Data)}
+		it := item{Listed: one, version: rec.Version, owner: resource.ProjectOf(rec.Data), suspended: suspended(rec)}
 		it.standing = cmp.Or(l.standings[one.project()], l.standings[""])
 		if h, ok := modules[one.Object.Key()]; ok {
 			it.digest, it.same = h.digest, maphash.Bytes(h.seed, rec.Data) == h.hash
@@ -312,7 +314,8 @@ func (l *loader) decide(ctx context.Context, it item, list *listing, name string
 		if e.Serial == list.latest().Serial {
 			list.File = it.File
 			kind, isResource := resource.ByName(listedAs(name).Kind)
-			return l.mode == Reloaded && isResource && !kind.Credential, nil
+			restorable := isResource && !kind.Credential && !it.suspended
+			return l.mode == Reloaded && restorable, nil
 		}
 		it.lags = true
 	case e.Serial == before:

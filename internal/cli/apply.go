@@ -62,6 +62,7 @@ func (f *fileInput) register(s *session, cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.prune, "prune", false, "delete resources that the files do not list")
 	cmd.Flags().BoolVar(&f.adopt, "adopt", false, "take over listed resources that belong to another project")
 	s.strictFlag(cmd)
+	s.showValuesFlag(cmd)
 	cmd.Flags().BoolVar(&s.flags.follow, "follow", s.flags.follow, "follow redirects (env DGATE_FOLLOW_REDIRECTS)")
 }
 

@@ -39,8 +39,8 @@ func TestDetailsMaskOnlyCredentials(t *testing.T) {
 		`{"module":"m","options":{"hook":"https://a.test/SHOWN/HIDDEN0123456789abcdef","as":"Bearer HIDDEN"}}`,
 		`{"auth":{"any":[{"jwt":{"secret":"SHOWN"}},{"authenticate":{"options":{"apiKeys":["HIDDEN"]}}}]}}`,
 		`{"key-auth":{"key_header":"SHOWN"}}`,
-		`{"headers":{"request":{"set":{"X-Mode":"SHOWN","Authorization":"HIDDEN"}}}}`,
-		`{"redirect":{"to":"https://auth.test/SHOWN"}}`,
+		`{"headers":{"request_set":{"X-Mode":"SHOWN","Authorization":"HIDDEN"}}}`,
+		`{"redirect":{"host":"auth.test","path":"/SHOWN"}}`,
 	} {
 		edited := strings.NewReplacer("SHOWN", "other", "HIDDEN", "HIDDENx").Replace(step)
 		with, other := &Route{Use: json.RawMessage("[" + step + "]")}, &Route{Use: json.RawMessage("[" + edited + "]")}
