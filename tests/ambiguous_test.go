@@ -16,7 +16,7 @@ func TestAmbiguousPathsInConditions(t *testing.T) {
 	for when, tt := range map[string]struct{ public, ambiguous, strictOnly string }{
 		`path('/admin/*') && !path('/admin/login')`: {
 			"/ /a/ /a//b /a%2Fb /A;b /admin/login", "/admin/..%2Fx /admin%5Cx /a/..;/admin/x",
-			"/ADMIN /admin;a/x",
+			"/admin /ADMIN /admin;a/x",
 		},
 		`!path('/health', '/public/*')`: {
 			"/health /public/ /public/A/ /public/a%2Fb", "/admin/..%2Fpublic/x /public/..%5Cadmin /public%2Fx", "",

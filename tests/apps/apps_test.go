@@ -54,15 +54,15 @@ export const requestModifier = (ctx) => {
 export const responseModifier = (ctx, upstream) => { upstream.headers.set("X-Module", "response") };
 `
 
-// globalOptions begins a Caddyfile. gRPC clients need h2c, because the sites have no TLS.
+// globalOptions begins a Caddyfile.
 const globalOptions = `{
 	admin {$ADMIN_ADDR}
 	default_bind 127.0.0.1
 	grace_period 5s
-	servers {
-		protocols h1 h2 h2c
-	}
 `
+
+// servers begins that global option. gRPC clients need h2c, because the sites have no TLS.
+const servers = "servers {\nprotocols h1 h2 h2c\n"
 
 // Each client checks its own results, and must print the same as behind Caddy's reverse_proxy.
 func TestApps(t *testing.T) {
@@ -73,7 +73,7 @@ func TestApps(t *testing.T) {
 		t.Run(a.name, func(t *testing.T) {
 			data := t.TempDir()
 			upstream := a.serve(t, data)
-			judge := harness.Start(t, globalOptions+"}\nhttp://:{$SITE_PORT} {\nreverse_proxy "+upstream+"\n}")
+			judge := harness.Start(t, globalOptions+servers+"}\n}\nhttp://:{$SITE_PORT} {\nreverse_proxy "+upstream+"\n}")
 			want := a.use(t, judge, data, "judge")
 			t.Logf("behind reverse_proxy:\n%s", want)
 			for name, route := range routes {
@@ -144,6 +144,7 @@ func (a app) project(t *testing.T, upstream, route string) *harness.Caddy {
 	}
 	c.Caddyfile = filepath.Join(dir, "Caddyfile")
 	edit(t, c.Caddyfile, "{\n", globalOptions)
+	edit(t, c.Caddyfile, "servers {\n", servers)
 	edit(t, c.Caddyfile, ":8080", ":{$SITE_PORT}")
 	edit(t, c.Caddyfile, "dgate {\n", "dgate {\nlimits {\ncpu 1s\n}\n") // for overloaded machines
 	resources := filepath.Join(dir, "resources.yaml")

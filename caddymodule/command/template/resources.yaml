@@ -29,6 +29,7 @@ services:
   - name: backend # a route proxies to it with "service: backend"
     urls: [http://localhost:3000]
     identityHeaders: { X-User: sub } # the caller that a guard has verified; clients cannot set it
-    requestTimeout: 10m # until the response headers; lower it unless clients use long polling or pause uploads
-  - { name: stable, urls: [http://stable.example], requestTimeout: 10m } # examples for the route proxy
-  - { name: beta, urls: [http://beta.example], requestTimeout: 10m }
+    requestTimeout: 15m # until the response headers; lower it unless clients use long polling or pause uploads
+    retries: 1 # a request that crashes an upstream reaches at most one more
+  - { name: stable, urls: [http://stable.example], requestTimeout: 15m, retries: 1 } # examples for the route proxy
+  - { name: beta, urls: [http://beta.example], requestTimeout: 15m, retries: 1 }
