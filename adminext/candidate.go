@@ -156,6 +156,11 @@ func candidateReport(c *call) (*reply, error) {
 	if report.State, report.Reason = end.Canary.Action, end.Canary.Detail; report.State == candidate.Promoted {
 		report.Index = end.Index
 	}
+	if reporter, ok := c.app.(candidateReporter); ok {
+		if last := reporter.CandidateReport(id); last != nil { // the history has no counts
+			report.Nodes, report.Counts, report.Doubts = last.Nodes, last.Counts, last.Doubts
+		}
+	}
 	return okReply(report, nil)
 }
 

@@ -36,6 +36,7 @@ func readTrial(rawQuery string) (*candidate.Record, error) {
 		{"step", "canary"},
 		{"max4xx", "canary"},
 		{"minRequests", "step"},
+		{"conclusive", "step"},
 		{"maxUndecided", "rehearse"},
 		{"canaryBy", "canary"},
 		{"maxLatency", "canary"},
@@ -67,7 +68,7 @@ func ignoredParameters(query url.Values) (warnings lint.Findings) {
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		switch name {
 		case "rehearse", "maxUndecided", "canary", "step", "minRequests", "max4xx", "id", "namespace", "strict",
-			"ignore", "canaryBy", "maxLatency", "acceptUntested",
+			"ignore", "canaryBy", "maxLatency", "acceptUntested", "conclusive",
 			"consistency", "index", "dryRun":
 		case "maxErrors":
 			if query.Get("canary") == "" {
@@ -140,6 +141,11 @@ func readCanary(query url.Values) (*candidate.Record, error) {
 		return nil, err
 	}
 	r.Schedule = &candidate.Schedule{Shares: shares, Step: step, MinRequests: candidate.Enough}
+	if text := query.Get("conclusive"); query.Has("conclusive") {
+		if r.Conclusive, err = strconv.ParseBool(text); err != nil {
+			return nil, resource.Errorf(resource.BadRequest, "conclusive must be true or false, not %q", text)
+		}
+	}
 	if text := query.Get("minRequests"); text != "" {
 		if r.Schedule.MinRequests, err = strconv.ParseUint(text, 10, 64); err != nil {
 			return nil, resource.Errorf(resource.BadRequest, "minRequests must be a number such as 20, not %q", text)

@@ -241,7 +241,29 @@ func (c *call) undo(undo *history.Undo) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+	if dryRun && (origin.Reverts != 0 || origin.Rollback) {
+		body.Drops = c.droppedByUndo(changes, body.Results)
+	}
 	return c.warnedReply(http.StatusOK, body, append(undo.Warnings, warnings...)), nil
+}
+
+// undoPlanner is an [App] whose modules keep values in dgate/storage.
+type undoPlanner interface {
+	DroppedByUndo(changed map[resource.Key]bool) []string
+}
+
+func (c *call) droppedByUndo(changes []change.Change, effects []adminapi.Effect) []string {
+	planner, ok := c.app.(undoPlanner)
+	if !ok {
+		return nil
+	}
+	changed := map[resource.Key]bool{}
+	for i, one := range changes {
+		if effects[i].Action != adminapi.Unchanged {
+			changed[one.Target()] = true
+		}
+	}
+	return planner.DroppedByUndo(changed)
 }
 
 // seenTransaction returns t with only the changes that the caller may see, or nil if nothing in it is visible.

@@ -37,6 +37,7 @@ var parameters = map[string]struct{ typ, help string }{
 	"collection":     {"string", "Name of the collection."},
 	"consistency":    {"string", "local (default), or strong to reflect all committed changes."},
 	"consumer":       {"string", "Only this consumer."},
+	"conclusive":     {"boolean", "Abort a canary that ends above a limit, or with one that cannot be judged."},
 	"credentials":    {"string", "restore or keep. Required if secrets, keys or tokens were changed or deleted."},
 	"dryRun":         {"boolean", "Only report the changes."},
 	"errors":         {"boolean", "Only errors."},

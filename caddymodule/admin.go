@@ -121,6 +121,11 @@ func (a *App) Candidate() *candidate.Report { return a.node.Candidate() }
 // returns nil if this node does not know that ID.
 func (a *App) CandidateReport(id string) *candidate.Report { return a.node.CandidateReport(id) }
 
+// DroppedByUndo describes the values of dgate/storage that an undo of the given resources would drop.
+func (a *App) DroppedByUndo(changed map[resource.Key]bool) []string {
+	return a.node.DroppedByUndo(changed)
+}
+
 // Snapshot implements [adminext.App].
 func (a *App) Snapshot(context.Context) error { return a.node.Store.Snapshot() }
 

@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
@@ -83,11 +84,11 @@ func TestCanaryHasItsOwnCache(t *testing.T) {
 
 	id, inCanary, inBaseline := start("new")
 	g.wantText("the canary beside a warm cache", g.asClient(inCanary, "/r/a"), "new")
-	g.wantText("another module", g.asClient(inCanary, "/peek"), "new")
+	g.wantText("another module", g.asClient(inCanary, "/peek"), "old")
 	g.awaitReport(id, func(r *candidate.Report) bool { return r.Touched == 62 }) // it counts, too
 	g.wantText("the baseline", g.asClient(inBaseline, "/r/a"), "old")
 	g.asClient(inBaseline, "/r/delete")
-	g.wantText("after a deletion by the other group", g.asClient(inCanary, "/peek"), "null")
+	g.wantText("after a deletion by the other group", g.asClient(inCanary, "/r/delete"), "false")
 	finish := hold(inCanary)
 	g.wantText("beside the canary's computation", g.asClient(inBaseline, "/r/slow"), "old")
 	g.cli("candidate", "abort")
@@ -102,7 +103,7 @@ func TestCanaryHasItsOwnCache(t *testing.T) {
 	g.wantText("a value that the canary did not compute", g.asClient(inBaseline, "/r/kept"), "old")
 }
 
-func TestUndoEmptiesCache(t *testing.T) {
+func TestUndoDropsCachedValues(t *testing.T) {
 	t.Parallel()
 	for _, undo := range []string{"revert INDEX --credentials restore", "rollback secret s"} {
 		g, hold := startCachedSecret(t)
@@ -163,31 +164,135 @@ func TestRehearsalWithWarmCache(t *testing.T) {
 	}
 }
 
-// A canary must not lift a ban, but computes again what a request has stored after a miss.
-func TestCanaryReadsProvidedValues(t *testing.T) {
+// counter is a module that counts its requests under an id. A path that ends with "peek" only reads.
+func counter(id, options, prelude string) string {
+	return cacheImports + fmt.Sprintf(`export const requestHandler = (ctx) => {
+		%s;
+		if (!ctx.request().path.endsWith("peek")) setCache(%[2]q, getCache(%[2]q) + 1, %[3]s);
+		return Response.json(getCache(%[2]q));
+	};`, prelude, id, options)
+}
+
+func moduleChange(name, code string) operation {
+	return operation{Kind: "module", Put: fields{"name": name, "payload": []byte(code)}}
+}
+
+func (g *gateway) wantBody(what, path string, want any) {
+	g.t.Helper()
+	if got := g.asClient(0, path); got != fmt.Sprint(want) {
+		g.t.Errorf("%s: %s responds with %s, want %v", what, path, got, want)
+	}
+}
+
+// A module that a change does not include sees the same storage during a canary, after its promotion or abort, and
+// after an undo. So does one that declares its value as shared.
+func TestRolloutLeavesOtherStorage(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]operation{
+		"service":  {Kind: "service", Put: fields{"name": "x", "urls": []string{"http://up.test"}}},
+		"consumer": {Kind: "consumer", Put: fields{"name": "ada"}},
+		"direct":   moduleChange("direct", counter("direct", "{}", "0")),
+		"importer": moduleChange("lib", "export const n = 2"),
+		"reader":   secretChange("new"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g := startGateway(t, canarySite)
+			g.put("secret", "s", fields{"data": "old"})
+			g.module("lib", "export const n = 1")
+			g.route("direct", "", counter("direct", "{}", ""), nil)
+			g.route("reader", "", counter("reader", "{}", `getSecret("s")`), nil)
+			g.route("shared", "", counter("shared", "{ shared: true }", `getSecret("s")`), nil)
+			g.route("importer", "", `import { n } from "lib";`+counter("importer", "{}", "String(n)"),
+				fields{"modules": []string{"importer", "lib"}})
+			round := 0
+			count := func(when string, ofIncluded int) {
+				t.Helper()
+				round++
+				for _, module := range []string{"direct", "importer", "reader", "shared"} {
+					want := round
+					if module == name {
+						want = ofIncluded
+					}
+					g.wantBody(when, "/"+module, want)
+				}
+			}
+			count("at first", 1)
+			g.try("canary=100", change)
+			count("in a canary", 1)
+			g.cli("candidate", "abort")
+			count("after the abort", 2)
+			g.try("canary=100", change)
+			count("in the next canary", 1)
+			g.cli("candidate", "promote")
+			count("after the promotion", 2)
+			plan, drops := g.cli("revert", g.lastIndex(), "--credentials", "restore"), 0
+			if name != change.Kind {
+				drops = 1
+				g.wantText("the plan", plan, "the values of module default/"+name+" (1 on this node)")
+			}
+			if strings.Count(plan, "drops from dgate/storage") != drops || !strings.Contains(plan, "done") {
+				t.Errorf("the plan should drop the values of %d modules:\n%s", drops, plan)
+			}
+			count("after the undo", 1)
+		})
+	}
+}
+
+func TestRolloutKeepsValuesOfOtherWriters(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, canarySite)
-	g.put("secret", "s", fields{"data": "old"})
-	g.put("module", "job", fields{"schedule": "@yearly", "payload": []byte(
-		cacheImports + `export const scheduled = () => setCache("runs", getCache("runs") + 1)`,
-	)})
-	g.route("r", "", cacheImports+`export const requestHandler = (ctx) => {
-		if (!getCache("token")) setCache("token", getSecret("s"));
-		if (!getCache("late")) ctx.waitUntil(new Promise((done) => setTimeout(done)).then(() => setCache("late", 1)));
-		if (ctx.request().path.endsWith("ban")) setCache("ban", "yes");
-		if (ctx.request().path.endsWith("lift")) return Response.json(deleteCache("ban"));
-		return Response.json(["token", "ban", "runs", "late"].map((id) => getCache(id)));
-	}`, nil)
-	g.cli("schedule", "run", "job")
-	g.eventually(func() error {
-		if got := g.asClient(0, "/r/ban"); got != `["old","yes",1,1]` {
-			return fmt.Errorf("before the canary: %s", got)
-		}
-		return nil
-	})
+	g.route("a", "", counter("n", "{}", ""), nil)
+	g.route("b", "", counter("n", "{}", ""), nil)
+	g.wantBody("at first", "/b", 1)
+	g.try("canary=100", moduleChange("a", counter("n", "{}", "0")))
+	g.wantBody("the canary reads the other module's value", "/a", 2)
+	g.wantBody("but does not change it", "/b", 2)
+	g.wantBody("the other module again", "/b", 3)
+	g.wantBody("the canary sees the update", "/a", 4)
+	g.cli("candidate", "promote")
+	g.wantBody("after the promotion", "/b/peek", 3)
+	g.wantBody("the promoted module", "/a", 4)
+	g.wantText("the undo", g.cli("rollback", "module", "a"), "done")
+	g.wantBody("after the undo", "/b/peek", 4)
+}
+
+func TestCanaryReadsValuesOfItsSchedule(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, canarySite)
+	code := counter("n", "{}", `getSecret("s")`) + `export const scheduled = () => setCache("n", getCache("n") + 1)`
+	g.route("r", "", code, nil)
+	g.put("module", "r", fields{"schedule": "@yearly", "payload": []byte(code)})
+	g.cli("schedule", "run", "r")
 	g.try("canary=100", secretChange("new"))
-	g.wantText("the canary", g.asClient(0, "/r"), `["new","yes",1,null]`)
-	g.cli("schedule", "run", "job")
-	g.wantText("a deletion", g.asClient(0, "/r/lift"), "true")
-	g.wantText("after both", g.asClient(0, "/r"), `["new",null,2,`)
+	g.wantBody("the canary", "/r/peek", 1)
+}
+
+// Only during the computation does it turn out that the change includes the module.
+func TestCanaryReadsSecretFirst(t *testing.T) {
+	t.Parallel()
+	g, _ := startCachedSecret(t)
+	g.try("canary=100", secretChange("new"))
+	g.wantBody("the canary", "/r/a", "new")
+	g.cli("candidate", "abort")
+	g.wantBody("after the abort", "/r/a", "old")
+}
+
+// A vendor may accept only its newest token, so the canary must not fetch a second one.
+func TestSharedTokenSurvivesAbort(t *testing.T) {
+	t.Parallel()
+	var issued atomic.Int64
+	vendor := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, issued.Add(1))
+	}))
+	t.Cleanup(vendor.Close)
+	g := startGateway(t, canarySite)
+	code := cacheImports + `export const requestHandler = async () => new Response(
+		await getOrSetCache("token", async () => (await fetch("` + vendor.URL + `")).text(), { shared: true }));`
+	g.route("r", "", code, nil)
+	g.wantBody("at first", "/r", 1)
+	g.try("canary=100", moduleChange("r", code+"// edited"))
+	g.wantBody("the canary", "/r", 1)
+	g.cli("candidate", "abort")
+	g.wantBody("after the abort", "/r", issued.Load())
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -30,6 +31,8 @@ func (p *canaryPilot) steer(ctx context.Context, t *gateway.Candidate) {
 	n, rec := p.node, t.Record
 	report := n.sumCounts(t)
 	decision := t.Tally.Judge.Observe(rec, report.Counts, len(report.Nodes), time.Now())
+	t.Tally.Judge.Describe(report)
+	n.judged.Store(rec.Namespace, report)
 	switch reason := cmp.Or(report.Stopped, decision.Abort); {
 	case reason != "":
 		t.Tally.Stop(reason) // stop locally first, because storing the abort needs a leader
@@ -40,6 +43,10 @@ func (p *canaryPilot) steer(ctx context.Context, t *gateway.Candidate) {
 	case !n.Store.Leads():
 	case report.State == candidate.Running && decision.Advance:
 		warnings, err := n.Writer().Advance(ctx, rec)
+		if _, more := rec.Schedule.After(rec.Share); err == nil && !more {
+			doubts := lint.FromMessages(lint.CanaryInconclusive, report.Doubts)
+			warnings = append(warnings, lint.Options{Ignore: rec.Ignore}.Shown(doubts)...)
+		}
 		for _, f := range warnings {
 			n.logger().Warn(
 				"the canary was promoted with a warning", zap.String("warning", f.Message),
@@ -96,6 +103,9 @@ func (p *canaryPilot) abort(ctx context.Context, rec *candidate.Record, reason s
 	message := "the canary was aborted: its error rate is too high"
 	if rec.MaxLatency > 0 {
 		message = "the canary was aborted: its error rate or latency is too high"
+	}
+	if candidate.IsInconclusive(reason) {
+		message = "the canary was aborted: it is inconclusive"
 	}
 	if outdated {
 		message = "the canary was aborted: it is out of date"

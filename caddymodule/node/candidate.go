@@ -71,10 +71,15 @@ func (n *Node) Candidate() *candidate.Report {
 }
 
 // CandidateReport returns the results of the rehearsal or canary with the given ID, summed over all nodes. It
-// returns nil if this node does not know that ID.
+// returns nil if this node does not know that ID. For a canary that was removed, it is the last report of its run.
 func (n *Node) CandidateReport(id string) *candidate.Report {
 	if t := n.Gateway.Table().Candidate(id); t != nil {
 		return n.report(t)
+	}
+	for _, value := range n.judged.Range {
+		if last := *value.(*candidate.Report); last.ID == id {
+			return &last
+		}
 	}
 	return nil
 }

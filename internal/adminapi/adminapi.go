@@ -58,6 +58,8 @@ type Applied struct {
 	// Index is that of the change in the history; for dry runs, that of the last change before.
 	Index   uint64   `json:"index"`
 	Results []Effect `json:"results"`
+	// Drops describes what a planned revert or rollback drops from dgate/storage.
+	Drops []string `json:"drops,omitempty"`
 	// ReadOnly is set if the caller could not apply the plan.
 	ReadOnly bool `json:"readOnly,omitempty"`
 }

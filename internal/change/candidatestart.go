@@ -2,6 +2,7 @@ package change
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -154,6 +155,15 @@ func (a *attempt) pin(c *candidate.Record) error {
 				continue
 			}
 			a.ops[i].If = cond
+			stored, _, err := r.Get(op.Key)
+			if err != nil {
+				return err
+			}
+			if project := cmp.Or(resource.ProjectOf(op.Data), resource.ProjectOf(stored.Data)); c.Changes == nil {
+				c.Project = project
+			} else if project != c.Project {
+				c.Project = ""
+			}
 			c.Changes = append(c.Changes, describe(op, p.Created))
 		}
 		return nil

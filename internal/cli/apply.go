@@ -46,6 +46,7 @@ type fileInput struct {
 	env      []string
 	envfiles []string
 	prune    bool
+	replace  bool // only apply has this flag
 	adopt    bool
 }
 
@@ -85,7 +86,7 @@ Exits with 0 if everything was applied or there was nothing to do, and 1 on
 failure. A rehearsal exits with 0 for the verdict unchanged, 2 for changed, and 4
 for inconclusive. With --accept upstream, differences that are only in upstream
 requests or settings do not count. --wait exits with 0 if the canary is promoted,
-and 2 if it is aborted.` + filesHelp,
+2 if it is aborted, and 4 if --conclusive or --deadline ends it as inconclusive.` + filesHelp,
 		Example: "  " + s.program.Name + " apply -f gateway.yaml\n  " + s.program.Name +
 			" apply -f ./dgate --prune --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -113,6 +114,8 @@ and 2 if it is aborted.` + filesHelp,
 	in.register(s, cmd)
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the plan without applying it")
+	cmd.Flags().BoolVar(&in.replace, "replace", false, "first abort a running rehearsal or canary of the same project")
+	cmd.MarkFlagsMutuallyExclusive("replace", "dry-run")
 	try.register(s, cmd)
 	return cmd
 }
@@ -205,6 +208,11 @@ func (f *fileInput) withPlan(
 	}
 	defer client.Close()
 	client = client.Via(adminclient.FromFile)
+	if f.replace {
+		if err := s.abortCandidatesOf(cmd.Context(), client, files.Project); err != nil {
+			return err
+		}
+	}
 	p, err := f.plan(cmd.Context(), s, client, files)
 	if err != nil {
 		return err

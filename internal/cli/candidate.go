@@ -195,11 +195,7 @@ func (s *session) canaryLines(r *candidate.Report) string {
 			"%s; of %d requests, the changes touch %d\n",
 		),
 		candidate.Portion(r.Share, r.By), r.Requests, r.Touched,
-	) +
-		tabbed(func(w *tabwriter.Writer) {
-			fmt.Fprintf(w, "  with the changes\t%d requests\t%d failed\n", r.Canary.Requests, r.Canary.Failures)
-			fmt.Fprintf(w, "  without them\t%d requests\t%d failed\n", r.Live.Requests, r.Live.Failures)
-		})
+	) + groupLines(r)
 	if text += s.rejectedLine(r.Rejected, r.Max4xx); r.Unanswered.Canary > 0 {
 		text += fmt.Sprintf(
 			"requests still waiting for a response: %d with the changes, %d without\n",
@@ -219,6 +215,13 @@ func (s *session) canaryLines(r *candidate.Report) string {
 		return text + "next: " + next + "; " + oneLine(r.Waiting) + "\n"
 	}
 	return text + fmt.Sprintf("next: %s, in %s\n", next, max(0, time.Until(r.Schedule.Due)).Round(time.Second))
+}
+
+func groupLines(r *candidate.Report) string {
+	return tabbed(func(w *tabwriter.Writer) {
+		fmt.Fprintf(w, "  with the changes\t%d requests\t%d failed\n", r.Canary.Requests, r.Canary.Failures)
+		fmt.Fprintf(w, "  without them\t%d requests\t%d failed\n", r.Live.Requests, r.Live.Failures)
+	})
 }
 
 func latencyLine(r *candidate.Report) string {

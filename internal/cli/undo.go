@@ -38,6 +38,9 @@ func (u *undoing) run(s *session, cmd *cobra.Command, undo func(dryRun bool) (*a
 		for _, e := range effects.Each {
 			s.showChange(e.Action, e.Kind, e.Key, e.Fields)
 		}
+		for _, values := range effects.Drops {
+			fmt.Fprintln(s.stderr, "drops from dgate/storage:", oneLine(values))
+		}
 	}
 	if err := cmp.Or(err, s.checkStrict()); err != nil || u.dryRun || !differs(effects) {
 		return err
@@ -65,8 +68,8 @@ func (s *session) revertCommand() *cobra.Command {
 
 Fails if one of its resources has changed since, or if a newer resource depends
 on one that would be deleted. If it changed or deleted secrets, keys or tokens,
---credentials must say what to do with them. Empties dgate/storage in the
-affected namespaces. Asks for confirmation if run in a terminal.`,
+--credentials must say what to do with them. The plan lists the values that are
+dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
 		Example: "  " + s.program.Name + " revert 1240 --dry-run",
 		Args:    takesIndex("revert"), ValidArgsFunction: s.completeIndexes,
 		RunE: func(cmd *cobra.Command, args []string) error {

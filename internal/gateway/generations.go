@@ -4,6 +4,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
@@ -22,17 +23,19 @@ func (b *builder) followHistory(r *state.Reader) {
 		case t.Index <= seen:
 			return
 		case t.Canary.Action == candidate.Promoted:
-			cache.Promote(t.Canary.ID)
+			cache.Promote(t.Canary.ID, changedBy(t))
 		case t.Reverts != 0 || t.Rollback:
-			for _, rev := range t.Changes {
-				namespace := rev.Key.Namespace
-				if rev.Key.Kind == "namespace" {
-					namespace = rev.Key.Name
-				}
-				cache.Undo(namespace, index)
-			}
+			cache.Undo(changedBy(t), index)
 		}
 	}
+}
+
+func changedBy(t *state.Transaction) map[resource.Key]bool {
+	keys := map[resource.Key]bool{}
+	for _, rev := range t.Changes {
+		keys[rev.Key] = true
+	}
+	return keys
 }
 
 // announceCanaries tells that cache which of the running candidates have a generation in it.

@@ -144,6 +144,9 @@ type scriptMemory struct {
 // goja.Compile and call RunProgram.
 func (vm *VM) Runtime() *goja.Runtime { return vm.rt }
 
+// Program returns the program that the VM has loaded.
+func (vm *VM) Program() *Program { return vm.prog }
+
 // Limits returns the limits of the VM's pool, with defaults filled in.
 func (vm *VM) Limits() Limits { return vm.limits }
 

@@ -21,6 +21,9 @@ var (
 	CanaryNewCollection = define("canary-new-collection",
 		"A collection that a canary creates does not exist until the promotion, so writes to it fail.",
 		"Apply the collection first.")
+	CanaryInconclusive = define("canary-inconclusive",
+		"A canary was promoted although a rate was above its limit, or a limit could not be judged.",
+		"Pass `--conclusive`, which aborts such a canary.")
 	CanaryStillRunning = define("canary-still-running",
 		"The files no longer have a change that a running canary still serves, and may promote.",
 		"Run `dgate-cli candidate abort`.")

@@ -79,7 +79,7 @@ func Begin(
 	}
 	req.view = cand.Overlay.View(mode)
 	if cand.Record.Mode == candidate.Canary {
-		caller.Shares = req.view.SharesCache
+		caller.Shares, caller.Changes = req.view.SharesCache, cand.Overlay.Changes
 		ctx = caller.With(ctx)
 	}
 	*r = *r.WithContext(req.view.With(ctx)) // in place: the replacer has the pointer
@@ -165,6 +165,8 @@ func (req *Request) End(sent, status int, state *request.State) {
 		return
 	}
 	if req.candidate.Record.Mode == candidate.Canary {
+		cache := state.Field("cache")
+		req.open.HasCache, req.open.CacheHit = cache != "", cache == "hit" || cache == "stale"
 		bad := failed(state.Result, status)
 		if backgroundFailed := state.State.Background(); backgroundFailed != nil && !bad {
 			go func() { req.countServed(status, backgroundFailed()) }() // the hook's timeout ends the wait

@@ -52,7 +52,8 @@ type Decision struct {
 //     steps advance even without any request, because a small share may have no clients.
 //  4. Abort if too many requests are still unanswered, and one of them has waited for 5 minutes. After the last step,
 //     also abort if a burst has not ended, or if a final test finds the canary worse. That test is made only once, so
-//     it needs less evidence, and 3 failures can be enough.
+//     it needs less evidence, and 3 failures can be enough. With [Record.Conclusive], doubt is enough, once it has
+//     held the last step for 4 more step durations.
 //  5. Advance. After the last step, that promotes the change.
 //
 // For example, a route has 100 requests a second, and a canary takes 10% of them, by request, with a margin of 1%. Each
@@ -70,6 +71,8 @@ type Judge struct {
 	tested   uint64 // requests of the canary that record has not skipped
 	limits   [signals]limits
 	timeline Timeline
+
+	needsSuccess bool // whether latency is limited, and the canary is not meant to reject every request
 
 	share      float64 // of the current step
 	before     uint64  // the canary's requests in earlier steps
@@ -131,6 +134,7 @@ func (j *Judge) setMargins(rec *Record) {
 	if rec.Max4xx != nil {
 		j.limits[rejections].margin = *rec.Max4xx
 	}
+	j.needsSuccess = rec.MaxLatency > 0 && (rec.Max4xx == nil || *rec.Max4xx < 1)
 	for signal := aboveMedian; signal < signals; signal++ {
 		l := &j.limits[signal]
 		l.margin, l.least = 1, percentiles[signal].above
@@ -192,10 +196,13 @@ func (j *Judge) route(route Route) *judgedRoute {
 	if j.byRoute == nil {
 		j.byRoute = map[Route]*judgedRoute{}
 	}
-	r, earlier := new(judgedRoute), j.earlier[Route{Namespace: route.Namespace, Name: route.Name}]
+	r, earlier := new(judgedRoute), j.earlier[route.direct()]
 	j.byRoute[route], j.routes = r, append(j.routes, r)
 	for signal, failed := range [signals]uint64{earlier.Failures, earlier.Rejected} {
 		n := float64(earlier.Requests)
+		if signal == rejections {
+			n -= float64(earlier.Failures)
+		}
 		s, total := sample{n, min(float64(failed), n*maxUsual[signal])}, &j.routes[0].by[signal]
 		r.by[signal].earlier, total.earlier = s, total.earlier.plus(s)
 	}
@@ -228,25 +235,26 @@ func (j *Judge) updateLimits() {
 	}
 }
 
-// find describes the first comparison for which wanted is true, or returns "". It skips signals that are turned off,
-// and tries the routes before the total, because a reason that names a route is more useful.
+// find describes the first comparison for which wanted is true, or returns "".
 func (j *Judge) find(wanted func(*judgedRoute, *comparison, limits) bool) string {
-	for signal, l := range j.limits {
-		for _, r := range slices.Backward(j.judged()) {
-			if l.margin < 1 && wanted(r, &r.by[signal], l) {
-				return r.describe(signal)
-			}
+	for r, signal := range j.comparisons {
+		if wanted(r, &r.by[signal], j.limits[signal]) {
+			return r.describe(signal)
 		}
 	}
 	return ""
 }
 
+func (r *judgedRoute) describeLatency(signal int, slow Served) string {
+	return fmt.Sprintf(
+		"%d of %d requests with the changes exceeded the baseline's %s latency by more than the limit%s",
+		slow.Failures, slow.Requests, percentiles[signal].name, r.place(),
+	)
+}
+
 func (r *judgedRoute) describe(signal int) string {
-	if slow := r.Canary.Judged[signal]; signal >= aboveMedian {
-		return fmt.Sprintf(
-			"%d of %d requests with the changes exceeded the baseline's %s latency by more than the limit%s",
-			slow.Failures, slow.Requests, percentiles[signal].name, r.place(),
-		)
+	if signal >= aboveMedian {
+		return r.describeLatency(signal, r.Canary.Judged[signal])
 	}
 	verb, tried, live := "have failed", r.Canary.Failures, r.Live.Failures
 	if signal == rejections {
@@ -294,6 +302,11 @@ func (j *Judge) hold(rec *Record, now time.Time) string {
 	}); reason != "" {
 		return "waiting for more requests, because " + reason
 	}
+	if rec.Conclusive && !more && held < extraSteps*rec.Schedule.Step {
+		if doubt := j.doubt(); doubt != "" {
+			return "waiting for more requests, because " + doubt
+		}
+	}
 	return ""
 }
 
@@ -324,7 +337,11 @@ func (j *Judge) finalReason(rec *Record) string {
 	if rec.widens() {
 		return ""
 	}
-	return j.find(func(_ *judgedRoute, c *comparison, l limits) bool { return c.rejectsFinally(l) })
+	reason := j.find(func(_ *judgedRoute, c *comparison, l limits) bool { return c.rejectsFinally(l) })
+	if doubt := j.doubt(); reason == "" && doubt != "" && rec.Conclusive {
+		return inconclusivePrefix + doubt
+	}
+	return reason
 }
 
 // Describe adds what the judge knows to a concluded report, and reduces its routes to those with the most failures.
@@ -353,6 +370,9 @@ func (j *Judge) Describe(r *Report) {
 	r.EmptySteps = slices.Clone(j.emptySteps)
 	if r.State != Running {
 		return
+	}
+	if doubt := j.doubt(); doubt != "" {
+		r.Doubts = []string{doubt}
 	}
 	r.Warning = j.find(func(_ *judgedRoute, c *comparison, l limits) bool { return c.elevated(l) || c.failing(l) })
 	if r.Schedule != nil && r.Schedule.Due.Equal(j.due) {

@@ -94,3 +94,18 @@ func (h *histogram) threshold(signal int, earlier Earlier) time.Duration {
 	}
 	return earlier.P95
 }
+
+// atLeast returns the percentile of the baseline h. With too few requests it errs on the low side, down to 0, so that
+// it can show a canary to be within its limit, but not to be above it.
+func (h *histogram) atLeast(signal int, earlier Earlier) (low time.Duration) {
+	const fewest = 3 // so that one slow request is not the median
+	if p := percentiles[signal]; h.n >= p.enough {
+		return h.at(h.n * (1 - p.above))
+	}
+	if h.n >= fewest {
+		low = h.at(h.n / 2)
+	} else if earlier.Requests >= fewest {
+		low = earlier.P50
+	}
+	return max(low, h.threshold(signal, earlier))
+}

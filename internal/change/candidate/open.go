@@ -14,6 +14,8 @@ type Open struct {
 	Client string
 	// Affected reports whether the candidate affects it, as far as it has got.
 	Affected func() bool
+	// HasCache is set if it has come to a response cache, and CacheHit if that has served it.
+	HasCache, CacheHit bool
 
 	began      time.Time
 	latency    atomic.Int64 // the time until its response header, or 0 before that

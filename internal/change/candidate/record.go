@@ -54,6 +54,10 @@ type Record struct {
 	Max4xx *float64 `json:"max4xx,omitempty"`
 	// MaxLatency is by how much its median and 95th percentile may exceed the baseline's. If 0, they are not judged.
 	MaxLatency time.Duration `json:"maxLatency,omitempty"`
+	// Conclusive keeps a canary from promoting itself while a rate is above its limit, or cannot be judged.
+	Conclusive bool `json:"conclusive,omitempty"`
+	// Project is the project of all resources that it changes, or "".
+	Project string `json:"project,omitempty"`
 	// AcceptUntested names the changes that a conclusive rehearsal need not exercise; see [Change.Is].
 	AcceptUntested []string `json:"acceptUntested,omitempty"`
 	// MaxUndecided is the share of the affected requests that a conclusive rehearsal may leave undecided, from 0 to 1.
@@ -109,6 +113,7 @@ func (r *Record) KeepLimits(running *Record) {
 	if r.DefaultMaxErrors {
 		r.MaxErrors = running.MaxErrors
 	}
+	r.Conclusive = r.Conclusive || running.Conclusive
 	r.Max4xx = cmp.Or(r.Max4xx, running.Max4xx)
 	r.By, r.MaxLatency = cmp.Or(r.By, running.By), cmp.Or(r.MaxLatency, running.MaxLatency)
 	r.Strict, r.StrictAll = r.Strict || running.Strict, r.StrictAll || running.StrictAll

@@ -54,9 +54,14 @@ type Report struct {
 	Share     float64    `json:"share,omitempty"`
 	MaxErrors float64    `json:"maxErrors,omitempty"`
 	Max4xx    *float64   `json:"max4xx,omitempty"`
-	// By and MaxLatency are those of the [Record].
+	// By, MaxLatency, Conclusive and Project are those of the [Record].
 	By         string        `json:"by,omitempty"`
 	MaxLatency time.Duration `json:"maxLatency,omitempty"`
+	Conclusive bool          `json:"conclusive,omitempty"`
+	Project    string        `json:"project,omitempty"`
+	// Doubts say what a rehearsal has not tested, whatever its verdict, or which limit a canary is not known to keep.
+	// For a rehearsal, it is nil only if the server is too old to tell.
+	Doubts []string `json:"doubts,omitzero"`
 	// EmptySteps are the shares of the finished steps in which the canary served no affected request.
 	EmptySteps []float64 `json:"emptySteps,omitempty"`
 	// Warning describes a rate of a running canary that is above its limit, but not yet significantly.
@@ -68,7 +73,7 @@ type Report struct {
 	// Index is the transaction that has promoted a canary.
 	Index   uint64   `json:"index,omitempty"`
 	Changes []Change `json:"changes"`
-	// Verdict is that of a rehearsal, so far. Reasons explain [Inconclusive].
+	// Verdict is that of a rehearsal, so far. Reasons explain [Inconclusive], which an aborted canary can be too.
 	Verdict string   `json:"verdict,omitempty"`
 	Reasons []string `json:"reasons,omitempty"`
 	// Impact is the worst one of the findings. With [ImpactUpstream], Reasons say why responses may change all the
@@ -88,7 +93,7 @@ type Report struct {
 func NewReport(rec *Record, now time.Time) *Report {
 	r := &Report{
 		ID: rec.ID, Namespace: rec.Namespace, Mode: rec.Mode, State: Running, Reason: rec.Aborted, Author: rec.Author,
-		Began: rec.Began, By: rec.By, MaxLatency: rec.MaxLatency,
+		Began: rec.Began, By: rec.By, MaxLatency: rec.MaxLatency, Conclusive: rec.Conclusive, Project: rec.Project,
 		Share: rec.Share, MaxErrors: rec.MaxErrors, Max4xx: rec.Max4xx, Schedule: rec.Schedule, Changes: rec.Changes,
 		Nodes: []string{}, Missing: []string{}, Counts: Sum(),
 	}
@@ -112,13 +117,18 @@ func (r *Report) Conclude(rec *Record, now time.Time) {
 		if r.Stopped != "" && r.State == Running {
 			r.State, r.Reason = Aborted, r.Stopped
 		}
+		if IsInconclusive(r.Reason) {
+			r.Verdict = Inconclusive
+		}
 		return
 	}
 	untested := r.findUntested(rec.AcceptUntested)
 	r.Exercised, r.InUse, r.Unanswered = nil, nil, ByGroup{}
+	reasons := r.reasons(rec, untested)
+	r.Doubts = append([]string{}, reasons...)
 	if r.Counts.Changed > r.ChangedUpstream {
 		r.Verdict, r.Impact = Changed, ImpactResponse
-	} else if r.Reasons = r.reasons(rec, untested); r.Counts.Changed > 0 {
+	} else if r.Reasons = reasons; r.Counts.Changed > 0 {
 		r.Verdict, r.Impact = Changed, ImpactUpstream
 	} else if len(r.Reasons) > 0 {
 		r.Verdict = Inconclusive

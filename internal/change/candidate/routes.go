@@ -34,6 +34,8 @@ type Route struct {
 	Indirect bool `json:"indirect,omitempty"`
 }
 
+func (r Route) direct() Route { return Route{Namespace: r.Namespace, Name: r.Name} }
+
 // Group counts the requests of the baseline or of the canary.
 type Group struct {
 	Served
@@ -44,6 +46,9 @@ type Group struct {
 	Overdue    uint64 `json:"overdue,omitempty"`
 	// Judged has, for each signal, the requests without those of the worst clients. Only nodes exchange it.
 	Judged [signals]Served `json:"judged,omitzero"`
+	// Slow counts, for each signal of latency, the canary's requests that are not known to be within the limit. Only
+	// nodes exchange it.
+	Slow [signals]Served `json:"slow,omitzero"`
 }
 
 func (g *Group) add(o Group) {
@@ -51,15 +56,19 @@ func (g *Group) add(o Group) {
 	g.Rejected, g.Unanswered, g.Overdue = g.Rejected+o.Rejected, g.Unanswered+o.Unanswered, g.Overdue+o.Overdue
 	for i := range g.Judged {
 		g.Judged[i].add(o.Judged[i])
+		g.Slow[i].add(o.Slow[i])
 	}
 }
 
 // sample returns the requests of all clients. Latency is counted only for those that are judged.
 func (g Group) sample(signal int) sample {
-	if signal >= aboveMedian {
-		return sampleOf(g.Judged[signal])
+	switch signal {
+	case failures:
+		return sampleOf(g.Served)
+	case rejections:
+		return sampleOf(Served{g.Requests - g.Failures, g.Rejected})
 	}
-	return sampleOf(Served{g.Requests, [signals]uint64{g.Failures, g.Rejected}[signal]})
+	return sampleOf(g.Judged[signal])
 }
 
 // since returns the requests that have ended after an earlier count. It fails if a node has lost its counts meanwhile.
@@ -139,17 +148,24 @@ func (t *Tally) Served(request *Open, status int, failed bool) {
 		group = canary
 	}
 	rejected := !failed && status >= http.StatusBadRequest
-	seen := [signals]Served{failures: oneRequest(failed), rejections: oneRequest(rejected)}
+	seen := [signals]Served{failures: oneRequest(failed)}
+	if !failed { // a failure hides whether the request would have got a 4xx
+		seen[rejections] = oneRequest(rejected)
+	}
 	all := &t.routes
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	all.latency[group].observe(took)
+	if !request.CacheHit { // only the baseline's cache is warm
+		all.latency[group].observe(took)
+	}
 	route := all.of(request.Route)
-	if !failed && !rejected { // errors are often quick, and their repair is no slowdown
+	if !failed && !rejected && !request.CacheHit { // errors are often quick, and their repair is no slowdown
 		usual := &cmp.Or(route, &all.total).usual
 		seen[aboveMedian], seen[aboveP95] = all.slow(request, usual, aboveMedian), all.slow(request, usual, aboveP95)
 		if group == baseline {
 			usual.observe(took)
+		} else if request.maxLatency > 0 {
+			all.countSlow(request, usual, route)
 		}
 	}
 	all.total.count(group, client, seen, &all.total)
@@ -170,7 +186,11 @@ func (all *routeTallies) slow(request *Open, usual *histogram, signal int) Serve
 	if request.maxLatency == 0 {
 		return Served{}
 	}
-	limit := usual.threshold(signal, all.earlier[Route{Namespace: request.Route.Namespace, Name: request.Route.Name}])
+	earlier := all.earlier[request.Route.direct()]
+	if request.HasCache || earlier.Rate() > maxUsual[failures] { // its latency includes cache hits and failures
+		earlier = Earlier{}
+	}
+	limit := usual.threshold(signal, earlier)
 	if limit == 0 {
 		return Served{}
 	}
@@ -178,6 +198,18 @@ func (all *routeTallies) slow(request *Open, usual *histogram, signal int) Serve
 		limit += request.maxLatency
 	}
 	return oneRequest(time.Duration(request.latency.Load()) > limit)
+}
+
+// countSlow adds a request of the canary to [Group.Slow]. route may be nil.
+func (all *routeTallies) countSlow(request *Open, usual *histogram, route *routeTally) {
+	for signal := aboveMedian; signal < signals; signal++ {
+		limit := usual.atLeast(signal, all.earlier[request.Route.direct()]) + request.maxLatency
+		one := oneRequest(time.Duration(request.latency.Load()) > limit)
+		all.total.Canary.Slow[signal].add(one)
+		if route != nil {
+			route.Canary.Slow[signal].add(one)
+		}
+	}
 }
 
 // of returns the tally of a route, or nil if it is not counted separately.

@@ -47,7 +47,7 @@ type Counts struct {
 	Rejected ByGroup `json:"rejected,omitzero"`
 	// Unanswered are the requests of both that are waiting for their response.
 	Unanswered ByGroup `json:"unanswered,omitzero"`
-	// Latency is that of the requests in Live and Canary.
+	// Latency is that of the requests in Live and Canary, without cache hits.
 	Latency Latencies `json:"latency,omitzero"`
 	// Routes has both groups by route. Between nodes, it has all routes and begins with the total.
 	Routes []RouteCounts `json:"routes,omitempty"`

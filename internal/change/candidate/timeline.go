@@ -44,5 +44,6 @@ func (t *Timeline) last() *Point { return &t.Points[len(t.Points)-1] }
 // public returns the counts without those that only nodes exchange.
 func (g Groups) public() Groups {
 	g.Live.Judged, g.Canary.Judged = [signals]Served{}, [signals]Served{}
+	g.Canary.Slow = [signals]Served{}
 	return g
 }

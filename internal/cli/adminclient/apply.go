@@ -58,6 +58,8 @@ type Effects struct {
 	JSON json.RawMessage
 	// Warnings are things to look at, although the operations are accepted.
 	Warnings lint.Findings
+	// Drops describes what a planned undo drops from dgate/storage.
+	Drops []string
 	// ReadOnly is set for a plan that the token is not allowed to apply.
 	ReadOnly bool
 }
@@ -122,6 +124,7 @@ func (c *Client) effects(ctx context.Context, call Call) (*Effects, *Answer, err
 	}
 	return &Effects{
 		Index: data.Index, Each: data.Results, JSON: body.Data, Warnings: body.Warnings, ReadOnly: data.ReadOnly,
+		Drops: data.Drops,
 	}, answer, nil
 }
 

@@ -28,7 +28,7 @@ func (secrets) SecretGeneration(context.Context) (uint64, error) { return 1, nil
 
 func newSecretHost(source secrets, namespace string) hosttest.Host {
 	return hosttest.Host{
-		Modules:   []js.Module{secret.Module(source)},
+		Modules:   []js.Module{secret.Module(source, nil)},
 		Prelude:   `import { getSecret } from "dgate/secret";`,
 		Namespace: namespace,
 	}

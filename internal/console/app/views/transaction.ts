@@ -122,7 +122,10 @@ function changed(change: Change): HTMLElement {
 /** Shows what reverting would do, and asks for confirmation. */
 async function plan(index: number, place: HTMLElement, reverted: () => void, credentials = "") {
   const revert = (query: string) =>
-    withWarnings<{ results: Result[] }>(`history/${index}/revert?credentials=${credentials}${query}`, { method: "POST", body: {} });
+    withWarnings<{ results: Result[]; drops?: string[] }>(`history/${index}/revert?credentials=${credentials}${query}`, {
+      method: "POST",
+      body: {},
+    });
   const failed = (e: Error) =>
     fill(
       place,
@@ -146,7 +149,7 @@ async function plan(index: number, place: HTMLElement, reverted: () => void, cre
       reverted();
     }, failed);
   await revert("&dryRun=true").then(
-    ({ results, warnings }) =>
+    ({ results, drops = [], warnings }) =>
       fill(
         place,
         h(
@@ -154,6 +157,7 @@ async function plan(index: number, place: HTMLElement, reverted: () => void, cre
           { class: "card" },
           h("b", {}, "Reverting makes these changes"),
           ...changeList(results),
+          ...drops.map((values) => h("p", {}, `Drops from dgate/storage: ${values}.`)),
           ...warningLines(warnings),
           button("Revert", () => void run(), { class: "primary" }),
         ),

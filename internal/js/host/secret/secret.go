@@ -20,13 +20,16 @@ type Source interface {
 	SecretGeneration(ctx context.Context) (uint64, error)
 }
 
+// Observer is told of each secret that a script reads.
+type Observer func(vm *js.VM, namespace, name string, exists bool)
+
 const moduleName = "dgate/secret"
 
-// Module returns the module "dgate/secret". If src is nil, getSecret returns null for every name.
-func Module(src Source) js.Module {
+// Module returns the module "dgate/secret". If src is nil, getSecret returns null for every name. observe may be nil.
+func Module(src Source, observe Observer) js.Module {
 	return js.Module{Name: moduleName, Exports: []js.Export{
 		native.Function("getSecret", 1, func(vm *js.VM, call goja.FunctionCall) goja.Value {
-			return getSecret(vm, src, call.Argument(0))
+			return getSecret(vm, src, observe, call.Argument(0))
 		}),
 	}, HasSecret: func(vm *js.VM, name string) bool { return exists(vm, src, name) }}
 }
@@ -42,7 +45,7 @@ func exists(vm *js.VM, src Source, name string) (found bool) {
 }
 
 // getSecret implements getSecret(name), which returns the secret or null.
-func getSecret(vm *js.VM, src Source, name goja.Value) goja.Value {
+func getSecret(vm *js.VM, src Source, observe Observer, name goja.Value) goja.Value {
 	if !goja.IsString(name) {
 		vm.ThrowType("getSecret: expected the name of a secret, a string, got %s", native.TypeName(name))
 	}
@@ -55,6 +58,9 @@ func getSecret(vm *js.VM, src Source, name goja.Value) goja.Value {
 	var err error
 	record, id := readsOf(vm, src), secretID{namespace, name.String()}
 	vm.Blocking(func() { value, ok, err = record.read(ctx, id) })
+	if observe != nil {
+		observe(vm, namespace, id.name, ok)
+	}
 	switch {
 	case err != nil:
 		vm.Throw(native.Coded(err))

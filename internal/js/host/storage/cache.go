@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"github.com/dgate-io/caddy-dgate/internal/clock"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // The bounds of a cache, in bytes.
@@ -27,8 +28,11 @@ type Cache struct {
 	size    int
 	live    *Cache // if set, this Cache has no entries of its own and only reads from live; see Replayed
 
-	undone   map[string]uint64 // by namespace, the index of the first table after its latest undo
-	canaries map[string]string // the IDs of the running canaries, by namespace or "" for all
+	secrets map[resource.Key]map[string]bool // by module, the names of those that it has read
+
+	undone   map[resource.Key]uint64 // by module or secret, the index of the first table after its latest undo
+	lastUndo uint64                  // the highest of those
+	canaries map[string]string       // the IDs of the running canaries, by namespace or "" for all
 
 	computing flights
 }
@@ -40,11 +44,17 @@ type key struct {
 	generation
 }
 
+func (k key) in(g generation) key { return key{k.namespace, k.id, g} }
+
+func (k key) live() key { return k.in(generation{}) }
+
 // entry is a cached value. The value is immutable.
 type entry struct {
-	value    []byte
-	expires  time.Time // the zero time means that the entry never expires
-	provided bool      // see provided.go
+	value     []byte
+	expires   time.Time // the zero time means that the entry never expires
+	writers   []module  // of this value, then of those that it has replaced
+	shared    bool      // the option of that name
+	scheduled bool      // whether a scheduled job has written it
 }
 
 // valid reports whether the entry has not expired.
@@ -54,13 +64,13 @@ func (k key) size(e entry) int { return len(k.namespace) + len(k.id) + len(e.val
 
 // New returns an empty cache.
 func New() *Cache {
-	c := &Cache{undone: map[string]uint64{}}
+	c := &Cache{undone: map[resource.Key]uint64{}, secrets: map[resource.Key]map[string]bool{}}
 	// fails only for sizes below 1
 	c.entries, _ = simplelru.NewLRU(math.MaxInt, func(k key, e entry) { c.size -= k.size(e) })
 	return c
 }
 
-// peek is like get, but neither updates the LRU order nor removes an expired entry.
+// peek is like lookup, but neither updates the LRU order nor removes an expired entry.
 func (c *Cache) peek(k key) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -70,33 +80,19 @@ func (c *Cache) peek(k key) []byte {
 	return nil
 }
 
-// get returns the value for k, or nil if it is missing or expired. The caller must not modify the value.
-func (c *Cache) get(k key) []byte {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+// lookup returns the entry for k, unless it is missing or expired. c.mu must be held.
+func (c *Cache) lookup(k key) (entry, bool) {
 	e, ok := c.entries.Get(k)
 	if ok && !e.valid() {
 		c.entries.Remove(k)
-		return nil
+		return entry{}, false
 	}
-	return e.value
+	return e, ok
 }
 
-// set stores value under k, and evicts the least recently used entries if the cache is too large. A zero expires means
-// that the value does not expire.
-func (c *Cache) set(k key, value []byte, expires time.Time) {
-	c.put(k, entry{value: value, expires: expires})
-}
-
-func (c *Cache) put(k key, e entry) {
-	k.id = strings.Clone(k.id) // a substring would keep its whole source, such as a body, in memory
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.add(k, e)
-}
-
-// add is put for a caller that holds c.mu.
+// add stores e under k, and evicts the least recently used entries if the cache is too large. c.mu must be held.
 func (c *Cache) add(k key, e entry) {
+	k.id = strings.Clone(k.id) // a substring would keep its whole source, such as a body, in memory
 	c.entries.Remove(k)
 	c.entries.Add(k, e)
 	for c.size += k.size(e); c.size > maxTotal; {

@@ -9,7 +9,7 @@ import (
 // TestBound puts in more than there is room for: what was not used for longest goes.
 func TestBound(t *testing.T) {
 	t.Parallel()
-	c := New()
+	c := &access{Cache: New()}
 	k := func(i int) key { return key{namespace: "ns", id: fmt.Sprint(i)} }
 	const size = 1 << 20
 	fits := maxTotal / (size + overhead + 3)

@@ -26,14 +26,14 @@ func (c *Cache) getOrSetCache() js.Export {
 // it returns {value}, with the value or a promise for it. That promise yields undefined if there is no value. The
 // object then has the property failure if the computation has failed; if not, the caller must try again.
 func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
-	k := c.keyOf(vm, getOrSet, call.Argument(0))
+	ttl, shared := readOptions(vm, getOrSet, call.Argument(2))
+	a := c.accessOf(vm, shared)
+	k := a.keyOf(vm, getOrSet, call.Argument(0))
 	native.Callback(vm, getOrSet, call.Argument(1))
-	ttl := ttlOption(vm, getOrSet, call.Argument(2))
 	if _, later := goja.AssertFunction(ttl); !later {
 		lifetime(vm, getOrSet, ttl) // an invalid option also fails when the value is cached
 	}
-	noteLookup(vm, k)
-	s, caller := c.storeFor(vm, k), callerOf(vm)
+	s, caller := a.storeFor(vm, k), a.caller
 	value, f, leads := s.flights().join(s, k)
 	turn := vm.Runtime().CreateObject(nil)
 	switch {

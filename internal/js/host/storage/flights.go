@@ -15,10 +15,14 @@ type flights struct {
 // flight is one computation.
 type flight struct {
 	key     key
+	leader  store
 	once    sync.Once
 	done    chan struct{} // closed once outcome is set
 	outcome outcome
 }
+
+// moved reports whether the leader has left the generation of f, whose other callers then must not get its outcome.
+func (f *flight) moved() bool { return f.leader.locate(f.key) != f.key }
 
 // outcome is how a flight has ended. It is zero if the flight was abandoned.
 type outcome struct {
@@ -34,13 +38,13 @@ func (fs *flights) join(s store, k key) (value []byte, f *flight, leads bool) {
 	if value = s.get(k); value != nil {
 		return value, nil, false
 	}
-	if f = fs.running[k]; f != nil {
+	if f = fs.running[k]; f != nil && !f.moved() {
 		return nil, f, false
 	}
 	if fs.running == nil {
 		fs.running = map[key]*flight{}
 	}
-	f = &flight{key: k, done: make(chan struct{})}
+	f = &flight{key: k, leader: s, done: make(chan struct{})}
 	fs.running[k] = f
 	return nil, f, true
 }
@@ -57,7 +61,9 @@ func (fs *flights) end(f *flight, o outcome, save func()) {
 				save()
 			}
 		}
-		f.outcome = o
+		if !f.moved() {
+			f.outcome = o
+		}
 		close(f.done)
 	})
 }

@@ -2,61 +2,80 @@ package storage
 
 import (
 	"cmp"
-	"context"
+	"iter"
+	"slices"
+	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// generation separates the values, and the running computations, of different versions of a namespace. A canary and
-// an undo each start an empty one; an ordinary deployment does not. Nothing reads a generation once its last request
-// has ended, so its values are evicted in time.
+// generation holds the values, and the running computations, of a version of a module that is not the live one. The
+// zero value is the live generation. Nothing reads any other once its last request has ended, so its values are
+// evicted in time.
 type generation struct {
-	since  uint64 // see Cache.undone
+	undone uint64 // the table of a request that still runs an undone version, or 0
 	canary string // its ID, or ""
 }
 
-// Caller says which version of a namespace a script belongs to.
-type Caller struct {
-	// Table is the index of the routing table that it began with, or 0 for the current one.
-	Table uint64
-	// Canary is the ID of the canary that serves it, or "".
-	Canary string
-	// Scheduled is set for a scheduled job.
-	Scheduled bool
-	// Shares is set in both groups of a canary. It is called whenever the script may pass a value to other requests,
-	// or get one from them.
-	Shares func(namespace string)
+// Change reports whether a canary or an undo changes a resource.
+type Change func(resource.Key) bool
+
+// module is a version of the module whose hook runs.
+type module struct {
+	name    string
+	imports map[string]bool
 }
 
-type callerKey struct{}
-
-// With returns a context for the caller's scripts. Ordinary requests need none: their scope has the table.
-func (c Caller) With(ctx context.Context) context.Context {
-	return context.WithValue(ctx, callerKey{}, c)
+func moduleKey(namespace, name string) resource.Key {
+	return resource.Key{Kind: "module", Namespace: namespace, Name: name}
 }
 
-func callerOf(vm *js.VM) Caller {
-	caller, _ := vm.ContextValue(callerKey{}).(Caller)
-	if scope, ok := vm.Scope().(interface{ Table() uint64 }); ok {
-		caller.Table = cmp.Or(caller.Table, scope.Table())
+// maxSecrets bounds the names of missing secrets that are recorded for a module, which may take them from requests.
+const maxSecrets = 256
+
+// NoteSecret records that the running module has read a secret. Its later versions inherit that, as they do its values.
+// c may be nil.
+func (c *Cache) NoteSecret(vm *js.VM, namespace, name string, exists bool) {
+	if c == nil || c.live != nil {
+		return
 	}
-	return caller
-}
-
-func (c Caller) share(namespace string) {
-	if c.Shares != nil {
-		c.Shares(namespace)
-	}
-}
-
-// generationOf returns the generation that a caller reads and writes. One that began before an undo still runs the
-// undone version, and so stays out of the new generation.
-func (c *Cache) generationOf(caller Caller, namespace string) generation {
-	c = cmp.Or(c.live, c)
+	reader := moduleKey(namespace, vm.Program().Entry())
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	since := c.undone[namespace]
-	return generation{min(since, cmp.Or(caller.Table, since)), caller.Canary}
+	if c.secrets[reader] == nil {
+		c.secrets[reader] = map[string]bool{}
+	}
+	read := c.secrets[reader]
+	fits := exists || len(read) < maxSecrets && len(name) <= resource.MaxNameLength
+	if fits && !read[name] {
+		read[strings.Clone(name)] = true
+	}
+}
+
+// includes reports whether a change, which may be nil, has a module, one of its imports, or a secret that it has read.
+// Only such a module is affected by a canary or an undo. c.mu must be held.
+func (c *Cache) includes(changes Change, namespace string, m module) bool {
+	if changes == nil {
+		return false
+	}
+	for name := range m.imports {
+		if changes(moduleKey(namespace, name)) {
+			return true
+		}
+	}
+	for name := range c.secrets[moduleKey(namespace, m.name)] {
+		if changes(resource.Key{Kind: "secret", Namespace: namespace, Name: name}) {
+			return true
+		}
+	}
+	return changes(moduleKey(namespace, m.name))
+}
+
+// owns reports whether a value is not shared, and a change includes all modules that wrote it. c.mu must be held.
+func (c *Cache) owns(changes Change, k key, e entry) bool {
+	bystander := func(m module) bool { return !c.includes(changes, k.namespace, m) }
+	return !e.shared && !slices.ContainsFunc(e.writers, bystander)
 }
 
 // invalidateCopies removes the id of k from the other generations that are in use, and reports whether one had it.
@@ -65,10 +84,10 @@ func (c *Cache) invalidateCopies(k key) (existed bool) {
 		return false
 	}
 	c.mu.Lock()
-	since, running := c.undone[k.namespace], cmp.Or(c.canaries[k.namespace], c.canaries[""])
+	running := cmp.Or(c.canaries[k.namespace], c.canaries[""])
 	c.mu.Unlock()
 	for _, canary := range [...]string{"", running} {
-		if other := (key{k.namespace, k.id, generation{since, canary}}); other != k {
+		if other := k.in(generation{canary: canary}); other != k {
 			c.computing.forget(other)
 			existed = c.remove(other) || existed
 		}
@@ -76,11 +95,47 @@ func (c *Cache) invalidateCopies(k key) (existed bool) {
 	return existed
 }
 
-// Undo gives a namespace an empty cache, from the routing table with the given index on.
-func (c *Cache) Undo(namespace string, table uint64) {
+// Undo drops the values of the modules that an undo of the given resources includes. table is the index of the first
+// routing table after it.
+func (c *Cache) Undo(changed map[resource.Key]bool, table uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.undone[namespace] = table
+	for key := range changed {
+		if Affects(key) {
+			c.undone[key], c.lastUndo = table, table
+		}
+	}
+	for k := range c.ownedBy(changed) {
+		c.entries.Remove(k)
+	}
+}
+
+// Affects reports whether the change of a resource can include a module.
+func Affects(key resource.Key) bool { return key.Kind == "module" || key.Kind == "secret" }
+
+// PlanUndo counts the values that [Cache.Undo] would drop, by the NAMESPACE/NAME of the module that wrote them last.
+func (c *Cache) PlanUndo(changed map[resource.Key]bool) map[string]int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	counts := map[string]int{}
+	for k, e := range c.ownedBy(changed) {
+		if k == k.live() && e.valid() {
+			counts[k.namespace+"/"+e.writers[0].name]++
+		}
+	}
+	return counts
+}
+
+// ownedBy yields the entries that a change of the given resources owns. c.mu must be held.
+func (c *Cache) ownedBy(changed map[resource.Key]bool) iter.Seq2[key, entry] {
+	changes := func(key resource.Key) bool { return changed[key] }
+	return func(yield func(key, entry) bool) {
+		for _, k := range c.entries.Keys() {
+			if e, _ := c.entries.Peek(k); c.owns(changes, k, e) && !yield(k, e) {
+				return
+			}
+		}
+	}
 }
 
 // SetCanaries provides the IDs of the running canaries, by namespace or "" for all.
@@ -90,16 +145,20 @@ func (c *Cache) SetCanaries(running map[string]string) {
 	c.canaries = running
 }
 
-// Promote gives the values of a canary to all requests. Other values stay, as after an ordinary deployment.
-func (c *Cache) Promote(canary string) {
+// Promote gives the values of a canary to all requests. They replace only values that its change owns. Others stay, as
+// after an ordinary deployment.
+func (c *Cache) Promote(canary string, changed map[resource.Key]bool) {
+	changes := func(key resource.Key) bool { return changed[key] }
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, k := range c.entries.Keys() {
-		if k.canary == canary {
-			e, _ := c.entries.Peek(k)
-			c.entries.Remove(k)
-			k.canary = ""
-			c.add(k, e)
+		if k.generation != (generation{canary: canary}) {
+			continue
+		}
+		e, _ := c.entries.Peek(k)
+		c.entries.Remove(k)
+		if old, ok := c.lookup(k.live()); !ok || c.owns(changes, k, old) {
+			c.add(k.live(), e)
 		}
 	}
 }

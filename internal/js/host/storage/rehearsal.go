@@ -9,10 +9,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
-// store is the interface through which scripts use the cache. [Cache] implements it for live requests, and [replay]
+// store is the interface through which scripts use the cache. [access] implements it for live requests, and [replay]
 // implements it for replayed requests.
 type store interface {
+	// locate returns k in the generation that the caller uses now.
+	locate(k key) key
+	// get returns nil for a missing value. The caller must not modify the result.
 	get(k key) []byte
+	// set takes the zero time for a value that does not expire.
 	set(k key, value []byte, expires time.Time)
 	remove(k key) bool
 	flights() *flights
@@ -24,18 +28,18 @@ func (c *Cache) Replayed() *Cache { return &Cache{live: c} }
 
 // storeFor returns the store through which the running call must access k. If the request is being recorded for a
 // rehearsal, storeFor also saves the current value of k, so that replays of the request read the same value.
-func (c *Cache) storeFor(vm *js.VM, k key) store {
-	if c.live == nil {
+func (a *access) storeFor(vm *js.VM, k key) store {
+	if a.live == nil {
 		if start, ok := vm.ContextValue(rehearsal.StartKey{}).(*rehearsal.Start); ok {
-			start.Saw(k, c.peek(k))
+			start.Saw(k, a.peek(k))
 		}
-		return c
+		return a
 	}
 	run := rehearsal.Of(vm.Context())
 	if run == nil { // top-level module code runs outside any replay
 		run = rehearsal.NewRun(nil, new(rehearsal.Start))
 	}
-	return replay{c.live, run, &rehearsal.Local[replayWrites](run).Map}
+	return replay{a.live, run, &rehearsal.Local[replayWrites](run).Map}
 }
 
 // replayWrites holds the cache writes of one replayed request. A nil value marks a removed key.
@@ -49,6 +53,8 @@ type replay struct {
 }
 
 func (r replay) flights() *flights { return rehearsal.Local[flights](r.run) }
+
+func (r replay) locate(k key) key { return k }
 
 func (r replay) get(k key) []byte {
 	if value, ok := r.written.Load(k); ok {

@@ -27,7 +27,7 @@ func (c *Cache) Module() js.Module {
 }
 
 // keyOf validates an id argument and returns its cache key.
-func (c *Cache) keyOf(vm *js.VM, what string, id goja.Value) key {
+func (a *access) keyOf(vm *js.VM, what string, id goja.Value) key {
 	if !goja.IsString(id) {
 		vm.ThrowType("%s: expected the id of the cached value, a string, got %s", what, native.TypeName(id))
 	}
@@ -38,24 +38,22 @@ func (c *Cache) keyOf(vm *js.VM, what string, id goja.Value) key {
 	if len(name) > maxID {
 		vm.Work(len(name), func() { name = fmt.Sprintf("%s%x", name[:maxID], sha256.Sum256([]byte(name))) })
 	}
-	namespace, caller := native.Namespace(vm, what), callerOf(vm)
-	caller.share(namespace)
-	return key{namespace, name, c.generationOf(caller, namespace)}
+	namespace := native.Namespace(vm, what)
+	a.caller.share(namespace)
+	return a.locate(key{namespace: namespace, id: name})
 }
 
-// setCache implements setCache(id, value, {ttl}), which stores a copy of the value as JSON.
+// setCache implements setCache(id, value, {ttl, shared}), which stores a copy of the value as JSON.
 func (c *Cache) setCache(vm *js.VM, call goja.FunctionCall) goja.Value {
-	k := c.keyOf(vm, "setCache", call.Argument(0))
-	lives := lifetime(vm, "setCache", ttlOption(vm, "setCache", call.Argument(2)))
+	ttl, shared := readOptions(vm, "setCache", call.Argument(2))
+	a := c.accessOf(vm, shared)
+	k := a.keyOf(vm, "setCache", call.Argument(0))
+	lives := lifetime(vm, "setCache", ttl)
 	data := encode(vm, "setCache", call.Argument(1))
-	s := c.storeFor(vm, k)
+	s := a.storeFor(vm, k)
 	s.flights().forget(k)
-	if c.live == nil && provides(vm, k) {
-		s = providing{c}
-	}
 	save(vm, s, k, data, lives)
-	// A script outside both groups of a canary, such as a schedule, has no counterpart that updates the canary's copy.
-	if lives == 0 || callerOf(vm).Shares == nil {
+	if lives == 0 || a.writesForAll(k) {
 		c.invalidateCopies(k)
 	}
 	return goja.Undefined()
@@ -85,17 +83,22 @@ func save(vm *js.VM, s store, k key, data []byte, lives time.Duration) {
 	}
 }
 
-// ttlOption returns the member ttl of an options argument, or nil.
-func ttlOption(vm *js.VM, what string, options goja.Value) goja.Value {
+// readOptions returns the members of an options argument. ttl may be nil.
+func readOptions(vm *js.VM, what string, options goja.Value) (ttl goja.Value, shared bool) {
 	if native.Missing(options) {
-		return nil
+		return nil, false
 	}
 	obj, ok := options.(*goja.Object)
 	if !ok {
 		vm.ThrowType("%s: expected options like { ttl: 60 }, got %s", what, native.TypeName(options))
 	}
-	native.WarnUnknown(vm, what, obj, "ttl")
-	return obj.Get("ttl")
+	native.WarnUnknown(vm, what, obj, "ttl", "shared")
+	if v := obj.Get("shared"); !native.Missing(v) {
+		if shared = v.ToBoolean(); !v.StrictEquals(vm.Runtime().ToValue(shared)) {
+			vm.ThrowType("%s: expected shared as true or false, got %s", what, native.TypeName(v))
+		}
+	}
+	return obj.Get("ttl"), shared
 }
 
 // lifetime parses a ttl. A negative result means no expiry.
@@ -126,12 +129,9 @@ func describe(v goja.Value) string {
 
 // getCache implements getCache(id), which returns a copy of the value or null.
 func (c *Cache) getCache(vm *js.VM, call goja.FunctionCall) goja.Value {
-	k := c.keyOf(vm, "getCache", call.Argument(0))
-	noteLookup(vm, k)
-	data := c.storeFor(vm, k).get(k)
-	if data == nil && k.canary != "" {
-		data = c.inherited(k)
-	}
+	a := c.accessOf(vm, false)
+	k := a.keyOf(vm, "getCache", call.Argument(0))
+	data := a.storeFor(vm, k).get(k)
 	if data == nil {
 		return goja.Null()
 	}
@@ -140,8 +140,9 @@ func (c *Cache) getCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 
 // deleteCache implements deleteCache(id), which reports whether the entry existed.
 func (c *Cache) deleteCache(vm *js.VM, call goja.FunctionCall) goja.Value {
-	k := c.keyOf(vm, "deleteCache", call.Argument(0))
-	s := c.storeFor(vm, k)
+	a := c.accessOf(vm, false)
+	k := a.keyOf(vm, "deleteCache", call.Argument(0))
+	s := a.storeFor(vm, k)
 	s.flights().forget(k)
 	hadCopy := c.invalidateCopies(k)
 	return vm.Runtime().ToValue(s.remove(k) || hadCopy)

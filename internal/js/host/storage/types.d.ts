@@ -20,7 +20,7 @@ declare module "dgate/storage" {
 	export function getOrSetCache<T>(
 		id: string,
 		compute: () => T | PromiseLike<T>,
-		options?: { ttl?: number | null | ((value: T) => number) } | null,
+		options?: { ttl?: number | null | ((value: T) => number); shared?: boolean } | null,
 	): Promise<T>;
 
 	/** Deletes a cached value and returns whether it existed. */
@@ -29,6 +29,11 @@ declare module "dgate/storage" {
 	export interface CacheOptions {
 		/** Time to live, in seconds; may be fractional. Without it, the value does not expire. */
 		ttl?: number | null;
+		/**
+		 * Declares the value as state of all versions of the module, such as a session or a counter. Both groups of
+		 * a canary use it, and a revert or rollback keeps it. Default: false.
+		 */
+		shared?: boolean;
 	}
 
 	const storage: typeof import("dgate/storage");

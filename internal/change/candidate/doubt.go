@@ -1,0 +1,86 @@
+package candidate
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// inconclusivePrefix begins the reason of a canary that has ended in doubt. The reason is all that nodes store and
+// exchange about an abort.
+const inconclusivePrefix = Inconclusive + ": "
+
+// IsInconclusive reports whether a canary with this reason was aborted for doubt, rather than for evidence of harm.
+func IsInconclusive(reason string) bool { return strings.HasPrefix(reason, inconclusivePrefix) }
+
+// doubt describes a limit that the canary is not known to keep, or returns "". Unlike the tests that abort a canary, it
+// takes the rates as they are, with all clients and bursts.
+func (j *Judge) doubt() string {
+	for r, signal := range j.comparisons {
+		l := j.limits[signal]
+		if signal >= aboveMedian {
+			if r.Canary.Slow[signal].Rate() > l.least+l.margin {
+				return r.describeSlow(signal)
+			}
+			continue
+		}
+		usual := r.Live.sample(signal)
+		if usual.n < Enough {
+			usual = usual.plus(r.by[signal].earlier)
+		}
+		if r.Canary.sample(signal).rate() > usual.rate()+l.margin {
+			return r.describe(signal)
+		}
+	}
+	if len(j.routes) == 0 {
+		return ""
+	}
+	total := j.routes[0].Canary
+	noneSucceeded := total.Requests > 0 && total.Requests == total.Failures+total.Rejected
+	if noneSucceeded && j.needsSuccess {
+		return "the latency could not be judged, because no request has succeeded with the changes"
+	}
+	return ""
+}
+
+func (r *judgedRoute) describeSlow(signal int) string {
+	slow, name := r.Canary.Slow[signal], percentiles[signal].name
+	if r.Canary.Judged[signal].Requests > 0 {
+		return r.describeLatency(signal, slow)
+	}
+	return fmt.Sprintf(
+		"the baseline has too few requests to judge the %s latency, and %d of %d with the changes may be too slow%s",
+		name, slow.Failures, slow.Requests, r.place(),
+	)
+}
+
+// comparisons yields the routes and signals that are judged. The routes come before the total, because a reason that
+// names a route is more useful.
+func (j *Judge) comparisons(yield func(*judgedRoute, int) bool) {
+	for signal, l := range j.limits {
+		if l.margin >= 1 {
+			continue
+		}
+		down := func(r *judgedRoute) bool { return j.down(r, signal) }
+		for i, r := range slices.Backward(j.judged()) {
+			unlike := down(r) || i == 0 && slices.ContainsFunc(j.routes, down)
+			if !unlike && !yield(r, signal) {
+				return
+			}
+		}
+	}
+}
+
+// down reports whether an outage leaves the baseline of a route too few responses for a signal. The canary is then
+// judged only by its failures, since neither a 404 nor a slow response is worse than none.
+func (j *Judge) down(r *judgedRoute, signal int) bool {
+	if signal == failures {
+		return false
+	}
+	usual := r.Live.Served
+	if signal == rejections || usual.Requests == 0 {
+		usual.add(j.earlier[r.direct()].Served)
+	}
+	responses := usual.Requests - usual.Failures
+	return responses < Enough && usual.Failures >= max(enoughFailures, responses)
+}

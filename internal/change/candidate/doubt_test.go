@@ -1,0 +1,72 @@
+package candidate
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// A conclusive canary is not promoted above a limit, or with one that cannot be judged. Any other reports its doubt.
+// Neither a cold cache nor a failing baseline is evidence of harm.
+func TestDoubt(t *testing.T) {
+	t.Parallel()
+	type response struct {
+		status, ms int
+		cache      string
+	}
+	type cycle []response
+	ok, slow, missing := response{200, 5, ""}, response{200, 1600, ""}, response{404, 5, ""}
+	failed, hit, miss := response{503, 1, ""}, response{200, 1, "hit"}, response{200, 400, "miss"}
+	quick := Latency{P50: time.Millisecond, P95: time.Millisecond}
+	for name, tt := range map[string]struct {
+		live, tried cycle
+		n           int // requests of each group
+		earlier     Served
+		doubt       string
+	}{
+		"quiet and healthy":    {live: cycle{ok}, tried: cycle{ok}, n: 20},
+		"slow as before":       {live: cycle{slow}, tried: cycle{slow}, n: 40},
+		"one failure in six":   {live: cycle{ok}, tried: cycle{ok, ok, ok, ok, ok, failed}, n: 22, doubt: "3 of 22"},
+		"some 4xx":             {live: cycle{ok}, tried: cycle{ok, ok, ok, ok, ok, missing}, n: 22, doubt: "4xx"},
+		"a slow tail":          {live: cycle{ok}, tried: cycle{ok, ok, ok, ok, slow}, n: 20, doubt: "95th percentile"},
+		"no baseline":          {tried: cycle{slow}, n: 20, doubt: "too few requests"},
+		"no success":           {live: cycle{missing}, tried: cycle{missing}, n: 20, doubt: "could not be judged"},
+		"a cold cache":         {live: cycle{hit, hit, hit, miss}, tried: cycle{miss}, n: 400, earlier: Served{500, 0}},
+		"only hits":            {cycle{hit}, cycle{miss}, 400, Served{500, 0}, "too few requests"},
+		"the end of an outage": {cycle{failed}, cycle{slow, slow, missing}, 400, Served{500, 500}, ""},
+		"of a partial outage":  {live: cycle{failed, ok, failed, missing}, tried: cycle{ok, missing}, n: 400},
+	} {
+		for _, conclusive := range []bool{false, true} {
+			r, route := newRun(1, time.Duration(tt.n)*time.Second, 0.5), Route{Namespace: "n", Name: "r"}
+			r.rec.Max4xx, r.rec.MaxLatency, r.rec.Conclusive = new(0.05), 200*time.Millisecond, conclusive
+			earlier := map[Route]Earlier{route: {Group{Served: tt.earlier}, quick}}
+			r.nodes[0].SetEarlier(earlier)
+			r.judge.setEarlier(earlier)
+			state, _ := r.play(5000, func(second int) {
+				for group, responses := range []cycle{tt.live, tt.tried} {
+					if second >= tt.n || responses == nil {
+						continue
+					}
+					one := responses[second%len(responses)]
+					request := Open{
+						Route: route, InCanary: group == canary, maxLatency: r.rec.MaxLatency,
+						HasCache: one.cache != "", CacheHit: one == hit,
+					}
+					request.latency.Store(int64(one.ms) * int64(time.Millisecond))
+					r.nodes[0].Served(&request, one.status, one == failed)
+				}
+			})
+			report := NewReport(r.rec, r.now)
+			report.Conclude(r.rec, r.now)
+			r.judge.Describe(report)
+			got, want := state+report.Verdict, Promoted
+			if conclusive && tt.doubt != "" {
+				want = Aborted + Inconclusive
+			}
+			said := report.Reason + strings.Join(report.Doubts, "")
+			if got != want || !strings.Contains(said, tt.doubt) || (said == "") != (tt.doubt == "") {
+				t.Errorf("%s, conclusive %t: %s %q, want %s %q", name, conclusive, got, said, want, tt.doubt)
+			}
+		}
+	}
+}

@@ -1,0 +1,116 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// Caller says which version of a namespace a script belongs to.
+type Caller struct {
+	// Table is the index of the routing table that it began with, or 0 for the current one.
+	Table uint64
+	// Canary is the ID of the canary that serves it, or "".
+	Canary string
+	// Scheduled is set for a scheduled job.
+	Scheduled bool
+	// Changes is set in both groups of a canary.
+	Changes Change
+	// Shares is set in both groups of a canary. It is called whenever the script may pass a value to other requests,
+	// or get one from them.
+	Shares func(namespace string)
+}
+
+type callerKey struct{}
+
+// With returns a context for the caller's scripts. Ordinary requests need none: their scope has the table.
+func (c Caller) With(ctx context.Context) context.Context {
+	return context.WithValue(ctx, callerKey{}, c)
+}
+
+func (c Caller) share(namespace string) {
+	if c.Shares != nil {
+		c.Shares(namespace)
+	}
+}
+
+// access is the [store] for one call by a live request or job. It chooses the generation again when it reads or writes,
+// because an undo or the reading of a secret can come between the start of a computation and its result.
+type access struct {
+	*Cache
+	caller Caller
+	module module
+	shared bool // the option of that name
+}
+
+func (c *Cache) accessOf(vm *js.VM, shared bool) *access {
+	caller, _ := vm.ContextValue(callerKey{}).(Caller)
+	if scope, ok := vm.Scope().(interface{ Table() uint64 }); ok {
+		caller.Table = cmp.Or(caller.Table, scope.Table())
+	}
+	return &access{c, caller, module{vm.Program().Entry(), vm.Program().Imported}, shared}
+}
+
+// resolve returns k in the caller's generation. Unless that is the live one, it also returns the change that separates
+// the two. a.mu must be held.
+func (a *access) resolve(k key) (key, Change) {
+	if a.shared {
+		return k.live(), nil
+	}
+	if table := a.caller.Table; table != 0 && table < a.lastUndo {
+		undone := func(key resource.Key) bool { return a.undone[key] > table }
+		if a.includes(undone, k.namespace, a.module) {
+			return k.in(generation{table, a.caller.Canary}), undone
+		}
+	}
+	if a.caller.Canary != "" && a.includes(a.caller.Changes, k.namespace, a.module) {
+		return k.in(generation{canary: a.caller.Canary}), a.caller.Changes
+	}
+	return k.live(), nil
+}
+
+func (a *access) locate(k key) key {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	k, _ = a.resolve(k)
+	return k
+}
+
+// writesForAll reports whether the caller's writes replace a canary's copy, because no other version of its module
+// maintains that.
+func (a *access) writesForAll(k key) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.shared || k == k.live() && !a.includes(a.caller.Changes, k.namespace, a.module)
+}
+
+func (a *access) get(k key) []byte {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	k, changes := a.resolve(k)
+	if e, ok := a.lookup(k); ok || changes == nil {
+		return e.value
+	}
+	// A canary runs no schedules, so it could not compute their values itself.
+	if e, ok := a.lookup(k.live()); ok && (e.scheduled || !a.owns(changes, k, e)) {
+		return e.value
+	}
+	return nil
+}
+
+func (a *access) set(k key, value []byte, expires time.Time) {
+	e := entry{value, expires, []module{a.module}, a.shared, a.caller.Scheduled}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	k, _ = a.resolve(k)
+	old, _ := a.lookup(k)
+	for _, m := range old.writers {
+		if m.name != a.module.name {
+			e.writers = append(e.writers, m)
+		}
+	}
+	a.add(k, e)
+}
