@@ -31,6 +31,8 @@ func Needs() map[string]Need {
 func endpoints() map[string]endpoint {
 	paths := [][]string{
 		{"cluster", "members", "{id}"},
+		{"api", "v1", "instances"},
+		{"api", "v1", "instances", "{namespace}", "{name}"},
 		{"history", "{index}"},
 		{"history", "{index}", "revert"},
 		{"schema", "resources"},

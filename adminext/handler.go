@@ -266,6 +266,9 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 	case has(segments, "schema", "openapi"):
 		// Listing this path in nodePaths would cause an initialization cycle.
 		return methods{http.MethodGet: {run: openAPI, alive: true, need: reads}}, nil
+	case len(segments) >= 3 && has(segments[:3], "api", "v1", "instances"):
+		c.key = segments[3:]
+		return instanceMethods(c.key)
 	case memberPath(segments):
 		c.key = segments[2:]
 		return methods{http.MethodDelete: {run: deleteMember, need: administrates}}, nil

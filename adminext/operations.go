@@ -147,6 +147,20 @@ func (d describer) nodeOperations() map[string]operation {
 			"runSchedule", "Run a scheduled job now", "", d.request(runRequest{}, "module"), d.ok(struct{}{}),
 		},
 
+		"GET /api/v1/instances": {
+			"listInstances", "List the lists of instances", "namespace", nil, d.ok([]adminapi.InstanceList{}),
+		},
+		"GET /api/v1/instances/{namespace}/{name}": {
+			"getInstances", "Get a list of instances", "", nil, d.ok(adminapi.InstanceList{}),
+		},
+		"PUT /api/v1/instances/{namespace}/{name}": {
+			"replaceInstances", "Replace a list of instances", "",
+			d.request(instancesReplacement{}, "addresses"), d.ok(adminapi.InstanceCounts{}),
+		},
+		"POST /api/v1/instances/{namespace}/{name}": {
+			"editInstances", "Add and remove instances", "", d.request(instancesEdit{}), d.ok(adminapi.InstanceCounts{}),
+		},
+
 		"GET /api/v1/service/{namespace}/{name}/health": {
 			"getServiceHealth", "Get the health of the upstreams", "", nil, d.ok(ServiceHealth{}),
 		},

@@ -82,6 +82,10 @@ type App struct {
 	// order. Default: those of the system.
 	Resolvers []string `json:"resolvers,omitempty"`
 
+	// Absolute paths of the Unix sockets that services may use, as in `unix:/run/app.sock`. Anyone who can write
+	// services can send requests to them. Caddy's admin socket is always rejected. Default: none.
+	Sockets []string `json:"sockets,omitempty"`
+
 	// Caddy directives that resources may use in the `caddy` policy, in addition to those that are always
 	// allowed: basic_auth, encode, error, header, log_append, log_skip, method, redir, request_body,
 	// request_header, respond, rewrite and uri. `*` allows all. Anyone who can write resources can use the
@@ -160,7 +164,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	a.ctx, a.logger = ctx, ctx.Logger()
 	if err := errors.Join(
 		private.Check(), a.Limits.check(), certs.Check(a.Certificates), checkEnv(a.Env), checkResolvers(a.Resolvers),
-		handlers.Directives(a.Directives).Check(),
+		handlers.Directives(a.Directives).Check(), checkSockets(a.Sockets),
 	); err != nil {
 		return err
 	}
@@ -206,7 +210,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 	}
 	a.policies = handlers.NewPolicies(ctx, a.node.Fetch, a.node.Data, a.node.Data)
 	a.policies.Announce, a.policies.Directives, a.policies.Values = a.node.Purge, a.Directives, &a.node.PolicyValues
-	if a.proxy, err = handlers.NewProxy(ctx, a.node.Fetch); err != nil {
+	if a.proxy, err = handlers.NewProxy(ctx, egressGuard{a.node.Fetch, a.Sockets}); err != nil {
 		return err
 	}
 	a.config.Settings = a.settings()
@@ -238,6 +242,7 @@ func (a *App) settings() node.Settings {
 		Gateway: gateway.Options{
 			Limits: a.Limits.js(), Tags: a.tags, Env: a.Env, Logger: a.logger, Discover: true, Precompile: true,
 			Resolvers: a.Resolvers, MaxLimits: a.Limits.maximum(),
+			AllowedSocket:  egressGuard{sockets: a.Sockets}.AllowedSocket,
 			AllowedDomains: a.allowed, NoDefault: a.DefaultNamespace() == "", Proxies: a.proxy,
 			Scripted: a.proxy.Scripted(), Policies: a.policies,
 		},

@@ -37,10 +37,12 @@ func (a *App) saveBundles() {
 	}
 }
 
-// changesChecks reports whether this is a reload that changes limits, env or directives. These options affect which
-// resources are valid.
+// changesChecks reports whether this is a reload that changes limits, env, directives or sockets. These options affect
+// which resources are valid.
 func (a *App) changesChecks() bool {
 	old := runningApp()
 	return old != nil &&
-		!reflect.DeepEqual([]any{old.Limits, old.Env, old.Directives}, []any{a.Limits, a.Env, a.Directives})
+		!reflect.DeepEqual(
+			[]any{old.Limits, old.Env, old.Directives, old.Sockets}, []any{a.Limits, a.Env, a.Directives, a.Sockets},
+		)
 }

@@ -54,7 +54,7 @@ func replacedOptions(before, after []byte) []string {
 
 // repeatableOptions lists the options that may be repeated in a block.
 var repeatableOptions = []string{
-	"allowed_domains", "resources", "global_headers", "tags", "env", "resolvers", "directives",
+	"allowed_domains", "resources", "global_headers", "tags", "env", "resolvers", "sockets", "directives",
 }
 
 // UnmarshalCaddyfile sets up the app from Caddyfile tokens. Syntax:
@@ -71,6 +71,7 @@ var repeatableOptions = []string{
 //	    tags              <words...>
 //	    env               <names...>
 //	    resolvers         <addresses...>
+//	    sockets           <paths...>
 //	    directives        <names...>
 //	    encryption_key    <key> [<older keys...>]
 //	    cluster {
@@ -95,7 +96,7 @@ var repeatableOptions = []string{
 //	    }
 //	}
 //
-// Paths are relative to the Caddyfile.
+// Paths are relative to the Caddyfile, except those of sockets.
 func (a *App) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	d.Next()
 	if d.NextArg() {
@@ -138,6 +139,8 @@ func (a *App) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 			err = words(d, &a.Env, checkEnv)
 		case "resolvers":
 			err = words(d, &a.Resolvers, checkResolvers)
+		case "sockets":
+			err = words(d, &a.Sockets, checkSockets)
 		case "directives":
 			err = words(d, &a.Directives, func(names []string) error { return handlers.Directives(names).Check() })
 		case "encryption_key":
@@ -159,7 +162,7 @@ func (a *App) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 			a.Certificates, err = certs.Unmarshal(d)
 		default:
 			return d.Errf(
-				"unrecognized dgate option %q; available: data_dir, storage, default_namespace, allowed_domains, resources, global_headers, tags, env, resolvers, directives, encryption_key, cluster, backup, limits and certificates",
+				"unrecognized dgate option %q; available: data_dir, storage, default_namespace, allowed_domains, resources, global_headers, tags, env, resolvers, sockets, directives, encryption_key, cluster, backup, limits and certificates",
 				option,
 			)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/dgate-io/caddy-dgate/caddymodule/node"
 	"github.com/dgate-io/caddy-dgate/caddymodule/offline"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/divide"
@@ -47,7 +48,9 @@ func (a *App) CheckResources(ctx context.Context, resources manifest.Resources) 
 	if err != nil {
 		return nil, err
 	}
-	g, err := a.offline(ctx)
+	settings := a.settings()
+	settings.Gateway.AllowedSocket = nil // only the server that gets the resources knows its sockets
+	g, err := a.offline(ctx, settings)
 	if err != nil {
 		return nil, err
 	}
@@ -73,17 +76,17 @@ func (a *App) CheckResources(ctx context.Context, resources manifest.Resources) 
 	return warnings, resources.Locate(errors.Join(err, g.Close()))
 }
 
-// offline opens an empty gateway in memory, with the settings of this configuration.
-func (a *App) offline(ctx context.Context) (*offline.Gateway, error) {
+// offline opens an empty gateway in memory, with the directives of this configuration.
+func (a *App) offline(ctx context.Context, settings node.Settings) (*offline.Gateway, error) {
 	return offline.New(offline.Within(ctx, a.ctx), offline.Options{
-		Settings: a.settings(), Directives: a.Directives, Logger: a.logger,
+		Settings: settings, Directives: a.Directives, Logger: a.logger,
 	})
 }
 
 // try validates changes against a temporary in-memory store. It does not open the node's own store, which a running
 // Caddy may be using.
 func (a *App) try(ctx context.Context, changes []change.Change) (warnings lint.Findings, err error) {
-	g, err := a.offline(ctx)
+	g, err := a.offline(ctx, a.settings())
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/caddyserver/caddy/v2"
@@ -140,6 +141,10 @@ func (u *Upstreams) dials(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	dials, unsupported := service.Dials(ctx)
+	if slices.ContainsFunc(dials, func(dial string) bool { return strings.HasPrefix(dial, "unix/") }) {
+		// The transport of the reverse proxy would not ask whether the socket is allowed.
+		return nil, fmt.Errorf("service %s/%s has a Unix socket: use the dgate directive", u.Namespace, u.Service)
+	}
 	if unsupported != nil && !u.hasTransport {
 		err = fmt.Errorf(
 			"%w, but dynamic upstreams provide only addresses: give the reverse_proxy a transport, or use the dgate directive",

@@ -161,6 +161,7 @@ func (ms *membership) untouched() bool {
 				}
 			}
 		}
+		clean = r.Count(state.Instances, resource.DefaultNamespace, "") == 0
 		for _, kind := range []string{state.File, state.Job, state.DataKey} {
 			clean = clean && r.Count(kind, "", "") == 0
 		}

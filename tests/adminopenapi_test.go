@@ -185,6 +185,8 @@ func TestOpenAPI(t *testing.T) {
 	batch := `{"operations":[{"kind":"route","put":{"name":"x","paths":["/x"],"service":"x"}}]}`
 	a.call("apply?dryRun=true", batch)
 	a.call("compare", batch)
+	a.call("replaceInstances", `{"addresses":["a.test:80"]}`)
+	a.call("editInstances", `{"add":["b.test:80"],"remove":["a.test:80"]}`)
 	a.call("listUnlisted", `{"project":"shop","listed":{"route":{"default":["x"]}}}`)
 	a.call("startCandidate?rehearse=1h", batch)
 	for _, path := range []string{"/x", "/x?status=500", "/x", "/nowhere"} {

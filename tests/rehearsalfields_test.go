@@ -65,6 +65,7 @@ var fieldEdits = map[string]fieldEdit{
 	"service.totalTimeout":       {"", "1h", "", seenUpstream},
 	"service.retryOn":            {"", "[503]", "", seenUpstream},
 	"service.discovery":          {"urls: ['http://localhost:$PORT']", "dns", "", seenUpstream},
+	"service.instances":          {"", "a", "", seenUpstream},
 	"service.credential":         {"", "{secret: a}", "", seenUpstream},
 	"service.clientCertificate":  {"urls: ['https://$ADDR']", "a", "", seenUpstream},
 	"service.identityHeaders":    {"use: [key-auth: {}]", "{X-User: sub}", withKey, seenUpstream},

@@ -147,7 +147,7 @@ func TestPassiveChecksAreSeparate(t *testing.T) {
 	g.shows(t, "/metrics", fmt.Sprintf("caddy_reverse_proxy_upstreams_healthy{upstream=%q} 0", address))
 }
 
-// A GET that makes the upstream close its connections arrives retries+1 times, however many of them are idle.
+// A GET that makes the upstream close its connections arrives twice, however many of them are idle.
 func TestAttemptsAreBounded(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, caddyfile)
@@ -175,7 +175,7 @@ func TestAttemptsAreBounded(t *testing.T) {
 		}
 		clients.Wait()
 		if got := g.do(harness.Request{URL: "/" + kind + "/fatal"}); got.Status != http.StatusBadGateway ||
-			arrivals.Load() != 6 {
+			arrivals.Load() != 2 {
 			t.Errorf("%s: %d after %d arrivals", kind, got.Status, arrivals.Load())
 		}
 	}

@@ -44,7 +44,7 @@ func (*Guard) Provision(ctx caddy.Context) error {
 }
 
 // Addresses returns the addresses of Caddy's admin endpoints in the configuration of ctx. It returns an error if they
-// cannot be determined, since they could then not be protected.
+// cannot be determined, since they could then not be protected. It records Unix sockets for [CheckSocket].
 func Addresses(ctx caddy.Context) ([]netip.AddrPort, error) {
 	if err := private.Check(); err != nil {
 		return nil, err
@@ -79,6 +79,8 @@ func listensAt(ctx context.Context, listen, otherwise string) ([]netip.AddrPort,
 	case err != nil:
 		return nil, err
 	case addr.IsUnixNetwork():
+		name, _, _ := strings.Cut(addr.Host, "|") // permission bits may follow
+		adminSockets.Store(name, true)
 		return nil, nil
 	case addr.IsFdNetwork():
 		return inherited(ctx, addr)
@@ -104,6 +106,7 @@ func inherited(ctx context.Context, addr caddy.NetworkAddress) ([]netip.AddrPort
 	if at, ok := ln.Addr().(*net.TCPAddr); ok {
 		return []netip.AddrPort{at.AddrPort()}, nil
 	}
+	adminSockets.Store(ln.Addr().String(), true)
 	return nil, nil
 }
 

@@ -2,6 +2,7 @@ package moduletest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,7 +80,7 @@ func (f *fakes) know(all manifest.Resources) {
 		}
 		for _, text := range service.URLs {
 			if u, err := url.Parse(text); err == nil {
-				address := addressOf(u)
+				address := cmp.Or(resource.SocketOf(text), addressOf(u))
 				if !slices.Contains(f.services[address], service.Name) {
 					f.services[address] = append(f.services[address], service.Name)
 				}

@@ -103,7 +103,7 @@ func (s *session) nounCommands() []*cobra.Command {
 		noun.AddCommand(helpCommand(noun))
 		nouns = append(nouns, noun)
 	}
-	return nouns
+	return append(nouns, s.instanceCommand())
 }
 
 // helpOrNoTopic is what a command does that only has others below it.

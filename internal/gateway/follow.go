@@ -119,6 +119,9 @@ func (b *builder) readAll(r *state.Reader) error {
 			b.dirty[name] = true
 		}
 	}
+	if err := b.readAllInstances(r); err != nil {
+		return err
+	}
 	for _, kind := range resource.All {
 		if !kind.Routed {
 			continue
@@ -142,6 +145,11 @@ func (b *builder) read(r *state.Reader, changes []state.Change) error {
 		for _, key := range change.Keys {
 			if key.Kind == state.Candidate || b.stored.keys[key] {
 				stale = true
+			}
+			if key.Kind == state.Instances {
+				if err := b.readInstances(r, key); err != nil {
+					return err
+				}
 			}
 			if !Routed(key.Kind) {
 				continue
@@ -278,6 +286,7 @@ func (b *builder) publish(index uint64) {
 	} else {
 		b.gateway.table.Store(next) // which serves the same, and needs the same
 	}
+	b.gateway.pools.UseInstances()
 	b.gateway.live.reach(index, problem)
 }
 

@@ -45,6 +45,8 @@ type Options struct {
 	Scripted  upstream.Forwarder
 	Discover  bool
 	Resolvers []string
+	// AllowedSocket checks the Unix sockets of a service before it is stored. It may be nil.
+	AllowedSocket func(path string) error
 	// Started is as in [upstream.Options].
 	Started <-chan struct{}
 	// Policies compiles the steps and conditions of resources. It may be nil.

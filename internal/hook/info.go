@@ -59,6 +59,7 @@ func serviceFields(s *resource.Service) []field {
 		{"totalTimeout", int64(s.TotalTimeout)},
 		{"retryOn", s.RetryOn},
 		{"discovery", s.Discovery},
+		{"instances", s.Instances},
 		{"clientCertificate", s.ClientCertificate},
 		{"tlsSkipVerify", s.TLSSkipVerify},
 		{"http2Only", s.HTTP2Only},

@@ -77,7 +77,7 @@ func (fs *Findings) proxy(s *resource.Service) {
 		}
 		if p != &proxy.Balancing.Policy && p.Weights != nil { // validation checks those of the first policy
 			fs.addIf(
-				len(p.Weights) != len(s.URLs) || s.Discovery != "",
+				len(p.Weights) != len(s.URLs) || s.Discovery != "" || s.Instances != "",
 				fallbackWeights,
 				field+".weights",
 				"the weights of the fallback policy do not match the upstreams; list one for each URL, and do not use discovery",

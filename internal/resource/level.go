@@ -35,7 +35,8 @@ func (k *Kind) LevelOf(data []byte) int {
 		level = max(level, levelProjects)
 	}
 	// Fast path: fields with a level are omitted when unset, so most resources need no decoding.
-	mayHaveScheme := k.Name == "service" && bytes.Contains(data, []byte(`"scheme"`))
+	mayHaveScheme := k.Name == "service" &&
+		(bytes.Contains(data, []byte(`"scheme"`)) || bytes.Contains(data, []byte(`"unix:`)))
 	if !mayHaveScheme && !slices.ContainsFunc(k.Fields, func(f Field) bool {
 		return f.Level > 0 && bytes.Contains(data, []byte(`"`+f.Name+`"`))
 	}) {
@@ -56,6 +57,9 @@ func (k *Kind) LevelOf(data []byte) int {
 	}
 	if s, ok := obj.(*Service); ok && s.activeCheckScheme() != "" {
 		level = max(level, levelCheckScheme)
+	}
+	if s, ok := obj.(*Service); ok && s.hasSocket() {
+		level = max(level, levelSockets)
 	}
 	if s, ok := obj.(*Service); ok && s.joinsIdentityHeaders() {
 		level = max(level, levelOrigin)

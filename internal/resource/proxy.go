@@ -89,12 +89,19 @@ func (s *Service) checkTogether(proxy map[string]any) (errs []error) {
 			len(s.URLs), len(weights),
 		))
 	}
-	if at("load_balancing", "selection_policy", "weights") != nil && s.Discovery != "" {
+	if at("load_balancing", "selection_policy", "weights") != nil && (s.Discovery != "" || s.Instances != "") {
 		errs = append(errs, Invalid(
 			"proxy.load_balancing.selection_policy.weights",
 			"",
-			"cannot be used with discovery, which changes the number of upstreams",
+			"cannot be used with discovery or instances, which change the number of upstreams",
 		))
+	}
+	for _, option := range [...]string{
+		"health_checks.active.port", "transport.read_timeout", "transport.write_timeout",
+	} {
+		if s.hasSocket() && at(strings.Split(option, ".")...) != nil {
+			errs = append(errs, Invalid("proxy."+option, "", "does not work with a Unix socket: remove it"))
+		}
 	}
 	if at("transport", "tls") != nil && !slices.ContainsFunc(s.URLs, overTLS) && s.activeCheckScheme() != "https" {
 		errs = append(errs, Invalid("proxy.transport.tls", "", "has no effect: none of urls begins with https or wss"))

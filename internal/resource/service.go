@@ -29,15 +29,16 @@ const MaxRetries = 100
 // Service is a group of upstream URLs that routes proxy to. Its fields are described by their help tags.
 type Service struct {
 	Name               string          `json:"name" dgate:"required" help:"Name of the service."`
-	URLs               []string        `json:"urls" dgate:"required" help:"Upstreams, absolute URLs with scheme http, https, h2c, ws or wss. Several are used round robin."`
+	URLs               []string        `json:"urls" dgate:"required" help:"Upstreams, absolute URLs with scheme http, https, h2c, ws or wss, or Unix sockets such as unix:/run/app.sock. Several are used round robin."`
 	Namespace          string          `json:"namespace" dgate:"default=default" help:"Namespace of the service."`
-	Retries            int             `json:"retries" dgate:"default=3" help:"Number of retries. Connection errors try each URL at most once; other errors are retried only for GET, HEAD, OPTIONS, PUT and DELETE requests without a body."`
+	Retries            int             `json:"retries" dgate:"default=3" help:"Number of retries. Connection errors try each URL at most once; other errors are retried on another upstream, and only for GET, HEAD, OPTIONS, PUT and DELETE requests without a body."`
 	RetryTimeout       Duration        `json:"retryTimeout" label:"Retry delay" help:"Delay between attempts."`
 	ConnectTimeout     Duration        `json:"connectTimeout" help:"Timeout for connecting to an upstream, and for the TLS handshake; 0 means 3s."`
 	RequestTimeout     Duration        `json:"requestTimeout" help:"Timeout for receiving the response headers, per attempt; 0 means no limit."`
 	TotalTimeout       Duration        `json:"totalTimeout,omitempty" dgate:"level=10" help:"Timeout for receiving the response headers, for all attempts together; 0 means no limit."`
 	RetryOn            []int           `json:"retryOn,omitempty" dgate:"level=10" help:"Response statuses, such as 429 and 503, after which a request of any method is sent to the next URL."`
 	Discovery          string          `json:"discovery,omitempty" dgate:"level=10,choices=dns|srv" help:"dns: each address of a URL's host is an upstream; srv: each of its SRV records is."`
+	Instances          string          `json:"instances,omitempty" dgate:"level=16" help:"Name of a list of addresses, which dgate-cli instance updates. They replace the address of the only URL."`
 	Credential         json.RawMessage `json:"credential,omitempty" dgate:"level=10" help:"Sends a secret upstream: {secret: name} as a bearer token, or {secret: name, header: X-Api-Key} as the bare value of that header."`
 	IdentityHeaders    json.RawMessage `json:"identityHeaders,omitempty" dgate:"level=15" help:"Headers that tell the upstream who is calling, such as {X-User: sub, X-Consumer: consumer}. Each gets a verified claim, or consumer, plan, tags or key. A list can state its separator, as in {claim: groups, join: ','}. The client's own values are removed on every route."`
 	ClientCertificate  string          `json:"clientCertificate,omitempty" dgate:"level=10" help:"Name of a secret with a certificate and its private key in PEM, for mutual TLS."`
@@ -92,6 +93,7 @@ func (s *Service) Validate() error {
 	}
 	errs = append(errs, checkUse(&s.Use, nil)...)
 	errs = append(errs, s.checkIdentityHeaders()...)
+	errs = append(errs, s.checkInstances(), s.checkSockets())
 	return errors.Join(slices.Concat(errs, s.checkProxy(), s.checkRetryOn(), s.checkAuth(), s.checkDiscovery())...)
 }
 
@@ -123,7 +125,15 @@ func checkURL(raw string) string {
 	}
 	switch strings.ToLower(u.Scheme) {
 	case "http", "https", "h2c", "ws", "wss":
+	case "unix":
+		if SocketOf(raw) == "" {
+			return "must have only the absolute path of a socket, as in unix:/run/app.sock"
+		}
+		return ""
 	case "":
+		if strings.HasPrefix(raw, "unix/") { // as Caddy spells it
+			return "must be a URL, as in unix:/run/app.sock"
+		}
 		return "must begin with a scheme: http, https, h2c, ws or wss"
 	default:
 		port, _, _ := strings.Cut(u.Opaque, "/")

@@ -59,6 +59,9 @@ func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 	counts, level := map[string]int{}, 1
 	m, err := readBackup(r, func(key resource.Key, value []byte) error {
 		counts[key.Kind]++
+		if key.Kind == Instances {
+			level = max(level, levelInstances)
+		}
 		if Internal(key.Kind) {
 			return nil
 		}

@@ -30,10 +30,15 @@ const (
 	// PendingSchema is the schema that a collection is about to get, see [PendingKey]. It needs feature level
 	// [LevelSchemas]. Package change manages it.
 	PendingSchema = "pending-schema"
+	// Instances is a list of addresses that services name. It refers to nothing and nothing refers to it, so it never
+	// stands in the way of a change of resources. Package change manages it.
+	Instances = "instances"
 )
 
 var (
-	internalKinds = []string{DataKey, Member, Session, Lock, Job, File, Setting, Candidate, Listed, Part, PendingSchema}
+	internalKinds = []string{
+		DataKey, Member, Session, Lock, Job, File, Setting, Candidate, Listed, Part, PendingSchema, Instances,
+	}
 	// clusterKinds are specific to one cluster. They are omitted from backups and survive a restore, except that a
 	// restore deletes all [Part] and [PendingSchema] resources.
 	clusterKinds = []string{Member, Session, Lock, Setting, Candidate, Listed, Part, PendingSchema}

@@ -166,6 +166,9 @@ func newConnPool(
 		return nil, fmt.Errorf("transport: %w", err)
 	}
 	egress.Protect(rt.Transport, guard, key.Scripted)
+	if key.Socket != "" {
+		egress.UseSocket(rt.Transport, guard, key.Socket)
+	}
 	customizesTLS := key.TLS && (http2 || key.Certificate != nil)
 	if customizesTLS && rt.Transport.TLSClientConfig == nil {
 		rt.Transport.TLSClientConfig = new(tls.Config)

@@ -46,7 +46,7 @@ func newSelector(policy policy, service *upstream.Proxied, counter *caddycompat.
 }
 
 // substitute returns the upstream for the places of ineligible targets. With weights, that is an eligible one, drawn by
-// weight: Caddy would shift the weight of an unavailable upstream to the next in the list.
+// weight, which keeps the proportions even if there is no counter to mark a place as full.
 func (s *selector) substitute(eligible []*upstream.Target) *reverseproxy.Upstream {
 	chosen, weights, total := s.full, s.policy.last.Weights, 0
 	for _, t := range eligible {

@@ -29,14 +29,21 @@ func (s keyedSelector) Select(
 	return s.keyed.Select(pool, r, w)
 }
 
-// loadSelector loads a selection policy of Caddy, so that its fallback can set a cookie.
+// loadSelector loads a selection policy of Caddy, so that its fallback can set a cookie, and weights are interleaved.
 func loadSelector(ctx caddy.Context, raw json.RawMessage) (reverseproxy.Selector, error) {
 	module, err := ctx.LoadModule(&reverseproxy.LoadBalancing{SelectionPolicyRaw: raw}, "SelectionPolicyRaw")
 	if err != nil {
 		return nil, err
 	}
 	s := keyedSelector{keyed: module.(reverseproxy.Selector)}
+	fallback := gjson.GetBytes(raw, "fallback")
 	switch p := module.(type) {
+	case *reverseproxy.WeightedRoundRobinSelection:
+		return &interleaved{weights: p.Weights, credit: make([]int, len(p.Weights))}, nil
+	case *reverseproxy.CookieHashSelection:
+		if strings.Contains(fallback.Raw, `"weighted_round_robin"`) {
+			return loadCookieSelector(ctx, p, json.RawMessage(fallback.Raw))
+		}
 	case *reverseproxy.QueryHashSelection:
 		s.key = func(r *http.Request) string { return strings.Join(r.URL.Query()[p.Key], ",") }
 	case *reverseproxy.HeaderHashSelection:
@@ -47,7 +54,6 @@ func loadSelector(ctx caddy.Context, raw json.RawMessage) (reverseproxy.Selector
 			return r.Header.Get(p.Field)
 		}
 	}
-	fallback := gjson.GetBytes(raw, "fallback")
 	if s.key == nil || !fallback.IsObject() {
 		return s.keyed, nil
 	}

@@ -135,7 +135,8 @@ func (d *draft) wayAvoids(p, other *router.Route) bool {
 	if own == nil || theirs == nil || d.classes.closed(other) {
 		return false
 	}
-	sameUpstream := own == theirs ||
+	sameList := own.Instances != "" && own.Instances == theirs.Instances
+	sameUpstream := own == theirs || sameList ||
 		slices.ContainsFunc(own.URLs, func(u string) bool { return slices.Contains(theirs.URLs, u) })
 	return sameUpstream &&
 		slices.ContainsFunc(d.classes.admitting(p), func(g router.Guard) bool { return !other.Enforces(g) })

@@ -28,6 +28,11 @@ func (c *checker) gather(r *state.Reader) error {
 			c.put = append(c.put, obj)
 			c.modules[obj.Key()] = obj
 		case *resource.Service:
+			if allowed := c.options.AllowedSocket; allowed != nil {
+				for _, err := range resource.CheckSockets(obj, allowed) {
+					c.reject(obj.Key(), err)
+				}
+			}
 			if obj.Validate() == nil && obj.Proxy != nil {
 				c.proxies = append(c.proxies, obj)
 			}

@@ -72,8 +72,13 @@ func addressesOf(s *resource.Service) (addresses []string) {
 	if s == nil {
 		return nil
 	}
+	if s.Instances != "" {
+		return []string{"instances " + s.Namespace + "/" + s.Instances}
+	}
 	for _, text := range s.URLs {
-		if u, err := url.Parse(text); err == nil { // validation reports the error
+		if socket := resource.SocketOf(text); socket != "" {
+			addresses = append(addresses, socket)
+		} else if u, err := url.Parse(text); err == nil { // validation reports the error
 			port := cmp.Or(u.Port(), map[string]string{"https": "443"}[u.Scheme], "80")
 			addresses = append(addresses, net.JoinHostPort(strings.ToLower(u.Hostname()), port))
 		}

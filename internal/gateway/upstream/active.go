@@ -94,7 +94,7 @@ func (c *checker) run(ctx context.Context) {
 
 // check checks the upstream once, and describes the result.
 func (c *checker) check(ctx context.Context, p *probe) (result string, passed bool) {
-	if p.address = p.target.Dial; c.Port != 0 {
+	if p.address = p.target.authority(); c.Port != 0 {
 		host, _, _ := net.SplitHostPort(p.address) // it was joined from them
 		p.address = net.JoinHostPort(host, strconv.Itoa(c.Port))
 	}
@@ -104,7 +104,7 @@ func (c *checker) check(ctx context.Context, p *probe) (result string, passed bo
 	result, passed = c.send(ctx, p)
 	// Without TLS, no version is negotiated, and the second port of a gRPC server often speaks only HTTP/1.1.
 	assumedH2C := c.Scheme == "" && p.target.Transport.HTTP2 && !p.target.Transport.TLS
-	if assumedH2C && p.refused && p.address != p.target.Dial {
+	if assumedH2C && p.refused && p.address != p.target.authority() {
 		p.target = p.target.withScheme("http")
 		return c.send(ctx, p)
 	}
@@ -212,7 +212,7 @@ type probe struct {
 // port gets the client certificate.
 func (p *probe) RoundTrip(req *http.Request) (*http.Response, error) {
 	var credentials *Credentials
-	own := req.URL.Host == p.target.Dial
+	own := req.URL.Host == p.target.authority()
 	if own || req.Response == nil {
 		// Without them the check is sent anyway: a missing secret is reported elsewhere, and is no fault of the
 		// upstream.

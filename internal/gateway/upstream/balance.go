@@ -3,6 +3,8 @@ package upstream
 import (
 	"slices"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // A Picker is the selection policy of a service.
@@ -141,6 +143,9 @@ func (h *tracker) full(limit int) bool { return limit > 0 && h.inFlight.Load() >
 
 // hasNext reports whether any target is available for another attempt.
 func (x *Exchange) hasNext() bool {
+	if x.Service.Resource.Instances != "" && len(x.done) >= resource.MaxURLs { // a list may have thousands
+		return false
+	}
 	now := time.Now()
 	return slices.ContainsFunc(x.targets, func(t *Target) bool { return x.rank(t, now) != excluded })
 }

@@ -175,7 +175,7 @@ func (x *Exchange) prepare(w http.ResponseWriter, r *http.Request) (_ *http.Requ
 	if len(x.targets) == 0 {
 		err = httpmsg.Errorf(
 			http.StatusServiceUnavailable, "service %s has no upstreams: discovery: %w", svc.Name,
-			cmp.Or(x.pool.lookupError(), x.client.Err(), errNoLookup),
+			cmp.Or(x.Service.lookupError(x.pool), x.client.Err(), errNoLookup),
 		)
 	} else if x.credentials, err = x.targets[0].auth.current(x.client); err != nil {
 		err, outcome = httpmsg.Errorf(http.StatusServiceUnavailable, "service %s: %w", svc.Name, err), tail.Gateway

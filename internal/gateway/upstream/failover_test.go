@@ -83,11 +83,11 @@ func (f *fleet) violation(s step, status int, from string, attempts []visit, too
 			(v.mode == responds || v.mode == busy && !movesOn || (v.mode == hangs || v.mode == hangsUp) && !safe):
 			return "the request was repeated without permission"
 		case seen[v.upstream]:
-			return "an upstream that had responded or refused was tried again"
+			return "an upstream was tried again"
 		case v.mode == busy:
 			lastBusy = v.upstream
 		}
-		seen[v.upstream] = v.mode != hangs && v.mode != hangsUp
+		seen[v.upstream] = true
 	}
 	late := res.TotalTimeout > 0 && took >= time.Duration(res.TotalTimeout)
 	passable := func(mode string) bool { return mode == refuses || mode == switchOff || mode == busy && movesOn }

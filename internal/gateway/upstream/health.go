@@ -44,7 +44,7 @@ type TargetHealth struct {
 func (s *Service) Health() Health {
 	p := s.pool.Load()
 	h := Health{Checks: s.settings.checks(), Upstreams: healthOf(p.targets)}
-	if err := p.lookupError(); err != nil {
+	if err := s.lookupError(p); err != nil {
 		h.Discovery = err.Error()
 	}
 	return h
@@ -66,5 +66,6 @@ func healthOf(targets []*Target) (all []TargetHealth) {
 
 // Watched reports whether anything is known about the upstreams: they have been used, or are checked or discovered.
 func (s *Service) Watched() bool {
-	return s.Stats.used.Load() || s.settings.checks() != nil || s.Resource.Discovery != ""
+	dynamic := s.Resource.Discovery != "" || s.Resource.Instances != ""
+	return s.Stats.used.Load() || s.settings.checks() != nil || dynamic
 }

@@ -2,6 +2,7 @@ package upstream
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"strings"
 	"time"
@@ -11,11 +12,12 @@ import (
 
 // pool is the upstreams of a service at one time. It never changes: discovery replaces it.
 type pool struct {
-	targets []*Target
-	proxied *Proxied        // nil: the service needs no proxy of its own, or has no targets
-	lookups []*lookup       // of discovery
-	results []*lookupResult // of lookups, that targets were made from
-	bound   bool            // targets have their health
+	targets   []*Target
+	proxied   *Proxied        // nil: the service needs no proxy of its own, or discovery has found nothing
+	lookups   []*lookup       // of discovery
+	results   []*lookupResult // of lookups, that targets were made from
+	instances []string        // of its list, likewise
+	bound     bool            // targets have their health
 }
 
 // current returns the pool of the service. Before its first addresses are known, it waits for them, up to totalTimeout.
@@ -40,7 +42,10 @@ func (s *Service) current(ctx context.Context) *pool {
 }
 
 // lookupError returns the first failure of discovery, or nil.
-func (p *pool) lookupError() error {
+func (s *Service) lookupError(p *pool) error {
+	if name := s.Resource.Instances; name != "" && len(p.targets) == 0 {
+		return fmt.Errorf("the list of instances %s is empty; fill it with dgate-cli instance add", name)
+	}
 	for _, l := range p.lookups {
 		if err := l.result.Load().err; err != nil {
 			return err
@@ -63,9 +68,13 @@ func (s *Service) lookupKey(t *Target, options *Options) (lookupKey, bool) {
 }
 
 // newPool expands the configured targets. With discovery, there is a result for each one that has a name.
-func (s *Service) newPool(lookups []*lookup, results []*lookupResult) *pool {
-	p := &pool{lookups: lookups, results: results, bound: true}
+func (s *Service) newPool(lookups []*lookup, results []*lookupResult, instances []string) *pool {
+	p := &pool{lookups: lookups, results: results, instances: instances, bound: true}
 	for _, configured := range s.targets {
+		if s.Resource.Instances != "" {
+			p.targets = configured.atInstances(instances)
+			break
+		}
 		if len(results) == 0 || !configured.Transport.Named {
 			t := *configured
 			p.targets = append(p.targets, &t)
@@ -79,7 +88,8 @@ func (s *Service) newPool(lookups []*lookup, results []*lookupResult) *pool {
 	for i, t := range p.targets {
 		t.Index = i
 	}
-	if s.proxied != nil && len(p.targets) > 0 {
+	// The proxy outlasts the last instance, whose streams may still be draining.
+	if s.proxied != nil && (len(p.targets) > 0 || s.Resource.Instances != "") {
 		p.proxied = &Proxied{Key: s.proxied.Key, Service: s.Resource, Targets: p.targets, Canary: s.canary != ""}
 	}
 	return p

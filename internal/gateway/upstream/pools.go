@@ -16,7 +16,7 @@ import (
 type Options struct {
 	Proxies   Proxies     // nil: services with a `proxy` object are served like the others
 	Scripted  Forwarder   // for the requests of scripts, mirrors and health checks
-	Discover  bool        // enables the field `discovery` of services
+	Discover  bool        // enables the fields `discovery` and `instances` of services
 	Resolvers []string    // its DNS servers, as IP addresses with optional ports; empty for the system's
 	Tags      []string    // the value of X-DGate-Tags, or nil
 	MaxBody   int64       // the largest request body that is buffered for retryOn
@@ -52,6 +52,9 @@ type Pools struct {
 	lookups  map[lookupKey]*lookup
 	starting []*checker // those that wait for their proxies
 	closed   bool
+
+	instances InstanceLists
+	staged    [][2]string // the lists that have changed since UseInstances
 }
 
 // Configure changes the settings, once the new proxies of all services exist.
@@ -138,11 +141,13 @@ func (ps *Pools) bindService(
 		}
 	}
 	same := func(a, b *lookupResult) bool { return slices.Equal(a.endpoints, b.endpoints) }
-	if !p.bound || !slices.Equal(lookups, p.lookups) || !slices.EqualFunc(results, p.results, same) {
+	instances := ps.instancesOf(s, options)
+	sameLookups := slices.Equal(lookups, p.lookups) && slices.EqualFunc(results, p.results, same)
+	if !p.bound || !sameLookups || !slices.Equal(instances, p.instances) {
 		if !p.bound && s.auth != nil {
 			s.auth.pools = ps
 		}
-		p = s.newPool(lookups, results)
+		p = s.newPool(lookups, results, instances)
 		for _, t := range p.targets {
 			key := trackerKey{s.Resource.Namespace, s.Resource.Name, s.canary, t.label(), t.Dial}
 			if t.health = cmp.Or(ps.health[key], oldHealth[key]); t.health == nil {

@@ -87,9 +87,11 @@ func (x *Exchange) Proxied() *Proxied { return x.pool.proxied }
 // Dials returns the host:port of each upstream, backups last. If the service needs more than its addresses, beyond says
 // what.
 func (s *Service) Dials(ctx context.Context) (dials []string, beyond error) {
+	seen := map[string]bool{}
 	byPriority := func(a, b *Target) int { return a.priority - b.priority }
 	for _, target := range slices.SortedStableFunc(slices.Values(s.current(ctx).targets), byPriority) {
-		if !slices.Contains(dials, target.Dial) {
+		if !seen[target.Dial] {
+			seen[target.Dial] = true
 			dials = append(dials, target.Dial)
 		}
 		if beyond == nil {

@@ -80,7 +80,7 @@ func RemoveOwnHeaders(h http.Header) {
 
 // url returns the URL of the request at a target.
 func (r *Request) url(t *Target, in *url.URL) *url.URL {
-	out := &url.URL{Scheme: t.Scheme, Host: t.Dial, RawQuery: in.RawQuery, ForceQuery: in.ForceQuery}
+	out := &url.URL{Scheme: t.Scheme, Host: t.authority(), RawQuery: in.RawQuery, ForceQuery: in.ForceQuery}
 	if r.Service.Resource.DisableQueryParams {
 		out.RawQuery, out.ForceQuery = "", false
 	}
@@ -102,6 +102,10 @@ func (r Request) URLs(in *url.URL) (all []string) {
 	for _, t := range r.Service.targets {
 		u := r.url(t, in)
 		u.Host = t.Host
+		if t.Transport.Socket != "" {
+			all = append(all, t.url+" "+u.RequestURI())
+			continue
+		}
 		all = append(all, u.String())
 	}
 	return all

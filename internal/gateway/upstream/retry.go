@@ -147,17 +147,20 @@ func (x *Exchange) failed(req *http.Request, err error) (again bool, _ error) {
 	if v.outcome != tail.Upstream || !x.body.rewinds() {
 		return false, failure
 	}
-	overdue := seen && isTimeout(err)
-	if overdue { // the upstream may still be working on the request, and another copy would add to its load
+	// An upstream that closes a connection after a long wait has been working on the request.
+	prompt := x.waited < longWait && !isTimeout(err)
+	closedAsIdle := x.Stale && !x.fresh && prompt
+	if closedAsIdle {
+		x.fresh = true // so that this exception applies only once
+	} else if seen { // the request may have run, or even have caused the failure
 		if x.done = append(x.done, x.withAddress(x.target.Dial)...); !x.hasNext() {
 			return false, failure
 		}
 	}
-	closedAsIdle := x.Stale && !x.fresh && !overdue
 	harmless := isSafe(req.Method) && x.body.empty()
 	if closedAsIdle && harmless && x.resend(max(x.maxResends(), 1)) {
 		// A sticky session stays where it is, unless that would take the only retry.
-		x.fresh, x.same = true, int(x.Attempts.resent) != x.maxResends() || len(x.targets) == 1
+		x.same = int(x.Attempts.resent) != x.maxResends() || len(x.targets) == 1
 		return true, failure
 	}
 	if x.Service.settings.ownRetries() {

@@ -21,7 +21,7 @@ import (
 
 // Target is one upstream, ready to be dialled.
 type Target struct {
-	// Dial is host:port.
+	// Dial is host:port, or "unix/" and the path of a socket.
 	Dial string
 	// Scheme is http or https.
 	Scheme string
@@ -50,6 +50,14 @@ func (t *Target) label() string {
 	return label
 }
 
+// authority is the host and port in the URL of a request. A socket has its own transport, which ignores them.
+func (t *Target) authority() string {
+	if t.Transport.Socket != "" {
+		return t.Host
+	}
+	return t.Dial
+}
+
 // TransportKey is equal for targets that can share a connection pool.
 type TransportKey struct {
 	// TLS connects by TLS.
@@ -74,6 +82,8 @@ type TransportKey struct {
 	OwnScheme bool
 	// ServerName is the name that the certificate of a discovered address must have.
 	ServerName string
+	// Socket is the path of a Unix socket, or "".
+	Socket string
 	// Certificate is the client certificate, or nil.
 	Certificate *tls.Certificate
 }
@@ -127,9 +137,16 @@ func Compile(res *resource.Service, prev *Service) (*Service, error) {
 		if err != nil {
 			return nil, fmt.Errorf("service %s: urls[%d]: %w", res.Name, i, err)
 		}
+		socket := resource.SocketOf(raw)
+		if socket != "" {
+			u = &url.URL{Scheme: "http", Host: "localhost"}
+		}
 		t, err := s.target(u)
 		if err != nil {
 			return nil, fmt.Errorf("service %s: urls[%d]: %w", res.Name, i, err)
+		}
+		if socket != "" { // it has no origin, so no URL of a script leads to it
+			t.Dial, t.origin, t.Transport.Socket, t.Transport.Named = "unix/"+socket, "", socket, false
 		}
 		t.Index, t.url, t.auth = i, raw, s.auth
 		s.targets = append(s.targets, t)
@@ -195,9 +212,10 @@ func (s *Service) scripted(u *url.URL, p *pool) (targets []*Target, _ error) {
 	if err != nil {
 		return nil, err
 	}
+	seen := map[string]bool{}
 	for _, t := range p.targets {
-		same := func(other *Target) bool { return other.Dial == t.Dial }
-		if t.origin == chosen.Dial && t.Scheme == chosen.Scheme && !slices.ContainsFunc(targets, same) {
+		if t.origin == chosen.Dial && t.Scheme == chosen.Scheme && !seen[t.Dial] {
+			seen[t.Dial] = true
 			own := *t
 			own.path, own.query, own.Transport.HTTP2 = chosen.path, chosen.query, chosen.Transport.HTTP2
 			if t.Dial == t.origin {
@@ -232,8 +250,12 @@ type Stats struct {
 	meter traffic.Meter // for targets without a tracker
 }
 
-// SharesAddress reports whether two services have a URL with the same host and port.
+// SharesAddress reports whether two services have a URL with the same host and port. A list of instances may get any
+// address at any time.
 func (s *Service) SharesAddress(other *Service) bool {
+	if s.Resource.Instances != "" || other.Resource.Instances != "" {
+		return true
+	}
 	own := make(map[string]bool, len(s.targets))
 	for _, t := range s.targets {
 		own[t.Dial] = true

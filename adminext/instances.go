@@ -1,0 +1,142 @@
+package adminext
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+const (
+	// maxInstancesBody has room for the longest list, also with host names.
+	maxInstancesBody = 4 << 20
+	// instancesTimeout bounds an update, which may have to wait for many others.
+	instancesTimeout = 20 * time.Second
+)
+
+// instancesReplacement is the body of PUT.
+type instancesReplacement struct {
+	Addresses []string `json:"addresses"`
+}
+
+// instancesEdit is the body of POST.
+type instancesEdit struct {
+	Add    []string `json:"add"`
+	Remove []string `json:"remove"`
+}
+
+// instanceMethods returns the endpoints for the segments after /api/v1/instances.
+func instanceMethods(key []string) (methods, error) {
+	switch len(key) {
+	case 0:
+		return methods{http.MethodGet: {run: listInstances, need: reads}}, nil
+	case 2:
+		return methods{
+			http.MethodGet:  {run: getInstances, need: reads},
+			http.MethodPut:  {run: replaceInstances, need: writes},
+			http.MethodPost: {run: editInstances, need: writes},
+		}, nil
+	}
+	return nil, pageNotFound()
+}
+
+func (c *call) instancesKey() resource.Key {
+	return resource.Key{Kind: state.Instances, Namespace: c.key[0], Name: c.key[1]}
+}
+
+func listInstances(c *call) (*reply, error) {
+	namespace := c.r.URL.Query().Get("namespace")
+	if namespace == "" || namespace == resource.Everywhere {
+		namespace = ""
+	} else if err := c.rights.in(namespace); err != nil {
+		return nil, err
+	}
+	all := []adminapi.InstanceList{}
+	err := c.db.View(func(r *state.Reader) error {
+		for rec, readErr := range r.List(state.Instances, namespace) {
+			addresses, err := rec.Addresses()
+			if err = cmp.Or(readErr, err); err != nil {
+				return err
+			}
+			if key := rec.Key; c.rights.within(key.Namespace) {
+				all = append(all, adminapi.InstanceList{Namespace: key.Namespace, Name: key.Name, Addresses: addresses})
+			}
+		}
+		return nil
+	})
+	return okReply(all, err)
+}
+
+func getInstances(c *call) (*reply, error) {
+	key := c.instancesKey()
+	if err := cmp.Or(c.rights.see(key), resource.CheckInstanceList(key)); err != nil {
+		return nil, err
+	}
+	rec, _, err := c.db.Get(key)
+	if err != nil {
+		return nil, err
+	}
+	addresses, err := rec.Addresses()
+	return okReply(adminapi.InstanceList{Namespace: key.Namespace, Name: key.Name, Addresses: addresses}, err)
+}
+
+func replaceInstances(c *call) (*reply, error) {
+	var body instancesReplacement
+	if err := c.readInstances(&body); err != nil {
+		return nil, err
+	}
+	if body.Addresses == nil {
+		return nil, resource.Errorf(resource.BadRequest, "addresses is required; send [] to empty the list")
+	}
+	return c.updateInstances(change.InstanceUpdate{Key: c.instancesKey(), Addresses: body.Addresses})
+}
+
+func editInstances(c *call) (*reply, error) {
+	var body instancesEdit
+	if err := c.readInstances(&body); err != nil {
+		return nil, err
+	}
+	if body.Add == nil && body.Remove == nil {
+		return nil, resource.Errorf(resource.BadRequest, "add or remove is required")
+	}
+	return c.updateInstances(change.InstanceUpdate{Key: c.instancesKey(), Add: body.Add, Remove: body.Remove})
+}
+
+// readInstances decodes the body of an update.
+func (c *call) readInstances(body any) error {
+	if err := c.rights.see(c.instancesKey()); err != nil {
+		return err
+	}
+	if c.r.Header["If-Match"] != nil || c.r.Header["If-None-Match"] != nil {
+		return resource.Errorf(resource.BadRequest, "lists of instances have no ETag; use POST to change part of one")
+	}
+	data, err := readUpTo(maxInstancesBody, "", c.w, c.r)
+	if err != nil || len(data) == 0 {
+		return err
+	}
+	if err := resource.StrictJSON(data, body); err != nil {
+		return resource.Errorf(resource.BadRequest, "invalid body: %s", strings.TrimPrefix(err.Error(), "json: "))
+	}
+	return nil
+}
+
+func (c *call) updateInstances(u change.InstanceUpdate) (*reply, error) {
+	ctx, cancel := context.WithTimeout(c.r.Context(), instancesTimeout)
+	defer cancel()
+	result, err := c.app.Writer().UpdateInstances(ctx, u)
+	if err != nil {
+		return nil, err
+	}
+	if c.written = result.Index; result.Added+result.Removed > 0 { // the history does not tell who has done it
+		c.audit("updated "+u.Key.String(), zap.Int("added", result.Added), zap.Int("removed", result.Removed))
+	}
+	return okReply(adminapi.InstanceCounts{Added: result.Added, Removed: result.Removed, Total: result.Total}, nil)
+}

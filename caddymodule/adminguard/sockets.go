@@ -1,0 +1,24 @@
+package adminguard
+
+import (
+	"fmt"
+	"os"
+	"sync"
+)
+
+// adminSockets has the names of all Unix sockets that [Addresses] has found. None is ever removed, because Caddy closes
+// old endpoints with a delay.
+//
+//nolint:gochecknoglobals // admin endpoints belong to the whole process
+var adminSockets sync.Map
+
+// CheckSocket returns an error if a name is that of an admin socket, or leads to the same file.
+func CheckSocket(name string) error {
+	file, _ := os.Stat(name) // a missing file is the same as no other
+	for admin := range adminSockets.Range {
+		if other, _ := os.Stat(admin.(string)); admin == name || os.SameFile(file, other) {
+			return fmt.Errorf("%s is Caddy's admin socket, which no service may use", name)
+		}
+	}
+	return nil
+}

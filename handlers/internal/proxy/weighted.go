@@ -1,0 +1,73 @@
+package proxy
+
+import (
+	"encoding/json"
+	"net/http"
+	"sync"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
+
+	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
+)
+
+// interleaved replaces Caddy's weighted_round_robin, which gives an upstream all its turns in a row.
+type interleaved struct {
+	weights []int
+
+	mu     sync.Mutex
+	credit []int // how far each upstream is behind its share
+}
+
+// Select implements [reverseproxy.Selector].
+func (s *interleaved) Select(
+	pool reverseproxy.UpstreamPool, _ *http.Request, _ http.ResponseWriter,
+) *reverseproxy.Upstream {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	best, total := -1, 0
+	for i, weight := range s.weights[:min(len(s.weights), len(pool))] {
+		if weight == 0 || !pool[i].Available() {
+			continue
+		}
+		total += weight
+		if s.credit[i] += weight; best < 0 || s.credit[i] > s.credit[best] {
+			best = i
+		}
+	}
+	if best < 0 {
+		return nil
+	}
+	s.credit[best] -= total
+	return pool[best]
+}
+
+// cookieSelector is the policy cookie with a fallback that Caddy cannot load, such as [interleaved].
+type cookieSelector struct{ cookie, fallback reverseproxy.Selector }
+
+// loadCookieSelector replaces the fallback of a policy.
+func loadCookieSelector(
+	ctx caddy.Context, cookie *reverseproxy.CookieHashSelection, fallback json.RawMessage,
+) (reverseproxy.Selector, error) {
+	own, err := loadSelector(ctx, fallback)
+	if err != nil {
+		return nil, err
+	}
+	cookie.FallbackRaw = json.RawMessage(`{"policy":"first"}`)
+	return cookieSelector{cookie, own}, cookie.Provision(ctx)
+}
+
+// Select implements [reverseproxy.Selector]. Caddy's policy reveals a new session by setting a cookie.
+func (s cookieSelector) Select(
+	pool reverseproxy.UpstreamPool, r *http.Request, w http.ResponseWriter,
+) *reverseproxy.Upstream {
+	trial := httpwriter.Discard{}
+	if up := s.cookie.Select(pool, r, trial); len(trial) == 0 {
+		return up
+	}
+	up := s.fallback.Select(pool, r, w)
+	if up == nil {
+		return nil
+	}
+	return s.cookie.Select(reverseproxy.UpstreamPool{up}, r, w)
+}

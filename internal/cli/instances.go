@@ -1,0 +1,86 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"math"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// instanceCommand is about the lists that services take their addresses from.
+func (s *session) instanceCommand() *cobra.Command {
+	add := s.editInstancesCommand("add", "Add instances to a list")
+	remove := s.editInstancesCommand("remove", "Remove instances from a list; their open requests finish")
+	remove.Aliases = []string{"rm"}
+	instances := &cobra.Command{
+		Use: "instance", Aliases: []string{"instances"}, Short: "Add and remove the instances of services",
+		GroupID: groupResources, RunE: helpOrNoTopic, Example: add.Example,
+		Long: "Update the list of addresses that a service names in its field instances.\n" +
+			"Updates do not enter the history, and do not end a canary.",
+	}
+	instances.AddCommand(add, remove, s.listInstancesCommand(), helpCommand(instances))
+	return instances
+}
+
+func (s *session) instanceNamespace() string {
+	return cmp.Or(s.flags.namespace, resource.DefaultNamespace)
+}
+
+func (s *session) listInstancesCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "list [<list>]", Aliases: []string{"ls"}, Short: "Show one list of instances, or all",
+		Example:           "  " + s.program.Name + " instance list orders",
+		Args:              argCount(0, 1, "instance list takes the name of at most one list"),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			call := adminclient.Get(url.Values{"namespace": {s.instanceNamespace()}}, "api", "v1", "instances")
+			if len(args) > 0 {
+				call = adminclient.Get(nil, "api", "v1", "instances", s.instanceNamespace(), args[0])
+			}
+			return s.call(cmd, call, s.printData)
+		},
+	}
+}
+
+func (s *session) editInstancesCommand(verb, short string) *cobra.Command {
+	example := "instance " + verb + " orders 10.0.0.7:8080"
+	return &cobra.Command{
+		Use: verb + " <list> <host:port>...", Short: short, Example: "  " + s.program.Name + " " + example,
+		Args:              argCount(2, math.MaxInt, "name a list and at least one address, as in "+example),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return s.connected(cmd, func(client *adminclient.Client) error {
+				data, err := client.Data(cmd.Context(), adminclient.Post(
+					map[string][]string{verb: args[1:]}, "api", "v1", "instances", s.instanceNamespace(), args[0],
+				))
+				if err != nil {
+					return err
+				}
+				s.noteUnusedList(cmd.Context(), client.Untraced(), args[0])
+				return s.printData(data)
+			})
+		},
+	}
+}
+
+// noteUnusedList points out a name that may be mistyped. That is no error, because a list is filled before a service
+// switches to it.
+func (s *session) noteUnusedList(ctx context.Context, client *adminclient.Client, name string) {
+	used := false
+	err := eachOf(ctx, client, resource.MustKind("service"), s.instanceNamespace(), func(data json.RawMessage) error {
+		var service struct{ Instances string }
+		err := json.Unmarshal(data, &service)
+		used = used || service.Instances == name
+		return err
+	})
+	if err == nil && !used {
+		fmt.Fprintf(s.stderr, "note: no service has instances=%s\n", name)
+	}
+}

@@ -1,0 +1,88 @@
+package upstream
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+)
+
+// InstanceLists holds addresses by the namespace and the name of their list.
+type InstanceLists map[[2]string][]string
+
+// StageInstances replaces some lists, or all. Services get them with the next [Pools.Swap] or [Pools.UseInstances]. If
+// one step switches a service to another list and empties the old one, no request therefore sees an empty list.
+func (ps *Pools) StageInstances(lists InstanceLists, all bool) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if all || ps.instances == nil {
+		ps.staged = slices.AppendSeq(ps.staged, maps.Keys(ps.instances))
+		ps.instances = InstanceLists{}
+	}
+	for key, addresses := range lists {
+		ps.staged = append(ps.staged, key)
+		if ps.instances[key] = addresses; len(addresses) == 0 {
+			delete(ps.instances, key)
+		}
+	}
+}
+
+// UseInstances updates the services of the staged lists, and no others. Instances that stay keep their health.
+func (ps *Pools) UseInstances() {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if len(ps.staged) == 0 || ps.closed {
+		return
+	}
+	var affected []*Service
+	health := map[trackerKey]*tracker{}
+	for _, s := range ps.services {
+		if s.Resource.Instances != "" && slices.Contains(ps.staged, s.list()) {
+			affected = append(affected, s)
+			for _, t := range s.pool.Load().targets {
+				health[t.health.key] = t.health
+				delete(ps.health, t.health.key)
+			}
+		}
+	}
+	ps.staged = nil
+	options := ps.options.Load()
+	for _, s := range affected {
+		ps.bindService(s, health, nil, options)
+	}
+	for key, h := range health {
+		if ps.health[key] == nil {
+			h.stopChecks()
+		}
+	}
+	if slices.ContainsFunc(affected, func(s *Service) bool { return s.proxied != nil }) {
+		options.keep(ps.services)
+	}
+	ps.startChecks()
+}
+
+// list returns the service's key in [InstanceLists].
+func (s *Service) list() [2]string { return [2]string{s.Resource.Namespace, s.Resource.Instances} }
+
+// instancesOf returns the addresses that replace that of the service's URL. Without Discover, a gateway is offline, and
+// its network knows only the URL. The caller holds mu.
+func (ps *Pools) instancesOf(s *Service, options *Options) []string {
+	switch {
+	case s.Resource.Instances == "":
+		return nil
+	case !options.Discover:
+		return []string{s.targets[0].Dial}
+	}
+	return ps.instances[s.list()]
+}
+
+// atInstances returns a configured target at each address of a list.
+func (t *Target) atInstances(addresses []string) []*Target {
+	template := t.at(discovered{}, false)
+	targets := make([]*Target, len(addresses))
+	for i, address := range addresses {
+		_, noIP := netip.ParseAddrPort(address)
+		targets[i] = new(*template)
+		targets[i].Dial, targets[i].Transport.Named = address, noIP != nil
+	}
+	return targets
+}

@@ -1,0 +1,63 @@
+package resource
+
+import (
+	"errors"
+	"net"
+	"net/netip"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// MaxInstances is how many addresses a list of instances may have.
+const MaxInstances = 10_000
+
+// instanceHost matches a host name. Its last label is not a number, which would be a mistyped IP address.
+var instanceHost = regexp.MustCompile(`^([\w-]{1,63}\.){0,20}[\w-]{0,62}[a-z][\w-]{0,62}\.?$`)
+
+// CheckInstanceList validates the namespace and the name of a list of instances.
+func CheckInstanceList(key Key) error {
+	return errors.Join(checkScoped(key.Name, key.Namespace, nil)...)
+}
+
+// InstanceAddresses validates the addresses in a field, and returns them in canonical form.
+func InstanceAddresses(field string, addresses []string) ([]string, error) {
+	var errs []error
+	all := make([]string, len(addresses))
+	for i, text := range addresses {
+		if all[i] = canonicalAddress(text); all[i] == "" {
+			errs = append(errs, Invalid(
+				index(field, i), text, "must be a host and a port without a scheme, such as 10.0.0.1:8080",
+			))
+		}
+	}
+	return all, errors.Join(errs...)
+}
+
+// canonicalAddress returns "" for an invalid address.
+func canonicalAddress(text string) string {
+	host, digits, _ := net.SplitHostPort(strings.ToLower(text)) // without a port, parsing that fails
+	port, err := strconv.ParseUint(digits, 10, 16)
+	if err != nil || port == 0 {
+		return ""
+	}
+	if ip, err := netip.ParseAddr(host); err == nil && ip.Zone() == "" {
+		host = ip.Unmap().String()
+	} else if !instanceHost.MatchString(host) {
+		return ""
+	}
+	return net.JoinHostPort(host, strconv.FormatUint(port, 10))
+}
+
+// checkInstances validates `instances`.
+func (s *Service) checkInstances() error {
+	switch {
+	case s.Instances == "":
+		return nil
+	case s.Discovery != "":
+		return Invalid("instances", "", "cannot be used with discovery: remove one of them")
+	case len(s.URLs) > 1:
+		return Invalid("urls", "", "must be one URL with instances: add addresses with dgate-cli instance add")
+	}
+	return checkName("instances", s.Instances)
+}

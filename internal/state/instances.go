@@ -1,0 +1,32 @@
+package state
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// levelInstances adds [Instances].
+const levelInstances = 16
+
+// PutInstances returns the operation that replaces a list of [Instances]. An empty list is not stored.
+func PutInstances(key resource.Key, addresses []string, cond Condition) (Op, error) {
+	if len(addresses) == 0 {
+		return Delete(key, cond), nil
+	}
+	data, err := json.Marshal(addresses)
+	return Op{Key: key, Data: data, If: cond, Level: levelInstances}, err
+}
+
+// Addresses decodes a record of [Instances]. The zero Record is an empty list.
+func (r Record) Addresses() ([]string, error) {
+	addresses := []string{}
+	if r.Data == nil {
+		return addresses, nil
+	}
+	if err := json.Unmarshal(r.Data, &addresses); err != nil {
+		return nil, fmt.Errorf("%s: %w", r.Key, err)
+	}
+	return addresses, nil
+}

@@ -1,0 +1,207 @@
+package tests
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/adminext"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+// ordersList is the path of the list that these tests use.
+const ordersList = "/dgate/api/v1/instances/default/orders"
+
+// updateOrders may be called on any goroutine.
+func (g *gateway) updateOrders(method, field string, addresses ...string) {
+	g.t.Helper()
+	body, _ := json.Marshal(fields{field: append([]string{}, addresses...)})
+	got, err := harness.Do(g.t.Context(), harness.Request{
+		Method: method, URL: g.Admin + ordersList, Body: strings.NewReader(string(body)),
+	})
+	if err != nil || got.Status != http.StatusOK {
+		g.t.Errorf("%s: %v, %v", field, got, err)
+	}
+}
+
+func newInstance(t *testing.T, name, kind string) (*harness.Upstream, string) {
+	t.Helper()
+	up := harness.NewUpstream(t, name, kind)
+	_, address, _ := strings.Cut(up.URL, "://")
+	return up, address
+}
+
+// An update fails no request to an instance that stays or drains, enters no history, and disturbs no candidate, cache
+// or health state.
+func TestInstanceUpdatesDisturbNothing(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, caddyfile)
+	_, stays := newInstance(t, "stays", harness.HTTP)
+	_, drains := newInstance(t, "drains", harness.HTTP)
+	_, dead := newInstance(t, "dead", harness.Dead)
+	g.service("plain", fields{"instances": "orders", "retries": 0}, "http://localhost")
+	g.service("checked", fields{"instances": "orders", "proxy": fields{
+		"stream_close_delay": "1ms", "health_checks": fields{"passive": fields{"fail_duration": "1h"}},
+	}}, "http://localhost")
+	g.route("plain", "plain", "", nil)
+	g.route("checked", "checked", "", nil)
+	g.route("cached", "checked", "", fields{"use": []any{fields{"cache": fields{"ttl": "1h"}}}})
+	canary := g.try("canary=50&canaryBy=request", operation{Kind: "service", Put: fields{
+		"name": "plain", "urls": []string{"http://localhost/v2"}, "instances": "orders", "retries": 0,
+	}})
+	history := g.history(1)
+
+	g.updateOrders(http.MethodPost, "add", drains)
+	g.echo(harness.Request{URL: "/cached"})
+	streams := []*flight{socket(g, "/plain"), socket(g, "/checked")}
+	for _, stream := range streams {
+		if err := <-stream.begun; err != nil {
+			t.Fatal(err)
+		}
+	}
+	g.updateOrders(http.MethodPut, "addresses")
+	g.expectStatus(g.Site+"/checked", http.StatusServiceUnavailable)
+	g.updateOrders(http.MethodPut, "addresses", dead)
+	g.expectStatus(g.Site+"/checked", http.StatusBadGateway)
+	g.updateOrders(http.MethodPost, "add", stays)
+
+	var updates sync.WaitGroup
+	defer updates.Wait()
+	for i := range 40 {
+		updates.Go(func() { g.updateOrders(http.MethodPost, []string{"add", "remove"}[i%2], drains) })
+		for _, route := range []string{"/plain", "/checked", "/plain", "/checked"} {
+			if got := g.do(harness.Request{Method: http.MethodPost, URL: route}); got.Status != http.StatusOK {
+				t.Fatal(route, got)
+			}
+		}
+		updates.Wait()
+	}
+
+	for route, want := range map[string]string{"/plain": "stays", "/checked": "stays", "/cached": "drains"} {
+		for range 10 {
+			if got := g.echo(harness.Request{URL: route}).Upstream; got != want {
+				t.Errorf("%s has the response of %s", route, got)
+			}
+		}
+	}
+	for _, stream := range streams {
+		close(stream.land)
+		if err := <-stream.landed; err != nil {
+			t.Error(err)
+		}
+	}
+	g.updateOrders(http.MethodPost, "add", drains)
+	ejected := adminext.UpstreamHealth{URL: "http://localhost", Address: dead, Fails: 1}
+	if got := g.health("checked").Upstreams; !slices.Contains(got, ejected) {
+		t.Errorf("the health of %s is lost: %+v", dead, got)
+	}
+	if got := g.history(1); !slices.Equal(got, history) {
+		t.Errorf("the history has grown from %d to %d", history, got)
+	}
+	promote := harness.Request{Method: http.MethodPost, URL: g.Admin + "/dgate/candidate/promote?id=" + canary.ID}
+	if got := g.do(promote); got.Status != http.StatusOK {
+		t.Error(got)
+	}
+}
+
+func TestConcurrentInstanceUpdates(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, caddyfile)
+	g.service("orders", fields{"instances": "orders"}, "http://localhost")
+	var all, got []string
+	for i := range 2010 {
+		all = append(all, fmt.Sprintf("i%04d.test:80", i))
+	}
+	g.updateOrders(http.MethodPut, "addresses", all[:2000]...)
+	var writers sync.WaitGroup
+	for i := range 10 {
+		writers.Go(func() { g.updateOrders(http.MethodPost, "remove", strings.ToUpper(all[i])) })
+		writers.Go(func() { g.updateOrders(http.MethodPost, "add", all[2000+i]) })
+	}
+	writers.Wait()
+	for _, up := range g.health("orders").Upstreams {
+		got = append(got, up.Address)
+	}
+	if !slices.Equal(got, all[10:]) {
+		t.Errorf("updates are lost: %v", got)
+	}
+}
+
+func TestInstancesOutliveConfiguration(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, strings.Replace(caddyfile, "storage memory", "", 1))
+	_, address := newInstance(t, "up", harness.HTTP)
+	run := func(args ...string) string {
+		t.Helper()
+		out, err := g.Command(t.Context(), "dgate-cli", args...).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%v: %v\n%s", args, err, out)
+		}
+		return string(out)
+	}
+	apply := func(text string) {
+		t.Helper()
+		file := filepath.Join(g.Dir, "shop.yaml")
+		if err := os.WriteFile(file, []byte("project: shop\nconsumers: [{name: a}]\n"+text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		run("apply", "-f", file, "--prune")
+	}
+	serves := func() {
+		t.Helper()
+		g.wantText("echo", g.awaitStatus(g.Site+"/a", http.StatusOK).Body, `"/v1/a"`, `"localhost"`)
+	}
+	g.wantText("add", run("instance", "add", "orders", address), "no service has instances=orders", `"added": 1`)
+	g.wantText("repeat", run("instance", "add", "orders", address), `"added": 0`)
+	apply("services: [{name: s, urls: [http://localhost/v1], instances: orders}]\n" +
+		"routes: [{name: r, paths: [/a], service: s}]")
+	serves()
+	if out := run("export"); strings.Contains(out, address) || !strings.Contains(out, "instances: orders") {
+		t.Error(out)
+	}
+	apply("")
+	g.expectStatus(g.Site+"/a", http.StatusNotFound)
+	run("revert", fmt.Sprint(g.history(1)[0]))
+	serves()
+	backup := filepath.Join(g.Dir, "backup")
+	run("backup", "-o", backup)
+	run("instance", "remove", "orders", address)
+	g.expectStatus(g.Site+"/a", http.StatusServiceUnavailable)
+	g.wantText("health", run("service", "health", "s"), "the list of instances orders is empty")
+	run("restore", backup, "--yes")
+	serves()
+	if err := g.Restart(); err != nil {
+		t.Fatal(err)
+	}
+	serves()
+	g.wantText("list", run("instance", "list"), address)
+}
+
+func TestInvalidInstances(t *testing.T) {
+	t.Parallel()
+	g := startGateway(t, caddyfile)
+	for body, want := range map[string]string{
+		`{}`:                                 "addresses is required",
+		`{"add":[]}`:                         "invalid body",
+		`{"addresses":["a:1","http://a:1"]}`: "addresses[1] must be a host and a port",
+		`{"addresses":["a"]}`:                "addresses[0]",
+		`{"addresses":["10.0.0.300:80"]}`:    "addresses[0]",
+		`{"addresses":["unix//a.sock:80"]}`:  "addresses[0]",
+		`{"addresses":["{env.A}:80"]}`:       "addresses[0]",
+	} {
+		got := g.do(harness.Request{Method: http.MethodPut, URL: g.Admin + ordersList, Body: strings.NewReader(body)})
+		if got.Status != http.StatusBadRequest || !strings.Contains(got.Body, want) {
+			t.Errorf("%s: %s", body, got)
+		}
+	}
+	g.expectCLIError("name must begin", "instance", "list", "_")
+	g.expectCLIError("namespace not found", "instance", "add", "a", "a:1", "--namespace", "none")
+	g.expectCLIError("must be one URL", "service", "create", "a", "urls=http://a,http://b", "instances=a")
+	g.expectCLIError("with discovery", "service", "create", "a", "urls=http://a", "instances=a", "discovery=dns")
+}
