@@ -133,7 +133,7 @@ func (d describer) nodeOperations() map[string]operation {
 		},
 		"GET /api/v1/audit": {"audit", "List routes and their guards", "namespace", nil, d.ok(audit.Report{})},
 		"GET /api/v1/usage": {
-			"listUsage", "List the usage of all consumers", "namespace period format", nil, billing,
+			"listUsage", "List the usage of all consumers", "namespace period by format", nil, billing,
 		},
 		"GET /api/v1/policy": {
 			"listPolicies",

@@ -15,26 +15,27 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/clock"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// usageReporter is an [App] that can report each consumer's usage in the current or the previous period.
+// usageReporter is an [App] that can report each consumer's usage in a period.
 type usageReporter interface {
-	GatherUsage(ctx context.Context, namespace string, previous bool) adminapi.UsageReport
+	GatherUsageIn(ctx context.Context, namespace string, span ratelimit.Span) adminapi.UsageReport
 }
 
 // usageParams maps each query parameter of a usage report to its allowed values. A nil list allows any value.
 var usageParams = map[string][]string{
-	"period": {"current", "previous"}, "format": {"json", "csv"}, "namespace": nil, "consistency": nil, "index": nil,
+	"period": nil, "by": {"plan"}, "format": {"json", "csv"}, "namespace": nil, "consistency": nil, "index": nil,
 }
 
 func checkUsageParams(query url.Values) error {
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		switch choices, known := usageParams[name]; {
 		case !known:
-			return badParam("unknown parameter %q: use namespace, period or format", name)
+			return badParam("unknown parameter %q: use namespace, period, by or format", name)
 		case len(query[name]) > 1:
 			return badParam("%s must be given only once", name)
 		case choices != nil && !slices.Contains(choices, query.Get(name)):
@@ -60,15 +61,23 @@ func usageReport(c *call) (*reply, error) {
 	if err := c.rights.in(namespace); err != nil {
 		return nil, err
 	}
-	page, err := c.consumersAfter(namespace, "")
-	if err != nil {
-		return nil, err
+	var span ratelimit.Span
+	if query.Has("period") {
+		if span, err = ratelimit.ParseSpan(query.Get("period"), clock.Now()); err != nil {
+			return nil, badParam("%v", err)
+		}
+	}
+	var page []resource.Consumer
+	if span.IsCurrent() { // otherwise, deleting a consumer would reorder a closed period
+		if page, err = c.consumersAfter(namespace, ""); err != nil {
+			return nil, err
+		}
 	}
 	app, ok := c.app.(usageReporter)
 	if !ok {
 		return nil, refuse(http.StatusNotImplemented, resource.BadRequest, "this server keeps no usage")
 	}
-	report := app.GatherUsage(c.r.Context(), namespace, query.Get("period") == "previous")
+	report := app.GatherUsageIn(c.r.Context(), namespace, span)
 	if report.Rest == nil { // totals outlive their namespace
 		if err := c.db.View(func(r *state.Reader) error { return checkNamespace(r, namespace) }); err != nil {
 			return nil, err
@@ -87,8 +96,14 @@ func usageReport(c *call) (*reply, error) {
 	for _, node := range report.Missing {
 		header.Add(adminapi.MissingHeader, node)
 	}
+	for _, gap := range report.Gaps {
+		header.Add(adminapi.IncompleteHeader, gap)
+	}
 	out := bufio.NewWriterSize(c.w, 64<<10) // writes need no error checks: Flush returns the first error
 	write, end := encoder(out)
+	if query.Has("by") {
+		write = splitByPlan(write)
+	}
 	for len(page) > 0 {
 		for i := range page {
 			for _, row := range report.Of(&page[i]) {
@@ -108,6 +123,14 @@ func usageReport(c *call) (*reply, error) {
 	end()
 	_ = out.Flush() // an error means that the client has disconnected
 	return &reply{sent: true}, nil
+}
+
+func splitByPlan(write func(*ratelimit.PeriodUsage)) func(*ratelimit.PeriodUsage) {
+	return func(whole *ratelimit.PeriodUsage) {
+		for _, row := range whole.ByPlan() {
+			write(&row)
+		}
+	}
 }
 
 // consumersAfter returns the next page of consumers after name, with only their names and plans. Reading in pages keeps

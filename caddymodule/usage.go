@@ -16,9 +16,15 @@ func (a *App) UsageReport(namespace string, previous bool) func(*resource.Consum
 	return of
 }
 
-// GatherUsage asks all nodes for the usage of a namespace in the current or the previous period, for the admin API.
+// GatherUsage asks all nodes for the usage of a namespace in the current or the previous period.
 func (a *App) GatherUsage(ctx context.Context, namespace string, previous bool) (report adminapi.UsageReport) {
-	report.Missing = a.node.GatherTotals(ctx, namespace)
-	report.Of, report.Rest = limits.Report(a.node.Limiter, a.node.Gateway.Table(), namespace, previous)
+	return a.GatherUsageIn(ctx, namespace, ratelimit.Span{Previous: previous})
+}
+
+// GatherUsageIn is like [App.GatherUsage], but can also report an earlier month. It is for the admin API.
+func (a *App) GatherUsageIn(ctx context.Context, namespace string, span ratelimit.Span) adminapi.UsageReport {
+	missing := a.node.GatherTotalsIn(ctx, namespace, span)
+	report := limits.ReportIn(a.node.Limiter, a.node.Gateway.Table(), namespace, span)
+	report.Missing = missing
 	return report
 }

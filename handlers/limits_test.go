@@ -162,6 +162,8 @@ type limitPeers struct {
 	self int
 }
 
+func (limitPeers) Upgraded() bool { return true }
+
 func (p limitPeers) Others() (names []string) {
 	for i := range p.nodes {
 		if i != p.self {

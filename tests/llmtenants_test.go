@@ -192,11 +192,13 @@ func TestUsageReport(t *testing.T) {
 		",tokens,2000,33,,,,,,,\n", `ada,,,"'=1,2",month,`, ",30,10,0,20,0,0,,\n",
 	)
 	g.wantText("the table", g.cli("usage", "-o", "table"), "CONSUMER", " =1,2 ", "\nc999 ")
-	for period, want := range map[string][2]int{"current": {1003, 33}, "previous": {1001, 0}} {
+	for period, want := range map[string]int{"current": 1003, "previous": 0} {
 		var rows []usageRow
-		if out := g.cli("usage", "--period", period); json.Unmarshal([]byte(out), &rows) != nil ||
-			len(rows) != want[0] || rows[0].Used != want[1] {
+		out := g.cli("usage", "--period", period)
+		if json.Unmarshal([]byte(out), &rows) != nil || len(rows) != want {
 			t.Errorf("%s: %d rows: %.500s", period, len(rows), out)
+		} else if want > 0 && rows[0].Used != 33 {
+			t.Errorf("%s: the first row is %+v", period, rows[0])
 		}
 	}
 	g.wantText("another period", g.cli("usage", "--period", "may"), "period must be current or previous")

@@ -42,12 +42,29 @@ func (n *Node) startLimits(ctx context.Context) {
 	n.carryOver()
 	n.background.Go(func() { n.followOlderCounts(ctx) })
 	n.background.Go(func() { keep(settled) })
-	n.background.Go(func() { n.Limiter.Share(settled, limitPeers{others{n.Store, limitsSubject}, n}) })
+	n.background.Go(func() {
+		n.Limiter.Share(settled, limitPeers{n.limitCluster(), n})
+		n.handOverTotals()
+	})
+}
+
+// levelBundles is the feature level from which all nodes read bundles of totals, and the farewell of one that stops.
+const levelBundles = 16
+
+// limitCluster connects the limiter to those of the other nodes.
+type limitCluster struct{ others }
+
+func (n *Node) limitCluster() limitCluster { return limitCluster{others{n.Store, limitsSubject}} }
+
+// Upgraded reports whether all nodes are newer than 0.5.0.
+func (c limitCluster) Upgraded() bool {
+	db := c.store.DB()
+	return db != nil && db.UsedLevel() >= levelBundles
 }
 
 // limitPeers reports the nodes that do not receive this node's counts, and therefore admit too many requests.
 type limitPeers struct {
-	others
+	limitCluster
 	node *Node
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/policy/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	counts "github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -27,26 +29,38 @@ const (
 	// settleTimeout is how long an exit waits for requests to be billed. llm may wait 2 seconds for a provider's
 	// counts.
 	settleTimeout = 3 * time.Second
+	// handOverTimeout is how long an exit waits for the other nodes to take the last totals.
+	handOverTimeout = 3 * time.Second
 )
 
 // totalsRequest asks a node to send the usage totals of a namespace to the node To.
-type totalsRequest struct{ Namespace, To string }
+type totalsRequest struct {
+	Namespace, To string
+	Span          counts.Span
+}
 
 // GatherTotals brings this node's usage totals of a namespace up to date. It returns the names of the nodes that have
 // not sent theirs.
 func (n *Node) GatherTotals(ctx context.Context, namespace string) (missing []string) {
+	return n.GatherTotalsIn(ctx, namespace, counts.Span{})
+}
+
+// GatherTotalsIn is like [Node.GatherTotals], but also gathers an earlier month that span names.
+func (n *Node) GatherTotalsIn(ctx context.Context, namespace string, span counts.Span) (missing []string) {
 	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
 	defer cancel()
-	ids := n.Store.Others()
+	ids, request := n.Store.Others(), totalsRequest{namespace, n.Store.ID(), span}
 	failures := make([]error, len(ids))
 	var wg sync.WaitGroup
 	for i, id := range ids {
-		wg.Go(func() { failures[i] = n.Store.Ask(ctx, id, totalsSubject, totalsRequest{namespace, n.Store.ID()}, nil) })
+		wg.Go(func() { failures[i] = n.Store.Ask(ctx, id, totalsSubject, request, nil) })
 	}
 	n.carryOver()
 	wg.Wait()
 	for i, id := range ids {
-		if failures[i] != nil {
+		// A node that is merely silent may have started again behind a partition.
+		stopped := errors.Is(failures[i], syscall.ECONNREFUSED) && n.Limiter.HasHandedOver(id)
+		if failures[i] != nil && !stopped {
 			missing = append(missing, n.Store.NameOf(id))
 		}
 	}
@@ -63,14 +77,23 @@ func (n *Node) serveTotals(ctx context.Context, question []byte) (any, error) {
 	if !n.Open() {
 		return nil, errors.New("the node has not loaded its totals yet")
 	}
-	return nil, n.Limiter.TellTotals(req.Namespace, func(message []byte) error {
-		return n.Store.Tell(ctx, req.To, limitsSubject, message)
-	})
+	return nil, n.Limiter.SendTotals(ctx, n.limitCluster(), req.To, req.Namespace, req.Span)
+}
+
+// handOverTotals sends the final totals to the other nodes. They also accept them from a node that has left.
+func (n *Node) handOverTotals() {
+	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
+	defer cancel()
+	if err := n.Limiter.HandOver(ctx, n.limitCluster()); err != nil {
+		n.logger().Warn(
+			"no other node has taken the last usage totals; reports may lack them until this node starts with its data",
+			zap.Error(err),
+		)
+	}
 }
 
 // afterLastBill returns a context that ends after ctx, once the totals are final. Caddy leaves requests running when
-// its
-// grace period ends, and they would be free if the process exited before they have ended.
+// its grace period ends, and they would be free if the process exited before they have ended.
 func (n *Node) afterLastBill(ctx context.Context) context.Context {
 	settled, done := context.WithCancel(context.WithoutCancel(ctx))
 	context.AfterFunc(ctx, func() {

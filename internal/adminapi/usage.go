@@ -17,10 +17,15 @@ type UsageReport struct {
 	Rest iter.Seq[ratelimit.PeriodUsage]
 	// Missing names the nodes whose latest counts the rows may lack.
 	Missing []string
+	// Gaps are the other reasons why the report is incomplete.
+	Gaps []string
 }
 
 // MissingHeader is the response header of a usage report that has one value for each of its missing nodes.
 const MissingHeader = "X-DGate-Missing"
+
+// IncompleteHeader is the response header of a usage report that has one value for each of its gaps.
+const IncompleteHeader = "X-DGate-Incomplete"
 
 // UsageColumns is the header of a usage report as CSV or as a table.
 var UsageColumns = []string{

@@ -15,22 +15,31 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
 
 func (s *session) usageReportCommand() *cobra.Command {
 	var period string
+	var byPlan, strict, incomplete bool
 	cmd := &cobra.Command{
 		Use: "usage", Short: "List the quotas and LLM tokens of all consumers, for billing", GroupID: groupNode,
 		Long: `List what each consumer and user of a namespace has used of each calendar quota
 and of each model, in the current or the previous day, week or month. Resetting,
 renaming or deleting a quota or a consumer does not change these totals.
 
+A period such as 2026-12 lists the monthly quotas and the models of that month.
+Consumers' months are kept for 13 months.
+
 The output formats are table, json and csv.`,
-		Example: "  " + s.program.Name + " usage\n  " + s.program.Name + " usage -n shop --period previous -o csv",
-		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		Example: "  " + s.program.Name + " usage\n  " + s.program.Name +
+			" usage -n shop --period 2026-12 --by-plan --strict -o csv",
+		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			query, show := url.Values{"namespace": {s.flags.namespace}, "period": {period}}, printUsageJSON
+			if byPlan {
+				query.Set("by", "plan")
+			}
 			switch s.flags.output {
 			case formatJSON:
 			case formatTable:
@@ -41,10 +50,15 @@ The output formats are table, json and csv.`,
 			default:
 				return errors.New("output must be one of table, json, csv")
 			}
-			return s.connected(cmd, func(client *adminclient.Client) error {
+			err := s.connected(cmd, func(client *adminclient.Client) error {
 				download := func(w io.Writer) error {
 					header, err := client.Download(cmd.Context(), adminclient.Get(query, "api", "v1", "usage"), w)
-					s.warnMissing(header.Values(adminapi.MissingHeader))
+					missing, gaps := header.Values(adminapi.MissingHeader), header.Values(adminapi.IncompleteHeader)
+					s.warnMissing(missing)
+					for _, gap := range gaps {
+						s.warn(lint.IncompleteReport.New("%s", oneLine(gap)))
+					}
+					incomplete = len(missing)+len(gaps) > 0
 					return err
 				}
 				if show == nil {
@@ -60,9 +74,15 @@ The output formats are table, json and csv.`,
 				_, err := io.Copy(io.Discard, body) // wait for the end of download, which prints the warning
 				return cmp.Or(err, out.Flush())
 			})
+			if err == nil && strict && incomplete {
+				return errors.New("the report is incomplete: resolve the warnings above, or omit --strict to accept it")
+			}
+			return err
 		},
 	}
-	cmd.Flags().StringVar(&period, "period", "current", "the `period`: current or previous")
+	cmd.Flags().StringVar(&period, "period", "current", "the `period`: current, previous, or a month such as 2026-12")
+	cmd.Flags().BoolVar(&byPlan, "by-plan", false, "list a row for each plan under which a quota or model was used")
+	cmd.Flags().BoolVar(&strict, "strict", false, "fail if the report is incomplete or mixes two months")
 	return cmd
 }
 

@@ -31,8 +31,8 @@ var (
 		"The export is larger than `apply` can read from one file.",
 		"Export one namespace at a time.")
 	IncompleteReport = define("incomplete-report",
-		"A report lacks the data of some nodes or consumers.",
-		"Check the nodes with `dgate-cli status`, or ask for single consumers.")
+		"A report lacks the data of some nodes or consumers, or covers no single, finished month.",
+		"Check the nodes with `dgate-cli status`, ask for single consumers, or choose another period.")
 )
 
 var unknownField = define("unknown-field",

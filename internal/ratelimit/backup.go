@@ -11,7 +11,7 @@ func (l *Limiter) Backup(add func(record []byte) error) error {
 	if err := l.snapshot(snapshot, (*counter).durable, tell); err != nil {
 		return err
 	}
-	return l.TellTotals("", tell)
+	return l.totals.encode(tell, allParts())
 }
 
 // Restore merges a record of [Limiter.Backup] into the counts of all nodes. Later counts and resets stay in effect.

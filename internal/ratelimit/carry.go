@@ -47,7 +47,7 @@ func (l *Limiter) carry(e Entry, p Period, key Key, amounts func(count int64) Am
 	for _, other := range c.others {
 		if !keepsTotals(other.node) && other.sum > 0 {
 			// After a reset, the node counts from zero again, so it needs another part.
-			l.totals.merge(to, under, totalPart{other.node ^ uint64(c.reset), amounts(int64(other.sum))})
+			l.totals.merge(to, totalPart{other.node ^ uint64(c.reset), under, amounts(int64(other.sum))})
 		}
 	}
 }

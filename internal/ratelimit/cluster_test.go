@@ -46,6 +46,8 @@ type view struct {
 	self int
 }
 
+func (view) Upgraded() bool { return true }
+
 func (v view) Others() (names []string) {
 	for i := range v.nodes {
 		if i != v.self {

@@ -21,6 +21,8 @@ const (
 	positions                  // not counts, but entries of [position]
 	models                     // the same entries, for the names of models
 	totalParts                 // usage totals, which releases up to 0.4.0 cannot read
+	bundle                     // messages of totalParts, each after its length; never stored
+	farewell                   // no entries: the sender has sent all that it has, and stops
 )
 
 // maxMessage is about how long a message gets.
@@ -69,10 +71,16 @@ var errMessage = errors.New("cannot decode a rate limit message from another nod
 
 // read takes in a message that was written at a time; see [counter.hear]. It returns the header.
 func (l *Limiter) read(message []byte, at, before int64) (from header, err error) {
-	if len(message) < headerSize || kind(message[0]) < legacy || kind(message[0]) > totalParts {
+	if len(message) < headerSize || kind(message[0]) < legacy || kind(message[0]) > farewell {
 		return from, errMessage
 	}
 	from = header{kind(message[0]), binary.LittleEndian.Uint64(message[1:])}
+	if from.kind >= bundle {
+		return from, unbundle(message, func(inner []byte) error {
+			_, err := l.read(inner, at, before)
+			return err
+		})
+	}
 	m := reader{rest: message[headerSize:]}
 	for len(m.rest) > 0 && !m.failed {
 		if from.kind < positions {

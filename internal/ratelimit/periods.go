@@ -61,7 +61,7 @@ type PeriodUsage struct {
 	Period
 	// Count is "requests" or "tokens".
 	Count string `json:"count"`
-	// Limit is that of the consumer's current plan. In the previous period, or without the consumer or the limit, it
+	// Limit is that of the consumer's current plan. In any other period, or without the consumer or the limit, it
 	// is the last that applied.
 	Limit int   `json:"limit,omitempty"`
 	Used  int64 `json:"used"`
@@ -71,4 +71,36 @@ type PeriodUsage struct {
 	CacheWrite int64 `json:"cache_write,omitempty"`
 	// Estimated is the part of a model's tokens that comes from attempts without complete counts from the provider.
 	Estimated int64 `json:"estimated,omitempty"`
+	// Plans divides the amounts by the plan that the account had at each request.
+	Plans []PlanUsage `json:"plans,omitempty"`
+}
+
+// PlanUsage is the part of a [PeriodUsage] that was used under one plan.
+type PlanUsage struct {
+	Plan string `json:"plan"`
+	// Limit is that of the last request under the plan.
+	Limit      int   `json:"limit,omitempty"`
+	Used       int64 `json:"used"`
+	Input      int64 `json:"input,omitempty"`
+	Cached     int64 `json:"cached,omitempty"`
+	Output     int64 `json:"output,omitempty"`
+	CacheWrite int64 `json:"cache_write,omitempty"`
+	Estimated  int64 `json:"estimated,omitempty"`
+}
+
+// ByPlan returns a row for each of the plans, or u itself if nothing was used.
+func (u PeriodUsage) ByPlan() (rows []PeriodUsage) {
+	if len(u.Plans) == 0 {
+		return []PeriodUsage{u}
+	}
+	for _, p := range u.Plans {
+		row := u
+		row.Plan, row.Limit, row.Used, row.Plans = p.Plan, p.Limit, p.Used, nil
+		if u.ModelUsage != nil {
+			row.ModelUsage = &ModelUsage{u.Model, p.Input, p.Cached, p.Output}
+			row.CacheWrite, row.Estimated = p.CacheWrite, p.Estimated
+		}
+		rows = append(rows, row)
+	}
+	return rows
 }

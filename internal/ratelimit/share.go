@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/clock"
 )
 
 const (
@@ -27,11 +29,14 @@ type Cluster interface {
 	Others() []string
 	// Tell has another node call [Limiter.Hear].
 	Tell(ctx context.Context, to string, message []byte) error
+	// Upgraded reports whether all nodes are newer than 0.5.0.
+	Upgraded() bool
 }
 
 // other is another node.
 type other struct {
 	id       uint64      // of its start, when it has greeted this one; mu of the limiter holds for it
+	stopped  bool        // whether a farewell has followed its last greeting; mu holds for it too
 	down     atomic.Bool // whether the last message to it failed
 	messages chan []byte
 	lost     chan struct{}   // has a value when it must be told everything
@@ -62,14 +67,14 @@ func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 		l.sharing.Store(len(names) > 0)
 		for name, o := range l.meet(names) {
 			informing.Go(func() {
-				l.inform(o, func(message []byte) error {
+				l.inform(o, compatible(cluster, func(message []byte) error {
 					if kind(message[0]) == totalParts && l.lacksTotals(o) {
 						return nil
 					}
 					ctx, cancel := context.WithTimeout(o.ctx, timeout)
 					defer cancel()
 					return cluster.Tell(ctx, name, message)
-				})
+				}))
 			})
 		}
 		l.changes(l.tellAll)
@@ -137,12 +142,15 @@ func (l *Limiter) relay() {
 		running[o.id] = !o.down.Load()
 	}
 	l.mu.Unlock()
-	_ = l.everything(func(message []byte) error { // only the callback can fail
+	_ = l.allCounters(func(message []byte) error { // only the callback can fail
 		if !running[binary.LittleEndian.Uint64(message[1:])] {
 			l.tellAll(message)
 		}
 		return nil
 	})
+	if now := clock.Now(); !l.Mixed() {
+		l.broadcastTotals(partsWhere(func(k *totalKey, p *totalPart) bool { return !k.old(now) && !running[p.node()] }))
+	}
 }
 
 // inform tells a node everything, and then what changes. If that fails it begins again.
@@ -183,12 +191,19 @@ func (l *Limiter) inform(o *other, tell func(message []byte) error) {
 // Hear takes in what another node tells. One that has started again knows nothing, so it is told everything.
 func (l *Limiter) Hear(from string, message []byte) error {
 	h, err := l.read(message, math.MaxInt64, 1)
-	if err != nil || len(message) > headerSize { // not a greeting
+	if err != nil || len(message) > headerSize { // neither a greeting nor a farewell
 		return err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if o := l.others[from]; o != nil && o.id != h.node {
+	if h.kind == farewell {
+		l.saveSoon() // the sender's disk may be discarded
+	}
+	o := l.others[from]
+	if o == nil {
+		return nil
+	}
+	if o.stopped = h.kind == farewell; o.id != h.node {
 		o.id = h.node
 		l.relayDue.Store(true)
 		o.forget()
@@ -225,13 +240,17 @@ func (l *Limiter) changes(tell func(message []byte)) {
 
 // everything tells of all that the other nodes can read.
 func (l *Limiter) everything(tell func(message []byte) error) error {
+	if err := l.allCounters(tell); err != nil || l.Mixed() {
+		return err
+	}
+	return l.tellTotals(tell, allParts())
+}
+
+func (l *Limiter) allCounters(tell func(message []byte) error) error {
 	if l.Mixed() {
 		return l.snapshot(legacy, (*counter).fitsLegacy, tell)
 	}
-	if err := l.snapshot(snapshot, func(*counter) bool { return true }, tell); err != nil {
-		return err
-	}
-	return l.TellTotals("", tell)
+	return l.snapshot(snapshot, func(*counter) bool { return true }, tell)
 }
 
 // snapshot tells of the selected counters, with the counts of all nodes, and drops finished ones. Unless the kind is

@@ -3,6 +3,7 @@ package ratelimit
 import (
 	"cmp"
 	"fmt"
+	"hash/fnv"
 	"hash/maphash"
 	"slices"
 	"strings"
@@ -16,8 +17,8 @@ import (
 // Totals are what users are billed for. Unlike the counters of limits, they are never reset, refunded or evicted, and
 // they have names instead of hashes, so they outlive the consumers and limits that they came from.
 //
-// Each process adds only to its own part of a total. Merging keeps the higher value of each part, so the same totals
-// may arrive any number of times, from other nodes, the file or a backup.
+// Each process adds only to its own parts of a total, one for each plan. Merging keeps the higher value of each part,
+// so the same totals may arrive any number of times, from other nodes, the file or a backup.
 
 // Account is who is billed: a consumer, or else a user with the issuer that vouches for it.
 type Account struct {
@@ -65,6 +66,8 @@ type Total struct {
 	Entry
 	Period
 	Amounts
+	// Plans divides the amounts, and is sorted by name.
+	Plans []PlanUsage
 }
 
 const (
@@ -75,6 +78,8 @@ const (
 	otherUsers    = "(other)"
 	// maxName is the longest subject that OpenID Connect allows.
 	maxName = 255
+	// keptMonths is how long after its end a consumer's month is kept.
+	keptMonths = 13
 )
 
 type totals struct {
@@ -91,7 +96,7 @@ type totals struct {
 type totalShard struct {
 	mu     sync.Mutex
 	all    map[totalKey]*total
-	unsent map[totalKey]*total
+	unsent map[partRef]totalKey
 	swept  time.Time
 }
 
@@ -103,11 +108,15 @@ type totalKey struct {
 }
 
 type total struct {
-	terms
-	parts []totalPart
+	parts []totalPart // sorted by ID, because each start of a node adds some
 }
 
-// terms describe a total in reports, once its period has ended, or its consumer or limit no longer exists.
+type partRef struct {
+	of *total
+	id uint64
+}
+
+// terms describe a part in reports, once its period has ended, or its consumer or limit no longer exists.
 type terms struct {
 	at       int64 // in Unix nanoseconds; the latest terms win
 	plan     string
@@ -115,22 +124,66 @@ type terms struct {
 	calendar *Calendar
 }
 
+// totalPart is what one start of a node has counted under one plan.
+//
+// Its ID is that of the node, XORed with the [planMask]. Release 0.5.0 therefore takes each plan for another node, and
+// stores, relays and adds up the parts correctly. It replaces their terms with the latest of the total, which the ID
+// reveals. Its own parts have no mask, and count for the last plan that it knew.
 type totalPart struct {
-	node uint64
+	id uint64
+	terms
 	Amounts
 }
 
-// part returns the counts of one start of a node.
-func (t *total) part(node uint64) *Amounts {
-	i := slices.IndexFunc(t.parts, func(p totalPart) bool { return p.node == node })
-	if i < 0 {
-		i, t.parts = len(t.parts), append(t.parts, totalPart{node: node})
-	}
-	return &t.parts[i].Amounts
+// planMask is part of the stored format.
+func planMask(plan string) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(plan))
+	return h.Sum64() * 0x9e3779b97f4a7c15 // FNV alone hardly changes the high bits for the last byte
 }
 
-// expired reports whether the period after that of the total has ended in every time zone.
+// hasOwnPlan reports whether the terms are known to name the plan under which the part was counted.
+func (p *totalPart) hasOwnPlan() bool { return keepsTotals(p.id ^ planMask(p.plan)) }
+
+// node returns the ID of the start of a node that has counted the part.
+func (p *totalPart) node() uint64 {
+	if p.hasOwnPlan() {
+		return p.id ^ planMask(p.plan)
+	}
+	return p.id
+}
+
+// prefers reports whether another copy of the part has better terms.
+func (p *totalPart) prefers(heard *totalPart) bool {
+	if own := heard.hasOwnPlan(); p.calendar != nil && own != p.hasOwnPlan() {
+		return own
+	}
+	return heard.at >= p.at
+}
+
+// part finds or adds a part. The caller must give a new one its terms.
+func (t *total) part(id uint64) *totalPart {
+	i, found := slices.BinarySearchFunc(t.parts, id, func(p totalPart, id uint64) int { return cmp.Compare(p.id, id) })
+	if !found {
+		t.parts = slices.Insert(t.parts, i, totalPart{id: id})
+	}
+	return &t.parts[i]
+}
+
+// expired reports whether the total is no longer kept.
 func (k *totalKey) expired(now time.Time) bool {
+	if k.Consumer != "" && k.Window == "month" {
+		return monthExpired(k.date, now)
+	}
+	return k.old(now)
+}
+
+func monthExpired(date int64, now time.Time) bool {
+	return now.Sub(time.Unix(date, 0).UTC().AddDate(0, keptMonths, 0)) >= lastZone
+}
+
+// old reports whether the period after that of the total has ended in every time zone.
+func (k *totalKey) old(now time.Time) bool {
 	next := 24 * time.Hour
 	switch k.Window {
 	case "week":
@@ -176,7 +229,7 @@ func (t *totals) each(f func(*totalShard)) {
 // create adds an empty total to a locked shard.
 func (t *totals) create(s *totalShard, key totalKey) *total {
 	if s.all == nil {
-		s.all, s.unsent = map[totalKey]*total{}, map[totalKey]*total{}
+		s.all, s.unsent = map[totalKey]*total{}, map[partRef]totalKey{}
 	}
 	if key.User != "" {
 		t.ofUsers.Add(1)
@@ -186,7 +239,7 @@ func (t *totals) create(s *totalShard, key totalKey) *total {
 }
 
 // merge takes in a part that was counted elsewhere or earlier.
-func (t *totals) merge(key totalKey, under terms, heard totalPart) {
+func (t *totals) merge(key totalKey, heard totalPart) {
 	s := t.shard(key.Account)
 	t.lock(s, clock.Now())
 	defer s.mu.Unlock()
@@ -194,11 +247,13 @@ func (t *totals) merge(key totalKey, under terms, heard totalPart) {
 	if sum == nil {
 		sum = t.create(s, key)
 	}
-	if under.at >= sum.at {
-		sum.terms = under
+	part := sum.part(heard.id)
+	if part.terms != heard.terms && part.prefers(&heard) {
+		part.terms = heard.terms
+		t.changes.Add(1)
 	}
 	from := heard.fields()
-	for i, n := range sum.part(heard.node).fields() {
+	for i, n := range part.fields() {
 		if *from[i] > *n {
 			*n = *from[i]
 			t.changes.Add(1)
@@ -223,11 +278,12 @@ func (l *Limiter) AddTotal(e Entry, more Amounts) {
 		sum = t.create(s, key)
 	}
 	defer s.mu.Unlock()
-	sum.terms = terms{now.UnixNano(), e.Plan, e.Limit, e.Calendar}
-	sum.part(l.id).add(more)
+	part := sum.part(l.id ^ planMask(e.Plan))
+	part.terms = terms{now.UnixNano(), e.Plan, e.Limit, e.Calendar}
+	part.add(more)
 	t.changes.Add(1)
 	if l.sharing.Load() {
-		s.unsent[key] = sum
+		s.unsent[partRef{sum, part.id}] = key
 	}
 }
 
@@ -237,27 +293,4 @@ func shorten(name string) string {
 		return name
 	}
 	return fmt.Sprintf("%s…%x", strings.ToValidUTF8(name[:200], ""), NewKey(name))
-}
-
-// Totals lists the totals of a namespace in the periods of a time, or in those before them, in no order.
-func (l *Limiter) Totals(namespace string, at time.Time, previous bool) (all []Total) {
-	periods := map[*Calendar]Period{}
-	l.totals.each(func(s *totalShard) {
-		for key, t := range s.all {
-			if key.namespace != namespace {
-				continue
-			}
-			if _, known := periods[t.calendar]; !known {
-				periods[t.calendar] = t.calendar.Period(at, previous)
-			}
-			if p := periods[t.calendar]; p.date == key.date {
-				sum := Total{Entry: Entry{namespace, key.Account, key.Item, t.plan, t.limit, t.calendar}, Period: p}
-				for _, part := range t.parts {
-					sum.add(part.Amounts)
-				}
-				all = append(all, sum)
-			}
-		}
-	})
-	return all
 }

@@ -21,7 +21,8 @@ func quotaEntry(account Account, c *Calendar) Entry {
 func wantTotals(t *testing.T, l *Limiter, previous bool, want map[string]int64) {
 	t.Helper()
 	got := map[string]int64{}
-	for _, total := range l.Totals("a", time.Now(), previous) {
+	totals, _ := l.Totals("a", time.Now(), Span{Previous: previous})
+	for _, total := range totals {
 		got[total.Consumer+total.User] += total.Used
 	}
 	if diff := cmp.Diff(want, got); diff != "" {

@@ -23,11 +23,11 @@ func (l *Limiter) saveTotals(path string) error {
 	return atomicfile.Stream(path, atomicfile.Options{}, func(f *os.File) error {
 		w, _ := gzip.NewWriterLevel(f, gzip.NoCompression) // the level is valid, and Close returns the first error
 		_, _ = w.Write(make([]byte, 8))                    // totals do not depend on when they were saved
-		_ = l.TellTotals("", func(message []byte) error {
+		_ = l.totals.encode(func(message []byte) error {
 			_, _ = w.Write(binary.AppendUvarint(nil, uint64(len(message))))
 			_, err := w.Write(message)
 			return err
-		})
+		}, allParts())
 		return w.Close()
 	})
 }

@@ -61,6 +61,9 @@ var config = template.Must(template.New("").Parse(`{
 {{- with .Role}}
 			role {{.}}
 {{- end}}
+{{- if .Leaves}}
+			leave_on_exit
+{{- end}}
 		}
 {{- end}}
 	}
@@ -96,6 +99,7 @@ type settings struct {
 	Join      []string
 	Expect    int
 	Role      string
+	Leaves    bool // on exit
 	AccessLog bool
 	HTTPS     bool // a site with the certificates of domains
 }

@@ -295,7 +295,10 @@ func TestUpgradeKeepsUsage(t *testing.T) {
 		b.must(n.Stop())
 		n.Program = program
 		b.start()
-		b.use("ada", "bob")
+		for _, plan := range []string{"gold", "free"} {
+			b.change(http.MethodPut, "consumer/default/ada", `{"plan": "`+plan+`"}`)
+			b.use("ada", "bob")
+		}
 		b.check("replacing " + n.name)
 	}
 	replace(b.nodes[0], "")

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/clock"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
@@ -29,15 +30,6 @@ func (q *billedQuota) limit(plan string) (highest int) {
 	return highest
 }
 
-// pastLimit returns the limit to report for a total of a period that has ended. A total has the limit of its last
-// request. If that is still one of the limits that share the counter, the highest is reported, as during the period.
-func (q *billedQuota) pastLimit(t ratelimit.Total) int {
-	if slices.ContainsFunc(q.limits, func(l *RateLimit) bool { return l.ruleOf(t.Plan).Limit() == t.Limit }) {
-		return q.limit(t.Plan)
-	}
-	return t.Limit
-}
-
 func (q *billedQuota) entryOf(consumer, plan string) ratelimit.Entry {
 	return ratelimit.Entry{
 		Namespace: q.namespace(), Account: ratelimit.Account{Consumer: consumer}, Item: q.item, Plan: plan,
@@ -45,52 +37,54 @@ func (q *billedQuota) entryOf(consumer, plan string) ratelimit.Entry {
 	}
 }
 
-// Report lists the usage totals of a namespace in the current or the previous period. It is for the dgate app.
-//
-// of returns the rows of an existing consumer, with its present plan and limits, and with the quotas that it has not
-// used. What it used in the previous period keeps the plan and limit of that time, because invoices depend on them.
-// rest yields the rows of all other accounts. It is nil if the namespace has no totals.
+// Report returns the rows of [ReportIn] for the current or the previous period.
 func Report(
 	limiter *ratelimit.Limiter, table *gateway.Table, namespace string, previous bool,
 ) (of func(*resource.Consumer) []ratelimit.PeriodUsage, rest iter.Seq[ratelimit.PeriodUsage]) {
+	r := ReportIn(limiter, table, namespace, ratelimit.Span{Previous: previous})
+	return r.Of, r.Rest
+}
+
+// ReportIn lists the usage totals of a namespace. It is for the dgate app.
+//
+// In the current period, an existing consumer has its present plan and limits, and the quotas that it has not used.
+// Other reports come from the totals alone, so that no later change of a resource alters an invoice.
+func ReportIn(
+	limiter *ratelimit.Limiter, table *gateway.Table, namespace string, span ratelimit.Span,
+) adminapi.UsageReport {
 	now := clock.Now()
-	r := &report{
-		quotas: billedQuotas(limiter, table, now, previous)[namespace],
-		totals: map[ratelimit.Account][]ratelimit.Total{},
-		listed: map[string]bool{},
-		ended:  previous,
+	r := &report{totals: map[ratelimit.Account][]ratelimit.Total{}, listed: map[string]bool{}}
+	if r.current = span.IsCurrent(); r.current {
+		r.quotas = billedQuotas(limiter, table, now, false)[namespace]
 	}
-	for _, t := range limiter.Totals(namespace, now, previous) {
+	totals, gaps := limiter.Totals(namespace, now, span)
+	for _, t := range totals {
 		r.totals[t.Account] = append(r.totals[t.Account], t)
 	}
-	if len(r.totals) == 0 {
-		return r.of, nil
+	if len(totals) == 0 {
+		return adminapi.UsageReport{Of: r.of, Gaps: gaps}
 	}
-	return r.of, r.rest
+	return adminapi.UsageReport{Of: r.of, Rest: r.rest, Gaps: gaps}
 }
 
 type report struct {
-	quotas []*billedQuota
-	totals map[ratelimit.Account][]ratelimit.Total
-	listed map[string]bool // the consumers that exist
-	ended  bool            // whether the period is over
+	quotas  []*billedQuota
+	totals  map[ratelimit.Account][]ratelimit.Total
+	listed  map[string]bool // the consumers that exist
+	current bool
 }
 
 func (r *report) of(c *resource.Consumer) []ratelimit.PeriodUsage {
 	r.listed[c.Name] = true
 	byItem := map[ratelimit.Item]ratelimit.Total{}
 	for _, t := range r.totals[ratelimit.Account{Consumer: c.Name}] {
-		if !r.ended {
+		if r.current {
 			t.Plan = c.Plan
 		}
 		byItem[t.Item] = t
 	}
 	for _, q := range r.quotas {
-		switch t, used := byItem[q.item]; {
-		case used && r.ended:
-			t.Limit = q.pastLimit(t)
-			byItem[q.item] = t
-		case used || q.afterKeyAuth:
+		if t, used := byItem[q.item]; used || q.afterKeyAuth {
 			t.Entry, t.Period = q.entryOf(c.Name, c.Plan), cmp.Or(t.Period, q.period)
 			byItem[q.item] = t
 		}
@@ -98,7 +92,7 @@ func (r *report) of(c *resource.Consumer) []ratelimit.PeriodUsage {
 	return rowsOf(slices.Collect(maps.Values(byItem)))
 }
 
-// rest yields deleted consumers, and then users.
+// rest yields the consumers that were not listed, and then users.
 func (r *report) rest(yield func(ratelimit.PeriodUsage) bool) {
 	for _, account := range slices.SortedFunc(maps.Keys(r.totals), func(a, b ratelimit.Account) int {
 		return cmp.Or(cmp.Compare(a.Issuer, b.Issuer), cmp.Compare(a.User, b.User), cmp.Compare(a.Consumer, b.Consumer))
@@ -125,7 +119,7 @@ func rowsOf(totals []ratelimit.Total) (rows []ratelimit.PeriodUsage) {
 	for _, t := range totals {
 		row := ratelimit.PeriodUsage{
 			Account: t.Account, Plan: t.Plan, Quota: t.Quota, Window: t.Window, Period: t.Period, Count: t.Count,
-			Limit: t.Limit, Used: t.Used,
+			Limit: t.Limit, Used: t.Used, Plans: t.Plans,
 		}
 		if t.Quota == "" {
 			row.ModelUsage = &ratelimit.ModelUsage{Model: t.Model, Input: t.Input, Cached: t.Cached, Output: t.Output}

@@ -1,0 +1,136 @@
+package ratelimit
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+const monthLayout = "2006-01"
+
+// Span selects the periods of a report. The zero value selects the current day, week and month.
+type Span struct {
+	// Previous selects the periods before the current ones.
+	Previous bool
+	// Month selects one month in all time zones, and no days or weeks. It is the start of that month in UTC.
+	Month time.Time
+}
+
+// ParseSpan reads "current", "previous" or a month whose totals are kept.
+func ParseSpan(text string, now time.Time) (Span, error) {
+	if text == "current" || text == "previous" {
+		return Span{Previous: text == "previous"}, nil
+	}
+	const firstZone = 14 * time.Hour // how long before midnight UTC a date begins somewhere
+	month, err := time.Parse(monthLayout, text)
+	switch s := (Span{Month: month}); {
+	case err != nil:
+		return Span{}, errors.New("period must be current or previous, or a month such as 2026-12")
+	case month.Sub(now) > firstZone:
+		return Span{}, fmt.Errorf("period %s has not begun: name this month or an earlier one", text)
+	case monthExpired(s.date(), now):
+		return Span{}, fmt.Errorf("period %s is no longer kept: name one of the last %d months", text, keptMonths)
+	default:
+		return s, nil
+	}
+}
+
+// IsCurrent reports whether s is the zero value.
+func (s Span) IsCurrent() bool { return !s.Previous && s.Month.IsZero() }
+
+// date returns that of the [period] of s.Month.
+func (s Span) date() int64 { return s.Month.AddDate(0, 1, 0).Unix() }
+
+// in returns the selected period of a calendar, or the zero value if there is none.
+func (s Span) in(c *Calendar, now time.Time) Period {
+	switch {
+	case s.Month.IsZero():
+		return c.Period(now, s.Previous)
+	case c.unit == "month":
+		return c.Period(time.Date(s.Month.Year(), s.Month.Month(), 15, 0, 0, 0, 0, c.zone), false)
+	}
+	return Period{}
+}
+
+// needs reports whether a total can be in the report, or reveal a gap in it.
+func (s Span) needs(key *totalKey, now time.Time) bool {
+	return !key.old(now) || key.date == s.date() && !key.expired(now)
+}
+
+// Totals lists the totals of a namespace, in no order. gaps are the reasons why they are unfit for an invoice.
+func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Total, gaps []string) {
+	periods, hasUsers := map[*Calendar]Period{}, false
+	l.totals.each(func(s *totalShard) {
+		for key, t := range s.all {
+			if key.namespace != namespace || !span.needs(&key, now) {
+				continue
+			}
+			hasUsers = hasUsers || key.User != "" && key.Window == "month"
+			last := slices.MaxFunc(t.parts, byTime)
+			if _, known := periods[last.calendar]; !known {
+				periods[last.calendar] = span.in(last.calendar, now)
+			}
+			if p := periods[last.calendar]; p.date == key.date {
+				entry := Entry{namespace, key.Account, key.Item, last.plan, last.limit, last.calendar}
+				sum, plans := t.sum()
+				all = append(all, Total{entry, p, sum, plans})
+			}
+		}
+	})
+	return all, span.gaps(periods, hasUsers, now)
+}
+
+func byTime(a, b totalPart) int { return cmp.Compare(a.at, b.at) }
+
+// sum adds up all parts, and those of each plan.
+func (t *total) sum() (all Amounts, plans []PlanUsage) {
+	byPlan := map[string]totalPart{}
+	for _, part := range slices.SortedStableFunc(slices.Values(t.parts), byTime) {
+		all.add(part.Amounts)
+		part.add(byPlan[part.plan].Amounts)
+		byPlan[part.plan] = part
+	}
+	for _, plan := range slices.Sorted(maps.Keys(byPlan)) {
+		p := byPlan[plan]
+		plans = append(plans, PlanUsage{
+			Plan: plan, Limit: p.limit, Used: p.Used + p.Input + p.Output, Input: p.Input, Cached: p.Cached,
+			Output: p.Output, CacheWrite: p.CacheWrite, Estimated: p.Estimated,
+		})
+	}
+	return all, plans
+}
+
+// gaps checks the periods that s selects in the calendars of a namespace.
+func (s Span) gaps(periods map[*Calendar]Period, hasUsers bool, now time.Time) (gaps []string) {
+	months, end := map[string]bool{}, time.Time{}
+	for c, p := range periods {
+		if c.unit != "month" {
+			continue
+		}
+		months[p.Start.Format(monthLayout)] = true
+		if p.End.After(end) {
+			end = p.End
+		}
+	}
+	if len(months) > 1 {
+		gaps = append(gaps, "the report mixes "+strings.Join(slices.Sorted(maps.Keys(months)), " and ")+
+			", because a month has ended in only some of its time zones (models use UTC): name one as the period")
+	}
+	if s.Month.IsZero() {
+		return gaps
+	}
+	if len(months) == 0 && len(periods) > 0 {
+		gaps = append(gaps, "a month has no rows for daily and weekly quotas: use the period current or previous")
+	}
+	if end = cmp.Or(end, time.Unix(s.date(), 0)); end.After(now) {
+		gaps = append(gaps, "the month is still open: repeat the report after "+end.UTC().Format(time.RFC3339))
+	}
+	if month := (totalKey{Item: Item{Window: "month"}, date: s.date()}); hasUsers && month.old(now) {
+		gaps = append(gaps, "only consumers are listed: the totals of users are dropped after the following month")
+	}
+	return gaps
+}
