@@ -106,7 +106,7 @@ type Status struct {
 	Joining string `json:"joining,omitempty"`
 	// Removed is true if the node was removed from the cluster.
 	Removed bool `json:"removed,omitempty"`
-	// Superseded is true if a newer process is running with this node's identity.
+	// Superseded is true if another process is running with this node's identity.
 	Superseded bool `json:"superseded,omitempty"`
 	// Elsewhere is set if the cluster was recovered without this node and continues under another ID.
 	Elsewhere string `json:"elsewhere,omitempty"`

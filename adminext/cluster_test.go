@@ -307,7 +307,7 @@ func TestNext(t *testing.T) {
 		},
 		"superseded": {
 			with(func(s *adminext.Status) { s.Superseded = true }),
-			[]string{"this node stopped participating because another node started with a copy of its data directory"},
+			[]string{"this node stopped participating because another process has its ID"},
 		},
 		"two versions": {
 			with(func(s *adminext.Status) { s.Members[0].Version, s.Members[1].Version = "1", "2" }),

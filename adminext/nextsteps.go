@@ -27,7 +27,8 @@ func nextSteps(s Status) []string {
 		add("this node has diverged from the leader and is rejoining: %s; if this lasts, see its log", s.Diverged)
 	case s.Superseded:
 		add(
-			"this node stopped participating because another node started with a copy of its data directory, or that directory is an outdated copy: stop Caddy here and restart it with an empty data_dir",
+			"this node stopped participating because another process has its ID, from a copied data directory: " +
+				"restart Caddy here with an empty data_dir; to move that node here instead, stop it and restart this one",
 		)
 	case s.Removed:
 		add(

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
@@ -30,7 +31,7 @@ func (a *App) Ready(ctx context.Context) error {
 		)
 	case status.Superseded:
 		return resource.Errorf(
-			resource.Overloaded, "another process with a copy of this node's data directory has taken its place",
+			resource.Overloaded, "another process has this node's ID, because a data directory was copied",
 		)
 	case status.Halted != "":
 		return resource.Errorf(resource.Internal, "%s", status.Halted)
@@ -53,6 +54,9 @@ func (a *App) Ready(ctx context.Context) error {
 		if err := a.node.CheckServing(ctx); err != nil {
 			return resource.Errorf(resource.Overloaded, "%v", err)
 		}
+		if err := a.behind(ctx, behindWait); err != nil {
+			return resource.Errorf(resource.Overloaded, "%v", err)
+		}
 	}
 	if err := a.node.CheckCompiled(ctx); err != nil {
 		return resource.Errorf(resource.Overloaded, "%v", err)
@@ -68,6 +72,16 @@ func (a *App) Ready(ctx context.Context) error {
 		)
 	}
 	return nil
+}
+
+// behindWait is how long readyz waits for a node to catch up, so that a mere change of leader does not fail it.
+const behindWait = 400 * time.Millisecond
+
+// behind returns an error if this node still lacks changes of its leader after wait.
+func (a *App) behind(ctx context.Context, wait time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	return a.node.Store.Behind(ctx)
 }
 
 // ReadyForTraffic implements [adminext.TrafficReporter]. A node is not ready if it no longer receives changes that
@@ -87,7 +101,8 @@ func (a *App) ReadyForTraffic(ctx context.Context) error {
 	if excluded || leftBehind && !s.Edge { // all edges can be left behind at once
 		return a.Ready(ctx)
 	}
-	if stalled := s.Leader == "" || s.StorageFailed != "" || s.Halted != ""; stalled && a.node.Outdated() {
+	stalled := s.Leader == "" || s.StorageFailed != "" || s.Halted != ""
+	if (stalled || a.behind(ctx, 0) != nil) && a.node.Outdated() {
 		return a.Ready(ctx)
 	}
 	if err := a.node.CheckCompiled(ctx); err != nil {

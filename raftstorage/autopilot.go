@@ -28,6 +28,9 @@ type autopilot struct {
 
 // lead reconciles the cluster's members until ctx is done. It runs only on the leader.
 func (a *autopilot) lead(ctx context.Context) {
+	if !a.ownsID(ctx) {
+		return
+	}
 	a.contacts.forgetFollowers()
 	defer a.contacts.forgetFollowers()
 	ticker := time.NewTicker(a.timing.lead)

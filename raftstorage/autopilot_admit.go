@@ -40,6 +40,13 @@ func (a *autopilot) serveJoin(ctx context.Context, from peer.Identity, in nodeIn
 	if err := checkAdvertised(in.Address); err != nil {
 		return nil, err
 	}
+	records, _, err := a.records()
+	if err != nil {
+		return nil, err
+	}
+	if why := a.runsTwice(ctx, in, records[in.ID]); why != "" {
+		return nil, resource.Errorf(resource.Conflict, "%s", why)
+	}
 	if err := a.admit(ctx, in); err != nil {
 		return nil, err
 	}

@@ -87,6 +87,9 @@ func (m *raftNode) mayLead(address raft.ServerAddress, term uint64) error {
 	if m.s.raftNode.Load() != m { // m.raft may not be set yet
 		return errors.New("raft is still starting")
 	}
+	if !m.s.membership.ownsID(m.ctx) {
+		return errors.New("this process has given up its server ID")
+	}
 	if why := m.s.divergence(); why != "" {
 		return fmt.Errorf("this node has diverged: %s", why)
 	}

@@ -26,6 +26,7 @@ type leadership struct {
 	now     leader
 	changed chan struct{} // created by get; closed and set to nil when the leader changes
 	ended   bool
+	due     due
 }
 
 // end wakes all waiters on shutdown.
@@ -51,7 +52,7 @@ func (l *leadership) set(now leader) {
 	if now == l.now {
 		return
 	}
-	l.now = now
+	l.now, l.due = now, due{}
 	if l.changed != nil {
 		close(l.changed)
 		l.changed = nil

@@ -93,6 +93,7 @@ type membership struct {
 	timing    memberTiming
 	finder    resolver
 
+	copyCheck    sync.Once              // see ownsID
 	forming      atomic.Bool            // a bootstrap is in progress
 	joining      atomic.Pointer[string] // why this node has not been admitted yet; "" once it has
 	joinNow      chan struct{}          // wakes maintainMembership, to join or report status now

@@ -151,17 +151,7 @@ func (ms *membership) untouched() bool {
 	}
 	clean := true
 	err := ms.db.View(func(r *state.Reader) error {
-		for _, kind := range resource.All {
-			for rec, err := range r.List(kind.Name, "") {
-				if err != nil {
-					return err
-				}
-				if clean = preinstalled(rec); !clean {
-					return nil
-				}
-			}
-		}
-		clean = r.Count(state.Instances, resource.DefaultNamespace, "") == 0
+		clean = !hasResources(r)
 		for _, kind := range []string{state.File, state.Job, state.DataKey} {
 			clean = clean && r.Count(kind, "", "") == 0
 		}

@@ -48,8 +48,19 @@ func (ms *membership) noteCluster(g nodeInfo) {
 	}
 }
 
-// followRecovery moves an edge to the cluster of g, which was recovered from its own, unless its own can still have a
-// leader. Other servers wait for an operator, who may want to recover from their logs instead.
+// joinsThrough reports whether address is in the join list. Only then is a cluster that has restored a backup meant to
+// replace this node's cluster: it could also be a drill.
+func (ms *membership) joinsThrough(ctx context.Context, address string) bool {
+	c := ms.clusterConfig()
+	if c == nil {
+		return false
+	}
+	listed, _ := resolveJoin(ctx, ms.finder, c.Join) // partial results are enough
+	return slices.Contains(listed, address)
+}
+
+// followRecovery moves an edge to the cluster of g, which was recovered or restored from its own, unless its own can
+// still have a leader. Other servers wait for an operator, who may want to recover from their logs instead.
 func (ms *membership) followRecovery(ctx context.Context, g nodeInfo) {
 	c, servers := ms.clusterConfig(), ms.servers()
 	self, member := findServer(servers, string(ms.id()))

@@ -28,6 +28,8 @@ type echo struct {
 	Known map[string]whereabouts `json:"known,omitempty"`
 	// Recovered is true if the responder's cluster was made from the caller's, by [Node.Recover].
 	Recovered bool `json:"recovered,omitempty"`
+	// Restored is true if the backup that the responder's cluster restored last is of the caller's cluster.
+	Restored bool `json:"restored,omitempty"`
 	// Decided is true if the responder could determine the caller's membership, which usually only the leader can.
 	// Otherwise the caller ignores the fields below.
 	Decided bool `json:"decided,omitempty"`
@@ -39,6 +41,8 @@ type echo struct {
 	// files must be replaced, or is "". It takes precedence over ReplacedBy, except up to DGate 0.4.0.
 	Compared bool   `json:"compared,omitempty"`
 	Diverged string `json:"diverged,omitempty"`
+
+	dialed string // the address that the pulse was sent to
 }
 
 // pulse sends this server's status to the leader. If there is no leader, or this server is the only member, the status
@@ -104,6 +108,7 @@ func (ms *membership) tell(ctx context.Context, addresses []string) {
 				a = echo{}
 			}
 			ms.notePulse(address, term, err)
+			a.dialed = address
 			answers <- a
 		}()
 	}
@@ -122,12 +127,13 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 	if a.Cluster != ms.db.ClusterID() {
 		ms.notifyStray(ctx, a.nodeInfo)
 		ms.handleOtherCluster(a.nodeInfo)
-		if a.Recovered {
+		if a.Recovered || a.Restored && ms.joinsThrough(ctx, a.dialed) {
 			ms.followRecovery(ctx, a.nodeInfo)
 		}
 		return
 	}
 	ms.noteReportedProblem(a.nodeInfo)
+	ms.leading.noteApplied(a.nodeInfo)
 	now := time.Now()
 	for id, w := range a.Known {
 		ms.contacts.located(id, w.Address, now.Add(-time.Duration(w.Age)*time.Millisecond))
@@ -181,8 +187,8 @@ func (ms *membership) rejoinAfterLeave(leader nodeInfo) {
 	wake(ms.joinNow)
 }
 
-// supersede permanently stops raft and closes the cluster port, because another process has taken over this server ID,
-// or because a repair has failed for good.
+// supersede permanently stops raft and closes the cluster port, because another process has this server ID, or
+// because a repair has failed for good.
 func (ms *membership) supersede(why string) {
 	ms.mu.Lock()
 	first := ms.replaced == ""
@@ -209,6 +215,8 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 	answer := echo{nodeInfo: ms.nodeInfo()}
 	if theirs := r.Header.Get(headerCluster); theirs == "" || theirs != ms.db.ClusterID() {
 		_, answer.Recovered, _ = ms.db.Get(recoveredKey(theirs)) // on error, the next pulse tries again
+		last, found, _ := ms.db.LastRestore()
+		answer.Restored = found && last.ClusterID == theirs
 		// The sender detects the mismatch from the cluster ID in the response.
 		return answer, nil
 	}
@@ -231,6 +239,11 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 		answer.Decided, answer.Gone = true, true
 		return answer, nil
 	}
+	// This comes before the checks that order a repair, because the repair of a copy would remove the original.
+	if why := ms.runsTwice(ctx, g, records[g.ID]); why != "" {
+		answer.Decided, answer.ReplacedBy = true, why
+		return answer, nil
+	}
 	if why := ms.running().confirmConflict(ctx, g); why != "" {
 		answer.Decided, answer.Diverged = true, why
 		return answer, nil
@@ -244,17 +257,8 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 	switch {
 	case replaced == "":
 		answer.Compared, answer.Diverged = compareStates(ms.db, g.Applied, g.Hash)
-	case replaced != copied(g.ID) && !ms.runsTwice(ctx, g, records[g.ID].Address):
+	case replaced != copied(g.ID):
 		answer.Diverged = "its data directory is older than what this server has acknowledged"
 	}
 	return answer, nil
-}
-
-// runsTwice reports whether another process responds at address with the server ID of g. A repair of g would then
-// remove that process from the cluster.
-func (ms *membership) runsTwice(ctx context.Context, g nodeInfo, address string) bool {
-	ctx, cancel := context.WithTimeout(ctx, ms.timing.ask/2) // g is waiting for a response
-	defer cancel()
-	other, err := ms.ask(ctx, address)
-	return err == nil && other.ID == g.ID && other.Nonce != g.Nonce
 }

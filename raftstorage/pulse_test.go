@@ -101,13 +101,8 @@ func TestCopiedDirectory(t *testing.T) {
 	cfg.Dir, cfg.Cluster = clone, &cl
 	c.cfgs, c.nodes = append(c.cfgs, cfg), append(c.nodes, nil)
 	c.open(3)
-	c.eventually("tell one of the two", func() bool {
-		return old.Status().Superseded != c.nodes[3].Status().Superseded
-	})
-	gone, left := old, c.nodes[3]
-	if !old.Status().Superseded {
-		gone, left = left, gone // the copy is older than what the member has confirmed meanwhile
-	}
+	gone, left := c.nodes[3], old
+	c.eventually("refuse the copy", func() bool { return gone.Status().Superseded })
 	if got := names(t, gone, "service"); len(got) != 1 {
 		t.Errorf("the one that is superseded serves %v", got)
 	}

@@ -121,6 +121,7 @@ func (s *store) startMember(c *Cluster, p place) (_ *raftNode, err error) {
 	}
 	if m.networked && !s.cfg.manual {
 		m.loop(s.membership.maintainMembership)
+		m.loop(s.askCommitIndex)
 	}
 	return m, nil
 }

@@ -54,7 +54,7 @@ type Status struct {
 	Joining string
 	// Removed is true if this node was removed from its cluster. It keeps serving its last state.
 	Removed bool
-	// Superseded is true if another process has taken over this server ID, using a copy of the data directory. If
+	// Superseded is true if another process has this server ID, because a data directory was copied. If
 	// Diverged is set too, this node has given up its ID but could not replace its files.
 	Superseded bool
 	// Elsewhere describes the members that [Node.Recover] has moved to a new cluster without this node. It is "" if

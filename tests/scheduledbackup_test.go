@@ -41,6 +41,19 @@ func (g *gateway) expectLastBackup(unix int64) {
 	}
 }
 
+// awaitNoBackupDue waits until the scheduler has skipped an untouched store, without raising an alarm.
+func (g *gateway) awaitNoBackupDue() {
+	g.t.Helper()
+	g.eventually(func() error {
+		got := g.do(harness.Request{URL: g.Admin + "/dgate/metrics"}).Body
+		if !strings.Contains(got, "dgate_backup_interval") || strings.Contains(got, "dgate_backup_last_success") {
+			return errors.New(got)
+		}
+		return nil
+	})
+	g.awaitBackup(func(s adminext.BackupStatus) bool { return s.File == "" && s.Error == "" })
+}
+
 // A node reports failing backups, resumes after a restart, and is restored from a backup after losing its data.
 func TestScheduledBackup(t *testing.T) {
 	t.Parallel()
@@ -48,6 +61,7 @@ func TestScheduledBackup(t *testing.T) {
 		return probedCaddyfile("", "data_dir store\nencryption_key \"a passphrase for this test\"\nbackup "+backup)
 	}
 	g := startGateway(t, config("Caddyfile/backups")) // which cannot be a directory
+	g.put("collection", "c", fields{})
 	status := g.awaitBackup(func(s adminext.BackupStatus) bool { return s.Error != "" })
 	if next := strings.Join(status.Next, "\n"); !strings.Contains(next, "backups") ||
 		!strings.Contains(next, "not a directory") {
@@ -76,11 +90,11 @@ func TestScheduledBackup(t *testing.T) {
 	if err := errors.Join(g.Stop(), os.RemoveAll(filepath.Join(g.Dir, "store")), g.Start()); err != nil {
 		t.Fatal(err)
 	}
-	// of the empty store
-	g.awaitBackup(func(s adminext.BackupStatus) bool { return s.File != "" && s.File != first.File })
+	g.awaitNoBackupDue()
 	g.expectStatus(g.Site+"/hello", http.StatusNotFound)
 	if out, err := g.Command(t.Context(), "dgate-cli", "restore", first.File, "--yes").CombinedOutput(); err != nil {
 		t.Fatalf("restore: %v: %s", err, out)
 	}
 	g.awaitStatus(g.Site+"/hello", http.StatusOK)
+	g.awaitBackup(func(s adminext.BackupStatus) bool { return s.File != "" && s.File != first.File })
 }

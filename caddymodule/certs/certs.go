@@ -90,6 +90,7 @@ type Keeper struct {
 	limiter  *domaintls.Limiter
 	log      *domaintls.Log
 	warnings warnings
+	restores restores
 	waiting  sync.Map // maps the context of each waiting handshake to its server name; see cancelOnFailure
 
 	work     sync.WaitGroup
@@ -108,6 +109,11 @@ func New(node Node) *Keeper {
 
 // Start runs the background work until ctx is done. The caller must then call Wait.
 func (k *Keeper) Start(ctx context.Context) {
+	last, _, _ := k.node.Store.DB().LastRestore() // followRestores reports errors
+	k.restores.mu.Lock()
+	k.restores.loaded = last.ID
+	k.restores.mu.Unlock()
+	k.work.Go(func() { k.followRestores(ctx) })
 	k.work.Go(func() { k.watch(ctx) })
 	k.work.Go(func() { k.prefetch(ctx) })
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyevents"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+	"github.com/caddyserver/caddy/v2/modules/caddypki"
 	"github.com/caddyserver/caddy/v2/modules/caddytls"
 	"github.com/caddyserver/certmagic"
 
@@ -24,13 +25,21 @@ type Config struct {
 	begun   atomic.Pointer[begun]
 }
 
-// Begin must be called when the configuration starts. It caches the TLS app, because looking it up through c.ctx later
-// would race with Caddy's writes to the configuration.
-func (c *Config) Begin() { c.begun.Store(&begun{c.tls()}) }
+// Begin must be called when the configuration starts. It caches the TLS and PKI apps, because looking them up through
+// c.ctx later would race with Caddy's writes to the configuration.
+func (c *Config) Begin() {
+	b := &begun{tls: c.tls()}
+	if app, err := c.ctx.AppIfConfigured("pki"); err == nil {
+		b.pki = app.(*caddypki.PKI)
+	}
+	c.begun.Store(b)
+}
 
-// begun wraps the TLS app that [Config.Begin] caches, so that "Begin found no TLS app" can be told apart from "Begin
-// has not run".
-type begun struct{ tls *caddytls.TLS }
+// begun holds the apps that [Config.Begin] caches. Each is nil if it is not configured.
+type begun struct {
+	tls *caddytls.TLS
+	pki *caddypki.PKI
+}
 
 // tls returns Caddy's TLS app, or nil if there is none. Call it only after the TLS app has been provisioned.
 func (c *Config) tls() *caddytls.TLS {

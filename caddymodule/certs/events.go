@@ -24,12 +24,16 @@ func (k *Keeper) Follow(ctx caddy.Context, events *caddyevents.App) (*Config, er
 }
 
 // Handle implements [caddyevents.Handler]. An error aborts the attempt to obtain a certificate.
-func (c *Config) Handle(_ context.Context, event caddy.Event) error {
+func (c *Config) Handle(ctx context.Context, event caddy.Event) error {
 	k, storage := c.keeper, c.ctx.Storage()
 	name, _ := event.Data["identifier"].(string)
 	renewal, _ := event.Data["renewal"].(bool)
 	switch event.Name() {
 	case "cert_obtaining":
+		if err := c.beforeIssuing(ctx, name); err != nil {
+			k.end(name)
+			return err
+		}
 		if err := k.obtaining(storage, name, renewal || !c.onDemand(name)); err != nil {
 			k.end(name)
 			return err

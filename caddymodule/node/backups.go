@@ -4,12 +4,17 @@ import (
 	"context"
 	"errors"
 	"io"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dgate-io/caddy-dgate/internal/backup"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
+
+// interimCertificates is how long certificates alone are no reason for a backup. Caddy also stores some in a new
+// cluster that is waiting for its restore, but a store that is used for nothing else needs backups too.
+const interimCertificates = 24 * time.Hour
 
 type backupSource struct{ *raftstorage.Node }
 
@@ -25,6 +30,9 @@ func (s backupSource) Ready(ctx context.Context) error {
 	leftBehind := status.Halted != "" || status.Diverged != "" || status.Elsewhere != ""
 	if excluded || leftBehind {
 		return errors.New("this node does not follow its cluster")
+	}
+	if s.Untouched(time.Now().Add(-interimCertificates)) {
+		return backup.ErrUntouched
 	}
 	return nil
 }
@@ -53,7 +61,9 @@ func (m backupMetrics) collect(out chan<- prometheus.Metric, status backup.Statu
 	if status.Dir == "" {
 		return
 	}
-	out <- gauge(m.last, float64(max(status.Last.Time.Unix(), 0)))
+	if !status.Untouched { // no backup is due, so none must look overdue
+		out <- gauge(m.last, float64(max(status.Last.Time.Unix(), 0)))
+	}
 	out <- gauge(m.interval, status.Interval.Seconds())
 	out <- gauge(m.size, float64(status.Last.Size))
 	out <- counter(m.failures, status.Failures)

@@ -2,9 +2,11 @@ package node
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/backup"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
@@ -29,7 +31,9 @@ func TestNoBackupWhenLeftBehind(t *testing.T) {
 			}
 		}
 	}
-	ready := func(n *raftstorage.Node) bool { return backupSource{n}.Ready(t.Context()) == nil }
+	ready := func(n *raftstorage.Node) bool { // an empty store is the last reason that Ready checks
+		return errors.Is(backupSource{n}.Ready(t.Context()), backup.ErrUntouched)
+	}
 
 	survivor, dir := open(t.TempDir()), t.TempDir()
 	address := survivor.Status().Address

@@ -213,7 +213,7 @@ func (n *Node) recentPeerChecks() map[string]PeerCheck {
 }
 
 // Outdated reports whether at least half of the serving nodes in this node's pool have a leader, newer data and no more
-// faults. Call it only while this node cannot apply changes, because healthy nodes also lag briefly.
+// faults. Call it only while this node is stalled or known to be behind, because healthy nodes also lag briefly.
 func (n *Node) Outdated() bool {
 	peers := n.recentPeerChecks()
 	return outdated(PeerCheck{Faults: len(n.resourceFaults()), Applied: n.Store.DB().Applied(), Pool: n.pool()}, peers)

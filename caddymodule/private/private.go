@@ -6,8 +6,11 @@ package private
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"reflect"
+	"slices"
+	"sync"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddytls"
@@ -24,6 +27,9 @@ var fields = []struct {
 	{reflect.TypeFor[caddytls.OnDemandConfig](), "permission", reflect.TypeFor[caddytls.OnDemandPermission]()},
 	{reflect.TypeFor[caddytls.ACMEIssuer](), "issuer", reflect.TypeFor[*certmagic.ACMEIssuer]()},
 	{reflect.TypeFor[caddytls.AutomationPolicy](), "magic", reflect.TypeFor[*certmagic.Config]()},
+	{reflect.TypeFor[caddytls.TLS](), "managing", reflect.TypeFor[map[string]string]()},
+	{reflect.TypeFor[certmagic.Cache](), "cache", reflect.TypeFor[map[string]certmagic.Certificate]()},
+	{reflect.TypeFor[certmagic.Cache](), "mu", reflect.TypeFor[sync.RWMutex]()},
 	{reflect.TypeFor[certmagic.ACMEIssuer](), "httpClient", reflect.TypeFor[*http.Client]()},
 	{reflect.TypeFor[certmagic.Certificate](), "managed", reflect.TypeFor[bool]()},
 	{reflect.TypeFor[certmagic.Config](), "certCache", reflect.TypeFor[*certmagic.Cache]()},
@@ -88,6 +94,24 @@ func IsManaged(cert certmagic.Certificate) bool {
 // Config returns the CertMagic configuration of a provisioned automation policy.
 func Config(policy *caddytls.AutomationPolicy) *certmagic.Config {
 	return (*certmagic.Config)(reflect.ValueOf(policy).Elem().FieldByName("magic").UnsafePointer())
+}
+
+// Managing returns the names whose certificates a started TLS app manages.
+func Managing(app *caddytls.TLS) (names []string) {
+	for _, key := range reflect.ValueOf(app).Elem().FieldByName("managing").MapKeys() {
+		names = append(names, key.String())
+	}
+	return names
+}
+
+// Cached returns all certificates in cache.
+func Cached(cache *certmagic.Cache) []certmagic.Certificate {
+	v := reflect.ValueOf(cache).Elem()
+	mu := (*sync.RWMutex)(v.FieldByName("mu").Addr().UnsafePointer())
+	mu.RLock()
+	defer mu.RUnlock()
+	byHash := (*map[string]certmagic.Certificate)(v.FieldByName("cache").Addr().UnsafePointer())
+	return slices.Collect(maps.Values(*byHash))
 }
 
 // Cache returns the certificate cache, which all automation policies share.

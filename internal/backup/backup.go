@@ -4,6 +4,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -20,6 +21,10 @@ const (
 	// readyPause is how often a source that is not ready is asked again.
 	readyPause = time.Second
 )
+
+// ErrUntouched is returned by [Source.Ready] while there is nothing to back up. After a loss, a backup of the new,
+// empty store would be the newest file, and so the one that is restored.
+var ErrUntouched = errors.New("the store has no resources")
 
 // Options configure the backups. The zero value disables them.
 type Options struct {
@@ -48,6 +53,8 @@ type Status struct {
 	Last File
 	// Problem is why the last attempt has failed or was not made, or nil.
 	Problem error
+	// Untouched is true while the source returns [ErrUntouched], which is no Problem.
+	Untouched bool
 	// Failures counts the failed attempts of this process.
 	Failures uint64
 }
@@ -132,14 +139,30 @@ func (s *Scheduler) resume(files series) {
 	s.update(func(status *Status) { status.Last, status.Problem = last, nil })
 }
 
+// sourceReady reports whether a backup can be made, and otherwise records why not.
+func (s *Scheduler) sourceReady(ctx context.Context) bool {
+	err := s.source.Ready(ctx)
+	untouched := errors.Is(err, ErrUntouched)
+	if untouched && !s.Status().Untouched {
+		s.logger().Info("scheduled backups begin when the store has resources")
+	}
+	s.update(func(status *Status) {
+		if status.Untouched = untouched; untouched {
+			status.Problem = nil
+		} else if err != nil {
+			status.Problem = err
+		}
+	})
+	return err == nil
+}
+
 // step makes a backup if one is due, and returns how long to wait.
 func (s *Scheduler) step(ctx context.Context, files series, options Options) time.Duration {
 	began := time.Now()
 	if age := began.Sub(s.Status().Last.Time); age >= 0 && age < options.Interval {
 		return options.Interval - age
 	}
-	if err := s.source.Ready(ctx); err != nil {
-		s.update(func(status *Status) { status.Problem = err })
+	if !s.sourceReady(ctx) {
 		return readyPause
 	}
 	file, err := files.add(began, func(w io.Writer) error { return s.source.Backup(ctx, w) })

@@ -227,7 +227,7 @@ func TestUnreachableMember(t *testing.T) {
 	c.remove(n)
 }
 
-// TestClone: of two nodes with the same data directory at most one stays a member.
+// TestClone: of two nodes with the same data directory the one that runs first stays the member.
 func TestClone(t *testing.T) {
 	rounds(t, 1, 1)
 	c := startCluster(t, 3)
@@ -241,18 +241,10 @@ func TestClone(t *testing.T) {
 	c.must(clone.start())
 	others := c.others(original, clone)
 	if err := await(60*time.Second, func() error {
-		ready, knows := 0, 0
-		for _, n := range []*node{original, clone} {
-			if n.ready() == nil {
-				ready++
-			} else if s, err := n.status(); err == nil && s.Superseded {
-				knows++
-			}
+		if s, err := clone.status(); err != nil || !s.Superseded {
+			return errors.Join(errors.New("the clone is not refused"), err)
 		}
-		if ready != 1 || knows != 1 {
-			return fmt.Errorf("%d are ready, and %d say that there is another, want one of each", ready, knows)
-		}
-		return nil
+		return original.ready()
 	}); err != nil {
 		t.Error(err)
 	}

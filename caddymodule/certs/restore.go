@@ -1,0 +1,174 @@
+package certs
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddypki"
+	"github.com/caddyserver/certmagic"
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/caddymodule/private"
+)
+
+// A restore replaces the certificate storage under a running Caddy, which keeps its CAs and certificates in memory.
+// This file loads them again. Reloading the configuration would not do: that keeps the cached certificates, and applies
+// the resource files on top of the backup.
+
+// authorityLock is held by the node that is loading restored CAs.
+const authorityLock = "dgate/restored-ca"
+
+// restores remembers the ID of the last restore that has reached Caddy's memory.
+type restores struct {
+	mu     sync.Mutex
+	loaded string
+}
+
+// followRestores calls loadRestored whenever the state is replaced, until ctx is done.
+func (k *Keeper) followRestores(ctx context.Context) {
+	db := k.node.Store.DB()
+	changes := db.Subscribe(db.Applied())
+	for {
+		k.insistOnRestored(ctx)
+		for replaced := false; !replaced; {
+			var err error
+			if _, replaced, err = changes.Next(ctx); err != nil {
+				return
+			}
+		}
+	}
+}
+
+// insistOnRestored retries loadRestored, which may have to wait for a configuration, a leader or an encryption key.
+func (k *Keeper) insistOnRestored(ctx context.Context) {
+	for logged := false; ; {
+		if c := k.node.Config(); c != nil {
+			err := c.loadRestored(ctx)
+			if err == nil || ctx.Err() != nil {
+				return
+			}
+			if !logged {
+				logged = true
+				k.node.Logger().Error("failed to load the certificates of the backup; retrying", zap.Error(err))
+			}
+		}
+		select {
+		case <-time.After(recheckDelay):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// loadRestored makes Caddy use the CAs and certificates of the last restore, unless it already does.
+func (c *Config) loadRestored(ctx context.Context) error {
+	k := c.keeper
+	if c.tls() == nil || c.ctx.Storage() != k.node.Storage {
+		return nil
+	}
+	k.restores.mu.Lock()
+	defer k.restores.mu.Unlock()
+	last, _, err := k.node.Store.DB().LastRestore()
+	if err != nil || last.ID == k.restores.loaded {
+		return err
+	}
+	for _, ca := range c.authorities() {
+		if err := c.loadAuthority(ctx, ca); err != nil {
+			return fmt.Errorf("load the restored CA %s: %w", ca.ID, err)
+		}
+		c.evictForeign(ca)
+	}
+	for _, name := range private.Managing(c.tls()) {
+		if c.policy(name) == nil || c.onDemand(name) {
+			continue
+		}
+		magic := private.Config(c.policy(name))
+		if obtained(name) != nil {
+			// This certificate stays in service. If the backup has none, CertMagic would have nothing to renew.
+			go magic.ObtainCertAsync(c.ctx, name) //nolint:errcheck // it logs its failures, and retries
+		} else if err := magic.ManageAsync(c.ctx, []string{name}); err != nil {
+			return fmt.Errorf("load the restored certificate of %s: %w", name, err)
+		}
+	}
+	k.restores.loaded = last.ID
+	return nil
+}
+
+// beforeIssuing keeps a CA that a restore has just replaced from adding a certificate to the restored storage.
+func (c *Config) beforeIssuing(ctx context.Context, name string) error {
+	if c != c.keeper.node.Config() || c.keeper.node.Store.DB() == nil {
+		return nil
+	}
+	if c.authorities()[c.issuers(name)] == nil {
+		return nil
+	}
+	return c.loadRestored(ctx)
+}
+
+// authorities returns the CAs of a started configuration by ID.
+func (c *Config) authorities() map[string]*caddypki.CA {
+	if b := c.begun.Load(); b != nil && b.pki != nil {
+		return b.pki.CAs
+	}
+	return nil
+}
+
+// loadAuthority provisions ca again if the storage has another root.
+func (c *Config) loadAuthority(ctx context.Context, ca *caddypki.CA) (err error) {
+	storage := c.ctx.Storage()
+	key := path.Join("pki/authorities", certmagic.StorageKeys.Safe(ca.ID), "root.crt")
+	stored, _ := storage.Load(ctx, key) // Provision creates a missing root, and reports other errors
+	root, _ := pem.Decode(stored)
+	if ca.Root != nil || root != nil && slices.Equal(root.Bytes, ca.RootCertificate().Raw) {
+		return nil
+	}
+	if root != nil {
+		if _, err := ca.RootKey(); err != nil { // while the encryption key is missing, retries must not write locks
+			return err
+		}
+	}
+	// Start renews an intermediate that has expired since the backup. Only one node must do so, and the others load it.
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
+	defer cancel()
+	if err := storage.Lock(ctx, authorityLock); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, storage.Unlock(context.WithoutCancel(ctx), authorityLock)) }()
+	if err := ca.Provision(c.ctx, ca.ID, caddy.Log().Named("pki")); err != nil {
+		return err
+	}
+	c.keeper.node.Logger().Warn(
+		"the restore has replaced a CA; if a trust pool or acme_server uses it, run caddy reload --force",
+		zap.String("ca", ca.ID),
+	)
+	return c.begun.Load().pki.Start()
+}
+
+// evictForeign evicts the cached certificates that were issued in the name of ca, but under another root.
+func (c *Config) evictForeign(ca *caddypki.CA) {
+	automation := c.tls().Automation
+	if automation == nil || len(automation.Policies) == 0 {
+		return
+	}
+	cache := private.Cache(private.Config(automation.Policies[0]))
+	for _, cert := range private.Cached(cache) {
+		chain := cert.Certificate.Certificate
+		top, err := x509.ParseCertificate(chain[len(chain)-1])
+		if err == nil && top.CheckSignatureFrom(ca.RootCertificate()) == nil {
+			continue
+		}
+		for _, name := range cert.Names {
+			if c.policy(name) != nil { // otherwise loadRestored could not replace it
+				cache.RemoveManaged([]certmagic.SubjectIssuer{{Subject: name, IssuerKey: ca.ID}})
+			}
+		}
+	}
+}

@@ -1,0 +1,42 @@
+package raftstorage
+
+import (
+	"context"
+	"fmt"
+)
+
+// A running server keeps its ID. A second process, which was started from a copy of its data directory, is refused
+// until it is restarted. If it kept asking, it would take the original's place during the original's next restart.
+
+// runsTwice says why the process g must not use the server ID that record belongs to, or returns "".
+func (ms *membership) runsTwice(ctx context.Context, g nodeInfo, record memberRecord) string {
+	if record.Nonce == g.Nonce {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, ms.timing.ask/2) // g is waiting for a response
+	defer cancel()
+	other, err := ms.ask(ctx, record.Address)
+	if err != nil || other.ID != g.ID || other.Nonce == g.Nonce {
+		return ""
+	}
+	return fmt.Sprintf(
+		"server %s is running at %s, and this data directory is a copy of its own: "+
+			"delete the copy, or stop that process and restart this one", g.ID, record.Address,
+	)
+}
+
+// ownsID reports whether this process may act as its server. The first call looks for the original at the address in
+// this node's own data. The leader's check is not enough, because copies of a quorum can elect a leader of their own.
+func (ms *membership) ownsID(ctx context.Context) bool {
+	ms.copyCheck.Do(func() {
+		if len(ms.servers()) < 2 {
+			return // a copy of a sole member has no peers to disturb
+		}
+		me := ms.nodeInfo()
+		records, _, _ := ms.records() // on error, the leader still checks
+		if why := ms.runsTwice(ctx, me, records[me.ID]); why != "" {
+			ms.supersede(why)
+		}
+	})
+	return !ms.isReplaced()
+}

@@ -1,0 +1,42 @@
+package raftstorage
+
+import (
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// Untouched reports whether the store has no resources of a user, and no certificate data from before the given time.
+func (n *Node) Untouched(before time.Time) bool {
+	s, err := n.current()
+	if err != nil {
+		return false
+	}
+	var clean bool
+	err = s.db.View(func(r *state.Reader) error {
+		if hasResources(r) {
+			return nil
+		}
+		for rec, err := range r.List(state.File, "") {
+			if err != nil || rec.CreatedAt.Before(before) {
+				return err
+			}
+		}
+		clean = true
+		return nil
+	})
+	return err == nil && clean
+}
+
+// hasResources reports whether a user has stored a resource. An unreadable record counts as one.
+func hasResources(r *state.Reader) bool {
+	for _, kind := range resource.All {
+		for rec, err := range r.List(kind.Name, "") {
+			if err != nil || !preinstalled(rec) {
+				return true
+			}
+		}
+	}
+	return r.Count(state.Instances, resource.DefaultNamespace, "") > 0
+}
