@@ -148,7 +148,8 @@ func (h *Script) Cleanup() error {
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (h *Script) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	request.Normalize(r)
-	if upload := request.GuardUpload(w, r, true); upload != nil {
+	upload := request.GuardUpload(w, r, true)
+	if upload != nil {
 		w = upload
 		defer upload.End()
 	}
@@ -160,7 +161,7 @@ func (h *Script) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhtt
 		return request.WithStatus(next.ServeHTTP(w, r))
 	})
 	if err != nil {
-		return request.HandlerError(w, err, h.debug)
+		return request.HandlerError(w, upload.Cause(err), h.debug)
 	}
 	return nil
 }

@@ -49,7 +49,8 @@ func (h *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 		}
 		return h.fallThroughVerified(&route, out, r, next)
 	}
-	if upload := request.GuardUpload(w, r, route.scripted()); upload != nil {
+	upload := request.GuardUpload(w, r, route.scripted())
+	if upload != nil {
 		out.ResponseWriter = upload
 		defer upload.End()
 	}
@@ -57,7 +58,7 @@ func (h *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 	route.state.State.Watched = h.app.Gateway().Tail.Watched()
 	var err error
 	defer func() { h.record(&route, r, out, err) }()
-	if err = h.run(&route, out, r); err != nil {
+	if err = upload.Cause(h.run(&route, out, r)); err != nil {
 		if out.Status == 0 && request.StatusOf(err) == httpmsg.StatusClientClosed {
 			out.WriteHeader(httpmsg.StatusClientClosed) // for the access log; error routes would work for nobody
 			return nil

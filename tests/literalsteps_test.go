@@ -30,7 +30,8 @@ func TestHeadersPolicy(t *testing.T) {
 			t.Errorf("%s: the upstream got %v", name, h)
 		}
 		h := g.do(req).Header
-		for header, want := range map[string]string{"X-Set": literal, "X-Add": "1,2", "X-Gone": "", "Content-Type": ""} {
+		edited := map[string]string{"X-Set": literal, "X-Add": "1,2", "X-Gone": "", "Content-Type": ""}
+		for header, want := range edited {
 			if got := strings.Join(h[header], ","); got != want {
 				t.Errorf("%s: the client got %s: %q, want %q", name, header, got, want)
 			}

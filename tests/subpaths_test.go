@@ -57,7 +57,7 @@ func TestDirectoryWithoutSlash(t *testing.T) {
 			t.Errorf("%+v reached the upstream", tt)
 		}
 	}
-	if out := g.cli("explain", "/admin"); !strings.Contains(out, "302 Found") {
+	if out := g.cli("explain", "GET", "http://localhost/admin"); !strings.Contains(out, "302 Found") {
 		t.Errorf("explain does not show the redirect: %s", out)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
+	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
 )
 
@@ -62,6 +63,7 @@ type uploadBody struct {
 
 	mu   sync.Mutex // held during a read
 	from io.Reader
+	err  error // of the last read
 	left int64 // negative if the length is unknown
 }
 
@@ -89,7 +91,7 @@ func (b *uploadBody) Read(p []byte) (int, error) {
 		return 0, http.ErrBodyReadAfterClose
 	}
 	n, err := b.from.Read(p)
-	if b.left > 0 {
+	if b.err = err; b.left > 0 {
 		b.left -= int64(n)
 	}
 	if err == io.EOF { //nolint:errorlint // readers return it unwrapped
@@ -236,6 +238,28 @@ func (u *Upload) drain() bool {
 // interrupt makes a pending read fail, and reports whether it could.
 func (u *Upload) interrupt() bool {
 	return http.NewResponseController(u.ResponseWriter).SetReadDeadline(time.Unix(1, 0)) == nil
+}
+
+// Cause replaces the 499 of a request whose body the server has timed out with a 408. The failing read cancels the
+// request before it returns, which ends a waiting hook as if the client had left. u and err may be nil.
+func (u *Upload) Cause(err error) error {
+	if !u.unfinished() || StatusOf(err) != httpmsg.StatusClientClosed {
+		return err
+	}
+	result := make(chan error, 1)
+	go func() {
+		u.body.mu.Lock()
+		defer u.body.mu.Unlock()
+		result <- u.body.err
+	}()
+	select {
+	case failure := <-result:
+		if timeout := httpmsg.BodyTimeout(failure); timeout != nil {
+			return timeout
+		}
+	case <-time.After(drainTime): // something else has canceled the request, and End interrupts the read
+	}
+	return err
 }
 
 // unfinished reports whether the body has been asked for, and has not all arrived. u may be nil.

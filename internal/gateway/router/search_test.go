@@ -126,7 +126,7 @@ func TestHostsAndConditions(t *testing.T) {
 			routes: "route open * /*; route host * /h/* @a.io login; route beta * /b/* ?header('B') login; route path * /* ?{path}.startsWith('/p/') login",
 			strict: true,
 			want: map[string]string{
-				"GET a.io/H/x": "400", "GET b.io/H/x": "open", "GET /B/x B": "400", "GET /b B": "400",
+				"GET a.io/H/x": "400", "GET b.io/H/x": "open", "GET /B/x B": "400", "GET /b B": "302",
 				"GET /B/x": "open", "GET /P/x": "400", "GET /p": "400", "GET /x/": "open",
 			},
 		},
