@@ -111,7 +111,7 @@ func (x *Exchange) reportPrivate(to *url.URL) {
 	if chosen || !misleads || !isPrivate(x.Conn) {
 		return
 	}
-	if _, reported := x.Service.redirected.LoadOrStore(x.Route[0], true); !reported {
+	if _, reported := x.Service.logged.LoadOrStore(x.Route[0], true); !reported {
 		x.pools.log().Warn(
 			"the upstream redirects clients to its private address; set preserveHost: true on the service or the route",
 			zap.String("namespace", svc.Namespace), zap.String("route", x.Route[0]), zap.String("service", svc.Name),

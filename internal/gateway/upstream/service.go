@@ -102,7 +102,7 @@ type Service struct {
 	replayed  bool     // it belongs to a rehearsal, which has one recorded response
 	Stats     *Stats
 
-	redirected *sync.Map // names of the routes for which a redirect to a private address has been logged
+	logged *sync.Map // the warnings that are logged once: errors, and routes that redirect to a private address
 
 	// IdentityHeaders has the field of the resource by canonical names, or is nil.
 	IdentityHeaders map[string]resource.IdentityHeader
@@ -124,7 +124,7 @@ func Compile(res *resource.Service, prev *Service) (*Service, error) {
 		),
 		settings:        parseSettings(res.Proxy),
 		IdentityHeaders: resource.IdentityHeadersOf(res),
-		redirected:      new(sync.Map),
+		logged:          new(sync.Map),
 	}
 	if res.Discovery != "" {
 		s.resolvers = resource.Resolvers(res)

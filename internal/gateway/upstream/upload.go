@@ -181,7 +181,7 @@ func (x *Exchange) reportBodyTimeout() {
 		return
 	}
 	x.Attempts.BodyTimeout = true
-	if _, reported := x.Service.redirected.LoadOrStore(httpmsg.ErrBodyTimeout, true); !reported {
+	if _, reported := x.Service.logged.LoadOrStore(httpmsg.ErrBodyTimeout, true); !reported {
 		svc := x.Service.Resource
 		x.pools.log().Warn(
 			httpmsg.ErrBodyTimeout.Error(), zap.String("namespace", svc.Namespace), zap.String("service", svc.Name),
