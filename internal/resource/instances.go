@@ -13,7 +13,7 @@ import (
 const MaxInstances = 10_000
 
 // instanceHost matches a host name. Its last label is not a number, which would be a mistyped IP address.
-var instanceHost = regexp.MustCompile(`^([\w-]{1,63}\.){0,20}[\w-]{0,62}[a-z][\w-]{0,62}\.?$`)
+var instanceHost = regexp.MustCompile(`^([\w-]{1,63}\.){0,15}[\w-]{0,62}[a-z][\w-]{0,62}\.?$`)
 
 // CheckInstanceList validates the namespace and the name of a list of instances.
 func CheckInstanceList(key Key) error {
