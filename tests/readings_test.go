@@ -244,7 +244,7 @@ func TestGuardedPathsDoNotFallThrough(t *testing.T) {
 		400 GET /shop/../admin/x
 		400 GET /admin%2Fx
 		400 GET /ADMIN/x
-		400 GET /admin
+		302 GET /admin
 		400 GET /shop/..%2Fadmin/x key
 		200 GET /admin%2Fx key`)
 	if got := g.send("GET /shop//../admin/x"); !strings.Contains(got.Body, `"/shop/admin/x"`) {

@@ -5,7 +5,6 @@ services:
   - name: shop
     urls: [http://localhost:8081]
     requestTimeout: 15m
-    retries: 1
     retries: 0
 modules:
   - name: sorry
