@@ -24,17 +24,17 @@ func TestDoubt(t *testing.T) {
 		earlier     Served
 		doubt       string
 	}{
-		"quiet and healthy":    {live: cycle{ok}, tried: cycle{ok}, n: 20},
-		"slow as before":       {live: cycle{slow}, tried: cycle{slow}, n: 40},
-		"one failure in six":   {live: cycle{ok}, tried: cycle{ok, ok, ok, ok, ok, failed}, n: 22, doubt: "3 of 22"},
-		"some 4xx":             {live: cycle{ok}, tried: cycle{ok, ok, ok, ok, ok, missing}, n: 22, doubt: "4xx"},
-		"a slow tail":          {live: cycle{ok}, tried: cycle{ok, ok, ok, ok, slow}, n: 20, doubt: "95th percentile"},
-		"no baseline":          {tried: cycle{slow}, n: 20, doubt: "too few requests"},
-		"no success":           {live: cycle{missing}, tried: cycle{missing}, n: 20, doubt: "could not be judged"},
-		"a cold cache":         {live: cycle{hit, hit, hit, miss}, tried: cycle{miss}, n: 400, earlier: Served{500, 0}},
-		"only hits":            {cycle{hit}, cycle{miss}, 400, Served{500, 0}, "too few requests"},
-		"the end of an outage": {cycle{failed}, cycle{slow, slow, missing}, 400, Served{500, 500}, ""},
-		"of a partial outage":  {live: cycle{failed, ok, failed, missing}, tried: cycle{ok, missing}, n: 400},
+		"quiet and healthy":  {live: cycle{ok}, tried: cycle{ok}, n: 20},
+		"slow as before":     {live: cycle{slow}, tried: cycle{slow}, n: 40},
+		"one failure in six": {live: cycle{ok}, tried: cycle{ok, ok, ok, ok, ok, failed}, n: 22, doubt: "3 of 22"},
+		"some 4xx":           {live: cycle{ok}, tried: cycle{ok, ok, ok, ok, ok, missing}, n: 22, doubt: "4xx"},
+		"a slow tail":        {live: cycle{ok}, tried: cycle{ok, ok, ok, ok, slow}, n: 20, doubt: "95th percentile"},
+		"no baseline":        {tried: cycle{slow}, n: 20, doubt: "too few requests"},
+		"no success":         {live: cycle{missing}, tried: cycle{missing}, n: 20, doubt: "could not be judged"},
+		"a cold cache":       {live: cycle{hit, hit, hit, miss}, tried: cycle{miss}, n: 400, earlier: Served{500, 0}},
+		"only hits":          {cycle{hit}, cycle{miss}, 400, Served{500, 0}, "too few requests"},
+		"an outage":          {cycle{failed}, cycle{slow, slow, missing}, 400, Served{500, 500}, ""},
+		"a partial outage":   {live: cycle{failed, ok, failed, missing}, tried: cycle{ok, ok, missing, missing}, n: 400},
 	} {
 		for _, conclusive := range []bool{false, true} {
 			r, route := newRun(1, time.Duration(tt.n)*time.Second, 0.5), Route{Namespace: "n", Name: "r"}
