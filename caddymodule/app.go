@@ -75,7 +75,7 @@ type App struct {
 	Tags []string `json:"tags,omitempty"`
 
 	// Environment variables that modules can read from `process.env`, and that resource files can use as
-	// `{env.NAME}` in any string. Default: none.
+	// `{env.NAME}` in any value. Default: none.
 	Env []string `json:"env,omitempty"`
 
 	// DNS servers for the `discovery` of services, as IP addresses with optional ports. They are tried in
