@@ -58,7 +58,9 @@ func TestInstanceUpdatesDisturbNothing(t *testing.T) {
 	history := g.history(1)
 
 	g.updateOrders(http.MethodPost, "add", drains)
-	g.echo(harness.Request{URL: "/cached"})
+	for range 40 { // the canary and the baseline each have their own entry
+		g.echo(harness.Request{URL: "/cached"})
+	}
 	streams := []*flight{socket(g, "/plain"), socket(g, "/checked")}
 	for _, stream := range streams {
 		if err := <-stream.begun; err != nil {
