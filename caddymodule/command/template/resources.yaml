@@ -1,7 +1,6 @@
 # yaml-language-server: $schema=./dgate.schema.json
 project: PROJECT # what you remove from these files is removed from the gateway
-namespaces:
-  # Without a name, this is the namespace of these files: default, or the one of "apply -n staging".
+namespaces: # without a name, this is the namespace of these files: default, or that of "apply -n staging"
   - denyByDefault: true # each route needs a guard, such as "use: [key-auth: {}]", or "public: true"
     strictPaths: true # /Admin and /admin/ cannot avoid the authentication of /admin
     strictGuards: true # no step serves a client before the guards have accepted it
