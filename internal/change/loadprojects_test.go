@@ -49,11 +49,11 @@ func TestSeveralProjects(t *testing.T) {
 		"deleted together":     {"a: s b: r -> a:s b:r", "a: b: -> "},
 		"a resource moves":     {"a: s r b: -> a:r a:s", "a: s b: r -> a:s b:r", "a: s r=2 b: -> a:r a:s"},
 		"it moves by a rename": {"a: s r -> a:r a:s", "a: s b: r2 -> a:s b:r2"},
-		"a project is missing": {"a: s b: r -> a:s b:r", "a: s -> a:s b:r", "a: s b: -> a:s"},
+		"a project is missing": {"a: s b: r -> a:s b:r", "a: s -> a:s b:r", "a: s b: r -> a:s b:r"},
 		"a canary holds back only its project": {
 			"a: s s2 b: s3 -> a:s a:s2 b:s3", "canary s=2", "a: s=2 b: -> a:s a:s2",
 		},
-		"an older gateway skips only the package's project": {"cli s r", "dgate-package: default a: s2 -> a:s2"},
+		"an older gateway skips only the package's project": {"cli s=1 r=1", "dgate-package: default a: s2 -> a:s2"},
 		"the package gets its namespace back": {
 			"dgate-package: a: default s r -> a:default a:r a:s",
 			"dgate-package: default a: s r -> a:r a:s dgate-package:default",

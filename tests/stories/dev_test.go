@@ -100,6 +100,18 @@ func TestDevEnvFile(t *testing.T) {
 	p.get("/", http.StatusOK, "local hunter2")
 }
 
+func TestDevNamesWhatItLeavesOut(t *testing.T) {
+	t.Parallel()
+	c := harness.New(t, "")
+	p := &project{t: t, dir: t.TempDir(), site: c.Site, log: filepath.Join(c.Dir, "dev.log")}
+	p.save("r.yaml", "project: old\nconsumers: [{name: ada}, {name: bob}]")
+	stop := p.serve(c)
+	p.await("+ consumer bob")
+	p.save("r.yaml", "project: new\nconsumers: [{name: ada}]")
+	p.await("consumer default/bob is not listed, and stays in project old")
+	stop()
+}
+
 // serve starts `caddy dgate dev`. stop ends it as Ctrl+C does.
 func (p *project) serve(c *harness.Caddy, flags ...string) (stop func()) {
 	p.t.Helper()
