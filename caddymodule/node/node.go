@@ -70,7 +70,7 @@ type Node struct {
 	fetchMu    sync.Mutex // serializes calls to Fetch.Configure
 	metrics    *metrics
 	peerCounts peerCounts
-	judged     sync.Map                 // by namespace, the *candidate.Report by which its latest canary was last judged
+	judged     sync.Map                 // by namespace, the last *candidate.Report of its latest canary
 	settings   atomic.Pointer[Settings] // the settings in effect; set by Use and Prepare
 
 	configuring sync.Mutex                // serializes changes to settings and configs

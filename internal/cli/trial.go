@@ -44,7 +44,8 @@ func (t *trial) register(s *session, cmd *cobra.Command) {
 		"`percentage` of the affected requests that a conclusive rehearsal may leave undecided (default 0%)",
 	)
 	flags.StringVar(
-		&t.accept, "accept", "", "ignore differences up to this `impact` in a rehearsal's exit code: upstream or response",
+		&t.accept, "accept", "",
+		"ignore differences up to this `impact` in a rehearsal's exit code: upstream or response",
 	)
 	flags.StringVar(
 		&t.canary, "canary", "",

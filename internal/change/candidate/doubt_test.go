@@ -34,7 +34,7 @@ func TestDoubt(t *testing.T) {
 		"a cold cache":       {live: cycle{hit, hit, hit, miss}, tried: cycle{miss}, n: 400, earlier: Served{500, 0}},
 		"only hits":          {cycle{hit}, cycle{miss}, 400, Served{500, 0}, "too few requests"},
 		"an outage":          {cycle{failed}, cycle{slow, slow, missing}, 400, Served{500, 500}, ""},
-		"a partial outage":   {live: cycle{failed, ok, failed, missing}, tried: cycle{ok, ok, missing, missing}, n: 400},
+		"a partial outage":   {cycle{failed, ok, failed, missing}, cycle{ok, ok, missing, missing}, 400, Served{}, ""},
 	} {
 		for _, conclusive := range []bool{false, true} {
 			r, route := newRun(1, time.Duration(tt.n)*time.Second, 0.5), Route{Namespace: "n", Name: "r"}
