@@ -57,7 +57,7 @@ func TestSplit(t *testing.T) {
 	g.on("/*", fields{"service": "beta"})
 	g.expect("400 GET /guard%2Fa\n200 GET /guard%2Fa key")
 	g.on("/guard/admin/*", use(with("key-auth", fields{})))
-	g.wantShares("/guard/admin%2Fa", nil, map[string]int{"400": 100})
+	g.wantShares("/guard/admin%2Fa", nil, map[string]int{"400": 75, "401": 25})
 
 	on("/pick", []fields{{"module": "pick"}}, splitEntry("up", 1), splitEntry("beta", 1, mark))
 	g.wantShares("/pick?to=beta", nil, map[string]int{"beta+": 100})

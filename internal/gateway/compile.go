@@ -3,6 +3,7 @@ package gateway
 import (
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -29,56 +30,72 @@ func compile(objs *objects, prev *Namespace, bundles script.Bundles) (_ *Namespa
 			err = fmt.Errorf("namespace %s: %v", objs.namespace.Name, r)
 		}
 	}()
-	n := &Namespace{
-		Resource: objs.namespace, Services: make(map[string]*upstream.Service, len(objs.services)),
-		Routes: make(map[string]*Route, len(objs.routes)),
-	}
 	if prev == nil {
-		prev = &Namespace{unmatched: new(RouteStats)}
+		prev = &Namespace{
+			Services: map[string]*upstream.Service{}, Routes: map[string]*Route{}, unmatched: new(RouteStats),
+		}
 	}
-	n.unmatched = prev.unmatched
+	// Most changes concern one resource, and cloning a map is several times faster than filling one.
+	n := &Namespace{
+		Resource: objs.namespace, Services: maps.Clone(prev.Services),
+		Routes: maps.Clone(prev.Routes), unmatched: prev.unmatched,
+		chains: make([]*Chain, 0, len(prev.chains)+1),
+	}
 	for name, res := range objs.services {
 		n.passesIdentity = n.passesIdentity || res.IdentityHeaders != nil
-		before := prev.Services[name]
-		if before != nil && before.Resource == res {
-			n.Services[name] = before
-			continue
-		}
-		if n.Services[name], err = upstream.Compile(res, before); err != nil {
-			return nil, err
+		if before := prev.Services[name]; before == nil || before.Resource != res {
+			if n.Services[name], err = upstream.Compile(res, before); err != nil {
+				return nil, err
+			}
 		}
 	}
+	dropOthers(n.Services, objs.services)
+	sameModules := prev.variants != nil && maps.Equal(prev.variants.objs.modules, objs.modules)
+	onlyRoutesChange := sameModules && prev.Resource == n.Resource && maps.Equal(prev.Services, n.Services)
 	for name, route := range objs.routes {
-		before := prev.Routes[name]
-		if before.upToDate(route, n, objs) {
-			n.Routes[name] = before
-			continue
+		p := prev.Routes[name]
+		if unchanged := onlyRoutesChange && p != nil && p.Resource == route; !unchanged && !p.upToDate(route, n, objs) {
+			if p, err = n.recompile(route, p, objs, bundles); err != nil {
+				return nil, err
+			}
+			n.Routes[name] = p
 		}
-		stats := new(RouteStats)
-		if before != nil {
-			stats = before.stats
-		}
-		var compiled *Route
-		if route.Split != nil {
-			compiled, err = n.compileSplit(route, before, stats, objs, bundles)
-		} else {
-			compiled, err = n.compileRoute(route, nil, objs, bundles)
-		}
-		if err != nil {
-			return nil, err
-		}
-		compiled.stats = stats
-		n.Routes[name] = compiled
-	}
-	for _, p := range n.Routes {
 		if p.When != nil {
 			n.conditions = append(n.conditions, p.When)
 		}
+		n.chains = p.appendChains(n.chains)
 	}
+	dropOthers(n.Routes, objs.routes)
 	n.scheduled = scheduledOf(objs, prev, bundles)
 	n.cors, n.reservedHeaders = corsChain(n.Resource), reservedHeaders(n)
 	n.Router = router.New(n.Routes, prev.Routes, prev.Router, n.Resource.StrictPaths)
 	return n, nil
+}
+
+// dropOthers deletes what is no longer stored. compiled has all names of stored.
+func dropOthers[C, S any](compiled map[string]C, stored map[string]*S) {
+	if len(compiled) > len(stored) {
+		maps.DeleteFunc(compiled, func(name string, _ C) bool { return stored[name] == nil })
+	}
+}
+
+// recompile compiles a route of the table. It keeps the counters of before, which may be nil.
+func (n *Namespace) recompile(
+	route *resource.Route, before *Route, objs *objects, bundles script.Bundles,
+) (p *Route, err error) {
+	stats := new(RouteStats)
+	if before != nil {
+		stats = before.stats
+	}
+	if route.Split != nil {
+		p, err = n.compileSplit(route, before, stats, objs, bundles)
+	} else {
+		p, err = n.compileRoute(route, nil, objs, bundles)
+	}
+	if err == nil {
+		p.stats = stats
+	}
+	return p, err
 }
 
 // upToDate reports whether p, which may be nil, is what compiling the route again would produce.

@@ -200,11 +200,21 @@ func (t *Table) Chains() (all []*Chain) {
 		if n.cors != nil {
 			all = append(all, n.cors)
 		}
-		for p := range n.routesAndVariants() {
-			if p.Chain != nil {
-				all = append(all, p.Chain)
-			}
+		all = append(all, n.chains...)
+		for _, p := range n.compiledVariants() {
+			all = p.appendChains(all)
 		}
+	}
+	return all
+}
+
+// appendChains appends the chain of a route, or those of its shares.
+func (p *Route) appendChains(all []*Chain) []*Chain {
+	if p.Chain != nil {
+		return append(all, p.Chain)
+	}
+	for _, share := range p.shares {
+		all = share.appendChains(all)
 	}
 	return all
 }

@@ -13,16 +13,32 @@ import (
 func (g *Gateway) swap(next *Table) {
 	g.swapping.Lock()
 	defer g.swapping.Unlock()
-	var services []*upstream.Service
-	for n := range next.served() {
-		services = slices.AppendSeq(services, maps.Values(n.Services))
-	}
-	g.pools.Swap(services, func() {
-		options, before := g.options.Load(), g.table.Load()
+	before := g.table.Load()
+	publish := func() {
+		options := g.options.Load()
 		options.keep(before, next)
 		next.supersede(before)
 		g.table.Store(next)
 		options.keep(next)
+	}
+	if next.hasServicesOf(before) {
+		publish()
+		return
+	}
+	var services []*upstream.Service
+	for n := range next.served() {
+		services = slices.AppendSeq(services, maps.Values(n.Services))
+	}
+	g.pools.Swap(services, publish)
+}
+
+// hasServicesOf reports whether t is known to have the same services as prev, which may be nil.
+func (t *Table) hasServicesOf(prev *Table) bool {
+	if prev == nil || prev.candidates != nil || t.candidates != nil {
+		return false
+	}
+	return maps.EqualFunc(prev.Namespaces, t.Namespaces, func(a, b *Namespace) bool {
+		return a == b || maps.Equal(a.Services, b.Services)
 	})
 }
 

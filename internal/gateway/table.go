@@ -62,6 +62,7 @@ type Namespace struct {
 	Resource   *resource.Namespace
 	Router     *router.Router
 	conditions []*Chain // of its routes
+	chains     []*Chain // of its routes and their shares
 	cors       *Chain   // its CORS steps if it has errors: json, or nil
 	Services   map[string]*upstream.Service
 	Routes     map[string]*Route // by route

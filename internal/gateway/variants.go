@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"context"
-	"iter"
 	"maps"
 	"net/http"
 	"slices"
@@ -61,18 +60,6 @@ func (n *Namespace) compiledVariants() []*Route {
 	n.variants.mu.RLock()
 	defer n.variants.mu.RUnlock()
 	return slices.Collect(maps.Values(n.variants.routes))
-}
-
-// routesAndVariants yields all that requests may be running.
-func (n *Namespace) routesAndVariants() iter.Seq[*Route] {
-	return func(yield func(*Route) bool) {
-		for _, p := range n.Routes {
-			if !yield(p) || slices.ContainsFunc(p.shares, func(share *Route) bool { return !yield(share) }) {
-				return
-			}
-		}
-		slices.Values(n.compiledVariants())(yield)
-	}
 }
 
 func (v *variants) find(key variantKey) *Route {

@@ -58,9 +58,16 @@ func (d *draft) neighborhood() *neighborhood {
 		return nil
 	}
 	n := &neighborhood{draft: d, prefix: laxPrefix(commonPrefix(changed))}
+	names := d.affected()
+	if d.base != nil {
+		d.base.Router.VisitPrefix(changed, n.prefix, func(c *router.Entry) {
+			names = append(names, c.Route.Resource.Name)
+		})
+	}
+	slices.Sort(names)
 	var near []*router.Route
-	for p := range d.each {
-		if prefixesMeet(n.prefix, laxPrefix(commonPrefix([]*router.Route{p}))) {
+	for _, name := range slices.Compact(names) {
+		if p := d.route(name); p != nil && prefixesMeet(n.prefix, laxPrefix(commonPrefix([]*router.Route{p}))) {
 			near = append(near, p)
 		}
 	}

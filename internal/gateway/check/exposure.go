@@ -227,7 +227,7 @@ func (e *exposure) compareNamespace(d *draft) {
 	}
 	if removed != nil || added != nil {
 		t := e.newTakeovers(d.base, removed, added)
-		t.pairWithUnmoved(d, commonPrefix(slices.Concat(removed, added)))
+		t.pairWithUnmoved(d, slices.Concat(removed, added))
 		t.confirm(func(host router.HostKey) []router.HostKey { return []router.HostKey{host} })
 	}
 }

@@ -106,8 +106,8 @@ func (e *exposure) fund(p *router.Route) {
 	e.budget.Grant(count * patternBudget)
 }
 
-// pairWithUnmoved pairs the removed and the added endpoints with those that stay. All of their paths begin with prefix.
-func (t *takeovers) pairWithUnmoved(d *draft, prefix string) {
+// pairWithUnmoved pairs the removed and the added endpoints with those that stay. moved has their routes.
+func (t *takeovers) pairWithUnmoved(d *draft, moved []*router.Route) {
 	t.budget.Grant(len(t.stored.Routes) * patternBudget)
 	var key overlap.Key
 	var found []endpoint
@@ -136,7 +136,7 @@ func (t *takeovers) pairWithUnmoved(d *draft, prefix string) {
 			}
 		}
 	}
-	t.stored.Router.VisitPrefix(prefix, visit)
+	t.stored.Router.VisitPrefix(moved, commonPrefix(moved), visit)
 	if slices.ContainsFunc(t.pairs, func(p takeover) bool { return p.from.route.Resource.Answers(http.MethodHead) }) {
 		for _, name := range gets {
 			t.contenders[name] = d.route(name)

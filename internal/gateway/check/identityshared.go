@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -17,37 +18,51 @@ import (
 // applications says which identity headers the upstreams of a namespace trust. A service lists them, but its upstream
 // trusts them through every service that leads there.
 type applications struct {
-	services map[string]*resource.Service // after the change
-	changed  map[string]bool              // the services that are put or deleted
-	trusted  map[string]map[string]string // by address and header: a service that lists it, or did before the change
-	reserved map[string]bool              // the headers that strictGuards removes
+	services  map[string]*resource.Service // the changed ones, nil if deleted; see service
+	stored    *gateway.Table
+	namespace string
+	changed   map[string]bool              // the services that are put or deleted
+	trusted   map[string]map[string]string // by address and header: a service that lists it, or did before the change
+	reserved  map[string]bool              // the headers that strictGuards removes
 }
 
 func (c *checker) applicationsOf(d *draft) applications {
 	a := applications{
 		services: map[string]*resource.Service{}, changed: map[string]bool{},
+		stored: c.table, namespace: d.res.Name,
 		trusted: map[string]map[string]string{}, reserved: map[string]bool{},
-	}
-	if d.base != nil {
-		for name, s := range d.base.Services {
-			a.services[name] = s.Resource
-		}
 	}
 	for _, ch := range c.changes {
 		if key := ch.Target(); key.Kind == "service" && key.Namespace == d.res.Name {
 			after, _ := ch.Object.(*resource.Service)
-			if after == nil || slices.Equal(addressesOf(after), addressesOf(a.services[key.Name])) {
-				a.trust(a.services[key.Name])
+			if after == nil || slices.Equal(addressesOf(after), addressesOf(a.service(key.Name))) {
+				a.trust(a.service(key.Name))
 			}
 			a.services[key.Name], a.changed[key.Name] = after, true
 		}
 	}
-	for _, s := range a.services {
+	all := slices.Collect(maps.Values(a.services))
+	if d.base != nil {
+		for name, s := range d.base.Services {
+			if s.IdentityHeaders != nil && !a.changed[name] {
+				all = append(all, s.Resource)
+			}
+		}
+	}
+	for _, s := range all {
 		for header := range a.trust(s) {
 			a.reserved[header] = d.res.StrictGuards
 		}
 	}
 	return a
+}
+
+// service returns a service as the change leaves it, or nil.
+func (a applications) service(name string) *resource.Service {
+	if stored, err := a.stored.Service(a.namespace, name); err == nil && !a.changed[name] {
+		return stored.Resource
+	}
+	return a.services[name]
 }
 
 // trust records and returns the identity headers of a service, which may be nil.
@@ -105,7 +120,7 @@ func (c *checker) forgeableElsewhere(d *draft, a applications) {
 		if header == "" {
 			continue
 		}
-		service := a.services[p.Resource.Service]
+		service := a.service(p.Resource.Service)
 		fix := "add it to identityHeaders of service " + service.Name
 		if _, stillListed := a.reserved[header]; stillListed {
 			fix += ", or set strictGuards on namespace " + d.res.Name
@@ -119,7 +134,7 @@ func (c *checker) forgeableElsewhere(d *draft, a applications) {
 
 // forgeable returns such a header of a route and the service that lists it, if the change concerns either of them.
 func (a applications) forgeable(d *draft, p *router.Route) (header, owner string) {
-	service, owners := a.services[p.Resource.Service], map[string]string{}
+	service, owners := a.service(p.Resource.Service), map[string]string{}
 	if service == nil {
 		return "", ""
 	}

@@ -1,6 +1,8 @@
 package router
 
 import (
+	"iter"
+	"maps"
 	"net/http"
 	"slices"
 
@@ -54,12 +56,27 @@ func (rt *Router) Holds(c *Entry, r *http.Request, conditions Evaluator, method,
 	return s.holds(c, method, path)
 }
 
-// VisitPrefix visits the entries of all hosts that may match a path with the given prefix.
-func (rt *Router) VisitPrefix(prefix string, visit func(*Entry)) {
-	rt.tree.VisitPrefix(prefix, visit)
-	for _, tree := range rt.hosts {
+// VisitPrefix visits the entries that may match a path with the given prefix, on a host of one of some routes.
+func (rt *Router) VisitPrefix(routes []*Route, prefix string, visit func(*Entry)) {
+	for tree := range rt.treesNear(routes) {
 		tree.VisitPrefix(prefix, visit)
 	}
+}
+
+// treesNear yields the trees that may share a host with one of some routes. For a wildcard, it yields all.
+func (rt *Router) treesNear(routes []*Route) iter.Seq[*pathtree.Tree[*Entry]] {
+	near := map[*pathtree.Tree[*Entry]]bool{}
+	for _, p := range routes {
+		for _, host := range p.HostKeys() {
+			if !host.Exact() {
+				return slices.Values(append(slices.Collect(maps.Values(rt.hosts)), rt.tree))
+			}
+			for tree := range rt.trees(string(host)) {
+				near[tree] = true
+			}
+		}
+	}
+	return maps.Keys(near)
 }
 
 // HasHosts reports whether any route has hosts.

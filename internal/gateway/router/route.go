@@ -66,6 +66,9 @@ func NewRoute(
 }
 
 // routable is a *Route, or a type that embeds one.
-type routable interface{ self() *Route }
+type routable interface {
+	comparable
+	self() *Route
+}
 
 func (p *Route) self() *Route { return p }

@@ -51,12 +51,13 @@ import (
 // Router finds the route of a request in one namespace. It is immutable once in use, and shares most of its
 // tree with the router that it replaces. Paths are in the normal form of package urlpath.
 type Router struct {
-	tree    *pathtree.Tree[*Entry] // of the routes without hosts
-	hosts   map[HostKey]*pathtree.Tree[*Entry]
-	guards  map[Guard]int // how many routes have each guard
-	strict  bool          // strictPaths of the namespace
-	Methods []string      // nonstandard methods that routes name
-	Clashes []string      // method and pattern pairs that several routes have
+	tree      *pathtree.Tree[*Entry] // of the routes without hosts
+	hosts     map[HostKey]*pathtree.Tree[*Entry]
+	guards    map[Guard]int // how many routes have each guard
+	strict    bool          // strictPaths of the namespace
+	respelled bool          // a route has had a pattern that [clashes] must look at
+	Methods   []string      // nonstandard methods that routes name
+	Clashes   []string      // method and pattern pairs that several routes have
 }
 
 // New returns the router of some routes, by name. If prev is not nil, it is the router of before, and only the routes
@@ -68,28 +69,38 @@ func New[R routable](routes, before map[string]R, prev *Router, strict bool) *Ro
 	}
 	rt.hosts, rt.strict = maps.Clone(rt.hosts), strict
 	moved, methodsChange, gained := false, false, map[Guard]int{}
-	for name, old := range before {
-		if p, kept := routes[name]; !kept || p.self() != old.self() {
-			rt.remove(old.self())
-			for _, g := range old.self().checks {
-				gained[g]--
-			}
-			moved = moved || !kept
-			methodsChange = methodsChange || unusual(old.self().Resource) != nil
+	count := func(p *Route, n int) {
+		for _, g := range p.checks {
+			gained[g] += n
 		}
+		methodsChange = methodsChange || unusual(p.Resource) != nil
 	}
+	deleted := len(before)
 	for name, p := range routes {
-		if old, known := before[name]; !known || p.self() != old.self() {
-			rt.add(p.self())
-			for _, g := range p.self().checks {
-				gained[g]++
+		old, known := before[name]
+		if known {
+			if deleted--; p == old || p.self() == old.self() {
+				continue
 			}
-			moved = moved || !known || !SameRequests(p.self().Resource, old.self().Resource)
-			methodsChange = methodsChange || unusual(p.self().Resource) != nil
+			rt.remove(old.self())
+			count(old.self(), -1)
+		}
+		rt.add(p.self())
+		count(p.self(), 1)
+		moved = moved || !known || !SameRequests(p.self().Resource, old.self().Resource)
+	}
+	for name, old := range before {
+		if deleted == 0 {
+			break
+		}
+		if _, kept := routes[name]; !kept {
+			rt.remove(old.self())
+			count(old.self(), -1)
+			moved, deleted = true, deleted-1
 		}
 	}
 	rt.countGuards(gained)
-	if moved {
+	if moved && rt.respelled {
 		rt.Clashes = clashes(routes)
 	}
 	if methodsChange {
@@ -121,6 +132,7 @@ func (rt *Router) HasGuard(policy string) bool {
 func (rt *Router) add(p *Route) {
 	for i, path := range p.Resource.Paths {
 		matcher := pathtree.Compile(path)
+		rt.respelled = rt.respelled || p.Patterns[i].Respelled
 		var folded func() *pathtree.Pattern
 		if len(p.checks) > 0 {
 			folded = sync.OnceValue(matcher.Folded)
