@@ -41,7 +41,7 @@ func (l *loader) fillJSON(f *resource.Field, value json.RawMessage) (json.RawMes
 				end++
 			}
 		default:
-			inStep := f.Name == useField && string(open) == "[{"
+			inStep := f.Name == useField && string(open) == "[{" || f.Name == "split" && string(open) == "[{[{"
 			token, err = l.fillToken(f, token, inStep && bytes.HasSuffix(out, []byte(`"when":`)))
 		}
 		if err != nil {
@@ -59,7 +59,7 @@ func (l *loader) fillToken(f *resource.Field, token json.RawMessage, condition b
 		switch {
 		case condition:
 			return jsonOf(text), err
-		case f.Name == useField: // Modules get JSON in a variable as text, and may parse it.
+		case f.Name == useField, f.Name == "split": // Modules get JSON in a variable as text, and may parse it.
 			return literal(text), err
 		case !l.allows(name):
 			return token, err

@@ -86,7 +86,8 @@ func (r *Route) splitReferences() (refs []Reference) {
 func splitShape() shape {
 	// checkSplit checks the steps, which are parsed from their JSON.
 	steps := shape{
-		jsonSchema{"type": "array", "items": jsonSchema{"type": "object"}}, func(string, any) []error { return nil },
+		jsonSchema{"type": "array", "items": jsonSchema{"type": "object", "additionalProperties": true}},
+		func(string, any) []error { return nil },
 	}
 	anyName := text(func(string) string { return "" })
 	return list(object(map[string]shape{"service": anyName, "weight": whole(0, maxWeight), "use": steps}))

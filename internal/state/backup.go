@@ -60,7 +60,7 @@ func VerifyBackup(r io.Reader) (SnapshotHeader, map[string]int, error) {
 	m, err := readBackup(r, func(key resource.Key, value []byte) error {
 		counts[key.Kind]++
 		if key.Kind == Instances {
-			level = max(level, levelInstances)
+			level = max(level, LevelInstances)
 		}
 		if Internal(key.Kind) {
 			return nil

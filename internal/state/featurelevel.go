@@ -77,8 +77,14 @@ const (
 	LevelSchemas = 16
 	// LevelGuards adds "strictGuards", "public" in steps, and "join" in identity headers.
 	LevelGuards = 16
-	// LevelSplits adds the "split" of a route.
+	// LevelSplits adds the "split" of a route, the policies headers and redirect, and the "defaultCert" of a domain.
 	LevelSplits = 16
+	// LevelInstances adds [Instances], the "instances" of a service, and unix: URLs.
+	LevelInstances = 16
+	// LevelDeployments adds [Origin.Deployment], and "suspended" to consumers.
+	LevelDeployments = 16
+	// LevelConclusive adds "conclusive" to candidates, which an older leader would promote in doubt.
+	LevelConclusive = 16
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data.
@@ -91,6 +97,9 @@ func levelOfData(key resource.Key, data []byte) int {
 	}
 	if key.Kind == Listed {
 		return LevelRollouts
+	}
+	if key.Kind == Instances {
+		return LevelInstances
 	}
 	if key.Kind == PendingSchema {
 		return LevelSchemas
@@ -111,6 +120,9 @@ func levelOfCandidate(data []byte) int {
 	cmd, err := Decode(record.Command)
 	if err != nil || record.Aborted != "" { // an undecodable or aborted candidate is never served
 		return LevelTrials
+	}
+	if record.Conclusive {
+		return max(LevelConclusive, levelOf(cmd.changes))
 	}
 	if record.By == candidate.ByRequest || record.MaxLatency != 0 || record.AcceptUntested != nil {
 		return max(LevelByRequest, levelOf(cmd.changes))
@@ -169,6 +181,9 @@ func (c *Command) levelWith(changes []change) int {
 	}
 	if c.Origin != nil && c.Origin.Rollback {
 		level = max(level, LevelRollback)
+	}
+	if c.Origin != nil && c.Origin.Deployment {
+		level = max(level, LevelDeployments)
 	}
 	return level
 }

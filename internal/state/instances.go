@@ -7,16 +7,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// levelInstances adds [Instances].
-const levelInstances = 16
-
 // PutInstances returns the operation that replaces a list of [Instances]. An empty list is not stored.
 func PutInstances(key resource.Key, addresses []string, cond Condition) (Op, error) {
 	if len(addresses) == 0 {
 		return Delete(key, cond), nil
 	}
 	data, err := json.Marshal(addresses)
-	return Op{Key: key, Data: data, If: cond, Level: levelInstances}, err
+	return Op{Key: key, Data: data, If: cond}, err
 }
 
 // Addresses decodes a record of [Instances]. The zero Record is an empty list.

@@ -22,9 +22,6 @@ type Origin struct {
 	Deployment bool
 }
 
-// LevelDeployments is the [FeatureLevel] that adds [Origin.Deployment].
-const LevelDeployments = 16
-
 // Deploys reports whether the change comes from resource files. Any other change is a manual one.
 func (o Origin) Deploys() bool { return o.Source == "file" || o.Deployment }
 

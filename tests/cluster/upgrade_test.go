@@ -215,6 +215,17 @@ var leveledFeatures = []feature{
 		`{"paths": ["/split"], "split": [{"service": "behind", "weight": 1}]}`,
 		`"split":[`,
 	},
+	{state.LevelSplits, "/api/v1/namespace/edited", `{"use": [{"headers": {"request_set": {"A": "a"}}}]}`, `"headers"`},
+	{state.LevelSplits, "/api/v1/namespace/moved", `{"use": [{"redirect": {"path": "/new"}}]}`, `"redirect"`},
+	{state.LevelInstances, "/api/v1/instances/default/pods", `{"addresses": ["pod.test:80"]}`, `"pod.test:80"`},
+	{state.LevelInstances, "/api/v1/service/default/x", `{"urls": ["http://x.test"], "instances": "pods"}`, `"pods"`},
+	{state.LevelDeployments, "/api/v1/consumer/default/paused", `{"suspended": true}`, `"suspended":true`},
+	{
+		state.LevelConclusive,
+		"/candidate?canary=5&step=1h&conclusive=true",
+		`{"operations": [{"kind": "service", "put": {"name": "tried", "urls": ["http://up.test"]}}]}`,
+		`"conclusive":true`,
+	},
 	{state.LevelRoutes, "/api/v1/namespace/problems", `{"errors": "json"}`, `"errors":"json"`},
 	{
 		state.LevelRoutes,
