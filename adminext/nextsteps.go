@@ -28,7 +28,7 @@ func nextSteps(s Status) []string {
 	case s.Superseded:
 		add(
 			"this node stopped participating because another process has its ID, from a copied data directory: " +
-				"restart Caddy here with an empty data_dir; to move that node here instead, stop it and restart this one",
+				"restart Caddy here with an empty data_dir; to move that node here, stop it and restart this one",
 		)
 	case s.Removed:
 		add(
