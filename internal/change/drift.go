@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/tidwall/gjson"
 
@@ -119,37 +120,67 @@ func (a *attempt) overwrittenEdits() (warnings lint.Findings, _ error) {
 
 // readDrifts reads the history back to the last deployment of each resource.
 func readDrifts(r *state.Reader, drifts map[resource.Key]*drift) error {
+	byHash, err := driftsByHash(r, drifts)
+	if err != nil {
+		return err
+	}
 	open := len(drifts)
-	wanted := func(rev state.Revision) bool { return drifts[rev.Key] != nil && !drifts[rev.Key].settled }
 	for t, err := range r.History(0) {
 		if err != nil || open == 0 {
 			return err
 		}
-		if !slices.ContainsFunc(t.Changes, wanted) {
-			continue
-		}
-		deployed, err := isDeployment(r, t)
-		if err != nil {
-			return err
-		}
+		deployed := sync.OnceValues(func() (bool, error) { return isDeployment(r, t) })
 		for _, rev := range t.Changes {
-			if !wanted(rev) {
+			d := drifts[rev.Key]
+			mayBeRenamed := len(byHash) > 0 && revocable(rev.Key) && rev.Before.Exists()
+			if (d == nil || d.settled) && !mayBeRenamed {
 				continue
 			}
-			d := drifts[rev.Key]
-			if d.settled = deployed; deployed {
+			before, known, err := r.Content(rev.Key, rev.Before)
+			if err != nil {
+				return err
+			}
+			if known && mayBeRenamed {
+				d = cmp.Or(byHash[namedByHash(rev.Key, gjson.GetBytes(before.Data, "hash").Str)], d)
+			}
+			if d == nil || d.settled {
+				continue
+			}
+			if d.settled, err = deployed(); err != nil {
+				return err
+			} else if d.settled {
 				open--
 				continue
 			}
-			d.last, d.created = cmp.Or(d.last, t), !rev.Before.Exists()
-			if rec, known, err := r.Content(rev.Key, rev.Before); err != nil {
-				return err
-			} else if known {
-				d.earlier = append(d.earlier, rec)
+			if d.last, d.created = cmp.Or(d.last, t), !rev.Before.Exists(); known {
+				d.earlier = append(d.earlier, before)
 			}
 		}
 	}
 	return nil
+}
+
+// driftsByHash returns the new keys and tokens whose values are not stored now. They may have been revoked under
+// another name, because an import chooses its own names.
+func driftsByHash(r *state.Reader, drifts map[resource.Key]*drift) (map[resource.Key]*drift, error) {
+	byHash := map[resource.Key]*drift{}
+	for key, d := range drifts {
+		hash := hashOf(d.next)
+		if hash == nil || d.now.Data != nil {
+			continue
+		}
+		if _, stored, err := r.Claimant(key.Kind, key.Namespace, *hash); err != nil {
+			return nil, err
+		} else if !stored {
+			byHash[namedByHash(key, *hash)] = d
+		}
+	}
+	return byHash, nil
+}
+
+func namedByHash(key resource.Key, hash string) resource.Key {
+	key.Name = hash
+	return key
 }
 
 // isDeployment reports whether a transaction came from files. Older releases record that only at the start of a canary,

@@ -92,10 +92,11 @@ func TestProjectLoads(t *testing.T) {
 			"none s=1 r=1", "cli r=2", "none s=1 r2=1 -> r2 s replaced-leftover",
 		},
 		"a restart undoes no revert": {
-			"shop s=1", "shop", "member s=1", "shop -> s still-in-effect", "reload ->",
+			"shop s=1", "shop", "member s=1", "shop -> s still-in-effect", "reload -> overwritten-edit",
 		},
 		"an edit conflicts with a reverted rename": {
-			"shop s=1 r=1", "shop s=1 r2=1", "member r2 r=1", "shop s=1 r2=2 -> r2 s",
+			"shop s=1 r=1", "shop s=1 r2=1", "member r2 r=1",
+			"shop s=1 r2=2 -> r2 s overwritten-edit overwritten-edit",
 		},
 		"used by an outsider": {"shop s=1", "cli r=1", "shop -> r s still-needed", "cli r", "reload ->"},
 		"a canary's deletion": {"shop s=1 r=1", "canary r", "shop s=1 -> r s still-in-effect"},

@@ -62,7 +62,7 @@ func TestDetailsMaskOnlyCredentials(t *testing.T) {
 func TestDetailsOfFields(t *testing.T) {
 	t.Parallel()
 	proxy := func(n int) Object {
-		const format = `{"headers":{"request":{"set":{"X-Key":["%d"]}}},"health_checks":{"passive":{"max_fails":%[1]d}}}`
+		format := `{"headers":{"request":{"set":{"X-Key":["%d"]}}},"health_checks":{"passive":{"max_fails":%[1]d}}}`
 		return &Service{Proxy: fmt.Appendf(nil, format, n)}
 	}
 	split := func(n int) Object {

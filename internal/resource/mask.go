@@ -23,8 +23,8 @@ var (
 
 	// credentialForm matches a credential after its first group.
 	credentialForm = regexp.MustCompile(
-		`(\b(?:[Bb]earer|Basic) +)[\w.~+/=-]+|\$(?:2[a-z]?|argon2\w*)\$[^\s"]+|\beyJ[\w-]+\.[\w.-]+|\bsk[-_][\w-]{8,}|` +
-			`\bdgate_[\w.-]+_[\w-]{20,}|-----BEGIN [A-Z ]*PRIVATE KEY(?s:.*)`,
+		`(\b(?:[Bb]earer|Basic) +)[\w.~+/=-]+|\$(?:2[a-z]?|argon2\w*)\$[^\s"]+|\beyJ[\w-]+\.[\w.-]+|` +
+			`\bsk[-_][\w-]{8,}|\bdgate_[\w.-]+_[\w-]{20,}|-----BEGIN [A-Z ]*PRIVATE KEY(?s:.*)`,
 	)
 	userInfo   = regexp.MustCompile(`://[^\s/"]+@`)
 	longWord   = regexp.MustCompile(`[A-Za-z0-9+]{20,}`)
