@@ -31,11 +31,11 @@ declare namespace DGate {
 	interface Service {
 		/** Name of the service. */
 		name: string;
-		/** Upstreams, absolute URLs with scheme http, https, h2c, ws or wss. Several are used round robin. */
+		/** Upstreams, absolute URLs with scheme http, https, h2c, ws or wss, or Unix sockets such as unix:/run/app.sock. Several are used round robin. */
 		urls: string[];
 		/** Namespace of the service. */
 		namespace: string;
-		/** Number of retries. Connection errors try each URL at most once; other errors are retried only for GET, HEAD, OPTIONS, PUT and DELETE requests without a body. */
+		/** Number of retries. Connection errors try each URL at most once; other errors are retried on another upstream, and only for GET, HEAD, OPTIONS, PUT and DELETE requests without a body. */
 		retries?: number;
 		/** Delay between attempts. In nanoseconds. */
 		retryTimeout?: number;
@@ -49,6 +49,8 @@ declare namespace DGate {
 		retryOn?: number[];
 		/** dns: each address of a URL's host is an upstream; srv: each of its SRV records is. */
 		discovery?: string;
+		/** Name of a list of addresses, which dgate-cli instance updates. They replace the address of the only URL. */
+		instances?: string;
 		/** Sends a secret upstream: {secret: name} as a bearer token, or {secret: name, header: X-Api-Key} as the bare value of that header. */
 		credential?: any;
 		/** Headers that tell the upstream who is calling, such as {X-User: sub, X-Consumer: consumer}. Each gets a verified claim, or consumer, plan, tags or key. A list can state its separator, as in {claim: groups, join: ','}. The client's own values are removed on every route. */
@@ -119,6 +121,8 @@ declare namespace DGate {
 		rewrite?: string;
 		/** Service to proxy to; without one, a module must respond. */
 		service?: string;
+		/** Divides the requests among services, in place of service: [{service: stable, weight: 90}, {service: beta, weight: 10}]. An entry can have its own steps in use. */
+		split?: any;
 		/** Namespace of the route, its service and its modules. */
 		namespace: string;
 		/** The older way to run a module; prefer a module step in use. Only the hooks of the first run; the others can be imported. */
@@ -143,6 +147,8 @@ declare namespace DGate {
 		cert?: string;
 		/** Private key: PEM or base64-encoded PEM. Returned as **redacted**; sending that back keeps the stored key. */
 		key?: string;
+		/** Also serve cert in handshakes without a server name, or with one that gets no other certificate. Among several such domains, priority decides. */
+		defaultCert?: boolean;
 		/** On-demand certificates. auto: for exact names; each: also one per name under a wildcard such as *.example.com; off: none. */
 		tls?: string;
 		/** Obtain certificates for exact names as soon as the domain is stored, instead of at the first TLS handshake. */
@@ -201,6 +207,8 @@ declare namespace DGate {
 		namespace: string;
 		/** Plan or tier, such as free or gold, for use in policies and metrics. */
 		plan?: string;
+		/** Respond with 403 to all keys of the consumer. Its keys and usage are kept. */
+		suspended?: boolean;
 		/** Any JSON that modules read in ctx.consumer, up to 16 KiB. */
 		data?: any;
 		/** Free-form labels, visible to modules and policies. */
@@ -271,7 +279,7 @@ declare namespace DGate {
 		};
 		/** Stores responses to GET requests in memory, per route and user, as the upstream allows with Cache-Control, CDN-Cache-Control, Expires and Vary (RFC 9111, RFC 9213). Concurrent requests for the same response are collapsed into one. A successful unsafe request, such as POST, invalidates its URL, Location and Content-Location on the node that serves it. Responses with Set-Cookie are not stored. The Cache-Status header reports hits and misses. */
 		"cache": {
-			/** Lifetime of responses that have no explicit one. Responses cached this way are not served to requests with a cookie or an unverified Authorization. Default: such responses are not stored. */
+			/** Lifetime of responses that have no explicit one. Responses cached this way are not served to requests with a cookie or Authorization. Default: such responses are not stored. */
 			ttl?: string | number;
 			/** How long stale responses are served during revalidation, or if the upstream fails. Default: their stale-while-revalidate and stale-if-error directives. */
 			stale?: string | number;
@@ -298,6 +306,21 @@ declare namespace DGate {
 			credentials?: boolean;
 			/** How long a browser may cache a preflight response. Default: the browser's, usually 5 s. */
 			max_age?: string | number;
+		};
+		/** Removes, sets and adds headers of requests and responses, in that order. Values are literal: placeholders are not expanded. */
+		"headers": {
+			/** Request headers to set, replacing the client's values. */
+			request_set?: Record<string, string>;
+			/** Request headers to add after the client's values. */
+			request_add?: Record<string, string>;
+			/** Names of request headers to remove. */
+			request_remove?: string | string[];
+			/** Response headers to set, replacing the upstream's values. */
+			response_set?: Record<string, string>;
+			/** Response headers to add after the upstream's values. */
+			response_add?: Record<string, string>;
+			/** Names of response headers to remove. */
+			response_remove?: string | string[];
 		};
 		/** Filters requests by client IP address, as Caddy determines it with trusted_proxies and trusted_proxies_strict. Rejected clients get 403. HTTP/3 early data gets 425, because its address is not verified yet. */
 		"ip": {
@@ -429,6 +452,21 @@ declare namespace DGate {
 			name?: string;
 			/** What to count: `requests`, or the `tokens` that the policy llm reports. Default: requests. */
 			count?: string;
+		};
+		/** Responds with a redirect to the request's URL, with some parts replaced. The query is kept. Values are literal: placeholders are not expanded. */
+		"redirect": {
+			/** The scheme, http or https. Default: the request's. */
+			scheme?: string;
+			/** The host name or IP address, without a port. Default: the request's. */
+			host?: string;
+			/** The port. Default: that of scheme if it is set, or else the request's. */
+			port?: number;
+			/** Replaces the whole path. Default: the request's. */
+			path?: string;
+			/** Replaces the path up to the wildcard of the route's pattern, and keeps the rest. */
+			prefix?: string;
+			/** The status: 301, 302, 303, 307 or 308. Default: 302. */
+			status?: number;
 		};
 		/** Checks requests against JSON Schemas. Invalid requests get 400 with application/problem+json (RFC 9457) that lists the errors. */
 		"validate": {
