@@ -97,7 +97,7 @@ func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) erro
 const withCondition = " with a condition"
 
 // neverGuards are the policies that admit any client. Their traits say so too, but dgate-cli does not link those.
-var neverGuards = []string{"cache", "cors", "llm", "mirror", "rate-limit", "validate"}
+var neverGuards = []string{"cache", "cors", "headers", "llm", "mirror", "rate-limit", "validate"}
 
 // guardsOf names the settings and steps with which a namespace may reject clients. It leaves out options, because
 // issuers and addresses differ between environments.

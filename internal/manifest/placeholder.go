@@ -91,7 +91,11 @@ func (l *loader) fill(f *resource.Field, value json.RawMessage) (json.RawMessage
 		return value, nil
 	case f.Type == "json":
 		// The copy is not Quiet, because anyone who reads resources sees steps and data.
-		return l.fillJSON(&resource.Field{Name: f.Name, Type: f.Type}, value)
+		f = &resource.Field{Name: f.Name, Type: f.Type}
+		if f.Name == useField || f.Name == "split" {
+			return l.fillList(f, value)
+		}
+		return l.fillJSON(f, value)
 	case f.Type == "strings", f.Type == "ints":
 		return l.fillList(f, value)
 	}

@@ -27,8 +27,11 @@ func (l *loader) fillJSON(f *resource.Field, value json.RawMessage) (json.RawMes
 		end = at[1]
 		name, isList := strings.CutSuffix(variableName(token), listSuffix)
 		isKey := bytes.HasPrefix(value[end:], []byte(":"))
+		isWeight := f.Name == "split" && string(open) == "[{" && bytes.HasSuffix(out, []byte(`"weight":`))
 		var err error
 		switch {
+		case isWeight && name != "":
+			token, err = l.fillScalar(&resource.Field{Name: "weight", Type: "int"}, token)
 		case string(token) == "{", string(token) == "[":
 			open = append(open, token[0])
 		case len(token) == 1:

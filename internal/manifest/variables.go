@@ -55,7 +55,7 @@ func (l *loader) fillScalar(f *resource.Field, value json.RawMessage) (json.RawM
 	return l.convert.field(f, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: filled})
 }
 
-// fillList expands a field with a list of strings or integers. A variable may stand for the whole list.
+// fillList expands a field with a list. A variable may stand for the whole list.
 func (l *loader) fillList(f *resource.Field, value json.RawMessage) (json.RawMessage, error) {
 	if name := strings.TrimSuffix(variableName(value), listSuffix); name != "" {
 		if !l.allows(name) && !l.reader.uploaded {

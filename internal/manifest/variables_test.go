@@ -16,6 +16,7 @@ func readWithVariables(namespace, text string) (Files, error) {
 	env := map[string]string{
 		"N": "7", "ON": "true", "TIME": "2s", "URLS": "http://a, http://b", "CODES": "502,503", "NONE": "[]",
 		"ARRAY": `["a,b", "c"]`, "TEXT": `", "x": "{env.N}`, "GAP": "a,,b", "UNSET": "", "DAY": "2099-01-02",
+		"SPLIT": `[{"service": "a", "weight": 2}]`, "STEPS": `[{"key-auth": {}}]`,
 	}
 	listed := slices.Collect(maps.Keys(env))
 	env["HIDDEN"] = "hunter2"
@@ -29,6 +30,7 @@ func TestVariablesOfEachType(t *testing.T) {
 	t.Parallel()
 	const (
 		service = "services: [{name: s, urls: [http://a], "
+		route   = "routes: [{name: r, paths: [/], "
 		data    = "documents: [{id: d, collection: c, data: "
 	)
 	for _, c := range [][2]string{
@@ -54,6 +56,13 @@ func TestVariablesOfEachType(t *testing.T) {
 		{service + `use: [cors: {origins: "{env.URLS...}"}]`, `"origins":["http://a","http://b"]`},
 		{service + `use: [cors: {origins: "{env.HIDDEN...}"}]`, `--env HIDDEN`},
 		{service + `use: [{module: m, options: {a: {env.NONE}}}]`, `"a":"[]"`},
+		{service + `use: "{env.STEPS}"`, `"use":[{"key-auth":{}}]`},
+		{route + `split: [{service: "{env.N}", weight: "{env.N}"}]`, `{"service":"7","weight":7}`},
+		{route + `split: [{service: a, weight: {env.N}}]`, `"weight":7`},
+		{route + `split: [{service: a, weight: "{env.TIME}"}]`, `must be an integer`},
+		{route + `split: [{service: a, weight: "{env.HIDDEN}"}]`, `--env HIDDEN`},
+		{route + `split: "{env.SPLIT}"`, `"weight":2`},
+		{route + `split: {env.HIDDEN}`, `--env HIDDEN`},
 		{data + `{z: {env.N}, a: "{env.N}", b: {env.ARRAY}, c: 1.10}`, `{"z":7,"a":"7","b":["a,b","c"],"c":1.10}`},
 		{data + `{a: {env.TEXT}}`, `{"a":"\", \"x\": \"{env.N}"}`},
 		{data + `[{env.NONE...}, {env.CODES...}, {env.NONE...}, {env.NONE...}]`, `"data":[502,503]`},
@@ -102,7 +111,7 @@ func TestVariableThatStaysText(t *testing.T) {
 func TestDigestWithTypedVariables(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{"": true}
-	for _, field := range []string{"retries: {env.A}", "retries: {env.B}", "retryOn: ['{env.A}']"} {
+	for _, field := range []string{"retries: {env.A}", "retries: {env.B}", "retryOn: ['{env.A}']", "use: '{env.A}'"} {
 		dir := unpack(t, "-- f.yaml --\nservices: [{name: s, urls: {env.URLS}, "+field+"}]\n")
 		digest := Digest([]string{dir}, nil)
 		if seen[digest] {
@@ -124,7 +133,7 @@ func TestGuardsOfMovedRoutes(t *testing.T) {
 		{keyed, `[{"key-auth":{}}]`, "", 1},
 		{keyed, `[{"key-auth":{},"when":"false"}]`, "key-auth", 1},
 		{keyed + ", {name: staging}", "[]", "", 1},
-		{"{name: default, use: [cors: {}]}", "[]", "", 1},
+		{"{name: default, use: [cors: {}, headers: {}]}", "[]", "", 1},
 		{"{name: prod, denyByDefault: true, use: [module: m]}", "[]", "denyByDefault, module m", 1},
 		{"{name: a, denyByDefault: true}, {name: b}", "[]", "", 2},
 	} {
