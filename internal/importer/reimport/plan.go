@@ -89,7 +89,7 @@ func (im *Import) Plan(imported []resource.Object, options Options) (*Plan, erro
 		switch key := obj.Key(); {
 		case p.imported[key] != nil:
 		case !p.owned[key]:
-			if route, ok := obj.(*resource.Route); ok && p.imported[serviceOf(route)] != nil {
+			if route, ok := obj.(*resource.Route); ok && p.usesImport(route) {
 				p.protect(route)
 			}
 			p.use(obj)
@@ -193,12 +193,13 @@ func (p *planner) compare(old, obj resource.Object) {
 
 // protect keeps a route from elsewhere, whose service is imported, from admitting more than before.
 func (p *planner) protect(route *resource.Route) {
-	changed := p.keepServiceSteps(route)
-	if changed {
+	services := p.keepLostSteps(route)
+	changed := len(services) > 0
+	for _, service := range services {
 		p.warn(
 			lint.ImportChangesAccess, route.Key(),
 			"is not from this import, and gets the steps that service %s loses; review its use",
-			route.Service,
+			service,
 		)
 	}
 	if p.admitsRevoked(route) && !bytes.Contains(route.Use, []byte(closedMessage)) {
@@ -228,7 +229,7 @@ func (p *planner) keep(obj resource.Object) {
 			return
 		}
 		state, changed = ", and still serves", true
-		p.keepServiceSteps(obj)
+		p.keepLostSteps(obj)
 		if bytes.Contains(obj.Use, []byte(closedMessage)) {
 			state = ", and responds 501"
 		} else if reason := p.weakening(obj); reason != "" {

@@ -136,6 +136,9 @@ func (p *planner) findRevoked(imported []resource.Object) {
 }
 
 func (p *planner) admitsRevoked(route *resource.Route) bool {
+	if route.Split != nil {
+		return slices.ContainsFunc(sharesOf(route), p.admitsRevoked)
+	}
 	logins := loginsOf(cmp.Or(p.imported[serviceOf(route)], p.byKey[serviceOf(route)]))
 	if logins == nil { // otherwise the service verifies again
 		logins = loginsOf(route)

@@ -1,0 +1,49 @@
+package reimport
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// sharesOf returns each entry of a route's split as a route with that service, whose steps end with the entry's.
+func sharesOf(route *resource.Route) (shares []*resource.Route) {
+	var entries []struct {
+		Service string            `json:"service"`
+		Use     []json.RawMessage `json:"use"`
+	}
+	_ = json.Unmarshal(route.Split, &entries) // it is valid or empty
+	for _, entry := range entries {
+		share := *route
+		share.Service, share.Use, share.Split = entry.Service, join(split(route.Use), entry.Use), nil
+		shares = append(shares, &share)
+	}
+	return shares
+}
+
+// keepLostSteps applies keepServiceSteps to a route, or to each entry of its split. It returns the services whose steps
+// it has added.
+func (p *planner) keepLostSteps(route *resource.Route) (services []string) {
+	if p.keepServiceSteps(route) {
+		return []string{route.Service}
+	}
+	var entries []map[string]json.RawMessage
+	_ = json.Unmarshal(route.Split, &entries) // it is valid or empty
+	for i, share := range sharesOf(route) {
+		if !p.keepServiceSteps(share) {
+			continue
+		}
+		entries[i]["use"] = join(split(share.Use)[len(split(route.Use)):], nil)
+		route.Split, _ = resource.PlainJSON(entries) // it comes from JSON
+		if !slices.Contains(services, share.Service) {
+			services = append(services, share.Service)
+		}
+	}
+	return services
+}
+
+// usesImport reports whether a route sends requests to an imported service.
+func (p *planner) usesImport(route *resource.Route) bool {
+	return p.imported[serviceOf(route)] != nil || slices.ContainsFunc(sharesOf(route), p.usesImport)
+}
