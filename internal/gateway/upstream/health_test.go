@@ -223,6 +223,20 @@ func TestResendAfterStaleConnection(t *testing.T) {
 	}
 }
 
+// An upstream that drops a reused connection may have run the request, so only another one gets it.
+func TestUnsafeRequestLeavesStaleUpstream(t *testing.T) {
+	t.Parallel()
+	for _, method := range []string{http.MethodDelete, http.MethodPut} {
+		for upstreams, want := range map[int]int{1: http.StatusBadGateway, 2: http.StatusOK} {
+			f := newFleet(resource.Service{Retries: 3}, slices.Repeat([]string{stale}, upstreams)...)
+			status, from, visits := f.send(t.Context(), method, "")
+			if status != want || from == "0" || len(visits) != upstreams {
+				t.Errorf("%s with %d upstreams: %d after %v", method, upstreams, status, visits)
+			}
+		}
+	}
+}
+
 // A canary with its own version of the service avoids what the baseline has ejected, while it has a choice.
 func TestCanaryOfServiceFollowsBaseline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
