@@ -6,9 +6,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 )
@@ -144,4 +146,32 @@ func TestCanaryLatencyOmitsCacheHits(t *testing.T) {
 	if r.Latency.Live.P50 != 0 || r.Latency.Canary.P50 == 0 {
 		t.Errorf("only the canary has missed the cache, but the latencies are %+v", r.Latency)
 	}
+}
+
+// A baseline that only hits its cache still shows how long a miss may take.
+func TestWarmCacheLeavesNoDoubt(t *testing.T) {
+	t.Parallel()
+	up := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasPrefix(r.URL.Path, "/new") {
+			time.Sleep(2 * time.Second)
+		} else {
+			time.Sleep(20 * time.Millisecond)
+			w.Header().Set("Cache-Control", "no-store") // so that later misses can outweigh a delayed one
+		}
+		fmt.Fprint(w, "page")
+	}))
+	t.Cleanup(up.Close)
+	g := startGateway(t, canarySite)
+	g.put("service", "s", fields{"urls": []string{up.URL}})
+	g.route("r", "s", "", fields{"use": []fields{{"cache": fields{"ttl": "1h"}}}})
+	for range 5 { // the route's earlier median is then that of a hit
+		g.asClient(0, "/r")
+	}
+	moved := operation{Kind: "service", Put: fields{"name": "s", "urls": []string{up.URL + "/new"}}}
+	id := g.try("canary=50&canaryBy=request&maxLatency=1ms", moved).ID
+	g.awaitReport(id, func(r *candidate.Report) bool {
+		g.asClient(0, "/r")
+		judged := slices.ContainsFunc(r.Timeline.Points, func(p candidate.Point) bool { return p.Canary.Requests > 0 })
+		return judged && r.State == candidate.Running && len(r.Doubts) == 0
+	})
 }

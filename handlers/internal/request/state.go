@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
@@ -62,6 +63,18 @@ type fields struct {
 	extra *Extra // not cloned: it belongs to the client's request
 
 	removed *RemovedCredential
+	saved   time.Duration
+}
+
+// SetTimeSaved notes how long a cache once took to fetch the response that it now serves.
+func (s *State) SetTimeSaved(saved time.Duration) { s.ensureFields().saved = saved }
+
+// TimeSaved returns the value of [State.SetTimeSaved], or 0.
+func (s *State) TimeSaved() time.Duration {
+	if s.fields == nil {
+		return 0
+	}
+	return s.fields.saved
 }
 
 func (f *fields) clone() *fields {

@@ -167,6 +167,7 @@ func (req *Request) End(sent, status int, state *request.State) {
 	if req.candidate.Record.Mode == candidate.Canary {
 		cache := state.Field("cache")
 		req.open.HasCache, req.open.CacheHit = cache != "", cache == "hit" || cache == "stale"
+		req.open.Saved = state.TimeSaved()
 		bad := failed(state.Result, status)
 		if backgroundFailed := state.State.Background(); backgroundFailed != nil && !bad {
 			go func() { req.countServed(status, backgroundFailed()) }() // the hook's timeout ends the wait

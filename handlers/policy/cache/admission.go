@@ -56,6 +56,7 @@ func (q *fetch) newEntry(now time.Time) *entry {
 		q.state.SetField(logField, cacheBypass)
 		return nil
 	}
+	e.fetchTime = now.Sub(q.asked)
 	if q.key.route == "" {
 		e.outdated = q.state.Outdated
 	}

@@ -20,6 +20,7 @@ type entry struct {
 	varied []string // their values in the request that fetched it
 
 	generated       time.Time     // when the upstream made it
+	fetchTime       time.Duration // how long its header took to arrive
 	fresh           time.Duration // the age at which it becomes stale
 	whileRevalidate time.Duration // how long it may be served stale during a background refresh
 	ifError         time.Duration // how long it may be served stale if the upstream fails

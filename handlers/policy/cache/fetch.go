@@ -253,6 +253,7 @@ func (q *fetch) finish(err error) error {
 		if e == nil {
 			q.discardOld()
 		} else if !q.guarded() && q.mayStore(e) {
+			e.fetchTime = q.old.fetchTime // a 304 is quicker than a miss
 			q.complete(e, now)
 		}
 		q.flight.release() // the others need not wait for this client

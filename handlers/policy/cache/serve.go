@@ -70,10 +70,12 @@ func (c *Cache) serveSafe(
 		return next.ServeHTTP(w, r)
 	}
 	if old != nil && old.isFresh(now) {
+		t.SetTimeSaved(old.fetchTime)
 		return serveEntry(t, old, w, r, now, cacheHit)
 	}
 	if old != nil && old.usable(now, old.whileRevalidate) {
 		c.revalidate(r, earlier, next, k, old)
+		t.SetTimeSaved(old.fetchTime)
 		return serveEntry(t, old, w, r, now, cacheStale)
 	}
 	q := fetch{cache: c, key: k, old: old, state: t, why: "stale", subject: request.IdentityOf(r).Subject}

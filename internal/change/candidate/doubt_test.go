@@ -32,7 +32,8 @@ func TestDoubt(t *testing.T) {
 		"no baseline":        {tried: cycle{slow}, n: 20, doubt: "too few requests"},
 		"no success":         {live: cycle{missing}, tried: cycle{missing}, n: 20, doubt: "could not be judged"},
 		"a cold cache":       {live: cycle{hit, hit, hit, miss}, tried: cycle{miss}, n: 400, earlier: Served{500, 0}},
-		"only hits":          {cycle{hit}, cycle{miss}, 400, Served{500, 0}, "too few requests"},
+		"only hits":          {cycle{hit}, cycle{miss}, 400, Served{500, 0}, ""},
+		"slower misses":      {cycle{hit}, cycle{{200, 900, "miss"}}, 400, Served{500, 0}, "too few requests"},
 		"an outage":          {cycle{failed}, cycle{slow, slow, missing}, 400, Served{500, 500}, ""},
 		"a partial outage":   {cycle{failed, ok, failed, missing}, cycle{ok, ok, missing, missing}, 400, Served{}, ""},
 	} {
@@ -51,6 +52,9 @@ func TestDoubt(t *testing.T) {
 					request := Open{
 						Route: route, InCanary: group == canary, maxLatency: r.rec.MaxLatency,
 						HasCache: one.cache != "", CacheHit: one == hit,
+					}
+					if one == hit {
+						request.Saved = time.Duration(miss.ms) * time.Millisecond
 					}
 					request.latency.Store(int64(one.ms) * int64(time.Millisecond))
 					r.nodes[0].Served(&request, one.status, one == failed)

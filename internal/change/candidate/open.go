@@ -16,6 +16,8 @@ type Open struct {
 	Affected func() bool
 	// HasCache is set if it has come to a response cache, and CacheHit if that has served it.
 	HasCache, CacheHit bool
+	// Saved is how long the response of a cache hit once took to fetch, or 0.
+	Saved time.Duration
 
 	began      time.Time
 	latency    atomic.Int64 // the time until its response header, or 0 before that

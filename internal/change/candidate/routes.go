@@ -132,6 +132,7 @@ func (t *Tally) SetEarlier(routes map[Route]Earlier) {
 type routeTally struct {
 	Groups
 	usual    histogram // the latency of the baseline's successful requests
+	uncached histogram // the latency that the baseline's cache hits would have had as misses
 	requests [clientBuckets]uint64
 	// recent counts the failures of each client, by group and signal. All are halved when one reaches maxRecent.
 	recent [2][signals][clientBuckets]uint8
@@ -159,7 +160,8 @@ func (t *Tally) Served(request *Open, status int, failed bool) {
 		all.latency[group].observe(took)
 	}
 	route := all.of(request.Route)
-	if !failed && !rejected && !request.CacheHit { // errors are often quick, and their repair is no slowdown
+	succeeded := !failed && !rejected
+	if succeeded && !request.CacheHit { // errors are often quick, and their repair is no slowdown
 		usual := &cmp.Or(route, &all.total).usual
 		seen[aboveMedian], seen[aboveP95] = all.slow(request, usual, aboveMedian), all.slow(request, usual, aboveP95)
 		if group == baseline {
@@ -167,6 +169,9 @@ func (t *Tally) Served(request *Open, status int, failed bool) {
 		} else if request.maxLatency > 0 {
 			all.countSlow(request, usual, route)
 		}
+	}
+	if succeeded && group == baseline && request.Saved > 0 {
+		cmp.Or(route, &all.total).uncached.observe(took + request.Saved)
 	}
 	all.total.count(group, client, seen, &all.total)
 	if route != nil {
@@ -202,9 +207,13 @@ func (all *routeTallies) slow(request *Open, usual *histogram, signal int) Serve
 
 // countSlow adds a request of the canary to [Group.Slow]. route may be nil.
 func (all *routeTallies) countSlow(request *Open, usual *histogram, route *routeTally) {
+	uncached := &cmp.Or(route, &all.total).uncached
 	for signal := aboveMedian; signal < signals; signal++ {
-		limit := usual.atLeast(signal, all.earlier[request.Route.direct()]) + request.maxLatency
-		one := oneRequest(time.Duration(request.latency.Load()) > limit)
+		limit := usual.atLeast(signal, all.earlier[request.Route.direct()])
+		if p := percentiles[signal]; usual.n < p.enough { // a warm cache may leave the baseline without any miss
+			limit = max(limit, uncached.at(uncached.n*(1-p.above)))
+		}
+		one := oneRequest(time.Duration(request.latency.Load()) > limit+request.maxLatency)
 		all.total.Canary.Slow[signal].add(one)
 		if route != nil {
 			route.Canary.Slow[signal].add(one)
