@@ -68,7 +68,7 @@ func usageReport(c *call) (*reply, error) {
 		}
 	}
 	var page []resource.Consumer
-	if span.IsCurrent() { // otherwise, deleting a consumer would reorder a closed period
+	if span.Month.IsZero() { // otherwise, deleting a consumer would reorder a closed month
 		if page, err = c.consumersAfter(namespace, ""); err != nil {
 			return nil, err
 		}
@@ -133,8 +133,8 @@ func splitByPlan(write func(*ratelimit.PeriodUsage)) func(*ratelimit.PeriodUsage
 	}
 }
 
-// consumersAfter returns the next page of consumers after name, with only their names and plans. Reading in pages keeps
-// a slow client from holding a transaction open.
+// consumersAfter returns the next page of consumers after name, with only their names, plans and creation times. Reading
+// in pages keeps a slow client from holding a transaction open.
 func (c *call) consumersAfter(namespace, name string) (page []resource.Consumer, err error) {
 	const size = 1000
 	err = c.db.View(func(r *state.Reader) error {
@@ -146,7 +146,9 @@ func (c *call) consumersAfter(namespace, name string) (page []resource.Consumer,
 			if err := json.Unmarshal(record.Data, &stored); err != nil {
 				return err
 			}
-			page = append(page, resource.Consumer{Name: record.Key.Name, Plan: stored.Plan})
+			consumer := resource.Consumer{Name: record.Key.Name, Plan: stored.Plan}
+			consumer.CreatedAt = record.CreatedAt
+			page = append(page, consumer)
 		}
 		return nil
 	})

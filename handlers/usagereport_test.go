@@ -35,7 +35,7 @@ func TestReportKeepsTermsOfPreviousPeriod(t *testing.T) {
 		}
 	}
 	for previous, want := range map[bool][]string{
-		true:  {"raised,gold,50", "shared,gold,20", ",gold,0"},
+		true:  {"raised,gold,50", "shared,gold,20", "unused,,0", ",gold,0"},
 		false: {"raised,free,70", "shared,free,5", "unused,free,9", ",free,0"},
 	} {
 		of, _ := limits.Report(limiter, table, "default", previous)

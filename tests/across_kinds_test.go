@@ -64,7 +64,7 @@ var crossedKinds = map[string]crossedKind{
 		fields: `{"data": "open sesame", "tags": ["a"]}`,
 		sealed: "the value is not exported",
 	},
-	"consumer": {fields: `{"plan": "gold", "data": {"n": 1}, "tags": ["a"]}`},
+	"consumer": {fields: `{"plan": "gold", "suspended": true, "data": {"n": 1}, "tags": ["a"]}`},
 	"key": {
 		fields: `{"consumer": "base", "value": "the-text-of-this-key", "expiresAt": "2100-01-01T00:00:00Z", "tags": ["a"]}`,
 	},

@@ -48,14 +48,15 @@ func Report(
 // ReportIn lists the usage totals of a namespace. It is for the dgate app.
 //
 // In the current period, an existing consumer has its present plan and limits, and the quotas that it has not used.
-// Other reports come from the totals alone, so that no later change of a resource alters an invoice.
+// The previous period lists those quotas too if the consumer existed then, but its plan at that time is unknown.
+// A named month comes from the totals alone, so that no later change of a resource alters its report.
 func ReportIn(
 	limiter *ratelimit.Limiter, table *gateway.Table, namespace string, span ratelimit.Span,
 ) adminapi.UsageReport {
 	now := clock.Now()
 	r := &report{totals: map[ratelimit.Account][]ratelimit.Total{}, listed: map[string]bool{}}
-	if r.current = span.IsCurrent(); r.current {
-		r.quotas = billedQuotas(limiter, table, now, false)[namespace]
+	if r.current = span.IsCurrent(); r.current || span.Previous {
+		r.quotas = billedQuotas(limiter, table, now, span.Previous)[namespace]
 	}
 	totals, gaps := limiter.Totals(namespace, now, span)
 	for _, t := range totals {
@@ -84,10 +85,16 @@ func (r *report) of(c *resource.Consumer) []ratelimit.PeriodUsage {
 		byItem[t.Item] = t
 	}
 	for _, q := range r.quotas {
-		if t, used := byItem[q.item]; used || q.afterKeyAuth {
+		t, used := byItem[q.item]
+		switch {
+		case r.current && (used || q.afterKeyAuth):
 			t.Entry, t.Period = q.entryOf(c.Name, c.Plan), cmp.Or(t.Period, q.period)
-			byItem[q.item] = t
+		case !used && q.afterKeyAuth && c.CreatedAt.Before(q.period.End):
+			t.Consumer, t.Item, t.Period = c.Name, q.item, q.period
+		default:
+			continue
 		}
+		byItem[q.item] = t
 	}
 	return rowsOf(slices.Collect(maps.Values(byItem)))
 }
