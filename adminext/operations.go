@@ -158,7 +158,11 @@ func (d describer) nodeOperations() map[string]operation {
 			d.request(instancesReplacement{}, "addresses"), d.ok(adminapi.InstanceCounts{}),
 		},
 		"POST /api/v1/instances/{namespace}/{name}": {
-			"editInstances", "Add and remove instances", "", d.request(instancesEdit{}), d.ok(adminapi.InstanceCounts{}),
+			"editInstances",
+			"Add and remove instances",
+			"",
+			d.request(instancesEdit{}),
+			d.ok(adminapi.InstanceCounts{}),
 		},
 
 		"GET /api/v1/service/{namespace}/{name}/health": {

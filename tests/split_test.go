@@ -40,7 +40,10 @@ func TestSplit(t *testing.T) {
 	g.module("mark", `export const requestModifier = (ctx) => {
 		ctx.response().headers.set("X-Share", " " + ctx.service().name + ctx.pathParam("id"));
 	}`)
-	g.module("pick", `import { service } from "dgate"; export const fetchUpstream = (ctx) => service(ctx.queryParam("to"))`)
+	g.module(
+		"pick",
+		`import { service } from "dgate"; export const fetchUpstream = (ctx) => service(ctx.queryParam("to"))`,
+	)
 	on := func(path string, steps []fields, entries ...fields) {
 		g.on(path, fields{"service": "", "use": steps, "split": entries})
 	}
@@ -116,5 +119,8 @@ func TestChecksAndReportsOfSplits(t *testing.T) {
 	want(g.cli("service", "delete", "locked"), "route")
 	want(g.cli("service", "set", "locked", "use:=[]"), "no longer requires key-auth")
 	g.setNamespace(`"denyByDefault": true`)
-	want(apply(locked+"{service: up, weight: 1, use: [key-auth: {}]}]"), "(the share of locked), because it has no guard")
+	want(
+		apply(locked+"{service: up, weight: 1, use: [key-auth: {}]}]"),
+		"(the share of locked), because it has no guard",
+	)
 }

@@ -73,7 +73,10 @@ func TestApps(t *testing.T) {
 		t.Run(a.name, func(t *testing.T) {
 			data := t.TempDir()
 			upstream := a.serve(t, data)
-			judge := harness.Start(t, globalOptions+servers+"}\n}\nhttp://:{$SITE_PORT} {\nreverse_proxy "+upstream+"\n}")
+			judge := harness.Start(
+				t,
+				globalOptions+servers+"}\n}\nhttp://:{$SITE_PORT} {\nreverse_proxy "+upstream+"\n}",
+			)
 			want := a.use(t, judge, data, "judge")
 			t.Logf("behind reverse_proxy:\n%s", want)
 			for name, route := range routes {

@@ -115,7 +115,11 @@ func consoleNewResources(t *testing.T, c *harness.Caddy, p page) {
 	}
 	p.show("#/namespace/+/default/name=fair")
 	create("namespace")
-	want(t, get(t, c, "namespace/fair"), `"denyByDefault":true,"strictPaths":true,"strictGuards":true,"preserveHost":true,"errors":"json"`)
+	want(
+		t,
+		get(t, c, "namespace/fair"),
+		`"denyByDefault":true,"strictPaths":true,"strictGuards":true,"preserveHost":true,"errors":"json"`,
+	)
 	p.show("#/module/+/fair")
 	p.press("button", "Run")
 	p.see(".answer-body", "hello")

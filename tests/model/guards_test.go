@@ -77,7 +77,10 @@ func TestStrictGuardsModel(t *testing.T) {
 	s, urls, key := start(t, "INFO"), []string{upstream.URL}, keyValue("default", "bob", 0)
 	put := func(path string, fields object) { s.admin(t, http.MethodPut, path, toJSON(fields)) }
 	for name, source := range actors {
-		put("/module/default/"+name, object{"payload": base64.StdEncoding.EncodeToString([]byte(actorPrelude + source))})
+		put(
+			"/module/default/"+name,
+			object{"payload": base64.StdEncoding.EncodeToString([]byte(actorPrelude + source))},
+		)
 	}
 	put("/key/default/bob", object{"consumer": "bob", "value": key})
 	put("/service/default/owner", object{"urls": urls, "identityHeaders": object{"X-User": "sub"}})
@@ -142,7 +145,10 @@ func TestStrictGuardsModel(t *testing.T) {
 // accessOf returns what audit says of a route in the namespace default.
 func (s *system) accessOf(t reporter, route string) string {
 	var response struct{ Data audit.Report }
-	if err := json.Unmarshal([]byte(s.admin(t, http.MethodGet, "/audit?namespace=default", "")), &response); err != nil {
+	if err := json.Unmarshal(
+		[]byte(s.admin(t, http.MethodGet, "/audit?namespace=default", "")),
+		&response,
+	); err != nil {
 		t.Fatalf("%v", err)
 	}
 	all := response.Data.Endpoints

@@ -45,7 +45,11 @@ func canaryEffect(
 	next, nextErr := g.MatchCandidate(t, ns, r.Clone(r.Context()))
 	same := gateway.SameMatch(live, liveErr, next, nextErr)
 	if same && live.Route != nil { // the change may concern another share
-		same = slices.EqualFunc(live.Shares(), next.Shares(), func(a, b gateway.Match) bool { return a.Route == b.Route })
+		same = slices.EqualFunc(
+			live.Shares(),
+			next.Shares(),
+			func(a, b gateway.Match) bool { return a.Route == b.Route },
+		)
 	}
 	switch {
 	case same && t.MayReach(live):

@@ -93,7 +93,8 @@ func (d *draft) service(name string) *resource.Service {
 
 // inherits reports whether the steps change that a route gets from its namespace or service.
 func (d *draft) inherits(route *resource.Route) bool {
-	return d.newUse || len(d.services) > 0 && route.HasService(func(name string) bool { return d.services[name] != nil })
+	return d.newUse ||
+		len(d.services) > 0 && route.HasService(func(name string) bool { return d.services[name] != nil })
 }
 
 // affected returns the sorted names of the routes whose patterns or guards may change.

@@ -183,9 +183,13 @@ func (c *checker) removedHeaders(d *draft, a applications) {
 			concerned := d.affects(p) || changed[header].Claim != ""
 			if concerned && a.reserved[header] && !reported[header] {
 				reported[header] = true
-				c.warn(lint.RemovedHeader.At(p.Resource.Key(), "use",
+				c.warn(lint.RemovedHeader.At(
+					p.Resource.Key(),
+					"use",
 					"route %s: a step reads %s, which strictGuards removes because a service lists it in identityHeaders",
-					name, header))
+					name,
+					header,
+				))
 			}
 		}
 	}

@@ -114,9 +114,14 @@ func (c *checker) checkLoginHooks() {
 					"route %s: no step runs the hook authenticate of module %s: %s",
 					key.Name, s.module, loginAdvice(s.module)), true
 			default:
-				return lint.SkippedHook.At(key, "use",
+				return lint.SkippedHook.At(
+					key,
+					"use",
 					"route %s: the policy authenticate does not run %s of module %s: add module: %[3]s to use, after it",
-					key.Name, hook.Hooks[s.hook].Name, s.module), true
+					key.Name,
+					hook.Hooks[s.hook].Name,
+					s.module,
+				), true
 			}
 		}
 		return f, false

@@ -80,7 +80,8 @@ func (c *checker) checkResponders() {
 		case o.responder >= 0:
 			problem := fmt.Sprintf(
 				"%s never runs, because the requestHandler of module %s responds first: put the guard before the module",
-				asGuard(p.Steps[o.guard]), p.Steps[o.responder].Module,
+				asGuard(p.Steps[o.guard]),
+				p.Steps[o.responder].Module,
 			)
 			if o.withheld {
 				problem += "; until then, strictGuards turns its responses into 403"

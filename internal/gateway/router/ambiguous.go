@@ -189,7 +189,10 @@ func (s *search) requireSteps(m *Match, owner *Entry, steps []Guard, method, rea
 		for _, share := range owner.Route.Shares {
 			entry := *owner
 			entry.Route = share
-			own := slices.DeleteFunc(slices.Clone(steps), func(g Guard) bool { return !slices.Contains(share.checks, g) })
+			own := slices.DeleteFunc(
+				slices.Clone(steps),
+				func(g Guard) bool { return !slices.Contains(share.checks, g) },
+			)
 			if err := s.requireSteps(m, &entry, own, method, reading); err != nil {
 				return err
 			}
