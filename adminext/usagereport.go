@@ -134,8 +134,7 @@ func splitByPlan(write func(*ratelimit.PeriodUsage)) func(*ratelimit.PeriodUsage
 }
 
 // consumersAfter returns the next page of consumers after name, with only their names, plans and creation times.
-// Reading
-// in pages keeps a slow client from holding a transaction open.
+// Reading in pages keeps a slow client from holding a transaction open.
 func (c *call) consumersAfter(namespace, name string) (page []resource.Consumer, err error) {
 	const size = 1000
 	err = c.db.View(func(r *state.Reader) error {

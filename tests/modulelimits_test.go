@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
 func TestLimitsOfAModule(t *testing.T) {
@@ -47,15 +49,20 @@ func testLimitsOfAModule(t *testing.T) {
 		expect(fmt.Sprint(g.tryPut("module", "own", fields{"payload": []byte(code), "limits": limits})), want)
 	}
 
-	if err := g.load(config("max_cpu 150ms")); err != nil {
-		t.Fatal(err)
+	reload := func(limits, want string) {
+		if err := g.load(config(limits)); err != nil {
+			t.Fatal(err)
+		}
+		g.eventually(func() error { // the previous listener may still take the connection, and reset it
+			answer, err := harness.Do(t.Context(), harness.Request{URL: g.Site + "/own"})
+			if err == nil {
+				expect(answer.Body, want)
+			}
+			return err
+		})
 	}
-	expect(g.asClient(0, "/own"), "CPU limit of 150ms")
-
-	if err := g.load(config("cpu 120ms\ntimeout 1m")); err != nil {
-		t.Fatal(err)
-	}
-	expect(g.asClient(0, "/own"), "CPU limit of 120ms")
+	reload("max_cpu 150ms", "CPU limit of 150ms")
+	reload("cpu 120ms\ntimeout 1m", "CPU limit of 120ms")
 	longer := fields{"payload": []byte(code), "limits": fields{"timeout": "3m"}}
 	expect(fmt.Sprint(g.tryPut("module", "own", longer)), "at most 1m0s")
 }

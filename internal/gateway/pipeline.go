@@ -150,7 +150,7 @@ func (m Match) Denied(trace *Trace) error {
 }
 
 // StrictGuards returns that setting of the route's namespace.
-func (p *Route) StrictGuards() bool { return p.namespace.StrictGuards }
+func (p *Route) StrictGuards() bool { return p.namespace != nil && p.namespace.StrictGuards }
 
 // UpstreamRequest describes what the route sends to its service, unless steps or hooks change it.
 func (m Match) UpstreamRequest() upstream.Request {

@@ -119,7 +119,9 @@ func TestRestoreIntoAnotherCluster(t *testing.T) {
 				k = resource.Key{Kind: kind, Name: "l"}
 			}
 			rec, ok := to.get(k)
-			want := map[string]string{DataKey: "old", Job: "old", File: "old", Part: "", PendingSchema: ""}
+			want := map[string]string{
+				DataKey: "old", Job: "old", File: "old", Instances: "old", Part: "", PendingSchema: "",
+			}
 			text, other := want[kind]
 			if !other {
 				text = "new"
