@@ -153,9 +153,9 @@ func TestWarmCacheLeavesNoDoubt(t *testing.T) {
 	t.Parallel()
 	up := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.HasPrefix(r.URL.Path, "/new") {
-			time.Sleep(2 * time.Second)
+			time.Sleep(2 * time.Second) //nolint:forbidigo // the upstream is slow; the test waits for nothing
 		} else {
-			time.Sleep(20 * time.Millisecond)
+			time.Sleep(20 * time.Millisecond)           //nolint:forbidigo // as above
 			w.Header().Set("Cache-Control", "no-store") // so that later misses can outweigh a delayed one
 		}
 		fmt.Fprint(w, "page")

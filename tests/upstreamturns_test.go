@@ -52,7 +52,7 @@ func TestAbandonedRequestRunsOnce(t *testing.T) {
 	up := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		if work, err := time.ParseDuration(r.URL.RawQuery); err == nil {
 			runs.Add(1)
-			time.Sleep(work)
+			time.Sleep(work) //nolint:forbidigo // the upstream is slow; the test waits for nothing
 			panic(http.ErrAbortHandler)
 		}
 	}))

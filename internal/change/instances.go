@@ -42,7 +42,11 @@ func (w *Writer) UpdateInstances(ctx context.Context, u InstanceUpdate) (Instanc
 		if err == nil || resource.CodeOf(err) != resource.PreconditionFailed {
 			return result, err
 		}
-		time.Sleep(rand.N(pause)) //nolint:gosec // it only spreads the writers
+		select {
+		case <-time.After(rand.N(pause)): //nolint:gosec // it only spreads the writers
+		case <-ctx.Done():
+			return result, resource.Errorf(resource.IndexTimeout, "other writers kept changing the list; try again")
+		}
 	}
 }
 

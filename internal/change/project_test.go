@@ -96,7 +96,7 @@ func TestProjectLoads(t *testing.T) {
 		},
 		"an edit conflicts with a reverted rename": {
 			"shop s=1 r=1", "shop s=1 r2=1", "member r2 r=1",
-			"shop s=1 r2=2 -> r2 s overwritten-edit overwritten-edit",
+			"shop s=1 r2=2 -> r2 s overwritten-edit overwritten-edit", //nolint:dupword // one for each resource
 		},
 		"used by an outsider": {"shop s=1", "cli r=1", "shop -> r s still-needed", "cli r", "reload ->"},
 		"a canary's deletion": {"shop s=1 r=1", "canary r", "shop s=1 -> r s still-in-effect"},
