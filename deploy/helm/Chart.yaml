@@ -6,3 +6,7 @@ kubeVersion: ">=1.25.0-0"
 # packaging/publish replaces both with the version of the release.
 version: 0.0.0
 appVersion: latest
+dependencies:
+  - name: gateway-api
+    version: 0.0.0
+    condition: controller.enabled

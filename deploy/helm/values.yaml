@@ -3,6 +3,29 @@
 # 1, 3 or 5 nodes, which tolerate 0, 1 or 2 failures. Change it with helm upgrade, not with kubectl scale.
 replicas: 3
 
+# Further nodes, which serve requests but have no vote and no volume. An autoscaler keeps their CPU usage near 80% of
+# resources.requests.cpu. The maximum is at most 30, and 0 means no edges.
+edges:
+  minReplicas: 1
+  maxReplicas: 0
+
+# Serves the Gateway API and Ingress. See docs/kubernetes.md. The controller can read all Secrets of the cluster.
+controller:
+  enabled: false
+  # How many HTTP ports, and how many HTTPS ports, all Gateways together can have. A change restarts the pods.
+  ports: 16
+  # The type of each Gateway's Service. The values under service do not apply to it.
+  serviceType: LoadBalancer
+  resources:
+    requests:
+      cpu: 100m
+      memory: 128Mi
+  # The chart creates a Gateway with HTTP and automatic HTTPS for the routes of all namespaces. These fields replace
+  # those of its spec, and false creates none.
+  # gateway:
+  #   infrastructure:
+  #     parametersRef: { group: dgate.io, kind: Middleware, name: defaults }
+
 # helm upgrade fails if it would restart a pod while another is not ready, unless that one is listed here.
 ignoreUnreadyPods: []
 
@@ -61,7 +84,7 @@ caddyfile:
   servers: ""
   dgate: ""
   cluster: ""
-  # The site that serves the routes, and its tls block if https is enabled.
+  # The sites that serve routes, including those of all Gateways, and their tls blocks.
   site: ""
   tls: ""
 
@@ -89,7 +112,7 @@ clusterDomain: cluster.local
 podSecurityContext: {}
 securityContext: {}
 
-# These are added to the pods unchanged.
+# These are added to the pods unchanged. The controller gets only the labels, and the choice of machines and priority.
 podLabels: {}
 podAnnotations: {}
 extraEnv: []
@@ -98,5 +121,6 @@ extraVolumeMounts: []
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""
-# The default prefers a different machine and zone for each pod.
+# The default prefers a different machine and zone for each pod. Edges get it too, and have the voters' labels plus
+# dgate.io/role: edge. Exclude that label from a required podAntiAffinity, or edges can take the machine of a voter.
 affinity: {}

@@ -17,15 +17,31 @@ pod beyond that number finds no snippet and does not start.
 {{- $domain := include "dgate.domain" . -}}
 {{- $pods := until (int .Values.replicas) -}}
 {{- $extra := .Values.caddyfile -}}
-{{- if and $extra.tls (not .Values.https.enabled) -}}
+{{- $spare := until (include "dgate.controller" . | fromJson | dig "ports" 0 | int) -}}
+{{- if and $extra.tls (not .Values.https.enabled) (not $spare) -}}
 {{- fail "caddyfile.tls has no effect without HTTPS: set https.enabled to true, or remove it" -}}
 {{- end -}}
 {{- if and .Values.backup.existingClaim (not .Values.backup.enabled) -}}
 {{- fail "backup.existingClaim has no effect without backups: set backup.enabled to true, or remove it" -}}
 {{- end -}}
+{{- if not .edge -}}
 {{- range $pods -}}
 (scale-with-helm-not-kubectl/{{ $name }}-{{ . }}) {
 	advertise {{ $name }}-{{ . }}.{{ $domain }}
+}
+
+{{ end -}}
+{{- end -}}
+{{- if $spare -}}
+(h2c-server) {
+	servers {args[0]} {
+		{{- /* Caddy rejects a protocol that is listed twice. */}}
+		protocols h1 h2{{ if not (regexMatch `(?m)^\s*protocols\s[^#\n]*h2c` $extra.servers) }} h2c{{ end }}
+		timeouts {
+			read_body_idle -1s
+		}
+		{{- include "dgate.lines" (list 2 $extra.servers) }}
+	}
 }
 
 {{ end -}}
@@ -45,7 +61,13 @@ pod beyond that number finds no snippet and does not start.
 		}
 		{{- include "dgate.lines" (list 2 $extra.servers) }}
 	}
-	{{- if .Values.https.enabled }}
+	{{- if $spare }}
+	{{- range $spare }}
+	import h2c-server :{{ add 10000 . }}
+	{{- end }}
+	auto_https disable_redirects
+	{{- end }}
+	{{- if or .Values.https.enabled $spare }}
 	on_demand_tls {
 		permission dgate
 	}
@@ -53,17 +75,24 @@ pod beyond that number finds no snippet and does not start.
 	dgate {
 		cluster {
 			secret {file./run/secrets/dgate/cluster-secret}
+			{{- if .edge }}
+			role edge
+			leave_on_exit
+			advertise {$POD_IP}
+			join{{ range $pods }} {{ $name }}-{{ . }}.{{ $domain }}:7373{{ end }}
+			{{- else }}
 			import scale-with-helm-not-kubectl/{$POD_NAME}
 			{{- if gt (len $pods) 1 }}
 			join{{ range $pods }} {{ $name }}-{{ . }}.{{ $domain }}:7373{{ end }}
 			expect {{ len $pods }}
 			{{- end }}
+			{{- end }}
 			{{- include "dgate.lines" (list 3 $extra.cluster) }}
 		}
-		{{- if include "dgate.project" . }}
+		{{- if and (not .edge) (include "dgate.project" .) }}
 		resources resources.yaml
 		{{- end }}
-		{{- if .Values.backup.enabled }}
+		{{- if and (not .edge) .Values.backup.enabled }}
 		backup {{ if .Values.backup.existingClaim }}/backups{{ else }}/data/backups{{ end }} {
 			interval {{ .Values.backup.interval }}
 			keep {{ .Values.backup.keep }}
@@ -94,6 +123,28 @@ http://:8080 {
 	dgate_probes
 	dgate
 }
+{{- if $spare }}
+
+# The controller assigns these ports to the listeners of Gateways.
+{{ range $spare }}http://:{{ add 10000 . }} {{ end }}{
+	{{- include "dgate.lines" (list 1 $extra.site) }}
+	dgate {
+		by_port
+	}
+}
+
+{{ range $spare }}https://:{{ add 11000 . }} {{ end }}{
+	tls {
+		on_demand
+		get_certificate dgate
+		{{- include "dgate.lines" (list 2 $extra.tls) }}
+	}
+	{{- include "dgate.lines" (list 1 $extra.site) }}
+	dgate {
+		by_port
+	}
+}
+{{- end }}
 
 http://:8081 {
 	dgate_admin {

@@ -125,3 +125,31 @@ terminationMessagePolicy: FallbackToLogsOnError
 {{- $defaults := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) }}
 securityContext: {{ include "dgate.override" (list $defaults .Values.securityContext) }}
 {{- end -}}
+
+{{/*
+The controller's values as JSON, which is empty if it is off. The defaults are repeated here for helm upgrade
+--reuse-values, which does not read values.yaml.
+*/}}
+{{- define "dgate.controller" -}}
+{{- if (.Values.controller).enabled -}}
+{{- $defaults := dict "ports" 16 "serviceType" "LoadBalancer" "resources" (dict "requests" (dict "cpu" "100m" "memory" "128Mi")) -}}
+{{- range $field, $value := .Values.controller }}{{ $_ := set $defaults $field $value }}{{ end -}}
+{{- toJson $defaults -}}
+{{- else -}}
+{}
+{{- end -}}
+{{- end -}}
+
+{{- define "dgate.controllerName" -}}
+dgate.io/{{ .Release.Namespace }}/{{ include "dgate.name" . }}
+{{- end -}}
+
+{{/* Selects the voters, or with .edge the edges. Edges have all labels of the voters, so that the Services select both. */}}
+{{- define "dgate.sameRole" -}}
+matchLabels:
+  {{- include "dgate.selector" . | nindent 2 }}
+{{- if (.Values.edges).maxReplicas }}
+matchExpressions:
+  - { key: dgate.io/role, operator: {{ if .edge }}In{{ else }}NotIn{{ end }}, values: [edge] }
+{{- end }}
+{{- end -}}

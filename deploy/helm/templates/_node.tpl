@@ -1,10 +1,15 @@
-{{/* The pod template of the StatefulSet. */}}
+{{/* The pod template of the StatefulSet, or with .edge that of the edges. */}}
 {{- define "dgate.node" -}}
+{{- $project := and (not .edge) (include "dgate.project" .) -}}
+{{- $backups := and (not .edge) .Values.backup.existingClaim -}}
 metadata:
   labels:
     {{- include "dgate.labels" . | nindent 4 }}
+    {{- if .edge }}
+    dgate.io/role: edge
+    {{- end }}
     {{- range $label, $value := .Values.podLabels }}
-    {{- if hasKey (include "dgate.labels" $ | fromYaml) $label }}
+    {{- if or (hasKey (include "dgate.labels" $ | fromYaml) $label) (and $.edge (eq $label "dgate.io/role")) }}
     {{- fail (printf "podLabels: the chart sets %s itself: remove it" $label) }}
     {{- end }}
     {{ quote $label }}: {{ quote $value }}
@@ -16,7 +21,7 @@ metadata:
     # Part of the pod, unlike a ConfigMap: a change rolls the pods, and an invalid one cannot reach those that still run.
     dgate.io/caddyfile: |
       {{- include "dgate.caddyfile" . | trim | nindent 6 }}
-    {{- with include "dgate.project" . }}
+    {{- with $project }}
     dgate.io/resources: |
       {{- nindent 6 . }}
     {{- end }}
@@ -35,8 +40,7 @@ spec:
           podAffinityTerm:
             topologyKey: {{ . }}
             labelSelector:
-              matchLabels:
-                {{- include "dgate.selector" $ | nindent 16 }}
+              {{- include "dgate.sameRole" $ | nindent 14 }}
         {{- end }}
     {{- end }}
   containers:
@@ -46,6 +50,11 @@ spec:
         - name: POD_NAME
           valueFrom:
             fieldRef: { fieldPath: metadata.name }
+        {{- if .edge }}
+        - name: POD_IP
+          valueFrom:
+            fieldRef: { fieldPath: status.podIP }
+        {{- end }}
         # For kubectl exec … -- caddy dgate …
         - name: DGATE_ADMIN_API
           value: unix//tmp/admin.sock
@@ -81,13 +90,17 @@ spec:
         - { name: tmp, mountPath: /tmp }
         - { name: caddyfile, mountPath: /etc/caddy, readOnly: true }
         - { name: secrets, mountPath: /run/secrets/dgate, readOnly: true }
-        {{- if .Values.backup.existingClaim }}
+        {{- if $backups }}
         - { name: backups, mountPath: /backups }
         {{- end }}
         {{- with .Values.extraVolumeMounts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
   volumes:
+    {{- if .edge }}
+    - name: data
+      emptyDir: {}
+    {{- end }}
     - name: tmp
       emptyDir: {}
     - name: caddyfile
@@ -95,7 +108,7 @@ spec:
         items:
           - path: Caddyfile
             fieldRef: { fieldPath: "metadata.annotations['dgate.io/caddyfile']" }
-          {{- if include "dgate.project" . }}
+          {{- if $project }}
           - path: resources.yaml
             fieldRef: { fieldPath: "metadata.annotations['dgate.io/resources']" }
           {{- end }}
@@ -103,7 +116,7 @@ spec:
       secret:
         secretName: {{ include "dgate.secretName" . | quote }}
         defaultMode: 288 # 0440
-    {{- with .Values.backup.existingClaim }}
+    {{- with $backups }}
     - name: backups
       persistentVolumeClaim:
         claimName: {{ quote . }}

@@ -9,6 +9,5 @@ metadata:
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels:
-      {{- include "dgate.selector" . | nindent 6 }}
+    {{- include "dgate.sameRole" . | nindent 4 }}
 {{- end }}
