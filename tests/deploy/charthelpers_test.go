@@ -111,7 +111,7 @@ func (k *kubernetes) expectExit(pod, message string, change func() error) {
 		}
 		return nil
 	})
-	if !strings.Contains(readFile(k.t, k.logs[pod]), message) {
+	if !strings.Contains(k.log(pod), message) {
 		k.t.Fatalf("the log of %s lacks %q", pod, message)
 	}
 }

@@ -3,9 +3,11 @@
 package deploy
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -33,23 +35,34 @@ type mount struct {
 	ReadOnly       bool
 }
 
-// dgateImage returns the defaults that the last stage of the Dockerfile sets, with the Caddy under test.
+// dgateImage returns the defaults that the last stage of the Dockerfile sets, with the Caddy under test:
+// DGATE_CADDY, or else the test binary.
 func dgateImage(t *testing.T) container {
 	t.Helper()
 	text := readFile(t, repository+"Dockerfile")
 	stage := text[strings.LastIndex(text, "\nFROM "):]
 	instruction := func(name string) string { return submatches(`(?m)^`+name+` (.*)`, stage)[0] }
-	caddy, err := exec.LookPath("caddy")
+	caddy, err := exec.LookPath(cmp.Or(os.Getenv("DGATE_CADDY"), "caddy"))
 	check(t, err)
 	c := container{
 		Env: strings.Fields(instruction("ENV")), Dir: instruction("WORKDIR"),
-		Mounts: []mount{{caddy, instruction("COPY --from=build /src/caddy"), true}},
+		Mounts: append(libraries(), mount{caddy, instruction("COPY --from=build /src/caddy"), true}),
 	}
 	_, err = fmt.Sscanf(instruction("USER"), "%d:%d", &c.UID, &c.GID)
 	check(t, errors.Join(err,
 		json.Unmarshal([]byte(instruction("ENTRYPOINT")), &c.Entrypoint),
 		json.Unmarshal([]byte(instruction("CMD")), &c.Cmd)))
 	return c
+}
+
+// libraries returns the mounts for programs that are built with Go's default flags, and so need the C library.
+func libraries() (mounts []mount) {
+	for _, dir := range []string{"/lib", "/lib64"} {
+		if _, err := os.Stat(dir); err == nil {
+			mounts = append(mounts, mount{dir, dir, true})
+		}
+	}
+	return mounts
 }
 
 func (c container) command() *exec.Cmd {
@@ -78,8 +91,12 @@ func (c container) start(log string) (*process, error) {
 		return nil, err
 	}
 	defer f.Close()
-	p := &process{cmd: c.command(), exited: make(chan struct{})}
-	p.cmd.Stdout, p.cmd.Stderr = f, f
+	return startProcess(c.command(), f)
+}
+
+func startProcess(cmd *exec.Cmd, log io.Writer) (*process, error) {
+	p := &process{cmd: cmd, exited: make(chan struct{})}
+	p.cmd.Stdout, p.cmd.Stderr = log, log
 	if err := p.cmd.Start(); err != nil {
 		return nil, err
 	}

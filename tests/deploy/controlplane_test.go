@@ -25,10 +25,12 @@ const (
 	apps      = "/apis/apps/v1/namespaces/" + namespace
 )
 
-// kubernetes is a real control plane, with [kubelet] in place of scheduler, kubelet and DNS server.
+// kubernetes is a real control plane, with [kubelet] in place of scheduler, kubelet and DNS server, and [balancer] in
+// place of a cloud's load balancers.
 type kubernetes struct {
-	t     *testing.T
-	token string
+	t                *testing.T
+	token            string
+	withoutAPIServer func(f func())
 	*kubelet
 }
 
@@ -50,23 +52,34 @@ func newKubernetes(t *testing.T, gates ...string) *kubernetes {
 
 	daemon(t, "etcd", "--data-dir", t.TempDir(), "--unsafe-no-fsync",
 		"--listen-client-urls=http://127.0.0.1:2379", "--advertise-client-urls=http://127.0.0.1:2379")
-	daemon(t, "kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", "--cert-dir", t.TempDir(),
-		"--bind-address=127.0.0.1", "--advertise-address", testAddress, "--service-cluster-ip-range=10.2.0.0/24",
+	certificates := t.TempDir()
+	k.withoutAPIServer = daemon(t, "kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", "--cert-dir", certificates,
+		"--advertise-address", testAddress, "--service-cluster-ip-range=10.2.0.0/16", "--authorization-mode=RBAC",
 		"--token-auth-file", tempFile(t, k.token+",test,test,system:masters"),
 		"--service-account-issuer", apiServer, "--service-account-key-file", key, "--service-account-signing-key-file",
 		key)
 	eventually(t, "the API server", func() error { return k.call("GET", "/readyz", "", nil) })
 	daemon(
 		t, "kube-controller-manager", "--kubeconfig", config, "--leader-elect=false", "--secure-port=0",
-		"--feature-gates="+strings.Join(gates, ","),
+		"--feature-gates="+strings.Join(gates, ","), "--root-ca-file", certificates+"/apiserver.crt",
 		"--controllers=statefulset,job,endpointslice,disruption,garbagecollector,pvc-protection,serviceaccount",
+		"--controllers=deployment,replicaset,horizontalpodautoscaling,namespace,root-ca-cert-publisher",
 	)
-	k.must("POST", "/api/v1/nodes", `{"metadata": {"name": "machine"}}`, nil)
+	k.must("POST", "/api/v1/nodes", `{"metadata": {"name": "machine"},
+		"status": {"addresses": [{"type": "InternalIP", "address": "`+testAddress+`"}]}}`, nil)
 	k.must("POST", "/api/v1/namespaces",
 		`{"metadata": {"name": "`+namespace+`", "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}`, nil)
 	eventually(t, "the controllers", func() error { return k.call("GET", core+"/serviceaccounts/default", "", nil) })
 	k.kubelet = startKubelet(k, network)
+	startBalancer(k)
 	return k
+}
+
+// in returns the same cluster for a subtest.
+func (k *kubernetes) in(t *testing.T) *kubernetes {
+	sub := *k
+	sub.t = t
+	return &sub
 }
 
 func newKey(t *testing.T) (*ecdsa.PrivateKey, string) {
@@ -153,34 +166,42 @@ func (e endpoint) url(port string) string {
 	return fmt.Sprintf("http://%s:%d", e.address, e.ports[port])
 }
 
-// endpoints returns the ready endpoints of the Services with these labels, as the EndpointSlice controller sees them.
-func (k *kubernetes) endpoints(selector string) (ready []endpoint, err error) {
-	var list struct {
-		Items []struct {
-			Endpoints []struct {
-				Addresses  []string
-				Hostname   string
-				Conditions struct{ Ready bool }
-			}
-			Ports []struct {
-				Name string
-				Port int
-			}
+type endpointSlice struct {
+	Metadata  objectMeta
+	Endpoints []struct {
+		Addresses  []string
+		Hostname   string
+		Conditions struct{ Ready bool }
+	}
+	Ports []struct {
+		Name string
+		Port int
+	}
+}
+
+func (s endpointSlice) service() string { return s.Metadata.Labels["kubernetes.io/service-name"] }
+
+func (s endpointSlice) ready() (ready []endpoint) {
+	ports := map[string]int{}
+	for _, port := range s.Ports {
+		ports[port.Name] = port.Port
+	}
+	for _, e := range s.Endpoints {
+		if e.Conditions.Ready {
+			ready = append(ready, endpoint{e.Hostname, e.Addresses[0], ports})
 		}
 	}
+	return ready
+}
+
+// endpoints returns the ready endpoints of the Services with these labels, as the EndpointSlice controller sees them.
+func (k *kubernetes) endpoints(selector string) (ready []endpoint, err error) {
+	var list struct{ Items []endpointSlice }
 	err = k.call(
 		"GET", "/apis/discovery.k8s.io/v1/namespaces/"+namespace+"/endpointslices?labelSelector="+selector, "", &list,
 	)
 	for _, slice := range list.Items {
-		ports := map[string]int{}
-		for _, port := range slice.Ports {
-			ports[port.Name] = port.Port
-		}
-		for _, e := range slice.Endpoints {
-			if e.Conditions.Ready {
-				ready = append(ready, endpoint{e.Hostname, e.Addresses[0], ports})
-			}
-		}
+		ready = append(ready, slice.ready()...)
 	}
 	return ready, err
 }

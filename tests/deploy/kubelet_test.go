@@ -3,28 +3,32 @@
 package deploy
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // kubelet runs the pods of the API server as [container]s, probes them, and reports their status. It also
-// publishes the names of the pods behind headless Services.
+// publishes the names of headless Services and their pods. Pods are known by their [podKey].
 type kubelet struct {
-	api     *kubernetes
-	network *network
-	image   container
-	dir     string
-	logs    map[string]string // by pod name
-	mayExit sync.Map          // pod names
+	api      *kubernetes
+	network  *network
+	dir      string
+	mayExit  sync.Map    // pods
+	restarts atomic.Bool // whether a container that exits is restarted, and does not fail the test
 
-	mu     sync.Mutex
-	latest map[string]container // by pod name
-	hidden []string             // pods whose names do not resolve
+	mu          sync.Mutex
+	image, echo container
+	latest      map[string]container // by pod
+	pids        map[string]int       // by pod
+	logs        map[string]*podLog   // by pod
+	slices      []endpointSlice
+	hidden      []string // pods whose names do not resolve
 }
 
 func startKubelet(api *kubernetes, network *network) *kubelet {
@@ -35,30 +39,29 @@ func startKubelet(api *kubernetes, network *network) *kubelet {
 		image:   dgateImage(t),
 		dir:     t.TempDir(),
 		latest:  map[string]container{},
-		logs:    map[string]string{},
+		pids:    map[string]int{},
+		logs:    map[string]*podLog{},
 	}
-	for _, name := range []string{"", "dgate-0", "dgate-1", "dgate-2", "dgate-3", "dgate-4"} {
-		k.logs[name] = logFile(t, cmp.Or(name, "other pods"))
-	}
+	k.serveLogs()
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
-	ctx := t.Context()
-	running.Go(func() {
-		deleted := map[string]context.CancelFunc{} // by uid
-		for tick := time.Tick(250 * time.Millisecond); ctx.Err() == nil; <-tick {
-			var list struct{ Items []pod }
-			if err := errors.Join(api.call("GET", core+"/pods", "", &list), k.publishNames()); err != nil {
-				t.Log("kubelet: ", err)
-			}
-			for _, p := range list.Items {
-				if deleted[p.Metadata.UID] == nil {
-					deleted[p.Metadata.UID] = k.admit(ctx, &running, p)
-				}
-				if p.Metadata.DeletionTimestamp != "" {
-					deleted[p.Metadata.UID]()
-				}
+	stops := map[string]context.CancelFunc{} // by uid
+	watch(api, "/api/v1/pods", func(pods []pod) {
+		wanted := map[string]bool{}
+		for _, p := range pods {
+			wanted[p.Metadata.UID] = p.Metadata.DeletionTimestamp == ""
+			if stops[p.Metadata.UID] == nil {
+				stops[p.Metadata.UID] = k.admit(t.Context(), &running, p)
 			}
 		}
+		for uid, stop := range stops {
+			if !wanted[uid] {
+				stop()
+			}
+		}
+	})
+	watch(api, "/apis/discovery.k8s.io/v1/endpointslices", func(all []endpointSlice) {
+		k.publishNames(func() { k.slices = all })
 	})
 	return k
 }
@@ -68,8 +71,10 @@ func (k *kubelet) admit(test context.Context, running *sync.WaitGroup, p pod) co
 	ctx, cancel := context.WithCancel(test)
 	running.Go(func() {
 		if err := k.runPod(ctx, p); err != nil && test.Err() == nil {
-			k.api.t.Errorf("pod %s: %v", p.Metadata.Name, err)
+			k.api.t.Errorf("pod %s: %v", p.key(), err)
+			k.report(ctx, p, "Running", false)
 		}
+		<-ctx.Done()
 		// This fails if the API server has deleted the pod already.
 		k.api.call(
 			"DELETE", p.path(), fmt.Sprintf(`{"gracePeriodSeconds": 0, "preconditions": {"uid": %q}}`, p.Metadata.UID),
@@ -79,27 +84,35 @@ func (k *kubelet) admit(test context.Context, running *sync.WaitGroup, p pod) co
 	return cancel
 }
 
-func (k *kubelet) publishNames() error {
-	peers, err := k.api.endpoints("kubernetes.io/service-name=dgate-peers,service.kubernetes.io/headless")
-	if err != nil {
-		return err
-	}
+// publishNames makes a change, and publishes the names that follow from it.
+func (k *kubelet) publishNames(change func()) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	names := map[string]string{}
-	for _, e := range peers {
-		if !slices.Contains(k.hidden, e.hostname) {
-			names[e.hostname+".dgate-peers."+namespace+".svc.cluster.local"] = e.address
+	change()
+	names := map[string]string{pebbleHost: testAddress}
+	for _, s := range k.slices {
+		if _, headless := s.Metadata.Labels["service.kubernetes.io/headless"]; !headless {
+			continue
+		}
+		domain := s.service() + "." + s.Metadata.Namespace + ".svc.cluster.local"
+		for _, e := range s.ready() {
+			if slices.Contains(k.hidden, e.hostname) {
+				continue
+			}
+			names[domain] += " " + e.address
+			if e.hostname != "" {
+				names[e.hostname+"."+domain] = e.address
+			}
 		}
 	}
-	return k.network.publish(names)
+	if err := k.network.publish(names); err != nil {
+		k.api.t.Error("kubelet: ", err)
+	}
 }
 
 // hide sets the pods whose names do not resolve.
 func (k *kubelet) hide(pods ...string) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.hidden = pods
+	k.publishNames(func() { k.hidden = pods })
 }
 
 // container returns the container that was started last for a pod of this name.
@@ -109,58 +122,83 @@ func (k *kubelet) container(pod string) container {
 	return k.latest[pod]
 }
 
-func (k *kubelet) runPod(ctx context.Context, p pod) error {
-	// The scheduler waits for the pod's claims.
-	volumes, err := k.volumes(p)
-	for tick := time.Tick(time.Second); err != nil; <-tick {
-		if ctx.Err() != nil {
-			return nil
+// pid returns the process id of that container.
+func (k *kubelet) pid(pod string) int {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.pids[pod]
+}
+
+// schedule waits for a pod's volumes and binds it to the node. It returns false if the pod is deleted first.
+func (k *kubelet) schedule(ctx context.Context, p pod) (volumes map[string]string, ok bool) {
+	binding := fmt.Sprintf(`{"metadata": {"name": %q, "uid": %q}, "target": {"name": "machine"}}`,
+		p.Metadata.Name, p.Metadata.UID)
+	tries := 0
+	ok = retry(ctx, func() (err error) {
+		if volumes, err = k.volumes(p); err == nil {
+			err = k.api.call("POST", p.path()+"/binding", binding, nil)
 		}
-		k.api.t.Logf("pod %s is pending: %v", p.Metadata.Name, err)
-		volumes, err = k.volumes(p)
-	}
-	if err := k.api.call(
-		"POST", p.path()+"/binding",
-		fmt.Sprintf(`{"metadata": {"name": %q}, "target": {"name": "machine"}}`, p.Metadata.Name), nil,
-	); err != nil {
+		if tries++; err != nil && tries%30 == 0 {
+			k.api.t.Logf("pod %s is pending: %v", p.key(), err)
+		}
 		return err
+	})
+	return volumes, ok
+}
+
+func (k *kubelet) runPod(ctx context.Context, p pod) (err error) {
+	volumes, ok := k.schedule(ctx, p)
+	if !ok {
+		return nil
 	}
 	if p.address, err = k.network.add(); err != nil {
 		return err
 	}
 	defer k.network.remove(p.address)
-	k.report(p, "Running", false)
-	phase := "Succeeded"
+	// The conformance suite waits for this pod, although only its UDP tests use it.
+	if strings.Contains(p.Spec.Containers[0].Image, "coredns") {
+		k.report(ctx, p, "Running", true)
+		return nil
+	}
+	k.report(ctx, p, "Running", false)
+	for {
+		phase, err := k.runContainers(ctx, p, volumes)
+		if err != nil || ctx.Err() != nil {
+			return err
+		}
+		restart := false
+		if p.Spec.RestartPolicy == "Always" {
+			phase, restart = "Running", k.restarts.Load()
+			if _, expected := k.mayExit.LoadAndDelete(p.key()); !expected && !restart {
+				return errors.New("its container has exited")
+			}
+		}
+		if k.report(ctx, p, phase, false); !restart || !pause(ctx, 2*time.Second) {
+			<-ctx.Done()
+			return nil
+		}
+	}
+}
+
+// runContainers runs the containers one after the other, and returns the pod's phase.
+func (k *kubelet) runContainers(ctx context.Context, p pod, volumes map[string]string) (string, error) {
 	for _, spec := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
 		c, err := k.configure(p, spec, volumes)
 		if err != nil {
-			return err
+			return "", err
+		}
+		process, err := startProcess(c.command(), k.openLog(p))
+		if err != nil {
+			return "", err
 		}
 		k.mu.Lock()
-		k.latest[p.Metadata.Name] = c
+		k.latest[p.key()], k.pids[p.key()] = c, process.cmd.Process.Pid
 		k.mu.Unlock()
-		process, err := c.start(cmp.Or(k.logs[p.Metadata.Name], k.logs[""]))
-		if err != nil {
-			return err
-		}
-		if err := k.supervise(ctx, p, spec, process); err != nil || ctx.Err() != nil {
-			return err
-		}
-		if process.err != nil {
-			phase = "Failed"
-			break
+		if err := k.supervise(ctx, p, spec, process); err != nil || ctx.Err() != nil || process.err != nil {
+			return "Failed", err
 		}
 	}
-	// Instead of a restart, an exit fails the test unless that expects it.
-	if p.Spec.RestartPolicy == "Always" {
-		phase = "Running"
-		if _, expected := k.mayExit.LoadAndDelete(p.Metadata.Name); !expected {
-			return errors.New("its container has exited")
-		}
-	}
-	k.report(p, phase, false)
-	<-ctx.Done()
-	return nil
+	return "Succeeded", nil
 }
 
 // supervise probes a container until it exits, or stops it when ctx is done. It is an error if Kubernetes
@@ -175,10 +213,7 @@ func (k *kubelet) supervise(ctx context.Context, p pod, spec containerSpec, proc
 		case <-process.exited:
 			return nil
 		case <-ctx.Done():
-			if k.api.t.Context().Err() != nil {
-				return process.stop(0)
-			}
-			return process.stop(time.Duration(p.Spec.TerminationGracePeriodSeconds) * time.Second)
+			return k.terminate(p, spec, process)
 		case <-tick:
 		}
 		current := liveness
@@ -195,39 +230,29 @@ func (k *kubelet) supervise(ctx context.Context, p pod, spec containerSpec, proc
 		}
 		if passed, failed := readiness(); passed && !ready || failed && ready {
 			ready = passed
-			k.report(p, "Running", ready)
+			k.report(ctx, p, "Running", ready)
 		}
 	}
 }
 
-// prober returns a function that runs a probe when it is due. failed means that the threshold is reached.
-func (s containerSpec) prober(p pod, probe *probe) func() (passed, failed bool) {
-	var due time.Time
-	failures := 0
-	return func() (passed, failed bool) {
-		if probe == nil || time.Now().Before(due) {
-			return probe == nil, false
-		}
-		due = time.Now().Add(time.Duration(probe.PeriodSeconds) * time.Second)
-		ctx, cancel := context.WithTimeout(context.Background(), time.Duration(probe.TimeoutSeconds)*time.Second)
-		defer cancel()
-		for _, port := range s.Ports {
-			url := fmt.Sprintf("http://%s:%d%s", p.address, port.ContainerPort, probe.HTTPGet.Path)
-			if port.Name == probe.HTTPGet.Port && request(ctx, "GET", url, nil, "", nil) == nil {
-				failures = 0
-				return true, false
-			}
-		}
-		failures++
-		return false, failures >= probe.FailureThreshold
+func (k *kubelet) terminate(p pod, spec containerSpec, process *process) error {
+	test := k.api.t.Context()
+	pause(test, time.Duration(spec.Lifecycle.PreStop.Sleep.Seconds)*time.Second)
+	if test.Err() != nil || spec.isEcho() { // which has no graceful shutdown
+		process.stop(0)
+		return nil
 	}
+	return process.stop(time.Duration(p.Spec.TerminationGracePeriodSeconds) * time.Second)
 }
 
-func (k *kubelet) report(p pod, phase string, ready bool) {
-	status := fmt.Sprintf(`{"status": {"phase": %q, "podIP": %[2]q, "podIPs": [{"ip": %[2]q}],
-		"conditions": [{"type": "Ready", "status": %q, "lastTransitionTime": %q}]}}`,
-		phase, p.address, map[bool]string{true: "True", false: "False"}[ready], time.Now().UTC().Format(time.RFC3339))
-	if err := k.api.call("PATCH", p.path()+"/status", status, nil); err != nil {
-		k.api.t.Log("kubelet: ", err)
+// report sets a pod's status, as soon as the API server is up.
+func (k *kubelet) report(ctx context.Context, p pod, phase string, ready bool) {
+	address := ""
+	if p.address != "" {
+		address = fmt.Sprintf(`"podIP": %[1]q, "podIPs": [{"ip": %[1]q}],`, p.address)
 	}
+	status := fmt.Sprintf(`{"metadata": {"uid": %q}, "status": {"phase": %q, %s
+		"conditions": [{"type": "Ready", "status": %q, "lastTransitionTime": %q}]}}`, p.Metadata.UID,
+		phase, address, map[bool]string{true: "True", false: "False"}[ready], time.Now().UTC().Format(time.RFC3339))
+	retry(ctx, func() error { return k.api.call("PATCH", p.path()+"/status", status, nil) })
 }

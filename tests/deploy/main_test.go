@@ -4,6 +4,8 @@ package deploy
 
 import (
 	"bytes"
+	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -30,9 +32,12 @@ func isolated(t *testing.T) bool {
 	t.Parallel()
 	self, err := os.Executable()
 	check(t, err)
-	cmd := exec.Command("unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
-		self, "-test.v", "-test.run", "^"+t.Name()+"$")
-	cmd.Env = append(os.Environ(), "DGATE_ISOLATED="+t.Name(), "TMPDIR="+t.TempDir())
+	_, subtests, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
+	// DGATE_OUTER_PID names the network namespace for processes outside of it.
+	cmd := exec.Command("sh", "-c", `export DGATE_OUTER_PID=$$; exec unshare "$@"`, "sh",
+		"--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
+		self, "-test.v", "-test.run", "^"+t.Name()+"$/"+subtests)
+	cmd.Env = append(os.Environ(), "DGATE_ISOLATED="+t.Name(), "TMPDIR="+t.TempDir(), "NO_PROXY=*", "no_proxy=*")
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	check(t, cmd.Run())
@@ -57,6 +62,15 @@ func eventually(t *testing.T, what string, f func() error) {
 	}
 }
 
+// consistently polls f a number of times, and fails the test unless it always succeeds.
+func consistently(t *testing.T, polls int, f func() error) {
+	t.Helper()
+	for tick := time.Tick(250 * time.Millisecond); polls > 0; polls-- {
+		<-tick
+		check(t, f())
+	}
+}
+
 // run returns the standard output of a command. The error contains its standard error.
 func run(name string, args ...string) (string, error) {
 	return output(exec.Command(name, args...))
@@ -72,9 +86,22 @@ func output(cmd *exec.Cmd) (string, error) {
 	return string(out), err
 }
 
+// artifact returns the path for a new file, which outlasts the test if DGATE_LOGS names a directory.
+func artifact(t *testing.T, name string) string {
+	dir := os.Getenv("DGATE_LOGS")
+	if dir == "" {
+		return filepath.Join(t.TempDir(), name)
+	}
+	path := filepath.Join(dir, t.Name(), name)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.RemoveAll(path)); err != nil {
+		t.Error(err)
+	}
+	return path
+}
+
 // logFile returns the path for a log whose end is shown if the test fails.
 func logFile(t *testing.T, name string) string {
-	path := filepath.Join(t.TempDir(), "log")
+	path := artifact(t, name+".log")
 	t.Cleanup(func() {
 		if text, _ := os.ReadFile(path); t.Failed() {
 			lines := strings.SplitAfter(string(text), "\n")
@@ -84,12 +111,22 @@ func logFile(t *testing.T, name string) string {
 	return path
 }
 
-// daemon runs a program until the test ends.
-func daemon(t *testing.T, name string, args ...string) {
+// daemon runs a program until the test ends. The returned function kills it, calls f, and starts it again.
+func daemon(t *testing.T, name string, args ...string) (without func(f func())) {
 	t.Helper()
-	p, err := harness.Run(exec.Command(name, args...), logFile(t, name))
+	log := logFile(t, name)
+	p, err := harness.Run(exec.Command(name, args...), log)
 	check(t, err)
-	t.Cleanup(p.Kill)
+	t.Cleanup(func() { p.Kill() })
+	return func(f func()) {
+		p.Kill()
+		defer func() {
+			next, err := harness.Run(exec.Command(name, args...), log)
+			check(t, err)
+			p = next
+		}()
+		f()
+	}
 }
 
 // tempFile writes a file that exists until the test ends.
