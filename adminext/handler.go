@@ -202,8 +202,28 @@ func (c *call) open() error {
 		} else if err != nil {
 			return err
 		}
+		if err := c.awaitTable(ctx, index); err != nil {
+			return err
+		}
 	}
 	c.index = c.db.Applied()
+	return nil
+}
+
+// awaitTable waits until the routing table and the certificates reflect index, which is applied. It waits for the last
+// change instead, because the table skips entries that change nothing. A resource that fails to compile is no error
+// here, or clients could not repair it.
+func (c *call) awaitTable(ctx context.Context, index uint64) error {
+	code, latest := c.app.Writer().Code, c.db.Changelog().LatestIndex
+	if code == nil || latest == 0 {
+		return nil
+	}
+	if changes, missed, err := c.db.Subscribe(latest - 1).Poll(); err != nil || !missed && len(changes) == 0 {
+		return err // the entry only named a new or recovered cluster, so the table skips it too
+	}
+	if code.Live(ctx, latest) != nil && ctx.Err() != nil {
+		return resource.Errorf(resource.IndexTimeout, "this node has index %d, but does not serve it yet", index)
+	}
 	return nil
 }
 

@@ -199,6 +199,33 @@ func TestIndexIsWaitedFor(t *testing.T) {
 	}
 }
 
+// lagging is a [change.Code] whose table does not catch up before the client leaves.
+type lagging struct {
+	change.Code
+	leave func()
+}
+
+func (l lagging) Live(ctx context.Context, _ uint64) error {
+	l.leave()
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestIndexWaitsForTheTable(t *testing.T) {
+	app := admintest.New(t)
+	if _, err := app.Writer().Put(t.Context(), &resource.Namespace{Name: "n"}, state.Condition{}); err != nil {
+		t.Fatal(err)
+	}
+	ctx, leave := context.WithCancel(t.Context())
+	defer leave()
+	app.Code = lagging{leave: leave}
+	w, target := httptest.NewRecorder(), "/dgate/api/v1/namespace?index="+strconv.FormatUint(app.Index(), 10)
+	app.Handler().ServeHTTP(w, httptest.NewRequestWithContext(ctx, "GET", target, nil))
+	if !strings.Contains(w.Body.String(), "does not serve it yet") {
+		t.Errorf("got %d %s", w.Code, w.Body)
+	}
+}
+
 // broken is a [change.Code] that fails in a way that is our fault.
 type broken struct{ panics bool }
 
