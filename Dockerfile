@@ -1,4 +1,4 @@
-# A Caddy with DGate, built from this checkout. See docs/install.md.
+# A Caddy with DGate, and the Kubernetes controller, built from this checkout. See docs/install.md.
 #
 #   docker build -t dgate .
 #   docker run -p 8080:8080 -v dgate-data:/data -v dgate-config:/config dgate
@@ -12,10 +12,13 @@ RUN go mod download
 COPY . .
 # The last stage has no shell, so its writable directories are created here.
 RUN GOOS=$TARGETOS GOARCH=$TARGETARCH ./xcaddy.sh release && mkdir -p /made/data /made/config /made/srv
+RUN GOOS=$TARGETOS GOARCH=$TARGETARCH CGO_ENABLED=0 \
+	go build -C controller -trimpath -ldflags='-w -s' -o /src/bin/dgate-controller ./cmd/dgate-controller
 
 FROM gcr.io/distroless/static-debian12:nonroot
 COPY --from=build --chown=nonroot:nonroot /made/ /
 COPY --from=build /src/caddy /usr/bin/caddy
+COPY --from=build /src/bin/dgate-controller /usr/bin/dgate-controller
 COPY packaging/Caddyfile /etc/caddy/Caddyfile
 
 # Caddy keeps its data, including certificates and DGate's store, in /data/caddy, and the last

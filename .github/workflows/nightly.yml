@@ -44,6 +44,7 @@ jobs:
           cache: false
       - run: go build -C tools/govulncheck -o ../../bin/ golang.org/x/vuln/cmd/govulncheck
       - run: bin/govulncheck ./...
+      - run: bin/govulncheck -C controller ./...
 
   # Network partitions, full disks and the Debian package need root.
   root:
@@ -76,3 +77,19 @@ jobs:
           cache: false
       - uses: mamba-org/setup-micromamba@v2
       - run: sudo env "PATH=$PATH" bash .ci/deploy
+
+  # The controller and the conformance suite, against a real API server. Network namespaces need root.
+  kubernetes:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # a test upgrades the chart of an earlier release
+      - uses: actions/setup-go@v5
+        with:
+          go-version: 1.26.x
+          check-latest: true
+          cache: false
+      - uses: mamba-org/setup-micromamba@v2
+      - run: sudo env "PATH=$PATH" bash .ci/run kubernetes

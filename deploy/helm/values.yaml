@@ -10,6 +10,7 @@ edges:
   maxReplicas: 0
 
 # Serves the Gateway API and Ingress. See docs/kubernetes.md. The controller can read all Secrets of the cluster.
+# If the cluster has the CRDs of the Gateway API, install with --skip-crds, or Helm 4 tries to replace them.
 controller:
   enabled: false
   # How many HTTP ports, and how many HTTPS ports, all Gateways together can have. A change restarts the pods.

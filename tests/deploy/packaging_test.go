@@ -29,11 +29,14 @@ func standIns(t *testing.T, scripts map[string]string) (log string) {
 func TestPublish(t *testing.T) {
 	helm, err := exec.LookPath("helm")
 	check(t, err)
+	goTool, err := exec.LookPath("go")
+	check(t, err)
 	checkout := t.TempDir()
-	for _, dir := range []string{"packaging", "deploy"} {
+	for _, dir := range []string{"packaging", "deploy", "controller"} {
 		check(t, os.CopyFS(filepath.Join(checkout, dir), os.DirFS(repository+dir)))
 	}
 	t.Chdir(checkout)
+	check(t, os.RemoveAll("deploy/helm/charts/gateway-api/crds"))
 	_, err = run(
 		"sh", "-ec", `git init; git -c user.name=test -c user.email=test@example.test commit --allow-empty -m test
 		for tag in v1.9.1 v1.10.0-rc.1 v1.10.0 v1.11.0-rc.1; do git tag $tag; done`,
@@ -46,7 +49,8 @@ func TestPublish(t *testing.T) {
 	} {
 		t.Run(tag, func(t *testing.T) {
 			log := standIns(t, map[string]string{
-				"go": "echo " + tag, "docker": "", "gh": "", "helm": `[ "$1" = push ] || exec ` + helm + ` "$@"`,
+				"go":     `[ "$1" = run ] || exec ` + goTool + ` "$@"; echo ` + tag,
+				"docker": "", "gh": "", "helm": `[ "$1" = push ] || exec ` + helm + ` "$@"`,
 			})
 			_, err := run("packaging/publish", tag)
 			check(t, err)
@@ -58,7 +62,11 @@ func TestPublish(t *testing.T) {
 			if latest := slices.Contains(images, defaultImage(t, "deploy/helm")); latest != (flags == "--latest") {
 				t.Errorf("the images are %q", images)
 			}
-			if got := defaultImage(t, submatches(`helm push (\S+)`, calls)[0]); got != images[0] {
+			published := submatches(`helm push (\S+)`, calls)[0]
+			_, err = run("tar", "-tf", published, "dgate/charts/gateway-api/LICENSE",
+				"dgate/charts/gateway-api/crds/gateway.networking.k8s.io_httproutes.yaml")
+			check(t, err)
+			if got := defaultImage(t, published); got != images[0] {
 				t.Errorf("the published chart uses %s, but the image is %s", got, images[0])
 			}
 		})

@@ -132,11 +132,15 @@ http://:8080 {
 		by_port
 	}
 }
+{{- /* Sites without a host share one automation policy, to which each port would add get_certificate again. */}}
+{{- range $i, $ports := compact (list (list 0) (rest $spare)) }}
 
-{{ range $spare }}https://:{{ add 11000 . }} {{ end }}{
+{{ range $ports }}https://:{{ add 11000 . }} {{ end }}{
 	tls {
 		on_demand
+		{{- if and (eq $i 0) (not $.Values.https.enabled) }}
 		get_certificate dgate
+		{{- end }}
 		{{- include "dgate.lines" (list 2 $extra.tls) }}
 	}
 	{{- include "dgate.lines" (list 1 $extra.site) }}
@@ -144,6 +148,7 @@ http://:8080 {
 		by_port
 	}
 }
+{{- end }}
 {{- end }}
 
 http://:8081 {
