@@ -1,0 +1,95 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/pflag"
+	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/klog/v2"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+	"github.com/dgate-io/caddy-dgate/controller/internal/reconcile"
+	"github.com/dgate-io/caddy-dgate/controller/internal/translate"
+)
+
+const probeAddress = ":8082"
+
+func run(flags *pflag.FlagSet, args []string) error {
+	options, err := parseOptions(flags, args)
+	if err != nil {
+		return err
+	}
+	options.Log = slog.New(slog.NewJSONHandler(os.Stderr, nil))
+	klog.SetSlogLogger(options.Log)
+	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(clientcmd.NewDefaultClientConfigLoadingRules(), nil)
+	config, err := loader.ClientConfig()
+	if err != nil {
+		return fmt.Errorf("run in a pod with a service account, or set KUBECONFIG: %w", err)
+	}
+	controller, err := reconcile.New(config, options)
+	if err != nil {
+		return err
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return controller.Run(ctx) })
+	group.Go(func() error { return serveProbes(ctx, controller.Ready) })
+	return group.Wait()
+}
+
+func parseOptions(flags *pflag.FlagSet, args []string) (o reconcile.Options, err error) {
+	flags.StringVar(&o.ControllerName, "controller-name", "", "controller of the GatewayClasses and IngressClasses")
+	admin := flags.String("admin-service", "", "namespace/name of the Service whose port admin leads to the nodes")
+	flags.IntVar(&o.SparePorts, "ports", 16, "how many ports the nodes have from 10000 (HTTP), and from 11000 (HTTPS)")
+	serviceType := flags.String("service-type", "LoadBalancer", "type of the Gateways' Services")
+	if err := flags.Parse(args); err != nil {
+		return o, err
+	}
+	namespace, name, _ := strings.Cut(*admin, "/")
+	o.AdminService = object.Ref{Kind: "Service", Namespace: namespace, Name: name}
+	o.ServiceType, o.AdminToken = corev1.ServiceType(*serviceType), strings.TrimSpace(os.Getenv("DGATE_ADMIN_TOKEN"))
+	switch {
+	case flags.NArg() > 0:
+		err = fmt.Errorf("unexpected argument %q: run takes only flags", flags.Arg(0))
+	case o.ControllerName == "":
+		err = errors.New("--controller-name is required: give the controllerName of the GatewayClass")
+	case namespace == "" || name == "":
+		err = errors.New("--admin-service must be a namespace and a name, such as dgate/dgate-admin")
+	case o.SparePorts < 1 || o.SparePorts > translate.MaxSparePorts:
+		err = fmt.Errorf("--ports must be between 1 and %d", translate.MaxSparePorts)
+	case !slices.Contains([]string{"LoadBalancer", "NodePort", "ClusterIP"}, *serviceType):
+		err = errors.New("--service-type must be LoadBalancer, NodePort or ClusterIP")
+	case o.AdminToken == "":
+		err = errors.New("set DGATE_ADMIN_TOKEN to a token that may write in all namespaces")
+	}
+	return o, err
+}
+
+func serveProbes(ctx context.Context, ready func() bool) error {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /healthz", func(http.ResponseWriter, *http.Request) {})
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
+		if !ready() {
+			http.Error(w, "not all objects have been read: see the log", http.StatusServiceUnavailable)
+		}
+	})
+	server := &http.Server{Addr: probeAddress, Handler: mux, ReadHeaderTimeout: 10 * time.Second}
+	context.AfterFunc(ctx, func() { server.Close() })
+	if err := server.ListenAndServe(); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}

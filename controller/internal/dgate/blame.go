@@ -1,0 +1,59 @@
+package dgate
+
+import (
+	"context"
+	"net/http"
+	"regexp"
+	"slices"
+	"sort"
+	"strconv"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/translate"
+)
+
+var operationField = regexp.MustCompile(`^operations\[(\d+)]\.put\.?(.*)`)
+
+// blame finds the resources for which DGate has rejected a transaction, and returns the reasons by their causes.
+func (p *project) blame(ctx context.Context, ops []operation, err error) map[translate.Digest]string {
+	failure := rejection(err)
+	if failure == nil {
+		return nil
+	}
+	reasons := map[translate.Digest]string{}
+	for _, field := range slices.Backward(failure.Fields) { // so that each resource keeps its first
+		if parts := operationField.FindStringSubmatch(field.Field); parts != nil {
+			if i, _ := strconv.Atoi(parts[1]); i < len(ops) && ops[i].resource != nil {
+				reasons[ops[i].resource.Cause] = parts[2] + ": " + field.Problem
+			}
+		}
+	}
+	if len(reasons) == 0 {
+		return p.bisect(ctx, ops)
+	}
+	return reasons
+}
+
+// bisect finds a culprit with dry runs, for an error that names no operation. Resources come after those that they
+// refer to, so any leading part of the operations can be tried, provided that it includes the namespace.
+func (p *project) bisect(ctx context.Context, ops []operation) map[translate.Digest]string {
+	least := max(slices.IndexFunc(ops, func(op operation) bool { return op.Kind == "namespace" }), 0)
+	var last error
+	culprit := least + sort.Search(len(ops)-least, func(n int) bool {
+		part := slices.Clone(ops[:least+n+1])
+		// The stored versions of the remaining routes may not agree with a changed module.
+		for _, op := range ops[len(part):] {
+			if op.resource == nil || op.Kind == "route" && p.members[op.key] != nil {
+				part = append(part, p.deletion(op.key))
+			}
+		}
+		_, err := p.client.call(ctx, http.MethodPost, "apply?dryRun=true", map[string]any{"operations": part}, nil)
+		if err != nil {
+			last = err
+		}
+		return err != nil
+	})
+	if failure := rejection(last); failure != nil && ops[culprit].resource != nil {
+		return map[translate.Digest]string{ops[culprit].resource.Cause: failure.Message}
+	}
+	return nil
+}

@@ -1,0 +1,155 @@
+// Package dgate keeps a DGate cluster in the state that the translation asks for, through the admin API.
+package dgate
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// requestTimeout is above the 5 seconds for which a node waits for a leader. Large requests get more.
+	requestTimeout = 8 * time.Second
+	timePerKiB     = 50 * time.Millisecond
+	// confirmTimeout is short because other changes wait meanwhile.
+	confirmTimeout = 2 * time.Second
+)
+
+var errNoNodes = errors.New("no DGate node is ready")
+
+// Client calls the admin API of any ready node.
+type Client struct {
+	token string
+	nodes func() []string
+	http  http.Client
+	last  atomic.Value // the address of the node that has responded last
+}
+
+// NewClient returns a client for the nodes whose admin addresses the function returns, as a new slice each time.
+func NewClient(token string, nodes func() []string) *Client {
+	dialer := net.Dialer{Timeout: 2 * time.Second}
+	return &Client{token: token, nodes: nodes, http: http.Client{Transport: &http.Transport{
+		DialContext: dialer.DialContext, MaxIdleConnsPerHost: concurrency, IdleConnTimeout: time.Minute,
+	}}}
+}
+
+// response is the body of a successful request.
+type response struct {
+	Data     json.RawMessage
+	Findings []struct {
+		Rule, Message string
+		Resource      struct{ Kind, Name string }
+	}
+	index string // the header X-DGate-Index
+}
+
+// apiError is an error response.
+type apiError struct {
+	Message string `json:"error"`
+	Status  int
+	Fields  []struct{ Field, Problem string }
+}
+
+func (e *apiError) Error() string {
+	return fmt.Sprintf("DGate responds with %d: %s", e.Status, e.Message)
+}
+
+// rejection returns the error if it is about the content of the request, which no retry can cure.
+func rejection(err error) *apiError {
+	const tooLarge = http.StatusRequestEntityTooLarge
+	if e, ok := errors.AsType[*apiError](err); ok && (e.Status == http.StatusBadRequest || e.Status == tooLarge) {
+		return e
+	}
+	return nil
+}
+
+// call tries the nodes until one gives a definite response, and decodes its data. All requests are safe to repeat.
+func (c *Client) call(ctx context.Context, method, path string, body, data any) (r response, err error) {
+	var payload []byte
+	if body != nil {
+		if payload, err = json.Marshal(body); err != nil {
+			return r, err
+		}
+	}
+	nodes := c.nodes()
+	last, _ := c.last.Load().(string)
+	rand.Shuffle(len(nodes), reflect.Swapper(nodes))
+	if i := slices.Index(nodes, last); i > 0 {
+		nodes[0], nodes[i] = nodes[i], nodes[0]
+	}
+	err = errNoNodes
+	for _, node := range nodes[:min(len(nodes), 3)] { // without a quorum, thirty edges would all make it wait
+		timeout := requestTimeout + time.Duration(len(payload)>>10)*timePerKiB
+		r, err = c.send(ctx, timeout, method, node, path, payload)
+		if e, ok := errors.AsType[*apiError](err); err == nil || ok && e.Status < http.StatusInternalServerError {
+			c.last.Store(node)
+			break
+		}
+	}
+	if err == nil && data != nil {
+		err = json.Unmarshal(r.Data, data)
+	}
+	return r, err
+}
+
+func (c *Client) send(
+	ctx context.Context, timeout time.Duration, method, node, path string, payload []byte,
+) (r response, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+node+"/dgate/api/v1/"+path, bytes.NewReader(payload))
+	if err != nil {
+		return r, err
+	}
+	req.Header.Set("Authorization", "Bearer "+c.token)
+	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("User-Agent", "dgate-controller")
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return r, err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return r, err
+	}
+	if resp.StatusCode >= http.StatusMultipleChoices {
+		failure := &apiError{Message: http.StatusText(resp.StatusCode), Status: resp.StatusCode}
+		_ = json.Unmarshal(body, failure) // without JSON, the status has to do
+		return r, failure
+	}
+	r.index = resp.Header.Get("X-DGate-Index")
+	err = json.Unmarshal(body, &r)
+	return r, err
+}
+
+// confirm waits until every ready node serves the changes up to an index.
+func (c *Client) confirm(ctx context.Context, index string) error {
+	nodes := c.nodes()
+	if len(nodes) == 0 {
+		return errNoNodes
+	}
+	errs := make([]error, len(nodes))
+	var all sync.WaitGroup
+	for i, node := range nodes {
+		all.Go(func() {
+			if _, err := c.send(ctx, confirmTimeout, http.MethodGet, node, "namespace?index="+index, nil); err != nil {
+				// The text goes into statuses, so it must stay the same from one attempt to the next.
+				errs[i] = fmt.Errorf("the DGate node %s has not confirmed the change", node)
+			}
+		})
+	}
+	all.Wait()
+	return errors.Join(errs...)
+}

@@ -1,0 +1,163 @@
+package dgate
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+	discoveryv1 "k8s.io/api/discovery/v1"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+	"github.com/dgate-io/caddy-dgate/controller/internal/translate"
+)
+
+// concurrency is how many lists are written at once. Raft commits concurrent writes together.
+const concurrency = 16
+
+// Instances copies the endpoints of Services to DGate's lists of instances. It bypasses the translation, so that
+// a pod that stops never waits for a module to compile.
+type Instances struct {
+	client *Client
+	slices func(service object.Ref) []*discoveryv1.EndpointSlice
+
+	// lists is used only by the [Syncer].
+	lists map[listKey]*list
+
+	mu        sync.Mutex
+	byService map[object.Ref][]*list
+}
+
+type listKey struct{ Namespace, Name string }
+
+type list struct {
+	listKey
+	idle int // the audits since a translation has wanted it
+
+	mu        sync.Mutex // held during a write, so that an older one cannot overtake it
+	backend   translate.Backend
+	addresses []string
+	known     bool // whether DGate has addresses
+}
+
+// NewInstances returns an updater that gets the endpoints of a Service from a function.
+func NewInstances(client *Client, of func(service object.Ref) []*discoveryv1.EndpointSlice) *Instances {
+	return &Instances{client: client, slices: of, lists: map[listKey]*list{}, byService: map[object.Ref][]*list{}}
+}
+
+// Update writes the lists of a Service whose endpoints have changed. It may be called concurrently.
+func (in *Instances) Update(ctx context.Context, service object.Ref) error {
+	in.mu.Lock()
+	lists := slices.Clone(in.byService[service])
+	in.mu.Unlock()
+	return in.writeAll(ctx, lists)
+}
+
+func (in *Instances) writeAll(ctx context.Context, lists []*list) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(concurrency)
+	for _, l := range lists {
+		group.Go(func() error { return in.write(ctx, l) })
+	}
+	return group.Wait()
+}
+
+func (in *Instances) write(ctx context.Context, l *list) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	addresses := l.backend.Addresses(in.slices(l.backend.Service))
+	if l.known && slices.Equal(addresses, l.addresses) {
+		return nil
+	}
+	body := map[string]any{"addresses": append([]string{}, addresses...)}
+	_, err := in.client.call(ctx, http.MethodPut, "instances/"+l.Namespace+"/"+l.Name, body, nil)
+	l.addresses, l.known = addresses, err == nil
+	return err
+}
+
+// want fills the lists of the Gateways. It must precede their routes, whose first requests would get 503 otherwise.
+func (in *Instances) want(ctx context.Context, gateways []*translate.Gateway) error {
+	var outdated []*list
+	for _, g := range gateways {
+		for name, backend := range g.Backends {
+			key := listKey{g.Namespace, name}
+			l := in.lists[key]
+			if l == nil {
+				l = &list{listKey: key, known: true} // the last read has not found it, so it is empty
+				in.lists[key] = l
+			}
+			if l.idle = 0; in.assign(l, backend) {
+				outdated = append(outdated, l)
+			}
+		}
+	}
+	return in.writeAll(ctx, outdated)
+}
+
+// assign sets the backend of a list, and reports whether the list may need a write.
+func (in *Instances) assign(l *list, backend translate.Backend) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.backend == backend {
+		return !l.known
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	before := l.backend.Service
+	in.byService[before] = slices.DeleteFunc(in.byService[before], func(other *list) bool { return other == l })
+	if len(in.byService[before]) == 0 {
+		delete(in.byService, before)
+	}
+	if l.backend = backend; backend != (translate.Backend{}) {
+		in.byService[backend.Service] = append(in.byService[backend.Service], l)
+	}
+	return true
+}
+
+// read learns what is stored, so that the next call of want repairs it.
+func (in *Instances) read(ctx context.Context) error {
+	var all []struct {
+		listKey
+		Addresses []string
+	}
+	if _, err := in.client.call(ctx, http.MethodGet, "instances?consistency=strong", nil, &all); err != nil {
+		return err
+	}
+	found := map[listKey][]string{}
+	for _, s := range all {
+		const own = translate.NamespacePrefix
+		if !strings.HasPrefix(s.Namespace, own) || !strings.HasPrefix(s.Name, own) {
+			continue
+		}
+		slices.Sort(s.Addresses)
+		if found[s.listKey] = s.Addresses; in.lists[s.listKey] == nil {
+			in.lists[s.listKey] = &list{listKey: s.listKey, addresses: s.Addresses, known: true}
+		}
+	}
+	for key, l := range in.lists {
+		l.mu.Lock()
+		l.known = l.known && slices.Equal(l.addresses, found[key])
+		l.mu.Unlock()
+	}
+	return nil
+}
+
+// collect empties the lists that no translation has wanted since the previous call. Until then they stay current, for
+// requests that have begun with an earlier routing table.
+func (in *Instances) collect(ctx context.Context) error {
+	var unused []*list
+	for _, l := range in.lists {
+		if l.idle++; l.idle > 1 {
+			in.assign(l, translate.Backend{})
+			unused = append(unused, l)
+		}
+	}
+	err := in.writeAll(ctx, unused)
+	if err == nil {
+		maps.DeleteFunc(in.lists, func(_ listKey, l *list) bool { return l.idle > 1 })
+	}
+	return err
+}

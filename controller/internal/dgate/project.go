@@ -1,0 +1,211 @@
+package dgate
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+	"github.com/dgate-io/caddy-dgate/controller/internal/translate"
+)
+
+// Limits of one transaction, with some room below those of the admin API.
+const (
+	maxOperations = 9000
+	maxBytes      = 16 << 20
+)
+
+// kinds has each kind before those that it can refer to, which is the order in which to delete.
+var kinds = []string{"route", "domain", "service", "module", "secret", "namespace"}
+
+// project is what the controller has stored in the namespace of one Gateway.
+type project struct {
+	client    *Client
+	namespace string
+	members   map[translate.Key]*member
+	// unconfirmed has the objects whose changes not every node is known to serve.
+	unconfirmed map[object.Ref]bool
+	// index is that of the last write, until every node has confirmed it.
+	index    string
+	warnings []Warning
+}
+
+type member struct {
+	version uint64
+	// digest is zero unless the controller has written this version itself.
+	digest translate.Digest
+	source object.Ref
+	wanted bool
+	// inUse is set if something outside the project prevents its deletion.
+	inUse bool
+}
+
+type operation struct {
+	Kind    string            `json:"kind"`
+	Put     json.RawMessage   `json:"put,omitempty"`
+	Delete  map[string]string `json:"delete,omitempty"`
+	Project string            `json:"project,omitempty"`
+	Adopt   bool              `json:"adopt,omitempty"`
+
+	key      translate.Key
+	resource *translate.Resource // nil for a deletion
+}
+
+func (p *project) put(r *translate.Resource) operation {
+	return operation{
+		Kind: r.Kind, Put: r.Body, Project: translate.Project(p.namespace), Adopt: true, key: r.Key, resource: r,
+	}
+}
+
+func (p *project) deletion(key translate.Key) operation {
+	target := map[string]string{"name": key.Name}
+	if key.Kind != "namespace" {
+		target["namespace"] = p.namespace
+	}
+	return operation{Kind: key.Kind, Delete: target, key: key}
+}
+
+// stored is the part of a resource that tells whether it has changed.
+type stored struct {
+	Name, Project string
+	Version       uint64
+}
+
+// read learns what is stored, so that the next apply undoes the changes of others.
+func (p *project) read(ctx context.Context, namespace stored) error {
+	members := map[translate.Key]*member{}
+	for _, kind := range kinds {
+		list := []stored{namespace}
+		if kind != "namespace" {
+			list = nil
+			path := kind + "?consistency=strong&namespace=" + p.namespace
+			if _, err := p.client.call(ctx, http.MethodGet, path, nil, &list); err != nil {
+				return err
+			}
+		}
+		for _, s := range list {
+			if s.Project != translate.Project(p.namespace) {
+				continue
+			}
+			key, m := translate.Key{Kind: kind, Name: s.Name}, &member{version: s.Version}
+			if known := p.members[key]; known != nil && known.version == s.Version {
+				m.digest, m.source = known.digest, known.source
+			}
+			members[key] = m
+		}
+	}
+	p.members = members
+	return nil
+}
+
+// difference returns the operations that make the nodes serve the resources. Unused members of the kinds that decide
+// nothing about a request are left to [project.collect].
+func (p *project) difference(resources []*translate.Resource) (ops []operation) {
+	for _, m := range p.members {
+		m.wanted = false
+	}
+	for _, r := range resources {
+		m := p.members[r.Key]
+		if m != nil {
+			if m.wanted = true; m.digest == r.Digest {
+				continue
+			}
+		}
+		ops = append(ops, p.put(r))
+		// After a restart, most resources turn out to be unchanged. Their objects stay programmed meanwhile.
+		if m == nil || m.digest != (translate.Digest{}) {
+			p.unconfirmed[r.Source] = true
+		}
+	}
+	for key, m := range p.members {
+		if !m.wanted && (key.Kind == "route" || key.Kind == "domain") {
+			ops, p.unconfirmed[m.source] = append(ops, p.deletion(key)), true
+		}
+	}
+	return ops
+}
+
+// apply stores the resources. If DGate rejects some, it also returns the reasons, by [translate.Resource.Cause].
+func (p *project) apply(ctx context.Context, resources []*translate.Resource) (map[translate.Digest]string, error) {
+	for _, batch := range transactions(p.difference(resources)) {
+		if err := p.commit(ctx, batch); err != nil {
+			return p.blame(ctx, batch, err), err
+		}
+	}
+	return nil, nil
+}
+
+// transactions divides operations that do not fit into one. It fills the last one first, which keeps the deletions
+// together with the routes that replace them.
+func transactions(ops []operation) (batches [][]operation) {
+	for len(ops) > 0 {
+		start, size := len(ops), 0
+		for start > 0 && len(ops)-start < maxOperations && size < maxBytes {
+			start--
+			size += len(ops[start].Put)
+		}
+		batches, ops = slices.Insert(batches, 0, ops[start:]), ops[:start]
+	}
+	return batches
+}
+
+func (p *project) commit(ctx context.Context, ops []operation) error {
+	var applied struct {
+		Results []struct {
+			Action  string
+			Version uint64
+		}
+	}
+	r, err := p.client.call(ctx, http.MethodPost, "apply", map[string]any{"operations": ops}, &applied)
+	if err != nil {
+		return err
+	}
+	p.index = r.index
+	for i, result := range applied.Results {
+		resource := ops[i].resource
+		if resource == nil {
+			delete(p.members, ops[i].key)
+			continue
+		}
+		p.members[resource.Key] = &member{
+			version: result.Version, digest: resource.Digest, source: resource.Source, wanted: true,
+		}
+		if result.Action != "unchanged" {
+			p.unconfirmed[resource.Source] = true
+		}
+	}
+	for _, finding := range r.Findings {
+		if m := p.members[translate.Key(finding.Resource)]; m != nil && m.source.Kind != "" {
+			p.warnings = append(p.warnings, Warning{m.source, finding.Message + " [" + finding.Rule + "]"})
+		}
+	}
+	return nil
+}
+
+// collect deletes the members that are no longer wanted. This is separate from apply, because a resource that someone
+// has added by hand can still refer to one, as a consumer does to its namespace, and must not block other changes.
+func (p *project) collect(ctx context.Context) error {
+	var ops []operation
+	for key, m := range p.members {
+		if !m.wanted && !m.inUse {
+			ops = append(ops, p.deletion(key))
+		}
+	}
+	if ops == nil {
+		return nil
+	}
+	defer func() { p.index = "" }() // no status depends on these deletions
+	if err := p.commit(ctx, ops); rejection(err) == nil {
+		return err
+	}
+	slices.SortFunc(ops, func(a, b operation) int { return slices.Index(kinds, a.Kind) - slices.Index(kinds, b.Kind) })
+	for _, op := range ops {
+		if err := p.commit(ctx, []operation{op}); rejection(err) != nil {
+			p.members[op.key].inUse = true
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}

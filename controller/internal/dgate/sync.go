@@ -1,0 +1,194 @@
+package dgate
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+	"github.com/dgate-io/caddy-dgate/controller/internal/translate"
+)
+
+// Syncer translates objects, and sends the difference to DGate. It is not safe for concurrent use.
+type Syncer struct {
+	client    *Client
+	instances *Instances
+	projects  map[string]*project // by namespace
+	rejected  map[translate.Digest]string
+	// readIndex is the index at the last read. It is empty if a failed write has left the stored state uncertain.
+	readIndex string
+}
+
+// Outcome is the result of [Syncer.Sync].
+type Outcome struct {
+	translate.Result
+	// Pending has the Gateways whose resources not every ready node is known to serve.
+	Pending  map[object.Ref]Pending
+	Warnings []Warning
+	// Err is set if Sync should be called again.
+	Err error
+}
+
+// Pending describes a Gateway that is not up to date.
+type Pending struct {
+	Err error
+	// Stored is set if the cluster has committed the resources, and only some nodes lack them.
+	Stored bool
+	// Objects are those whose resources are known to differ.
+	Objects map[object.Ref]bool
+}
+
+// Warning is one of DGate's findings about a change that it has accepted.
+type Warning struct {
+	Object  object.Ref
+	Message string
+}
+
+// NewSyncer returns a syncer that knows nothing about the stored state yet.
+func NewSyncer(client *Client, instances *Instances) *Syncer {
+	return &Syncer{
+		client: client, instances: instances,
+		projects: map[string]*project{}, rejected: map[translate.Digest]string{},
+	}
+}
+
+// Sync makes DGate serve the objects. An audit also undoes the changes of others, and offers rejected resources again,
+// because the reason may have been outside the objects.
+func (s *Syncer) Sync(ctx context.Context, in translate.Input, audit bool) Outcome {
+	var unreadable error
+	if audit || s.readIndex == "" {
+		if unreadable = s.read(ctx); unreadable == nil && audit {
+			clear(s.rejected)
+		}
+	}
+	in.Rejected = s.rejected
+	var out Outcome
+	failures := map[string]error{} // by namespace
+	for known := -1; known < len(s.rejected); {
+		known = len(s.rejected)
+		out.Result = translate.Translate(in)
+		if out.Err = unreadable; out.Err == nil {
+			out.Err = s.prepare(ctx, out.Gateways)
+		}
+		for _, g := range out.Gateways {
+			if failures[g.Namespace] = out.Err; out.Err == nil {
+				failures[g.Namespace] = s.apply(ctx, g)
+			} else if p := s.projects[g.Namespace]; p != nil && len(p.members) > 0 {
+				p.difference(g.Resources) // marks the objects that have to wait
+			}
+		}
+	}
+	s.finish(ctx, &out, failures)
+	if out.Err == nil && audit {
+		out.Err = s.instances.collect(ctx)
+	}
+	return out
+}
+
+// prepare does what must precede the resources of the Gateways.
+func (s *Syncer) prepare(ctx context.Context, gateways []*translate.Gateway) error {
+	// A new Gateway may get the ports of a deleted one.
+	for name, p := range s.projects {
+		if slices.ContainsFunc(gateways, func(g *translate.Gateway) bool { return g.Namespace == name }) {
+			continue
+		}
+		if err := s.remove(ctx, p); err != nil {
+			s.readIndex = ""
+			return err
+		}
+	}
+	// Lists of instances need their namespace.
+	for _, g := range gateways {
+		if p := s.project(g.Namespace); len(p.members) == 0 {
+			if err := p.commit(ctx, []operation{p.put(translate.EmptyNamespace(g.Namespace))}); err != nil {
+				return err
+			}
+		}
+	}
+	return s.instances.want(ctx, gateways)
+}
+
+// remove deletes the resources of a deleted Gateway. Its namespace stays while it has consumers or other data.
+func (s *Syncer) remove(ctx context.Context, p *project) error {
+	if len(p.members) == 0 {
+		delete(s.projects, p.namespace)
+		return nil
+	}
+	namespace := translate.EmptyNamespace(p.namespace)
+	if _, err := p.apply(ctx, []*translate.Resource{namespace}); err != nil {
+		return err
+	}
+	p.members[namespace.Key].wanted, p.warnings = false, nil
+	return p.collect(ctx)
+}
+
+// apply stores the resources of a Gateway, or adds to s.rejected, which makes Sync translate again.
+func (s *Syncer) apply(ctx context.Context, g *translate.Gateway) error {
+	reasons, err := s.project(g.Namespace).apply(ctx, g.Resources)
+	maps.Copy(s.rejected, reasons)
+	if err != nil && len(reasons) == 0 {
+		s.readIndex = ""
+	}
+	return err
+}
+
+// finish waits for the nodes, and deletes what they no longer need.
+func (s *Syncer) finish(ctx context.Context, out *Outcome, failures map[string]error) {
+	out.Pending = map[object.Ref]Pending{}
+	var lagging error
+	for _, g := range out.Gateways {
+		p, err := s.project(g.Namespace), failures[g.Namespace]
+		if err == nil && p.index != "" {
+			if lagging == nil { // one wait for a lagging node is enough
+				lagging = s.client.confirm(ctx, p.index)
+			}
+			err = lagging
+		}
+		if err != nil {
+			out.Pending[g.Ref] = Pending{err, failures[g.Namespace] == nil, maps.Clone(p.unconfirmed)}
+		} else {
+			p.index, p.unconfirmed = "", map[object.Ref]bool{}
+			if err = p.collect(ctx); err != nil {
+				s.readIndex = ""
+			}
+		}
+		out.Err, out.Warnings, p.warnings = cmp.Or(out.Err, err), append(out.Warnings, p.warnings...), nil
+	}
+}
+
+func (s *Syncer) project(namespace string) *project {
+	if s.projects[namespace] == nil {
+		s.projects[namespace] = &project{
+			client: s.client, namespace: namespace,
+			members: map[translate.Key]*member{}, unconfirmed: map[object.Ref]bool{},
+		}
+	}
+	return s.projects[namespace]
+}
+
+// read learns what DGate has stored, unless nothing has been written since the last time.
+func (s *Syncer) read(ctx context.Context) error {
+	var namespaces []stored
+	r, err := s.client.call(ctx, http.MethodGet, "namespace?consistency=strong", nil, &namespaces)
+	if err != nil || r.index == s.readIndex {
+		return err
+	}
+	s.readIndex = ""
+	maps.DeleteFunc(s.projects, func(name string, _ *project) bool {
+		return !slices.ContainsFunc(namespaces, func(n stored) bool { return n.Name == name })
+	})
+	for _, namespace := range namespaces {
+		if strings.HasPrefix(namespace.Name, translate.NamespacePrefix) {
+			if err := s.project(namespace.Name).read(ctx, namespace); err != nil {
+				return err
+			}
+		}
+	}
+	if err = s.instances.read(ctx); err == nil {
+		s.readIndex = r.index
+	}
+	return err
+}

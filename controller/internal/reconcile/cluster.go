@@ -1,0 +1,177 @@
+package reconcile
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+	"github.com/dgate-io/caddy-dgate/controller/internal/translate"
+)
+
+const byService = "service"
+
+// cluster has an informer and a client for each of [object.Kinds]. It is an [object.Set].
+type cluster struct {
+	scheme    *runtime.Scheme
+	clients   map[string]*rest.RESTClient
+	informers map[string]cache.SharedIndexInformer
+}
+
+func newCluster(config *rest.Config, transport *http.Client) (*cluster, error) {
+	c := &cluster{object.NewScheme(), map[string]*rest.RESTClient{}, map[string]cache.SharedIndexInformer{}}
+	codecs := serializer.NewCodecFactory(c.scheme).WithoutConversion()
+	for name, kind := range object.Kinds {
+		own := rest.CopyConfig(config)
+		own.GroupVersion, own.NegotiatedSerializer, own.APIPath = new(kind.GroupVersion()), codecs, "/apis"
+		if own.GroupVersion.Group == "" {
+			own.APIPath = "/api"
+		}
+		client, err := rest.RESTClientForConfigAndClient(own, transport)
+		if err != nil {
+			return nil, fmt.Errorf("client for %s: %w", kind.Resource, err)
+		}
+		selector, indexers := fields.Everything(), cache.Indexers{}
+		switch name {
+		case "Secret": // Helm's records are often most of a cluster's Secrets by size
+			selector = fields.OneTermNotEqualSelector("type", "helm.sh/release.v1")
+		case "EndpointSlice":
+			indexers[byService] = func(o any) ([]string, error) { return []string{serviceOf(o.(object.Object)).Key()}, nil }
+		}
+		source := cache.NewListWatchFromClient(client, kind.Resource, corev1.NamespaceAll, selector)
+		c.clients[name], c.informers[name] = client, cache.NewSharedIndexInformer(source, kind.Object, 0, indexers)
+		if err := c.informers[name].SetTransform(dropBookkeeping); err != nil {
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+// dropBookkeeping removes metadata that is usually larger than the object itself.
+func dropBookkeeping(value any) (any, error) {
+	if o, ok := value.(object.Object); ok {
+		o.SetManagedFields(nil)
+		if delete(o.GetAnnotations(), corev1.LastAppliedConfigAnnotation); len(o.GetAnnotations()) == 0 {
+			o.SetAnnotations(nil)
+		}
+	}
+	return value, nil
+}
+
+func serviceOf(slice object.Object) object.Ref {
+	name := slice.GetLabels()[discoveryv1.LabelServiceName]
+	return object.Ref{Kind: "Service", Namespace: slice.GetNamespace(), Name: name}
+}
+
+// synced reports whether the caches are complete. Acting earlier would delete the routes that they lack.
+func (c *cluster) synced() bool {
+	for _, informer := range c.informers {
+		if !informer.HasSynced() {
+			return false
+		}
+	}
+	return true
+}
+
+// watch reports the existing objects and all changes, until the context ends. before is nil unless it is an update.
+func (c *cluster) watch(ctx context.Context, changed func(kind string, before, o object.Object)) error {
+	for kind, informer := range c.informers {
+		report := func(o any) {
+			if missed, ok := o.(cache.DeletedFinalStateUnknown); ok {
+				o = missed.Obj
+			}
+			changed(kind, nil, o.(object.Object))
+		}
+		registration, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
+			AddFunc: report, DeleteFunc: report,
+			UpdateFunc: func(before, o any) { changed(kind, before.(object.Object), o.(object.Object)) },
+		})
+		if err != nil {
+			return err
+		}
+		// It fails only for the registration of another informer.
+		context.AfterFunc(ctx, func() { _ = informer.RemoveEventHandler(registration) })
+	}
+	return nil
+}
+
+// Get implements [object.Set].
+func (c *cluster) Get(ref object.Ref) object.Object {
+	value, _, _ := c.informers[ref.Kind].GetStore().GetByKey(ref.Key()) // a store in memory has no errors
+	o, _ := value.(object.Object)
+	return o
+}
+
+// List implements [object.Set].
+func (c *cluster) List(kind string) []object.Object {
+	return typed[object.Object](c.informers[kind].GetStore().List())
+}
+
+func (c *cluster) slicesOf(service object.Ref) []*discoveryv1.EndpointSlice {
+	all, _ := c.informers["EndpointSlice"].GetIndexer().ByIndex(byService, service.Key()) // the index exists
+	return typed[*discoveryv1.EndpointSlice](all)
+}
+
+// nodes returns the addresses of the admin API on the ready nodes.
+func (c *cluster) nodes(service object.Ref) []string {
+	return translate.Backend{Service: service, PortName: "admin"}.Addresses(c.slicesOf(service))
+}
+
+// request begins a request for one object.
+func (c *cluster) request(verb string, ref object.Ref) *rest.Request {
+	return c.clients[ref.Kind].Verb(verb).NamespaceIfScoped(ref.Namespace, ref.Namespace != "").
+		Resource(object.Kinds[ref.Kind].Resource).Name(ref.Name).Timeout(apiTimeout)
+}
+
+func typed[T any](values []any) []T {
+	all := make([]T, len(values))
+	for i, value := range values {
+		all[i] = value.(T)
+	}
+	return all
+}
+
+// snapshot is an [object.Set] that keeps what it has returned. A translation so sees one version of each object, and
+// the record tells afterwards which changes concern it.
+type snapshot struct {
+	from    object.Set
+	objects object.Map
+	lists   map[string][]object.Object
+}
+
+func newSnapshot(from object.Set) *snapshot {
+	return &snapshot{from, object.Map{}, map[string][]object.Object{}}
+}
+
+// Get implements [object.Set].
+func (s *snapshot) Get(ref object.Ref) object.Object {
+	o, seen := s.objects[ref]
+	if !seen {
+		o = s.from.Get(ref)
+		s.objects[ref] = o
+	}
+	return o
+}
+
+// List implements [object.Set].
+func (s *snapshot) List(kind string) []object.Object {
+	if _, seen := s.lists[kind]; !seen {
+		s.lists[kind] = s.from.List(kind)
+	}
+	return s.lists[kind]
+}
+
+// wasAskedFor reports whether an object has been read, or would have been if it had existed.
+func (s *snapshot) wasAskedFor(ref object.Ref) bool {
+	_, got := s.objects[ref]
+	_, listed := s.lists[ref.Kind]
+	return got || listed
+}

@@ -1,0 +1,53 @@
+package reconcile
+
+import (
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/record"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/dgate"
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+)
+
+// eventInterval is how often a lasting problem is reported again. By default, events expire after an hour.
+const eventInterval = 30 * time.Minute
+
+// eventWriter reports what has no place in a status: warnings, and all problems of an Ingress.
+type eventWriter struct {
+	objects  object.Set
+	recorder record.EventRecorder
+	sent     map[event]time.Time
+}
+
+type event struct {
+	object  types.UID
+	message string
+}
+
+func (w *eventWriter) publish(out dgate.Outcome) {
+	before := w.sent
+	w.sent = map[event]time.Time{}
+	send := func(ref object.Ref, reason string, messages ...string) {
+		for _, message := range messages {
+			o := w.objects.Get(ref)
+			if o == nil {
+				return
+			}
+			e := event{o.GetUID(), message}
+			if w.sent[e] = before[e]; time.Since(before[e]) >= eventInterval {
+				w.sent[e] = time.Now()
+				w.recorder.Event(o, corev1.EventTypeWarning, reason, shorten(message))
+			}
+		}
+	}
+	for ref, status := range out.Statuses {
+		if send(ref, "Warning", status.Warnings...); ref.Kind == "Ingress" {
+			send(ref, "Rejected", status.Problems()...)
+		}
+	}
+	for _, warning := range out.Warnings {
+		send(warning.Object, "Warning", warning.Message)
+	}
+}

@@ -1,0 +1,153 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"sync"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/client-go/tools/record"
+	"k8s.io/client-go/util/workqueue"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/dgate"
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+	"github.com/dgate-io/caddy-dgate/controller/internal/translate"
+)
+
+// auditInterval bounds how long a manual change to the controller's resources lasts.
+const auditInterval = 30 * time.Second
+
+// leader is the state of one term. Endpoints, configuration and statuses each have a queue, so none delays another.
+// The configuration's has a single key, because attachment and precedence depend on all routes.
+type leader struct {
+	*Controller
+	instances *dgate.Instances
+	syncer    *dgate.Syncer
+	services  *services
+	statuses  *statusWriter
+	events    *eventWriter
+
+	endpoints, configuration queue
+
+	ports     translate.Ports
+	lastRead  *snapshot // nil if the last attempt has failed
+	lastAudit time.Time
+
+	mu      sync.Mutex
+	changed map[object.Ref]bool
+}
+
+func (c *Controller) newLeader(recorder record.EventRecorder) *leader {
+	client := dgate.NewClient(c.AdminToken, func() []string { return c.cluster.nodes(c.AdminService) })
+	instances, services := dgate.NewInstances(client, c.cluster.slicesOf), newServices(c)
+	return &leader{
+		Controller: c, instances: instances, syncer: dgate.NewSyncer(client, instances), services: services,
+		statuses:  &statusWriter{Controller: c, queue: newQueue()},
+		events:    &eventWriter{objects: c.cluster, recorder: recorder},
+		endpoints: newQueue(), configuration: newQueue(), ports: services.ports(), changed: map[object.Ref]bool{},
+	}
+}
+
+func (l *leader) run(ctx context.Context) error {
+	if err := l.cluster.watch(ctx, l.observe); err != nil {
+		return err
+	}
+	var workers sync.WaitGroup
+	l.configuration.Add(l.AdminService)
+	workers.Go(func() { work(ctx, l.Log, l.configuration, "cannot update the Gateways", l.reconcile) })
+	for range 4 {
+		workers.Go(func() { work(ctx, l.Log, l.endpoints, "cannot update endpoints", l.instances.Update) })
+		workers.Go(func() { work(ctx, l.Log, l.statuses.queue, "cannot write a status", l.statuses.write) })
+	}
+	workers.Wait()
+	return nil
+}
+
+func (l *leader) observe(kind string, before, o object.Object) {
+	if kind == "EndpointSlice" {
+		if l.endpoints.Add(serviceOf(o)); before != nil {
+			l.endpoints.Add(serviceOf(before))
+		}
+		return
+	}
+	ref := object.RefOf(kind, o)
+	if hasStatus(kind) {
+		l.statuses.queue.Add(ref)
+		sameSpec := before != nil && before.GetUID() == o.GetUID() && before.GetGeneration() == o.GetGeneration()
+		if sameSpec && maps.Equal(before.GetAnnotations(), o.GetAnnotations()) {
+			return
+		}
+	}
+	l.mu.Lock()
+	l.changed[ref] = true
+	l.mu.Unlock()
+	l.configuration.Add(l.AdminService)
+}
+
+// isConcerned takes the changes, and reports whether any matters. Most Secrets and ConfigMaps of a cluster do not.
+func (l *leader) isConcerned() bool {
+	l.mu.Lock()
+	changed := l.changed
+	l.changed = map[object.Ref]bool{}
+	l.mu.Unlock()
+	for ref := range changed {
+		isOwnService := ref.Kind == "Service" && ref.Namespace == l.AdminService.Namespace
+		if l.lastRead != nil && l.lastRead.wasAskedFor(ref) || isOwnService {
+			return true
+		}
+	}
+	return l.lastRead == nil
+}
+
+func (l *leader) reconcile(ctx context.Context, key object.Ref) error {
+	defer func() { l.configuration.AddAfter(key, auditInterval-time.Since(l.lastAudit)) }()
+	audit := time.Since(l.lastAudit) >= auditInterval
+	if !l.isConcerned() && !audit {
+		return nil
+	}
+	if audit {
+		l.lastAudit = time.Now()
+	}
+	objects := newSnapshot(l.cluster)
+	out := l.syncer.Sync(ctx, translate.Input{
+		Objects: objects, Controller: l.ControllerName, SparePorts: l.SparePorts, Ports: l.ports,
+	}, audit)
+	if ctx.Err() != nil {
+		return ctx.Err() // an interrupted attempt says nothing about the objects
+	}
+	exposures, err := l.services.sync(ctx, out)
+	l.statuses.publish(&report{out.Statuses, out.Pending, exposures})
+	l.events.publish(out)
+	l.ports, l.lastRead = out.Ports, objects
+	if err = errors.Join(out.Err, err); err != nil {
+		l.lastRead = nil
+	}
+	return err
+}
+
+type queue = workqueue.TypedRateLimitingInterface[object.Ref]
+
+func newQueue() queue {
+	backoff := workqueue.NewTypedItemExponentialFailureRateLimiter[object.Ref](50*time.Millisecond, 3*time.Second)
+	return workqueue.NewTypedRateLimitingQueue(backoff)
+}
+
+// work handles the keys of a queue until the context ends, and retries those that fail.
+func work(ctx context.Context, log *slog.Logger, q queue, failure string, handle func(context.Context, object.Ref) error) {
+	context.AfterFunc(ctx, q.ShutDown)
+	for ctx.Err() == nil {
+		key, closed := q.Get()
+		if closed {
+			return
+		}
+		if err := handle(ctx, key); err == nil {
+			q.Forget(key)
+		} else if q.AddRateLimited(key); ctx.Err() == nil && !apierrors.IsConflict(err) {
+			log.Warn(failure, "object", key.String(), "error", err)
+		}
+		q.Done(key)
+	}
+}

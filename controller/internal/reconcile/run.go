@@ -1,0 +1,125 @@
+// Package reconcile is the running controller. It watches the API server, has DGate serve what it sees, and writes
+// Services, statuses and events back.
+package reconcile
+
+import (
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"os"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	coordinationclient "k8s.io/client-go/kubernetes/typed/coordination/v1"
+	coreclient "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/leaderelection"
+	"k8s.io/client-go/tools/leaderelection/resourcelock"
+	"k8s.io/client-go/tools/record"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+)
+
+const (
+	// programName identifies the controller in events, labels and managed fields.
+	programName = "dgate-controller"
+	apiTimeout  = 10 * time.Second
+)
+
+// Options configure a [Controller].
+type Options struct {
+	// ControllerName selects the GatewayClasses and IngressClasses.
+	ControllerName string
+	// AdminService leads to the nodes. The Lease and the Gateways' Services are created beside it.
+	AdminService object.Ref
+	AdminToken   string
+	SparePorts   int
+	ServiceType  corev1.ServiceType
+	Log          *slog.Logger
+}
+
+// Controller is one replica. All replicas keep their caches current, so that any can take over at once.
+type Controller struct {
+	Options
+	cluster *cluster
+	leases  coordinationclient.LeasesGetter
+	events  coreclient.EventInterface
+}
+
+// New prepares a controller, without contacting the API server.
+func New(config *rest.Config, options Options) (*Controller, error) {
+	config = rest.CopyConfig(config)
+	// The few workers limit the load, and the API server has its own flow control.
+	config.QPS, config.UserAgent = -1, programName
+	transport, err := rest.HTTPClientFor(config)
+	if err != nil {
+		return nil, err
+	}
+	core, err := coreclient.NewForConfigAndClient(config, transport)
+	if err != nil {
+		return nil, err
+	}
+	c := &Controller{Options: options, events: core.Events(corev1.NamespaceAll)}
+	if c.leases, err = coordinationclient.NewForConfigAndClient(config, transport); err != nil {
+		return nil, err
+	}
+	c.cluster, err = newCluster(config, transport)
+	return c, err
+}
+
+// Ready reports whether the replica has read all objects.
+func (c *Controller) Ready() bool { return c.cluster.synced() }
+
+// Run works until the context ends.
+func (c *Controller) Run(ctx context.Context) error {
+	for _, informer := range c.cluster.informers {
+		go informer.RunWithContext(ctx)
+	}
+	cache.WaitForCacheSync(ctx.Done(), c.cluster.synced)
+	broadcaster := record.NewBroadcaster(record.WithContext(ctx))
+	broadcaster.StartRecordingToSink(&coreclient.EventSinkImpl{Interface: c.events})
+	recorder := broadcaster.NewRecorder(c.cluster.scheme, corev1.EventSource{Component: programName})
+	host, err := os.Hostname()
+	lock := &resourcelock.LeaseLock{
+		LeaseMeta: metav1.ObjectMeta{Namespace: c.AdminService.Namespace, Name: c.AdminService.Name},
+		Client:    c.leases, LockConfig: resourcelock.ResourceLockConfig{Identity: host + "_" + rand.Text()},
+	}
+	// A replica also loses the Lease when the API server is down. Exiting would only delay its return.
+	for err == nil && ctx.Err() == nil {
+		err = c.serveTerm(ctx, lock, recorder)
+	}
+	return err
+}
+
+// serveTerm waits for the Lease, and leads until it is lost. It releases the Lease only after all work has stopped.
+func (c *Controller) serveTerm(ctx context.Context, lock resourcelock.Interface, events record.EventRecorder) error {
+	elected := make(chan context.Context, 1)
+	elector, err := leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
+		Lock: lock, LeaseDuration: 15 * time.Second, RenewDeadline: 10 * time.Second, RetryPeriod: time.Second,
+		ReleaseOnCancel: true,
+		Callbacks: leaderelection.LeaderCallbacks{
+			OnStartedLeading: func(term context.Context) { elected <- term },
+			OnStoppedLeading: func() {},
+		},
+	})
+	if err != nil {
+		return err
+	}
+	var electing sync.WaitGroup
+	defer electing.Wait()
+	election, resign := context.WithCancel(context.WithoutCancel(ctx))
+	defer resign()
+	electing.Go(func() { elector.Run(election) })
+	select {
+	case <-ctx.Done():
+		return nil
+	case term := <-elected:
+		work, stop := context.WithCancel(ctx)
+		defer stop()
+		context.AfterFunc(term, stop)
+		return c.newLeader(events).run(work)
+	}
+}

@@ -1,0 +1,197 @@
+package reconcile
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/apimachinery/pkg/util/validation"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/dgate"
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+	"github.com/dgate-io/caddy-dgate/controller/internal/translate"
+)
+
+// namespaceAnnotation names the DGate namespace that a Service leads to.
+const namespaceAnnotation = object.Group + "/namespace"
+
+// services keeps a Service for each Gateway. They are in the namespace of the nodes, where a selector finds those.
+// Kubernetes then maintains their endpoints even while the controller is down.
+type services struct {
+	*Controller
+	applied map[object.Ref]appliedService
+}
+
+type appliedService struct {
+	request []byte
+	result  *corev1.Service
+}
+
+// exposure is how clients reach a Gateway.
+type exposure struct {
+	addresses []string
+	// reason and message say why they cannot, in terms of the condition Programmed.
+	reason, message string
+}
+
+func newServices(c *Controller) *services { return &services{c, map[object.Ref]appliedService{}} }
+
+func (s *services) owned() (all []*corev1.Service) {
+	isAdmin := func(owner metav1.OwnerReference) bool { return owner.Name == s.AdminService.Name }
+	for _, o := range s.cluster.List("Service") {
+		isGateways := o.GetNamespace() == s.AdminService.Namespace && o.GetAnnotations()[namespaceAnnotation] != ""
+		if isGateways && slices.ContainsFunc(o.GetOwnerReferences(), isAdmin) {
+			all = append(all, o.(*corev1.Service))
+		}
+	}
+	return all
+}
+
+// ports returns the assignments of the previous leader.
+func (s *services) ports() translate.Ports {
+	ports := translate.Ports{}
+	for _, service := range s.owned() {
+		for _, port := range service.Spec.Ports {
+			protocol, _, _ := strings.Cut(strings.ToUpper(port.Name), "-")
+			ports[port.TargetPort.IntVal] = translate.PortUser{
+				Namespace: service.Annotations[namespaceAnnotation], Protocol: protocol, Number: port.Port,
+			}
+		}
+	}
+	return ports
+}
+
+// sync creates, updates and deletes the Services.
+func (s *services) sync(ctx context.Context, out dgate.Outcome) (map[object.Ref]exposure, error) {
+	exposures, wanted := map[object.Ref]exposure{}, map[object.Ref]bool{}
+	var errs []error
+	for _, g := range out.Gateways {
+		if len(g.Ports) == 0 {
+			continue
+		}
+		ref := s.refFor(g)
+		wanted[ref] = true
+		service, _ := s.cluster.Get(ref).(*corev1.Service)
+		var err error
+		// Until its resources are stored, a new port may still lead to the Gateway that had it before.
+		if pending, ok := out.Pending[g.Ref]; !ok || pending.Stored {
+			service, err = s.apply(ctx, ref, g, service)
+		}
+		exposures[g.Ref] = exposureOf(ref, service, g.Address, err)
+		if !apierrors.IsInvalid(err) { // only an edit of the Gateway can cure that
+			errs = append(errs, err)
+		}
+	}
+	maps.DeleteFunc(s.applied, func(ref object.Ref, _ appliedService) bool { return !wanted[ref] })
+	for _, service := range s.owned() {
+		if ref := object.RefOf("Service", service); !wanted[ref] && service.DeletionTimestamp == nil {
+			if err := s.cluster.request(http.MethodDelete, ref).Do(ctx).Error(); !apierrors.IsNotFound(err) {
+				errs = append(errs, err)
+			}
+		}
+	}
+	return exposures, errors.Join(errs...)
+}
+
+// refFor names the Service of a Gateway. The hash tells a-b/c from a/b-c, and both from the Services of others.
+func (s *services) refFor(g *translate.Gateway) object.Ref {
+	hash := sha256.Sum256([]byte(s.AdminService.Name + "/" + g.Ref.Key()))
+	readable := strings.ReplaceAll("gateway-"+g.Ref.Namespace+"-"+g.Ref.Name, ".", "-")
+	return object.Ref{Kind: "Service", Namespace: s.AdminService.Namespace, Name: fmt.Sprintf("%.52s-%x", readable, hash[:5])}
+}
+
+// apply returns the Service as it is afterwards. Server-side apply leaves the fields that others have added.
+func (s *services) apply(
+	ctx context.Context, ref object.Ref, g *translate.Gateway, current *corev1.Service,
+) (*corev1.Service, error) {
+	admin, ok := s.cluster.Get(s.AdminService).(*corev1.Service)
+	if !ok {
+		return current, fmt.Errorf("%s does not exist", s.AdminService)
+	}
+	request, err := json.Marshal(serviceFor(g, ref.Name, s.ServiceType, admin))
+	last := s.applied[ref]
+	untouched := current != nil && last.result != nil && current.ResourceVersion == last.result.ResourceVersion
+	if err != nil || untouched && bytes.Equal(request, last.request) {
+		return current, err
+	}
+	result := &corev1.Service{}
+	err = s.cluster.request(http.MethodPatch, ref).SetHeader("Content-Type", string(types.ApplyYAMLPatchType)).
+		Param("fieldManager", programName).Param("force", "true").Body(request).Do(ctx).Into(result)
+	if err != nil {
+		return current, err
+	}
+	s.applied[ref] = appliedService{request, result}
+	return result, nil
+}
+
+func serviceFor(g *translate.Gateway, name string, kind corev1.ServiceType, admin *corev1.Service) *corev1.Service {
+	service := &corev1.Service{
+		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
+		ObjectMeta: metav1.ObjectMeta{
+			Name: name, Labels: map[string]string{}, Annotations: map[string]string{},
+			// Uninstalling the chart then also removes the load balancers.
+			OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Service", Name: admin.Name, UID: admin.UID}},
+		},
+		Spec: corev1.ServiceSpec{Type: kind, Selector: admin.Spec.Selector},
+	}
+	if infrastructure := g.Object.Spec.Infrastructure; infrastructure != nil {
+		for name, value := range infrastructure.Labels {
+			service.Labels[string(name)] = string(value)
+		}
+		for name, value := range infrastructure.Annotations {
+			service.Annotations[string(name)] = string(value)
+		}
+	}
+	service.Labels[gatewayv1.GatewayNameLabelKey] = translate.Shorten(g.Ref.Name, validation.LabelValueMaxLength)
+	service.Labels[object.Group+"/gateway-namespace"] = g.Ref.Namespace
+	service.Annotations[namespaceAnnotation] = g.Namespace
+	if kind != corev1.ServiceTypeClusterIP {
+		// Rate limits and the policy ip need the client's address.
+		service.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
+	}
+	if kind == corev1.ServiceTypeLoadBalancer {
+		// Not externalIPs, with which a Gateway could intercept the cluster's traffic to any address.
+		service.Spec.LoadBalancerIP = g.Address
+	}
+	for _, port := range g.Ports {
+		service.Spec.Ports = append(service.Spec.Ports, corev1.ServicePort{
+			Name: fmt.Sprint(strings.ToLower(port.Protocol), "-", port.Number), Protocol: corev1.ProtocolTCP,
+			Port: port.Number, TargetPort: intstr.FromInt32(port.Target),
+		})
+	}
+	return service
+}
+
+func exposureOf(ref object.Ref, service *corev1.Service, asked string, err error) (e exposure) {
+	if service != nil && service.Spec.Type != corev1.ServiceTypeLoadBalancer {
+		e.addresses = service.Spec.ClusterIPs
+	} else if service != nil {
+		for _, ingress := range service.Status.LoadBalancer.Ingress {
+			e.addresses = append(e.addresses, cmp.Or(ingress.IP, ingress.Hostname))
+		}
+	}
+	switch {
+	case err != nil:
+		e.reason, e.message = "NoResources", fmt.Sprintf("cannot apply %s: %v", ref, err)
+	case asked != "" && !slices.Contains(e.addresses, asked):
+		e.reason, e.message = "AddressNotUsable", fmt.Sprintf("no load balancer has given %s to %s", asked, ref)
+	case e.addresses == nil:
+		e.reason = "AddressNotAssigned"
+		e.message = fmt.Sprintf("%s waits for a load balancer; without one, set the chart's controller.serviceType", ref)
+	}
+	return e
+}

@@ -1,0 +1,217 @@
+package reconcile
+
+import (
+	"fmt"
+	"net"
+	"reflect"
+	"slices"
+	"strings"
+
+	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/dgate"
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+	"github.com/dgate-io/caddy-dgate/controller/internal/translate"
+)
+
+// Limits of the Gateway API's lists.
+const (
+	maxParents   = 32
+	maxAncestors = 16
+	maxAddresses = 16
+)
+
+var (
+	statusKinds = []string{"GatewayClass", "Gateway", "HTTPRoute", "GRPCRoute", "BackendTLSPolicy", "Ingress"}
+	// ownConditions are removed when they no longer apply. Other types belong to other programs.
+	ownConditions = []string{"Accepted", "ResolvedRefs", "Programmed", "PartiallyInvalid", "Conflicted"}
+)
+
+func hasStatus(kind string) bool { return slices.Contains(statusKinds, kind) }
+
+// report is what one reconciliation has found. It does not change.
+type report struct {
+	statuses  map[object.Ref]*translate.Status
+	pending   map[object.Ref]dgate.Pending // by Gateway
+	exposures map[object.Ref]exposure      // by Gateway
+}
+
+// statusBuilder merges the report into the status of one object.
+type statusBuilder struct {
+	*report
+	*translate.Status
+	controller gatewayv1.GatewayController
+	ref        object.Ref
+}
+
+// statusOf returns the status that an object has, and the one that it should have.
+func (r *report) statusOf(controller string, ref object.Ref, o object.Object) (current, next any) {
+	b := statusBuilder{r, r.statuses[ref], gatewayv1.GatewayController(controller), ref}
+	ours := b.Status != nil
+	if !ours {
+		b.Status = &translate.Status{} // removes our entries from a route that has left
+	} else if b.UID != o.GetUID() || b.Generation != o.GetGeneration() {
+		return nil, nil // the next report will be about this generation
+	}
+	switch o := o.(type) {
+	case *gatewayv1.HTTPRoute:
+		return o.Status.RouteStatus, gatewayv1.RouteStatus{Parents: b.parents(o.Status.Parents, maxParents)}
+	case *gatewayv1.GRPCRoute:
+		return o.Status.RouteStatus, gatewayv1.RouteStatus{Parents: b.parents(o.Status.Parents, maxParents)}
+	case *gatewayv1.BackendTLSPolicy:
+		return o.Status, b.policy(o.Status)
+	case *gatewayv1.GatewayClass:
+		current, next = o.Status, b.class(o.Status)
+	case *gatewayv1.Gateway:
+		current, next = o.Status, b.gateway(o.Status)
+	case *networkingv1.Ingress:
+		current, next = o.Status, b.ingress(o.Status)
+	}
+	if !ours {
+		return nil, nil
+	}
+	return current, next
+}
+
+// conditions keeps the times of the conditions that stay the same. It withholds Programmed while the nodes lack the
+// object's resources.
+func (b statusBuilder) conditions(
+	current []metav1.Condition, wanted []translate.Condition, gateway object.Ref,
+) []metav1.Condition {
+	next := slices.DeleteFunc(slices.Clone(current), func(c metav1.Condition) bool {
+		isWanted := slices.ContainsFunc(wanted, func(w translate.Condition) bool { return w.Type == c.Type })
+		return !isWanted && slices.Contains(ownConditions, c.Type)
+	})
+	for _, c := range wanted {
+		if c.Type == "Programmed" && c.True && b.waits(gateway, meta.FindStatusCondition(current, c.Type)) {
+			c.True, c.Reason, c.Message = false, "Pending", b.pending[gateway].Err.Error()
+		}
+		status := metav1.ConditionFalse
+		if c.True {
+			status = metav1.ConditionTrue
+		}
+		meta.SetStatusCondition(&next, metav1.Condition{
+			Type: c.Type, Status: status, Reason: c.Reason, Message: shorten(c.Message), ObservedGeneration: b.Generation,
+		})
+	}
+	return next
+}
+
+// waits reports whether the object has a change that some node may lack. The other routes of its Gateway are still
+// served as they were, and stay programmed.
+func (b statusBuilder) waits(gateway object.Ref, programmed *metav1.Condition) bool {
+	pending, ok := b.pending[gateway]
+	was := programmed != nil && programmed.Status == metav1.ConditionTrue && programmed.ObservedGeneration == b.Generation
+	changed := b.ref == gateway || pending.Objects[b.ref]
+	return ok && (changed || !was)
+}
+
+// shorten makes a message fit into a condition or an event.
+func shorten(message string) string { return fmt.Sprintf("%.1000s", strings.ToValidUTF8(message, "")) }
+
+func (b statusBuilder) class(current gatewayv1.GatewayClassStatus) (next gatewayv1.GatewayClassStatus) {
+	next.Conditions = b.conditions(current.Conditions, b.Conditions, object.Ref{})
+	for _, name := range translate.Features {
+		next.SupportedFeatures = append(next.SupportedFeatures, gatewayv1.SupportedFeature{Name: gatewayv1.FeatureName(name)})
+	}
+	return next
+}
+
+func (b statusBuilder) gateway(current gatewayv1.GatewayStatus) (next gatewayv1.GatewayStatus) {
+	exposed, wanted := b.exposures[b.ref], slices.Clone(b.Conditions)
+	_, isPending := b.pending[b.ref]
+	for i, c := range wanted {
+		if isProgrammed := c.Type == "Programmed" && c.True && !isPending; isProgrammed && exposed.reason != "" {
+			wanted[i] = translate.Condition{Type: c.Type, Reason: exposed.reason, Message: exposed.message}
+		}
+	}
+	next.Conditions = b.conditions(current.Conditions, wanted, b.ref)
+	for _, address := range exposed.addresses[:min(len(exposed.addresses), maxAddresses)] {
+		kind := gatewayv1.IPAddressType
+		if net.ParseIP(address) == nil {
+			kind = gatewayv1.HostnameAddressType
+		}
+		next.Addresses = append(next.Addresses, gatewayv1.GatewayStatusAddress{Type: &kind, Value: address})
+	}
+	before := map[string][]metav1.Condition{}
+	for _, l := range current.Listeners {
+		before[string(l.Name)] = l.Conditions
+	}
+	for _, l := range b.Listeners {
+		kinds := []gatewayv1.RouteGroupKind{}
+		for _, kind := range l.Kinds {
+			group := gatewayv1.Group(gatewayv1.GroupName)
+			kinds = append(kinds, gatewayv1.RouteGroupKind{Group: &group, Kind: gatewayv1.Kind(kind)})
+		}
+		next.Listeners = append(next.Listeners, gatewayv1.ListenerStatus{
+			Name: gatewayv1.SectionName(l.Name), SupportedKinds: kinds, AttachedRoutes: l.AttachedRoutes,
+			Conditions: b.conditions(before[l.Name], l.Conditions, b.ref),
+		})
+	}
+	return next
+}
+
+// parents updates our entries in place. Moving one could make two controllers reorder the list forever.
+func (b statusBuilder) parents(current []gatewayv1.RouteParentStatus, limit int) []gatewayv1.RouteParentStatus {
+	next, missing := []gatewayv1.RouteParentStatus{}, slices.Clone(b.Parents)
+	for _, entry := range current {
+		if entry.ControllerName == b.controller {
+			i := slices.IndexFunc(missing, func(p translate.ParentStatus) bool {
+				return reflect.DeepEqual(p.Reference, entry.ParentRef)
+			})
+			if i < 0 {
+				continue
+			}
+			entry.Conditions = b.conditions(entry.Conditions, missing[i].Conditions, missing[i].Gateway)
+			missing = slices.Delete(missing, i, i+1)
+		}
+		next = append(next, entry)
+	}
+	for _, p := range missing {
+		next = append(next, gatewayv1.RouteParentStatus{
+			ParentRef: p.Reference, ControllerName: b.controller, Conditions: b.conditions(nil, p.Conditions, p.Gateway),
+		})
+	}
+	return next[:min(len(next), limit)]
+}
+
+// policy treats ancestors as parents, from which they differ only in the name of a field.
+func (b statusBuilder) policy(current gatewayv1.PolicyStatus) gatewayv1.PolicyStatus {
+	var parents []gatewayv1.RouteParentStatus
+	for _, a := range current.Ancestors {
+		parents = append(parents, gatewayv1.RouteParentStatus{
+			ParentRef: a.AncestorRef, ControllerName: a.ControllerName, Conditions: a.Conditions,
+		})
+	}
+	ancestors := []gatewayv1.PolicyAncestorStatus{}
+	for _, p := range b.parents(parents, maxAncestors) {
+		ancestors = append(ancestors, gatewayv1.PolicyAncestorStatus{
+			AncestorRef: p.ParentRef, ControllerName: p.ControllerName, Conditions: p.Conditions,
+		})
+	}
+	return gatewayv1.PolicyStatus{Ancestors: ancestors}
+}
+
+// ingress gives an accepted Ingress the addresses of its Gateway. A rejected one keeps those that it has: DNS records
+// often follow them, and must neither move to a gateway that responds with 500, nor vanish because of a typing error.
+func (b statusBuilder) ingress(current networkingv1.IngressStatus) (next networkingv1.IngressStatus) {
+	isProgrammed := func(c translate.Condition) bool { return c.Type == "Programmed" && c.True }
+	if len(b.Parents) == 0 || !slices.ContainsFunc(b.Parents[0].Conditions, isProgrammed) {
+		return current
+	}
+	gateway := b.Parents[0].Gateway
+	if _, isPending := b.pending[gateway]; isPending {
+		return current
+	}
+	for _, address := range b.exposures[gateway].addresses {
+		entry := networkingv1.IngressLoadBalancerIngress{IP: address}
+		if net.ParseIP(address) == nil {
+			entry = networkingv1.IngressLoadBalancerIngress{Hostname: address}
+		}
+		next.LoadBalancer.Ingress = append(next.LoadBalancer.Ingress, entry)
+	}
+	return next
+}

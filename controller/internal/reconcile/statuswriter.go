@@ -1,0 +1,70 @@
+package reconcile
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"reflect"
+	"sync/atomic"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+)
+
+// statusWriter writes the statuses of the latest report.
+type statusWriter struct {
+	*Controller
+	queue  queue
+	latest atomic.Pointer[report]
+}
+
+// publish queues the objects whose status may have changed.
+func (w *statusWriter) publish(next *report) {
+	last := w.latest.Swap(next)
+	if last == nil || len(last.pending)+len(next.pending) > 0 || !reflect.DeepEqual(last.exposures, next.exposures) {
+		for _, kind := range statusKinds {
+			for _, o := range w.cluster.List(kind) {
+				w.queue.Add(object.RefOf(kind, o))
+			}
+		}
+		return
+	}
+	for ref, status := range next.statuses {
+		if !reflect.DeepEqual(status, last.statuses[ref]) {
+			w.queue.Add(ref)
+		}
+	}
+	for ref := range last.statuses {
+		if next.statuses[ref] == nil {
+			w.queue.Add(ref)
+		}
+	}
+}
+
+func (w *statusWriter) write(ctx context.Context, ref object.Ref) error {
+	r, o := w.latest.Load(), w.cluster.Get(ref)
+	if r == nil || o == nil {
+		return nil
+	}
+	current, next := r.statusOf(w.ControllerName, ref, o)
+	if equality.Semantic.DeepEqual(current, next) {
+		return nil
+	}
+	// The version makes the patch fail if another controller has written its entries meanwhile.
+	patch, err := json.Marshal([]map[string]any{
+		{"op": "replace", "path": "/metadata/resourceVersion", "value": o.GetResourceVersion()},
+		{"op": "add", "path": "/status", "value": next},
+	})
+	if err != nil {
+		return err
+	}
+	err = w.cluster.request(http.MethodPatch, ref).SubResource("status").
+		SetHeader("Content-Type", string(types.JSONPatchType)).Body(patch).Do(ctx).Error()
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,120 @@
+package render
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	yamlutil "k8s.io/apimachinery/pkg/util/yaml"
+	strictjson "sigs.k8s.io/json"
+	"sigs.k8s.io/yaml"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+)
+
+var clusterScoped = []string{"Namespace", "GatewayClass", "IngressClass"}
+
+// Manifests collects the objects of YAML and JSON files. It skips the kinds that the controller does not read.
+type Manifests struct {
+	// Namespace is that of the objects that name none.
+	Namespace string
+	Objects   object.Map
+}
+
+// readPath reads a file, or the manifests in a directory and its subdirectories, except hidden ones.
+func (m *Manifests) readPath(root string) error {
+	root, err := filepath.EvalSymlinks(root)
+	if err != nil {
+		return err
+	}
+	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		hidden := path != root && strings.HasPrefix(entry.Name(), ".")
+		isManifest := path == root || slices.Contains([]string{".yaml", ".yml", ".json"}, filepath.Ext(path))
+		switch {
+		case hidden && entry.IsDir():
+			return fs.SkipDir
+		case hidden || entry.IsDir() || !isManifest:
+			return nil
+		}
+		data, err := os.ReadFile(path) //nolint:gosec // the user has named the directory
+		if err != nil {
+			return err
+		}
+		return m.Read(path, bytes.NewReader(data))
+	})
+}
+
+// Read reads a stream of documents in UTF-8 or UTF-16. The name is for errors.
+func (m *Manifests) Read(name string, r io.Reader) error {
+	documents := yamlutil.NewYAMLReader(bufio.NewReader(transform.NewReader(r, unicode.BOMOverride(transform.Nop))))
+	for n := 1; ; n++ {
+		document, err := documents.Read()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err == nil {
+			document, err = yaml.YAMLToJSON(document)
+		}
+		if err == nil {
+			err = m.add(document)
+		}
+		if err != nil {
+			return fmt.Errorf("%s, document %d: %w", name, n, err)
+		}
+	}
+}
+
+func (m *Manifests) add(data []byte) error {
+	var head struct {
+		metav1.TypeMeta
+		Items []json.RawMessage
+	}
+	_ = json.Unmarshal(data, &head) // what has another shape is not a manifest
+	if head.Kind == "List" {
+		var errs []error
+		for _, item := range head.Items {
+			errs = append(errs, m.add(item))
+		}
+		return errors.Join(errs...)
+	}
+	kind, known := object.Kinds[head.Kind]
+	if known && head.APIVersion == "" {
+		return fmt.Errorf("the %s needs apiVersion: %s", head.Kind, kind.APIVersion)
+	}
+	// Secrets are not needed, and may be encrypted, as by SOPS.
+	if !known || head.GroupVersionKind().Group != kind.GroupVersion().Group || head.Kind == "Secret" {
+		return nil
+	}
+	o := kind.Object.DeepCopyObject().(object.Object)
+	unknown, err := strictjson.UnmarshalStrict(data, o)
+	if err = errors.Join(append(unknown, err)...); err != nil {
+		return fmt.Errorf("%s %s: %w", head.Kind, o.GetName(), err)
+	}
+	if o.SetNamespace(cmp.Or(o.GetNamespace(), m.Namespace)); slices.Contains(clusterScoped, head.Kind) {
+		o.SetNamespace("")
+	}
+	ref := object.RefOf(head.Kind, o)
+	if ref.Name == "" {
+		return fmt.Errorf("the %s needs metadata.name", head.Kind)
+	}
+	if m.Objects[ref] != nil {
+		return fmt.Errorf("%s appears twice; for overlays, pipe in the output of kustomize", ref)
+	}
+	m.Objects[ref] = o
+	return nil
+}

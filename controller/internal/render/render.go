@@ -1,0 +1,133 @@
+// Package render translates manifests without a cluster, and prints the result as one of DGate's resource files.
+package render
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+	"github.com/dgate-io/caddy-dgate/controller/internal/translate"
+)
+
+// Command is one run of dgate-controller render.
+type Command struct {
+	// Class selects the Gateways and Ingresses. Namespace is that of the objects that name none.
+	Class, Namespace string
+	Stdin            io.Reader
+	Stdout, Stderr   io.Writer
+}
+
+// Run renders files and directories. "-" stands for standard input.
+func (c Command) Run(paths ...string) (err error) {
+	manifests := Manifests{Namespace: c.Namespace, Objects: object.Map{}}
+	for _, path := range paths {
+		if path == "-" {
+			err = errors.Join(err, manifests.Read("standard input", c.Stdin))
+		} else {
+			err = errors.Join(err, manifests.readPath(path))
+		}
+	}
+	if err == nil {
+		err = render(manifests.Objects, c.Class, c.Stdout, c.Stderr)
+	}
+	if err != nil {
+		// A pipe has the exit code of its last command, and a check would accept an empty file.
+		fmt.Fprintln(c.Stdout, "render-has-failed: see standard error")
+	}
+	return err
+}
+
+func render(objects object.Map, class string, out, warnings io.Writer) error {
+	result := translate.Translate(translate.Input{
+		Objects: objects, Controller: complete(objects, class), SparePorts: translate.MaxSparePorts, Offline: true,
+	})
+	if len(result.Gateways) == 0 {
+		return fmt.Errorf("the manifests have no Gateway of the class %s: add it, or pass --class", class)
+	}
+	var errs []error
+	byName := func(a, b object.Ref) int { return strings.Compare(a.String(), b.String()) }
+	for _, ref := range slices.SortedFunc(maps.Keys(objects), byName) {
+		status := result.Statuses[ref]
+		if status == nil {
+			if ref.Kind == "Ingress" || strings.HasSuffix(ref.Kind, "Route") {
+				fmt.Fprintf(warnings, "warning: %s is left out: it names no Gateway or class that is rendered\n", ref)
+			}
+			continue
+		}
+		for _, warning := range status.Warnings {
+			fmt.Fprintf(warnings, "warning: %s: %s\n", ref, warning)
+		}
+		for _, problem := range status.Problems() {
+			errs = append(errs, fmt.Errorf("%s: %s", ref, problem))
+		}
+	}
+	if errs != nil {
+		return errors.Join(errs...)
+	}
+	return write(out, result.Gateways)
+}
+
+// complete adds the objects that a cluster has but manifests usually lack, and returns the name of the controller.
+func complete(objects object.Map, class string) (controller string) {
+	ensure := func(kind string, o object.Object) object.Object {
+		ref := object.RefOf(kind, o)
+		if objects[ref] == nil {
+			objects[ref] = o
+		}
+		return objects[ref]
+	}
+	named := metav1.ObjectMeta{Name: class}
+	gatewayClass := ensure("GatewayClass", &gatewayv1.GatewayClass{
+		ObjectMeta: named, Spec: gatewayv1.GatewayClassSpec{ControllerName: object.Group + "/render"},
+	})
+	controller = string(gatewayClass.(*gatewayv1.GatewayClass).Spec.ControllerName)
+	// The chart gives its IngressClass and its Gateway the same name.
+	spec := networkingv1.IngressClassSpec{Controller: controller}
+	namesakes := slices.DeleteFunc(objects.List("Gateway"), func(o object.Object) bool { return o.GetName() != class })
+	if len(namesakes) == 1 {
+		spec.Parameters = &networkingv1.IngressClassParametersReference{
+			APIGroup: new(gatewayv1.GroupName), Kind: "Gateway", Name: class, Namespace: new(namesakes[0].GetNamespace()),
+		}
+	}
+	ensure("IngressClass", &networkingv1.IngressClass{ObjectMeta: named, Spec: spec})
+	for _, ref := range slices.Collect(maps.Keys(objects)) {
+		if ref.Namespace != "" {
+			o := ensure("Namespace", &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ref.Namespace}})
+			metav1.SetMetaDataLabel(&o.(*corev1.Namespace).ObjectMeta, corev1.LabelMetadataName, ref.Namespace)
+		}
+	}
+	return controller
+}
+
+func write(out io.Writer, gateways []*translate.Gateway) error {
+	lists := map[string][]map[string]json.RawMessage{}
+	for _, g := range gateways {
+		for _, r := range g.Resources {
+			// The admin API expands no {env.X} or {file.X}, so a check must not either.
+			fields := map[string]json.RawMessage{"literal": json.RawMessage("true")}
+			if err := json.Unmarshal(r.Body, &fields); err != nil {
+				return err
+			}
+			lists[r.Kind+"s"] = append(lists[r.Kind+"s"], fields)
+		}
+	}
+	text, err := yaml.Marshal(lists)
+	if err != nil {
+		return err
+	}
+	// With a project of its own, applying the file by mistake fails instead of replacing the controller's resources.
+	const head = "# For checks only: secrets are stand-ins, and certificates are left out.\nproject: rendered\n"
+	_, err = fmt.Fprintf(out, "%s%s", head, text)
+	return err
+}

@@ -1,0 +1,97 @@
+package translate
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"k8s.io/utils/ptr"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+)
+
+// action is what a rule does with its requests. Its JSON is part of a DGate route.
+type action struct {
+	Service string   `json:"service,omitempty"`
+	Split   []share  `json:"split,omitempty"`
+	Use     []fields `json:"use,omitempty"`
+	Public  bool     `json:"public,omitempty"`
+
+	gateway     *gateway
+	from        object.Ref
+	rewrite     *gatewayv1.HTTPPathModifier
+	redirect    fields
+	needs       []*Resource
+	revision    string
+	middlewares []string
+	// An invalid action cannot be used. With an unresolved backend, only that backend's share of requests gets 500.
+	invalid, unresolved *problem
+}
+
+type share struct {
+	Service string   `json:"service,omitempty"`
+	Weight  int32    `json:"weight"`
+	Use     []fields `json:"use,omitempty"`
+}
+
+// errorAction responds with a status. It shows nothing, so it needs no guard.
+func errorAction(status int) *action { return &action{Use: []fields{respond(status)}, Public: true} }
+
+func (g *gateway) newAction(from object.Ref, r rule) *action {
+	a := &action{gateway: g, from: from, revision: g.guards, invalid: r.invalid}
+	if r.Retry != nil || r.SessionPersistence != nil {
+		a.fail(unsupported("retry and sessionPersistence are not supported: remove them"))
+	}
+	f := forwarding{timeouts: ptr.Deref(r.Timeouts, gatewayv1.HTTPRouteTimeouts{})}
+	a.Use = a.filters("", r.Filters, &f)
+	shares := a.shares(r.BackendRefs, f)
+	switch {
+	case a.redirect != nil:
+		// It comes last, because it would skip a guard or a header in a later filter.
+		a.Use = append(a.Use, fields{"redirect": a.redirect})
+	case len(shares) > 1:
+		a.Split = shares
+	case len(shares) == 1:
+		a.Service, a.Use = shares[0].Service, append(a.Use, shares[0].Use...)
+	case a.middlewares == nil || len(r.BackendRefs) > 0: // otherwise, a step is meant to respond
+		a.Use = append(a.Use, respond(http.StatusInternalServerError))
+	}
+	if a.Service == "" && a.Split == nil {
+		a.rewrite = nil
+		a.Public = a.Public || a.middlewares == nil // it is only a redirect or an error
+	}
+	a.fail(g.rejection(a.needs...))
+	return a
+}
+
+func (a *action) fail(p *problem) { a.invalid = cmp.Or(a.invalid, p) }
+
+func (a *action) shares(refs []gatewayv1.HTTPBackendRef, ofRule forwarding) (shares []share) {
+	for i, ref := range refs {
+		s, f := share{Weight: ptr.Deref(ref.Weight, 1)}, ofRule
+		if ref.Filters != nil {
+			f.headers = slices.Clone(f.headers)
+			s.Use = a.filters(fmt.Sprintf("backendRefs[%d].", i), ref.Filters, &f)
+		}
+		if s.Service = a.service(ref.BackendObjectReference, f); s.Service == "" {
+			s.Use = append(s.Use, respond(http.StatusInternalServerError))
+		}
+		if s.Weight > 0 {
+			shares = append(shares, s)
+		}
+	}
+	return shares
+}
+
+// service returns the name of the DGate service for a backend, or "" if the reference does not resolve.
+func (a *action) service(ref gatewayv1.BackendObjectReference, f forwarding) string {
+	needs, unresolved := a.gateway.service(a.from, ref, f)
+	if unresolved != nil {
+		a.unresolved = cmp.Or(a.unresolved, unresolved)
+		return ""
+	}
+	a.needs = append(a.needs, needs...)
+	return needs[len(needs)-1].Name
+}

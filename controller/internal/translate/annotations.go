@@ -1,0 +1,69 @@
+package translate
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+)
+
+const (
+	classAnnotation      = "kubernetes.io/ingress.class"
+	middlewareAnnotation = object.Group + "/middleware"
+	ignoreAnnotation     = object.Group + "/ignore-annotations"
+)
+
+// harmlessAnnotations are names, and domains with their subdomains, that do not configure a proxy. Any other annotation
+// may be one that requires a login, and no list of the other controllers could be complete.
+var harmlessAnnotations = []string{
+	classAnnotation, middlewareAnnotation, ignoreAnnotation,
+	"kubernetes.io/tls-acme", "kubernetes.io/description", "kubernetes.io/change-cause",
+	// Deployment tools.
+	"kubectl.kubernetes.io", "app.kubernetes.io", "config.kubernetes.io", "config.k8s.io", "helm.sh", "argoproj.io",
+	"fluxcd.io", "cattle.io", "k14s.io", "pulumi.com", "spinnaker.io", "werf.io", "kyverno.io", "checksum",
+	// Certificates, DNS and monitoring.
+	"cert-manager.io", "external-dns.alpha.kubernetes.io", "external-dns.kubernetes.io", "prometheus.io",
+}
+
+// checkAnnotations rejects an Ingress that relies on another controller.
+func checkAnnotations(ingress, class object.Object) *problem {
+	annotations := ingress.GetAnnotations()
+	foreign := slices.DeleteFunc(slices.Collect(maps.Keys(annotations)), func(name string) bool {
+		// Kubernetes reserves names without a prefix for users.
+		harmless := !strings.Contains(name, "/") || listsAnnotation(harmlessAnnotations, name)
+		// cert-manager adds this to the Ingresses that solve its challenges.
+		admitsAll := strings.HasSuffix(name, "list-source-range") && annotations[name] == "0.0.0.0/0,::/0"
+		declared := declaresIgnored(ingress, name) || declaresIgnored(class, name)
+		return harmless || admitsAll || declared
+	})
+	return foreignAnnotations(foreign)
+}
+
+func foreignAnnotations(names []string) *problem {
+	if len(names) == 0 {
+		return nil
+	}
+	slices.Sort(names)
+	return unsupported(
+		"requests get 500, because DGate does not implement the annotations %s: replace them with a Middleware, "+
+			"or list them in the annotation %s if it is safe to ignore them",
+		strings.Join(names, ", "), ignoreAnnotation,
+	)
+}
+
+func declaresIgnored(o object.Object, name string) bool {
+	return listsAnnotation(splitList(o.GetAnnotations()[ignoreAnnotation]), name)
+}
+
+func listsAnnotation(list []string, name string) bool {
+	domain, _, _ := strings.Cut(name, "/")
+	return slices.ContainsFunc(list, func(item string) bool {
+		return item == name || item == domain || strings.HasSuffix(domain, "."+item)
+	})
+}
+
+func splitList(value string) []string {
+	return strings.FieldsFunc(value, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+}

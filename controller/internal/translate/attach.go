@@ -1,0 +1,154 @@
+package translate
+
+import (
+	"cmp"
+	"slices"
+
+	"k8s.io/utils/ptr"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+)
+
+// attachment is the result of one parent reference.
+type attachment struct {
+	parent    gatewayv1.ParentReference
+	listeners []*listener
+	refused   *problem
+}
+
+// verdict sums up the rules of a route.
+type verdict struct {
+	anyValid bool
+	// The first problem of each kind.
+	invalid, unresolved *problem
+}
+
+// scope is hosts that are served on the same ports.
+type scope struct {
+	hosts []string // a single "" means all
+	ports portSet
+}
+
+// addRoute attaches a route to the listeners that admit it, adds its candidates, and writes its status.
+func (g *gateway) addRoute(r *route) {
+	var attachments []attachment
+	var listeners []*listener
+	for _, parent := range r.parents {
+		if r.gatewayOf(parent) != g.Ref {
+			continue
+		}
+		a := g.attach(r, parent)
+		attachments = append(attachments, a)
+		for _, l := range a.listeners {
+			listeners = appendNew(listeners, l)
+		}
+	}
+	for _, l := range listeners {
+		l.attached++
+	}
+	status := g.statusOf(r.ref.Kind, r.object)
+	var v verdict
+	for _, s := range r.sites {
+		scopes := g.scopes(r, s, listeners)
+		if scopes == nil && len(listeners) > 0 && len(r.sites) > 1 {
+			status.warn("no listener of %s serves the host %v", g.Ref, s.hostnames)
+		}
+		for i := range s.rules {
+			g.addRule(r, s, i, scopes, &v)
+		}
+	}
+	g.certifyIngress(r, listeners)
+	for _, a := range attachments {
+		status.Parents = append(status.Parents, ParentStatus{g.Ref, a.parent, g.routeConditions(r, a, v)})
+	}
+}
+
+func (g *gateway) attach(r *route, parent gatewayv1.ParentReference) attachment {
+	a := attachment{parent: parent}
+	named, admitted := false, false
+	for _, l := range g.listeners {
+		if ptr.Deref(parent.SectionName, l.Name) != l.Name || ptr.Deref(parent.Port, l.Port) != l.Port {
+			continue
+		}
+		if named = true; !g.admits(l, r.ref) {
+			continue
+		}
+		admitted = true
+		if slices.ContainsFunc(r.sites, func(s site) bool { return intersect(l.host, s.hostnames) != nil }) {
+			a.listeners = append(a.listeners, l)
+		}
+	}
+	switch {
+	case !named:
+		a.refused = problemf("NoMatchingParent", "%s has no listener with this sectionName and port", g.Ref)
+	case !admitted:
+		a.refused = problemf(
+			"NotAllowedByListeners", "allowedRoutes of %s admits no %s from %s", g.Ref, r.ref.Kind, r.ref.Namespace,
+		)
+	case a.listeners == nil:
+		a.refused = problemf("NoMatchingListenerHostname", "no listener of %s matches the host names", g.Ref)
+	}
+	return a
+}
+
+// scopes returns where the listeners serve a site, and asks for the automatic certificates that this needs.
+func (g *gateway) scopes(r *route, s site, listeners []*listener) (scopes []scope) {
+	var hosts []string
+	ports := map[string]portSet{}
+	for _, l := range listeners {
+		for _, host := range intersect(l.host, s.hostnames) {
+			if !l.serves() || !g.owns(l, host) {
+				continue
+			}
+			hosts = appendNew(hosts, host)
+			ports[host] |= g.portSetOf(l.port)
+			// An Ingress lists the hosts that get certificates.
+			if !l.automatic || r.ref.Kind == "Ingress" || host == "" {
+				continue
+			}
+			if none := g.certify(r.ref, hostOnPort{host, l.port}, nil); none != nil && l.TLS.CertificateRefs == nil {
+				g.statusOf(r.ref.Kind, r.object).warn("%s", none.message)
+			}
+		}
+	}
+	slices.Sort(hosts)
+	for _, host := range hosts {
+		i := slices.IndexFunc(scopes, func(s scope) bool { return s.ports == ports[host] && s.hosts[0] != "" })
+		if i < 0 {
+			scopes = append(scopes, scope{[]string{host}, ports[host]})
+		} else {
+			scopes[i].hosts = append(scopes[i].hosts, host)
+		}
+	}
+	return scopes
+}
+
+func (g *gateway) routeConditions(r *route, a attachment, v verdict) []Condition {
+	refused := a.refused
+	if !v.anyValid {
+		refused = cmp.Or(refused, v.invalid.as("UnsupportedValue"))
+	}
+	unserved := refused
+	if unserved == nil && g.closed != nil {
+		unserved = problemf("", "%s has invalid parameters: see its status", g.Ref)
+	}
+	if unserved == nil && !slices.ContainsFunc(a.listeners, func(l *listener) bool { return g.servesAny(l, r) }) {
+		unserved = problemf("", "its listeners of %s are invalid, or more specific ones have all its hosts", g.Ref)
+	}
+	conditions := []Condition{
+		condition("Accepted", refused), condition("ResolvedRefs", v.unresolved),
+		condition("Programmed", unserved.as("Invalid")),
+	}
+	if refused == nil && v.invalid != nil {
+		// The Gateway API prescribes the first words.
+		message := "Dropped Rule, whose requests get 500: " + v.invalid.message
+		conditions = append(conditions, Condition{"PartiallyInvalid", true, "UnsupportedValue", message})
+	}
+	return conditions
+}
+
+// servesAny reports whether a listener serves any host of a route.
+func (g *gateway) servesAny(l *listener, r *route) bool {
+	return l.serves() && slices.ContainsFunc(r.sites, func(s site) bool {
+		return slices.ContainsFunc(intersect(l.host, s.hostnames), func(host string) bool { return g.owns(l, host) })
+	})
+}

@@ -1,0 +1,180 @@
+package translate
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/utils/ptr"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+)
+
+// maxInstances is DGate's limit for one list.
+const maxInstances = 10000
+
+// Backend is a port of a Service. Its addresses change too often to be part of a translation.
+type Backend struct {
+	Service  object.Ref
+	PortName string
+
+	family corev1.IPFamily // the Service's primary one
+	list   string          // the name of its list of instances
+}
+
+// Addresses returns the sorted addresses of the ready endpoints. If there are none, it returns those that are
+// terminating but still serve, as kube-proxy does.
+func (b Backend) Addresses(all []*discoveryv1.EndpointSlice) []string {
+	// In order of preference. A pod of a dual-stack Service is in the slices of both families, and must count once.
+	var primary, secondary, terminating []string
+	for _, slice := range all {
+		i := slices.IndexFunc(slice.Ports, func(p discoveryv1.EndpointPort) bool {
+			return text(p.Name, "") == b.PortName && p.Port != nil
+		})
+		if i < 0 {
+			continue
+		}
+		for _, endpoint := range slice.Endpoints {
+			address := net.JoinHostPort(endpoint.Addresses[0], strconv.Itoa(int(*slice.Ports[i].Port)))
+			// The API server accepts host names and any number as a port. DGate would reject the whole list for the latter.
+			if parsed, err := netip.ParseAddrPort(address); err != nil || parsed.Port() == 0 {
+				continue
+			}
+			switch ready := ptr.Deref(endpoint.Conditions.Ready, true); {
+			case ready && string(slice.AddressType) == cmp.Or(string(b.family), "IPv4"):
+				primary = append(primary, address)
+			case ready:
+				secondary = append(secondary, address)
+			case ptr.Deref(endpoint.Conditions.Serving, false):
+				terminating = append(terminating, address)
+			}
+		}
+	}
+	for _, addresses := range [][]string{primary, secondary, terminating} {
+		if addresses != nil {
+			slices.Sort(addresses)
+			return slices.Compact(addresses[:min(len(addresses), maxInstances)])
+		}
+	}
+	return nil
+}
+
+// forwarding is what a rule asks of its backends that DGate sets on a service.
+type forwarding struct {
+	timeouts gatewayv1.HTTPRouteTimeouts
+	// headers replace those that the proxy sets after all steps have run. An empty value removes the header.
+	headers []gatewayv1.HTTPHeader
+}
+
+type serviceBody struct {
+	URLs              []string `json:"urls"`
+	Instances         string   `json:"instances"`
+	Retries           int      `json:"retries"`
+	PreserveHost      bool     `json:"preserveHost"`
+	HideDGateHeaders  bool     `json:"hideDGateHeaders"`
+	HTTP2Only         bool     `json:"http2Only,omitempty"`
+	TotalTimeout      string   `json:"totalTimeout,omitempty"`
+	RequestTimeout    string   `json:"requestTimeout,omitempty"`
+	ClientCertificate string   `json:"clientCertificate,omitempty"`
+	SubjectAltNames   []string `json:"subjectAltNames,omitempty"`
+	Proxy             struct {
+		Transport fields `json:"transport,omitempty"`
+		Headers   fields `json:"headers,omitempty"`
+	} `json:"proxy,omitzero"`
+}
+
+// service returns the DGate service for a backend, as the last of the resources that it needs.
+func (g *gateway) service(from object.Ref, to gatewayv1.BackendObjectReference, f forwarding) ([]*Resource, *problem) {
+	service, port, missing := g.findPort(from, to)
+	if missing != nil {
+		return nil, missing
+	}
+	name := service.Namespace + "." + service.Name + "." + strconv.Itoa(int(port.Port))
+	backend := Backend{Service: object.RefOf("Service", service), PortName: port.Name, list: Shorten(NamespacePrefix+name, maxName)}
+	if families := service.Spec.IPFamilies; len(families) > 0 {
+		backend.family = families[0]
+	}
+	protocol := strings.TrimPrefix(strings.ToLower(text(port.AppProtocol, "")), "kubernetes.io/")
+	body := serviceBody{
+		Instances: backend.list, Retries: 1, PreserveHost: true, HideDGateHeaders: true,
+		HTTP2Only:    from.Kind == "GRPCRoute" || protocol == "h2c" || protocol == "grpc",
+		TotalTimeout: text(f.timeouts.Request, ""), RequestTimeout: text(f.timeouts.BackendRequest, ""),
+	}
+	body.Proxy.Headers = proxyHeaders(f.headers)
+	var needs []*Resource
+	scheme := "http"
+	switch settings, invalid := g.backendTLS(service, port.Name); {
+	case invalid != nil:
+		return nil, invalid
+	case settings != nil && g.badClientCertificate != nil:
+		return nil, g.badClientCertificate.at(g.Ref.String()).as("UnsupportedValue")
+	case settings != nil:
+		scheme, body.SubjectAltNames = "https", settings.altNames
+		body.Proxy.Transport = fields{"protocol": "http", "tls": settings.transport}
+		if secret := g.clientCertificate; secret != nil {
+			needs, body.ClientCertificate = append(needs, secret), secret.Name
+		}
+	case protocol == "https" || protocol == "wss":
+		return nil, problemf("UnsupportedProtocol", "%s speaks %s, which needs a BackendTLSPolicy", backend.Service, protocol)
+	}
+	body.URLs = []string{fmt.Sprintf("%s://%s.%s.svc:%d", scheme, service.Name, service.Namespace, port.Port)}
+	// Rules can use one backend with different settings, so the settings are part of the name.
+	data := encode(body)
+	key := Key{"service", name + "-" + digestOf(string(data)).short()}
+	resource := newResource(g.Namespace, key, backend.Service, data)
+	resource.backend = backend
+	return append(needs, resource), g.rejection(resource)
+}
+
+func (t *translation) findPort(
+	from object.Ref, to gatewayv1.BackendObjectReference,
+) (*corev1.Service, *corev1.ServicePort, *problem) {
+	ref := object.Ref{Kind: text(to.Kind, "Service"), Namespace: text(to.Namespace, from.Namespace), Name: string(to.Name)}
+	if text(to.Group, "") != "" || ref.Kind != "Service" {
+		return nil, nil, problemf("InvalidKind", "%s must be a Service of the core group", to.Name)
+	}
+	if denied := t.checkGrant(from, ref); denied != nil {
+		return nil, nil, denied
+	}
+	service := get[*corev1.Service](t, ref)
+	if service == nil {
+		return nil, nil, problemf("BackendNotFound", "%s does not exist", ref)
+	}
+	if service.Spec.Type == corev1.ServiceTypeExternalName {
+		// The name could be that of a Service in another namespace.
+		return nil, nil, problemf("InvalidKind", "%s has the type ExternalName: use a Service with endpoints", ref)
+	}
+	var numbers []int32
+	for i, port := range service.Spec.Ports {
+		if cmp.Or(port.Protocol, corev1.ProtocolTCP) != corev1.ProtocolTCP {
+			continue
+		}
+		if port.Port == ptr.Deref(to.Port, 0) {
+			return service, &service.Spec.Ports[i], nil
+		}
+		numbers = append(numbers, port.Port)
+	}
+	return nil, nil, problemf("BackendNotFound", "%s does not have that port, only the TCP ports %v", ref, numbers)
+}
+
+func proxyHeaders(headers []gatewayv1.HTTPHeader) fields {
+	if headers == nil {
+		return nil
+	}
+	set, remove := map[string][]string{}, []string{}
+	for _, h := range headers {
+		if h.Value == "" {
+			remove = append(remove, string(h.Name))
+		} else {
+			set[string(h.Name)] = []string{h.Value}
+		}
+	}
+	return fields{"request": fields{"set": set, "delete": remove}}
+}

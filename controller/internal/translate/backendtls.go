@@ -1,0 +1,135 @@
+package translate
+
+import (
+	"cmp"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+)
+
+// backendTLS is how to verify a backend.
+type backendTLS struct {
+	transport fields // Caddy's transport.tls
+	altNames  []string
+}
+
+func (t *translation) indexPolicies() {
+	t.policies = map[object.Ref][]*gatewayv1.BackendTLSPolicy{}
+	for _, policy := range oldestFirst[*gatewayv1.BackendTLSPolicy](t, "BackendTLSPolicy") {
+		for _, target := range policy.Spec.TargetRefs {
+			if target.Group == "" {
+				ref := object.Ref{Kind: string(target.Kind), Namespace: policy.Namespace, Name: string(target.Name)}
+				t.policies[ref] = appendNew(t.policies[ref], policy)
+			}
+		}
+	}
+}
+
+// backendTLS returns the settings for a port of a Service, or nil if it has no policy. A policy for the port takes
+// precedence over one for the whole Service, and an older one over a newer one.
+func (g *gateway) backendTLS(service *corev1.Service, port string) (*backendTLS, *problem) {
+	policies := g.policies[object.RefOf("Service", service)]
+	if policies == nil {
+		return nil, nil
+	}
+	winners := map[string]*gatewayv1.BackendTLSPolicy{} // by the name of the port, or ""
+	for _, policy := range policies {
+		for _, target := range policy.Spec.TargetRefs {
+			if target.Kind != "Service" || string(target.Name) != service.Name {
+				continue
+			}
+			section := text(target.SectionName, "")
+			isSection := func(p corev1.ServicePort) bool { return section == "" || p.Name == section }
+			var ignored *problem
+			if winners[section] = cmp.Or(winners[section], policy); winners[section] != policy {
+				ignored = problemf("Conflicted", "the older policy %s has the same target", winners[section].Name)
+			} else if !slices.ContainsFunc(service.Spec.Ports, isSection) {
+				ignored = problemf("TargetNotFound", "Service %s has no port named %s", service.Name, section)
+			}
+			g.writePolicyStatus(policy, ignored)
+		}
+	}
+	policy := cmp.Or(winners[port], winners[""])
+	if policy == nil {
+		return nil, nil
+	}
+	settings, invalid, _ := g.readPolicy(policy)
+	return settings, invalid.at("BackendTLSPolicy " + policy.Name).as("UnsupportedValue")
+}
+
+func (g *gateway) writePolicyStatus(policy *gatewayv1.BackendTLSPolicy, ignored *problem) {
+	status := g.statusOf("BackendTLSPolicy", policy)
+	i := slices.IndexFunc(status.Parents, func(p ParentStatus) bool { return p.Gateway == g.Ref })
+	if i < 0 {
+		i = len(status.Parents)
+		status.Parents = append(status.Parents, ParentStatus{Gateway: g.Ref, Reference: parentReference(g.Ref)})
+	} else if ignored == nil {
+		return
+	}
+	_, invalid, unresolved := g.readPolicy(policy)
+	status.Parents[i].Conditions = []Condition{
+		condition("Accepted", ignored, invalid), condition("ResolvedRefs", unresolved),
+	}
+}
+
+// readPolicy returns the settings of a policy. It stays valid while any of its references to a CA resolves.
+func (t *translation) readPolicy(policy *gatewayv1.BackendTLSPolicy) (_ *backendTLS, invalid, unresolved *problem) {
+	validation := policy.Spec.Validation
+	settings := &backendTLS{transport: fields{"server_name": validation.Hostname}}
+	for _, name := range validation.SubjectAltNames {
+		settings.altNames = append(settings.altNames, cmp.Or(string(name.Hostname), string(name.URI)))
+	}
+	var roots [][]byte
+	for i, ref := range validation.CACertificateRefs {
+		certs, missing := t.readCA(policy.Namespace, ref)
+		unresolved = cmp.Or(unresolved, missing.at(fmt.Sprintf("caCertificateRefs[%d]", i)))
+		for _, cert := range certs {
+			roots = append(roots, cert.Raw)
+		}
+	}
+	switch {
+	case len(policy.Spec.Options) > 0:
+		invalid = problemf("Invalid", "DGate has no options: remove them")
+	case roots != nil:
+		settings.transport["ca"] = fields{"provider": "inline", "trusted_ca_certs": roots}
+	case unresolved != nil:
+		invalid = unresolved.as("NoValidCACertificate")
+	case text(validation.WellKnownCACertificates, "") != "System":
+		invalid = problemf("Invalid", "validation needs caCertificateRefs, or wellKnownCACertificates: System")
+	}
+	return settings, invalid, unresolved
+}
+
+func (t *translation) readCA(namespace string, to gatewayv1.LocalObjectReference) ([]*x509.Certificate, *problem) {
+	if to.Group != "" || to.Kind != "ConfigMap" {
+		return nil, problemf("InvalidKind", "%s must be a ConfigMap of the core group", to.Name)
+	}
+	ref := object.Ref{Kind: "ConfigMap", Namespace: namespace, Name: string(to.Name)}
+	configMap := get[*corev1.ConfigMap](t, ref)
+	if configMap == nil {
+		return nil, problemf("InvalidCACertificateRef", "%s does not exist", ref)
+	}
+	certs := parseCertificates([]byte(configMap.Data["ca.crt"]))
+	if certs == nil {
+		return nil, problemf("InvalidCACertificateRef", "%s needs PEM certificates in ca.crt", ref)
+	}
+	return certs, nil
+}
+
+// parseCertificates returns nil unless all PEM blocks are certificates.
+func parseCertificates(data []byte) (certs []*x509.Certificate) {
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+		cert, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			return nil
+		}
+		certs = append(certs, cert)
+	}
+	return certs
+}

@@ -1,0 +1,116 @@
+package translate
+
+import (
+	"cmp"
+	"net/http"
+	"strings"
+
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+)
+
+// candidate is one match of a rule in one scope, before it is compared with those of other rules.
+type candidate struct {
+	match
+	scope
+	route  *route
+	rule   int
+	action *action
+	body   []byte // the action as JSON
+	cause  Digest
+
+	// The results of the comparison:
+	lost      []cell // where other candidates take all its requests
+	contested bool   // whether its name must decide between it and another candidate
+}
+
+// addRule adds the candidates of a rule, and its problems to the verdict.
+func (g *gateway) addRule(r *route, s site, index int, scopes []scope, v *verdict) {
+	rule := s.rules[index]
+	a := g.newAction(r.ref, rule)
+	v.unresolved = cmp.Or(v.unresolved, a.unresolved.at(rule.place))
+	matches := rule.Matches
+	if len(matches) == 0 {
+		matches = []gatewayv1.HTTPRouteMatch{{}}
+	}
+	for _, from := range matches {
+		m := newMatch(from)
+		if m.when = allOf(s.when, m.when); rule.lastResort {
+			m.rank = rankLastResort
+		}
+		invalid := cmp.Or(r.invalid, cmp.Or(m.invalid, a.invalid).at(rule.place))
+		var rejected *problem
+		for _, in := range scopes {
+			c := candidate{match: m, scope: in, route: r, rule: index, action: a}
+			if invalid != nil {
+				g.proposeError(c)
+			} else if reason := g.propose(c); reason != "" {
+				rejected = a.explain(reason).at(rule.place)
+				g.proposeError(c)
+			}
+		}
+		v.invalid = cmp.Or(v.invalid, invalid, rejected)
+		v.anyValid = v.anyValid || invalid == nil && rejected == nil
+	}
+}
+
+// propose adds a candidate, or returns the reason for which DGate has rejected it.
+func (g *gateway) propose(c candidate) (reason string) {
+	c.body = encode(c.action)
+	rewrite := ""
+	if c.action.rewrite != nil {
+		rewrite = rewriteFor("*", c.action.rewrite)
+	}
+	c.cause = digestOf(
+		g.Namespace, c.route.ref.String(), strings.Join(c.hosts, " "), strings.Join(c.patterns, " "), c.when,
+		string(c.body), rewrite, c.action.revision,
+	)
+	if reason = g.Rejected[c.cause]; reason == "" {
+		g.candidates = append(g.candidates, &c)
+	}
+	return reason
+}
+
+// proposeError makes the requests of an invalid candidate fail. If the fault is in its condition, nobody can tell which
+// requests those are, so it takes all on its path that no valid route for that same path matches.
+func (g *gateway) proposeError(c candidate) {
+	if c.action = errorAction(http.StatusInternalServerError); c.invalid != nil {
+		c.rank = rankWidened
+	}
+	if g.propose(c) == "" {
+		return
+	}
+	// A hand-made route may have one of the patterns.
+	for _, pattern := range c.patterns {
+		c.match = match{patterns: []string{pattern}, rank: rankWidened}
+		g.propose(c)
+	}
+}
+
+// explain relates DGate's reason, which speaks of a route's use list, to the objects that the user has written.
+func (a *action) explain(reason string) *problem {
+	if a.middlewares != nil {
+		reason += " (with the steps of Middleware " + strings.Join(a.middlewares, ", ") + ")"
+	} else if a.gateway.settings.SafeDefaults && !a.Public {
+		reason += " (guards and public: true go in a Middleware)"
+	}
+	return unsupported("%s", reason)
+}
+
+// addFallbacks responds with 404 to the requests that match a listener but none of its routes. Otherwise they would
+// reach the routes of a wider listener, and get 405 if only their method is wrong.
+func (g *gateway) addFallbacks() {
+	var hosts []string
+	ports := map[string]portSet{}
+	for _, l := range g.listeners {
+		if l.port != (Port{}) {
+			hosts = appendNew(hosts, l.host)
+			ports[l.host] |= g.portSetOf(l.port)
+		}
+	}
+	for _, host := range hosts {
+		g.propose(candidate{
+			match: match{patterns: []string{"/*"}, rank: rankNoRoute}, scope: scope{[]string{host}, ports[host]},
+			route: &route{ref: g.Ref, object: g.Object}, action: errorAction(http.StatusNotFound),
+		})
+	}
+}

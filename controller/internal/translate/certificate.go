@@ -1,0 +1,189 @@
+package translate
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+)
+
+// automaticOption, with the value automatic, makes DGate obtain a listener's certificates by ACME.
+const automaticOption = object.Group + "/certificates"
+
+// keyPair is the content of a Secret of the type kubernetes.io/tls.
+type keyPair struct {
+	secret    object.Ref
+	cert, key string
+	leaf      *x509.Certificate
+}
+
+type hostOnPort struct {
+	host string
+	port Port
+}
+
+// certificateSource is the first object that has asked for a host's certificate, and its Secret, if it names one.
+type certificateSource struct{ owner, secret object.Ref }
+
+// keyPair reads a certificate. Offline, it returns nil without a problem.
+func (t *translation) keyPair(from object.Ref, to gatewayv1.SecretObjectReference, reason string) (*keyPair, *problem) {
+	ref := object.Ref{Kind: text(to.Kind, "Secret"), Namespace: text(to.Namespace, from.Namespace), Name: string(to.Name)}
+	if text(to.Group, "") != "" || ref.Kind != "Secret" {
+		return nil, problemf(reason, "%s must be a Secret of the core group", to.Name)
+	}
+	if denied := t.checkGrant(from, ref); denied != nil || t.Offline {
+		return nil, denied
+	}
+	secret := get[*corev1.Secret](t, ref)
+	if secret == nil {
+		return nil, problemf(reason, "%s does not exist", ref)
+	}
+	cert, key := secret.Data[corev1.TLSCertKey], secret.Data[corev1.TLSPrivateKeyKey]
+	leaf := parseCertificates(cert)
+	if len(leaf) == 0 || len(key) == 0 {
+		return nil, problemf(reason, "%s needs a PEM certificate in tls.crt, and its key in tls.key", ref)
+	}
+	// DGate checks the key. Doing so in every translation would take most of its time.
+	return &keyPair{ref, string(cert), string(key), leaf[0]}, nil
+}
+
+// names reports whether the certificate is valid for a name, or for some name below a wildcard.
+func (k *keyPair) names(host string) bool {
+	within := func(name string) bool { return covers(host, strings.ToLower(name)) }
+	return host == "" || k.leaf.VerifyHostname(host) == nil || slices.ContainsFunc(k.leaf.DNSNames, within)
+}
+
+// prepareTLS adds the domains with a listener's certificates.
+func (g *gateway) prepareTLS(l *listener) {
+	config := ptr.Deref(l.TLS, gatewayv1.ListenerTLSConfig{})
+	if l.refused = cmp.Or(checkTLSOptions(config), g.checkClientValidation(l)); l.refused != nil {
+		return
+	}
+	if l.automatic = config.Options[automaticOption] != ""; l.automatic && isName(l.host) {
+		g.certify(g.Ref, hostOnPort{l.host, l.port}, nil)
+	}
+	var domains []*Resource
+	for i, ref := range config.CertificateRefs {
+		pair, invalid := g.keyPair(g.Ref, ref, "InvalidCertificateRef")
+		if pair != nil {
+			domain := g.listenerDomain(l, i, pair)
+			domains, invalid = append(domains, domain), g.rejection(domain).as("InvalidCertificateRef")
+		}
+		if invalid != nil {
+			l.badCertificate = invalid.at(fmt.Sprintf("tls.certificateRefs[%d]", i))
+			return
+		}
+	}
+	g.domains = append(g.domains, domains...)
+}
+
+func checkTLSOptions(config gatewayv1.ListenerTLSConfig) *problem {
+	for _, name := range slices.Sorted(maps.Keys(config.Options)) {
+		if name != automaticOption || config.Options[name] != "automatic" {
+			return unsupported("tls.options[%s]: the only option is %s: automatic", name, automaticOption)
+		}
+	}
+	if len(config.Options)+len(config.CertificateRefs) == 0 {
+		return unsupported("tls needs certificateRefs, or the option %s: automatic", automaticOption)
+	}
+	return nil
+}
+
+// checkClientValidation refuses a listener that would otherwise serve clients without the required certificate.
+func (g *gateway) checkClientValidation(l *listener) *problem {
+	config := g.Object.Spec.TLS
+	if config == nil || config.Frontend == nil {
+		return nil
+	}
+	validation := config.Frontend.Default.Validation
+	for _, port := range config.Frontend.PerPort {
+		if port.Port == l.Port {
+			validation = port.TLS.Validation
+		}
+	}
+	if validation != nil {
+		return unsupported("the controller cannot verify client certificates: remove tls.frontend")
+	}
+	return nil
+}
+
+func (g *gateway) listenerDomain(l *listener, index int, pair *keyPair) *Resource {
+	body := domainBody(hostOnPort{l.host, l.port}, pair)
+	body["priority"] = len(strings.TrimPrefix(l.host, "*")) + 1 // the most specific listener wins
+	if !pair.names(l.host) {
+		// DGate would reject the pattern. The Gateway API allows it, as for a CDN that does not verify its origin.
+		body["patterns"], body["priority"] = []string{"*"}, 0
+		g.status().warn("%s: the certificate in %s is not valid for %s", l.place(), pair.secret, l.host)
+	}
+	// A client without a matching name gets the certificate of the listener for all hosts, if there is one.
+	isForAll := func(other *listener) bool { return other.port == l.port && other.host == "" }
+	body["defaultCert"] = index == 0 && (l.host == "" || !slices.ContainsFunc(g.listeners, isForAll))
+	if isName(l.host) {
+		g.certified[hostOnPort{l.host, l.port}] = certificateSource{g.Ref, pair.secret}
+	}
+	return g.resource("domain", fmt.Sprintf("listener-%s-%d", l.Name, index), g.Ref, body)
+}
+
+// domainBody returns a domain with a certificate. Without a pair, DGate obtains one at the first handshake.
+func domainBody(at hostOnPort, pair *keyPair) fields {
+	body := fields{"patterns": []string{cmp.Or(at.host, "*")}, "ports": []int32{at.port.Target}}
+	if pair != nil {
+		body["cert"], body["key"], body["tls"] = pair.cert, pair.key, "off"
+	}
+	return body
+}
+
+// certify gives a host a certificate: that of the pair, or else an automatic one. The oldest object decides, so that
+// nobody replaces the certificate of another team's host.
+func (g *gateway) certify(owner object.Ref, at hostOnPort, pair *keyPair) *problem {
+	source := certificateSource{owner: owner}
+	if pair != nil {
+		source.secret = pair.secret
+	}
+	if first, ok := g.certified[at]; ok {
+		if pair != nil && first.secret != source.secret {
+			return unsupported("%s keeps the certificate that %s gives it", at.host, first.owner)
+		}
+		return nil
+	}
+	if pair == nil && !isName(at.host) {
+		return unsupported("%s gets no automatic certificate, because it is not an exact host name", cmp.Or(at.host, "*"))
+	}
+	name := fmt.Sprintf("port-%d-%s", at.port.Number, strings.Replace(at.host, "*", "_", 1))
+	domain := g.resource("domain", name, owner, domainBody(at, pair))
+	if rejected := g.rejection(domain); rejected != nil {
+		return rejected
+	}
+	g.certified[at], g.domains = source, append(g.domains, domain)
+	return nil
+}
+
+func isName(host string) bool { return host != "" && host[0] != '*' }
+
+// prepareClientCertificate reads the certificate that the Gateway presents to backends.
+func (g *gateway) prepareClientCertificate() {
+	const place, reason = "tls.backend.clientCertificateRef", "InvalidClientCertificateRef"
+	config := g.Object.Spec.TLS
+	if config == nil || config.Backend == nil || config.Backend.ClientCertificateRef == nil {
+		return
+	}
+	pair, invalid := g.keyPair(g.Ref, *config.Backend.ClientCertificateRef, reason)
+	if pair != nil {
+		g.clientCertificate = g.resource("secret", "client-certificate", g.Ref, fields{"data": pair.cert + "\n" + pair.key})
+		invalid = g.rejection(g.clientCertificate).as(reason)
+		// DGate would notice a wrong key only once a service uses it.
+		if _, err := tls.X509KeyPair([]byte(pair.cert), []byte(pair.key)); err != nil {
+			invalid = problemf(reason, "%s: %v", pair.secret, err)
+		}
+	}
+	g.badClientCertificate = invalid.at(place)
+}

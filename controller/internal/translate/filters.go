@@ -1,0 +1,182 @@
+package translate
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"k8s.io/utils/ptr"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+)
+
+// proxyOwnHeaders are set by the proxy after all steps have run, so only a service can change them.
+var proxyOwnHeaders = []string{"Host", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto"}
+
+// filters returns the steps for the filters of a rule, or of the backend whose place is given.
+func (a *action) filters(backend string, filters []gatewayv1.HTTPRouteFilter, f *forwarding) (steps []fields) {
+	for i, filter := range filters {
+		more, invalid := a.filter(filter, backend != "", f)
+		if invalid != nil && a.from.Kind != "Ingress" {
+			invalid = invalid.at(fmt.Sprintf("%sfilters[%d]", backend, i))
+		}
+		a.fail(invalid)
+		steps = append(steps, more...)
+	}
+	return steps
+}
+
+func (a *action) filter(filter gatewayv1.HTTPRouteFilter, ofBackend bool, f *forwarding) ([]fields, *problem) {
+	rewritesPath := filter.URLRewrite != nil && filter.URLRewrite.Path != nil
+	switch {
+	case ofBackend && (rewritesPath || filter.RequestRedirect != nil):
+		return nil, unsupported("move this %s to the filters of the rule", filter.Type)
+	case filter.RequestHeaderModifier != nil:
+		rest, invalid := f.takeProxyHeaders(filter.RequestHeaderModifier)
+		return headerSteps("request", rest), invalid
+	case filter.ResponseHeaderModifier != nil:
+		return headerSteps("response", filter.ResponseHeaderModifier), nil
+	case filter.URLRewrite != nil:
+		if host := filter.URLRewrite.Hostname; host != nil {
+			f.headers = append(f.headers, gatewayv1.HTTPHeader{Name: "Host", Value: string(*host)})
+		}
+		a.rewrite = cmp.Or(filter.URLRewrite.Path, a.rewrite)
+		return nil, nil
+	case filter.RequestRedirect != nil:
+		a.redirect = a.redirectOptions(filter.RequestRedirect)
+		return nil, nil
+	case filter.RequestMirror != nil:
+		return a.mirrorSteps(filter.RequestMirror), nil
+	case filter.CORS != nil:
+		return []fields{{"cors": corsOptions(filter.CORS)}}, nil
+	case filter.ExtensionRef != nil:
+		return a.middlewareSteps(filter.ExtensionRef, ofBackend)
+	}
+	return nil, unsupported("%s is not supported, or lacks its settings", filter.Type)
+}
+
+func (a *action) middlewareSteps(ref *gatewayv1.LocalObjectReference, ofBackend bool) ([]fields, *problem) {
+	o, missing := a.gateway.findMiddleware(a.from.Namespace, ref.Group, ref.Kind, string(ref.Name))
+	switch {
+	case missing != nil:
+		a.unresolved = cmp.Or(a.unresolved, missing)
+		return nil, missing
+	case o.Spec.Gateway != nil:
+		return nil, unsupported("Middleware %s has the field gateway, so only a Gateway can use it", o.Name)
+	case o.Spec.Public && ofBackend:
+		return nil, unsupported("Middleware %s is public, so move it to the filters of the rule", o.Name)
+	}
+	m := a.gateway.middleware(o)
+	a.Public = a.Public || o.Spec.Public
+	a.needs, a.revision = append(a.needs, m.needs...), a.revision+m.revision
+	if len(m.steps) > 0 {
+		a.middlewares = append(a.middlewares, o.Name)
+	}
+	return m.steps, m.invalid
+}
+
+// takeProxyHeaders moves the edits of [proxyOwnHeaders] to f, and returns the others.
+func (f *forwarding) takeProxyHeaders(all *gatewayv1.HTTPHeaderFilter) (_ *gatewayv1.HTTPHeaderFilter, invalid *problem) {
+	take := func(h gatewayv1.HTTPHeader) bool {
+		name := http.CanonicalHeaderKey(string(h.Name))
+		if !slices.Contains(proxyOwnHeaders, name) {
+			return false
+		}
+		if strings.ContainsAny(h.Value, "{}") { // Caddy would expand a placeholder
+			invalid = unsupported("the value of %s must not contain braces", name)
+		}
+		f.headers = append(f.headers, gatewayv1.HTTPHeader{Name: gatewayv1.HTTPHeaderName(name), Value: h.Value})
+		return true
+	}
+	rest := all.DeepCopy()
+	rest.Set = slices.DeleteFunc(rest.Set, take)
+	rest.Remove = slices.DeleteFunc(rest.Remove, func(name string) bool {
+		return take(gatewayv1.HTTPHeader{Name: gatewayv1.HTTPHeaderName(name)})
+	})
+	for _, h := range rest.Add {
+		if slices.Contains(proxyOwnHeaders, http.CanonicalHeaderKey(string(h.Name))) {
+			invalid = unsupported("the gateway already sends %s: use set instead of add", h.Name)
+		}
+	}
+	return rest, invalid
+}
+
+func headerSteps(side string, filter *gatewayv1.HTTPHeaderFilter) []fields {
+	options := fields{}
+	for verb, headers := range map[string][]gatewayv1.HTTPHeader{"_set": filter.Set, "_add": filter.Add} {
+		values := map[string]string{}
+		for _, h := range slices.Backward(headers) { // among equivalent names, the first counts
+			values[http.CanonicalHeaderKey(string(h.Name))] = h.Value
+			options[side+verb] = values
+		}
+	}
+	if len(filter.Remove) > 0 {
+		options[side+"_remove"] = filter.Remove
+	}
+	if len(options) == 0 {
+		return nil
+	}
+	return []fields{{"headers": options}}
+}
+
+func (a *action) redirectOptions(filter *gatewayv1.HTTPRequestRedirectFilter) fields {
+	options := fields{}
+	if filter.Scheme != nil {
+		options["scheme"] = filter.Scheme
+	}
+	if filter.Hostname != nil {
+		options["host"] = filter.Hostname
+	}
+	if filter.Port != nil {
+		options["port"] = filter.Port
+	}
+	if path := filter.Path; path != nil && path.Type == gatewayv1.FullPathHTTPPathModifier {
+		options["path"] = cmp.Or(text(path.ReplaceFullPath, ""), "/")
+	} else if path != nil {
+		options["prefix"] = cmp.Or(text(path.ReplacePrefixMatch, ""), "/")
+	}
+	if ports := a.gateway.Ports; len(options) == 0 && len(ports) > 0 {
+		// The Gateway API allows a redirect that changes nothing, but DGate's policy needs some part of the URL.
+		options["scheme"], options["port"] = strings.ToLower(ports[0].Protocol), ports[0].Number
+	}
+	options["status"] = ptr.Deref(filter.StatusCode, http.StatusFound)
+	return options
+}
+
+// mirrorSteps returns nothing if the backend does not resolve, because clients do not depend on a mirror.
+func (a *action) mirrorSteps(filter *gatewayv1.HTTPRequestMirrorFilter) []fields {
+	percent := float64(ptr.Deref(filter.Percent, 100))
+	if f := filter.Fraction; f != nil {
+		percent = 100 * float64(f.Numerator) / float64(ptr.Deref(f.Denominator, 100))
+	}
+	service := a.service(filter.BackendRef, forwarding{})
+	if service == "" || percent == 0 {
+		return nil
+	}
+	return []fields{{"mirror": fields{"service": service, "share": strconv.FormatFloat(percent, 'f', -1, 64) + "%"}}}
+}
+
+func corsOptions(filter *gatewayv1.HTTPCORSFilter) fields {
+	options := fields{
+		"origins":     filter.AllowOrigins,
+		"credentials": ptr.Deref(filter.AllowCredentials, false),
+		"max_age":     fmt.Sprint(cmp.Or(filter.MaxAge, 5), "s"),
+	}
+	// DGate's defaults are what * means here. An empty list here allows only what browsers allow anyway.
+	if len(filter.AllowMethods) == 0 {
+		options["methods"] = []string{"GET", "HEAD", "POST"}
+	} else if !slices.Contains(filter.AllowMethods, "*") {
+		options["methods"] = filter.AllowMethods
+	}
+	if len(filter.AllowHeaders) == 0 {
+		options["headers"] = []string{"Accept"}
+	} else if !slices.Contains(filter.AllowHeaders, "*") {
+		options["headers"] = filter.AllowHeaders
+	}
+	if len(filter.ExposeHeaders) > 0 {
+		options["expose_headers"] = filter.ExposeHeaders
+	}
+	return options
+}

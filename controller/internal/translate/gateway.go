@@ -1,0 +1,175 @@
+package translate
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"slices"
+
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+)
+
+// gateway is the translation of one Gateway in progress.
+type gateway struct {
+	*translation
+	Gateway
+	listeners []*listener
+	settings  object.GatewaySettings
+	// closed is why the Gateway responds to all requests with 500.
+	closed *problem
+	// guards changes when the Gateway's settings may make DGate accept or reject other routes than before.
+	guards string
+
+	clientCertificate    *Resource
+	badClientCertificate *problem
+
+	added       map[Key]bool
+	middlewares map[object.Ref]*middleware
+	candidates  []*candidate
+	domains     []*Resource
+	certified   map[hostOnPort]certificateSource
+}
+
+func (t *translation) newGateway(o *gatewayv1.Gateway) *gateway {
+	g := &gateway{
+		translation: t,
+		Gateway: Gateway{
+			Ref: object.RefOf("Gateway", o), Object: o, Backends: map[string]Backend{},
+			Namespace: Shorten(NamespacePrefix+o.Namespace+"."+o.Name, maxName),
+		},
+		added:       map[Key]bool{},
+		middlewares: map[object.Ref]*middleware{},
+		certified:   map[hostOnPort]certificateSource{},
+	}
+	for i := range o.Spec.Listeners {
+		g.listeners = append(g.listeners, newListener(&o.Spec.Listeners[i], o.Spec.Listeners))
+	}
+	return g
+}
+
+func (g *gateway) status() *Status { return g.statusOf("Gateway", g.Object) }
+
+// prepare translates all that does not depend on routes.
+func (g *gateway) prepare() {
+	for _, l := range g.listeners {
+		if l.refused == nil && l.Protocol == gatewayv1.HTTPSProtocolType {
+			g.prepareTLS(l)
+		}
+	}
+	g.prepareClientCertificate()
+	if g.closed = g.addNamespace().at("infrastructure.parametersRef").as("InvalidParameters"); g.closed != nil {
+		// The parameters may have had a guard for all routes.
+		g.settings.SafeDefaults = false
+		g.add(g.namespace([]fields{respond(http.StatusInternalServerError)}))
+	}
+}
+
+// addNamespace adds the DGate namespace with the settings and steps of the Gateway's parameters, if these are valid.
+func (g *gateway) addNamespace() *problem {
+	infrastructure := g.Object.Spec.Infrastructure
+	if infrastructure == nil || infrastructure.ParametersRef == nil {
+		g.add(g.namespace(g.misdirectionSteps()))
+		return nil
+	}
+	ref := infrastructure.ParametersRef
+	o, missing := g.findMiddleware(g.Ref.Namespace, ref.Group, ref.Kind, ref.Name)
+	if missing != nil {
+		return missing
+	}
+	if o.Spec.Gateway != nil {
+		g.settings = *o.Spec.Gateway
+	}
+	if o.Spec.Public {
+		return unsupported("public belongs in the Middleware of a route: remove it from %s", o.Name)
+	}
+	m := g.middleware(o)
+	namespace := g.namespace(slices.Concat(g.misdirectionSteps(), m.steps), revisionTags(m.revision)...)
+	if invalid := cmp.Or(m.invalid, g.rejection(m.needs...), g.rejection(namespace)); invalid != nil {
+		return invalid
+	}
+	if g.settings.SafeDefaults {
+		g.guards = digestOf(string(o.Spec.Use)).short()
+	}
+	g.add(m.needs...)
+	g.add(namespace)
+	return nil
+}
+
+func (g *gateway) namespace(steps []fields, tags ...string) *Resource {
+	safe := g.settings.SafeDefaults
+	body := fields{
+		"denyByDefault": safe, "strictGuards": safe, "strictPaths": safe, "preserveHost": true, "errors": "json",
+	}
+	if len(steps) > 0 {
+		body["use"] = steps
+	}
+	return g.resource("namespace", g.Namespace, g.Ref, body, tags...)
+}
+
+// finish adds the routes and domains, and writes the Gateway's status.
+func (g *gateway) finish() *Gateway {
+	g.addFallbacks()
+	g.addWinners()
+	// Domains come last: if a new Gateway needs several transactions, it must not serve only some of its routes.
+	g.add(g.domains...)
+	for _, port := range g.Ports {
+		body := fields{"patterns": []string{"*"}, "tls": "off", "ports": []int32{port.Target}}
+		g.add(g.resource("domain", fmt.Sprint("port-", port.Number), g.Ref, body))
+	}
+	g.writeStatus()
+	result := g.Gateway // a copy, so that the work in progress can be collected
+	return &result
+}
+
+func (g *gateway) writeStatus() {
+	status := g.status()
+	var refused, unresolved, noneAccepted, noneServes *problem
+	for _, l := range g.listeners {
+		status.Listeners = append(status.Listeners, l.status(g.closed))
+		refused = cmp.Or(refused, l.refused.at(l.place()).as("ListenersNotValid"))
+		unresolved = cmp.Or(unresolved, cmp.Or(l.badCertificate, l.badKinds).at(l.place()).as("ListenersNotResolved"))
+	}
+	if !slices.ContainsFunc(g.listeners, func(l *listener) bool { return l.refused == nil }) {
+		noneAccepted = refused
+	}
+	if !slices.ContainsFunc(g.listeners, (*listener).serves) {
+		noneServes = cmp.Or(refused, unresolved)
+	}
+	badType, unusable := g.chooseAddress()
+	accepted := condition("Accepted", g.closed, badType, noneAccepted)
+	if accepted.True && refused != nil {
+		accepted.Reason, accepted.Message = refused.reason, refused.message
+	}
+	status.Conditions = []Condition{
+		accepted,
+		condition("Programmed", cmp.Or(g.closed, badType, noneServes).as("Invalid"), unusable),
+		condition("ResolvedRefs", g.badClientCertificate, unresolved),
+	}
+	if sets := g.Object.Spec.AllowedListeners; sets != nil && sets.Namespaces != nil {
+		if text(sets.Namespaces.From, "None") != "None" {
+			status.warn("allowedListeners has no effect, because DGate does not support ListenerSet")
+		}
+	}
+}
+
+// chooseAddress sets the address to ask the load balancer for. A Service can ask for only one.
+func (g *gateway) chooseAddress() (badType, unusable *problem) {
+	for i, address := range g.Object.Spec.Addresses {
+		parsed, err := netip.ParseAddr(address.Value)
+		switch {
+		case text(address.Type, "IPAddress") != "IPAddress":
+			badType = problemf("UnsupportedAddress", "addresses[%d].type must be IPAddress", i)
+		case address.Value == "": // asks for any address
+		case err != nil:
+			unusable = problemf("AddressNotUsable", "addresses[%d].value must be an IP address", i)
+		case g.Address != "":
+			unusable = problemf("AddressNotUsable", "a Gateway can ask for only one address: remove addresses[%d]", i)
+		default:
+			g.Address = parsed.String()
+		}
+	}
+	return badType, unusable
+}

@@ -1,0 +1,171 @@
+package translate
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+)
+
+// ingresses returns the Ingresses of the controller's classes, as routes of the Gateway that their class names.
+func (t *translation) ingresses(gateways map[object.Ref]*gateway) (all []*route) {
+	classes := map[string]*networkingv1.IngressClass{}
+	for _, class := range oldestFirst[*networkingv1.IngressClass](t, "IngressClass") {
+		classes[class.Name] = class
+		if class.Annotations[networkingv1.AnnotationIsDefaultIngressClass] == "true" {
+			classes[""] = class // the newest, as in the API server
+		}
+	}
+	for _, o := range t.Objects.List("Ingress") {
+		ingress := o.(*networkingv1.Ingress)
+		class := classes[text(ingress.Spec.IngressClassName, ingress.Annotations[classAnnotation])]
+		if class == nil || class.Spec.Controller != t.Controller {
+			continue
+		}
+		var parent object.Ref
+		if p := class.Spec.Parameters; p != nil && text(p.APIGroup, "") == gatewayv1.GroupName {
+			parent = object.Ref{Kind: p.Kind, Namespace: text(p.Namespace, ""), Name: p.Name}
+		}
+		if gateways[parent] == nil {
+			t.statusOf("Ingress", o).Conditions = []Condition{condition("Accepted", problemf(
+				"NoMatchingParent", "the parameters of IngressClass %s must name a Gateway of this controller", class.Name,
+			))}
+			continue
+		}
+		all = append(all, &route{
+			ref: object.RefOf("Ingress", o), object: o, parents: []gatewayv1.ParentReference{parentReference(parent)},
+			sites: t.ingressSites(ingress), invalid: checkAnnotations(ingress, class), tls: ingress.Spec.TLS,
+		})
+	}
+	return all
+}
+
+func (t *translation) ingressSites(ingress *networkingv1.Ingress) (sites []site) {
+	rules := ingress.Spec.Rules
+	if len(rules) == 0 {
+		rules = []networkingv1.IngressRule{{}}
+	}
+	for i, from := range rules {
+		var s site
+		if from.Host != "" {
+			s.hostnames = []gatewayv1.Hostname{gatewayv1.Hostname(from.Host)}
+		}
+		if strings.HasPrefix(from.Host, "*") { // in an Ingress, it stands for exactly one label
+			s.when = fmt.Sprintf("{host}.matches('^[^.]+([.][^.]+){%d}[.]?$')", strings.Count(from.Host, "."))
+		}
+		if from.HTTP != nil {
+			for j, path := range from.HTTP.Paths {
+				s.rules = append(s.rules, t.ingressRule(ingress, fmt.Sprintf("rules[%d].http.paths[%d]", i, j), path))
+			}
+		}
+		// The default backend covers only the hosts of its own Ingress, which leaves those of other teams alone.
+		if backend := ingress.Spec.DefaultBackend; backend != nil {
+			r := t.ingressRule(ingress, "defaultBackend", networkingv1.HTTPIngressPath{Backend: *backend})
+			r.lastResort = true
+			s.rules = append(s.rules, r)
+		}
+		sites = append(sites, s)
+	}
+	return sites
+}
+
+func (t *translation) ingressRule(ingress *networkingv1.Ingress, place string, from networkingv1.HTTPIngressPath) rule {
+	r := rule{HTTPRouteRule: &gatewayv1.HTTPRouteRule{}, place: place}
+	path, kind := pathMatch(gatewayv1.PathMatchPathPrefix, from.Path), text(from.PathType, "Prefix")
+	if kind == "Exact" {
+		path = pathMatch(gatewayv1.PathMatchExact, from.Path)
+	} else if i := strings.IndexAny(from.Path, "*([{?|"); i >= 0 {
+		// It was written for a controller with wildcards or expressions. As a literal, it would miss its requests.
+		path = pathMatch(gatewayv1.PathMatchPathPrefix, strings.TrimRight(from.Path[:i], "."))
+		r.invalid = unsupported("the path %s must be a plain prefix; only an HTTPRoute has expressions", from.Path)
+		r.lastResort = true
+	}
+	r.Matches = []gatewayv1.HTTPRouteMatch{{Path: path}}
+	for _, name := range splitList(ingress.Annotations[middlewareAnnotation]) {
+		ref := &gatewayv1.LocalObjectReference{Group: object.Group, Kind: "Middleware", Name: gatewayv1.ObjectName(name)}
+		r.Filters = append(r.Filters, gatewayv1.HTTPRouteFilter{ExtensionRef: ref})
+	}
+	service := from.Backend.Service
+	if service == nil {
+		r.invalid = unsupported("the backend must be a service")
+		return r
+	}
+	var backend gatewayv1.HTTPBackendRef
+	backend.Name, backend.Port = gatewayv1.ObjectName(service.Name), &service.Port.Number
+	o := get[*corev1.Service](t, object.Ref{Kind: "Service", Namespace: ingress.Namespace, Name: service.Name})
+	if o != nil && service.Port.Name != "" {
+		for _, port := range o.Spec.Ports {
+			if port.Name == service.Port.Name {
+				backend.Port = &port.Port
+			}
+		}
+	}
+	r.BackendRefs = []gatewayv1.HTTPBackendRef{backend}
+	return r
+}
+
+// certifyIngress adds the certificates of an Ingress to its HTTPS listeners. Their problems are only warnings: the
+// rules must keep working, because an issuer may need them to create the Secret.
+func (g *gateway) certifyIngress(r *route, listeners []*listener) {
+	if listeners == nil {
+		return
+	}
+	for i, entry := range r.tls {
+		warn := func(p *problem) {
+			if p != nil {
+				g.statusOf(r.ref.Kind, r.object).warn("tls[%d]: %s", i, p.message)
+			}
+		}
+		var pair *keyPair
+		if entry.SecretName != "" {
+			var invalid *problem
+			pair, invalid = g.keyPair(r.ref, gatewayv1.SecretObjectReference{Name: gatewayv1.ObjectName(entry.SecretName)}, "")
+			if warn(invalid); pair == nil {
+				continue
+			}
+		}
+		// A certificate serves only the hosts of its own Ingress, even if it is a wildcard.
+		used := false
+		for _, s := range r.sites {
+			for _, host := range tlsHosts(entry, s) {
+				warn(g.certifyOn(listeners, r.ref, host, pair))
+				used = true
+			}
+		}
+		if !used {
+			warn(unsupported("it has no effect: hosts must list the host of a rule"))
+		}
+	}
+}
+
+// tlsHosts returns the hosts that both a TLS entry and a site match.
+func tlsHosts(entry networkingv1.IngressTLS, s site) (hosts []string) {
+	listed := entry.Hosts
+	if len(listed) == 0 {
+		listed = []string{""}
+	}
+	for _, host := range listed {
+		hosts = append(hosts, intersect(host, s.hostnames)...)
+	}
+	return slices.DeleteFunc(hosts, func(host string) bool { return host == "" })
+}
+
+func (g *gateway) certifyOn(listeners []*listener, owner object.Ref, host string, pair *keyPair) (failed *problem) {
+	found := false
+	for _, l := range listeners {
+		suits := l.port.Protocol == "HTTPS" && l.serves() && (l.automatic || pair != nil)
+		if suits && covers(l.host, host) && g.owns(l, host) {
+			found, failed = true, cmp.Or(failed, g.certify(owner, hostOnPort{host, l.port}, pair))
+		}
+	}
+	if !found {
+		return unsupported("%s needs an HTTPS listener of %s, which must be automatic without secretName", host, g.Ref)
+	}
+	return failed
+}

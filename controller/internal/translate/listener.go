@@ -1,0 +1,164 @@
+package translate
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/utils/ptr"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+)
+
+type listener struct {
+	*gatewayv1.Listener
+	host      string // "" for all hosts
+	port      Port   // zero if it has got none
+	kinds     []string
+	automatic bool // whether DGate obtains its certificates
+	attached  int32
+
+	// A listener serves no routes if it is refused or has a bad certificate.
+	refused, badCertificate, badKinds *problem
+}
+
+var routeKinds = []string{"HTTPRoute", "GRPCRoute"}
+
+func newListener(spec *gatewayv1.Listener, all []gatewayv1.Listener) *listener {
+	l := &listener{Listener: spec, host: text(spec.Hostname, "")}
+	if !speaksHTTP(spec) {
+		l.refused = problemf("UnsupportedProtocol", "protocol must be HTTP or HTTPS, not %s", l.Protocol)
+		return l
+	}
+	for _, other := range all {
+		if other.Port == l.Port && other.Protocol != l.Protocol && speaksHTTP(&other) {
+			l.refused = problemf("ProtocolConflict", "port %d cannot serve both HTTP and HTTPS", l.Port)
+		}
+	}
+	asked := ptr.Deref(l.AllowedRoutes, gatewayv1.AllowedRoutes{}).Kinds
+	if len(asked) == 0 {
+		l.kinds = routeKinds
+	}
+	for i, kind := range asked {
+		ofGatewayAPI := text(kind.Group, gatewayv1.GroupName) == gatewayv1.GroupName
+		if ofGatewayAPI && slices.Contains(routeKinds, string(kind.Kind)) {
+			l.kinds = appendNew(l.kinds, string(kind.Kind))
+		} else {
+			l.badKinds = problemf("InvalidRouteKinds", "allowedRoutes.kinds[%d] must be HTTPRoute or GRPCRoute", i)
+		}
+	}
+	return l
+}
+
+func speaksHTTP(l *gatewayv1.Listener) bool {
+	return l.Protocol == gatewayv1.HTTPProtocolType || l.Protocol == gatewayv1.HTTPSProtocolType
+}
+
+func (l *listener) place() string { return "listener " + string(l.Name) }
+
+func (l *listener) serves() bool { return l.refused == nil && l.badCertificate == nil }
+
+func (l *listener) status(closed *problem) ListenerStatus {
+	refused, badCertificate := l.refused.at(l.place()), l.badCertificate.at(l.place())
+	conditions := []Condition{
+		condition("Accepted", refused),
+		condition("ResolvedRefs", badCertificate, l.badKinds.at(l.place())),
+		condition("Programmed", cmp.Or(refused, badCertificate, closed).as("Invalid")),
+	}
+	if refused != nil && refused.reason == "ProtocolConflict" {
+		conditions = append(conditions, Condition{"Conflicted", true, refused.reason, refused.message})
+	}
+	return ListenerStatus{string(l.Name), l.kinds, l.attached, conditions}
+}
+
+// admits reports whether a listener allows routes of a kind and namespace. An Ingress counts as an HTTPRoute.
+func (g *gateway) admits(l *listener, route object.Ref) bool {
+	if route.Kind == "Ingress" {
+		route.Kind = "HTTPRoute"
+	}
+	if !slices.Contains(l.kinds, route.Kind) {
+		return false
+	}
+	allowed := ptr.Deref(ptr.Deref(l.AllowedRoutes, gatewayv1.AllowedRoutes{}).Namespaces, gatewayv1.RouteNamespaces{})
+	switch text(allowed.From, "Same") {
+	case "All":
+		return true
+	case "Same":
+		return route.Namespace == g.Ref.Namespace
+	case "Selector":
+		selector, err := metav1.LabelSelectorAsSelector(allowed.Selector)
+		if err != nil {
+			g.status().warn("%s admits no routes: allowedRoutes.namespaces.selector: %v", l.place(), err)
+			return false
+		}
+		namespace := get[*corev1.Namespace](g.translation, object.Ref{Kind: "Namespace", Name: route.Namespace})
+		return namespace != nil && selector.Matches(labels.Set(namespace.Labels))
+	}
+	return false
+}
+
+// covers reports whether all names that match narrow also match wide. Each is a name, a wildcard, or "" for all.
+func covers(wide, narrow string) bool {
+	suffix, isWildcard := strings.CutPrefix(wide, "*")
+	return wide == "" || wide == narrow || isWildcard && strings.HasSuffix(narrow, suffix)
+}
+
+// intersect returns the hosts that both a pattern, such as a listener's, and a route match.
+func intersect(pattern string, hostnames []gatewayv1.Hostname) (hosts []string) {
+	if len(hostnames) == 0 {
+		return []string{pattern}
+	}
+	for _, hostname := range hostnames {
+		if host := string(hostname); covers(pattern, host) {
+			hosts = append(hosts, host)
+		} else if covers(host, pattern) {
+			hosts = append(hosts, pattern)
+		}
+	}
+	return hosts
+}
+
+// owns reports whether l is the most specific listener of its port for a host, and so the only one that may serve it.
+func (g *gateway) owns(l *listener, host string) bool {
+	return !slices.ContainsFunc(g.listeners, func(other *listener) bool {
+		narrower := other.host != l.host && covers(l.host, other.host)
+		return other.port == l.port && narrower && covers(other.host, host)
+	})
+}
+
+// misdirectionSteps respond with 421 if the Host header belongs to another listener than the connection's server name.
+// That happens when an HTTP/2 client reuses a connection for another name in the certificate.
+func (g *gateway) misdirectionSteps() (steps []fields) {
+	const serverName = "{http.request.tls.server_name}"
+	for _, port := range g.Ports {
+		// Two names belong to the same listener if each listener matches both or neither.
+		var differs, known []string
+		for _, l := range g.listeners {
+			switch {
+			case l.port != port:
+			case l.host == "":
+				known = append(known, "true")
+			default:
+				pattern := "(?i)^" + strings.Replace(regexp.QuoteMeta(l.host), `\*`, ".+", 1) + `\.?$`
+				known = append(known, fmt.Sprintf("{host}.matches(%q)", pattern))
+				differs = append(differs, fmt.Sprintf("{host}.matches(%q) != %s.matches(%[1]q)", pattern, serverName))
+			}
+		}
+		if port.Protocol == "HTTPS" && len(known) > 1 {
+			step := respond(http.StatusMisdirectedRequest)
+			step["when"] = allOf(
+				g.portCondition(g.portSetOf(port)), serverName+" != {host}", serverName+" != ''",
+				"("+strings.Join(differs, " || ")+")", "("+strings.Join(known, " || ")+")",
+			)
+			steps = append(steps, step)
+		}
+	}
+	return steps
+}

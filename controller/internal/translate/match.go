@@ -1,0 +1,159 @@
+package translate
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"k8s.io/utils/ptr"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+)
+
+// match selects requests in DGate's terms.
+type match struct {
+	patterns []string
+	when     string
+	// rank orders the matches that share a host and a pattern: the lowest wins. DGate orders hosts and patterns as the
+	// Gateway API does.
+	rank string
+	// invalid is set if a part could not be translated. The match is then wider than it was meant to be.
+	invalid *problem
+}
+
+// The first character of a rank.
+const (
+	rankExact      = "0"
+	rankExpression = "1"
+	rankPrefix     = "2"
+	rankWidened    = "7" // below the valid routes for the same path, so that it cannot take their requests
+	rankLastResort = "8"
+	rankNoRoute    = "9"
+)
+
+var (
+	// literalPath escapes the characters that mean something in DGate's patterns and rewrites.
+	literalPath = strings.NewReplacer("*", "%2A", "{", "%7B", "}", "%7D")
+	// literalBraces respells the braces that [regexp.QuoteMeta] has escaped, because a condition may not contain any.
+	literalBraces = strings.NewReplacer(`\{`, `\x7b`, `\}`, `\x7d`)
+	// placeholderName matches the names of headers and parameters that fit into a placeholder.
+	placeholderName = regexp.MustCompile(`^[\w.-]+$`)
+	// literalStart matches the plain text at the start of a regular expression, which need not be valid.
+	literalStart = regexp.MustCompile(`^[\w/~-]*`)
+)
+
+func newMatch(from gatewayv1.HTTPRouteMatch) match {
+	var m match
+	var terms, headers, params []string
+	if term := m.setPath(ptr.Deref(from.Path, gatewayv1.HTTPPathMatch{})); term != "" {
+		terms = append(terms, term)
+	}
+	methodRank := "1"
+	if from.Method != nil {
+		terms, methodRank = append(terms, fmt.Sprintf("method(%q)", *from.Method)), "0"
+	}
+	// Among equivalent names, only the first counts.
+	for _, h := range from.Headers {
+		if name := strings.ToLower(string(h.Name)); !slices.Contains(headers, name) {
+			headers, terms = append(headers, name), append(terms, m.headerTerm(name, text(h.Type, "Exact"), h.Value))
+		}
+	}
+	for _, p := range from.QueryParams {
+		if name := string(p.Name); !slices.Contains(params, name) {
+			params, terms = append(params, name), append(terms, m.queryTerm(name, text(p.Type, "Exact"), p.Value))
+		}
+	}
+	slices.Sort(terms)
+	m.when = allOf(terms...)
+	m.rank += methodRank + string([]byte{'z' - byte(len(headers)), 'z' - byte(len(params))})
+	return m
+}
+
+// setPath sets the patterns and begins the rank. It returns a condition if the patterns are not enough.
+func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
+	value := text(path.Value, "/")
+	switch kind := text(path.Type, "PathPrefix"); kind {
+	case "Exact":
+		m.rank, m.patterns = rankExact, []string{normalPath(value)}
+	case "RegularExpression":
+		value = strings.TrimPrefix(value, "^")
+		start := literalStart.FindString(value)
+		if compiled, err := regexp.Compile(value); err == nil {
+			start, _ = compiled.LiteralPrefix()
+		}
+		// The expression competes with prefixes as if it were its literal start.
+		m.rank, m.patterns = rankExpression, []string{"/" + normalPath(strings.TrimPrefix(start, "/")) + "*"}
+		return m.expressionTerm("path_regexp(", kind, value)
+	default:
+		if kind != "PathPrefix" {
+			m.invalid = unsupported("path.type must be PathPrefix, Exact or RegularExpression")
+		}
+		prefix := normalPath(strings.TrimRight(value, "/"))
+		if m.rank, m.patterns = rankPrefix, []string{prefix, prefix + "/*"}; prefix == "" {
+			m.patterns = m.patterns[1:]
+		}
+	}
+	return ""
+}
+
+// normalPath returns a literal pattern. Paths that DGate takes for the same get the same one.
+func normalPath(path string) string {
+	if decoded, err := url.PathUnescape(path); err == nil {
+		path = decoded
+	}
+	return literalPath.Replace((&url.URL{Path: path}).EscapedPath())
+}
+
+func (m *match) headerTerm(name, kind, value string) string {
+	// Go keeps Host apart from the other headers, so only the matcher sees it.
+	if isPlain(kind, value) && placeholderName.MatchString(name) && name != "host" {
+		return fmt.Sprintf("{header.%s} == %q", name, value)
+	}
+	return m.expressionTerm(fmt.Sprintf("header_regexp(%q, ", name), kind, value)
+}
+
+func (m *match) queryTerm(name, kind, value string) string {
+	switch fits := placeholderName.MatchString(name); {
+	case fits && isPlain(kind, value):
+		return fmt.Sprintf("{query.%s} == %q", name, value)
+	case fits:
+		// An expression that matches the empty string still needs the parameter to be present.
+		return allOf(fmt.Sprintf("query({%q: '*'})", name), m.expressionTerm("{query."+name+"}.matches(", kind, value))
+	case isPlain(kind, value) && value != "*":
+		return fmt.Sprintf("query({%q: %q})", name, value)
+	}
+	m.invalid = unsupported("the query parameter %s can be matched only with an exact value without braces", name)
+	return ""
+}
+
+func isPlain(kind, value string) bool { return kind == "Exact" && !strings.ContainsAny(value, "{}") }
+
+// expressionTerm completes a call with a regular expression that must match the whole value.
+func (m *match) expressionTerm(call, kind, value string) string {
+	if kind == "Exact" {
+		value = literalBraces.Replace(regexp.QuoteMeta(value))
+	} else if _, err := regexp.Compile(value); err != nil {
+		m.invalid = unsupported("%v; the syntax is that of RE2", err)
+		return ""
+	}
+	return fmt.Sprintf("%s%q)", call, "^(?:"+value+")$")
+}
+
+// allOf joins the conditions that are not empty.
+func allOf(terms ...string) string {
+	return strings.Join(slices.DeleteFunc(terms, func(term string) bool { return term == "" }), " && ")
+}
+
+// rewriteFor returns the field rewrite of the route for one pattern.
+func rewriteFor(pattern string, path *gatewayv1.HTTPPathModifier) string {
+	if path.Type == gatewayv1.FullPathHTTPPathModifier {
+		return cmp.Or(literalPath.Replace(text(path.ReplaceFullPath, "")), "/")
+	}
+	prefix := literalPath.Replace(strings.TrimRight(text(path.ReplacePrefixMatch, ""), "/"))
+	if strings.HasSuffix(pattern, "*") {
+		return prefix + "/{*}"
+	}
+	return cmp.Or(prefix, "/")
+}

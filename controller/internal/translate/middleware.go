@@ -1,0 +1,217 @@
+package translate
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	corev1 "k8s.io/api/core/v1"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+)
+
+// confinedPolicies can reach other resources only through the options that [middleware.bindOptions] checks. All other
+// steps need the trust of the Gateway's owner: modules read every secret of the Gateway, mirror sends to any address,
+// and nothing is known about plugins, or about the directives that a caddy step may use.
+var confinedPolicies = []string{
+	"auth", "cache", "cors", "headers", "ip", "jwt", "key-auth", "llm", "oidc", "rate-limit", "redirect", "validate",
+}
+
+// stepSettings are the members that a step can have beside its policy or module.
+var stepSettings = []string{"when", "guard", "public", "origin", "options"}
+
+// offlineSecret is long enough for every policy.
+const offlineSecret = "this-stand-in-is-not-the-value-of-the-secret-and-must-never-be-deployed"
+
+// middleware is a Middleware, bound to one Gateway. The routes of all Kubernetes namespaces share the Gateway's DGate
+// namespace, so each name in a step is replaced by one that begins with the Middleware's own namespace.
+type middleware struct {
+	gateway *gateway
+	ref     object.Ref
+	steps   []fields
+	needs   []*Resource
+	// revision changes with the modules and secrets. See [revisionTags].
+	revision string
+	invalid  *problem
+}
+
+// revisionTags returns a tag that changes with what a resource depends on. DGate then validates the resource again, so
+// that an error is reported for the rule that it concerns.
+func revisionTags(revision string) []string {
+	if revision == "" {
+		return nil
+	}
+	return []string{"revision:" + digestOf(revision).short()}
+}
+
+func (t *translation) findMiddleware(
+	namespace string, group gatewayv1.Group, kind gatewayv1.Kind, name string,
+) (*object.Middleware, *problem) {
+	if group != object.Group || kind != "Middleware" {
+		return nil, problemf("InvalidKind", "%s must be a Middleware of the group %s", name, object.Group)
+	}
+	ref := object.Ref{Kind: "Middleware", Namespace: namespace, Name: name}
+	if o := get[*object.Middleware](t, ref); o != nil {
+		return o, nil
+	}
+	return nil, problemf("MiddlewareNotFound", "%s does not exist", ref)
+}
+
+func (g *gateway) middleware(o *object.Middleware) *middleware {
+	ref := object.RefOf("Middleware", o)
+	if m := g.middlewares[ref]; m != nil {
+		return m
+	}
+	m := &middleware{gateway: g, ref: ref}
+	decoder := json.NewDecoder(bytes.NewReader(o.Spec.Use))
+	decoder.UseNumber()
+	if o.Spec.Use != nil && decoder.Decode(&m.steps) != nil {
+		m.invalid = unsupported("use must be a list of steps, such as [{key-auth: {}}]")
+	}
+	for i, step := range m.steps {
+		m.invalid = cmp.Or(m.invalid, m.bindStep(step).at(fmt.Sprintf("use[%d]", i)))
+	}
+	m.invalid, g.middlewares[ref] = m.invalid.at(ref.String()), m
+	return m
+}
+
+func (m *middleware) bindStep(step fields) *problem {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(step)), func(name string) bool {
+		return slices.Contains(stepSettings, name)
+	})
+	if len(names) != 1 {
+		// kubectl removes a member without a value.
+		return unsupported("a step must name one policy or module, not %d; without options, write key-auth: {}", len(names))
+	}
+	policy := names[0]
+	if !slices.Contains(confinedPolicies, policy) && !slices.Contains(m.gateway.settings.TrustedNamespaces, m.ref.Namespace) {
+		return unsupported(
+			"%s needs %s in gateway.trustedNamespaces of the Gateway's Middleware; other namespaces can use %s",
+			policy, m.ref.Namespace, strings.Join(confinedPolicies, ", "),
+		)
+	}
+	options, _ := step[policy].(fields)
+	switch policy {
+	case "module":
+		return m.bindModule(step)
+	case "authenticate":
+		return m.bindModule(options).at(policy)
+	case "rate-limit":
+		m.nameCounters(options, step["when"])
+	}
+	return m.bindOptions(options).at(policy)
+}
+
+// bindOptions binds the options by which DGate's policies refer to other resources.
+func (m *middleware) bindOptions(options fields) (invalid *problem) {
+	for _, name := range slices.Sorted(maps.Keys(options)) {
+		switch {
+		case strings.ContainsFunc(name, func(r rune) bool { return r >= utf8.RuneSelf }), isMisspelled(name):
+			return unsupported("write the option %s in lower-case ASCII", name)
+		case name == "service", name == "models" && namesService(options[name]):
+			return unsupported("%s: a step cannot name a service; use backendRefs or a RequestMirror filter", name)
+		case name == "any":
+			methods, _ := options[name].([]any)
+			for i, method := range methods {
+				step, _ := method.(fields)
+				invalid = cmp.Or(invalid, m.bindStep(step).at(fmt.Sprintf("any[%d]", i)))
+			}
+		}
+	}
+	return cmp.Or(invalid, m.bindSecret(options))
+}
+
+// isMisspelled reports whether Go's JSON decoder, which ignores case, would take an option for one that must be bound.
+func isMisspelled(name string) bool {
+	lower := strings.ToLower(name)
+	return name != lower && slices.Contains([]string{"secret", "service", "models", "any", "name"}, lower)
+}
+
+// namesService reports whether the option models of llm has an entry with a service.
+func namesService(models any) bool {
+	var entries map[string][]struct{ Service string }
+	_ = json.Unmarshal(encode(models), &entries) // DGate rejects other shapes
+	for _, list := range entries {
+		if slices.ContainsFunc(list, func(entry struct{ Service string }) bool { return entry.Service != "" }) {
+			return true
+		}
+	}
+	return false
+}
+
+// nameCounters makes the counters of a rate limit belong to its Middleware. Without a name, they would belong to a
+// DGate route, of which a rule can have several, and which is replaced when its match changes.
+func (m *middleware) nameCounters(options fields, when any) {
+	if options == nil {
+		return
+	}
+	name := m.ref.Namespace + "." + m.ref.Name + "-" + digestOf(fmt.Sprint(options["by"]), fmt.Sprint(when)).short()
+	if own, ok := options["name"]; ok {
+		name = fmt.Sprint(m.ref.Namespace, "_", own)
+	}
+	options["name"] = name
+}
+
+// entry parses a value such as app/main.ts, which names a key of a ConfigMap or Secret in the Middleware's namespace.
+// It also returns the name of the DGate resource. That is unambiguous, because only keys can have underscores.
+func (m *middleware) entry(kind string, value any) (ref object.Ref, key, name string, invalid *problem) {
+	written, _ := value.(string)
+	parts := strings.Split(written, "/")
+	if len(parts) != 2 {
+		// The value is not repeated, because it may be the secret itself.
+		return ref, "", "", unsupported("write <name>/<key>, for a %s in the namespace %s", kind, m.ref.Namespace)
+	}
+	ref = object.Ref{Kind: kind, Namespace: m.ref.Namespace, Name: parts[0]}
+	return ref, parts[1], ref.Namespace + "_" + ref.Name + "_" + parts[1], nil
+}
+
+// bindModule binds the members module and options of a step, or of the policy authenticate.
+func (m *middleware) bindModule(holder fields) *problem {
+	ref, key, name, invalid := m.entry("ConfigMap", holder["module"])
+	if invalid != nil {
+		return invalid.at("module")
+	}
+	configMap := get[*corev1.ConfigMap](m.gateway.translation, ref)
+	if configMap == nil || configMap.Data[key] == "" {
+		return unsupported("module: there is no %s with the key %s", ref, key)
+	}
+	body := fields{"payload": []byte(configMap.Data[key])}
+	if strings.HasSuffix(key, ".js") || strings.HasSuffix(key, ".mjs") {
+		body["moduleType"] = "javascript"
+	}
+	module := m.gateway.resource("module", name, ref, body)
+	holder["module"], m.needs = module.Name, append(m.needs, module)
+	m.revision += module.Digest.short()
+	options, _ := holder["options"].(fields)
+	return m.bindSecret(options).at("options")
+}
+
+func (m *middleware) bindSecret(options fields) *problem {
+	if options["secret"] == nil {
+		return nil
+	}
+	ref, key, name, invalid := m.entry("Secret", options["secret"])
+	if invalid != nil {
+		return invalid.at("secret")
+	}
+	value := offlineSecret
+	if !m.gateway.Offline {
+		secret := get[*corev1.Secret](m.gateway.translation, ref)
+		if secret == nil || len(secret.Data[key]) == 0 {
+			return unsupported("secret: there is no %s with the key %s", ref, key)
+		}
+		if value = string(secret.Data[key]); !utf8.ValidString(value) {
+			return unsupported("secret: the key %s of %s must be UTF-8 text", key, ref)
+		}
+		m.revision += secret.ResourceVersion // a hash of the value would let readers of the tag test guesses
+	}
+	secret := m.gateway.resource("secret", name, ref, fields{"data": value})
+	options["secret"], m.needs = secret.Name, append(m.needs, secret)
+	return nil
+}

@@ -1,0 +1,118 @@
+package translate
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Only a reload makes Caddy open a port. So the chart opens spare ports from these numbers on, and each Gateway's
+// Service maps the ports of its listeners to some of them.
+const (
+	firstHTTPPort  = 10000
+	firstHTTPSPort = 11000
+	// MaxSparePorts keeps the two ranges apart.
+	MaxSparePorts = firstHTTPSPort - firstHTTPPort
+)
+
+// Port is a port of a Gateway's Service.
+type Port struct {
+	Protocol string // HTTP or HTTPS
+	// Number is the port of the listeners, and Target the spare port of the nodes.
+	Number, Target int32
+}
+
+// PortUser identifies a port of a Gateway.
+type PortUser struct {
+	Namespace, Protocol string
+	Number              int32
+}
+
+// Ports has the present or last user of each spare port that has had one.
+type Ports map[int32]PortUser
+
+// portSet has one bit for each element of [Gateway.Ports]. A Gateway has at most 64 listeners.
+type portSet uint64
+
+// assignPorts gives a spare port to each listener that has a usable protocol. A listener keeps its port even while it
+// is invalid, because a Service without ports would lose its address.
+func (t *translation) assignPorts(gateways []*gateway) Ports {
+	ports, wanted := Ports{}, map[PortUser]bool{}
+	maps.Copy(ports, t.Ports)
+	for _, g := range gateways {
+		for _, l := range g.listeners {
+			wanted[g.portUser(l)] = l.refused == nil
+		}
+	}
+	for _, g := range gateways {
+		for _, l := range g.listeners {
+			if l.refused != nil {
+				continue
+			}
+			user := g.portUser(l)
+			target, ok := ports.choose(user, wanted, int32(t.SparePorts))
+			if !ok {
+				l.refused = problemf(
+					"PortUnavailable", "all %d %s ports of the nodes are in use: raise the chart's controller.ports",
+					t.SparePorts, l.Protocol,
+				)
+				continue
+			}
+			ports[target], l.port = user, Port{user.Protocol, l.Port, target}
+			g.Ports = appendNew(g.Ports, l.port)
+		}
+		slices.SortFunc(g.Ports, func(a, b Port) int { return int(a.Number - b.Number) })
+	}
+	return ports
+}
+
+func (g *gateway) portUser(l *listener) PortUser {
+	return PortUser{g.Namespace, string(l.Protocol), l.Port}
+}
+
+// choose returns the port that a user has, or else a free one. It prefers one that has never been used, because the
+// clients of a deleted Gateway can keep their connections open.
+func (p Ports) choose(user PortUser, wanted map[PortUser]bool, count int32) (port int32, ok bool) {
+	first := int32(firstHTTPPort)
+	if user.Protocol == "HTTPS" {
+		first = firstHTTPSPort
+	}
+	for _, suits := range []func(last PortUser) bool{
+		func(last PortUser) bool { return last == user },
+		func(last PortUser) bool { return last == PortUser{} },
+		func(last PortUser) bool { return !wanted[last] },
+	} {
+		for port := first; port < first+count; port++ {
+			if suits(p[port]) {
+				return port, true
+			}
+		}
+	}
+	return 0, false
+}
+
+func (g *gateway) portSetOf(port Port) portSet { return 1 << slices.Index(g.Ports, port) }
+
+// portCondition returns the condition that a request has arrived on one of some ports, or "" if these are all.
+func (g *gateway) portCondition(set portSet) string {
+	if set == portSet(1)<<len(g.Ports)-1 {
+		return ""
+	}
+	var targets []string
+	protocols := map[string]portSet{}
+	for i, port := range g.Ports {
+		protocols[port.Protocol] |= 1 << i
+		if set&(1<<i) != 0 {
+			targets = append(targets, fmt.Sprint(port.Target))
+		}
+	}
+	// The usual Gateway has one port for each protocol. This spelling is easier to read than the spare ports.
+	switch set {
+	case protocols["HTTP"]:
+		return "protocol('http')"
+	case protocols["HTTPS"]:
+		return "protocol('https')"
+	}
+	return "{http.request.local.port} in [" + strings.Join(targets, ", ") + "]"
+}

@@ -1,0 +1,113 @@
+package translate
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// cell is a host and a pattern. DGate picks the cell of a request as the Gateway API would. Within a cell, it tries the
+// routes with a condition in the order of their names, and then the one without. It rejects equal conditions.
+type cell struct{ host, pattern string }
+
+// addWinners turns the candidates into DGate routes that have the Gateway API's precedence.
+func (g *gateway) addWinners() {
+	cells := make(map[cell][]*candidate, 2*len(g.candidates))
+	for _, c := range g.candidates {
+		for _, host := range c.hosts {
+			for _, pattern := range c.patterns {
+				at := cell{host, pattern}
+				cells[at] = append(cells[at], c)
+			}
+		}
+	}
+	for at, rivals := range cells {
+		if len(rivals) > 1 {
+			g.settle(at, rivals)
+		}
+	}
+	for _, c := range g.candidates {
+		g.addRoutes(c)
+	}
+}
+
+// settle finds the candidates of a cell that no request can reach, and those whose order matters.
+func (g *gateway) settle(at cell, rivals []*candidate) {
+	// They are in the order of age and of rules already.
+	slices.SortStableFunc(rivals, func(a, b *candidate) int { return cmp.Compare(a.rank, b.rank) })
+	taken := map[string]portSet{} // by condition
+	var conditional []*candidate
+	var used, shared portSet
+	for _, c := range rivals {
+		if c.ports&^(taken[""]|taken[c.when]) == 0 {
+			c.lost = append(c.lost, at)
+			continue
+		}
+		taken[c.when] |= c.ports
+		if c.when != "" || g.portCondition(c.ports) != "" {
+			conditional = append(conditional, c)
+			shared |= used & c.ports
+			used |= c.ports
+		}
+	}
+	for _, c := range conditional {
+		c.contested = c.contested || c.ports&shared != 0
+	}
+}
+
+// addRoutes adds one DGate route for a candidate, or one for each pattern if these differ in their hosts or rewrites.
+func (g *gateway) addRoutes(c *candidate) {
+	if c.lost == nil && c.action.rewrite == nil {
+		g.addDGateRoute(c, c.hosts, c.patterns)
+		return
+	}
+	for _, pattern := range c.patterns {
+		hosts := slices.DeleteFunc(slices.Clone(c.hosts), func(host string) bool {
+			return slices.Contains(c.lost, cell{host, pattern})
+		})
+		if len(hosts) > 0 {
+			g.addDGateRoute(c, hosts, []string{pattern})
+		}
+	}
+	if len(c.lost) == len(c.hosts)*len(c.patterns) && c.rank < rankWidened {
+		g.statusOf(c.route.ref.Kind, c.route.object).warn(
+			"a rule for %s%s gets no requests on %s, because an older route or an earlier rule has the same match",
+			c.hosts[0], c.patterns[0], g.Ref,
+		)
+	}
+}
+
+func (g *gateway) addDGateRoute(c *candidate, hosts, patterns []string) {
+	if hosts[0] == "" {
+		hosts = nil
+	}
+	claim := encode(struct {
+		Hosts []string `json:"hosts,omitempty"`
+		Paths []string `json:"paths"`
+		When  string   `json:"when,omitempty"`
+	}{hosts, patterns, allOf(g.portCondition(c.ports), c.when)})
+	// The name depends on what the route matches, so editing its action keeps its statistics.
+	name := c.name() + "-" + digestOf(string(claim)).short()
+	body := joinObjects(claim, c.body)
+	if c.action.rewrite != nil {
+		body = joinObjects(body, encode(fields{"rewrite": rewriteFor(patterns[0], c.action.rewrite)}))
+	}
+	resource := newResource(g.Namespace, Key{"route", name}, c.route.ref, body, revisionTags(c.action.revision)...)
+	resource.Cause = c.cause
+	g.add(c.action.needs...)
+	g.add(resource)
+}
+
+// name begins the name of a candidate's routes. If it is contested, names sort by rank, age, object and rule.
+func (c *candidate) name() string {
+	name := c.route.ref.Namespace + "." + c.route.ref.Name
+	if c.rank == rankNoRoute {
+		return "no-route" // sorts after all ranks
+	}
+	if !c.contested {
+		return name
+	}
+	created := max(c.route.object.GetCreationTimestamp().Unix(), 0)
+	// The two hyphens sort the object a before the object a-b.
+	return fmt.Sprintf("%s-%010d-%s--%02d", c.rank, created, name, c.rule)
+}

@@ -1,0 +1,133 @@
+package translate
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+)
+
+// NamespacePrefix begins the name of each Gateway's DGate namespace, so that nobody can reach another DGate namespace
+// by choosing the name of a Gateway.
+const NamespacePrefix = "k8s."
+
+// maxName is DGate's limit for names and tags.
+const maxName = 128
+
+// Project returns the project that owns the controller's resources in a DGate namespace.
+func Project(namespace string) string { return namespace + "/kubernetes" }
+
+// Key identifies a resource within its namespace.
+type Key struct{ Kind, Name string }
+
+// Resource is a DGate resource.
+type Resource struct {
+	Key
+	// Body is what the admin API takes. It can contain secrets.
+	Body json.RawMessage
+	// Digest is that of Body.
+	Digest Digest
+	// Cause is the key under which to report a rejection in [Input.Rejected]. All routes that come from one match of a
+	// rule have the same.
+	Cause  Digest
+	Source object.Ref
+
+	backend Backend // of a service
+}
+
+// Digest is a SHA-256 hash.
+type Digest [sha256.Size]byte
+
+func digestOf(parts ...string) Digest {
+	data := make([]byte, 0, 512)
+	for _, part := range parts {
+		data = append(append(data, part...), 0)
+	}
+	return sha256.Sum256(data)
+}
+
+func (d Digest) short() string { return hex.EncodeToString(d[:4]) }
+
+// Shorten returns a name of at most limit bytes. Different names stay different.
+func Shorten(name string, limit int) string {
+	if len(name) <= limit {
+		return name
+	}
+	digest := digestOf(name)
+	suffix := "-" + hex.EncodeToString(digest[:8])
+	return name[:limit-len(suffix)] + suffix
+}
+
+// fields is a JSON object, such as a step.
+type fields = map[string]any
+
+func encode(value any) []byte {
+	data, err := json.Marshal(value)
+	if err != nil {
+		panic(fmt.Errorf("encode %T: %w", value, err)) // the values are plain data
+	}
+	return data
+}
+
+// newResource builds a resource from its name and a JSON object with its other fields.
+func newResource(namespace string, key Key, source object.Ref, others []byte, tags ...string) *Resource {
+	key.Name = Shorten(key.Name, maxName)
+	if key.Kind == "namespace" {
+		namespace = ""
+	}
+	if source.Kind != "" {
+		tags = append([]string{Shorten("kubernetes:"+source.Kind+"/"+source.Key(), maxName)}, tags...)
+	}
+	body := joinObjects(encode(struct {
+		Name      string   `json:"name"`
+		Namespace string   `json:"namespace,omitempty"`
+		Tags      []string `json:"tags,omitempty"`
+	}{key.Name, namespace, tags}), others)
+	digest := sha256.Sum256(body)
+	return &Resource{Key: key, Body: body, Digest: digest, Cause: digest, Source: source}
+}
+
+// joinObjects returns a JSON object with the members of two. The first must have members, and is overwritten.
+func joinObjects(a, b []byte) []byte {
+	if len(b) == len("{}") {
+		return a
+	}
+	return append(append(a[:len(a)-1], ','), b[1:]...)
+}
+
+// EmptyNamespace returns the DGate namespace of a Gateway that has no other resources yet, or none any more.
+func EmptyNamespace(namespace string) *Resource {
+	return newResource("", Key{"namespace", namespace}, object.Ref{}, []byte("{}"))
+}
+
+func (g *gateway) resource(kind, name string, source object.Ref, body any, tags ...string) *Resource {
+	return newResource(g.Namespace, Key{kind, name}, source, encode(body), tags...)
+}
+
+// rejection returns DGate's reason for rejecting one of the resources, or nil.
+func (t *translation) rejection(resources ...*Resource) *problem {
+	for _, r := range resources {
+		if reason, ok := t.Rejected[r.Cause]; ok {
+			return unsupported("DGate rejects %s: %s", r.Source, reason)
+		}
+	}
+	return nil
+}
+
+// add appends the resources that the Gateway does not have yet.
+func (g *gateway) add(resources ...*Resource) {
+	for _, r := range resources {
+		if g.added[r.Key] {
+			continue
+		}
+		g.added[r.Key], g.Resources = true, append(g.Resources, r)
+		if r.Kind == "service" {
+			g.Backends[r.backend.list] = r.backend
+		}
+	}
+}
+
+// respond returns a step that ends a request with one of the gateway's own errors, which gRPC clients understand too.
+func respond(status int) fields { return fields{"caddy": fmt.Sprint("error ", status)} }

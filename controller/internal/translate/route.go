@@ -1,0 +1,155 @@
+package translate
+
+import (
+	"cmp"
+	"regexp"
+	"strconv"
+	"strings"
+
+	networkingv1 "k8s.io/api/networking/v1"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+)
+
+// route is an HTTPRoute, or a GRPCRoute or Ingress in its terms.
+type route struct {
+	ref     object.Ref
+	object  object.Object
+	parents []gatewayv1.ParentReference
+	// sites has one element, except in an Ingress, whose rules have their own hosts.
+	sites []site
+	// invalid applies to all rules.
+	invalid *problem
+	tls     []networkingv1.IngressTLS
+}
+
+// site is rules for the same hosts.
+type site struct {
+	hostnames []gatewayv1.Hostname
+	when      string // a further condition on the host
+	rules     []rule
+}
+
+type rule struct {
+	*gatewayv1.HTTPRouteRule
+	place   string // in the object, for messages
+	invalid *problem
+	// lastResort ranks it below all other rules for the same host and path.
+	lastResort bool
+}
+
+func (t *translation) httpRoutes() (all []*route) {
+	for _, o := range t.Objects.List("HTTPRoute") {
+		spec := &o.(*gatewayv1.HTTPRoute).Spec
+		rules := spec.Rules
+		if rules == nil {
+			rules = []gatewayv1.HTTPRouteRule{{}} // the CRD's default
+		}
+		all = append(all, newRoute("HTTPRoute", o, spec.ParentRefs, spec.Hostnames, rules))
+	}
+	return all
+}
+
+func newRoute(
+	kind string, o object.Object, parents []gatewayv1.ParentReference, hostnames []gatewayv1.Hostname,
+	rules []gatewayv1.HTTPRouteRule,
+) *route {
+	only := site{hostnames: hostnames}
+	for i := range rules {
+		only.rules = append(only.rules, rule{HTTPRouteRule: &rules[i], place: "rules[" + strconv.Itoa(i) + "]"})
+	}
+	r := &route{ref: object.RefOf(kind, o), object: o, parents: parents, sites: []site{only}}
+	// The Gateway API rules out annotations that configure a route, but Kong attaches its plugins with them.
+	var foreign []string
+	for name := range o.GetAnnotations() {
+		if strings.HasPrefix(name, "konghq.com/") && !declaresIgnored(o, name) {
+			foreign = append(foreign, name)
+		}
+	}
+	r.invalid = foreignAnnotations(foreign)
+	return r
+}
+
+// gatewayOf returns the Gateway that a parent reference names, or the zero value for another kind of parent.
+func (r *route) gatewayOf(parent gatewayv1.ParentReference) object.Ref {
+	if text(parent.Group, gatewayv1.GroupName) != gatewayv1.GroupName || text(parent.Kind, "Gateway") != "Gateway" {
+		return object.Ref{}
+	}
+	return object.Ref{Kind: "Gateway", Namespace: text(parent.Namespace, r.ref.Namespace), Name: string(parent.Name)}
+}
+
+func (r *route) gateways() (refs []object.Ref) {
+	for _, parent := range r.parents {
+		refs = appendNew(refs, r.gatewayOf(parent))
+	}
+	return refs
+}
+
+func parentReference(gateway object.Ref) gatewayv1.ParentReference {
+	return gatewayv1.ParentReference{
+		Group: new(gatewayv1.Group(gatewayv1.GroupName)), Kind: new(gatewayv1.Kind(gateway.Kind)),
+		Namespace: new(gatewayv1.Namespace(gateway.Namespace)), Name: gatewayv1.ObjectName(gateway.Name),
+	}
+}
+
+func (t *translation) grpcRoutes() (all []*route) {
+	for _, o := range t.Objects.List("GRPCRoute") {
+		spec := &o.(*gatewayv1.GRPCRoute).Spec
+		rules := make([]gatewayv1.HTTPRouteRule, len(spec.Rules))
+		for i, from := range spec.Rules {
+			to := &rules[i]
+			to.Filters, to.SessionPersistence = grpcFilters(from.Filters), from.SessionPersistence
+			for _, match := range from.Matches {
+				to.Matches = append(to.Matches, grpcMatch(match))
+			}
+			for _, ref := range from.BackendRefs {
+				backend := gatewayv1.HTTPBackendRef{BackendRef: ref.BackendRef, Filters: grpcFilters(ref.Filters)}
+				to.BackendRefs = append(to.BackendRefs, backend)
+			}
+		}
+		all = append(all, newRoute("GRPCRoute", o, spec.ParentRefs, spec.Hostnames, rules))
+	}
+	return all
+}
+
+func grpcFilters(from []gatewayv1.GRPCRouteFilter) (to []gatewayv1.HTTPRouteFilter) {
+	for _, f := range from {
+		to = append(to, gatewayv1.HTTPRouteFilter{
+			Type: gatewayv1.HTTPRouteFilterType(f.Type), RequestMirror: f.RequestMirror, ExtensionRef: f.ExtensionRef,
+			RequestHeaderModifier: f.RequestHeaderModifier, ResponseHeaderModifier: f.ResponseHeaderModifier,
+		})
+	}
+	return to
+}
+
+// grpcMatch relies on the path of a gRPC request being /<service>/<method>.
+func grpcMatch(from gatewayv1.GRPCRouteMatch) (to gatewayv1.HTTPRouteMatch) {
+	for _, h := range from.Headers {
+		to.Headers = append(to.Headers, gatewayv1.HTTPHeaderMatch{
+			Type: (*gatewayv1.HeaderMatchType)(h.Type), Name: gatewayv1.HTTPHeaderName(h.Name), Value: h.Value,
+		})
+	}
+	if from.Method == nil {
+		return to
+	}
+	service, method := text(from.Method.Service, ""), text(from.Method.Method, "")
+	segment := func(expression string) string {
+		return "/(?:" + cmp.Or(strings.TrimSuffix(strings.TrimPrefix(expression, "^"), "$"), "[^/]+") + ")"
+	}
+	switch {
+	case text(from.Method.Type, "Exact") != "Exact":
+		to.Path = pathMatch(gatewayv1.PathMatchRegularExpression, segment(service)+segment(method))
+	case service == "":
+		to.Path = pathMatch(gatewayv1.PathMatchRegularExpression, segment("")+segment(regexp.QuoteMeta(method)))
+	case method == "":
+		to.Path = pathMatch(gatewayv1.PathMatchPathPrefix, "/"+strings.TrimPrefix(service, "."))
+	default:
+		to.Path = pathMatch(gatewayv1.PathMatchExact, "/"+strings.TrimPrefix(service, ".")+"/"+method)
+	}
+	return to
+}
+
+func pathMatch(kind gatewayv1.PathMatchType, value string) *gatewayv1.HTTPPathMatch {
+	return &gatewayv1.HTTPPathMatch{Type: &kind, Value: &value}
+}

@@ -1,0 +1,160 @@
+package translate
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/types"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+)
+
+// Status is the verdict on one generation of an object. A true condition Programmed means only that nothing in the
+// objects prevents it: the caller must still see that the nodes serve the resources.
+type Status struct {
+	UID        types.UID
+	Generation int64
+	// Conditions are those of a GatewayClass or a Gateway.
+	Conditions []Condition
+	Listeners  []ListenerStatus
+	// Parents are the Gateways of a route, an Ingress or a policy.
+	Parents []ParentStatus
+	// Warnings describe what works, but probably not as it was meant to.
+	Warnings []string
+}
+
+// ListenerStatus is the status of a Gateway's listener.
+type ListenerStatus struct {
+	Name           string
+	Kinds          []string
+	AttachedRoutes int32
+	Conditions     []Condition
+}
+
+// ParentStatus is the status of an object on one Gateway.
+type ParentStatus struct {
+	Gateway object.Ref
+	// Reference names the Gateway as the object does.
+	Reference  gatewayv1.ParentReference
+	Conditions []Condition
+}
+
+// Condition is a Kubernetes condition without its time and generation. It has a message only if something is wrong.
+type Condition struct {
+	Type            string
+	True            bool
+	Reason, Message string
+}
+
+// Problems returns the distinct messages of all conditions.
+func (s *Status) Problems() (messages []string) {
+	all := slices.Clone(s.Conditions)
+	for _, l := range s.Listeners {
+		all = append(all, l.Conditions...)
+	}
+	for _, p := range s.Parents {
+		all = append(all, p.Conditions...)
+	}
+	for _, c := range all {
+		if c.Message != "" {
+			messages = appendNew(messages, c.Message)
+		}
+	}
+	return messages
+}
+
+func (s *Status) warn(format string, args ...any) {
+	s.Warnings = appendNew(s.Warnings, fmt.Sprintf(format, args...))
+}
+
+func appendNew[T comparable](list []T, item T) []T {
+	if slices.Contains(list, item) {
+		return list
+	}
+	return append(list, item)
+}
+
+func (t *translation) statusOf(kind string, o object.Object) *Status {
+	ref := object.RefOf(kind, o)
+	if t.statuses[ref] == nil {
+		t.statuses[ref] = &Status{UID: o.GetUID(), Generation: o.GetGeneration()}
+	}
+	return t.statuses[ref]
+}
+
+// problem is why a condition is false. Its methods accept nil, which means that there is none.
+type problem struct{ reason, message string }
+
+func problemf(reason, format string, args ...any) *problem {
+	return &problem{reason, fmt.Sprintf(format, args...)}
+}
+
+func unsupported(format string, args ...any) *problem {
+	return problemf("UnsupportedValue", format, args...)
+}
+
+// at puts the place of the problem before its message.
+func (p *problem) at(place string) *problem {
+	if p == nil {
+		return nil
+	}
+	return &problem{p.reason, place + ": " + p.message}
+}
+
+// as replaces the reason, because each kind of condition has its own set.
+func (p *problem) as(reason string) *problem {
+	if p == nil {
+		return nil
+	}
+	return &problem{reason, p.message}
+}
+
+// condition returns a condition that is true unless there is a problem. It reports the first one.
+func condition(kind string, problems ...*problem) Condition {
+	if p := cmp.Or(problems...); p != nil {
+		return Condition{kind, false, p.reason, p.message}
+	}
+	return Condition{Type: kind, True: true, Reason: kind}
+}
+
+// Features are published in the status of a GatewayClass, from which the conformance suite selects its tests. The API
+// requires this order.
+var Features = []string{
+	"BackendTLSPolicy",
+	"BackendTLSPolicySANValidation",
+	"GRPCRoute",
+	"GRPCRouteNamedRouteRule",
+	"Gateway",
+	"GatewayAddressEmpty",
+	"GatewayBackendClientCertificate",
+	"GatewayHTTPListenerIsolation",
+	"GatewayHTTPSListenerDetectMisdirectedRequests",
+	"GatewayPort8080",
+	"GatewayStaticAddresses",
+	"HTTPRoute",
+	"HTTPRoute303RedirectStatusCode",
+	"HTTPRoute307RedirectStatusCode",
+	"HTTPRoute308RedirectStatusCode",
+	"HTTPRouteBackendProtocolH2C",
+	"HTTPRouteBackendProtocolWebSocket",
+	"HTTPRouteBackendRequestHeaderModification",
+	"HTTPRouteBackendTimeout",
+	"HTTPRouteDestinationPortMatching",
+	"HTTPRouteHostRewrite",
+	"HTTPRouteMethodMatching",
+	"HTTPRouteNamedRouteRule",
+	"HTTPRouteParentRefPort",
+	"HTTPRoutePathRedirect",
+	"HTTPRoutePathRewrite",
+	"HTTPRoutePortRedirect",
+	"HTTPRouteQueryParamMatching",
+	"HTTPRouteRequestMirror",
+	"HTTPRouteRequestMultipleMirrors",
+	"HTTPRouteRequestPercentageMirror",
+	"HTTPRouteRequestTimeout",
+	"HTTPRouteResponseHeaderModification",
+	"HTTPRouteSchemeRedirect",
+	"ReferenceGrant",
+}

@@ -1,0 +1,154 @@
+// Package translate turns Kubernetes objects into DGate resources and statuses. [Translate] is a pure function: it
+// does no I/O, reads no clock and modifies none of its input.
+//
+// Each Gateway becomes one DGate namespace. GRPCRoutes and Ingresses are first converted to the rules of an HTTPRoute.
+// A rule becomes an action (action.go), each of its matches a candidate (match.go), and the candidates that no other
+// one shadows become DGate routes (precedence.go).
+//
+// Whatever is invalid fails closed: a rule keeps its matches and responds with 500, because a wider and perhaps public
+// route would get its requests otherwise. Only DGate can validate steps and modules, so the caller passes DGate's
+// rejections back in [Input.Rejected] and translates again.
+package translate
+
+import (
+	"cmp"
+	"slices"
+
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+)
+
+// Input is all that a translation depends on.
+type Input struct {
+	Objects object.Set
+	// Controller selects the GatewayClasses and IngressClasses.
+	Controller string
+	// SparePorts is how many ports the nodes have for listeners, for each of HTTP and HTTPS.
+	SparePorts int
+	// Ports is [Result.Ports] of the previous translation.
+	Ports Ports
+	// Rejected has DGate's reasons for rejecting resources, by [Resource.Cause].
+	Rejected map[Digest]string
+	// Offline assumes that all Secrets exist and reads none. Secrets get a stand-in, and certificates are left out.
+	Offline bool
+}
+
+// Result is the state that the objects ask for.
+type Result struct {
+	Gateways []*Gateway
+	Statuses map[object.Ref]*Status
+	Ports    Ports
+}
+
+// Gateway is what one Gateway needs from DGate and from Kubernetes.
+type Gateway struct {
+	Ref    object.Ref
+	Object *gatewayv1.Gateway
+	// Namespace is the name of its DGate namespace.
+	Namespace string
+	// Resources has each resource after those that it refers to.
+	Resources []*Resource
+	// Backends says what belongs in the lists of instances, by the names of the lists.
+	Backends map[string]Backend
+	Ports    []Port
+	// Address is the IP address to ask the load balancer for, or "".
+	Address string
+}
+
+type translation struct {
+	Input
+	statuses map[object.Ref]*Status
+	grants   map[string][]*gatewayv1.ReferenceGrant       // by namespace
+	policies map[object.Ref][]*gatewayv1.BackendTLSPolicy // by Service, oldest first
+}
+
+// Translate computes the resources and statuses for all of the controller's Gateways.
+func Translate(in Input) Result {
+	t := &translation{Input: in, statuses: map[object.Ref]*Status{}}
+	t.indexGrants()
+	t.indexPolicies()
+	classes := t.acceptClasses()
+	var gateways []*gateway
+	byRef := map[object.Ref]*gateway{}
+	for _, o := range oldestFirst[*gatewayv1.Gateway](t, "Gateway") {
+		if classes[string(o.Spec.GatewayClassName)] {
+			g := t.newGateway(o)
+			gateways, byRef[g.Ref] = append(gateways, g), g
+		}
+	}
+	result := Result{Statuses: t.statuses, Ports: t.assignPorts(gateways)}
+	for _, g := range gateways {
+		g.prepare()
+	}
+	routes := slices.Concat(t.httpRoutes(), t.grpcRoutes(), t.ingresses(byRef))
+	slices.SortFunc(routes, func(a, b *route) int {
+		if order := compareAge(a.object, b.object); order != 0 {
+			return order
+		}
+		return cmp.Compare(a.ref.Kind, b.ref.Kind)
+	})
+	for _, r := range routes {
+		for _, ref := range r.gateways() {
+			if g := byRef[ref]; g != nil {
+				g.addRoute(r)
+			}
+		}
+	}
+	for _, g := range gateways {
+		result.Gateways = append(result.Gateways, g.finish())
+	}
+	return result
+}
+
+// acceptClasses returns the names of the controller's GatewayClasses.
+func (t *translation) acceptClasses() map[string]bool {
+	names := map[string]bool{}
+	for _, class := range oldestFirst[*gatewayv1.GatewayClass](t, "GatewayClass") {
+		if string(class.Spec.ControllerName) != t.Controller {
+			continue
+		}
+		var invalid *problem
+		if class.Spec.ParametersRef != nil {
+			invalid = problemf(
+				"InvalidParameters", "parametersRef has no effect: use infrastructure.parametersRef of each Gateway",
+			)
+		}
+		names[class.Name] = true
+		t.statusOf("GatewayClass", class).Conditions = []Condition{condition("Accepted", invalid)}
+	}
+	return names
+}
+
+// get returns an object, or nil.
+func get[T object.Object](t *translation, ref object.Ref) T {
+	o, _ := t.Objects.Get(ref).(T)
+	return o
+}
+
+func oldestFirst[T object.Object](t *translation, kind string) (all []T) {
+	for _, o := range t.Objects.List(kind) {
+		all = append(all, o.(T))
+	}
+	slices.SortFunc(all, func(a, b T) int { return compareAge(a, b) })
+	return all
+}
+
+// compareAge is the order in which the Gateway API settles conflicts.
+func compareAge(a, b object.Object) int {
+	if order := a.GetCreationTimestamp().Compare(b.GetCreationTimestamp().Time); order != 0 {
+		return order
+	}
+	if a.GetNamespace() != b.GetNamespace() {
+		return cmp.Compare(a.GetNamespace()+"/", b.GetNamespace()+"/")
+	}
+	return cmp.Compare(a.GetName(), b.GetName())
+}
+
+// text returns the value of an optional field. Manifests that have not passed an API server lack the defaults.
+func text[T ~string](field *T, fallback string) string {
+	if field == nil {
+		return fallback
+	}
+	return string(*field)
+}
