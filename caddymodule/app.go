@@ -320,7 +320,15 @@ func (a *App) Cleanup() error {
 }
 
 // PrepareServer implements [handlers.App].
-func (a *App) PrepareServer(ctx caddy.Context) { a.config.Certs.PrepareServer(ctx) }
+func (a *App) PrepareServer(ctx caddy.Context) {
+	a.config.Certs.PrepareServer(ctx)
+	if h, ok := ctx.Module().(*handlers.Gateway); ok && h.ByPort {
+		a.config.Certs.SeparatePorts(ctx)
+	}
+}
+
+// CertConfig implements [certs.App].
+func (a *App) CertConfig() *certs.Config { return a.config.Certs }
 
 // Certs implements [certs.App].
 func (a *App) Certs() *certs.Keeper { return a.node.Certs }

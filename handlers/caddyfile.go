@@ -24,6 +24,7 @@ func parseGateway(h httpcaddyfile.Helper) (caddyhttp.MiddlewareHandler, error) {
 //
 //	dgate [<matcher>] {
 //	    namespace   <name>
+//	    by_port
 //	    fallthrough
 //	}
 func (h *Gateway) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
@@ -41,13 +42,18 @@ func (h *Gateway) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 			if err := namespaceOption(d, &h.Namespace); err != nil {
 				return err
 			}
+		case "by_port":
+			if d.NextArg() {
+				return d.ArgErr()
+			}
+			h.ByPort = true
 		case "fallthrough":
 			if d.NextArg() {
 				return d.ArgErr()
 			}
 			h.Fallthrough = true
 		default:
-			return d.Errf("unrecognized dgate option %q; expected namespace or fallthrough", d.Val())
+			return d.Errf("unrecognized dgate option %q; expected by_port, namespace or fallthrough", d.Val())
 		}
 	}
 	return nil

@@ -3,7 +3,10 @@ package handlers
 import (
 	"context"
 	"errors"
+	"net"
 	"net/http"
+	"net/url"
+	"strconv"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
@@ -27,6 +30,12 @@ func Explain(ctx context.Context, app App, q explain.Request) (*explain.Answer, 
 	}
 	r = caddyhttp.PrepareRequest(r, caddy.NewReplacer(), request.Discard(), new(caddyhttp.Server))
 	request.NormalizeHost(r)
+	// Sites are unknown here, so a port that a domain lists stands for one with by_port.
+	port, _ := strconv.Atoi((&url.URL{Host: r.Host}).Port())
+	if q.Namespace == "" && app.Gateway().Table().Domains.Ports[port] != nil {
+		q.Namespace = gateway.ByPort
+		*r = *r.WithContext(context.WithValue(r.Context(), http.LocalAddrContextKey, &net.TCPAddr{Port: port}))
+	}
 	canaries := check.CanaryNotes(app.Gateway(), q.Namespace, r)
 	m, a := check.Explain(app.Gateway(), q.Namespace, r)
 	a.Notes = append(a.Notes, canaries...)

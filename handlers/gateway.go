@@ -66,6 +66,10 @@ type Gateway struct {
 	// default_namespace is not off, or the only namespace, if there are no domains.
 	Namespace string `json:"namespace,omitempty"`
 
+	// Select the namespace and the certificate only among the domains whose `ports` list the connection's local port.
+	// Other hosts get 404. Default: false, which ignores domains with `ports`.
+	ByPort bool `json:"by_port,omitempty"`
+
 	// Pass a request to the next handler if no namespace or route matches, or if its host is outside allowed_domains. A
 	// wrong method or a failure still gets an error response. Default: false.
 	Fallthrough bool `json:"fallthrough,omitempty"`
@@ -88,6 +92,9 @@ func (*Gateway) CaddyModule() caddy.ModuleInfo {
 func (h *Gateway) Provision(ctx caddy.Context) error {
 	if err := options.CheckNamespace(h.Namespace); err != nil {
 		return err
+	}
+	if h.ByPort && h.Namespace != "" {
+		return errors.New("by_port and namespace both select the namespace; remove one")
 	}
 	app, err := ctx.App("dgate")
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/rollout"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
@@ -96,13 +97,16 @@ func (h *Gateway) match(r *http.Request) routing {
 		return route
 	}
 	request.Normalize(r)
-	table := gw.Table()
+	table, namespace := gw.Table(), h.Namespace
+	if h.ByPort {
+		namespace = gateway.ByPort
+	}
 	route.state.Outdated, route.state.State.Table = table.Outdated(), table.Index
-	route.Match, route.Err = gw.MatchIn(table, h.Namespace, r)
+	route.Match, route.Err = gw.MatchIn(table, namespace, r)
 	route.Match.Draw(r, nil)
-	if candidate := gw.CandidateFor(table, h.Namespace, r); candidate != nil {
+	if candidate := gw.CandidateFor(table, namespace, r); candidate != nil {
 		env := rollout.Env{Gateway: gw, Table: table, Chains: h.app.Policies().chains, Queue: &h.app.Policies().queue}
-		route.MatchResult, route.rollout = rollout.Begin(env, candidate, h.Namespace, r, route.state, route.MatchResult)
+		route.MatchResult, route.rollout = rollout.Begin(env, candidate, namespace, r, route.state, route.MatchResult)
 	}
 	return route
 }

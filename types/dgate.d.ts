@@ -57,6 +57,8 @@ declare namespace DGate {
 		identityHeaders?: any;
 		/** Name of a secret with a certificate and its private key in PEM, for mutual TLS. */
 		clientCertificate?: string;
+		/** DNS names or URIs, such as SPIFFE IDs. The upstream's certificate must have one of them, in place of the server name. */
+		subjectAltNames?: string[];
 		/** Do not verify the certificates of https upstreams. */
 		tlsSkipVerify?: boolean;
 		/** Speak only HTTP/2 to the upstreams: h2 over TLS, h2c without. */
@@ -141,6 +143,8 @@ declare namespace DGate {
 		namespace: string;
 		/** Hosts: example.com, *.example.com, api.*, *shop*, * or /regular expression/. Case-insensitive. */
 		patterns: string[];
+		/** Local ports of the server. If set, the domain applies only to sites with by_port on these ports. */
+		ports?: number[];
 		/** If several domains match a host, the highest priority wins; ties go to the name that sorts last. */
 		priority?: number;
 		/** Certificate chain, leaf first: PEM or base64-encoded PEM. It must cover the patterns. Matching names that it covers use it instead of an automatic certificate. */

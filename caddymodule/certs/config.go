@@ -23,6 +23,10 @@ type Config struct {
 	keeper  *Keeper
 	servers []*caddyhttp.Server // already handled by PrepareServer
 	begun   atomic.Pointer[begun]
+
+	// See SeparatePorts. Only provisioning changes these.
+	byPort  []*caddyhttp.Server
+	pending map[*caddytls.ConnectionPolicy]*caddyhttp.Server // not intercepted yet
 }
 
 // Begin must be called when the configuration starts. It caches the TLS and PKI apps, because looking them up through

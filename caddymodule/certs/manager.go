@@ -65,6 +65,9 @@ func (m *Manager) Provision(ctx caddy.Context) error {
 
 // GetCertificate implements [certmagic.Manager].
 func (m *Manager) GetCertificate(ctx context.Context, hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	if portOf(hello) != 0 {
+		return nil, nil // [Config.certificateByPort] has chosen an automatic certificate
+	}
 	name := nameOf(hello)
 	if err := waitFor(ctx, m.app, name); err != nil {
 		return nil, err
@@ -73,7 +76,7 @@ func (m *Manager) GetCertificate(ctx context.Context, hello *tls.ClientHelloInfo
 	if cert != nil {
 		m.app.Certs().Granted(name)
 	} else if m.ownPermission || hello.ServerName == "" {
-		cert = m.app.Certs().Default(name)
+		cert = m.app.Certs().Default(0, name)
 	}
 	return cert, nil
 }
@@ -98,8 +101,20 @@ var (
 
 func init() { caddy.RegisterModule(new(anyHandshake)) }
 
-// anyHandshake matches every handshake. It exists only for configurations written for earlier versions.
+// anyHandshake matches every handshake. [Config.SeparatePorts] and configurations for earlier versions use it.
 type anyHandshake struct{}
+
+// Provision implements [caddy.Provisioner].
+func (*anyHandshake) Provision(ctx caddy.Context) error {
+	app, err := ctx.AppIfConfigured("dgate")
+	if errors.Is(err, caddy.ErrNotConfigured) {
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("dgate app: %w", err)
+	}
+	app.(App).CertConfig().intercept(app.(App))
+	return nil
+}
 
 // CaddyModule implements [caddy.Module].
 func (*anyHandshake) CaddyModule() caddy.ModuleInfo {

@@ -35,6 +35,9 @@ func (c *Config) takeOver(name string) bool {
 	if c.keeper.Certificate(name) == nil || c.serves(name) {
 		return false
 	}
+	if len(c.byPort) > 0 && c.keeper.onlyByPort(name) {
+		return false // a port needs it, and [Config.certificateBesidePorts] hides it from the others
+	}
 	policy := c.policy(name)
 	if policy == nil ||
 		!slices.ContainsFunc(policy.Managers, func(m certmagic.Manager) bool { _, ours := m.(*Manager); return ours }) {

@@ -2,6 +2,7 @@ package certs
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"time"
@@ -96,6 +97,12 @@ func (e *waitError) Error() string {
 // allow returns nil if a certificate for name may be obtained or loaded from storage. A certificate that is not in
 // storage counts as a new order, and is subject to backoff after a failure.
 func (k *Keeper) allow(ctx context.Context, storage certmagic.Storage, name string) error {
+	// Prefetching and renewals in the background have no handshake.
+	if hello, ok := ctx.Value(certmagic.ClientHelloInfoCtxKey).(*tls.ClientHelloInfo); ok {
+		if _, err := k.AllowOn(portOf(hello), name); err != nil {
+			return err
+		}
+	}
 	domain, err := k.Allow(name)
 	if err != nil {
 		return err
@@ -106,7 +113,9 @@ func (k *Keeper) allow(ctx context.Context, storage certmagic.Storage, name stri
 		}
 		k.cancelOnFailure(ctx, storage, name)
 	}
-	k.Granted(name)
+	if !k.onlyByPort(name) {
+		k.Granted(name)
+	}
 	return nil
 }
 

@@ -42,7 +42,7 @@ func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainS
 	if d.Err != nil {
 		found.Add(lint.NoCertificate, "cert", "the certificate is not served: %v", d.Err)
 	}
-	for name, namespace := range k.Elsewhere(key, d.Exact) {
+	for name, namespace := range k.Elsewhere(d.Port, key, d.Exact) {
 		if d.HasOwn {
 			found.Add(
 				lint.HostInOtherNamespace, "patterns",
@@ -92,7 +92,7 @@ func (c *Config) namesOf(
 	exact := slices.Clone(d.Exact)
 	var others []string
 	consider := func(name string) {
-		if by, err := c.keeper.Allow(name); err == nil && by == d.Key && !slices.Contains(exact, name) {
+		if by, err := c.keeper.AllowOn(d.Port, name); err == nil && by == d.Key && !slices.Contains(exact, name) {
 			others = append(others, name)
 		}
 	}
@@ -123,12 +123,12 @@ func (c *Config) nameStatus(
 		before, after := leaf.NotBefore.UTC(), leaf.NotAfter.UTC()
 		s.Issuer, s.Serial, s.NotBefore, s.NotAfter = leaf.Issuer.String(), leaf.SerialNumber.Text(16), &before, &after
 	}
-	if own, of := k.CertificateOf(name); own != nil {
+	if own, of := k.CertificateOf(d.Port, name); own != nil {
 		s.Source, s.Domain = "own", of.Namespace+"/"+of.Name
 		show(own.Leaf)
 		return s
 	}
-	by, err := k.Allow(name)
+	by, err := k.AllowOn(d.Port, name)
 	switch {
 	case err != nil:
 		s.Reason = err.Error()

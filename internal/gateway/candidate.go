@@ -77,10 +77,10 @@ func (g *Gateway) CandidateFor(t *Table, ns string, r *http.Request) *Candidate 
 
 // NamespaceFor returns the namespace of a request, or nil.
 func (g *Gateway) NamespaceFor(t *Table, ns string, r *http.Request) *Namespace {
-	if ns != "" {
+	if ns != "" && ns != ByPort {
 		return t.Namespaces[ns]
 	}
-	return t.NamespaceOf(resource.CanonicalHost(r.Host), !g.options.Load().NoDefault)
+	return t.NamespaceOn(PortOf(ns, r), resource.CanonicalHost(r.Host), !g.options.Load().NoDefault)
 }
 
 // Runs reports whether the candidate, which may be nil, gets requests.
@@ -179,10 +179,10 @@ func (m Match) Resources(ran func(module string) bool, proxied bool) (keys []res
 	return keys
 }
 
-// Domains returns the domains that match a host in the candidate's table and in the live one.
-func (t *Candidate) Domains(live *Table, host string) (keys []resource.Key) {
+// Domains returns the domains that match the host of m in the candidate's table and in the live one.
+func (t *Candidate) Domains(live *Table, m Match, host string) (keys []resource.Key) {
 	for _, table := range [...]*Table{live, t.table} {
-		if d := table.Domains.Find(resource.CanonicalHost(host)); d != nil {
+		if d := table.Domains.On(m.port).Find(resource.CanonicalHost(host)); d != nil {
 			keys = append(keys, d.Resource.Key())
 		}
 	}

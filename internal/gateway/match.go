@@ -3,6 +3,7 @@ package gateway
 import (
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -22,6 +23,19 @@ type Match struct {
 
 	namespace *Namespace // nil if the request has none
 	turn      uint64     // see [Match.Draw]
+	port      int        // see [PortOf]
+}
+
+// ByPort, in place of the name of a namespace, selects it among the domains that list the request's local port.
+const ByPort = "/port"
+
+// PortOf returns the port whose domains apply to a request, which is 0 unless ns is [ByPort].
+func PortOf(ns string, r *http.Request) int {
+	if ns != ByPort {
+		return 0
+	}
+	addr, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
+	return router.LocalPort(addr)
 }
 
 // MatchIn finds the route of a request in the namespace ns of t, or in that of its host if ns is empty. The error is a
@@ -37,16 +51,18 @@ func (g *Gateway) MatchWith(t *Table, ns string, r *http.Request, conditions rou
 	if _, ok := resource.NormalHost(r.Host); !ok {
 		return m, httpmsg.Errorf(http.StatusBadRequest, "malformed host %q", r.Host)
 	}
-	if r.TLS != nil && g.hosts != nil && g.hosts.Misdirected(resource.CanonicalHost(r.Host)) {
+	m.port = PortOf(ns, r)
+	// A port needs no 421, because its handshakes never get a cached certificate that its domains do not allow.
+	if m.port == 0 && r.TLS != nil && g.hosts != nil && g.hosts.Misdirected(resource.CanonicalHost(r.Host)) {
 		return m, httpmsg.Errorf(http.StatusMisdirectedRequest, "no domain needs certificates for %s any more", r.Host)
 	}
-	if ns != "" {
+	if ns != "" && ns != ByPort {
 		if m.namespace = t.Namespaces[ns]; m.namespace == nil {
 			return m, httpmsg.Errorf(http.StatusNotFound, "namespace not found: %s", ns)
 		}
 	} else {
 		opts, host := g.options.Load(), resource.CanonicalHost(r.Host)
-		if m.namespace = t.NamespaceOf(host, !opts.NoDefault); m.namespace == nil {
+		if m.namespace = t.NamespaceOn(m.port, host, !opts.NoDefault); m.namespace == nil {
 			return m, httpmsg.Errorf(http.StatusNotFound, "no namespace for %s", r.Host)
 		}
 		if opts.allowed != nil {

@@ -115,7 +115,18 @@ func (t *Table) NamespaceOf(host string, withDefault bool) *Namespace {
 	if d := t.Domains.Find(host); d != nil {
 		return t.Namespaces[d.Resource.Namespace]
 	}
-	return t.Namespaces[router.Fallback(t.Namespaces, t.Domains.Owners, withDefault)]
+	return t.Namespaces[router.Fallback(t.Namespaces, t.Domains.Owners, t.Domains.PortOwners, withDefault)]
+}
+
+// NamespaceOn is [Table.NamespaceOf] among the domains of a port, or for 0 those without. A port has no fallback.
+func (t *Table) NamespaceOn(port int, host string, withDefault bool) *Namespace {
+	if port == 0 {
+		return t.NamespaceOf(host, withDefault)
+	}
+	if d := t.Domains.On(port).Find(host); d != nil {
+		return t.Namespaces[d.Resource.Namespace]
+	}
+	return nil
 }
 
 // Service returns a service. The table may be nil.

@@ -1,6 +1,11 @@
 package resource
 
-import "errors"
+import (
+	"errors"
+	"math"
+	"slices"
+	"strconv"
+)
 
 var domainKind = Kind{
 	Name: "domain", Plural: "domains", Aliases: []string{"dom"}, Scope: InNamespace, Routed: true, MaxBody: smallBody,
@@ -28,12 +33,16 @@ const (
 // MaxPatterns is how many patterns one domain may have.
 const MaxPatterns = 1000
 
+// maxPorts is how many ports one domain may have. Its patterns are indexed once for each.
+const maxPorts = 64
+
 // Domain gives the requests for some hosts to a namespace. Its fields are described by their help
 // tags. What is stored of PrivateKey is encrypted: see package change.
 type Domain struct {
 	Name        string   `json:"name" dgate:"required" help:"Name of the domain."`
 	Namespace   string   `json:"namespace" dgate:"default=default" help:"Namespace whose routes serve the hosts."`
 	Patterns    []string `json:"patterns" dgate:"required" label:"Hosts" help:"Hosts: example.com, *.example.com, api.*, *shop*, * or /regular expression/. Case-insensitive."`
+	Ports       []int    `json:"ports,omitempty" dgate:"level=16" help:"Local ports of the server. If set, the domain applies only to sites with by_port on these ports."`
 	Priority    int      `json:"priority" help:"If several domains match a host, the highest priority wins; ties go to the name that sorts last."`
 	Cert        string   `json:"cert" dgate:"quiet" label:"Certificate" help:"Certificate chain, leaf first: PEM or base64-encoded PEM. It must cover the patterns. Matching names that it covers use it instead of an automatic certificate."`
 	PrivateKey  string   `json:"key" dgate:"secret" label:"Private key" help:"Private key: PEM or base64-encoded PEM. Returned as **redacted**; sending that back keeps the stored key."`
@@ -58,6 +67,7 @@ func (d *Domain) Validate() error {
 	patterns, wrong := d.checkPatterns()
 	errs = append(errs, wrong...)
 	errs = append(errs, checkEnum("tls", &d.TLS, "must be auto, each or off", TLSAuto, TLSEach, TLSOff))
+	errs = append(errs, d.checkPorts()...)
 	if d.DefaultCert && d.Cert == "" {
 		errs = append(errs, Invalid("defaultCert", "", "needs cert and key"))
 	}
@@ -83,6 +93,28 @@ func (d *Domain) checkPatterns() ([]HostPattern, []error) {
 		return nil, errs
 	}
 	return parsed, nil
+}
+
+func (d *Domain) checkPorts() (errs []error) {
+	if len(d.Ports) > maxPorts {
+		return []error{Invalid("ports", "", "must not be more than %d", maxPorts)}
+	}
+	for i, port := range d.Ports {
+		if port < 1 || port > math.MaxUint16 {
+			errs = append(errs, Invalid(index("ports", i), strconv.Itoa(port), "must be between 1 and 65535"))
+		} else if slices.Contains(d.Ports[:i], port) {
+			errs = append(errs, Invalid(index("ports", i), strconv.Itoa(port), "is listed twice"))
+		}
+	}
+	return errs
+}
+
+// Scopes returns the ports of the domain, or only 0 if it has none. Domains compete for hosts only within a scope.
+func (d *Domain) Scopes() []int {
+	if len(d.Ports) == 0 {
+		return []int{0}
+	}
+	return d.Ports
 }
 
 // References implements [Object].

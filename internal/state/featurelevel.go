@@ -85,6 +85,8 @@ const (
 	LevelDeployments = 16
 	// LevelConclusive adds "conclusive" to candidates, which an older leader would promote in doubt.
 	LevelConclusive = 16
+	// LevelPorts adds the "ports" of a domain and the "subjectAltNames" of a service.
+	LevelPorts = 16
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data.

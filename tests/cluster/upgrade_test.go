@@ -219,6 +219,13 @@ var leveledFeatures = []feature{
 	{state.LevelSplits, "/api/v1/namespace/moved", `{"use": [{"redirect": {"path": "/new"}}]}`, `"redirect"`},
 	{state.LevelInstances, "/api/v1/instances/default/pods", `{"addresses": ["pod.test:80"]}`, `"pod.test:80"`},
 	{state.LevelInstances, "/api/v1/service/default/x", `{"urls": ["http://x.test"], "instances": "pods"}`, `"pods"`},
+	{state.LevelPorts, "/api/v1/domain/default/port", `{"patterns": ["*"], "ports": [10000]}`, `"ports":[10000]`},
+	{
+		state.LevelPorts,
+		"/api/v1/service/default/named",
+		`{"urls": ["https://up.test"], "subjectAltNames": ["a.test"]}`,
+		`"subjectAltNames":["a.test"]`,
+	},
 	{state.LevelDeployments, "/api/v1/consumer/default/paused", `{"suspended": true}`, `"suspended":true`},
 	{
 		state.LevelConclusive,

@@ -162,7 +162,7 @@ func (c *comparison) replayLive() *outcome {
 // exercised returns the positions of the changes that the request has used, or no longer uses.
 func (c *comparison) exercised(live, next *outcome) []int {
 	view := cmp.Or(next.view, c.candidate.Overlay.View(change.Baseline))
-	view.Use(c.candidate.Domains(c.table, c.recording.request.Host)...)
+	view.Use(c.candidate.Domains(c.table, c.live.Match, c.recording.request.Host)...)
 	view.Use(c.next.Match.Resources(next.ran, next.upstream != "")...)
 	for _, key := range c.live.Match.Resources(live.ran, live.upstream != "") {
 		if key.Kind == "route" || c.candidate.Overlay.Deletes(key) {

@@ -20,10 +20,10 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 	t := g.Table()
 	hosts := map[string][]string{}
 	for d := range t.Domains.All() {
-		hosts[d.Namespace] = append(hosts[d.Namespace], d.Patterns...)
+		hosts[d.Namespace] = append(hosts[d.Namespace], hostsOf(d)...)
 	}
 	if n := t.NamespaceOf("", !g.Options().NoDefault); n != nil && t.Domains.Find("") == nil {
-		hosts[n.Resource.Name] = []string{"*"}
+		hosts[n.Resource.Name] = append(hosts[n.Resource.Name], "*")
 	}
 	report := &audit.Report{Namespaces: []audit.Namespace{}, Endpoints: []audit.Endpoint{}}
 	report.Candidate = slices.ContainsFunc(t.Candidates(), func(c *gateway.Candidate) bool {
@@ -48,6 +48,19 @@ func Audit(g *gateway.Gateway, selected func(namespace string) bool) *audit.Repo
 		return slices.Index(order, a.Access) - slices.Index(order, b.Access)
 	})
 	return report
+}
+
+// hostsOf returns the patterns of a domain, with its ports if it has any.
+func hostsOf(d *resource.Domain) (hosts []string) {
+	if len(d.Ports) == 0 {
+		return d.Patterns
+	}
+	for _, port := range d.Ports {
+		for _, pattern := range d.Patterns {
+			hosts = append(hosts, fmt.Sprintf("%s:%d", pattern, port))
+		}
+	}
+	return hosts
 }
 
 // audit returns the endpoints of the namespace, sorted by path.

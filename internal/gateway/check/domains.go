@@ -25,13 +25,15 @@ func (c *checker) hostWarnings() {
 			n, field := c.table.NamespaceOf(host.Text, !c.options.NoDefault), fmt.Sprintf("hosts[%d]", i)
 			switch {
 			case host.Form != resource.HostExact, n != nil && n.Resource.Name == route.Namespace:
+			case leadsByPort(c.table.Domains, host.Text, route.Namespace):
 			case c.table.Domains.Find(host.Text) != nil && n != nil && !ch.Confined:
 				c.warn(lint.HostInOtherNamespace.At(
 					route.Key(), field,
 					"route %s: host %s belongs to namespace %s, by domain %s", route.Name, route.Hosts[i],
 					n.Resource.Name, c.table.Domains.Find(host.Text).Resource.Name,
 				))
-			case c.table.Domains.Find(host.Text) != nil && n != nil, c.table.Domains.Owners[route.Namespace]:
+			case c.table.Domains.Find(host.Text) != nil && n != nil, c.table.Domains.Owners[route.Namespace],
+				c.table.Domains.PortOwners[route.Namespace]:
 				c.warn(lint.HostInOtherNamespace.At(
 					route.Key(), field,
 					"route %s: no domain of namespace %s matches host %s", route.Name, route.Namespace, route.Hosts[i],
@@ -39,6 +41,16 @@ func (c *checker) hostWarnings() {
 			}
 		}
 	}
+}
+
+// leadsByPort reports whether the domains of any port lead a host to a namespace.
+func leadsByPort(all *router.Domains, host, namespace string) bool {
+	for _, listed := range all.Ports {
+		if d := listed.Find(host); d != nil && d.Resource.Namespace == namespace {
+			return true
+		}
+	}
+	return false
 }
 
 // closingWarnings reports the first domain of a namespace that has served all hosts so far.
@@ -51,7 +63,7 @@ func (c *checker) closingWarnings() {
 	for _, ch := range c.changes {
 		switch obj := ch.Object.(type) {
 		case *resource.Domain:
-			if slices.Contains(obj.Patterns, "*") {
+			if len(obj.Ports) == 0 && slices.Contains(obj.Patterns, "*") {
 				return
 			}
 		case *resource.Route:
@@ -63,6 +75,10 @@ func (c *checker) closingWarnings() {
 	}
 	for _, ch := range c.changes {
 		d, ok := ch.Object.(*resource.Domain)
+		staysOpen := open.Resource.Name == resource.DefaultNamespace && !c.options.NoDefault
+		if ok && len(d.Ports) > 0 && (staysOpen || d.Namespace != open.Resource.Name) {
+			continue // see [router.Fallback]
+		}
 		if ok &&
 			(d.Namespace == open.Resource.Name || open.Resource.Name != resource.DefaultNamespace && !ch.Confined) {
 			c.warn(lint.FirstDomain.At(
@@ -96,9 +112,11 @@ func (c *checker) domainWarnings() {
 
 // takenBy names the other namespace whose domain takes precedence over res for a host, or returns "".
 func takenBy(d *router.Domains, res *resource.Domain, host string) string {
-	by := d.Find(host)
-	if by == nil || by.Resource.Namespace == res.Namespace || router.CompareDomains(by.Resource, res) >= 0 {
-		return ""
+	for _, port := range res.Scopes() {
+		by := d.On(port).Find(host)
+		if by != nil && by.Resource.Namespace != res.Namespace && router.CompareDomains(by.Resource, res) < 0 {
+			return by.Resource.Namespace
+		}
 	}
-	return by.Resource.Namespace
+	return ""
 }

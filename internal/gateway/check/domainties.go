@@ -2,6 +2,7 @@ package check
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
@@ -30,7 +31,7 @@ func (c *checker) tieWarnings() {
 	if len(all) == 0 {
 		return
 	}
-	for _, d := range c.table.Domains.Ranked {
+	for _, d := range slices.Concat(c.table.Domains.Ranked, c.table.Domains.Ported) {
 		if _, replaced := changed[d.Resource.Key()]; !replaced {
 			all = append(all, d)
 		}
@@ -74,7 +75,7 @@ func eachTie(all []*router.Domain, visit func(a, b domainPattern)) {
 			own := domainPattern{d.Resource, i}
 			for _, key := range coveringPatterns(p, own.Priority) {
 				for _, rival := range holders[key] {
-					if rival.Namespace != own.Namespace {
+					if rival.Namespace != own.Namespace && compete(own.Domain, rival.Domain) {
 						visit(own, rival)
 						visit(rival, own)
 					}
@@ -82,6 +83,11 @@ func eachTie(all []*router.Domain, visit func(a, b domainPattern)) {
 			}
 		}
 	}
+}
+
+// compete reports whether two domains share a port, or both have none.
+func compete(a, b *resource.Domain) bool {
+	return slices.ContainsFunc(a.Scopes(), func(port int) bool { return slices.Contains(b.Scopes(), port) })
 }
 
 // coveringPatterns returns a pattern and the wildcards of its parent domains.

@@ -32,7 +32,7 @@ func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *e
 		Method: r.Method, URL: scheme + "://" + r.Host + r.URL.RequestURI(),
 		Steps: []explain.Step{}, Upstreams: []string{}, Notes: []string{}, Others: []explain.Other{},
 	}
-	n := explainNamespace(t, ns, host, !g.Options().NoDefault, a)
+	n := explainNamespace(t, ns, host, gateway.PortOf(ns, r), !g.Options().NoDefault, a)
 	conditions := offline{g.Options()}
 	m, err := g.MatchWith(t, ns, r, conditions)
 	method, path := httpmsg.Method(r), urlpath.Normal(r.URL) // which has no dot segments any more
@@ -56,25 +56,29 @@ func Explain(g *gateway.Gateway, ns string, r *http.Request) (*gateway.Match, *e
 }
 
 // explainNamespace returns the namespace of a request, and adds the reason to a.
-func explainNamespace(t *gateway.Table, ns, host string, withDefault bool, a *explain.Answer) *gateway.Namespace {
-	if ns != "" {
+func explainNamespace(
+	t *gateway.Table, ns, host string, port int, withDefault bool, a *explain.Answer,
+) *gateway.Namespace {
+	if ns != "" && ns != gateway.ByPort {
 		a.Because = "it was selected explicitly"
 		if t.Namespaces[ns] != nil {
 			a.Namespace = ns
 		}
 		return t.Namespaces[ns]
 	}
-	a.Others = append(a.Others, nearDomains(t.Domains, host)...)
-	n := t.NamespaceOf(host, withDefault)
+	a.Others = append(a.Others, nearDomains(t.Domains.On(port), host)...)
+	n := t.NamespaceOn(port, host, withDefault)
 	if n == nil {
 		a.Because = "no domain matches the host"
-		if t.Domains.Owners[resource.DefaultNamespace] {
+		if port != 0 {
+			a.Because += " on this port"
+		} else if t.Domains.Owners[resource.DefaultNamespace] {
 			a.Because += ", and the default namespace has domains"
 		}
 		return nil
 	}
 	a.Namespace = n.Resource.Name
-	switch d := t.Domains.Find(host); {
+	switch d := t.Domains.On(port).Find(host); {
 	case d != nil:
 		a.Domain = &explain.Domain{
 			Namespace: d.Resource.Namespace,

@@ -185,9 +185,9 @@ func elsewhere(
 // otherHosts says why a host is not routed in a namespace.
 func otherHosts(d *router.Domains, namespace string) string {
 	var patterns []string
-	for _, each := range d.Ranked {
-		if each.Resource.Namespace == namespace {
-			patterns = append(patterns, each.Resource.Patterns...)
+	for each := range d.All() {
+		if each.Namespace == namespace {
+			patterns = append(patterns, hostsOf(each)...)
 		}
 	}
 	if len(patterns) == 0 {

@@ -115,28 +115,47 @@ func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves [
 	if !relevant {
 		return nil
 	}
-	removed, kept, added := partition(e.before.Domains, changed)
-	oldFallback := router.Fallback(e.before.Namespaces, e.before.Domains.Owners, withDefault)
-	newFallback := e.newFallback(slices.Concat(kept, added), withDefault)
+	ports := []int{0}
+	for _, d := range changed {
+		if d != nil {
+			ports = append(ports, d.Resource.Ports...)
+		}
+	}
+	ports = slices.AppendSeq(ports, maps.Keys(e.before.Domains.Ports))
+	slices.Sort(ports)
+	for _, port := range slices.Compact(ports) {
+		moves = append(moves, e.hostMovesOn(port, changed, withDefault)...)
+	}
+	return moves
+}
+
+// hostMovesOn returns the moves among the domains of a port, or for 0 those without ports.
+func (e *exposure) hostMovesOn(port int, changed map[resource.Key]*router.Domain, withDefault bool) []*hostMove {
+	before, here := e.before.Domains.On(port), maps.Clone(changed)
+	for key, d := range here {
+		if d != nil && !slices.Contains(d.Resource.Scopes(), port) {
+			here[key] = nil
+		}
+	}
+	removed, kept, added := partition(before, here)
+	var oldFallback, newFallback string
+	if port == 0 {
+		oldFallback = router.Fallback(e.before.Namespaces, before.Owners, before.PortOwners, withDefault)
+		newFallback = e.newFallback(changed, withDefault)
+	}
 	if removed == nil && added == nil && oldFallback == newFallback {
 		return nil
 	}
 	pairs, after := e.pairHosts(removed, kept, added, fallbackClaim(oldFallback), fallbackClaim(newFallback))
-	all := sync.OnceValue(func() *router.Domains {
-		byKey := map[resource.Key]*router.Domain{}
-		for _, d := range slices.Concat(kept, added) {
-			byKey[d.Resource.Key()] = d
-		}
-		all, _ := router.NewDomains(byKey) // invalid patterns are reported by validation
-		return all
-	})
+	all := sync.OnceValue(func() *router.Domains { return router.RankDomains(slices.Concat(kept, added)) })
+	var moves []*hostMove
 	seen := map[[2]string]*hostMove{}
 	for _, pair := range pairs {
 		from, to := pair[0], pair[1]
 		host, ok := overlap.Find(overlap.Host(
 			from.pattern,
 		), overlap.Host(to.pattern), &e.budget, func(host string) *overlap.Set {
-			return cmp.Or(from.rival(e.before.Domains, oldFallback, host), to.rival(after, newFallback, host))
+			return cmp.Or(from.rival(before, oldFallback, host), to.rival(after, newFallback, host))
 		})
 		if !ok {
 			continue
@@ -144,9 +163,9 @@ func (e *exposure) hostMoves(changes []change.Change, withDefault bool) (moves [
 		move := seen[[2]string{from.namespace, to.namespace}]
 		if move == nil {
 			move = &hostMove{
-				from: from.namespace, to: to.namespace, before: e.before.Domains, after: all,
+				from: from.namespace, to: to.namespace, before: before, after: all,
 				moves: func(host string) bool {
-					return from.rival(e.before.Domains, oldFallback, host) == nil &&
+					return from.rival(before, oldFallback, host) == nil &&
 						to.rival(all(), newFallback, host) == nil
 				},
 			}
@@ -225,8 +244,7 @@ func (e *exposure) pairHosts(
 		}
 	})
 	pair(oldFallback, newFallback)
-	after, _ = router.NewDomains(contenders) // invalid patterns are reported by validation
-	return pairs, after
+	return pairs, router.RankDomains(slices.Collect(maps.Values(contenders)))
 }
 
 // rival returns nil if a host goes to the namespace of the claim, and otherwise the hosts that go elsewhere with it.
@@ -247,17 +265,32 @@ func (c hostClaim) rival(all *router.Domains, fallback, host string) *overlap.Se
 	return overlap.Host(resource.HostPattern{Text: host})
 }
 
-// newFallback names the namespace of hosts without a domain after the change, which leaves the given domains.
-func (e *exposure) newFallback(all []*router.Domain, withDefault bool) string {
-	owners, namespaces := map[string]bool{}, map[string]*gateway.Namespace{} // only the keys matter
-	for _, d := range all {
-		owners[d.Resource.Namespace] = true
+// newFallback names the namespace of hosts without a domain after the change.
+func (e *exposure) newFallback(changed map[resource.Key]*router.Domain, withDefault bool) string {
+	owners, ported := map[string]bool{}, map[string]bool{}
+	add := func(d *resource.Domain) {
+		if len(d.Ports) > 0 {
+			ported[d.Namespace] = true
+		} else {
+			owners[d.Namespace] = true
+		}
 	}
+	for d := range e.before.Domains.All() {
+		if _, replaced := changed[d.Key()]; !replaced {
+			add(d)
+		}
+	}
+	for _, d := range changed {
+		if d != nil {
+			add(d.Resource)
+		}
+	}
+	namespaces := map[string]*gateway.Namespace{} // only the keys matter
 	maps.Copy(namespaces, e.before.Namespaces)
 	for name, d := range e.after {
 		if namespaces[name] = nil; d.res == nil {
 			delete(namespaces, name)
 		}
 	}
-	return router.Fallback(namespaces, owners, withDefault)
+	return router.Fallback(namespaces, owners, ported, withDefault)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"net"
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/hosts"
@@ -30,31 +31,79 @@ func ParseDomain(res *resource.Domain) *Domain {
 	return d
 }
 
-// Domains finds the domain that has a host. It never changes.
+// Domains finds the domain that has a host, among those of one [resource.Domain.Scopes]. It never changes.
 type Domains struct {
 	Ranked []*Domain // the best first
 	index  *hosts.Index
-	Owners map[string]bool // the namespaces that have a domain
+	Owners map[string]bool // the namespaces that have a domain in Ranked
+
+	// Only the result of [NewDomains] has these.
+	Ported     []*Domain        // the domains with ports
+	PortOwners map[string]bool  // their namespaces
+	Ports      map[int]*Domains // the same domains, by port
 }
 
-// NewDomains ranks domains. The error is about those that have no host because of it.
+// NewDomains ranks the domains without ports, and those of each port. The error is about those that have no host
+// because of it.
 func NewDomains(all map[resource.Key]*Domain) (*Domains, error) {
-	d := &Domains{Ranked: make([]*Domain, 0, len(all)), Owners: map[string]bool{}}
+	scopes, owners := map[int][]*Domain{}, map[string]bool{}
+	var ported []*Domain
 	var errs []error
 	for _, each := range all {
-		d.Ranked = append(d.Ranked, each)
-		d.Owners[each.Resource.Namespace] = true
+		for _, port := range each.Resource.Scopes() {
+			scopes[port] = append(scopes[port], each)
+		}
+		if len(each.Resource.Ports) > 0 {
+			ported, owners[each.Resource.Namespace] = append(ported, each), true
+		}
 		errs = append(errs, each.err)
 	}
+	slices.SortFunc(ported, func(a, b *Domain) int { return CompareDomains(a.Resource, b.Resource) })
+	d := RankDomains(scopes[0])
+	delete(scopes, 0)
+	d.Ported, d.PortOwners, d.Ports = ported, owners, map[int]*Domains{}
+	for port, listed := range scopes {
+		d.Ports[port] = RankDomains(listed)
+	}
+	return d, errors.Join(errs...)
+}
+
+// On returns the domains that list a port, or for 0 those without ports.
+func (d *Domains) On(port int) *Domains {
+	if port == 0 {
+		return d
+	}
+	if listed := d.Ports[port]; listed != nil {
+		return listed
+	}
+	return NoDomains()
+}
+
+// LocalPort returns the port of a connection's local address. Without one it returns -1, which no domain lists.
+func LocalPort(addr net.Addr) int {
+	port := 0
+	switch addr := addr.(type) {
+	case *net.TCPAddr:
+		port = addr.Port
+	case *net.UDPAddr:
+		port = addr.Port
+	}
+	return cmp.Or(port, -1)
+}
+
+// RankDomains ranks the domains of one scope. It keeps the slice.
+func RankDomains(all []*Domain) *Domains {
+	d := &Domains{Ranked: all, Owners: map[string]bool{}}
 	slices.SortFunc(d.Ranked, func(a, b *Domain) int { return CompareDomains(a.Resource, b.Resource) })
 	var patterns []hosts.Ranked
 	for rank, each := range d.Ranked {
+		d.Owners[each.Resource.Namespace] = true
 		for _, p := range each.Patterns {
 			patterns = append(patterns, hosts.Ranked{HostPattern: p, Rank: rank})
 		}
 	}
 	d.index = hosts.NewIndex(patterns)
-	return d, errors.Join(errs...)
+	return d
 }
 
 // Find returns the domain of a canonical host, or nil.
@@ -65,10 +114,10 @@ func (d *Domains) Find(host string) *Domain {
 	return nil
 }
 
-// All yields the resources.
+// All yields the resources, with or without ports.
 func (d *Domains) All() iter.Seq[*resource.Domain] {
 	return func(yield func(*resource.Domain) bool) {
-		for _, each := range d.Ranked {
+		for _, each := range slices.Concat(d.Ranked, d.Ported) {
 			if !yield(each.Resource) {
 				return
 			}
@@ -87,16 +136,25 @@ func CompareDomains(a, b *resource.Domain) int {
 
 // Fallback names the namespace of the hosts that no domain matches, or returns "". That is the default namespace unless
 // it has a domain, or else the only namespace as long as there are no domains. owners is [Domains.Owners].
-func Fallback[N any](namespaces map[string]N, owners map[string]bool, withDefault bool) string {
+// Those in ported, which is [Domains.PortOwners], neither become the only namespace nor displace it.
+func Fallback[N any](namespaces map[string]N, owners, ported map[string]bool, withDefault bool) string {
 	if _, ok := namespaces[resource.DefaultNamespace]; ok && withDefault && !owners[resource.DefaultNamespace] {
 		return resource.DefaultNamespace
 	}
-	if len(namespaces) == 1 && len(owners) == 0 {
-		for name := range namespaces {
-			return name
-		}
+	if len(owners) > 0 {
+		return ""
 	}
-	return ""
+	only := ""
+	for name := range namespaces {
+		if ported[name] {
+			continue
+		}
+		if only != "" {
+			return ""
+		}
+		only = name
+	}
+	return only
 }
 
 // NoDomains returns an empty set.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,10 +22,10 @@ type Opener interface {
 }
 
 // Directory indexes the stored domains. It is safe for concurrent use, and the methods that handshakes and requests
-// call never block.
+// call never block. A port selects the domains that list it, and 0 those without ports.
 type Directory struct {
 	keys  Opener
-	table atomic.Pointer[table]
+	table atomic.Pointer[tables]
 	seen  seenPatterns
 	news  chan struct{} // signals changed domains; capacity 1
 
@@ -35,7 +36,7 @@ type Directory struct {
 // New returns an empty directory.
 func New(keys Opener) *Directory {
 	d := &Directory{keys: keys, news: make(chan struct{}, 1), entries: map[resource.Key]*entry{}}
-	d.table.Store(newTable(nil))
+	d.table.Store(newTables(nil))
 	return d
 }
 
@@ -54,7 +55,7 @@ func (d *Directory) Update(domains iter.Seq[*resource.Domain]) {
 
 // swap rebuilds the lookup table from d.entries, publishes it, and signals d.news. The caller must hold d.mu.
 func (d *Directory) swap() {
-	d.table.Store(newTable(d.entries))
+	d.table.Store(newTables(d.entries))
 	select {
 	case d.news <- struct{}{}:
 	default:
@@ -142,12 +143,25 @@ var (
 	ErrOwn = errors.New("a domain provides its own certificate for it")
 )
 
-// Allow returns the domain that allows issuance for name, or an error if none does. The name is lowercase ASCII. The
+// Allow is [Directory.AllowOn] for any port, because all share the certificate that is issued for a name.
+func (d *Directory) Allow(name string) (resource.Key, error) {
+	key, err := d.AllowOn(0, name)
+	if err != nil {
+		for _, port := range d.table.Load().ports {
+			if key, err := d.AllowOn(port, name); err == nil {
+				return key, nil
+			}
+		}
+	}
+	return key, err
+}
+
+// AllowOn returns the domain that allows issuance for name, or an error if none does. The name is lowercase ASCII. The
 // domain with the most specific matching pattern decides. If several are equally specific, it is enough that one allows
 // issuance.
-func (d *Directory) Allow(name string) (resource.Key, error) {
+func (d *Directory) AllowOn(port int, name string) (resource.Key, error) {
 	name = canonical(name)
-	t := d.table.Load()
+	t := d.table.Load().on(port)
 	if e := t.own(name, time.Now()); e != nil {
 		if e.err != nil {
 			return resource.Key{}, fmt.Errorf("%w: %s, but %w", ErrOwn, e.res.Key(), e.err)
@@ -170,27 +184,27 @@ func (d *Directory) Allow(name string) (resource.Key, error) {
 	}
 }
 
-// Certificate returns the custom certificate for name, or nil. The caller must not modify it.
+// Certificate returns the custom certificate for name on port 0, or nil. The caller must not modify it.
 func (d *Directory) Certificate(name string) *tls.Certificate {
-	cert, _ := d.CertificateOf(name)
+	cert, _ := d.CertificateOf(0, name)
 	return cert
 }
 
 // CertificateOf is like [Directory.Certificate], and also returns the domain that provides it.
-func (d *Directory) CertificateOf(name string) (cert *tls.Certificate, of resource.Key) {
-	if e := d.table.Load().own(canonical(name), time.Now()); e != nil && e.err == nil {
+func (d *Directory) CertificateOf(port int, name string) (cert *tls.Certificate, of resource.Key) {
+	if e := d.table.Load().on(port).own(canonical(name), time.Now()); e != nil && e.err == nil {
 		return e.own, e.res.Key()
 	}
 	return nil, resource.Key{}
 }
 
 // Default returns the default certificate, or nil if there is none or if name is to get a certificate of its own.
-func (d *Directory) Default(name string) *tls.Certificate {
-	cert := d.table.Load().fallback
+func (d *Directory) Default(port int, name string) *tls.Certificate {
+	cert := d.table.Load().on(port).fallback
 	if cert == nil {
 		return nil
 	}
-	if _, err := d.Allow(name); err == nil || errors.Is(err, ErrOwn) {
+	if _, err := d.AllowOn(port, name); err == nil || errors.Is(err, ErrOwn) {
 		return nil
 	}
 	return cert
@@ -199,8 +213,8 @@ func (d *Directory) Default(name string) *tls.Certificate {
 // Elsewhere finds the hostnames in names whose requests are routed outside the namespace of the domain identified by
 // key. It maps each to the namespace that receives its requests. The domain's custom certificate is not served for
 // these hostnames.
-func (d *Directory) Elsewhere(key resource.Key, names []string) map[string]string {
-	t := d.table.Load()
+func (d *Directory) Elsewhere(port int, key resource.Key, names []string) map[string]string {
+	t := d.table.Load().on(port)
 	elsewhere := map[string]string{}
 	for _, name := range names {
 		if owner := t.owner(canonical(name)); owner != nil && owner.Namespace != key.Namespace {
@@ -228,14 +242,15 @@ func (d *Directory) Misdirected(host string) bool {
 	if !d.seen.has(host) || d.table.Load().fallback != nil {
 		return false
 	}
-	_, err := d.Allow(host)
+	_, err := d.AllowOn(0, host)
 	return err != nil && !errors.Is(err, ErrOwn)
 }
 
 // Exact reports whether a domain lists name as an exact pattern, rather than only matching it by wildcard.
 func (d *Directory) Exact(name string) bool {
-	_, ok := d.table.Load().exact[canonical(name)]
-	return ok
+	t, name := d.table.Load(), canonical(name)
+	lists := func(port int) bool { return t.on(port).exact[name].entry != nil }
+	return lists(0) || slices.ContainsFunc(t.ports, lists)
 }
 
 // Domain describes one domain in the directory.
@@ -244,6 +259,8 @@ type Domain struct {
 	Key resource.Key
 	// Version is the store revision of the domain.
 	Version uint64
+	// Port is the first of its ports, or 0.
+	Port int
 	// TLS is the domain's tls field.
 	TLS string
 	// Exact lists the domain's patterns that are plain hostnames, with no wildcard or port.
@@ -272,7 +289,7 @@ func (d *Directory) Domain(key resource.Key) (Domain, bool) {
 // Domains yields all domains in routing order, highest priority first.
 func (d *Directory) Domains() iter.Seq[Domain] {
 	return func(yield func(Domain) bool) {
-		for _, e := range d.table.Load().ranked {
+		for _, e := range d.table.Load().all {
 			if !yield(e.describe()) {
 				return
 			}
@@ -284,6 +301,7 @@ func (e *entry) describe() Domain {
 	d := Domain{
 		Key:      e.res.Key(),
 		Version:  e.res.Version,
+		Port:     e.res.Scopes()[0],
 		TLS:      e.res.TLS,
 		Prefetch: e.res.Prefetch,
 		HasOwn:   e.res.Cert != "",

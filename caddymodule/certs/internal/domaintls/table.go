@@ -48,21 +48,54 @@ type table struct {
 	fallback *tls.Certificate // that of the first usable domain with defaultCert, or nil
 }
 
-// newTable sorts the domains in entries by priority, highest first, and indexes their patterns and custom
-// certificates.
-func newTable(entries map[resource.Key]*entry) *table {
-	t := &table{
-		ranked: slices.AppendSeq(make([]*entry, 0, len(entries)), maps.Values(entries)),
-		exact:  make(map[string]ruling, len(entries)), suffixes: map[string]ruling{},
-		named: map[string][]*entry{}, wild: map[string][]*entry{},
+// tables holds the table of the domains without ports, and one for each port.
+type tables struct {
+	*table
+	all    []*entry // highest rank first
+	ports  []int    // the keys of byPort, sorted
+	byPort map[int]*table
+}
+
+// on returns the table of a port, or for 0 that of the domains without ports.
+func (t *tables) on(port int) *table {
+	if port == 0 {
+		return t.table
 	}
-	slices.SortFunc(t.ranked, func(a, b *entry) int {
+	if listed := t.byPort[port]; listed != nil {
+		return listed
+	}
+	return newTable(nil)
+}
+
+func newTables(entries map[resource.Key]*entry) *tables {
+	all := slices.SortedFunc(maps.Values(entries), func(a, b *entry) int {
 		return cmp.Or(
 			cmp.Compare(b.res.Priority, a.res.Priority),
 			cmp.Compare(b.res.Name, a.res.Name),
 			cmp.Compare(b.res.Namespace, a.res.Namespace),
 		)
 	})
+	scopes := map[int][]*entry{}
+	for _, e := range all {
+		for _, port := range e.res.Scopes() {
+			scopes[port] = append(scopes[port], e)
+		}
+	}
+	t := &tables{table: newTable(scopes[0]), all: all, byPort: map[int]*table{}}
+	delete(scopes, 0)
+	t.ports = slices.Sorted(maps.Keys(scopes))
+	for port, ranked := range scopes {
+		t.byPort[port] = newTable(ranked)
+	}
+	return t
+}
+
+// newTable indexes the patterns and custom certificates of domains.
+func newTable(ranked []*entry) *table {
+	t := &table{
+		ranked: ranked, exact: make(map[string]ruling, len(ranked)), suffixes: map[string]ruling{},
+		named: map[string][]*entry{}, wild: map[string][]*entry{},
+	}
 	for _, e := range t.ranked {
 		for _, p := range e.patterns {
 			switch {

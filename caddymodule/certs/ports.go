@@ -1,0 +1,123 @@
+package certs
+
+import (
+	"crypto/tls"
+	"fmt"
+	"net"
+	"slices"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+	"github.com/caddyserver/caddy/v2/modules/caddytls"
+
+	"github.com/dgate-io/caddy-dgate/caddymodule/private"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+)
+
+// [Manager] cannot keep ports apart: CertMagic looks in its cache first, and gives concurrent handshakes for one name
+// the result of the first. So this file decides before CertMagic does, in configurations that use by_port.
+
+type getCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error)
+
+// SeparatePorts limits the handshakes of a server to the domains of their port. ctx is the provisioning context of one
+// of its handlers.
+func (c *Config) SeparatePorts(ctx caddy.Context) {
+	own, ok := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
+	if !ok || len(own.TLSConnPolicies) == 0 {
+		return
+	}
+	if c.byPort = append(c.byPort, own); c.pending != nil {
+		return
+	}
+	c.pending = map[*caddytls.ConnectionPolicy]*caddyhttp.Server{}
+	httpApp, _ := ctx.App("http") // it is provisioning the handler, so it is loaded
+	for _, server := range httpApp.(*caddyhttp.App).Servers {
+		for _, policy := range server.TLSConnPolicies {
+			c.pending[policy] = server
+		}
+		// Caddy provisions policies after handlers, and has no hook before it listens. The matcher of one more policy
+		// serves as that hook. A handshake that gets this far would have failed anyway.
+		if len(server.TLSConnPolicies) > 0 && server.TLSConnPolicies[0].TLSConfig == nil {
+			server.TLSConnPolicies = append(server.TLSConnPolicies, &caddytls.ConnectionPolicy{
+				MatchersRaw: caddy.ModuleMap{"dgate": []byte("{}")}, Drop: true,
+			})
+		}
+	}
+}
+
+// intercept wraps the certificate lookup of the pending policies that Caddy has provisioned.
+func (c *Config) intercept(app App) {
+	for policy, server := range c.pending {
+		if policy.TLSConfig == nil {
+			continue
+		}
+		delete(c.pending, policy)
+		next, byPort := policy.TLSConfig.GetCertificate, slices.Contains(c.byPort, server)
+		policy.TLSConfig.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+			switch {
+			case hello.ServerName != "" && slices.Equal(hello.SupportedProtos, []string{"acme-tls/1"}):
+				return next(hello) // a CA's challenge
+			case byPort:
+				return c.certificateByPort(app, hello, next)
+			}
+			return c.certificateBesidePorts(hello, next)
+		}
+	}
+}
+
+// certificateByPort returns the certificate for a handshake on a server with by_port.
+func (c *Config) certificateByPort(app App, hello *tls.ClientHelloInfo, next getCertificate) (*tls.Certificate, error) {
+	name, port := nameOf(hello), router.LocalPort(hello.Conn.LocalAddr())
+	if err := waitFor(hello.Context(), app, name); err != nil {
+		return nil, err
+	}
+	if cert, _ := c.keeper.CertificateOf(port, name); cert != nil {
+		return cert, nil
+	}
+	_, err := c.keeper.AllowOn(port, name)
+	if err == nil || c.serves(name) {
+		marked := *hello
+		marked.Conn = portConn{hello.Conn, port}
+		return next(&marked)
+	}
+	if cert := c.keeper.Default(port, name); cert != nil {
+		return cert, nil
+	}
+	return nil, fmt.Errorf("no certificate for %s on port %d: %w", name, port, err)
+}
+
+// certificateBesidePorts returns the certificate for a handshake on any other server. For a name that is automatic only
+// on some port, it does what CertMagic would do without that port's certificate.
+func (c *Config) certificateBesidePorts(hello *tls.ClientHelloInfo, next getCertificate) (*tls.Certificate, error) {
+	name := nameOf(hello)
+	if !c.keeper.onlyByPort(name) || !c.onDemand(name) || c.serves(name) {
+		return next(hello)
+	}
+	for _, manager := range c.policy(name).Managers {
+		if cert, err := manager.GetCertificate(hello.Context(), hello); cert != nil || err != nil {
+			return cert, err
+		}
+	}
+	if private.HasPermission(c.tls()) && private.PermissionIs[*Permission](c.tls()) {
+		return nil, fmt.Errorf("no certificate for %s: only a domain with ports allows one", name)
+	}
+	return next(hello)
+}
+
+// onlyByPort reports whether only domains with ports allow issuance for name.
+func (k *Keeper) onlyByPort(name string) bool {
+	_, err := k.AllowOn(0, name)
+	return err != nil && k.allows(name)
+}
+
+// portConn carries the port of a handshake through CertMagic, to [Manager] and [Permission].
+type portConn struct {
+	net.Conn
+	port int
+}
+
+// portOf returns the port whose domains apply to a handshake, or 0 for those without ports.
+func portOf(hello *tls.ClientHelloInfo) int {
+	conn, _ := hello.Conn.(portConn)
+	return conn.port
+}
