@@ -40,7 +40,7 @@ var crossedKinds = map[string]crossedKind{
 	},
 	"service": {
 		fields: `{"urls": ["https://localhost:1"], "retries": 2, "retryTimeout": "1s", "connectTimeout": "2s", "requestTimeout": "3s", "tlsSkipVerify": true,
-		"totalTimeout": "4s", "retryOn": [429, 503], "discovery": "dns", "instances": "", "credential": {"secret": "absent", "header": "X-Key"}, "clientCertificate": "absent",
+		"totalTimeout": "4s", "retryOn": [429, 503], "discovery": "dns", "instances": "", "subjectAltNames": [], "credential": {"secret": "absent", "header": "X-Key"}, "clientCertificate": "absent",
 		"http2Only": true, "hideDGateHeaders": true, "literalPaths": true, "identityHeaders": {"X-User": "sub"}, "preserveHost": false, "disableQueryParams": true, "tags": ["a"], "proxy": {"flush_interval": -1}, "use": [{"cors": {"origins": "*"}}]}`,
 	},
 	"module": {
@@ -52,7 +52,7 @@ var crossedKinds = map[string]crossedKind{
 		"hosts": ["x.test", "*.x.test"], "when": "header({'X-Beta': '1'})", "rewrite": "/v2/{id}", "tags": ["a"], "use": [{"ip": {"deny": "192.0.2.1"}, "when": "method('GET')"}]}`,
 	},
 	"domain": {
-		fields: `{"patterns": ["x.test"], "priority": 7, "cert": "{$CERT}", "key": "{$KEY}", "defaultCert": true, "tls": "off", "prefetch": false, "tags": ["a"]}`,
+		fields: `{"patterns": ["x.test"], "ports": [10000], "priority": 7, "cert": "{$CERT}", "key": "{$KEY}", "defaultCert": true, "tls": "off", "prefetch": false, "tags": ["a"]}`,
 		sealed: "the private key is not exported",
 	},
 	"collection": {fields: `{"schema": {"type": "object"}, "visibility": "public", "type": "document", "tags": ["a"]}`},

@@ -69,6 +69,7 @@ var fieldEdits = map[string]fieldEdit{
 	"service.credential":         {"", "{secret: a}", "", seenUpstream},
 	"service.clientCertificate":  {"urls: ['https://$ADDR']", "a", "", seenUpstream},
 	"service.identityHeaders":    {"use: [key-auth: {}]", "{X-User: sub}", withKey, seenUpstream},
+	"service.subjectAltNames":    {"urls: ['https://$ADDR']", "[a.test]", "", seenUpstream},
 	"service.tlsSkipVerify":      {"urls: ['https://$ADDR']", "true", "", seenUpstream},
 	"service.http2Only":          {"", "true", "", seenUpstream},
 	"service.hideDGateHeaders":   {"", "true", "", seenUpstream},

@@ -61,6 +61,7 @@ func serviceFields(s *resource.Service) []field {
 		{"discovery", s.Discovery},
 		{"instances", s.Instances},
 		{"clientCertificate", s.ClientCertificate},
+		{"subjectAltNames", s.SubjectAltNames},
 		{"tlsSkipVerify", s.TLSSkipVerify},
 		{"http2Only", s.HTTP2Only},
 		{"hideDGateHeaders", s.HideDGateHeaders},

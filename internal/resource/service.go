@@ -42,6 +42,7 @@ type Service struct {
 	Credential         json.RawMessage `json:"credential,omitempty" dgate:"level=10" help:"Sends a secret upstream: {secret: name} as a bearer token, or {secret: name, header: X-Api-Key} as the bare value of that header."`
 	IdentityHeaders    json.RawMessage `json:"identityHeaders,omitempty" dgate:"level=15" help:"Headers that tell the upstream who is calling, such as {X-User: sub, X-Consumer: consumer}. Each gets a verified claim, or consumer, plan, tags or key. A list can state its separator, as in {claim: groups, join: ','}. The client's own values are removed on every route."`
 	ClientCertificate  string          `json:"clientCertificate,omitempty" dgate:"level=10" help:"Name of a secret with a certificate and its private key in PEM, for mutual TLS."`
+	SubjectAltNames    []string        `json:"subjectAltNames,omitempty" dgate:"level=16" help:"DNS names or URIs, such as SPIFFE IDs. The upstream's certificate must have one of them, in place of the server name."`
 	TLSSkipVerify      bool            `json:"tlsSkipVerify" label:"Skip TLS verification" help:"Do not verify the certificates of https upstreams."`
 	HTTP2Only          bool            `json:"http2Only" label:"HTTP/2 only" help:"Speak only HTTP/2 to the upstreams: h2 over TLS, h2c without."`
 	PreserveHost       Toggle          `json:"preserveHost,omitzero" dgate:"level=15" help:"Send the client's Host header upstream instead of the URL's. If unset, the namespace decides. A route can override it."`
@@ -92,6 +93,7 @@ func (s *Service) Validate() error {
 		}
 	}
 	errs = append(errs, checkUse(&s.Use, nil)...)
+	errs = append(errs, s.checkAltNames()...)
 	errs = append(errs, s.checkIdentityHeaders()...)
 	errs = append(errs, s.checkInstances(), s.checkSockets())
 	return errors.Join(slices.Concat(errs, s.checkProxy(), s.checkRetryOn(), s.checkAuth(), s.checkDiscovery())...)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -169,7 +170,7 @@ func newConnPool(
 	if key.Socket != "" {
 		egress.UseSocket(rt.Transport, guard, key.Socket)
 	}
-	customizesTLS := key.TLS && (http2 || key.Certificate != nil)
+	customizesTLS := key.TLS && (http2 || key.Certificate != nil || key.AltNames != "")
 	if customizesTLS && rt.Transport.TLSClientConfig == nil {
 		rt.Transport.TLSClientConfig = new(tls.Config)
 	}
@@ -179,6 +180,9 @@ func newConnPool(
 		) (*tls.Certificate, error) {
 			return key.Certificate, nil
 		}
+	}
+	if key.TLS && key.AltNames != "" {
+		requireAltName(rt.Transport.TLSClientConfig, strings.Split(key.AltNames, " "))
 	}
 	if http2 && key.TLS {
 		rt.Transport.Protocols = new(http.Protocols)

@@ -82,6 +82,8 @@ type TransportKey struct {
 	OwnScheme bool
 	// ServerName is the name that the certificate of a discovered address must have.
 	ServerName string
+	// AltNames are the service's subjectAltNames, separated by spaces. They are verified in place of the server name.
+	AltNames string
 	// Socket is the path of a Unix socket, or "".
 	Socket string
 	// Certificate is the client certificate, or nil.
@@ -184,6 +186,7 @@ func (s *Service) target(u *url.URL) (*Target, error) {
 		t.Transport.HTTP2 = true
 	case "https", "wss":
 		t.Transport.TLS, t.Transport.SkipVerify, port = true, s.Resource.TLSSkipVerify, "443"
+		t.Transport.AltNames = strings.Join(s.Resource.SubjectAltNames, " ")
 	default:
 		return nil, fmt.Errorf("scheme %q is not http, https, h2c, ws or wss", u.Scheme)
 	}

@@ -1,0 +1,43 @@
+package proxy
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// requireAltName makes config accept only certificates with one of names, in place of the server name.
+func requireAltName(config *tls.Config, names []string) {
+	// crypto/tls cannot skip only the name. Unlike VerifyPeerCertificate, the callback also sees resumed sessions.
+	config.InsecureSkipVerify = true
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		if err := verifyAltName(state.PeerCertificates, config.RootCAs, names); err != nil {
+			return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}
+		}
+		return nil
+	}
+}
+
+// verifyAltName verifies a server's chain, which is never empty. Without roots, it uses those of the system.
+func verifyAltName(chain []*x509.Certificate, roots *x509.CertPool, names []string) error {
+	leaf, options := chain[0], x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
+	for _, cert := range chain[1:] {
+		options.Intermediates.AddCert(cert)
+	}
+	if _, err := leaf.Verify(options); err != nil {
+		return err
+	}
+	uris := make([]string, len(leaf.URIs))
+	for i, u := range leaf.URIs {
+		uris[i] = u.String()
+	}
+	for _, name := range names {
+		isURI := strings.Contains(name, ":")
+		if isURI && slices.Contains(uris, name) || !isURI && leaf.VerifyHostname(name) == nil {
+			return nil
+		}
+	}
+	return fmt.Errorf("certificate is valid for %q, but subjectAltNames are %q", append(uris, leaf.DNSNames...), names)
+}

@@ -1,0 +1,53 @@
+package resource
+
+import (
+	"encoding/json"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Limits of `subjectAltNames`. The length is that of the longest SPIFFE ID.
+const (
+	maxAltNames      = 16
+	maxAltNameLength = 2048
+)
+
+var dnsAltName = regexp.MustCompile(`^(\*\.)?[\w-]+(\.[\w-]+)*$`)
+
+// checkAltNames validates `subjectAltNames`.
+func (s *Service) checkAltNames() (errs []error) {
+	const field = "subjectAltNames"
+	if s.SubjectAltNames = unique(s.SubjectAltNames); len(s.SubjectAltNames) == 0 {
+		return nil
+	}
+	var proxy struct {
+		Transport struct {
+			TLS struct {
+				SkipVerify bool `json:"insecure_skip_verify"`
+			} `json:"tls"`
+		} `json:"transport"`
+	}
+	_ = json.Unmarshal(s.Proxy, &proxy) // checkProxy reports what is wrong with it
+	switch {
+	case len(s.SubjectAltNames) > maxAltNames:
+		return []error{Invalid(field, "", "must not be more than %d", maxAltNames)}
+	case s.TLSSkipVerify:
+		errs = one(field, "cannot be verified with tlsSkipVerify: remove one of the two")
+	case proxy.Transport.TLS.SkipVerify:
+		errs = one(field, "cannot be verified with proxy.transport.tls.insecure_skip_verify: remove one of the two")
+	case slices.ContainsFunc(s.URLs, func(u string) bool { return !overTLS(u) }):
+		errs = one(field, "need TLS: all urls must begin with https or wss")
+	}
+	for i, name := range s.SubjectAltNames {
+		u, err := url.Parse(name)
+		isURI := err == nil && u.Scheme != "" && !validPort(u.Opaque+u.Host+u.Path) && !strings.Contains(name, " ")
+		if len(name) > maxAltNameLength || !isURI && !dnsAltName.MatchString(name) {
+			errs = append(errs, Invalid(
+				index(field, i), name, "must be a DNS name, or a URI such as spiffe://example.org/orders",
+			))
+		}
+	}
+	return errs
+}
