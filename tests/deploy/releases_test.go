@@ -43,7 +43,10 @@ func TestKubernetesReleases(t *testing.T) {
 	_, err = run("sh", "-c", "cd "+repository+" && "+submatches(`(helm show crds .*)`, err.Error())[0])
 	check(t, err)
 	eventually(t, "the upgrade", func() error { return k.helm("--reuse-values", on) })
-	k.kubectl("wait", "--for=condition=Established", "crd/middlewares.dgate.io")
+	eventually(t, "the CRD", func() error {
+		_, err := run("kubectl", "get", "middlewares")
+		return err
+	})
 	k.apply(`{apiVersion: dgate.io/v1alpha1, kind: Middleware, metadata: {name: mine}, spec: {use: [ip: {deny: [a]}]}}`)
 
 	helm("install", "second", chart, noPods, on, "--set=controller.gateway=false")

@@ -21,7 +21,8 @@ listeners:
 {{- if not ($.Capabilities.APIVersions.Has (print "gateway.networking.k8s.io/" .)) }}
 {{- $show := print "helm show crds oci://ghcr.io/dgate-io/charts/dgate --version " $.Chart.Version }}
 {{- if eq $.Chart.Version "0.0.0" }}{{ $show = "packaging/crds && helm show crds deploy/helm" }}{{ end }}
-{{- fail (printf "controller.enabled: the cluster lacks gateway.networking.k8s.io/%s. To install or update the CRDs of the Gateway API, run: %s | kubectl apply --server-side -f -" . $show) }}
+{{- $retry := ternary " If Helm has only just created it, repeat this command with --wait." "" $.Release.IsInstall }}
+{{- fail (printf "controller.enabled: the cluster lacks gateway.networking.k8s.io/%s.%s To install or update the CRDs of the Gateway API, run: %s | kubectl apply --server-side -f -" . $retry $show) }}
 {{- end }}
 {{- end }}
 {{- end }}
