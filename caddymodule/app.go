@@ -327,7 +327,7 @@ func (a *App) PrepareServer(ctx caddy.Context) {
 	}
 }
 
-// CertConfig implements [certs.App].
+// CertConfig returns the certificate settings of the app's configuration, which the TLS modules need for by_port.
 func (a *App) CertConfig() *certs.Config { return a.config.Certs }
 
 // Certs implements [certs.App].

@@ -105,6 +105,9 @@ func (h *Gateway) Provision(ctx caddy.Context) error {
 	h.headers = h.app.GlobalHeaderList()
 	h.closing, h.place = serverClosing(ctx), site.Of(ctx, h)
 	h.app.PrepareServer(ctx)
+	if h.ByPort {
+		recordSocketAddrs(ctx)
+	}
 	return errors.Join(redact.Server(ctx), h.app.RequireStore())
 }
 

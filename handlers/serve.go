@@ -100,6 +100,7 @@ func (h *Gateway) match(r *http.Request) routing {
 	table, namespace := gw.Table(), h.Namespace
 	if h.ByPort {
 		namespace = gateway.ByPort
+		restoreSocketAddr(r)
 	}
 	route.state.Outdated, route.state.State.Table = table.Outdated(), table.Index
 	route.Match, route.Err = gw.MatchIn(table, namespace, r)

@@ -112,7 +112,9 @@ func (*anyHandshake) Provision(ctx caddy.Context) error {
 	} else if err != nil {
 		return fmt.Errorf("dgate app: %w", err)
 	}
-	app.(App).CertConfig().intercept(app.(App))
+	if app, ok := app.(configuredApp); ok {
+		app.CertConfig().intercept(app)
+	}
 	return nil
 }
 

@@ -11,13 +11,19 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddytls"
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/private"
-	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/localaddr"
 )
 
 // [Manager] cannot keep ports apart: CertMagic looks in its cache first, and gives concurrent handshakes for one name
 // the result of the first. So this file decides before CertMagic does, in configurations that use by_port.
 
 type getCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error)
+
+// configuredApp is an [App] that supports by_port.
+type configuredApp interface {
+	App
+	CertConfig() *Config
+}
 
 // SeparatePorts limits the handshakes of a server to the domains of their port. ctx is the provisioning context of one
 // of its handlers.
@@ -67,11 +73,11 @@ func (c *Config) intercept(app App) {
 
 // certificateByPort returns the certificate for a handshake on a server with by_port.
 func (c *Config) certificateByPort(app App, hello *tls.ClientHelloInfo, next getCertificate) (*tls.Certificate, error) {
-	name, port := nameOf(hello), router.LocalPort(hello.Conn.LocalAddr())
+	name, port := nameOf(hello), acceptingPort(hello.Conn)
 	if err := waitFor(hello.Context(), app, name); err != nil {
 		return nil, err
 	}
-	if cert, _ := c.keeper.CertificateOf(port, name); cert != nil {
+	if cert, _ := c.keeper.CertificateOn(port, name); cert != nil {
 		return cert, nil
 	}
 	_, err := c.keeper.AllowOn(port, name)
@@ -84,6 +90,17 @@ func (c *Config) certificateByPort(app App, hello *tls.ClientHelloInfo, next get
 		return cert, nil
 	}
 	return nil, fmt.Errorf("no certificate for %s on port %d: %w", name, port, err)
+}
+
+// acceptingPort returns the port that accepted the connection of a handshake, or -1, which no domain lists.
+func acceptingPort(conn net.Conn) int {
+	if port := localaddr.Of(conn).Port; port != 0 {
+		return port
+	}
+	if addr, ok := conn.LocalAddr().(*net.UDPAddr); ok && addr.Port != 0 {
+		return addr.Port // QUIC has only a stand-in for the connection
+	}
+	return -1
 }
 
 // certificateBesidePorts returns the certificate for a handshake on any other server. For a name that is automatic only

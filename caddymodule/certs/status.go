@@ -42,7 +42,7 @@ func (c *Config) Status(ctx context.Context, key resource.Key) (adminext.DomainS
 	if d.Err != nil {
 		found.Add(lint.NoCertificate, "cert", "the certificate is not served: %v", d.Err)
 	}
-	for name, namespace := range k.Elsewhere(d.Port, key, d.Exact) {
+	for name, namespace := range k.ElsewhereOn(d.Port, key, d.Exact) {
 		if d.HasOwn {
 			found.Add(
 				lint.HostInOtherNamespace, "patterns",
@@ -123,7 +123,7 @@ func (c *Config) nameStatus(
 		before, after := leaf.NotBefore.UTC(), leaf.NotAfter.UTC()
 		s.Issuer, s.Serial, s.NotBefore, s.NotAfter = leaf.Issuer.String(), leaf.SerialNumber.Text(16), &before, &after
 	}
-	if own, of := k.CertificateOf(d.Port, name); own != nil {
+	if own, of := k.CertificateOn(d.Port, name); own != nil {
 		s.Source, s.Domain = "own", of.Namespace+"/"+of.Name
 		show(own.Leaf)
 		return s

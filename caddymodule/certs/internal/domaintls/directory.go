@@ -186,12 +186,17 @@ func (d *Directory) AllowOn(port int, name string) (resource.Key, error) {
 
 // Certificate returns the custom certificate for name on port 0, or nil. The caller must not modify it.
 func (d *Directory) Certificate(name string) *tls.Certificate {
-	cert, _ := d.CertificateOf(0, name)
+	cert, _ := d.CertificateOf(name)
 	return cert
 }
 
 // CertificateOf is like [Directory.Certificate], and also returns the domain that provides it.
-func (d *Directory) CertificateOf(port int, name string) (cert *tls.Certificate, of resource.Key) {
+func (d *Directory) CertificateOf(name string) (cert *tls.Certificate, of resource.Key) {
+	return d.CertificateOn(0, name)
+}
+
+// CertificateOn is [Directory.CertificateOf] for the domains of a port.
+func (d *Directory) CertificateOn(port int, name string) (cert *tls.Certificate, of resource.Key) {
 	if e := d.table.Load().on(port).own(canonical(name), time.Now()); e != nil && e.err == nil {
 		return e.own, e.res.Key()
 	}
@@ -213,7 +218,12 @@ func (d *Directory) Default(port int, name string) *tls.Certificate {
 // Elsewhere finds the hostnames in names whose requests are routed outside the namespace of the domain identified by
 // key. It maps each to the namespace that receives its requests. The domain's custom certificate is not served for
 // these hostnames.
-func (d *Directory) Elsewhere(port int, key resource.Key, names []string) map[string]string {
+func (d *Directory) Elsewhere(key resource.Key, names []string) map[string]string {
+	return d.ElsewhereOn(0, key, names)
+}
+
+// ElsewhereOn is [Directory.Elsewhere] for the domains of a port.
+func (d *Directory) ElsewhereOn(port int, key resource.Key, names []string) map[string]string {
 	t := d.table.Load().on(port)
 	elsewhere := map[string]string{}
 	for _, name := range names {

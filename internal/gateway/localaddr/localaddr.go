@@ -1,0 +1,47 @@
+// Package localaddr finds the address that accepted a connection. LocalAddr cannot tell, because behind the PROXY
+// protocol it returns whatever the header says.
+package localaddr
+
+import (
+	"net"
+	"reflect"
+)
+
+// Of returns the address of the TCP socket under the wrappers of conn, or else one with port 0. It never reads from
+// the connection, so an accept loop may call it.
+func Of(conn net.Conn) *net.TCPAddr {
+	for conn != nil {
+		switch c := conn.(type) {
+		case *net.TCPConn:
+			if addr, ok := c.LocalAddr().(*net.TCPAddr); ok {
+				return addr
+			}
+			return new(net.TCPAddr)
+		case interface{ NetConn() net.Conn }: // TLS
+			conn = c.NetConn()
+		case interface{ Raw() net.Conn }: // the PROXY protocol
+			conn = c.Raw()
+		default:
+			conn = embedded(conn)
+		}
+	}
+	return new(net.TCPAddr)
+}
+
+// embedded returns the field Conn of a wrapper, or nil. Caddy's own wrappers have no accessor for it.
+func embedded(conn net.Conn) net.Conn {
+	wrapper := reflect.Indirect(reflect.ValueOf(conn))
+	if wrapper.Kind() != reflect.Struct {
+		return nil
+	}
+	field, ok := wrapper.Type().FieldByName("Conn")
+	if !ok {
+		return nil
+	}
+	value, err := wrapper.FieldByIndexErr(field.Index)
+	if err != nil || !value.CanInterface() {
+		return nil
+	}
+	inner, _ := value.Interface().(net.Conn)
+	return inner
+}
