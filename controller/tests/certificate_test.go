@@ -53,7 +53,7 @@ func TestListenerCertificates(t *testing.T) {
 	f.certificate("edge/wide", "*.shop.test")
 	f.certificate("edge/narrow", "*.shop.test")
 	f.certificate("web/own", "*.shop.test")
-	main := f.gateway("edge/main", "listeners: ["+tlsListener("wide", 443, "*.shop.test", "name: wide")+
+	main := f.gateway("edge/main", "listeners: ["+tlsListener("wide", 443, "*.shop.test", "name: absent}, {name: wide")+
 		tlsListener("narrow", 443, "a.shop.test", "name: narrow")+
 		tlsListener("foreign", 443, "b.shop.test", "namespace: web, name: own")+"]")
 	f.gateway("web/other", "listeners: ["+tlsListener("same", 444, "a.shop.test", "name: own")+"]")
@@ -95,4 +95,8 @@ func TestAutomaticAndIngressCertificates(t *testing.T) {
 	if got := fmt.Sprint(f.out.Statuses[ingress].Warnings); got != want {
 		t.Errorf("got warnings %s, want %s", got, want)
 	}
+	f.certificate("shop/tls", "route.shop.test")
+	f.ingress("shop/i", "tls: [{secretName: tls}], rules: ["+ingressRule("route.shop.test", "Prefix", "/b", "b")+"]")
+	f.sync()
+	f.wantIssuer("route.shop.test", "shop/tls")
 }

@@ -66,8 +66,26 @@ func TestAnnotations(t *testing.T) {
 		f.wantProblem(ingress, c.reason)
 	}
 	route := f.route("shop/kong", at("/kong")+to("a"))
-	f.objects[route].SetAnnotations(map[string]string{"konghq.com/plugins": "key-auth"})
-	f.sync()
-	f.want("/kong", "500")
-	f.wantProblem(route, "konghq.com/plugins")
+	for _, name := range []string{"konghq.com/plugins", "dgate.io/middleware"} {
+		f.objects[route].SetAnnotations(map[string]string{name: "keys"})
+		f.sync()
+		f.want("/kong", "500")
+		f.wantProblem(route, name)
+	}
+}
+
+func TestIngressExpressionsFailClosed(t *testing.T) {
+	f := start(t)
+	f.route("web/site", to("site"))
+	for path, request := range map[string]string{
+		"/(admin|internal)": "/admin/x", "/console*": "/console2", "/private/.+": "/private/a", "/metrics$": "/metrics",
+		"/ot/*": "/ot/a", "/a/(?!b)": "/a/c", "/*": "",
+	} {
+		ingress := f.ingress("shop/i", "rules: ["+ingressRule("", "ImplementationSpecific", path, "a")+"]")
+		f.sync()
+		f.wantProblem(ingress, "must be a plain prefix")
+		if f.want("/other", "web/site"); request != "" {
+			f.want(request, "500")
+		}
+	}
 }

@@ -120,7 +120,7 @@ func TestSafeDefaults(t *testing.T) {
 	f.put("Middleware", "shop/keys", "spec: {use: [key-auth: {}]}")
 	declared := f.route(
 		"shop/declared", to("a")+using("open"), at("/api")+to("a")+using("keys"),
-		at("/moved")+"filters: [{requestRedirect: {scheme: https}}]",
+		at("/moved")+"filters: [{requestRedirect: {scheme: https}}]", at("/.well-known/acme-challenge/token")+to("b"),
 	)
 	for i := range 300 {
 		f.route(fmt.Sprint("shop/r", i), at(fmt.Sprint("/r", i))+to("b"))
@@ -139,6 +139,7 @@ func TestSafeDefaults(t *testing.T) {
 		f.want("/", "shop/a")
 		f.want("/api", "401")
 		f.want("/moved", "302")
+		f.want("/.well-known/acme-challenge/token", "shop/b")
 	}
 	f.want("/API/x", "400")
 }

@@ -131,3 +131,70 @@ func TestMoreRoutesThanOneTransactionHolds(t *testing.T) {
 	f.want("/r0-0", "shop/a")
 	f.want("/r699-14", "shop/a")
 }
+
+func TestRenamedPortKeepsItsEndpoints(t *testing.T) {
+	f := start(t)
+	f.route("shop/r", to("a"))
+	target := *f.endpoints[refOf("Service", "shop/a")][0].Ports[0].Port
+	for ports, want := range map[string]string{
+		"{name: new, port: 80, targetPort: http}":                                         "shop/a",
+		fmt.Sprintf("{name: new, port: 80, targetPort: %d}, {name: x, port: 81}", target): "shop/a",
+		"{name: new, port: 80, targetPort: 1}, {name: web, port: 81}":                     "503",
+	} {
+		f.put("Service", "shop/a", "spec: {ports: ["+ports+"]}")
+		f.sync()
+		f.want("/", want)
+	}
+}
+
+func TestGatewayOutlivesItsClass(t *testing.T) {
+	f := start(t)
+	f.route("shop/r", to("a"))
+	f.sync()
+	delete(f.objects, refOf("GatewayClass", "dgate"))
+	f.sync()
+	f.want("GET http://shop.test:10000/", "shop/a")
+	f.put("GatewayClass", "dgate", "spec: {controllerName: example.com/other}")
+	f.sync()
+	f.want("GET http://shop.test:10000/", "404")
+}
+
+func TestOnlyRealOpeningsWarn(t *testing.T) {
+	f := start(t)
+	f.put("Middleware", "shop/keys", "spec: {use: [key-auth: {}]}")
+	f.sync()
+	for _, rule := range []string{to("a"), to("none"), to("a"), using("none"), to("a"), to("a") + using("keys")} {
+		f.route("shop/r", at("/api")+rule)
+		if f.sync(); len(f.out.Warnings) > 0 {
+			t.Errorf("%s: got %v", rule, f.out.Warnings)
+		}
+	}
+	f.route("shop/hole", at("/api/orders")+to("a"))
+	if f.sync(); !strings.Contains(fmt.Sprint(f.out.Warnings), "no longer requires key-auth") {
+		t.Errorf("got %v, want a warning about the opening", f.out.Warnings)
+	}
+}
+
+func TestRestoreIsNoticedAndRepaired(t *testing.T) {
+	f := start(t)
+	f.route("shop/r", to("a"))
+	f.sync()
+	backup := f.admin("GET", "cluster/backup", "")
+	f.backend(refOf("Service", "shop/a"), "new pod")
+	f.check(f.instances.Update(t.Context(), refOf("Service", "shop/a")))
+	f.route("shop/added", at("/b")+to("b"))
+	if f.sync(); f.syncer.Restored(t.Context()) {
+		t.Error("an ordinary change counts as a restore")
+	}
+	f.admin("POST", "cluster/restore", backup)
+	f.want("/b", "shop/a")
+	if !f.syncer.Restored(t.Context()) {
+		t.Error("the restore goes unnoticed")
+	}
+	f.attempt(true)
+	f.want("/", "new pod")
+	f.want("/b", "shop/b")
+	if f.syncer.Restored(t.Context()) {
+		t.Error("the restore is reported again")
+	}
+}

@@ -16,6 +16,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/translate"
 )
 
 const (
@@ -47,11 +49,13 @@ func NewClient(token string, nodes func() []string) *Client {
 // response is the body of a successful request.
 type response struct {
 	Data     json.RawMessage
-	Findings []struct {
-		Rule, Message string
-		Resource      struct{ Kind, Name string }
-	}
-	index string // the header X-DGate-Index
+	Findings []finding
+	index    string // the header X-DGate-Index
+}
+
+type finding struct {
+	Rule, Message string
+	Resource      translate.Key
 }
 
 // apiError is an error response.
@@ -108,13 +112,14 @@ func (c *Client) send(
 ) (r response, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+node+"/dgate/api/v1/"+path, bytes.NewReader(payload))
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+node+"/dgate/"+path, bytes.NewReader(payload))
 	if err != nil {
 		return r, err
 	}
 	req.Header.Set("Authorization", "Bearer "+c.token)
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", "dgate-controller")
+	req.Header.Set("X-DGate-Source", "file") // or DGate would take our deletions for manual changes
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return r, err
@@ -144,7 +149,7 @@ func (c *Client) confirm(ctx context.Context, index string) error {
 	var all sync.WaitGroup
 	for i, node := range nodes {
 		all.Go(func() {
-			if _, err := c.send(ctx, confirmTimeout, http.MethodGet, node, "namespace?index="+index, nil); err != nil {
+			if _, err := c.send(ctx, confirmTimeout, http.MethodGet, node, "api/v1/namespace?index="+index, nil); err != nil {
 				// The text goes into statuses, so it must stay the same from one attempt to the next.
 				errs[i] = fmt.Errorf("the DGate node %s has not confirmed the change", node)
 			}

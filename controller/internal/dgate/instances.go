@@ -73,7 +73,7 @@ func (in *Instances) write(ctx context.Context, l *list) error {
 		return nil
 	}
 	body := map[string]any{"addresses": append([]string{}, addresses...)}
-	_, err := in.client.call(ctx, http.MethodPut, "instances/"+l.Namespace+"/"+l.Name, body, nil)
+	_, err := in.client.call(ctx, http.MethodPut, "api/v1/instances/"+l.Namespace+"/"+l.Name, body, nil)
 	l.addresses, l.known = addresses, err == nil
 	return err
 }
@@ -123,7 +123,7 @@ func (in *Instances) read(ctx context.Context) error {
 		listKey
 		Addresses []string
 	}
-	if _, err := in.client.call(ctx, http.MethodGet, "instances?consistency=strong", nil, &all); err != nil {
+	if _, err := in.client.call(ctx, http.MethodGet, "api/v1/instances?consistency=strong", nil, &all); err != nil {
 		return err
 	}
 	found := map[listKey][]string{}

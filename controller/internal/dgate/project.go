@@ -36,6 +36,7 @@ type member struct {
 	// digest is zero unless the controller has written this version itself.
 	digest translate.Digest
 	source object.Ref
+	filler bool
 	wanted bool
 	// inUse is set if something outside the project prevents its deletion.
 	inUse bool
@@ -79,7 +80,7 @@ func (p *project) read(ctx context.Context, namespace stored) error {
 		list := []stored{namespace}
 		if kind != "namespace" {
 			list = nil
-			path := kind + "?consistency=strong&namespace=" + p.namespace
+			path := "api/v1/" + kind + "?consistency=strong&namespace=" + p.namespace
 			if _, err := p.client.call(ctx, http.MethodGet, path, nil, &list); err != nil {
 				return err
 			}
@@ -90,7 +91,7 @@ func (p *project) read(ctx context.Context, namespace stored) error {
 			}
 			key, m := translate.Key{Kind: kind, Name: s.Name}, &member{version: s.Version}
 			if known := p.members[key]; known != nil && known.version == s.Version {
-				m.digest, m.source = known.digest, known.source
+				m.digest, m.source, m.filler = known.digest, known.source, known.filler
 			}
 			members[key] = m
 		}
@@ -157,11 +158,15 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 			Version uint64
 		}
 	}
-	r, err := p.client.call(ctx, http.MethodPost, "apply", map[string]any{"operations": ops}, &applied)
+	r, err := p.client.call(ctx, http.MethodPost, "api/v1/apply", map[string]any{"operations": ops}, &applied)
 	if err != nil {
 		return err
 	}
 	p.index = r.index
+	r.Findings = slices.DeleteFunc(r.Findings, func(f finding) bool {
+		before := p.members[f.Resource]
+		return before != nil && before.filler && f.Rule == "guard-removed"
+	})
 	for i, result := range applied.Results {
 		resource := ops[i].resource
 		if resource == nil {
@@ -169,14 +174,14 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 			continue
 		}
 		p.members[resource.Key] = &member{
-			version: result.Version, digest: resource.Digest, source: resource.Source, wanted: true,
+			version: result.Version, digest: resource.Digest, source: resource.Source, filler: resource.Filler, wanted: true,
 		}
 		if result.Action != "unchanged" {
 			p.unconfirmed[resource.Source] = true
 		}
 	}
 	for _, finding := range r.Findings {
-		if m := p.members[translate.Key(finding.Resource)]; m != nil && m.source.Kind != "" {
+		if m := p.members[finding.Resource]; m != nil && m.source.Kind != "" && !m.filler {
 			p.warnings = append(p.warnings, Warning{m.source, finding.Message + " [" + finding.Rule + "]"})
 		}
 	}

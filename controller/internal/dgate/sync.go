@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/controller/internal/object"
@@ -20,6 +21,8 @@ type Syncer struct {
 	rejected  map[translate.Digest]string
 	// readIndex is the index at the last read. It is empty if a failed write has left the stored state uncertain.
 	readIndex string
+	// polledIndex is the index at the last look for a restore.
+	polledIndex string
 }
 
 // Outcome is the result of [Syncer.Sync].
@@ -172,7 +175,7 @@ func (s *Syncer) project(namespace string) *project {
 // read learns what DGate has stored, unless nothing has been written since the last time.
 func (s *Syncer) read(ctx context.Context) error {
 	var namespaces []stored
-	r, err := s.client.call(ctx, http.MethodGet, "namespace?consistency=strong", nil, &namespaces)
+	r, err := s.client.call(ctx, http.MethodGet, "api/v1/namespace?consistency=strong", nil, &namespaces)
 	if err != nil || r.index == s.readIndex {
 		return err
 	}
@@ -191,4 +194,30 @@ func (s *Syncer) read(ctx context.Context) error {
 		s.readIndex = r.index
 	}
 	return err
+}
+
+// Restored reports whether a backup has been restored since the last audit. That brings back old routes and the
+// addresses of pods that are gone, so it cannot wait for the next one. It is cheap enough to call every second.
+func (s *Syncer) Restored(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	r, err := s.client.call(ctx, http.MethodGet, "api/v1/namespace", nil, nil)
+	if err != nil || r.index == s.polledIndex {
+		return false
+	}
+	var latest []struct {
+		Index   uint64
+		Changes []struct{} // only a restore has none
+	}
+	if _, err := s.client.call(ctx, http.MethodGet, "history?limit=5", nil, &latest); err != nil {
+		return false
+	}
+	s.polledIndex = r.index
+	read, _ := strconv.ParseUint(s.readIndex, 10, 64)
+	for _, transaction := range latest {
+		if transaction.Index > read && len(transaction.Changes) == 0 {
+			return true
+		}
+	}
+	return false
 }

@@ -103,10 +103,12 @@ func (l *leader) isConcerned() bool {
 }
 
 func (l *leader) reconcile(ctx context.Context, key object.Ref) error {
-	defer func() { l.configuration.AddAfter(key, auditInterval-time.Since(l.lastAudit)) }()
+	defer l.configuration.AddAfter(key, time.Second)
 	audit := time.Since(l.lastAudit) >= auditInterval
 	if !l.isConcerned() && !audit {
-		return nil
+		if audit = l.syncer.Restored(ctx); !audit {
+			return nil
+		}
 	}
 	if audit {
 		l.lastAudit = time.Now()

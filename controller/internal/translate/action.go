@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"k8s.io/utils/ptr"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
@@ -26,6 +27,7 @@ type action struct {
 	needs       []*Resource
 	revision    string
 	middlewares []string
+	filler      bool // see [Resource.Filler]
 	// An invalid action cannot be used. With an unresolved backend, only that backend's share of requests gets 500.
 	invalid, unresolved *problem
 }
@@ -37,7 +39,9 @@ type share struct {
 }
 
 // errorAction responds with a status. It shows nothing, so it needs no guard.
-func errorAction(status int) *action { return &action{Use: []fields{respond(status)}, Public: true} }
+func errorAction(status int) *action {
+	return &action{Use: []fields{respond(status)}, Public: true, filler: true}
+}
 
 func (g *gateway) newAction(from object.Ref, r rule) *action {
 	a := &action{gateway: g, from: from, revision: g.guards, invalid: r.invalid}
@@ -61,9 +65,22 @@ func (g *gateway) newAction(from object.Ref, r rule) *action {
 	if a.Service == "" && a.Split == nil {
 		a.rewrite = nil
 		a.Public = a.Public || a.middlewares == nil // it is only a redirect or an error
+		a.filler = a.middlewares == nil && a.redirect == nil
 	}
+	a.Public = a.Public || a.middlewares == nil && solvesChallenge(r.Matches)
 	a.fail(g.rejection(a.needs...))
 	return a
+}
+
+// solvesChallenge reports whether a rule serves only ACME's HTTP challenges, which RFC 8555 requires to be public.
+// cert-manager creates such rules without a Middleware, and its renewals would fail under the safe defaults.
+func solvesChallenge(matches []gatewayv1.HTTPRouteMatch) bool {
+	if len(matches) != 1 || matches[0].Path == nil {
+		return false
+	}
+	path := matches[0].Path
+	isLiteral := text(path.Type, "") != "RegularExpression"
+	return isLiteral && strings.HasPrefix(text(path.Value, ""), "/.well-known/acme-challenge/")
 }
 
 func (a *action) fail(p *problem) { a.invalid = cmp.Or(a.invalid, p) }

@@ -41,6 +41,21 @@ func checkAnnotations(ingress, class object.Object) *problem {
 	return foreignAnnotations(foreign)
 }
 
+// checkRouteAnnotations rejects an HTTPRoute or GRPCRoute that expects a guard from an annotation. The Gateway API
+// discourages that, so only Kong's and our own come into question.
+func checkRouteAnnotations(route object.Object) *problem {
+	var foreign []string
+	for name := range route.GetAnnotations() {
+		if name == middlewareAnnotation {
+			return unsupported("the annotation %s is only for an Ingress: use an ExtensionRef filter", name)
+		}
+		if strings.HasPrefix(name, "konghq.com/") && !declaresIgnored(route, name) {
+			foreign = append(foreign, name)
+		}
+	}
+	return foreignAnnotations(foreign)
+}
+
 func foreignAnnotations(names []string) *problem {
 	if len(names) == 0 {
 		return nil

@@ -140,7 +140,7 @@ func (g *gateway) routeConditions(r *route, a attachment, v verdict) []Condition
 	}
 	if refused == nil && v.invalid != nil {
 		// The Gateway API prescribes the first words.
-		message := "Dropped Rule, whose requests get 500: " + v.invalid.message
+		message := "Dropped Rule: " + v.invalid.message
 		conditions = append(conditions, Condition{"PartiallyInvalid", true, "UnsupportedValue", message})
 	}
 	return conditions

@@ -25,6 +25,8 @@ type Backend struct {
 	Service  object.Ref
 	PortName string
 
+	target int32           // the number of its targetPort, if that is not a name
+	alone  bool            // whether the Service has no other port
 	family corev1.IPFamily // the Service's primary one
 	list   string          // the name of its list of instances
 }
@@ -35,14 +37,9 @@ func (b Backend) Addresses(all []*discoveryv1.EndpointSlice) []string {
 	// In order of preference. A pod of a dual-stack Service is in the slices of both families, and must count once.
 	var primary, secondary, terminating []string
 	for _, slice := range all {
-		i := slices.IndexFunc(slice.Ports, func(p discoveryv1.EndpointPort) bool {
-			return text(p.Name, "") == b.PortName && p.Port != nil
-		})
-		if i < 0 {
-			continue
-		}
+		port := strconv.Itoa(int(b.portIn(slice)))
 		for _, endpoint := range slice.Endpoints {
-			address := net.JoinHostPort(endpoint.Addresses[0], strconv.Itoa(int(*slice.Ports[i].Port)))
+			address := net.JoinHostPort(endpoint.Addresses[0], port)
 			// The API server accepts host names and any number as a port. DGate would reject the whole list for the latter.
 			if parsed, err := netip.ParseAddrPort(address); err != nil || parsed.Port() == 0 {
 				continue
@@ -64,6 +61,20 @@ func (b Backend) Addresses(all []*discoveryv1.EndpointSlice) []string {
 		}
 	}
 	return nil
+}
+
+// portIn returns the port of a slice's endpoints, or 0. When a port is renamed, the Service and its slices disagree
+// for a moment, so the name is not the only way to recognize it.
+func (b Backend) portIn(slice *discoveryv1.EndpointSlice) (renamed int32) {
+	for _, port := range slice.Ports {
+		switch number := ptr.Deref(port.Port, 0); {
+		case text(port.Name, "") == b.PortName:
+			return number
+		case number == b.target, b.alone && len(slice.Ports) == 1:
+			renamed = number
+		}
+	}
+	return renamed
 }
 
 // forwarding is what a rule asks of its backends that DGate sets on a service.
@@ -98,6 +109,7 @@ func (g *gateway) service(from object.Ref, to gatewayv1.BackendObjectReference, 
 	}
 	name := service.Namespace + "." + service.Name + "." + strconv.Itoa(int(port.Port))
 	backend := Backend{Service: object.RefOf("Service", service), PortName: port.Name, list: Shorten(NamespacePrefix+name, maxName)}
+	backend.target, backend.alone = port.TargetPort.IntVal, len(service.Spec.Ports) == 1
 	if families := service.Spec.IPFamilies; len(families) > 0 {
 		backend.family = families[0]
 	}

@@ -37,7 +37,7 @@ func (g *gateway) addRule(r *route, s site, index int, scopes []scope, v *verdic
 		if m.when = allOf(s.when, m.when); rule.lastResort {
 			m.rank = rankLastResort
 		}
-		invalid := cmp.Or(r.invalid, cmp.Or(m.invalid, a.invalid).at(rule.place))
+		invalid := cmp.Or(r.invalid, cmp.Or(a.invalid, m.invalid).at(rule.place))
 		var rejected *problem
 		for _, in := range scopes {
 			c := candidate{match: m, scope: in, route: r, rule: index, action: a}

@@ -71,19 +71,22 @@ func (g *gateway) prepareTLS(l *listener) {
 	if l.automatic = config.Options[automaticOption] != ""; l.automatic && isName(l.host) {
 		g.certify(g.Ref, hostOnPort{l.host, l.port}, nil)
 	}
-	var domains []*Resource
+	// A certificate that is missing, or not issued yet, must not take down the hosts of the others.
+	hasAny := l.automatic
 	for i, ref := range config.CertificateRefs {
 		pair, invalid := g.keyPair(g.Ref, ref, "InvalidCertificateRef")
 		if pair != nil {
 			domain := g.listenerDomain(l, i, pair)
-			domains, invalid = append(domains, domain), g.rejection(domain).as("InvalidCertificateRef")
+			if invalid = g.rejection(domain).as("InvalidCertificateRef"); invalid == nil {
+				g.domains = append(g.domains, domain)
+			}
 		}
-		if invalid != nil {
-			l.badCertificate = invalid.at(fmt.Sprintf("tls.certificateRefs[%d]", i))
-			return
-		}
+		hasAny = hasAny || invalid == nil
+		l.badCertificate = cmp.Or(l.badCertificate, invalid.at(fmt.Sprintf("tls.certificateRefs[%d]", i)))
 	}
-	g.domains = append(g.domains, domains...)
+	if !hasAny {
+		l.noCertificate = l.badCertificate
+	}
 }
 
 func checkTLSOptions(config gatewayv1.ListenerTLSConfig) *problem {
@@ -150,15 +153,20 @@ func (g *gateway) certify(owner object.Ref, at hostOnPort, pair *keyPair) *probl
 		source.secret = pair.secret
 	}
 	if first, ok := g.certified[at]; ok {
-		if pair != nil && first.secret != source.secret {
+		if pair == nil || first.secret == source.secret {
+			return nil
+		}
+		if ownAutomatic := first.secret.Name == "" && first.owner.Namespace == owner.Namespace; !ownAutomatic {
 			return unsupported("%s keeps the certificate that %s gives it", at.host, first.owner)
 		}
-		return nil
 	}
 	if pair == nil && !isName(at.host) {
 		return unsupported("%s gets no automatic certificate, because it is not an exact host name", cmp.Or(at.host, "*"))
 	}
 	name := fmt.Sprintf("port-%d-%s", at.port.Number, strings.Replace(at.host, "*", "_", 1))
+	if pair != nil {
+		name = "ingress-" + name // DGate prefers it to an automatic one
+	}
 	domain := g.resource("domain", name, owner, domainBody(at, pair))
 	if rejected := g.rejection(domain); rejected != nil {
 		return rejected

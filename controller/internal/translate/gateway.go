@@ -52,6 +52,18 @@ func (t *translation) newGateway(o *gatewayv1.Gateway) *gateway {
 
 func (g *gateway) status() *Status { return g.statusOf("Gateway", g.Object) }
 
+// outlivesClass reports whether a Gateway without a GatewayClass has been ours. It then stays, or replacing the class
+// would delete all load balancers. A finalizer would do too, but nobody would remove it after helm uninstall.
+func (g *gateway) outlivesClass() bool {
+	for _, user := range g.Input.Ports {
+		if user.Namespace == g.Namespace {
+			g.status().warn("GatewayClass %s does not exist, but DGate keeps serving", g.Object.Spec.GatewayClassName)
+			return true
+		}
+	}
+	return false
+}
+
 // prepare translates all that does not depend on routes.
 func (g *gateway) prepare() {
 	for _, l := range g.listeners {

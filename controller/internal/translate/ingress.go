@@ -77,16 +77,7 @@ func (t *translation) ingressSites(ingress *networkingv1.Ingress) (sites []site)
 
 func (t *translation) ingressRule(ingress *networkingv1.Ingress, place string, from networkingv1.HTTPIngressPath) rule {
 	r := rule{HTTPRouteRule: &gatewayv1.HTTPRouteRule{}, place: place}
-	path, kind := pathMatch(gatewayv1.PathMatchPathPrefix, from.Path), text(from.PathType, "Prefix")
-	if kind == "Exact" {
-		path = pathMatch(gatewayv1.PathMatchExact, from.Path)
-	} else if i := strings.IndexAny(from.Path, "*([{?|"); i >= 0 {
-		// It was written for a controller with wildcards or expressions. As a literal, it would miss its requests.
-		path = pathMatch(gatewayv1.PathMatchPathPrefix, strings.TrimRight(from.Path[:i], "."))
-		r.invalid = unsupported("the path %s must be a plain prefix; only an HTTPRoute has expressions", from.Path)
-		r.lastResort = true
-	}
-	r.Matches = []gatewayv1.HTTPRouteMatch{{Path: path}}
+	r.setIngressPath(text(from.PathType, "Prefix"), from.Path)
 	for _, name := range splitList(ingress.Annotations[middlewareAnnotation]) {
 		ref := &gatewayv1.LocalObjectReference{Group: object.Group, Kind: "Middleware", Name: gatewayv1.ObjectName(name)}
 		r.Filters = append(r.Filters, gatewayv1.HTTPRouteFilter{ExtensionRef: ref})
@@ -108,6 +99,26 @@ func (t *translation) ingressRule(ingress *networkingv1.Ingress, place string, f
 	}
 	r.BackendRefs = []gatewayv1.HTTPBackendRef{backend}
 	return r
+}
+
+// setIngressPath rejects a path that was written for a controller with wildcards or regular expressions. As a literal,
+// it would leave its requests to a wider route, so the invalid rule matches what that controller would.
+func (r *rule) setIngressPath(kind, value string) {
+	special := "*([{?|"
+	if kind == "ImplementationSpecific" {
+		special += `+$^\`
+	}
+	path := pathMatch(gatewayv1.PathMatchPathPrefix, value)
+	if kind == "Exact" {
+		path = pathMatch(gatewayv1.PathMatchExact, value)
+	} else if strings.ContainsAny(value, special) {
+		r.invalid = unsupported("the path %s must be a plain prefix; only an HTTPRoute has expressions", value)
+		if start := strings.TrimRight(value, "(.*)"); !strings.ContainsAny(start, special) {
+			value, r.lastResort = start, true // a valid rule for the same prefix keeps its requests
+		}
+		path = pathMatch(gatewayv1.PathMatchRegularExpression, value+".*")
+	}
+	r.Matches = []gatewayv1.HTTPRouteMatch{{Path: path}}
 }
 
 // certifyIngress adds the certificates of an Ingress to its HTTPS listeners. Their problems are only warnings: the

@@ -25,8 +25,10 @@ type listener struct {
 	automatic bool // whether DGate obtains its certificates
 	attached  int32
 
-	// A listener serves no routes if it is refused or has a bad certificate.
-	refused, badCertificate, badKinds *problem
+	// With one of these, it serves no routes.
+	refused, noCertificate *problem
+	// These concern only a part of it.
+	badCertificate, badKinds *problem
 }
 
 var routeKinds = []string{"HTTPRoute", "GRPCRoute"}
@@ -63,14 +65,14 @@ func speaksHTTP(l *gatewayv1.Listener) bool {
 
 func (l *listener) place() string { return "listener " + string(l.Name) }
 
-func (l *listener) serves() bool { return l.refused == nil && l.badCertificate == nil }
+func (l *listener) serves() bool { return l.refused == nil && l.noCertificate == nil }
 
 func (l *listener) status(closed *problem) ListenerStatus {
 	refused, badCertificate := l.refused.at(l.place()), l.badCertificate.at(l.place())
 	conditions := []Condition{
 		condition("Accepted", refused),
 		condition("ResolvedRefs", badCertificate, l.badKinds.at(l.place())),
-		condition("Programmed", cmp.Or(refused, badCertificate, closed).as("Invalid")),
+		condition("Programmed", cmp.Or(refused, l.noCertificate.at(l.place()), closed).as("Invalid")),
 	}
 	if refused != nil && refused.reason == "ProtocolConflict" {
 		conditions = append(conditions, Condition{"Conflicted", true, refused.reason, refused.message})

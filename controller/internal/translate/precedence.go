@@ -93,7 +93,7 @@ func (g *gateway) addDGateRoute(c *candidate, hosts, patterns []string) {
 		body = joinObjects(body, encode(fields{"rewrite": rewriteFor(patterns[0], c.action.rewrite)}))
 	}
 	resource := newResource(g.Namespace, Key{"route", name}, c.route.ref, body, revisionTags(c.action.revision)...)
-	resource.Cause = c.cause
+	resource.Cause, resource.Filler = c.cause, c.action.filler
 	g.add(c.action.needs...)
 	g.add(resource)
 }

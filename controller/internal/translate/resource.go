@@ -33,6 +33,9 @@ type Resource struct {
 	// rule have the same.
 	Cause  Digest
 	Source object.Ref
+	// Filler marks a route that only responds with 404 or 500. DGate takes its step for a possible guard, and warns
+	// whenever a real route replaces it.
+	Filler bool
 
 	backend Backend // of a service
 }

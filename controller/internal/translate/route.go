@@ -59,16 +59,9 @@ func newRoute(
 	for i := range rules {
 		only.rules = append(only.rules, rule{HTTPRouteRule: &rules[i], place: "rules[" + strconv.Itoa(i) + "]"})
 	}
-	r := &route{ref: object.RefOf(kind, o), object: o, parents: parents, sites: []site{only}}
-	// The Gateway API rules out annotations that configure a route, but Kong attaches its plugins with them.
-	var foreign []string
-	for name := range o.GetAnnotations() {
-		if strings.HasPrefix(name, "konghq.com/") && !declaresIgnored(o, name) {
-			foreign = append(foreign, name)
-		}
+	return &route{
+		ref: object.RefOf(kind, o), object: o, parents: parents, sites: []site{only}, invalid: checkRouteAnnotations(o),
 	}
-	r.invalid = foreignAnnotations(foreign)
-	return r
 }
 
 // gatewayOf returns the Gateway that a parent reference names, or the zero value for another kind of parent.

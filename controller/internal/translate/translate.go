@@ -72,8 +72,8 @@ func Translate(in Input) Result {
 	var gateways []*gateway
 	byRef := map[object.Ref]*gateway{}
 	for _, o := range oldestFirst[*gatewayv1.Gateway](t, "Gateway") {
-		if classes[string(o.Spec.GatewayClassName)] {
-			g := t.newGateway(o)
+		g := t.newGateway(o)
+		if ours, exists := classes[string(o.Spec.GatewayClassName)]; ours || !exists && g.outlivesClass() {
 			gateways, byRef[g.Ref] = append(gateways, g), g
 		}
 	}
@@ -101,11 +101,11 @@ func Translate(in Input) Result {
 	return result
 }
 
-// acceptClasses returns the names of the controller's GatewayClasses.
+// acceptClasses returns for each GatewayClass whether it is the controller's.
 func (t *translation) acceptClasses() map[string]bool {
 	names := map[string]bool{}
 	for _, class := range oldestFirst[*gatewayv1.GatewayClass](t, "GatewayClass") {
-		if string(class.Spec.ControllerName) != t.Controller {
+		if names[class.Name] = string(class.Spec.ControllerName) == t.Controller; !names[class.Name] {
 			continue
 		}
 		var invalid *problem
@@ -114,7 +114,6 @@ func (t *translation) acceptClasses() map[string]bool {
 				"InvalidParameters", "parametersRef has no effect: use infrastructure.parametersRef of each Gateway",
 			)
 		}
-		names[class.Name] = true
 		t.statusOf("GatewayClass", class).Conditions = []Condition{condition("Accepted", invalid)}
 	}
 	return names
