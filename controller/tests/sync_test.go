@@ -179,7 +179,7 @@ func TestRestoreIsNoticedAndRepaired(t *testing.T) {
 	f := start(t)
 	f.route("shop/r", to("a"))
 	f.sync()
-	backup := f.admin("GET", "cluster/backup", "")
+	backup := f.admin("POST", "cluster/backup", "")
 	f.backend(refOf("Service", "shop/a"), "new pod")
 	f.check(f.instances.Update(t.Context(), refOf("Service", "shop/a")))
 	f.route("shop/added", at("/b")+to("b"))
