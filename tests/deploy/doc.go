@@ -2,7 +2,8 @@
 // build tag deploy, and
 //
 //	bash .ci/deploy
+//	bash .ci/kubernetes    # the tests of the controller, whose names begin with TestKubernetes
 //
-// installs those programs and runs them. No container engine is needed: a container is a process in its own
+// install those programs and run them. No container engine is needed: a container is a process in its own
 // namespaces, with a root directory that is made after the Dockerfile.
 package deploy

@@ -111,8 +111,8 @@ func (g gateway) underLoad(f func()) {
 type clusterStatus struct {
 	ClusterID, Joining, Leader string
 	Members                    []struct {
-		Name, Role string
-		Reachable  bool
+		ID, Name, Role string
+		Reachable      bool
 	}
 }
 

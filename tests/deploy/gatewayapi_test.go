@@ -58,7 +58,8 @@ func newGatewayCluster(t *testing.T) *kubernetes {
 // install is [kubernetes.deploy] with the controller, and waits until that has accepted its GatewayClass.
 func (k *kubernetes) install(values ...string) {
 	k.t.Helper()
-	k.deploy(append([]string{"controller.enabled=true"}, values...)...)
+	// Without --wait, Helm 4 may render the chart before its CRDs are established.
+	k.deploy(append([]string{"--wait", "controller.enabled=true"}, values...)...)
 	k.awaitDeployment(namespace, "dgate-controller")
 	k.awaitStatus(gatewayAPI+"/gatewayclasses/dgate", "Accepted", "True")
 }

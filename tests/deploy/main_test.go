@@ -4,7 +4,6 @@ package deploy
 
 import (
 	"bytes"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -30,6 +29,9 @@ func isolated(t *testing.T) bool {
 		return true
 	}
 	t.Parallel()
+	if dir := os.Getenv("DGATE_LOGS"); dir != "" {
+		check(t, os.RemoveAll(filepath.Join(dir, t.Name())))
+	}
 	self, err := os.Executable()
 	check(t, err)
 	_, subtests, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
@@ -93,7 +95,7 @@ func artifact(t *testing.T, name string) string {
 		return filepath.Join(t.TempDir(), name)
 	}
 	path := filepath.Join(dir, t.Name(), name)
-	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.RemoveAll(path)); err != nil {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		t.Error(err)
 	}
 	return path
