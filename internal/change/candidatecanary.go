@@ -1,6 +1,7 @@
 package change
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
@@ -70,8 +71,15 @@ func CandidateDiff(
 		if err != nil {
 			return nil, err
 		}
+		stored, _, err := r.Get(op.Key)
+		if err != nil {
+			return nil, err
+		}
 		one := describe(op, p.Created)
-		all = append(all, resource.Revision{Kind: one.Kind, Key: one.Key, Action: one.Action, Fields: p.Differences})
+		all = append(all, resource.Revision{
+			Kind: one.Kind, Key: one.Key, Action: one.Action, Fields: p.Differences,
+			Project: cmp.Or(resource.ProjectOf(op.Data), resource.ProjectOf(stored.Data)),
+		})
 	}
 	return all, nil
 }

@@ -63,13 +63,27 @@ func (a *attempt) editedMembers() (warnings lint.Findings, _ error) {
 			return nil, err
 		}
 		if alters && list.latest().Digest == "" { // otherwise, fileWarnings names the file
-			warnings = append(warnings, lint.EditedMember.At(key, "",
-				"%s belongs to the project %s; make sure that its files agree, or their next deployment undoes this",
-				key, project,
-			))
+			warnings = append(warnings, editedMember(key, project, rec.Data, a.ops[i].Data))
 		}
 	}
 	return warnings, nil
+}
+
+// editedMember says where a change would last. The Kubernetes controller tags each resource with its source object.
+func editedMember(key resource.Key, project string, before, after []byte) lint.Finding {
+	if !strings.HasPrefix(project, "k8s.") || !strings.HasSuffix(project, "/kubernetes") {
+		return lint.EditedMember.At(key, "",
+			"%s belongs to the project %s; make sure that its files agree, or their next deployment undoes this",
+			key, project,
+		)
+	}
+	const sourceTag = `tags.#(%"kubernetes:*")`
+	tag := cmp.Or(gjson.GetBytes(before, sourceTag).Str, gjson.GetBytes(after, sourceTag).Str)
+	source := strings.Replace(strings.TrimPrefix(tag, "kubernetes:"), "/", " ", 1)
+	return lint.EditedMember.At(key, "",
+		"%s is managed by Kubernetes, and the controller undoes this; change %s instead",
+		key, cmp.Or(source, "its source in Kubernetes"),
+	)
 }
 
 // drift is what manual changes have done to a resource since it was last deployed.

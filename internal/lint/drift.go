@@ -5,7 +5,8 @@ var (
 	EditedMember = define("edited-member",
 		"A command, the console or an API request changes a member of a project, so the next deployment of its files "+
 			"undoes the change.",
-		"Make the same change in the files.")
+		"Make the same change in the files. If the Kubernetes controller deploys the project, change the Kubernetes "+
+			"object that the warning names instead.")
 	OverwrittenEdit = define("overwritten-edit",
 		"The files of a project undo what a command, the console or an API request has done to a member, perhaps in "+
 			"an emergency.",

@@ -3,6 +3,7 @@ import { mayWrite } from "../shared/access.ts";
 import { data, exactData, withWarnings } from "../shared/api.ts";
 import { button, type Child, fill, h } from "../shared/dom.ts";
 import { count } from "../shared/format.ts";
+import { ownedByKubernetes, promotionNote } from "../shared/kubernetes.ts";
 import { fail, tell } from "../shared/notice.ts";
 import { title } from "../shared/registry.ts";
 import { GroupCharts } from "./charts.ts";
@@ -37,6 +38,8 @@ export class Board {
   private readonly refresh: () => void;
   private report: Report;
   private diffRequested = false;
+  /** The changed resources that Kubernetes owns. */
+  private managed: string[] = [];
 
   constructor(report: Report, refresh: () => void) {
     [this.report, this.refresh] = [report, refresh];
@@ -54,6 +57,7 @@ export class Board {
       h("p", { class: "subject" }, h("span", { class: `badge ${tone}` }, label), `${title(r.mode)} of ${subject}`),
       h("h2", { class: "verdict" }, text),
       detail && h("p", {}, title(detail)),
+      isActive(r) && promotionNote(this.managed),
     );
     update(this.actions, ...(mayWrite(r.namespace ?? "*") ? this.buttons(tone) : []));
     update(this.progress, stages(r), r.waiting && h("p", { class: "note" }, title(r.waiting.replace(`, because ${r.warning}`, ""))));
@@ -93,7 +97,7 @@ export class Board {
     const verdict = verdictOf(await data<Report>(`candidate?id=${this.report.id}`)); // it may have changed since the last poll
     const promote = () => this.send("POST", "candidate/promote", "The candidate was promoted. It is live.");
     if (shown === "good" && verdict.tone === "good") await promote();
-    else confirmPromotion(verdict, promote);
+    else confirmPromotion(verdict, promote, promotionNote(this.managed));
   }
 
   private async send(method: string, path: string, success: string, query = "") {
@@ -105,7 +109,10 @@ export class Board {
   private async loadDiff() {
     this.diffRequested = true;
     try {
-      const shown = (await exactData<Result[]>(`candidate/diff?id=${this.report.id}`)).slice(0, maxShown),
+      const all = await exactData<(Result & { project?: string })[]>(`candidate/diff?id=${this.report.id}`);
+      this.managed = all.filter(ownedByKubernetes).map(resourceName);
+      if (this.managed.length) this.draw(this.report);
+      const shown = all.slice(0, maxShown),
         more = this.report.changes.length - shown.length;
       fill(
         this.diff,

@@ -31,7 +31,7 @@ function evidence({ tone, text, detail }: Verdict): HTMLElement {
   return h("div", { class: `evidence is-${tone}` }, h("b", {}, text), detail && h("div", {}, title(detail)));
 }
 
-export function confirmPromotion(verdict: Verdict, promote: () => Promise<unknown>) {
+export function confirmPromotion(verdict: Verdict, promote: () => Promise<unknown>, note: Child) {
   const harmful = verdict.tone === "bad";
   ask(
     harmful ? "Promote a harmful change?" : "Promote this change?",
@@ -39,7 +39,7 @@ export function confirmPromotion(verdict: Verdict, promote: () => Promise<unknow
     harmful ? "danger" : "primary",
     promote,
     evidence(verdict),
-    h("p", {}, "All clients get the change at once, and it is not rolled back automatically."),
+    note || h("p", {}, "All clients get the change at once, and it is not rolled back automatically."),
   );
 }
 

@@ -6,6 +6,7 @@ import type { Card } from "../shared/card.ts";
 import { onReconnect } from "../shared/connection.ts";
 import { button, type Child, fill, h, href, link } from "../shared/dom.ts";
 import { ago } from "../shared/format.ts";
+import { kubernetesNote } from "../shared/kubernetes.ts";
 import { type Kind, keyOf, nameOf, type Resource, title } from "../shared/registry.ts";
 import { empty, head, headOf, type View } from "../shared/view.ts";
 import { type Draft, Editor } from "./editor.ts";
@@ -35,6 +36,7 @@ export function resource(kind: Kind, path: string[]): View {
       element,
       breadcrumbs(kind, stored),
       editor.exists ? header(kind, stored, deleted) : headOf(kind.name, `New ${kind.name}`),
+      kubernetesNote(stored),
       cardPlace,
       editor.element,
     );
