@@ -2,19 +2,27 @@ package raftstorage
 
 import (
 	"context"
+	"time"
 
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
 )
 
-// removeDead removes at most one non-voter that has been unresponsive for days. It never removes a voter, but a voter
-// becomes a non-voter as soon as a spare replaces it; see [vacancy].
+// removeDead removes at most one non-voter that has been unresponsive for days, or for minutes if it is ephemeral. It
+// never removes a voter, but a voter becomes a non-voter as soon as a spare replaces it; see [vacancy].
 func (a *autopilot) removeDead(ctx context.Context) error {
 	a.changing.Lock()
 	defer a.changing.Unlock()
+	records, _, err := a.records()
+	if err != nil {
+		return err
+	}
 	for _, server := range a.servers() {
 		id := string(server.ID)
-		if server.Suffrage != raft.Voter && a.contacts.of(id).downtime() > a.timing.dead {
+		c := a.contacts.of(id)
+		// An edge whose pulses still arrive would take its removal for an operator's, and stay out.
+		vanished := records[id].Ephemeral && min(c.downtime(), time.Since(c.called)) > a.timing.vanished
+		if server.Suffrage != raft.Voter && (vanished || c.downtime() > a.timing.dead) {
 			a.log().Warn("removing a dead server from the cluster", zap.String("server", id))
 			return a.expel(ctx, id)
 		}

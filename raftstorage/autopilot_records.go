@@ -77,7 +77,7 @@ func recordOf(g nodeInfo, before memberRecord) memberRecord {
 		Before:  before.Before,
 	}
 	if g.Edge {
-		next.Role = Edge
+		next.Role, next.Ephemeral = Edge, g.Ephemeral
 	}
 	if before.Nonce != g.Nonce && before.Nonce != "" {
 		next.Before = append(slices.Clone(before.Before), before.Nonce)
@@ -95,7 +95,7 @@ func copied(id string) string {
 
 func sameRecord(a, b memberRecord) bool {
 	return a.Name == b.Name && a.Address == b.Address && a.Role == b.Role && a.Version == b.Version &&
-		a.Level == b.Level && a.Nonce == b.Nonce
+		a.Level == b.Level && a.Nonce == b.Nonce && a.Ephemeral == b.Ephemeral
 }
 
 func (a *autopilot) saveRecord(ctx context.Context, id string, r memberRecord, cond state.Condition) error {

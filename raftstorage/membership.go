@@ -38,6 +38,8 @@ type memberTiming struct {
 	// so that a rolling upgrade changes no roles.
 	replace time.Duration
 	dead    time.Duration // delay before an unresponsive non-voter is removed
+	// vanished replaces dead for an ephemeral edge. Until it is removed, reports wait for it and count as incomplete.
+	vanished time.Duration
 }
 
 func defaultMemberTiming() memberTiming {
@@ -46,6 +48,7 @@ func defaultMemberTiming() memberTiming {
 		pulse: 2 * time.Second, lead: 2 * time.Second, steady: steadyContact, silent: 5 * time.Second,
 		alone:  15 * time.Second,
 		change: 5 * time.Second, autopilot: 10 * time.Second, replace: 30 * time.Second, dead: 72 * time.Hour,
+		vanished: 5 * time.Minute,
 	}
 }
 
@@ -105,6 +108,9 @@ type membership struct {
 	replaced     string // why this process must stop using its server ID, or ""
 	reportedOnce bool   // a peer has sent echo.ReplacedBy once; a second such response sets replaced
 	told         string // why the leader cannot reach or does not promote this server, or ""
+
+	// decidedAt is when a leader last said whether this server is a member.
+	decidedAt time.Time
 
 	strayFrom string    // address of the last caller of serveStray
 	strayAt   time.Time // when it called
@@ -201,6 +207,8 @@ type memberRecord struct {
 	// earlier process that is still running reveals that the data directory was copied.
 	Nonce  string   `json:"nonce"`
 	Before []string `json:"before,omitempty"`
+	// Ephemeral is that of [nodeInfo].
+	Ephemeral bool `json:"ephemeral,omitempty"`
 }
 
 // noncesKept limits how many process IDs (nonces) are kept per member, in memberRecord.Before and in [confirmed].

@@ -48,6 +48,9 @@ type nodeInfo struct {
 	TermStarts []entryID `json:"term_starts,omitempty"`
 	// Exiting is true if the server's process is shutting down. DGate 0.4.0 does not report it.
 	Exiting bool `json:"exiting,omitempty"`
+	// Ephemeral is true for an edge with LeaveOnExit. It may be removed after a short silence, because it rejoins if it
+	// was only cut off. DGate 0.5.0 neither reports it nor rejoins.
+	Ephemeral bool `json:"ephemeral,omitempty"`
 }
 
 // storesEntries reports whether the server can append to its log, and so count toward a quorum.
@@ -73,6 +76,7 @@ func (ms *membership) nodeInfo() nodeInfo {
 	g.Applied, g.Hash = ms.db.AppliedHash()
 	if c != nil {
 		g.Name, g.Expect, g.Edge, g.Version = c.NodeName, c.Expect, c.Edge, c.Version
+		g.Ephemeral = c.Edge && c.LeaveOnExit
 	}
 	if err := ms.storageFailure(); err != nil {
 		g.Storage = err.Error()

@@ -2,6 +2,7 @@ package raftstorage
 
 import (
 	"context"
+	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -153,14 +154,21 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 		ms.repair(ms.divergence(), a.nodeInfo)
 		return
 	}
+	c := ms.clusterConfig()
 	ms.mu.Lock()
+	// An edge that was cut off may have been taken for dead, and then rejoins as after a restart. Round selects the
+	// wall clock, which also counts the time that a machine was suspended.
+	if c != nil && c.Edge && !ms.removed && now.Round(0).Sub(ms.decidedAt) > ms.timing.vanished/2 {
+		ms.confirmed = false
+	}
+	ms.decidedAt = now
 	wasRemoved, wasMember := ms.removed, ms.confirmed
 	ms.removed = a.Gone
 	ms.confirmed = ms.confirmed || !a.Gone
 	first := a.ReplacedBy != "" && !ms.reportedOnce
 	ms.reportedOnce = a.ReplacedBy != ""
 	ms.mu.Unlock()
-	switch c := ms.clusterConfig(); {
+	switch {
 	case a.Gone && !wasMember && c != nil && c.LeaveOnExit:
 		ms.rejoinAfterLeave(a.nodeInfo)
 	case a.Gone && !wasRemoved:
@@ -176,12 +184,12 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 	}
 }
 
-// rejoinAfterLeave rejoins the cluster that this server left at its last shutdown.
+// rejoinAfterLeave rejoins the cluster that this server left at its last shutdown, or that took it for dead.
 func (ms *membership) rejoinAfterLeave(leader nodeInfo) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*ms.timing.change)
 	defer cancel()
 	if err := ms.requestJoin(ctx, leader); err != nil {
-		ms.log().Warn("this server left its cluster on exit and has not been readmitted yet", zap.Error(err))
+		ms.log().Warn("this server is no longer in its cluster and has not been readmitted yet", zap.Error(err))
 		return
 	}
 	wake(ms.joinNow)
@@ -221,6 +229,12 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 		return answer, nil
 	}
 	answer.Known = ms.contacts.whereabouts()
+	// Otherwise, each leader would pass on to the next all the servers that an autoscaler has ever started.
+	servers := ms.servers()
+	maps.DeleteFunc(answer.Known, func(id string, w whereabouts) bool {
+		_, member := findServer(servers, id)
+		return !member && w.Age > ms.timing.vanished.Milliseconds()
+	})
 	records, _, err := ms.records()
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
@@ -117,7 +118,7 @@ func (ms *membership) leave(ctx context.Context) error {
 	}
 	ms.yieldLocks(ctx)
 	ms.mu.Lock()
-	ms.confirmed = true // otherwise, with LeaveOnExit, membership.heard would rejoin the cluster
+	ms.confirmed, ms.decidedAt = true, time.Now() // otherwise, with LeaveOnExit, membership.heard would rejoin
 	ms.mu.Unlock()
 	if err := ms.remove(ctx, string(ms.id()), false); err != nil && resource.CodeOf(err) != resource.NotFound {
 		return err
