@@ -99,8 +99,8 @@ func testSubjectAltNames(t *testing.T, protocols ...string) {
 		g.eventually(func() error {
 			_, copied := reached.Load("/copied-" + c.name)
 			_, checked := reached.Load("/check-" + c.name)
-			h := g.health("check-" + c.name)
-			if copied != c.passes || checked != c.passes || len(h.Upstreams) != 1 || h.Upstreams[0].Healthy != c.passes {
+			h := g.health("check-" + c.name).Upstreams
+			if copied != c.passes || checked != c.passes || len(h) != 1 || h[0].Healthy != c.passes {
 				return fmt.Errorf("%s: copied %t, checked %t, health %+v", c.name, copied, checked, h)
 			}
 			return nil
