@@ -139,10 +139,10 @@ linters:
       # main and what stands for one
       - linters: [forbidigo]
         text: only a main ends the process
-        path: ^(cmd|tests/harness|internal/gen)/|^tests/cluster/locknode_test.go
+        path: ^(cmd|controller/cmd|tests/harness|internal/gen)/|^tests/cluster/locknode_test.go
       - linters: [forbidigo]
         text: (environment from whoever called|goes to a writer)
-        path: ^(cmd|tests|internal/gen)/|^internal/cli/program.go
+        path: ^(cmd|controller/cmd|tests|internal/gen)/|^internal/cli/program.go
       - path: ^tests/
         linters: [gochecknoglobals, gosec, noctx]
       - path: _test\.go$

@@ -18,7 +18,11 @@ const automatic = "Caddy Local Authority - ECC Intermediate"
 func (f *fixture) certificate(key string, names ...string) {
 	public, private, err := ed25519.GenerateKey(nil)
 	f.check(err)
-	template := &x509.Certificate{Subject: pkix.Name{CommonName: key}, DNSNames: names, NotAfter: time.Now().AddDate(1, 0, 0)}
+	template := &x509.Certificate{
+		Subject:  pkix.Name{CommonName: key},
+		DNSNames: names,
+		NotAfter: time.Now().AddDate(1, 0, 0),
+	}
 	cert, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
 	f.check(err)
 	der, err := x509.MarshalPKCS8PrivateKey(private)

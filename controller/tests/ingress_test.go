@@ -24,7 +24,11 @@ func TestIngressRules(t *testing.T) {
 		ingressRule("shop.test", "Prefix", "/a/", "a")+ingressRule("shop.test", "Exact", "/exact", "a")+
 		ingressRule("shop.test", "ImplementationSpecific", "/nginx(/|$)(.*)", "a")+
 		ingressRule("*.wild.test", "ImplementationSpecific", "", "a")+"]")
-	f.put("Ingress", "web/theirs", "spec: {ingressClassName: nginx, rules: ["+ingressRule("", "Prefix", "/", "site")+"]}")
+	f.put(
+		"Ingress",
+		"web/theirs",
+		"spec: {ingressClassName: nginx, rules: ["+ingressRule("", "Prefix", "/", "site")+"]}",
+	)
 	f.put("Ingress", "web/classless", "spec: {rules: ["+ingressRule("other.test", "Prefix", "/", "site")+"]}")
 	f.sync()
 	for url, want := range map[string]string{

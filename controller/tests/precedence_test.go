@@ -89,7 +89,11 @@ func TestPrecedenceAgainstModel(t *testing.T) {
 				pick("80", "81"), pick("x.a.test", "y.a.test", "b.test", "example"),
 				pick("/", "/p", "/p/", "/pq", "/p/q", "/p/q/r"), pick("GET", "POST"), pick("1", "2"), pick("1", "2"),
 			}
-			got, resp := f.send(fmt.Sprintf("%s http://%s:%s%s?v=%s", r.method, r.host, r.port, r.path, r.query), "V", r.header)
+			got, resp := f.send(
+				fmt.Sprintf("%s http://%s:%s%s?v=%s", r.method, r.host, r.port, r.path, r.query),
+				"V",
+				r.header,
+			)
 			if got, want := cmp.Or(resp.Header.Get("Rule"), got), cmp.Or(winner(rules, r), "404"); got != want {
 				t.Fatalf("%+v: got %s, want %s, among %+v", r, got, want, rules)
 			}
@@ -151,7 +155,11 @@ func TestOrdinaryRequestsAreNotAmbiguous(t *testing.T) {
 	f.put("Middleware", "shop/open", "spec: {public: true}")
 	for _, safe := range []string{"false", "true"} {
 		f.settings("{gateway: {safeDefaults: " + safe + "}}")
-		f.route("shop/r", at("/Files")+to("a")+using("open"), "matches: [{path: {type: Exact, value: /one}}], "+to("b")+using("open"))
+		f.route(
+			"shop/r",
+			at("/Files")+to("a")+using("open"),
+			"matches: [{path: {type: Exact, value: /one}}], "+to("b")+using("open"),
+		)
 		f.sync()
 		for _, path := range []string{"/Files", "/Files/", "/Files/a%2Fb", "/Files/https://example.test/A;v=1"} {
 			f.want(path, "shop/a")

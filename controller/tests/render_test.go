@@ -14,9 +14,15 @@ import (
 
 func TestRenderAndCheck(t *testing.T) {
 	caddy := caddyPath(t)
-	platform := manifest(refOf("Middleware", "edge/settings"), "spec: {gateway: {safeDefaults: true, trustedNamespaces: [shop]}}") +
-		manifest(refOf("Gateway", "edge/main"), "spec: {gatewayClassName: dgate, "+withSettings+", listeners: ["+
-			httpListener+", "+tlsListener("tls", 443, "shop.test", "name: absent")+"]}")
+	platform := manifest(
+		refOf("Middleware", "edge/settings"),
+		"spec: {gateway: {safeDefaults: true, trustedNamespaces: [shop]}}",
+	) +
+		manifest(
+			refOf("Gateway", "edge/main"),
+			"spec: {gatewayClassName: dgate, "+withSettings+", listeners: ["+
+				httpListener+", "+tlsListener("tls", 443, "shop.test", "name: absent")+"]}",
+		)
 	app := manifest(refOf("Service", "a"), "spec: {ports: [{port: 80}]}") +
 		manifest(refOf("Secret", "jwt"), "stringData: {key: hunter2}") +
 		manifest(refOf("ConfigMap", "code"), `data: {m.ts: "export const requestModifier = () => {}"}`) +
@@ -33,7 +39,11 @@ func TestRenderAndCheck(t *testing.T) {
 		dir := t.TempDir()
 		os.Mkdir(filepath.Join(dir, "app"), 0o700)
 		os.WriteFile(filepath.Join(dir, "platform.yml"), []byte(platform), 0o600)
-		os.WriteFile(filepath.Join(dir, "app/all.yaml"), []byte(app+manifest(refOf("Middleware", "m"), "spec: {"+spec+"}")), 0o600)
+		os.WriteFile(
+			filepath.Join(dir, "app/all.yaml"),
+			[]byte(app+manifest(refOf("Middleware", "m"), "spec: {"+spec+"}")),
+			0o600,
+		)
 		var rendered bytes.Buffer
 		err := render.Command{Class: "dgate", Namespace: "shop", Stdout: &rendered, Stderr: io.Discard}.Run(dir)
 		if strings.Contains(rendered.String(), "hunter2") {

@@ -17,8 +17,7 @@ import (
 const usage = `Usage:
   dgate-controller run [flags]                  keep DGate in step with a Kubernetes cluster
   dgate-controller render [flags] DIR|FILE|-…   print the DGate resources for manifests
-
-Each command lists its flags with --help.`
+  dgate-controller COMMAND --help               list the flags of a command`
 
 func main() {
 	if err := dispatch(os.Args[1:]); err != nil && !errors.Is(err, pflag.ErrHelp) {

@@ -33,7 +33,10 @@ func run(flags *pflag.FlagSet, args []string) error {
 	}
 	options.Log = slog.New(slog.NewJSONHandler(os.Stderr, nil))
 	klog.SetSlogLogger(options.Log)
-	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(clientcmd.NewDefaultClientConfigLoadingRules(), nil)
+	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(
+		clientcmd.NewDefaultClientConfigLoadingRules(),
+		nil,
+	)
 	config, err := loader.ClientConfig()
 	if err != nil {
 		return fmt.Errorf("run in a pod with a service account, or set KUBECONFIG: %w", err)

@@ -46,7 +46,13 @@ func (p *project) bisect(ctx context.Context, ops []operation) map[translate.Dig
 				part = append(part, p.deletion(op.key))
 			}
 		}
-		_, err := p.client.call(ctx, http.MethodPost, "api/v1/apply?dryRun=true", map[string]any{"operations": part}, nil)
+		_, err := p.client.call(
+			ctx,
+			http.MethodPost,
+			"api/v1/apply?dryRun=true",
+			map[string]any{"operations": part},
+			nil,
+		)
 		if err != nil {
 			last = err
 		}

@@ -88,7 +88,7 @@ func (c *Client) call(ctx context.Context, method, path string, body, data any) 
 	}
 	nodes := c.nodes()
 	last, _ := c.last.Load().(string)
-	rand.Shuffle(len(nodes), reflect.Swapper(nodes))
+	rand.Shuffle(len(nodes), reflect.Swapper(nodes)) //nolint:gosec // it only varies which nodes a retry asks
 	if i := slices.Index(nodes, last); i > 0 {
 		nodes[0], nodes[i] = nodes[i], nodes[0]
 	}
@@ -149,7 +149,14 @@ func (c *Client) confirm(ctx context.Context, index string) error {
 	var all sync.WaitGroup
 	for i, node := range nodes {
 		all.Go(func() {
-			if _, err := c.send(ctx, confirmTimeout, http.MethodGet, node, "api/v1/namespace?index="+index, nil); err != nil {
+			if _, err := c.send(
+				ctx,
+				confirmTimeout,
+				http.MethodGet,
+				node,
+				"api/v1/namespace?index="+index,
+				nil,
+			); err != nil {
 				// The text goes into statuses, so it must stay the same from one attempt to the next.
 				errs[i] = fmt.Errorf("the DGate node %s has not confirmed the change", node)
 			}

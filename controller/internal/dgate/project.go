@@ -174,7 +174,11 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 			continue
 		}
 		p.members[resource.Key] = &member{
-			version: result.Version, digest: resource.Digest, source: resource.Source, filler: resource.Filler, wanted: true,
+			version: result.Version,
+			digest:  resource.Digest,
+			source:  resource.Source,
+			filler:  resource.Filler,
+			wanted:  true,
 		}
 		if result.Action != "unchanged" {
 			p.unconfirmed[resource.Source] = true

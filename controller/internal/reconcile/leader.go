@@ -138,7 +138,13 @@ func newQueue() queue {
 }
 
 // work handles the keys of a queue until the context ends, and retries those that fail.
-func work(ctx context.Context, log *slog.Logger, q queue, failure string, handle func(context.Context, object.Ref) error) {
+func work(
+	ctx context.Context,
+	log *slog.Logger,
+	q queue,
+	failure string,
+	handle func(context.Context, object.Ref) error,
+) {
 	context.AfterFunc(ctx, q.ShutDown)
 	for ctx.Err() == nil {
 		key, closed := q.Get()

@@ -111,7 +111,11 @@ func (s *services) sync(ctx context.Context, out dgate.Outcome) (map[object.Ref]
 func (s *services) refFor(g *translate.Gateway) object.Ref {
 	hash := sha256.Sum256([]byte(s.AdminService.Name + "/" + g.Ref.Key()))
 	readable := strings.ReplaceAll("gateway-"+g.Ref.Namespace+"-"+g.Ref.Name, ".", "-")
-	return object.Ref{Kind: "Service", Namespace: s.AdminService.Namespace, Name: fmt.Sprintf("%.52s-%x", readable, hash[:5])}
+	return object.Ref{
+		Kind:      "Service",
+		Namespace: s.AdminService.Namespace,
+		Name:      fmt.Sprintf("%.52s-%x", readable, hash[:5]),
+	}
 }
 
 // apply returns the Service as it is afterwards. Server-side apply leaves the fields that others have added.
@@ -142,9 +146,13 @@ func serviceFor(g *translate.Gateway, name string, kind corev1.ServiceType, admi
 	service := &corev1.Service{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
 		ObjectMeta: metav1.ObjectMeta{
-			Name: name, Labels: map[string]string{}, Annotations: map[string]string{},
+			Name:        name,
+			Labels:      map[string]string{},
+			Annotations: map[string]string{},
 			// Uninstalling the chart then also removes the load balancers.
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "Service", Name: admin.Name, UID: admin.UID}},
+			OwnerReferences: []metav1.OwnerReference{
+				{APIVersion: "v1", Kind: "Service", Name: admin.Name, UID: admin.UID},
+			},
 		},
 		Spec: corev1.ServiceSpec{Type: kind, Selector: admin.Spec.Selector},
 	}
@@ -191,7 +199,10 @@ func exposureOf(ref object.Ref, service *corev1.Service, asked string, err error
 		e.reason, e.message = "AddressNotUsable", fmt.Sprintf("no load balancer has given %s to %s", asked, ref)
 	case e.addresses == nil:
 		e.reason = "AddressNotAssigned"
-		e.message = fmt.Sprintf("%s waits for a load balancer; without one, set the chart's controller.serviceType", ref)
+		e.message = fmt.Sprintf(
+			"%s waits for a load balancer; without one, set the chart's controller.serviceType",
+			ref,
+		)
 	}
 	return e
 }

@@ -94,7 +94,11 @@ func (b statusBuilder) conditions(
 			status = metav1.ConditionTrue
 		}
 		meta.SetStatusCondition(&next, metav1.Condition{
-			Type: c.Type, Status: status, Reason: c.Reason, Message: shorten(c.Message), ObservedGeneration: b.Generation,
+			Type:               c.Type,
+			Status:             status,
+			Reason:             c.Reason,
+			Message:            shorten(c.Message),
+			ObservedGeneration: b.Generation,
 		})
 	}
 	return next
@@ -104,7 +108,8 @@ func (b statusBuilder) conditions(
 // served as they were, and stay programmed.
 func (b statusBuilder) waits(gateway object.Ref, programmed *metav1.Condition) bool {
 	pending, ok := b.pending[gateway]
-	was := programmed != nil && programmed.Status == metav1.ConditionTrue && programmed.ObservedGeneration == b.Generation
+	was := programmed != nil && programmed.Status == metav1.ConditionTrue &&
+		programmed.ObservedGeneration == b.Generation
 	changed := b.ref == gateway || pending.Objects[b.ref]
 	return ok && (changed || !was)
 }
@@ -115,7 +120,10 @@ func shorten(message string) string { return fmt.Sprintf("%.1000s", strings.ToVa
 func (b statusBuilder) class(current gatewayv1.GatewayClassStatus) (next gatewayv1.GatewayClassStatus) {
 	next.Conditions = b.conditions(current.Conditions, b.Conditions, object.Ref{})
 	for _, name := range translate.Features {
-		next.SupportedFeatures = append(next.SupportedFeatures, gatewayv1.SupportedFeature{Name: gatewayv1.FeatureName(name)})
+		next.SupportedFeatures = append(
+			next.SupportedFeatures,
+			gatewayv1.SupportedFeature{Name: gatewayv1.FeatureName(name)},
+		)
 	}
 	return next
 }
@@ -172,7 +180,9 @@ func (b statusBuilder) parents(current []gatewayv1.RouteParentStatus, limit int)
 	}
 	for _, p := range missing {
 		next = append(next, gatewayv1.RouteParentStatus{
-			ParentRef: p.Reference, ControllerName: b.controller, Conditions: b.conditions(nil, p.Conditions, p.Gateway),
+			ParentRef:      p.Reference,
+			ControllerName: b.controller,
+			Conditions:     b.conditions(nil, p.Conditions, p.Gateway),
 		})
 	}
 	return next[:min(len(next), limit)]

@@ -21,7 +21,10 @@ var (
 
 func reportOn(generation int64) *report {
 	return &report{statuses: map[object.Ref]*translate.Status{
-		routeRef:   {Generation: generation, Parents: []translate.ParentStatus{{Gateway: gatewayRef, Conditions: programmed}}},
+		routeRef: {
+			Generation: generation,
+			Parents:    []translate.ParentStatus{{Gateway: gatewayRef, Conditions: programmed}},
+		},
 		gatewayRef: {Generation: generation, Conditions: programmed},
 	}}
 }
@@ -82,7 +85,8 @@ func TestGatewayIsNotProgrammedWithoutAddress(t *testing.T) {
 	r := reportOn(0)
 	r.exposures = map[object.Ref]exposure{gatewayRef: exposureOf(object.Ref{}, nil, "", nil)}
 	_, next := r.statusOf("ours", gatewayRef, &gatewayv1.Gateway{})
-	if got := next.(gatewayv1.GatewayStatus).Conditions[0]; got.Status != "False" || got.Reason != "AddressNotAssigned" {
+	if got := next.(gatewayv1.GatewayStatus).Conditions[0]; got.Status != "False" ||
+		got.Reason != "AddressNotAssigned" {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -97,7 +97,12 @@ func complete(objects object.Map, class string) (controller string) {
 	namesakes := slices.DeleteFunc(objects.List("Gateway"), func(o object.Object) bool { return o.GetName() != class })
 	if len(namesakes) == 1 {
 		spec.Parameters = &networkingv1.IngressClassParametersReference{
-			APIGroup: new(gatewayv1.GroupName), Kind: "Gateway", Name: class, Namespace: new(namesakes[0].GetNamespace()),
+			APIGroup: new(
+				gatewayv1.GroupName,
+			),
+			Kind:      "Gateway",
+			Name:      class,
+			Namespace: new(namesakes[0].GetNamespace()),
 		}
 	}
 	ensure("IngressClass", &networkingv1.IngressClass{ObjectMeta: named, Spec: spec})

@@ -40,7 +40,8 @@ func (b Backend) Addresses(all []*discoveryv1.EndpointSlice) []string {
 		port := strconv.Itoa(int(b.portIn(slice)))
 		for _, endpoint := range slice.Endpoints {
 			address := net.JoinHostPort(endpoint.Addresses[0], port)
-			// The API server accepts host names and any number as a port. DGate would reject the whole list for the latter.
+			// The API server accepts host names and any number as a port. DGate would reject the whole list for the
+			// latter.
 			if parsed, err := netip.ParseAddrPort(address); err != nil || parsed.Port() == 0 {
 				continue
 			}
@@ -108,7 +109,11 @@ func (g *gateway) service(from object.Ref, to gatewayv1.BackendObjectReference, 
 		return nil, missing
 	}
 	name := service.Namespace + "." + service.Name + "." + strconv.Itoa(int(port.Port))
-	backend := Backend{Service: object.RefOf("Service", service), PortName: port.Name, list: Shorten(NamespacePrefix+name, maxName)}
+	backend := Backend{
+		Service:  object.RefOf("Service", service),
+		PortName: port.Name,
+		list:     Shorten(NamespacePrefix+name, maxName),
+	}
 	backend.target, backend.alone = port.TargetPort.IntVal, len(service.Spec.Ports) == 1
 	if families := service.Spec.IPFamilies; len(families) > 0 {
 		backend.family = families[0]
@@ -134,7 +139,12 @@ func (g *gateway) service(from object.Ref, to gatewayv1.BackendObjectReference, 
 			needs, body.ClientCertificate = append(needs, secret), secret.Name
 		}
 	case protocol == "https" || protocol == "wss":
-		return nil, problemf("UnsupportedProtocol", "%s speaks %s, which needs a BackendTLSPolicy", backend.Service, protocol)
+		return nil, problemf(
+			"UnsupportedProtocol",
+			"%s speaks %s, which needs a BackendTLSPolicy",
+			backend.Service,
+			protocol,
+		)
 	}
 	body.URLs = []string{fmt.Sprintf("%s://%s.%s.svc:%d", scheme, service.Name, service.Namespace, port.Port)}
 	// Rules can use one backend with different settings, so the settings are part of the name.
@@ -148,7 +158,11 @@ func (g *gateway) service(from object.Ref, to gatewayv1.BackendObjectReference, 
 func (t *translation) findPort(
 	from object.Ref, to gatewayv1.BackendObjectReference,
 ) (*corev1.Service, *corev1.ServicePort, *problem) {
-	ref := object.Ref{Kind: text(to.Kind, "Service"), Namespace: text(to.Namespace, from.Namespace), Name: string(to.Name)}
+	ref := object.Ref{
+		Kind:      text(to.Kind, "Service"),
+		Namespace: text(to.Namespace, from.Namespace),
+		Name:      string(to.Name),
+	}
 	if text(to.Group, "") != "" || ref.Kind != "Service" {
 		return nil, nil, problemf("InvalidKind", "%s must be a Service of the core group", to.Name)
 	}

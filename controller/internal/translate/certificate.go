@@ -36,7 +36,11 @@ type certificateSource struct{ owner, secret object.Ref }
 
 // keyPair reads a certificate. Offline, it returns nil without a problem.
 func (t *translation) keyPair(from object.Ref, to gatewayv1.SecretObjectReference, reason string) (*keyPair, *problem) {
-	ref := object.Ref{Kind: text(to.Kind, "Secret"), Namespace: text(to.Namespace, from.Namespace), Name: string(to.Name)}
+	ref := object.Ref{
+		Kind:      text(to.Kind, "Secret"),
+		Namespace: text(to.Namespace, from.Namespace),
+		Name:      string(to.Name),
+	}
 	if text(to.Group, "") != "" || ref.Kind != "Secret" {
 		return nil, problemf(reason, "%s must be a Secret of the core group", to.Name)
 	}
@@ -161,7 +165,10 @@ func (g *gateway) certify(owner object.Ref, at hostOnPort, pair *keyPair) *probl
 		}
 	}
 	if pair == nil && !isName(at.host) {
-		return unsupported("%s gets no automatic certificate, because it is not an exact host name", cmp.Or(at.host, "*"))
+		return unsupported(
+			"%s gets no automatic certificate, because it is not an exact host name",
+			cmp.Or(at.host, "*"),
+		)
 	}
 	name := fmt.Sprintf("port-%d-%s", at.port.Number, strings.Replace(at.host, "*", "_", 1))
 	if pair != nil {
@@ -186,7 +193,12 @@ func (g *gateway) prepareClientCertificate() {
 	}
 	pair, invalid := g.keyPair(g.Ref, *config.Backend.ClientCertificateRef, reason)
 	if pair != nil {
-		g.clientCertificate = g.resource("secret", "client-certificate", g.Ref, fields{"data": pair.cert + "\n" + pair.key})
+		g.clientCertificate = g.resource(
+			"secret",
+			"client-certificate",
+			g.Ref,
+			fields{"data": pair.cert + "\n" + pair.key},
+		)
 		invalid = g.rejection(g.clientCertificate).as(reason)
 		// DGate would notice a wrong key only once a service uses it.
 		if _, err := tls.X509KeyPair([]byte(pair.cert), []byte(pair.key)); err != nil {

@@ -78,7 +78,9 @@ func (a *action) middlewareSteps(ref *gatewayv1.LocalObjectReference, ofBackend 
 }
 
 // takeProxyHeaders moves the edits of [proxyOwnHeaders] to f, and returns the others.
-func (f *forwarding) takeProxyHeaders(all *gatewayv1.HTTPHeaderFilter) (_ *gatewayv1.HTTPHeaderFilter, invalid *problem) {
+func (f *forwarding) takeProxyHeaders(
+	all *gatewayv1.HTTPHeaderFilter,
+) (_ *gatewayv1.HTTPHeaderFilter, invalid *problem) {
 	take := func(h gatewayv1.HTTPHeader) bool {
 		name := http.CanonicalHeaderKey(string(h.Name))
 		if !slices.Contains(proxyOwnHeaders, name) {

@@ -34,7 +34,9 @@ func (t *translation) ingresses(gateways map[object.Ref]*gateway) (all []*route)
 		}
 		if gateways[parent] == nil {
 			t.statusOf("Ingress", o).Conditions = []Condition{condition("Accepted", problemf(
-				"NoMatchingParent", "the parameters of IngressClass %s must name a Gateway of this controller", class.Name,
+				"NoMatchingParent",
+				"the parameters of IngressClass %s must name a Gateway of this controller",
+				class.Name,
 			))}
 			continue
 		}
@@ -79,7 +81,11 @@ func (t *translation) ingressRule(ingress *networkingv1.Ingress, place string, f
 	r := rule{HTTPRouteRule: &gatewayv1.HTTPRouteRule{}, place: place}
 	r.setIngressPath(text(from.PathType, "Prefix"), from.Path)
 	for _, name := range splitList(ingress.Annotations[middlewareAnnotation]) {
-		ref := &gatewayv1.LocalObjectReference{Group: object.Group, Kind: "Middleware", Name: gatewayv1.ObjectName(name)}
+		ref := &gatewayv1.LocalObjectReference{
+			Group: object.Group,
+			Kind:  "Middleware",
+			Name:  gatewayv1.ObjectName(name),
+		}
 		r.Filters = append(r.Filters, gatewayv1.HTTPRouteFilter{ExtensionRef: ref})
 	}
 	service := from.Backend.Service
@@ -136,7 +142,11 @@ func (g *gateway) certifyIngress(r *route, listeners []*listener) {
 		var pair *keyPair
 		if entry.SecretName != "" {
 			var invalid *problem
-			pair, invalid = g.keyPair(r.ref, gatewayv1.SecretObjectReference{Name: gatewayv1.ObjectName(entry.SecretName)}, "")
+			pair, invalid = g.keyPair(
+				r.ref,
+				gatewayv1.SecretObjectReference{Name: gatewayv1.ObjectName(entry.SecretName)},
+				"",
+			)
 			if warn(invalid); pair == nil {
 				continue
 			}

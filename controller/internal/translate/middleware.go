@@ -87,10 +87,14 @@ func (m *middleware) bindStep(step fields) *problem {
 	})
 	if len(names) != 1 {
 		// kubectl removes a member without a value.
-		return unsupported("a step must name one policy or module, not %d; without options, write key-auth: {}", len(names))
+		return unsupported(
+			"a step must name one policy or module, not %d; without options, write key-auth: {}",
+			len(names),
+		)
 	}
 	policy := names[0]
-	if !slices.Contains(confinedPolicies, policy) && !slices.Contains(m.gateway.settings.TrustedNamespaces, m.ref.Namespace) {
+	if !slices.Contains(confinedPolicies, policy) &&
+		!slices.Contains(m.gateway.settings.TrustedNamespaces, m.ref.Namespace) {
 		return unsupported(
 			"%s needs %s in gateway.trustedNamespaces of the Gateway's Middleware; other namespaces can use %s",
 			policy, m.ref.Namespace, strings.Join(confinedPolicies, ", "),

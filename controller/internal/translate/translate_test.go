@@ -135,9 +135,12 @@ func TestResources(t *testing.T) {
 func TestTranslationIsPure(t *testing.T) {
 	lines := []string{"Middleware m use: [rate-limit: {name: all, limit: 1, window: 1s}]"}
 	for i := range 20 {
-		lines = append(lines, fmt.Sprintf(`HTTPRoute r%d parentRefs: [{name: g}], hostnames: [h%d.test, a.test], rules: [{
+		lines = append(
+			lines,
+			fmt.Sprintf(`HTTPRoute r%d parentRefs: [{name: g}], hostnames: [h%d.test, a.test], rules: [{
 			matches: [{headers: [{name: a, value: v%d}]}], filters: [{extensionRef: {group: dgate.io, kind: Middleware, name: m}},
-			{requestHeaderModifier: {set: [{name: Host, value: x}, {name: B, value: x}]}}], %s}]`, i, i%3, i%4, toA))
+			{requestHeaderModifier: {set: [{name: Host, value: x}, {name: B, value: x}]}}], %s}]`, i, i%3, i%4, toA),
+		)
 	}
 	in := input(t, lines...)
 	first := translate.Translate(in)
