@@ -48,8 +48,10 @@ func (s site) laggingNode() {
 	lagging := nodes[follower]
 	delete(nodes, follower)
 	rules := func(verb string) {
-		rule := "-n " + s.container(follower).Address + " rule " + verb + " ipproto tcp "
-		check(s.t, ip(rule+"sport 7373 blackhole", rule+"dport 7373 blackhole"))
+		for name := range nodes {
+			a, b := s.container(follower).Address, s.container(name).Address
+			check(s.t, ip("-n "+a+" rule "+verb+" to "+b+" blackhole", "-n "+b+" rule "+verb+" to "+a+" blackhole"))
+		}
 	}
 	rules("add")
 	heal := sync.OnceFunc(func() { rules("del") })
