@@ -2,16 +2,23 @@ package reconcile
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net"
 	"net/http"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
 
 	"github.com/dgate-io/caddy-dgate/controller/internal/object"
 	"github.com/dgate-io/caddy-dgate/controller/internal/translate"
@@ -47,12 +54,40 @@ func newCluster(config *rest.Config, transport *http.Client) (*cluster, error) {
 			indexers[byService] = func(o any) ([]string, error) { return []string{serviceOf(o.(object.Object)).Key()}, nil }
 		}
 		source := cache.NewListWatchFromClient(client, kind.Resource, corev1.NamespaceAll, selector)
+		source.ListWithContextFunc = untilReachable(source.ListWithContextFunc)
+		source.WatchFuncWithContext = untilReachable(source.WatchFuncWithContext)
 		c.clients[name], c.informers[name] = client, cache.NewSharedIndexInformer(source, kind.Object, 0, indexers)
 		if err := c.informers[name].SetTransform(dropBookkeeping); err != nil {
 			return nil, err
 		}
 	}
 	return c, nil
+}
+
+// untilReachable repeats a request every few seconds while the API server is down. An informer's own delay grows to a
+// minute, for which endpoints would stay outdated after the server has returned.
+func untilReachable[T any](
+	request func(context.Context, metav1.ListOptions) (T, error),
+) func(context.Context, metav1.ListOptions) (T, error) {
+	return func(ctx context.Context, options metav1.ListOptions) (T, error) {
+		for first := true; ; first = false {
+			result, err := request(ctx, options)
+			if _, unreachable := errors.AsType[*net.OpError](
+				err,
+			); !unreachable &&
+				!apierrors.IsServiceUnavailable(err) {
+				return result, err
+			}
+			if first {
+				klog.FromContext(ctx).Error(err, "waiting for the API server")
+			}
+			select {
+			case <-ctx.Done():
+				return result, err
+			case <-time.After(wait.Jitter(time.Second, 2)):
+			}
+		}
+	}
 }
 
 // dropBookkeeping removes metadata that is usually larger than the object itself.
