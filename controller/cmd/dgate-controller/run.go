@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"syscall"
@@ -30,6 +31,10 @@ func run(flags *pflag.FlagSet, args []string) error {
 	options, err := parseOptions(flags, args)
 	if err != nil {
 		return err
+	}
+	// The heap is mostly cached objects, and the process mostly idle, so more frequent collections cost little.
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(40)
 	}
 	options.Log = slog.New(slog.NewJSONHandler(os.Stderr, nil))
 	klog.SetSlogLogger(options.Log)

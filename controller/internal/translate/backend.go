@@ -108,6 +108,26 @@ func (g *gateway) service(from object.Ref, to gatewayv1.BackendObjectReference, 
 	if missing != nil {
 		return nil, missing
 	}
+	use := backendUse{port, from.Kind == "GRPCRoute"}
+	isPlain := f.headers == nil && f.timeouts == gatewayv1.HTTPRouteTimeouts{}
+	if needs := g.plainServices[use]; needs != nil && isPlain {
+		return needs, nil
+	}
+	needs, invalid := g.newService(service, use, f)
+	if invalid == nil && isPlain {
+		g.plainServices[use] = needs
+	}
+	return needs, invalid
+}
+
+// backendUse identifies a service without timeouts or headers, which most rules share.
+type backendUse struct {
+	port *corev1.ServicePort
+	grpc bool
+}
+
+func (g *gateway) newService(service *corev1.Service, use backendUse, f forwarding) ([]*Resource, *problem) {
+	port := use.port
 	name := service.Namespace + "." + service.Name + "." + strconv.Itoa(int(port.Port))
 	backend := Backend{
 		Service:  object.RefOf("Service", service),
@@ -121,7 +141,7 @@ func (g *gateway) service(from object.Ref, to gatewayv1.BackendObjectReference, 
 	protocol := strings.TrimPrefix(strings.ToLower(text(port.AppProtocol, "")), "kubernetes.io/")
 	body := serviceBody{
 		Instances: backend.list, Retries: 1, PreserveHost: true, HideDGateHeaders: true,
-		HTTP2Only:    from.Kind == "GRPCRoute" || protocol == "h2c" || protocol == "grpc",
+		HTTP2Only:    use.grpc || protocol == "h2c" || protocol == "grpc",
 		TotalTimeout: text(f.timeouts.Request, ""), RequestTimeout: text(f.timeouts.BackendRequest, ""),
 	}
 	body.Proxy.Headers = proxyHeaders(f.headers)

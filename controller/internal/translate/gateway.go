@@ -26,11 +26,12 @@ type gateway struct {
 	clientCertificate    *Resource
 	badClientCertificate *problem
 
-	added       map[Key]bool
-	middlewares map[object.Ref]*middleware
-	candidates  []*candidate
-	domains     []*Resource
-	certified   map[hostOnPort]certificateSource
+	added         map[Key]bool
+	middlewares   map[object.Ref]*middleware
+	plainServices map[backendUse][]*Resource
+	candidates    []*candidate
+	domains       []*Resource
+	certified     map[hostOnPort]certificateSource
 }
 
 func (t *translation) newGateway(o *gatewayv1.Gateway) *gateway {
@@ -40,9 +41,10 @@ func (t *translation) newGateway(o *gatewayv1.Gateway) *gateway {
 			Ref: object.RefOf("Gateway", o), Object: o, Backends: map[string]Backend{},
 			Namespace: Shorten(NamespacePrefix+o.Namespace+"."+o.Name, maxName),
 		},
-		added:       map[Key]bool{},
-		middlewares: map[object.Ref]*middleware{},
-		certified:   map[hostOnPort]certificateSource{},
+		added:         map[Key]bool{},
+		middlewares:   map[object.Ref]*middleware{},
+		plainServices: map[backendUse][]*Resource{},
+		certified:     map[hostOnPort]certificateSource{},
 	}
 	for i := range o.Spec.Listeners {
 		g.listeners = append(g.listeners, newListener(&o.Spec.Listeners[i], o.Spec.Listeners))
