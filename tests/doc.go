@@ -1,4 +1,3 @@
-// Package tests has the end-to-end tests of whole Caddy processes, and the rule of who may import
-// whom. What they run on is in package harness, what users do in package stories; what a single
-// package can test by itself is tested there.
+// Package tests checks which packages may import which. The end-to-end tests are below it, in one package for each
+// subject; CONTRIBUTING.md lists them. They share the packages harness and fixture.
 package tests

@@ -192,6 +192,9 @@ func TestArchitectureListsPackages(t *testing.T) {
 // list returns the packages of this module.
 func list(t *testing.T) []pkg {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("starts a process")
+	}
 	cmd := exec.CommandContext(t.Context(), "go", "list", "-e", "-json=ImportPath,Imports,Deps", "./...")
 	cmd.Dir = ".." // the root of the module
 	cmd.Stderr = os.Stderr

@@ -1,4 +1,4 @@
-# What every release writes for tests/formats_test.go: each kind of resource, with all that it can have.
+# What every release writes for tests/node/formats_test.go: each kind of resource, with all that it can have.
 namespaces:
   - name: shop
     tags: [eu]

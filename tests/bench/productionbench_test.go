@@ -1,0 +1,276 @@
+package bench
+
+import (
+	"bytes"
+	"crypto/rand"
+	"crypto/rsa"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+
+	"github.com/dgate-io/caddy-dgate/internal/jwt"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+const (
+	productionClients = 32
+	productionWarmUp  = 200 * time.Millisecond
+	productionRun     = time.Second
+	productionOrigin  = "https://shop.example"
+)
+
+// productionWork is a row of BenchmarkProduction.
+type productionWork struct {
+	name     string
+	path     string // the first segment selects the route, and the last the upstream's response
+	upload   int
+	http2    bool   // with TLS; otherwise HTTP/1.1 without
+	tokens   int    // each request has the next of so many
+	modified string // DGate's response, if it is not the upstream's
+}
+
+// onlyDGate reports whether the other servers do less: they verify no tokens and run no scripts.
+func (w productionWork) onlyDGate() bool { return w.tokens > 0 || w.modified != "" }
+
+// productionList returns a JSON list of about the given size.
+func productionList(size int, owner string) string {
+	items := make([]string, size/250)
+	for i := range items {
+		items[i] = fmt.Sprintf(
+			`{"id":%d,"price":19.5,"tags":["new","sale"],"description":%q}`, 1000+i, strings.Repeat("lorem ", 31),
+		)
+	}
+	return fmt.Sprintf(`{"owner":%q,"items":[%s]}`, owner, strings.Join(items, ","))
+}
+
+var productionResponses = map[string]string{
+	"1": productionList(1000, ""), "10": productionList(10_000, ""), "50": productionList(50_000, ""),
+}
+
+// BenchmarkProduction prints the CPU time per request of DGate, Caddy's reverse_proxy, Traefik and nginx for work as in
+// production. Each iteration is a round in which the servers take turns, and every response is checked:
+//
+//	go test ./tests/bench -run '^$' -bench Production -benchtime 5x
+func BenchmarkProduction(b *testing.B) {
+	if runtime.GOOS != "linux" {
+		b.Skip("the CPU time of the servers is read from /proc")
+	}
+	works := []productionWork{
+		{name: "health checks and `least_conn`, 1 KB", path: "/balanced/1"},
+		{name: "POST of 32 KB", path: "/plain/1", upload: 32 << 10},
+		{name: "POST of 32 KB, HTTP/2 with TLS", path: "/plain/1", upload: 32 << 10, http2: true},
+		{name: "response of 50 KB", path: "/plain/50"},
+		{name: "`cors`, `jwt`, `rate-limit` and access log, 500 tokens", path: "/stack/1", tokens: 500},
+		{name: "the same, 10,000 tokens", path: "/stack/1", tokens: 10_000},
+		{name: "a hook changes one field in 10 KB of JSON", path: "/hook/10", modified: productionList(10_000, "ada")},
+	}
+	key, err := rsa.GenerateKey(rand.Reader, 2048)
+	if err != nil {
+		b.Fatal(err)
+	}
+	load := newProductionLoad(b, key)
+	servers := startProductionServers(b, load.upstreams, &key.PublicKey)
+	times := map[[2]int][]float64{} // µs, by work and server
+	for round := 0; b.Loop(); round++ {
+		for w, work := range works {
+			for turn := range servers {
+				s := (turn + round) % len(servers)
+				times[[2]int{w, s}] = append(times[[2]int{w, s}], load.measure(b, servers[s], work))
+			}
+		}
+	}
+	header, rule := "| work |", "| --- |"
+	for _, s := range servers {
+		header, rule = header+" "+s.name+" |", rule+" --- |"
+	}
+	fmt.Printf(
+		"\nCPU time per request in µs, medians of %d rounds. In parentheses: without policies and scripts.\n\n%s\n%s\n",
+		b.N, header, rule,
+	)
+	for w, work := range works {
+		fmt.Printf("| %s |", work.name)
+		for s, server := range servers {
+			format := " %.0f |"
+			if work.onlyDGate() && !server.dgate {
+				format = " (%.0f) |"
+			}
+			sorted := slices.Sorted(slices.Values(times[[2]int{w, s}]))
+			fmt.Printf(format, (sorted[len(sorted)/2]+sorted[(len(sorted)-1)/2])/2)
+		}
+		fmt.Println()
+	}
+	fmt.Println()
+}
+
+// productionLoad has the clients and the upstreams of BenchmarkProduction.
+type productionLoad struct {
+	upstreams [2]string
+	served    [2]atomic.Int64 // without health checks
+	tokens    []string
+}
+
+func newProductionLoad(b *testing.B, key *rsa.PrivateKey) *productionLoad {
+	l := &productionLoad{tokens: make([]string, 10_000)}
+	for i := range l.upstreams {
+		up := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/health" {
+				return
+			}
+			l.served[i].Add(1)
+			received, _ := io.Copy(io.Discard, r.Body)
+			body := productionResponses[r.URL.Path[strings.LastIndex(r.URL.Path, "/")+1:]]
+			w.Header().Set("Content-Type", "application/json")
+			w.Header().Set("Content-Length", fmt.Sprint(len(body)))
+			w.Header().Set("X-Received", fmt.Sprint(received, " ", r.Header.Get("X-User")))
+			_, _ = io.WriteString(w, body)
+		}))
+		b.Cleanup(up.Close)
+		l.upstreams[i] = up.Listener.Addr().String()
+	}
+	for i := range l.tokens {
+		claims := fmt.Appendf(
+			nil,
+			`{"iss":"https://id.example","aud":"shop","sub":"user-%d","scope":"openid profile orders","iat":%d,"exp":%d}`,
+			i,
+			time.Now().Unix(),
+			time.Now().Add(24*time.Hour).Unix(),
+		)
+		var err error
+		if l.tokens[i], err = jwt.Sign(claims, key, jose.RS256); err != nil {
+			b.Fatal(err)
+		}
+	}
+	return l
+}
+
+// measure returns the CPU time in µs that a server takes for each request of a work.
+func (l *productionLoad) measure(b *testing.B, s productionServer, work productionWork) float64 {
+	transport := &http.Transport{
+		MaxIdleConnsPerHost: productionClients, Protocols: new(http.Protocols), TLSClientConfig: s.trust.Clone(),
+	}
+	transport.Protocols.SetHTTP1(!work.http2)
+	transport.Protocols.SetHTTP2(work.http2)
+	defer transport.CloseIdleConnections()
+	upload := make([]byte, work.upload)
+	// The first request opens the connection that all HTTP/2 clients share.
+	if err := l.send(transport, s, work, 0, upload, new(bytes.Buffer)); err != nil {
+		b.Fatalf("%s, %s: %v", s.name, work.name, err)
+	}
+	var sent atomic.Int64
+	run := func(d time.Duration, atLeast int64) {
+		var clients sync.WaitGroup
+		end := time.Now().Add(d)
+		for range productionClients {
+			clients.Go(func() {
+				var body bytes.Buffer
+				for !b.Failed() && (time.Now().Before(end) || sent.Load() < atLeast) {
+					if err := l.send(transport, s, work, int(sent.Add(1)), upload, &body); err != nil {
+						b.Errorf("%s, %s: %v", s.name, work.name, err)
+					}
+				}
+			})
+		}
+		if clients.Wait(); b.Failed() {
+			b.FailNow()
+		}
+	}
+	warmUp := int64(0)
+	if s.dgate { // every token has been seen, as after the first minutes in production
+		warmUp = int64(work.tokens)
+	}
+	run(productionWarmUp, warmUp)
+	requests, second, cpu := sent.Load(), l.served[1].Load(), processCPU(b, s.pid)
+	run(productionRun, 0)
+	requests, second, cpu = sent.Load()-requests, l.served[1].Load()-second, processCPU(b, s.pid)-cpu
+	if strings.HasPrefix(work.path, "/balanced/") && (second == 0 || second == requests) {
+		b.Fatalf("%s uses only one upstream", s.name)
+	}
+	return float64(cpu.Microseconds()) / float64(requests)
+}
+
+// send sends the nth request of a work, and checks the response.
+func (l *productionLoad) send(
+	rt http.RoundTripper, s productionServer, work productionWork, n int, upload []byte, body *bytes.Buffer,
+) error {
+	method, url := http.MethodGet, "http://"+s.plain
+	if len(upload) > 0 {
+		method = http.MethodPost
+	}
+	if work.http2 {
+		url = "https://" + s.secure
+	} else if work.tokens > 0 {
+		url = "http://" + s.logged
+	}
+	req, err := http.NewRequest(method, url+work.path, bytes.NewReader(upload))
+	if err != nil {
+		return err
+	}
+	req.Header = http.Header{
+		"Accept": {"application/json, text/plain, */*"}, "Accept-Encoding": {"gzip, deflate, br"},
+		"Accept-Language": {"en-GB,en;q=0.9"},
+		"Cookie":          {"theme=dark; consent=all"}, "Origin": {productionOrigin},
+		"Referer":    {productionOrigin + "/cart"},
+		"User-Agent": {"Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0"},
+	}
+	want, received := productionResponses[work.path[strings.LastIndex(work.path, "/")+1:]], fmt.Sprint(len(upload))
+	if work.tokens > 0 {
+		req.Header.Set("Authorization", "Bearer "+l.tokens[n%work.tokens])
+		if s.dgate {
+			received += fmt.Sprint(" user-", n%work.tokens)
+		}
+	}
+	if s.dgate && work.modified != "" {
+		want = work.modified
+	}
+	res, err := rt.RoundTrip(req)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close() //nolint:errcheck // it was read
+	body.Reset()
+	if _, err := body.ReadFrom(res.Body); err != nil {
+		return err
+	}
+	//nolint:staticcheck // String would copy
+	if res.StatusCode != http.StatusOK || string(body.Bytes()) != want || res.Header.Get("X-Received") != received ||
+		s.dgate && work.tokens > 0 && res.Header.Get("Access-Control-Allow-Origin") != productionOrigin {
+		return fmt.Errorf("wrong response: %s %v %.100s", res.Status, res.Header, body)
+	}
+	return nil
+}
+
+// processCPU returns the user and system time of a process.
+func processCPU(b *testing.B, pid int) time.Duration {
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if err != nil {
+		b.Fatal(err)
+	}
+	var user, system int64
+	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+	if _, err := fmt.Sscan(fields[11]+" "+fields[12], &user, &system); err != nil {
+		b.Fatal(err)
+	}
+	return time.Duration(user+system) * 10 * time.Millisecond // USER_HZ is 100
+}
+
+// awaitProxy waits until a server proxies requests.
+func awaitProxy(addr string) error {
+	return harness.Await(func() error {
+		a, err := harness.Get("http://" + addr + "/balanced/1")
+		if err == nil && a.Status != http.StatusOK {
+			err = fmt.Errorf("status %d", a.Status)
+		}
+		return err
+	})
+}

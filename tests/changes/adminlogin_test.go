@@ -1,0 +1,71 @@
+package changes
+
+import (
+	"net/http"
+	"net/http/cookiejar"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/openid"
+)
+
+func TestAdminBehindLogin(t *testing.T) {
+	t.Parallel()
+	provider := openid.New(t)
+	g := fixture.Start(
+		t,
+		strings.Replace(fixture.SiteOptions, "grace_period", "dgate {\nstorage memory\n}\ngrace_period", 1)+`
+		@login not host tokens.test open.test
+		dgate_oidc @login {
+			issuer `+provider.URL+`
+			client_id shop
+			client_secret "`+openid.ClientSecret+`"
+		}
+		@tokens host tokens.test
+		dgate_jwt @tokens {
+			issuer `+provider.URL+`
+		}
+		dgate_admin
+	}`,
+	)
+	jar, _ := cookiejar.New(nil)
+	status, _, err := fixture.ClientKinds["a request"](
+		&http.Client{Jar: jar},
+		g.Site+"/dgate/",
+		http.Header{"Accept": {"text/html"}},
+	)
+	if err != nil || status != http.StatusOK {
+		t.Fatal("login: ", status, err)
+	}
+	site, _ := http.NewRequest(http.MethodGet, g.Site, nil)
+	session := "Cookie: " + jar.Cookies(site.URL)[0].String()
+	const read, write = "GET /dgate/access", "PUT /dgate/api/v1/namespace/a"
+	for _, tt := range []struct {
+		request, host, from, credential string
+		status                          int
+		body                            string
+	}{
+		{read, "admin.test", "same-origin", session, 200, `"author":"ada"`},
+		{write, "admin.test", "same-origin", session, 201, ""},
+		{write, "admin.test", "same-site", session, 403, "cross-origin"},
+		{write, "admin.test", "cross-site", session, 403, "cross-origin"},
+		{read, "admin.test", "same-origin", "Cookie: a=b", 401, ""},
+		{read, "open.test", "same-origin", session, 403, "browsers may only use localhost"},
+		// The tokens of an API's users are not admin tokens.
+		{read, "tokens.test", "same-origin", "Authorization: Bearer " + provider.Token(""), 401, "unknown or deleted"},
+	} {
+		method, path, _ := strings.Cut(tt.request, " ")
+		name, value, _ := strings.Cut(tt.credential, ": ")
+		got := g.Do(harness.Request{
+			Method: method, URL: path, Body: strings.NewReader("{}"),
+			Header: http.Header{
+				"Host": {tt.host}, "Sec-Fetch-Site": {tt.from}, "Content-Type": {"application/json"}, name: {value},
+			},
+		})
+		if got.Status != tt.status || !strings.Contains(got.Body, tt.body) {
+			t.Errorf("%s to %s, %s: want %d %s, got %s", tt.request, tt.host, tt.from, tt.status, tt.body, got)
+		}
+	}
+}

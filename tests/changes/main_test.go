@@ -1,0 +1,12 @@
+// Package changes tests how resources change: the admin API and its tokens, imports, rehearsals and canaries.
+package changes
+
+import (
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/tests/fixture"
+)
+
+type fields = fixture.Fields
+
+func TestMain(m *testing.M) { fixture.Main(m) }

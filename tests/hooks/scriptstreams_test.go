@@ -1,0 +1,125 @@
+package hooks
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/tests/fixture"
+)
+
+// A client may send the rest of its body only after the response has begun, also if nothing has read the body yet.
+func TestResponseBeforeFirstRead(t *testing.T) {
+	t.Parallel()
+	fixture.InBothForms(t, testResponseBeforeFirstRead)
+}
+
+func testResponseBeforeFirstRead(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, strings.ReplaceAll(fixture.Caddyfile, "timeout 2s", "timeout 1m"))
+	g.Route("early", "", `export const requestHandler = async (ctx) => {
+		ctx.write("x".repeat(Number(ctx.request().query.get("size"))))
+		await new Promise((resolve) => setTimeout(resolve, 1))
+		ctx.write(String(ctx.request().readBody().byteLength))
+	}`, nil)
+	for _, size := range []int{1, 10_000} {
+		got := fixture.Post(
+			t.Context(), fixture.NewClient(t, false), fmt.Sprint(g.Site, "/early/?size=", size),
+			[]byte(strings.Repeat("y", 8192)), true, true,
+		)
+		if want := "200 " + fixture.Checksum([]byte(strings.Repeat("x", size)+"8192")); got != want {
+			t.Errorf("after %d bytes: got %s, want %s", size, got, want)
+		}
+	}
+}
+
+// A half-closed connection cancels the request while the client still reads. It must see that the response is
+// incomplete.
+func TestCanceledStreamIsVisiblyBroken(t *testing.T) {
+	t.Parallel()
+	fixture.InBothForms(t, testCanceledStreamIsVisiblyBroken)
+}
+
+func testCanceledStreamIsVisiblyBroken(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, strings.ReplaceAll(fixture.Caddyfile, "timeout 2s", "timeout 1m"))
+	for name, code := range map[string]string{
+		"handler": `export const requestHandler = async (ctx) => {
+			ctx.write("started")
+			await new Promise((resolve) => setTimeout(resolve, 3600e3))
+		}`,
+		"worker": `export default { fetch: () => new Response(new ReadableStream({ start(c) {
+			c.enqueue(new TextEncoder().encode("started"))
+			setTimeout(() => c.close(), 3600e3)
+		} })) }`,
+	} {
+		g.Route(name, "", code, nil)
+		conn, err := net.Dial("tcp", strings.TrimPrefix(g.Site, "http://"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = conn.Close() })
+		fmt.Fprintf(conn, "GET /%s/ HTTP/1.1\r\nHost: a\r\n\r\n", name)
+		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := conn.(*net.TCPConn).CloseWrite(); err != nil {
+			t.Fatal(err)
+		}
+		if body, err := io.ReadAll(res.Body); string(body) != "started" || err == nil {
+			t.Errorf("%s: got %d %q, %v; want an incomplete body", name, res.StatusCode, body, err)
+		}
+		_ = res.Body.Close()
+	}
+}
+
+// A script that ignores a short body does not cost the connection, and the body is never taken for a request.
+func TestUnreadBodyKeepsConnection(t *testing.T) {
+	t.Parallel()
+	fixture.InBothForms(t, testUnreadBodyKeepsConnection)
+}
+
+func testUnreadBodyKeepsConnection(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, strings.ReplaceAll(fixture.Caddyfile, "timeout 2s", "timeout 1m"))
+	for name, code := range map[string]string{
+		"json":     `ctx.response().json(text.slice(2))`,
+		"send":     `ctx.response().send(text)`,
+		"writes":   `ctx.write("x"); ctx.write(text.slice(1))`,
+		"response": `return new Response(text)`,
+	} {
+		g.Route(name, "", `export const requestHandler = (ctx) => {
+			const text = "x".repeat(Number(ctx.request().query.get("size"))); `+code+` }`, nil)
+		conn, err := net.Dial("tcp", strings.TrimPrefix(g.Site, "http://"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = conn.Close() })
+		responses := bufio.NewReader(conn)
+		for _, size := range []int{1500, 50_000, 10} {
+			for _, repeat := range []int{1, 1000} {
+				body := strings.Repeat("GET /missing HTTP/1.1\r\nHost: a\r\n\r\n", repeat)
+				fmt.Fprintf(
+					conn, "POST /%s/?size=%d HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n%s", name, size,
+					len(body), body,
+				)
+				res, err := http.ReadResponse(responses, nil)
+				if err != nil {
+					t.Fatalf("%s, %d bytes: %v", name, size, err)
+				}
+				got, err := io.ReadAll(res.Body)
+				if err != nil || res.StatusCode != http.StatusOK || len(got) != size || res.Close {
+					t.Fatalf(
+						"%s, %d bytes: got status %d, %d bytes, close %t, error %v", name, size, res.StatusCode,
+						len(got), res.Close, err,
+					)
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,165 @@
+package node
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/quic-go/quic-go/http3"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource/resourcetest"
+	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+const portSites = `
+https://:{$SITE_PORT}, https://:{$SECOND_PORT} {
+	tls {
+		on_demand
+		issuer internal
+		get_certificate dgate
+	}
+	dgate {
+		by_port
+	}
+}
+`
+
+// startPorts starts one Caddy, and returns its ordinary HTTPS site and two ports with by_port.
+func startPorts(t *testing.T) (plain, a, b *https) {
+	t.Helper()
+	c := harness.New(t, httpsOptions+httpsSite+portSites)
+	_, second, _ := net.SplitHostPort(c.Raft) // unused without a cluster
+	c.Setenv("SECOND_PORT", second)
+	if err := c.Start(); err != nil {
+		t.Fatal(err)
+	}
+	at := func(port string) *https {
+		view := harness.New(t, "") // never started
+		view.Admin = c.Admin
+		view.Setenv("HTTPS_PORT", port)
+		return &https{view, t}
+	}
+	return &https{c, t}, at(c.Env()["SITE_PORT"]), at(second)
+}
+
+// portDomain stores a domain for the port of h, which must cause no warning.
+func (h *https) portDomain(path, pattern string, f fields) {
+	h.t.Helper()
+	f["patterns"], f["ports"] = []string{pattern}, []json.Number{json.Number(h.Env()["HTTPS_PORT"])}
+	h.put("domain/"+path+"?strict=all&ignore=certificate-dates", string(encode(f)))
+}
+
+func (h *https) routedIn(host, namespace string) {
+	h.t.Helper()
+	if _, body, err := h.get(nil, host); err != nil || !strings.Contains(body, `"namespace":"`+namespace+`"`) {
+		h.t.Errorf("%s: got %q, %v; want namespace %s", host, body, err, namespace)
+	}
+}
+
+func TestByPortCertificates(t *testing.T) {
+	t.Parallel()
+	plain, a, b := startPorts(t)
+	plain.route("default")
+	cert, key := resourcetest.Certificate(t, "same.test", "mixed.test")
+	plain.domain("own", fields{"patterns": []string{"same.test", "mixed.test"}, "cert": cert, "key": key})
+	plain.domain("auto", fields{"patterns": []string{"plain.test"}})
+	plain.certificate("plain.test", "issued")
+	a.certificate("plain.test", "") // although it is cached
+	open := func(h *https, namespace string, names ...string) string {
+		h.route(namespace)
+		cert, key := resourcetest.Certificate(t, names...)
+		h.portDomain(namespace+"/all", "*", fields{"tls": "off"})
+		h.portDomain(namespace+"/own", "*", fields{"tls": "off", "cert": cert, "key": key, "defaultCert": true})
+		h.portDomain(namespace+"/exact", names[0], fields{"tls": "off", "cert": cert, "key": key, "priority": 1})
+		return cert
+	}
+	ofA, ofB := open(a, "a", "same.test", "mixed.test", "plain.test"), open(b, "b", "same.test")
+	b.portDomain("b/mixed", "mixed.test", fields{})
+	b.portDomain("b/only", "only.test", fields{})
+	for name, wants := range map[string][3]string{
+		"":           {"", ofA, ofB},
+		"same.test":  {cert, ofA, ofB},
+		"mixed.test": {cert, ofA, "issued"},
+		"plain.test": {"issued", ofA, ofB},
+		"only.test":  {"", ofA, "issued"},
+	} {
+		var wg sync.WaitGroup
+		for i := range 24 {
+			wg.Go(func() {
+				for range 4 {
+					[]*https{plain, a, b}[i%3].certificate(name, wants[i%3])
+				}
+			})
+		}
+		wg.Wait()
+	}
+	if s := b.status("b/mixed"); len(s.Warnings) > 0 || s.Names[0].Source != "issued" {
+		t.Errorf("status: %+v", s)
+	}
+	plain.routedIn("same.test", "default")
+	a.routedIn("same.test", "a")
+	b.routedIn("same.test", "b")
+
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(ofB))
+	quic := &http3.Transport{TLSClientConfig: &tls.Config{ServerName: "same.test", RootCAs: roots}}
+	defer quic.Close() //nolint:errcheck // the test is over
+	req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+b.address(), nil)
+	if res, err := quic.RoundTrip(req); err != nil || res.Body.Close() != nil || res.StatusCode != http.StatusOK {
+		t.Errorf("HTTP/3: %v, %v", res, err)
+	}
+
+	b.remove("domain/b/mixed")
+	b.certificate("mixed.test", ofB)
+	plain.certificate("mixed.test", cert)
+	plain.routedIn("mixed.test", "default")
+	plain.remove("domain/default/own")
+	a.routedIn("same.test", "a") // no 421
+}
+
+func TestByPortRouting(t *testing.T) {
+	t.Parallel()
+	options := strings.Replace(httpsOptions, "dgate {", "dgate {\ndefault_namespace off", 1)
+	h := &https{harness.Start(t, options+"http:// {\ndgate {\nby_port\n}\n}\nhttp://:{$SITE_PORT} {\ndgate\n}\n"), t}
+	port := h.Env()["HTTP_PORT"]
+	expect := func(url string, status int, text string) {
+		t.Helper()
+		if a, err := harness.Get(url); err != nil || a.Status != status || !strings.Contains(a.Body, text) {
+			t.Errorf("%s: got %v, %v; want %d %s", url, a, err, status, text)
+		}
+	}
+	expect(h.Admin+"/dgate/api/v1/namespace?index=1", 200, "")
+	h.route("only")
+	h.remove("namespace/default")
+	expect("http://127.0.0.1:"+port, 404, "")
+	h.route("gw")
+	const domain = `{"patterns": ["*"], "ports": [%s]}`
+	h.put("domain/gw/all", fmt.Sprintf(domain, port+","+h.Env()["SITE_PORT"]))
+	expect("http://127.0.0.1:"+port, 200, `"gw"`)
+	expect(h.Site, 200, `"only"`)
+	out, err := h.Command(t.Context(), "dgate-cli", "explain", "GET", "http://x.test:"+port).CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "its domain all matches") {
+		t.Errorf("explain: %s, %v", out, err)
+	}
+	for range 2 { // The table does not contain consumers, and the second write changes nothing.
+		h.put("consumer/gw/c", `{}`)
+		a, err := harness.Get(h.Admin + "/dgate/api/v1/namespace")
+		if err != nil {
+			t.Fatal(err)
+		}
+		expect(h.Admin+"/dgate/api/v1/namespace?index="+a.Header.Get("X-DGate-Index"), 200, "")
+	}
+	for _, ports := range []string{"0", "65536", "1,1"} {
+		err := fixture.PutServed(h.Caddy, "domain/gw/bad", fmt.Sprintf(domain, ports))
+		if err == nil || !strings.Contains(err.Error(), "ports[") {
+			t.Errorf("ports %s: %v", ports, err)
+		}
+	}
+}

@@ -1,0 +1,307 @@
+package node
+
+import (
+	"encoding/json"
+	"flag"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+var writeFormat = flag.String(
+	"write-format", "", "the `name` of a new folder of testdata/formats, for what the release in bin/previous stores",
+)
+
+// stored is a Caddy with the resources of testdata/formats/resources.yaml, or the place for one.
+type stored struct {
+	*harness.Caddy
+	t testing.TB
+}
+
+func newStored(t testing.TB) *stored {
+	t.Helper()
+	text, err := os.ReadFile("../testdata/formats/Caddyfile")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &stored{harness.New(t, string(text)), t}
+}
+
+func (s *stored) start() {
+	s.t.Helper()
+	s.must(s.Start())
+}
+
+func (s *stored) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// run runs a command.
+func (s *stored) run(name string, args ...string) {
+	s.t.Helper()
+	if out, err := s.Command(s.t.Context(), name, args...).CombinedOutput(); err != nil {
+		s.t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
+	}
+}
+
+// dir is where it keeps everything.
+func (s *stored) dir() string { return filepath.Join(s.Dir, "data", "caddy") }
+
+// answers are what it says of all its resources, and what the route says that reads the secret.
+func (s *stored) answers() map[string]any {
+	s.t.Helper()
+	urls := map[string]string{"hello": s.Site + "/hello", "history": s.Admin + "/dgate/history"}
+	for _, kind := range resource.All {
+		if kind.Scope != resource.InCollection {
+			urls[kind.Name] = s.Admin + "/dgate/api/v1/" + kind.Name + "?namespace=*"
+		}
+	}
+	for _, collection := range []string{"default/people", "shop/notes"} {
+		urls[collection] = s.Admin + "/dgate/api/v1/document/" + collection
+	}
+	all := map[string]any{}
+	for name, url := range urls {
+		got, err := harness.Get(url)
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		var value any
+		if err := json.Unmarshal([]byte(got.Body), &value); err != nil || got.Status != 200 {
+			s.t.Fatalf("%s: %s", name, got)
+		}
+		all[name] = value
+	}
+	return all
+}
+
+// TestFormats opens the data directories and backups that releases have written. To add those of a new
+// release, see "Releases" in CONTRIBUTING.md.
+func TestFormats(t *testing.T) {
+	if *writeFormat != "" {
+		writeFormats(t, filepath.Join("../testdata/formats", *writeFormat))
+	}
+	answers, err := filepath.Glob("../testdata/formats/*/answers.json")
+	if err != nil || len(answers) == 0 {
+		t.Fatalf("no formats: %v", err)
+	}
+	for _, file := range answers {
+		dir := absolute(t, filepath.Dir(file))
+		for _, source := range []string{"data directory", "snapshot and log", "backup"} {
+			t.Run(filepath.Base(dir)+"/"+source, func(t *testing.T) {
+				t.Parallel()
+				testFormat(t, dir, source)
+			})
+		}
+	}
+}
+
+// testFormat starts a node from one source of the fixture in dir, and checks that nothing is lost.
+func testFormat(t *testing.T, dir, source string) {
+	s := newStored(t)
+	text, err := os.ReadFile(filepath.Join(dir, "answers.json"))
+	s.must(err)
+	var want map[string]any
+	s.must(json.Unmarshal(text, &want))
+	format, err := strconv.Atoi(filepath.Base(dir))
+	s.must(err)
+	// The YAML files say what each format adds.
+	hasPolicies, hasUsage, hasDeny, hasProject := format >= 2, format >= 3, format >= 4, format >= 5
+
+	if source == "backup" {
+		if hasProject {
+			s.Setenv(clockVariable, s.taken(filepath.Join(dir, "backup")).Format(time.RFC3339Nano))
+		}
+		s.start()
+		s.run("dgate-cli", "restore", filepath.Join(dir, "backup"), "--yes")
+		if hasProject {
+			s.checkUsage()
+		}
+		fixture.DeleteFields(want, "version") // these are the new store's own
+		// A restore drops the transactions that are older than 90 days. TestReleasedBackupHistory, in
+		// internal/state, checks them at a fixed time.
+		delete(want, "history")
+	} else {
+		s.run("tar", "-xzf", filepath.Join(dir, "data.tar.gz"), "-C", s.Dir)
+		if source == "snapshot and log" {
+			s.must(os.Remove(filepath.Join(s.dir(), "dgate", "state.db")))
+		}
+		if hasPolicies {
+			s.Setenv(clockVariable, s.written().Format(time.RFC3339Nano))
+		}
+		if hasUsage {
+			s.checkStatistics(t)
+			s.listResources()
+		}
+		s.start()
+		if hasUsage {
+			s.checkListed()
+			s.awaitLastShare()
+			s.checkUsage()
+			s.checkDailyQuota()
+		}
+	}
+	differ(t, source, want, s.answers())
+	if hasUsage {
+		s.checkFeatures()
+	}
+	if hasDeny {
+		s.checkDeny()
+		if source != "backup" {
+			s.checkCanaryLimits()
+		}
+	}
+	if hasProject {
+		s.checkProject()
+		if source != "backup" {
+			s.checkCanaryByRequest()
+		}
+	}
+	if hasPolicies {
+		s.checkPolicies()
+		s.checkKeys()
+		if source == "backup" { // which has no candidate
+			s.get("/canary", 200)
+		} else {
+			s.checkHistory()
+			s.checkCandidate()
+			s.checkQuota()
+		}
+	}
+	s.changed(t)
+
+	// The log now has entries of both versions. The state must be rebuilt from it after a crash.
+	want = s.answers()
+	s.must(s.Kill())
+	s.must(os.Remove(filepath.Join(s.dir(), "dgate", "state.db")))
+	s.start()
+	differ(t, "after a crash", want, s.answers())
+}
+
+// changed changes something, and brings back what a release has stored.
+func (s *stored) changed(t *testing.T) {
+	t.Helper()
+	before := s.answers()["route"]
+	if err := harness.Await(func() error { // the history begins when the store is upgraded
+		s.run("dgate-cli", "route", "set", "hello", "tags=changed")
+		s.run("dgate-cli", "route", "set", "hello", "tags=")
+		return s.Command(t.Context(), "dgate-cli", "rollback", "route", "hello").Run()
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if cmp.Equal(before, s.answers()["route"]) {
+		t.Error("no route has changed")
+	}
+	s.run("dgate-cli", "rollback", "route", "hello")
+	after := s.answers()["route"]
+	for _, value := range []any{before, after} {
+		fixture.DeleteFields(value, "version", "updatedAt")
+	}
+	if diff := cmp.Diff(before, after); diff != "" {
+		t.Errorf("rolled back (-released +now):\n%s", diff)
+	}
+}
+
+// writeFormats has the previous release store the resources, and saves its files and responses in dir.
+func writeFormats(t *testing.T, dir string) {
+	if err := os.Mkdir(dir, 0o755); err != nil { // a fixture is never rewritten
+		t.Fatal(err)
+	}
+	dir, cli := absolute(t, dir), absolute(t, "../../bin/previous/dgate-cli")
+	s := newStored(t)
+	s.Program = absolute(t, "../../bin/previous/caddy")
+	s.listResources()
+	s.start()
+	s.must(harness.Await(func() error { return s.Command(t.Context(), cli, "route", "get", "listed").Run() }))
+	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "resources.yaml"))
+	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "policies.yaml"))
+	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "features.yaml"))
+	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "deny.yaml"))
+	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "project.yaml"))
+	s.run(cli, "route", "set", "prefixed", "tags=undone")
+	s.run(cli, "rollback", "route", "prefixed")
+	s.run(cli, "route", "set", "listed", "tags=edited")
+	s.run(cli, "secret", "create", "greeting", "data=rotated", "tags=s")
+	s.run(cli, "cluster", "snapshot")
+	s.run(cli, "secret", "create", "later", "data=behind the snapshot")
+	s.run(cli, "key", "delete", "revoked")
+	s.run(cli, "key", "delete", "listed")
+	s.run(
+		cli, "apply", "-f", filepath.Join(dir, "..", "candidate.yaml"), "--canary", "25%,50%,100%", "--step", "1s",
+		"--min-requests", "1000", "--max-4xx", "90%", "--strict=all", "--ignore", "guard-removed",
+		"--canary-by", "request", "--max-latency", "1m",
+	)
+	s.awaitLastShare()
+	s.checkCanaryLimits()
+	s.checkCanaryByRequest()
+	s.checkFeatures()
+	s.checkDeny()
+	s.checkProject()
+	s.checkPolicies()
+	s.checkKeys()
+	for range storedQuotaUsed {
+		s.get("/quota", 200, "X-API-Key", storedKey)
+	}
+	s.use()
+	s.checkUsage()
+	s.run(cli, "backup", "--force", "-o", filepath.Join(dir, "backup"))
+	text, err := json.MarshalIndent(s.answers(), "", "\t")
+	s.must(err)
+	s.must(os.WriteFile(filepath.Join(dir, "answers.json"), append(text, '\n'), 0o644))
+	s.must(s.Stop())
+	s.run("tar", "-czf", filepath.Join(dir, "data.tar.gz"), "-C", s.Dir, "data/caddy/dgate")
+}
+
+func absolute(t testing.TB, path string) string {
+	t.Helper()
+	path, err := filepath.Abs(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// differ reports what of want got does not have. That it has more is no fault.
+func differ(t testing.TB, what string, want, got any) {
+	t.Helper()
+	if diff := cmp.Diff(want, common(want, got)); diff != "" {
+		t.Errorf("%s: answers (-released +now):\n%s", what, diff)
+	}
+}
+
+// common is got without the fields that want does not have.
+func common(want, got any) any {
+	switch want := want.(type) {
+	case map[string]any:
+		if got, ok := got.(map[string]any); ok {
+			got = maps.Clone(got)
+			maps.DeleteFunc(got, func(name string, _ any) bool { _, ok := want[name]; return !ok })
+			for name := range got {
+				got[name] = common(want[name], got[name])
+			}
+			return got
+		}
+	case []any:
+		if got, ok := got.([]any); ok && len(got) == len(want) {
+			got = slices.Clone(got)
+			for i := range got {
+				got[i] = common(want[i], got[i])
+			}
+			return got
+		}
+	}
+	return got
+}

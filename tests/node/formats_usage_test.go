@@ -1,0 +1,225 @@
+package node
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/clock"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+// clockVariable sets the clock by which quotas expire, in a Caddy that runs from this test binary.
+const clockVariable = "DGATE_TEST_CLOCK"
+
+func init() {
+	if now, err := time.Parse(time.RFC3339Nano, os.Getenv(clockVariable)); err == nil {
+		clock.Set(now)
+	}
+}
+
+// written returns when the fixture's node stopped, which tar has preserved.
+func (s *stored) written() time.Time {
+	info, err := os.Stat(filepath.Join(s.dir(), "dgate", "rate-limits"))
+	s.must(err)
+	return info.ModTime().Add(time.Second) // tar drops the fraction
+}
+
+// taken returns when a backup was made.
+func (s *stored) taken(backup string) time.Time {
+	data, err := os.ReadFile(backup)
+	s.must(err)
+	header, _, err := state.VerifyBackup(bytes.NewReader(data))
+	s.must(err)
+	return header.Taken
+}
+
+// listResources adds listed.yaml to the Caddyfile.
+func (s *stored) listResources() {
+	text, err := os.ReadFile("../testdata/formats/listed.yaml")
+	s.must(err)
+	s.must(os.WriteFile(filepath.Join(s.Dir, "listed.yaml"), text, 0o600))
+	s.Setenv("RESOURCES", "resources listed.yaml")
+}
+
+// checkListed checks that the node knows it has applied listed.yaml before, and so keeps the later changes.
+func (s *stored) checkListed() {
+	s.must(s.AwaitLog(`skipping resources that were changed or deleted`))
+	var route struct{ Tags []string }
+	s.decode("/api/v1/route/default/listed", &route)
+	s.equal("the tags of the listed route", []string{"edited"}, route.Tags)
+	s.get("/calendar", 401, "X-API-Key", "fixture-key-listed-in-a-file")
+}
+
+// decode reads the data of a response of the admin API.
+func (s *stored) decode(path string, data any) {
+	s.t.Helper()
+	got, err := harness.Get(s.Admin + "/dgate" + path)
+	s.must(err)
+	if err := json.Unmarshal([]byte(got.Body), &struct{ Data any }{data}); err != nil || got.Status != 200 {
+		s.t.Fatalf("%s: %s: %v", path, got, err)
+	}
+}
+
+func (s *stored) equal(what string, want, got any) {
+	s.t.Helper()
+	if diff := cmp.Diff(want, got); diff != "" {
+		s.t.Errorf("%s (-want +got):\n%s", what, diff)
+	}
+}
+
+// checkFeatures checks that what features.yaml lists takes effect.
+func (s *stored) checkFeatures() {
+	s.get("/either", 401)
+	s.get("/either", 200, "X-API-Key", storedKey)
+	s.get("/either", 200, "Authorization", s.bearer("owner"))
+	s.get("/either", 403, "Authorization", s.bearer("guest"))
+}
+
+// checkDeny checks that what deny.yaml lists takes effect.
+func (s *stored) checkDeny() {
+	s.get("/closed/open", 200)
+	s.get("/closed/door?guard=on", 200)
+	s.get("/closed/door?guard=off", 403)
+	s.get("/literal/a/..%2Fb", 200)
+	s.get("/repeated/aa", 200)
+	s.get("/repeated/a", 404)
+	s.get("/reserved?v=a;b", 200)
+	s.contains(s.get("/.well-known/oauth-protected-resource/mcp", 200), `"scopes_supported":["tools"]`)
+	s.get("/v1/responses/resp_1", 200, "X-API-Key", storedKey)
+}
+
+// checkCanaryLimits checks that the stored canary has its limit on 4xx responses.
+func (s *stored) checkCanaryLimits() {
+	var got candidate.Report
+	s.decode("/candidate", &got)
+	s.equal("the canary's limit on 4xx responses", new(0.9), got.Max4xx)
+}
+
+// checkProject checks that what project.yaml lists takes effect. The options that need a server at a stored address
+// are only compared with answers.json.
+func (s *stored) checkProject() {
+	s.get("/login", 401)
+	s.get("/login", 403, "X-Role", "guest")
+	s.contains(s.get("/login", 200, "X-Role", "staff"), `"user":"lin"`)
+	s.get("/trusting", 200, "Authorization", s.bearer("guest"))
+	var route struct{ Project string }
+	s.decode("/api/v1/route/default/prefixed", &route)
+	s.equal("the project of a route", "fixture", route.Project)
+}
+
+// checkCanaryByRequest checks that the stored canary divides requests instead of clients, and has its latency limit.
+func (s *stored) checkCanaryByRequest() {
+	var got candidate.Report
+	s.decode("/candidate", &got)
+	s.equal("what the canary divides", candidate.ByRequest, got.By)
+	s.equal("the canary's latency limit", time.Minute, got.MaxLatency)
+}
+
+// use sends the requests that checkUsage and checkStatistics expect.
+func (s *stored) use() {
+	for range 4 {
+		s.get("/calendar", 200, "X-API-Key", storedKey)
+	}
+	s.get("/calendar", 401)
+	for range 2 {
+		got, err := harness.Do(s.t.Context(), harness.Request{
+			Method: http.MethodPost, URL: s.Site + "/v1/chat/completions",
+			Body:   strings.NewReader(`{"model": "small"}`),
+			Header: http.Header{"X-Api-Key": {storedKey}, "Content-Type": {"application/json"}},
+		})
+		s.must(err)
+		s.contains(got.Body, `"usage"`)
+	}
+}
+
+// checkUsage checks the counts of calendar quotas and tokens, and that the quota of a day continues from them.
+func (s *stored) checkUsage() {
+	type row struct {
+		Name, Model, Window         string
+		Used, Input, Cached, Output int
+	}
+	var rows []row
+	s.decode("/api/v1/consumer/default/ada/usage", &rows)
+	got := map[string]row{}
+	for _, r := range rows {
+		got[r.Name+r.Model] = r
+	}
+	s.equal("usage", map[string]row{
+		"":        {Window: "30d", Used: storedQuotaUsed},
+		"daily":   {Name: "daily", Window: "day", Used: 4},
+		"weekly":  {Name: "weekly", Window: "week", Used: 4},
+		"monthly": {Name: "monthly", Window: "month", Used: 4},
+		"budget":  {Name: "budget", Window: "month", Used: 222},
+		"small":   {Model: "small", Window: "month", Used: 222, Input: 200, Cached: 60, Output: 22},
+	}, got)
+}
+
+// checkDailyQuota checks that exactly the unused part of a calendar quota is left.
+func (s *stored) checkDailyQuota() {
+	for _, status := range []int{200, 200, 429} {
+		s.get("/calendar", status, "X-API-Key", storedKey)
+	}
+}
+
+// awaitLastShare waits until the staged canary has its last share. It stays there on any date, for lack of requests.
+func (s *stored) awaitLastShare() {
+	var got candidate.Report
+	s.must(harness.Await(func() error {
+		if s.decode("/candidate", &got); got.Share != 1 || got.Schedule == nil {
+			return fmt.Errorf("the candidate is %+v", got)
+		}
+		return nil
+	}))
+	got.Schedule.Due = time.Time{}
+	s.equal(
+		"the canary's schedule",
+		&candidate.Schedule{Shares: []float64{.25, .5, 1}, Step: time.Second, MinRequests: 1000},
+		got.Schedule,
+	)
+}
+
+// singleNode is a cluster without other nodes.
+type singleNode struct{ traffic.Cluster }
+
+func (singleNode) Self() string     { return "self" }
+func (singleNode) Others() []string { return nil }
+
+// checkStatistics opens the file of statistics on the day it was written. A node would drop them after 24 hours of the
+// machine's clock, so this runs in the test's process.
+func (s *stored) checkStatistics(t *testing.T) {
+	written := s.written()
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(written.Add(time.Minute))) //nolint:forbidigo // on the fake clock
+		r := traffic.Reporter{Recorder: traffic.NewRecorder(), Cluster: singleNode{}}
+		r.Recorder.Start(filepath.Join(s.dir(), "dgate", "statistics"), zap.NewNop)
+		q := traffic.Query{
+			From:       written.Add(-time.Hour),
+			To:         time.Now(),
+			Route:      "calendar",
+			Limit:      10,
+			Namespaces: []string{"default"},
+		}
+		total := r.Series(t.Context(), q).Total
+		if total.Requests != 5 || total.Status != (traffic.Classes{Successful: 4, ClientError: 1}) || total.P50 == 0 {
+			t.Errorf("statistics of the route calendar: %+v", total)
+		}
+		events := r.Failures(t.Context(), q).Events
+		if len(events) != 1 || events[0].Status != 401 || events[0].Path != "/calendar" {
+			t.Errorf("failed requests of the route calendar: %+v", events)
+		}
+	})
+}

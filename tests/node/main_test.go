@@ -1,0 +1,19 @@
+// Package node tests a node as a whole: reloads, shutdown, stored data, certificates and monitoring.
+package node
+
+import (
+	"flag"
+	"os"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/tests/fixture"
+)
+
+type fields = fixture.Fields
+
+var long = flag.Bool("long", false, "TestACME with 100 domains, TestHTTPSManyCertificates with 1,000")
+
+// faults tells that the fault tests run, which take longer.
+var faults = os.Getenv("DGATE_FAULTS") != ""
+
+func TestMain(m *testing.M) { fixture.Main(m) }

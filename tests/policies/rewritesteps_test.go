@@ -1,0 +1,28 @@
+package policies
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+// Caddy runs only the first matching rewrite of a block. That must not reach beyond one step.
+func TestRewritesOfSeparateSteps(t *testing.T) {
+	t.Parallel()
+	c := harness.Start(t, strings.Replace(fixture.Caddyfile, "storage memory", "storage memory\ndirectives handle", 1))
+	route := `{"paths": ["/*"], "use": [{"caddy": "rewrite /x /a/x\nrewrite /a/x /never"},
+		{"caddy": "rewrite * /b{path}"}, {"caddy": "rewrite * /b{path}"},
+		{"caddy": "handle {\nrewrite * /c{path}\n}"}, {"caddy": "handle {\nrewrite * /c{path}\n}"}, {"caddy": "respond {path}"}]}`
+	a, err := harness.Do(t.Context(), harness.Request{
+		Method: "PUT", URL: c.Admin + "/dgate/api/v1/route/default/r", Body: strings.NewReader(route),
+	})
+	if err != nil || a.Status != http.StatusCreated {
+		t.Fatal(a, err)
+	}
+	if a, err = harness.Get(c.Site + "/x"); err != nil || a.Body != "/c/c/b/b/a/x" {
+		t.Errorf("got %v, %v; want /c/c/b/b/a/x", a, err)
+	}
+}

@@ -1,0 +1,210 @@
+package proxy
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/adminext"
+	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+// ordersList is the path of the list that these tests use.
+const ordersList = "/dgate/api/v1/instances/default/orders"
+
+// updateOrders may be called on any goroutine.
+func updateOrders(g *fixture.Gateway, method, field string, addresses ...string) {
+	g.T.Helper()
+	body, _ := json.Marshal(fields{field: append([]string{}, addresses...)})
+	got, err := harness.Do(g.T.Context(), harness.Request{
+		Method: method, URL: g.Admin + ordersList, Body: strings.NewReader(string(body)),
+	})
+	if err != nil || got.Status != http.StatusOK {
+		g.T.Errorf("%s: %v, %v", field, got, err)
+	}
+}
+
+func newInstance(t *testing.T, name, kind string) (*harness.Upstream, string) {
+	t.Helper()
+	up := harness.NewUpstream(t, name, kind)
+	_, address, _ := strings.Cut(up.URL, "://")
+	return up, address
+}
+
+// An update fails no request to an instance that stays or drains, enters no history, and disturbs no candidate, cache
+// or health state.
+func TestInstanceUpdatesDisturbNothing(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, fixture.Caddyfile)
+	_, stays := newInstance(t, "stays", harness.HTTP)
+	_, drains := newInstance(t, "drains", harness.HTTP)
+	_, dead := newInstance(t, "dead", harness.Dead)
+	g.Service("plain", fields{"instances": "orders", "retries": 0}, "http://localhost")
+	g.Service("checked", fields{"instances": "orders", "proxy": fields{
+		"stream_close_delay": "1ms", "health_checks": fields{"passive": fields{"fail_duration": "1h"}},
+	}}, "http://localhost")
+	g.Route("plain", "plain", "", nil)
+	g.Route("checked", "checked", "", nil)
+	g.Route("cached", "checked", "", fields{"use": []any{fields{"cache": fields{"ttl": "1h"}}}})
+	canary := g.Try("canary=50&canaryBy=request", fixture.Operation{Kind: "service", Put: fields{
+		"name": "plain", "urls": []string{"http://localhost/v2"}, "instances": "orders", "retries": 0,
+	}})
+	history := g.History(1)
+
+	updateOrders(g, http.MethodPost, "add", drains)
+	for range 40 { // the canary and the baseline each have their own entry
+		g.Echo(harness.Request{URL: "/cached"})
+	}
+	streams := []*fixture.Flight{fixture.SocketFlight(g, "/plain"), fixture.SocketFlight(g, "/checked")}
+	for _, stream := range streams {
+		if err := <-stream.Begun; err != nil {
+			t.Fatal(err)
+		}
+	}
+	updateOrders(g, http.MethodPut, "addresses")
+	g.ExpectStatus(g.Site+"/checked", http.StatusServiceUnavailable)
+	updateOrders(g, http.MethodPut, "addresses", dead)
+	g.ExpectStatus(g.Site+"/checked", http.StatusBadGateway)
+	updateOrders(g, http.MethodPost, "add", stays)
+
+	var updates sync.WaitGroup
+	defer updates.Wait()
+	for i := range 40 {
+		updates.Go(func() { updateOrders(g, http.MethodPost, []string{"add", "remove"}[i%2], drains) })
+		for _, route := range []string{"/plain", "/checked", "/plain", "/checked"} {
+			if got := g.Do(harness.Request{Method: http.MethodPost, URL: route}); got.Status != http.StatusOK {
+				t.Fatal(route, got)
+			}
+		}
+		updates.Wait()
+	}
+
+	for route, want := range map[string]string{"/plain": "stays", "/checked": "stays", "/cached": "drains"} {
+		for range 10 {
+			if got := g.Echo(harness.Request{URL: route}).Upstream; got != want {
+				t.Errorf("%s has the response of %s", route, got)
+			}
+		}
+	}
+	for _, stream := range streams {
+		close(stream.Land)
+		if err := <-stream.Landed; err != nil {
+			t.Error(err)
+		}
+	}
+	updateOrders(g, http.MethodPost, "add", drains)
+	ejected := adminext.UpstreamHealth{URL: "http://localhost", Address: dead, Fails: 1}
+	if got := serviceHealth(g, "checked").Upstreams; !slices.Contains(got, ejected) {
+		t.Errorf("the health of %s is lost: %+v", dead, got)
+	}
+	if got := g.History(1); !slices.Equal(got, history) {
+		t.Errorf("the history has grown from %d to %d", history, got)
+	}
+	promote := harness.Request{Method: http.MethodPost, URL: g.Admin + "/dgate/candidate/promote?id=" + canary.ID}
+	if got := g.Do(promote); got.Status != http.StatusOK {
+		t.Error(got)
+	}
+}
+
+func TestConcurrentInstanceUpdates(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, fixture.Caddyfile)
+	g.Service("orders", fields{"instances": "orders"}, "http://localhost")
+	var all, got []string
+	for i := range 2010 {
+		all = append(all, fmt.Sprintf("i%04d.test:80", i))
+	}
+	updateOrders(g, http.MethodPut, "addresses", all[:2000]...)
+	var writers sync.WaitGroup
+	for i := range 10 {
+		writers.Go(func() { updateOrders(g, http.MethodPost, "remove", strings.ToUpper(all[i])) })
+		writers.Go(func() { updateOrders(g, http.MethodPost, "add", all[2000+i]) })
+	}
+	writers.Wait()
+	for _, up := range serviceHealth(g, "orders").Upstreams {
+		got = append(got, up.Address)
+	}
+	if !slices.Equal(got, all[10:]) {
+		t.Errorf("updates are lost: %v", got)
+	}
+}
+
+func TestInstancesOutliveConfiguration(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "storage memory", "", 1))
+	_, address := newInstance(t, "up", harness.HTTP)
+	run := func(args ...string) string {
+		t.Helper()
+		out, err := g.Command(t.Context(), "dgate-cli", args...).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%v: %v\n%s", args, err, out)
+		}
+		return string(out)
+	}
+	apply := func(text string) {
+		t.Helper()
+		file := filepath.Join(g.Dir, "shop.yaml")
+		if err := os.WriteFile(file, []byte("project: shop\nconsumers: [{name: a}]\n"+text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		run("apply", "-f", file, "--prune")
+	}
+	serves := func() {
+		t.Helper()
+		g.WantText("echo", g.AwaitStatus(g.Site+"/a", http.StatusOK).Body, `"/v1/a"`, `"localhost"`)
+	}
+	g.WantText("add", run("instance", "add", "orders", address), "no service has instances=orders", `"added": 1`)
+	g.WantText("repeat", run("instance", "add", "orders", address), `"added": 0`)
+	apply("services: [{name: s, urls: [http://localhost/v1], instances: orders}]\n" +
+		"routes: [{name: r, paths: [/a], service: s}]")
+	serves()
+	if out := run("export"); strings.Contains(out, address) || !strings.Contains(out, "instances: orders") {
+		t.Error(out)
+	}
+	apply("")
+	g.ExpectStatus(g.Site+"/a", http.StatusNotFound)
+	run("revert", fmt.Sprint(g.History(1)[0]))
+	serves()
+	backup := filepath.Join(g.Dir, "backup")
+	run("backup", "-o", backup)
+	run("instance", "remove", "orders", address)
+	g.ExpectStatus(g.Site+"/a", http.StatusServiceUnavailable)
+	g.WantText("health", run("service", "health", "s"), "the list of instances orders is empty")
+	run("restore", backup, "--yes")
+	serves()
+	if err := g.Restart(); err != nil {
+		t.Fatal(err)
+	}
+	serves()
+	g.WantText("list", run("instance", "list"), address)
+}
+
+func TestInvalidInstances(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, fixture.Caddyfile)
+	for body, want := range map[string]string{
+		`{}`:                                 "addresses is required",
+		`{"add":[]}`:                         "invalid body",
+		`{"addresses":["a:1","http://a:1"]}`: "addresses[1] must be a host and a port",
+		`{"addresses":["a"]}`:                "addresses[0]",
+		`{"addresses":["10.0.0.300:80"]}`:    "addresses[0]",
+		`{"addresses":["unix//a.sock:80"]}`:  "addresses[0]",
+		`{"addresses":["{env.A}:80"]}`:       "addresses[0]",
+	} {
+		got := g.Do(harness.Request{Method: http.MethodPut, URL: g.Admin + ordersList, Body: strings.NewReader(body)})
+		if got.Status != http.StatusBadRequest || !strings.Contains(got.Body, want) {
+			t.Errorf("%s: %s", body, got)
+		}
+	}
+	g.ExpectCLIError("name must begin", "instance", "list", "_")
+	g.ExpectCLIError("namespace not found", "instance", "add", "a", "a:1", "--namespace", "none")
+	g.ExpectCLIError("must be one URL", "service", "create", "a", "urls=http://a,http://b", "instances=a")
+	g.ExpectCLIError("with discovery", "service", "create", "a", "urls=http://a", "instances=a", "discovery=dns")
+}

@@ -1,0 +1,98 @@
+package proxy
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+func TestQuietBodyNamesCaddysOption(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, strings.NewReplacer(
+		"grace_period", "servers {\nprotocols h1 h2c\ntimeouts {\nread_body_idle 1s\n}\n}\ngrace_period",
+		"timeout 2s", "timeout 1m", "\tdgate\n}", "log\ndgate\n}",
+	).Replace(fixture.Caddyfile))
+	up := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ProtoMajor == 2 {
+			w.(http.Flusher).Flush()
+		}
+		io.Copy(io.Discard, r.Body)
+	}))
+	up.Config.Protocols = new(http.Protocols)
+	up.Config.Protocols.SetHTTP1(true)
+	up.Config.Protocols.SetUnencryptedHTTP2(true)
+	up.Start()
+	t.Cleanup(up.Close)
+	g.Service("up", fields{"requestTimeout": "15m"}, up.URL)
+	g.Service("duplex", nil, strings.Replace(up.URL, "http", "h2c", 1))
+	const reads = `export const requestModifier = async (ctx) => { await ctx.request().readBody() }`
+	for _, tt := range []struct {
+		name, service, code string
+		steps               []any
+		length              int64
+		http2               bool
+		status              int
+	}{
+		{name: "sized", service: "up", length: 100, status: 408},
+		{name: "chunked", service: "up", status: 408},
+		{name: "http2", service: "up", http2: true, status: 408},
+		{name: "stream", service: "duplex", http2: true, status: 200},
+		{name: "module", service: "up", code: reads, status: 408},
+		{name: "validate", service: "up", steps: []any{fixture.With("validate", fields{"body": fields{}})}, status: 408},
+		{name: "llm", service: "up", steps: []any{fixture.With("llm", fields{})}, status: 408},
+	} {
+		g.Route(tt.name, tt.service, tt.code, fields{"use": tt.steps})
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			body, sender := io.Pipe()
+			ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
+			defer cancel()
+			context.AfterFunc(ctx, func() { sender.Close() })
+			go io.WriteString(sender, "{")
+			req, _ := http.NewRequestWithContext(ctx, "POST", g.Site+"/"+tt.name+"/v1/chat/completions", body)
+			req.ContentLength = tt.length
+			req.Header.Set("Content-Type", "application/json")
+			transport := &http.Transport{Protocols: new(http.Protocols)}
+			defer transport.CloseIdleConnections()
+			transport.Protocols.SetHTTP1(!tt.http2)
+			transport.Protocols.SetUnencryptedHTTP2(tt.http2)
+			res, err := transport.RoundTrip(req)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer res.Body.Close()
+			// On a starved machine, the limit may end a stream before it has begun.
+			if res.StatusCode != tt.status && res.StatusCode != http.StatusRequestTimeout {
+				t.Fatalf("got %s, want %d", res.Status, tt.status)
+			}
+			want := `"route":"` + tt.name + `".*"reason":"[^"]*read_body_idle`
+			if tt.service == "duplex" {
+				want = `"warn".*read_body_idle.*"service":"duplex"`
+			}
+			if err := g.AwaitLog(want); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+func TestNewProjectsAllowQuietBodies(t *testing.T) {
+	t.Parallel()
+	c := harness.New(t, fixture.Caddyfile)
+	for _, dir := range []string{
+		"caddymodule/command/template", "packaging", "deploy/compose/single", "deploy/compose/cluster",
+	} {
+		file, _ := filepath.Abs(filepath.Join("../..", dir, "Caddyfile"))
+		out, err := c.Command(t.Context(), "caddy", "adapt", "--config", file).CombinedOutput()
+		if err != nil || !strings.Contains(string(out), `"read_idle_timeout":-`) {
+			t.Errorf("%s: %v\n%s", dir, err, out)
+		}
+	}
+}

@@ -1,0 +1,236 @@
+package proxy
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/adminext"
+	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+// caller is a module that passes a request to the service that has the name of the route, without its prefix.
+const caller = `import { service } from "dgate"
+	export async function requestHandler(ctx) {
+		const r = ctx.request(), body = r.method === "GET" ? undefined : r.readBody()
+		try {
+			return await service(ctx.route().name.slice("call-".length)).fetch("/", { method: r.method, body })
+		} catch (e) {
+			return new Response(e.message, { status: 599 })
+		}
+	}`
+
+// eachKind runs f with a service of each kind. The route of its name proxies to it, and call-<name> fetches from it.
+func eachKind(g *fixture.Gateway,
+	t *testing.T, prefix string, settings fields, urls []string, f func(t *testing.T, g *fixture.Gateway, name string),
+) {
+	g.Module("caller", caller)
+	for kind, proxy := range fixture.ProxyKinds {
+		t.Run(prefix+"/"+kind, func(t *testing.T) {
+			g, name, all := &fixture.Gateway{Caddy: g.Caddy, T: t}, prefix+"-"+kind, fields{"proxy": proxy}
+			maps.Copy(all, settings)
+			g.Service(name, all, urls...)
+			g.Route(name, name, "", nil)
+			g.Route("call-"+name, "", "", fields{"modules": []string{"caller"}})
+			f(t, g, name)
+		})
+	}
+}
+
+// serviceHealth returns the admin API's report on a service.
+func serviceHealth(g *fixture.Gateway, name string) adminext.ServiceHealth {
+	g.T.Helper()
+	var reply struct{ Data adminext.ServiceHealth }
+	res := g.Do(harness.Request{URL: g.Admin + "/dgate/api/v1/service/default/" + name + "/health"})
+	if err := json.Unmarshal([]byte(res.Body), &reply); err != nil || res.Status != http.StatusOK {
+		g.T.Fatal(err, res)
+	}
+	return reply.Data
+}
+
+// overloaded starts an upstream that reads each request and responds with 429.
+func overloaded(t *testing.T) string {
+	up := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		w.Header().Set("Retry-After", "7")
+		http.Error(w, "slow down", http.StatusTooManyRequests)
+	}))
+	t.Cleanup(up.Close)
+	return up.URL
+}
+
+func TestRetryOn(t *testing.T) {
+	t.Parallel()
+	fixture.InBothForms(t, testRetryOn)
+}
+
+func testRetryOn(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, fixture.WithLimits("cpu 10s,body 100KiB"))
+	busy, dead, up := overloaded(t), harness.NewUpstream(
+		t, "dead", harness.Dead,
+	), harness.NewUpstream(t, "up", harness.HTTP)
+	retry := fields{"retryOn": []int{429, 503}}
+
+	eachKind(g, t, "spare", retry, []string{
+		busy + "/a", dead.URL, busy + "/b", up.URL,
+	}, func(t *testing.T, g *fixture.Gateway, name string) {
+		for i, size := range []int{90 << 10, 10, 0, 90 << 10, 5000, 10} {
+			body := strings.Repeat(fmt.Sprint(i), size)
+			sum := sha256.Sum256([]byte(body))
+			for how, req := range map[string]harness.Request{
+				"length":  {URL: "/" + name, Body: strings.NewReader(body)},
+				"chunked": {URL: "/" + name, Body: io.MultiReader(strings.NewReader(body))},
+				"fetch":   {URL: "/call-" + name, Body: strings.NewReader(body)},
+			} {
+				req.Method = http.MethodPost
+				if e := g.Echo(req); e.SHA256 != hex.EncodeToString(sum[:]) {
+					t.Errorf("%s, %d bytes: the upstream got %d others", how, size, e.BodySize)
+				}
+			}
+		}
+		for i, u := range serviceHealth(g, name).Upstreams {
+			// least_conn chooses at random; a 429 may concern one client
+			if kind := strings.TrimPrefix(name, "spare-"); kind != "balanced" && u.Healthy != (i != 1) {
+				t.Errorf("%+v", u)
+			}
+		}
+	})
+
+	eachKind(g, t, "socket", retry, []string{busy, up.URL}, func(t *testing.T, g *fixture.Gateway, name string) {
+		for range 2 {
+			if replies, err := harness.Talk(g.Site+"/"+name, "hello"); err != nil || replies[0] != "hello" {
+				t.Error(replies, err)
+			}
+		}
+	})
+
+	eachKind(g, t, "last", retry, []string{busy, dead.URL}, func(t *testing.T, g *fixture.Gateway, name string) {
+		for _, path := range []string{"/", "/", "/call-", "/call-"} {
+			for method, body := range map[string]string{http.MethodGet: "", http.MethodPost: "body"} {
+				res := g.Do(harness.Request{Method: method, URL: path + name, Body: strings.NewReader(body)})
+				if res.Status != http.StatusTooManyRequests || res.Header.Get("Retry-After") != "7" ||
+					res.Body != "slow down\n" {
+					t.Errorf("%s %s: %v", method, path, res)
+				}
+			}
+		}
+	})
+
+	// responseModifier sees the last response only, and a body above the limit is sent once.
+	g.Service("hooked", retry, busy+"/a", busy+"/b")
+	g.Route(
+		"hooked",
+		"hooked",
+		`export const responseModifier = async (ctx) => { ctx.upstream().writeBody("1 " + new TextDecoder().decode(await ctx.upstream().readBody())) }`,
+		nil,
+	)
+	if res := g.Do(harness.Request{URL: "/hooked"}); res.Body != "1 slow down\n" {
+		t.Error(res)
+	}
+	large := strings.Repeat("x", 200<<10)
+	g.Service("large", retry, busy, up.URL)
+	g.Route("large", "large", "", nil)
+	for _, chunked := range []bool{false, true} {
+		for _, want := range []int{http.StatusTooManyRequests, http.StatusOK} {
+			body := io.Reader(strings.NewReader(large))
+			if chunked {
+				body = io.MultiReader(body)
+			}
+			res := g.Do(harness.Request{Method: http.MethodPost, URL: "/large", Body: body})
+			var e harness.Echo
+			if res.Status != want ||
+				want == http.StatusOK &&
+					(json.Unmarshal([]byte(res.Body), &e) != nil || e.BodySize != int64(len(large))) {
+				t.Errorf("chunked %t: status %d, want %d with the whole body", chunked, res.Status, want)
+			}
+		}
+	}
+}
+
+// totalTimeout ends a request that would otherwise wait or retry for an hour.
+func TestTotalTimeout(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, fixture.WithLimits("cpu 10s,timeout 5m"))
+	hangs := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	t.Cleanup(hangs.Close)
+	ends := func(t *testing.T, g *fixture.Gateway, name string) {
+		if res := g.Do(harness.Request{URL: "/" + name}); res.Status != http.StatusGatewayTimeout {
+			t.Error(res)
+		}
+		if res := g.Do(harness.Request{URL: "/call-" + name}); res.Status != 599 ||
+			!strings.Contains(res.Body, "totalTimeout") {
+			t.Error(res)
+		}
+		if _, err := harness.Talk(g.Site + "/" + name); err == nil || !strings.Contains(err.Error(), "504") {
+			t.Error(err)
+		}
+	}
+	eachKind(g, t, "hangs", fields{"totalTimeout": "50ms"}, []string{hangs.URL, hangs.URL + "/b"}, ends)
+	insists := fields{"load_balancing": fields{"try_duration": "1h", "try_interval": "5ms"}}
+	eachKind(
+		g, t, "insists", fields{"totalTimeout": "50ms", "proxy": insists},
+		[]string{harness.NewUpstream(t, "dead", harness.Dead).URL}, ends,
+	)
+}
+
+// service().fetch continues the trace of the request, with and without Caddy's tracing.
+func TestServiceFetchSendsTraceparent(t *testing.T) {
+	t.Parallel()
+	up, trace := harness.NewUpstream(t, "up", harness.HTTP), strings.Repeat("ab", 16)
+	for site, directive := range map[string]string{"tracing": "tracing\n", "passing": ""} {
+		c := harness.New(t, strings.Replace(fixture.WithLimits("cpu 10s"), "\tdgate\n}\n", directive+"\tdgate\n}\n", 1))
+		c.Setenv("OTEL_TRACES_EXPORTER", "none")
+		if err := c.Start(); err != nil {
+			t.Fatal(err)
+		}
+		eachKind(
+			(&fixture.Gateway{Caddy: c, T: t}),
+			t,
+			site,
+			nil,
+			[]string{up.URL},
+			func(t *testing.T, g *fixture.Gateway, name string) {
+				for _, sampled := range []string{"-00", "-01"} {
+					sent := "00-" + trace + "-" + strings.Repeat("cd", 8) + sampled
+					got := g.Echo(harness.Request{
+						URL: "/call-" + name, Header: http.Header{"Traceparent": {sent}},
+					}).Headers["Traceparent"]
+					if !strings.HasPrefix(got, "00-"+trace) || !strings.HasSuffix(got, sampled) ||
+						(got == sent) != (directive == "") {
+						t.Errorf("sent %s, and the upstream got %q", sent, got)
+					}
+				}
+			},
+		)
+	}
+}
+
+// A redirect within a service has the same forwarding headers as the first request.
+func TestServiceFetchAfterRedirect(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, fixture.WithLimits("cpu 10s"))
+	g.Service("s", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
+	g.Route(
+		"r",
+		"",
+		`import { service } from "dgate"; export const requestHandler = (ctx) => service("s").fetch(ctx.request().query.get("path"))`,
+		nil,
+	)
+	first := g.Echo(harness.Request{URL: "/r?path=/"})
+	redirected := g.Echo(harness.Request{URL: "/r?path=" + url.QueryEscape("/?status=302&header=Location:/echo")})
+	for _, name := range []string{"Via", "X-Forwarded-Host"} {
+		if got, want := redirected.Headers[name], first.Headers[name]; got != want || redirected.Path != "/echo" {
+			t.Errorf("%s of %s: %q, want %q", name, redirected.Path, got, want)
+		}
+	}
+}
