@@ -56,7 +56,7 @@ func (h *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 		defer upload.End()
 	}
 	out.Responding = route.rollout.Responding()
-	route.state.State.Watched = h.app.Gateway().Tail.Watched()
+	route.state.Script.Watched = h.app.Gateway().Tail.Watched()
 	var err error
 	defer func() { h.record(&route, r, out, err) }()
 	if err = upload.Cause(h.run(&route, out, r)); err != nil {
@@ -102,7 +102,7 @@ func (h *Gateway) match(r *http.Request) routing {
 		namespace = gateway.ByPort
 		restoreSocketAddr(r)
 	}
-	route.state.Outdated, route.state.State.Table = table.Outdated(), table.Index
+	route.state.Outdated, route.state.Script.Table = table.Outdated(), table.Index
 	route.Match, route.Err = gw.MatchIn(table, namespace, r)
 	route.Match.Draw(r, nil)
 	if candidate := gw.CandidateFor(table, namespace, r); candidate != nil {
@@ -163,7 +163,7 @@ func (h *Gateway) run(route *routing, w http.ResponseWriter, r *http.Request) er
 	}
 	// An earlier handler may have had its own route or script.
 	route.state.Admitted = false
-	route.state.State.Restore(hook.Decisions{})
+	route.state.Script.Restore(hook.Decisions{})
 	route.state.Names, route.state.Stats, route.state.Revision = match.Names(), match.Stats(), match.Revision()
 	match.Stats().InFlight.Add(1)
 	defer match.Stats().InFlight.Add(-1)
@@ -175,7 +175,7 @@ func (h *Gateway) run(route *routing, w http.ResponseWriter, r *http.Request) er
 		return gw.Serve(w, r, match, request.ClientIP(r), &route.state.Trace, h.app.Proxy(), nil)
 	}
 	if h.place != nil && h.place().Examined(r) {
-		route.state.State.Examined = true
+		route.state.Script.Examined = true
 	}
 	end := &chain.End{Chains: h.app.Policies().chains, Gateway: gw, Match: match, Forwarder: h.app.Proxy()}
 	if !match.HasSteps() {
@@ -231,7 +231,7 @@ func (h *Gateway) record(route *routing, r *http.Request, out *request.Writer, e
 		route.rollout.End(out.FinalStatus(err), status, state)
 	}
 	failed := (state.Result != tail.Success || state.Fault != nil) && gw.Traffic != nil
-	if !failed && !state.State.Watched {
+	if !failed && !state.Script.Watched {
 		return
 	}
 	event := tail.Event{

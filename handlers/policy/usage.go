@@ -61,7 +61,7 @@ func (e *Env) ReportUsage(r *http.Request, u Usage) {
 func (e *Env) billModel(r *http.Request, u Usage) {
 	state := request.StateOf(r)
 	account, plan := request.AccountOf(r)
-	if c := state.State.Identity.Consumer; c != nil { // an application pays for its users
+	if c := state.Script.Identity.Consumer; c != nil { // an application pays for its users
 		account, plan = ratelimit.Account{Consumer: c.Name}, c.Plan
 	}
 	if account == (ratelimit.Account{}) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -223,7 +224,7 @@ func (a *attempt) scope() (namespace, why string, err error) {
 		namespace = in
 		collection := op.Key
 		if op.Key.Kind == "document" {
-			collection = collectionOf(op.Key)
+			collection = overlay.CollectionOf(op.Key)
 		}
 		if collection.Kind != "collection" || private[collection] {
 			continue

@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -24,7 +24,7 @@ type Candidate struct {
 	// Tally counts its requests, and survives the replacement of tables.
 	Tally *candidate.Tally
 	// Overlay has its changes of the resources that are not in tables.
-	Overlay *change.Overlay
+	Overlay *overlay.Overlay
 
 	db    *state.DB
 	table *Table // nil unless it runs

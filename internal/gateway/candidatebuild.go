@@ -12,6 +12,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -30,7 +31,7 @@ type storedCandidates struct {
 type storedCandidate struct {
 	record  *candidate.Record
 	ops     []state.Op
-	overlay *change.Overlay
+	overlay *overlay.Overlay
 	tally   *candidate.Tally
 	stale   error // set once a resource that it replaces has changed, or it has failed to compile
 }
@@ -68,7 +69,7 @@ func (b *builder) readCandidates(r *state.Reader) error {
 func newStoredCandidate(record *candidate.Record) (t *storedCandidate, err error) {
 	t = &storedCandidate{tally: candidate.NewTally()}
 	if t.ops, err = change.Operations(record); err == nil {
-		t.overlay, err = change.NewOverlay(t.ops, record.Began)
+		t.overlay, err = overlay.New(t.ops, record.Began)
 	}
 	return t, err
 }

@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -61,7 +61,7 @@ func (n *Namespace) ServiceResource(name string) *resource.Service {
 
 // service finds a service that a request is about to use. n is nil if the namespace does not exist.
 func (n *Namespace) service(ctx context.Context, namespace, name string) (*upstream.Service, error) {
-	view := change.ViewOf(ctx)
+	view := overlay.ViewOf(ctx)
 	view.Use(resource.Key{Kind: "service", Namespace: namespace, Name: name})
 	if n == nil || n.Services[name] == nil {
 		var others []string

@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
 )
@@ -26,11 +26,11 @@ type origin struct {
 // Origin implements [script.Destination].
 func (d *destination) Origin(w http.ResponseWriter, r *http.Request) http.RoundTripper {
 	o := &origin{
-		pools: &d.gateway.pools, request: d.request(r), chosen: d.trace.State.Decisions().URL,
+		pools: &d.gateway.pools, request: d.request(r), chosen: d.trace.Script.Decisions().URL,
 		path: r.URL.Path, remoteAddr: r.RemoteAddr, tls: r.TLS,
 	}
 	// The Worker's Response overrides the headers of earlier hooks, so it must not get the upstream's values of them.
-	if names := d.trace.State.Decisions().Headers; names != nil {
+	if names := d.trace.Script.Decisions().Headers; names != nil {
 		o.request.Replaced, o.request.Header = names, w.Header().Clone()
 	}
 	if m := d.match; m.Route.Resource.StripPath {
@@ -42,7 +42,7 @@ func (d *destination) Origin(w http.ResponseWriter, r *http.Request) http.RoundT
 // RoundTrip implements [http.RoundTripper].
 func (o *origin) RoundTrip(r *http.Request) (*http.Response, error) {
 	req := o.request
-	change.ViewOf(r.Context()).Use(req.Service.Keys()...)
+	overlay.ViewOf(r.Context()).Use(req.Service.Keys()...)
 	switch rest, below := strings.CutPrefix(r.URL.EscapedPath(), o.prefix); {
 	case r.URL.Path == o.path:
 	case below && o.prefix != "":

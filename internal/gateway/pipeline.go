@@ -41,8 +41,8 @@ func (g *Gateway) Serve(
 	w http.ResponseWriter, r *http.Request, m Match, client string, trace *Trace, fw upstream.Forwarder,
 	steps ServiceSteps,
 ) (err error) {
-	p, decided := m.Route, trace.State.Decisions()
-	trace.State.Judge = hook.NoJudge
+	p, decided := m.Route, trace.Script.Decisions()
+	trace.Script.Judge = hook.NoJudge
 	if m.Routing.Rejection != nil {
 		return m.Routing.Rejection
 	}
@@ -67,7 +67,7 @@ func (g *Gateway) Serve(
 	if p.Chain == nil { // which has done so
 		m.DropIdentityHeaders(r.Header, nil)
 	}
-	defer trace.State.Restore(decided) // llm may run the module again, for another service
+	defer trace.Script.Restore(decided) // llm may run the module again, for another service
 	return p.Last.ServeLast(w, r, m.HookInfo(client, trace), &trace.Record, new(to))
 }
 
@@ -83,7 +83,7 @@ type destination struct {
 
 // request describes what the service gets, after the steps and the hooks.
 func (d *destination) request(r *http.Request) upstream.Request {
-	m, decided := &d.match, d.trace.State.Decisions()
+	m, decided := &d.match, d.trace.Script.Decisions()
 	req := m.UpstreamRequest()
 	if req.ClientHost = r.Host; decided.OwnHost {
 		req.Host, req.ClientHost = r.Host, decided.ClientHost
@@ -94,7 +94,7 @@ func (d *destination) request(r *http.Request) upstream.Request {
 	}
 	mayDiffer := m.Route.Chain != nil
 	req.OwnPath = decided.OwnPath || mayDiffer && r.URL.EscapedPath() != m.Routing.Path
-	req.Attempts, req.Steps, req.Traced = &d.trace.Attempts, &d.trace.State, d.traced
+	req.Attempts, req.Steps, req.Traced = &d.trace.Attempts, &d.trace.Script, d.traced
 	if t := d.gateway.table.Load(); t.Candidates() != nil {
 		req.Canary = canaryOf(r.Context())
 	}
@@ -103,7 +103,7 @@ func (d *destination) request(r *http.Request) upstream.Request {
 
 // Forward implements [script.Destination].
 func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *script.Runner) error {
-	req, decided, fw := d.request(r), d.trace.State.Decisions(), d.fw
+	req, decided, fw := d.request(r), d.trace.Script.Decisions(), d.fw
 	switch {
 	case req.Service != nil:
 	case decided.URL != nil:
@@ -128,7 +128,7 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 
 // Detour implements [script.Destination].
 func (d *destination) Detour(w http.ResponseWriter, r *http.Request) error {
-	state := &d.trace.State
+	state := &d.trace.Script
 	state.Decide().PastLast, state.Judge = true, hook.Guard
 	m, err := d.match.Via(r.Context(), state.Decisions().Service)
 	if err != nil {
@@ -170,7 +170,7 @@ func (m Match) HookInfo(client string, trace *Trace) hook.Info {
 	info := hook.Info{
 		RemoteAddr: client,
 		Params:     m.Routing.Params,
-		State:      &trace.State,
+		State:      &trace.Script,
 		Route:      m.Route.Resource,
 		Namespace:  m.Route.namespace,
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
@@ -124,7 +124,7 @@ func (m Match) Via(ctx context.Context, service string) (Match, error) {
 // UseServiceModules tells a candidate that a request enters the steps of a chosen service. The route does not show
 // that it runs their modules.
 func (m Match) UseServiceModules(ctx context.Context) {
-	if view := change.ViewOf(ctx); view != nil {
+	if view := overlay.ViewOf(ctx); view != nil {
 		for _, module := range slices.Concat(m.Route.bundles()...) {
 			view.Use(module.Key())
 		}

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/clock"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -52,7 +52,7 @@ func (d *Data) Consumer(ctx context.Context, namespace, text string) (*Consumer,
 		return nil, err
 	}
 	found, err := d.consumers.find(db, id)
-	if view := change.ViewOf(ctx); view != nil && dependsOnCandidate(view, id, found) && view.Applies() {
+	if view := overlay.ViewOf(ctx); view != nil && dependsOnCandidate(view, id, found) && view.Applies() {
 		found, err = readConsumer(db, view, id)
 	}
 	if err != nil {
@@ -83,7 +83,7 @@ type keyID struct {
 }
 
 // dependsOnCandidate reports whether a candidate changes a key or its consumer. live is nil if the store lacks the key.
-func dependsOnCandidate(view *change.View, id keyID, live *Consumer) bool {
+func dependsOnCandidate(view *overlay.View, id keyID, live *Consumer) bool {
 	var keys []resource.Key
 	if key, ok := view.Key(id.namespace, hex.EncodeToString(id.hash[:])); ok {
 		keys = append(keys, key)
@@ -96,7 +96,7 @@ func dependsOnCandidate(view *change.View, id keyID, live *Consumer) bool {
 	return view.Use(keys...)
 }
 
-func readKey(r *state.Reader, view *change.View, id keyID) (*resource.APIKey, error) {
+func readKey(r *state.Reader, view *overlay.View, id keyID) (*resource.APIKey, error) {
 	hash := hex.EncodeToString(id.hash[:])
 	rec, ok, err := r.Claimant("key", id.namespace, hash)
 	if view != nil && err == nil {
@@ -117,7 +117,7 @@ func readKey(r *state.Reader, view *change.View, id keyID) (*resource.APIKey, er
 }
 
 // readConsumer reads a key and its consumer. The view may be nil.
-func readConsumer(db *state.DB, view *change.View, id keyID) (found *Consumer, err error) {
+func readConsumer(db *state.DB, view *overlay.View, id keyID) (found *Consumer, err error) {
 	var consumerRecord state.Record
 	err = db.View(func(r *state.Reader) error {
 		key, err := readKey(r, view, id)

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/secret"
@@ -46,7 +47,7 @@ func (d *Data) view(ctx context.Context, fn func(reader) error) error {
 	if db == nil {
 		return resource.Errorf(resource.NoLeader, "the store is not open yet")
 	}
-	return db.View(func(r *state.Reader) error { return fn(reader{r, db, change.ViewOf(ctx), rehearsal.Of(ctx)}) })
+	return db.View(func(r *state.Reader) error { return fn(reader{r, db, overlay.ViewOf(ctx), rehearsal.Of(ctx)}) })
 }
 
 func decode[T resource.Object](rec state.Record) (obj T, err error) {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	hoststate "github.com/dgate-io/caddy-dgate/internal/js/host/state"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -77,7 +78,7 @@ func (d *Data) ChangeDocuments(ctx context.Context, changes []hoststate.Change) 
 	if err != nil {
 		return nil, err
 	}
-	all, view := make([]change.Change, len(changes)), change.ViewOf(ctx)
+	all, view := make([]change.Change, len(changes)), overlay.ViewOf(ctx)
 	about := make(map[resource.Key]bool, len(changes))
 	for i, c := range changes {
 		key := documentKey(c.Key)

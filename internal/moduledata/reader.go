@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -18,7 +18,7 @@ import (
 type reader struct {
 	stored *state.Reader
 	db     *state.DB
-	view   *change.View   // or nil
+	view   *overlay.View  // or nil
 	run    *rehearsal.Run // or nil
 }
 

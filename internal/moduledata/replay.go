@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -30,7 +31,7 @@ var errReplay = errors.New("a rehearsal does not change collections")
 
 // checkNoReplay rejects the change of a collection in a replay.
 func checkNoReplay(ctx context.Context, collection resource.Key) error {
-	change.ViewOf(ctx).Use(collection)
+	overlay.ViewOf(ctx).Use(collection)
 	if run := rehearsal.Of(ctx); run != nil {
 		run.Undecided("a module changes a collection")
 		return errReplay

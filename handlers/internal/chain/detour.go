@@ -55,15 +55,15 @@ func (l *link) diverted(state *request.State) bool {
 	if !l.chain.Source.Open {
 		return false
 	}
-	service := state.State.Decisions().Service
+	service := state.Script.Decisions().Service
 	return service != "" && service != l.chain.Match.Route.Names.Service
 }
 
 // detour continues in the chain of the chosen service, after the step with an index.
 func (l *link) detour(after int, w http.ResponseWriter, r *http.Request) error {
 	state := request.StateOf(r)
-	state.State.Judge = hook.Guard // if this fails, the guards of no service have seen the request
-	service := state.State.Decisions().Service
+	state.Script.Judge = hook.Guard // if this fails, the guards of no service have seen the request
+	service := state.Script.Decisions().Service
 	if l.detours == maxDetours {
 		return httpmsg.Errorf(
 			http.StatusLoopDetected, "fetchUpstream has changed the service %d times, last to %s", maxDetours, service,

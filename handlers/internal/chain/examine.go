@@ -60,7 +60,7 @@ func (st *step) watchIdentity(r *http.Request, next caddyhttp.Handler) caddyhttp
 	before := request.LoginOf(r)
 	return caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		if request.LoginOf(r) == before && !st.namesInHeaders(r.Header) {
-			request.StateOf(r).State.Examined = true
+			request.StateOf(r).Script.Examined = true
 		}
 		return next.ServeHTTP(w, r)
 	})

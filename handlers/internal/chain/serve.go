@@ -45,7 +45,7 @@ type link struct {
 // Serve sends a request through the steps of its match, and to last if all of them admit it.
 func (s *Set) Serve(m gateway.Match, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler) error {
 	state, chain := request.StateOf(r), m.Chain()
-	state.State.Judge = hook.Guard // until the first step
+	state.Script.Judge = hook.Guard // until the first step
 	if chain == nil {
 		return s.Verify(m, w, r, last)
 	}
@@ -160,11 +160,11 @@ func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		if applies && st.class.Caches {
 			state.AddIdentity(r.Header, l.identity)
 		}
-		state.State.Judge, state.State.GuardAhead = st.judge, st.guardAhead || unadmitted
+		state.Script.Judge, state.Script.GuardAhead = st.judge, st.guardAhead || unadmitted
 		state.Withheld = l.strict && (st.guardPending || unadmitted)
 		switch {
 		case err != nil:
-			state.State.Judge = hook.Guard // the step may have been one
+			state.Script.Judge = hook.Guard // the step may have been one
 			return err
 		case !applies, unadmitted && st.class.Delivers:
 			continue
@@ -217,7 +217,7 @@ func (st *step) serve(w http.ResponseWriter, r *http.Request, state *request.Sta
 	if !st.class.Caches && !st.class.Opaque {
 		return st.handler.ServeHTTP(w, r, next)
 	}
-	return script.KeepHeaders(w, r, &state.State, func(w http.ResponseWriter, r *http.Request) error {
+	return script.KeepHeaders(w, r, &state.Script, func(w http.ResponseWriter, r *http.Request) error {
 		return st.handler.ServeHTTP(w, r, next)
 	})
 }
@@ -227,7 +227,7 @@ func (l *link) leave(w http.ResponseWriter, r *http.Request, state *request.Stat
 	if l.diverted(state) { // by a step of the service, whose other steps have run all the same
 		return l.detour(l.chain.Source.Common-1, w, r)
 	}
-	state.State.Judge, state.State.GuardAhead = hook.Policy, false
+	state.Script.Judge, state.Script.GuardAhead = hook.Policy, false
 	for _, name := range append(slices.Clip(l.ambiguous), l.reserved...) {
 		if slices.Equal(r.Header[name], l.sent[name]) {
 			delete(r.Header, name)

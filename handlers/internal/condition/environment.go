@@ -150,7 +150,7 @@ func (in input) placeholder(key string) any {
 	}
 	value, _ := in.r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer).Get(key)
 	if name, ofUser := strings.CutPrefix(key, "http.auth.user."); ofUser && value == "" {
-		return request.StateOf(in.r).State.Identity.Claims.Opaque(name)
+		return request.StateOf(in.r).Script.Identity.Claims.Opaque(name)
 	}
 	return value
 }
@@ -162,7 +162,7 @@ func (in input) list(key string) []string {
 		return nil
 	}
 	name, ofUser := strings.CutPrefix(key, "http.auth.user.")
-	if claims := request.StateOf(in.r).State.Identity.Claims; claims != nil && ofUser {
+	if claims := request.StateOf(in.r).Script.Identity.Claims; claims != nil && ofUser {
 		// unless a key's consumer takes precedence
 		if items := claims.List(name); strings.Join(items, " ") == text || claims.Opaque(name) == text {
 			return items

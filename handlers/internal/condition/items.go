@@ -27,7 +27,7 @@ var itemReaders = map[string]string{placeholderFunc: itemsFunc, stringFunc: item
 // items is like list, but does not split a claim that is a string. A rule for read-only tokens, `scope == 'read'`, must
 // not apply to the scope "read write".
 func (in input) items(key string) []string {
-	claim := request.StateOf(in.r).State.Identity.Claims.Lookup(strings.TrimPrefix(key, policyinfo.UserPrefix))
+	claim := request.StateOf(in.r).Script.Identity.Claims.Lookup(strings.TrimPrefix(key, policyinfo.UserPrefix))
 	if text, ok := claim.(string); ok && in.placeholder(key) == text {
 		return nil
 	}

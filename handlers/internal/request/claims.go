@@ -4,4 +4,4 @@ import "github.com/dgate-io/caddy-dgate/internal/identity"
 
 // VerifiedClaims returns the claims of the user, or nil. Package adminext cannot import this one, and calls the method
 // on the request variable [stateKey].
-func (s *State) VerifiedClaims() identity.Claims { return s.State.Identity.Claims }
+func (s *State) VerifiedClaims() identity.Claims { return s.Script.Identity.Claims }

@@ -25,7 +25,7 @@ func (s *State) Describe(e *tail.Event, r *http.Request, err error) (query strin
 		e.Method, e.Path, query = original.Method, original.URL.Path, original.URL.RawQuery
 	}
 	e.Route, e.Module, e.Service, e.Upstream = s.Route, s.Module, s.CalledService(), s.Upstream()
-	e.Steps, e.Policy, e.Reason, e.Client = s.State.Steps, s.Policy, s.reason(err), ClientIP(r)
+	e.Steps, e.Policy, e.Reason, e.Client = s.Script.Steps, s.Policy, s.reason(err), ClientIP(r)
 	e.Usage, e.Outcome = s.PeekExtra().usage(), s.Result.String()
 	if s.Fault != nil {
 		e.FailedUpstream = s.Fault.URL
@@ -33,7 +33,7 @@ func (s *State) Describe(e *tail.Event, r *http.Request, err error) (query strin
 	if s.InCanary {
 		e.Canary = *s.Canary
 	}
-	if who := s.State.Identity; who.Consumer != nil {
+	if who := s.Script.Identity; who.Consumer != nil {
 		e.Consumer = who.Consumer.Name
 	} else {
 		e.Consumer, e.User = s.Field(KeyOwnerField), who.Subject
@@ -48,8 +48,8 @@ func (s *State) reason(err error) string {
 		return s.Reason
 	case err != nil:
 		return Reason(err)
-	case s.Result == tail.Script && s.State.Failure != nil: // errorHandler has responded, or the response broke off
-		return s.State.Failure.Error()
+	case s.Result == tail.Script && s.Script.Failure != nil: // errorHandler has responded, or the response broke off
+		return s.Script.Failure.Error()
 	case s.Fault == nil:
 		return ""
 	case s.Fault.Err != nil:
@@ -60,7 +60,7 @@ func (s *State) reason(err error) string {
 
 // StoredReason returns the reason of an event without credentials, query values or parts of bodies.
 func (s *State) StoredReason(reason string, err error, m *gateway.Match, query string, header http.Header) string {
-	if failed, ok := errors.AsType[*js.Error](cmp.Or(err, s.State.Failure)); ok {
+	if failed, ok := errors.AsType[*js.Error](cmp.Or(err, s.Script.Failure)); ok {
 		return m.ScriptReason(failed)
 	}
 	return traffic.Redact(reason, query, header)

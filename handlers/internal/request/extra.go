@@ -57,7 +57,7 @@ func (s *State) PeekExtra() *Extra {
 
 // Detour returns the match to serve: m, or m with the service that a policy or else a hook has chosen.
 func (s *State) Detour(ctx context.Context, m gateway.Match) (_ gateway.Match, err error) {
-	extra, service := s.PeekExtra(), s.State.Decisions().Service
+	extra, service := s.PeekExtra(), s.Script.Decisions().Service
 	if extra != nil && extra.Service != "" {
 		service = extra.Service
 	}

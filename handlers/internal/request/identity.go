@@ -25,12 +25,12 @@ func SetIdentity(r *http.Request, verifier any, who identity.Identity) {
 	s := StateOf(r)
 	s.verified = combine(s.IdentityHash(), maphash.Comparable(identitySeed, verifier)) | 1
 	if who.Claims == nil {
-		who.Claims = s.State.Identity.Claims
+		who.Claims = s.Script.Identity.Claims
 	}
 	if who.Consumer == nil {
-		who.Consumer = s.State.Identity.Consumer
+		who.Consumer = s.Script.Identity.Consumer
 	}
-	s.State.Identity = who
+	s.Script.Identity = who
 }
 
 // setUserPlaceholders updates {http.auth.user.*}. Claims are looked up on demand, so a later token replaces them all.
@@ -52,7 +52,7 @@ func setUserPlaceholders(repl *caddy.Replacer, who identity.Identity) {
 // IdentityOf returns the identity of a request. Caddy's own authentication, such as basic_auth, sets only the
 // placeholder {http.auth.user.id}, so the subject is read from there.
 func IdentityOf(r *http.Request) identity.Identity {
-	who := StateOf(r).State.Identity
+	who := StateOf(r).Script.Identity
 	if repl, ok := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer); ok {
 		who.Subject, _ = repl.GetString(userID)
 	}
@@ -80,8 +80,8 @@ func (s *State) IdentityHash() uint64 {
 	if s.verified == 0 {
 		return 0
 	}
-	sum := hashClaim(map[string]any(s.State.Identity.Claims))
-	if c := s.State.Identity.Consumer; c != nil {
+	sum := hashClaim(map[string]any(s.Script.Identity.Claims))
+	if c := s.Script.Identity.Consumer; c != nil {
 		sum = combine(sum, maphash.Bytes(identitySeed, c.JSON))
 		sum = combine(sum, maphash.String(identitySeed, c.Key))
 	}

@@ -50,8 +50,8 @@ func inherit(r, client *http.Request) {
 	}
 	state := StateOf(r)
 	*state = *StateOf(client)
-	state.State, state.fields = state.State.Clone(), state.fields.clone()
-	state.State.Steps, state.OnResult, state.Proxy = slices.Clone(state.State.Steps), nil, nil
+	state.Script, state.fields = state.Script.Clone(), state.fields.clone()
+	state.Script.Steps, state.OnResult, state.Proxy = slices.Clone(state.Script.Steps), nil, nil
 	state.Outcome, state.Attempts.Status = 0, 0
 }
 

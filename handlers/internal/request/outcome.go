@@ -28,14 +28,14 @@ func (s *State) conclude(w *Writer, err error, scripted bool) (tail.Outcome, int
 		proxied = 0 // the client has left with a complete response
 	}
 	switch {
-	case proxied != 0 && (s.Outcome == tail.Upstream || s.State.Failure == nil):
+	case proxied != 0 && (s.Outcome == tail.Upstream || s.Script.Failure == nil):
 		return s.Outcome, proxied
-	case errors.Is(s.State.Failure, httpmsg.ErrStalled),
-		js.KindOf(s.State.Failure) == js.Timeout && upload.unfinished():
+	case errors.Is(s.Script.Failure, httpmsg.ErrStalled),
+		js.KindOf(s.Script.Failure) == js.Timeout && upload.unfinished():
 		return tail.Client, http.StatusRequestTimeout
-	case s.State.Failure != nil && aborted:
+	case s.Script.Failure != nil && aborted:
 		return tail.Script, http.StatusInternalServerError
-	case s.State.Failure != nil:
+	case s.Script.Failure != nil:
 		return tail.Script, status
 	case s.Outcome == tail.Upstream || s.Outcome == tail.Gateway: // also if a hook or a cache has made up for it
 		return s.Outcome, status

@@ -177,11 +177,11 @@ func (s *State) placeholder(key string) (any, bool) {
 	if name, ok := strings.CutPrefix(key, "http.dgate."); ok {
 		return s.Field(name), true
 	}
-	if name, ok := strings.CutPrefix(key, "http.auth.user."); ok && s.State.Identity.Claims != nil {
+	if name, ok := strings.CutPrefix(key, "http.auth.user."); ok && s.Script.Identity.Claims != nil {
 		if name == "id" {
-			return s.State.Identity.Subject, true
+			return s.Script.Identity.Subject, true
 		}
-		return s.State.Identity.Claims.Text(name), true
+		return s.Script.Identity.Claims.Text(name), true
 	}
 	if name, ok := policyinfo.ParamName(key); ok && s.Chain != nil {
 		return ParamValue(s.Chain.Params.Param(s.Chain.Match.Routing, name)), true

@@ -10,8 +10,8 @@ import (
 	"sync"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
-	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
@@ -161,7 +161,7 @@ func (c *comparison) replayLive() *outcome {
 
 // exercised returns the positions of the changes that the request has used, or no longer uses.
 func (c *comparison) exercised(live, next *outcome) []int {
-	view := cmp.Or(next.view, c.candidate.Overlay.View(change.Baseline))
+	view := cmp.Or(next.view, c.candidate.Overlay.View(overlay.Baseline))
 	view.Use(c.candidate.Domains(c.table, c.live.Match, c.recording.request.Host)...)
 	view.Use(c.next.Match.Resources(next.ran, next.upstream != "")...)
 	for _, key := range c.live.Match.Resources(live.ran, live.upstream != "") {

@@ -86,7 +86,7 @@ func (rec *recording) replayRequest(ctx context.Context, run *rehearsal.Run, w h
 	}
 	server, _ := r.Context().Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	out = request.PrepareWith(replayReplacer(rec.start), out, w, server, rec.vars)
-	request.StateOf(out).State.SetID(rec.start.Seed)
+	request.StateOf(out).Script.SetID(rec.start.Seed)
 	return out
 }
 

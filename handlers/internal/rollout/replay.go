@@ -14,7 +14,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
@@ -49,8 +49,8 @@ type outcome struct {
 	hits     []any       // see [rehearsal.Run.Hits]
 	effects  parts       // what modules have written
 
-	steps []tail.Step  // the hooks that have run
-	view  *change.View // nil for the live table
+	steps []tail.Step   // the hooks that have run
+	view  *overlay.View // nil for the live table
 }
 
 // ran reports whether a hook of a module has run.
@@ -92,7 +92,7 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 	ctx, cancel := context.WithTimeout(context.Background(), maxReplay)
 	defer cancel()
 	if baseline != nil {
-		result.view = rp.candidate.Overlay.View(change.InReplay)
+		result.view = rp.candidate.Overlay.View(overlay.InReplay)
 	}
 	r := rec.replayRequest(result.view.With(ctx), run, to)
 	if matched.Err != nil {
@@ -115,7 +115,7 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 		return end.ServeHTTP(w, r)
 	})
 	result.noteNeeds(ctx, m, state)
-	state.Names, state.Stats, state.State.Watched = m.Names(), m.Stats(), true
+	state.Names, state.Stats, state.Script.Watched = m.Names(), m.Stats(), true
 	if steps := m.Chain(); steps != nil {
 		if err := rp.state.policies.Add(steps); err != nil {
 			run.Undecided(err.Error())
@@ -132,8 +132,8 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 		run.Undecided("the request failed over to another service or model")
 	}
 	result.effects, result.settings = rp.effects(ctx, run)
-	result.Names, result.steps, result.undecided = state.Names, state.State.Steps, run.Why()
-	result.hookErr, result.body, result.hits = state.State.Failure, to.body, run.Hits()
+	result.Names, result.steps, result.undecided = state.Names, state.Script.Steps, run.Why()
+	result.hookErr, result.body, result.hits = state.Script.Failure, to.body, run.Hits()
 	if result.stopped {
 		return result
 	}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
@@ -37,7 +37,7 @@ type Request struct {
 	live, next MatchResult
 	// view records the changes that the request uses. It decides whether the request is affected, unless rerouted is
 	// set because the tables have different plans for it.
-	view      *change.View
+	view      *overlay.View
 	rerouted  bool
 	open      candidate.Open
 	upgrade   bool       // whether it cannot be replayed
@@ -61,7 +61,7 @@ func Begin(
 		return live, nil
 	}
 	req := &Request{candidate: cand, env: env, live: live, next: next, rerouted: rerouted}
-	ctx, served, mode := r.Context(), live, change.Baseline
+	ctx, served, mode := r.Context(), live, overlay.Baseline
 	req.open.Route = countedRoute(next, live)
 	cand.Record.Assign(&req.open, request.ClientIP(r))
 	var caller storage.Caller
@@ -69,7 +69,7 @@ func Begin(
 	case req.open.InCanary:
 		state.InCanary, caller.Canary = true, cand.Record.ID
 		state.SetField("canary", cand.Record.ID)
-		ctx, served, mode = cand.On(ctx), next, change.InCanary
+		ctx, served, mode = cand.On(ctx), next, overlay.InCanary
 	case cand.Record.Mode == candidate.Canary:
 	case r.Header["Upgrade"] != nil || r.Method == http.MethodConnect:
 		req.upgrade = true
@@ -147,7 +147,7 @@ func (req *Request) FallThrough(fallsThrough func(error) bool) {
 			req.recording.example(""),
 		)
 	default:
-		names, view := req.next.Match.Names(), req.candidate.Overlay.View(change.Baseline)
+		names, view := req.next.Match.Names(), req.candidate.Overlay.View(overlay.Baseline)
 		view.Use(req.next.Match.Resources(func(string) bool { return false }, false)...)
 		tally.Touched()
 		tally.Exercised(view.Used())
@@ -169,7 +169,7 @@ func (req *Request) End(sent, status int, state *request.State) {
 		req.open.HasCache, req.open.CacheHit = cache != "", cache == "hit" || cache == "stale"
 		req.open.Saved = state.TimeSaved()
 		bad := failed(state.Result, status)
-		if backgroundFailed := state.State.Background(); backgroundFailed != nil && !bad {
+		if backgroundFailed := state.Script.Background(); backgroundFailed != nil && !bad {
 			go func() { req.countServed(status, backgroundFailed()) }() // the hook's timeout ends the wait
 		} else {
 			req.countServed(status, bad)

@@ -274,7 +274,7 @@ func (k *KeyAuth) admit(
 
 // setConsumer makes a consumer known to modules, placeholders, logs and metrics.
 func (k *KeyAuth) setConsumer(r *http.Request, c *policy.Consumer) {
-	if request.StateOf(r).State.Identity.Consumer == nil { // a request counts once
+	if request.StateOf(r).Script.Identity.Consumer == nil { // a request counts once
 		policy.Count(r, requestsCounter, c.Plan)
 	}
 	request.SetIdentity(r, k, identity.OfConsumer(c))

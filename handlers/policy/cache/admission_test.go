@@ -167,7 +167,7 @@ func TestCacheRevalidatesWithPlaceholdersAndState(t *testing.T) {
 			repl.Map(func(key string) (any, bool) { return "mapped", key == "tier" })
 			caddyhttp.SetVar(r.Context(), "tenant", "acme")
 			request.StateOf(r).SetField("field", "logged")
-			request.StateOf(r).State.Identity.Issuer = "staff"
+			request.StateOf(r).Script.Identity.Issuer = "staff"
 		}}.run
 		var seen []string
 		ct.answer = func(w http.ResponseWriter, r *http.Request) error {

@@ -67,7 +67,7 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 			k.share = route.Share.Index
 		}
 	}
-	decided := state.State.Decisions()
+	decided := state.Script.Decisions()
 	if k.choice = (choice{service: decided.Service, ownHost: decided.OwnHost}); decided.URL != nil {
 		k.choice.url = decided.URL.String()
 	}
@@ -87,7 +87,7 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 func userOf(r *http.Request, state *request.State) user {
 	u := user{
 		id: request.IdentityOf(r).Key(), identity: state.IdentityHash(), certificate: request.CertificateHash(r),
-		shared: state.State.Examined, bearer: state.VerifiedBearer,
+		shared: state.Script.Examined, bearer: state.VerifiedBearer,
 	}
 	if r.Header["Authorization"] != nil && !u.bearer && u != (user{}) {
 		u.shared = true // the upstream may find different users in that header

@@ -30,7 +30,7 @@ func (c *Cache) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp
 	}
 	t.SetField(logField, cacheBypass)
 	if c.place != nil && c.place().Examined(r) {
-		t.State.Examined = true
+		t.Script.Examined = true
 	}
 	k := keyOf(r, t)
 	switch r.Method {

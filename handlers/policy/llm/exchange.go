@@ -12,7 +12,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
-	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	services "github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
@@ -73,7 +73,7 @@ func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 }
 
 func (x *exchange) target(r *http.Request, e Entry) target {
-	return target{x.state.Namespace, cmp.Or(e.Service, x.service), e.Model, change.ViewOf(r.Context()).Applies()}
+	return target{x.state.Namespace, cmp.Or(e.Service, x.service), e.Model, overlay.ViewOf(r.Context()).Applies()}
 }
 
 // try sends a copy of the request to an entry. If the entry is tracked, it records its health.

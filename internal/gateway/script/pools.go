@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
@@ -17,31 +17,31 @@ type pools struct {
 
 	mu        sync.Mutex
 	candidate time.Time // identifies the candidate that groups belong to
-	groups    map[change.ViewMode]*js.Pool
+	groups    map[overlay.ViewMode]*js.Pool
 	closed    bool
 }
 
 func newPools(create func() *js.Pool) *pools {
-	p := &pools{create: create, groups: map[change.ViewMode]*js.Pool{}}
+	p := &pools{create: create, groups: map[overlay.ViewMode]*js.Pool{}}
 	p.stable.Store(create())
 	return p
 }
 
 // of returns the pool for a request with the given view, which may be nil. If the candidate changes data, the baseline
 // also gets new VMs: only a module that reads the data again reveals that it depends on it.
-func (p *pools) of(view *change.View) *js.Pool {
+func (p *pools) of(view *overlay.View) *js.Pool {
 	if view == nil {
 		return p.stable.Load()
 	}
 	began, mode := view.Group()
-	if mode == change.Baseline && !view.ChangesData() {
+	if mode == overlay.Baseline && !view.ChangesData() {
 		return p.stable.Load()
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.candidate.Equal(began) {
 		p.closeGroups()
-		if p.candidate = began; view.ChangesData() && mode != change.InReplay {
+		if p.candidate = began; view.ChangesData() && mode != overlay.InReplay {
 			p.stable.Swap(p.newPool()).Close() // or the old values would return after a promotion
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap/zapcore"
 
-	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
@@ -30,7 +30,7 @@ type Runner struct {
 	scope   *hook.Scope
 	vm      *js.VM      // borrowed, or nil
 	pool    *js.Pool    // that vm belongs to
-	leave   func()      // to call before vm is returned; see [change.View.Enter]
+	leave   func()      // to call before vm is returned; see [overlay.View.Enter]
 	before  savedHeader // the response headers that earlier handlers have set
 
 	modules []*resource.Module // for the reasons of failures
@@ -98,7 +98,7 @@ func (s *Runner) ended(err error) {
 // borrow gets a VM, unless the runner has one.
 func (s *Runner) borrow() (err error) {
 	if s.vm == nil {
-		view := change.ViewOf(s.r.Context())
+		view := overlay.ViewOf(s.r.Context())
 		s.pool, s.leave = s.pools.of(view), view.Enter(s.names.Namespace, s.names.Module)
 		s.vm, err = s.pool.GetFor(s.r.Context(), s.names.Route)
 	}

@@ -53,7 +53,7 @@ func (rt *Runtime) Wait(ctx context.Context) int { return rt.tasks.wait(ctx) }
 // Record is what the scripts of one request share, and what is known about them.
 type Record struct {
 	telemetry.Names
-	State hook.State
+	Script hook.State
 	// Admitted reports that a guard of the current route has accepted the request.
 	Admitted bool
 	// Withheld reports that strictGuards allows no successful response yet, because a guard has not accepted it.

@@ -136,9 +136,9 @@ func (s *Site) Serve(w http.ResponseWriter, r *http.Request, client string, reco
 	if err != nil {
 		return c.runtime.unloaded(r.Context(), record.Names, err)
 	}
-	info := hook.Info{RemoteAddr: client, State: &record.State, Namespace: s.view}
+	info := hook.Info{RemoteAddr: client, State: &record.Script, Namespace: s.view}
 	return c.newRunner(w, r, u, record.Names, info).watch(record).around(
-		func(w http.ResponseWriter, r *http.Request) error { return KeepHeaders(w, r, &record.State, next) },
+		func(w http.ResponseWriter, r *http.Request) error { return KeepHeaders(w, r, &record.Script, next) },
 	)
 }
 

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -57,8 +57,8 @@ func (c *Credentials) transport(t *Target) TransportKey {
 type serviceAuth struct {
 	res        *resource.Service
 	credential resource.Credential
-	pools      *Pools          // nil until the service is bound
-	overlay    *change.Overlay // of the candidate that the service belongs to, or nil
+	pools      *Pools           // nil until the service is bound
+	overlay    *overlay.Overlay // of the candidate that the service belongs to, or nil
 	last       atomic.Pointer[Credentials]
 }
 
@@ -86,9 +86,9 @@ func (a *serviceAuth) current(ctx context.Context) (*Credentials, error) {
 	if last != nil && last.index == index {
 		return last, nil
 	}
-	var view *change.View // not that of the request: the result is shared
+	var view *overlay.View // not that of the request: the result is shared
 	if a.overlay != nil {
-		view = a.overlay.View(change.InCanary)
+		view = a.overlay.View(overlay.InCanary)
 	}
 	c, ctx := &Credentials{index: index}, view.With(ctx)
 	if err := errors.Join(a.readCredential(ctx, c), a.readCertificate(ctx, c, last)); err != nil {
@@ -154,7 +154,7 @@ func (s *Service) SecretsProblem(ctx context.Context) string {
 }
 
 // BelongTo makes the service that of a candidate: it has its own health, and reads the candidate's secrets.
-func (s *Service) BelongTo(id string, overlay *change.Overlay) {
+func (s *Service) BelongTo(id string, overlay *overlay.Overlay) {
 	if s.canary = id; s.auth != nil {
 		s.auth.overlay = overlay
 	}

@@ -1,4 +1,5 @@
-package change
+// Package overlay lets requests read the store as if a candidate had been applied.
+package overlay
 
 import (
 	"context"
@@ -38,8 +39,8 @@ type moduleReader struct {
 
 type keyHash struct{ namespace, hash string }
 
-// NewOverlay indexes the operations of a candidate that began at the given time.
-func NewOverlay(ops []state.Op, began time.Time) (*Overlay, error) {
+// New indexes the operations of a candidate that began at the given time.
+func New(ops []state.Op, began time.Time) (*Overlay, error) {
 	o := &Overlay{
 		began: began, changes: map[resource.Key]overlaid{}, hashes: map[keyHash]resource.Key{},
 		documents: map[resource.Key][]resource.Key{}, kinds: map[resource.Key]bool{},
@@ -54,7 +55,7 @@ func NewOverlay(ops []state.Op, began time.Time) (*Overlay, error) {
 		}], o.kinds[resource.Key{Kind: op.Key.Kind}] = true, true
 		o.data = o.data || !slices.Contains([]string{"route", "module", "namespace", "domain"}, op.Key.Kind)
 		if op.Key.Kind == "document" {
-			o.documents[collectionOf(op.Key)] = append(o.documents[collectionOf(op.Key)], op.Key)
+			o.documents[CollectionOf(op.Key)] = append(o.documents[CollectionOf(op.Key)], op.Key)
 		}
 		if op.Key.Kind == "key" && !op.Delete {
 			obj, err := resource.DecodeStored(resource.MustKind("key"), op.Data)
@@ -67,7 +68,8 @@ func NewOverlay(ops []state.Op, began time.Time) (*Overlay, error) {
 	return o, nil
 }
 
-func collectionOf(document resource.Key) resource.Key {
+// CollectionOf returns the key of a document's collection.
+func CollectionOf(document resource.Key) resource.Key {
 	return resource.MustKind("collection").KeyOf(document.Namespace, document.Fields()["collection"])
 }
 
