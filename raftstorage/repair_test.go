@@ -230,7 +230,15 @@ func TestEdgesFollowRecovery(t *testing.T) {
 		c.eventually("serve", func() bool { _, err := c.nodes[i].CaughtUp(t.Context()); return err == nil })
 	}
 	stop(t, c.nodes[1])
-	c.eventually("recover", func() bool { return c.nodes[0].Recover(t.Context(), 0) == nil })
+	refusal := ""
+	c.eventually("recover", func() bool {
+		err := c.nodes[0].Recover(t.Context(), 0)
+		if err != nil && err.Error() != refusal {
+			refusal = err.Error()
+			t.Log(refusal)
+		}
+		return err == nil
+	})
 	c.eventually("follow the new leader", func() bool {
 		all := true
 		for i := range ids {
