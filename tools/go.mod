@@ -2,6 +2,8 @@ module github.com/dgate-io/caddy-dgate/tools
 
 go 1.26.0
 
+ignore node_modules
+
 tool (
 	github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 	gotest.tools/gotestsum
