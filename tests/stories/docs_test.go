@@ -26,7 +26,7 @@ func TestDocs(t *testing.T) {
 			continue
 		}
 		text := read(t, page)
-		files := namedBlocks(text)
+		files := pageFiles(t, text)
 		isTest := func(name string) bool { return strings.HasSuffix(name, ".test.ts") }
 		if files["Caddyfile"] == "" && !slices.ContainsFunc(slices.Collect(maps.Keys(files)), isTest) {
 			continue
@@ -63,7 +63,7 @@ func TestPages(t *testing.T) {
 func runPage(t *testing.T, text string) {
 	dir := t.TempDir()
 	write(t, filepath.Join(dir, "README.md"), text)
-	for name, content := range namedBlocks(text) {
+	for name, content := range pageFiles(t, text) {
 		file := filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 			t.Fatal(err)
@@ -71,6 +71,16 @@ func runPage(t *testing.T, text string) {
 		write(t, file, content)
 	}
 	runExample(t, dir)
+}
+
+// pageFiles returns the files that a reader saves: those of the page, and the shared Caddyfile if it links to that.
+func pageFiles(t *testing.T, text string) map[string]string {
+	files := namedBlocks(text)
+	if strings.Contains(text, "caddyfile.md#run-the-examples)") {
+		section := between(t, read(t, "../../docs/caddyfile.md"), "\n## Run the examples\n", "\n## ")
+		files["Caddyfile"] = between(t, section, "```caddyfile\n", "```")
+	}
+	return files
 }
 
 // codeBlock is a fenced block of code. The fence "```ts auth.ts" gives it a language and a file name.

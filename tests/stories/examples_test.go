@@ -78,6 +78,10 @@ func runExampleOn(t *testing.T, dir string, c *harness.Caddy) *harness.Caddy {
 			}
 			continue
 		}
+		if loop, ok := strings.CutSuffix(step.command, " &"); ok {
+			runBeside(t, c, "sh -c '"+loop+"'")
+			continue
+		}
 		ctx, cancel := context.WithTimeout(t.Context(), harness.Patience)
 		out, err := c.Command(ctx, "sh", "-c", step.command).Output()
 		cancel()
@@ -174,6 +178,9 @@ func console(text string) []step {
 		case strings.HasPrefix(line, "```"):
 			inside = strings.HasPrefix(line, "```console")
 		case !inside:
+		case line == "$ echo $?\n" && len(steps) > 0:
+			// The page shows how the last command fails. Each step has its own shell, so the two become one.
+			steps[len(steps)-1].command += " 2>&1; echo $?"
 		case ok:
 			steps = append(steps, step{command: strings.TrimSpace(command)})
 		case len(steps) > 0:
