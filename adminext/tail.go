@@ -42,6 +42,10 @@ func watch(c *call) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
+	nameNodes := func([]tail.Event) {}
+	if app, ok := c.app.(StatsReporter); ok {
+		nameNodes = app.Stats().NodeNamer()
+	}
 	header := c.w.Header()
 	header.Set("Content-Type", "application/x-ndjson")
 	header.Set("Cache-Control", "no-store")
@@ -54,6 +58,7 @@ func watch(c *call) (*reply, error) {
 		if err := c.recheckToken(); err != nil {
 			return err
 		}
+		nameNodes(b.Events)
 		if err := lines.Encode(b); err != nil {
 			return err
 		}

@@ -13,8 +13,10 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/watch"
 )
@@ -48,6 +50,7 @@ type Script struct {
 	Limits *Limits `json:"limits,omitempty"`
 
 	logger *zap.Logger
+	events *event.Log // nil unless the files are watched on a node
 	debug  bool
 	site   *script.Site
 	watch  *watch.Watch // nil without Watch
@@ -82,6 +85,9 @@ func (h *Script) Provision(ctx caddy.Context) error {
 		return err
 	}
 	if h.Watch {
+		if node, ok := app.(interface{ Events() *event.Log }); ok {
+			h.events = node.Events()
+		}
 		h.watch = watch.Start(watchInterval, seen, func() []watch.Stamp { return watch.Files(h.Files) }, h.changed)
 	}
 	return nil
@@ -121,6 +127,7 @@ func (h *Script) changed(ctx context.Context) {
 	if err == nil {
 		err = h.site.Replace(ctx, modules)
 	}
+	h.report(ctx, modules, err)
 	switch {
 	case ctx.Err() != nil:
 	case err != nil:
@@ -132,6 +139,17 @@ func (h *Script) changed(ctx context.Context) {
 	default:
 		h.logger.Info("reloaded the changed files", zap.Strings("files", h.Files))
 	}
+}
+
+// report records whether the changed files have loaded. A failure ends with ctx, when they are no longer watched.
+func (h *Script) report(ctx context.Context, modules []*resource.Module, err error) {
+	if h.events == nil || ctx.Err() != nil {
+		return
+	}
+	if failed, ok := errors.AsType[*js.Error](err); ok {
+		err = errors.New(script.Reason(failed, modules))
+	}
+	h.events.Set(event.Subject{Task: "dgate_js", Name: h.Files[0]}, err, func() bool { return ctx.Err() == nil })
 }
 
 // Cleanup implements [caddy.CleanerUpper]. Requests in flight finish with their modules.

@@ -1,9 +1,13 @@
 package node
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -62,13 +66,15 @@ type Config struct {
 	loaded time.Time   // when provisioning began, which is before any request can meet the configuration
 	began  atomic.Bool // all apps of the configuration have started
 
+	options map[string]json.RawMessage // of the dgate app
+
 	startup    context.Context // ends when they have, or when the configuration is unloaded
 	endStartup context.CancelFunc
 }
 
 // NewConfig returns the Config for ctx and registers its metrics and event handlers. It does not change the node's
-// settings.
-func (n *Node) NewConfig(ctx caddy.Context) (*Config, error) {
+// settings. The JSON of app is compared with that of the next configuration.
+func (n *Node) NewConfig(ctx caddy.Context, app any) (*Config, error) {
 	if err := ctx.GetMetricsRegistry().Register(n.metrics); err != nil {
 		return nil, err
 	}
@@ -77,6 +83,13 @@ func (n *Node) NewConfig(ctx caddy.Context) (*Config, error) {
 		return nil, fmt.Errorf("events: %w", err)
 	}
 	c := &Config{node: n, ctx: ctx, events: events.(*caddyevents.App), loaded: time.Now()}
+	options, err := json.Marshal(app)
+	if err == nil {
+		err = json.Unmarshal(options, &c.options)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("options: %w", err)
+	}
 	c.startup, c.endStartup = context.WithCancel(context.WithoutCancel(ctx))
 	for _, name := range []string{"started", "stopping"} {
 		if err = c.events.On(name, c); err != nil {
@@ -109,12 +122,25 @@ func (c *Config) Handle(_ context.Context, e caddy.Event) error {
 
 // recordStart adds the event for a configuration that has just started.
 func (c *Config) recordStart() {
-	verb := "started"
-	if c.node.Running() {
-		verb = "reloaded"
+	message := "started with DGate " + version.Get().String()
+	if before := c.node.config(); before != nil {
+		message = "reloaded with DGate " + version.Get().String() + "; " + c.changesSince(before)
 	}
-	c.node.Events().
-		Add(c.loaded, event.Changed, event.Subject{Task: "Caddy"}, verb+" with DGate "+version.Get().String())
+	c.node.Events().Add(c.loaded, event.Changed, event.Subject{Task: "Caddy"}, message)
+}
+
+// changesSince names the options that differ, without their values, which can be secrets. Caddy does not show a module
+// the rest of its configuration.
+func (c *Config) changesSince(before *Config) string {
+	changed := maps.Clone(c.options)
+	maps.Copy(changed, before.options)
+	maps.DeleteFunc(changed, func(name string, _ json.RawMessage) bool {
+		return bytes.Equal(c.options[name], before.options[name])
+	})
+	if len(changed) == 0 {
+		return "its global options are the same, but sites may have changed"
+	}
+	return "changed global options: " + strings.Join(slices.Sorted(maps.Keys(changed)), ", ")
 }
 
 // Prepare lets Caddy modules use the store while c is still being provisioned.

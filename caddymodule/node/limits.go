@@ -5,6 +5,7 @@ import (
 	"errors"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -43,7 +44,7 @@ func (n *Node) startLimits(ctx context.Context) {
 	n.background.Go(func() { n.followOlderCounts(ctx) })
 	n.background.Go(func() { keep(settled) })
 	n.background.Go(func() {
-		n.Limiter.Share(settled, limitPeers{n.limitCluster(), n})
+		n.Limiter.Share(settled, limitPeers{n.limitCluster(), n, new(sync.Map)})
 		n.handOverTotals()
 	})
 }
@@ -65,7 +66,8 @@ func (c limitCluster) Upgraded() bool {
 // limitPeers reports the nodes that do not receive this node's counts, and therefore admit too many requests.
 type limitPeers struct {
 	limitCluster
-	node *Node
+	node    *Node
+	failing *sync.Map // their names by ID, so that one that returns with another name still recovers
 }
 
 // Tell sends counts to another node.
@@ -74,7 +76,16 @@ func (p limitPeers) Tell(ctx context.Context, to string, message []byte) error {
 	if errors.Is(ctx.Err(), context.Canceled) { // one of the two nodes is leaving
 		return err
 	}
-	subject := event.Subject{Task: "rate limit sharing", Name: "with " + to}
+	name, failing := p.failing.Load(to)
+	switch {
+	case err == nil && !failing:
+		return nil
+	case err == nil:
+		p.failing.Delete(to)
+	case !failing:
+		name, _ = p.failing.LoadOrStore(to, p.NameOf(to))
+	}
+	subject := event.Subject{Task: "rate limit sharing", Name: "with " + name.(string)}
 	if p.node.Events().Set(subject, err, func() bool { return slices.Contains(p.Others(), to) }) {
 		message := "another node receives rate limit counts again"
 		if err != nil {

@@ -79,6 +79,15 @@ func (s *session) printRanking(kind string, ranking traffic.Ranking) error {
 }
 
 func (s *session) printFailures(failures traffic.Failures) error {
+	header := strings.Fields("TIME STATUS TOOK REQUEST NAMESPACE ROUTE CONSUMER CLIENT REASON")
+	// Scripts count columns, so a pipe gets the node only with -o table, and after the others.
+	named, at := s.flags.output == formatTable && len(failures.Events) > 0 && failures.Events[0].NodeName != "", 1
+	if !s.terminal {
+		at = len(header)
+	}
+	if named {
+		header = slices.Insert(header, at, "NODE")
+	}
 	var rows [][]any
 	for _, e := range slices.Backward(failures.Events) {
 		why := strings.Trim(cmp.Or(e.Policy, e.FailedUpstream)+": "+e.Reason, ": ")
@@ -86,15 +95,16 @@ func (s *session) printFailures(failures traffic.Failures) error {
 		if why == "" && rejectedByUpstream {
 			why = "response from " + e.Upstream
 		}
-		rows = append(rows, []any{
+		row := []any{
 			localTime(e.Time), e.Status, short(e.Took), shorten(e.Method + " " + e.Host + e.Path),
 			e.Namespace, e.Route, cmp.Or(e.Consumer, e.User), e.Client, why,
-		})
+		}
+		if named {
+			row = slices.Insert(row, at, any(e.NodeName))
+		}
+		rows = append(rows, row)
 	}
-	return s.printRows(
-		"TIME\tSTATUS\tTOOK\tREQUEST\tNAMESPACE\tROUTE\tCONSUMER\tCLIENT\tREASON", "no failed requests", rows,
-		failures.More, failures.Missing,
-	)
+	return s.printRows(strings.Join(header, "\t"), "no failed requests", rows, failures.More, failures.Missing)
 }
 
 func (s *session) printUpstreams(list traffic.Upstreams) error {

@@ -38,6 +38,7 @@ and counted. With --since, the failed requests that the nodes have kept come fir
 				}
 				show := &tailLines{to: s.stdout, json: s.forPrograms(cmd)}
 				show.detailed, show.missing = since != "" || s.terminal, s.warnMissing
+				show.named = s.terminal
 				if show.awaitsEarlier = since != ""; show.awaitsEarlier {
 					query.Set("since", since)
 				}
@@ -98,6 +99,7 @@ type tailLines struct {
 	json  bool
 	rest  []byte // the beginning of a batch
 
+	named         bool // lines have the name of a node instead of its ID
 	detailed      bool // lines also name the client and the upstream that has failed
 	awaitsEarlier bool // the next batch must have the earlier failures
 	missing       func(nodes []string)
@@ -146,6 +148,9 @@ func (l *tailLines) show(batch tail.Batch) error {
 				return err
 			}
 			continue
+		}
+		if l.named && e.NodeName != "" {
+			e.Node = e.NodeName
 		}
 		if fmt.Fprint(&out, eventLines(e)); l.detailed {
 			fmt.Fprint(&out, oneLine(eventDetails(e)))

@@ -13,7 +13,7 @@ type Type string
 
 // The types of events.
 const (
-	Changed   Type = "changed"   // a start, a reload, or new addresses from DNS
+	Changed   Type = "changed"   // a start, a reload, or new addresses of upstreams
 	Failing   Type = "failing"   // a task has begun to fail
 	Recovered Type = "recovered" // it works again
 	Warning   Type = "warning"   // a problem whose end cannot be observed

@@ -20,8 +20,16 @@ func (l *Log) Watch(logger *zap.Logger) *zap.Logger {
 
 // StateOf is an invisible field for the loggers of [Log.Watch]. With it, a warning or an error says that a task of the
 // node is failing, and an entry at level INFO says that it works.
-func StateOf(task string) zap.Field {
-	return zap.Field{Type: zapcore.SkipType, Interface: Subject{Task: task}}
+func StateOf(task string) zap.Field { return StateWhile(Subject{Task: task}, nil) }
+
+// StateWhile is [StateOf] for a task that can end without recovering; see [Log.Set] for current.
+func StateWhile(s Subject, current func() bool) zap.Field {
+	return zap.Field{Type: zapcore.SkipType, Interface: &watchedTask{s, current}}
+}
+
+type watchedTask struct {
+	subject Subject
+	current func() bool
 }
 
 // watcher turns log entries into events.
@@ -48,11 +56,12 @@ func (w watcher) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *zapc
 // Write implements [zapcore.Core].
 func (w watcher) Write(entry zapcore.Entry, fields []zap.Field) error {
 	var subject Subject
+	var current func() bool
 	var details []string
 	for _, f := range slices.Concat(w.fields, fields) {
 		switch value := f.Interface.(type) {
-		case Subject:
-			subject = value
+		case *watchedTask:
+			subject, current = value.subject, value.current
 		case error:
 			details = append(details, value.Error())
 		default:
@@ -64,7 +73,7 @@ func (w watcher) Write(entry zapcore.Entry, fields []zap.Field) error {
 	detail, failed := strings.Join(details, ", "), entry.Level >= zap.WarnLevel
 	switch {
 	case subject.Task != "" && failed:
-		w.log.Set(subject, errors.New(withDetail(entry.Message, detail)), nil)
+		w.log.Set(subject, errors.New(withDetail(entry.Message, detail)), current)
 	case subject.Task != "":
 		w.log.Set(subject, nil, nil)
 	case failed:

@@ -13,6 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -38,7 +39,7 @@ type storedCandidate struct {
 
 // readCandidates reads the stored candidates. One that is unreadable must not block other changes.
 func (b *builder) readCandidates(r *state.Reader) error {
-	before, logger := b.stored.all, b.gateway.options.Load().Logger
+	before, logger := b.stored.all, b.gateway.Scripts.Events.Watch(b.gateway.options.Load().Logger)
 	b.stored.all, b.stored.keys, b.stored.moved = nil, map[resource.Key]bool{}, true
 	stored, err := change.Candidates(r)
 	if err != nil {
@@ -160,11 +161,25 @@ func (b *builder) candidate(c *storedCandidate, next *Table, running map[string]
 	}
 	c.stale, t.Outdated = t.Problem, t.Problem != nil // it must not resume after it was reported as broken
 	if before := b.table.Candidate(c.record.ID); t.Problem != nil && (before == nil || before.Problem == nil) {
-		b.gateway.options.Load().Logger.Warn(
-			"ignoring the candidate: it conflicts with the current resources", zap.Error(t.Problem),
-		)
+		b.gateway.reportIgnored(c.record, next.Index, t.Problem)
 	}
 	return t
+}
+
+// reportIgnored marks a candidate as failing until it ends. The table at index, which ignores it, is not in use yet.
+func (g *Gateway) reportIgnored(record *candidate.Record, index uint64, problem error) {
+	subject := event.Subject{Namespace: record.Namespace, Task: "candidate", Name: record.ID}
+	g.Scripts.Events.Watch(g.options.Load().Logger).Warn(
+		"ignoring the candidate: it conflicts with the current resources", zap.Error(problem),
+		event.StateWhile(subject, func() bool {
+			t := g.table.Load()
+			if t == nil || t.Index < index {
+				return true
+			}
+			c := t.Candidate(subject.Name)
+			return c != nil && !c.Record.Over(time.Now())
+		}),
+	)
 }
 
 // overlay compiles the table that the operations of a candidate would produce.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/condition"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
@@ -77,6 +78,22 @@ func (s *Set) Keep(chains []*gateway.Chain) {
 			delete(s.chains, key)
 			s.mu.Unlock()
 			s.release(c)
+		}
+	}
+	if !s.closed && !s.rehearsal {
+		s.report()
+	}
+}
+
+// report tells the node's events whether all policies are loaded.
+func (s *Set) report() {
+	if values := s.env().Values; values != nil {
+		if log, ok := values.Load(event.ValueKey{}); ok {
+			log.(*event.Log).Set(
+				event.Subject{Task: "policies"},
+				s.Problem(),
+				func() bool { return s.Problem() != nil },
+			)
 		}
 	}
 }

@@ -2,6 +2,9 @@ package llm
 
 import (
 	"cmp"
+	"context"
+	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -14,6 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
+	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	services "github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/llmapi"
@@ -84,13 +88,18 @@ func (x *exchange) try(
 	if tracked {
 		t, earlier, began := x.target(out, entry), x.state.Fault, time.Now()
 		attempt.Observe = func(res *http.Response) {
-			x.health.responded(t)
+			if x.health.responded(t); res.StatusCode < http.StatusBadRequest {
+				x.reportEntry(out.Context(), t, nil)
+			}
 			x.provider.observe(res)
 		}
 		defer func() {
 			fault, waiting := x.state.Fault, x.provider.meter == nil && out.Context().Err() == nil
 			newFailure := fault != earlier && fault != nil && fault.Err != nil
 			x.health.record(t, x.call, began, waiting && newFailure)
+			if failed {
+				x.reportEntry(out.Context(), t, failoverCause(fault, earlier))
+			}
 		}()
 	}
 	x.model, x.sent, x.state.Extra().Service = entry.Model, false, entry.Service
@@ -110,6 +119,22 @@ func (x *exchange) try(
 	x.call.prepare(out, body)
 	defer x.chargeTimeout(out, x.state.Fault)
 	return policy.TryService(x.client, out, next, attempt)
+}
+
+// reportEntry records whether an entry works, because a failover hides its failure from clients.
+func (x *exchange) reportEntry(ctx context.Context, t target, err error) {
+	if !t.canary { // a canary has its own report
+		subject := event.Subject{Namespace: t.namespace, Task: "llm", Name: t.model + " of " + t.service}
+		x.events.Attempted(ctx, subject, err)
+	}
+}
+
+// failoverCause says why an attempt has failed. earlier is the last fault before it.
+func failoverCause(fault, earlier *services.Fault) error {
+	if fault == nil || fault == earlier {
+		return errors.New("the service is unavailable")
+	}
+	return cmp.Or(fault.Err, fmt.Errorf("the provider responded with %d", fault.Status))
 }
 
 // chargeTimeout charges the input of an attempt that was sent but got no response in time, because the provider has

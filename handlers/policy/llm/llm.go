@@ -36,6 +36,7 @@ type LLM struct {
 	AllowStored *bool `json:"allow_stored,omitempty"`
 
 	env    *policy.Env
+	events *request.Reporter // nil without Models
 	health health
 	names  string // of Models, for an error message
 }

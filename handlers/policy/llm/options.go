@@ -10,6 +10,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/state"
@@ -43,7 +44,7 @@ func (e *Entry) UnmarshalJSON(data []byte) error {
 }
 
 // Provision implements [caddy.Provisioner].
-func (l *LLM) Provision(caddy.Context) error {
+func (l *LLM) Provision(ctx caddy.Context) error {
 	if l.MaxBody = cmp.Or(l.MaxBody, defaultMaxBody); l.MaxBody < 0 {
 		return policy.OptionError("max_body", "must not be negative")
 	}
@@ -78,6 +79,9 @@ func (l *LLM) Provision(caddy.Context) error {
 	}
 	if len(names) > listedNames {
 		names = append(names[:listedNames], "…")
+	}
+	if l.Models != nil {
+		l.events = request.NewReporter(ctx, l.env.Site, l.env.Values)
 	}
 	l.names, l.health.entries = strings.Join(names, ", "), map[target]failures{}
 	return nil

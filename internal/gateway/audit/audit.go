@@ -23,7 +23,7 @@ type Namespace struct {
 
 // The values of [Endpoint.Access].
 const (
-	// Public endpoints have no guard.
+	// Public endpoints have no guard, or are declared public and have no known one.
 	Public = "public"
 	// Unknown endpoints have only steps that may or may not reject clients.
 	Unknown = "unknown"

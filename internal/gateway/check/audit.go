@@ -93,6 +93,9 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 		if e.Access == audit.Guarded && c.guardAvoider(p, n.Resource, program) != "" {
 			e.Access = audit.Conditional
 		}
+		if e.Access == audit.Unknown && e.Public { // the declaration settles what its steps leave open
+			e.Access = audit.Public
+		}
 		for _, g := range p.Guards {
 			e.Guards = append(e.Guards, audit.Guard{
 				Name: g.String(), When: g.When, Unknown: !c.certain(p, g), Partial: g.Known && !c.admits(p, g),

@@ -10,8 +10,9 @@ import (
 // Event is a request that was answered, or a line of a module's console.
 type Event struct {
 	Time time.Time `json:"time"`
-	// Node is the id of the node it was on.
+	// Node is the id of the node it was on. NodeName is its name, which only clusters of several nodes report.
 	Node      string `json:"node,omitempty"`
+	NodeName  string `json:"nodeName,omitempty"`
 	Namespace string `json:"namespace,omitempty"`
 	Route     string `json:"route,omitempty"`
 	Module    string `json:"module,omitempty"`

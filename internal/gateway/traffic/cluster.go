@@ -338,5 +338,6 @@ func (r *Reporter) Failures(ctx context.Context, q Query) Failures {
 	}
 	slices.SortStableFunc(events, func(a, b tail.Event) int { return byEnd(b, a) })
 	events, more := truncate(events, q.Limit)
+	r.NodeNamer()(events)
 	return Failures{Range{q.From.UTC(), cmp.Or(q.To, time.Now()).UTC(), p.missing}, events, omitted + more}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/event"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 )
 
 // Events lists what has happened on the nodes, newest first.
@@ -116,4 +117,22 @@ func (p *poll) collect(ctx context.Context, t topic, q Query) (all nodeResponse)
 		all.More += n.More
 	}
 	return all
+}
+
+// NodeNamer returns a function that sets the NodeName of events, unless this node is alone. It remembers the names,
+// because each takes a read of the store.
+func (r *Reporter) NodeNamer() func([]tail.Event) {
+	names := map[string]string{}
+	return func(events []tail.Event) {
+		if len(r.Cluster.Others()) == 0 {
+			return
+		}
+		for i := range events {
+			id := events[i].Node
+			if names[id] == "" {
+				names[id] = r.Cluster.NameOf(id)
+			}
+			events[i].NodeName = names[id]
+		}
+	}
 }

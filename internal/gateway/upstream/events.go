@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/event"
@@ -38,9 +39,7 @@ func (ps *Pools) reportLookup(l *lookup, before *lookupResult) {
 		subject := event.Subject{Namespace: namespace, Task: "discovery", Name: l.key.host}
 		ps.Traffic.Events.Set(subject, now.err, func() bool { return ps.namespacesOf(l)[namespace] })
 		if moved {
-			ps.Traffic.Events.Add(time.Now(), event.Changed, subject, fmt.Sprintf(
-				"new addresses (%d before, %d now)", len(before.endpoints), len(now.endpoints),
-			))
+			ps.Traffic.Events.Add(time.Now(), event.Changed, subject, describeMove(before.addresses(), now.addresses()))
 		}
 	}
 }
@@ -55,4 +54,41 @@ func (ps *Pools) namespacesOf(l *lookup) map[string]bool {
 		}
 	}
 	return namespaces
+}
+
+// reportInstances records the change of a list that had addresses. The history does not have these changes.
+func (ps *Pools) reportInstances(list [2]string, before, now []string) {
+	if ps.Traffic != nil && len(before) > 0 && !slices.Equal(before, now) {
+		subject := event.Subject{Namespace: list[0], Task: "instances", Name: list[1]}
+		ps.Traffic.Events.Add(time.Now(), event.Changed, subject, describeMove(before, now))
+	}
+}
+
+func (r *lookupResult) addresses() (all []string) {
+	for _, e := range r.endpoints {
+		all = append(all, e.address.String())
+	}
+	return all
+}
+
+func describeMove(before, now []string) string {
+	return fmt.Sprintf("new addresses (%d before, %d now)", len(before), len(now)) +
+		listMissing("; added ", now, before) + listMissing("; removed ", before, now)
+}
+
+// listMissing returns a label and the first few addresses that others lacks, or "" if it has them all.
+func listMissing(label string, addresses, others []string) string {
+	const listed = 4
+	others = slices.Sorted(slices.Values(others))
+	missing := slices.DeleteFunc(slices.Clone(addresses), func(address string) bool {
+		_, found := slices.BinarySearch(others, address)
+		return found
+	})
+	if len(missing) == 0 {
+		return ""
+	}
+	if len(missing) > listed {
+		missing = append(missing[:listed], "…")
+	}
+	return label + strings.Join(missing, ", ")
 }

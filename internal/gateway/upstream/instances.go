@@ -20,6 +20,7 @@ func (ps *Pools) StageInstances(lists InstanceLists, all bool) {
 	}
 	for key, addresses := range lists {
 		ps.staged = append(ps.staged, key)
+		ps.reportInstances(key, ps.instances[key], addresses)
 		if ps.instances[key] = addresses; len(addresses) == 0 {
 			delete(ps.instances, key)
 		}
