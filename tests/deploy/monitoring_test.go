@@ -248,7 +248,7 @@ func (k *kubernetes) prepareTraffic() func() {
 	go getOverTLS(address, "failing.test", "/") // the handshake waits while Caddy retries
 	writes := 0
 	return func() {
-		for _, path := range []string{"/hello", "/hello?fail", "/shop", "/limited"} {
+		for _, path := range []string{"/hello", "/hello?fail", "/shop", "/limited", "/nowhere"} {
 			getOverTLS(address, "own.test", path) // some of these must fail
 		}
 		writes++

@@ -137,6 +137,23 @@ groups:
           summary: "{{ $value | humanizePercentage }} of the responses of route {{ $labels.namespace }}/{{ $labels.route }} are 5xx."
           runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatehigherrorrate
 
+      # A scanner can also cause most of a route's responses, but then successes continue as they did earlier.
+      - alert: DGateRequestsRejected
+        expr: |
+          sum by (job, namespace, route) (rate(dgate_requests_total{code=~"4..", code!="429"}[5m]))
+          / sum by (job, namespace, route) (rate(dgate_requests_total[5m])) > 0.5
+          and sum by (job, namespace, route) (increase(dgate_requests_total{route!=""}[5m])) >= 10
+          unless sum by (job, namespace, route) (rate(dgate_requests_total{code=~"[123].."}[5m])) > 0.5 * (
+            sum by (job, namespace, route) (rate(dgate_requests_total{code=~"[123].."}[5m] offset 1d))
+            or sum by (job, namespace, route) (rate(dgate_requests_total{code=~"[123].."}[5m] offset 1h))
+            or 0.2 * sum by (job, namespace, route) (rate(dgate_requests_total[5m]))
+          )
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the responses of route {{ $labels.namespace }}/{{ $labels.route }} are 4xx."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgaterequestsrejected
+
       - alert: DGateUpstreamUnhealthy
         expr: min by (job, namespace, service, url) (dgate_upstream_healthy) == 0
         for: 5m

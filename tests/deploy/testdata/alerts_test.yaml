@@ -1,4 +1,4 @@
-# Unit tests for promtool test rules. Each alert is quiet at first, then fires for exactly one series.
+# Unit tests for promtool test rules. Each alert is quiet at first, then fires only for the affected series.
 rule_files: [../../../deploy/helm/monitoring/alerts.yaml]
 tests:
   - name: DGateNodeDown, but not for a restart or another application
@@ -264,6 +264,40 @@ tests:
             exp_annotations:
               summary: 10% of the responses of route shop/pay are 5xx.
               runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatehigherrorrate
+
+  - name: DGateRequestsRejected, but not for scanners, routine misses, rate limits or rare requests
+    interval: 1m
+    input_series:
+      - { series: 'dgate_requests_total{job="dgate", namespace="shop", route="pay", code="200"}', values: 0+60x70 4200x30 }
+      - { series: 'dgate_requests_total{job="dgate", namespace="shop", route="pay", code="401"}', values: 0x70 60+60x30 }
+      - { series: 'dgate_requests_total{job="dgate", namespace="shop", route="moved", code="404"}', values: 0+60x100 }
+      - { series: 'dgate_requests_total{job="dgate", namespace="shop", route="site", code="200"}', values: 0+10x100 }
+      - { series: 'dgate_requests_total{job="dgate", namespace="shop", route="site", code="404"}', values: 0x70 900+900x30 }
+      - { series: 'dgate_requests_total{job="dgate", namespace="shop", route="lookup", code="200"}', values: 0+30x100 }
+      - { series: 'dgate_requests_total{job="dgate", namespace="shop", route="lookup", code="404"}', values: 0+70x100 }
+      - { series: 'dgate_requests_total{job="dgate", namespace="shop", route="", code="404"}', values: 0+900x100 }
+      - { series: 'dgate_requests_total{job="dgate", namespace="shop", route="limited", code="429"}', values: 0+60x100 }
+      - { series: 'dgate_requests_total{job="dgate", namespace="shop", route="idle", code="404"}', values: 0+1x100 }
+    alert_rule_test:
+      - { alertname: DGateRequestsRejected, eval_time: 9m }
+      - alertname: DGateRequestsRejected
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, namespace: shop, route: moved }
+            exp_annotations:
+              summary: 100% of the responses of route shop/moved are 4xx.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgaterequestsrejected
+      - alertname: DGateRequestsRejected
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: dgate, namespace: shop, route: moved }
+            exp_annotations:
+              summary: 100% of the responses of route shop/moved are 4xx.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgaterequestsrejected
+          - exp_labels: { severity: warning, job: dgate, namespace: shop, route: pay }
+            exp_annotations:
+              summary: 100% of the responses of route shop/pay are 4xx.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgaterequestsrejected
 
   - name: DGateUpstreamUnhealthy, but not for a healthy upstream
     interval: 1m
