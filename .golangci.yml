@@ -145,6 +145,8 @@ linters:
         path: ^(cmd|controller/cmd|tests|internal/gen)/|^internal/cli/program.go
       - path: ^tests/
         linters: [gochecknoglobals, gosec, noctx]
+      - path: ^tests/fixture/
+        linters: [bodyclose, errcheck]
       - path: _test\.go$
         linters: [bodyclose, errcheck, gochecknoglobals, godoclint, gosec, noctx]
       # Beside the code, time is that of testing/synctest; end to end, a sleep is a race.

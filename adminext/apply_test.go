@@ -14,6 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/adminext/admintest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 const (
@@ -288,6 +289,7 @@ func TestApplyRace(t *testing.T) {
 
 // TestLargeApply is larger than a log entry, and nearly as large as a change may be.
 func TestLargeApply(t *testing.T) {
+	mark.Bulky(t)
 	if testing.Short() {
 		t.Skip("sends large requests")
 	}

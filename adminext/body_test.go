@@ -15,9 +15,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/adminext/admintest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func TestBodySizes(t *testing.T) {
+	mark.Bulky(t)
 	s := newServer(t)
 	padding := func(n int64) string { return strings.Repeat(" ", int(n)) }
 	for _, kind := range resource.All {
@@ -38,6 +40,7 @@ func TestBodySizes(t *testing.T) {
 
 // TestLargeModule: 4 MiB of source fit into the body of a module.
 func TestLargeModule(t *testing.T) {
+	mark.Bulky(t)
 	if testing.Short() {
 		t.Skip("sends large requests")
 	}

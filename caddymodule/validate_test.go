@@ -11,10 +11,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // More resources than fit in one transaction are checked, also against those of earlier batches.
 func TestTryResourcesInBatches(t *testing.T) {
+	mark.Bulky(t)
 	if testing.Short() {
 		t.Skip("checks a large set of resources")
 	}

@@ -32,6 +32,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 var limitRuns = flag.Int("limit-runs", 40, "how many histories TestLimitsAgainstModel runs")
@@ -41,6 +42,7 @@ var limitRuns = flag.Int("limit-runs", 40, "how many histories TestLimitsAgainst
 // are justified by admitted requests, and a request at Retry-After passes. The tokens of a request count from its
 // admission, also while it is in flight.
 func TestLimitsAgainstModel(t *testing.T) {
+	mark.Bulky(t)
 	zone, err := time.LoadLocation(modelZone)
 	if err != nil {
 		t.Fatal(err)

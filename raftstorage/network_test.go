@@ -12,6 +12,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // slowLink is a proxy in front of a port that lets bytes through at a certain rate.
@@ -71,6 +72,8 @@ func slowLink(t *testing.T, to string, bytesPerSecond int) string {
 // TestSlowLink lets a new member catch up over a link that needs longer for what raft would send at
 // once than raft waits for an answer.
 func TestSlowLink(t *testing.T) {
+	mark.Bulky(t)
+	mark.Faults(t)
 	takesLong(t)
 	t.Parallel()
 	c := newCluster(t, 1)

@@ -17,6 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // fleet is a store into which several nodes load their files.
@@ -281,6 +282,7 @@ func TestRecordsHideSecrets(t *testing.T) {
 
 // The records do not count for the limit of a transaction.
 func TestLoadAtLimit(t *testing.T) {
+	mark.Bulky(t)
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}

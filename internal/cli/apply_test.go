@@ -17,6 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 const gatewayFile = `namespaces:
@@ -435,6 +436,7 @@ routes:
 
 // More resources than a server takes at once are exported, compared and applied in parts.
 func TestParts(t *testing.T) {
+	mark.Bulky(t)
 	if testing.Short() {
 		t.Skip("applies a large set of resources")
 	}

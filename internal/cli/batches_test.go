@@ -8,10 +8,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // An apply in several batches prints the index of each batch that changed something.
 func TestApplyPrintsIndexOfEachBatch(t *testing.T) {
+	mark.Bulky(t)
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}

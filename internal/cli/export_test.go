@@ -18,6 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // put stores resources without going through files.
@@ -113,6 +114,7 @@ func TestExportAppliesUnchanged(t *testing.T) {
 // An export may exceed the limit of other resource files, and hold text that HTML escaping would make six times as
 // long.
 func TestLargeExport(t *testing.T) {
+	mark.Huge(t)
 	if testing.Short() {
 		t.Skip("exports more than 64 MiB")
 	}
@@ -145,6 +147,7 @@ func intercepted(t *testing.T, before func(app *admintest.App, w http.ResponseWr
 }
 
 func TestFailedExportWritesNothing(t *testing.T) {
+	mark.Bulky(t)
 	var failing atomic.Bool
 	sh := intercepted(t, func(_ *admintest.App, w http.ResponseWriter, r *http.Request) bool {
 		fail := failing.Load() && strings.HasSuffix(r.URL.Path, "/key")

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 const apiDocument = `openapi: 3.1.0
@@ -122,6 +124,7 @@ func TestImportOpenAPIToFiles(t *testing.T) {
 
 // An import that exceeds one transaction is stored in several.
 func TestImportManyOperations(t *testing.T) {
+	mark.Bulky(t)
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // applyText applies a file, and checks the exit code and that the output has some texts.
@@ -78,6 +79,7 @@ func TestUnchangedResourcesAlterNothing(t *testing.T) {
 }
 
 func TestPruneBeyondOneTransaction(t *testing.T) {
+	mark.Bulky(t)
 	if testing.Short() {
 		t.Skip("applies a large set of resources")
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // An older server ignores strict=true, so it must not get the write.
@@ -67,6 +68,7 @@ func (combinationApp) Check(_ context.Context, _ *state.DB, changes []change.Cha
 }
 
 func TestWarningsAcrossParts(t *testing.T) {
+	mark.Bulky(t)
 	if testing.Short() {
 		t.Skip("it plans 10,000 resources")
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // layout is a way to divide 10,000 routes and 1,000 services among namespaces.
@@ -139,6 +140,7 @@ func BenchmarkScale(b *testing.B) {
 
 // TestScale: a match allocates next to nothing, and a route takes less than 4 KiB.
 func TestScale(t *testing.T) {
+	mark.Bulky(t)
 	if testing.Short() {
 		t.Skip("it stores 10,000 routes")
 	}

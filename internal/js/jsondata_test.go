@@ -12,6 +12,7 @@ import (
 	"github.com/dop251/goja"
 
 	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // readWriteEngine is an engine whose scripts read text with read(), and write to out with write(v).
@@ -216,6 +217,7 @@ func largeBodySize(t *testing.T) int {
 
 // TestAnyBodyCanBeChanged uses the default heap limit, and the CPU limit that a call gets for a body of this size.
 func TestAnyBodyCanBeChanged(t *testing.T) {
+	mark.Bulky(t)
 	size := largeBodySize(t)
 	lim := Limits{CPU: DefaultCPU * time.Duration(1+size/bytesPerCPU), Timeout: time.Hour}
 	for name, shape := range bodyShapes(size) {

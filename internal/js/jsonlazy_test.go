@@ -16,6 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/clone"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 //go:embed testdata/jsonsteps.js
@@ -131,6 +132,7 @@ func (s stepper) call(t *rapid.T, name string, args ...any) string {
 
 // TestLazyJSONIsOrdinary does the same to a lazy and an ordinary value, and compares all that a script sees.
 func TestLazyJSONIsOrdinary(t *testing.T) {
+	mark.Bulky(t)
 	newVM := js.NewJSONTestVM(t, clone.Global())
 	cases, lazyCases := 0, 0
 	seedtest.Check(t, 600, func(t *rapid.T) {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func collection(schema string) *Collection {
@@ -265,6 +267,7 @@ func TestPrints(t *testing.T) {
 
 // Schemas and data that are made to keep us busy are refused, or checked in bounded time.
 func TestHostileSchemas(t *testing.T) {
+	mark.Bulky(t)
 	if testing.Short() {
 		t.Skip("computes for seconds")
 	}
@@ -372,6 +375,7 @@ func TestHostileSchemas(t *testing.T) {
 
 // A schema whose regular expressions take long to compile is refused.
 func TestExpressionsOfSchemas(t *testing.T) {
+	mark.Bulky(t)
 	if testing.Short() {
 		t.Skip("computes for seconds")
 	}

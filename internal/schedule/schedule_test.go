@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func TestTimes(t *testing.T) {
@@ -129,6 +130,7 @@ func TestClockChanges(t *testing.T) {
 
 // A daily job runs 365 times a year in every zone, and Last and Next agree at any moment between two runs.
 func TestDailyRunsOnce(t *testing.T) {
+	mark.Bulky(t)
 	random := seedtest.Rand(1, 2)
 	for _, zone := range []string{
 		"Europe/Berlin", "America/New_York", "America/Havana", "America/Santiago", "America/Nuuk",

@@ -10,10 +10,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // Rewind returns the value at an index, or says that it no longer knows it.
 func TestRewind(t *testing.T) {
+	mark.Bulky(t)
 	store := changetest.New(t)
 	db := store.DB()
 	put := func(obj resource.Object) (index uint64) {

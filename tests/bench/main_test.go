@@ -1,4 +1,5 @@
-// Package bench tests what requests cost in time, allocations and memory.
+// Package bench tests what requests cost in time, allocations and memory. Its tests are serial, because they run Caddy
+// in their own process.
 package bench
 
 import (

@@ -13,6 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func responder(name, text string, status int) fixture.Operation {
@@ -22,6 +23,7 @@ func responder(name, text string, status int) fixture.Operation {
 
 // Clients that give up, before the header or within the body, count as failures. Those that leave a stream do not.
 func TestCanaryTimeouts(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	arrived := make(chan struct{}, 1)
 	slow := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -72,6 +74,7 @@ func TestCanaryTimeouts(t *testing.T) {
 
 // A wider share keeps the clients of the narrower one, also after an abort, and operators can see all of it.
 func TestCanaryWidened(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g := fixture.Start(t, fixture.CanarySite)
 	g.Route("r", "", `export const requestHandler = () => new Response("old")`, nil)
@@ -138,6 +141,7 @@ func TestCanaryWidened(t *testing.T) {
 
 // A canary with steps promotes itself after enough requests, or aborts itself. The waiting command says which.
 func TestCanarySteps(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g := fixture.Start(t, fixture.CanarySite)
 	g.Route("r", "", `export const requestHandler = () => new Response("old")`, nil)
@@ -194,6 +198,7 @@ func TestCanarySteps(t *testing.T) {
 
 // Teams test their namespaces at the same time, and see nothing of each other's candidates.
 func TestCandidatesOfTeams(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g := fixture.Start(t, fixture.CanarySite)
 	teams := []string{"blog", "shop"}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 const cacheImports = `import { getSecret } from "dgate/secret";
@@ -69,6 +70,7 @@ func lastIndex(g *fixture.Gateway) string {
 }
 
 func TestCanaryHasItsOwnCache(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g, hold := startCachedSecret(t)
 	g.Route("peek", "", cacheImports+`export const requestHandler = () => Response.json(getCache("/a"))`, nil)
@@ -259,6 +261,7 @@ func TestRolloutKeepsValuesOfOtherWriters(t *testing.T) {
 }
 
 func TestCanaryReadsValuesOfItsSchedule(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g := fixture.Start(t, fixture.CanarySite)
 	code := counter("n", "{}", `getSecret("s")`) + `export const scheduled = () => setCache("n", getCache("n") + 1)`
@@ -269,8 +272,23 @@ func TestCanaryReadsValuesOfItsSchedule(t *testing.T) {
 	wantBody(g, "the canary", "/r/peek", 1)
 }
 
+func TestCanaryKeepsBans(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, fixture.CanarySite)
+	g.Put("secret", "s", fields{"data": "old"})
+	g.Route("r", "", cacheImports+`export const requestHandler = (ctx) => {
+		if (!getCache("token")) setCache("token", getSecret("s"));
+		if (ctx.request().path.endsWith("ban")) { setCache("ban", 1); setCache("own", 1, { shared: false }) }
+		return Response.json(["token", "ban", "own"].map((id) => getCache(id)));
+	}`, nil)
+	wantBody(g, "at first", "/r/ban", `["old",1,1]`)
+	g.Try("canary=100", secretChange("new"))
+	wantBody(g, "the canary", "/r", `["new",1,null]`)
+}
+
 // Only during the computation does it turn out that the change includes the module.
 func TestCanaryReadsSecretFirst(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g, _ := startCachedSecret(t)
 	g.Try("canary=100", secretChange("new"))

@@ -8,6 +8,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func hasEnded(r *candidate.Report) bool { return r.State != candidate.Running }
@@ -97,6 +98,7 @@ func TestRehearsalContinues(t *testing.T) {
 
 // Whatever a module keeps in a variable stays in its group, and all requests that may use it are judged.
 func TestCandidateValueInVariable(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g := fixture.Start(t, fixture.CanarySite)
 	g.Put("collection", "c", fields{})
@@ -149,6 +151,7 @@ func TestCandidateValueInVariable(t *testing.T) {
 
 // The requests that read a broken secret are not diluted by the other requests of their module.
 func TestCanaryOfRarelyReadSecret(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g := fixture.Start(t, fixture.CanarySite)
 	g.Put("secret", "status", fields{"data": "200"})
@@ -168,6 +171,7 @@ func TestCanaryOfRarelyReadSecret(t *testing.T) {
 
 // No parameter is silently dropped: not by a wider share, and not by an endpoint that does not support it.
 func TestCanaryParameters(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g := fixture.Start(t, fixture.CanarySite)
 	const batch = `{"operations": [{"kind": "service", "put": {"name": "s", "urls": ["http://up.test"]}}]}`

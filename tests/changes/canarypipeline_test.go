@@ -14,6 +14,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // startPriceProject serves the module r of a project. Its files then have a new version, which fails for /r/bad.
@@ -53,6 +54,7 @@ func awaitRunningCandidate(g *fixture.Gateway) {
 }
 
 func TestCanaryInDoubt(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	for flag, want := range map[string][]string{
 		"--conclusive": {"old", "canary aborted: inconclusive: 1 of 20 requests have failed", "exit 4"},
@@ -71,6 +73,7 @@ func TestCanaryInDoubt(t *testing.T) {
 }
 
 func TestCanceledJobEndsCandidate(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g := startPriceProject(t)
 	_, wait := deployJob(g, "--canary 100% --wait --deadline 1s")
@@ -92,6 +95,7 @@ func TestCanceledJobEndsCandidate(t *testing.T) {
 }
 
 func TestReplaceCandidate(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g := startPriceProject(t)
 	deploy := func(file string) string { return g.CLI("apply", "-f", file, "--canary", "100%", "--replace") }
@@ -132,6 +136,7 @@ func TestAcceptedResponsesMustBeTested(t *testing.T) {
 }
 
 func TestCanaryLatencyOmitsCacheHits(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	up := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "page") }))
 	t.Cleanup(up.Close)

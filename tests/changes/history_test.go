@@ -12,6 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 var reverts = flag.Int("reverts", 40, "how many changes TestRevertsUnderLoad makes and reverts")
@@ -20,6 +21,7 @@ var reverts = flag.Int("reverts", 40, "how many changes TestRevertsUnderLoad mak
 // change is reverted, the last one first, and everything is as before. No request fails. With `-args -reverts 1000` it
 // takes half a minute.
 func TestRevertsUnderLoad(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := fixture.Start(t, fixture.Caddyfile)

@@ -16,6 +16,7 @@ import (
 // host, with stripped paths, and with the first module in the alphabet as the entry. A module that
 // does not compile is left out.
 func TestImport(t *testing.T) {
+	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	from := originaltest.Start(t)
 	shop := from.Resources["shop"]

@@ -159,6 +159,7 @@ func kongToken(issuer, secret string) string {
 
 // TestImportKong sends requests through the steps that each plugin becomes.
 func TestImportKong(t *testing.T) {
+	t.Parallel()
 	for _, deny := range []string{"false", "true"} {
 		t.Run("denyByDefault="+deny, func(t *testing.T) { testImportKong(t, deny == "true") })
 	}
@@ -351,6 +352,7 @@ func testImportKong(t *testing.T, deny bool) {
 }
 
 func TestImportKongBehindProxy(t *testing.T) {
+	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	for proxies, trusted := range map[string]bool{"private_ranges": true, "192.0.2.1": false} {
 		g := fixture.Start(
@@ -381,6 +383,7 @@ func TestImportKongBehindProxy(t *testing.T) {
 
 // The steps that move to a route must leave the credentials for those of its service.
 func TestImportKongKeepsOwnRoute(t *testing.T) {
+	t.Parallel()
 	up, g := harness.NewUpstream(t, "up", harness.HTTP), fixture.Start(t, fixture.Caddyfile)
 	for _, version := range []string{"1", "2"} {
 		if code, out := importKong(
@@ -405,6 +408,7 @@ func TestImportKongKeepsOwnRoute(t *testing.T) {
 
 // A credential that is removed from the file must not stay valid in the steps that have moved to other routes.
 func TestImportKongRevokesLogins(t *testing.T) {
+	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	const ada = `{username: ada, basicauth_credentials: [{username: ada, password: b}], jwt_secrets: [{key: ada, secret: ` + kongSecret + `}]}`
 	const limited = `{name: a, paths: [/a], plugins: [{name: rate-limiting, config: {hour: 99}}]}`
@@ -434,6 +438,7 @@ func TestImportKongRevokesLogins(t *testing.T) {
 }
 
 func TestImportKongReplacesRepeatedHeader(t *testing.T) {
+	t.Parallel()
 	up := httptest.NewServer(
 		http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header()["X-A"] = []string{"1", "2"} }),
 	)

@@ -83,6 +83,7 @@ func (r kongRoute) outcome(path, rule, matched string) string {
 // TestImportKongAgainstModel imports generated routes, and checks that each request has the outcome that one of Kong's
 // highest-ranking routes gives it. In particular, none reaches the upstream past key-auth or an unknown plugin.
 func TestImportKongAgainstModel(t *testing.T) {
+	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := fixture.Start(t, fixture.Caddyfile)
 	for seed := range uint64(*kongRuns) {

@@ -9,10 +9,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // One client is in both groups, and its slow responses abort the canary.
 func TestCanaryByRequestWithLatency(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g := fixture.Start(t, fixture.CanarySite)
 	g.Route("r", "", `export const requestHandler = () => new Response("old")`, nil)
@@ -39,6 +41,7 @@ func TestCanaryByRequestWithLatency(t *testing.T) {
 }
 
 func TestRehearsalOfUntestedChanges(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g := fixture.Start(t, fixture.CanarySite)
 	const key = "the-key-of-ada-0123456789"

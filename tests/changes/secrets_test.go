@@ -17,6 +17,7 @@ import (
 // A secret is in no file that Caddy writes, in no log and in no answer, in whatever form, and is
 // the same after the process was killed.
 func TestSecretsStaySecret(t *testing.T) {
+	t.Parallel()
 	const secret = "open-sesame-0123456789"
 	g := fixture.Start(t, strings.Replace(harness.DefaultCaddyfile, "{\n", "{\n\tdebug\n", 1))
 	var answers strings.Builder
@@ -95,6 +96,7 @@ func TestSecretsStaySecret(t *testing.T) {
 // The admin API of a running Caddy compares whole values: an identical put changes nothing, although
 // what is stored is encrypted anew each time.
 func TestSecretsKeepTheirVersion(t *testing.T) {
+	t.Parallel()
 	g := fixture.Start(t, fixture.Caddyfile)
 	tag := func() string {
 		t.Helper()

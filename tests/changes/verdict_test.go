@@ -11,6 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // A rehearsal compares all that a module does, from the state in which the live request began.
@@ -149,6 +150,7 @@ func TestRehearsalInconclusive(t *testing.T) {
 
 // Secrets, consumers and keys of a change take part in rehearsals and canaries, and never reach other clients.
 func TestCandidateCredentials(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	const key, newKey = "the-key-of-ada-0123456789", "the-new-key-of-ada-0123456"
 	up := harness.NewUpstream(t, "up", harness.HTTP)

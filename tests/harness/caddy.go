@@ -61,7 +61,8 @@ type Caddy struct {
 	here  string   // the IP address of this process that Caddy can connect to
 	enter []string // the command that runs others in another network, or nothing
 
-	process *Process
+	process  *Process
+	reloaded bool // whether Reload has been called
 }
 
 // New returns a place for a Caddy that runs text, by default [DefaultCaddyfile]. When the test
@@ -85,6 +86,7 @@ func New(t testing.TB, text string) *Caddy {
 		if err := c.Close(); err != nil {
 			t.Errorf("end of Caddy: %v", err)
 		}
+		c.checkRacingMark(t)
 		if t.Failed() {
 			t.Logf("log of Caddy:\n%s", tail(c.Log()))
 		}

@@ -4,11 +4,29 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
+
+// RequireRacingMark makes a test fail if it reloads a Caddy without [mark.Racing]. Set it before [Main].
+var RequireRacingMark bool
+
+// checkRacingMark enforces [RequireRacingMark]. The log also shows reloads that did not go through [Caddy.Reload].
+func (c *Caddy) checkRacingMark(tb testing.TB) {
+	t, isTest := tb.(*testing.T)
+	if !RequireRacingMark || !isTest || mark.IsRacing(t) {
+		return
+	}
+	if c.reloaded || strings.Contains(c.Log(), `"uri":"/load"`) {
+		t.Error("this test reloads Caddy: begin it with mark.Racing(t), so that CI runs it with the race detector")
+	}
+}
 
 // Reload runs `caddy reload`, and waits until the previous admin server has stopped. If the config is
 // refused, the error has what the command said.
 func (c *Caddy) Reload() error {
+	c.reloaded = true
 	ctx, cancel := patient()
 	defer cancel()
 	logOffset := len(c.Log())

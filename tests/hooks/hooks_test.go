@@ -15,7 +15,10 @@ import (
 
 // Failures of an upstream's body are the upstream's, also when a script has read it.
 // A step aborts the response instead: see TestReleasedDifferencesOfForms.
-func TestBrokenBodyInHook(t *testing.T) { t.Run("modules", testBrokenBodyInHook) }
+func TestBrokenBodyInHook(t *testing.T) {
+	t.Parallel()
+	t.Run("modules", testBrokenBodyInHook)
+}
 
 func testBrokenBodyInHook(t *testing.T) {
 	up := harness.NewUpstream(t, "up", harness.HTTP)
@@ -44,6 +47,7 @@ func testBrokenBodyInHook(t *testing.T) {
 
 // A small Worker runs as it is: in front of nothing, as a proxy, and with work after its answer.
 func TestWorker(t *testing.T) {
+	t.Parallel()
 	fixture.InBothForms(t, testWorker)
 }
 
@@ -118,6 +122,7 @@ func testWorker(t *testing.T) {
 
 // A stream that a hook returns is passed on piece by piece, and one that breaks off does not look whole.
 func TestReturnedStream(t *testing.T) {
+	t.Parallel()
 	fixture.InBothForms(t, testReturnedStream)
 }
 
@@ -157,6 +162,7 @@ func testReturnedStream(t *testing.T) {
 
 // What a script sets on the request is what the upstream gets.
 func TestRequestIsSettable(t *testing.T) {
+	t.Parallel()
 	fixture.InBothForms(t, testRequestIsSettable)
 }
 
@@ -222,6 +228,7 @@ func testRequestIsSettable(t *testing.T) {
 
 // On any site, too, hooks return Responses, and a Worker answers.
 func TestReturnedOnSite(t *testing.T) {
+	t.Parallel()
 	g := fixture.StartSite(t, `	header X-Site 1
 	handle /worker* {
 		dgate_js worker.js

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // limited is a Caddy whose modules may use little.
@@ -36,7 +37,9 @@ http://:{$SITE_PORT} {
 
 // Every limit has a kind of its own. The client gets a status, the log the place in the script, and
 // the metrics a count; the next request is answered, and so are those of other routes meanwhile.
+// It runs alone, because its limits on time are low.
 func TestLimits(t *testing.T) {
+	mark.Racing(t)
 	c := harness.New(t, limited)
 	c.Setenv("GOGC", "100") // what a script may add to the heap begins where the next collection does
 	if err := c.Start(); err != nil {

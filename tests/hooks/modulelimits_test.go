@@ -7,9 +7,11 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func TestLimitsOfAModule(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	fixture.InBothForms(t, testLimitsOfAModule)
 }

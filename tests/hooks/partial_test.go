@@ -138,6 +138,7 @@ func withoutBoundary(a *harness.Answer) string {
 // If a module leaves a body alone, the client gets the same response as without the module, but for the headers that it
 // sets. Otherwise, the client gets the module's result for a plain GET, whatever it asks for.
 func TestModuleChangesOnlyWhatItTouches(t *testing.T) {
+	t.Parallel()
 	random := seedtest.Rand(6, 4)
 	url, _ := partialUpstream(t)
 	g := fixture.Start(t, fixture.Caddyfile)
@@ -186,6 +187,7 @@ func TestModuleChangesOnlyWhatItTouches(t *testing.T) {
 
 // A request is repeated only for a hook that needs it, and the client gets no content that the hook could not check.
 func TestPartialResponses(t *testing.T) {
+	t.Parallel()
 	url, requests := partialUpstream(t)
 	g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "cpu 1s", "cpu 1s\nbody 50000", 1))
 	g.Service("up", nil, url)
@@ -291,6 +293,7 @@ func TestUpgradePassesHTMLRewriter(t *testing.T) {
 
 // A repeated request passes through the handle blocks and rewrites of a site as the first one did.
 func TestRepeatOnSite(t *testing.T) {
+	t.Parallel()
 	url, _ := partialUpstream(t)
 	module := filepath.Join(t.TempDir(), "m.ts")
 	const code = `export const responseModifier = async (ctx, up) => { up.writeBody((await up.readJson()).message) }`

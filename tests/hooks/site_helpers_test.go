@@ -105,7 +105,8 @@ var siteFiles = map[string]string{
 	"templates/a": "{{upper `shouted`}} {{.Req.Method}}",
 }
 
-// startNeighbours runs the site with an upstream and a FastCGI responder.
+// startNeighbours runs the site with an upstream and a FastCGI responder. It sets environment variables, so the test
+// cannot be parallel.
 func startNeighbours(t testing.TB) (*fixture.Gateway, *harness.Upstream) {
 	t.Helper()
 	up := harness.NewUpstream(t, "up", harness.HTTP)

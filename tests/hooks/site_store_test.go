@@ -11,10 +11,12 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // A script may stand in front of the gateway, whose routes have scripts of their own.
 func TestSiteBeforeGateway(t *testing.T) {
+	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := fixture.StartSite(t, "\tdgate_js guard.ts\n\tdgate", map[string]string{
 		"guard.ts": `export const requestModifier = (ctx) => {
@@ -66,6 +68,7 @@ func TestSiteBeforeGateway(t *testing.T) {
 
 // A reload sees an edit, a file that does not work is refused, and what is watched needs no reload.
 func TestSiteEdits(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	const answer = `export const requestHandler = (ctx) => ctx.response().send("%s")`
 	g := fixture.StartSite(
@@ -115,6 +118,7 @@ func TestSiteEdits(t *testing.T) {
 
 // Configurations that have ended leave nothing running: no watch, and no machine.
 func TestSiteReloads(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g := fixture.StartSite(t, "\tdgate_js /watched m.ts {\n\t\twatch\n\t}\n\tdgate_js m.ts", map[string]string{
 		"m.ts": "export const requestHandler = () => {}",
@@ -150,6 +154,8 @@ func TestSiteReloads(t *testing.T) {
 
 // Only who needs a store has one: there is no data directory until a script asks for a document.
 func TestSiteOpensNoStore(t *testing.T) {
+	mark.Racing(t)
+	t.Parallel()
 	g := fixture.StartSite(t, "\tdgate_js m.ts", map[string]string{
 		"m.ts": `import { getCollection, addCollection } from "dgate/state"
 			export const requestHandler = async (ctx) => {
@@ -193,6 +199,8 @@ func TestSiteOpensNoStore(t *testing.T) {
 
 // A store can be asked for by a reload, whatever kind, as long as there is none yet.
 func TestSiteGetsAStore(t *testing.T) {
+	mark.Racing(t)
+	t.Parallel()
 	g := fixture.StartSite(t, "\tdgate_js m.ts", map[string]string{"m.ts": `export const requestModifier = () => {}`})
 	if err := g.Write(fixture.Caddyfile); err != nil {
 		t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // A script works with whatever comes after it on a site.
@@ -242,6 +243,7 @@ func TestSiteStreams(t *testing.T) {
 
 // A hundred clients at a time, slow ones and those that leave among them, leave nothing behind.
 func TestSiteUnderLoad(t *testing.T) {
+	mark.Racing(t)
 	g, _ := startNeighbours(t)
 	paths := []string{
 		"/proxy?bytes=20000000", "/respond?name=x", "/files/a", "/rewritten/a", "/proxy?body=x", "/encode",

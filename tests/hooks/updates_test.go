@@ -10,6 +10,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 var updates = flag.Int("updates", 60, "how many times TestModuleUpdates changes a module")
@@ -18,6 +19,7 @@ var updates = flag.Int("updates", 60, "how many times TestModuleUpdates changes 
 // least the version whose put was answered before it was sent, and nothing is left behind. With
 // `-args -updates 5000` it takes a minute or two.
 func TestModuleUpdates(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	fixture.InBothForms(t, testModuleUpdates)
 }

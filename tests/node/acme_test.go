@@ -16,6 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/acme"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // acmeCaddyfile is for a node of a cluster that gets its certificates from an ACME server.
@@ -180,6 +181,7 @@ func (c *nodes) served(name string) *x509.Certificate {
 // These tests wait more than they do, for locks of nodes that are dead:
 // four of them at a time take the place of one.
 func TestACME(t *testing.T) {
+	mark.Faults(t)
 	t.Parallel()
 	domains := 4
 	if *long {
@@ -192,7 +194,6 @@ func TestACME(t *testing.T) {
 	tests := []test{
 		{"three nodes", func(t *testing.T) { testACME(t, 3, domains) }},
 		{"renewal by one node", func(t *testing.T) { testACMERenewal(t, 1) }},
-		{"challenges", testACMEChallenges},
 	}
 	if faults || *long { // what takes longest comes first
 		tests = append([]test{
@@ -456,8 +457,10 @@ func testACMERenewal(t *testing.T, n int) {
 	}
 }
 
-// testACMEChallenges has both kinds of challenges answered, whichever node the ACME server asks.
-func testACMEChallenges(t *testing.T) {
+// TestACMEChallenges has both kinds of challenges answered, whichever node the ACME server asks.
+func TestACMEChallenges(t *testing.T) {
+	mark.Racing(t)
+	t.Parallel()
 	const n = 3
 	c := startACME(t, n, acme.Options{}, "disable_tlsalpn_challenge")
 	for _, kind := range []string{"http", "tlsalpn"} {

@@ -11,6 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // ordering is a site whose certificate never comes: the authority does not answer.
@@ -73,6 +74,7 @@ func locks(t *testing.T, c *harness.Caddy) (names []string) {
 // TestExitWhileOrdering stops a Caddy that is obtaining a certificate, and reloads it before that. The
 // lock is given back after the configuration that had it is gone, at the latest when Caddy exits.
 func TestExitWhileOrdering(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

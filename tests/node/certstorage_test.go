@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // sharedCertificates is a site with a certificate of Caddy's own authority, all in the store.
@@ -123,6 +124,7 @@ func TestCertificateStorage(t *testing.T) {
 // TestCertificateStorageOfAnotherProcess has two Caddys with the same data directory. The second one asks
 // the first one, and takes its place when that is gone.
 func TestCertificateStorageOfAnotherProcess(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	first := harness.Start(t, fmt.Sprintf(sharedCertificates, ""))
 	root := authority(t, first)

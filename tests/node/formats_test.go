@@ -91,6 +91,7 @@ func (s *stored) answers() map[string]any {
 // TestFormats opens the data directories and backups that releases have written. To add those of a new
 // release, see "Releases" in CONTRIBUTING.md.
 func TestFormats(t *testing.T) {
+	t.Parallel()
 	if *writeFormat != "" {
 		writeFormats(t, filepath.Join("../testdata/formats", *writeFormat))
 	}

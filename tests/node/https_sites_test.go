@@ -10,6 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/resourcetest"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // startFiles is like startHTTPS, and puts a certificate for each name into files of that name.
@@ -80,6 +81,7 @@ func TestHTTPSPrefetchOfSite(t *testing.T) {
 // A site that is added to the Caddyfile has its own certificate and no 421, whatever was served for its
 // name before because of domains.
 func TestHTTPSSiteAfterDomain(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	h, certs := startFiles(t, httpsOptions+httpsSite, "file.test")
 	own, key := resourcetest.Certificate(t, "file.test", "internal.test", "gone.test")
@@ -178,6 +180,7 @@ func TestHTTPSOwnAfterIssued(t *testing.T) {
 
 // What was refused because of the configuration is tried again with another one.
 func TestHTTPSReloadEndsRefusals(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	limited := strings.Replace(httpsOptions, "per_namespace 5", "per_namespace 1", 1)
 	h := startHTTPS(t, limited+httpsSite)

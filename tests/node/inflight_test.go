@@ -11,11 +11,14 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // What happens to the gateway must not be felt by what is in flight: a slow request, a stream and
 // a WebSocket, each with and without modules, all begun before it and ended after it.
 func TestInFlight(t *testing.T) {
+	mark.Racing(t)
+	t.Parallel()
 	fixture.InBothForms(t, testInFlight)
 }
 
@@ -151,6 +154,7 @@ func slowRequest(g *fixture.Gateway, route string) *fixture.Flight {
 // kill -9 in a loop under writes: what was acknowledged is there after the start, and served
 // before anything is written.
 func TestKillUnderWrites(t *testing.T) {
+	mark.Faults(t)
 	t.Parallel()
 	rounds := 3
 	if faults {

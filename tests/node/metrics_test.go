@@ -9,11 +9,13 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // TestMetrics: what happens is counted under the names of resources, for as long as these exist,
 // whatever configuration is loaded.
 func TestMetrics(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	fixture.InBothForms(t, testMetrics)
 }
@@ -114,6 +116,7 @@ func testMetrics(t *testing.T) {
 
 // TestSiteMetrics: modules of a site count like those of routes, also when it is loaded again.
 func TestSiteMetrics(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g := fixture.StartSite(t, "\tdgate_js hi.js\n", map[string]string{
 		"hi.js": `export const requestHandler = (ctx) => ctx.response().send("hi")`,

@@ -9,9 +9,11 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func TestMemberWithoutJoinIsReported(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	first := fixture.Start(t, probedCaddyfile("", probedCluster("")))
 	awaitBody(first, "cluster/status", http.StatusOK, `"selfCheck":[]`)

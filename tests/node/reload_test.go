@@ -13,6 +13,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 var reloads = flag.Int("reloads", 50, "how many times TestReloads reloads the configuration")
@@ -54,6 +55,7 @@ var badReloads = [][2]string{
 // socket that is replaced, and Go's server closes connections whose request it has not read when it is
 // told to shut down. The test counts that, on the gateway and on a site without it.
 func TestReloads(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := &fixture.Gateway{Caddy: harness.New(t, reloading), T: t}

@@ -15,6 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // awaitBackup waits until the status of the backups passes a check.
@@ -57,6 +58,7 @@ func awaitNoBackupDue(g *fixture.Gateway) {
 
 // A node reports failing backups, resumes after a restart, and is restored from a backup after losing its data.
 func TestScheduledBackup(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	config := func(backup string) string {
 		return probedCaddyfile("", "data_dir store\nencryption_key \"a passphrase for this test\"\nbackup "+backup)

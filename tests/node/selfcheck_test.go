@@ -13,6 +13,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // awaitBody waits until a path of the admin API responds with a status and some text.
@@ -178,6 +179,7 @@ func TestRestoreWaitsForRoutes(t *testing.T) {
 
 // Nodes get new keys one at a time. After each step, every node that takes traffic can read the secrets.
 func TestKeysChangeNodeByNode(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	first := fixture.Start(t, probedCaddyfile("", probedCluster("")))
 	first.Put("secret", "s", fields{"data": "a value"})

@@ -15,6 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // probedCaddyfile has the gateway and the probes on one site, and the admin API on another. It has no grace period,
@@ -50,6 +51,7 @@ func probedCluster(more string) string {
 
 // No stream keeps Caddy from exiting, whether it began in this configuration or an earlier one.
 func TestStreamsEndAtExit(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := fixture.Start(t, probedCaddyfile("", ""))
@@ -94,6 +96,7 @@ func TestStreamsEndAtExit(t *testing.T) {
 // A reload ends the tails of a site, whose token it may have removed, and dgate-cli reconnects. A tail on Caddy's admin
 // endpoint continues.
 func TestTailAcrossReload(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g := fixture.Start(t, probedCaddyfile("", ""))
 	local, site := g.OpenStream(g.Admin+"/dgate/tail", "*/*"), g.OpenStream(g.AdminSite()+"/dgate/tail", "*/*")
@@ -137,6 +140,7 @@ func TestTailAcrossReload(t *testing.T) {
 
 // During shutdown_delay the probes fail, and everything else still works, also on a node that is about to leave.
 func TestProbesInShutdownDelay(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	first := fixture.Start(t, probedCaddyfile("", probedCluster("")))
 	g := fixture.Start(t, probedCaddyfile(
@@ -183,6 +187,7 @@ func TestProbesInShutdownDelay(t *testing.T) {
 // A voter still responds to its peers while it finishes its requests. A rollout that counted on it would stop a second
 // voter, and lose the quorum.
 func TestExitingVoterHoldsRollout(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	first := fixture.Start(t, probedCaddyfile("", probedCluster("")))
 	joining := probedCluster("join " + first.Raft)
@@ -212,6 +217,7 @@ func TestExitingVoterHoldsRollout(t *testing.T) {
 
 // A node gets traffic from the moment it has its cluster's resources, and then also without a leader.
 func TestProbesOfJoiningNode(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	block := func(more string) string { return probedCaddyfile("", probedCluster(more)) }
 	first := fixture.Start(t, block(""))

@@ -15,6 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/resourcetest"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // A service is charged with its own responses, and with nothing that happens before or after them.
@@ -115,6 +116,7 @@ func testStatsBlameTheRightParty(t *testing.T) {
 
 // The past of a route outlasts its edit, a canary and its deletion. Rehearsals and module tests add nothing.
 func TestStatsAcrossChanges(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := fixture.Start(t, fixture.Caddyfile)

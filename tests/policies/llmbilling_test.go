@@ -11,6 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/llmtest"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // awaitBill waits until the usage report as CSV has some parts.
@@ -164,6 +165,7 @@ func TestBillingFindings(t *testing.T) {
 
 // TestExitBillsOpenRequests: a stream that outlasts the grace period is billed, and its client sees that it broke off.
 func TestExitBillsOpenRequests(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g := fixture.StartLLM(t)
 	endless := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

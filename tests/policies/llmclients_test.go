@@ -17,6 +17,7 @@ import (
 
 // TestSDKClients runs the real SDKs against the resources of examples/llm, with a route for aliases and one for MCP.
 func TestSDKClients(t *testing.T) {
+	t.Parallel()
 	if _, err := os.Stat("../packages/node_modules"); err != nil {
 		t.Skip("the packages are not installed: run `npm ci` in tests/packages")
 	}

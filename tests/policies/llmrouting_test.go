@@ -15,6 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
 	"github.com/dgate-io/caddy-dgate/tests/llmtest"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func TestLLMFailover(t *testing.T) {
@@ -199,6 +200,7 @@ func TestLLMNeedsUsage(t *testing.T) {
 // TestLLMCandidates: a rehearsal charges nothing and compares what the provider would get, and a canary has its own
 // models.
 func TestLLMCandidates(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g := fixture.StartLLM(t)
 	big, small := fields{"model": "big"}, fields{"service": "spare", "model": "small"}

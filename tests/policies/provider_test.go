@@ -7,11 +7,13 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 	"github.com/dgate-io/caddy-dgate/tests/openid"
 )
 
 // While an identity provider is down, its tokens stay valid across reloads and changes of the route.
 func TestProviderKeysSurviveReloads(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	provider := openid.New(t)
 	config := strings.Replace(

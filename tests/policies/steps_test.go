@@ -15,6 +15,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 var stepChanges = flag.Int("steps", 60, "how many times TestStepChanges changes the steps of a route")
@@ -124,6 +125,7 @@ func TestCaddySteps(t *testing.T) {
 
 // WebSockets and event streams pass through policies and scripts, also when these are replaced meanwhile.
 func TestStreamsThroughSteps(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := fixture.Start(t, withDirectives("tests_plugin"))
@@ -180,6 +182,7 @@ func onePlugin(g *fixture.Gateway, url string) {
 // steps that are at least as new as its sending, and nothing is left behind. With `-args -steps 1000` it takes
 // half a minute.
 func TestStepChanges(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	// where the log is on the heap

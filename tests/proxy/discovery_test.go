@@ -18,6 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // zone is a DNS server on loopback.
@@ -143,6 +144,7 @@ func reaches(g *fixture.Gateway, name string, n int) {
 
 // No GET fails while replicas are added, killed and removed, the service is edited, and DNS fails.
 func TestDiscoveryUnderLoad(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	z, replicas := startZone(t), startReplicas(t, 5, (*httptest.Server).Start)
 	z.announce(t, replicas[:2]...)

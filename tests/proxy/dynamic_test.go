@@ -9,10 +9,12 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // A service gives upstreams to reverse proxies of Caddy, as long as its addresses are all it needs.
 func TestDynamicUpstreams(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "dgate\n}", `reverse_proxy /plain {
 		dynamic dgate plain

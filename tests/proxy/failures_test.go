@@ -11,11 +11,13 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // What clients get when something goes wrong: section 2.5 of the reference of the original DGate,
 // with what was mended.
 func TestFailures(t *testing.T) {
+	t.Parallel()
 	fixture.InBothForms(t, testFailures)
 }
 
@@ -158,6 +160,7 @@ func testFailures(t *testing.T) {
 // Why a request got 500 or more is in one line of the log, at level error, although Caddy keeps errors
 // that handle_errors answers to itself, and in a header where Caddy is being debugged.
 func TestFailuresAreLogged(t *testing.T) {
+	t.Parallel()
 	fixture.InBothForms(t, testFailuresAreLogged)
 }
 
@@ -229,6 +232,7 @@ func testFailuresAreLogged(t *testing.T) {
 
 // An answer that the gateway has begun to pass on cannot be taken back: the connection is cut.
 func TestUpstreamDiesInTheMiddle(t *testing.T) {
+	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := fixture.Start(t, fixture.Caddyfile)
 	g.Service("up", nil, up.URL)
@@ -241,6 +245,7 @@ func TestUpstreamDiesInTheMiddle(t *testing.T) {
 
 // Several URLs take turns, and one that refuses connections is passed over.
 func TestBalanceAndRetry(t *testing.T) {
+	t.Parallel()
 	a, b := harness.NewUpstream(t, "a", harness.HTTP), harness.NewUpstream(t, "b", harness.HTTP)
 	dead := harness.NewUpstream(t, "dead", harness.Dead)
 	g := fixture.Start(t, fixture.Caddyfile)
@@ -302,6 +307,7 @@ func TestBalanceAndRetry(t *testing.T) {
 
 // A client that leaves is not waited for, by the upstream or by a script.
 func TestClientLeaves(t *testing.T) {
+	t.Parallel()
 	fixture.InBothForms(t, testClientLeaves)
 }
 
@@ -330,6 +336,7 @@ func testClientLeaves(t *testing.T) {
 // Neither a script nor a service can use the gateway's own admin API, by whatever name; and where
 // scripts may connect to holds for the upstreams that they choose, too.
 func TestOutOfReach(t *testing.T) {
+	t.Parallel()
 	fixture.InBothForms(t, testOutOfReach)
 }
 
@@ -370,6 +377,8 @@ func testOutOfReach(t *testing.T) {
 // A configuration that moves Caddy's admin endpoint and then fails leaves it where it has moved to.
 // It is out of reach there, too.
 func TestOutOfReachAfterFailedReload(t *testing.T) {
+	mark.Racing(t)
+	t.Parallel()
 	g := fixture.Start(t, fixture.Caddyfile)
 	busy, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {

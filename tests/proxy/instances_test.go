@@ -14,6 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // ordersList is the path of the list that these tests use.
@@ -41,6 +42,7 @@ func newInstance(t *testing.T, name, kind string) (*harness.Upstream, string) {
 // An update fails no request to an instance that stays or drains, enters no history, and disturbs no candidate, cache
 // or health state.
 func TestInstanceUpdatesDisturbNothing(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g := fixture.Start(t, fixture.Caddyfile)
 	_, stays := newInstance(t, "stays", harness.HTTP)
@@ -114,6 +116,7 @@ func TestInstanceUpdatesDisturbNothing(t *testing.T) {
 }
 
 func TestConcurrentInstanceUpdates(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g := fixture.Start(t, fixture.Caddyfile)
 	g.Service("orders", fields{"instances": "orders"}, "http://localhost")

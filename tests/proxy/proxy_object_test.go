@@ -14,6 +14,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // What an object `proxy` says about headers, timeouts, buffers and retries.
@@ -257,6 +258,7 @@ func awaitGoroutines(g *fixture.Gateway, function string, want int) {
 // A service changes a hundred times under WebSockets that stay open. What it leaves behind ends
 // when they do.
 func TestProxyChanges(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := fixture.Start(t, fixture.Caddyfile)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // What is said over an upgraded connection arrives whole: what comes at once with the answer, much at a
@@ -129,6 +130,7 @@ func TestTunnelsEnd(t *testing.T) {
 
 // When Caddy stops, whoever has a WebSocket is told, also if that is older than the last reload.
 func TestWebSocketsEnd(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g := fixture.Start(t, fixture.Caddyfile)
 	up := harness.NewUpstream(t, "up", harness.HTTP)
@@ -175,6 +177,7 @@ func TestWebSocketsEnd(t *testing.T) {
 
 // Who does not read cannot keep Caddy from stopping.
 func TestStopWithoutReaders(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g := fixture.Start(t, fixture.Caddyfile)
 	var sent atomic.Int64

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // socketUpstream serves HTTP/1.1 and h2c at the socket app in a new directory.
@@ -40,6 +41,7 @@ func allowingSockets(paths ...string) string {
 }
 
 func TestUnixSocketService(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	up, dir := socketUpstream(t)
 	g, url := fixture.Start(t, allowingSockets(dir+"/app", dir+"/absent")), "unix:"+dir+"/app"
@@ -96,6 +98,7 @@ func TestUnixSocketService(t *testing.T) {
 
 // The admin socket is out of reach even if the Caddyfile lists it, or a link to it.
 func TestServiceCannotUseAdminSocket(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	_, dir := socketUpstream(t)
 	text := allowingSockets(dir+"/app", dir+"/admin", dir+"/link")

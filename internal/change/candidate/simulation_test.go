@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 var rollouts = flag.Int("rollouts", 12, "harmless and harmful `rollouts` for each row of a simulation")
@@ -130,6 +131,7 @@ func (s scenario) simulate(random *rand.Rand, background, added float64) (state 
 
 // TestRolloutsAtScale produces the figures in docs/reference/canary-statistics.md.
 func TestRolloutsAtScale(t *testing.T) {
+	mark.Bulky(t)
 	var all, allAborted, allMissed int
 	for i, s := range []scenario{
 		{rate: 1, step: 385}, {rate: 10, step: 60}, {rate: 100, step: 60}, {rate: 1000, step: 60},

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // TestDivide: each part fits into a change, and has before it, or in its dry run, whatever it needs.
 func TestDivide(t *testing.T) {
+	mark.Bulky(t)
 	ops := []Op{{Delete: resource.Key{Kind: "key", Namespace: "a", Name: "old"}}}
 	put := func(obj resource.Object) { ops = append(ops, Op{Put: obj}) }
 	sign := []byte(`[{"jwt":{"secret":"sign"}}]`)

@@ -11,11 +11,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // TestExposureAgainstBruteForce makes random changes, and routes every request of a small universe before and
 // after each. There must be a warning if, and only if, one of the requests loses a guard.
 func TestExposureAgainstBruteForce(t *testing.T) {
+	mark.Bulky(t)
 	rnd := seedtest.Rand(1, 2)
 	pick := func(from ...string) string { return from[rnd.IntN(len(from))] }
 	guards := func() string { return pick("", "", "login", "address") }

@@ -12,6 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func exposureOnly(warnings []string) []string {
@@ -323,6 +324,7 @@ func TestExposureListsKnownGuardsFirst(t *testing.T) {
 
 // The budget is linear, so a change that stays within it took linear time.
 func TestExposureOfManyRoutes(t *testing.T) {
+	mark.Bulky(t)
 	count := 5000
 	if testing.Short() {
 		count = 500
@@ -343,6 +345,7 @@ func TestExposureOfManyRoutes(t *testing.T) {
 
 // So did one of routes that differ only in their hosts.
 func TestExposureOfManyHosts(t *testing.T) {
+	mark.Bulky(t)
 	routes := func(pattern string) string {
 		var b strings.Builder
 		for i := range 2000 {

@@ -7,10 +7,12 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // TestAgainstMatcher compares index and search with the router's matcher, on all short paths.
 func TestAgainstMatcher(t *testing.T) {
+	mark.Bulky(t)
 	patterns := strings.Fields(
 		`/ /* /a /a/ /a* /a/* /a/1 /{x} /{x}/ /{x}/* /{x}/a /a/{x} /a{x} /a{x}/1 /{x}.a /{x}.{y} /{x}.*
 		/{x:[0-9]+} /{x:[0-9]{2}}/a /{x:[^a]+} /{x:(?i)A} /{x:a|1} /{x:(a|1)} /{x:.+}.a /{x:.+} /%7B /%7B/{x} /é* /{x:\pL}`,

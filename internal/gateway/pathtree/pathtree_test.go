@@ -12,6 +12,7 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func TestMatch(t *testing.T) {
@@ -127,6 +128,7 @@ func randomPath(random *rand.Rand, tokens []token) string {
 
 // A pattern matches exactly if some split exists, keeps the values that chi finds, and is found in a tree.
 func TestMatchAgainstNaiveMatcher(t *testing.T) {
+	mark.Bulky(t)
 	random := seedtest.Rand(1, 2)
 	var tree *Tree[*Pattern]
 	kept, gained := 0, 0

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 const (
@@ -35,6 +36,7 @@ func heap() (live, allocated uint64) {
 // With full budgets and the largest failures, the limit holds with the collector's headroom of 100%, and even if
 // nothing of a save, a query or a sample is collected before it ends.
 func TestMemoryLimit(t *testing.T) {
+	mark.Bulky(t)
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}

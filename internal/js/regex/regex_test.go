@@ -9,6 +9,7 @@ import (
 	"github.com/dlclark/regexp2/v2"
 
 	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func pick(r *rand.Rand, from ...string) string { return from[r.IntN(len(from))] }
@@ -34,6 +35,7 @@ func randomPattern(r *rand.Rand, depth int) string {
 
 // A rejection by Linear is final, so it must agree with the backtracking engine.
 func TestLinearAgreesWithBacktracking(t *testing.T) {
+	mark.Bulky(t)
 	r, compared := seedtest.Rand(1, 2), 0
 	for range 6000 {
 		w := Written{

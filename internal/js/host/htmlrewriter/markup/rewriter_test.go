@@ -13,6 +13,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/htmlrewriter/markup"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func rewrite(rules []markup.Rule, chunks []string, limit int64, handle func(*markup.Unit)) (string, error) {
@@ -107,6 +108,7 @@ var fragments = strings.Split(
 )
 
 func TestEverySplit(t *testing.T) {
+	mark.Bulky(t)
 	rng := seedtest.Rand(3, 4)
 	for range 300 {
 		doc := ""

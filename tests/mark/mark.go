@@ -1,0 +1,54 @@
+// Package mark tells .ci/run in which of its steps a test belongs. Call a mark at the top of the test function itself,
+// because that is where .ci/run looks for it. DGATE_SKIP skips the tests with some marks, as in DGATE_SKIP=Bulky,Huge.
+package mark
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// racing has the names of the tests that have called [Racing].
+var racing sync.Map
+
+// Racing marks an end-to-end test that reloads, changes or stops a gateway while it serves. The step race runs it with
+// the race detector, which other end-to-end tests get only nightly.
+func Racing(t *testing.T) {
+	t.Helper()
+	skipIfAsked(t, "Racing")
+	racing.Store(t.Name(), true)
+}
+
+// IsRacing reports whether a test, or the top-level test that it is part of, has called [Racing].
+func IsRacing(t *testing.T) bool {
+	name, _, _ := strings.Cut(t.Name(), "/")
+	_, ok := racing.Load(name)
+	return ok
+}
+
+// Bulky marks a test that would take 5 seconds or more with the race detector, and so gets it only nightly.
+func Bulky(t *testing.T) {
+	t.Helper()
+	skipIfAsked(t, "Bulky")
+}
+
+// Huge marks a test that would take minutes with the race detector, and so never gets it.
+func Huge(t *testing.T) {
+	t.Helper()
+	skipIfAsked(t, "Huge")
+}
+
+// Faults marks a bulky or end-to-end test that does more with DGATE_FAULTS. The step norace runs it in that form.
+func Faults(t *testing.T) {
+	t.Helper()
+	skipIfAsked(t, "Faults")
+}
+
+func skipIfAsked(t *testing.T, mark string) {
+	t.Helper()
+	if slices.Contains(strings.Split(os.Getenv("DGATE_SKIP"), ","), mark) {
+		t.Skip("DGATE_SKIP has " + mark)
+	}
+}
