@@ -37,11 +37,14 @@ type productionWork struct {
 	upload   int
 	http2    bool   // with TLS; otherwise HTTP/1.1 without
 	tokens   int    // each request has the next of so many
-	modified string // DGate's response, if it is not the upstream's
+	modified string // the response of a script, if it is not the upstream's
+	own      bool   // the script responds itself, without the upstream's headers
 }
 
-// onlyDGate reports whether the other servers do less: they verify no tokens and run no scripts.
-func (w productionWork) onlyDGate() bool { return w.tokens > 0 || w.modified != "" }
+// lessFor reports whether a server leaves out the tokens or the script.
+func (w productionWork) lessFor(s productionServer) bool {
+	return w.tokens > 0 && !s.dgate || w.modified != "" && !s.scripts
+}
 
 // productionList returns a JSON list of about the given size.
 func productionList(size int, owner string) string {
@@ -52,10 +55,6 @@ func productionList(size int, owner string) string {
 		)
 	}
 	return fmt.Sprintf(`{"owner":%q,"items":[%s]}`, owner, strings.Join(items, ","))
-}
-
-var productionResponses = map[string]string{
-	"1": productionList(1000, ""), "10": productionList(10_000, ""), "50": productionList(50_000, ""),
 }
 
 // BenchmarkProduction prints the CPU time per request of DGate, Caddy's reverse_proxy, Traefik and nginx for work as in
@@ -79,8 +78,15 @@ func BenchmarkProduction(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	load := newProductionLoad(b, key)
-	servers := startProductionServers(b, load.upstreams, &key.PublicKey)
+	load := newProductionLoad(b, map[string]string{
+		"1": productionList(1000, ""), "10": productionList(10_000, ""), "50": productionList(50_000, ""),
+	})
+	load.signTokens(b, key)
+	compareServers(b, load, startProductionServers(b, load.upstreams, &key.PublicKey), works)
+}
+
+// compareServers measures a round in each iteration, and prints a table of the medians.
+func compareServers(b *testing.B, load *productionLoad, servers []productionServer, works []productionWork) {
 	times := map[[2]int][]float64{} // µs, by work and server
 	for round := 0; b.Loop(); round++ {
 		for w, work := range works {
@@ -102,7 +108,7 @@ func BenchmarkProduction(b *testing.B) {
 		fmt.Printf("| %s |", work.name)
 		for s, server := range servers {
 			format := " %.0f |"
-			if work.onlyDGate() && !server.dgate {
+			if work.lessFor(server) {
 				format = " (%.0f) |"
 			}
 			sorted := slices.Sorted(slices.Values(times[[2]int{w, s}]))
@@ -118,10 +124,11 @@ type productionLoad struct {
 	upstreams [2]string
 	served    [2]atomic.Int64 // without health checks
 	tokens    []string
+	responses map[string]string // by the last segment of the path
 }
 
-func newProductionLoad(b *testing.B, key *rsa.PrivateKey) *productionLoad {
-	l := &productionLoad{tokens: make([]string, 10_000)}
+func newProductionLoad(b *testing.B, responses map[string]string) *productionLoad {
+	l := &productionLoad{responses: responses}
 	for i := range l.upstreams {
 		up := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/health" {
@@ -129,7 +136,7 @@ func newProductionLoad(b *testing.B, key *rsa.PrivateKey) *productionLoad {
 			}
 			l.served[i].Add(1)
 			received, _ := io.Copy(io.Discard, r.Body)
-			body := productionResponses[r.URL.Path[strings.LastIndex(r.URL.Path, "/")+1:]]
+			body := responses[r.URL.Path[strings.LastIndex(r.URL.Path, "/")+1:]]
 			w.Header().Set("Content-Type", "application/json")
 			w.Header().Set("Content-Length", fmt.Sprint(len(body)))
 			w.Header().Set("X-Received", fmt.Sprint(received, " ", r.Header.Get("X-User")))
@@ -138,6 +145,11 @@ func newProductionLoad(b *testing.B, key *rsa.PrivateKey) *productionLoad {
 		b.Cleanup(up.Close)
 		l.upstreams[i] = up.Listener.Addr().String()
 	}
+	return l
+}
+
+func (l *productionLoad) signTokens(b *testing.B, key *rsa.PrivateKey) {
+	l.tokens = make([]string, 10_000)
 	for i := range l.tokens {
 		claims := fmt.Appendf(
 			nil,
@@ -151,7 +163,6 @@ func newProductionLoad(b *testing.B, key *rsa.PrivateKey) *productionLoad {
 			b.Fatal(err)
 		}
 	}
-	return l
 }
 
 // measure returns the CPU time in µs that a server takes for each request of a work.
@@ -223,14 +234,17 @@ func (l *productionLoad) send(
 		"Referer":    {productionOrigin + "/cart"},
 		"User-Agent": {"Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0"},
 	}
-	want, received := productionResponses[work.path[strings.LastIndex(work.path, "/")+1:]], fmt.Sprint(len(upload))
+	want, received := l.responses[work.path[strings.LastIndex(work.path, "/")+1:]], fmt.Sprint(len(upload))
 	if work.tokens > 0 {
 		req.Header.Set("Authorization", "Bearer "+l.tokens[n%work.tokens])
 		if s.dgate {
 			received += fmt.Sprint(" user-", n%work.tokens)
 		}
 	}
-	if s.dgate && work.modified != "" {
+	if work.own {
+		received = ""
+	}
+	if s.scripts && work.modified != "" {
 		want = work.modified
 	}
 	res, err := rt.RoundTrip(req)
@@ -265,9 +279,9 @@ func processCPU(b *testing.B, pid int) time.Duration {
 }
 
 // awaitProxy waits until a server proxies requests.
-func awaitProxy(addr string) error {
+func awaitProxy(url string) error {
 	return harness.Await(func() error {
-		a, err := harness.Get("http://" + addr + "/balanced/1")
+		a, err := harness.Get(url)
 		if err == nil && a.Status != http.StatusOK {
 			err = fmt.Errorf("status %d", a.Status)
 		}

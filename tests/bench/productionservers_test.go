@@ -22,7 +22,7 @@ import (
 // productionServer is a column of BenchmarkProduction.
 type productionServer struct {
 	name                  string
-	dgate                 bool
+	dgate, scripts        bool
 	pid                   int
 	plain, logged, secure string // addresses: without and with an access log, and with TLS
 	trust                 *tls.Config
@@ -200,33 +200,40 @@ func startProductionServers(b *testing.B, upstreams [2]string, tokenKey *rsa.Pub
 		}
 		s := productionServer{
 			name: program.name, dgate: program.name == "DGate", plain: ports.Free(b), logged: ports.Free(b),
-			secure: ports.Free(b),
-			trust:  certified.Client().Transport.(*http.Transport).TLSClientConfig,
+			secure: ports.Free(b), scripts: program.name == "DGate",
+			trust: certified.Client().Transport.(*http.Transport).TLSClientConfig,
 		}
 		fill := strings.NewReplacer(
 			"$PLAIN", s.plain, "$LOGGED", s.logged, "$SECURE", s.secure, "$UP0", upstreams[0], "$UP1", upstreams[1],
 			"$JWTKEY", jwtKey,
 		)
-		dir := b.TempDir()
 		program.files["cert.pem"], program.files["key.pem"] = cert, key
-		for name, text := range program.files {
-			if err := os.WriteFile(filepath.Join(dir, name), []byte(fill.Replace(text)), 0o600); err != nil {
-				b.Fatal(err)
-			}
-		}
-		cmd := exec.Command(args[0], args[1:]...)
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "HOME="+dir, "XDG_CONFIG_HOME="+dir, "XDG_DATA_HOME="+dir)
-		p, err := harness.Run(cmd, filepath.Join(dir, "log"))
-		if err != nil {
-			b.Fatal(err)
-		}
-		b.Cleanup(p.Kill)
-		if err := awaitProxy(s.plain); err != nil {
-			log, _ := os.ReadFile(filepath.Join(dir, "log"))
-			b.Fatalf("%s does not start: %v\n%s", s.name, err, log)
-		}
-		s.pid = cmd.Process.Pid
+		s.start(b, args, program.files, fill, "/balanced/1")
 		servers = append(servers, s)
 	}
 	return servers
+}
+
+// start runs the server in a folder with the files, and waits until it serves the path.
+func (s *productionServer) start(
+	b *testing.B, args []string, files map[string]string, fill *strings.Replacer, path string,
+) {
+	dir := b.TempDir()
+	for name, text := range files {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(fill.Replace(text)), 0o600); err != nil {
+			b.Fatal(err)
+		}
+	}
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "HOME="+dir, "XDG_CONFIG_HOME="+dir, "XDG_DATA_HOME="+dir)
+	p, err := harness.Run(cmd, filepath.Join(dir, "log"))
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(p.Kill)
+	if err := awaitProxy("http://" + s.plain + path); err != nil {
+		log, _ := os.ReadFile(filepath.Join(dir, "log"))
+		b.Fatalf("%s does not start: %v\n%s", s.name, err, log)
+	}
+	s.pid = cmd.Process.Pid
 }
