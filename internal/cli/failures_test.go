@@ -18,3 +18,28 @@ func TestFailuresNameRejectingUpstream(t *testing.T) {
 		}
 	}
 }
+
+func TestFailuresNameTheNode(t *testing.T) {
+	const released = "STATUS TOOK REQUEST NAMESPACE ROUTE CONSUMER CLIENT REASON"
+	for name, tt := range map[string]struct {
+		terminal, table bool
+		node, header    string
+	}{
+		"terminal":           {true, true, "gw2", "TIME NODE " + released},
+		"single node":        {true, true, "", "TIME " + released},
+		"pipe":               {false, false, "gw2", "TIME " + released},
+		"pipe with -o table": {false, true, "gw2", "TIME " + released + " NODE"},
+	} {
+		var out strings.Builder
+		s := session{stdout: &out, stderr: &out, terminal: tt.terminal}
+		if tt.table {
+			s.flags.output = formatTable
+		}
+		err := s.printFailures(traffic.Failures{Events: []tail.Event{{Status: 500, NodeName: tt.node}}})
+		header, row, _ := strings.Cut(out.String(), "\n")
+		if err != nil || strings.Join(strings.Fields(header), " ") != tt.header ||
+			strings.Index(row, "gw2") != strings.Index(header, "NODE") {
+			t.Errorf("%s: %s, %v", name, &out, err)
+		}
+	}
+}

@@ -157,7 +157,7 @@ func TestBlameByTime(t *testing.T) {
 		if s.cause == noCause {
 			v.see(".causes li", "responded with 500")
 		}
-		listed := v.run(`document.querySelector(".inspector").textContent`)
+		listed := v.run(`document.querySelector(".inspector .began ~ .changes")?.textContent ?? ""`)
 		for _, change := range s.cleared() {
 			if strings.Contains(listed, change) {
 				t.Errorf("a healthy step has followed %s: %s", change, listed)

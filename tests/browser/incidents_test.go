@@ -219,13 +219,13 @@ func TestFirstSuspect(t *testing.T) {
 			const first = ".inspector div > .causes > li:first-child"
 			p.see(first, in.want)
 			if in.instance == nil {
-				p.see(".inspector .changes li", "changed "+in.kind+" "+s.name+"/"+in.resource)
+				p.see(".began ~ .changes li", "changed "+in.kind+" "+s.name+"/"+in.resource)
 				return
 			}
 			p.see(first, s.bad)
 			p.see(".inspector .instances", s.good)
 			p.see(".inspector .began", "last healthy step")
-			p.await(`!document.querySelector(".inspector").textContent.includes("created service")`)
+			p.await(`!document.querySelector(".began ~ .changes")?.textContent.includes("created service")`)
 		})
 	}
 }

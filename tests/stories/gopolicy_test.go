@@ -97,6 +97,10 @@ test("links", async () => {
 		response.Status != http.StatusServiceUnavailable {
 		t.Errorf("without the plugin: %v, %v; want 503", response, err)
 	}
+	if events, err := harness.Get(c.Admin + "/dgate/stats/events"); err != nil ||
+		!strings.Contains(events.Body, `"policies"`) {
+		t.Errorf("no event names the policies: %v, %v", events, err)
+	}
 	if err := c.AwaitLog(`cannot load a policy.*signed-url`); err != nil {
 		t.Error(err)
 	}

@@ -211,6 +211,7 @@ func TestAuditClassification(t *testing.T) {
 	g, w := following(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges(`module m requestModifier; module h requestHandler;
 		route open GET /1; route public GET /2 public; route list GET /3 blocklist; route module GET /4 {"module":"m"};
+		route site GET /10 public {"module":"m"};
 		route office GET /8 {"login":{},"when":"!client_ip('::1')"}; route all GET /9 {"login":{},"when":"!client_ip('::/0')"};
 		route declared GET /5 {"module":"m","guard":true}; route when GET /6 {"login":{},"when":"x"}; route early GET /7 {"module":"h"} login`)...)
 	compare := func(want map[string]string) {
@@ -228,7 +229,7 @@ func TestAuditClassification(t *testing.T) {
 	want := map[string]string{
 		"open": "public all", "public": "public", "list": "public all", "module": "unknown all",
 		"declared": "guarded", "when": "conditional some", "early": "unknown all",
-		"office": "guarded some", "all": "conditional some",
+		"office": "guarded some", "all": "conditional some", "site": "public",
 	}
 	compare(want)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges("namespace default deny")...)

@@ -2,6 +2,8 @@ import { type Child, h, href } from "../shared/dom.ts";
 import { refill } from "../shared/focus.ts";
 import { ago, amount, count, date } from "../shared/format.ts";
 import { type Merged, qualified, stats } from "../shared/metrics.ts";
+import { rejectedByUpstream } from "./findings.ts";
+import type { Outage } from "./outages.ts";
 
 interface Upstream {
   namespace: string;
@@ -56,6 +58,17 @@ function upstream(u: Upstream): Item {
   };
 }
 
+/** The services behind outages that respond with 4xx, which passes for healthy in load balancing. */
+function rejecting(outages: Outage[]): Item[] {
+  const items = new Map<string, Item>();
+  for (const { namespace, events: [seen] } of outages) {
+    if (!seen?.service || !rejectedByUpstream(seen)) continue;
+    const title = qualified(namespace, seen.service);
+    items.set(title, { path: ["service", namespace, seen.service], title, state: `responds ${seen.status}`, severe: true, details: [] });
+  }
+  return [...items.values()];
+}
+
 function certificate(c: Certificate): Item {
   const days = (Date.parse(c.notAfter) - Date.now()) / 86_400_000;
   return {
@@ -83,17 +96,23 @@ function quota(q: Quota): Item {
 export interface Watchlist {
   element: HTMLElement;
   /** Loads the list, and returns the nodes that it lacks. */
-  load(signal: AbortSignal): Promise<string[]>;
+  load(signal: AbortSignal, outages: Promise<Outage[]>): Promise<string[]>;
 }
 
-function watchlist<K extends string, T>(path: K, title: string, fine: string, item: (entry: T) => Item): Watchlist {
+function watchlist<K extends string, T>(
+  path: K,
+  title: string,
+  fine: string,
+  item: (entry: T) => Item,
+  implied?: (outages: Outage[]) => Item[],
+): Watchlist {
   const body = h("div", { class: "tile-body" }, h("p", { class: "muted" }, "Loading …")),
     total = h("span", { class: "muted" });
-  const load = async (signal: AbortSignal) => {
+  const load = async (signal: AbortSignal, outages: Promise<Outage[]>) => {
     try {
       const response = await stats<Merged & Record<K, T[]> & { more: number; incomplete?: true }>(path, {}, signal);
-      const entries = response[path] as T[],
-        items = entries.slice(0, 50).map(item),
+      const entries = [...(response[path] as T[]).map(item), ...(implied?.(await outages) ?? [])],
+        items = entries.slice(0, 50),
         more = entries.length - items.length + response.more;
       const partial = response.incomplete || response.missing.length > 0;
       total.textContent = items.length ? amount(items.length + more) : "";
@@ -139,7 +158,7 @@ function entry({ path, title, state, severe, details }: Item): HTMLElement {
 /** The tiles of unhealthy upstreams, consumers near their quota and expiring certificates. */
 export function watchlists(): Watchlist[] {
   return [
-    watchlist("upstreams", "Upstreams", "None is unhealthy", upstream),
+    watchlist("upstreams", "Upstreams", "None is unhealthy", upstream, rejecting),
     watchlist("quotas", "Quotas", "No consumer is near a quota", quota),
     watchlist("certificates", "Certificates", "None expires soon", certificate),
   ];

@@ -1,10 +1,11 @@
 import { badge } from "../shared/card.ts";
 import { type Child, h, link } from "../shared/dom.ts";
-import type { Period } from "../shared/filter.ts";
+import { ended, type Period } from "../shared/filter.ts";
 import { clock } from "../shared/format.ts";
-import { changeList, ChangeLog, type Entry, isEvent, timeOf } from "./changes.ts";
+import { changeList, ChangeLog, type Entry, isEvent, keyOf, timeOf } from "./changes.ts";
 import { bySubject, subjectOf } from "./events.ts";
 import type { Finding, Suspect } from "./findings.ts";
+import { lastChanges } from "./lastchanges.ts";
 import { type Onset, onset } from "./onset.ts";
 
 /** How many entries are listed. Without a time to begin at, older ones say little. */
@@ -36,8 +37,8 @@ function describe({ suspect, slow }: Finding, { healthy, began }: Onset): string
 }
 
 /**
- * Lists the changes and events between the last healthy step of a finding and its first failure. Without a finding, it
- * lists those of the period.
+ * Lists the changes and events between the last healthy step of a finding and its first failure, and then the last
+ * changes of its own resources. Without a finding, it lists those of the period.
  */
 export async function blame(
   finding: Finding | undefined,
@@ -58,8 +59,15 @@ export async function blame(
     from = healthy || (creation ? timeOf(creation) : 0),
     between = before.filter((entry) => timeOf(entry) >= from),
     limit = from ? maxListed : maxUnbounded;
+  const newest = finding?.events[0] ? ended(finding.events[0]) : period.to,
+    own = await lastChanges(finding, log.all.findLast((t) => timeOf(t) > newest)?.index ?? 0, signal),
+    ownOf = (entry: Entry) => own.find((t) => keyOf(t) === keyOf(entry))?.of.join(", "),
+    rank = (entry: Entry) => (ownOf(entry) ? 0 : isEvent(entry) && entry.type === "recovered" ? 2 : 1);
+  const note = (entry: Entry) =>
+    ownOf(entry) ? badge(`last change of ${ownOf(entry)}`) : timeOf(entry) > began && badge("noticed just afterwards");
   const noticed = entries.filter(isEvent).filter((e) => e.type === "failing" && timeOf(e) > began),
-    listed = [...between.slice(0, limit), ...noticed];
+    listed = [...between.slice(0, limit), ...noticed].sort((a, b) => rank(a) - rank(b)),
+    others = own.filter((t) => !listed.some((entry) => keyOf(entry) === keyOf(t)));
   // A cached copy can hide a failing dependency for hours, so these may have begun long before the last healthy step.
   const named = new Set(listed.filter(isEvent).map(subjectOf)),
     failing = bySubject(log.events.failing).filter((e) => relevant(e) && !named.has(subjectOf(e)));
@@ -68,11 +76,15 @@ export async function blame(
   return [
     h("h3", {}, "Changes and events"),
     h("p", { class: "muted began" }, finding ? describe(finding, span) : "In this period."),
-    !between.length && !cut && h("p", { class: "nothing" }, "No change or event was recorded in that time."),
-    listed.length > 0 && changeList(listed, open, (entry) => timeOf(entry) > began && badge("noticed just afterwards")),
+    !between.length &&
+      !cut &&
+      h("p", { class: "nothing" }, "No change or event was recorded in that time.", others.length > 0 && " An earlier one can take effect late."),
+    listed.length > 0 && changeList(listed, open, note),
     cut && h("p", { class: "muted" }, "There are too many to list. ", link(["history"], "History"), " has all changes."),
     missing.length > 0 && h("p", { class: "warn" }, `Missing: the events of ${missing.join(", ")}.`),
     failing.length > 0 &&
       h("section", { class: "failing" }, h("h3", {}, "Also failing now"), changeList(failing.slice(0, maxListed), open)),
+    others.length > 0 &&
+      h("section", { class: "last-changes" }, h("h3", {}, "Last changes of what these requests use"), changeList(others, open, note)),
   ];
 }

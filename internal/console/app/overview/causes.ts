@@ -45,6 +45,12 @@ function mostFrequent(values: (string | undefined)[]): string {
   return top.map(([value, n]) => (n === values.length ? value : `${value} (${n})`)).join(", ") + more;
 }
 
+/** Where requests have failed, as in "only gw2". It is empty without a cluster. */
+export function nodesOf(events: Seen[]): string {
+  const nodes = mostFrequent(events.map((seen) => seen.nodeName));
+  return events.length > 1 && nodes === events[0]!.nodeName ? `only ${nodes}` : nodes;
+}
+
 function label({ suspect: { status = 0 }, events, slow }: Finding): string {
   if (slow) return "Slow";
   if (status < 400) return `${status} after retry`;
@@ -79,6 +85,8 @@ export function causeEntry(f: Finding, compared: boolean, open: () => void): HTM
     ),
     reason && h("span", { class: "reason clamp" }, reason),
     line("Trend", compared && trend(f)),
+    line("Node", nodesOf(events)),
+    line("Service", common((seen) => seen.service)),
     line("Upstream", slow ? suspect.service && (suspect.upstream ?? "all") : suspect.failedUpstream),
     line(reason || suspect.status === 499 ? "Address" : "Response from", addresses && !suspect.failedUpstream?.includes(addresses) && addresses),
     line("Policy", suspect.policy),

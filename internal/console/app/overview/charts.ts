@@ -4,6 +4,7 @@ import type { Marker } from "../shared/markers.ts";
 import { type Counts, errors, type TimeSeries } from "../shared/metrics.ts";
 import { type ChartOptions, type Measure, TimeChart } from "../shared/timechart.ts";
 import type { Period } from "../shared/filter.ts";
+import { shiftOf, stepsOf } from "./shift.ts";
 
 const failures: Measure[] = [
   { name: "5xx", tone: "tone-server", value: (c) => c.status["5xx"] },
@@ -47,7 +48,8 @@ export class Charts {
     this.element = h("div", { class: "charts" }, ...this.charts.map((chart) => chart.element));
   }
 
-  draw(series: TimeSeries, markers: Marker[]) {
+  /** `failing` is true if the series includes an outage that is still going on. */
+  draw(series: TimeSeries, markers: Marker[], failing: boolean) {
     const unit = series.step === 60e9 ? "per minute" : `per ${duration(series.step)}`;
     for (const [i, chart] of this.charts.entries()) chart.draw(series, markers, i < 2 ? unit : "");
     const { total } = series,
@@ -56,6 +58,7 @@ export class Charts {
     fill(
       this.totals,
       figure(this.noun, amount(total.requests), rate(total, seconds)),
+      figure("Errors (4xx, 5xx)", amount(errors(total)), share(errors(total)), failing || shiftOf(stepsOf(series))?.displaces ? "bad" : ""),
       figure(
         "Server errors (5xx)",
         amount(total.status["5xx"]),

@@ -13,6 +13,7 @@ import { changeList, ChangeLog, isEvent } from "./changes.ts";
 import { Charts } from "./charts.ts";
 import { problems } from "./events.ts";
 import { Inspector } from "./inspector.ts";
+import { type Outage, outageList, outages } from "./outages.ts";
 import { ranking, rankingSize } from "./ranking.ts";
 
 /** The time ranges, each with a step that makes bars wide enough to select. */
@@ -34,6 +35,7 @@ export class Dashboard {
   private readonly alerts = h("div", { class: "alerts", role: "status" });
   private readonly changes = h("div", { class: "tile-body" });
   private readonly tasks = h("div", { class: "tile-body", tabindex: 0 }, h("p", { class: "muted" }, "Loading …"));
+  private readonly outages = h("div", { class: "tile-body" }, h("p", { class: "muted" }, "Loading …"));
   private readonly watchlists = watchlists();
   private readonly routes = ranking("route", (term) => this.inspect(term));
   private readonly services = ranking("service", (term) => this.inspect(term));
@@ -83,6 +85,7 @@ export class Dashboard {
       h("header", {}, h("h2", {}, "Recent changes"), link(["history"], "History")),
       this.changes,
     );
+    const routes = h("section", { class: "card tile outages" }, h("header", {}, h("h2", {}, "Routes")), this.outages);
     const tasks = h("section", { class: "card tile tasks" }, h("header", {}, h("h2", {}, "Background tasks")), this.tasks);
     this.element = h(
       "div",
@@ -106,7 +109,7 @@ export class Dashboard {
         "div",
         { class: "board" },
         this.charts.totals,
-        h("div", { class: "watchlists" }, ...this.watchlists.map((w) => w.element), tasks, changes),
+        h("div", { class: "watchlists" }, routes, ...this.watchlists.map((w) => w.element), tasks, changes),
         this.charts.element,
         !name && h("div", { class: "rankings" }, this.routes.element, this.services.element),
       ),
@@ -138,7 +141,8 @@ export class Dashboard {
     const signal = AbortSignal.any([this.closed.signal, this.loading.signal]);
     const fixed = parsePeriod(this.range),
       range = fixed ? periodQuery(fixed) : { since: this.range };
-    const charts = this.loadCharts({ ...range, step: fixed ? stepFor(fixed) : steps.get(this.range) }, signal);
+    const failing = this.loadOutages(signal);
+    const charts = this.loadCharts({ ...range, step: fixed ? stepFor(fixed) : steps.get(this.range) }, failing, signal);
     const results = await Promise.allSettled([
       charts,
       ...(this.subject.route || this.subject.service ? [] : (["routes", "services"] as const)).map(async (kind) => {
@@ -147,7 +151,7 @@ export class Dashboard {
         if (!signal.aborted) this[kind].draw(response);
         return response.missing;
       }),
-      ...this.watchlists.map((w) => w.load(signal)),
+      ...this.watchlists.map((w) => w.load(signal, failing)),
       this.loadFaults(signal).then(() => []),
     ]);
     if (signal.aborted) return;
@@ -156,7 +160,25 @@ export class Dashboard {
     this.timer = setTimeout(() => void this.update(), interval);
   }
 
-  private async loadCharts(query: Query, signal: AbortSignal): Promise<string[]> {
+  private async loadOutages(signal: AbortSignal): Promise<Outage[]> {
+    try {
+      const all = await outages(signal);
+      refill(this.outages, ...outageList(all, (period, term) => this.inspector.showPeriod(period, term)));
+      return all.found;
+    } catch (e) {
+      if (!signal.aborted) refill(this.outages, h("p", { class: "muted" }, `Unknown: ${(e as Error).message}`));
+      return [];
+    }
+  }
+
+  /** Reports whether the charts include requests of an outage. */
+  private shows({ namespace, name, from, to, events }: Outage): boolean {
+    const { subject, shown } = this;
+    if (from >= shown!.to || to <= shown!.from || (subject.namespace ?? namespace) !== namespace) return false;
+    return subject.service ? subject.service === events[0]?.service : (subject.route ?? name) === name;
+  }
+
+  private async loadCharts(query: Query, failing: Promise<Outage[]>, signal: AbortSignal): Promise<string[]> {
     const series = await stats<TimeSeries>("", { ...query, ...this.subject }, signal);
     this.shown = { from: Date.parse(series.from), to: Date.parse(series.to) };
     try {
@@ -170,7 +192,8 @@ export class Dashboard {
           : h("p", { class: "muted" }, "None"),
       );
     } finally {
-      if (!signal.aborted) this.charts.draw(series, this.log.markers());
+      const affected = (await failing).some((outage) => this.shows(outage));
+      if (!signal.aborted) this.charts.draw(series, this.log.markers(), affected);
     }
     return [...series.missing, ...this.log.events.missing];
   }

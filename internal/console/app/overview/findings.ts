@@ -1,3 +1,4 @@
+import { caller } from "../shared/filter.ts";
 import type { Ranked } from "../shared/metrics.ts";
 import type { Seen } from "../shared/stream.ts";
 import { classOf, type Evidence, grouped, like, total } from "./evidence.ts";
@@ -22,8 +23,27 @@ export function causeOf(seen: Suspect): string {
   return JSON.stringify([seen.status, seen.namespace, seen.route, seen.policy, seen.failedUpstream, seen.canary, reason]);
 }
 
+/** Fewer requests than this say little. */
+export const fewest = 5;
+
+/** Reports whether an upstream has responded with 4xx. */
+export function rejectedByUpstream({ status = 0, upstream, policy, reason }: Suspect): boolean {
+  return status >= 400 && status < 499 && !!upstream && !policy && !reason;
+}
+
+/** Reports whether a stranger can cause such a failure while all is well. */
+export function isStray(seen: Suspect): boolean {
+  return classOf(seen.status!) === 400 && !caller(seen) && (!rejectedByUpstream(seen) || seen.status === 404);
+}
+
+/** Reports whether requests look like a scanner's: a few strangers try paths that have nothing in common. */
+export function isScan(events: Seen[]): boolean {
+  const distinct = (field: (seen: Seen) => string | undefined) => new Set(events.map(field)).size;
+  return events.every(isStray) && distinct((seen) => seen.path?.split("/")[1]) >= Math.max(fewest, distinct((seen) => seen.client));
+}
+
 const counterOf = ({ namespace = "", route = "", status }: Suspect) => `${namespace}/${route}/${classOf(status!)}`;
-const nameOf = (row: Ranked) => `${row.namespace}/${row.name}`;
+export const nameOf = (row: Ranked) => `${row.namespace}/${row.name}`;
 
 /** Divides the failures that each route has counted among the causes of its stored requests. */
 function tally({ events, routes }: Evidence): Finding[] {
@@ -112,24 +132,30 @@ export function delay({ slow }: Finding): number {
 }
 
 /** How many more requests are affected than chance explains, at two standard deviations. */
-export function rise({ count, expected }: Finding): number {
+export function rise({ count, expected }: Pick<Finding, "count" | "expected">): number {
   return Math.max(0, count - expected - 2 * Math.sqrt(expected));
 }
 
 /**
  * Scores a finding by its rise, of which less counts if most of the requests are routine. Its size counts a little too,
  * for an incident that is older than the time compared with; for rejected clients, it only breaks ties. A request
- * that was slow or retried weighs at most half as much as a failed one.
+ * that was slow or retried weighs at most half as much as a failed one, and a scanner's next to nothing.
  */
 function score(f: Finding): number {
   const { status = 0, failedUpstream } = f.suspect,
     rejected = status >= 400 && status < 500 && !failedUpstream,
     size = Math.log10(1 + f.count) / (rejected ? 1000 : 1),
-    weight = f.slow ? Math.min(0.5, delay(f) / 2e9) : status < 400 ? 0.5 : 1;
+    weight = f.slow ? Math.min(0.5, delay(f) / 2e9) : status < 400 ? 0.5 : isScan(f.events) ? 0.001 : 1;
   return (rise(f) * (1 - f.expected / f.count) + size) * weight;
 }
 
 /** Sorts findings, the most likely cause first. */
 export function ranked(findings: Finding[], slowFirst = false): Finding[] {
   return [...findings].sort((a, b) => (slowFirst && Number(!!b.slow) - Number(!!a.slow)) || score(b) - score(a));
+}
+
+/** Picks the ranked findings that deserve a look: the first, and beside a clear rise only others that have risen. */
+export function notable(findings: Finding[]): Finding[] {
+  const clear = findings.some((f) => rise(f) >= fewest && !isScan(f.events));
+  return findings.filter((f, i) => i === 0 || (!(f.slow && f.count < fewest) && (!clear || rise(f) > 0))).slice(0, 3);
 }

@@ -9,7 +9,7 @@ import { requestPanel } from "../views/request.ts";
 import { blame } from "./blame.ts";
 import { causeEntry, diagnose } from "./causes.ts";
 import { changeList, type ChangeLog, isEvent, keyOf } from "./changes.ts";
-import { type Finding, ranked, type Suspect } from "./findings.ts";
+import { type Finding, notable, ranked, type Suspect } from "./findings.ts";
 import { instanceTable } from "./instances.ts";
 
 /** How many causes the panel lists, and how many changes of a marker. */
@@ -119,6 +119,8 @@ export class Inspector {
     const { events, missing } = now,
       partial = events.length < errors(total),
       groups = ranked(findings, slowFirst),
+      shown = notable(groups),
+      folded = groups.filter((f) => !shown.includes(f)),
       [first] = groups;
     const about: Suspect = first?.suspect ?? { namespace: query.namespace, route: query.route, service };
     const instances = now.instances.filter((row) => row.namespace === about.namespace && row.name === about.service);
@@ -142,13 +144,13 @@ export class Inspector {
             ? ` Details of ${amount(events.length)} are available.`
             : " Newer failures have replaced their details."),
       ),
-      list(groups.slice(0, 3)),
-      groups.length > 3 &&
+      list(shown),
+      folded.length > 0 &&
         h(
           "details",
           {},
-          h("summary", {}, count(groups.length - 3, "more cause")),
-          list(groups.slice(3, maxCauses)),
+          h("summary", {}, count(folded.length, "more cause")),
+          list(folded.slice(0, maxCauses - shown.length)),
           groups.length > maxCauses && h("p", { class: "muted" }, "List the requests to see the others."),
         ),
       instances.length > 0 && h("h3", {}, `Upstreams of ${about.service}`),

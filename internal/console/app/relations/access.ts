@@ -72,7 +72,7 @@ function render(paths: Endpoint[]): Child[] {
     .join(", ");
   return [
     h("p", {}, accessBadge(access)),
-    h("p", {}, levels[access].text, names && ` ${names}.`),
+    h("p", {}, levels[access].text, names && `${access === "public" ? " These steps may still reject a request:" : ""} ${names}.`),
     first.percent !== undefined &&
       note(`This is the least guarded share of the split: ${percentText(first.percent)} to ${first.service ?? "no service"}.`),
     first.public && note("The route is declared public."),

@@ -28,7 +28,7 @@ export function ended(seen: Seen): number {
 }
 
 /** The consumer of a request, or else its user. */
-export function caller(seen: Seen): string | undefined {
+export function caller(seen: Partial<Seen>): string | undefined {
   return seen.consumer ?? seen.user;
 }
 
@@ -59,7 +59,7 @@ export class Filter {
     if (!this.words.length) return true;
     const text = [
       `${seen.method} ${seen.host}${seen.path} ${seen.namespace}/${seen.route ?? ""} ${seen.status}`,
-      ...[seen.service, seen.upstream, seen.failedUpstream, caller(seen), seen.client, seen.reason],
+      ...[seen.service, seen.upstream, seen.failedUpstream, caller(seen), seen.client, seen.reason, seen.nodeName],
     ]
       .join(" ")
       .toLowerCase();

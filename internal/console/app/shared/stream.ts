@@ -6,6 +6,8 @@ import { Series, SeriesMap } from "./stats.ts";
 export interface Seen {
   time: string;
   node?: string;
+  /** Only a cluster of several nodes reports it. */
+  nodeName?: string;
   namespace?: string;
   route?: string;
   module?: string;

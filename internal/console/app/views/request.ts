@@ -61,7 +61,7 @@ export function requestPanel(seen: Seen, close: () => void): HTMLElement {
       ["Model", seen.usage?.model],
       ["Tokens", seen.usage && tokens(seen.usage) + (seen.usage.estimated ? ", estimated" : "")],
       ["Canary", seen.canary],
-      ["Node", seen.node],
+      ["Node", seen.nodeName ?? seen.node],
     ]),
     steps(seen),
     written(seen),

@@ -18,7 +18,7 @@ const statuses = [
   ["5", "5xx"],
 ] as const;
 
-const columns = ["Time", "Status", "Duration", "Method", "Request", "Route", "Consumer", "Handled by"];
+const columns = ["Time", "Status", "Duration", "Method", "Request", "Route", "Consumer", "Handled by", "Node"];
 
 /** RequestList shows the stored failed requests and those that pass, the newest first, and all about the one that is chosen. */
 export class RequestList {
@@ -126,6 +126,7 @@ export class RequestList {
 
   private show() {
     const { shown } = this;
+    if (shown.at(-1)?.nodeName) this.element.classList.add("clustered");
     this.rows.set(shown.length, (i) => shown[shown.length - 1 - i]!, this.fresh);
     this.fresh = 0;
     const filtered = this.period || this.status || this.search.value;
@@ -164,5 +165,6 @@ function row(seen: Seen): HTMLElement {
     h("span", {}, seen.route ? qualified(seen.namespace, seen.route) : "–"),
     h("span", {}, caller(seen)),
     h("span", {}, by, seen.failedUpstream && seen.status! < 400 && ", retried"),
+    h("span", {}, seen.nodeName),
   );
 }
