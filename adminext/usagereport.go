@@ -133,7 +133,7 @@ func splitByPlan(write func(*ratelimit.PeriodUsage)) func(*ratelimit.PeriodUsage
 	}
 }
 
-// consumersAfter returns the next page of consumers after name, with only their names, plans and creation times.
+// consumersAfter returns the next page of consumers after name, with only their names, plans and timestamps.
 // Reading in pages keeps a slow client from holding a transaction open.
 func (c *call) consumersAfter(namespace, name string) (page []resource.Consumer, err error) {
 	const size = 1000
@@ -147,7 +147,7 @@ func (c *call) consumersAfter(namespace, name string) (page []resource.Consumer,
 				return err
 			}
 			consumer := resource.Consumer{Name: record.Key.Name, Plan: stored.Plan}
-			consumer.CreatedAt = record.CreatedAt
+			consumer.CreatedAt, consumer.UpdatedAt = record.CreatedAt, record.UpdatedAt
 			page = append(page, consumer)
 		}
 		return nil

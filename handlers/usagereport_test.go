@@ -34,17 +34,24 @@ func TestReportKeepsTermsOfPreviousPeriod(t *testing.T) {
 			}, ratelimit.Amounts{Used: 1})
 		}
 	}
-	for previous, want := range map[bool][]string{
-		true:  {"raised,gold,50", "shared,gold,20", "unused,,0", ",gold,0"},
-		false: {"raised,free,70", "shared,free,5", "unused,free,9", ",free,0"},
+	for _, tt := range []struct {
+		previous bool
+		moved    time.Month
+		want     []string
+	}{
+		{true, time.April, []string{"raised,gold,50", "shared,gold,20", "unused,,0", ",gold,0"}},
+		{true, time.March, []string{"raised,gold,50", "shared,gold,20", "unused,free,9", ",gold,0"}},
+		{false, time.April, []string{"raised,free,70", "shared,free,5", "unused,free,9", ",free,0"}},
 	} {
-		of, _ := limits.Report(limiter, table, "default", previous)
-		got := make([]string, 0, len(want))
-		for _, row := range of(&resource.Consumer{Name: "ada", Plan: "free"}) {
+		consumer := &resource.Consumer{Name: "ada", Plan: "free"}
+		consumer.UpdatedAt = time.Date(2030, tt.moved, 15, 1, 0, 0, 0, time.UTC)
+		of, _ := limits.Report(limiter, table, "default", tt.previous)
+		got := make([]string, 0, len(tt.want))
+		for _, row := range of(consumer) {
 			got = append(got, fmt.Sprintf("%s,%s,%d", row.Quota, row.Plan, row.Limit))
 		}
-		if diff := cmp.Diff(want, got); diff != "" {
-			t.Errorf("previous=%t (-want +got):\n%s", previous, diff)
+		if diff := cmp.Diff(tt.want, got); diff != "" {
+			t.Errorf("previous=%t, moved in %s (-want +got):\n%s", tt.previous, tt.moved, diff)
 		}
 	}
 }

@@ -113,30 +113,24 @@ func TestCountsUnderFormerNames(t *testing.T) {
 	}
 }
 
-// An Authorization header prevents caching only if no step has verified it.
+// With an Authorization header, only public responses are stored, and each user has their own.
 func TestCacheWithBearerTokens(t *testing.T) {
 	t.Parallel()
-	u := newUserTest(t)
-	for _, c := range []struct {
-		method, bearer, key string
-		cached              bool
-	}{
-		{jwtOf("a", "staff"), u.token("a", "staff", "ada"), "", true},
-		{jwtOf("a", "staff"), u.token("a", "staff", "bob"), "", true},
-		{`{"key-auth": {"forward": true}}`, "k", "", true},
-		{`{"key-auth": {"forward": true}}`, "of-the-application", "k", false},
+	for control, cached := range map[string]bool{
+		"no-transform": false, "max-age=60": false, "max-age=60,must-revalidate": false, "s-maxage=60": true,
 	} {
-		for range 2 {
-			w := u.send(c.method+`, {"cache": {"ttl": "1h"}}`, c.bearer, c.key)
-			if strings.Contains(w.Header().Get("Cache-Status"), "hit") {
-				t.Errorf("%+v: ttl applies to a request with Authorization", c)
-			}
-		}
-		for _, wantHit := range []bool{false, c.cached} {
-			w := u.send(c.method+`, {"cache": {}}, {"caddy": "header Cache-Control max-age=60"}`, c.bearer, c.key)
-			status := w.Header().Get("Cache-Status")
-			if strings.Contains(status, "hit") != wantHit || !strings.Contains(w.Body.String(), "Bearer "+c.bearer) {
-				t.Errorf("%+v: got %q with %s, want a hit: %t", c, status, w.Body, wantHit)
+		u, steps := newUserTest(t), `, {"cache": {"ttl": "1h"}}, {"caddy": "header Cache-Control `+control+`"}`
+		for _, c := range []struct{ method, bearer string }{
+			{jwtOf("a", "staff"), u.token("a", "staff", "ada")},
+			{jwtOf("a", "staff"), u.token("a", "staff", "bob")},
+			{`{"key-auth": {"forward": true}}`, "k"},
+		} {
+			for _, wantHit := range []bool{false, cached} {
+				w := u.send(c.method+steps, c.bearer, "")
+				hit := strings.Contains(w.Header().Get("Cache-Status"), "hit")
+				if hit != wantHit || !strings.Contains(w.Body.String(), "Bearer "+c.bearer) {
+					t.Errorf("%s behind %s: hit is %t with %s, want %t", control, c.method, hit, w.Body, wantHit)
+				}
 			}
 		}
 	}

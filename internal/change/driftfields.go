@@ -16,9 +16,11 @@ type fieldValues map[string]string
 type versions struct {
 	next, now fieldValues
 	earlier   []fieldValues
+	restored  bool // whether now comes from a revert or a rollback
 }
 
 func (d *drift) versions(sealer Sealer) (v versions, err error) {
+	v.restored = d.last.Reverts != 0 || d.last.Rollback
 	if v.now, err = storedValues(d.now, sealer); err != nil {
 		return v, err
 	}
@@ -100,7 +102,9 @@ func (v versions) undone(kind *resource.Kind) (fields []string) {
 		if v.next[f.Name] == v.now[f.Name] || rotates && ofOldValue {
 			continue
 		}
-		if v.returns(f.Name) || !keepsEdit(deployed[f.Name], v.now[f.Name], v.next[f.Name]) {
+		// New code may lack a fix that was made by hand, and a new role may lift a restriction.
+		mayReplace := !kind.Credential && (f.Type != "bytes" || v.restored)
+		if v.returns(f.Name) || !keepsEdit(deployed[f.Name], v.now[f.Name], v.next[f.Name], mayReplace) {
 			fields = append(fields, f.Name)
 		}
 	}
@@ -109,41 +113,53 @@ func (v versions) undone(kind *resource.Kind) (fields []string) {
 
 // keepsEdit reports whether the JSON value next has all that an edit from before to after has added, and nothing that
 // it has removed. So files can copy a manual step into a list, and change another step at the same time.
-func keepsEdit(before, after, next string) bool {
-	was, is, will := leaves(before), leaves(after), leaves(next)
-	for leaf, n := range is {
-		if n > was[leaf] && will[leaf] < n {
+//
+// With mayReplace, next may also have a third value where the edit has changed a single one. The files then change that
+// value on purpose, often after a deployment that copied the edit and therefore left no history.
+func keepsEdit(before, after, next string, mayReplace bool) bool {
+	was, is, will := leavesOf(before), leavesOf(after), leavesOf(next)
+	for l, n := range is.counts {
+		single := was.scalars[l.path] == 1 && is.scalars[l.path] == 1 && will.scalars[l.path] == 1
+		if replaced := mayReplace && single; n > was.counts[l] && will.counts[l] < n && !replaced {
 			return false
 		}
 	}
-	for leaf, n := range was {
-		if n > is[leaf] && will[leaf] > is[leaf] {
+	for l, n := range was.counts {
+		if n > is.counts[l] && will.counts[l] > is.counts[l] {
 			return false
 		}
 	}
 	return true
 }
 
-// leaves counts the member names and scalars in a JSON value by their paths, which omit the positions in lists.
-func leaves(value string) map[string]int {
-	counts := map[string]int{}
+// leaf is a scalar in a JSON value or, without a value, the name of a member. Its path omits the positions in lists.
+type leaf struct{ path, value string }
+
+type leaves struct {
+	counts  map[leaf]int
+	scalars map[string]int // by path
+}
+
+func leavesOf(value string) leaves {
+	all := leaves{map[leaf]int{}, map[string]int{}}
 	var walk func(path string, value gjson.Result)
 	walk = func(path string, value gjson.Result) {
 		if value.Type == gjson.Null {
 			return
 		}
 		if value.Type != gjson.JSON {
-			counts[path+"="+value.Raw]++
+			all.counts[leaf{path, value.Raw}]++
+			all.scalars[path]++
 			return
 		}
 		value.ForEach(func(name, item gjson.Result) bool {
 			if value.IsObject() {
-				counts[path+name.Raw]++
+				all.counts[leaf{path: path + name.Raw}]++
 			}
 			walk(path+name.Raw, item)
 			return true
 		})
 	}
 	walk("", gjson.Parse(value))
-	return counts
+	return all
 }

@@ -61,6 +61,12 @@ func (a *attempt) checkSchemas(ctx context.Context) error {
 		}
 		s := &schemaChange{db: a.db, after: after, replaced: replaced}
 		stored, err := s.check(ctx, time.Now())
+		if err == nil && stored > 0 && after.Schema == nil && !mayOmitSchema(state.OriginOf(ctx)) {
+			err = resource.Errorf(
+				resource.InUse, "%s: schema cannot be omitted while it holds documents; "+
+					"include it, or set it to {} to accept any document", after.Key(),
+			)
+		}
 		if resource.CodeOf(err) == resource.InUse {
 			a.found.texts, a.found.refused, err = append(a.found.texts, err.Error()), err, nil
 		}
@@ -74,6 +80,10 @@ func (a *attempt) checkSchemas(ctx context.Context) error {
 	}
 	return nil
 }
+
+// mayOmitSchema reports whether a missing schema is a request to remove it. Files and the history describe a whole
+// collection, but a module or a command that creates one by its name may only want it to exist.
+func mayOmitSchema(o state.Origin) bool { return o.Deploys() || o.Reverts != 0 || o.Rollback }
 
 // announceSchemas makes all writers validate against the new schemas, and then validates what they have written since
 // [attempt.checkSchemas]. The command must include the returned conditions. After an error, they are those so far.

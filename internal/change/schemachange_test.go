@@ -145,6 +145,19 @@ func TestSchemaChange(t *testing.T) {
 	}
 }
 
+func TestOmittedSchema(t *testing.T) {
+	for origin, want := range map[state.Origin]string{
+		{}: smallCounts, {Source: "command"}: smallCounts, {Source: "file"}: "", {Reverts: 1}: "", {Rollback: true}: "",
+	} {
+		f := newCounts(t)
+		f.must(f.Apply(t.Context(), put(collection("c", smallCounts))))
+		_, err := f.Apply(state.WithOrigin(t.Context(), origin), put(collection("c", "")))
+		if f.wantSchema(want); want != "" {
+			wantError(t, err, resource.InUse, "schema cannot be omitted")
+		}
+	}
+}
+
 // The collection is never quiet: a write precedes every step of the change.
 func TestSchemaChangeNeedsNoPause(t *testing.T) {
 	f := newCounts(t)
@@ -277,7 +290,7 @@ func TestSchemaChangesUnderLoad(t *testing.T) {
 			}
 		})
 	}
-	narrow, wide := put(collection("c", smallCounts)), put(collection("c", ""))
+	narrow, wide := put(collection("c", smallCounts)), put(collection("c", "{}"))
 	for range 20 {
 		f.must(f.Apply(t.Context(), narrow))
 		f.must(f.Apply(t.Context(), wide))

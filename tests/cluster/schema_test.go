@@ -58,7 +58,7 @@ func TestSchemaChangesWhileAllNodesWrite(t *testing.T) {
 		changer, writer := c.nodes[i%3], c.nodes[i/3%3]
 		succeed(changer, documents+"odd", `{}`)
 		succeed(changer, path, narrow)
-		succeed(changer, path, `{}`)
+		succeed(changer, path, `{"schema": {}}`)
 
 		var changed, written *answer
 		var both sync.WaitGroup
@@ -70,7 +70,7 @@ func TestSchemaChangesWhileAllNodesWrite(t *testing.T) {
 		if !changeWon && !writeWon {
 			t.Fatalf("the change got %s, and the write %s", changed, written)
 		}
-		succeed(changer, path, `{}`)
+		succeed(changer, path, `{"schema": {}}`)
 	}
 	stop.Store(true)
 	writers.Wait()

@@ -239,6 +239,16 @@ func TestChartOptions(t *testing.T) {
 	})
 }
 
+// An upgrade must not remove the only limit on stalled uploads that an installation may have.
+func TestChartKeepsBodyTimeout(t *testing.T) {
+	for values, want := range map[string]bool{"controller.enabled=false": false, "controller.enabled=true": true} {
+		out, err := run("helm", "template", "dgate", chart, "--set", values)
+		if check(t, err); strings.Contains(out, "read_body_idle") != want {
+			t.Errorf("with %s, the Caddyfile sets read_body_idle: %t, want %t", values, !want, want)
+		}
+	}
+}
+
 func TestChartRendersValues(t *testing.T) {
 	for values, want := range map[string]string{
 		"shutdownDelaySeconds=45": "shutdown_delay 45s\n",

@@ -55,10 +55,12 @@ pod beyond that number finds no snippet and does not start.
 	storage dgate
 	servers {
 		protocols h1 h2
+		{{- if $spare }}
 		timeouts {
 			# Quiet gRPC streams stay open. A service's requestTimeout limits the pauses of uploads.
 			read_body_idle -1s
 		}
+		{{- end }}
 		{{- include "dgate.lines" (list 2 $extra.servers) }}
 	}
 	{{- if $spare }}

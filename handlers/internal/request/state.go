@@ -31,8 +31,6 @@ type State struct {
 	Canary   *string // the ID of the running canary, or nil
 	InCanary bool    // whether the canary serves this request
 
-	VerifiedBearer bool // whether a step has verified the Authorization header, and left it in the request
-
 	Result  tail.Outcome // of the whole request, once it has ended
 	Limited bool         // whether the last rate limit has rejected the request
 	Index   uint16       // of Step in the chain

@@ -202,9 +202,6 @@ func (j *JWT) accept(r *http.Request, claims map[string]any) {
 	}
 	who := identity.OfUser(claims)
 	who.Method = &j.method
-	if !j.inCookie(r) {
-		request.StateOf(r).VerifiedBearer = true
-	}
 	request.SetIdentity(r, j, who)
 	setClaimHeaders(r, claims, j.Headers)
 }

@@ -259,8 +259,6 @@ func (k *KeyAuth) admit(
 	k.setConsumer(r, consumer)
 	if !k.Forward {
 		k.strip(r, key)
-	} else if lines := r.Header[authorization]; len(lines) == 1 && bearer(lines[0]) == key {
-		request.StateOf(r).VerifiedBearer = true
 	}
 	request.DropConnectionFields(r.Header)
 	for header, field := range k.Headers {

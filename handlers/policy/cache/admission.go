@@ -48,7 +48,7 @@ func (q *fetch) newEntry(now time.Time) *entry {
 		length > int64(q.cache.MaxBody) {
 		return nil
 	}
-	e := q.cache.newEntry(q.key.user, q.sent, q.status, q.header.edits(), q.asked, now)
+	e := q.cache.newEntry(q.sent, q.status, q.header.edits(), q.asked, now)
 	if e == nil || q.variesUnseen(e) {
 		return nil
 	}

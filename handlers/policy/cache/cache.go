@@ -16,8 +16,7 @@
 //     may have the same key, and the response must say public or s-maxage.
 //  3. The response header (Cache.newEntry). It rules out storing with no-store, private, Set-Cookie, Vary: *, trailers,
 //     a stream, or a status that concerns only this request, such as 206, 401 or 429. If the request has Authorization,
-//     the response needs public, s-maxage or must-revalidate, or max-age if that header has identified the user.
-//     It also needs a lifetime: s-maxage, max-age or Expires,
+//     the response needs public, s-maxage or must-revalidate. It also needs a lifetime: s-maxage, max-age or Expires,
 //     in this order, or no-cache, which is a lifetime of zero. Failing that, the option ttl provides one, but only for
 //     200, 203, 204, 300, 301 and 308, and such an entry is neither made from nor served to a request with a cookie. A
 //     valid CDN-Cache-Control takes the place of Cache-Control and Expires.

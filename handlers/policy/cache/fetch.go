@@ -249,7 +249,7 @@ func (q *fetch) finish(err error) error {
 	case q.disposition == useStored && q.status != http.StatusNotModified:
 		return q.stale(now, q.status)
 	case q.disposition == useStored:
-		response, e := q.cache.renewed(q.old, q.key.user, q.sent, q.header.edits().header, q.asked, now)
+		response, e := q.cache.renewed(q.old, q.sent, q.header.edits().header, q.asked, now)
 		if e == nil {
 			q.discardOld()
 		} else if !q.guarded() && q.mayStore(e) {

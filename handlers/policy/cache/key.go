@@ -41,8 +41,6 @@ type user struct {
 	// shared is true if the other fields may be equal for different users. Such a slot has only public responses, so
 	// its requests do not get the pages of anonymous clients either.
 	shared bool
-	// bearer is true if the Authorization header is what has identified the user. Then max-age allows storing.
-	bearer bool
 }
 
 // cacheKey is a slot and the revision of its route. Responses of a new revision replace those of the old one.
@@ -87,10 +85,10 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 func userOf(r *http.Request, state *request.State) user {
 	u := user{
 		id: request.IdentityOf(r).Key(), identity: state.IdentityHash(), certificate: request.CertificateHash(r),
-		shared: state.Script.Examined, bearer: state.VerifiedBearer,
+		shared: state.Script.Examined,
 	}
-	if r.Header["Authorization"] != nil && !u.bearer && u != (user{}) {
-		u.shared = true // the upstream may find different users in that header
+	if r.Header["Authorization"] != nil && u != (user{}) {
+		u.shared = true // even a verified token may be that of a backend, which asks for many customers
 	}
 	return u
 }

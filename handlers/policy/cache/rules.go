@@ -72,7 +72,7 @@ func forOneRequest(status int) bool {
 }
 
 // newEntry returns an entry without a body, or nil if the response cannot be stored. sent has the request headers.
-func (c *Cache) newEntry(u user, sent http.Header, status int, response edits, asked, now time.Time) *entry {
+func (c *Cache) newEntry(sent http.Header, status int, response edits, asked, now time.Time) *entry {
 	h := response.header
 	general, expires := parseCacheControl(h["Cache-Control"]), h["Expires"]
 	d := general
@@ -97,11 +97,10 @@ func (c *Cache) newEntry(u user, sent http.Header, status int, response edits, a
 		names = append(names, acceptEncoding) // many upstreams do not say that they have compressed it for this client
 	}
 	e := &entry{
-		status: status,
-		vary:   names,
-		varied: valuesOf(sent, names),
-		// ttl is no consent of the upstream: one backend's token may ask on behalf of many customers.
-		authorized: d.has("public", "must-revalidate", "s-maxage") || u.bearer && d.has("max-age"),
+		status:     status,
+		vary:       names,
+		varied:     valuesOf(sent, names),
+		authorized: d.has("public", "must-revalidate", "s-maxage"),
 	}
 	e.public = d.has("public", "s-maxage")
 	if len(sent["Authorization"]) > 0 && !e.authorized {
@@ -161,7 +160,7 @@ func perRequest(name string) bool {
 
 // renewed updates an entry with the headers of a 304 response. It returns the response for the client that asked, and
 // the entry for others, or nil if the headers forbid storing it.
-func (c *Cache) renewed(e *entry, u user, sent, h http.Header, asked, now time.Time) (response, stored *entry) {
+func (c *Cache) renewed(e *entry, sent, h http.Header, asked, now time.Time) (response, stored *entry) {
 	header := maps.Clone(e.header)
 	delete(header, "Date")
 	for name, values := range h {
@@ -173,7 +172,7 @@ func (c *Cache) renewed(e *entry, u user, sent, h http.Header, asked, now time.T
 		}
 	}
 	response = &entry{status: e.status, edits: e.with(request.EndToEnd(header)), body: e.body, generated: now}
-	if stored = c.newEntry(u, sent, e.status, e.with(header), asked, now); stored != nil {
+	if stored = c.newEntry(sent, e.status, e.with(header), asked, now); stored != nil {
 		stored.body, stored.outdated, response.generated = e.body, e.outdated, stored.generated
 	}
 	return response, stored

@@ -48,7 +48,7 @@ func Report(
 // ReportIn lists the usage totals of a namespace. It is for the dgate app.
 //
 // In the current period, an existing consumer has its present plan and limits, and the quotas that it has not used.
-// The previous period lists those quotas too if the consumer existed then, but its plan at that time is unknown.
+// The previous period lists those quotas too if the consumer existed then, with its plan if it has not changed since.
 // A named month comes from the totals alone, so that no later change of a resource alters its report.
 func ReportIn(
 	limiter *ratelimit.Limiter, table *gateway.Table, namespace string, span ratelimit.Span,
@@ -91,6 +91,9 @@ func (r *report) of(c *resource.Consumer) []ratelimit.PeriodUsage {
 			t.Entry, t.Period = q.entryOf(c.Name, c.Plan), cmp.Or(t.Period, q.period)
 		case !used && q.afterKeyAuth && c.CreatedAt.Before(q.period.End):
 			t.Consumer, t.Item, t.Period = c.Name, q.item, q.period
+			if c.UpdatedAt.Before(q.period.End) {
+				t.Entry = q.entryOf(c.Name, c.Plan)
+			}
 		default:
 			continue
 		}
