@@ -13,9 +13,9 @@ import (
 var RequireRacingMark bool
 
 // checkRacingMark enforces [RequireRacingMark]. The log also shows reloads that did not go through [Caddy.Reload].
-func (c *Caddy) checkRacingMark(tb testing.TB) {
-	t, isTest := tb.(*testing.T)
-	if !RequireRacingMark || !isTest || mark.IsRacing(t) {
+func (c *Caddy) checkRacingMark(t testing.TB) {
+	_, isBenchmark := t.(*testing.B)
+	if !RequireRacingMark || isBenchmark || mark.IsRacing(t) {
 		return
 	}
 	if c.reloaded || strings.Contains(c.Log(), `"uri":"/load"`) {

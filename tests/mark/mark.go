@@ -22,7 +22,7 @@ func Racing(t *testing.T) {
 }
 
 // IsRacing reports whether a test, or the top-level test that it is part of, has called [Racing].
-func IsRacing(t *testing.T) bool {
+func IsRacing(t testing.TB) bool {
 	name, _, _ := strings.Cut(t.Name(), "/")
 	_, ok := racing.Load(name)
 	return ok
