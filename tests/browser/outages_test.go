@@ -1,0 +1,207 @@
+package browser
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+// Routes that fail with 4xx are outages, but a scanner's requests are not. Their causes may be older changes.
+func TestOutages(t *testing.T) {
+	t.Parallel()
+	const round, acmeKey = 20, "acme-0123456789abcdefghij"
+	b := newBrowser(t)
+	c := harness.Start(t, consoleFile)
+	urls := `{"urls": ["` + harness.NewUpstream(t, "up", harness.HTTP).URL + `"]`
+	for _, r := range [][3]string{
+		{"secret", "billing", `{"data": "expires soon"}`},
+		{"service", "billing", urls + `, "credential": {"secret": "billing"}}`},
+		{"service", "app", urls + `}`},
+		{"consumer", "globex", `{}`},
+		{"consumer", "acme", `{}`},
+		{"key", "globex", `{"consumer": "globex", "value": "` + shopKey + `"}`},
+		{"key", "acme", `{"consumer": "acme", "value": "` + acmeKey + `"}`},
+		{"route", "site", `{"paths": ["/*"], "service": "app"}`},
+		{"route", "pay", `{"paths": ["/pay"], "service": "billing"}`},
+		{"route", "moved", `{"paths": ["/moved"], "service": "app"}`},
+		{"route", "admin", `{"paths": ["/admin"], "service": "app", "use": [{"key-auth": {}}]}`},
+		{"route", "keyed", `{"paths": ["/keyed"], "service": "app", "use": [{"key-auth": {}}]}`},
+		{"route", "quota", `{"paths": ["/quota"], "service": "app"}`},
+		{"route", "quota", `{"paths": ["/quota"], "service": "app",
+			"use": [{"key-auth": {}}, {"rate-limit": {"limit": 20, "window": "24h"}}]}`},
+	} {
+		put(t, c, r[0]+"/default/"+r[1], r[2])
+	}
+	nextBar(t, c)
+	for _, path := range []string{"/home", "/pay", "/keyed", "/quota"} {
+		send(t, c, round, path, shopKey, http.StatusOK)
+	}
+	nextBar(t, c)
+	put(t, c, "key/default/acme", `{"consumer": "acme", "value": "`+acmeKey+`", "expiresAt": "2020-01-01T00:00:00Z"}`)
+	put(t, c, "consumer/default/unrelated", `{}`)
+	for i := range round {
+		send(t, c, 1, "/home", "", http.StatusOK)
+		send(t, c, 3, fmt.Sprintf("/probe%d.php?status=404", i), "", http.StatusNotFound)
+		send(t, c, 1, "/admin", "", http.StatusUnauthorized)
+		send(t, c, 1, "/pay?status=401", "", http.StatusUnauthorized)
+		send(t, c, 1, "/moved?status=404", "", http.StatusNotFound)
+		send(t, c, 1, "/keyed", shopKey, http.StatusOK)
+		send(t, c, 1, "/keyed", acmeKey, http.StatusUnauthorized)
+		send(t, c, 1, "/quota", shopKey, http.StatusTooManyRequests)
+	}
+	p := openConsole(t, b, c.Site)
+	const listed = `[...document.querySelectorAll(".outages b")].map((e) => e.textContent).sort().join()`
+	p.await(listed + ` === "keyed,moved,pay,quota"`)
+	p.see(".totals .bad", "160")
+	p.see(".upstreams", "billingresponds 401")
+
+	p.press(".outages .entry", "401 from service billing")
+	p.see(".last-changes", "last change of secret billing")
+	p.press(".outages .entry", "keyed")
+	p.see(".began ~ .changes li:first-child", "changed key default/acme")
+	p.press(".outages .entry", "quota")
+	p.see(".last-changes li:first-child", "changed route default/quota")
+	p.see(".last-changes", "last change of service app")
+	p.see(".last-changes", "last change of consumer globex")
+
+	nextBar(t, c)
+	send(t, c, 2*round, "/pay", "", http.StatusOK)
+	p.show("#/overview/15m")
+	p.await(listed + ` === "keyed,moved,quota"`)
+}
+
+func TestOutagesNameTheirCause(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t)
+	c := harness.Start(t, consoleFile)
+	url := harness.NewUpstream(t, "up", harness.HTTP).URL
+	for _, r := range [][2]string{
+		{"service/default/stable", `{"urls": ["` + url + `"]}`},
+		{"service/default/next", `{"urls": ["` + url + `?status=500"]}`},
+		{"service/default/pods", `{"urls": ["` + url + `"], "instances": "pods"}`},
+		{"route/default/empty", `{"paths": ["/empty"], "service": "pods"}`},
+		{"route/default/split", `{"paths": ["/split"],
+			"split": [{"service": "stable", "weight": 1}, {"service": "next", "weight": 1}]}`},
+		{"route/default/keyed", `{"paths": ["/keyed"], "service": "stable", "use": [{"key-auth": {}}]}`},
+		{"consumer/default/globex", `{"suspended": true}`},
+		{"key/default/globex", `{"consumer": "globex", "value": "` + shopKey + `"}`},
+		{"namespace/default", `{"use": [{"ip": {"deny": ["192.0.2.1"]}}]}`},
+	} {
+		put(t, c, r[0], r[1])
+	}
+	nextBar(t, c) // in a step with only a few requests, the split could seem to have recovered
+	for _, path := range []string{"/split", "/empty", "/keyed"} {
+		for range 60 {
+			request := harness.Request{URL: c.Site + path, Header: http.Header{"X-Api-Key": {shopKey}}}
+			if _, err := harness.Do(t.Context(), request); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	p := openConsole(t, b, c.Site)
+	for route, want := range map[string][2]string{
+		"split": {"Service next", "service next"},
+		"empty": {"pods is empty", "service pods"},
+		"keyed": {"Consumer globex", "consumer globex"},
+	} {
+		p.press(".outages b", route)
+		p.see(".causes li", want[0])
+		p.see(".inspector", "last change of "+want[1])
+		p.see(".inspector", "last change of namespace default")
+	}
+}
+
+func TestFailuresOfOneNode(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t)
+	start := func(name, region, join string) *harness.Caddy {
+		c := harness.New(t, strings.Replace(harness.DefaultCaddyfile, "dgate {", `dgate {
+			env REGION
+			cluster {
+				node_name `+name+`
+				secret "two nodes of one cluster"
+				listen {$RAFT_ADDR}
+				`+join+`
+			}`, 1)+"http://:{$HTTP_PORT} {\ndgate_admin\n}")
+		c.Setenv("REGION", region)
+		if err := c.Start(); err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	one := start("gw1", "eu", "")
+	put(t, one, "module/default/region", moduleOf(
+		`export const requestHandler = () => new Response(process.env.REGION[0].toUpperCase());`,
+	))
+	put(t, one, "route/default/region", `{"paths": ["/region"], "modules": ["region"]}`)
+	two := start("gw2", "", "join "+one.Raft)
+	if err := harness.Await(func() error {
+		got, err := harness.Get(two.Site + "/region")
+		if err == nil && got.Status != http.StatusInternalServerError {
+			err = fmt.Errorf("gw2 lacks the route: %s", got)
+		}
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	for range 10 {
+		send(t, one, 1, "/region", "", http.StatusOK)
+		send(t, two, 1, "/region", "", http.StatusInternalServerError)
+	}
+	p := openConsole(t, b, "http://127.0.0.1:"+one.Env()["HTTP_PORT"])
+	p.press(".outages .entry", "only gw2")
+	p.press(".causes .entry", "Node only gw2")
+	p.see(".inspector .facts", "Nodegw2")
+	p.show("#/live")
+	p.see(".clustered .row", "gw2")
+}
+
+// Clients notice none of these problems, so the overview must show them.
+func TestHiddenFailures(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t)
+	must := func(errs ...error) {
+		t.Helper()
+		if err := errors.Join(errs...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const working = "export const requestModifier = () => {};"
+	script := filepath.Join(t.TempDir(), "hook.ts")
+	must(os.WriteFile(script, []byte(working), 0o600))
+	file := strings.Replace(consoleFile, "dgate_admin\n", "dgate_admin\ndgate_js /js "+script+" {\nwatch\n}\n", 1)
+	c := harness.Start(t, file)
+	must(os.WriteFile(script, []byte("export const ="), 0o600), c.AwaitLog("keeping the previous version"))
+	put(t, c, "service/default/main", `{"urls": ["`+harness.NewUpstream(t, "main", harness.Dead).URL+`"]}`)
+	put(t, c, "service/default/spare", `{"urls": ["`+harness.NewUpstream(t, "spare", harness.HTTP).URL+`"]}`)
+	put(t, c, "route/default/chat", `{"paths": ["/v1/*"], "methods": ["POST"], "service": "main",
+		"use": [{"llm": {"models": {"fast": [{}, {"service": "spare"}]}}}]}`)
+	_, err := harness.Do(t.Context(), harness.Request{
+		Method: "POST", URL: c.Site + "/v1/chat/completions", Body: strings.NewReader(`{"model": "fast"}`),
+		Header: http.Header{"Content-Type": {"application/json"}},
+	})
+	must(err, harness.Put(c.Admin+"/dgate/candidate?canary=5%25", `{"operations": [
+		{"kind": "route", "put": {"name": "tried", "paths": ["/tried"], "service": "spare"}}]}`))
+	put(t, c, "route/default/tried", `{"paths": ["/other"], "service": "spare"}`)
+	put(t, c, "instances/default/pods", `{"addresses": ["127.0.0.1:8001"]}`)
+	put(t, c, "instances/default/pods", `{"addresses": ["127.0.0.1:8002"]}`)
+
+	p := openConsole(t, b, c.Site)
+	p.see(".tasks", "llm fast of mainfailing")
+	p.see(".tasks", "hook.tsfailing")
+	// The canary is aborted at once, so its task may be over.
+	if events := p.fetch("stats/events", "{}"); !strings.Contains(events, "ignoring the candidate") {
+		t.Errorf("no event for the candidate: %s", events)
+	}
+	p.see(".recent", "added 127.0.0.1:8002; removed 127.0.0.1:8001")
+	must(os.WriteFile(script, []byte(working), 0o600), c.AwaitLog("reloaded the changed files"))
+	p.show("#/overview/15m")
+	p.see(".tasks", "llm fast")
+	p.await(`!document.querySelector(".tasks").textContent.includes("hook.ts")`)
+}
