@@ -1,7 +1,6 @@
 package command
 
 import (
-	"bytes"
 	"regexp"
 	"slices"
 	"strings"
@@ -166,11 +165,6 @@ var behaviorChanges = []behaviorChange{
 			"and it cannot serve a refused request",
 		func(r storedRoute) bool { return r.count(func(s storedStep) bool { return s.Module != "" }) > 0 },
 	},
-	{state.LevelSteps, "if fetchUpstream returns nothing, the route's service gets the request", func(
-		r storedRoute,
-	) bool {
-		return r.Service != "" && bytes.Contains(r.entry, []byte("fetchUpstream"))
-	}},
 }
 
 // matchesPath reports whether a condition tests the path with path_regexp, or with a method such as matches.

@@ -189,10 +189,10 @@ func (m Match) HookInfo(client string, trace *Trace) hook.Info {
 func (p *Route) unanswered(ctx context.Context) error {
 	problem := "has neither a service nor a module"
 	switch {
-	case p.ChoosesUpstream(ctx):
-		problem = "has no service, and fetchUpstream has chosen none"
 	case p.Last != nil:
 		problem = "has no service, and module " + p.Names.Module + " has no requestHandler"
+	case p.ChoosesUpstream(ctx):
+		problem = "has no service, and fetchUpstream has chosen none"
 	case len(p.Resource.Entries()) > 0:
 		problem = "has no service, and no module in its use has responded: export a requestHandler"
 	}

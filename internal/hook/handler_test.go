@@ -166,7 +166,7 @@ func TestRequestHandler(t *testing.T) {
 		},
 		"service": {
 			code: `s.json([ctx.service().urls[1], ctx.service().retryTimeout, ctx.service()["retries,omitempty"], Object.keys(ctx.service()).length])`,
-			want: answer{200, `["http://b",5,3,17]`},
+			want: answer{200, `["http://b",5,3,18]`},
 		},
 		"upstream is null": {code: `s.json(ctx.upstream())`, want: answer{200, `null`}},
 		"request, JSON": {

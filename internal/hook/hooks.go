@@ -80,6 +80,7 @@ func Names() (names []string) {
 // WithHooks returns a copy of o that makes the engine look up each of the [Hooks] by its Name, Alias and Member.
 func WithHooks(o js.Options) js.Options {
 	o.Hooks, o.Aliases, o.Members = nil, map[string]string{}, map[string]string{}
+	o.Data = []string{strictSchedule}
 	for _, h := range Hooks {
 		o.Hooks = append(o.Hooks, h.Name)
 		if h.Explicit {

@@ -51,6 +51,20 @@ func (v *responseView) Get(key string) goja.Value {
 	return f.responseBag.get(f, &f.s.bags().response, key)
 }
 
+// NoteAdded is called when a script has used add or append on any of the frame's headers.
+func (f *frame) NoteAdded(to *headers.View, name, value string) {
+	if to != f.responseHeaders {
+		return
+	}
+	if f.s.added == nil {
+		f.s.added = http.Header{}
+	}
+	f.s.added.Add(name, value)
+}
+
+// Added returns the values that scripts have given to a response header with add or append.
+func (s *Scope) Added(name string) []string { return s.added[name] }
+
 // Set implements goja.DynamicObject. statusCode and locals are special; unknown properties are kept for later hooks.
 func (v *responseView) Set(key string, val goja.Value) bool {
 	f := (*frame)(v)

@@ -12,10 +12,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
+// strictSchedule is the export with which a job fails if some of its work is canceled when it ends. Other jobs get a
+// warning, because they may abandon work on purpose, as with Promise.race.
+const strictSchedule = "strictSchedule"
+
 // RunScheduled runs the scheduled hook for the given due time. If the script used ctx.waitUntil, the caller must call
 // finish to complete the background work before releasing the VM. Otherwise finish is nil.
-//
-// A job has no other result than its work, so it fails if some of that is canceled when it ends.
 func RunScheduled(
 	ctx context.Context, vm *js.VM, info Info, schedule string, due time.Time,
 ) (finish func() error, err error) {
@@ -34,7 +36,9 @@ func RunScheduled(
 		return []goja.Value{event, f.c.environment(), f.context()}
 	})
 	var unfinished error
-	run.RequireFinished(&unfinished)
+	if string(vm.Program().Data(strictSchedule)) == "true" {
+		run.RequireFinished(&unfinished)
+	}
 	err = f.finish(run, nil)
 	f.late.answered()
 	if background := s.Linger(); background != nil {

@@ -20,6 +20,13 @@ func TestScheduledUnfinished(t *testing.T) {
 		w.Write([]byte("body"))
 	}))
 	t.Cleanup(server.Close)
+	t.Run("a race without strictSchedule", func(t *testing.T) {
+		vm := borrow(t, newPool(t, `const url = "`+server.URL+`";
+			export async function scheduled() { await Promise.any([fetch(url), fetch(url + "/never")]) }`, js.Limits{}))
+		if _, err := hook.RunScheduled(t.Context(), vm, info(), "@hourly", time.Time{}); err != nil {
+			t.Error(err)
+		}
+	})
 	for name, tt := range map[string]struct {
 		code string
 		want js.Kind
@@ -38,7 +45,7 @@ func TestScheduledUnfinished(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			code := `const url = "` + server.URL + `"; export async function scheduled(_, env, ctx) {` + tt.code + `}`
-			vm := borrow(t, newPool(t, code, js.Limits{}))
+			vm := borrow(t, newPool(t, "export const strictSchedule = true;"+code, js.Limits{}))
 			finish, err := hook.RunScheduled(t.Context(), vm, info(), "@hourly", time.Time{})
 			if finish != nil {
 				err = errors.Join(err, finish())

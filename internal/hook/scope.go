@@ -25,6 +25,7 @@ type Scope struct {
 	broken error         // why a started response could not be completed, or nil
 	body   requestBody
 	query  *pairs
+	added  http.Header // see Added
 
 	wrote            bool // the response header has been written
 	open             bool // a script has written to the response without ending it

@@ -60,8 +60,8 @@ type Hooks struct {
 	Entry string
 	// All lists the hooks that a module can have.
 	All []string
-	// Any, RequestHandler, RequestModifier and FetchUpstream say which hooks the entry has.
-	Any, RequestHandler, RequestModifier, FetchUpstream bool
+	// Any, RequestHandler and RequestModifier say which hooks the entry has.
+	Any, RequestHandler, RequestModifier bool
 	// InFront is true if the entry is a Worker that runs in front of the service.
 	InFront bool
 	// Unused names the other modules that have hooks, but that nothing runs or imports.
@@ -79,12 +79,11 @@ func RouteHooks(route *resource.Route, h Hooks) (f Findings) {
 	}
 	changed := h.RouteChanged || h.EntryChanged
 	replacesService := h.RequestHandler && !h.InFront
-	responds := h.RequestHandler || h.FetchUpstream
 	onlyModules := !route.Proxies() && len(route.Use) == 0
 	switch {
 	case changed && !h.Any:
 		add(noHooks, "modules", ": module %s has none of the hooks %s", h.Entry, strings.Join(h.All, ", "))
-	case changed && onlyModules && !responds:
+	case changed && onlyModules && !h.RequestHandler:
 		add(
 			noTarget, "modules", " has no service, and module %s has no requestHandler, so its requests get 501",
 			h.Entry,

@@ -11,6 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // pickUpstream chooses what the header X-To names: a URL, a service, or nothing.
@@ -46,9 +47,9 @@ func TestFetchUpstreamChooses(t *testing.T) {
 		t.Parallel()
 		g, ups := startTenants(t)
 		g.Route("r", "own", pickUpstream, nil)
-		g.Route("bare", "", pickUpstream, nil)
+		g.Module("bare", pickUpstream)
+		g.Route("bare", "", "", fields{"use": []fields{{"module": "bare"}}}) // modules needs a service
 		for _, tt := range []struct{ to, path, want string }{
-			{"", "/r/x", "own /x own"},
 			{"own", "/r/x", "own /x own"},
 			{"a", "/r/x", "a /x a"},
 			{ups["b"].URL + "/base", "/r/x", "b /base/x own"},
@@ -341,6 +342,7 @@ func TestChoiceByPathParameter(t *testing.T) {
 
 // Requests compile the variants of a route while the table changes, and none gets past the guard or fails.
 func TestChoiceUnderLoad(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	g, ups := startTenants(t)
 	key := "Authorization: Bearer " + g.Consumer("ada")

@@ -76,9 +76,13 @@ func TestHeadersOfHooks(t *testing.T) {
 			}
 		}
 		g.Service("down", nil, harness.NewUpstream(t, "down", harness.Dead).URL)
+		want := "502 | hook"
+		if g.InModules() {
+			want = "502 | "
+		}
 		for name, after := range map[string]string{"down": "", "down-modified": "void 0"} {
 			g.Route(name, "down", headerModule(`ctx.setHeader("X-A", "hook")`, after), nil)
-			if got := gist(g.Do(harness.Request{URL: "/" + name}), "X-A"); got != "502 | hook" {
+			if got := gist(g.Do(harness.Request{URL: "/" + name}), "X-A"); got != want {
 				t.Errorf("%s: %s", name, got)
 			}
 		}
@@ -121,9 +125,9 @@ func TestHeadersOfHooksBesideSteps(t *testing.T) {
 		later fields
 		want  string
 	}{
-		"module":  {fields{"module": "inner"}, "200 | inner | Cookie"},
-		"removal": {fields{"module": "undo"}, "200 | up | Cookie"},
-		"cors":    {fixture.With("cors", fields{"origins": []string{"https://a.test"}}), "200 | outer | Cookie,Origin"},
+		"module":  {fields{"module": "inner"}, "200 | inner | Cookie,Accept"},
+		"removal": {fields{"module": "undo"}, "200 | up | Cookie,Accept"},
+		"cors":    {fixture.With("cors", fields{"origins": []string{"https://a.test"}}), "200 | outer | Cookie,Origin,Accept"},
 	} {
 		g.Route(name, "up", "", fixture.Use(outer, tt.later))
 		got := g.Do(harness.Request{
@@ -202,6 +206,52 @@ func TestReleasedDifferencesOfForms(t *testing.T) {
 			want = []string{"200 | a!", "200 | a", "502", "runs on 101: true", "200 | service", "/path/a"}
 		}
 		if diff := cmp.Diff(want, got); diff != "" {
+			t.Error(diff)
+		}
+	})
+}
+
+// A module in the field modules keeps a client from all upstreams by choosing none, and so does a route without a
+// service.
+func TestUpstreamThatIsNotChosen(t *testing.T) {
+	t.Parallel()
+	fixture.InBothForms(t, func(t *testing.T) {
+		t.Parallel()
+		g, ups := startTenants(t)
+		code := `const tenants = { a: "` + ups["a"].URL + `" };
+			export const fetchUpstream = (ctx) => tenants[ctx.request().headers.get("X-To")];`
+		g.Route("r", "own", code, nil)
+		g.Route("worded", "own", code+`export const errorHandler = () => new Response("", { status: 404 })`, nil)
+		g.Route("bare", "", code, nil)
+		got := []int{
+			g.Do(sentTo("a", "/r")).Status, g.Do(sentTo("x", "/r")).Status, g.Do(sentTo("x", "/worded")).Status,
+			g.Do(sentTo("a", "/bare")).Status, ups["own"].Requests(),
+		}
+		want := []int{200, 200, 200, 200, 2}
+		if g.InModules() {
+			want = []int{200, 500, 404, 501, 0}
+		}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Error(diff)
+		}
+	})
+}
+
+func TestHeadersThatHooksAdd(t *testing.T) {
+	t.Parallel()
+	fixture.InBothForms(t, func(t *testing.T) {
+		t.Parallel()
+		g := fixture.Start(t, harness.DefaultCaddyfile)
+		g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
+		g.Route("r", "up", headerModule(`const h = ctx.response().headers;
+			h.append("x-a", "1"); h.add("X-A", "2"); h.set("Vary", "Origin");
+			ctx.request().headers.add("X-B", "1"); h.set("X-B", "1"); h.add("X-B", "2")`, ""), nil)
+		want := "200 | 1,2,up | Origin,Cookie | 1,2"
+		if g.InModules() {
+			want = "200 | 1,2 | Origin | 1,2"
+		}
+		answer := g.Do(harness.Request{URL: "/r?header=X-A:up&header=Vary:Cookie&header=X-B:up"})
+		if diff := cmp.Diff(want, gist(answer, "X-A", "Vary", "X-B")); diff != "" {
 			t.Error(diff)
 		}
 	})

@@ -201,7 +201,7 @@ func ExplainChoices(m gateway.Match, a *explain.Answer) {
 			replaceable = replaceable || !ofService
 		}
 	}
-	if slices.Contains(a.Hooks, name) && (a.Service != "" || !slices.Contains(a.Hooks, "requestHandler")) {
+	if slices.Contains(a.Hooks, name) && a.Service != "" {
 		note(a.Module)
 	}
 }

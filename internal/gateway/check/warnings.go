@@ -17,9 +17,8 @@ func (c *checker) routeWarnings(route *resource.Route, modules []*resource.Modul
 	hooks := lint.Hooks{
 		Entry: prog.Entry(), All: hook.Names(), Any: script.HasHooks(prog),
 		RequestHandler: prog.Has(hook.RequestHandler), RequestModifier: prog.Has(hook.RequestModifier),
-		FetchUpstream: prog.Has(hook.FetchUpstream),
-		InFront:       route.Proxies() && script.RunsInFront(prog),
-		RouteChanged:  changed, EntryChanged: slices.Contains(c.put, modules[0]),
+		InFront:      route.Proxies() && script.RunsInFront(prog),
+		RouteChanged: changed, EntryChanged: slices.Contains(c.put, modules[0]),
 	}
 	mayReject := hooks.RequestModifier || hooks.InFront
 	hooks.Cached = changed && mayReject && c.caches(route) // the last is slow

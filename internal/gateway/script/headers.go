@@ -22,8 +22,7 @@ func (s *Runner) noteHeaders() {
 			continue
 		}
 		s.setHeaders = true
-		// A hook that adds to the header of an earlier step, such as Vary, replaces nothing.
-		replaces := len(before) == 0 || !hasPrefix(values, before) || name == "Set-Cookie"
+		replaces := name == "Set-Cookie" || !s.adds(name, before, values)
 		switch framing := slices.Contains(hook.Framing[:], name); {
 		case framing && before == nil:
 			delete(header, name)
@@ -34,6 +33,16 @@ func (s *Runner) noteHeaders() {
 			s.state.Decide().Headers = names
 		}
 	}
+}
+
+// adds reports whether the values of a header join the upstream's. They do if a hook has extended those of an earlier
+// step. Outside the field modules, they also do if it has appended them, and for Vary: without the upstream's, a CDN
+// would give one client's response to another.
+func (s *Runner) adds(name string, before, values []string) bool {
+	if len(before) > 0 && hasPrefix(values, before) {
+		return true
+	}
+	return s.last == nil && (name == "Vary" || slices.Equal(values, s.scope.Added(name)))
 }
 
 // KeepHeaders calls next, which may respond without the proxy, and removes what that adds to the headers of hooks.

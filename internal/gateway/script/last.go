@@ -50,9 +50,7 @@ func (s *Runner) passLast(target hook.Target) error {
 	}
 	err := s.last.Forward(s.w, s.r, s)
 	switch ctx := s.r.Context(); {
-	case err == nil:
-	case s.modifyErr == nil:
-		s.before = saveHeader(s.w.Header()) // as in pass
+	case err == nil, s.modifyErr == nil: // unlike in pass, an outage drops the hook's headers, such as Cache-Control
 	case errors.Is(s.modifyErr, hook.ErrBodyTooLarge): // the upstream's, not the client's
 		err = &httpmsg.StatusError{Status: http.StatusInternalServerError, Err: s.modifyErr}
 	case errors.Is(s.modifyErr, hook.ErrUpstreamBody) && ctx.Err() == nil:

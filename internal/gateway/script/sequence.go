@@ -60,12 +60,24 @@ func (s *Runner) handles() bool {
 	return s.prog.Has(hook.RequestHandler) && !yields
 }
 
+var errNoURL = errors.New(
+	"fetchUpstream returned no URL: to fall back to the route's service, list the module in use instead of modules",
+)
+
 // fetchUpstream runs that hook, if there is one. A module that serves routes with and without a service can rely on
 // ctx.service() in it, because it is skipped where only requestHandler can respond.
+//
+// In the field modules, it needs a service and must choose, because modules there rely on the failure to keep out
+// unknown tenants.
 func (s *Runner) fetchUpstream() (target hook.Target, err error) {
-	if s.prog.Has(hook.FetchUpstream) && (s.hasService || !s.handles()) {
+	inModules := s.last != nil // a step with origin: true cannot have this hook
+	applies := s.hasService || !inModules && !s.handles()
+	if applies && s.prog.Has(hook.FetchUpstream) {
 		err = s.run(hook.FetchUpstream, func(vm *js.VM) (err error) {
 			target, err = s.scope.FetchUpstream(vm)
+			if undecided := target == (hook.Target{}) && !s.scope.Answered(); inModules && undecided {
+				return cmp.Or(err, errNoURL)
+			}
 			return err
 		})
 	}

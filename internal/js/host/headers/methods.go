@@ -76,7 +76,11 @@ func entries(c *cache, call goja.FunctionCall) goja.Value {
 func add(c *cache, call goja.FunctionCall) goja.Value {
 	v := c.of(call.This)
 	name := v.changing(c.name("headers.add", call.Argument(0).String()))
-	v.h[name] = append(v.h[name], Value(c.vm, call.Argument(1)))
+	value := Value(c.vm, call.Argument(1))
+	v.h[name] = append(v.h[name], value)
+	if owner, ok := v.guard.(interface{ NoteAdded(*View, string, string) }); ok {
+		owner.NoteAdded(v, name, value)
+	}
 	return goja.Undefined()
 }
 
