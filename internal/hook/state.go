@@ -2,6 +2,7 @@ package hook
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
@@ -58,6 +59,7 @@ type bags struct {
 
 	decisions  Decisions
 	background func() (failed bool)
+	lookups    []string // see frame.NoteLookup
 }
 
 // Background returns a function that waits for the ctx.waitUntil work of all hooks, or nil if there is none. The
@@ -89,6 +91,7 @@ func (s *State) Clone() State {
 	out.values = maps.Clone(s.values)
 	if s.kept != nil {
 		kept := *s.kept
+		kept.lookups = slices.Clone(kept.lookups)
 		out.kept = &kept
 	}
 	return out

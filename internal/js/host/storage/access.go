@@ -44,6 +44,8 @@ type access struct {
 	caller Caller
 	module module
 	shared bool // the option of that name
+
+	provided bool // the call writes a provided value, or may read one
 }
 
 func (c *Cache) accessOf(vm *js.VM, shared bool) *access {
@@ -51,7 +53,7 @@ func (c *Cache) accessOf(vm *js.VM, shared bool) *access {
 	if scope, ok := vm.Scope().(interface{ Table() uint64 }); ok {
 		caller.Table = cmp.Or(caller.Table, scope.Table())
 	}
-	return &access{c, caller, module{vm.Program().Entry(), vm.Program().Imported}, shared}
+	return &access{c, caller, module{vm.Program().Entry(), vm.Program().Imported}, shared, false}
 }
 
 // resolve returns k in the caller's generation. Unless that is the live one, it also returns the change that separates
@@ -95,14 +97,16 @@ func (a *access) get(k key) []byte {
 		return e.value
 	}
 	// A canary runs no schedules, so it could not compute their values itself.
-	if e, ok := a.lookup(k.live()); ok && (e.scheduled || !a.owns(changes, k, e)) {
+	e, ok := a.lookup(k.live())
+	inherited := e.scheduled || e.provided && a.provided
+	if ok && (inherited || !a.owns(changes, k, e)) {
 		return e.value
 	}
 	return nil
 }
 
 func (a *access) set(k key, value []byte, expires time.Time) {
-	e := entry{value, expires, []module{a.module}, a.shared, a.caller.Scheduled}
+	e := entry{value, expires, []module{a.module}, a.shared, a.caller.Scheduled, a.provided}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	k, _ = a.resolve(k)

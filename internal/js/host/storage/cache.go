@@ -55,6 +55,7 @@ type entry struct {
 	writers   []module  // of this value, then of those that it has replaced
 	shared    bool      // the option of that name
 	scheduled bool      // whether a scheduled job has written it
+	provided  bool      // see provided.go
 }
 
 // valid reports whether the entry has not expired.

@@ -29,6 +29,7 @@ func (c *Cache) join(vm *js.VM, call goja.FunctionCall) goja.Value {
 	ttl, shared := readOptions(vm, getOrSet, call.Argument(2))
 	a := c.accessOf(vm, shared)
 	k := a.keyOf(vm, getOrSet, call.Argument(0))
+	noteLookup(vm, k)
 	native.Callback(vm, getOrSet, call.Argument(1))
 	if _, later := goja.AssertFunction(ttl); !later {
 		lifetime(vm, getOrSet, ttl) // an invalid option also fails when the value is cached

@@ -48,6 +48,7 @@ func (c *Cache) setCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	ttl, shared := readOptions(vm, "setCache", call.Argument(2))
 	a := c.accessOf(vm, shared)
 	k := a.keyOf(vm, "setCache", call.Argument(0))
+	a.provided = provides(vm, k, call.Argument(2))
 	lives := lifetime(vm, "setCache", ttl)
 	data := encode(vm, "setCache", call.Argument(1))
 	s := a.storeFor(vm, k)
@@ -131,6 +132,8 @@ func describe(v goja.Value) string {
 func (c *Cache) getCache(vm *js.VM, call goja.FunctionCall) goja.Value {
 	a := c.accessOf(vm, false)
 	k := a.keyOf(vm, "getCache", call.Argument(0))
+	a.provided = true
+	noteLookup(vm, k)
 	data := a.storeFor(vm, k).get(k)
 	if data == nil {
 		return goja.Null()
