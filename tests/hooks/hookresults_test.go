@@ -229,6 +229,7 @@ func TestHandlerResults(t *testing.T) {
 
 // TestServiceHookResults checks hooks around an upstream that echoes requests.
 func TestServiceHookResults(t *testing.T) {
+	t.Parallel()
 	fixture.InBothForms(t, testServiceHookResults)
 }
 

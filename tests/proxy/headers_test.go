@@ -32,6 +32,7 @@ func leave(t *testing.T, url string, until func() bool) error {
 // What upstreams get to see of a request: section 2.4 of the reference of the original DGate,
 // with what was mended. An empty wanted value means that the field is absent.
 func TestRequestHeaders(t *testing.T) {
+	t.Parallel()
 	fixture.InBothForms(t, testRequestHeaders)
 }
 
@@ -157,6 +158,7 @@ func testRequestHeaders(t *testing.T) {
 
 // What clients get to see of an upstream's answer.
 func TestResponseHeaders(t *testing.T) {
+	t.Parallel()
 	fixture.InBothForms(t, testResponseHeaders)
 }
 
@@ -244,6 +246,7 @@ func testResponseHeaders(t *testing.T) {
 
 // The protocols that a service's URL and options ask for.
 func TestUpstreamProtocols(t *testing.T) {
+	t.Parallel()
 	plain, tls := harness.NewUpstream(t, "plain", harness.HTTP), harness.NewUpstream(t, "tls", harness.TLS)
 	at := func(scheme string, u *harness.Upstream) string {
 		_, rest, _ := strings.Cut(u.URL, "://")

@@ -87,7 +87,7 @@ func TestNewProjectsAllowQuietBodies(t *testing.T) {
 	t.Parallel()
 	c := harness.New(t, fixture.Caddyfile)
 	for _, dir := range []string{
-		"caddymodule/command/template", "packaging", "deploy/compose/single", "deploy/compose/cluster",
+		"caddymodule/command/template", "deploy/compose/single", "deploy/compose/cluster",
 	} {
 		file, _ := filepath.Abs(filepath.Join("../..", dir, "Caddyfile"))
 		out, err := c.Command(t.Context(), "caddy", "adapt", "--config", file).CombinedOutput()

@@ -9,6 +9,7 @@ import (
 
 // With stripPath, a trailing slash that the wildcard matches reaches the upstream.
 func TestStripPathKeepsMatchedSlash(t *testing.T) {
+	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	g := fixture.Start(t, fixture.Caddyfile)
 	g.Put("service", "s", fields{"urls": []string{up.URL + "/v1"}})
