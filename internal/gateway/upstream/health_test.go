@@ -223,22 +223,16 @@ func TestResendAfterStaleConnection(t *testing.T) {
 	}
 }
 
-// PUT and DELETE survive an idle close of their only upstream. After any other failure, they do not return to it.
-func TestUnsafeRequestAfterStaleConnection(t *testing.T) {
+// An upstream that drops a reused connection may have run the request, so only another one gets it.
+func TestUnsafeRequestLeavesStaleUpstream(t *testing.T) {
 	t.Parallel()
-	for _, tt := range []struct {
-		method, mode            string
-		retries, status, visits int
-	}{
-		{http.MethodDelete, stale, 3, http.StatusOK, 2},
-		{http.MethodPut, stale, 1, http.StatusOK, 2},
-		{http.MethodDelete, stale, 0, http.StatusBadGateway, 1},
-		{http.MethodPost, stale, 3, http.StatusBadGateway, 1},
-		{http.MethodDelete, hangsUp, 3, http.StatusBadGateway, 1},
-	} {
-		status, _, visits := newFleet(resource.Service{Retries: tt.retries}, tt.mode).send(t.Context(), tt.method, "")
-		if status != tt.status || len(visits) != tt.visits {
-			t.Errorf("%+v: %d after %v", tt, status, visits)
+	for _, method := range []string{http.MethodDelete, http.MethodPut} {
+		for upstreams, want := range map[int]int{1: http.StatusBadGateway, 2: http.StatusOK} {
+			f := newFleet(resource.Service{Retries: 3}, slices.Repeat([]string{stale}, upstreams)...)
+			status, from, visits := f.send(t.Context(), method, "")
+			if status != want || from == "0" || len(visits) != upstreams {
+				t.Errorf("%s with %d upstreams: %d after %v", method, upstreams, status, visits)
+			}
 		}
 	}
 }

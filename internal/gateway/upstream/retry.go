@@ -151,14 +151,14 @@ func (x *Exchange) failed(req *http.Request, err error) (again bool, _ error) {
 	prompt := x.waited < longWait && !isTimeout(err)
 	closedAsIdle := x.Stale && !x.fresh && prompt
 	x.fresh = x.fresh || closedAsIdle // so that this exception applies only once
-	if seen && !closedAsIdle {        // the request may have run, or even have caused the failure
+	// A quick crash looks the same as an idle close, so only a request without effects may return to this upstream.
+	mayReturn := closedAsIdle && isSafe(req.Method) && x.body.empty()
+	if seen && !mayReturn { // the request may have run, or even have caused the failure
 		if x.done = append(x.done, x.withAddress(x.target.Dial)...); !x.hasNext() {
 			return false, failure
 		}
 	}
-	// A quick crash looks the same as an idle close, so PUT and DELETE are repeated only if retries allows it.
-	harmless := isSafe(req.Method) && x.body.empty()
-	if closedAsIdle && harmless && x.resend(max(x.maxResends(), 1)) {
+	if mayReturn && x.resend(max(x.maxResends(), 1)) {
 		// A sticky session stays where it is, unless that would take the only retry.
 		x.same = int(x.Attempts.resent) != x.maxResends() || len(x.targets) == 1
 		return true, failure
