@@ -205,7 +205,7 @@ func (a *App) Provision(ctx caddy.Context) (err error) {
 		return err
 	}
 	a.key, a.acquired = key, true
-	if a.config, err = a.node.NewConfig(ctx, a); err != nil {
+	if a.config, err = a.node.NewConfigFor(ctx, a); err != nil {
 		return err
 	}
 	a.policies = handlers.NewPolicies(ctx, a.node.Fetch, a.node.Data, a.node.Data)

@@ -63,6 +63,10 @@ func (a *autopilot) logReachability(servers []raft.Server, errs map[string]error
 			continue
 		}
 		fields := a.named(server.ID, a.whereIs(server))
+		// The task also ends when the member is removed, or when this node stops leading.
+		fields = append(fields, event.StateWhile(event.Subject{Task: "member", Name: fields[0].String}, func() bool {
+			return a.contacts.of(string(server.ID)).missed
+		}))
 		if silent {
 			a.log().Warn(
 				"a node is unreachable: start it, or if it is lost, remove it with dgate-cli cluster remove",

@@ -73,8 +73,11 @@ type Config struct {
 }
 
 // NewConfig returns the Config for ctx and registers its metrics and event handlers. It does not change the node's
-// settings. The JSON of app is compared with that of the next configuration.
-func (n *Node) NewConfig(ctx caddy.Context, app any) (*Config, error) {
+// settings.
+func (n *Node) NewConfig(ctx caddy.Context) (*Config, error) { return n.NewConfigFor(ctx, struct{}{}) }
+
+// NewConfigFor is like [Node.NewConfig]. The event of a reload says which members of the JSON of app have changed.
+func (n *Node) NewConfigFor(ctx caddy.Context, app any) (*Config, error) {
 	if err := ctx.GetMetricsRegistry().Register(n.metrics); err != nil {
 		return nil, err
 	}
