@@ -26,7 +26,7 @@ type Match struct {
 	port      int        // see [PortOf]
 }
 
-// ByPort, in place of the name of a namespace, selects it among the domains that list the request's local port.
+// ByPort replaces the name of a namespace, to select it among the domains that list the request's local port.
 const ByPort = "/port"
 
 // PortOf returns the port whose domains apply to a request, which is 0 unless ns is [ByPort].

@@ -29,9 +29,9 @@ func verifyAltName(chain []*x509.Certificate, roots *x509.CertPool, names []stri
 	if _, err := leaf.Verify(options); err != nil {
 		return err
 	}
-	uris := make([]string, len(leaf.URIs))
-	for i, u := range leaf.URIs {
-		uris[i] = u.String()
+	var uris []string
+	for _, u := range leaf.URIs {
+		uris = append(uris, u.String())
 	}
 	for _, name := range names {
 		isURI := strings.Contains(name, ":")

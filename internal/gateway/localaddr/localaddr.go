@@ -42,6 +42,6 @@ func embedded(conn net.Conn) net.Conn {
 	if err != nil || !value.CanInterface() {
 		return nil
 	}
-	inner, _ := value.Interface().(net.Conn)
+	inner, _ := reflect.TypeAssert[net.Conn](value)
 	return inner
 }
