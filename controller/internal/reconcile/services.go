@@ -88,7 +88,7 @@ func (s *services) sync(ctx context.Context, out dgate.Outcome) (map[object.Ref]
 		service, _ := s.cluster.Get(ref).(*corev1.Service)
 		var err error
 		// Until its resources are stored, a new port may still lead to the Gateway that had it before.
-		if pending, ok := out.Pending[g.Ref]; !ok || pending.Stored {
+		if pending, ok := out.Pending[g.Ref]; (!ok || pending.Stored) && !g.Unaddressable {
 			service, err = s.apply(ctx, ref, g, service)
 		}
 		exposures[g.Ref] = exposureOf(ref, service, g.Address, err)

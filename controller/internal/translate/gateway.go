@@ -153,6 +153,7 @@ func (g *gateway) writeStatus() {
 		noneServes = cmp.Or(refused, unresolved)
 	}
 	badType, unusable := g.chooseAddress()
+	g.Unaddressable = badType != nil
 	accepted := condition("Accepted", g.closed, badType, noneAccepted)
 	if accepted.True && refused != nil {
 		accepted.Reason, accepted.Message = refused.reason, refused.message

@@ -54,6 +54,9 @@ type Gateway struct {
 	Ports    []Port
 	// Address is the IP address to ask the load balancer for, or "".
 	Address string
+	// Unaddressable is set if it asks for a kind of address that a Service cannot have. It must not get another one
+	// instead, which could be public.
+	Unaddressable bool
 }
 
 type translation struct {

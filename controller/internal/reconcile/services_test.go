@@ -1,0 +1,58 @@
+package reconcile
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"reflect"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/dgate"
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+	"github.com/dgate-io/caddy-dgate/controller/internal/translate"
+)
+
+func TestWhenGatewayGetsService(t *testing.T) {
+	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		applied, _ := io.ReadAll(r.Body)
+		w.Header().Set("Content-Type", "application/json")
+		w.Write(applied)
+	}))
+	defer api.Close()
+	for _, c := range []struct {
+		address      gatewayv1.AddressType
+		stored, want bool
+	}{{"IPAddress", true, true}, {"IPAddress", false, false}, {"NamedAddress", true, false}} {
+		admin := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: "dgate", Name: "admin"}}
+		controller, err := New(&rest.Config{Host: api.URL}, Options{AdminService: object.RefOf("Service", admin)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		cached := controller.cluster.informers["Service"].GetStore()
+		cached.Add(admin)
+		result := translate.Translate(translate.Input{SparePorts: 1, Objects: object.Map{
+			{Kind: "GatewayClass"}: &gatewayv1.GatewayClass{},
+			{Kind: "Gateway"}: &gatewayv1.Gateway{Spec: gatewayv1.GatewaySpec{
+				Addresses: []gatewayv1.GatewaySpecAddress{{Type: &c.address}},
+				Listeners: []gatewayv1.Listener{{Port: 80, Protocol: "HTTP"}},
+			}},
+		}})
+		s, pending := newServices(controller), map[object.Ref]dgate.Pending{{Kind: "Gateway"}: {Stored: c.stored}}
+		_, err = s.sync(t.Context(), dgate.Outcome{Result: result, Pending: pending})
+		if err != nil || (len(s.applied) == 1) != c.want {
+			t.Errorf("%+v: got %d Services, and the error %v", c, len(s.applied), err)
+		}
+		// The next leader learns the ports from the Service.
+		for _, applied := range s.applied {
+			applied.result.Namespace = admin.Namespace
+			if cached.Add(applied.result); !reflect.DeepEqual(s.ports(), result.Ports) {
+				t.Errorf("got the ports %v, want %v", s.ports(), result.Ports)
+			}
+		}
+	}
+}
