@@ -89,6 +89,20 @@ func (n *Node) trafficBefore(ctx context.Context, rec *candidate.Record) map[can
 	return routes
 }
 
+// subtractCanary removes the canary's first requests from the earlier traffic. Statistics have steps of 10 seconds, so
+// they include what it has served by the time of the query, and its own failures would count as the usual rate.
+func subtractCanary(earlier map[candidate.Route]candidate.Earlier, counts candidate.Counts) {
+	for _, served := range counts.Routes {
+		route := candidate.Route{Namespace: served.Namespace, Name: served.Name}
+		if e, ok := earlier[route]; ok {
+			e.Failures -= min(e.Failures, served.Canary.Failures)
+			e.Rejected -= min(e.Rejected, served.Canary.Rejected)
+			e.Requests = max(e.Requests-min(e.Requests, served.Canary.Requests), e.Failures+e.Rejected)
+			earlier[route] = e
+		}
+	}
+}
+
 // abort stores the abort of the canary, which ends it on all nodes. If several nodes abort it at once, only the one
 // whose write succeeds logs the warning and emits abortedEvent.
 func (p *canaryPilot) abort(ctx context.Context, rec *candidate.Record, reason string, outdated bool) {

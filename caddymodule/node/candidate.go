@@ -152,7 +152,9 @@ func (n *Node) followCandidate(ctx context.Context, t *gateway.Candidate) {
 	var pilot *canaryPilot
 	if t.Record.Mode == candidate.Canary && t.Record.Aborted == "" {
 		pilot = &canaryPilot{node: n}
-		t.Tally.SetEarlier(n.trafficBefore(ctx, t.Record))
+		earlier := n.trafficBefore(ctx, t.Record)
+		subtractCanary(earlier, t.Tally.Counts())
+		t.Tally.SetEarlier(earlier)
 	}
 	if t.Record.Mode == candidate.Rehearsal {
 		t.Tally.SetInUse(n.changesInUse(ctx, t))
