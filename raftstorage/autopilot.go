@@ -141,8 +141,12 @@ func (a *autopilot) look(ctx context.Context, servers []raft.Server, records map
 	for i, server := range servers {
 		id := string(server.ID)
 		known := a.contacts.of(id)
+		edge := known.said.Edge // a server that is joining has no record yet
+		if record, ok := records[id]; ok {
+			edge = record.Role == Edge
+		}
 		c := candidate{
-			id: id, voter: server.Suffrage == raft.Voter, edge: records[id].Role == Edge, level: known.said.Level,
+			id: id, voter: server.Suffrage == raft.Voter, edge: edge, level: known.said.Level,
 			reach: notAsked, downtime: known.downtime(),
 			storage: known.said.Storage, apart: apart(problems[id], known.calledFrom(), a.whereIs(server)),
 			dialled: now.Sub(known.called) < pulseValidity,

@@ -108,3 +108,20 @@ func TestDeadVoterStaysUntilReplaced(t *testing.T) {
 	)
 	write(t, c.nodes[0], service("a", "http://a"))
 }
+
+// A joining server is in the raft configuration before its member record, which has its role, is written.
+func TestEdgeWithoutRecordIsNotPromoted(t *testing.T) {
+	t.Parallel()
+	c := alone(t)
+	c.grow(2, 1, func(_ int, cfg *Config) { cfg.Cluster.Edge = true })
+	a := mustStore(t, c.nodes[0]).membership.autopilot
+	var candidates []candidate
+	c.eventually("be healthy", func() bool {
+		candidates = a.look(t.Context(), a.servers(), nil)
+		return len(candidates) == 2 && candidates[1].healthProblem(a.usedLevel(), 0) == ""
+	})
+	candidates[1].reach = ""
+	if next, _ := promotion(candidates, true, a.usedLevel(), 0); next != "" {
+		t.Errorf("the edge %s would become a voter", next)
+	}
+}
