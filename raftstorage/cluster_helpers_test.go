@@ -22,6 +22,9 @@ func brisk() *timing {
 	return &t
 }
 
+// stableLeader lets a leader keep its lease on a busy machine, for tests of calls that fail if the leader changes.
+func stableLeader(_ int, cfg *Config) { cfg.timing.election = 5 * time.Second }
+
 // cluster is several nodes in one process, each with its directory and its port.
 type cluster struct {
 	t      testing.TB

@@ -144,7 +144,7 @@ func TestRotation(t *testing.T) {
 		t.Skip("runs a cluster for seconds")
 	}
 	t.Parallel()
-	c := newCluster(t, 3, func(_ int, cfg *Config) { cfg.timing.election = 5 * time.Second }) // also on a busy machine
+	c := newCluster(t, 3, stableLeader)
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	for i, n := range c.nodes {

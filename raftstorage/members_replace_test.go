@@ -85,8 +85,8 @@ func TestReplacingEveryNode(t *testing.T) {
 
 func TestRemovalKeepsQuorum(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
-	c.grow(3, 3)
+	c := newCluster(t, 1, joining, stableLeader)
+	c.grow(3, 3, stableLeader)
 	leader := c.leads()
 	stop(t, c.nodes[(leader+1)%3])
 	alive := c.nodes[(leader+2)%3]
@@ -107,7 +107,7 @@ func TestRemovalKeepsQuorum(t *testing.T) {
 // Of two servers that are removed at the same time, the second stays if the cluster needs it then.
 func TestRemovalsAtOnce(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 4)
+	c := newCluster(t, 4, stableLeader)
 	leader := c.leads()
 	stop(t, c.nodes[(leader+1)%4])
 	errs := make(chan error)
@@ -123,8 +123,8 @@ func TestRemovalsAtOnce(t *testing.T) {
 
 func TestLeavingOnExit(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
-	c.grow(3, 3, func(_ int, cfg *Config) { cfg.Cluster.LeaveOnExit = true })
+	c := newCluster(t, 1, joining, stableLeader)
+	c.grow(3, 3, stableLeader, func(_ int, cfg *Config) { cfg.Cluster.LeaveOnExit = true })
 	stop(t, c.nodes[1])
 	stop(t, c.nodes[2])
 	if st := c.nodes[0].Status(); st.Members != 1 {

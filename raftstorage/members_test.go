@@ -172,8 +172,8 @@ func TestRemovingAndLeaving(t *testing.T) {
 
 func TestShrinking(t *testing.T) {
 	t.Parallel()
-	c := alone(t)
-	c.grow(3, 3)
+	c := newCluster(t, 1, joining, stableLeader)
+	c.grow(3, 3, stableLeader)
 	write(t, c.nodes[0], service("a", "http://a"))
 	must(t, c.nodes[2].Leave(t.Context()))
 	must(t, c.nodes[1].Leave(t.Context()))

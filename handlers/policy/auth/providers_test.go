@@ -162,8 +162,13 @@ func TestBusyProviderKeepsSession(t *testing.T) {
 			down.Store(true)
 			b.want(html, s.URL, 503, "")
 			down.Store(false)
-			for _, r := range s.policy.provider.renewals.Values() {
-				r.attempted = time.Time{}
+			// go-oidc hands out the error of a key request until that request's goroutine has ended. Without the pause
+			// between renewals, the next one can be earlier than that.
+			for status, end := 503, time.Now().Add(time.Minute); status == 503 && time.Now().Before(end); {
+				for _, r := range s.policy.provider.renewals.Values() {
+					r.attempted = time.Time{}
+				}
+				status, _ = b.get(html, s.URL)
 			}
 			b.want(html, s.URL, 200, "ada")
 		})
