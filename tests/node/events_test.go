@@ -3,6 +3,7 @@ package node
 import (
 	"crypto/elliptic"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -36,12 +37,11 @@ func breakable(t *testing.T, working http.Handler) (url string, broken *atomic.B
 // Dependencies break and recover in a random order. After each step, exactly the broken ones are failing.
 func TestNothingFailsSilently(t *testing.T) {
 	t.Parallel()
-	fixture.InBothForms(t, testNothingFailsSilently)
+	fixture.InBothForms(t, func(t *testing.T) { testNothingFailsSilently(t, seedtest.Rand(7, 1)) })
 }
 
-func testNothingFailsSilently(t *testing.T) {
+func testNothingFailsSilently(t *testing.T, random *rand.Rand) {
 	t.Parallel()
-	random := seedtest.Rand(7, 1)
 	g := fixture.Start(t, fixture.Caddyfile)
 	g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
 	broken := map[string]*atomic.Bool{}
