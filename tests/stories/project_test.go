@@ -14,6 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // hasMembers fails unless a gateway has exactly these resources, apart from documents, the namespace default and the
@@ -84,6 +85,7 @@ func (p *project) start(c *harness.Caddy, options string) {
 }
 
 func TestProjectWriters(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	for i, writer := range []string{"dev", "restart", "reload", "rehearsal", "canary"} {
 		rnd := seedtest.Rand(1, uint64(i))
@@ -128,6 +130,7 @@ func TestProjectWriters(t *testing.T) {
 
 // Each version reaches only one node. Another then reloads the files that it still has.
 func TestProjectInCluster(t *testing.T) {
+	mark.Racing(t)
 	t.Parallel()
 	rnd := seedtest.Rand(1, 2)
 	var nodes [3]*harness.Caddy
