@@ -112,7 +112,8 @@ func start(t *testing.T) *fixture {
 
 func (f *fixture) startCaddy() {
 	cmd := exec.CommandContext(f.Context(), caddyPath(f.T), "run", "--config", "-", "--adapter", "caddyfile")
-	cmd.Stdin, cmd.Env = strings.NewReader(fmt.Sprintf(caddyfile, f.ip)), []string{"HOME=" + f.TempDir()}
+	cmd.Stdin = strings.NewReader(fmt.Sprintf(caddyfile, f.ip))
+	cmd.Env = []string{"HOME=" + f.TempDir(), "TMPDIR=" + f.TempDir()} // it is killed, and cannot delete its files
 	stderr, err := cmd.StderrPipe()
 	f.check(err)
 	f.check(cmd.Start())
