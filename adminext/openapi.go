@@ -62,7 +62,7 @@ var parameters = map[string]struct{ typ, help string }{
 	"by":             {"string", "plan lists a row of usage for each plan."},
 	"period":         {"string", "current (default), previous, or a month such as 2026-12."},
 	"rehearse":       {"string", "Duration of a rehearsal, such as 60s."},
-	"route":          {"string", "Only this route."},
+	"route":          {"string", "Only this route. In statistics, (none) selects unmatched requests."},
 	"service":        {"string", "Only this service."},
 	"since":          {"string", "Start: a duration before now, such as 1h, or an RFC 3339 time."},
 	"sort":           {"string", "failures (default) or requests."},

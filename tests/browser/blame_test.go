@@ -62,14 +62,17 @@ func TestOverviewBlame(t *testing.T) {
 	p.await(`!document.querySelector(".inspector .changes").textContent.includes("changed service")`)
 	p.see(".causes li", "Stored details")
 
+	p.press(".ranking.routes button", "(no route)")
+	p.see(".causes li", "/nowhere")
+
 	// The mouse is on Live's list before the stored requests arrive.
 	p.run(`{
 		const send = fetch, held = new Promise((go) => (globalThis.release = go));
 		globalThis.fetch = async (url, options) => (url.pathname.endsWith("/failures") && await held, send(url, options));
 		"";
 	}`)
-	p.press(".ranking.routes a", "(no route)")
-	p.see(".live .head", "since the console was opened")
+	p.press(".inspector .links a", "List the requests")
+	p.await(`!!document.querySelector(".live .list-head + *")`)
 	p.run(
 		`(document.querySelector(".live .list-head + *").dispatchEvent(new PointerEvent("pointerenter", { pointerType: "mouse" })), "")`,
 	)

@@ -12,6 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
+const listedOutages = `[...document.querySelectorAll(".outages b")].map((e) => e.textContent).sort().join()`
+
 // Routes that fail with 4xx are outages, but a scanner's requests are not. Their causes may be older changes.
 func TestOutages(t *testing.T) {
 	t.Parallel()
@@ -39,7 +41,7 @@ func TestOutages(t *testing.T) {
 		put(t, c, r[0]+"/default/"+r[1], r[2])
 	}
 	nextBar(t, c)
-	for _, path := range []string{"/home", "/pay", "/keyed", "/quota"} {
+	for _, path := range []string{"/home", "/pay", "/keyed", "/keyed", "/quota"} {
 		send(t, c, round, path, shopKey, http.StatusOK)
 	}
 	nextBar(t, c)
@@ -56,8 +58,7 @@ func TestOutages(t *testing.T) {
 		send(t, c, 1, "/quota", shopKey, http.StatusTooManyRequests)
 	}
 	p := openConsole(t, b, c.Site)
-	const listed = `[...document.querySelectorAll(".outages b")].map((e) => e.textContent).sort().join()`
-	p.await(listed + ` === "keyed,moved,pay,quota"`)
+	p.await(listedOutages + ` === "keyed,moved,pay,quota"`)
 	p.see(".totals .bad", "160")
 	p.see(".upstreams", "billingresponds 401")
 
@@ -73,7 +74,61 @@ func TestOutages(t *testing.T) {
 	nextBar(t, c)
 	send(t, c, 2*round, "/pay", "", http.StatusOK)
 	p.show("#/overview/15m")
-	p.await(listed + ` === "keyed,moved,quota"`)
+	p.await(listedOutages + ` === "keyed,moved,quota"`)
+}
+
+// Neither routine failures nor a scanner hide an outage, and unrelated changes do not hide its cause.
+func TestOutagesAmongNoise(t *testing.T) {
+	t.Parallel()
+	const guarded = 10
+	b := newBrowser(t)
+	c := harness.Start(t, consoleFile)
+	price := moduleOf(`import { vat } from "rates"; export const requestHandler = () => Response.json(vat.eur);`)
+	for _, r := range [][2]string{
+		{"service/default/app", `{"urls": ["` + harness.NewUpstream(t, "up", harness.HTTP).URL + `"]}`},
+		{"secret/default/token", `{"data": "first"}`},
+		{"module/default/rates", moduleOf(`export const vat = { eur: 19 };`)},
+		{"module/default/price", `{"imports": ["rates"], ` + price[1:]},
+		{"route/default/price", `{"paths": ["/price"], "use": [{"module": "price"}]}`},
+		{"route/default/home", `{"paths": ["/home"], "service": "app"}`},
+		{"route/default/docs", `{"paths": ["/docs"], "service": "app"}`},
+		{"route/default/flaky", `{"paths": ["/flaky"], "service": "app", "use": [{"key-auth": {}}]}`},
+		{"consumer/default/globex", `{}`},
+		{"key/default/globex", `{"consumer": "globex", "value": "` + shopKey + `"}`},
+	} {
+		put(t, c, r[0], r[1])
+	}
+	for i := range guarded {
+		route := fmt.Sprintf(`{"paths": ["/admin%d"], "service": "app", "use": [{"key-auth": {}}]}`, i)
+		put(t, c, fmt.Sprint("route/default/admin", i), route)
+	}
+	nextBar(t, c)
+	send(t, c, 600, "/home", "", http.StatusOK)
+	send(t, c, 30, "/price", "", http.StatusOK)
+	send(t, c, 60, "/docs", "", http.StatusOK)
+	send(t, c, 3, "/flaky", shopKey, http.StatusOK) // too few to say that it usually succeeds
+	nextBar(t, c)
+	for i := range guarded {
+		send(t, c, 5, fmt.Sprint("/admin", i), "", http.StatusUnauthorized)
+	}
+	put(t, c, "module/default/rates", moduleOf(`export const vat = null;`))
+	put(t, c, "route/default/docs", `{"paths": ["/dosc"], "service": "app"}`)
+	put(t, c, "consumer/default/unrelated", `{}`)
+	for range 30 {
+		send(t, c, 20, "/home", "", http.StatusOK)
+		send(t, c, 3, "/flaky", shopKey, http.StatusOK)
+		send(t, c, 1, "/flaky?status=400", shopKey, http.StatusBadRequest)
+		send(t, c, 1, "/price", "", http.StatusInternalServerError)
+		send(t, c, 1, "/docs", "", http.StatusNotFound)
+	}
+	p := openConsole(t, b, c.Site)
+	p.await(listedOutages + ` === "(no route),price"`)
+	p.press(".outages b", "price")
+	p.see(".began ~ .changes li:first-child", "last change of module rates")
+	p.see(".last-changes", "secret default/token")
+	p.press(".outages b", "(no route)")
+	p.see(".causes li:first-child", "no route for /docs")
+	p.see(".began ~ .changes li:first-child", "changed route default/docs")
 }
 
 func TestOutagesNameTheirCause(t *testing.T) {

@@ -18,6 +18,8 @@ const (
 	MaxRows = 1000
 	// maxPoints is the number of steps in a range, if the data allows it.
 	maxPoints = 360
+	// noRoute is the [Query.Route] of unmatched requests. No route can have this name.
+	noRoute = "(none)"
 )
 
 // Query selects statistics or failed requests. Empty fields select everything.
@@ -119,7 +121,7 @@ func (r *Recorder) timeline(q *Query, now time.Time) timeline {
 	t := timeline{from, step, make([]Counts, max(to-from, 0)/step)}
 	first, end = h.span(from, to)
 	h.scan(h.frames[first:end], func(k Key) bool {
-		return k.Kind == kind && passes(name, k.Name) && q.Sees(k.Namespace)
+		return k.Kind == kind && passes(name, cmp.Or(k.Name, noRoute)) && q.Sees(k.Namespace)
 	},
 		func(f *frame, record *reader) { record.addTo(&t.Points[(f.Start-from)/step]) })
 	return t
@@ -230,7 +232,7 @@ func (h *history) ranked(frames []frame, q *Query) []Key {
 // selects reports whether a failed request matches the query. Like the counts, it goes by the end of the request.
 func (q *Query) selects(e *tail.Event) bool {
 	inPeriod := !e.End().Before(q.From) && (q.To.IsZero() || e.End().Before(q.To))
-	inScope := q.Sees(e.Namespace) && passes(q.Route, e.Route) && passes(q.Service, e.Service)
+	inScope := q.Sees(e.Namespace) && passes(q.Route, cmp.Or(e.Route, noRoute)) && passes(q.Service, e.Service)
 	byClient := passes(q.Consumer, e.Consumer) || passes(q.Consumer, e.User)
 	inStatusRange := e.Status >= q.MinStatus && (q.MaxStatus == 0 || e.Status <= q.MaxStatus)
 	return inPeriod && inScope && byClient && inStatusRange

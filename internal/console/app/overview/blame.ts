@@ -5,7 +5,7 @@ import { clock } from "../shared/format.ts";
 import { changeList, ChangeLog, type Entry, isEvent, keyOf, timeOf } from "./changes.ts";
 import { bySubject, subjectOf } from "./events.ts";
 import type { Finding, Suspect } from "./findings.ts";
-import { lastChanges } from "./lastchanges.ts";
+import { anySecret, lastChanges } from "./lastchanges.ts";
 import { type Onset, onset } from "./onset.ts";
 
 /** How many entries are listed. Without a time to begin at, older ones say little. */
@@ -26,6 +26,12 @@ function reaches(entry: Entry, namespace: string): boolean {
 function creates(entry: Entry, { namespace, route }: Suspect = {}): boolean {
   const created = isEvent(entry) ? [] : entry.changes.filter((c) => c.kind === "route" && c.action === "created");
   return created.some(({ key }) => key.namespace === namespace && key.name === route);
+}
+
+/** Reports whether an entry is a failure of a suspect's own upstream, or can have taken the route of unmatched requests. */
+function concerns(entry: Entry, { route, service }: Suspect): boolean {
+  if (isEvent(entry)) return entry.task === "upstream" && entry.type === "failing" && !!entry.name?.endsWith(` of ${service}`);
+  return !route && !service && entry.changes.some((c) => c.kind === "domain" || (c.kind === "route" && c.action !== "created"));
 }
 
 function describe({ suspect, slow }: Finding, { healthy, began }: Onset): string {
@@ -61,8 +67,12 @@ export async function blame(
     limit = from ? maxListed : maxUnbounded;
   const newest = finding?.events[0] ? ended(finding.events[0]) : period.to,
     own = await lastChanges(finding, log.all.findLast((t) => timeOf(t) > newest)?.index ?? 0, signal),
-    ownOf = (entry: Entry) => own.find((t) => keyOf(t) === keyOf(entry))?.of.join(", "),
-    rank = (entry: Entry) => (ownOf(entry) ? 0 : isEvent(entry) && entry.type === "recovered" ? 2 : 1);
+    ownOf = (entry: Entry) => own.find((t) => keyOf(t) === keyOf(entry))?.of.join(", ");
+  const rank = (entry: Entry) => {
+    if (ownOf(entry)) return ownOf(entry) === anySecret ? 1 : 0;
+    if (finding && concerns(entry, finding.suspect)) return 1;
+    return isEvent(entry) && entry.type === "recovered" ? 3 : 2;
+  };
   const note = (entry: Entry) =>
     ownOf(entry) ? badge(`last change of ${ownOf(entry)}`) : timeOf(entry) > began && badge("noticed just afterwards");
   const noticed = entries.filter(isEvent).filter((e) => e.type === "failing" && timeOf(e) > began),

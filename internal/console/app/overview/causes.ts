@@ -1,6 +1,6 @@
 import { api, data } from "../shared/api.ts";
 import { type Child, h } from "../shared/dom.ts";
-import { caller, type Period } from "../shared/filter.ts";
+import { caller, noRoute, type Period } from "../shared/filter.ts";
 import { amount, clock, count, took } from "../shared/format.ts";
 import { qualified, type Query } from "../shared/metrics.ts";
 import { statusClass } from "../shared/status.ts";
@@ -20,7 +20,9 @@ export async function diagnose(
   signal: AbortSignal,
 ): Promise<{ findings: Finding[]; now: Evidence; before: Evidence }> {
   const servicesBehind = async (namespace = "default", route?: string) =>
-    route ? servicesOf(await data<Resource>(api("route", namespace, route), { signal }).catch(() => undefined)) : []; // it may be deleted
+    route && route !== noRoute
+      ? servicesOf(await data<Resource>(api("route", namespace, route), { signal }).catch(() => undefined)) // it may be deleted
+      : [];
   const services = subject.service ? [subject.service] : await servicesBehind(subject.namespace, subject.route);
   const now = await gather(subject, services, period, signal);
   const from = now.from - Math.max(lookback, period.to - period.from);

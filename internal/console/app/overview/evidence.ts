@@ -1,6 +1,7 @@
-import { type Period, periodQuery } from "../shared/filter.ts";
-import { type Counts, type Failures, type Query, type Ranked, type Ranking, stats, type TimeSeries } from "../shared/metrics.ts";
+import { noRoute, type Period, periodQuery } from "../shared/filter.ts";
+import { type Counts, type Failures, type Query, type Ranked, type Ranking, stats } from "../shared/metrics.ts";
 import type { Seen } from "../shared/stream.ts";
+import { seriesOf } from "./unmatched.ts";
 
 /** The least length of the time that a period is compared with, in milliseconds. Nodes have their shortest steps for it. */
 export const lookback = 50 * 60_000;
@@ -26,12 +27,12 @@ export async function gather(subject: Query, services: string[], period: Period,
     stats<Ranking>("routes", range, signal),
     stats<Ranking>("instances", { ...range, service: services.length === 1 ? services[0] : undefined }, signal),
   ]);
-  const { points, step } = await stats<TimeSeries>("", { ...subject, since: ranked.from, until: ranked.to }, signal);
-  const routes = subject.service ? [] : ranked.rows.filter((row) => !subject.route || row.name === subject.route),
+  const { points, step } = await seriesOf({ ...subject, since: ranked.from, until: ranked.to }, signal);
+  const routes = subject.service ? [] : ranked.rows.filter((row) => !subject.route || (row.name || noRoute) === subject.route),
     instances = subject.route ? upstreams.rows.filter((row) => services.includes(row.name)) : upstreams.rows;
   return {
     from: Date.parse(ranked.from),
-    requests: total(subject.service ? instances : routes),
+    requests: total(subject.service ? instances : subject.route === noRoute ? ranked.rows : routes),
     active: step * points.filter((p) => p.requests).length,
     routes,
     instances,

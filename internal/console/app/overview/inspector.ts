@@ -1,6 +1,6 @@
 import { periodText } from "../shared/axes.ts";
 import { button, type Child, fill, h, href } from "../shared/dom.ts";
-import { Filter, type Period, periodQuery, periodSegment, term } from "../shared/filter.ts";
+import { Filter, noRoute, type Period, periodQuery, periodSegment, term } from "../shared/filter.ts";
 import { amount, count } from "../shared/format.ts";
 import type { Marker } from "../shared/markers.ts";
 import { errors, stats, type TimeSeries } from "../shared/metrics.ts";
@@ -169,8 +169,10 @@ function widened({ from, to }: Period): Period {
 /** Links to the requests of the period, to its charts, and to the subject's page. */
 function actions(period: Period, subject: string): Child[] {
   const action = (text: string, ...path: string[]) => h("a", { class: "button", href: href(...path) }, text);
+  const requests = action("List the requests", "live", subject, periodSegment(period));
+  if (subject.endsWith(noRoute)) return [requests];
   return [
-    action("List the requests", "live", subject, periodSegment(period)),
+    requests,
     action(subject ? "Show its charts" : "Zoom in", "overview", periodSegment(widened(period)), subject),
     subject && action(`Open the ${subject.split(":")[0]}`, ...subject.split(/[:/]/)),
   ];

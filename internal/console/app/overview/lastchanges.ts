@@ -9,6 +9,9 @@ import type { Finding } from "./findings.ts";
 /** How many resources are looked up. Each takes a search of the history. */
 const maxResources = 16;
 
+/** Stands for the secret that was changed last. A module does not declare which ones it reads. */
+export const anySecret = "a secret that modules can read";
+
 /** A resource may have been deleted since the request, or be hidden from the token. */
 const absent = (e: ApiError) => (e.status === 403 || e.status === 404 ? undefined : Promise.reject(e));
 
@@ -20,7 +23,7 @@ function secretsIn(value: unknown): string[] {
   );
 }
 
-/** The resources that the requests of a finding depend on, each as "kind/name". */
+/** The resources that the requests of a finding depend on, each as "kind/name". "secret/" is any secret. */
 async function resourcesOf({ suspect, events }: Finding, namespace: string, signal: AbortSignal): Promise<string[]> {
   const frequent = (kind: "route" | "service" | "consumer") =>
     [...grouped(events.length ? events : [suspect], (seen) => seen[kind] ?? "")]
@@ -38,7 +41,8 @@ async function resourcesOf({ suspect, events }: Finding, namespace: string, sign
       const owned = await stats<{ keys: { name: string }[] }>("keys", { namespace, consumer: name }, signal).catch(absent);
       for (const key of owned?.keys.slice(0, 3) ?? []) found.add(`key/${key.name}`);
     }
-    if (!["route", "service", "namespace"].includes(kind)) continue;
+    if (kind === "module") found.add("secret/");
+    if (!["route", "service", "namespace", "module"].includes(kind)) continue;
     const resource = await data<Resource>(kind === "namespace" ? api(kind, name) : api(kind, namespace, name), { signal }).catch(absent);
     for (const other of resource ? [...references(kindOf(kind)!, resource), ...secretsIn(resource)] : [])
       if (!services.length || !other.startsWith("service/")) found.add(other); // not the other shares of a split
@@ -59,10 +63,10 @@ export async function lastChanges(finding: Finding | undefined, before: number, 
   const last = async (id: string) => {
     const [kind = "", name = ""] = id.split(/\/(.*)/),
       query = new URLSearchParams({ kind, name, limit: "1", before: String(before), ...(kind !== "namespace" && { namespace }) });
-    return (await data<Transaction[]>(`history?${query}`, { signal })).map((t) => ({ ...t, of: `${kind} ${name}` }));
+    return (await data<Transaction[]>(`history?${query}`, { signal })).map((t) => ({ ...t, of: name ? `${kind} ${name}` : anySecret }));
   };
   const all = (await Promise.all((await resourcesOf(finding, namespace, signal)).map(last))).flat();
   return [...grouped(all, (t) => String(t.index)).values()]
-    .map((same) => ({ ...same[0]!, of: same.map((t) => t.of) }))
+    .map((same) => ({ ...same[0]!, of: same.map((t) => t.of).filter((of) => of !== anySecret || same.length === 1) }))
     .sort((a, b) => b.index - a.index);
 }

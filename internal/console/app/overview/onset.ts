@@ -1,7 +1,8 @@
-import { ended, type Period, periodQuery } from "../shared/filter.ts";
-import { type Counts, type Failures, type Query, stats, type TimeSeries } from "../shared/metrics.ts";
+import { ended, noRoute, type Period, periodQuery } from "../shared/filter.ts";
+import { type Counts, type Failures, type Query, stats } from "../shared/metrics.ts";
 import { like, lookback } from "./evidence.ts";
 import { causeOf, type Finding } from "./findings.ts";
+import { seriesOf } from "./unmatched.ts";
 
 /** When the failures or delays of a finding began. */
 export interface Onset {
@@ -20,7 +21,7 @@ const dayStep = 300_000,
 /** Loads the steps that have requests, back to the oldest data. The recent ones are as short as possible. */
 async function stepsUntil(subject: Query, to: number, signal: AbortSignal): Promise<Step[]> {
   const load = async (period: Period) => {
-    const { points, step } = await stats<TimeSeries>("", { ...subject, ...periodQuery(period) }, signal);
+    const { points, step } = await seriesOf({ ...subject, ...periodQuery(period) }, signal);
     return points.map((p) => ({ ...p, from: Date.parse(p.time), to: Date.parse(p.time) + step / 1e6 }));
   };
   const from = Math.floor((to - lookback) / dayStep) * dayStep;
@@ -83,7 +84,7 @@ async function firstFailure({ suspect, events: known }: Finding, subject: Query,
 /** Finds the onset of a finding, which may be before its period but not after it. */
 export async function onset(finding: Finding, period: Period, signal: AbortSignal): Promise<Onset> {
   const { namespace, route, service, status = 500 } = finding.suspect,
-    subject = route && status >= 400 ? { namespace, route } : { namespace, service },
+    subject = service && (!route || status < 400) ? { namespace, service } : { namespace, route: route ?? noRoute },
     [newest] = finding.events;
   const steps = await stepsUntil(subject, newest ? Math.ceil(ended(newest)) + 1 : period.to, signal);
   const first = finding.slow ? firstDelay(finding, steps) : await firstFailure(finding, subject, steps, signal);

@@ -1,6 +1,6 @@
 import { badge } from "../shared/card.ts";
 import { type Child, h } from "../shared/dom.ts";
-import { type Period, periodQuery, term } from "../shared/filter.ts";
+import { caller, noRoute, type Period, periodQuery, term } from "../shared/filter.ts";
 import { clock, percent } from "../shared/format.ts";
 import { errors, type Failures, qualified, type Ranked, type Ranking, stats, type TimeSeries } from "../shared/metrics.ts";
 import type { Seen } from "../shared/stream.ts";
@@ -8,12 +8,16 @@ import { nodesOf } from "./causes.ts";
 import { grouped, lookback } from "./evidence.ts";
 import { causeOf, fewest, isScan, isStray, nameOf, rejectedByUpstream } from "./findings.ts";
 import { joined, latest, leastShare, type Run, shareOf, shiftOf, stepsOf } from "./shift.ts";
+import { lostByRoutes, seriesOf } from "./unmatched.ts";
 
-/** How many routes are examined. Each takes up to three requests. */
-const maxExamined = 8;
+/** How many routes are examined. Most take one request, and a failing one a few more. */
+const maxExamined = 32;
 
 /** How long a route without new requests counts as failing. */
 const recent = "5m";
+
+/** How long before a rise of unmatched requests the usual traffic of routes is measured, in milliseconds. */
+const usualTime = 300_000;
 
 /** A route that is failing now. Without a name, it stands for the requests that have lost their route. */
 export interface Outage extends Run {
@@ -25,17 +29,19 @@ export interface Outage extends Run {
 
 export interface Outages {
   found: Outage[];
-  /** Whether there are probably more. */
+  /** Whether some routes with errors were not examined. */
   more: boolean;
+  /** Whether no request has arrived, as when a directive before `dgate` responds to all. */
+  idle: boolean;
   missing: string[];
 }
 
 async function examine(row: Ranked, signal: AbortSignal): Promise<Outage | undefined> {
   const { namespace, name } = row,
-    subject = { namespace, route: name },
-    steps = stepsOf(await stats<TimeSeries>("", { ...subject, since: `${lookback / 1000}s` }, signal));
+    subject = { namespace, route: name || noRoute },
+    steps = stepsOf(await seriesOf({ ...subject, since: `${lookback / 1000}s` }, signal));
   if (!steps.length) return undefined;
-  const shift = shiftOf(steps),
+  const shift = shiftOf(steps, name ? leastShare : 0),
     run = shift ?? joined(steps),
     down = shareOf(run) >= 0.9,
     broken = row.status["5xx"] >= Math.max(fewest, leastShare * row.requests),
@@ -43,16 +49,22 @@ async function examine(row: Ranked, signal: AbortSignal): Promise<Outage | undef
   if (recovered || !(shift || down || broken)) return undefined;
 
   const query = { ...subject, since: periodQuery(run).since, status: broken ? "5xx" : undefined, limit: "100" },
-    stored = (await stats<Failures>("failures", query, signal)).events.filter((e) => (e.route ?? "") === name && e.status! >= 400),
+    stored = (await stats<Failures>("failures", query, signal)).events.filter((e) => (e.namespace ?? "") === namespace && e.status! >= 400),
     [events = []] = [...grouped(stored, causeOf).values()].sort((a, b) => b.length - a.length),
     [seen] = events,
     outage = { ...run, namespace, name, events };
-  if (broken || (name && seen && !isStray(seen))) return outage;
+  if (broken) return outage;
+  if (name && seen && !isStray(seen) && (down || seen.status! >= 500 || caller(seen))) return outage;
 
   // Anyone can cause the remaining failures, so they count only if requests that used to succeed no longer do.
   if (shift) {
-    const own = name || stored.length * 2 > Math.min(100, run.failed); // without a name, the steps are those of all routes
-    return own && shift.displaces && (down || !isScan(events)) ? outage : undefined;
+    // Without a namespace, the steps also have the unmatched requests of all namespaces.
+    if (!namespace && stored.length * 2 <= Math.min(100, run.failed)) return undefined;
+    if (isScan(events)) return shift.displaces && down ? outage : undefined;
+    if (shift.displaces && shareOf(shift) - shift.usual >= leastShare) return outage;
+    if (name) return undefined;
+    const lost = await lostByRoutes(namespace, Math.max(steps[0]!.from, shift.from - usualTime), shift, signal);
+    return lost >= (shift.failed - shift.usual * shift.requests) / 2 ? outage : undefined;
   }
   if (!name || run.failed < run.requests) return undefined;
   if (seen && rejectedByUpstream(seen) && !isScan(events)) return outage;
@@ -69,19 +81,23 @@ export async function outages(signal: AbortSignal): Promise<Outages> {
       usual = new Map(before.rows.map((row) => [nameOf(row), errors(row) / row.requests]));
     // A part of the usual share remains, so that an old outage comes before a busy route's routine failures.
     const growth = (row: Ranked) => errors(row) / row.requests - 0.9 * (usual.get(nameOf(row)) ?? 0);
-    rows.sort((a, b) => growth(b) - growth(a));
+    // The number counts too, or the few requests of a scanner to quiet routes would come first.
+    const weight = (row: Ranked) => growth(row) * Math.sqrt(errors(row));
+    rows.sort((a, b) => weight(b) - weight(a));
   }
   const examined = await Promise.all(rows.slice(0, maxExamined).map((row) => examine(row, signal))),
     found = examined.filter((o) => o !== undefined).sort((a, b) => b.failed - a.failed);
-  return { found, more: rows.length > maxExamined && found.length > maxExamined / 2, missing: now.missing };
+  return { found, more: rows.length > maxExamined, idle: !now.rows.length, missing: now.missing };
 }
 
 /** The content of the overview's tile. `open` gets the period of an outage, and the filter term of its route. */
-export function outageList({ found, more, missing }: Outages, open: (period: Period, term: string) => void): Child[] {
+export function outageList({ found, more, idle, missing }: Outages, open: (period: Period, term: string) => void): Child[] {
+  if (idle) return [h("p", { class: "muted" }, "No requests in the last 5 minutes")];
+  if (!found.length && more) return [h("p", { class: "muted" }, `No outage in the ${maxExamined} routes whose errors have grown most`)];
   if (!found.length) return [h("p", { class: missing.length ? "muted" : "fine" }, "None is failing")];
   const entry = (o: Outage) => {
     const [seen] = o.events,
-      selects = o.name && term("route", o.namespace, o.name),
+      selects = term("route", o.namespace, o.name || noRoute),
       why = seen && (rejectedByUpstream(seen) ? `from service ${seen.service}` : (seen.reason ?? "").replace(/^\d{3} /, "")),
       nodes = nodesOf(o.events);
     return h(

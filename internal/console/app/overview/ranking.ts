@@ -1,5 +1,5 @@
-import { button, h, link } from "../shared/dom.ts";
-import { term } from "../shared/filter.ts";
+import { button, h } from "../shared/dom.ts";
+import { noRoute, term } from "../shared/filter.ts";
 import { refill } from "../shared/focus.ts";
 import { amount, percent, took } from "../shared/format.ts";
 import { errors, qualified, type Ranking } from "../shared/metrics.ts";
@@ -23,17 +23,11 @@ export function ranking(
   ];
   const row = (r: Ranking["rows"][number]) => {
     const name = qualified(r.namespace, r.name || "(no route)"),
-      selects = term(kind, r.namespace, r.name);
+      selects = term(kind, r.namespace, r.name || noRoute);
     return h(
       "tr",
       {},
-      h(
-        "th",
-        { scope: "row" },
-        r.name
-          ? button(name, () => open(selects), { class: "as-link", "data-key": selects, title: name })
-          : link(["live", `${r.namespace}/ no route`], name), // words of the reason, as no term selects these
-      ),
+      h("th", { scope: "row" }, button(name, () => open(selects), { class: "as-link", "data-key": selects, title: name })),
       h("td", {}, amount(r.requests)),
       h("td", { class: r.status["5xx"] ? "bad" : "muted" }, amount(r.status["5xx"])),
       h("td", { class: r.throttled ? "warn" : r.status["4xx"] ? "" : "muted" }, amount(r.status["4xx"])),

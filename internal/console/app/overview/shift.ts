@@ -4,6 +4,9 @@ import { fewest, rise } from "./findings.ts";
 /** The least share of failed requests that matters, and the least rise of that share. */
 export const leastShare = 0.05;
 
+/** By how many standard errors a share must rise. Hundreds of divisions are tried, so chance would often reach two. */
+const leastErrors = 4;
+
 /** Consecutive steps of a series. */
 export interface Run {
   from: number;
@@ -43,17 +46,19 @@ export function latest(steps: Run[], requests: number): Run {
   return joined(steps.slice(first));
 }
 
-/** Divides steps where the share of failures rises most clearly, unless chance explains that rise. */
-export function shiftOf(steps: Run[]): Shift | undefined {
+/** Divides steps where the share of failures rises most clearly, and by `least`, unless chance explains that rise. */
+export function shiftOf(steps: Run[], least = leastShare): Shift | undefined {
+  if (!steps.length) return undefined;
+  const overall = shareOf(joined(steps));
   let shift: Shift | undefined,
-    clearest = 0;
+    clearest = leastErrors * Math.sqrt(overall * (1 - overall));
   for (let i = 1; i < steps.length; i++) {
     const before = joined(steps.slice(0, i)),
       after = joined(steps.slice(i)),
       usual = shareOf(before),
       growth = shareOf(after) - usual,
       clarity = growth / Math.sqrt(1 / before.requests + 1 / after.requests);
-    if (clarity <= clearest || growth < leastShare || rise({ count: after.failed, expected: usual * after.requests }) < fewest) continue;
+    if (clarity <= clearest || growth < least || rise({ count: after.failed, expected: usual * after.requests }) < fewest) continue;
     const due = ((before.requests - before.failed) * (after.to - after.from)) / (after.from - before.from),
       lost = due - (after.requests - after.failed),
       displaces = lost > 2 * Math.sqrt(due) && lost >= Math.min(due, growth * after.requests) / 2;

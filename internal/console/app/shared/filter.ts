@@ -32,9 +32,12 @@ export function caller(seen: Partial<Seen>): string | undefined {
   return seen.consumer ?? seen.user;
 }
 
+/** The route by which filters and statistics select unmatched requests. */
+export const noRoute = "(none)";
+
 /** A filter term that selects one resource exactly. */
 export function term(kind: string, namespace: string, name: string): string {
-  return `${kind}:${namespace}/${name}`;
+  return `${kind}:${namespace && namespace + "/"}${name}`;
 }
 
 /** Filter selects requests by terms such as `route:shop/cart`, which match exactly, and by words, which match anywhere. */
@@ -54,7 +57,7 @@ export class Filter {
   matches(seen: Seen): boolean {
     const { namespace, route, service, consumer } = this.query;
     if (namespace ? seen.namespace !== namespace : !inScope(seen.namespace)) return false;
-    if ((route && seen.route !== route) || (service && seen.service !== service)) return false;
+    if ((route && (seen.route ?? noRoute) !== route) || (service && seen.service !== service)) return false;
     if (consumer && seen.consumer !== consumer && seen.user !== consumer) return false;
     if (!this.words.length) return true;
     const text = [
