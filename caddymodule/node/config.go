@@ -141,9 +141,9 @@ func (c *Config) changesSince(before *Config) string {
 		return bytes.Equal(c.options[name], before.options[name])
 	})
 	if len(changed) == 0 {
-		return "its global options are the same, but sites may have changed"
+		return "DGate's global options are the same, but sites or Caddy's own options may have changed"
 	}
-	return "changed global options: " + strings.Join(slices.Sorted(maps.Keys(changed)), ", ")
+	return "changed global options of DGate: " + strings.Join(slices.Sorted(maps.Keys(changed)), ", ")
 }
 
 // Prepare lets Caddy modules use the store while c is still being provisioned.
