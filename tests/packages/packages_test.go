@@ -42,7 +42,7 @@ they use only the supported APIs.
 `
 
 // limits are the default ones, with more time than scripts have by default: machines that run tests are slow.
-var limits = js.Limits{CPU: 10 * time.Second}
+var limits = js.Limits{CPU: 10 * time.Second, Timeout: 5 * time.Minute}
 
 // TestPackages runs the modules in cases, each of which is named after the package that it imports. The
 // function test of it returns a pair: what came out, and what must. process.env.MOCKS is the URL of the [mocks].
