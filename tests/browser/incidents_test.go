@@ -29,7 +29,7 @@ const (
 		"use": [{"jwt": {"secret": "signing"}}, {"key-auth": {"key_header": "X-Api-Key"}}%s]}`
 	barWidth = 10 * time.Second
 
-	routineRequests = 48 // in each round
+	routineRequests = 48 // in each round, unless the machine is slow
 )
 
 // incidentShop is a namespace with two instances of a service, and a route that is always over its rate limit.
@@ -82,8 +82,8 @@ func (in incident) open(t *testing.T, c *harness.Caddy) *incidentShop {
 	return s
 }
 
-// traffic sends orders among the routine requests. It returns the bar in which most of the slower orders ended.
-func (s *incidentShop) traffic(t *testing.T, orders int) time.Time {
+// traffic sends orders, each with some routine requests. It returns the bar in which most of the slower orders ended.
+func (s *incidentShop) traffic(t *testing.T, orders, routineEach int) time.Time {
 	t.Helper()
 	encode := base64.RawURLEncoding.EncodeToString
 	token := encode([]byte(`{"alg":"HS256"}`)) + "." +
@@ -111,7 +111,7 @@ func (s *incidentShop) traffic(t *testing.T, orders int) time.Time {
 			get("/orders", strconv.Itoa(i))
 			ended[i] = time.Now()
 		})
-		for range routineRequests / orders {
+		for range routineEach {
 			get("/routine", "routine")
 		}
 	}
@@ -190,22 +190,25 @@ func TestFirstSuspect(t *testing.T) {
 	}
 	// Each round starts with a bar, which leaves a slow machine the most time to finish within it.
 	bars := make([]time.Time, len(shops))
-	round := func(orders int) {
+	round := func(orders, routineEach int) (barsTaken int) {
 		nextBar(t, c)
+		began := time.Now().Truncate(barWidth)
 		var wg sync.WaitGroup
 		for i, s := range shops {
-			wg.Go(func() { bars[i] = s.traffic(t, orders) })
+			wg.Go(func() { bars[i] = s.traffic(t, orders, routineEach) })
 		}
 		wg.Wait()
+		return 1 + int(time.Since(began)/barWidth)
 	}
-	round(routineRequests)
+	barsTaken := round(routineRequests, 1)
 	for i, in := range incidents {
 		if shops[i].broken.Store(true); in.kind != "" {
 			put(t, c, in.kind+"/"+in.name+"/"+in.resource, in.body)
 		}
 		put(t, c, "secret/"+in.name+"/unrelated", `{"data": "x"}`)
 	}
-	round(routineRequests / 4)
+	// If the first round has taken several bars, as many routine requests in one bar would be a real rise.
+	round(routineRequests/4, max(1, 4/barsTaken))
 	p := openConsole(t, b, c.Site)
 	for i, in := range incidents {
 		s, bar := shops[i], bars[i]
