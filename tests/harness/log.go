@@ -55,7 +55,7 @@ func Raced(log string) bool {
 }
 
 // ofCaddy knows three races. Caddy copies its TLS app, which may still start, when a certificate has been loaded. And
-// it logs how much of a request was read when its answer is there, while net/http's transport may still read the end.
+// it logs how much of a request was read once its response is ready, while net/http's transport may still read the end.
 // It also counts the bytes of a WebSocket's close frame while it counts those that it copies.
 func ofCaddy(report string) bool {
 	return strings.Contains(report, "caddytls.(*TLS).CaddyModule()") ||
