@@ -10,7 +10,7 @@ import (
 // FeatureLevel is the highest feature level that this release supports. The level increases whenever commands gain
 // something that older releases cannot apply correctly. Each command declares the level that it needs, and this node
 // stops applying the log at a command that needs more than FeatureLevel.
-const FeatureLevel = 16
+const FeatureLevel = 17
 
 // level returns the [FeatureLevel] that a change type needs. A new type gets the next level, so that it is not
 // proposed until all members understand it.
@@ -87,6 +87,9 @@ const (
 	LevelConclusive = 16
 	// LevelPorts adds the "ports" of a domain and the "subjectAltNames" of a service.
 	LevelPorts = 16
+	// LevelDeclared adds the options with which users declare what the gateway cannot know: that a step fetches error
+	// pages, that users share cached responses, that a logout revokes nothing, and that redirects are a route's own.
+	LevelDeclared = 17
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data.
