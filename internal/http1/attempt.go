@@ -2,7 +2,6 @@ package http1
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -99,8 +98,7 @@ func (t *Transport) delegate(req *http.Request, a *Attempt) (*http.Response, err
 	ctx, cancel := context.WithCancelCause(req.Context()) // the context of the request releases it
 	d := &delegation{
 		body: a.Body, cancel: cancel, replays: isSafe(req.Method) || hasIdempotencyKey(req),
-		onlyHTTP2: t.settings.Protocols != nil && !t.settings.Protocols.HTTP1(), timeout: t.ReadTimeout,
-		lease: &lease{all: &t.leases},
+		transport: t, timeout: t.ReadTimeout, lease: t.newLease(req),
 	}
 	out := req.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: d.getConn, GotConn: d.gotConn, WroteHeaders: d.wroteHeaders, GotFirstResponseByte: d.gotByte,
@@ -150,7 +148,7 @@ func (d *delegation) reusesHTTP1() bool { return d.stage >= Connected && d.reuse
 type delegation struct {
 	body      Rewinder
 	lease     *lease
-	onlyHTTP2 bool
+	transport *Transport
 	replays   bool // net/http resends the request on HTTP/1.1 even after it has been written
 	cancel    context.CancelCauseFunc
 	timeout   time.Duration // of each read, or 0
@@ -161,6 +159,7 @@ type delegation struct {
 	reused     bool
 	http2      bool
 	responding bool
+	declined   bool  // the lease has closed the connection, so nothing reaches the upstream
 	repeated   bool  // the request has had this connection before
 	stopped    error // why net/http was not allowed to resend the request, or nil
 }
@@ -168,7 +167,7 @@ type delegation struct {
 // mayResend is called before net/http sends the request, perhaps again. The caller holds mu.
 func (d *delegation) mayResend() bool {
 	switch {
-	case d.stage != Sent:
+	case d.stage != Sent, d.declined:
 	case d.http2 && d.repeated:
 		d.stopped = errRefused
 	case !d.http2 && d.replays:
@@ -201,10 +200,9 @@ func (d *delegation) gotConn(info httptrace.GotConnInfo) {
 	if info.WasIdle && d.timeout > 0 { // the pending read began when the connection became idle
 		_ = info.Conn.SetReadDeadline(time.Now().Add(d.timeout))
 	}
-	secure, _ := info.Conn.(*tls.Conn)
-	http2 := d.onlyHTTP2 || secure != nil && secure.ConnectionState().NegotiatedProtocol == "h2"
+	http2, declined := d.transport.speaksHTTP2(info.Conn), false
 	if !http2 {
-		d.lease.begin(info)
+		declined = d.lease.begin(info)
 	} else if d.body != nil {
 		d.body.Record()
 	}
@@ -212,7 +210,7 @@ func (d *delegation) gotConn(info httptrace.GotConnInfo) {
 	defer d.mu.Unlock()
 	switch {
 	case d.stopped == nil:
-		d.repeated = d.conn == info.Conn
+		d.repeated, d.declined = d.conn == info.Conn, declined
 		d.stage, d.conn, d.reused, d.http2 = Connected, info.Conn, info.Reused, http2
 	case !http2: // HTTP/1.1 writes a request before it looks at the context
 		info.Conn.Close() //nolint:errcheck // it was idle

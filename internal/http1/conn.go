@@ -40,6 +40,9 @@ func newConn(t *Transport, host string, nc net.Conn) *conn {
 	return c
 }
 
+// mayCloseUnannounced reports whether an idle connection has outlasted safeIdle without a limit from its upstream.
+func (c *conn) mayCloseUnannounced() bool { return c.limit == 0 && time.Since(c.since) > safeIdle }
+
 // secure begins TLS.
 func (c *conn) secure(ctx context.Context, addr string, trace *httptrace.ClientTrace) error {
 	nc, err := c.t.handshake(ctx, c.nc, addr, trace)

@@ -115,11 +115,26 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 
 // leave is RoundTrip through the other RoundTripper.
 func (t *Transport) leave(req *http.Request) (*http.Response, error) {
-	l := &lease{all: &t.leases}
-	ctx := httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{GotConn: l.begin})
+	l := t.newLease(req)
+	ctx := httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{
+		GotConn: func(info httptrace.GotConnInfo) {
+			if !t.speaksHTTP2(info.Conn) {
+				l.begin(info)
+			}
+		},
+	})
 	res, err := t.others.RoundTrip(withoutReplay(req.WithContext(ctx)))
 	l.follow(res)
 	return res, err
+}
+
+// speaksHTTP2 reports whether a connection of the other RoundTripper uses HTTP/2.
+func (t *Transport) speaksHTTP2(c net.Conn) bool {
+	if t.settings.Protocols != nil && !t.settings.Protocols.HTTP1() {
+		return true
+	}
+	secure, ok := c.(*tls.Conn)
+	return ok && secure.ConnectionState().NegotiatedProtocol == "h2"
 }
 
 func closeContent(req *http.Request) {
@@ -145,6 +160,10 @@ func (t *Transport) connection(req *http.Request, trace *httptrace.ClientTrace, 
 	var c *conn
 	if reuse {
 		c = kept.take(req.URL.Host)
+	}
+	if c != nil && avoidsIdleClose(req) && c.mayCloseUnannounced() {
+		c.close() // the new one takes its place, or the pool would grow with each such request
+		c = nil
 	}
 	if c == nil {
 		nc, err := t.settings.DialContext(ctx, "tcp", addr)

@@ -1,6 +1,7 @@
 package http1
 
 import (
+	"crypto/tls"
 	"io"
 	"net"
 	"net/http"
@@ -41,17 +42,42 @@ type lease struct {
 	all   *leases
 	conn  net.Conn    // nil until the request has one
 	timer *time.Timer // closes it; nil until the response has ended
+
+	wantsRecent bool // the request declines a connection that has outlasted safeIdle
 }
 
-// begin records that the request has got a connection, perhaps its second.
-func (l *lease) begin(info httptrace.GotConnInfo) {
+// newLease returns the lease for a request. One with a body declines no connection, because net/http may consume a part
+// of the body before it notices.
+func (t *Transport) newLease(req *http.Request) *lease {
+	return &lease{all: &t.leases, wantsRecent: req.URL != nil && !hasContent(req) && avoidsIdleClose(req)}
+}
+
+// begin records that the request has got an HTTP/1 connection, perhaps its second. It declines one by closing it:
+// net/http then cannot write a byte, and so moves on to another, whatever the method is.
+func (l *lease) begin(info httptrace.GotConnInfo) (declined bool) {
+	announced := l.takeOver(info.Conn)
+	if announced || !l.wantsRecent || info.IdleTime <= safeIdle {
+		return false
+	}
+	nc := info.Conn
+	if secure, ok := nc.(*tls.Conn); ok {
+		nc = secure.NetConn() // net/http would give up if it read the upstream's reply to a TLS close
+	}
+	nc.Close() //nolint:errcheck // it was idle
+	return true
+}
+
+// takeOver makes l the last lease of a connection, and reports whether the previous response announced an idle limit.
+func (l *lease) takeOver(nc net.Conn) (announced bool) {
 	l.forget()
 	l.all.mu.Lock()
 	defer l.all.mu.Unlock()
-	if before := l.all.last[info.Conn]; before != nil && before.timer != nil {
+	if before := l.all.last[nc]; before != nil && before.timer != nil {
 		before.timer.Stop()
+		announced = true
 	}
-	l.conn, l.all.last[info.Conn] = info.Conn, l
+	l.conn, l.all.last[nc] = nc, l
+	return announced
 }
 
 // forget ends the lease, and reports whether no other request has taken the connection.

@@ -28,7 +28,7 @@ func TestReadTimeoutExcludesIdleTime(t *testing.T) {
 					return
 				}
 				<-time.After(40 * time.Second)
-				_, _ = io.WriteString(far, "HTTP/1.1 204 No Content\r\n\r\n")
+				_, _ = io.WriteString(far, "HTTP/1.1 204 No Content\r\nKeep-Alive: timeout=600\r\n\r\n")
 			}
 		}()
 		settings := &http.Transport{

@@ -1,6 +1,9 @@
 package http1
 
-import "net/http"
+import (
+	"net/http"
+	"time"
+)
 
 // lostError is the error of a connection that was lost before the first byte of a response.
 type lostError struct {
@@ -15,6 +18,20 @@ type lostError struct {
 // cannot know whether the upstream honors that header, and must not retry a non-idempotent request (RFC 9110, 9.2.2).
 func (l lostError) resendable(req *http.Request) bool {
 	return !hasContent(req) && (l.unsent || isSafe(req.Method))
+}
+
+// safeIdle is how long an upstream is trusted to keep an idle connection open if it announces no limit. Short defaults,
+// such as gunicorn's, are two seconds.
+const safeIdle = time.Second
+
+// avoidsIdleClose reports whether a request gets a new connection in place of one that has been idle for longer than
+// safeIdle. If it crossed the upstream's close, it could not be sent again, because a crash looks the same. With TLS,
+// only PUT and DELETE do, or most calls to a remote API would wait for a handshake.
+func avoidsIdleClose(req *http.Request) bool {
+	if req.URL.Scheme == "https" {
+		return req.Method == http.MethodPut || req.Method == http.MethodDelete
+	}
+	return !isSafe(req.Method)
 }
 
 // isSafe reports whether a method is safe, as RFC 9110, 9.2.1 defines it.
