@@ -120,3 +120,20 @@ func TestOptionSpellings(t *testing.T) {
 		t.Errorf("preflight: %v", got)
 	}
 }
+
+// An older node rejects an option that it does not know, whatever its value is.
+func TestDeclarationsNeedTheirLevel(t *testing.T) {
+	for name, option := range map[string]string{"cache": "share_public", "oidc": "skip_revocation"} {
+		spec, _ := policy.Lookup(name)
+		for data, want := range map[string]int{
+			`{}`:                        0,
+			`{"` + option + `": true}`:  state.LevelDeclared,
+			`{"` + option + `": false}`: state.LevelDeclared,
+			`{"` + option + `": null}`:  state.LevelDeclared,
+		} {
+			if _, traits, err := spec.Decode(new(policy.Env), []byte(data)); err != nil || traits.Level != want {
+				t.Errorf("%s %s: got level %d, %v; want %d", name, data, traits.Level, err, want)
+			}
+		}
+	}
+}

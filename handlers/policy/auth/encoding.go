@@ -74,8 +74,12 @@ func featureLevel(data []byte, nonStringClaims map[string]json.RawMessage) int {
 	var given struct {
 		Tenants, CA, Hints json.RawMessage
 		TrustEmail         json.RawMessage `json:"trust_unverified_email"`
+		SkipRevocation     json.RawMessage `json:"skip_revocation"`
 	}
 	_ = json.Unmarshal(data, &given) // the caller reports invalid JSON
+	if given.SkipRevocation != nil {
+		return state.LevelDeclared
+	}
 	if given.TrustEmail != nil || given.Hints != nil {
 		return state.LevelFindings
 	}

@@ -91,6 +91,10 @@ type OIDC struct {
 	// provider.
 	LoggedOut string `json:"logged_out,omitempty"`
 
+	// Do not revoke the refresh token at logout. Set it for a provider that would also end the user's other sessions,
+	// such as Google. A copy of the cookie can then still be renewed. Default: false.
+	SkipRevocation bool `json:"skip_revocation,omitempty"`
+
 	// Name of the session cookie. Default: derived from issuer and client_id.
 	Cookie string `json:"cookie,omitempty"`
 
@@ -119,8 +123,10 @@ func OIDCSpec() policy.Spec {
 		Traits: policy.Traits{
 			Phase: policy.PhaseAuthentication, Guard: policy.KnownGuard, KeepsRequest: true,
 			Access: policy.Access{
-				Allow:   []string{"claims", "tenants"},
-				Neutral: []string{"secret", "scopes", "headers", "callback", "logout", "logged_out", "cookie"},
+				Allow: []string{"claims", "tenants"},
+				Neutral: []string{
+					"secret", "scopes", "headers", "callback", "logout", "logged_out", "skip_revocation", "cookie",
+				},
 			},
 		},
 	}
@@ -333,6 +339,7 @@ func (o *OIDC) AdjustTraits(t *policy.Traits) {
 //	    logged_out    <path|url>
 //	    cookie        <name>
 //	    trust_unverified_email
+//	    skip_revocation
 //	}
 //
 // param, claim and header can be repeated. A claim must have one of its values; scope and scp must have all.
@@ -354,5 +361,6 @@ func (o *OIDC) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 		"cookie":        options.String(d, &o.Cookie),
 
 		"trust_unverified_email": options.Flag(&o.TrustUnverifiedEmail),
+		"skip_revocation":        options.Flag(&o.SkipRevocation),
 	}, "param", "claim", "header")
 }

@@ -206,7 +206,7 @@ func (c *client) isIssuer(issuer string) bool {
 func (c *client) logOut(w http.ResponseWriter, r *http.Request) error {
 	s := c.cookies.session(r)
 	c.cookies.endSession(w, r)
-	if s != nil && s.Refresh != "" {
+	if s != nil && s.Refresh != "" && !c.SkipRevocation {
 		c.provider.revoke(r.Context(), c.config(""), s)
 	}
 	after := c.LoggedOut

@@ -109,18 +109,20 @@ func TestLogoutRevokes(t *testing.T) {
 		revocation      int
 		inForm, rotated bool
 		want            int // for a copy of the cookie
+		options         string
 	}{
-		"basic":       {200, false, false, 401},
-		"form":        {200, true, false, 401},
-		"rotated":     {200, false, true, 401},
-		"failing":     {503, false, false, 200},
-		"not offered": {0, false, false, 200},
+		"basic":       {200, false, false, 401, ""},
+		"form":        {200, true, false, 401, ""},
+		"rotated":     {200, false, true, 401, ""},
+		"failing":     {503, false, false, 200, ""},
+		"skipped":     {200, false, false, 200, `, "skip_revocation": true`},
+		"not offered": {0, false, false, 200, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			id := openid.New(t)
 			id.Revocation, id.SecretInForm = tt.revocation, tt.inForm
-			s, b, other := newShop(t, id.URL, ""), newBrowser(t), newBrowser(t)
+			s, b, other := newShop(t, id.URL, tt.options), newBrowser(t), newBrowser(t)
 			b.want(html, b.back(s.URL), 303, s.URL)
 			s.expire(b)
 			at, _ := url.Parse(s.URL)

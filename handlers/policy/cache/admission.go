@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -66,7 +67,20 @@ func (q *fetch) newEntry(now time.Time) *entry {
 // mayStore reports whether a response is public or its key names its user. RFC 9111 would also share one with
 // must-revalidate, which applications send on personal pages.
 func (q *fetch) mayStore(e *entry) bool {
+	if q.key.user.common {
+		return e.suitsAllUsers()
+	}
 	return e.public || !q.key.user.shared
+}
+
+// suitsAllUsers reports whether a response is public, and varies at most by content negotiation and CORS. Any other
+// header in Vary may stand for the user without the cache seeing its value: guards remove credentials, and later steps
+// set headers from claims.
+func (e *entry) suitsAllUsers() bool {
+	return e.public && !slices.ContainsFunc(e.vary, func(name string) bool {
+		forCORS := name == "Origin" || strings.HasPrefix(name, "Access-Control-Request-")
+		return !forCORS && !strings.HasPrefix(name, "Accept")
+	})
 }
 
 // variesUnseen reports whether Vary names a request header that a later step has set. If a step sets X-Country and the

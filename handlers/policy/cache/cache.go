@@ -28,6 +28,9 @@
 // The fetch owns its entry until the last stage. Then the entry belongs to the store and never changes, so hits can
 // share it. The store may evict it at any time to stay within its size.
 //
+// With share_public, a public response to an authenticated user is stored under a key that all such users have in
+// common. A lookup tries that key first, and then the user's own.
+//
 // Concurrent misses for one key form a flight: one request fetches, and the others wait for its entry. If there is
 // none, each is forwarded by itself. To spare later requests that useless wait, the key then has no flights for two
 // minutes, or until a fresh response is stored. A 5xx status or a body that breaks off does not have this effect.
@@ -59,6 +62,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/site"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
 // Cache stores responses to GET requests in memory, per route and user, as the upstream allows with Cache-Control,
@@ -84,7 +89,12 @@ type Cache struct {
 	// Cache-Tag or Surrogate-Key header. For resources, a purge reaches all nodes. Default: none.
 	Purge policy.StringList `json:"purge,omitempty"`
 
+	// Let all authenticated users of a route share the responses that have `public` or `s-maxage`. Such a response must
+	// be right for every user whom the earlier steps admit. Default: false.
+	SharePublic bool `json:"share_public,omitempty"`
+
 	env      *policy.Env
+	level    int    // the feature level that the options need
 	id       string // equal on all nodes
 	purgers  []netip.Prefix
 	store    *cacheStore
@@ -130,6 +140,21 @@ func Spec() policy.Spec {
 func (*Cache) CaddyModule() caddy.ModuleInfo {
 	return caddy.ModuleInfo{ID: "http.handlers.dgate_cache", New: func() caddy.Module { return new(Cache) }}
 }
+
+// UnmarshalJSON implements [json.Unmarshaler]. It rejects unknown fields.
+func (c *Cache) UnmarshalJSON(data []byte) error {
+	var given struct {
+		SharePublic json.RawMessage `json:"share_public"`
+	}
+	if json.Unmarshal(data, &given) == nil && given.SharePublic != nil { // an older node rejects it even if it is false
+		c.level = state.LevelDeclared
+	}
+	type fields Cache
+	return resource.StrictJSON(data, (*fields)(c))
+}
+
+// AdjustTraits implements [policy.TraitsAdjuster].
+func (c *Cache) AdjustTraits(t *policy.Traits) { t.Level = max(t.Level, c.level) }
 
 // Provision implements [caddy.Provisioner].
 func (c *Cache) Provision(ctx caddy.Context) (err error) {
@@ -191,12 +216,14 @@ func (c *Cache) Bypassed() policy.Handler {
 //	    size     <size>
 //	    max_body <size>
 //	    purge    <ranges...>
+//	    share_public
 //	}
 func (c *Cache) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return options.Block(d, map[string]func() error{
 		"ttl": options.Duration(d, &c.TTL), "stale": options.Duration(d, &c.Stale), "size": options.Size(d, &c.Size),
-		"max_body": options.Size(d, &c.MaxBody),
-		"purge":    options.Strings(d, &c.Purge),
+		"max_body":     options.Size(d, &c.MaxBody),
+		"purge":        options.Strings(d, &c.Purge),
+		"share_public": options.Flag(&c.SharePublic),
 	})
 }
 

@@ -269,7 +269,13 @@ func (q *fetch) finish(err error) error {
 
 // complete stores an entry and hands it to the waiting requests.
 func (q *fetch) complete(e *entry, now time.Time) {
-	q.cache.store.put(q.key, e, q.old, q.invalidated, now)
+	k := q.key
+	if common, ok := q.cache.commonKey(k); ok && e.suitsAllUsers() {
+		if k = common; q.old != nil {
+			q.discardOld() // it is under the user's own key, where put does not replace it
+		}
+	}
+	q.cache.store.put(k, e, q.old, q.invalidated, now)
 	if e.isFresh(now) {
 		q.flight.complete(e, cacheHit)
 	}

@@ -41,6 +41,8 @@ type user struct {
 	// shared is true if the other fields may be equal for different users. Such a slot has only public responses, so
 	// its requests do not get the pages of anonymous clients either.
 	shared bool
+	// common is true for the slot that all authenticated users share; see [Cache.commonKey].
+	common bool
 }
 
 // cacheKey is a slot and the revision of its route. Responses of a new revision replace those of the old one.
@@ -91,6 +93,17 @@ func userOf(r *http.Request, state *request.State) user {
 		u.shared = true // even a verified token may be that of a backend, which asks for many customers
 	}
 	return u
+}
+
+// commonKey returns the key under which the user of k shares responses with others, if the options allow that.
+// Anonymous clients stay apart, because a login may be optional. So do certificates, which may be unverified.
+func (c *Cache) commonKey(k cacheKey) (_ cacheKey, ok bool) {
+	if !c.SharePublic {
+		return k, false
+	}
+	authenticated := k.user.identity != 0 || k.user.id != (identity.Key{})
+	k.user = user{certificate: k.user.certificate, shared: true, common: true}
+	return k, authenticated
 }
 
 // anyQuery stands for the client's query after a rewrite. The real one is not stored, because it may hold an API key.

@@ -175,3 +175,56 @@ func TestCacheRevalidatesAsTheUser(t *testing.T) {
 		}
 	})
 }
+
+func TestCacheSharesPublicResponses(t *testing.T) {
+	verifier := new(int)
+	ada, bob := token(verifier, `{"sub":"ada"}`), token(verifier, `{"sub":"bob"}`)
+	examined := func(r *http.Request) { request.StateOf(r).Script.Examined = true }
+	clients := []steps{{ada}, {bob}, {ada}, {userID("eve")}, {}, {examined}, {bob, route("other", "")}}
+	const shared, apart = "1111234", "1213456" // the response that each client gets
+	for _, tt := range []struct{ share, control, sent, want string }{
+		{"true", "public, max-age=60", "", shared},
+		{"true", "s-maxage=60", "Authorization: a", shared},
+		{"true", "s-maxage=60; Vary: accept-encoding, origin", "", shared},
+		{"true", "s-maxage=60; Vary: X-Tenant", "", apart},
+		{"true", "max-age=60, must-revalidate", "", apart},
+		{"true", "s-maxage=60, private", "", "1234567"},
+		{"false", "s-maxage=60", "", apart},
+	} {
+		ct := newCacheTest(t, `"share_public": `+tt.share)
+		ct.responds(200, "Cache-Control: "+tt.control)
+		var got strings.Builder
+		for _, client := range clients {
+			ct.before = client.run
+			got.Write(ct.request("GET /", tt.sent).Body.Bytes())
+		}
+		if got.String() != tt.want {
+			t.Errorf("%+v: got %s", tt, &got)
+		}
+	}
+}
+
+func TestCacheStopsSharing(t *testing.T) {
+	for _, personal := range []string{"max-age=60", "s-maxage=60; Vary: X-User"} {
+		synctest.Test(t, func(t *testing.T) {
+			ct := newCacheTest(t, `"share_public": true`)
+			want := func(user, what, body string) {
+				t.Helper()
+				ct.before = userID(user)
+				if got := ct.request(what, "").Body.String(); got != body {
+					t.Errorf("%s: %s by %s got response %s, want %s", personal, what, user, got, body)
+				}
+			}
+			ct.responds(200, "Cache-Control: s-maxage=60")
+			want("ada", "GET /", "1")
+			want("eve", "PUT /", "2")
+			want("bob", "GET /", "3")
+			want("ada", "GET /", "3")
+			time.Sleep(time.Hour)
+			ct.responds(200, "Cache-Control: "+personal)
+			want("ada", "GET /", "4")
+			want("bob", "GET /", "5")
+			want("bob", "GET /", "5")
+		})
+	}
+}

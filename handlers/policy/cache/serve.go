@@ -64,6 +64,9 @@ func (c *Cache) serveSafe(
 	w http.ResponseWriter, r *http.Request, next caddyhttp.Handler, t *request.State, k cacheKey,
 ) error {
 	now, earlier := clock.Now(), w.Header()
+	if common, ok := c.commonKey(k); ok && c.store.find(common).find(r.Header, earlier) != nil {
+		k = common
+	}
 	known := c.store.find(k)
 	old := known.find(r.Header, earlier)
 	if old != nil && !old.satisfies(r.Header["Range"]) {
