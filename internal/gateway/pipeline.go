@@ -88,7 +88,7 @@ func (d *destination) request(r *http.Request) upstream.Request {
 	if req.ClientHost = r.Host; decided.OwnHost {
 		req.Host, req.ClientHost = r.Host, decided.ClientHost
 	}
-	if req.ForwardPrefix {
+	if req.ForwardPrefix && !m.Route.Resource.OwnRedirects {
 		routes, own := m.namespace.Router, m.Route.Route
 		req.Elsewhere = func(host, path string) bool { return routes.LeadsElsewhere(own, host, path) }
 	}

@@ -41,6 +41,7 @@ type Route struct {
 	PreserveHost  Toggle          `json:"preserveHost" help:"Send the client's Host header upstream instead of the service's. If unset, the service or the namespace decides."`
 	StripPath     bool            `json:"stripPath" help:"Send upstream only the part of the path that * matched."`
 	ForwardPrefix bool            `json:"forwardPrefix,omitempty" dgate:"level=15" help:"Send what stripPath removes as X-Forwarded-Prefix, and rewrite a Location that lacks it or names the upstream."`
+	OwnRedirects  bool            `json:"ownRedirects,omitempty" dgate:"level=17" help:"The upstream never redirects to another application on the same host, so forwardPrefix also rewrites a Location that matches another route."`
 	Rewrite       string          `json:"rewrite,omitempty" dgate:"level=12" help:"Path to send upstream, with the parameters and the wildcard of the pattern: /v2/users/{id}/{*}."`
 	Service       string          `json:"service,omitempty" help:"Service to proxy to; without one, a module must respond."`
 	Split         json.RawMessage `json:"split,omitempty" dgate:"quiet,level=16" label:"Traffic split" help:"Divides the requests among services, in place of service: [{service: stable, weight: 90}, {service: beta, weight: 10}]. An entry can have its own steps in use."`
@@ -78,6 +79,9 @@ func (r *Route) Validate() error {
 	}
 	if r.ForwardPrefix && (!r.StripPath || !r.Proxies()) {
 		errs = append(errs, Invalid("forwardPrefix", "", "needs stripPath: true and a service"))
+	}
+	if r.OwnRedirects && !r.ForwardPrefix {
+		errs = append(errs, Invalid("ownRedirects", "", "needs forwardPrefix: true"))
 	}
 	if len(r.Modules) > MaxModules {
 		errs = append(errs, Invalid("modules", "", "must not be more than %d", MaxModules))

@@ -50,6 +50,10 @@ var fieldEdits = map[string]fieldEdit{
 	"route.forwardPrefix": {"stripPath: true", "true", "", fixture.SeenUpstream},
 	"route.rewrite":       {"", "/v2", "", fixture.SeenUpstream},
 	"route.service":       {"", "twin", "", fixture.SeenUpstream},
+	"route.ownRedirects": {
+		"paths: ['/r/*'], service: twin, stripPath: true, forwardPrefix: true", "true",
+		"GET /r/moved|Host: a.test", fixture.SeenByClient,
+	},
 	"route.split": {
 		"service: '', split: [{service: up, weight: 1}]", "[{service: up, weight: 0}, {service: twin, weight: 1}]",
 		"", fixture.SeenUpstream,
@@ -98,6 +102,8 @@ var fieldEdits = map[string]fieldEdit{
 	"cache.max_body": {"", "1KiB", "", fixture.NotDecided},
 	"cache.purge":    {"", "127.0.0.1", "", fixture.NotDecided},
 
+	"cache.share_public": {"", "true", "", fixture.NotDecided},
+
 	"caddy.": {"header X-A a", "header X-A b", "", fixture.SeenByClient},
 
 	"cors.origins":        {anOrigin, "'https://b.test'", withOrigin, fixture.SeenByClient},
@@ -132,6 +138,7 @@ var fieldEdits = map[string]fieldEdit{
 	"jwt.leeway":   {anIssuer, "1d", "|Authorization: Bearer $EXPIRED", fixture.SeenByClient},
 
 	"jwt.trust_unverified_email":  {anIssuer + ", headers: {X-User: email}", "true", withToken, fixture.SeenUpstream},
+	"oidc.skip_revocation":        {aLogin, "true", "", fixture.NotDecided},
 	"oidc.trust_unverified_email": {aLogin, "true", "", fixture.NotDecided},
 
 	"key-auth.key_header": {"", "X-Key", withKey, fixture.SeenByClient},

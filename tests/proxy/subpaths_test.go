@@ -88,4 +88,22 @@ func TestForwardPrefixLeavesOtherApplications(t *testing.T) {
 			t.Errorf("%s became %s, want %s", sent, got, want)
 		}
 	}
+	g.Route("own", "sso", "", fields{"forwardPrefix": true, "ownRedirects": true})
+	for _, tt := range []struct{ path, sent, want string }{
+		{"/sso/shop", "/shop/", "/sso/shop/"},
+		{"/sso/shop/", "/shop/index.html", "/sso/shop/index.html"},
+		{"/sso/shop/%c3%a4", "/shop/%C3%A4/", "/sso/shop/%C3%A4/"},
+		{"/sso/sh", "/shop/", "/shop/"},
+		{"/sso/", "/shop/", "/shop/"},
+		{"/own/a", "/shop/in", "/own/shop/in"},
+		{"/own/a", "/own/b", "/own/b"},
+	} {
+		const origin = "https://shop.test"
+		if got := location(g, tt.path, origin+tt.sent); got != origin+tt.want {
+			t.Errorf("%s: %s became %s, want %s", tt.path, tt.sent, got, tt.want)
+		}
+	}
+	if g.TryPut("route", "whole", fields{"paths": []string{"/w"}, "service": "sso", "ownRedirects": true}) == nil {
+		t.Error("ownRedirects was accepted without forwardPrefix")
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 type attempt struct {
 	http1.Attempt
 	target   *Target
+	sentURL  *url.URL
 	tracker  *tracker // nil if the target is not tracked
 	reserved bool     // tracker counts the attempt as in flight
 	probe    bool     // it is the probe of tracker

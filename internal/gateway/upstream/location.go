@@ -57,7 +57,7 @@ func (x *Exchange) makePublic(to *url.URL) bool {
 		*to = *root.ResolveReference(to)
 	case to.Host == "":
 	case hasHost(to, x.ClientHost):
-		if x.Elsewhere != nil && x.Elsewhere(to.Host, cmp.Or(to.EscapedPath(), "/")) {
+		if x.leadsElsewhere(to, base) {
 			return false
 		}
 	case x.namesUpstream(to):
@@ -79,6 +79,21 @@ func (x *Exchange) makePublic(to *url.URL) bool {
 	}
 	urlpath.Set(to, path)
 	return true
+}
+
+// leadsElsewhere reports whether a URL with the client's host belongs to another application. One that only extends the
+// path that was sent, as from /docs to /docs/, does not. At the application's root, that would be true of every URL.
+func (x *Exchange) leadsElsewhere(to *url.URL, base string) bool {
+	if x.Elsewhere == nil {
+		return false
+	}
+	sent := x.sentURL.Path
+	atRoot := strings.TrimSuffix(x.sentURL.EscapedPath(), "/") == base
+	extends := strings.HasPrefix(to.Path, sent) && isBelow(to.Path, strings.TrimSuffix(sent, "/"))
+	if extends && !atRoot {
+		return false
+	}
+	return x.Elsewhere(to.Host, cmp.Or(to.EscapedPath(), "/"))
 }
 
 func isBelow(path, dir string) bool { return path == dir || strings.HasPrefix(path, dir+"/") }

@@ -19,6 +19,7 @@ func (x *Exchange) request(ctx context.Context, req *http.Request, ownHost bool)
 	svc, t := x.Service.Resource, x.target
 	out := req.WithContext(ctx)
 	out.URL = x.url(t, req.URL)
+	x.sentURL = out.URL
 	switch {
 	case ownHost:
 	case x.Host != "":
