@@ -30,8 +30,9 @@ func (d *destination) Origin(w http.ResponseWriter, r *http.Request) http.RoundT
 		path: r.URL.Path, remoteAddr: r.RemoteAddr, tls: r.TLS,
 	}
 	// The Worker's Response overrides the headers of earlier hooks, so it must not get the upstream's values of them.
-	if names := d.trace.Script.Decisions().Headers; names != nil {
-		o.request.Replaced, o.request.Header = names, w.Header().Clone()
+	if decided := d.trace.Script.Decisions(); decided.Headers != nil {
+		o.request.Replaced, o.request.Header = decided.Headers, w.Header().Clone()
+		o.request.OnReplace = decided.OnReplace
 	}
 	if m := d.match; m.Route.Resource.StripPath {
 		o.prefix = strings.TrimSuffix(m.Routing.Stripped(), "/") + "/"

@@ -112,7 +112,7 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 		return d.match.Route.unanswered(r.Context())
 	}
 	if req.Replaced = decided.Headers; req.Replaced != nil {
-		req.Header = w.Header()
+		req.Header, req.OnReplace = w.Header(), decided.OnReplace
 	}
 	x := d.gateway.pools.NewExchange(r.Context(), req)
 	if err := x.Redirect(decided.URL); err != nil {

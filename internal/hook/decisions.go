@@ -20,6 +20,9 @@ type Decisions struct {
 	// Headers names the response headers that hooks have set, and that replace the upstream's. Copies of the request
 	// share the list, so it is never modified.
 	Headers []string
+	// OnReplace is told which values of such a header are kept and dropped. It may be nil, and may be called after the
+	// request has ended.
+	OnReplace func(name string, kept, dropped []string)
 
 	// PastLast is true if the route's last module has run, and has sent the request to the steps of another service.
 	PastLast bool

@@ -30,6 +30,8 @@ type frame struct {
 	// up is the upstream response while responseModifier runs, and nil otherwise.
 	up *upstream
 
+	forwardedRead forwardedSet // a copy of the State's, which background work must not access
+
 	// The JavaScript objects, nil until first use.
 	ctxObj, requestObj, responseObj, upstreamObj, queryObj *goja.Object
 	requestHeaders                                         headers.View

@@ -26,6 +26,10 @@ type Info struct {
 	Late bool
 	// Guard is true for a step with guard: true.
 	Guard bool
+	// ServesRefused is true for a step with servesRefused: true.
+	ServesRefused bool
+	// Record keeps the response out of earlier caches. It is nil for a step, before which no cache stores.
+	Record interface{ MarkPersonal() }
 	// Service backs ctx.service(). It is nil for a route without a service.
 	Service *resource.Service
 	// Services finds one that fetchUpstream has chosen in its place. It may be nil.

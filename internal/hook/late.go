@@ -33,6 +33,7 @@ type late struct {
 func (f *frame) enter(detachable bool) context.Context {
 	request := f.s.r.Context()
 	f.late, f.claimsObj, f.consumerObj, f.loops = nil, nil, nil, f.s.r.Header["Cdn-Loop"]
+	f.forwardedRead = f.s.info.State.forwardedRead
 	if f.s.info.State.hostRead { // an earlier hook may have passed it on
 		f.revealHost()
 	}

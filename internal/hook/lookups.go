@@ -22,3 +22,11 @@ func (f *frame) MayHaveLookedUp(id string) bool {
 	ids := f.s.bags().lookups
 	return len(ids) == maxLookups || slices.Contains(ids, id)
 }
+
+// NoteCanaryValue keeps the response out of caches, because the hook has read a value that only the clients of a canary
+// may get. On a route that the canary does not affect, both groups use the same cache entries.
+func (f *frame) NoteCanaryValue() {
+	if !f.late.begun() && f.s.info.Record != nil {
+		f.s.info.Record.MarkPersonal()
+	}
+}

@@ -19,6 +19,48 @@ func (f *frame) Peer() *fetch.Peer {
 // Peer returns that of the running hook.
 func (s shared) Peer() *fetch.Peer { return s.f.Peer() }
 
+// forwardedSet is a set of the X-Forwarded-* headers for which scripts have constants, such as "https", that the client
+// may happen to send too. X-Forwarded-For is not among them: an equal address is no coincidence.
+type forwardedSet uint8
+
+const (
+	forwardedProto forwardedSet = 1 << iota
+	forwardedHost
+	forwardedPrefix
+)
+
+func forwardedSetOf(header string) forwardedSet {
+	switch header {
+	case "X-Forwarded-Proto":
+		return forwardedProto
+	case "X-Forwarded-Host":
+		return forwardedHost
+	case "X-Forwarded-Prefix":
+		return forwardedPrefix
+	}
+	return 0
+}
+
+// NoteForwarded records that the script has read one of the request's X-Forwarded-* headers.
+func (f *frame) NoteForwarded(header string) {
+	f.forwardedRead |= forwardedSetOf(header)
+	if !f.late.begun() { // it may pass the value to a later hook
+		f.s.info.State.forwardedRead |= f.forwardedRead
+	}
+}
+
+// NoteForwarded records the read for the running hook.
+func (s shared) NoteForwarded(header string) { s.f.NoteForwarded(header) }
+
+// MayHaveCopied reports whether the script can know the client's value of an X-Forwarded-* header.
+func (f *frame) MayHaveCopied(header string) bool {
+	set := forwardedSetOf(header)
+	return set == 0 || f.forwardedRead&set != 0
+}
+
+// MayHaveCopied is true, because nothing says what the callback's own request has read.
+func (shared) MayHaveCopied(string) bool { return true }
+
 // BeforeRead implements headers.Watcher.
 func (*requestView) BeforeRead() {}
 

@@ -16,6 +16,8 @@ import (
 //   - fetch, service().fetch and WebSocket fail.
 //   - Calls that are passed to ctx.waitUntil, such as an entry for an audit log, wait until the hook has ended. They
 //     are sent unless it has tried to turn the refusal into a success.
+//
+// A step with servesRefused: true is exempt.
 
 // ErrRefused is the error of a hook that has tried to serve a refused request.
 var ErrRefused = errors.New("the request was refused")
@@ -70,7 +72,11 @@ type refusal struct {
 }
 
 // Refuse restricts the next hook that runs on vm, because the request has been refused with a status.
-func (s *Scope) Refuse(vm *js.VM, status int) { s.bind(vm).refusal = &refusal{status: status} }
+func (s *Scope) Refuse(vm *js.VM, status int) {
+	if !s.info.ServesRefused {
+		s.bind(vm).refusal = &refusal{status: status}
+	}
+}
 
 // allow returns an error unless the hook may respond with a status. r may be nil.
 func (r *refusal) allow(status int) error {

@@ -30,7 +30,8 @@ type State struct {
 	Judge      Judge
 	GuardAhead bool
 
-	hostRead, hostSet bool // by any script of the request
+	hostRead, hostSet bool         // by any script of the request
+	forwardedRead     forwardedSet // likewise
 
 	// Watched is true if a client of /dgate/tail is watching the request. Only then are Steps recorded.
 	Watched bool

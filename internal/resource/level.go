@@ -23,6 +23,9 @@ const levelCheckScheme = 15
 // levelOrigin introduced origin and public in steps, and join in identityHeaders.
 const levelOrigin = 16
 
+// levelServesRefused introduced servesRefused in steps.
+const levelServesRefused = 17
+
 // RepeatCount matches a count in a regular expression, such as {2} or {1,3}.
 var RepeatCount = regexp.MustCompile(`\{\d+(,\d*)?\}`)
 
@@ -69,6 +72,9 @@ func (k *Kind) LevelOf(data []byte) int {
 	}
 	if holder, ok := obj.(PolicyHolder); ok {
 		for _, step := range ListedSteps(holder) {
+			if step.hasServesField {
+				level = max(level, levelServesRefused)
+			}
 			if step.hasOriginField || step.hasPublicField {
 				level = max(level, levelOrigin)
 			}

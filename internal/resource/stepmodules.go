@@ -127,6 +127,8 @@ func checkOrigin(use json.RawMessage, route *Route) (errs []error) {
 		case step.When != "" || step.Guard:
 			problem = "cannot be combined with when or guard: put the condition on the route, " +
 				"and guards in earlier steps"
+		case step.ServesRefused:
+			problem = "cannot be combined with servesRefused, because no refused request reaches the Worker"
 		case step.Public:
 			problem = "cannot be combined with public, because the Worker runs after all guards"
 		default:

@@ -38,7 +38,10 @@ type Step struct {
 	Public bool
 	// Origin makes the route's service the origin of a Worker. See [Route.Last].
 	Origin bool
+	// ServesRefused lets the hooks of a module send requests, and respond with any status, after a refusal.
+	ServesRefused bool
 
+	hasServesField bool             // also servesRefused: false, which an older release cannot read
 	hasOriginField bool             // also origin: false, which an older release cannot read
 	hasPublicField bool             // also public: false, which an older release cannot read
 	hasGuardField  bool             // also guard: false, which an older release cannot read
@@ -58,6 +61,9 @@ func (s Step) derive() *derivedFromStep {
 	text := fmt.Appendf(nil, "%q %q %q %t %s", s.Policy, s.Module, s.When, s.Guard, s.Options)
 	if s.Public {
 		text = append(text, " public"...)
+	}
+	if s.ServesRefused {
+		text = append(text, " servesRefused"...)
 	}
 	return &derivedFromStep{options: string(s.Options), digest: sha256.Sum256(text)}
 }
@@ -265,6 +271,9 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 		errs = step.readModule(at, module, members)
 		return step, errs
 	}
+	if _, ok := members["servesRefused"]; ok && len(members) > 1 {
+		return step, one(at+".servesRefused", "is only for a module: set it on the step that has the errorHandler")
+	}
 	names := sorted(members)
 	if len(names) != 1 {
 		found := "none"
@@ -300,10 +309,16 @@ func (step *Step) readModule(at string, module json.RawMessage, members map[stri
 			errs = append(errs, one(at+".origin", "must be true or false")...)
 		}
 	}
+	if serves, ok := members["servesRefused"]; ok {
+		if step.hasServesField = true; json.Unmarshal(serves, &step.ServesRefused) != nil {
+			errs = append(errs, one(at+".servesRefused", "must be true or false")...)
+		}
+	}
 	for _, name := range sorted(members) {
-		if name != "module" && name != "options" && name != "origin" {
+		if !slices.Contains([]string{"module", "options", "origin", "servesRefused"}, name) {
 			errs = append(errs, one(
-				at+selector(name), "cannot be combined with module; only options, when, guard, public and origin can",
+				at+selector(name),
+				"cannot be combined with module; only options, when, guard, public, origin and servesRefused can",
 			)...)
 		}
 	}

@@ -315,3 +315,52 @@ func TestSharedTokenSurvivesAbort(t *testing.T) {
 	g.CLI("candidate", "abort")
 	wantBody(g, "after the abort", "/r", issued.Load())
 }
+
+// An unchanged module reads what a canary has stored, but only for its clients, and only in place of a missing value.
+func TestGuardSeesSessionOfCanary(t *testing.T) {
+	t.Parallel()
+	login := func(version string) string {
+		return cacheImports + `export const requestHandler = () => {
+			const version = ` + version + `;
+			setCache("version", version);
+			if (version == "new") setCache("session", "ada");
+			return new Response(version);
+		}`
+	}
+	g := fixture.Start(t, fixture.CanarySite)
+	g.Put("secret", "s", fields{"data": "old"})
+	g.Route("login", "", login(`getSecret("s")`), nil)
+	g.Module("check", cacheImports+`
+		export const authenticate = () => getCache("session") && { sub: getCache("session") };
+		export const requestModifier = () => {
+			if (!getCache("session")) return new Response(null, { status: 401 });
+		}`)
+	respond := fixture.With("caddy", "respond admitted")
+	g.Route("guard", "", "", fixture.Use(fields{"module": "check", "guard": true}, respond))
+	g.Route("auth", "", "", fixture.Use(fixture.With("authenticate", fields{"module": "check"}), respond))
+	g.Route("cached", "", cacheImports+`export const requestHandler = () => new Response(
+		getCache("session") + " " + getCache("version"), { headers: { "Cache-Control": "public, max-age=600" } })`,
+		fields{"modules": []string{"cached"}, "use": []any{fixture.With("cache", fields{})}})
+
+	// The secret may affect every route with a module, whereas the module affects only its own.
+	for _, change := range []fixture.Operation{secretChange("new"), moduleChange("login", login(`"new"`))} {
+		g.Try("canary=50", change)
+		clients := map[string]int{}
+		for i := range 60 {
+			clients[g.AsClient(i, "/login")] = i
+		}
+		check := func(group string, admitted bool, page string) {
+			t.Helper()
+			for _, path := range []string{"/guard", "/auth"} {
+				if got := g.AsClient(clients[group], path); (got == "admitted") != admitted {
+					t.Errorf("%s: %s responds with %q, want admitted: %t", change.Kind, path, got, admitted)
+				}
+			}
+			g.WantText(change.Kind, g.AsClient(clients[group], "/cached/"+change.Kind), page)
+		}
+		check("new", true, "ada old")
+		check("old", false, "null old")
+		g.CLI("candidate", "abort")
+		check("new", false, "null old")
+	}
+}

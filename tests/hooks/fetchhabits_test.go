@@ -232,3 +232,40 @@ func testFetchOwnURLThroughMappedPort(t *testing.T) {
 		t.Errorf("the server that the client named got %d requests", n)
 	}
 }
+
+// A constant stays although the client has sent the same, but a copy does not, however the script has got it.
+func TestServiceFetchKeepsOwnForwardedProto(t *testing.T) {
+	t.Parallel()
+	up := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, r.Header.Get("X-Forwarded-Proto"))
+	}))
+	t.Cleanup(up.Close)
+	g := fixture.Start(t, harness.DefaultCaddyfile)
+	g.Service("up", nil, up.URL)
+	const head = `import { service } from "dgate"; const name = "x-forwarded-proto";
+		const send = (value) => service("up").fetch("/", { headers: { [name]: value } });`
+	check := func(code string, f fields, want string) {
+		t.Helper()
+		g.Route("r", "", head+code, f)
+		sent := http.Header{"X-Forwarded-Proto": {"https"}, "X-Forwarded-Host": {"a.test"}}
+		if got := g.Do(harness.Request{URL: "/r", Header: sent}); got.Body != want {
+			t.Errorf("%s: got %s, want %s", code, got, want)
+		}
+	}
+	for _, tt := range []struct{ value, want string }{
+		{`"https"`, "https"},
+		{`h.get("x-forwarded-host") && "https"`, "https"},
+		{`h.get(name)`, "http"},
+		{`h[name]`, "http"},
+		{`h.values(name)[0]`, "http"},
+		{`h.clone().get(name)`, "http"},
+		{`new Headers([...h]).get(name)`, "http"},
+		{`new Response("", { headers: h }).headers.get(name)`, "http"},
+	} {
+		code := `const value = (h) => ` + tt.value + ";"
+		check(code+`export const requestHandler = (ctx) => send(value(ctx.request().headers))`, nil, tt.want)
+		check(code+`export default { fetch: (q) => send(value(q.headers)) }`, nil, tt.want)
+	}
+	g.Module("reads", head+`export const requestModifier = (ctx) => { ctx.set("p", ctx.request().headers.get(name)) }`)
+	check(`export const requestHandler = (ctx) => send(ctx.get("p"))`, fixture.Use(fields{"module": "reads"}), "http")
+}

@@ -179,3 +179,54 @@ func TestRefusedCallIsNotKept(t *testing.T) {
 		t.Errorf("refused: %s; admitted: %s", gist(refused), gist(admitted))
 	}
 }
+
+func TestStepServesRefused(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, harness.DefaultCaddyfile)
+	g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
+	g.Module("refuses", `export const requestModifier = () => new Response(null, { status: 401 })`)
+	g.Module("fallback", `export const responseModifier = () => new Response("content")`)
+	g.Module("page", `import { service } from "dgate";
+		const page = async (ctx) => new Response(
+			await (await service("up").fetch("/?body=page")).text(), { status: +ctx.queryParam("as") });
+		export const errorHandler = page, responseModifier = page;`)
+	page, key := fields{"module": "page", "servesRefused": true}, fixture.With("key-auth", fields{})
+	g.Route("error", "up", "", fixture.Use(page, key))
+	g.Route("response", "up", "", fixture.Use(page, fields{"module": "refuses"}))
+	g.Route("plain", "up", "", fixture.Use(fields{"module": "page"}, key))
+	g.Route("public", "up", "", fixture.Use(fields{"module": "page", "public": true}, key))
+	g.Route("both", "up", "", fixture.Use(fields{"module": "page", "public": true, "servesRefused": true}, key))
+	g.Route("outer", "up", "", fixture.Use(fields{"module": "fallback"}, page, key))
+	g.Route("after", "up", "", fixture.Use(key, page))
+	check := func(wants map[string]string) {
+		t.Helper()
+		for path, want := range wants {
+			if got := gist(g.Do(harness.Request{URL: path})); got != want {
+				t.Errorf("%s: got %s, want %s", path, got, want)
+			}
+		}
+	}
+	check(map[string]string{
+		"/error?as=401": "401 | page", "/error?as=200": "200 | page", "/response?as=200": "200 | page",
+		"/plain?as=401": "401", "/public?as=401": "401", "/outer?as=401": "401 | page",
+	})
+	g.WantText("audit", strings.Join(strings.Fields(g.CLI("audit", "-o", "table")), " "),
+		"conditional * * /error ", "guarded * * /after ", "guarded * * /plain ",
+		"default/error: module page has servesRefused", "default/after: module page has servesRefused")
+
+	g.SetNamespace(`"strictGuards": true`)
+	check(map[string]string{"/error?as=401": "401 | page", "/error?as=200": "403", "/both?as=200": "200 | page"})
+
+	for _, tt := range []struct {
+		step fields
+		want string
+	}{
+		{fields{"module": "page", "servesRefused": 1}, "must be true or false"},
+		{fields{"key-auth": fields{}, "servesRefused": true}, "is only for a module"},
+		{fields{"module": "refuses", "servesRefused": true}, "needs a hook that sees refusals"},
+		{fields{"module": "page", "servesRefused": true, "origin": true}, "cannot be combined with servesRefused"},
+	} {
+		err := g.TryPut("route", "bad", fields{"paths": []string{"/bad"}, "service": "up", "use": []any{tt.step}})
+		g.WantText(fmt.Sprint(tt.step), fmt.Sprint(err), tt.want)
+	}
+}

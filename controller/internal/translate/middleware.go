@@ -24,7 +24,7 @@ var confinedPolicies = []string{
 }
 
 // stepSettings are the members that a step can have beside its policy or module.
-var stepSettings = []string{"when", "guard", "public", "origin", "options"}
+var stepSettings = []string{"when", "guard", "public", "origin", "servesRefused", "options"}
 
 // offlineSecret is long enough for every policy.
 const offlineSecret = "this-stand-in-is-not-the-value-of-the-secret-and-must-never-be-deployed"

@@ -189,7 +189,7 @@ func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *
 			denied = l.chain.Match.Denied(&state.Trace)
 		}
 		info := l.chain.Match.HookInfo(request.ClientIP(r), &state.Trace)
-		info.Guard = st.class.Admits
+		info.Guard, info.ServesRefused = st.class.Admits, l.chain.Source.Steps[st.index].ServesRefused
 		r = request.PassIdentity(&l.chain.Match, r)
 		rest := st.watchIdentity(r, l)
 		return l.chain.Source.Scripts[st.index].Serve(w, r, info, denied, func(

@@ -45,7 +45,7 @@ type Request struct {
 }
 
 // Begin matches a request in the candidate's table. It returns the match to serve, which is the candidate's for the
-// clients of a canary. The Request is nil if the candidate cannot affect r; otherwise r gets a new context.
+// clients of a canary. The Request is nil if the candidate cannot affect r. r may get a new context.
 func Begin(
 	env Env, cand *gateway.Candidate, namespace string, r *http.Request, state *request.State, live MatchResult,
 ) (MatchResult, *Request) {
@@ -58,6 +58,7 @@ func Begin(
 	rerouted := !gateway.SameMatch(live.Match, live.Err, next.Match, next.Err)
 	if !rerouted && !cand.MayReach(live.Match) {
 		cand.Tally.Untouched()
+		revealStorage(cand.Record, r, live.Match)
 		return live, nil
 	}
 	req := &Request{candidate: cand, env: env, live: live, next: next, rerouted: rerouted}
@@ -90,6 +91,20 @@ func Begin(
 	req.open.Affected = req.affected
 	cand.Tally.Open(&req.open) // if the candidate has just ended, End does not count it
 	return served, req
+}
+
+// revealStorage lets the modules of an unaffected route read what a canary has put in dgate/storage, if the client
+// belongs to it. The request does not count for the canary.
+func revealStorage(record *candidate.Record, r *http.Request, m gateway.Match) {
+	// An ambiguous path also meets the guards of other routes.
+	mayRunModules := m.Route != nil && (m.HasSteps() || m.RunsScripts()) || m.Routing.Ambiguity != nil
+	if record.Mode != candidate.Canary || !mayRunModules {
+		return
+	}
+	var group candidate.Open
+	if record.Assign(&group, request.ClientIP(r)); group.InCanary {
+		*r = *r.WithContext(storage.Caller{Canary: record.ID}.With(r.Context()))
+	}
 }
 
 // countedRoute returns the route that a request counts for. It does not depend on the group, so that a new or renamed

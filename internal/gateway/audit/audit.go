@@ -52,7 +52,8 @@ type Endpoint struct {
 	Percent *float64 `json:"percent,omitempty"`
 	// Public is the field of the route.
 	Public bool `json:"public,omitempty"`
-	// Caveat says why one of the guards may not run although its condition holds.
+	// Caveat says why one of the guards may not run although its condition holds, and which modules can serve
+	// refused requests.
 	Caveat string `json:"caveat,omitempty"`
 	// Denial is set if denyByDefault rejects requests whatever their credentials, or would if the namespace had it.
 	Denial *Denial `json:"denial,omitempty"`

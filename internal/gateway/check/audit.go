@@ -106,6 +106,7 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 				e.Access, e.Caveat = audit.Denied, ""
 			}
 		}
+		e.Caveat = withServesRefused(e.Caveat, p.Steps)
 		if e.Access == audit.Public || e.Access == audit.Unknown {
 			e.SharesServiceWith = guarded[e.Service]
 			for _, ref := range resource.ServiceUses(p.Resource) {
@@ -125,6 +126,20 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 	return endpoints
 }
 
+// withServesRefused begins a caveat, which may be empty, with the steps that have that option.
+func withServesRefused(caveat string, steps []resource.Step) string {
+	var parts []string
+	for _, step := range steps {
+		if step.ServesRefused {
+			parts = append(parts, asGuard(step).String()+" has servesRefused")
+		}
+	}
+	if caveat != "" {
+		parts = append(parts, caveat)
+	}
+	return strings.Join(parts, "; ")
+}
+
 // accessInOrder is accessOf, but allows for guards that do not run. caveat says why they do not.
 func (c classes) accessInOrder(p *router.Route, n *resource.Namespace, program programOf) (access, caveat string) {
 	steps, o := p.Steps, c.orderOf(p, n.StrictGuards, program)
@@ -142,6 +157,8 @@ func (c classes) accessInOrder(p *router.Route, n *resource.Namespace, program p
 		caveat = precedes(o.early, "can respond")
 	case o.public >= 0:
 		caveat = precedes(o.public, "is public, and can respond")
+	case slices.ContainsFunc(steps[:o.guard+1], func(step resource.Step) bool { return step.ServesRefused }):
+		caveat = "clients whom " + asGuard(steps[o.guard]).String() + " refuses can still get content"
 	}
 	if module := falseGuard(p, program); module != "" {
 		steps, caveat = slices.Clone(steps), "no step runs the hook authenticate of module "+module

@@ -196,6 +196,10 @@ func (c *checker) checkModuleStep(holder, culprit resource.Key, use moduleUse, p
 		}
 		reject("guard", "needs a hook that can stop a request: "+fix)
 	}
+	if use.step.ServesRefused && !prog.Has(hook.ErrorHandler) && !prog.Has(hook.ResponseModifier) {
+		reject("servesRefused", "needs a hook that sees refusals: export errorHandler or responseModifier from module "+
+			use.Name+", or remove servesRefused")
+	}
 	_, err := script.FillOptions(prog, use.Options)
 	if _, noSchema := errors.AsType[script.SchemaError](err); noSchema {
 		reject("module", "exports options, which must be a JSON Schema: "+err.Error())

@@ -76,6 +76,7 @@ type program struct {
 	late   bool // there may be something to do after the hooks
 
 	warnedOfRefusal, warnedOfTarget atomic.Bool // see [Runner.warnOnce]
+	warnedOfCSP, warnedOfCaching    atomic.Bool // see [Runner.watchRestriction]
 }
 
 // maxBody is how much of a body a script may buffer.

@@ -23,6 +23,9 @@ func (s *Runner) noteHeaders() {
 		}
 		s.setHeaders = true
 		replaces := name == "Set-Cookie" || !s.adds(name, before, values)
+		if replaces {
+			s.watchRestriction(name)
+		}
 		switch framing := slices.Contains(hook.Framing[:], name); {
 		case framing && before == nil:
 			delete(header, name)
@@ -51,7 +54,7 @@ func KeepHeaders(w http.ResponseWriter, r *http.Request, state *hook.State, next
 	if names == nil {
 		return next(w, r)
 	}
-	keeper := new(headerKeeper)
+	keeper := &headerKeeper{onReplace: state.Decisions().OnReplace}
 	keeper.ResponseWriter, keeper.Hook = w, keeper
 	for _, name := range names {
 		if values := w.Header()[name]; len(values) > 0 && name != "Set-Cookie" {
@@ -66,14 +69,20 @@ func KeepHeaders(w http.ResponseWriter, r *http.Request, state *hook.State, next
 
 type headerKeeper struct {
 	httpwriter.Interceptor
-	set savedHeader
+	set       savedHeader
+	onReplace func(name string, kept, dropped []string) // may be nil
 }
 
 // BeforeHeader leaves a header alone that a later step has replaced or removed. Proxies do that to Server by
 // themselves.
 func (k *headerKeeper) BeforeHeader(int) {
 	for _, f := range k.set {
-		if hasPrefix(k.Header()[f.name], f.values) || f.name == "Server" {
+		now := k.Header()[f.name]
+		kept := hasPrefix(now, f.values)
+		if kept && k.onReplace != nil {
+			k.onReplace(f.name, f.values, now[len(f.values):])
+		}
+		if kept || f.name == "Server" {
 			k.Header()[f.name] = f.values
 		}
 	}

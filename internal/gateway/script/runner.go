@@ -111,7 +111,8 @@ func (s *Runner) returned(err error) error {
 	failure := err
 	if errors.Is(err, hook.ErrRefused) { // any client can cause it, so it must not look like an outage
 		failure = nil
-		s.warnOnce(&s.warnedOfRefusal, hook.Hooks[s.hook].Name+" cannot serve a refused request", err)
+		s.warnOnce(&s.warnedOfRefusal, hook.Hooks[s.hook].Name+" cannot serve a refused request, "+
+			"unless its module is a step with servesRefused: true", err)
 	}
 	s.ended(failure)
 	if s.record != nil && s.scope.ReadClient() {

@@ -55,6 +55,8 @@ type Request struct {
 	// are dropped, except for cookies.
 	Replaced []string
 	Header   http.Header
+	// OnReplace is told which values are kept and dropped, and may be nil.
+	OnReplace func(name string, kept, dropped []string)
 
 	// Hooks gets the response that the client is to get, and may be nil. Its error ends the exchange.
 	Hooks interface{ ModifyResponse(*http.Response) error }

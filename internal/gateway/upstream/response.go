@@ -48,6 +48,9 @@ func (x *Exchange) modify(res *http.Response) error {
 		case name == "Server": // proxies send only the upstream's
 			res.Header[name] = values
 		default:
+			if x.OnReplace != nil {
+				x.OnReplace(name, values, res.Header[name])
+			}
 			delete(res.Header, name)
 		}
 	}

@@ -162,6 +162,11 @@ func (s *Set) DefineSteps() error {
 		"public": described(
 			s.option("bool"), "Lets this step serve clients whom the later guards have not accepted.", "",
 		),
+		"servesRefused": described(
+			s.option("bool"),
+			"Lets this module's errorHandler and responseModifier fetch, and respond with any status, after a refusal.",
+			"",
+		),
 		"origin": described(
 			s.option("bool"),
 			"Runs this Worker in front of the route's service, which its fetch then reaches. Only for the last step.",

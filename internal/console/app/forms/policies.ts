@@ -122,6 +122,7 @@ function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boole
     (name === "module" || name === "caddy" || typeof step.public === "boolean") &&
     check("public", step.public === true, update);
   const origin = name === "module" && check("origin", step.origin === true, update);
+  const servesRefused = name === "module" && check("servesRefused", step.servesRefused === true, update);
   const typed = (): Step => {
     const condition = when.value() as string | undefined;
     return {
@@ -130,6 +131,7 @@ function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boole
       ...(guard && guard.value() === true && { guard: true }),
       ...(isPublic && isPublic.value() === true && { public: true }),
       ...(origin && origin.value() === true && { origin: true }),
+      ...(servesRefused && servesRefused.value() === true && { servesRefused: true }),
     };
   };
   const start = typed();
@@ -151,6 +153,10 @@ function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boole
   if (origin) {
     const help = "The module is a Worker in front of the route's service, which its fetch reaches. It must be the last step.";
     entries.push({ option: { name: "origin", help }, control: origin, shown: step.origin === true });
+  }
+  if (servesRefused) {
+    const help = "Its hooks may fetch, and respond with any status, after a later step has refused the request.";
+    entries.push({ option: { name: "servesRefused", help }, control: servesRefused, shown: step.servesRefused === true });
   }
   const element = h(
     "li",
@@ -180,7 +186,8 @@ function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boole
 
 /** The options of a step on one line. */
 function brief(name: string, step: Step): string {
-  const flags = [...["guard", "public", "origin"].filter((flag) => step[flag] === true), step.when && `when ${step.when}`];
+  const declared = ["guard", "public", "origin", "servesRefused"].filter((flag) => step[flag] === true);
+  const flags = [...declared, step.when && `when ${step.when}`];
   if (name === "module") return [step.module, ...flags].filter(Boolean).join(" ");
   const options = step[name];
   const texts = isObject(options)

@@ -7,6 +7,7 @@ export type Step = {
   guard?: boolean;
   public?: boolean;
   origin?: boolean;
+  servesRefused?: boolean;
   module?: string;
   options?: unknown;
 };

@@ -54,13 +54,19 @@ func isIncoming(vm *js.VM, v goja.Value) bool {
 	return ok && scope.IsRequest(v)
 }
 
+// peerScope is the scope of a script that serves a request.
+type peerScope interface {
+	Peer() *Peer
+	MayHaveCopied(header string) bool
+}
+
 // setForwarded prepares the X-Forwarded-* headers of a request to a service, which trusts them. Values that come from
 // the peer become those of a route. So do missing ones, if the script passes on the incoming headers. Other values are
-// the script's own.
+// the script's own, including those that equal a header which no script has read.
 func (c *Client) setForwarded(vm *js.VM, r *Request) {
 	h, passedOn := r.header, r.view.Incoming
 	names := [...]string{forwardedFor, forwardedProto, forwardedHost, forwardedPrefix}
-	scope, ok := vm.Scope().(interface{ Peer() *Peer })
+	scope, ok := vm.Scope().(peerScope)
 	if !ok || !passedOn && !slices.ContainsFunc(names[:], func(name string) bool { return h[name] != nil }) {
 		return
 	}
@@ -76,7 +82,8 @@ func (c *Client) setForwarded(vm *js.VM, r *Request) {
 	address, _, _ = strings.Cut(address, "%")
 	for i, actual := range [len(names)]string{address, p.scheme, p.host, ""} {
 		name := names[i]
-		copied, claimed := p.wrote(h, name), strings.Join(h[name], ", ")
+		known := passedOn || scope.MayHaveCopied(name)
+		copied, claimed := known && p.wrote(h, name), strings.Join(h[name], ", ")
 		switch {
 		case !copied && (!passedOn || claimed != ""):
 		case trusted && claimed != "" && name == forwardedFor && actual != "":

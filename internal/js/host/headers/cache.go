@@ -133,6 +133,9 @@ func From(vm *js.VM, what string, v goja.Value) http.Header {
 	c := cacheOf(vm)
 	if view, ok := native.Data[*View](v); ok {
 		view.check()
+		for name := range view.h { // the copy may lose the mark Incoming
+			view.noteRead(name)
+		}
 		return view.read().Clone()
 	}
 	obj, ok := v.(*goja.Object)

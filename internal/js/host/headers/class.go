@@ -46,7 +46,9 @@ func (c *cache) headers() *native.Made {
 var webMethods = map[string]native.Method[*cache]{
 	"get": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
 		name := c.nameArg("get", call)
-		values, ok := c.of(call.This).h[name]
+		v := c.of(call.This)
+		v.noteRead(name)
+		values, ok := v.h[name]
 		if !ok {
 			return goja.Null()
 		}
@@ -120,7 +122,7 @@ func webEntries(c *cache, call goja.FunctionCall) goja.Value {
 
 func webValues(c *cache, call goja.FunctionCall) goja.Value {
 	if len(call.Arguments) > 0 {
-		return native.Strings(c.vm, c.of(call.This).h[c.nameArg("values", call)])
+		return native.Strings(c.vm, c.of(call.This).values(c.nameArg("values", call)))
 	}
 	return iterate(func(_, value string) any { return value })(c, call)
 }

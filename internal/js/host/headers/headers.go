@@ -73,6 +73,22 @@ func (v *View) read() http.Header {
 	return v.h
 }
 
+// values returns one header for a script to read.
+func (v *View) values(name string) []string {
+	v.noteRead(name)
+	return v.read()[name]
+}
+
+// noteRead tells the scope that a script gets the value of a header, if that is one of the client's X-Forwarded-*.
+func (v *View) noteRead(name string) {
+	if !v.Incoming || !strings.HasPrefix(name, "X-Forwarded-") {
+		return
+	}
+	if scope, ok := v.c.vm.Scope().(interface{ NoteForwarded(name string) }); ok {
+		scope.NoteForwarded(name)
+	}
+}
+
 // changing announces that a script sets or deletes a header, and returns its name.
 func (v *View) changing(name string) string {
 	if v.Watcher != nil {
@@ -94,7 +110,7 @@ func (v *View) Get(key string) goja.Value {
 	if v.method(key) {
 		return nil // let goja find the method on the prototype
 	}
-	values := v.read()[v.c.canonical(key)]
+	values := v.values(v.c.canonical(key))
 	switch len(values) {
 	case 0:
 		return nil
@@ -169,6 +185,7 @@ func (v *View) each(fn func(name, value string)) {
 			}
 			continue
 		}
+		v.noteRead(canonical)
 		fn(name, strings.Join(v.h[canonical], ", "))
 	}
 }

@@ -13,7 +13,7 @@ var methods map[string]native.Method[*cache]
 func init() {
 	methods = map[string]native.Method[*cache]{
 		"get": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
-			values := c.of(call.This).read()[c.canonical(call.Argument(0).String())]
+			values := c.of(call.This).values(c.canonical(call.Argument(0).String()))
 			if len(values) == 0 || values[0] == "" {
 				return c.empty
 			}
@@ -33,7 +33,7 @@ func init() {
 		"values": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
 			v := c.of(call.This)
 			if len(call.Arguments) > 0 {
-				return native.Strings(c.vm, v.read()[c.canonical(call.Argument(0).String())])
+				return native.Strings(c.vm, v.values(c.canonical(call.Argument(0).String())))
 			}
 			var list []string
 			v.each(func(_, value string) { list = append(list, value) })

@@ -13,13 +13,13 @@ import (
 type Caller struct {
 	// Table is the index of the routing table that it began with, or 0 for the current one.
 	Table uint64
-	// Canary is the ID of the canary that serves it, or "".
+	// Canary is the ID of the canary that its client belongs to, or "".
 	Canary string
 	// Scheduled is set for a scheduled job.
 	Scheduled bool
-	// Changes is set in both groups of a canary.
+	// Changes is set in both groups of a canary, on the routes that it can affect.
 	Changes Change
-	// Shares is set in both groups of a canary. It is called whenever the script may pass a value to other requests,
+	// Shares is set along with Changes. It is called whenever the script may pass a value to other requests,
 	// or get one from them.
 	Shares func(namespace string)
 }
@@ -41,6 +41,7 @@ func (c Caller) share(namespace string) {
 // because an undo or the reading of a secret can come between the start of a computation and its result.
 type access struct {
 	*Cache
+	scope  any // of the running script
 	caller Caller
 	module module
 	shared bool // the option of that name
@@ -53,7 +54,7 @@ func (c *Cache) accessOf(vm *js.VM, shared bool) *access {
 	if scope, ok := vm.Scope().(interface{ Table() uint64 }); ok {
 		caller.Table = cmp.Or(caller.Table, scope.Table())
 	}
-	return &access{c, caller, module{vm.Program().Entry(), vm.Program().Imported}, shared, false}
+	return &access{c, vm.Scope(), caller, module{vm.Program().Entry(), vm.Program().Imported}, shared, false}
 }
 
 // resolve returns k in the caller's generation. Unless that is the live one, it also returns the change that separates
@@ -93,8 +94,11 @@ func (a *access) get(k key) []byte {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	k, changes := a.resolve(k)
-	if e, ok := a.lookup(k); ok || changes == nil {
+	if e, ok := a.lookup(k); ok {
 		return e.value
+	}
+	if changes == nil {
+		return a.getFromCanary(k)
 	}
 	// A canary runs no schedules, so it could not compute their values itself.
 	e, ok := a.lookup(k.live())
@@ -103,6 +107,19 @@ func (a *access) get(k key) []byte {
 		return e.value
 	}
 	return nil
+}
+
+// getFromCanary returns what the client's canary has stored under a key that has no live value. An unchanged guard
+// would otherwise miss the sessions and revocations of a changed login. a.mu must be held.
+func (a *access) getFromCanary(k key) []byte {
+	if a.caller.Canary == "" || a.shared {
+		return nil
+	}
+	e, found := a.lookup(k.in(generation{canary: a.caller.Canary}))
+	if scope, ok := a.scope.(interface{ NoteCanaryValue() }); ok && found {
+		scope.NoteCanaryValue()
+	}
+	return e.value
 }
 
 func (a *access) set(k key, value []byte, expires time.Time) {

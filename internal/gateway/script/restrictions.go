@@ -1,0 +1,76 @@
+package script
+
+import (
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"go.uber.org/zap/zapcore"
+)
+
+// watchRestriction arranges for one warning if a header that the hooks have set displaces a restriction of the
+// upstream. They have set it before there was a response, so their author may not know that some pages have their own.
+func (s *Runner) watchRestriction(header string) {
+	var (
+		warned *atomic.Bool
+		lost   func(kept, dropped []string) string
+	)
+	switch header {
+	case "Content-Security-Policy":
+		warned, lost = &s.warnedOfCSP, lostPolicy
+	case "Cache-Control":
+		warned, lost = &s.warnedOfCaching, lostDirective
+	default:
+		return
+	}
+	earlier := s.state.Decisions().OnReplace
+	s.state.Decide().OnReplace = func(name string, kept, dropped []string) {
+		switch {
+		case name != header && earlier != nil:
+			earlier(name, kept, dropped)
+		case name == header && !warned.Load():
+			if what := lost(kept, dropped); what != "" && !warned.Swap(true) {
+				s.warnOfLoss(what)
+			}
+		}
+	}
+}
+
+func (s *Runner) warnOfLoss(what string) {
+	fix := "call ctx.response().headers.add"
+	if s.last != nil { // there, an added value replaces the upstream's too
+		fix = "call ctx.upstream().headers.add in responseModifier"
+	}
+	message := "a hook's header has replaced the upstream's " + what + ": to send both, " + fix
+	s.runtime.logFailure(zapcore.WarnLevel, message, s.names, "", nil)
+}
+
+// lostPolicy names the header if the client does not get one of the upstream's policies, and otherwise returns "".
+func lostPolicy(kept, dropped []string) string {
+	if slices.ContainsFunc(dropped, func(policy string) bool { return !slices.Contains(kept, policy) }) {
+		return "Content-Security-Policy"
+	}
+	return ""
+}
+
+// lostDirective names the upstream's ban on storing the response, or returns "" if the kept values are as strict.
+func lostDirective(kept, dropped []string) string {
+	for _, directive := range [...]string{"no-store", "private"} { // the stricter first
+		if hasDirective(kept, directive) {
+			break
+		}
+		if hasDirective(dropped, directive) {
+			return "Cache-Control: " + directive
+		}
+	}
+	return ""
+}
+
+func hasDirective(values []string, directive string) bool {
+	for item := range strings.SplitSeq(strings.Join(values, ","), ",") {
+		if name, _, _ := strings.Cut(item, "="); strings.EqualFold(strings.TrimSpace(name), directive) {
+			return true
+		}
+	}
+	return false
+}
