@@ -121,6 +121,7 @@ func testFormat(t *testing.T, dir, source string) {
 	s.must(err)
 	// The YAML files say what each format adds.
 	hasPolicies, hasUsage, hasDeny, hasProject := format >= 2, format >= 3, format >= 4, format >= 5
+	hasSteps := format >= 6
 
 	if source == "backup" {
 		if hasProject {
@@ -169,6 +170,13 @@ func testFormat(t *testing.T, dir, source string) {
 		s.checkProject()
 		if source != "backup" {
 			s.checkCanaryByRequest()
+		}
+	}
+	if hasSteps {
+		s.checkSteps()
+		s.checkUsageByPlan()
+		if source != "backup" {
+			s.checkCanaryConclusive()
 		}
 	}
 	if hasPolicies {
@@ -232,18 +240,22 @@ func writeFormats(t *testing.T, dir string) {
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "features.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "deny.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "project.yaml"))
+	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "steps.yaml"))
+	s.run(cli, "instance", "add", "pods", "localhost:8081")
 	s.run(cli, "route", "set", "prefixed", "tags=undone")
 	s.run(cli, "rollback", "route", "prefixed")
 	s.run(cli, "route", "set", "listed", "tags=edited")
 	s.run(cli, "secret", "create", "greeting", "data=rotated", "tags=s")
 	s.run(cli, "cluster", "snapshot")
 	s.run(cli, "secret", "create", "later", "data=behind the snapshot")
+	s.run(cli, "instance", "add", "pods", "localhost:8082")
+	s.run(cli, "collection", "set", "notes", "-n", "shop", `schema:={"type": "array"}`)
 	s.run(cli, "key", "delete", "revoked")
 	s.run(cli, "key", "delete", "listed")
 	s.run(
 		cli, "apply", "-f", filepath.Join(dir, "..", "candidate.yaml"), "--canary", "25%,50%,100%", "--step", "1s",
 		"--min-requests", "1000", "--max-4xx", "90%", "--strict=all", "--ignore", "guard-removed",
-		"--canary-by", "request", "--max-latency", "1m",
+		"--canary-by", "request", "--max-latency", "1m", "--conclusive",
 	)
 	s.awaitLastShare()
 	s.checkCanaryLimits()
@@ -258,6 +270,9 @@ func writeFormats(t *testing.T, dir string) {
 	}
 	s.use()
 	s.checkUsage()
+	s.checkUsageByPlan()
+	s.checkSteps()
+	s.checkCanaryConclusive()
 	s.run(cli, "backup", "--force", "-o", filepath.Join(dir, "backup"))
 	text, err := json.MarshalIndent(s.answers(), "", "\t")
 	s.must(err)

@@ -129,6 +129,28 @@ func (s *stored) checkCanaryByRequest() {
 	s.equal("the canary's latency limit", time.Minute, got.MaxLatency)
 }
 
+// checkSteps checks that what steps.yaml lists takes effect, and that the list of instances is whole. The options that
+// need a server at a stored address are only compared with answers.json.
+func (s *stored) checkSteps() {
+	s.contains(s.get("/pick", 200), "green")
+	s.contains(s.get("/front", 200), "in front")
+	s.contains(s.get("/split", 200), "X-Share: second")
+	s.contains(s.get("/moved/a", 308), "Location: /new/a")
+	s.get("/ordered/public", 200)
+	s.get("/ordered/early", 403)
+	s.get("/key-auth", 403, "X-API-Key", "fixture-key-suspended")
+	var list struct{ Addresses []string }
+	s.decode("/api/v1/instances/default/pods", &list)
+	s.equal("the instances", []string{"localhost:8081", "localhost:8082"}, list.Addresses)
+}
+
+// checkCanaryConclusive checks that the stored canary will not promote itself in doubt.
+func (s *stored) checkCanaryConclusive() {
+	var got candidate.Report
+	s.decode("/candidate", &got)
+	s.equal("whether the canary must be conclusive", true, got.Conclusive)
+}
+
 // use sends the requests that checkUsage and checkStatistics expect.
 func (s *stored) use() {
 	for range 4 {
@@ -166,6 +188,13 @@ func (s *stored) checkUsage() {
 		"budget":  {Name: "budget", Window: "month", Used: 222},
 		"small":   {Model: "small", Window: "month", Used: 222, Input: 200, Cached: 60, Output: 22},
 	}, got)
+}
+
+// checkUsageByPlan checks that the report knows the plan under which the tokens were used.
+func (s *stored) checkUsageByPlan() {
+	got, err := harness.Get(s.Admin + "/dgate/api/v1/usage?namespace=default")
+	s.must(err)
+	s.contains(got.Body, `"plans":[{"plan":"gold","limit":1000,"used":222`)
 }
 
 // checkDailyQuota checks that exactly the unused part of a calendar quota is left.
