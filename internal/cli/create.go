@@ -17,7 +17,7 @@ func (s *session) createFlags(cmd *cobra.Command, kind *resource.Kind) {
 	if kind.Name == "namespace" {
 		cmd.Flags().BoolVar(
 			&s.flags.safeDefaults, "safe-defaults", false,
-			"start with denyByDefault and the other settings of a new project; key=value overrides them",
+			"set denyByDefault, strictGuards, strictPaths, preserveHost and errors=json; key=value overrides them",
 		)
 	}
 }
