@@ -66,7 +66,7 @@ func checkBackup(cmd *cobra.Command, name string, env []string, options lint.Opt
 	if all = append(all, found...); err != nil {
 		all = append(all, finding{Level: "error", Message: "the remaining resources were not checked: " + err.Error()})
 	}
-	if level < state.FeatureLevel {
+	if latest := behaviorChanges[len(behaviorChanges)-1]; level < latest.level {
 		defer fmt.Fprintln(
 			cmd.ErrOrStderr(),
 			"the backup is from an earlier release: for changes that affect all routes, see docs/upgrading.md",

@@ -81,14 +81,17 @@ func TestCheckBackup(t *testing.T) {
 }
 
 func TestCheckReleasedBackups(t *testing.T) {
-	for format := 1; format <= 5; format++ {
+	for format := 1; format <= 6; format++ {
 		backup, err := os.ReadFile(fmt.Sprintf("../../tests/testdata/formats/%d/backup", format))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := checkInput(t, backup); strings.Contains(got, "error: ") ||
-			!strings.Contains(got, "from an earlier release") {
+		got, changed := checkInput(t, backup), format < 6
+		if strings.Contains(got, "error: ") || strings.Contains(got, "from an earlier release") != changed {
 			t.Errorf("format %d: %s", format, got)
+		}
+		if !changed && strings.Contains(got, "changed behavior") {
+			t.Errorf("format %d needs no action: %s", format, got)
 		}
 	}
 }
@@ -133,8 +136,8 @@ func TestUpgradeWarnings(t *testing.T) {
 		"pattern without it": {state.LevelDeny, []resource.Object{pattern}, ""},
 		"after the change":   {state.LevelTokens, []resource.Object{pdf}, ""},
 	} {
-		if got := strings.Join(upgradeWarnings(tt.objs, tt.level).Messages(), "\n"); !strings.HasSuffix(got, tt.want) ||
-			tt.want == "" && got != "" {
+		got := strings.Join(upgradeWarnings(tt.objs, tt.level).Messages(), "\n")
+		if !strings.Contains(got+"\n", tt.want+"\n") || tt.want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", name, got, tt.want)
 		}
 	}

@@ -22,31 +22,30 @@ type behaviorChange struct {
 	affects func(storedRoute) bool
 }
 
-// storedRoute is a route together with its service and all steps that run for its requests.
-type storedRoute struct {
-	*resource.Route
-	service *resource.Service // nil if the route has no service
-	steps   []storedStep      // the namespace's steps, then the service's, then the route's
-	// besideUnchecked is true if this route has a guard (a step that can reject requests) that another route in the
-	// namespace lacks, and that other route has a path parameter or wildcard. A request could then bypass the guard by
-	// matching the other route.
-	besideUnchecked bool
-	strictPaths     bool   // of its namespace
-	entry           []byte // the source of its last module, or nil
-}
-
-type storedStep struct {
-	resource.Step
-	rejects bool
-}
-
 // suffixedParameter matches a path pattern such as /{name}.pdf.
 var suffixedParameter = regexp.MustCompile(`\{\w+\}[^/]`)
 
 // defaultExport matches the default export of a module, also as bundlers write it.
 var defaultExport = regexp.MustCompile(`\b(export|as)\s+default\b`)
 
-var behaviorChanges = []behaviorChange{
+// These patterns tell from a module's source what it may do. They follow no variables, so they match in case of doubt.
+var (
+	requestHook        = regexp.MustCompile(`\brequestModifier\b`)
+	responseHook       = regexp.MustCompile(`\bresponseModifier\b`)
+	upstreamHook       = regexp.MustCompile(`\bfetchUpstream(Url)?\b`)
+	errorHook          = regexp.MustCompile(`\berrorHandler\b`)
+	setsResponseHeader = regexp.MustCompile(`(?s)\bsetHeader\b|\bresponse\(\).*\bheaders\b`)
+	setsCookie         = regexp.MustCompile(`(?i)cookie\(`)
+	setsHost           = regexp.MustCompile(`(?i)\.host\s*=[^=]|\.set\(\s*\Whost["'\x60]`)
+	fetchesOrResponds  = regexp.MustCompile(`\b(fetch|WebSocket|Response)\b|\.status(\(|Code\s*=[^=])`)
+	getsRequest        = regexp.MustCompile(`\brequest\(\)`)
+	fetchesWithRequest = regexp.MustCompile(`\b(fetch|Request)\([^;]*,\s*[\w$]+(\.request\(\))?[\s,]*\)`)
+	callsService       = regexp.MustCompile(`(?s)\bservice\b.*\.fetch\(`)
+	passesHeaders      = regexp.MustCompile(`\breq(uest)?\b|\.headers\b`)
+)
+
+// strictChanges fail plain --strict, so they must not name further routes. Add new entries to [behaviorChanges].
+var strictChanges = []behaviorChange{
 	{
 		state.LevelAccess, "a parameter that text follows matches more paths: /{name}.pdf also matches /q3.final.pdf",
 		func(r storedRoute) bool {
@@ -119,7 +118,7 @@ var behaviorChanges = []behaviorChange{
 		return r.hasOption("oidc", "params.max_age") || r.hasOption("oidc", "params.acr_values")
 	}},
 	{state.LevelFindings, "a Worker runs in front of its route's service", func(r storedRoute) bool {
-		return r.Service != "" && defaultExport.Match(r.entry)
+		return r.Service != "" && len(r.lastCode) > 0 && r.lastCode[0].has(defaultExport)
 	}},
 	{state.LevelFindings, "literalPaths forwards the segments . and .. as sent", func(r storedRoute) bool {
 		return r.service != nil && r.service.LiteralPaths
@@ -160,11 +159,87 @@ var behaviorChanges = []behaviorChange{
 		},
 	},
 	{
-		state.LevelSteps,
-		"a hook's response header replaces the upstream's, a host that it sets is sent, " +
-			"and it cannot serve a refused request",
-		func(r storedRoute) bool { return r.count(func(s storedStep) bool { return s.Module != "" }) > 0 },
+		state.LevelSteps, "a response header that requestModifier sets replaces the upstream's; headers.add keeps both",
+		func(r storedRoute) bool { return r.hasModuleStep(requestHook, setsResponseHeader) },
 	},
+	{state.LevelSteps, "a host that requestModifier sets is sent to the upstream", func(r storedRoute) bool {
+		return r.hasModuleStep(requestHook, setsHost)
+	}},
+	{
+		state.LevelSteps,
+		"after a refusal, errorHandler and responseModifier cannot fetch, or respond with a success, " +
+			"unless their step has servesRefused",
+		mayServeRefused,
+	},
+	{state.LevelSteps, "the fetchUpstream of a module in use now runs", func(r storedRoute) bool {
+		return r.hasModuleStep(upstreamHook)
+	}},
+}
+
+// behaviorChanges is ordered by level.
+var behaviorChanges = []behaviorChange{
+	{
+		state.LevelSteps, "responseModifier also sees, and can delete, the headers and cookies of requestModifier",
+		func(r storedRoute) bool {
+			return r.lastCode.has(requestHook, responseHook) &&
+				(r.lastCode.has(setsResponseHeader) || r.lastCode.has(setsCookie))
+		},
+	},
+	{state.LevelSteps, "fetch(url, ctx.request()) no longer follows redirects", func(r storedRoute) bool {
+		return r.hasCode(getsRequest, fetchesWithRequest)
+	}},
+	{
+		state.LevelSteps, "service().fetch passes on the request's X-Forwarded-* only from Caddy's trusted_proxies",
+		func(r storedRoute) bool { return r.hasCode(callsService, passesHeaders) },
+	},
+	{
+		state.LevelSteps, "users of jwt no longer share public responses, unless cache has share_public",
+		func(r storedRoute) bool {
+			verified := false
+			for _, s := range r.steps {
+				if verified && s.Policy == "cache" {
+					return true
+				}
+				verified = verified || s.Policy == "jwt" || gjson.GetBytes(s.Options, "any.#(jwt)").Exists()
+			}
+			return false
+		},
+	},
+	{
+		state.LevelSteps,
+		"consumers and users of the same name no longer share a rate limit across logins, " +
+			`unless it has by: "name {http.auth.user.id}"`,
+		func(r storedRoute) bool { return r.limitSpansLogins },
+	},
+	{
+		state.LevelSteps,
+		"forwardPrefix leaves an absolute redirect alone if another application's route has its path, " +
+			"unless the route has ownRedirects",
+		func(r storedRoute) bool { return r.ForwardPrefix && r.besideApplication },
+	},
+	{
+		state.LevelSteps,
+		"an oidc renewal replaces the session's claims, and a logout revokes the refresh token " +
+			"unless the step has skip_revocation",
+		func(r storedRoute) bool {
+			return r.count(func(s storedStep) bool { return s.Policy == "oidc" }) > 0 ||
+				r.hasOption("auth", "any.#(oidc)")
+		},
+	},
+}
+
+// mayServeRefused reports whether a hook that sees the refusals of later steps may fetch or change their status.
+func mayServeRefused(r storedRoute) bool {
+	refusable := false
+	for _, s := range slices.Backward(r.steps) {
+		serves := s.code.has(errorHook) || s.code.has(responseHook, fetchesOrResponds)
+		if s.Module != "" && serves && (refusable || s.Guard) {
+			return true
+		}
+		// What a requestHandler responds is no refusal.
+		refusable = refusable || s.rejects && (s.Module == "" || s.code.has(requestHook))
+	}
+	return false
 }
 
 // matchesPath reports whether a condition tests the path with path_regexp, or with a method such as matches.
@@ -174,27 +249,18 @@ func matchesPath(condition string) bool {
 	})
 }
 
-func (r storedRoute) count(matches func(storedStep) bool) (n int) {
-	for _, s := range r.steps {
-		if matches(s) {
-			n++
-		}
-	}
-	return n
-}
-
-// hasOption reports whether a step of a policy sets an option. Dots in the name select nested members.
-func (r storedRoute) hasOption(policy, name string) bool {
-	return slices.ContainsFunc(r.steps, func(s storedStep) bool {
-		return s.Policy == policy && gjson.GetBytes(s.Options, name).Exists()
-	})
-}
-
 // upgradeWarnings returns a warning for each behavior change since the given feature level, listing the routes that it
 // may affect.
-func upgradeWarnings(objs []resource.Object, level int) (warnings lint.Findings) {
+func upgradeWarnings(objs []resource.Object, level int) lint.Findings {
 	routes := storedRoutes(objs)
-	for _, change := range behaviorChanges {
+	return slices.Concat(
+		warningsOf(lint.ChangedBehavior, strictChanges, routes, level),
+		warningsOf(lint.UpgradeAffectsRoute, behaviorChanges, routes, level),
+	)
+}
+
+func warningsOf(rule lint.Rule, changes []behaviorChange, routes []storedRoute, level int) (warnings lint.Findings) {
+	for _, change := range changes {
 		var names []string
 		for _, r := range routes {
 			if level < change.level && change.affects(r) {
@@ -202,78 +268,10 @@ func upgradeWarnings(objs []resource.Object, level int) (warnings lint.Findings)
 			}
 		}
 		if len(names) > 0 {
-			warnings = append(warnings, lint.ChangedBehavior.New(
+			warnings = append(warnings, rule.New(
 				"changed behavior: %s. This may affect %s", change.effect, strings.Join(names, ", "),
 			))
 		}
 	}
 	return warnings
-}
-
-// storedRoutes returns the routes in objs, each with its service and inherited steps. Namespaces and services must
-// precede their routes in objs.
-func storedRoutes(objs []resource.Object) (routes []storedRoute) {
-	steps, services := map[resource.Key][]storedStep{}, map[resource.Key]*resource.Service{}
-	strictPaths, payloads := map[string]bool{}, map[resource.Key][]byte{}
-	for _, obj := range objs {
-		if m, ok := obj.(*resource.Module); ok {
-			payloads[m.Key()] = m.Payload
-		}
-	}
-	for _, obj := range objs {
-		if holder, ok := obj.(resource.PolicyHolder); ok {
-			for _, s := range holder.Steps() {
-				steps[obj.Key()] = append(steps[obj.Key()], storedStep{s, !s.Traits().NeverRejects})
-			}
-		}
-		switch o := obj.(type) {
-		case *resource.Namespace:
-			strictPaths[o.Name] = o.StrictPaths
-		case *resource.Service:
-			services[o.Key()] = o
-		case *resource.Route:
-			namespace, service := resource.MustKind("namespace").KeyOf(o.Namespace), resource.MustKind("service").KeyOf(
-				o.Namespace, o.Service,
-			)
-			entry := payloads[resource.MustKind("module").KeyOf(o.Namespace, o.Last().Module)]
-			routes = append(routes, storedRoute{
-				Route:       o,
-				service:     services[service],
-				strictPaths: strictPaths[o.Namespace],
-				entry:       entry,
-				steps:       slices.Concat(steps[namespace], steps[service], steps[o.Key()]),
-			})
-		}
-	}
-	markUnchecked(routes)
-	return routes
-}
-
-// markUnchecked sets besideUnchecked on each route that has a rejecting step that some other route in its namespace
-// lacks. Only other routes with a path parameter or wildcard count, because only they can match an ambiguous path,
-// such as one with %2F or //.
-func markUnchecked(routes []storedRoute) {
-	type use struct{ namespace, step string }
-	useOf := func(r storedRoute, s storedStep) use {
-		return use{r.Namespace, strings.Join([]string{s.Policy, s.Module, s.When, string(s.Options)}, "\x00")}
-	}
-	wide, having := map[string]int{}, map[use]int{}
-	for _, r := range routes {
-		if !strings.ContainsAny(strings.Join(r.Paths, ""), "{*") {
-			continue
-		}
-		wide[r.Namespace]++
-		seen := map[use]bool{}
-		for _, s := range r.steps {
-			if u := useOf(r, s); !seen[u] {
-				seen[u] = true
-				having[u]++
-			}
-		}
-	}
-	for i, r := range routes {
-		routes[i].besideUnchecked = r.count(func(s storedStep) bool {
-			return s.rejects && having[useOf(r, s)] < wide[r.Namespace]
-		}) > 0
-	}
 }

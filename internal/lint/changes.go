@@ -43,4 +43,7 @@ var (
 	ChangedBehavior = define("changed-behavior",
 		"This release handles some routes in the backup differently than the release that wrote it.",
 		"Read [Upgrading](../upgrading.md), and test those routes.")
+	UpgradeAffectsRoute = define("upgrade-affects-route",
+		"Like `changed-behavior`, for the differences that do not fail plain `--strict`.",
+		"Find the remedy in [Upgrading](../upgrading.md), and test those routes.")
 )

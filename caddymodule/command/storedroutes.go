@@ -1,0 +1,225 @@
+package command
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// storedRoute is a route together with its service and all steps that run for its requests.
+type storedRoute struct {
+	*resource.Route
+	service *resource.Service // nil if the route has no service
+	steps   []storedStep      // the namespace's steps, then the route's, then the service's
+	// besideUnchecked is true if this route has a guard (a step that can reject requests) that another route in the
+	// namespace lacks, and that other route has a path parameter or wildcard. A request could then bypass the guard by
+	// matching the other route.
+	besideUnchecked bool
+	strictPaths     bool // of its namespace
+	lastCode        code // of the field modules
+	// besideApplication is true if a route without this one's service has a path that begins with literal text.
+	besideApplication bool
+	// limitSpansLogins is true if a rate limit counts this route's users, and on another route those of another login.
+	limitSpansLogins bool
+}
+
+type storedStep struct {
+	resource.Step
+	owner   resource.Key
+	rejects bool
+	code    code
+}
+
+func (s storedStep) option(name string) string { return gjson.GetBytes(s.Options, name).String() }
+
+// login returns a text that is equal for authentication steps with the same users.
+func (s storedStep) login() string {
+	if issuer := s.option("issuer"); issuer != "" {
+		return issuer
+	}
+	return s.Policy + s.option("[secret,jwks,module,any]")
+}
+
+// storedModule remembers what its source matches, because a large bundle can run on thousands of routes.
+type storedModule struct {
+	source  []byte
+	matches map[*regexp.Regexp]bool
+}
+
+func (m storedModule) has(pattern *regexp.Regexp) bool {
+	if _, known := m.matches[pattern]; !known && m.source != nil {
+		m.matches[pattern] = pattern.Match(m.source)
+	}
+	return m.matches[pattern]
+}
+
+// code is a list of modules that run together.
+type code []storedModule
+
+// has reports whether each pattern matches one of the modules.
+func (c code) has(patterns ...*regexp.Regexp) bool {
+	for _, pattern := range patterns {
+		if !slices.ContainsFunc(c, func(m storedModule) bool { return m.has(pattern) }) {
+			return false
+		}
+	}
+	return true
+}
+
+// hasModuleStep reports whether the source of a module step matches all patterns.
+func (r storedRoute) hasModuleStep(patterns ...*regexp.Regexp) bool {
+	return r.count(func(s storedStep) bool { return s.Module != "" && s.code.has(patterns...) }) > 0
+}
+
+// hasCode is like hasModuleStep, but includes custom logins and the field modules.
+func (r storedRoute) hasCode(patterns ...*regexp.Regexp) bool {
+	return r.lastCode.has(patterns...) ||
+		r.count(func(s storedStep) bool { return s.code.has(patterns...) }) > 0
+}
+
+func (r storedRoute) count(matches func(storedStep) bool) (n int) {
+	for _, s := range r.steps {
+		if matches(s) {
+			n++
+		}
+	}
+	return n
+}
+
+// hasOption reports whether a step of a policy sets an option. Dots in the name select nested members.
+func (r storedRoute) hasOption(policy, name string) bool {
+	return slices.ContainsFunc(r.steps, func(s storedStep) bool {
+		return s.Policy == policy && gjson.GetBytes(s.Options, name).Exists()
+	})
+}
+
+// storedRoutes returns the routes in objs, each with its service and inherited steps. Namespaces and services must
+// precede their routes in objs.
+func storedRoutes(objs []resource.Object) (routes []storedRoute) {
+	steps, services := map[resource.Key][]storedStep{}, map[resource.Key]*resource.Service{}
+	strictPaths, modules := map[string]bool{}, map[resource.Key]storedModule{}
+	for _, obj := range objs {
+		if m, ok := obj.(*resource.Module); ok {
+			modules[m.Key()] = storedModule{m.Payload, map[*regexp.Regexp]bool{}}
+		}
+	}
+	source := func(user resource.Key, module string) storedModule {
+		return modules[resource.MustKind("module").KeyOf(cmp.Or(user.Namespace, user.Name), module)]
+	}
+	for _, obj := range objs {
+		if holder, ok := obj.(resource.PolicyHolder); ok {
+			for _, s := range holder.Steps() {
+				step := storedStep{Step: s, owner: obj.Key(), rejects: !s.Traits().NeverRejects}
+				for _, m := range s.Modules() {
+					step.code = append(step.code, source(obj.Key(), m.Name))
+				}
+				steps[obj.Key()] = append(steps[obj.Key()], step)
+			}
+		}
+		switch o := obj.(type) {
+		case *resource.Namespace:
+			strictPaths[o.Name] = o.StrictPaths
+		case *resource.Service:
+			services[o.Key()] = o
+		case *resource.Route:
+			namespace, service := resource.MustKind("namespace").KeyOf(o.Namespace), resource.MustKind("service").KeyOf(
+				o.Namespace, o.Service,
+			)
+			var lastCode code
+			for _, name := range o.Modules {
+				lastCode = append(lastCode, source(o.Key(), name))
+			}
+			routes = append(routes, storedRoute{
+				Route:       o,
+				service:     services[service],
+				strictPaths: strictPaths[o.Namespace],
+				lastCode:    lastCode,
+				steps:       slices.Concat(steps[namespace], steps[o.Key()], steps[service]),
+			})
+		}
+	}
+	markUnchecked(routes)
+	markApplications(routes)
+	markSharedLimits(routes)
+	return routes
+}
+
+// markUnchecked sets besideUnchecked on each route that has a rejecting step that some other route in its namespace
+// lacks. Only other routes with a path parameter or wildcard count, because only they can match an ambiguous path,
+// such as one with %2F or //.
+func markUnchecked(routes []storedRoute) {
+	type use struct{ namespace, step string }
+	useOf := func(r storedRoute, s storedStep) use {
+		return use{r.Namespace, strings.Join([]string{s.Policy, s.Module, s.When, string(s.Options)}, "\x00")}
+	}
+	wide, having := map[string]int{}, map[use]int{}
+	for _, r := range routes {
+		if !strings.ContainsAny(strings.Join(r.Paths, ""), "{*") {
+			continue
+		}
+		wide[r.Namespace]++
+		seen := map[use]bool{}
+		for _, s := range r.steps {
+			if u := useOf(r, s); !seen[u] {
+				seen[u] = true
+				having[u]++
+			}
+		}
+	}
+	for i, r := range routes {
+		routes[i].besideUnchecked = r.count(func(s storedStep) bool {
+			return s.rejects && having[useOf(r, s)] < wide[r.Namespace]
+		}) > 0
+	}
+}
+
+// markApplications sets besideApplication.
+func markApplications(routes []storedRoute) {
+	namesDirectory := func(path string) bool { return len(path) > 1 && path[1] != '*' && path[1] != '{' }
+	type application struct{ namespace, service string }
+	all, own := map[string]int{}, map[application]int{}
+	for _, r := range routes {
+		if slices.ContainsFunc(r.Paths, namesDirectory) {
+			all[r.Namespace]++
+			own[application{r.Namespace, r.Service}]++
+		}
+	}
+	for i, r := range routes {
+		routes[i].besideApplication = own[application{r.Namespace, r.Service}] < all[r.Namespace]
+	}
+}
+
+// markSharedLimits sets limitSpansLogins.
+func markSharedLimits(routes []storedRoute) {
+	logins, users := map[resource.Key][]string{}, map[resource.Key][]int{}
+	for i, r := range routes {
+		var login string
+		for _, s := range r.steps {
+			if s.Traits().Identifies {
+				login = s.login()
+			}
+			by := s.option("by")
+			countsUsers := s.Policy == "rate-limit" && (by == "" || by == "{http.auth.user.id}")
+			if !countsUsers || login == "" {
+				continue
+			}
+			limit := s.owner
+			if name := s.option("name"); name != "" {
+				limit = resource.Key{Namespace: r.Namespace, Name: name}
+			}
+			logins[limit], users[limit] = append(logins[limit], login), append(users[limit], i)
+		}
+	}
+	for limit, all := range logins {
+		if len(slices.Compact(all)) > 1 {
+			for _, i := range users[limit] {
+				routes[i].limitSpansLogins = true
+			}
+		}
+	}
+}
