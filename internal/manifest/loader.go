@@ -37,8 +37,8 @@ type loader struct {
 	errs    []*Error
 
 	warnings   lint.Findings
-	unexpanded lint.Findings              // about the resource that is being read
-	moved      struct{ any, routes bool } // what has got its namespace from the reader
+	unexpanded lint.Findings                       // about the resource that is being read
+	moved      struct{ any, routes, guarded bool } // what has got its namespace from the reader
 }
 
 func (l *loader) fail(line int, format string, args ...any) {

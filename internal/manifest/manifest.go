@@ -99,7 +99,8 @@ type Files struct {
 	// Warnings are about what only the files show, so a server cannot report it.
 	Warnings lint.Findings
 
-	origin *Resource // see [Files.CheckGuards]
+	origin  *Resource // see [Files.CheckGuards]
+	guarded bool      // whether a moved resource restricts access
 }
 
 // Read reads the files that the glob patterns name, in the order of their names. A pattern without
@@ -133,7 +134,8 @@ func (r Reader) Read(patterns []string) (Files, error) {
 	return Files{
 		Project: soleProject(l.project.declared), Projects: projects,
 		Resources: l.objs, Kinds: l.kinds, Unmatched: unmatched, Passed: l.passed,
-		Missing: slices.Compact(l.missing), Incomplete: incomplete, Warnings: l.warnings.Few(), origin: origin,
+		Missing: slices.Compact(l.missing), Incomplete: incomplete, Warnings: l.warnings.Few(),
+		origin: origin, guarded: l.moved.guarded,
 	}, nil
 }
 

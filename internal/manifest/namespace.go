@@ -19,6 +19,7 @@ func (l *loader) assignNamespace(kind *resource.Kind, obj resource.Object, field
 	case kind.Scope != resource.Global && key.Namespace == "":
 		key.Namespace = selected
 		l.moved.any, l.moved.routes = true, l.moved.routes || kind.Name == "route"
+		l.moved.guarded = l.moved.guarded || restrictsAccess(obj)
 	default:
 		return
 	}
@@ -66,7 +67,13 @@ func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) erro
 	if f.origin == nil {
 		return nil
 	}
-	lost := guardsOf(f.origin.Object.(*resource.Namespace))
+	from := f.origin.Object.(*resource.Namespace)
+	lost := guardsOf(from)
+	conditional := slices.ContainsFunc(lost, func(guard string) bool { return strings.HasSuffix(guard, withCondition) })
+	// The settings keep requests from avoiding a guard, so they protect nothing if there is none to avoid.
+	if f.guarded || conditional {
+		lost = append(settingsOf(from), lost...)
+	}
 	if len(lost) == 0 {
 		return nil
 	}
@@ -74,7 +81,7 @@ func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) erro
 	if err != nil {
 		return err
 	}
-	for _, guard := range guardsOf(to) {
+	for _, guard := range append(settingsOf(to), guardsOf(to)...) {
 		i := slices.Index(lost, guard)
 		if i < 0 {
 			i = slices.Index(lost, guard+withCondition)
@@ -99,17 +106,42 @@ const withCondition = " with a condition"
 // neverGuards are the policies that admit any client. Their traits say so too, but dgate-cli does not link those.
 var neverGuards = []string{"cache", "cors", "headers", "llm", "mirror", "rate-limit", "validate"}
 
-// guardsOf names the settings and steps with which a namespace may reject clients. It leaves out options, because
-// issuers and addresses differ between environments.
-func guardsOf(n *resource.Namespace) (guards []string) {
+// restrictsAccess reports whether obj is a route that is not public, or has a guard among its steps. A public route can
+// have one too, as for some of its paths.
+func restrictsAccess(obj resource.Object) bool {
+	if route, ok := obj.(*resource.Route); ok && !route.Public {
+		return true
+	}
+	holder, ok := obj.(resource.PolicyHolder)
+	if !ok {
+		return false
+	}
+	for _, step := range resource.ListedSteps(holder) {
+		// These steps usually produce the response, so they count only if they are marked as guards.
+		responds := step.Module != "" || step.Policy == "caddy" || step.Policy == "redirect"
+		if step.Guard || !responds && !slices.Contains(neverGuards, step.Policy) {
+			return true
+		}
+	}
+	return false
+}
+
+// settingsOf names the settings with which a namespace enforces guards.
+func settingsOf(n *resource.Namespace) (settings []string) {
 	for name, on := range map[string]bool{
 		"denyByDefault": n.DenyByDefault, "strictPaths": n.StrictPaths, "strictGuards": n.StrictGuards,
 	} {
 		if on {
-			guards = append(guards, name)
+			settings = append(settings, name)
 		}
 	}
-	slices.Sort(guards)
+	slices.Sort(settings)
+	return settings
+}
+
+// guardsOf names the steps with which a namespace may reject clients. It leaves out options, because issuers and
+// addresses differ between environments.
+func guardsOf(n *resource.Namespace) (guards []string) {
 	for _, step := range n.Steps() {
 		name := cmp.Or(step.Policy, "module "+step.Module)
 		if step.When != "" {

@@ -150,3 +150,36 @@ func TestGuardsOfMovedRoutes(t *testing.T) {
 		}
 	}
 }
+
+func TestGuardsOfMovedPublicRoutes(t *testing.T) {
+	t.Parallel()
+	const settings = "denyByDefault, strictPaths"
+	for _, c := range []struct{ namespaceSteps, routeSteps, serviceSteps, otherRoute, lost string }{
+		{},
+		{routeSteps: "cors: {}, module: m, caddy: respond ok"},
+		{otherRoute: "{name: b, paths: [/b], namespace: default}"},
+		{namespaceSteps: "ip: {}"},
+		{namespaceSteps: "key-auth: {}", lost: "key-auth"},
+		{namespaceSteps: `{ip: {}, when: "path('/a')"}`, lost: settings},
+		{otherRoute: "{name: b, paths: [/b]}", lost: settings},
+		{routeSteps: `{key-auth: {}, when: "path('/a')"}`, lost: settings},
+		{routeSteps: "{module: m, guard: true}", lost: settings},
+		{serviceSteps: "key-auth: {}", lost: settings},
+	} {
+		files, err := readWithVariables("staging", fmt.Sprintf(`
+namespaces: [{name: default, denyByDefault: true, strictPaths: true, use: [%s]}]
+services: [{name: s, urls: [http://s.test], use: [%s]}]
+routes: [{name: r, paths: [/*], service: s, public: true, use: [%s]}, %s]
+`, c.namespaceSteps, c.serviceSteps, c.routeSteps, c.otherRoute))
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = files.CheckGuards(func() (*resource.Namespace, error) {
+			return &resource.Namespace{Name: "staging", Use: []byte(`[{"ip":{}}]`)}, nil
+		})
+		_, lost, _ := strings.Cut(fmt.Sprint(err), "namespace default: ")
+		if lost, _, _ = strings.Cut(lost, ";"); lost != c.lost || len(files.Warnings) != 1 {
+			t.Errorf("%+v: %v, with %v", c, err, files.Warnings)
+		}
+	}
+}
