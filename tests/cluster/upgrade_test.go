@@ -185,8 +185,8 @@ var leveledFeatures = []feature{
 		`{"use": [{"oidc": {"issuer": "https://127.0.0.1:1", "client_id": "a", "secret": "k", "hints": "max_age"}}]}`,
 		`"hints":`,
 	},
-	// A schema for a collection that has a document.
-	{1, "/api/v1/collection/default/filled", `{}`, `"filled"`},
+	// Another schema for a collection that has a document. The rows are repeated, and a PUT cannot remove a schema.
+	{1, "/api/v1/collection/default/filled", `{"schema": {"type": "object"}}`, `"filled"`},
 	{1, "/api/v1/document/default/filled/one", `{"n": 1}`, `"n":1`},
 	{state.LevelSchemas, "/api/v1/collection/default/filled", `{"schema": {"required": ["n"]}}`, `"required":["n"]`},
 	// A step with fetchUpstream, which only the module's code shows, a Worker's origin, and imports.
@@ -232,6 +232,27 @@ var leveledFeatures = []feature{
 		"/candidate?canary=5&step=1h&conclusive=true",
 		`{"operations": [{"kind": "service", "put": {"name": "tried", "urls": ["http://up.test"]}}]}`,
 		`"conclusive":true`,
+	},
+	{1, "/api/v1/module/default/page", `{"payload": "ZXhwb3J0IGNvbnN0IGVycm9ySGFuZGxlciA9ICgpID0+IHt9"}`, `"page"`},
+	{
+		state.LevelDeclared,
+		"/api/v1/route/default/page",
+		`{"paths": ["/page"], "service": "plain", "use": [{"module": "page", "servesRefused": true}]}`,
+		`"servesRefused":true`,
+	},
+	{
+		state.LevelDeclared,
+		"/api/v1/route/default/wiki",
+		`{"paths": ["/wiki/*"], "service": "plain", "stripPath": true, "forwardPrefix": true, "ownRedirects": true}`,
+		`"ownRedirects":true`,
+	},
+	{state.LevelDeclared, "/api/v1/namespace/shared", `{"use": [{"cache": {"share_public": true}}]}`, `"share_public"`},
+	{
+		state.LevelDeclared,
+		"/api/v1/namespace/unrevoked",
+		`{"use": [{"oidc": {"issuer": "https://127.0.0.1:1", "client_id": "a", "secret": "k",
+			"skip_revocation": true}}]}`,
+		`"skip_revocation":true`,
 	},
 	{state.LevelRoutes, "/api/v1/namespace/problems", `{"errors": "json"}`, `"errors":"json"`},
 	{
