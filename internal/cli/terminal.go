@@ -96,7 +96,7 @@ func stepNames(steps []json.RawMessage) (names []string) {
 	for _, step := range steps {
 		members, _ := membersOf(step) // the server sends objects
 		for _, m := range members {
-			if !slices.Contains([]string{"when", "guard", "public", "origin"}, m.name) {
+			if !slices.Contains([]string{"when", "guard", "public", "origin", "servesRefused"}, m.name) {
 				names = append(names, m.name)
 			}
 		}
