@@ -40,6 +40,9 @@ const Patience = 3 * time.Minute
 
 // Main runs the tests of a package. The commands "caddy" and "dgate-cli" are on their PATH.
 // With -short it runs none of them, because -short promises that no process is started.
+//
+// If DGATE_PROGRAMS names a directory, the commands are taken from there. That is how .ci/compat runs the tests of one
+// release against the programs of the next.
 func Main(m *testing.M) { MainWith(m, nil) }
 
 // MainWith is Main with more commands.
@@ -63,6 +66,9 @@ func (u unlessShort) Run() int {
 	flag.Parse()
 	if testing.Short() {
 		_ = flag.Set("test.skip", ".") // package testing defines the flag, and it takes any string
+	}
+	if dir := os.Getenv("DGATE_PROGRAMS"); dir != "" {
+		_ = os.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH")) // the name is valid
 	}
 	return u.m.Run()
 }

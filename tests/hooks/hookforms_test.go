@@ -24,43 +24,7 @@ func gist(a *harness.Answer, headers ...string) string {
 	return strings.Join(parts, " | ")
 }
 
-// upstreamHeaders makes an upstream send the headers that the hooks of headerRules set too.
-const upstreamHeaders = "?header=X-A:up&header=Set-Cookie:up=1&header=Server:up"
-
-// headerRules are modules, and the values of X-A, Set-Cookie and Server that the client gets.
-var headerRules = map[string]struct{ before, after, want string }{
-	"header":    {`ctx.setHeader("X-A", "hook")`, "", "200 | hook | up=1 | up"},
-	"server":    {`ctx.setHeader("Server", "hook")`, "", "200 | up | up=1 | hook"},
-	"cookie":    {`ctx.response().cookie("hook", "1")`, "", "200 | up | hook=1,up=1 | up"},
-	"framing":   {`ctx.setHeader("Content-Length", "1")`, "", "200 | up | up=1 | up"},
-	"untouched": {`ctx.setHeader("X-A", "hook")`, "void 0", "200 | hook | up=1 | up"},
-	"later":     {`ctx.setHeader("X-A", "hook")`, `up.headers.set("X-A", "later")`, "200 | later | up=1 | up"},
-	"added":     {`ctx.setHeader("X-A", "hook")`, `up.headers.add("X-A", "b")`, "200 | hook,b | up=1 | up"},
-	"deleted":   {`ctx.setHeader("X-A", "hook")`, `up.headers.del("X-A")`, "200 |  | up=1 | up"},
-	"seen": {
-		`ctx.setHeader("X-A", "hook")`,
-		`up.writeBody(up.headers.get("X-A"))`,
-		"200 | hook | up=1 | up | hook",
-	},
-	"returned": {
-		`ctx.setHeader("X-A", "hook"); ctx.setHeader("Set-Cookie", "hook=1")`,
-		`return new Response("new", { headers: { "Set-Cookie": "new=1", Server: "new" } })`,
-		"200 | hook | hook=1,new=1 | new | new",
-	},
-	"copied": {
-		`ctx.setHeader("X-A", "hook"); ctx.setHeader("Set-Cookie", "hook=1")`,
-		`return new Response("new", { headers: up.headers })`,
-		"200 | hook | hook=1,up=1 | up | new",
-	},
-}
-
-func headerModule(before, after string) string {
-	code := "export const requestModifier = (ctx) => { " + before + " };"
-	if after != "" {
-		code += "export const responseModifier = (ctx, up) => { " + after + " };"
-	}
-	return code
-}
+var headerModule = fixture.HeaderModule
 
 func TestHeadersOfHooks(t *testing.T) {
 	t.Parallel()
@@ -68,10 +32,10 @@ func TestHeadersOfHooks(t *testing.T) {
 		t.Parallel()
 		g := fixture.Start(t, harness.DefaultCaddyfile)
 		g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
-		for name, tt := range headerRules {
-			g.Route(name, "up", headerModule(tt.before, tt.after), nil)
-			got := g.Do(harness.Request{URL: "/" + name + upstreamHeaders})
-			if diff := cmp.Diff(tt.want, gist(got, "X-A", "Set-Cookie", "Server")); diff != "" {
+		for name, tt := range fixture.HeaderRules {
+			g.Route(name, "up", headerModule(tt.Before, tt.After), nil)
+			got := g.Do(harness.Request{URL: "/" + name + fixture.UpstreamHeaders})
+			if diff := cmp.Diff(tt.Want, gist(got, "X-A", "Set-Cookie", "Server")); diff != "" {
 				t.Errorf("%s: %s", name, diff)
 			}
 		}
@@ -92,21 +56,21 @@ func TestHeadersOfHooks(t *testing.T) {
 func TestHeadersOfSiteHooks(t *testing.T) {
 	t.Parallel()
 	up, sites := harness.NewUpstream(t, "up", harness.HTTP), ""
-	for name := range headerRules {
+	for name := range fixture.HeaderRules {
 		sites += fmt.Sprintf("dgate_js /%s %[1]s.ts\n", name)
 	}
 	g := &fixture.Gateway{Caddy: harness.New(t, strings.Replace(
 		harness.DefaultCaddyfile, "\tdgate\n}", sites+"reverse_proxy "+up.URL+"\n}", 1,
 	)), T: t}
-	for name, tt := range headerRules {
-		fixture.WriteFile(t, g.Caddy, name+".ts", headerModule(tt.before, tt.after))
+	for name, tt := range fixture.HeaderRules {
+		fixture.WriteFile(t, g.Caddy, name+".ts", headerModule(tt.Before, tt.After))
 	}
 	if err := g.Start(); err != nil {
 		t.Fatal(err)
 	}
-	for name, tt := range headerRules {
-		got := g.Do(harness.Request{URL: "/" + name + upstreamHeaders})
-		if diff := cmp.Diff(tt.want, gist(got, "X-A", "Set-Cookie", "Server")); diff != "" {
+	for name, tt := range fixture.HeaderRules {
+		got := g.Do(harness.Request{URL: "/" + name + fixture.UpstreamHeaders})
+		if diff := cmp.Diff(tt.Want, gist(got, "X-A", "Set-Cookie", "Server")); diff != "" {
 			t.Errorf("%s: %s", name, diff)
 		}
 	}

@@ -5,6 +5,9 @@
 // TestUpstreamModel needs no model of how requests are spelled. It puts nginx, Express and net/http behind the gateway,
 // and judges by the page that they have served.
 //
+// The files release*_test.go take the previous release as the model: both get the same input, and must do the same.
+// .ci/compat runs them.
+//
 // The default run is seeded. The long form draws new seeds, and prints them:
 //
 //	bash .ci/models tests/model

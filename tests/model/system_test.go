@@ -79,7 +79,11 @@ type page struct {
 func start(t *testing.T, logLevel string) *system { return startWith(t, logLevel, caddyfile) }
 
 func startWith(t *testing.T, logLevel, caddyfile string) *system {
-	s := &system{caddy: harness.New(t, caddyfile)}
+	return startOn(t, logLevel, harness.New(t, caddyfile))
+}
+
+func startOn(t *testing.T, logLevel string, caddy *harness.Caddy) *system {
+	s := &system{caddy: caddy}
 	upstream := httptest.NewServer(http.HandlerFunc(s.serveUpstream))
 	t.Cleanup(func() {
 		upstream.CloseClientConnections()
@@ -199,7 +203,18 @@ func (s *system) admin(t reporter, method, path, body string) string {
 // store makes the gateway's resources those of c in one change, and returns the response.
 func (s *system) store(t reporter, c config) string {
 	wanted := c.resources(s.upstream)
-	var operations []string
+	operations := s.operations(wanted)
+	if operations == nil {
+		return ""
+	}
+	t.Logf("change:\n%s", strings.Join(operations, "\n"))
+	response := s.admin(t, http.MethodPost, "/apply", `{"operations": [`+strings.Join(operations, ",")+`]}`)
+	s.stored = wanted
+	return response
+}
+
+// operations returns what turns the stored resources into the wanted ones.
+func (s *system) operations(wanted map[resourceID]string) (operations []string) {
 	for id, fields := range wanted {
 		if s.stored[id] != fields {
 			operations = append(operations, `{"kind":"`+id.kind+`","put":`+fields+`}`)
@@ -213,14 +228,8 @@ func (s *system) store(t reporter, c config) string {
 			)
 		}
 	}
-	if operations == nil {
-		return ""
-	}
 	slices.Sort(operations)
-	t.Logf("change:\n%s", strings.Join(operations, "\n"))
-	response := s.admin(t, http.MethodPost, "/apply", `{"operations": [`+strings.Join(operations, ",")+`]}`)
-	s.stored = wanted
-	return response
+	return operations
 }
 
 // outcome is what became of a request.

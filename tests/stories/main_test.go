@@ -34,6 +34,9 @@ func TestScripts(t *testing.T) {
 // sooner than the test binary, which contains Caddy.
 func buildCLI(t *testing.T) (dir string) {
 	t.Helper()
+	if dir = os.Getenv("DGATE_PROGRAMS"); dir != "" {
+		return dir
+	}
 	dir = t.TempDir()
 	build := exec.CommandContext(
 		t.Context(),

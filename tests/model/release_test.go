@@ -1,0 +1,149 @@
+package model
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/diff"
+
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+// build is one side of a comparison: the directories of its programs and of its source.
+type build struct{ programs, source string }
+
+func (b build) program(name string) string { return filepath.Join(b.programs, name) }
+
+func (b build) newCaddy(t *testing.T, caddyfile string) *harness.Caddy {
+	c := harness.New(t, caddyfile)
+	c.Program = b.program("caddy")
+	return c
+}
+
+// A transcript says what a build did in each case. It lacks the cases whose input the build has refused.
+type transcript map[string]string
+
+// A scenario gives every build the same input.
+type scenario func(*testing.T, build) transcript
+
+// TestSameAsRelease checks that clients, upstreams and Kubernetes see the same before and after an upgrade.
+func TestSameAsRelease(t *testing.T) {
+	if os.Getenv("DGATE_OLD_PROGRAMS") == "" {
+		t.Skip("DGATE_OLD_PROGRAMS is not set: run bash .ci/run compat")
+	}
+	accepted := readAccepted(t)
+	for name, play := range map[string]scenario{
+		"hooks": playHooks, "model": playModel, "render": playRender, "chart": playChart,
+	} {
+		t.Run(name, func(t *testing.T) {
+			const shown = 20
+			found := slices.DeleteFunc(compareBuilds(t, play), accepted.covers)
+			// Neighboring cases tend to differ for the same reason, so show a sample of the whole list.
+			for i := 0; i < len(found); i += 1 + len(found)/shown {
+				t.Errorf("difference %d of %d, in the case %s:\n%s", i+1, len(found), found[i].name, found[i].diff)
+			}
+		})
+	}
+}
+
+// knownBreaks are differences between 0.5.0 and 0.6.0: a case that shows each, and the start of a line of its diff.
+var knownBreaks = map[string]struct{ name, line string }{
+	"a hook's header drops a restriction": {"hooks/defaults/use/alone/restricted", "-client Cache-Control: private"},
+	"no error page after a refusal":       {"hooks/error-page/use/key/guest", `-client body: "page`},
+	"--safe-defaults means more":          {"hooks/none/safe/probe/guest", "+client status: 403"},
+	"users share no public response":      {"hooks/none/use/jwt-cache/public-for-bob", "+upstream GET"},
+	"a DELETE fails at an idle close":     {"hooks/none/use/alone/dropped-delete", "+client status: 502"},
+	"a redirect leaves the prefix":        {"hooks/none/use/prefix/redirect-to-route", "+client Location:"},
+	"X-Forwarded-Proto is replaced":       {"hooks/own-proto/use/alone/forwarded", "-upstream X-Forwarded-Proto: https"},
+	"fetch stops at a redirect":           {"hooks/fetch-read/use/alone/redirect", "-upstream GET /moved"},
+	"a hook deletes its own cookie":       {"hooks/own-cookie/modules/alone/headers", "-client Set-Cookie: own=1"},
+	"a customer gets two quotas":          {"hooks/none/use/quota/token", "-client status: 429"},
+}
+
+func TestKnownBreaksAreFound(t *testing.T) {
+	if os.Getenv("DGATE_KNOWN_BREAKS") == "" {
+		t.Skip("DGATE_KNOWN_BREAKS is not set: run bash .ci/run breaks")
+	}
+	diffs := map[string]string{}
+	for _, d := range compareBuilds(t, playHooks) {
+		diffs[d.name] = d.diff
+	}
+	for what, want := range knownBreaks {
+		if !strings.Contains(diffs[want.name], "\n"+want.line) {
+			t.Errorf("not found: %s. The diff of %s lacks %q:\n%s", what, want.name, want.line, diffs[want.name])
+		}
+	}
+}
+
+// difference is a case with two results, as the hunks of a unified diff from the old to the new one.
+type difference struct{ name, diff string }
+
+// compareBuilds plays a scenario on the old and the new build.
+func compareBuilds(t *testing.T, play scenario) []difference {
+	oldPrograms := os.Getenv("DGATE_OLD_PROGRAMS")
+	before := play(t, build{oldPrograms, filepath.Join(oldPrograms, "_source")})
+	after := play(t, build{os.Getenv("DGATE_PROGRAMS"), "../.."})
+	t.Logf("the old build has run %d cases, and the new one %d", len(before), len(after))
+	if len(before) <= len(after)/2 {
+		t.Fatal("the old build has refused most of the input, so the comparison says little")
+	}
+	return differences(before, after)
+}
+
+// differences leaves out the cases that only after has, because input that was refused may begin to work.
+func differences(before, after transcript) (found []difference) {
+	for _, name := range slices.Sorted(maps.Keys(before)) {
+		result, ran := after[name]
+		if !ran {
+			result = "the input is refused\n"
+		}
+		if result != before[name] {
+			text := string(diff.Diff("old", []byte(before[name]), "new", []byte(result)))
+			found = append(found, difference{name, text[strings.Index(text, "@@"):]})
+		}
+	}
+	return found
+}
+
+// unstable matches what varies between two runs of one build. The group is the part that stays.
+var unstable = regexp.MustCompile(`(127\.0\.0\.1:|;t=|ttl=|Age: |Retry-After: )-?\d+|( Date: ).*`)
+
+func stable(text string) string { return unstable.ReplaceAllString(text, "$1$2…") }
+
+// headerLines returns a line for each value of a header that a party has received.
+func headerLines(party string, header http.Header) string {
+	var lines strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(header)) {
+		for _, value := range header[name] {
+			fmt.Fprintf(&lines, "%s %s: %s\n", party, name, value)
+		}
+	}
+	return lines.String()
+}
+
+func responseLines(status int, header http.Header, body string) string {
+	return fmt.Sprintf("client status: %d\n%sclient body: %q\n", status, headerLines("client", header), body)
+}
+
+// tryApply makes a change, and reports whether the gateway has accepted it.
+func tryApply(t *testing.T, c *harness.Caddy, operations ...string) bool {
+	t.Helper()
+	answer, err := harness.Do(t.Context(), harness.Request{
+		Method: http.MethodPost, URL: c.Admin + "/dgate/api/v1/apply",
+		Body: strings.NewReader(`{"operations": [` + strings.Join(operations, ",") + `]}`),
+	})
+	if err != nil || answer.Status >= http.StatusInternalServerError {
+		t.Fatal(answer, err)
+	}
+	if answer.Status != http.StatusOK {
+		t.Logf("%s refuses: %.200s", c.Program, answer.Body)
+	}
+	return answer.Status == http.StatusOK
+}
