@@ -119,6 +119,8 @@ declare namespace DGate {
 		stripPath?: boolean;
 		/** Send what stripPath removes as X-Forwarded-Prefix, and rewrite a Location that lacks it or names the upstream. */
 		forwardPrefix?: boolean;
+		/** The upstream never redirects to another application on the same host, so forwardPrefix also rewrites a Location that matches another route. */
+		ownRedirects?: boolean;
 		/** Path to send upstream, with the parameters and the wildcard of the pattern: /v2/users/{id}/{*}. */
 		rewrite?: string;
 		/** Service to proxy to; without one, a module must respond. */
@@ -293,6 +295,8 @@ declare namespace DGate {
 			max_body?: string | number;
 			/** IP addresses and CIDR ranges that may send PURGE requests: for a path, a prefix ending in *, or the tags in a Cache-Tag or Surrogate-Key header. For resources, a purge reaches all nodes. Default: none. */
 			purge?: string | string[];
+			/** Let all authenticated users of a route share the responses that have `public` or `s-maxage`. Such a response must be right for every user whom the earlier steps admit. Default: false. */
+			share_public?: boolean;
 		};
 		/** Runs Caddyfile directives, one per line. Their placeholders can read only the request. The global option `directives` enables more than the default set. Sites use the directives directly. */
 		"caddy": string;
@@ -435,6 +439,8 @@ declare namespace DGate {
 			logout?: string;
 			/** Path or URL to redirect to after logout. Most providers require it to be registered. Default: a page of the provider. */
 			logged_out?: string;
+			/** Do not revoke the refresh token at logout. Set it for a provider that would also end the user's other sessions, such as Google. A copy of the cookie can then still be renewed. Default: false. */
+			skip_revocation?: boolean;
 			/** Name of the session cookie. Default: derived from issuer and client_id. */
 			cookie?: string;
 		};
