@@ -341,6 +341,10 @@ func TestGuardSeesSessionOfCanary(t *testing.T) {
 	g.Route("cached", "", cacheImports+`export const requestHandler = () => new Response(
 		getCache("session") + " " + getCache("version"), { headers: { "Cache-Control": "public, max-age=600" } })`,
 		fields{"modules": []string{"cached"}, "use": []any{fixture.With("cache", fields{})}})
+	g.Route("memo", "", cacheImports+`export const requestHandler = () => {
+		if (!getCache("memo") && getCache("session")) setCache("memo", getCache("session"));
+		return new Response(getCache("memo") + " old");
+	}`, nil)
 
 	// The secret may affect every route with a module, whereas the module affects only its own.
 	for _, change := range []fixture.Operation{secretChange("new"), moduleChange("login", login(`"new"`))} {
@@ -357,6 +361,7 @@ func TestGuardSeesSessionOfCanary(t *testing.T) {
 				}
 			}
 			g.WantText(change.Kind, g.AsClient(clients[group], "/cached/"+change.Kind), page)
+			g.WantText(change.Kind, g.AsClient(clients[group], "/memo"), page)
 		}
 		check("new", true, "ada old")
 		check("old", false, "null old")

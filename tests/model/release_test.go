@@ -19,7 +19,17 @@ import (
 // build is one side of a comparison: the directories of its programs and of its source.
 type build struct{ programs, source string }
 
+const currentSource = "../.."
+
 func (b build) program(name string) string { return filepath.Join(b.programs, name) }
+
+// refuses notes input that should be valid. Only an old build may refuse it, or a typo would drop cases unnoticed.
+func (b build) refuses(t *testing.T, input string) {
+	t.Helper()
+	if t.Log(b.programs, "refuses", input); b.source == currentSource {
+		t.Fail()
+	}
+}
 
 func (b build) newCaddy(t *testing.T, caddyfile string) *harness.Caddy {
 	c := harness.New(t, caddyfile)
@@ -89,7 +99,7 @@ type difference struct{ name, diff string }
 func compareBuilds(t *testing.T, play scenario) []difference {
 	oldPrograms := os.Getenv("DGATE_OLD_PROGRAMS")
 	before := play(t, build{oldPrograms, filepath.Join(oldPrograms, "_source")})
-	after := play(t, build{os.Getenv("DGATE_PROGRAMS"), "../.."})
+	after := play(t, build{os.Getenv("DGATE_PROGRAMS"), currentSource})
 	t.Logf("the old build has run %d cases, and the new one %d", len(before), len(after))
 	if len(before) <= len(after)/2 {
 		t.Fatal("the old build has refused most of the input, so the comparison says little")

@@ -34,6 +34,7 @@ func playHooks(t *testing.T, b build) transcript {
 		for _, module := range slices.Sorted(maps.Keys(sources)) {
 			source := strings.ReplaceAll(sources[module], "UPSTREAM", g.upstream)
 			if !tryApply(t, g.caddy, putOperation("module", form, module, object{"payload": []byte(source)})) {
+				b.refuses(t, module)
 				continue
 			}
 			for _, around := range slices.Sorted(maps.Keys(surroundings)) {
@@ -41,6 +42,9 @@ func playHooks(t *testing.T, b build) transcript {
 				name := module + "-" + around
 				route := hookRoute(name, module, form, surroundings[around])
 				if !tryApply(t, g.caddy, putOperation("route", form, name, route)) {
+					if form == "use" { // the other forms rightly refuse some, such as a handler before a guard
+						b.refuses(t, name)
+					}
 					continue
 				}
 				for _, e := range exchanges {

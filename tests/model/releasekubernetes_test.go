@@ -11,10 +11,10 @@ import (
 )
 
 // record adds the output of a command to the transcript, unless the command refuses its input.
-func (results transcript) record(t *testing.T, name string, cmd *exec.Cmd) {
+func (results transcript) record(t *testing.T, b build, name string, cmd *exec.Cmd) {
 	out, err := cmd.Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		t.Logf("%s refuses %s: %.200s", cmd.Path, name, exit.Stderr)
+		b.refuses(t, name+": "+string(exit.Stderr))
 		return
 	}
 	if err != nil {
@@ -44,7 +44,7 @@ func playChart(t *testing.T, b build) transcript {
 	results := transcript{}
 	for name, values := range chartValues {
 		args := append([]string{"template", "dgate", filepath.Join(b.source, "deploy/helm")}, strings.Fields(values)...)
-		results.record(t, "chart/"+name, exec.CommandContext(t.Context(), "helm", args...))
+		results.record(t, b, "chart/"+name, exec.CommandContext(t.Context(), "helm", args...))
 	}
 	for name, text := range results {
 		results[name] = chartNoise.ReplaceAllString(text, "")
@@ -157,7 +157,7 @@ func playRender(t *testing.T, b build) transcript {
 		for defaults, safe := range map[string]bool{"plain": false, "safe": true} {
 			cmd := exec.CommandContext(t.Context(), b.program("dgate-controller"), "render", "-")
 			cmd.Stdin = strings.NewReader(fmt.Sprintf(platform, safe) + manifest)
-			results.record(t, "render/"+defaults+"/"+name, cmd)
+			results.record(t, b, "render/"+defaults+"/"+name, cmd)
 		}
 	}
 	return results

@@ -125,6 +125,10 @@ var exchanges = []exchange{
 		name: "redirect-to-slash", path: "/docs",
 		status: http.StatusMovedPermanently, response: http.Header{"Location": {"http://HOST/docs/"}},
 	},
+	{
+		name: "redirect-to-same", path: "/docs/",
+		status: http.StatusFound, response: http.Header{"Location": {"http://HOST/docs/"}},
+	},
 	{name: "unavailable", status: http.StatusServiceUnavailable},
 	{name: "dropped-delete", method: http.MethodDelete, drops: 1},
 	{name: "dropped-post", method: http.MethodPost, body: "order", drops: 100},

@@ -93,6 +93,7 @@ func TestForwardPrefixLeavesOtherApplications(t *testing.T) {
 		{"/sso/shop", "/shop/", "/sso/shop/"},
 		{"/sso/shop/", "/shop/index.html", "/sso/shop/index.html"},
 		{"/sso/shop/%c3%a4", "/shop/%C3%A4/", "/sso/shop/%C3%A4/"},
+		{"/sso/shop/in", "/shop/in", "/shop/in"},
 		{"/sso/sh", "/shop/", "/shop/"},
 		{"/sso/", "/shop/", "/shop/"},
 		{"/own/a", "/shop/in", "/own/shop/in"},

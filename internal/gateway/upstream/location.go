@@ -89,7 +89,8 @@ func (x *Exchange) leadsElsewhere(to *url.URL, base string) bool {
 	}
 	sent := x.sentURL.Path
 	atRoot := strings.TrimSuffix(x.sentURL.EscapedPath(), "/") == base
-	extends := strings.HasPrefix(to.Path, sent) && isBelow(to.Path, strings.TrimSuffix(sent, "/"))
+	// An equal path does not count, because the client would come back to the same URL.
+	extends := len(to.Path) > len(sent) && isBelow(to.Path, strings.TrimSuffix(sent, "/"))
 	if extends && !atRoot {
 		return false
 	}

@@ -3,6 +3,7 @@ package storage
 import (
 	"cmp"
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
@@ -22,12 +23,18 @@ type Caller struct {
 	// Shares is set along with Changes. It is called whenever the script may pass a value to other requests,
 	// or get one from them.
 	Shares func(namespace string)
+
+	// readCanary exists along with Canary. It is set once an unchanged module has read one of the canary's values.
+	readCanary *atomic.Bool
 }
 
 type callerKey struct{}
 
 // With returns a context for the caller's scripts. Ordinary requests need none: their scope has the table.
 func (c Caller) With(ctx context.Context) context.Context {
+	if c.Canary != "" {
+		c.readCanary = new(atomic.Bool)
+	}
 	return context.WithValue(ctx, callerKey{}, c)
 }
 
@@ -87,6 +94,9 @@ func (a *access) locate(k key) key {
 func (a *access) writesForAll(k key) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if a.derivesFromCanary(k) {
+		return false
+	}
 	return a.shared || k == k.live() && !a.includes(a.caller.Changes, k.namespace, a.module)
 }
 
@@ -116,10 +126,24 @@ func (a *access) getFromCanary(k key) []byte {
 		return nil
 	}
 	e, found := a.lookup(k.in(generation{canary: a.caller.Canary}))
-	if scope, ok := a.scope.(interface{ NoteCanaryValue() }); ok && found {
+	if !found {
+		return nil
+	}
+	a.caller.readCanary.Store(true)
+	if scope, ok := a.scope.(interface{ NoteCanaryValue() }); ok {
 		scope.NoteCanaryValue()
 	}
 	return e.value
+}
+
+// derivesFromCanary reports whether a write fills a missing key with what may have been computed from a value of the
+// canary. If that were live, it would reach all clients and outlast an abort. a.mu must be held.
+func (a *access) derivesFromCanary(k key) bool {
+	if a.caller.readCanary == nil || !a.caller.readCanary.Load() {
+		return false
+	}
+	_, exists := a.lookup(k.live())
+	return !exists && !a.shared && !a.provided
 }
 
 func (a *access) set(k key, value []byte, expires time.Time) {
@@ -127,6 +151,9 @@ func (a *access) set(k key, value []byte, expires time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	k, _ = a.resolve(k)
+	if k == k.live() && a.derivesFromCanary(k) {
+		k = k.in(generation{canary: a.caller.Canary})
+	}
 	old, _ := a.lookup(k)
 	for _, m := range old.writers {
 		if m.name != a.module.name {
