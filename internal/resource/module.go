@@ -3,6 +3,7 @@ package resource
 import (
 	"encoding/json"
 	"errors"
+	"strconv"
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/schedule"
@@ -25,6 +26,20 @@ const (
 	JavaScript = "javascript"
 )
 
+// The editions of modules. A module that states none behaves as one of Edition2026.
+const (
+	Edition2026 = 2026
+	Edition2027 = 2027
+)
+
+// CheckEdition returns an error unless edition is known, or 0 for none.
+func CheckEdition(edition int) error {
+	if edition == 0 || edition == Edition2026 || edition == Edition2027 {
+		return nil
+	}
+	return Invalid("edition", strconv.Itoa(edition), "must be %d, or %d for the older behavior", Edition2027, Edition2026)
+}
+
 // MaxModuleSize bounds the decoded source of a module, in bytes.
 const MaxModuleSize = 4 << 20
 
@@ -34,6 +49,7 @@ type Module struct {
 	Namespace string          `json:"namespace" dgate:"default=default" help:"Namespace of the module."`
 	Payload   []byte          `json:"payload" dgate:"required,quiet" label:"Code" help:"Source code, base64 in JSON; payload@=<file> on the command line."`
 	Type      string          `json:"moduleType" dgate:"default=typescript,alias=type,choices=typescript|javascript" label:"Language" help:"Language: typescript or javascript."`
+	Edition   int             `json:"edition,omitempty" dgate:"level=17" help:"With 2027, hooks get standard Headers, null for a missing query parameter, and a numeric upstream.status. Also holds for all that the module imports. Default: 2026."`
 	Imports   []string        `json:"imports,omitempty" dgate:"level=16" help:"Stored modules that this one can import by name. A change to one of them takes effect here too."`
 	Schedule  string          `json:"schedule,omitempty" dgate:"level=6" help:"Cron schedule of the scheduled hook: minute, hour, day, month and weekday, or @daily, @every 10m. In UTC, unless prefixed with a time zone such as TZ=Europe/Berlin."`
 	Limits    json.RawMessage `json:"limits,omitempty" dgate:"quiet,level=15" help:"Limits for this module's hooks and all that they import, such as {cpu: 1s, timeout: 2m}. Default: the gateway's limits."`
@@ -47,6 +63,9 @@ func (m *Module) Key() Key { return Key{Kind: "module", Namespace: m.Namespace, 
 // SetKey implements [Object].
 func (m *Module) SetKey(k Key) { m.Namespace, m.Name = k.Namespace, k.Name }
 
+// StandardObjects reports whether the module's hooks get standard objects, such as Headers.
+func (m *Module) StandardObjects() bool { return m.Edition >= Edition2027 }
+
 // Validate implements [Object].
 func (m *Module) Validate() error {
 	m.Imports, m.Tags = unique(m.Imports), unique(m.Tags)
@@ -58,6 +77,7 @@ func (m *Module) Validate() error {
 		errs = append(errs, Invalid("payload", "", "must not be larger than %d bytes", MaxModuleSize))
 	}
 	errs = append(errs, checkEnum("moduleType", &m.Type, "must be typescript or javascript", TypeScript, JavaScript))
+	errs = append(errs, CheckEdition(m.Edition))
 	if m.Schedule = schedule.Portable(strings.TrimSpace(m.Schedule)); m.Schedule != "" {
 		if _, err := schedule.Parse(m.Schedule); err != nil {
 			errs = append(errs, Invalid(
