@@ -9,3 +9,8 @@ import _ "embed"
 //
 //go:embed dgate.d.ts
 var Declarations string
+
+// Edition2027 follows [Declarations] in a project whose modules have that edition.
+//
+//go:embed edition2027.d.ts
+var Edition2027 string
