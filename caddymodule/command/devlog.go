@@ -61,6 +61,7 @@ type entry struct {
 	Logger   string  `json:"logger"`
 	Msg      string  `json:"msg"`
 	Error    string  `json:"error"`
+	Stack    string  `json:"stack"`
 	Status   int     `json:"status"`
 	Duration float64 `json:"duration"`
 	Request  struct {
@@ -110,15 +111,25 @@ func (s *screen) entry(e entry) {
 	case ofModule && e.Error == "":
 		_, name, _ := strings.Cut(module, ".")
 		s.console(e.Level, name, text)
-	case before != "" && strings.Contains(before, text): // the server repeats the module's error
+	case e.Stack == "" && before != "" && strings.Contains(before, text): // the server repeats the module's error
 	case e.Level == "error":
-		places := s.resources.Places()
-		f := locatedError(text, places)
-		if f.File == "" {
-			f.File, f.Line = places.Named(text)
-		}
-		f.write(s.out, s.style)
+		s.problem("error", text, e.Stack)
 		s.failure = text
+	case ofModule: // such as a failure to which errorHandler has responded
+		s.problem("warning", text, e.Stack)
+	}
+}
+
+// problem prints an error or a warning with an excerpt of its source, and the stack of its exception.
+func (s *screen) problem(level, message, stack string) {
+	places := s.resources.Places()
+	f := locatedError(message, places)
+	if f.Level = level; f.File == "" {
+		f.File, f.Line = places.Named(message)
+	}
+	f.write(s.out, s.style)
+	for line := range strings.Lines(stack) {
+		fmt.Fprintln(s.out, "    "+s.style.Paint(codeframe.Gray, text.PrintableLine(strings.TrimSpace(line))))
 	}
 }
 

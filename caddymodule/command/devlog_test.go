@@ -27,3 +27,16 @@ func TestDevLog(t *testing.T) {
 		t.Errorf("%s\nwant:\n%s", &out, want)
 	}
 }
+
+func TestDevLogPrintsEachException(t *testing.T) {
+	var out bytes.Buffer
+	w := logWriter{newScreen(&out)}
+	const line = `{"level":%q,"logger":"dgate.module.default.m","msg":"failed","error":"slip","stack":"\tat a\n\tat b"}`
+	for _, level := range []string{"error", "error", "warn"} {
+		fmt.Fprintf(w, line, level)
+	}
+	const rest = ": failed: slip\n    at a\n    at b\n"
+	if want := "error" + rest + "error" + rest + "warning" + rest; out.String() != want {
+		t.Errorf("%s\nwant:\n%s", &out, want)
+	}
+}
