@@ -1,11 +1,14 @@
 package handlers
 
 import (
+	"strconv"
+
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 	"github.com/caddyserver/caddy/v2/caddyconfig/httpcaddyfile"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 func init() {
@@ -92,6 +95,7 @@ func parseScript(h httpcaddyfile.Helper) ([]httpcaddyfile.ConfigValue, error) {
 // UnmarshalCaddyfile sets up the handler from Caddyfile tokens. Syntax:
 //
 //	dgate_js [<matcher>] <file...> {
+//	    edition <year>
 //	    namespace <name>
 //	    limits {
 //	        cpu     <duration>
@@ -135,13 +139,17 @@ func (h *Script) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 			); err != nil {
 				return err
 			}
+		case "edition":
+			if err := editionOption(d, &h.Edition); err != nil {
+				return err
+			}
 		case "watch":
 			if d.NextArg() {
 				return d.ArgErr()
 			}
 			h.Watch = true
 		default:
-			return d.Errf("unrecognized dgate_js option %q; available: namespace, limits and watch", d.Val())
+			return d.Errf("unrecognized dgate_js option %q; available: edition, namespace, limits and watch", d.Val())
 		}
 	}
 	modules, err := readScript(h.Files)
@@ -150,6 +158,19 @@ func (h *Script) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	}
 	if !h.Watch {
 		h.Modules, h.Files = modules, nil
+	}
+	return nil
+}
+
+// editionOption reads the argument of the option edition.
+func editionOption(d *caddyfile.Dispenser, edition *int) error {
+	var year string
+	if !d.AllArgs(&year) {
+		return d.ArgErr()
+	}
+	*edition, _ = strconv.Atoi(year) // 0 if it is not a number
+	if *edition == 0 || resource.CheckEdition(*edition) != nil {
+		return d.Errf("edition must be %d or %d, not %q", resource.Edition2026, resource.Edition2027, year)
 	}
 	return nil
 }

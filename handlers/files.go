@@ -106,7 +106,7 @@ func readSource(file string) (string, error) {
 }
 
 // resources converts script modules to module resources.
-func resources(modules []ScriptModule) ([]*resource.Module, error) {
+func resources(modules []ScriptModule, edition int) ([]*resource.Module, error) {
 	out := make([]*resource.Module, len(modules))
 	seen := map[string]bool{}
 	for i, m := range modules {
@@ -122,7 +122,7 @@ func resources(modules []ScriptModule) ([]*resource.Module, error) {
 		default:
 			return nil, fmt.Errorf("module %s: type must be typescript or javascript, not %q", m.Name, m.Type)
 		}
-		out[i] = &resource.Module{Name: m.Name, Type: m.Type, Payload: []byte(m.Source)}
+		out[i] = &resource.Module{Name: m.Name, Type: m.Type, Payload: []byte(m.Source), Edition: edition}
 	}
 	return out, nil
 }

@@ -46,6 +46,10 @@ type Script struct {
 	// The namespace of the modules' documents, secrets and cached values. Default: `default`.
 	Namespace string `json:"namespace,omitempty"`
 
+	// With 2027, hooks get standard `Headers`, null for a missing query parameter, and a numeric `upstream.status`.
+	// Default: 2026.
+	Edition int `json:"edition,omitempty"`
+
 	// Resource limits for the modules. Unset limits are inherited from the dgate app.
 	Limits *Limits `json:"limits,omitempty"`
 
@@ -106,19 +110,19 @@ func (h *Script) check() error {
 	if err := options.CheckNamespace(h.Namespace); err != nil {
 		return err
 	}
-	return h.Limits.Check()
+	return errors.Join(resource.CheckEdition(h.Edition), h.Limits.Check())
 }
 
 // read returns the embedded modules, or loads them from the files.
 func (h *Script) read() ([]*resource.Module, error) {
 	if len(h.Files) == 0 {
-		return resources(h.Modules)
+		return resources(h.Modules, h.Edition)
 	}
 	modules, err := readScript(h.Files)
 	if err != nil {
 		return nil, err
 	}
-	return resources(modules)
+	return resources(modules, h.Edition)
 }
 
 // changed reloads the files.

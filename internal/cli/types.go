@@ -5,20 +5,31 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/types"
 )
 
 // typesCommand prints the declarations for authors of modules. It needs no server.
 func (s *session) typesCommand() *cobra.Command {
-	return &cobra.Command{
+	var edition int
+	cmd := &cobra.Command{
 		Use: "types", Short: "Print TypeScript declarations for the module API", GroupID: groupNode,
 		Long: "Print TypeScript declarations for the module API, for editors and " +
 			"compilers.\nThe header comment contains a matching tsconfig.json.",
-		Example: "  " + s.program.Name + " types > dgate.d.ts",
+		Example: "  " + s.program.Name + " types --edition 2027 > dgate.d.ts",
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(*cobra.Command, []string) error {
-			_, err := io.WriteString(s.stdout, types.Declarations)
+			if err := resource.CheckEdition(edition); err != nil {
+				return err
+			}
+			text := types.Declarations
+			if edition == resource.Edition2027 {
+				text += types.Edition2027
+			}
+			_, err := io.WriteString(s.stdout, text)
 			return err
 		},
 	}
+	cmd.Flags().IntVar(&edition, "edition", resource.Edition2026, "`year` of the modules' edition: 2026 or 2027")
+	return cmd
 }

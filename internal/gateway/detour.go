@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -57,6 +58,32 @@ func (g *Gateway) callable(ctx context.Context, namespace, name string) (*upstre
 // ServiceResource returns a service, or nil.
 func (n *Namespace) ServiceResource(name string) *resource.Service {
 	return n.variants.objs.services[name]
+}
+
+// Targets implements [hook.Services].
+func (n *Namespace) Targets(ctx context.Context, service string) []string {
+	if s := n.Services[service]; s != nil {
+		return s.Addresses(ctx)
+	}
+	return nil
+}
+
+// HasTarget implements [hook.Services].
+func (n *Namespace) HasTarget(service, address string) bool {
+	s := n.Services[service]
+	return s != nil && s.HasAddress(address)
+}
+
+// AsRoute implements [hook.Services].
+func (n *Namespace) AsRoute(to http.RoundTripper, route *resource.Route, r hook.Resend) http.RoundTripper {
+	req := upstream.Request{
+		RouteHost: route.PreserveHost, NamespaceHost: n.variants.objs.namespace.PreserveHost,
+		ForwardPrefix: route.ForwardPrefix, Stripped: r.Stripped,
+	}
+	if r.OwnHost {
+		req.Host = r.Host
+	}
+	return upstream.AsRoute(to, req, r.Host)
 }
 
 // service finds a service that a request is about to use. n is nil if the namespace does not exist.

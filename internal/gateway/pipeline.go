@@ -85,6 +85,7 @@ type destination struct {
 func (d *destination) request(r *http.Request) upstream.Request {
 	m, decided := &d.match, d.trace.Script.Decisions()
 	req := m.UpstreamRequest()
+	req.Preferred = decided.Preferred
 	if req.ClientHost = r.Host; decided.OwnHost {
 		req.Host, req.ClientHost = r.Host, decided.ClientHost
 	}
@@ -176,6 +177,9 @@ func (m Match) HookInfo(client string, trace *Trace) hook.Info {
 	}
 	path, _ := m.Routing.UpstreamPath()
 	info.Path, info.ServicePath = m.Routing.Path, cmp.Or(path, "/")
+	if m.Route.Resource.ForwardPrefix {
+		info.Stripped = m.Routing.Stripped()
+	}
 	if m.namespace != nil {
 		info.Services = m.namespace
 	}

@@ -8,6 +8,8 @@ type Decisions struct {
 	// Service replaces that of the route, and URL the addresses of the service. fetchUpstream chooses them.
 	Service string
 	URL     *url.URL
+	// Preferred is as in [Target]. It is never modified.
+	Preferred []string
 
 	// OwnHost is true if a hook has set request.host, which the upstream then gets regardless of preserveHost.
 	// ClientHost is the value before that.

@@ -22,6 +22,11 @@ import (
 // newPool compiles a module and returns a pool of VMs that run it.
 func newPool(tb testing.TB, code string, lim js.Limits) *js.Pool {
 	tb.Helper()
+	return poolOf(tb, js.Source{Name: "test", Code: []byte(code)}, lim)
+}
+
+func poolOf(tb testing.TB, source js.Source, lim js.Limits) *js.Pool {
+	tb.Helper()
 	lim.CPU = cmp.Or(lim.CPU, time.Second) // machines that run tests are slow
 	client := fetch.New(fetch.Options{})
 	tb.Cleanup(client.Close)
@@ -30,7 +35,7 @@ func newPool(tb testing.TB, code string, lim js.Limits) *js.Pool {
 		Modules: host.Modules(deps), Globals: host.Globals(deps),
 		Env: func(context.Context) map[string]string { return map[string]string{"GREETING": "hello"} },
 	}))
-	program, err := engine.Compile(tb.Context(), []js.Source{{Name: "test", Code: []byte(code)}}, lim)
+	program, err := engine.Compile(tb.Context(), []js.Source{source}, lim)
 	if err != nil {
 		tb.Fatalf("compile: %v", err)
 	}

@@ -39,7 +39,8 @@ type Hook struct {
 var Hooks = [...]Hook{
 	FetchUpstream: {
 		Name: "fetchUpstream", Alias: "fetchUpstreamUrl", Params: []string{"ctx"},
-		Doc: "Chooses the upstream: returns service(name), a URL, or nothing for the route's own service.",
+		Doc: "Chooses the upstream: returns service(name), a URL, a list of ctx.service().targets() with the best " +
+			"first, or nothing for the route's own service.",
 	},
 	RequestModifier: {
 		Name: "requestModifier", Params: []string{"ctx"},

@@ -1,7 +1,9 @@
 package hook
 
 import (
+	"context"
 	"encoding/json"
+	"net/http"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/urlpath"
@@ -16,6 +18,8 @@ type Info struct {
 	Params []urlpath.Param
 	// Path is the escaped path that the route has matched, and ServicePath is what stripPath or rewrite make of it.
 	Path, ServicePath string
+	// Stripped is what stripPath has removed from Path, if the route has forwardPrefix.
+	Stripped string
 	// Options is the JSON object behind ctx.options, or nil.
 	Options json.RawMessage
 	// State is shared by the request's scripts. It may be nil if only one script runs.
@@ -32,14 +36,25 @@ type Info struct {
 	Record interface{ MarkPersonal() }
 	// Service backs ctx.service(). It is nil for a route without a service.
 	Service *resource.Service
-	// Services finds one that fetchUpstream has chosen in its place. It may be nil.
-	Services interface {
-		ServiceResource(name string) *resource.Service
-	}
+	// Services is nil if there is no route.
+	Services Services
 	// Route backs ctx.route(). It is nil if there is no route.
 	Route *resource.Route
 	// Namespace backs ctx.namespace(). It is nil if there is no namespace.
 	Namespace *resource.Namespace
+}
+
+// Services are those of the route's namespace.
+type Services interface {
+	// ServiceResource returns a service, or nil.
+	ServiceResource(name string) *resource.Service
+	// Targets returns the current addresses of a service. It returns the same slice until they change, and may wait for
+	// the first result of discovery.
+	Targets(ctx context.Context, service string) []string
+	// HasTarget reports whether an address is one of those, in any spelling.
+	HasTarget(service, address string) bool
+	// AsRoute makes the transport of a service send requests with the host and prefix of a route.
+	AsRoute(to http.RoundTripper, route *resource.Route, r Resend) http.RoundTripper
 }
 
 // service returns the service that gets the request, or nil.

@@ -104,6 +104,7 @@ func TestEveryMethod(t *testing.T) {
 			},
 		},
 		"record": {
+			"targets": {`return [ctx.service().targets(), typeof ctx.route().targets]`, `[[],"undefined"]`},
 			"getName": {
 				`return [ctx.service().getName(), ctx.route().getName(), ctx.namespace().getName()]`,
 				`["svc","rt","ns"]`,

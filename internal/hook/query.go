@@ -162,7 +162,10 @@ func (c *vmCache) queryOf(this goja.Value) *queryView {
 
 var queryMethods = map[string]method{
 	"get": {Arity: 1, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
-		value, _ := c.queryOf(call.This).pairs.get(call.Argument(0).String())
+		value, ok := c.queryOf(call.This).pairs.get(call.Argument(0).String())
+		if !ok && c.vm.Program().StandardObjects() {
+			return goja.Null()
+		}
 		return c.str(value)
 	}},
 	"getAll": {Arity: 1, Call: queryValues},

@@ -38,6 +38,9 @@ func (r *record) Get(key string) goja.Value {
 	r.f.Check()
 	found := r.find(key)
 	if found == nil {
+		if key == "targets" && r.find("urls") == nil { // only a service has them
+			return nil
+		}
 		return r.f.c.record.Get(r.f.vm, r.f.c, key)
 	}
 	switch v := found.value.(type) {
@@ -80,6 +83,7 @@ func (r *record) Keys() []string {
 }
 
 var recordMethods = map[string]method{
+	"targets": {Arity: 0, Call: serviceTargets},
 	"getName": {Arity: 0, Call: func(c *vmCache, call goja.FunctionCall) goja.Value {
 		if obj, ok := call.This.(*goja.Object); ok {
 			return obj.Get("name")

@@ -2,7 +2,6 @@ package hook
 
 import (
 	"net/http"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -34,15 +33,6 @@ func (f *frame) IsRequest(v goja.Value) bool {
 	return ok && (obj == f.requestObj || obj == f.c.callableRequest)
 }
 
-// ServicePath returns the path under which a service gets the request, whose own escaped path is given. As on the
-// route, stripPath and rewrite apply unless a step has changed that.
-func (f *frame) ServicePath(path string) string {
-	if path == f.s.info.Path {
-		return f.s.info.ServicePath
-	}
-	return path
-}
-
 // IsRequest reports whether v is the request of the running hook.
 func (s shared) IsRequest(v goja.Value) bool { return s.f.IsRequest(v) }
 
@@ -65,8 +55,7 @@ func (v *requestView) Get(key string) goja.Value {
 	case "query":
 		return f.query()
 	case "host":
-		f.revealHost()
-		return f.c.str(r.Host)
+		return f.c.str(v.Host())
 	}
 	f.readsClient()
 	switch key {
@@ -105,12 +94,7 @@ func (v *requestView) Set(key string, val goja.Value) bool {
 	case "path":
 		f.setPath(f.textArg("request.path", val))
 	case "host":
-		host := f.textArg("request.host", val)
-		if u, err := url.Parse("http://" + host); err != nil || host == "" || u.Host != host {
-			f.vm.ThrowType("request.host: %q is not a host or host:port", host)
-		}
-		s.r.Host = host
-		s.hostSet, s.info.State.hostSet = true, true
+		v.SetHost(f.textArg("request.host", val))
 	case "query":
 		s.setQuery(f.queryFrom(val))
 	case "body":

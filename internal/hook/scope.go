@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"net/http"
+	"sync/atomic"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
@@ -18,6 +19,8 @@ type Scope struct {
 	info Info
 
 	service http.RoundTripper // see SetOrigin
+
+	listedHost atomic.Pointer[string] // see frame.ListedHost; background work reads it too
 
 	status int           // the status that the script set, or 0
 	rest   *fetch.Answer // the Response that a hook returned and SendRest has yet to send, or nil

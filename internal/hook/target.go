@@ -16,7 +16,13 @@ import (
 type Target struct {
 	Service string
 	URL     *url.URL
+	// Preferred lists the addresses of the service that may get the request, best first. An empty list differs from
+	// nil.
+	Preferred []string
 }
+
+// Chosen reports whether a field is set.
+func (t Target) Chosen() bool { return t.Service != "" || t.URL != nil || t.Preferred != nil }
 
 // FetchUpstream runs the fetchUpstream hook. It chooses nothing if it returns nothing, or responds to the request.
 func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
@@ -27,7 +33,9 @@ func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
 		if responded := s.wrote || s.status != 0 || f.pumped != nil; responded || native.Missing(v) {
 			return nil
 		}
-		if target.Service = fetch.ServiceName(v); target.Service == "" {
+		if list, ok := v.(*goja.Object); ok && js.ClassName(list) == "Array" {
+			target.Preferred, err = f.preferred(list)
+		} else if target.Service = fetch.ServiceName(v); target.Service == "" {
 			target.URL, err = targetURL(v)
 		}
 		return err
@@ -38,15 +46,21 @@ func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
 	return target, nil
 }
 
-// targetURL parses a return value of fetchUpstream.
-func targetURL(v goja.Value) (*url.URL, error) {
-	var raw string
+// urlText returns the text of a string or a URL object.
+func urlText(v goja.Value) (string, bool) {
 	switch obj, ok := v.(*goja.Object); {
 	case goja.IsString(v):
-		raw = v.String()
+		return v.String(), true
 	case ok && obj.Get("href") != nil:
-		raw = obj.Get("href").String()
-	default:
+		return obj.Get("href").String(), true
+	}
+	return "", false
+}
+
+// targetURL parses a return value of fetchUpstream.
+func targetURL(v goja.Value) (*url.URL, error) {
+	raw, ok := urlText(v)
+	if !ok {
 		return nil, errors.New(
 			"fetchUpstream returned " + native.TypeName(v) + ", expected a URL, service(name) or nothing",
 		)

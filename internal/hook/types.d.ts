@@ -11,6 +11,12 @@ declare namespace DGate {
 	 */
 	interface Properties {}
 
+	/** Has the member 2027 if the modules have that edition. `dgate-cli types --edition 2027` adds it. */
+	interface Edition {}
+
+	/** The first type with edition 2027, and otherwise the second. */
+	type ByEdition<Standard, Older> = 2027 extends keyof Edition ? Standard : Older;
+
 	/** The argument of the scheduled hook. */
 	interface ScheduledEvent {
 		/** The module's cron schedule. */
@@ -37,7 +43,7 @@ declare namespace DGate {
 		/** The query parameters, the same object as request().query. */
 		query(): Query;
 		/** The service of the route, or the one that fetchUpstream has chosen, or null. */
-		service(): Named<Service> | null;
+		service(): Named<Service> & ServiceTargets | null;
 		/** The route, or null where there is none. */
 		route(): Named<Route>;
 		/** The namespace, or null where there is none. */
@@ -130,6 +136,15 @@ declare namespace DGate {
 		getName(): string;
 	};
 
+	/** What a load balancer needs of a service. */
+	interface ServiceTargets {
+		/**
+		 * The URLs of the current upstreams, healthy or not, from urls, discovery or instances. Return some of them from
+		 * fetchUpstream, best first. The array is frozen, so use toSorted or filter. It is the same one until they change.
+		 */
+		targets(): readonly string[];
+	}
+
 	/** The client's request. Changes to it are sent to the upstream. */
 	interface IncomingRequest extends RequestFields, Omit<FetchRequest, keyof Properties>, Properties {}
 
@@ -155,8 +170,8 @@ declare namespace DGate {
 		method: string;
 		/** The path, percent-decoded. Can be set, also decoded; it must begin with / and have no query. */
 		path: string;
-		/** The headers. */
-		readonly headers: HeaderView;
+		/** The headers. With edition 2027, they include host. */
+		readonly headers: ByEdition<Headers, HeaderView>;
 		/** The query parameters. Can be set to a string, an object or URLSearchParams. */
 		get query(): Query;
 		set query(value: Query | URLSearchParams | Record<string, any> | string | null);
@@ -213,7 +228,7 @@ declare namespace DGate {
 	/** The script's own response. Once it is sent, the upstream is not called. */
 	interface OutgoingResponse extends Properties {
 		/** The headers; mutable until they are sent. */
-		readonly headers: HeaderView;
+		readonly headers: ByEdition<Headers, HeaderView>;
 		/** Whether the headers have been sent. */
 		readonly headersSent: boolean;
 		/** The status, from 200 to 599. Can be set until the headers are sent. */
@@ -246,7 +261,7 @@ declare namespace DGate {
 	/** The upstream response, in responseModifier. */
 	interface Upstream extends FetchBody {
 		/** The headers. */
-		readonly headers: HeaderView;
+		readonly headers: ByEdition<Headers, HeaderView>;
 		/** The status, from 200 to 599. Can be set. */
 		statusCode: number;
 		/** Whether the status is from 200 to 299. */
@@ -254,7 +269,7 @@ declare namespace DGate {
 		/** The status and its text, such as "200 OK". */
 		readonly statusText: string;
 		/** The trailers that have been announced. */
-		readonly trailer: HeaderView;
+		readonly trailer: ByEdition<Headers, HeaderView>;
 		/** The protocol, such as "HTTP/1.1". */
 		readonly protocol: string;
 		/** Whether the body was transparently decompressed. */
@@ -263,7 +278,7 @@ declare namespace DGate {
 		readonly contentLength: number;
 		/** The transfer encodings, for example ["chunked"]. */
 		readonly transferEncoding: string[];
-		/** The body as text. Reading blocks until it has arrived. Can be set. */
+		/** The body as text, not a stream. Can be set. To read it, use `await upstream.text()`: in a step of `use`, this property throws before that. */
 		body: any;
 		/** The whole body, decompressed. It can be read again and is still sent to the client. If the module exports `bodies`, such as `["text/html"]`, other media types throw. */
 		readBody(): Promise<ArrayBuffer>;
@@ -273,8 +288,8 @@ declare namespace DGate {
 		writeBody(body: Bytes): this;
 		/** Replaces the body with JSON and sets Content-Type. */
 		writeJson(value: any): this;
-		/** Changes the status. To read it, use statusCode. */
-		status(code: number | string): this;
+		/** With edition 2027, the status, which can be set. Otherwise a method that changes it; read statusCode. */
+		status: ByEdition<number, (code: number | string) => this>;
 		/** Turns the response into a redirect with the given status, a previously set one, or 307. */
 		redirect(url: string, status?: number): void;
 		redirect(status: number, url: string): void;
@@ -288,8 +303,8 @@ declare namespace DGate {
 
 	/** Query parameters, in order. Each is also a property holding its first value. */
 	interface Query extends Iterable<[string, string]> {
-		/** The first value, "" if there is none. */
-		get(name: string): string;
+		/** The first value. If there is none, null with edition 2027, and otherwise "". */
+		get(name: string): ByEdition<string | null, string>;
 		/** All values. */
 		getAll(name: string): string[];
 		/** The values of one parameter, or of all. */
@@ -322,7 +337,7 @@ declare namespace DGate {
 		[name: string]: any;
 	}
 
-	/** Request or response headers, case-insensitive. Each is also a property holding its joined values. */
+	/** The headers of hooks without edition 2027, case-insensitive. Each is also a property holding its joined values. */
 	interface HeaderView extends Iterable<[string, string]> {
 		/** The first value, "" if there is none. */
 		get(name: string): string;

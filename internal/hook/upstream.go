@@ -54,6 +54,9 @@ func (v *upstreamView) Get(key string) goja.Value {
 	case "ok":
 		return c.rt.ToValue(resp.StatusCode >= 200 && resp.StatusCode <= 299)
 	case "status":
+		if f.vm.Program().StandardObjects() {
+			return c.rt.ToValue(resp.StatusCode)
+		}
 		up.statusReads.read(f.vm)
 	case "url", "redirected":
 		js.WarnOnce(f.vm, "upstream has no url or redirected: read ctx.request().url, or the header Location")
@@ -84,10 +87,12 @@ func (v *upstreamView) Set(key string, val goja.Value) bool {
 	f := (*frame)(v)
 	f.Check()
 	up := f.answer()
-	switch key {
-	case "statusCode":
+	switch {
+	case key == "statusCode":
 		up.setStatus(f.statusArg("upstream.statusCode", val))
-	case "body":
+	case key == "status" && f.vm.Program().StandardObjects():
+		up.setStatus(f.statusArg("upstream.status", val))
+	case key == "body":
 		up.write(f.bytes("upstream.body", val))
 	default:
 		f.vm.ThrowType("upstream.%s cannot be set; statusCode and body can, and headers.set(name, value)", key)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"runtime/debug"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -31,6 +32,7 @@ type Program struct {
 	*compiler.Script
 	entry     string
 	entryFile string
+	standard  bool
 	mask      uint32
 	member    uint32            // as in VM
 	firstRun  bool              // true until Engine.tryVM has run the top-level code to set mask, warnings and data
@@ -57,6 +59,9 @@ func (p *Program) Imports(module string) bool { return p.Imported[module] }
 
 // Warnings returns warnings about hooks and regular expressions that behaved differently in earlier releases.
 func (p *Program) Warnings() lint.Findings { return slices.Concat(p.warnings, p.Findings.Patterns) }
+
+// StandardObjects returns that field of the entry's [Source].
+func (p *Program) StandardObjects() bool { return p.standard }
 
 // Entry returns the name of the entry module.
 func (p *Program) Entry() string { return p.entry }
@@ -179,6 +184,7 @@ func contentHash(sources []Source, setting uint64) (sum [32]byte) {
 	for _, s := range sources {
 		field([]byte(s.Name))
 		field([]byte{byte(s.Lang)})
+		field(strconv.AppendBool(nil, s.StandardObjects))
 		field(s.Code)
 	}
 	binary.LittleEndian.PutUint64(n[:], setting)
@@ -214,6 +220,7 @@ func (e *Engine) build(sources []Source, stubs bool) (p *Program, err error) {
 		firstRun:  true,
 		entry:     sources[0].Name,
 		entryFile: sources[0].File(),
+		standard:  sources[0].StandardObjects,
 		regexes:   new(sharedRegexes),
 		english:   new(sync.Once),
 		warned:    new(sync.Map),

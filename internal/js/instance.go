@@ -49,6 +49,11 @@ func (vm *VM) reflect(name string, args ...goja.Value) goja.Value {
 	return native(vm.builtin("Reflect").Get(name))(goja.FunctionCall{Arguments: args})
 }
 
+// Freeze calls Object.freeze, and returns v.
+func (vm *VM) Freeze(v goja.Value) goja.Value {
+	return native(vm.builtin("Object").Get("freeze"))(goja.FunctionCall{Arguments: []goja.Value{v}})
+}
+
 func newInstanceTraps(vm *VM) any {
 	// first returns the object at which a property lookup begins: the one that holds the properties added by scripts,
 	// which inherits from target, or target itself if none were added.

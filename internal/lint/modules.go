@@ -27,8 +27,8 @@ var (
 		"Write it as in `export const bodies = [\"text/html\"]`, or rename it.")
 	ConstantTest = define("constant-test",
 		"A hook has a test that works with other APIs, but has the same result for every request here. "+
-			"`upstream.status` is a method, `get` returns `\"\"` in place of null, header names are capitalized, "+
-			"and `getCookie` returns an object.",
+			"`getCookie` returns an object. Without `edition: 2027`, `upstream.status` is a method, `get` returns "+
+			"`\"\"` in place of null, and header names are capitalized.",
 		"Use `upstream.statusCode` or `upstream.ok`, `has` or `||`, `name.toLowerCase()`, and the `value` of a cookie.")
 	TopLevelWork = define("top-level-work",
 		"Top-level code sets a timer or starts asynchronous work, which is canceled once the module has loaded.",

@@ -117,6 +117,16 @@ func consoleModuleCompletion(t *testing.T, c *harness.Caddy, p page) {
 	}
 	p.do(chromedp.KeyEvent("s", chromedp.KeyModifiers(chromedp.ModifierCtrl)))
 	p.see(".notice", "is saved")
+
+	put(t, c, "module/default/standard", `{"payload": "MQ==", "edition": 2027}`)
+	p.show("#/module/default/standard")
+	p.await(`document.querySelector("textarea.source-text")?.value === "1"`)
+	p.do(chromedp.Focus(".source-text"))
+	p.run(`(document.activeElement.select(), "")`)
+	p.do(chromedp.KeyEvent("ctx.request().headers.ge"))
+	p.see(".completion li", "string | null")
+	p.run(`(document.activeElement.select(), "")`)
+	p.do(chromedp.KeyEvent("1")) // so that leaving the page loses no edit
 }
 
 // A bundle opens as its source, and saving other fields leaves it as it is.

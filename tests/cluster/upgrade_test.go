@@ -246,6 +246,7 @@ var leveledFeatures = []feature{
 		`{"paths": ["/wiki/*"], "service": "plain", "stripPath": true, "forwardPrefix": true, "ownRedirects": true}`,
 		`"ownRedirects":true`,
 	},
+	{state.LevelDeclared, "/api/v1/module/default/standard", `{"payload": "MQ==", "edition": 2027}`, `"edition":2027`},
 	{state.LevelDeclared, "/api/v1/namespace/shared", `{"use": [{"cache": {"share_public": true}}]}`, `"share_public"`},
 	{
 		state.LevelDeclared,

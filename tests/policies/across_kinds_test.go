@@ -45,7 +45,7 @@ var crossedKinds = map[string]crossedKind{
 		"http2Only": true, "hideDGateHeaders": true, "literalPaths": true, "identityHeaders": {"X-User": "sub"}, "preserveHost": false, "disableQueryParams": true, "tags": ["a"], "proxy": {"flush_interval": -1}, "use": [{"cors": {"origins": "*"}}]}`,
 	},
 	"module": {
-		fields: `{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "moduleType": "javascript", "imports": ["base"], "schedule": "@yearly", "limits": {"cpu": "1s"}, "tags": ["a"]}`,
+		fields: `{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "moduleType": "javascript", "edition": 2027, "imports": ["base"], "schedule": "@yearly", "limits": {"cpu": "1s"}, "tags": ["a"]}`,
 	},
 	"route": {
 		fields: `{"paths": ["/x/{id:[0-9]{1,3}}"], "methods": ["GET", "PURGE"], "public": true, "preserveHost": false, "stripPath": false, "forwardPrefix": false, "ownRedirects": false, "service": "", "modules": ["base"],

@@ -2,6 +2,7 @@ package cache
 
 import (
 	"cmp"
+	"hash/maphash"
 	"net/http"
 	"strings"
 
@@ -30,7 +31,8 @@ type slot struct {
 // choice is where earlier hooks have sent a request, if not where its route says.
 type choice struct {
 	service, url string
-	ownHost      bool // the upstream gets routedHost
+	preferred    uint64 // a hash of the list of addresses, or 0 without one
+	ownHost      bool   // the upstream gets routedHost
 }
 
 // user is who a request is authenticated as. The zero value is anonymous.
@@ -49,6 +51,18 @@ type user struct {
 type cacheKey struct {
 	slot
 	revision uint64
+}
+
+var listSeed = maphash.MakeSeed()
+
+// hashList hashes strings in order. The result is never 0.
+func hashList(list []string) uint64 {
+	var h maphash.Hash
+	h.SetSeed(listSeed)
+	for _, item := range list {
+		maphash.WriteComparable(&h, item)
+	}
+	return h.Sum64() | 1
 }
 
 func keyOf(r *http.Request, state *request.State) cacheKey {
@@ -70,6 +84,9 @@ func keyOf(r *http.Request, state *request.State) cacheKey {
 	decided := state.Script.Decisions()
 	if k.choice = (choice{service: decided.Service, ownHost: decided.OwnHost}); decided.URL != nil {
 		k.choice.url = decided.URL.String()
+	}
+	if decided.Preferred != nil {
+		k.choice.preferred = hashList(decided.Preferred)
 	}
 	if state.InCanary {
 		k.canary = *state.Canary

@@ -73,6 +73,9 @@ func (g Changes) Check(ctx context.Context, db *state.DB, changes []change.Chang
 		if err == nil {
 			err = c.gatherShared(r)
 		}
+		if err == nil {
+			err = c.gatherEditions(r)
+		}
 		return err
 	}); err != nil {
 		return nil, err

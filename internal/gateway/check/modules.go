@@ -110,6 +110,7 @@ func (c *checker) compileSharedModule(holder resource.Key, use moduleUse) {
 	}
 	prog, err := c.compile(modules)
 	if err == nil {
+		c.bundleEditions(holder, modules, prog)
 		c.alone[module], err = prog, use.fits(prog)
 	}
 	switch culprit := c.culprit(holder, modules); {
@@ -153,6 +154,7 @@ func (c *checker) bundle(route *resource.Route, field, entry string) ([]*resourc
 	prog, err := c.compile(modules)
 	switch {
 	case err == nil:
+		c.bundleEditions(route.Key(), modules, prog)
 		c.programs[routeEntry{route.Key(), entry}] = prog
 		return modules, prog
 	case c.changed[route.Key()]:

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 
@@ -18,7 +19,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// bundleKey identifies a bundle by the names, languages, sources and limits of its modules, in order.
+// bundleKey identifies a bundle by the names, languages, editions, sources and limits of its modules, in order.
 type bundleKey [sha256.Size]byte
 
 // keyOf is the key of a list of modules.
@@ -32,6 +33,7 @@ func keyOf(modules []*resource.Module) bundleKey {
 		part([]byte(m.Namespace))
 		part([]byte(m.Name))
 		part([]byte(m.Type))
+		part(strconv.AppendBool(nil, m.StandardObjects()))
 		part(m.Payload)
 		part(m.Limits)
 	}
@@ -76,6 +78,7 @@ type program struct {
 	late   bool // there may be something to do after the hooks
 
 	warnedOfRefusal, warnedOfTarget atomic.Bool // see [Runner.warnOnce]
+	warnedOfAddress                 atomic.Bool // likewise
 	warnedOfCSP, warnedOfCaching    atomic.Bool // see [Runner.watchRestriction]
 }
 
@@ -202,7 +205,7 @@ func Source(m *resource.Module) js.Source {
 	if m.Type == resource.JavaScript {
 		lang = js.JavaScript
 	}
-	return js.Source{Name: m.Name, Lang: lang, Code: m.Payload}
+	return js.Source{Name: m.Name, Lang: lang, Code: m.Payload, StandardObjects: m.StandardObjects()}
 }
 
 // Hooks names the hooks of the bundle, which it compiles if necessary.

@@ -36,7 +36,7 @@ func (s *Runner) around(next Next) error {
 		s.state.Judge = hook.NoJudge
 		switch {
 		case s.handles():
-			if target != (hook.Target{}) {
+			if target.Chosen() {
 				s.warnOnce(&s.warnedOfTarget, "the result of fetchUpstream is not used, because requestHandler "+
 					"responds in place of any upstream: move one of them to another module", nil)
 			}
@@ -75,15 +75,21 @@ func (s *Runner) fetchUpstream() (target hook.Target, err error) {
 	if applies && s.prog.Has(hook.FetchUpstream) {
 		err = s.run(hook.FetchUpstream, func(vm *js.VM) (err error) {
 			target, err = s.scope.FetchUpstream(vm)
-			if undecided := target == (hook.Target{}) && !s.scope.Answered(); inModules && undecided {
+			if undecided := !target.Chosen() && !s.scope.Answered(); inModules && undecided {
 				return cmp.Or(err, errNoURL)
 			}
 			return err
 		})
 	}
-	if target != (hook.Target{}) {
+	if target.Chosen() {
 		d := s.state.Decide()
-		d.Service, d.URL = cmp.Or(target.Service, d.Service), target.URL
+		d.Service, d.URL, d.Preferred = cmp.Or(target.Service, d.Service), target.URL, target.Preferred
+	}
+	// An unknown address does not fail the request, because an instance can leave at any time.
+	if len(target.Preferred) > 0 && !s.warnedOfAddress.Load() {
+		if unknown := s.scope.CheckPreferred(target.Preferred); unknown != nil {
+			s.warnOnce(&s.warnedOfAddress, "an address in the list from fetchUpstream is skipped", unknown)
+		}
 	}
 	return target, err
 }

@@ -95,11 +95,19 @@ func (x *Exchange) choose(picker Picker) bool {
 	return false
 }
 
+// priority returns that of a target's SRV record. The order of a script's list replaces it.
+func (x *Exchange) priority(t *Target) int {
+	if x.Preferred != nil {
+		return 0
+	}
+	return t.priority
+}
+
 func (x *Exchange) rank(t *Target, now time.Time) int {
 	if slices.Contains(x.done, t) {
 		return excluded
 	}
-	rank := t.priority
+	rank := x.priority(t)
 	for _, tried := range x.tried[max(0, len(x.tried)-maxTried):] {
 		if tried == t {
 			rank += rankTried
@@ -150,14 +158,17 @@ func (x *Exchange) hasNext() bool {
 	return slices.ContainsFunc(x.targets, func(t *Target) bool { return x.rank(t, now) != excluded })
 }
 
-// untroubled reports whether this is the first attempt, and all targets are equally good.
+// untroubled reports whether this is the first attempt, and all targets that pick may return are equally good.
 func (x *Exchange) untroubled() bool {
 	if x.target != nil || x.Canary != "" {
 		return false
 	}
-	most := x.passive().maxRequests()
-	for _, t := range x.targets {
-		if t.priority != 0 {
+	most, candidates := x.passive().maxRequests(), x.targets
+	if x.Preferred != nil {
+		candidates = candidates[:1]
+	}
+	for _, t := range candidates {
+		if x.priority(t) != 0 {
 			return false
 		}
 		if h := t.health; h != nil && (h.condition()&^failing != 0 || h.full(most)) {
@@ -168,9 +179,11 @@ func (x *Exchange) untroubled() bool {
 }
 
 // pick asks the picker, or takes turns among the eligible targets, so that those of a skipped one are spread evenly. A
-// retry goes to the target after the one that failed.
+// retry goes to the target after the one that failed. A script's list overrides both.
 func (x *Exchange) pick(picker Picker, eligible []*Target) *Target {
 	switch {
+	case x.Preferred != nil:
+		return eligible[0]
 	case picker != nil:
 		return picker.Pick(eligible)
 	case x.target == nil:

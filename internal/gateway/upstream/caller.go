@@ -28,6 +28,17 @@ func (ps *Pools) Caller(s *Service, canary string) (base *url.URL, to http.Round
 	return base, &caller{pools: ps, request: request, relative: true}
 }
 
+// AsRoute returns a transport like one from [Pools.Caller], but with the settings that req has for the host and the
+// prefix. host is that of the client's request.
+func AsRoute(to http.RoundTripper, req Request, host string) http.RoundTripper {
+	c, ok := to.(*caller)
+	if !ok { // a rehearsal sends nothing
+		return to
+	}
+	req.Service, req.Canary = c.request.Service, c.request.Canary
+	return &caller{pools: c.pools, request: req, relative: true, host: host}
+}
+
 // To returns a transport that sends requests with the route, path and host of x to another service.
 func (x *Exchange) To(s *Service) http.RoundTripper {
 	return &caller{pools: x.pools, request: Request{
@@ -43,12 +54,17 @@ type caller struct {
 	request  Request
 	relative bool     // each request has its own path, which begins with that of the service
 	origin   bool     // the requests replace the client's; see [Pools.Origin]
+	host     string   // replaces that of each request, unless it is ""
 	chosen   *url.URL // by a script, or nil
 }
 
 // RoundTrip implements [http.RoundTripper].
 func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = telemetry.InjectTrace(r)
+	if c.host != "" {
+		r = r.WithContext(r.Context())
+		r.Host = c.host
+	}
 	x, fw := c.pools.NewExchange(r.Context(), c.request), c.pools.options.Load().Scripted
 	x.Attempts, x.Traced = new(Attempts), telemetry.Traced(r.Context())
 	if err := x.Redirect(c.chosen); err != nil {

@@ -32,6 +32,10 @@ type Request struct {
 	Route   []string // the value of X-DGate-Route, or nil
 	Canary  string   // the ID of the canary that serves the request, or ""
 
+	// Preferred, unless it is nil, lists the only addresses to try, best first. See [Service.Addresses]. It must be set
+	// before the exchange starts.
+	Preferred []string
+
 	// Path is escaped, and is appended to the path of the upstream's URL. With Slash, the result ends in a slash even
 	// if Path is "/". With OwnPath, both are ignored, and the path of the http.Request is used.
 	Path           string
@@ -120,6 +124,9 @@ type Transport interface {
 // NewExchange starts an exchange. It waits if discovery has not yet found the service's first addresses.
 func (ps *Pools) NewExchange(ctx context.Context, req Request) *Exchange {
 	p := req.Service.current(ctx)
+	if req.Preferred != nil {
+		return &Exchange{Request: req, pools: ps, pool: p, targets: req.Service.preferred(p, req.Preferred)}
+	}
 	return &Exchange{Request: req, pools: ps, pool: p, targets: p.targets, turn: req.Service.nextTurn(p)}
 }
 
@@ -175,10 +182,7 @@ func (x *Exchange) prepare(w http.ResponseWriter, r *http.Request) (_ *http.Requ
 	x.setIdentityHeaders(r)
 	svc, outcome := x.Service.Resource, tail.Upstream
 	if len(x.targets) == 0 {
-		err = httpmsg.Errorf(
-			http.StatusServiceUnavailable, "service %s has no upstreams: discovery: %w", svc.Name,
-			cmp.Or(x.Service.lookupError(x.pool), x.client.Err(), errNoLookup),
-		)
+		err = x.noTargets()
 	} else if x.credentials, err = x.targets[0].auth.current(x.client); err != nil {
 		err, outcome = httpmsg.Errorf(http.StatusServiceUnavailable, "service %s: %w", svc.Name, err), tail.Gateway
 	}
@@ -206,6 +210,18 @@ func (x *Exchange) prepare(w http.ResponseWriter, r *http.Request) (_ *http.Requ
 		r.Body = x.timeouts.upload
 	}
 	return r, nil
+}
+
+// noTargets returns the error of an exchange that has no address to try.
+func (x *Exchange) noTargets() error {
+	name := x.Service.Resource.Name
+	if len(x.pool.targets) > 0 {
+		return httpmsg.Errorf(http.StatusServiceUnavailable, "fetchUpstream has listed no address of service %s", name)
+	}
+	return httpmsg.Errorf(
+		http.StatusServiceUnavailable, "service %s has no upstreams: discovery: %w", name,
+		cmp.Or(x.Service.lookupError(x.pool), x.client.Err(), errNoLookup),
+	)
 }
 
 var errNoLookup = errors.New("no result yet")

@@ -102,7 +102,11 @@ func isBelow(path, dir string) bool { return path == dir || strings.HasPrefix(pa
 // namesUpstream reports whether an absolute URL has the address of one of the upstreams.
 func (x *Exchange) namesUpstream(to *url.URL) bool {
 	client := url.URL{Host: x.ClientHost}
-	return slices.ContainsFunc(x.targets, func(t *Target) bool {
+	targets := x.targets
+	if x.Preferred != nil { // an upstream may redirect to one that the script has left out
+		targets = x.pool.targets
+	}
+	return slices.ContainsFunc(targets, func(t *Target) bool {
 		// Some servers, such as nginx, combine the name in the Host header with their own port.
 		ownPort := strings.EqualFold(to.Hostname(), client.Hostname()) && strings.HasSuffix(t.Dial, ":"+to.Port())
 		return ownPort || hasHost(to, t.Host) || hasHost(to, t.Dial)

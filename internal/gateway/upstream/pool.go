@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -18,6 +19,8 @@ type pool struct {
 	results   []*lookupResult // of lookups, that targets were made from
 	instances []string        // of its list, likewise
 	bound     bool            // targets have their health
+
+	listed atomic.Pointer[directory] // nil until a script needs it
 }
 
 // current returns the pool of the service. Before its first addresses are known, it waits for them, up to totalTimeout.

@@ -21,6 +21,7 @@ import (
 // counters.
 func (s *Service) ForReplay() *Service {
 	own := *s
+	own.live = s
 	own.turn, own.Stats, own.replayed, own.pool = new(atomic.Uint32), new(Stats), true, new(atomic.Pointer[pool])
 	configured := &pool{proxied: s.proxied}
 	for _, t := range s.targets {

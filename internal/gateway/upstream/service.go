@@ -102,6 +102,7 @@ type Service struct {
 	settings  settings // likewise
 	canary    string   // the ID of the candidate that it belongs to, or ""
 	replayed  bool     // it belongs to a rehearsal, which has one recorded response
+	live      *Service // of which it is a copy for a rehearsal, or nil
 	Stats     *Stats
 
 	logged *sync.Map // the warnings that are logged once: errors, and routes that redirect to a private address
@@ -209,7 +210,7 @@ func (s *Service) target(u *url.URL) (*Target, error) {
 }
 
 // scripted returns the targets for a URL that a script has chosen. Those of the service's own host and port keep their
-// health, their credentials and their discovered addresses.
+// health, their credentials and their discovered addresses. So does one of those addresses, or an instance.
 func (s *Service) scripted(u *url.URL, p *pool) (targets []*Target, _ error) {
 	chosen, err := s.target(u)
 	if err != nil {
@@ -217,7 +218,8 @@ func (s *Service) scripted(u *url.URL, p *pool) (targets []*Target, _ error) {
 	}
 	seen := map[string]bool{}
 	for _, t := range p.targets {
-		if t.origin == chosen.Dial && t.Scheme == chosen.Scheme && !seen[t.Dial] {
+		matches := t.origin == chosen.Dial || t.Dial == chosen.Dial
+		if matches && t.Scheme == chosen.Scheme && !seen[t.Dial] {
 			seen[t.Dial] = true
 			own := *t
 			own.path, own.query, own.Transport.HTTP2 = chosen.path, chosen.query, chosen.Transport.HTTP2

@@ -45,15 +45,22 @@ var partMembers = map[part]map[unistring.String]part{
 	queryPart:    {"get": getPart},
 }
 
+// standardMembers replaces partMembers for a module with standard objects, in which only getCookie is peculiar.
+var standardMembers = map[part]map[unistring.String]part{
+	ctxPart:      {"response": responsePart},
+	responsePart: partMembers[responsePart],
+}
+
 // habits searches one hook. It needs no scopes, because esbuild renames a variable that shadows another. One that has
 // the name of a variable in an earlier block replaces that.
 type habits struct {
+	members   map[part]map[unistring.String]part
 	variables map[unistring.String]part
 	report    func(rule lint.Rule, at ast.Node, warning string)
 }
 
 // findHabits reports the tests that cannot work, if node defines a hook.
-func findHabits(node any, report func(lint.Rule, ast.Node, string)) {
+func findHabits(node any, standard bool, report func(lint.Rule, ast.Node, string)) {
 	var name unistring.String
 	var definition ast.Node
 	switch n := node.(type) {
@@ -74,7 +81,10 @@ func findHabits(node any, report func(lint.Rule, ast.Node, string)) {
 	default:
 		return
 	}
-	h := habits{map[unistring.String]part{}, report}
+	h := habits{partMembers, map[unistring.String]part{}, report}
+	if standard {
+		h.members = standardMembers
+	}
 	h.bindParameters(definition, parts...)
 	visitor(h.visit).node(definition)
 }
@@ -103,7 +113,7 @@ func (h habits) bind(target ast.Node, p part) {
 	case *ast.ObjectPattern:
 		for _, property := range t.Properties {
 			if short, ok := property.(*ast.PropertyShort); ok {
-				h.variables[short.Name.Name] = partMembers[p][short.Name.Name]
+				h.variables[short.Name.Name] = h.members[p][short.Name.Name]
 			}
 		}
 	}
@@ -114,7 +124,7 @@ func (h habits) partOf(e ast.Expression) part {
 	case *ast.Identifier:
 		return h.variables[e.Name]
 	case *ast.DotExpression:
-		return partMembers[h.partOf(e.Left)][e.Identifier.Name]
+		return h.members[h.partOf(e.Left)][e.Identifier.Name]
 	case *ast.ArrayLiteral: // a copy, for a loop that deletes
 		if len(e.Value) == 1 {
 			if spread, ok := e.Value[0].(*ast.SpreadElement); ok {

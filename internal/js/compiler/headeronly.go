@@ -3,6 +3,7 @@ package compiler
 import (
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/dop251/goja"
 	"github.com/dop251/goja/ast"
@@ -38,6 +39,10 @@ func OnlyEditsHeaders(src Source) (requestHeaders []string, ok bool) {
 	}
 	c := headerCheck{types: map[unistring.String]string{"console": "console", "crypto": "crypto", "Date": "Date"}}
 	ok = c.statements(program.Body)
+	isHost := func(name string) bool { return strings.EqualFold(name, "Host") }
+	if src.StandardObjects && slices.ContainsFunc(c.edited, isHost) { // that sets request.host
+		return nil, false
+	}
 	return c.edited, ok
 }
 

@@ -39,14 +39,14 @@ func (p *Script) Lint(src Source, o Options) Findings {
 		b.whole, b.tsx = true, p.tsx
 		if out, err := b.bundle(); err == nil {
 			if t, err := out.parse(); err == nil {
-				p.whole = t.lint(o)
+				p.whole = t.lint(src, o)
 			}
 		}
 	})
 	return p.whole
 }
 
-func (t *tree) lint(o Options) (found Findings) {
+func (t *tree) lint(entry Source, o Options) (found Findings) {
 	g := &globals{
 		tree:   t,
 		exists: o.HasGlobal,
@@ -62,7 +62,7 @@ func (t *tree) lint(o Options) (found Findings) {
 	}
 	walk(t.Program, func(node any) {
 		g.collect(node)
-		findHabits(node, add)
+		findHabits(node, entry.StandardObjects, add)
 		rule, warning := lint.WorkersDifference, cmp.Or(workersWarning(node), worker.warning(node))
 		if w, ok := constantPattern(node); ok {
 			rule, warning = lint.RegexpSyntax, regex.Warning(w)

@@ -13,6 +13,7 @@ const most = 50;
 export class Completion {
   readonly element = h("div", { class: "completion", hidden: true });
   private readonly code: Code;
+  private readonly edition: () => number;
   private readonly list = h("ul", { id: "completion", role: "listbox", "aria-label": "Suggestions" });
   private readonly help = h("p", { class: "help" });
   private readonly look = eachFrame(() => this.show());
@@ -21,8 +22,9 @@ export class Completion {
   private typed = "";
   private chosen = -1;
 
-  constructor(code: Code) {
-    this.code = code;
+  /** `edition` is what the form says now. */
+  constructor(code: Code, edition: () => number) {
+    [this.code, this.edition] = [code, edition];
     this.element.append(this.list, this.help);
     const { area } = code;
     area.setAttribute("aria-autocomplete", "list");
@@ -44,7 +46,9 @@ export class Completion {
     if (before === this.before && !this.element.hidden) return;
     this.before = before;
     const { typed, all } =
-      area.selectionStart === area.selectionEnd ? suggestions(before) : { typed: "", all: [] };
+      area.selectionStart === area.selectionEnd
+        ? suggestions(before, this.edition())
+        : { typed: "", all: [] };
     [this.typed, this.all] = [typed, all.slice(0, most)];
     if (!this.all.length || document.activeElement !== area) return this.close();
     fill(

@@ -10,7 +10,7 @@ export interface Suggestion {
 const { types, modules, globals, hooks } = declarations;
 
 /** What can follow some code, and how much of it is typed already. */
-export function suggestions(before: string): { typed: string; all: Suggestion[] } {
+export function suggestions(before: string, edition: number): { typed: string; all: Suggestion[] } {
   const line = before.slice(before.lastIndexOf("\n") + 1);
   const among = (typed: string, all: Suggestion[]) => ({ typed, all: matching(typed, all) });
   const from = /\bfrom\s*["']([^"']*)$|\bimport\s*\(?["']([^"']*)$/.exec(line);
@@ -25,8 +25,20 @@ export function suggestions(before: string): { typed: string; all: Suggestion[] 
   const [root, ...rest] = chain[1]!.split(/\??\.(?![^(]*\))/).slice(0, -1);
   return among(
     chain[2]!,
-    rest.reduce((list, part) => follow(list, part), membersOf(root!, before)),
+    rest.reduce(
+      (list, part) => inEdition(follow(list, part), edition),
+      inEdition(membersOf(root!, before), edition),
+    ),
   );
+}
+
+/** Replaces `ByEdition<A, B>` with the type that a module gets. */
+function inEdition(list: Suggestion[], edition: number): Suggestion[] {
+  const chosen = edition >= 2027 ? "$1" : "$2";
+  return list.map((s) => {
+    const text = s.text.replace(/ByEdition<(.*?), (.*)>$/, chosen);
+    return { ...s, text: text.replace(/^: (\(.*\)) => this$/, "$1: this") }; // shown and followed as a method
+  });
 }
 
 function matching(typed: string, all: Suggestion[]): Suggestion[] {

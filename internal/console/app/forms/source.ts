@@ -26,7 +26,7 @@ export function sourceEditor(
     "Ctrl+S saves, Ctrl+Enter runs the test request. Tab indents; Esc, then Tab leaves the editor.",
   );
   code.area.setAttribute("aria-describedby", keys.id);
-  const completion = new Completion(code);
+  const completion = new Completion(code, () => Number(module().edition));
   let start = code.area.value; // which has other line ends, if the source is from Windows
   const editBundle = () => {
     code.load(bundle!.script);

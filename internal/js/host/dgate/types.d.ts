@@ -21,7 +21,7 @@ declare module "dgate" {
 		/**
 		 * Sends a request to the service with its load balancing, retries, health checks, timeouts and TLS
 		 * settings, but without its policies. The path must begin with /. A Request keeps its path and query.
-		 * ctx.request() is sent as the route would send it, after stripPath or rewrite.
+		 * ctx.request() is sent with the route's path, host and prefix, as for a retry, but passes no later steps.
 		 */
 		fetch(input: string | Request | DGate.IncomingRequest, init?: RequestInit): Promise<Response>;
 	}

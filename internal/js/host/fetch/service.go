@@ -28,6 +28,11 @@ type service struct {
 
 type serviceKey struct{}
 
+// routedScope is the scope of a hook, which can send its request to a service as the route would.
+type routedScope interface {
+	AsRouted(path string, to http.RoundTripper) (string, http.RoundTripper)
+}
+
 // Service returns the function service(name) of the "dgate" module. That function returns an object with the method
 // fetch(path, options).
 func (c *Client) Service() js.Export {
@@ -69,8 +74,8 @@ func (c *Client) toService(vm *js.VM, name string, call goja.FunctionCall) (*Req
 	at := *req.url
 	at.Scheme, at.Host = base.Scheme, base.Host
 	path := at.EscapedPath()
-	if hook, ok := vm.Scope().(interface{ ServicePath(string) string }); ok && isIncoming(vm, input) {
-		path = hook.ServicePath(path)
+	if hook, ok := vm.Scope().(routedScope); ok && isIncoming(vm, input) {
+		path, to = hook.AsRouted(path, to)
 	}
 	urlpath.Set(&at, base.EscapedPath()+path)
 	req.url, req.origin, req.trace = &at, nil, nil

@@ -21,6 +21,7 @@ type cache struct {
 	members native.Members[*cache]
 	proto   *goja.Object
 	names   map[string]string // maps header names as scripts spell them to their canonical form
+	lowered map[string]string // maps canonical names to lower case
 	empty   goja.Value
 	class   *native.Made // nil until Headers is first used
 	last    *View        // the View on which a method was last looked up; a fast path for cache.of
@@ -34,6 +35,7 @@ func cacheOf(vm *js.VM) *cache {
 			vm:      vm,
 			members: native.Members[*cache]{Table: methods},
 			names:   make(map[string]string, 16),
+			lowered: map[string]string{},
 			empty:   vm.Runtime().ToValue(""),
 		}
 	}).(*cache)
@@ -43,10 +45,14 @@ func cacheOf(vm *js.VM) *cache {
 // VM does not keep the last request in memory.
 func Forget(vm *js.VM) { cacheOf(vm).last = nil }
 
-// prototype returns a prototype object that provides Symbol.iterator. It is needed because goja's dynamic objects
-// cannot have symbol keys.
+// prototype returns the prototype for [View.Open]. Without standard objects, it only provides Symbol.iterator, because
+// goja's dynamic objects cannot have symbol keys.
 func (c *cache) prototype() *goja.Object {
-	if c.proto == nil {
+	switch {
+	case c.proto != nil:
+	case c.vm.Program().StandardObjects():
+		c.proto = c.headers().Prototype()
+	default:
 		c.proto = native.Iterable(c.vm, func(call goja.FunctionCall) goja.Value { return entries(c, call) })
 	}
 	return c.proto
@@ -62,6 +68,17 @@ func (c *cache) canonical(name string) string {
 		c.names[strings.Clone(name)] = canonical
 	}
 	return canonical
+}
+
+// lower is a memoized strings.ToLower.
+func (c *cache) lower(name string) string {
+	lower, ok := c.lowered[name]
+	if !ok {
+		if lower = strings.ToLower(name); len(c.lowered) < maxNames && len(name) < 256 {
+			c.lowered[strings.Clone(name)] = strings.Clone(lower)
+		}
+	}
+	return lower
 }
 
 // name validates and canonicalizes a header name.

@@ -33,7 +33,11 @@ func (c *cache) headers() *native.Made {
 			Name: "Headers", Methods: webMethods, Iterator: "entries",
 			New: func(c *cache, call goja.ConstructorCall) goja.DynamicObject {
 				init := call.Argument(0)
-				return &View{c: c, web: true, h: From(c.vm, "Headers", init), Incoming: AreIncoming(init)}
+				h := From(c.vm, "Headers", init)
+				if original, ok := native.Data[*View](init); ok {
+					original.copyHost(h)
+				}
+				return &View{c: c, web: true, h: h, Incoming: AreIncoming(init)}
 			},
 		}
 		c.class = class.Make(c.vm, c)
@@ -42,21 +46,20 @@ func (c *cache) headers() *native.Made {
 }
 
 // webMethods holds the methods of the standard Headers class. The nonstandard methods add, clone, del and values(name)
-// exist for consistency with objects such as ctx.request().headers.
+// exist for consistency with a hook's headers before edition 2027.
 var webMethods = map[string]native.Method[*cache]{
 	"get": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
-		name := c.nameArg("get", call)
+		name := c.nameArg("headers.get", call)
 		v := c.of(call.This)
-		v.noteRead(name)
-		values, ok := v.h[name]
-		if !ok {
+		values := v.values(name)
+		if len(values) == 0 && !v.has(name) {
 			return goja.Null()
 		}
 		return c.vm.Runtime().ToValue(strings.Join(values, ", "))
 	}},
 	"set": {Arity: 2, Call: func(c *cache, call goja.FunctionCall) goja.Value {
-		name, value := c.nameArg("set", call), c.webValue("set", call)
-		c.of(call.This).h[name] = []string{value}
+		name, value := c.nameArg("headers.set", call), c.webValue("set", call)
+		c.of(call.This).set(name, []string{value})
 		return goja.Undefined()
 	}},
 	"append": {Arity: 2, Call: webAppend},
@@ -64,8 +67,7 @@ var webMethods = map[string]native.Method[*cache]{
 	"delete": {Arity: 1, Call: webDelete},
 	"del":    {Arity: 1, Call: webDelete},
 	"has": {Arity: 1, Call: func(c *cache, call goja.FunctionCall) goja.Value {
-		_, ok := c.of(call.This).h[c.nameArg("has", call)]
-		return c.vm.Runtime().ToValue(ok)
+		return c.vm.Runtime().ToValue(c.of(call.This).has(c.nameArg("headers.has", call)))
 	}},
 	"keys":         {Call: iterate(func(name, _ string) any { return name })},
 	"values":       {Call: webValues},
@@ -74,13 +76,15 @@ var webMethods = map[string]native.Method[*cache]{
 	"getSetCookie": {Call: getSetCookie},
 	"clone": {Call: func(c *cache, call goja.FunctionCall) goja.Value {
 		v := c.of(call.This)
-		return c.class.Object(&View{c: c, web: true, h: v.h.Clone(), Incoming: v.Incoming})
+		h := v.read().Clone()
+		v.copyHost(h)
+		return c.class.Object(&View{c: c, web: true, h: h, Incoming: v.Incoming})
 	}},
 }
 
 // nameArg validates and returns a method's header name argument.
-func (c *cache) nameArg(method string, call goja.FunctionCall) string {
-	return c.name("headers."+method, call.Argument(0).String())
+func (c *cache) nameArg(what string, call goja.FunctionCall) string {
+	return c.name(what, call.Argument(0).String())
 }
 
 // webValue returns a method's header value argument, and throws if it is invalid.
@@ -94,14 +98,14 @@ func (c *cache) webValue(method string, call goja.FunctionCall) string {
 }
 
 func webAppend(c *cache, call goja.FunctionCall) goja.Value {
-	name, value := c.nameArg("append", call), c.webValue("append", call)
-	v := c.of(call.This)
-	v.h[name] = append(v.h[name], value)
+	name, value := c.nameArg("headers.append", call), c.webValue("append", call)
+	c.of(call.This).add(name, value)
 	return goja.Undefined()
 }
 
 func webDelete(c *cache, call goja.FunctionCall) goja.Value {
-	delete(c.of(call.This).h, c.nameArg("delete", call))
+	v := c.of(call.This)
+	delete(v.h, v.changing(c.nameArg("headers.delete", call)))
 	return goja.Undefined()
 }
 
@@ -122,7 +126,7 @@ func webEntries(c *cache, call goja.FunctionCall) goja.Value {
 
 func webValues(c *cache, call goja.FunctionCall) goja.Value {
 	if len(call.Arguments) > 0 {
-		return native.Strings(c.vm, c.of(call.This).values(c.nameArg("values", call)))
+		return native.Strings(c.vm, c.of(call.This).values(c.nameArg("headers.values", call)))
 	}
 	return iterate(func(_, value string) any { return value })(c, call)
 }

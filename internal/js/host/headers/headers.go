@@ -1,10 +1,9 @@
-// Package headers exposes an http.Header to scripts in two ways: as the standard Headers class, and as objects like
-// ctx.request().headers, which return "" instead of null for a missing header. Both are live views; nothing is copied.
-// The package does not decide which headers may be changed or sent.
+// Package headers exposes an http.Header to scripts in two ways: as the standard Headers class, and as the objects that
+// hooks get before edition 2027, which return "" instead of null for a missing header. Both are live views; nothing is
+// copied. The package does not decide which headers may be changed or sent.
 package headers
 
 import (
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -43,9 +42,12 @@ var _ goja.DynamicObject = (*View)(nil)
 
 // Open binds the View to h and returns its JavaScript object. Only the first call uses vm and guard; later calls reuse
 // the object. guard may be nil.
+//
+// If the VM's program has standard objects, the object is a Headers. Unlike that of [View.Web], it takes no properties
+// with symbols or descriptors, which saves a Proxy for each request.
 func (v *View) Open(vm *js.VM, guard Guard, h http.Header) *goja.Object {
 	if v.obj == nil {
-		v.c, v.guard = cacheOf(vm), guard
+		v.c, v.guard, v.web = cacheOf(vm), guard, vm.Program().StandardObjects()
 		v.obj = vm.Runtime().NewDynamicObject(v)
 		vm.Must(v.obj.SetPrototype(v.c.prototype()))
 	}
@@ -75,8 +77,41 @@ func (v *View) read() http.Header {
 
 // values returns one header for a script to read.
 func (v *View) values(name string) []string {
+	if owner := v.ownerOf(name); owner != nil {
+		return []string{owner.Host()}
+	}
 	v.noteRead(name)
 	return v.read()[name]
+}
+
+// has reports whether a header is present.
+func (v *View) has(name string) bool {
+	values, ok := v.read()[name]
+	if v.guard != nil { // in the server's headers, a name without values only keeps net/http from adding its own
+		return len(values) > 0 || v.ownerOf(name) != nil
+	}
+	return ok
+}
+
+// set replaces the values of a header.
+func (v *View) set(name string, values []string) {
+	if owner := v.ownerOf(name); owner != nil {
+		owner.SetHost(strings.Join(values, ", "))
+		return
+	}
+	v.h[v.changing(name)] = values
+}
+
+// add appends a value to a header.
+func (v *View) add(name, value string) {
+	if v.ownerOf(name) != nil {
+		v.c.vm.ThrowType(`headers.append: a request has only one host; use headers.set("host", value)`)
+	}
+	v.changing(name)
+	v.h[name] = append(v.h[name], value)
+	if owner, ok := v.guard.(interface{ NoteAdded(*View, string, string) }); ok {
+		owner.NoteAdded(v, name, value)
+	}
 }
 
 // noteRead tells the scope that a script gets the value of a header, if that is one of the client's X-Forwarded-*.
@@ -108,6 +143,9 @@ func (v *View) Get(key string) goja.Value {
 		}
 	}
 	if v.method(key) {
+		if v.guard != nil {
+			v.c.last = v
+		}
 		return nil // let goja find the method on the prototype
 	}
 	values := v.values(v.c.canonical(key))
@@ -126,7 +164,7 @@ func (v *View) Set(key string, val goja.Value) bool {
 	if v.method(key) {
 		v.c.vm.ThrowType("headers.%s is a method; use headers.set(%q, value)", key, key)
 	}
-	v.h[v.changing(v.c.name("headers", key))] = v.c.values(val)
+	v.set(v.c.name("headers", key), v.c.values(val))
 	return true
 }
 
@@ -136,7 +174,8 @@ func (v *View) Has(key string) bool {
 	if v.method(key) {
 		return !v.web && v.c.members.Has(key)
 	}
-	return len(v.read()[v.c.canonical(key)]) > 0
+	name := v.c.canonical(key)
+	return len(v.read()[name]) > 0 || v.ownerOf(name) != nil
 }
 
 // method reports whether key names a method instead of a header.
@@ -161,14 +200,29 @@ func (v *View) Delete(key string) bool {
 // Keys implements goja.DynamicObject.
 func (v *View) Keys() []string {
 	v.check()
-	names := slices.Collect(maps.Keys(v.read()))
-	if v.web {
-		for i, name := range names {
-			names[i] = strings.ToLower(name)
+	h := v.read()
+	names := make([]string, 0, len(h)+1)
+	for name, values := range h {
+		switch {
+		case !v.web:
+			names = append(names, name)
+		case v.guard == nil || isField(name, values):
+			names = append(names, v.c.lower(name))
+		}
+	}
+	if owner := v.ownerOf(host); owner != nil {
+		owner.NoteHostListed()
+		if len(h[host]) == 0 {
+			names = append(names, "host")
 		}
 	}
 	slices.Sort(names)
 	return names
+}
+
+// isField is false for the entries of a server's http.Header that are not headers, such as :protocol.
+func isField(name string, values []string) bool {
+	return len(values) > 0 && !strings.Contains(name, ":")
 }
 
 // each calls fn for every header, sorted by name. It calls fn once per value for Set-Cookie, whose values cannot be
@@ -185,8 +239,7 @@ func (v *View) each(fn func(name, value string)) {
 			}
 			continue
 		}
-		v.noteRead(canonical)
-		fn(name, strings.Join(v.h[canonical], ", "))
+		fn(name, strings.Join(v.values(canonical), ", "))
 	}
 }
 

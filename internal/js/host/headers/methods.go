@@ -6,7 +6,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 )
 
-// methods holds the methods of objects such as ctx.request().headers; the standard Headers class uses webMethods. The
+// methods holds the methods of a hook's headers before edition 2027; the standard Headers class uses webMethods. The
 // map is assigned in init, because the clone method refers back to it, which would be an initialization cycle.
 var methods map[string]native.Method[*cache]
 
@@ -75,12 +75,8 @@ func entries(c *cache, call goja.FunctionCall) goja.Value {
 
 func add(c *cache, call goja.FunctionCall) goja.Value {
 	v := c.of(call.This)
-	name := v.changing(c.name("headers.add", call.Argument(0).String()))
-	value := Value(c.vm, call.Argument(1))
-	v.h[name] = append(v.h[name], value)
-	if owner, ok := v.guard.(interface{ NoteAdded(*View, string, string) }); ok {
-		owner.NoteAdded(v, name, value)
-	}
+	name := c.name("headers.add", call.Argument(0).String())
+	v.add(name, Value(c.vm, call.Argument(1)))
 	return goja.Undefined()
 }
 

@@ -58,6 +58,9 @@ func (class *Class[C]) Make(vm *js.VM, c C) *Made {
 	return &Made{Constructor: ctor, proto: proto, vm: vm}
 }
 
+// Prototype returns the prototype of the instances.
+func (m *Made) Prototype() *goja.Object { return m.proto }
+
 // Object returns a new instance backed by data.
 func (m *Made) Object(data goja.DynamicObject) *goja.Object {
 	return m.vm.NewInstance(data, m.proto)

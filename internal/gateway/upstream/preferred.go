@@ -1,0 +1,110 @@
+package upstream
+
+import (
+	"context"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+// directory has the targets of a pool by the URLs under which scripts know them.
+type directory struct {
+	addresses []string
+	targets   []*Target          // one for each address
+	byAddress map[string]*Target // also by [Target.normalized]
+}
+
+// directory returns that of the pool, and builds it on first use.
+func (p *pool) directory() *directory {
+	if d := p.listed.Load(); d != nil {
+		return d
+	}
+	d := &directory{byAddress: make(map[string]*Target, len(p.targets))}
+	byPriority := func(a, b *Target) int { return a.priority - b.priority }
+	for _, t := range slices.SortedStableFunc(slices.Values(p.targets), byPriority) {
+		if address := t.address(); d.byAddress[address] == nil {
+			d.addresses, d.targets, d.byAddress[address] = append(d.addresses, address), append(d.targets, t), t
+		}
+	}
+	for _, t := range d.targets {
+		if key := t.normalized(); d.byAddress[key] == nil {
+			d.byAddress[key] = t
+		}
+	}
+	p.listed.CompareAndSwap(nil, d)
+	return p.listed.Load()
+}
+
+// address returns the service's URL, with the host and port of an instance or a discovered address in place of its own.
+func (t *Target) address() string {
+	if t.Dial == t.origin || t.Transport.Socket != "" {
+		return t.url
+	}
+	u, _ := url.Parse(t.url) // Compile has parsed it
+	u.Host = t.Dial
+	return u.String()
+}
+
+// normalized is equal for spellings of an address, such as with and without a default port or a final slash.
+func (t *Target) normalized() string {
+	u := url.URL{Scheme: t.Scheme, Host: strings.ToLower(t.Dial), Path: strings.TrimSuffix(t.path, "/")}
+	u.RawQuery = t.query
+	return u.String()
+}
+
+// Addresses returns the URLs of the service's current upstreams, whatever their health. The slice is the same until
+// they change, and must not be modified. It waits if discovery has not yet found the first ones.
+func (s *Service) Addresses(ctx context.Context) []string {
+	return s.current(ctx).directory().addresses
+}
+
+// HasAddress reports whether [Request.Preferred] can name an address.
+func (s *Service) HasAddress(address string) bool {
+	return s.find(s.pool.Load().directory(), address) != nil
+}
+
+// find returns the target with an address, or nil.
+func (s *Service) find(d *directory, address string) *Target {
+	if t := d.byAddress[address]; t != nil {
+		return t
+	}
+	if !strings.Contains(address, "://") { // as for a single URL
+		address = "http://" + address
+	}
+	if u, err := url.Parse(address); err == nil {
+		if t, err := s.target(u); err == nil {
+			return d.byAddress[t.normalized()]
+		}
+	}
+	return nil
+}
+
+// preferred returns the targets with the given addresses, in that order and each once. Unknown ones are left out.
+func (s *Service) preferred(p *pool, addresses []string) []*Target {
+	if s.live != nil {
+		return s.live.preferredInReplay(addresses)
+	}
+	d := p.directory()
+	if slices.Equal(addresses, d.addresses) {
+		return d.targets
+	}
+	most := min(len(addresses), len(d.targets))
+	targets, seen := make([]*Target, 0, most), make(map[*Target]bool, most)
+	for _, address := range addresses {
+		if t := s.find(d, address); t != nil && !seen[t] {
+			targets, seen[t] = append(targets, t), true
+		}
+	}
+	return targets
+}
+
+// preferredInReplay returns copies without health and credentials. A replayed hook sees the real addresses, so that a
+// rehearsal shows which requests a new balancer moves.
+func (s *Service) preferredInReplay(addresses []string) (targets []*Target) {
+	for _, t := range s.preferred(s.pool.Load(), addresses) {
+		plain := *t
+		plain.health, plain.baseline, plain.auth = nil, nil, nil
+		targets = append(targets, &plain)
+	}
+	return targets
+}

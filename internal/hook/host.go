@@ -1,0 +1,39 @@
+package hook
+
+import (
+	"net/url"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/host/headers"
+)
+
+var _ headers.HostOwner = (*requestView)(nil)
+
+// Host returns request.host for a script to read.
+func (v *requestView) Host() string {
+	(*frame)(v).revealHost()
+	return v.s.r.Host
+}
+
+// SetHost sets request.host, and throws if the value is invalid.
+func (v *requestView) SetHost(host string) {
+	if u, err := url.Parse("http://" + host); err != nil || host == "" || u.Host != host {
+		v.vm.ThrowType("request.host: %q is not a host or host:port", host)
+	}
+	v.s.r.Host = host
+	v.s.hostSet, v.s.info.State.hostSet = true, true
+}
+
+// NoteHostListed implements [headers.HostOwner].
+func (v *requestView) NoteHostListed() { v.s.listedHost.Store(new(v.s.r.Host)) }
+
+// ListedHost returns the Host that the module has got along with all other headers, or "". fetch does not send it,
+// because a copy of the client's headers is meant for another host.
+func (f *frame) ListedHost() string {
+	if host := f.s.listedHost.Load(); host != nil {
+		return *host
+	}
+	return ""
+}
+
+// ListedHost returns that of the running hook.
+func (s shared) ListedHost() string { return s.f.ListedHost() }

@@ -1,0 +1,89 @@
+package hook
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+)
+
+// targetList is a result of ctx.service().targets(). Requests share the array, so it is frozen.
+type targetList struct {
+	addresses []string
+	array     goja.Value
+}
+
+type targetListsKey struct{}
+
+// targetLists returns the latest lists that a VM has asked for, by the name of their service.
+func targetLists(vm *js.VM) map[string]targetList {
+	return vm.Value(targetListsKey{}, func(*js.VM) any { return map[string]targetList{} }).(map[string]targetList)
+}
+
+// sameList reports whether a and b are the same slice, without comparing their items.
+func sameList(a, b []string) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
+
+// serviceTargets implements ctx.service().targets(). It returns the same array until the addresses change, which also
+// tells a script how long it can keep what it has computed from them.
+func serviceTargets(c *vmCache, _ goja.FunctionCall) goja.Value {
+	info := &c.current().s.info
+	service := info.service()
+	if service == nil || info.Services == nil {
+		return c.rt.NewArray()
+	}
+	lists := targetLists(c.vm)
+	var addresses []string
+	ctx := c.vm.Context()
+	c.vm.Blocking(func() { addresses = info.Services.Targets(ctx, service.Name) })
+	if known, ok := lists[service.Name]; !ok || !sameList(known.addresses, addresses) {
+		lists[service.Name] = targetList{addresses, c.vm.Freeze(native.Strings(c.vm, addresses))}
+	}
+	return lists[service.Name].array
+}
+
+// preferred converts an array that fetchUpstream has returned. The result is not nil.
+func (f *frame) preferred(list *goja.Object) ([]string, error) {
+	service := f.s.info.service()
+	if service == nil {
+		return nil, errors.New("fetchUpstream returned a list, but the route has no service: add one with these urls")
+	}
+	if known := targetLists(f.vm)[service.Name]; known.array == list && known.addresses != nil {
+		return known.addresses, nil
+	}
+	addresses := []string{}
+	for i := range int(list.Get("length").ToInteger()) {
+		item := list.Get(strconv.Itoa(i))
+		address, ok := urlText(item)
+		if !ok {
+			return nil, fmt.Errorf(
+				"fetchUpstream returned a list with %s at index %d, expected addresses from ctx.service().targets()",
+				native.TypeName(cmp.Or(item, goja.Undefined())), i,
+			)
+		}
+		addresses = append(addresses, address)
+	}
+	return addresses, nil
+}
+
+// CheckPreferred returns an error for the first address in [Target.Preferred] that the service does not have. The error
+// does not quote it, because a URL may hold a password.
+func (s *Scope) CheckPreferred(addresses []string) error {
+	service := s.info.service().Name
+	if s.info.Services == nil || sameList(addresses, s.info.Services.Targets(s.r.Context(), service)) {
+		return nil
+	}
+	for i, address := range addresses {
+		if !s.info.Services.HasTarget(service, address) {
+			return fmt.Errorf(
+				"service %s does not have the one at index %d: add it there, or choose from ctx.service().targets()",
+				service, i,
+			)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,27 @@
+package hook
+
+import "net/http"
+
+// Resend describes the request of a route that a hook sends with service(name).fetch(ctx.request()).
+type Resend struct {
+	// Host is that of the request. OwnHost is true if a hook has set it.
+	Host    string
+	OwnHost bool
+	// Stripped is as in [Info], or "" if a step has changed the path.
+	Stripped string
+}
+
+// AsRouted returns the path under which a service gets the request, whose own escaped path is given, and a transport
+// that adds the route's host and prefix. As on the route, stripPath and rewrite apply unless a step has changed the
+// path.
+func (f *frame) AsRouted(path string, to http.RoundTripper) (string, http.RoundTripper) {
+	info := &f.s.info
+	resend := Resend{Host: f.s.r.Host, OwnHost: info.State.hostSet}
+	if path == info.Path {
+		path, resend.Stripped = info.ServicePath, info.Stripped
+	}
+	if info.Services != nil {
+		to = info.Services.AsRoute(to, info.Route, resend)
+	}
+	return path, to
+}

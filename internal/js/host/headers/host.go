@@ -1,0 +1,32 @@
+package headers
+
+import "net/http"
+
+const host = "Host"
+
+// HostOwner is the [Watcher] of a request's headers. net/http keeps Host apart from the others, but a standard Headers
+// object has it. Deleting it has no effect, because every request needs one.
+type HostOwner interface {
+	Host() string
+	// SetHost throws if the host is invalid.
+	SetHost(host string)
+	// NoteHostListed is called when a script lists or copies all headers, and so may pass on Host without meaning to.
+	NoteHostListed()
+}
+
+// ownerOf returns the owner of a header that is not kept in v.h, or else nil.
+func (v *View) ownerOf(name string) HostOwner {
+	if !v.web || name != host {
+		return nil
+	}
+	owner, _ := v.Watcher.(HostOwner)
+	return owner
+}
+
+// copyHost completes a copy of v.h.
+func (v *View) copyHost(to http.Header) {
+	if owner := v.ownerOf(host); owner != nil {
+		owner.NoteHostListed()
+		to[host] = []string{owner.Host()}
+	}
+}

@@ -1,0 +1,51 @@
+package lint
+
+import (
+	"cmp"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+var (
+	editionChanged = define("module-edition-changed",
+		"A stored module gets another edition, which changes what its code means. A test for `\"\"` or for null may "+
+			"stop rejecting requests without a header or a query parameter.",
+		"Review each use of `get`, of header names and of `upstream.status`. `!value` works in both editions. "+
+			"To put that off, state the earlier `edition` on the module.")
+	importedEdition = define("import-across-editions",
+		"A module imports a stored module of another edition. The step's module decides for all that it imports, so "+
+			"a test for `\"\"` or for null in the imported code may stop rejecting requests.",
+		"Review the imported code, and give both modules the same `edition`.")
+)
+
+// EditionChange reports a module whose hooks get other objects than before. old may be nil.
+func EditionChange(old, m *resource.Module) Findings {
+	if old == nil || old.StandardObjects() == m.StandardObjects() {
+		return nil
+	}
+	var f Findings
+	f.Add(editionChanged, "edition", "the edition changes to %d, %s: review the code, or set edition: %d on the module",
+		moduleEdition(m), editionEffect(m), moduleEdition(old))
+	return f.Of(m.Key())
+}
+
+// ImportedEdition reports an imported module that was written for other objects than the importer's hooks get.
+func ImportedEdition(importer, imported *resource.Module) Findings {
+	if importer.StandardObjects() == imported.StandardObjects() {
+		return nil
+	}
+	var f Findings
+	f.Add(importedEdition, "edition",
+		"imports module %s of edition %d, which runs here as %d, %s: review it, and give both the same edition",
+		imported.Name, moduleEdition(imported), moduleEdition(importer), editionEffect(importer))
+	return f.Of(importer.Key())
+}
+
+func moduleEdition(m *resource.Module) int { return cmp.Or(m.Edition, resource.Edition2026) }
+
+func editionEffect(m *resource.Module) string {
+	if m.StandardObjects() {
+		return `where get returns null instead of "", header names are in lower case, and upstream.status is a number`
+	}
+	return `where get returns "" instead of null, header names are capitalized, and upstream.status is a method`
+}
