@@ -205,6 +205,9 @@ func (c *Cluster) checkAdvertise() error {
 		return nil
 	}
 	host, _, err := splitAddress(c.Advertise)
+	if net.ParseIP(c.Advertise) != nil { // an IPv6 address needs brackets only before a port
+		host, err = c.Advertise, nil
+	}
 	if err != nil {
 		return fmt.Errorf(
 			"cluster: advertise %q must be the host, or host:port, where other nodes reach this one: %w",

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )
@@ -46,7 +47,7 @@ func advertise(c *Cluster, listening net.Addr) (string, error) {
 	}
 	given := c.Advertise != ""
 	if given {
-		host = c.Advertise
+		host = strings.Trim(c.Advertise, "[]")
 		if h, p, err := net.SplitHostPort(c.Advertise); err == nil {
 			host, port = h, p
 		}
