@@ -32,6 +32,9 @@ const caddyfile = `{
 	default_bind %s
 	auto_https disable_redirects
 	skip_install_trust
+	servers {
+		trusted_proxies static 127.0.0.2/32
+	}
 	dgate {
 		storage memory
 	}
@@ -73,6 +76,7 @@ const (
 type fixture struct {
 	*testing.T
 	ip        string
+	dialer    net.Dialer
 	nodes     []string
 	objects   object.Map
 	endpoints map[object.Ref][]*discoveryv1.EndpointSlice
@@ -148,13 +152,17 @@ func (f *fixture) check(err error) {
 
 // backend gives a Service a new pod, which responds with its name. It also reports the request in headers.
 func (f *fixture) backend(service object.Ref, name string) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	f.pod(service, httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		io.Copy(io.Discard, r.Body)
 		for name, values := range r.Header {
 			w.Header()["Got-"+name] = values
 		}
 		w.Header().Set("Got-Url", r.Host+r.RequestURI)
 		io.WriteString(w, name)
-	}))
+	})))
+}
+
+func (f *fixture) pod(service object.Ref, server *httptest.Server) {
 	f.Cleanup(server.Close)
 	port := int32(server.Listener.Addr().(*net.TCPAddr).Port)
 	f.endpoints[service] = []*discoveryv1.EndpointSlice{{
@@ -241,14 +249,15 @@ func (f *fixture) sync() {
 }
 
 // send sends a request such as "GET http://host:80/path" to the first Gateway with that port. It returns the body of a
-// response with status 200, and otherwise the status.
+// response with status 200, and otherwise the status. A third word is the body of the request.
 func (f *fixture) send(line string, headers ...string) (string, *http.Response) {
 	f.Helper()
 	if strings.HasPrefix(line, "/") {
 		line = "GET http://shop.test" + line
 	}
 	method, url, _ := strings.Cut(line, " ")
-	req, err := http.NewRequest(method, url, nil)
+	url, content, _ := strings.Cut(url, " ")
+	req, err := http.NewRequest(method, url, strings.NewReader(content))
 	f.check(err)
 	for i := 0; i < len(headers); i += 2 {
 		req.Header.Add(headers[i], headers[i+1])
@@ -279,7 +288,7 @@ func (f *fixture) dial(_ context.Context, network, address string) (net.Conn, er
 			}
 		}
 	}
-	return net.Dial(network, net.JoinHostPort(f.ip, number))
+	return f.dialer.Dial(network, net.JoinHostPort(f.ip, number))
 }
 
 func (f *fixture) want(line, want string, headers ...string) *http.Response {

@@ -56,6 +56,8 @@ func TestAnnotations(t *testing.T) {
 	}{
 		{map[string]string{"meta.helm.sh/release-name": "x", "cert-manager.io/issuer": "x", "owner": "x"}, "shop/a", ""},
 		{map[string]string{nginx + "auth-url": "x", "new.example/login": "x"}, "500", "new.example/login, " + nginx + "auth-url"},
+		{map[string]string{"gethomepage.dev/enabled": "true"}, "shop/a", ""},
+		{map[string]string{nginx + "ssl-redirect": "true"}, "500", "ssl-redirect"},
 		{map[string]string{nginx + "whitelist-source-range": "0.0.0.0/0,::/0"}, "shop/a", ""},
 		{map[string]string{nginx + "whitelist-source-range": "10.0.0.0/8"}, "500", "source-range"},
 		{map[string]string{"team.example/owner": "x", "dgate.io/ignore-annotations": "a/b, team.example"}, "shop/a", ""},

@@ -11,7 +11,6 @@ func TestInvalidObjectFailsAlone(t *testing.T) {
 	f.settings("{gateway: {trustedNamespaces: [shop]}}")
 	wide := f.route("web/site", to("site"))
 	f.put("ConfigMap", "shop/code", `data: {syntax.ts: "export const = 1", throws.ts: "throw new Error('at load')"}`)
-	f.put("Service", "shop/alias", "spec: {type: ExternalName, externalName: site.web.svc, ports: [{port: 80}]}")
 	f.secret("shop/jwt", "huge", strings.Repeat("hunter2", 10000))
 	guarded := at("/admin") + to("a") + using("m")
 	for i, c := range []struct{ rule, use, reason string }{
@@ -28,7 +27,6 @@ func TestInvalidObjectFailsAlone(t *testing.T) {
 		{guarded, "module: code/none.ts", "no ConfigMap shop/code with the key none.ts"},
 		{at("/admin") + to("a") + using("none"), "", "Middleware shop/none does not exist"},
 		{at("/admin") + to("none"), "", "Service shop/none does not exist"},
-		{at("/admin") + to("alias"), "", "ExternalName"},
 		{at("/admin") + to("a") + "retry: {attempts: 2}", "", "retry"},
 		{at("/admin") + to("a") + "filters: [{type: ExternalAuth, externalAuth: {}}]", "", "ExternalAuth"},
 		{at("/admin") + to("a") + "filters: [{cors: {allowOrigins: ['*'], allowCredentials: true}}]", "", "credentials"},

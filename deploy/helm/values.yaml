@@ -17,6 +17,15 @@ controller:
   ports: 16
   # The type of each Gateway's Service. The values under service do not apply to it.
   serviceType: LoadBalancer
+  # Annotations and fields of the spec for those Services. Fixed node ports go only to the chart's own Gateway.
+  # service:
+  #   annotations: { networking.gke.io/load-balancer-type: Internal }
+  #   loadBalancerSourceRanges: [192.0.2.0/24]
+  #   ports: [{ port: 443, nodePort: 30443 }]
+  # Whether Ingresses mean what they mean to ingress-nginx, with its annotations. See docs/ingress-nginx.md.
+  ingressNginx: false
+  ingressClassAnnotations: {}
+  gatewayAnnotations: {}
   resources:
     requests:
       cpu: 100m

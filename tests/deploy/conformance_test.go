@@ -85,8 +85,8 @@ func checkReport(t *testing.T, text string) {
 		if got := p.Core.Statistics["Passed"]; got != coreTests[p.Name] {
 			t.Errorf("%s: %d core tests have passed, want %d", p.Name, got, coreTests[p.Name])
 		}
-		if p.Name == "GATEWAY-HTTP" && len(p.Extended.Features) < 30 {
-			t.Errorf("want at least 30 extended HTTP features, got %q", p.Extended.Features)
+		if p.Name == "GATEWAY-HTTP" && len(p.Extended.Features) < 31 {
+			t.Errorf("want at least 31 extended HTTP features, got %q", p.Extended.Features)
 		}
 	}
 }

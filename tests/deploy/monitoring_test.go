@@ -70,6 +70,9 @@ func TestMonitoring(t *testing.T) {
 	}
 	var selectors []string
 	for _, rule := range alertRules(t) {
+		if rule.Alert == "DGateControllerStalled" {
+			continue // this release has no controller; TestKubernetesSecondDay reads its metric
+		}
 		selectors = append(selectors, submatches(`\b((?:dgate_\w+|up\b)(?:\{[^}]*\})?)`, rule.Expr)...)
 	}
 	for _, selector := range selectors {

@@ -47,6 +47,7 @@ func renderManifests(flags *pflag.FlagSet, args []string) error {
 	command := render.Command{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}
 	flags.StringVar(&command.Class, "class", "dgate", "name of the GatewayClass and the IngressClass")
 	flags.StringVarP(&command.Namespace, "namespace", "n", "default", "namespace of the objects that name none")
+	flags.BoolVar(&command.IngressNginx, "ingress-nginx", false, "give the class the mode ingress-nginx, and a Gateway")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}

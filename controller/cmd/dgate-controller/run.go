@@ -19,6 +19,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/klog/v2"
+	"sigs.k8s.io/yaml"
 
 	"github.com/dgate-io/caddy-dgate/controller/internal/object"
 	"github.com/dgate-io/caddy-dgate/controller/internal/reconcile"
@@ -54,7 +55,7 @@ func run(flags *pflag.FlagSet, args []string) error {
 	defer stop()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return controller.Run(ctx) })
-	group.Go(func() error { return serveProbes(ctx, controller.Ready) })
+	group.Go(func() error { return serveProbes(ctx, controller) })
 	return group.Wait()
 }
 
@@ -63,9 +64,14 @@ func parseOptions(flags *pflag.FlagSet, args []string) (o reconcile.Options, err
 	admin := flags.String("admin-service", "", "namespace/name of the Service whose port admin leads to the nodes")
 	flags.IntVar(&o.SparePorts, "ports", 16, "how many ports the nodes have from 10000 (HTTP), and from 11000 (HTTPS)")
 	serviceType := flags.String("service-type", "LoadBalancer", "type of the Gateways' Services")
+	service := flags.String("service", "{}", "annotations and fields of the spec of the Gateways' Services, as JSON")
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
+	if err := yaml.UnmarshalStrict([]byte(*service), &o.Service); err != nil {
+		return o, fmt.Errorf("--service: %w", err)
+	}
+	o.AdminSecret = os.Getenv("DGATE_ADMIN_SECRET") // not a flag, which an older image would reject
 	namespace, name, _ := strings.Cut(*admin, "/")
 	o.AdminService = object.Ref{Kind: "Service", Namespace: namespace, Name: name}
 	o.ServiceType, o.AdminToken = corev1.ServiceType(*serviceType), strings.TrimSpace(os.Getenv("DGATE_ADMIN_TOKEN"))
@@ -86,13 +92,19 @@ func parseOptions(flags *pflag.FlagSet, args []string) (o reconcile.Options, err
 	return o, err
 }
 
-func serveProbes(ctx context.Context, ready func() bool) error {
+func serveProbes(ctx context.Context, controller *reconcile.Controller) error {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(http.ResponseWriter, *http.Request) {})
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
-		if !ready() {
+		if !controller.Ready() {
 			http.Error(w, "not all objects have been read: see the log", http.StatusServiceUnavailable)
 		}
+	})
+	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, _ *http.Request) {
+		const name = "dgate_controller_last_sync_timestamp_seconds"
+		w.Header().Set("Content-Type", "text/plain; version=0.0.4")
+		fmt.Fprintf(w, "# HELP %s When this replica last found all nodes up to date.\n", name)
+		fmt.Fprintf(w, "# TYPE %s gauge\n%[1]s %d\n", name, controller.LastSync())
 	})
 	server := &http.Server{Addr: probeAddress, Handler: mux, ReadHeaderTimeout: 10 * time.Second}
 	context.AfterFunc(ctx, func() { server.Close() })

@@ -32,18 +32,34 @@ var errNoNodes = errors.New("no DGate node is ready")
 
 // Client calls the admin API of any ready node.
 type Client struct {
-	token string
 	nodes func() []string
 	http  http.Client
 	last  atomic.Value // the address of the node that has responded last
+
+	mu     sync.Mutex
+	tokens []string // the one that a node has accepted last comes first
 }
 
 // NewClient returns a client for the nodes whose admin addresses the function returns, as a new slice each time.
 func NewClient(token string, nodes func() []string) *Client {
 	dialer := net.Dialer{Timeout: 2 * time.Second}
-	return &Client{token: token, nodes: nodes, http: http.Client{Transport: &http.Transport{
+	return &Client{tokens: []string{token}, nodes: nodes, http: http.Client{Transport: &http.Transport{
 		DialContext: dialer.DialContext, MaxIdleConnsPerHost: concurrency, IdleConnTimeout: time.Minute,
 	}}}
+}
+
+// AddToken gives the client a token to try first. It also keeps the two before, because each node accepts only the one
+// with which it has started.
+func (c *Client) AddToken(token string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	others := slices.DeleteFunc(slices.Clone(c.tokens), func(other string) bool { return other == token })
+	c.tokens = append([]string{token}, others[:min(len(others), 2)]...)
+}
+
+func isUnauthorized(err error) bool {
+	e, ok := errors.AsType[*apiError](err)
+	return ok && e.Status == http.StatusUnauthorized
 }
 
 // response is the body of a successful request.
@@ -96,6 +112,9 @@ func (c *Client) call(ctx context.Context, method, path string, body, data any) 
 	for _, node := range nodes[:min(len(nodes), 3)] { // without a quorum, thirty edges would all make it wait
 		timeout := requestTimeout + time.Duration(len(payload)>>10)*timePerKiB
 		r, err = c.send(ctx, timeout, method, node, path, payload)
+		if isUnauthorized(err) {
+			continue // during a rotation, another node may have one of our tokens
+		}
 		if e, ok := errors.AsType[*apiError](err); err == nil || ok && e.Status < http.StatusInternalServerError {
 			c.last.Store(node)
 			break
@@ -109,14 +128,29 @@ func (c *Client) call(ctx context.Context, method, path string, body, data any) 
 
 func (c *Client) send(
 	ctx context.Context, timeout time.Duration, method, node, path string, payload []byte,
-) (r response, _ error) {
+) (r response, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+node+"/dgate/"+path, bytes.NewReader(payload))
+	c.mu.Lock()
+	tokens := c.tokens
+	c.mu.Unlock()
+	for i, token := range tokens {
+		if r, err = c.sendWith(ctx, token, method, "http://"+node+"/dgate/"+path, payload); err == nil && i > 0 {
+			c.AddToken(token)
+		}
+		if !isUnauthorized(err) {
+			break
+		}
+	}
+	return r, err
+}
+
+func (c *Client) sendWith(ctx context.Context, token, method, url string, payload []byte) (r response, _ error) {
+	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(payload))
 	if err != nil {
 		return r, err
 	}
-	req.Header.Set("Authorization", "Bearer "+c.token)
+	req.Header.Set("Authorization", "Bearer "+token)
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", "dgate-controller")
 	req.Header.Set("X-DGate-Source", "file") // or DGate would take our deletions for manual changes

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/dgate-io/caddy-dgate/controller/internal/object"
 	"github.com/dgate-io/caddy-dgate/controller/internal/translate"
@@ -38,6 +39,8 @@ type member struct {
 	source object.Ref
 	filler bool
 	wanted bool
+	// payload is set only for [translate.LastValidModule].
+	payload []byte
 	// inUse is set if something outside the project prevents its deletion.
 	inUse bool
 }
@@ -71,6 +74,11 @@ func (p *project) deletion(key translate.Key) operation {
 type stored struct {
 	Name, Project string
 	Version       uint64
+	Payload       []byte
+}
+
+func lastValidKey() translate.Key {
+	return translate.Key{Kind: "module", Name: translate.LastValidModule}
 }
 
 // read learns what is stored, so that the next apply undoes the changes of others.
@@ -92,6 +100,9 @@ func (p *project) read(ctx context.Context, namespace stored) error {
 			key, m := translate.Key{Kind: kind, Name: s.Name}, &member{version: s.Version}
 			if known := p.members[key]; known != nil && known.version == s.Version {
 				m.digest, m.source, m.filler = known.digest, known.source, known.filler
+			}
+			if key == lastValidKey() {
+				m.payload = s.Payload
 			}
 			members[key] = m
 		}
@@ -163,9 +174,10 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 		return err
 	}
 	p.index = r.index
+	wasFiller := func(key translate.Key) bool { return p.members[key] != nil && p.members[key].filler }
+	wasClosed := wasFiller(translate.Key{Kind: "namespace", Name: p.namespace})
 	r.Findings = slices.DeleteFunc(r.Findings, func(f finding) bool {
-		before := p.members[f.Resource]
-		return before != nil && before.filler && f.Rule == "guard-removed"
+		return f.Rule == "guard-removed" && (wasClosed || wasFiller(f.Resource))
 	})
 	for i, result := range applied.Results {
 		resource := ops[i].resource
@@ -180,11 +192,18 @@ func (p *project) commit(ctx context.Context, ops []operation) error {
 			filler:  resource.Filler,
 			wanted:  true,
 		}
+		var record stored
+		if resource.Key == lastValidKey() && json.Unmarshal(resource.Body, &record) == nil {
+			p.members[resource.Key].payload = record.Payload
+		}
 		if result.Action != "unchanged" {
 			p.unconfirmed[resource.Source] = true
 		}
 	}
 	for _, finding := range r.Findings {
+		if fact, _, found := strings.Cut(finding.Message, "add it to identityHeaders"); found {
+			finding.Message = fact + translate.IdentityRemedy // manifests lack that field
+		}
 		if m := p.members[finding.Resource]; m != nil && m.source.Kind != "" && !m.filler {
 			p.warnings = append(p.warnings, Warning{m.source, finding.Message + " [" + finding.Rule + "]"})
 		}

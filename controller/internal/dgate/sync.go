@@ -67,7 +67,12 @@ func (s *Syncer) Sync(ctx context.Context, in translate.Input, audit bool) Outco
 			clear(s.rejected)
 		}
 	}
-	in.Rejected = s.rejected
+	in.Rejected, in.LastValid = s.rejected, map[string][]byte{}
+	for namespace, p := range s.projects {
+		if record := p.members[lastValidKey()]; record != nil {
+			in.LastValid[namespace] = record.payload
+		}
+	}
 	var out Outcome
 	failures := map[string]error{} // by namespace
 	for known := -1; known < len(s.rejected); {

@@ -22,6 +22,8 @@ type Middleware struct {
 type MiddlewareSpec struct {
 	// Use is a JSON array of steps. DGate validates them, so a new policy needs no new CRD.
 	Use json.RawMessage `json:"use,omitempty"`
+	// Edition is that of the modules in Use.
+	Edition int `json:"edition,omitempty"`
 	// Public declares that the rules which use this Middleware need no guard.
 	Public bool `json:"public,omitempty"`
 	// Gateway is allowed only in the Middleware that a Gateway names as its parameters.
@@ -32,6 +34,9 @@ type MiddlewareSpec struct {
 type GatewaySettings struct {
 	// SafeDefaults turns on denyByDefault, strictGuards and strictPaths.
 	SafeDefaults bool `json:"safeDefaults,omitempty"`
+	// KeepServing keeps the last valid steps after an invalid edit, and leaves a route accepted while an object that it
+	// needs is missing or invalid.
+	KeepServing bool `json:"keepServing,omitempty"`
 	// TrustedNamespaces may use modules, and the other steps that can reach beyond their namespace.
 	TrustedNamespaces []string `json:"trustedNamespaces,omitempty"`
 }
@@ -42,7 +47,8 @@ func (m *Middleware) DeepCopyObject() runtime.Object {
 	m.ObjectMeta.DeepCopyInto(&out.ObjectMeta)
 	out.Spec.Use = slices.Clone(m.Spec.Use)
 	if settings := m.Spec.Gateway; settings != nil {
-		out.Spec.Gateway = &GatewaySettings{settings.SafeDefaults, slices.Clone(settings.TrustedNamespaces)}
+		out.Spec.Gateway = new(*settings)
+		out.Spec.Gateway.TrustedNamespaces = slices.Clone(settings.TrustedNamespaces)
 	}
 	return &out
 }

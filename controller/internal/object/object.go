@@ -83,6 +83,7 @@ var Kinds = map[string]Kind{
 	"IngressClass": {networkingAPI, "ingressclasses", &networkingv1.IngressClass{}, &networkingv1.IngressClassList{}},
 	"GatewayClass": {gatewayAPI, "gatewayclasses", &gatewayv1.GatewayClass{}, &gatewayv1.GatewayClassList{}},
 	"Gateway":      {gatewayAPI, "gateways", &gatewayv1.Gateway{}, &gatewayv1.GatewayList{}},
+	"ListenerSet":  {gatewayAPI, "listenersets", &gatewayv1.ListenerSet{}, &gatewayv1.ListenerSetList{}},
 	"HTTPRoute":    {gatewayAPI, "httproutes", &gatewayv1.HTTPRoute{}, &gatewayv1.HTTPRouteList{}},
 	"GRPCRoute":    {gatewayAPI, "grpcroutes", &gatewayv1.GRPCRoute{}, &gatewayv1.GRPCRouteList{}},
 	"Middleware":   {Group + "/v1alpha1", "middlewares", &Middleware{}, &MiddlewareList{}},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -31,10 +32,15 @@ type cluster struct {
 	scheme    *runtime.Scheme
 	clients   map[string]*rest.RESTClient
 	informers map[string]cache.SharedIndexInformer
+	// lacksSets is set if ListenerSets could not be listed at the start. Their informer keeps trying.
+	lacksSets atomic.Bool
 }
 
 func newCluster(config *rest.Config, transport *http.Client) (*cluster, error) {
-	c := &cluster{object.NewScheme(), map[string]*rest.RESTClient{}, map[string]cache.SharedIndexInformer{}}
+	c := &cluster{
+		scheme: object.NewScheme(), clients: map[string]*rest.RESTClient{},
+		informers: map[string]cache.SharedIndexInformer{},
+	}
 	codecs := serializer.NewCodecFactory(c.scheme).WithoutConversion()
 	for name, kind := range object.Kinds {
 		own := rest.CopyConfig(config)
@@ -61,7 +67,16 @@ func newCluster(config *rest.Config, transport *http.Client) (*cluster, error) {
 			return nil, err
 		}
 	}
-	return c, nil
+	return c, c.informers["ListenerSet"].SetWatchErrorHandlerWithContext(c.tolerateMissingSets)
+}
+
+// tolerateMissingSets lets the controller start with older CRDs, or with the role of an older chart.
+func (c *cluster) tolerateMissingSets(ctx context.Context, r *cache.Reflector, err error) {
+	if !apierrors.IsNotFound(err) && !apierrors.IsForbidden(err) {
+		cache.DefaultWatchErrorHandler(ctx, r, err)
+	} else if !c.lacksSets.Swap(true) {
+		klog.FromContext(ctx).Info("ListenerSets are not served until they can be listed", "reason", err)
+	}
 }
 
 // untilReachable repeats a request every few seconds while the API server is down. An informer's own delay grows to a
@@ -108,8 +123,9 @@ func serviceOf(slice object.Object) object.Ref {
 
 // synced reports whether the caches are complete. Acting earlier would delete the routes that they lack.
 func (c *cluster) synced() bool {
-	for _, informer := range c.informers {
-		if !informer.HasSynced() {
+	for kind, informer := range c.informers {
+		isMissing := kind == "ListenerSet" && c.lacksSets.Load()
+		if !informer.HasSynced() && !isMissing {
 			return false
 		}
 	}

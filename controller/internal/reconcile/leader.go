@@ -41,10 +41,9 @@ type leader struct {
 }
 
 func (c *Controller) newLeader(recorder record.EventRecorder) *leader {
-	client := dgate.NewClient(c.AdminToken, func() []string { return c.cluster.nodes(c.AdminService) })
-	instances, services := dgate.NewInstances(client, c.cluster.slicesOf), newServices(c)
+	instances, services := dgate.NewInstances(c.client, c.cluster.slicesOf), newServices(c)
 	return &leader{
-		Controller: c, instances: instances, syncer: dgate.NewSyncer(client, instances), services: services,
+		Controller: c, instances: instances, syncer: dgate.NewSyncer(c.client, instances), services: services,
 		statuses:  &statusWriter{Controller: c, queue: newQueue()},
 		events:    &eventWriter{objects: c.cluster, recorder: recorder},
 		endpoints: newQueue(), configuration: newQueue(), ports: services.ports(), changed: map[object.Ref]bool{},
@@ -119,6 +118,9 @@ func (l *leader) reconcile(ctx context.Context, key object.Ref) error {
 	}, audit)
 	if ctx.Err() != nil {
 		return ctx.Err() // an interrupted attempt says nothing about the objects
+	}
+	if out.Err == nil {
+		l.lastSync.Store(time.Now().Unix())
 	}
 	exposures, err := l.services.sync(ctx, out)
 	l.statuses.publish(&report{out.Statuses, out.Pending, exposures})

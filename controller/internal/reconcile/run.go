@@ -7,7 +7,9 @@ import (
 	"crypto/rand"
 	"log/slog"
 	"os"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -20,6 +22,7 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 	"k8s.io/client-go/tools/record"
 
+	"github.com/dgate-io/caddy-dgate/controller/internal/dgate"
 	"github.com/dgate-io/caddy-dgate/controller/internal/object"
 )
 
@@ -36,17 +39,22 @@ type Options struct {
 	// AdminService leads to the nodes. The Lease and the Gateways' Services are created beside it.
 	AdminService object.Ref
 	AdminToken   string
-	SparePorts   int
-	ServiceType  corev1.ServiceType
-	Log          *slog.Logger
+	// AdminSecret names the Secret beside AdminService whose key admin-token has later values of AdminToken.
+	AdminSecret string
+	SparePorts  int
+	ServiceType corev1.ServiceType
+	Service     ServiceSettings
+	Log         *slog.Logger
 }
 
 // Controller is one replica. All replicas keep their caches current, so that any can take over at once.
 type Controller struct {
 	Options
-	cluster *cluster
-	leases  coordinationclient.LeasesGetter
-	events  coreclient.EventInterface
+	cluster  *cluster
+	leases   coordinationclient.LeasesGetter
+	events   coreclient.EventInterface
+	client   *dgate.Client
+	lastSync atomic.Int64
 }
 
 // New prepares a controller, without contacting the API server.
@@ -66,6 +74,7 @@ func New(config *rest.Config, options Options) (*Controller, error) {
 	if c.leases, err = coordinationclient.NewForConfigAndClient(config, transport); err != nil {
 		return nil, err
 	}
+	c.client = dgate.NewClient(c.AdminToken, func() []string { return c.cluster.nodes(c.AdminService) })
 	c.cluster, err = newCluster(config, transport)
 	return c, err
 }
@@ -73,8 +82,25 @@ func New(config *rest.Config, options Options) (*Controller, error) {
 // Ready reports whether the replica has read all objects.
 func (c *Controller) Ready() bool { return c.cluster.synced() }
 
+// LastSync returns the Unix time at which this replica has last found all nodes up to date, or 0.
+func (c *Controller) LastSync() int64 { return c.lastSync.Load() }
+
+// followToken passes a rotated admin token to the client. The environment keeps the value from the start of the pod.
+func (c *Controller) followToken(_ string, _, o object.Object) {
+	secret, ok := o.(*corev1.Secret)
+	if !ok || secret.Namespace != c.AdminService.Namespace || secret.Name != c.AdminSecret {
+		return
+	}
+	if token := strings.TrimSpace(string(secret.Data["admin-token"])); token != "" {
+		c.client.AddToken(token)
+	}
+}
+
 // Run works until the context ends.
 func (c *Controller) Run(ctx context.Context) error {
+	if err := c.cluster.watch(ctx, c.followToken); err != nil {
+		return err
+	}
 	for _, informer := range c.cluster.informers {
 		go informer.RunWithContext(ctx)
 	}

@@ -36,6 +36,13 @@ type services struct {
 	applied map[object.Ref]appliedService
 }
 
+// ServiceSettings are the operator's choices for the Services of all Gateways.
+type ServiceSettings struct {
+	// The controller replaces the type, the selector and the ports. Of those, it takes only the node ports.
+	corev1.ServiceSpec
+	Annotations map[string]string `json:"annotations"`
+}
+
 type appliedService struct {
 	request []byte
 	result  *corev1.Service
@@ -44,6 +51,8 @@ type appliedService struct {
 // exposure is how clients reach a Gateway.
 type exposure struct {
 	addresses []string
+	// internal is set if clients use the addresses of the machines instead, so DNS records must not get these.
+	internal bool
 	// reason and message say why they cannot, in terms of the condition Programmed.
 	reason, message string
 }
@@ -126,7 +135,7 @@ func (s *services) apply(
 	if !ok {
 		return current, fmt.Errorf("%s does not exist", s.AdminService)
 	}
-	request, err := json.Marshal(serviceFor(g, ref.Name, s.ServiceType, admin))
+	request, err := json.Marshal(s.serviceFor(g, ref.Name, admin))
 	last := s.applied[ref]
 	untouched := current != nil && last.result != nil && current.ResourceVersion == last.result.ResourceVersion
 	if err != nil || untouched && bytes.Equal(request, last.request) {
@@ -142,7 +151,7 @@ func (s *services) apply(
 	return result, nil
 }
 
-func serviceFor(g *translate.Gateway, name string, kind corev1.ServiceType, admin *corev1.Service) *corev1.Service {
+func (s *services) serviceFor(g *translate.Gateway, name string, admin *corev1.Service) *corev1.Service {
 	service := &corev1.Service{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
 		ObjectMeta: metav1.ObjectMeta{
@@ -154,8 +163,10 @@ func serviceFor(g *translate.Gateway, name string, kind corev1.ServiceType, admi
 				{APIVersion: "v1", Kind: "Service", Name: admin.Name, UID: admin.UID},
 			},
 		},
-		Spec: corev1.ServiceSpec{Type: kind, Selector: admin.Spec.Selector},
+		Spec: s.Service.ServiceSpec,
 	}
+	service.Spec.Type, service.Spec.Selector, service.Spec.Ports = s.ServiceType, admin.Spec.Selector, nil
+	maps.Copy(service.Annotations, s.Service.Annotations)
 	if infrastructure := g.Object.Spec.Infrastructure; infrastructure != nil {
 		for name, value := range infrastructure.Labels {
 			service.Labels[string(name)] = string(value)
@@ -167,26 +178,37 @@ func serviceFor(g *translate.Gateway, name string, kind corev1.ServiceType, admi
 	service.Labels[gatewayv1.GatewayNameLabelKey] = translate.Shorten(g.Ref.Name, validation.LabelValueMaxLength)
 	service.Labels[object.Group+"/gateway-namespace"] = g.Ref.Namespace
 	service.Annotations[namespaceAnnotation] = g.Namespace
-	if kind != corev1.ServiceTypeClusterIP {
+	if s.ServiceType != corev1.ServiceTypeClusterIP && service.Spec.ExternalTrafficPolicy == "" {
 		// Rate limits and the policy ip need the client's address.
 		service.Spec.ExternalTrafficPolicy = corev1.ServiceExternalTrafficPolicyLocal
 	}
-	if kind == corev1.ServiceTypeLoadBalancer {
+	if s.ServiceType == corev1.ServiceTypeLoadBalancer {
 		// Not externalIPs, with which a Gateway could intercept the cluster's traffic to any address.
 		service.Spec.LoadBalancerIP = g.Address
 	}
 	for _, port := range g.Ports {
 		service.Spec.Ports = append(service.Spec.Ports, corev1.ServicePort{
 			Name: fmt.Sprint(strings.ToLower(port.Protocol), "-", port.Number), Protocol: corev1.ProtocolTCP,
-			Port: port.Number, TargetPort: intstr.FromInt32(port.Target),
+			Port: port.Number, TargetPort: intstr.FromInt32(port.Target), NodePort: s.nodePort(g, port.Number),
 		})
 	}
 	return service
 }
 
+// nodePort returns a fixed node port, or 0. Only one Service can have it, so it goes to the chart's own Gateway.
+func (s *services) nodePort(g *translate.Gateway, number int32) int32 {
+	isCharts := g.Ref.Key()+"-admin" == s.AdminService.Key()
+	for _, port := range s.Service.Ports {
+		if isCharts && port.Port == number {
+			return port.NodePort
+		}
+	}
+	return 0
+}
+
 func exposureOf(ref object.Ref, service *corev1.Service, asked string, err error) (e exposure) {
 	if service != nil && service.Spec.Type != corev1.ServiceTypeLoadBalancer {
-		e.addresses = service.Spec.ClusterIPs
+		e.addresses, e.internal = service.Spec.ClusterIPs, service.Spec.Type == corev1.ServiceTypeNodePort
 	} else if service != nil {
 		for _, ingress := range service.Status.LoadBalancer.Ingress {
 			e.addresses = append(e.addresses, cmp.Or(ingress.IP, ingress.Hostname))

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
@@ -53,6 +54,20 @@ func TestWhenGatewayGetsService(t *testing.T) {
 			if cached.Add(applied.result); !reflect.DeepEqual(s.ports(), result.Ports) {
 				t.Errorf("got the ports %v, want %v", s.ports(), result.Ports)
 			}
+		}
+	}
+}
+
+func TestIngressGetsNoClusterIPOfNodePorts(t *testing.T) {
+	for kind, want := range map[corev1.ServiceType]int{"ClusterIP": 1, "NodePort": 0} {
+		service := &corev1.Service{Spec: corev1.ServiceSpec{Type: kind, ClusterIPs: []string{"10.0.0.1"}}}
+		parent := translate.ParentStatus{Conditions: []translate.Condition{{Type: "Programmed", True: true}}}
+		b := statusBuilder{
+			report: &report{exposures: map[object.Ref]exposure{{}: exposureOf(object.Ref{}, service, "", nil)}},
+			Status: &translate.Status{Parents: []translate.ParentStatus{parent}},
+		}
+		if got := b.ingress(networkingv1.IngressStatus{}).LoadBalancer.Ingress; len(got) != want {
+			t.Errorf("%s: got %v", kind, got)
 		}
 	}
 }

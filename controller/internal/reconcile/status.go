@@ -25,7 +25,9 @@ const (
 )
 
 var (
-	statusKinds = []string{"GatewayClass", "Gateway", "HTTPRoute", "GRPCRoute", "BackendTLSPolicy", "Ingress"}
+	statusKinds = []string{
+		"GatewayClass", "Gateway", "ListenerSet", "HTTPRoute", "GRPCRoute", "BackendTLSPolicy", "Ingress",
+	}
 	// ownConditions are removed when they no longer apply. Other types belong to other programs.
 	ownConditions = []string{"Accepted", "ResolvedRefs", "Programmed", "PartiallyInvalid", "Conflicted"}
 )
@@ -67,6 +69,8 @@ func (r *report) statusOf(controller string, ref object.Ref, o object.Object) (c
 		current, next = o.Status, b.class(o.Status)
 	case *gatewayv1.Gateway:
 		current, next = o.Status, b.gateway(o.Status)
+	case *gatewayv1.ListenerSet:
+		current, next = o.Status, b.listenerSet(o.Status)
 	case *networkingv1.Ingress:
 		current, next = o.Status, b.ingress(o.Status)
 	}
@@ -148,15 +152,36 @@ func (b statusBuilder) gateway(current gatewayv1.GatewayStatus) (next gatewayv1.
 	for _, l := range current.Listeners {
 		before[string(l.Name)] = l.Conditions
 	}
+	if next.Listeners = b.listeners(before, b.ref); b.AttachedSets > 0 { // older CRDs lack the field
+		next.AttachedListenerSets = &b.AttachedSets
+	}
+	return next
+}
+
+func (b statusBuilder) listenerSet(current gatewayv1.ListenerSetStatus) (next gatewayv1.ListenerSetStatus) {
+	next.Conditions = b.conditions(current.Conditions, b.Conditions, b.Gateway)
+	before := map[string][]metav1.Condition{}
+	for _, l := range current.Listeners {
+		before[string(l.Name)] = l.Conditions
+	}
+	for _, l := range b.listeners(before, b.Gateway) {
+		next.Listeners = append(next.Listeners, gatewayv1.ListenerEntryStatus(l))
+	}
+	return next
+}
+
+func (b statusBuilder) listeners(
+	before map[string][]metav1.Condition, gateway object.Ref,
+) (next []gatewayv1.ListenerStatus) {
 	for _, l := range b.Listeners {
 		kinds := []gatewayv1.RouteGroupKind{}
 		for _, kind := range l.Kinds {
 			group := gatewayv1.Group(gatewayv1.GroupName)
 			kinds = append(kinds, gatewayv1.RouteGroupKind{Group: &group, Kind: gatewayv1.Kind(kind)})
 		}
-		next.Listeners = append(next.Listeners, gatewayv1.ListenerStatus{
+		next = append(next, gatewayv1.ListenerStatus{
 			Name: gatewayv1.SectionName(l.Name), SupportedKinds: kinds, AttachedRoutes: l.AttachedRoutes,
-			Conditions: b.conditions(before[l.Name], l.Conditions, b.ref),
+			Conditions: b.conditions(before[l.Name], l.Conditions, gateway),
 		})
 	}
 	return next
@@ -215,6 +240,9 @@ func (b statusBuilder) ingress(current networkingv1.IngressStatus) (next network
 	gateway := b.Parents[0].Gateway
 	if _, isPending := b.pending[gateway]; isPending {
 		return current
+	}
+	if b.exposures[gateway].internal {
+		return next
 	}
 	for _, address := range b.exposures[gateway].addresses {
 		entry := networkingv1.IngressLoadBalancerIngress{IP: address}

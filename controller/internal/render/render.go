@@ -24,8 +24,10 @@ import (
 type Command struct {
 	// Class selects the Gateways and Ingresses. Namespace is that of the objects that name none.
 	Class, Namespace string
-	Stdin            io.Reader
-	Stdout, Stderr   io.Writer
+	// IngressNginx previews a move from ingress-nginx: see [assumeMove].
+	IngressNginx   bool
+	Stdin          io.Reader
+	Stdout, Stderr io.Writer
 }
 
 // Run renders files and directories. "-" stands for standard input.
@@ -37,6 +39,9 @@ func (c Command) Run(paths ...string) (err error) {
 		} else {
 			err = errors.Join(err, manifests.readPath(path))
 		}
+	}
+	if c.IngressNginx {
+		assumeMove(manifests.Objects, c.Class, c.Namespace)
 	}
 	if err == nil {
 		err = render(manifests.Objects, c.Class, c.Stdout, c.Stderr)
@@ -76,6 +81,32 @@ func render(objects object.Map, class string, out, warnings io.Writer) error {
 		return errors.Join(errs...)
 	}
 	return write(out, result.Gateways)
+}
+
+// assumeMove makes the IngressClass ours, in the mode for ingress-nginx. Without a Gateway, it adds the chart's.
+func assumeMove(objects object.Map, class, namespace string) {
+	if !slices.ContainsFunc(objects.List("Gateway"), func(o object.Object) bool { return o.GetName() == class }) {
+		all := &gatewayv1.AllowedRoutes{Namespaces: &gatewayv1.RouteNamespaces{From: new(gatewayv1.NamespacesFromAll)}}
+		automatic := &gatewayv1.ListenerTLSConfig{
+			Options: map[gatewayv1.AnnotationKey]gatewayv1.AnnotationValue{object.Group + "/certificates": "automatic"},
+		}
+		gateway := &gatewayv1.Gateway{
+			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: class},
+			Spec: gatewayv1.GatewaySpec{GatewayClassName: gatewayv1.ObjectName(class), Listeners: []gatewayv1.Listener{
+				{Name: "http", Protocol: "HTTP", Port: 80, AllowedRoutes: all},
+				{Name: "https", Protocol: "HTTPS", Port: 443, AllowedRoutes: all, TLS: automatic},
+			}},
+		}
+		objects[object.RefOf("Gateway", gateway)] = gateway
+	}
+	ref, annotations := object.Ref{Kind: "IngressClass", Name: class}, map[string]string{}
+	if theirs := objects[ref]; theirs != nil {
+		maps.Copy(annotations, theirs.GetAnnotations())
+	}
+	annotations[translate.ModeAnnotation] = translate.NginxMode
+	delete(objects, ref)
+	complete(objects, class)
+	objects[ref].SetAnnotations(annotations)
 }
 
 // complete adds the objects that a cluster has but manifests usually lack, and returns the name of the controller.

@@ -22,14 +22,18 @@ type action struct {
 
 	gateway     *gateway
 	from        object.Ref
+	scopes      []scope
 	rewrite     *gatewayv1.HTTPPathModifier
-	redirect    fields
+	redirect    fields // a step
+	backends    []object.Ref
 	needs       []*Resource
 	revision    string
 	middlewares []string
 	filler      bool // see [Resource.Filler]
 	// An invalid action cannot be used. With an unresolved backend, only that backend's share of requests gets 500.
 	invalid, unresolved *problem
+	// badReference is set if it is invalid because of another object, such as a Middleware.
+	badReference *problem
 }
 
 type share struct {
@@ -43,18 +47,23 @@ func errorAction(status int) *action {
 	return &action{Use: []fields{respond(status)}, Public: true, filler: true}
 }
 
-func (g *gateway) newAction(from object.Ref, r rule) *action {
-	a := &action{gateway: g, from: from, revision: g.guards, invalid: r.invalid}
+func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
+	a := &action{gateway: g, from: from, scopes: scopes, revision: g.guards, invalid: r.invalid}
 	if r.Retry != nil || r.SessionPersistence != nil {
 		a.fail(unsupported("retry and sessionPersistence are not supported: remove them"))
 	}
 	f := forwarding{timeouts: ptr.Deref(r.Timeouts, gatewayv1.HTTPRouteTimeouts{})}
-	a.Use = a.filters("", r.Filters, &f)
+	var before, after []fields
+	if p := r.nginx; p != nil {
+		f, a.redirect = p.ingress.values.forwarding(), p.redirect
+		before, after = p.stepsBefore(a, solvesChallenge(r.Matches)), p.stepsAfter(a)
+	}
+	a.Use = slices.Concat(before, a.filters("", r.Filters, &f), after)
 	shares := a.shares(r.BackendRefs, f)
 	switch {
 	case a.redirect != nil:
 		// It comes last, because it would skip a guard or a header in a later filter.
-		a.Use = append(a.Use, fields{"redirect": a.redirect})
+		a.Use = append(a.Use, a.redirect)
 	case len(shares) > 1:
 		a.Split = shares
 	case len(shares) == 1:
@@ -68,9 +77,13 @@ func (g *gateway) newAction(from object.Ref, r rule) *action {
 		a.filler = a.middlewares == nil && a.redirect == nil
 	}
 	a.Public = a.Public || a.middlewares == nil && solvesChallenge(r.Matches)
-	a.fail(g.rejection(a.needs...))
+	rejected := g.rejection(a.needs...)
+	a.fail(rejected)
+	a.badReference = cmp.Or(a.badReference, rejected.as(invalidMiddleware))
 	return a
 }
+
+const challengePath = "/.well-known/acme-challenge/"
 
 // solvesChallenge reports whether a rule serves only ACME's HTTP challenges, which RFC 8555 requires to be public.
 // cert-manager creates such rules without a Middleware, and its renewals would fail under the safe defaults.
@@ -80,7 +93,7 @@ func solvesChallenge(matches []gatewayv1.HTTPRouteMatch) bool {
 	}
 	path := matches[0].Path
 	isLiteral := text(path.Type, "") != "RegularExpression"
-	return isLiteral && strings.HasPrefix(text(path.Value, ""), "/.well-known/acme-challenge/")
+	return isLiteral && strings.HasPrefix(text(path.Value, ""), challengePath)
 }
 
 func (a *action) fail(p *problem) { a.invalid = cmp.Or(a.invalid, p) }
@@ -94,6 +107,8 @@ func (a *action) shares(refs []gatewayv1.HTTPBackendRef, ofRule forwarding) (sha
 		}
 		if s.Service = a.service(ref.BackendObjectReference, f); s.Service == "" {
 			s.Use = append(s.Use, respond(http.StatusInternalServerError))
+		} else {
+			a.backends = append(a.backends, a.needs[len(a.needs)-1].Source)
 		}
 		if s.Weight > 0 {
 			shares = append(shares, s)

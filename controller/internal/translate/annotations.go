@@ -25,18 +25,28 @@ var harmlessAnnotations = []string{
 	"fluxcd.io", "cattle.io", "k14s.io", "pulumi.com", "spinnaker.io", "werf.io", "kyverno.io", "checksum",
 	// Certificates, DNS and monitoring.
 	"cert-manager.io", "external-dns.alpha.kubernetes.io", "external-dns.kubernetes.io", "prometheus.io",
+	"gatus.io", "gatus.home-operations.com", "monitor.stakater.com", "uptime-kuma.io", "ad.datadoghq.com",
+	"k8s.checklyhq.com", "k8s.grafana.com", "newrelic.com",
+	// Dashboards and catalogs.
+	"gethomepage.dev", "hajimari.io", "forecastle.stakater.com", "flame.pawelmalak", "homer.rajsingh.info", "glance",
+	"backstage.io", "a8r.io",
+}
+
+// allAddresses is the source range that cert-manager gives the Ingresses that solve its challenges.
+const allAddresses = "0.0.0.0/0,::/0"
+
+func isHarmless(name string) bool {
+	// Kubernetes reserves names without a prefix for users.
+	return !strings.Contains(name, "/") || listsAnnotation(harmlessAnnotations, name)
 }
 
 // checkAnnotations rejects an Ingress that relies on another controller.
 func checkAnnotations(ingress, class object.Object) *problem {
 	annotations := ingress.GetAnnotations()
 	foreign := slices.DeleteFunc(slices.Collect(maps.Keys(annotations)), func(name string) bool {
-		// Kubernetes reserves names without a prefix for users.
-		harmless := !strings.Contains(name, "/") || listsAnnotation(harmlessAnnotations, name)
-		// cert-manager adds this to the Ingresses that solve its challenges.
-		admitsAll := strings.HasSuffix(name, "list-source-range") && annotations[name] == "0.0.0.0/0,::/0"
+		admitsAll := strings.HasSuffix(name, "list-source-range") && annotations[name] == allAddresses
 		declared := declaresIgnored(ingress, name) || declaresIgnored(class, name)
-		return harmless || admitsAll || declared
+		return isHarmless(name) || admitsAll || declared
 	})
 	return foreignAnnotations(foreign)
 }

@@ -18,6 +18,8 @@ type attachment struct {
 // verdict sums up the rules of a route.
 type verdict struct {
 	anyValid bool
+	// anyWaiting is set if a rule is invalid because of another object, such as a missing Secret.
+	anyWaiting bool
 	// The first problem of each kind.
 	invalid, unresolved *problem
 }
@@ -33,7 +35,7 @@ func (g *gateway) addRoute(r *route) {
 	var attachments []attachment
 	var listeners []*listener
 	for _, parent := range r.parents {
-		if r.gatewayOf(parent) != g.Ref {
+		if g.parents[parentOf(r.ref.Namespace, parent)] != g {
 			continue
 		}
 		a := g.attach(r, parent)
@@ -65,7 +67,8 @@ func (g *gateway) addRoute(r *route) {
 func (g *gateway) attach(r *route, parent gatewayv1.ParentReference) attachment {
 	a := attachment{parent: parent}
 	named, admitted := false, false
-	for _, l := range g.listeners {
+	owner := parentOf(r.ref.Namespace, parent)
+	for _, l := range g.listenersOf(owner) {
 		if ptr.Deref(parent.SectionName, l.Name) != l.Name || ptr.Deref(parent.Port, l.Port) != l.Port {
 			continue
 		}
@@ -78,14 +81,16 @@ func (g *gateway) attach(r *route, parent gatewayv1.ParentReference) attachment 
 		}
 	}
 	switch {
+	case owner != g.Ref && !slices.Contains(g.sets, owner):
+		a.refused = problemf("NoMatchingParent", "%s is not accepted: see its status", owner)
 	case !named:
-		a.refused = problemf("NoMatchingParent", "%s has no listener with this sectionName and port", g.Ref)
+		a.refused = problemf("NoMatchingParent", "%s has no listener with this sectionName and port", owner)
 	case !admitted:
 		a.refused = problemf(
-			"NotAllowedByListeners", "allowedRoutes of %s admits no %s from %s", g.Ref, r.ref.Kind, r.ref.Namespace,
+			"NotAllowedByListeners", "allowedRoutes of %s admits no %s from %s", owner, r.ref.Kind, r.ref.Namespace,
 		)
 	case a.listeners == nil:
-		a.refused = problemf("NoMatchingListenerHostname", "no listener of %s matches the host names", g.Ref)
+		a.refused = problemf("NoMatchingListenerHostname", "no listener of %s matches the host names", owner)
 	}
 	return a
 }
@@ -128,6 +133,9 @@ func (g *gateway) routeConditions(r *route, a attachment, v verdict) []Condition
 		refused = cmp.Or(refused, v.invalid.as("UnsupportedValue"))
 	}
 	unserved := refused
+	if v.anyWaiting && g.settings.KeepServing {
+		refused = a.refused // ExternalDNS deletes the records of a route that is not accepted
+	}
 	if unserved == nil && g.closed != nil {
 		unserved = problemf("", "%s has invalid parameters: see its status", g.Ref)
 	}
@@ -138,7 +146,7 @@ func (g *gateway) routeConditions(r *route, a attachment, v verdict) []Condition
 		condition("Accepted", refused), condition("ResolvedRefs", v.unresolved),
 		condition("Programmed", unserved.as("Invalid")),
 	}
-	if refused == nil && v.invalid != nil {
+	if refused == nil && v.anyValid && v.invalid != nil {
 		// The Gateway API prescribes the first words.
 		message := "Dropped Rule: " + v.invalid.message
 		conditions = append(conditions, Condition{"PartiallyInvalid", true, "UnsupportedValue", message})
@@ -148,7 +156,10 @@ func (g *gateway) routeConditions(r *route, a attachment, v verdict) []Condition
 
 // servesAny reports whether a listener serves any host of a route.
 func (g *gateway) servesAny(l *listener, r *route) bool {
-	return l.serves() && slices.ContainsFunc(r.sites, func(s site) bool {
-		return slices.ContainsFunc(intersect(l.host, s.hostnames), func(host string) bool { return g.owns(l, host) })
-	})
+	return slices.ContainsFunc(r.sites, func(s site) bool { return g.servesSite(l, s) })
+}
+
+func (g *gateway) servesSite(l *listener, s site) bool {
+	isOwn := func(host string) bool { return g.owns(l, host) }
+	return l.serves() && slices.ContainsFunc(intersect(l.host, s.hostnames), isOwn)
 }

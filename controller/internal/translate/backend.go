@@ -83,22 +83,29 @@ type forwarding struct {
 	timeouts gatewayv1.HTTPRouteTimeouts
 	// headers replace those that the proxy sets after all steps have run. An empty value removes the header.
 	headers []gatewayv1.HTTPHeader
+	// protocol is HTTP, HTTPS, GRPC or GRPCS, and replaces the appProtocol of the port. Only [NginxMode] sets it and
+	// the fields below.
+	protocol               string
+	connectTimeout, cookie string
 }
 
 type serviceBody struct {
 	URLs              []string `json:"urls"`
-	Instances         string   `json:"instances"`
+	Instances         string   `json:"instances,omitempty"`
 	Retries           int      `json:"retries"`
 	PreserveHost      bool     `json:"preserveHost"`
 	HideDGateHeaders  bool     `json:"hideDGateHeaders"`
 	HTTP2Only         bool     `json:"http2Only,omitempty"`
 	TotalTimeout      string   `json:"totalTimeout,omitempty"`
 	RequestTimeout    string   `json:"requestTimeout,omitempty"`
+	ConnectTimeout    string   `json:"connectTimeout,omitempty"`
+	TLSSkipVerify     bool     `json:"tlsSkipVerify,omitempty"`
 	ClientCertificate string   `json:"clientCertificate,omitempty"`
 	SubjectAltNames   []string `json:"subjectAltNames,omitempty"`
 	Proxy             struct {
-		Transport fields `json:"transport,omitempty"`
-		Headers   fields `json:"headers,omitempty"`
+		Transport     fields `json:"transport,omitempty"`
+		LoadBalancing fields `json:"load_balancing,omitempty"`
+		Headers       fields `json:"headers,omitempty"`
 	} `json:"proxy,omitzero"`
 }
 
@@ -109,7 +116,7 @@ func (g *gateway) service(from object.Ref, to gatewayv1.BackendObjectReference, 
 		return nil, missing
 	}
 	use := backendUse{port, from.Kind == "GRPCRoute"}
-	isPlain := f.headers == nil && f.timeouts == gatewayv1.HTTPRouteTimeouts{}
+	isPlain := f.headers == nil && f.protocol == "" && f.timeouts == gatewayv1.HTTPRouteTimeouts{}
 	if needs := g.plainServices[use]; needs != nil && isPlain {
 		return needs, nil
 	}
@@ -139,12 +146,18 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 		backend.family = families[0]
 	}
 	protocol := strings.TrimPrefix(strings.ToLower(text(port.AppProtocol, "")), "kubernetes.io/")
+	if f.protocol != "" {
+		protocol = strings.ToLower(strings.TrimSuffix(f.protocol, "S"))
+	}
 	body := serviceBody{
 		Instances: backend.list, Retries: 1, PreserveHost: true, HideDGateHeaders: true,
 		HTTP2Only:    use.grpc || protocol == "h2c" || protocol == "grpc",
 		TotalTimeout: text(f.timeouts.Request, ""), RequestTimeout: text(f.timeouts.BackendRequest, ""),
 	}
-	body.Proxy.Headers = proxyHeaders(f.headers)
+	body.Proxy.Headers, body.ConnectTimeout = proxyHeaders(f.headers), f.connectTimeout
+	if f.cookie != "" {
+		body.Proxy.LoadBalancing = fields{"selection_policy": fields{"policy": "cookie", "name": f.cookie}}
+	}
 	var needs []*Resource
 	scheme := "http"
 	switch settings, invalid := g.backendTLS(service, port.Name); {
@@ -158,6 +171,8 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 		if secret := g.clientCertificate; secret != nil {
 			needs, body.ClientCertificate = append(needs, secret), secret.Name
 		}
+	case strings.HasSuffix(f.protocol, "S"):
+		scheme, body.TLSSkipVerify = "https", true // as in ingress-nginx
 	case protocol == "https" || protocol == "wss":
 		return nil, problemf(
 			"UnsupportedProtocol",
@@ -166,7 +181,11 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 			protocol,
 		)
 	}
-	body.URLs = []string{fmt.Sprintf("%s://%s.%s.svc:%d", scheme, service.Name, service.Namespace, port.Port)}
+	host := service.Name + "." + service.Namespace + ".svc"
+	if service.Spec.Type == corev1.ServiceTypeExternalName {
+		host, body.Instances, backend.list = service.Spec.ExternalName, "", ""
+	}
+	body.URLs = []string{scheme + "://" + net.JoinHostPort(host, fmt.Sprint(port.Port))}
 	// Rules can use one backend with different settings, so the settings are part of the name.
 	data := encode(body)
 	key := Key{"service", name + "-" + digestOf(string(data)).short()}
@@ -175,7 +194,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 	return append(needs, resource), g.rejection(resource)
 }
 
-func (t *translation) findPort(
+func (g *gateway) findPort(
 	from object.Ref, to gatewayv1.BackendObjectReference,
 ) (*corev1.Service, *corev1.ServicePort, *problem) {
 	ref := object.Ref{
@@ -186,16 +205,22 @@ func (t *translation) findPort(
 	if text(to.Group, "") != "" || ref.Kind != "Service" {
 		return nil, nil, problemf("InvalidKind", "%s must be a Service of the core group", to.Name)
 	}
-	if denied := t.checkGrant(from, ref); denied != nil {
+	if denied := g.checkGrant(from, ref); denied != nil {
 		return nil, nil, denied
 	}
-	service := get[*corev1.Service](t, ref)
+	service := get[*corev1.Service](g.translation, ref)
 	if service == nil {
 		return nil, nil, problemf("BackendNotFound", "%s does not exist", ref)
 	}
-	if service.Spec.Type == corev1.ServiceTypeExternalName {
+	isExternal := service.Spec.Type == corev1.ServiceTypeExternalName
+	if isExternal && !g.trusts(ref.Namespace) {
 		// The name could be that of a Service in another namespace.
-		return nil, nil, problemf("InvalidKind", "%s has the type ExternalName: use a Service with endpoints", ref)
+		return nil, nil, problemf(
+			"InvalidKind",
+			"%s has the type ExternalName, which needs %s in gateway.trustedNamespaces of the Gateway's Middleware",
+			ref,
+			ref.Namespace,
+		)
 	}
 	var numbers []int32
 	for i, port := range service.Spec.Ports {
@@ -206,6 +231,9 @@ func (t *translation) findPort(
 			return service, &service.Spec.Ports[i], nil
 		}
 		numbers = append(numbers, port.Port)
+	}
+	if isExternal && ptr.Deref(to.Port, 0) > 0 { // such a Service need not list its ports
+		return service, &corev1.ServicePort{Port: *to.Port}, nil
 	}
 	return nil, nil, problemf("BackendNotFound", "%s does not have that port, only the TCP ports %v", ref, numbers)
 }

@@ -17,6 +17,7 @@ type candidate struct {
 	action *action
 	body   []byte // the action as JSON
 	cause  Digest
+	fault  *problem // why it only responds with 500
 
 	// The results of the comparison:
 	lost      []cell // where other candidates take all its requests
@@ -26,31 +27,46 @@ type candidate struct {
 // addRule adds the candidates of a rule, and its problems to the verdict.
 func (g *gateway) addRule(r *route, s site, index int, scopes []scope, v *verdict) {
 	rule := s.rules[index]
-	a := g.newAction(r.ref, rule)
-	v.unresolved = cmp.Or(v.unresolved, a.unresolved.at(rule.place))
-	matches := rule.Matches
-	if len(matches) == 0 {
-		matches = []gatewayv1.HTTPRouteMatch{{}}
+	a := g.newAction(r.ref, rule, scopes)
+	if scopes != nil {
+		g.noteIdentity(a)
 	}
-	for _, from := range matches {
-		m := newMatch(from)
+	for _, m := range rule.allMatches() {
 		if m.when = allOf(s.when, m.when); rule.lastResort {
-			m.rank = rankLastResort
+			m.rank, m.anyCase = rankLastResort, ""
 		}
 		invalid := cmp.Or(r.invalid, cmp.Or(a.invalid, m.invalid).at(rule.place))
 		var rejected *problem
 		for _, in := range scopes {
 			c := candidate{match: m, scope: in, route: r, rule: index, action: a}
 			if invalid != nil {
-				g.proposeError(c)
+				g.proposeError(c, invalid)
 			} else if reason := g.propose(c); reason != "" {
 				rejected = a.explain(reason).at(rule.place)
-				g.proposeError(c)
+				g.proposeError(c, rejected)
+				if a.middlewares != nil {
+					a.badReference = a.explain(reason).as(invalidMiddleware)
+				}
 			}
 		}
 		v.invalid = cmp.Or(v.invalid, invalid, rejected)
 		v.anyValid = v.anyValid || invalid == nil && rejected == nil
 	}
+	v.unresolved = cmp.Or(v.unresolved, a.unresolved.at(rule.place), a.badReference.at(rule.place))
+	v.anyWaiting = v.anyWaiting || a.badReference != nil
+}
+
+func (r rule) allMatches() (all []match) {
+	if r.matches != nil {
+		return r.matches
+	}
+	for _, from := range r.Matches {
+		all = append(all, newMatch(from))
+	}
+	if all == nil {
+		return []match{newMatch(gatewayv1.HTTPRouteMatch{})}
+	}
+	return all
 }
 
 // propose adds a candidate, or returns the reason for which DGate has rejected it.
@@ -72,7 +88,8 @@ func (g *gateway) propose(c candidate) (reason string) {
 
 // proposeError makes the requests of an invalid candidate fail. If the fault is in its condition, nobody can tell which
 // requests those are, so it takes all on its path that no valid route for that same path matches.
-func (g *gateway) proposeError(c candidate) {
+func (g *gateway) proposeError(c candidate, fault *problem) {
+	c.fault = fault
 	if c.action = errorAction(http.StatusInternalServerError); c.invalid != nil {
 		c.rank = rankWidened
 	}
@@ -81,13 +98,14 @@ func (g *gateway) proposeError(c candidate) {
 	}
 	// A hand-made route may have one of the patterns.
 	for _, pattern := range c.patterns {
-		c.match = match{patterns: []string{pattern}, rank: rankWidened}
+		c.match = match{patterns: []string{pattern}, rank: rankWidened, anyCase: c.anyCase, when: c.startCondition()}
 		g.propose(c)
 	}
 }
 
 // explain relates DGate's reason, which speaks of a route's use list, to the objects that the user has written.
 func (a *action) explain(reason string) *problem {
+	reason = forManifests(reason)
 	if a.middlewares != nil {
 		reason += " (with the steps of Middleware " + strings.Join(a.middlewares, ", ") + ")"
 	} else if a.gateway.settings.SafeDefaults && !a.Public {

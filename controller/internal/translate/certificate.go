@@ -73,12 +73,18 @@ func (g *gateway) prepareTLS(l *listener) {
 		return
 	}
 	if l.automatic = config.Options[automaticOption] != ""; l.automatic && isName(l.host) {
-		g.certify(g.Ref, hostOnPort{l.host, l.port}, nil)
+		g.certify(l.owner, hostOnPort{l.host, l.port}, nil)
 	}
 	// A certificate that is missing, or not issued yet, must not take down the hosts of the others.
 	hasAny := l.automatic
 	for i, ref := range config.CertificateRefs {
-		pair, invalid := g.keyPair(g.Ref, ref, "InvalidCertificateRef")
+		pair, invalid := g.keyPair(l.owner, ref, "InvalidCertificateRef")
+		if pair != nil && !pair.names(l.host) {
+			g.statuses[l.owner].warn("%s: the certificate in %s is not valid for %s", l.place(), pair.secret, l.host)
+			if l.owner != g.Ref {
+				pair = nil // it could serve only the hosts of others
+			}
+		}
 		if pair != nil {
 			domain := g.listenerDomain(l, i, pair)
 			if invalid = g.rejection(domain).as("InvalidCertificateRef"); invalid == nil {
@@ -129,15 +135,19 @@ func (g *gateway) listenerDomain(l *listener, index int, pair *keyPair) *Resourc
 	if !pair.names(l.host) {
 		// DGate would reject the pattern. The Gateway API allows it, as for a CDN that does not verify its origin.
 		body["patterns"], body["priority"] = []string{"*"}, 0
-		g.status().warn("%s: the certificate in %s is not valid for %s", l.place(), pair.secret, l.host)
 	}
 	// A client without a matching name gets the certificate of the listener for all hosts, if there is one.
 	isForAll := func(other *listener) bool { return other.port == l.port && other.host == "" }
-	body["defaultCert"] = index == 0 && (l.host == "" || !slices.ContainsFunc(g.listeners, isForAll))
+	standsIn := l.owner == g.Ref && !slices.ContainsFunc(g.listeners, isForAll)
+	body["defaultCert"] = index == 0 && (l.host == "" || standsIn)
 	if isName(l.host) {
-		g.certified[hostOnPort{l.host, l.port}] = certificateSource{g.Ref, pair.secret}
+		g.certified[hostOnPort{l.host, l.port}] = certificateSource{l.owner, pair.secret}
 	}
-	return g.resource("domain", fmt.Sprintf("listener-%s-%d", l.Name, index), g.Ref, body)
+	name := fmt.Sprintf("listener-%s-%d", l.Name, index)
+	if l.owner != g.Ref {
+		name = l.owner.Namespace + "_" + l.owner.Name + "_" + name
+	}
+	return g.resource("domain", name, l.owner, body)
 }
 
 // domainBody returns a domain with a certificate. Without a pair, DGate obtains one at the first handshake.

@@ -45,14 +45,18 @@ func (a *action) filter(filter gatewayv1.HTTPRouteFilter, ofBackend bool, f *for
 		a.rewrite = cmp.Or(filter.URLRewrite.Path, a.rewrite)
 		return nil, nil
 	case filter.RequestRedirect != nil:
-		a.redirect = a.redirectOptions(filter.RequestRedirect)
+		a.redirect = fields{"redirect": a.redirectOptions(filter.RequestRedirect)}
 		return nil, nil
 	case filter.RequestMirror != nil:
 		return a.mirrorSteps(filter.RequestMirror), nil
 	case filter.CORS != nil:
 		return []fields{{"cors": corsOptions(filter.CORS)}}, nil
 	case filter.ExtensionRef != nil:
-		return a.middlewareSteps(filter.ExtensionRef, ofBackend)
+		steps, invalid := a.middlewareSteps(filter.ExtensionRef, ofBackend)
+		a.badReference = cmp.Or(a.badReference, invalid.as(invalidMiddleware))
+		return steps, invalid
+	case filter.ExternalAuth != nil:
+		return a.externalAuthSteps(filter.ExternalAuth)
 	}
 	return nil, unsupported("%s is not supported, or lacks its settings", filter.Type)
 }

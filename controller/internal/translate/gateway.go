@@ -3,7 +3,6 @@ package translate
 import (
 	"cmp"
 	"fmt"
-	"net/http"
 	"net/netip"
 	"slices"
 
@@ -16,8 +15,12 @@ import (
 type gateway struct {
 	*translation
 	Gateway
-	listeners []*listener
+	listeners []*listener // its own, and then those of its sets
+	sets      []object.Ref
+	steps     []fields // of its Middleware
 	settings  object.GatewaySettings
+	// badParameters is why its Middleware is invalid. Unless the last valid one can stand in, it is also closed.
+	badParameters *problem
 	// closed is why the Gateway responds to all requests with 500.
 	closed *problem
 	// guards changes when the Gateway's settings may make DGate accept or reject other routes than before.
@@ -29,6 +32,9 @@ type gateway struct {
 	added         map[Key]bool
 	middlewares   map[object.Ref]*middleware
 	plainServices map[backendUse][]*Resource
+	identity      map[object.Ref][]string // the headers that guards set, by Service
+	nginxHosts    map[string]*nginxHost
+	authModule    *Resource
 	candidates    []*candidate
 	domains       []*Resource
 	certified     map[hostOnPort]certificateSource
@@ -44,10 +50,12 @@ func (t *translation) newGateway(o *gatewayv1.Gateway) *gateway {
 		added:         map[Key]bool{},
 		middlewares:   map[object.Ref]*middleware{},
 		plainServices: map[backendUse][]*Resource{},
+		identity:      map[object.Ref][]string{},
+		nginxHosts:    map[string]*nginxHost{},
 		certified:     map[hostOnPort]certificateSource{},
 	}
 	for i := range o.Spec.Listeners {
-		g.listeners = append(g.listeners, newListener(&o.Spec.Listeners[i], o.Spec.Listeners))
+		g.listeners = append(g.listeners, newListener(g.Ref, &o.Spec.Listeners[i], o.Spec.Listeners))
 	}
 	return g
 }
@@ -68,63 +76,20 @@ func (g *gateway) outlivesClass() bool {
 
 // prepare translates all that does not depend on routes.
 func (g *gateway) prepare() {
+	g.status() // the listeners add their warnings to it
 	for _, l := range g.listeners {
 		if l.refused == nil && l.Protocol == gatewayv1.HTTPSProtocolType {
 			g.prepareTLS(l)
 		}
 	}
 	g.prepareClientCertificate()
-	if g.closed = g.addNamespace().at("infrastructure.parametersRef").as("InvalidParameters"); g.closed != nil {
-		// The parameters may have had a guard for all routes.
-		g.settings.SafeDefaults = false
-		g.add(g.namespace([]fields{respond(http.StatusInternalServerError)}))
-	}
-}
-
-// addNamespace adds the DGate namespace with the settings and steps of the Gateway's parameters, if these are valid.
-func (g *gateway) addNamespace() *problem {
-	infrastructure := g.Object.Spec.Infrastructure
-	if infrastructure == nil || infrastructure.ParametersRef == nil {
-		g.add(g.namespace(g.misdirectionSteps()))
-		return nil
-	}
-	ref := infrastructure.ParametersRef
-	o, missing := g.findMiddleware(g.Ref.Namespace, ref.Group, ref.Kind, ref.Name)
-	if missing != nil {
-		return missing
-	}
-	if o.Spec.Gateway != nil {
-		g.settings = *o.Spec.Gateway
-	}
-	if o.Spec.Public {
-		return unsupported("public belongs in the Middleware of a route: remove it from %s", o.Name)
-	}
-	m := g.middleware(o)
-	namespace := g.namespace(slices.Concat(g.misdirectionSteps(), m.steps), revisionTags(m.revision)...)
-	if invalid := cmp.Or(m.invalid, g.rejection(m.needs...), g.rejection(namespace)); invalid != nil {
-		return invalid
-	}
-	if g.settings.SafeDefaults {
-		g.guards = digestOf(string(o.Spec.Use)).short()
-	}
-	g.add(m.needs...)
-	g.add(namespace)
-	return nil
-}
-
-func (g *gateway) namespace(steps []fields, tags ...string) *Resource {
-	safe := g.settings.SafeDefaults
-	body := fields{
-		"denyByDefault": safe, "strictGuards": safe, "strictPaths": safe, "preserveHost": true, "errors": "json",
-	}
-	if len(steps) > 0 {
-		body["use"] = steps
-	}
-	return g.resource("namespace", g.Namespace, g.Ref, body, tags...)
+	g.addNamespace()
 }
 
 // finish adds the routes and domains, and writes the Gateway's status.
 func (g *gateway) finish() *Gateway {
+	g.protectIdentity()
+	g.addOtherCases()
 	g.addFallbacks()
 	g.addWinners()
 	// Domains come last: if a new Gateway needs several transactions, it must not serve only some of its routes.
@@ -141,7 +106,7 @@ func (g *gateway) finish() *Gateway {
 func (g *gateway) writeStatus() {
 	status := g.status()
 	var refused, unresolved, noneAccepted, noneServes *problem
-	for _, l := range g.listeners {
+	for _, l := range g.listenersOf(g.Ref) {
 		status.Listeners = append(status.Listeners, l.status(g.closed))
 		refused = cmp.Or(refused, l.refused.at(l.place()).as("ListenersNotValid"))
 		unresolved = cmp.Or(unresolved, cmp.Or(l.badCertificate, l.badKinds).at(l.place()).as("ListenersNotResolved"))
@@ -161,12 +126,10 @@ func (g *gateway) writeStatus() {
 	status.Conditions = []Condition{
 		accepted,
 		condition("Programmed", cmp.Or(g.closed, badType, noneServes).as("Invalid"), unusable),
-		condition("ResolvedRefs", g.badClientCertificate, unresolved),
+		condition("ResolvedRefs", g.badParameters, g.badClientCertificate, unresolved),
 	}
-	if sets := g.Object.Spec.AllowedListeners; sets != nil && sets.Namespaces != nil {
-		if text(sets.Namespaces.From, "None") != "None" {
-			status.warn("allowedListeners has no effect, because DGate does not support ListenerSet")
-		}
+	for _, set := range g.sets {
+		g.writeSetStatus(set, accepted.True)
 	}
 }
 

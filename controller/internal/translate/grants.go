@@ -3,6 +3,7 @@ package translate
 import (
 	"slices"
 
+	networkingv1 "k8s.io/api/networking/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/dgate-io/caddy-dgate/controller/internal/object"
@@ -23,6 +24,9 @@ func (t *translation) checkGrant(from, to object.Ref) *problem {
 	}
 	source := gatewayv1.ReferenceGrantFrom{
 		Group: gatewayv1.GroupName, Kind: gatewayv1.Kind(from.Kind), Namespace: gatewayv1.Namespace(from.Namespace),
+	}
+	if from.Kind == "Ingress" {
+		source.Group = networkingv1.GroupName
 	}
 	isTarget := func(target gatewayv1.ReferenceGrantTo) bool {
 		return target.Group == "" && string(target.Kind) == to.Kind && text(target.Name, to.Name) == to.Name

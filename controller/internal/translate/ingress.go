@@ -13,8 +13,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/controller/internal/object"
 )
 
+// defaultBackend is the place of that rule.
+const defaultBackend = "defaultBackend"
+
 // ingresses returns the Ingresses of the controller's classes, as routes of the Gateway that their class names.
-func (t *translation) ingresses(gateways map[object.Ref]*gateway) (all []*route) {
+func (t *translation) ingresses() (all []*route) {
 	classes := map[string]*networkingv1.IngressClass{}
 	for _, class := range oldestFirst[*networkingv1.IngressClass](t, "IngressClass") {
 		classes[class.Name] = class
@@ -22,8 +25,8 @@ func (t *translation) ingresses(gateways map[object.Ref]*gateway) (all []*route)
 			classes[""] = class // the newest, as in the API server
 		}
 	}
-	for _, o := range t.Objects.List("Ingress") {
-		ingress := o.(*networkingv1.Ingress)
+	var ofNginx []*nginxIngress
+	for _, ingress := range oldestFirst[*networkingv1.Ingress](t, "Ingress") {
 		class := classes[text(ingress.Spec.IngressClassName, ingress.Annotations[classAnnotation])]
 		if class == nil || class.Spec.Controller != t.Controller {
 			continue
@@ -32,18 +35,42 @@ func (t *translation) ingresses(gateways map[object.Ref]*gateway) (all []*route)
 		if p := class.Spec.Parameters; p != nil && text(p.APIGroup, "") == gatewayv1.GroupName {
 			parent = object.Ref{Kind: p.Kind, Namespace: text(p.Namespace, ""), Name: p.Name}
 		}
-		if gateways[parent] == nil {
-			t.statusOf("Ingress", o).Conditions = []Condition{condition("Accepted", problemf(
+		g := t.parents[parent]
+		if g == nil {
+			t.statusOf("Ingress", ingress).Conditions = []Condition{condition("Accepted", problemf(
 				"NoMatchingParent",
 				"the parameters of IngressClass %s must name a Gateway of this controller",
 				class.Name,
 			))}
 			continue
 		}
-		all = append(all, &route{
-			ref: object.RefOf("Ingress", o), object: o, parents: []gatewayv1.ParentReference{parentReference(parent)},
-			sites: t.ingressSites(ingress), invalid: checkAnnotations(ingress, class), tls: ingress.Spec.TLS,
-		})
+		r := &route{
+			ref: object.RefOf(
+				"Ingress",
+				ingress,
+			),
+			object:  ingress,
+			sites:   t.ingressSites(ingress),
+			tls:     ingress.Spec.TLS,
+			parents: []gatewayv1.ParentReference{parentReference(parent)},
+		}
+		switch mode := class.Annotations[ModeAnnotation]; {
+		case mode == "":
+			r.invalid = checkAnnotations(ingress, class)
+		case mode != NginxMode:
+			r.invalid = unsupported(
+				"the annotation %s of IngressClass %s must be %s",
+				ModeAnnotation,
+				class.Name,
+				NginxMode,
+			)
+		default:
+			ofNginx = append(ofNginx, g.newNginxIngress(r, class))
+		}
+		all = append(all, r)
+	}
+	for _, n := range ofNginx {
+		n.adapt()
 	}
 	return all
 }
@@ -68,7 +95,7 @@ func (t *translation) ingressSites(ingress *networkingv1.Ingress) (sites []site)
 		}
 		// The default backend covers only the hosts of its own Ingress, which leaves those of other teams alone.
 		if backend := ingress.Spec.DefaultBackend; backend != nil {
-			r := t.ingressRule(ingress, "defaultBackend", networkingv1.HTTPIngressPath{Backend: *backend})
+			r := t.ingressRule(ingress, defaultBackend, networkingv1.HTTPIngressPath{Backend: *backend})
 			r.lastResort = true
 			s.rules = append(s.rules, r)
 		}
@@ -78,7 +105,7 @@ func (t *translation) ingressSites(ingress *networkingv1.Ingress) (sites []site)
 }
 
 func (t *translation) ingressRule(ingress *networkingv1.Ingress, place string, from networkingv1.HTTPIngressPath) rule {
-	r := rule{HTTPRouteRule: &gatewayv1.HTTPRouteRule{}, place: place}
+	r := rule{HTTPRouteRule: &gatewayv1.HTTPRouteRule{}, place: place, path: &from}
 	r.setIngressPath(text(from.PathType, "Prefix"), from.Path)
 	for _, name := range splitList(ingress.Annotations[middlewareAnnotation]) {
 		ref := &gatewayv1.LocalObjectReference{
@@ -93,9 +120,17 @@ func (t *translation) ingressRule(ingress *networkingv1.Ingress, place string, f
 		r.invalid = unsupported("the backend must be a service")
 		return r
 	}
-	var backend gatewayv1.HTTPBackendRef
+	backend := gatewayv1.BackendRef{BackendObjectReference: t.ingressBackend(ingress.Namespace, service)}
+	r.BackendRefs = []gatewayv1.HTTPBackendRef{{BackendRef: backend}}
+	return r
+}
+
+func (t *translation) ingressBackend(
+	namespace string, service *networkingv1.IngressServiceBackend,
+) gatewayv1.BackendObjectReference {
+	backend := gatewayv1.BackendObjectReference{Namespace: new(gatewayv1.Namespace(namespace))}
 	backend.Name, backend.Port = gatewayv1.ObjectName(service.Name), &service.Port.Number
-	o := get[*corev1.Service](t, object.Ref{Kind: "Service", Namespace: ingress.Namespace, Name: service.Name})
+	o := get[*corev1.Service](t, object.Ref{Kind: "Service", Namespace: namespace, Name: service.Name})
 	if o != nil && service.Port.Name != "" {
 		for _, port := range o.Spec.Ports {
 			if port.Name == service.Port.Name {
@@ -103,8 +138,7 @@ func (t *translation) ingressRule(ingress *networkingv1.Ingress, place string, f
 			}
 		}
 	}
-	r.BackendRefs = []gatewayv1.HTTPBackendRef{backend}
-	return r
+	return backend
 }
 
 // setIngressPath rejects a path that was written for a controller with wildcards or regular expressions. As a literal,

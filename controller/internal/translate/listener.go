@@ -19,8 +19,9 @@ import (
 
 type listener struct {
 	*gatewayv1.Listener
-	host      string // "" for all hosts
-	port      Port   // zero if it has got none
+	owner     object.Ref // the Gateway or a ListenerSet
+	host      string     // "" for all hosts
+	port      Port       // zero if it has got none
 	kinds     []string
 	automatic bool // whether DGate obtains its certificates
 	attached  int32
@@ -33,8 +34,8 @@ type listener struct {
 
 var routeKinds = []string{"HTTPRoute", "GRPCRoute"}
 
-func newListener(spec *gatewayv1.Listener, all []gatewayv1.Listener) *listener {
-	l := &listener{Listener: spec, host: text(spec.Hostname, "")}
+func newListener(owner object.Ref, spec *gatewayv1.Listener, all []gatewayv1.Listener) *listener {
+	l := &listener{Listener: spec, owner: owner, host: text(spec.Hostname, "")}
 	if !speaksHTTP(spec) {
 		l.refused = problemf("UnsupportedProtocol", "protocol must be HTTP or HTTPS, not %s", l.Protocol)
 		return l
@@ -69,12 +70,17 @@ func (l *listener) serves() bool { return l.refused == nil && l.noCertificate ==
 
 func (l *listener) status(closed *problem) ListenerStatus {
 	refused, badCertificate := l.refused.at(l.place()), l.badCertificate.at(l.place())
+	conflicts := refused != nil && strings.HasSuffix(refused.reason, "Conflict")
+	unserved := cmp.Or(refused, l.noCertificate.at(l.place()), closed).as("Invalid")
+	if conflicts && l.owner.Kind == "ListenerSet" {
+		unserved = refused // the Gateway API asks for its reason here
+	}
 	conditions := []Condition{
 		condition("Accepted", refused),
 		condition("ResolvedRefs", badCertificate, l.badKinds.at(l.place())),
-		condition("Programmed", cmp.Or(refused, l.noCertificate.at(l.place()), closed).as("Invalid")),
+		condition("Programmed", unserved),
 	}
-	if refused != nil && refused.reason == "ProtocolConflict" {
+	if conflicts {
 		conditions = append(conditions, Condition{"Conflicted", true, refused.reason, refused.message})
 	}
 	return ListenerStatus{string(l.Name), l.kinds, l.attached, conditions}
@@ -89,21 +95,21 @@ func (g *gateway) admits(l *listener, route object.Ref) bool {
 		return false
 	}
 	allowed := ptr.Deref(ptr.Deref(l.AllowedRoutes, gatewayv1.AllowedRoutes{}).Namespaces, gatewayv1.RouteNamespaces{})
-	switch text(allowed.From, "Same") {
-	case "All":
-		return true
-	case "Same":
-		return route.Namespace == g.Ref.Namespace
-	case "Selector":
-		selector, err := metav1.LabelSelectorAsSelector(allowed.Selector)
-		if err != nil {
-			g.status().warn("%s admits no routes: allowedRoutes.namespaces.selector: %v", l.place(), err)
-			return false
-		}
-		namespace := get[*corev1.Namespace](g.translation, object.Ref{Kind: "Namespace", Name: route.Namespace})
-		return namespace != nil && selector.Matches(labels.Set(namespace.Labels))
+	ok, err := g.selects(text(allowed.From, "Same"), allowed.Selector, l.owner.Namespace, route.Namespace)
+	if err != nil {
+		g.statuses[l.owner].warn("%s admits no routes: allowedRoutes.namespaces.selector: %v", l.place(), err)
 	}
-	return false
+	return ok
+}
+
+// selects reports whether the fields from and selector of an object in the namespace own admit another namespace.
+func (t *translation) selects(from string, selector *metav1.LabelSelector, own, other string) (bool, error) {
+	if from != "Selector" {
+		return from == "All" || from == "Same" && other == own, nil
+	}
+	parsed, err := metav1.LabelSelectorAsSelector(selector)
+	namespace := get[*corev1.Namespace](t, object.Ref{Kind: "Namespace", Name: other})
+	return err == nil && namespace != nil && parsed.Matches(labels.Set(namespace.Labels)), err
 }
 
 // covers reports whether all names that match narrow also match wide. Each is a name, a wildcard, or "" for all.
@@ -135,6 +141,9 @@ func (g *gateway) owns(l *listener, host string) bool {
 	})
 }
 
+// maxCompared is how many listeners a Gateway can have without ListenerSets. More may not fit into the steps.
+const maxCompared = 64
+
 // misdirectionSteps respond with 421 if the Host header belongs to another listener than the connection's server name.
 // That happens when an HTTP/2 client reuses a connection for another name in the certificate.
 func (g *gateway) misdirectionSteps() (steps []fields) {
@@ -155,10 +164,12 @@ func (g *gateway) misdirectionSteps() (steps []fields) {
 		}
 		if port.Protocol == "HTTPS" && len(known) > 1 {
 			step := respond(http.StatusMisdirectedRequest)
-			step["when"] = allOf(
-				g.portCondition(g.portSetOf(port)), serverName+" != {host}", serverName+" != ''",
-				"("+strings.Join(differs, " || ")+")", "("+strings.Join(known, " || ")+")",
-			)
+			otherName := allOf(g.portCondition(g.portSetOf(port)), serverName+" != {host}", serverName+" != ''")
+			when := allOf(otherName, "("+strings.Join(differs, " || ")+")", "("+strings.Join(known, " || ")+")")
+			if len(g.listeners) > maxCompared {
+				when = otherName // with this many listeners, each name needs its own connection
+			}
+			step["when"] = when
 			steps = append(steps, step)
 		}
 	}

@@ -19,6 +19,8 @@ type match struct {
 	// rank orders the matches that share a host and a pattern: the lowest wins. DGate orders hosts and patterns as the
 	// Gateway API does.
 	rank string
+	// anyCase is the literal start of a case-insensitive expression.
+	anyCase string
 	// invalid is set if a part could not be translated. The match is then wider than it was meant to be.
 	invalid *problem
 }
@@ -79,13 +81,20 @@ func (m *match) setPath(path gatewayv1.HTTPPathMatch) (term string) {
 		m.rank, m.patterns = rankExact, []string{normalPath(value)}
 	case "RegularExpression":
 		value = strings.TrimPrefix(value, "^")
-		start := literalStart.FindString(value)
-		if compiled, err := regexp.Compile(value); err == nil {
+		rest, ignoresCase := strings.CutPrefix(value, "(?i)")
+		if ignoresCase {
+			rest = strings.TrimPrefix(rest, "^")
+		}
+		start := literalStart.FindString(rest)
+		if compiled, err := regexp.Compile(rest); err == nil {
 			start, _ = compiled.LiteralPrefix()
+		}
+		if ignoresCase && len(start) > len("/") {
+			m.anyCase = start
 		}
 		// The expression competes with prefixes as if it were its literal start.
 		m.rank, m.patterns = rankExpression, []string{"/" + normalPath(strings.TrimPrefix(start, "/")) + "*"}
-		return m.expressionTerm("path_regexp(", kind, value)
+		return cmp.Or(m.expressionTerm("path_regexp(", kind, value), m.startCondition())
 	default:
 		if kind != "PathPrefix" {
 			m.invalid = unsupported("path.type must be PathPrefix, Exact or RegularExpression")

@@ -26,6 +26,9 @@ var confinedPolicies = []string{
 // stepSettings are the members that a step can have beside its policy or module.
 var stepSettings = []string{"when", "guard", "public", "origin", "servesRefused", "options"}
 
+// invalidMiddleware is the reason of ResolvedRefs for a fault in a Middleware, or in its modules or secrets.
+const invalidMiddleware = "InvalidMiddleware"
+
 // offlineSecret is long enough for every policy.
 const offlineSecret = "this-stand-in-is-not-the-value-of-the-secret-and-must-never-be-deployed"
 
@@ -36,6 +39,9 @@ type middleware struct {
 	ref     object.Ref
 	steps   []fields
 	needs   []*Resource
+	edition int
+	// sources has the code of its modules by their names. If recorded has one, it replaces that of the ConfigMap.
+	sources, recorded map[string]string
 	// revision changes with the modules and secrets. See [revisionTags].
 	revision string
 	invalid  *problem
@@ -65,10 +71,18 @@ func (t *translation) findMiddleware(
 
 func (g *gateway) middleware(o *object.Middleware) *middleware {
 	ref := object.RefOf("Middleware", o)
-	if m := g.middlewares[ref]; m != nil {
-		return m
+	if g.middlewares[ref] == nil {
+		g.middlewares[ref] = g.bindMiddleware(o, nil)
 	}
-	m := &middleware{gateway: g, ref: ref}
+	return g.middlewares[ref]
+}
+
+func (g *gateway) bindMiddleware(o *object.Middleware, recorded map[string]string) *middleware {
+	ref := object.RefOf("Middleware", o)
+	m := &middleware{gateway: g, ref: ref, edition: o.Spec.Edition, sources: map[string]string{}, recorded: recorded}
+	if !slices.Contains([]int{0, 2026, 2027}, m.edition) {
+		m.invalid = unsupported("edition must be 2027, or 2026 for the older behavior")
+	}
 	decoder := json.NewDecoder(bytes.NewReader(o.Spec.Use))
 	decoder.UseNumber()
 	if o.Spec.Use != nil && decoder.Decode(&m.steps) != nil {
@@ -77,7 +91,7 @@ func (g *gateway) middleware(o *object.Middleware) *middleware {
 	for i, step := range m.steps {
 		m.invalid = cmp.Or(m.invalid, m.bindStep(step).at(fmt.Sprintf("use[%d]", i)))
 	}
-	m.invalid, g.middlewares[ref] = m.invalid.at(ref.String()), m
+	m.invalid = m.invalid.at(ref.String())
 	return m
 }
 
@@ -93,8 +107,7 @@ func (m *middleware) bindStep(step fields) *problem {
 		)
 	}
 	policy := names[0]
-	if !slices.Contains(confinedPolicies, policy) &&
-		!slices.Contains(m.gateway.settings.TrustedNamespaces, m.ref.Namespace) {
+	if !slices.Contains(confinedPolicies, policy) && !m.gateway.trusts(m.ref.Namespace) {
 		return unsupported(
 			"%s needs %s in gateway.trustedNamespaces of the Gateway's Middleware; other namespaces can use %s",
 			policy, m.ref.Namespace, strings.Join(confinedPolicies, ", "),
@@ -185,7 +198,16 @@ func (m *middleware) bindModule(holder fields) *problem {
 	if configMap == nil || configMap.Data[key] == "" {
 		return unsupported("module: there is no %s with the key %s", ref, key)
 	}
-	body := fields{"payload": []byte(configMap.Data[key])}
+	source := cmp.Or(m.recorded[name], configMap.Data[key])
+	m.sources[name] = source
+	body := fields{"payload": []byte(source)}
+	// Other Middlewares may use the same key with another edition or source. No namespace has a dot in its name.
+	if m.edition != 0 {
+		name, body["edition"] = fmt.Sprint(m.edition, ".", name), m.edition
+	}
+	if source != configMap.Data[key] {
+		name = "last-valid." + name
+	}
 	if strings.HasSuffix(key, ".js") || strings.HasSuffix(key, ".mjs") {
 		body["moduleType"] = "javascript"
 	}

@@ -32,8 +32,11 @@ type PortUser struct {
 // Ports has the present or last user of each spare port that has had one.
 type Ports map[int32]PortUser
 
-// portSet has one bit for each element of [Gateway.Ports]. A Gateway has at most 64 listeners.
+// portSet has one bit for each element of [Gateway.Ports].
 type portSet uint64
+
+// maxPorts is the size of a [portSet]. Only ListenerSets can ask for more.
+const maxPorts = 64
 
 // assignPorts gives a spare port to each listener that has a usable protocol. A listener keeps its port even while it
 // is invalid, because a Service without ports would lose its address.
@@ -42,7 +45,9 @@ func (t *translation) assignPorts(gateways []*gateway) Ports {
 	maps.Copy(ports, t.Ports)
 	for _, g := range gateways {
 		for _, l := range g.listeners {
-			wanted[g.portUser(l)] = l.refused == nil
+			if l.refused == nil {
+				wanted[g.portUser(l)] = true
+			}
 		}
 	}
 	for _, g := range gateways {
@@ -57,6 +62,10 @@ func (t *translation) assignPorts(gateways []*gateway) Ports {
 					"PortUnavailable", "all %d %s ports of the nodes are in use: raise the chart's controller.ports",
 					t.SparePorts, l.Protocol,
 				)
+				continue
+			}
+			if len(g.Ports) == maxPorts && !slices.Contains(g.Ports, Port{user.Protocol, l.Port, target}) {
+				l.refused = problemf("PortUnavailable", "a Gateway can have %d ports: use one that it has", maxPorts)
 				continue
 			}
 			ports[target], l.port = user, Port{user.Protocol, l.Port, target}

@@ -92,7 +92,8 @@ func (g *gateway) addDGateRoute(c *candidate, hosts, patterns []string) {
 	if c.action.rewrite != nil {
 		body = joinObjects(body, encode(fields{"rewrite": rewriteFor(patterns[0], c.action.rewrite)}))
 	}
-	resource := newResource(g.Namespace, Key{"route", name}, c.route.ref, body, revisionTags(c.action.revision)...)
+	tags := append(revisionTags(c.action.revision), reasonTags(c.fault)...)
+	resource := newResource(g.Namespace, Key{"route", name}, c.route.ref, body, tags...)
 	resource.Cause, resource.Filler = c.cause, c.action.filler
 	g.add(c.action.needs...)
 	g.add(resource)

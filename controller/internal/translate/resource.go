@@ -5,6 +5,9 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
 
 	"github.com/dgate-io/caddy-dgate/controller/internal/object"
 )
@@ -33,8 +36,8 @@ type Resource struct {
 	// rule have the same.
 	Cause  Digest
 	Source object.Ref
-	// Filler marks a route that only responds with 404 or 500. DGate takes its step for a possible guard, and warns
-	// whenever a real route replaces it.
+	// Filler marks a route or namespace that only responds with 404 or 500. DGate takes its step for a possible
+	// guard, and warns whenever a real route replaces it.
 	Filler bool
 
 	backend Backend // of a service
@@ -52,6 +55,9 @@ func digestOf(parts ...string) Digest {
 }
 
 func (d Digest) short() string { return hex.EncodeToString(d[:4]) }
+
+// long is for names that nobody may be able to collide with.
+func (d Digest) long() string { return hex.EncodeToString(d[:16]) }
 
 // Shorten returns a name of at most limit bytes. Different names stay different.
 func Shorten(name string, limit int) string {
@@ -113,10 +119,17 @@ func (g *gateway) resource(kind, name string, source object.Ref, body any, tags 
 func (t *translation) rejection(resources ...*Resource) *problem {
 	for _, r := range resources {
 		if reason, ok := t.Rejected[r.Cause]; ok {
-			return unsupported("DGate rejects %s: %s", r.Source, reason)
+			return unsupported("DGate rejects %s: %s", r.Source, forManifests(reason))
 		}
 	}
 	return nil
+}
+
+var missingImport = regexp.MustCompile(`(module "[^"]*" not found)[:;].*imports.*`)
+
+// forManifests replaces DGate's advice about the field imports, which manifests lack.
+func forManifests(reason string) string {
+	return missingImport.ReplaceAllString(reason, "$1: bundle the module and its imports into one file")
 }
 
 // add appends the resources that the Gateway does not have yet.
@@ -126,7 +139,7 @@ func (g *gateway) add(resources ...*Resource) {
 			continue
 		}
 		g.added[r.Key], g.Resources = true, append(g.Resources, r)
-		if r.Kind == "service" {
+		if r.backend.list != "" {
 			g.Backends[r.backend.list] = r.backend
 		}
 	}
@@ -134,3 +147,16 @@ func (g *gateway) add(resources ...*Resource) {
 
 // respond returns a step that ends a request with one of the gateway's own errors, which gRPC clients understand too.
 func respond(status int) fields { return fields{"caddy": fmt.Sprint("error ", status)} }
+
+// reasonTags records why a resource responds with 500, where the console shows it and clients do not see it. Tags are
+// short and have no spaces, so the message is encoded as in a query, and divided among several.
+func reasonTags(p *problem) (tags []string) {
+	if p == nil {
+		return nil
+	}
+	message := []byte(url.QueryEscape(fmt.Sprintf("%.500s", p.message)))
+	for part := range slices.Chunk(message, maxName-len("invalid-00:")) {
+		tags = append(tags, fmt.Sprintf("invalid-%d:%s", len(tags), part))
+	}
+	return tags
+}

@@ -37,6 +37,11 @@ type rule struct {
 	invalid *problem
 	// lastResort ranks it below all other rules for the same host and path.
 	lastResort bool
+
+	path *networkingv1.HTTPIngressPath // in an Ingress
+	// In [NginxMode], nginx adds to the filters, and matches can replace those of the HTTPRouteRule.
+	nginx   *nginxPath
+	matches []match
 }
 
 func (t *translation) httpRoutes() (all []*route) {
@@ -64,19 +69,23 @@ func newRoute(
 	}
 }
 
-// gatewayOf returns the Gateway that a parent reference names, or the zero value for another kind of parent.
-func (r *route) gatewayOf(parent gatewayv1.ParentReference) object.Ref {
-	if text(parent.Group, gatewayv1.GroupName) != gatewayv1.GroupName || text(parent.Kind, "Gateway") != "Gateway" {
+// parentOf returns the object that a reference in a namespace names, or the zero value for one of another API.
+func parentOf(namespace string, parent gatewayv1.ParentReference) object.Ref {
+	if text(parent.Group, gatewayv1.GroupName) != gatewayv1.GroupName {
 		return object.Ref{}
 	}
-	return object.Ref{Kind: "Gateway", Namespace: text(parent.Namespace, r.ref.Namespace), Name: string(parent.Name)}
+	return object.Ref{
+		Kind: text(parent.Kind, "Gateway"), Namespace: text(parent.Namespace, namespace), Name: string(parent.Name),
+	}
 }
 
-func (r *route) gateways() (refs []object.Ref) {
+func (t *translation) gatewaysOf(r *route) (all []*gateway) {
 	for _, parent := range r.parents {
-		refs = appendNew(refs, r.gatewayOf(parent))
+		if g := t.parents[parentOf(r.ref.Namespace, parent)]; g != nil {
+			all = appendNew(all, g)
+		}
 	}
-	return refs
+	return all
 }
 
 func parentReference(gateway object.Ref) gatewayv1.ParentReference {

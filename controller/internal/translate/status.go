@@ -16,9 +16,12 @@ import (
 type Status struct {
 	UID        types.UID
 	Generation int64
-	// Conditions are those of a GatewayClass or a Gateway.
+	// Conditions are those of a GatewayClass, a Gateway or a ListenerSet.
 	Conditions []Condition
 	Listeners  []ListenerStatus
+	// AttachedSets counts the accepted ListenerSets of a Gateway, and Gateway is the parent of a ListenerSet.
+	AttachedSets int32
+	Gateway      object.Ref
 	// Parents are the Gateways of a route, an Ingress or a policy.
 	Parents []ParentStatus
 	// Warnings describe what works, but probably not as it was meant to.
@@ -156,5 +159,6 @@ var Features = []string{
 	"HTTPRouteRequestTimeout",
 	"HTTPRouteResponseHeaderModification",
 	"HTTPRouteSchemeRedirect",
+	"ListenerSet",
 	"ReferenceGrant",
 }

@@ -30,6 +30,8 @@ type Input struct {
 	Ports Ports
 	// Rejected has DGate's reasons for rejecting resources, by [Resource.Cause].
 	Rejected map[Digest]string
+	// LastValid has the stored payloads of [LastValidModule], by DGate namespace.
+	LastValid map[string][]byte
 	// Offline assumes that all Secrets exist and reads none. Secrets get a stand-in, and certificates are left out.
 	Offline bool
 }
@@ -62,29 +64,30 @@ type Gateway struct {
 type translation struct {
 	Input
 	statuses map[object.Ref]*Status
+	parents  map[object.Ref]*gateway                      // by Gateway or ListenerSet
 	grants   map[string][]*gatewayv1.ReferenceGrant       // by namespace
 	policies map[object.Ref][]*gatewayv1.BackendTLSPolicy // by Service, oldest first
 }
 
 // Translate computes the resources and statuses for all of the controller's Gateways.
 func Translate(in Input) Result {
-	t := &translation{Input: in, statuses: map[object.Ref]*Status{}}
+	t := &translation{Input: in, statuses: map[object.Ref]*Status{}, parents: map[object.Ref]*gateway{}}
 	t.indexGrants()
 	t.indexPolicies()
 	classes := t.acceptClasses()
 	var gateways []*gateway
-	byRef := map[object.Ref]*gateway{}
 	for _, o := range oldestFirst[*gatewayv1.Gateway](t, "Gateway") {
 		g := t.newGateway(o)
 		if ours, exists := classes[string(o.Spec.GatewayClassName)]; ours || !exists && g.outlivesClass() {
-			gateways, byRef[g.Ref] = append(gateways, g), g
+			gateways, t.parents[g.Ref] = append(gateways, g), g
 		}
 	}
+	t.attachListenerSets()
 	result := Result{Statuses: t.statuses, Ports: t.assignPorts(gateways)}
 	for _, g := range gateways {
 		g.prepare()
 	}
-	routes := slices.Concat(t.httpRoutes(), t.grpcRoutes(), t.ingresses(byRef))
+	routes := slices.Concat(t.httpRoutes(), t.grpcRoutes(), t.ingresses())
 	slices.SortFunc(routes, func(a, b *route) int {
 		if order := compareAge(a.object, b.object); order != 0 {
 			return order
@@ -92,10 +95,8 @@ func Translate(in Input) Result {
 		return cmp.Compare(a.ref.Kind, b.ref.Kind)
 	})
 	for _, r := range routes {
-		for _, ref := range r.gateways() {
-			if g := byRef[ref]; g != nil {
-				g.addRoute(r)
-			}
+		for _, g := range t.gatewaysOf(r) {
+			g.addRoute(r)
 		}
 	}
 	for _, g := range gateways {

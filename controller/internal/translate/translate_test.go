@@ -100,7 +100,7 @@ func TestConditions(t *testing.T) {
 		},
 		{
 			gateway + "listeners: [" + http80 + "], infrastructure: {parametersRef: {kind: ConfigMap, name: x}}",
-			"!Accepted:InvalidParameters " + dead, dead,
+			"!Accepted:InvalidParameters " + dead + " !ResolvedRefs:InvalidParameters", dead,
 		},
 	} {
 		statuses := translate.Translate(input(t, c.line)).Statuses

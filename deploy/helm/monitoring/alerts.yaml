@@ -193,3 +193,12 @@ groups:
         annotations:
           summary: "Domain {{ $labels.namespace }}/{{ $labels.domain }} cannot obtain a certificate."
           runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatecertificatefailing
+
+      # The range keeps the last value of replicas that are gone.
+      - alert: DGateControllerStalled
+        expr: time() - max by (job) (max_over_time(dgate_controller_last_sync_timestamp_seconds[1d])) > 120
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: "The Kubernetes controller no longer updates routes and endpoints."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatecontrollerstalled

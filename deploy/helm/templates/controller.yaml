@@ -40,10 +40,17 @@ spec:
             - --admin-service={{ $.Release.Namespace }}/{{ $name }}-admin
             - --ports={{ $controller.ports }}
             - --service-type={{ $controller.serviceType }}
+            {{- with $controller.service }}
+            - {{ print "--service=" (toJson .) | quote }}
+            {{- end }}
           env:
             - name: DGATE_ADMIN_TOKEN
               valueFrom:
                 secretKeyRef: { name: {{ include "dgate.secretName" $ | quote }}, key: admin-token }
+            {{- with $.Values.existingSecret }}
+            # The controller watches it for a rotated token. The Secret that the chart generates is immutable.
+            - { name: DGATE_ADMIN_SECRET, value: {{ quote . }} }
+            {{- end }}
           ports:
             - { name: probes, containerPort: 8082 }
           livenessProbe:

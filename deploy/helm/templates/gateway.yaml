@@ -47,6 +47,11 @@ metadata:
   name: {{ $name }}
   labels:
     {{- include "dgate.labels" $ | nindent 4 }}
+  {{- $annotations := $controller.ingressClassAnnotations | default dict }}
+  {{- if $controller.ingressNginx }}{{ $_ := set $annotations "dgate.io/mode" "ingress-nginx" }}{{ end }}
+  {{- with $annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 spec:
   controller: {{ include "dgate.controllerName" $ }}
   parameters:
@@ -66,6 +71,9 @@ metadata:
   namespace: {{ quote $.Release.Namespace }}
   labels:
     {{- include "dgate.labels" $ | nindent 4 }}
+  {{- with $controller.gatewayAnnotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 spec:
   {{- toYaml $spec | nindent 2 }}
 {{- end }}

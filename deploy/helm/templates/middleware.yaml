@@ -43,6 +43,10 @@ spec:
                   items:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
+                edition:
+                  description: The edition of the modules in use. With 2027, hooks get standard objects. The default is 2026.
+                  type: integer
+                  enum: [2026, 2027]
                 public:
                   description: Whether routes with this Middleware need no guard under safeDefaults. The default is false.
                   type: boolean
@@ -54,6 +58,9 @@ spec:
                       description: >-
                         Whether the Gateway has DGate's safe defaults. Each route then needs a guard, or a Middleware
                         that is public. The default is false.
+                      type: boolean
+                    keepServing:
+                      description: Whether an invalid edit keeps the last valid steps, and routes stay accepted while an object is missing.
                       type: boolean
                     trustedNamespaces:
                       description: >-

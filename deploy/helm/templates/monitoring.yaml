@@ -20,6 +20,34 @@ spec:
       relabelings:
         - { action: replace, targetLabel: job, replacement: "dgate/{{ .Release.Namespace }}/{{ .Release.Name }}" }
         - { action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name] }
+{{- if (.Values.controller).enabled }}
+{{- $selector := dict "app.kubernetes.io/name" "dgate-controller" "app.kubernetes.io/instance" .Release.Name }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-controller
+  labels: {{ toJson $selector }}
+spec:
+  clusterIP: None
+  selector: {{ toJson $selector }}
+  ports:
+    - { name: metrics, port: 8082 }
+---
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: {{ $name }}-controller
+  labels: {{ toJson $labels }}
+spec:
+  selector:
+    matchLabels: {{ toJson $selector }}
+  endpoints:
+    - port: metrics
+      # The alerts about nodes must not match this job.
+      relabelings:
+        - { action: replace, targetLabel: job, replacement: "controller/{{ .Release.Namespace }}/{{ .Release.Name }}" }
+{{- end }}
 {{- end }}
 {{- if .Values.monitoring.prometheusRule }}
 ---

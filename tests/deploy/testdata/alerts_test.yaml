@@ -375,3 +375,18 @@ tests:
             exp_annotations:
               summary: Domain shop/www cannot obtain a certificate.
               runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatecertificatefailing
+
+  - name: DGateControllerStalled, also when its pods are gone, but not for the replica that waits
+    interval: 1m
+    input_series:
+      - { series: 'dgate_controller_last_sync_timestamp_seconds{job="controller", instance="a"}', values: 0+60x10 }
+      - { series: 'dgate_controller_last_sync_timestamp_seconds{job="controller", instance="b"}', values: 0x10 }
+    alert_rule_test:
+      - { alertname: DGateControllerStalled, eval_time: 10m }
+      - alertname: DGateControllerStalled
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: controller }
+            exp_annotations:
+              summary: The Kubernetes controller no longer updates routes and endpoints.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatecontrollerstalled

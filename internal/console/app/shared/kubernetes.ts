@@ -9,8 +9,12 @@ export function ownedByKubernetes({ project = "" }: { project?: string }): boole
 /** Tells where to change a resource of the controller, which tags each one with the objects that it comes from. */
 export function kubernetesNote(resource: Resource): Child {
   if (!ownedByKubernetes(resource)) return false;
-  const sources = ((resource.tags ?? []) as string[]).flatMap((tag) => /^kubernetes:(\w+)\/(.+)/.exec(tag)?.slice(1).join(" ") ?? []);
-  return note(`The controller undoes changes made here. Change ${sources.join(" or ") || "its source in Kubernetes"} instead.`);
+  const tags = (resource.tags ?? []) as string[];
+  // A tag is too short for the whole reason, which is encoded as in a query.
+  const reason = tags.map((tag) => /^invalid-\d+:(.*)/.exec(tag)?.[1] ?? "").join("");
+  const fault = reason && `It responds with 500, because its source is invalid: ${new URLSearchParams(`r=${reason}`).get("r")}. `;
+  const sources = tags.flatMap((tag) => /^kubernetes:(\w+)\/(.+)/.exec(tag)?.slice(1).join(" ") ?? []);
+  return note(`${fault}The controller undoes changes made here. Change ${sources.join(" or ") || "its source in Kubernetes"} instead.`);
 }
 
 /** Tells that a promotion will not last. */

@@ -1,0 +1,57 @@
+package translate
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// rankByLength returns the start of a rank above those of expressions and prefixes. Longer texts come first.
+func rankByLength(text string) string {
+	return fmt.Sprintf("%s%04d", rankExact, max(9999-len(text), 0))
+}
+
+// startCondition stands in for a case-insensitive expression that is invalid. Other matches need none, because their
+// pattern has their literal start.
+func (m *match) startCondition() string {
+	if m.anyCase == "" {
+		return ""
+	}
+	return fmt.Sprintf("path_regexp(%q)", "(?i)^"+literalBraces.Replace(regexp.QuoteMeta(m.anyCase)))
+}
+
+// addOtherCases ranks case-insensitive expressions by their literal start in every letter case. Patterns are
+// case-sensitive, so /ADMIN misses /admin* and arrives at a shorter one, such as /*. A copy of the candidate waits at
+// each such pattern, ahead of that pattern's own rules.
+func (g *gateway) addOtherCases() {
+	if !slices.ContainsFunc(g.candidates, func(c *candidate) bool { return c.anyCase != "" }) {
+		return
+	}
+	byHost := map[string][]string{}
+	for _, c := range g.candidates {
+		for _, host := range c.hosts {
+			byHost[host] = append(byHost[host], c.patterns...)
+		}
+	}
+	for _, c := range g.candidates {
+		if c.anyCase == "" {
+			continue
+		}
+		start, shorter := strings.ToLower(normalPath(c.anyCase)), []string{"/*"}
+		for _, host := range c.hosts {
+			for _, pattern := range byHost[host] {
+				prefix, isWide := strings.CutSuffix(pattern, "*")
+				if isWide && strings.HasPrefix(start, strings.ToLower(prefix)) {
+					shorter = appendNew(shorter, pattern)
+				}
+			}
+		}
+		other := *c
+		other.rank = rankByLength(start) + c.rank
+		other.patterns = slices.DeleteFunc(shorter, func(pattern string) bool { return pattern == c.patterns[0] })
+		if len(other.patterns) > 0 {
+			g.candidates = append(g.candidates, &other)
+		}
+	}
+}

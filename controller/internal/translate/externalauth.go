@@ -1,0 +1,72 @@
+package translate
+
+import (
+	"cmp"
+	_ "embed"
+	"strings"
+
+	"k8s.io/utils/ptr"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+)
+
+// authModule does external authentication. Caddy's forward_auth would need a restart to be enabled, and could then
+// reach any address. The module calls only the service that the controller names.
+//
+//go:embed externalauth.js
+var authModule []byte
+
+// authCall has the options of [authModule].
+type authCall struct {
+	Service string   `json:"service"`
+	Path    string   `json:"path"`
+	Copy    []string `json:"copy,omitempty"` // headers of the server's response, for the backend
+
+	// A script cannot choose the Host header for a service, so each exact host has a service that sets it.
+	ByHost  map[string]string `json:"byHost,omitempty"`
+	Send    []string          `json:"send,omitempty"` // headers of the client, for the server
+	MaxBody uint16            `json:"maxBody,omitempty"`
+
+	Nginx    bool   `json:"nginx,omitempty"`
+	Method   string `json:"method,omitempty"`
+	SignIn   string `json:"signIn,omitempty"`
+	ReturnTo string `json:"returnTo,omitempty"`
+}
+
+func (a *action) externalAuthSteps(filter *gatewayv1.HTTPExternalAuthFilter) ([]fields, *problem) {
+	if filter.ExternalAuthProtocol != "HTTP" {
+		return nil, unsupported("the protocol of ExternalAuth must be HTTP")
+	}
+	config := ptr.Deref(filter.HTTPAuthConfig, gatewayv1.HTTPAuthConfig{})
+	call := authCall{
+		Path: strings.TrimRight(normalPath("/"+strings.TrimLeft(config.Path, "/")), "/"),
+		Send: config.AllowedRequestHeaders, Copy: config.AllowedResponseHeaders,
+		MaxBody: ptr.Deref(filter.ForwardBody, gatewayv1.ForwardBodyConfig{}).MaxSize,
+	}
+	call.ByHost = map[string]string{}
+	for _, in := range a.scopes {
+		for _, host := range in.hosts {
+			if isName(host) {
+				f := forwarding{headers: []gatewayv1.HTTPHeader{{Name: "Host", Value: host}}}
+				call.ByHost[host] = a.service(filter.BackendRef, f)
+			}
+		}
+	}
+	server, missing := a.gateway.service(a.from, filter.BackendRef, forwarding{})
+	a.badReference = cmp.Or(a.badReference, missing)
+	return a.authSteps(call, server), missing
+}
+
+// authSteps returns the guard that asks a server, which is the last of the resources. Without any, the caller fails the
+// action, and the step only tells which headers the backend trusts.
+func (a *action) authSteps(call authCall, server []*Resource) []fields {
+	g := a.gateway
+	if g.authModule == nil {
+		body := fields{"payload": authModule, "moduleType": "javascript"}
+		g.authModule = g.resource("module", "external-auth", g.Ref, body)
+	}
+	if len(server) > 0 {
+		call.Service = server[len(server)-1].Name
+	}
+	a.needs = append(append(a.needs, server...), g.authModule)
+	return []fields{{"module": g.authModule.Name, "options": call, "guard": true}}
+}

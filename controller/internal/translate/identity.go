@@ -1,0 +1,120 @@
+package translate
+
+import (
+	"encoding/json"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// keptHeaders are never removed as an identity: they are credentials, or belong to the protocol.
+var keptHeaders = []string{
+	"Authorization", "Proxy-Authorization", "Cookie", "X-Api-Key",
+	"Connection", "Content-Length", "Keep-Alive", "Proxy-Connection", "Te", "Trailer", "Transfer-Encoding", "Upgrade",
+}
+
+// headerUse is what steps do with request headers.
+type headerUse struct {
+	identity    []string // a guard sets them
+	settled     []string // a step replaces or removes the client's value
+	credentials []string // a guard reads them
+}
+
+func (u *headerUse) add(steps ...fields) {
+	for _, step := range steps {
+		for policy, value := range step {
+			options, _ := value.(fields)
+			switch policy {
+			case "key-auth", "jwt", "oidc", "authenticate":
+				u.identity = append(u.identity, headerNames(options["headers"])...)
+				u.credentials = append(u.credentials, headerNames(options["key_header"])...)
+			case "auth":
+				var methods []fields
+				_ = json.Unmarshal(encode(options["any"]), &methods) // DGate rejects other shapes
+				u.add(methods...)
+			case "headers":
+				if step["when"] == nil {
+					u.settled = append(u.settled, headerNames(options["request_set"])...)
+					u.settled = append(u.settled, headerNames(options["request_remove"])...)
+				}
+			}
+		}
+		if call, ok := step["options"].(authCall); ok {
+			u.identity = append(u.identity, headerNames(call.Copy)...)
+		}
+	}
+}
+
+// headerNames reads an option that is a name, a list of names, or an object with names as its keys.
+func headerNames(option any) (names []string) {
+	var object fields
+	if name, ok := option.(string); ok {
+		names = []string{name}
+	} else if data := encode(option); json.Unmarshal(data, &names) != nil && json.Unmarshal(data, &object) == nil {
+		names = slices.Sorted(maps.Keys(object))
+	}
+	for i, name := range names {
+		names[i] = http.CanonicalHeaderKey(name)
+	}
+	return names
+}
+
+// noteIdentity records the headers that a rule's guards send to its Services. An invalid rule counts too, because its
+// Services still trust those headers.
+func (g *gateway) noteIdentity(a *action) {
+	var use headerUse
+	use.add(a.Use...)
+	for _, s := range a.Split {
+		use.add(s.Use...)
+	}
+	for _, name := range use.identity {
+		isKept := slices.Contains(keptHeaders, name) || slices.Contains(proxyOwnHeaders, name)
+		if isKept || !placeholderName.MatchString(name) {
+			continue
+		}
+		for _, service := range a.backends {
+			g.identity[service] = appendNew(g.identity[service], name)
+		}
+	}
+}
+
+// protectIdentity keeps clients from sending a header through one rule that a guard of another sets for that Service.
+func (g *gateway) protectIdentity() {
+	for _, c := range g.candidates {
+		names := g.forgeable(c.action)
+		switch {
+		case len(names) == 0:
+		case g.settings.SafeDefaults:
+			protected := *c.action
+			protected.Use = append([]fields{{"headers": fields{"request_remove": names}}}, protected.Use...)
+			c.body = encode(protected)
+		default:
+			g.statusOf(c.route.ref.Kind, c.route.object).warn(
+				"clients can send %s on %s, although a guard of another rule sets it for the same Service: %s",
+				strings.Join(names, ", "), c.patterns[0], IdentityRemedy,
+			)
+		}
+	}
+}
+
+// IdentityRemedy tells how manifests keep clients from sending an identity header.
+const IdentityRemedy = "remove it with a RequestHeaderModifier filter, or the step headers of a Middleware"
+
+func (g *gateway) forgeable(a *action) (names []string) {
+	for _, service := range a.backends {
+		names = append(names, g.identity[service]...)
+	}
+	if names == nil {
+		return nil
+	}
+	var use, ofShares headerUse
+	use.add(g.steps...)
+	use.add(a.Use...)
+	for _, s := range a.Split {
+		ofShares.add(s.Use...)
+	}
+	safe := slices.Concat(use.identity, use.settled, use.credentials, ofShares.credentials)
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return slices.Contains(safe, name) })
+}

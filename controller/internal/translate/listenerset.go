@@ -1,0 +1,82 @@
+package translate
+
+import (
+	"cmp"
+	"slices"
+
+	"k8s.io/utils/ptr"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+)
+
+// attachListenerSets appends the listeners of the allowed sets to their Gateways, and adds the sets to the parents.
+func (t *translation) attachListenerSets() {
+	for _, set := range oldestFirst[*gatewayv1.ListenerSet](t, "ListenerSet") {
+		to := set.Spec.ParentRef
+		parent := parentOf(set.Namespace, gatewayv1.ParentReference{
+			Group: to.Group, Kind: to.Kind, Namespace: to.Namespace, Name: to.Name,
+		})
+		if g := t.parents[parent]; g != nil && parent == g.Ref {
+			g.attachSet(set)
+		}
+	}
+}
+
+func (g *gateway) attachSet(set *gatewayv1.ListenerSet) {
+	ref, status := object.RefOf("ListenerSet", set), g.statusOf("ListenerSet", set)
+	g.parents[ref], status.Gateway = g, g.Ref
+	namespaces := ptr.Deref(g.Object.Spec.AllowedListeners, gatewayv1.AllowedListeners{}).Namespaces
+	allowed := ptr.Deref(namespaces, gatewayv1.ListenerNamespaces{})
+	ok, err := g.selects(text(allowed.From, "None"), allowed.Selector, g.Ref.Namespace, set.Namespace)
+	if err != nil {
+		g.status().warn("allowedListeners.namespaces.selector: %v", err)
+	}
+	if !ok {
+		refused := problemf("NotAllowed", "allowedListeners of %s admits no ListenerSet from %s", g.Ref, set.Namespace)
+		status.Conditions = []Condition{condition("Accepted", refused), condition("Programmed", refused)}
+		return
+	}
+	g.sets = append(g.sets, ref)
+	for _, entry := range set.Spec.Listeners {
+		l := newListener(ref, new(gatewayv1.Listener(entry)), nil)
+		l.refused = cmp.Or(g.conflict(l), l.refused)
+		g.listeners = append(g.listeners, l)
+	}
+}
+
+// conflict compares a listener of a set with those that take precedence: the Gateway's, and those of older sets.
+func (g *gateway) conflict(l *listener) *problem {
+	for _, other := range g.listeners {
+		switch {
+		case other.Port != l.Port || other.refused != nil:
+		case other.Protocol != l.Protocol:
+			return problemf("ProtocolConflict", "port %d of %s already serves %s", l.Port, g.Ref, other.Protocol)
+		case other.host == l.host:
+			return problemf("HostnameConflict", "port %d of %s already has a listener for this hostname", l.Port, g.Ref)
+		}
+	}
+	return nil
+}
+
+// listenersOf returns the listeners that the Gateway itself, or one of its sets, declares.
+func (g *gateway) listenersOf(owner object.Ref) []*listener {
+	return slices.DeleteFunc(slices.Clone(g.listeners), func(l *listener) bool { return l.owner != owner })
+}
+
+func (g *gateway) writeSetStatus(set object.Ref, parentAccepted bool) {
+	status, listeners := g.statuses[set], g.listenersOf(set)
+	for _, l := range listeners {
+		status.Listeners = append(status.Listeners, l.status(g.closed))
+	}
+	var refused *problem
+	switch {
+	case !parentAccepted:
+		refused = problemf("ParentNotAccepted", "%s is not accepted: see its status", g.Ref)
+	case !slices.ContainsFunc(listeners, (*listener).serves):
+		refused = problemf("ListenersNotValid", "no listener is valid: see the status of each")
+	default:
+		g.status().AttachedSets++
+	}
+	status.Conditions = []Condition{condition("Accepted", refused), condition("Programmed", refused)}
+}

@@ -1,0 +1,118 @@
+package translate
+
+import (
+	"cmp"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+)
+
+// authHostsAnnotation lists the hosts that every Ingress of a class may name in auth-url.
+const authHostsAnnotation = object.Group + "/auth-hosts"
+
+var serviceHost = regexp.MustCompile(`^([\w-]+)\.([\w-]+)\.svc(\.cluster\.local\.?)?$`)
+
+func (p *nginxPath) authSteps(a *action) []fields {
+	const place = nginxPrefix + "auth-url"
+	v := p.ingress.values
+	target, err := url.Parse(v["auth-url"])
+	if err == nil && isName(p.host.name) {
+		// The rule's host, not the request's: a client must not choose the server or its port.
+		target.Host = strings.NewReplacer("$host", p.host.name, "$http_host", p.host.name).Replace(target.Host)
+	}
+	if err != nil || target.User != nil || target.Host == "" || strings.Contains(target.Host, "$") {
+		a.fail(unsupported("%s must be a URL without a user, and can have $host only in a rule for one host", place))
+		return nil
+	}
+	server, missing := p.authServer(a.from, target)
+	a.fail(missing.at(place))
+	return a.authSteps(authCall{
+		Nginx: true, Path: target.RequestURI(), Method: cmp.Or(v["auth-method"], "GET"), SignIn: v.signIn(),
+		ReturnTo: v["auth-request-redirect"], Copy: splitList(v["auth-response-headers"]),
+	}, server)
+}
+
+// signIn returns the URL of the login page, with the parameter that leads back from it.
+func (v nginxValues) signIn() string {
+	page, param := v["auth-signin"], cmp.Or(v["auth-signin-redirect-param"], "rd")+"="
+	_, query, hasQuery := strings.Cut(page, "?")
+	if page == "" || strings.Contains("&"+query, "&"+param) {
+		return page
+	}
+	separator := "?"
+	if hasQuery {
+		separator = "&"
+	}
+	return page + separator + param + "$scheme://$http_host$escaped_request_uri"
+}
+
+// authServer returns the DGate service for an auth-url, as the last of the resources that it needs.
+func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *problem) {
+	g, hosts := p.ingress.gateway, splitList(p.ingress.class.Annotations[authHostsAnnotation])
+	isListed := slices.Contains(hosts, target.Host) || slices.Contains(hosts, target.Hostname())
+	allowed := isListed || g.trusts(from.Namespace)
+	f := forwarding{
+		protocol: strings.ToUpper(
+			target.Scheme,
+		),
+		headers: []gatewayv1.HTTPHeader{{Name: "Host", Value: target.Hostname()}},
+	}
+	var to gatewayv1.BackendObjectReference
+	switch parts, sibling := serviceHost.FindStringSubmatch(target.Hostname()), p.host.pathFor(target); {
+	case parts != nil:
+		defaultPort := map[string]string{"http": "80", "https": "443"}[target.Scheme]
+		port, _ := strconv.ParseInt(cmp.Or(target.Port(), defaultPort), 10, 32) // no Service has a larger one
+		to.Name, to.Namespace = gatewayv1.ObjectName(parts[1]), new(gatewayv1.Namespace(parts[2]))
+		to.Port = new(int32(port))
+	case sibling != nil:
+		to = g.ingressBackend(sibling.ingress.Namespace, sibling.Backend.Service)
+		f.protocol = sibling.ingress.values.forwarding().protocol
+	case allowed:
+		origin := target.Scheme + "://" + target.Host
+		body := serviceBody{URLs: []string{origin}, Retries: 1, HideDGateHeaders: true}
+		return []*Resource{g.resource("service", "auth-"+digestOf(origin).long(), g.Ref, body)}, nil
+	default:
+		return nil, problemf(
+			"RefNotPermitted",
+			"list %s in the annotation %s of IngressClass %s, or name a Service as <name>.<namespace>.svc",
+			target.Host,
+			authHostsAnnotation,
+			p.ingress.class.Name,
+		)
+	}
+	if allowed {
+		from.Namespace = string(*to.Namespace) // it needs no grant
+	}
+	return g.service(from, to, f)
+}
+
+// pathFor returns the path of this host that passes a URL to a Service unchanged, as /oauth2 does in the usual setup of
+// oauth2-proxy. It is never the root: while the right Ingress is missing, a site that responds to every path with 200
+// would admit everyone.
+func (h *nginxHost) pathFor(target *url.URL) (longest *nginxPath) {
+	for _, p := range h.paths {
+		prefix := strings.TrimSuffix(p.Path, "/")
+		isBelow := text(p.PathType, "") != "Exact" && strings.HasPrefix(target.Path, prefix+"/")
+		if prefix == "" || !isBelow && target.Path != p.Path {
+			continue
+		}
+		if longest == nil || len(p.Path) > len(longest.Path) {
+			longest = p
+		}
+	}
+	if target.Host != h.name || longest == nil || longest.Backend.Service == nil {
+		return nil
+	}
+	n := longest.ingress
+	hasGuard := n.values["auth-url"] != "" || n.Annotations[middlewareAnnotation] != ""
+	if hasGuard || n.route.invalid != nil || longest.rewrites() || longest.redirect != nil {
+		return nil
+	}
+	return longest
+}

@@ -1,0 +1,207 @@
+package translate
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"regexp"
+	"regexp/syntax"
+	"slices"
+	"strings"
+
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+)
+
+// overHTTPS is the condition that the client uses TLS, with the gateway or with a trusted proxy.
+const overHTTPS = "(protocol('https') || {vars.trusted_proxy} == true && {header.X-Forwarded-Proto} == 'https')"
+
+var (
+	// nginxVariables relies on the header that [forwardedSteps] sets.
+	nginxVariables = strings.NewReplacer(
+		"$scheme", "{header.X-Scheme}", "$host", "{host}", "$http_host", "{hostport}", "$request_uri", "{uri}",
+	)
+	sizeUnits       = strings.NewReplacer("k", "KiB", "m", "MiB", "g", "GiB")
+	groupBeforeWord = regexp.MustCompile(`(\$\d)(\w)`)
+)
+
+func directive(format string, args ...any) fields {
+	return fields{"caddy": fmt.Sprintf(format, args...)}
+}
+
+// stepsBefore returns the steps that precede those of the Ingress's Middlewares, in the order of nginx's phases.
+func (p *nginxPath) stepsBefore(a *action, isSolver bool) []fields {
+	v, steps := p.ingress.values, forwardedSteps()
+	if p.redirect != nil {
+		return steps
+	}
+	if v.flag("force-ssl-redirect", false) || p.host.tls && v.flag("ssl-redirect", true) {
+		steps = slices.Insert(steps, 0, fields{
+			"redirect": fields{"scheme": "https", "status": http.StatusPermanentRedirect},
+			"when":     "!" + overHTTPS + " && !path('" + challengePath + "*')",
+		})
+	}
+	if v.flag("enable-cors", false) {
+		steps = append(steps, fields{"cors": v.cors()})
+	}
+	if ranges := v.ranges(); len(ranges) > 0 {
+		steps = append(steps, fields{"ip": ranges})
+	}
+	if size := strings.ToLower(v["proxy-body-size"]); strings.Trim(size, "0kmg") != "" {
+		steps = append(steps, directive("request_body {\nmax_size %s\n}", sizeUnits.Replace(size)))
+	}
+	if v["auth-url"] != "" && !isSolver {
+		steps = append(steps, p.authSteps(a)...)
+	}
+	if v["affinity"] != "" {
+		steps = append(steps, p.cookieStep())
+	}
+	return steps
+}
+
+// stepsAfter returns the steps that follow those of the Middlewares, which so see the client's path.
+func (p *nginxPath) stepsAfter(a *action) (steps []fields) {
+	if p.redirect != nil || !p.rewrites() {
+		return nil
+	}
+	expression := withoutCounts(p.Path)
+	if strings.ContainsAny(expression, "`{} \t\r\n") {
+		a.fail(unsupported("%srewrite-target needs a path without spaces, backticks or braces", nginxPrefix))
+		return nil
+	}
+	v := p.ingress.values
+	if prefix := v["x-forwarded-prefix"]; prefix != "" {
+		steps = append(steps, fields{"headers": fields{"request_set": fields{"X-Forwarded-Prefix": prefix}}})
+	}
+	// Go would read $1th as one name, and a step cannot have ${1}. No encoder escapes a hyphen, so that is a marker.
+	const separator = "%2d"
+	target := groupBeforeWord.ReplaceAllString(v["rewrite-target"], "${1}"+separator+"${2}")
+	// The expression sees the encoded path. The first line gives that one spelling, or /%61pp would avoid the rewrite.
+	lines := fmt.Sprintf("rewrite * {path}\nuri path_regexp `(?i)^(?:%s).*` `%s`", expression, target)
+	if target != v["rewrite-target"] {
+		lines += "\nuri path_regexp " + separator + " ``"
+	}
+	// A group can begin within a segment: with /files(.*), the request /files../x must not lead out of the target.
+	lines += "\nuri path_regexp (^|/)([.][.](/|$))+ /"
+	return append(steps, fields{"caddy": lines})
+}
+
+// withoutCounts spells out counts such as a{2}, which a step would take for placeholders, unless that adds groups.
+func withoutCounts(expression string) string {
+	parsed, err := syntax.Parse(expression, syntax.Perl|syntax.FoldCase)
+	if err != nil || !strings.Contains(expression, "{") {
+		return expression
+	}
+	if plain, err := regexp.Compile(parsed.Simplify().String()); err == nil && plain.NumSubexp() == parsed.MaxCap() {
+		return plain.String()
+	}
+	return expression
+}
+
+// forwardedSteps set the headers that ingress-nginx overwrites and Caddy does not, because applications trust them.
+func forwardedSteps() []fields {
+	scheme := func(name, port string) fields {
+		return fields{"X-Scheme": name, "X-Forwarded-Scheme": name, "X-Forwarded-Port": port}
+	}
+	return []fields{
+		directive("request_header X-Real-IP {client_ip}"),
+		{"headers": fields{
+			"request_set":    scheme("http", "80"),
+			"request_remove": []string{"Proxy", "X-Original-Forwarded-For", "X-Original-Forwarded-Host"},
+		}},
+		{"headers": fields{"request_set": scheme("https", "443")}, "when": overHTTPS},
+		{"caddy": "request_header X-Request-Id {http.request.uuid}", "when": "!header({'X-Request-Id': '*'})"},
+	}
+}
+
+func (v nginxValues) redirect() fields {
+	if url := v["temporal-redirect"]; url != "" {
+		return redirectTo(url, cmp.Or(v["temporal-redirect-code"], "302"))
+	}
+	if url := v["permanent-redirect"]; url != "" {
+		return redirectTo(url, cmp.Or(v["permanent-redirect-code"], "301"))
+	}
+	return nil
+}
+
+// redirectTo does not use the policy redirect, which would keep the query.
+func redirectTo(url, status string) fields {
+	return directive("redir * `%s` %s", nginxVariables.Replace(url), status)
+}
+
+func (v nginxValues) ranges() fields {
+	options := fields{}
+	if allow := cmp.Or(v["allowlist-source-range"], v["whitelist-source-range"]); allow != "" && allow != allAddresses {
+		options["allow"] = splitList(allow)
+	}
+	if deny := v["denylist-source-range"]; deny != "" {
+		options["deny"] = splitList(deny)
+	}
+	return options
+}
+
+func (v nginxValues) cors() fields {
+	const headers = "DNT Keep-Alive User-Agent X-Requested-With If-Modified-Since Cache-Control Content-Type Range " +
+		"Authorization"
+	options := fields{"origins": "*", "max_age": strings.TrimSuffix(cmp.Or(v["cors-max-age"], "1728000"), "s") + "s"}
+	// ingress-nginx also allows credentials for *, but browsers ignore that.
+	if origins := splitList(cmp.Or(v["cors-allow-origin"], "*")); !slices.Contains(origins, "*") {
+		options["origins"], options["credentials"] = origins, v.flag("cors-allow-credentials", true)
+	}
+	for name, fallback := range map[string]string{"methods": "GET PUT POST DELETE PATCH OPTIONS", "headers": headers} {
+		if list := splitList(cmp.Or(v["cors-allow-"+name], fallback)); !slices.Contains(list, "*") {
+			options[name] = list
+		}
+	}
+	if exposed := v["cors-expose-headers"]; exposed != "" {
+		options["expose_headers"] = splitList(exposed)
+	}
+	return options
+}
+
+func (v nginxValues) cookieName() string { return cmp.Or(v["session-cookie-name"], "INGRESSCOOKIE") }
+
+// cookieStep replaces the attributes of the sticky cookie, which Caddy does not let us configure.
+func (p *nginxPath) cookieStep() fields {
+	v, path := p.ingress.values, "/"
+	if literalStart.FindString(p.Path) == p.Path {
+		path = p.Path
+	}
+	cookie := "$1; Path=" + cmp.Or(v["session-cookie-path"], path) + "; HttpOnly"
+	if v.flag("session-cookie-secure", false) {
+		cookie += "; Secure"
+	} else {
+		cookie += "$2" // Caddy sets it over HTTPS
+	}
+	if age := cmp.Or(v.seconds("session-cookie-max-age"), v.seconds("session-cookie-expires")); age > 0 {
+		cookie += fmt.Sprint("; Max-Age=", age)
+	}
+	for _, name := range []string{"Domain", "SameSite"} {
+		if value := v["session-cookie-"+strings.ToLower(name)]; value != "" {
+			cookie += "; " + name + "=" + value
+		}
+	}
+	return directive(
+		"header >Set-Cookie `^(%s=[^;]*)(?:.*(; Secure))?.*` `%s`",
+		regexp.QuoteMeta(v.cookieName()),
+		cookie,
+	)
+}
+
+func (v nginxValues) forwarding() forwarding {
+	f := forwarding{protocol: strings.ToUpper(cmp.Or(v["backend-protocol"], "HTTP"))}
+	if seconds := v.seconds("proxy-read-timeout"); seconds > 0 {
+		// DGate has one limit for the pauses of an upload and the wait for the response.
+		seconds = max(seconds, v.seconds("proxy-send-timeout"))
+		f.timeouts.BackendRequest = new(gatewayv1.Duration(fmt.Sprint(seconds, "s")))
+	}
+	if seconds := v.seconds("proxy-connect-timeout"); seconds > 0 {
+		f.connectTimeout = fmt.Sprint(seconds, "s")
+	}
+	if host := v["upstream-vhost"]; host != "" {
+		f.headers = []gatewayv1.HTTPHeader{{Name: "Host", Value: host}}
+	}
+	if v["affinity"] != "" {
+		f.cookie = v.cookieName()
+	}
+	return f
+}

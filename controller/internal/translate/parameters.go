@@ -1,0 +1,109 @@
+package translate
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+)
+
+// LastValidModule names the module that records a Gateway's last valid Middleware. No route runs it. As a resource, it
+// is stored in the same transaction as the steps, so only if DGate accepts them, and it outlives the controller.
+const LastValidModule = "last-valid-middleware"
+
+const lastValidPrefix = "// The controller returns to this Middleware after an invalid edit.\nexport default "
+
+// lastValid is the content of [LastValidModule]. It has no values of Secrets, which are always the current ones.
+type lastValid struct {
+	Name    string
+	UID     types.UID
+	Spec    object.MiddlewareSpec
+	Sources map[string]string // by the name of the module
+}
+
+// addNamespace adds the DGate namespace with the settings and steps of the Gateway's parameters.
+func (g *gateway) addNamespace() {
+	infrastructure := g.Object.Spec.Infrastructure
+	if infrastructure == nil || infrastructure.ParametersRef == nil {
+		g.add(g.namespace(g.misdirectionSteps()))
+		return
+	}
+	ref := infrastructure.ParametersRef
+	o, invalid := g.findMiddleware(g.Ref.Namespace, ref.Group, ref.Kind, ref.Name)
+	if invalid == nil {
+		g.settings = ptr.Deref(o.Spec.Gateway, object.GatewaySettings{})
+		invalid = g.useParameters(o, g.middleware(o))
+	}
+	g.badParameters = invalid.at("infrastructure.parametersRef").as("InvalidParameters")
+	switch {
+	case invalid == nil:
+	case g.settings.KeepServing && g.useLastValid(o):
+		g.badParameters = g.badParameters.at("the last valid steps stay in force")
+	default:
+		// The parameters may have had a guard for all routes.
+		g.closed, g.settings.SafeDefaults = g.badParameters, false
+		namespace := g.namespace([]fields{respond(http.StatusInternalServerError)}, reasonTags(g.closed)...)
+		namespace.Filler = true
+		g.add(namespace)
+	}
+}
+
+// useParameters adds the namespace for a Middleware, if that is valid.
+func (g *gateway) useParameters(o *object.Middleware, m *middleware) *problem {
+	if o.Spec.Public {
+		return unsupported("public belongs in the Middleware of a route: remove it from %s", o.Name)
+	}
+	namespace := g.namespace(slices.Concat(g.misdirectionSteps(), m.steps), revisionTags(m.revision)...)
+	if invalid := cmp.Or(m.invalid, g.rejection(m.needs...), g.rejection(namespace)); invalid != nil {
+		return invalid
+	}
+	if g.steps = m.steps; g.settings.SafeDefaults {
+		g.guards = digestOf(string(o.Spec.Use)).short()
+	}
+	g.add(m.needs...)
+	g.add(namespace)
+	if g.settings.KeepServing && !g.Offline {
+		payload := append([]byte(lastValidPrefix), encode(lastValid{o.Name, o.UID, o.Spec, m.sources})...)
+		record := g.resource("module", LastValidModule, m.ref, fields{"payload": payload, "moduleType": "javascript"})
+		if rejected := g.rejection(record); rejected != nil {
+			g.status().warn("keepServing cannot record the Middleware: %s", rejected.message)
+		} else {
+			g.add(record)
+		}
+	}
+	return nil
+}
+
+// useLastValid binds the recorded steps again, with the present trust and Secrets, and reports whether they are valid.
+func (g *gateway) useLastValid(edited *object.Middleware) bool {
+	var last lastValid
+	err := json.Unmarshal(bytes.TrimPrefix(g.LastValid[g.Namespace], []byte(lastValidPrefix)), &last)
+	if err != nil || last.Name != edited.Name || last.UID != edited.UID || last.Spec.Gateway == nil {
+		return false
+	}
+	// The safe defaults go with the steps: an edit may turn them on together with the guard that all routes need.
+	g.settings.SafeDefaults = last.Spec.Gateway.SafeDefaults
+	o := &object.Middleware{ObjectMeta: edited.ObjectMeta, Spec: last.Spec}
+	return g.useParameters(o, g.bindMiddleware(o, last.Sources)) == nil
+}
+
+func (g *gateway) namespace(steps []fields, tags ...string) *Resource {
+	safe := g.settings.SafeDefaults
+	body := fields{
+		"denyByDefault": safe, "strictGuards": safe, "strictPaths": safe, "preserveHost": true, "errors": "json",
+	}
+	if len(steps) > 0 {
+		body["use"] = steps
+	}
+	return g.resource("namespace", g.Namespace, g.Ref, body, tags...)
+}
+
+func (g *gateway) trusts(namespace string) bool {
+	return slices.Contains(g.settings.TrustedNamespaces, namespace)
+}
