@@ -14,6 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/importer/reimport"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/manifest/required"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 	"github.com/dgate-io/caddy-dgate/internal/text"
@@ -43,6 +44,7 @@ type upload struct {
 type converted struct {
 	format   string
 	objects  []resource.Object
+	required required.Namespaces
 	warnings lint.Findings
 	kong     *kong.Result // nil for other formats
 }
@@ -74,14 +76,24 @@ func importFile(c *call) (*reply, error) {
 			return nil, err
 		}
 	}
-	if err := change.CheckStrict(c.r.Context(), found.warnings); err != nil {
-		return nil, err
-	}
 	changes := make([]change.Change, len(found.objects))
 	for i, obj := range found.objects {
 		if changes[i].Object = obj; obj.Key().Kind != "namespace" {
 			changes[i].If = state.Condition{Mode: state.Absent}
 		}
+	}
+	for _, n := range found.required { // an error would name its routes
+		if err := c.rights.in(n.Name); err != nil {
+			return nil, err
+		}
+	}
+	changes, kept, err := change.WithRequired(c.db, found.required, changes)
+	if err != nil {
+		return nil, err
+	}
+	found.warnings = append(found.warnings, kept...)
+	if err := change.CheckStrict(c.r.Context(), found.warnings); err != nil {
+		return nil, err
 	}
 	body, more, err := c.applyOrPlan(changes, dryRun)
 	if resource.CodeOf(err) == resource.PreconditionFailed {
@@ -256,7 +268,7 @@ func (u upload) fromResourceFile() (converted, error) {
 		u.target.Name = u.Namespace // It may not be stored.
 		err = listed.CheckGuards(func() (*resource.Namespace, error) { return &u.target, nil })
 	}
-	found := converted{format: "resources", warnings: listed.Warnings}
+	found := converted{format: "resources", required: listed.Resources.Required(), warnings: listed.Warnings}
 	for _, r := range listed.Resources {
 		found.objects = append(found.objects, r.Object)
 	}

@@ -62,7 +62,10 @@ func (a *App) readResources(bundles *npm.Cache) (manifest.Files, error) {
 func (a *App) provisionResources() error {
 	files, err := a.readResources(a.bundles)
 	a.objects, a.projectFiles = files.Resources, files.Projects
-	a.files = change.Files{Projects: slices.Sorted(maps.Keys(files.Projects)), Incomplete: files.Incomplete}
+	a.files = change.Files{
+		Projects: slices.Sorted(maps.Keys(files.Projects)), Incomplete: files.Incomplete,
+		Required: files.Resources.Required(),
+	}
 	a.warn(files.Warnings)
 	return err
 }
@@ -143,7 +146,7 @@ func (a *App) onlyStoreConflicts(ctx context.Context, err error) bool {
 	if !slices.Contains(conflicts, resource.CodeOf(err)) {
 		return false
 	}
-	_, err = a.try(ctx, changesTo(a.objects))
+	_, err = a.try(ctx, changesTo(append(a.objects.Implied(), a.objects...)))
 	return err == nil
 }
 

@@ -22,7 +22,18 @@ func (a *App) tryResources() error {
 	if len(a.objects) == 0 {
 		return nil
 	}
-	warnings, err := a.try(a.ctx, a.complete())
+	implied := a.objects.Implied()
+	changes := a.complete(slices.Concat(implied, a.objects))
+	warnings, err := a.try(a.ctx, changes)
+	if err != nil && len(implied) > 0 && a.mayHaveStored() { // a stored namespace may have the guard that a route lacks
+		doubt := lint.FileNotChecked.New("valid only if the stored namespace has a guard: %v", a.objects.Locate(err))
+		for _, namespace := range implied {
+			namespace.Object.(*resource.Namespace).DenyByDefault = false
+		}
+		if warnings, err = a.try(a.ctx, changes); err == nil {
+			warnings = append(warnings, doubt)
+		}
+	}
 	a.warn(warnings)
 	if err != nil {
 		return a.refused(err)
@@ -40,6 +51,7 @@ func (a *App) TryResources(ctx context.Context, resources manifest.Resources) (w
 // assumed to be stored already. It uses the same batches as dgate-cli apply, and stops after the first batch with
 // errors.
 func (a *App) CheckResources(ctx context.Context, resources manifest.Resources) (warnings lint.Findings, err error) {
+	resources = append(resources.Implied(), resources...)
 	objs := make([]resource.Object, len(resources))
 	for i, res := range resources {
 		objs[i] = res.Object
@@ -94,15 +106,20 @@ func (a *App) try(ctx context.Context, changes []change.Change) (warnings lint.F
 	return warnings, errors.Join(err, g.Close())
 }
 
+// mayHaveStored reports whether the node has run before, or joins a cluster.
+func (a *App) mayHaveStored() bool {
+	return a.key.Used() || a.cluster != nil && len(a.cluster.Join) > 0
+}
+
 // complete returns the changes from the resource files that can be validated without the node's store. For a new
 // node that joins no cluster, that is all of them. Otherwise a resource may validly refer to one that is stored but
 // not in the files, so resources with such references are skipped with a warning.
-func (a *App) complete() []change.Change {
-	if joins := a.cluster != nil && len(a.cluster.Join) > 0; !joins && !a.key.Used() {
-		return changesTo(a.objects)
+func (a *App) complete(resources manifest.Resources) []change.Change {
+	if !a.mayHaveStored() {
+		return changesTo(resources)
 	}
 	known := map[resource.Key]bool{{Kind: "namespace", Name: resource.DefaultNamespace}: true}
-	for _, res := range a.objects {
+	for _, res := range resources {
 		known[res.Key()] = true
 	}
 	skip := func(res manifest.Resource) bool {
@@ -121,7 +138,7 @@ func (a *App) complete() []change.Change {
 		}
 		return false
 	}
-	checked := slices.Clone(a.objects)
+	checked := slices.Clone(resources)
 	for before := 0; before != len(checked); { // skipping a resource also skips those that refer to it
 		before = len(checked)
 		checked = slices.DeleteFunc(checked, skip)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/manifest/required"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -20,7 +21,8 @@ func withNamespace(resources manifest.Resources, name string, settings []byte) (
 		return slices.ContainsFunc(r.References(), func(ref resource.Reference) bool { return ref.Target == key })
 	})
 	listed := slices.ContainsFunc(resources, func(r manifest.Resource) bool { return r.Key() == key })
-	missing := needed && !listed && key.Name != resource.DefaultNamespace
+	isRequired := resources.Required().Has(key)
+	missing := needed && !listed && !isRequired && key.Name != resource.DefaultNamespace
 	switch {
 	case settings == nil && !missing:
 		return resources, nil
@@ -32,6 +34,9 @@ func withNamespace(resources manifest.Resources, name string, settings []byte) (
 		return nil, fmt.Errorf("no resource is in %s; name theirs with -n", key)
 	}
 	namespace, err := decodeSettings(key, settings)
+	if err == nil && isRequired {
+		namespace, _ = required.Complete(*namespace.(*resource.Namespace))
+	}
 	return append(manifest.Resources{{Object: namespace}}, resources...), err
 }
 

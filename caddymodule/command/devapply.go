@@ -96,17 +96,23 @@ func changesTo(db *state.DB, files manifest.Files) (changes []change.Change, kep
 		// The store belongs to this directory, so another project in it is an earlier name of this one.
 		changes = append(changes, change.Change{Object: r.Object, Adopt: true})
 	}
+	required := files.Resources.Required()
 	var removals []change.Change
 	if files.Project != "" {
-		removals, kept, err = change.Prune(db, []string{files.Project}, listed, nil)
+		removals, kept, err = change.Prune(db, []string{files.Project}, listed, required.Has)
 	} else {
 		removals, err = unlistedRouting(db, listed)
+		removals = slices.DeleteFunc(removals, func(c change.Change) bool { return required.Has(c.Target()) })
 	}
 	if err != nil {
 		return nil, nil, err
 	}
+	changes, steps, err := change.WithRequired(db, required, append(changes, removals...))
+	if err != nil {
+		return nil, nil, err
+	}
 	left, err := leftByRename(db, files.Project, listed)
-	return append(changes, removals...), append(kept, left...).Few(), err
+	return changes, slices.Concat(kept, steps, left).Few(), err
 }
 
 // leftByRename warns about the unlisted members of the projects that the files take resources from.

@@ -133,6 +133,10 @@ func (g *Gateway) Apply(ctx context.Context, resources manifest.Resources) error
 	for i, res := range resources {
 		changes[i].Object = res.Object
 	}
+	changes, _, err := change.WithRequired(g.node.Store.DB(), resources.Required(), changes)
+	if err != nil {
+		return err
+	}
 	if _, err := g.node.Writer().Apply(ctx, changes...); err != nil {
 		return resources.Locate(err)
 	}

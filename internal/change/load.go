@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/manifest/required"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -25,6 +26,8 @@ type Files struct {
 	Projects []string
 	// Listed is in dependency order.
 	Listed []Listed
+	// Required are the namespaces that must have the safe defaults.
+	Required required.Namespaces
 	// Incomplete is set if some files may be missing, as when a volume is not mounted. Nothing is deleted then.
 	Incomplete bool
 }
@@ -153,6 +156,7 @@ func (w *Writer) load(ctx context.Context, node string, files Files, mode LoadMo
 	}
 	var changes []Change
 	var records []state.Op
+	var due required.Namespaces
 	if len(files.Projects) > 0 && !loaded.Recorded {
 		for _, project := range files.Projects {
 			found.Add(lint.ProjectNotRecorded, "", "project %s takes effect once all nodes are upgraded", project)
@@ -172,8 +176,10 @@ func (w *Writer) load(ctx context.Context, node string, files Files, mode LoadMo
 				return loaded, err
 			}
 			found, loaded.withheld = slices.Concat(found, l.revived, l.left.Few()), l.standingOf("").withholds
+			due = l.due
 		}
 	case mode != RecordOnly:
+		due = files.Required
 		for _, one := range files.Listed {
 			if _, same, _ := a.stored(one.Object); !same || one.Recheck { // applying it reports an error
 				changes = append(changes, Change{Object: one.Object})
@@ -182,7 +188,13 @@ func (w *Writer) load(ctx context.Context, node string, files Files, mode LoadMo
 	}
 	if mode == RevokeOnly {
 		changes, records = slices.DeleteFunc(changes, func(c Change) bool { return !a.revokes(c) }), nil
+		due = nil
 	}
+	changes, kept, err := WithRequired(a.db, due, changes)
+	if err != nil {
+		return loaded, err
+	}
+	found = append(found, kept...)
 	if len(changes)+len(records) == 0 {
 		loaded.Warnings = found
 		return loaded, nil

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/manifest/required"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
@@ -120,7 +121,8 @@ type loader struct {
 	withheldRemovals map[resource.Key]bool
 	inTheWay         map[resource.Key]bool // see [loader.displacedByEdits]
 	removals         []Change
-	left             lint.Findings // warnings about resources that are no longer listed
+	due              required.Namespaces // the requirements that this load has to meet
+	left             lint.Findings       // warnings about resources that are no longer listed
 }
 
 // item is the decision about one resource.
@@ -188,6 +190,9 @@ func (l *loader) plan(ctx context.Context, node string) error {
 		if err != nil {
 			return err
 		}
+	}
+	if err := l.judgeRequirements(ctx); err != nil {
+		return err
 	}
 	if l.inTheWay, err = l.displacedByEdits(); err != nil {
 		return err

@@ -126,6 +126,9 @@ func (l *loader) prune() error {
 	}
 	var failed error
 	removals, kept, err := Prune(l.db, projects, l.listed, func(key resource.Key) bool {
+		if l.files.Required.Has(key) {
+			return true
+		}
 		reason, err := l.reasonToSpare(key)
 		if err != nil {
 			failed = err
@@ -184,7 +187,7 @@ func (l *loader) noteLeftover(key resource.Key, list *listing, justRemoved bool)
 		return err
 	}
 	owner := obj.Metadata().Project
-	if slices.Contains(l.files.Projects, owner) || !l.mayTake(owner) {
+	if slices.Contains(l.files.Projects, owner) || !l.mayTake(owner) || l.files.Required.Has(key) {
 		return nil
 	}
 	public, _, err := digests(obj)

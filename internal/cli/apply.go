@@ -32,6 +32,9 @@ and .json resource files are read; - reads standard input. Resources without a
 namespace go into the one given by -n, or into default. An entry of namespaces
 without a name describes that namespace.
 
+The line "edition: 2027" selects the current defaults for its file. Unlisted
+namespaces that the file uses are created or given the safe defaults.
+
 If a file declares a project, as in "project: shop", --prune deletes the members
 of that project that the files no longer list, and nothing else.
 
@@ -233,12 +236,19 @@ func (f *fileInput) plan(
 		return nil, err
 	}
 	p := &plan{files: files, status: s.statusLine(), limits: s.program.Limits}
-	for _, r := range files.Resources {
-		p.ops = append(p.ops, adminclient.Operation{Put: r.Object, Adopt: f.adopt})
-	}
-	removals, err := s.removals(ctx, client, files, f.prune)
+	requirements, err := readRequirements(ctx, client, files)
 	if err != nil {
 		return nil, err
+	}
+	removals, err := s.removals(ctx, client, files, requirements, f.prune)
+	if err != nil {
+		return nil, err
+	}
+	if p.ops, err = s.meet(ctx, client, requirements, removals); err != nil {
+		return nil, err
+	}
+	for _, r := range files.Resources {
+		p.ops = append(p.ops, adminclient.Operation{Put: r.Object, Adopt: f.adopt})
 	}
 	p.ops = append(p.ops, removals...)
 	p.effects = &adminclient.Effects{JSON: []byte(`{"results":[]}`)}

@@ -16,9 +16,14 @@ import (
 
 // removals returns the operations that delete what the files no longer list, and warns about what stays.
 func (s *session) removals(
-	ctx context.Context, client *adminclient.Client, files manifest.Files, prune bool,
+	ctx context.Context, client *adminclient.Client, files manifest.Files, requirements []requirement, prune bool,
 ) ([]adminclient.Operation, error) {
 	listed, within := listedIn(files)
+	for _, r := range requirements {
+		if r.stored != nil && r.RequiredBy(r.stored.Project) { // the project used to list it
+			listed[r.Key()] = true
+		}
+	}
 	selected := s.flags.namespace
 	if elsewhere := selected != "" && len(within) > 0 && within[selected] == nil; elsewhere && prune {
 		return nil, fmt.Errorf(

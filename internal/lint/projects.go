@@ -1,7 +1,12 @@
 package lint
 
-// These rules are about what resource files no longer list.
+// These rules are about the files of a project, and what they no longer list.
 var (
+	MixedEditions = define("mixed-editions",
+		"Only some files of a project have the line `edition`. The others keep the older defaults, so a service or "+
+			"module changes its behavior when you move it between them.",
+		"Add the [edition](../resource-files.md#the-edition) to each file, and review the plan. Ignore this rule "+
+			"for files that an import generates.")
 	StillInEffect = define("still-in-effect",
 		"A resource was removed from its files, but not from the gateway. A removed key or route keeps working.",
 		"Declare a [project](../resource-files.md#projects) and apply it with `--prune`, or delete the resource.")

@@ -32,6 +32,9 @@ func Digest(patterns []string, bundles *npm.Cache) string {
 	for _, project := range slices.Sorted(maps.Keys(files.Projects)) { // one that lists nothing deletes its members
 		h.Write([]byte(project + " "))
 	}
+	for _, n := range objs.Required() {
+		h.Write([]byte(n.Key().String() + " "))
+	}
 	for _, obj := range objs {
 		file, _ := splitPlace(obj.Place)
 		for _, f := range resource.SecretFields(obj.Object) {

@@ -101,7 +101,7 @@ func isOther(trees []*yaml.Node) bool {
 			keys = keys || !isNull(tree)
 			continue
 		}
-		if onlyProject(tree) {
+		if onlyDeclares(tree) {
 			return false
 		}
 		openAPI := isOpenAPI(tree)

@@ -27,6 +27,7 @@ type loader struct {
 	seen    map[resource.Key]string // where a resource was listed first
 	kinds   map[string]bool
 	convert *converter // of the file
+	edition edition    // of the file
 	items   int        // that the file has listed so far
 	objs    Resources
 	sources []payloadFile // the modules among objs that have a payloadFile
@@ -85,8 +86,14 @@ func (l *loader) load(f file) {
 		return
 	}
 	l.convert, l.items = new(converter), 0
+	earlier := len(l.errs)
+	l.edition = l.readEdition(trees)
 	for _, tree := range trees {
 		l.document(tree)
+	}
+	if l.edition.name != "" && l.items == 0 && len(l.errs) == earlier {
+		l.fail(l.edition.line, "edition holds only for its own file, which lists no resources; "+
+			"remove it here, and write it in each file that does")
 	}
 }
 
@@ -119,6 +126,8 @@ func (l *loader) document(node *yaml.Node) {
 		switch {
 		case key.Value == projectKey:
 			l.declareProject(key.Line, list)
+			continue
+		case key.Value == editionKey:
 			continue
 		case !ok || key.Value != kind.Plural:
 			l.fail(
@@ -168,6 +177,7 @@ func (l *loader) item(kind *resource.Kind, node *yaml.Node) {
 	if fields, ok = l.expand(kind, node, fields); !ok {
 		return
 	}
+	fields = l.edition.fill(kind, fields)
 	var undecoded []byte
 	if l.reader.Env == nil {
 		fields, undecoded = withoutVariables(kind, fields)
@@ -196,7 +206,9 @@ func (l *loader) item(kind *resource.Kind, node *yaml.Node) {
 		return
 	}
 	l.seen[obj.Key()] = where
-	l.objs = append(l.objs, Resource{obj, where, src.path, l.items, undecoded})
+	l.objs = append(l.objs, Resource{
+		Object: obj, Place: where, File: src.path, item: l.items, undecoded: undecoded, edition: l.edition,
+	})
 	l.warnings = append(l.warnings, l.unexpanded.Unique().Of(obj.Key())...)
 	if src.module, ok = obj.(*resource.Module); ok && src.path != "" {
 		l.sources = append(l.sources, src)

@@ -1,6 +1,7 @@
 // Package manifest reads resource files: YAML or JSON with a list of resources per kind.
 //
 //	project: shop
+//	edition: 2027
 //	services:
 //	  - name: users
 //	    urls: [http://localhost:9000]
@@ -118,6 +119,9 @@ func (r Reader) Read(patterns []string) (Files, error) {
 	}
 	l.bundle()
 	projects := l.joinProjects()
+	l.markRequirements()
+	l.shareNamespaces()
+	l.checkEditions()
 	if err := errors.Join(together(l.errs, func(e *Error) string { return e.Err.Error() })...); err != nil {
 		return Files{}, err
 	}
@@ -146,8 +150,10 @@ type Resource struct {
 	// File is the one that payloadFile names, or "".
 	File string
 
-	item      int    // of those that its file lists, from 0
-	undecoded []byte // the fields that need [Reader.Env], if there is none
+	item      int     // of those that its file lists, from 0
+	undecoded []byte  // the fields that need [Reader.Env], if there is none
+	edition   edition // of its file
+	requires  bool    // see [Resources.Required]
 }
 
 // Resources are what was listed, in dependency order.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/manifest/required"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -80,6 +81,9 @@ func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) erro
 	to, err := destination()
 	if err != nil {
 		return err
+	}
+	if f.Resources.Required().Has(to.Key()) {
+		to, _ = required.Complete(*to)
 	}
 	for _, guard := range append(settingsOf(to), guardsOf(to)...) {
 		i := slices.Index(lost, guard)

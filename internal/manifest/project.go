@@ -77,7 +77,6 @@ func (l *loader) notePlainCredentials(kind *resource.Kind, node *yaml.Node, fiel
 // joinProjects makes each resource a member of the project of its file, and returns [Files.Projects].
 func (l *loader) joinProjects() map[string][]string {
 	if l.project.declared == nil {
-		l.shareNamespaces()
 		return nil
 	}
 	l.errs = append(l.errs, l.project.plainCredentials...)
@@ -96,7 +95,6 @@ func (l *loader) joinProjects() map[string][]string {
 		}
 		r.Metadata().Project = id
 	}
-	l.shareNamespaces()
 	return files
 }
 
@@ -171,8 +169,16 @@ func (l *loader) failAt(r Resource, format string, args ...any) {
 	l.errs = append(l.errs, &Error{File: file, Line: line, Err: fmt.Errorf(format, args...)})
 }
 
-// onlyProject reports whether a mapping declares a project and nothing else. Beside keys that are not ours, project
-// belongs to another program.
-func onlyProject(tree *yaml.Node) bool {
-	return len(tree.Content) == 2 && tree.Content[0].Value == projectKey && isText(target(tree.Content[1]))
+// onlyDeclares reports whether a mapping has a project, an edition or both, and nothing else. Beside keys that are not
+// ours, these belong to another program.
+func onlyDeclares(tree *yaml.Node) bool {
+	for pair := range slices.Chunk(tree.Content, 2) {
+		key, value := pair[0].Value, target(pair[1])
+		isProject := key == projectKey && isText(value)
+		isEdition := key == editionKey && isNumber(value.Value)
+		if !isProject && !isEdition {
+			return false
+		}
+	}
+	return len(tree.Content) > 0
 }

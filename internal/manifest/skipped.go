@@ -97,11 +97,11 @@ func listsResources(name string) bool {
 // lookalike matches the names of other programs' files that have the key services or routes.
 var lookalike = regexp.MustCompile(`^((docker-)?compose([.-].+)?\.ya?ml|(vercel|wrangler)\.json)$`)
 
-// onlyLists reports whether a file has lists of resources, and nothing else but their project.
+// onlyLists reports whether a file has lists of resources, and nothing else but their project and edition.
 func onlyLists(trees []*yaml.Node) (found bool) {
 	for _, tree := range trees {
 		for pair := range slices.Chunk(tree.Content, 2) {
-			if pair[0].Value == projectKey {
+			if pair[0].Value == projectKey || pair[0].Value == editionKey {
 				continue
 			}
 			if tree.Kind != yaml.MappingNode || !slices.Contains(plurals(), pair[0].Value) ||

@@ -1,6 +1,7 @@
 package stories
 
 import (
+	"maps"
 	"path/filepath"
 	"testing"
 
@@ -9,6 +10,13 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
+
+// withDefaults returns the fields of a namespace as an edition completes them.
+func withDefaults(written, defaults map[string]any) map[string]any {
+	all := maps.Clone(defaults)
+	maps.Copy(all, written)
+	return all
+}
 
 func TestStartingPointsHaveTheSafeDefaults(t *testing.T) {
 	names, err := filepath.Glob("../../examples/*/resources.yaml")
@@ -33,15 +41,19 @@ func TestStartingPointsHaveTheSafeDefaults(t *testing.T) {
 	for name, text := range files {
 		var file struct {
 			Project    string
+			Edition    int
 			Namespaces []map[string]any
 		}
 		if err := yaml.Unmarshal([]byte(text), &file); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if file.Project == "" || len(file.Namespaces) == 0 {
-			t.Errorf("%s lacks a project or a namespace", name)
+		if file.Project == "" || len(file.Namespaces) == 0 && file.Edition == 0 {
+			t.Errorf("%s needs a project, and an edition or a namespace", name)
 		}
 		for _, got := range file.Namespaces {
+			if file.Edition != 0 {
+				got = withDefaults(got, want)
+			}
 			got["name"] = ""
 			delete(got, "use")
 			if diff := cmp.Diff(want, got); diff != "" {

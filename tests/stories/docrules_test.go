@@ -51,9 +51,10 @@ func TestManualUsesTheSafeDefaults(t *testing.T) {
 	setsUp := regexp.MustCompile(`(?m)^project: |^\$ .*dgate-cli (apply|import|(route|service) create) `)
 	creates := regexp.MustCompile(`(?m)^\$ .* namespace create .*`)
 	for page, text := range manualPages(t) {
-		commands, namespaces := creates.FindAllString(text, -1), listedNamespaces(t, page, text)
-		if setsUp.MatchString(text) && len(commands)+len(namespaces) == 0 {
-			t.Errorf("%s creates resources, but no namespace with the safe defaults", page)
+		commands, namespaces := creates.FindAllString(text, -1), listedNamespaces(t, page, text, want)
+		hasEdition := strings.Contains(text, "\nedition: 2027")
+		if setsUp.MatchString(text) && len(commands)+len(namespaces) == 0 && !hasEdition {
+			t.Errorf("%s creates resources, but has no edition or namespace with the safe defaults", page)
 		}
 		for _, command := range commands {
 			if !strings.Contains(command, " --safe-defaults") {
@@ -70,17 +71,25 @@ func TestManualUsesTheSafeDefaults(t *testing.T) {
 	}
 }
 
-// listedNamespaces returns the namespaces in the YAML blocks of a page.
-func listedNamespaces(t *testing.T, page, text string) (all []map[string]any) {
+// listedNamespaces returns the namespaces in the YAML blocks of a page. An edition adds the defaults to them.
+func listedNamespaces(t *testing.T, page, text string, defaults map[string]any) (all []map[string]any) {
 	for _, b := range codeBlocks(text) {
 		if b.language != "yaml" || !strings.Contains("\n"+b.text, "\nnamespaces:") {
 			continue
 		}
-		var file struct{ Namespaces []map[string]any }
+		var file struct {
+			Edition    int
+			Namespaces []map[string]any
+		}
 		if err := yaml.Unmarshal([]byte(b.text), &file); err != nil {
 			t.Errorf("%s: %v", page, err)
 		}
-		all = append(all, file.Namespaces...)
+		for _, namespace := range file.Namespaces {
+			if file.Edition != 0 {
+				namespace = withDefaults(namespace, defaults)
+			}
+			all = append(all, namespace)
+		}
 	}
 	return all
 }

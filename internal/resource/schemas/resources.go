@@ -25,6 +25,11 @@ func File() ([]byte, error) {
 		Schema{"type": "string"},
 		"Name of the project that owns the resources of this file, and of the files that are read with it.", "",
 	)}
+	lists["edition"] = described(
+		Schema{"enum": []any{resource.Edition2027, "2027"}},
+		"Defaults for this file: the safe defaults for namespaces, requestTimeout: 15m and retries: 1 for services, "+
+			"and standard objects for the hooks of modules. A written value wins.", "",
+	)
 	for _, kind := range resource.All {
 		lists[kind.Plural] = described(nullable(Array(s.Resource(kind))), kind.Help, "")
 	}

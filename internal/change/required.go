@@ -1,0 +1,110 @@
+package change
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/manifest/required"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// WithRequired returns the changes of some files, preceded by those of the namespaces that the files require.
+func WithRequired(
+	db *state.DB, namespaces required.Namespaces, changes []Change,
+) (all []Change, found lint.Findings, _ error) {
+	for _, n := range namespaces {
+		if slices.ContainsFunc(changes, func(c Change) bool { return c.Target() == n.Key() }) {
+			continue
+		}
+		stored, rec, err := state.Load[*resource.Namespace](db, n.Key())
+		if err != nil {
+			return nil, nil, err
+		}
+		next, err := n.Meet(stored, func() (map[string]string, error) { return routeOwners(db, n.Name, changes) })
+		if err != nil {
+			return nil, nil, err
+		}
+		if next != nil {
+			all = append(all, Change{Object: next, If: state.IfVersion(rec.Version), Adopt: true})
+		}
+		found = append(found, n.Warnings(stored)...)
+	}
+	return append(all, changes...), found, nil
+}
+
+// routeOwners implements [required.Owners].
+func routeOwners(db *state.DB, namespace string, changes []Change) (map[string]string, error) {
+	owners := map[string]string{}
+	err := db.View(func(r *state.Reader) error {
+		for rec, err := range r.List("route", namespace) {
+			if err != nil {
+				return err
+			}
+			owners[rec.Key.Name] = resource.ProjectOf(rec.Data)
+		}
+		return nil
+	})
+	for _, c := range changes {
+		if c.Object == nil && c.Key.Kind == "route" && c.Key.Namespace == namespace {
+			delete(owners, c.Key.Name)
+		}
+	}
+	return owners, err
+}
+
+// requirementKind is the kind in the listing name of a required namespace. The listing tells a new requirement from
+// one that a command has overridden since, which a restart must not undo.
+const requirementKind = "requirement"
+
+// judgeRequirements sets l.due, by the rules for a listed resource.
+func (l *loader) judgeRequirements(ctx context.Context) error {
+	for _, n := range l.files.Required {
+		if l.listed[n.Key()] { // by another project
+			continue
+		}
+		due, err := l.decideRequirement(ctx, n)
+		if err != nil {
+			return err
+		}
+		stored, _, err := state.Load[*resource.Namespace](l.db, n.Key())
+		if err != nil {
+			return err
+		}
+		needsIt := func(it item) bool { return it.apply && it.Object.Key().Namespace == n.Name }
+		if due || stored == nil && slices.ContainsFunc(l.items, needsIt) {
+			l.due = append(l.due, n)
+		} else if stored != nil {
+			l.warnIfUnmet(n, stored)
+		}
+	}
+	return nil
+}
+
+func (l *loader) decideRequirement(ctx context.Context, n required.Namespace) (due bool, err error) {
+	key := listingKey(resource.Key{Kind: requirementKind, Name: n.Name})
+	current := slices.IndexFunc(n.Projects, func(project string) bool {
+		s := l.standingOf(project)
+		return s.age != outdatedFiles && !s.withholds
+	})
+	if current < 0 {
+		l.after[key.Name] = l.before[key.Name]
+		return false, nil
+	}
+	it := item{digest: requirementKind, standing: &standing{age: l.standingOf(n.Projects[current]).age}}
+	err = l.update(key, func(list *listing, name string) (err error) {
+		due, err = l.decide(ctx, it, list, name)
+		return err
+	})
+	return due || l.mode == Reloaded && !it.lags, err
+}
+
+func (l *loader) warnIfUnmet(n required.Namespace, stored *resource.Namespace) {
+	if _, lacked := required.Complete(*stored); len(lacked) > 0 {
+		l.left = append(l.left, lint.FileEditSkipped.At(
+			n.Key(), "", "%s lacks {%s}, which the edition at %s needs; to set that, run dgate-cli apply on the files",
+			n.Key(), someNames(lacked), n.Place,
+		))
+	}
+}

@@ -1,0 +1,181 @@
+package manifest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/manifest/required"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// editionKey selects the defaults of its own file.
+const editionKey = "edition"
+
+// editions has the defaults of each edition, by kind. A released edition never changes.
+var editions = map[string]map[string][]member{
+	"2027": {
+		"namespace": {
+			{"denyByDefault", jsonOf(true)},
+			{"strictPaths", jsonOf(true)},
+			{"strictGuards", jsonOf(true)},
+			{"preserveHost", jsonOf(true)},
+			{"errors", jsonOf(resource.ErrorsJSON)},
+		},
+		"service": {{"requestTimeout", jsonOf("15m")}, {"retries", jsonOf(1)}},
+		"module":  {{"edition", jsonOf(resource.Edition2027)}},
+	},
+}
+
+// edition is a use of [editionKey]. The zero value is that of a file without one.
+type edition struct {
+	name string
+	line int
+}
+
+// readEdition finds the edition of a file. It may follow the resources, or be in another of the file's documents.
+func (l *loader) readEdition(trees []*yaml.Node) (found edition) {
+	for _, tree := range trees {
+		if tree.Kind != yaml.MappingNode {
+			continue
+		}
+		for pair := range slices.Chunk(tree.Content, 2) {
+			if pair[0].Value != editionKey {
+				continue
+			}
+			name, err := l.convert.field(&resource.Field{Type: "int"}, pair[1])
+			found = edition{string(name), pair[0].Line}
+			if err != nil || editions[found.name] == nil {
+				l.fail(found.line, "edition must be %d; a later one needs a newer DGate", resource.Edition2027)
+			}
+		}
+	}
+	return found
+}
+
+// fill adds the defaults of the fields that are not written in any of their spellings. A null counts as written,
+// which is the only way to leave preserveHost unset.
+func (e edition) fill(kind *resource.Kind, fields []member) []member {
+	for _, standard := range editions[e.name][kind.Name] {
+		written := slices.ContainsFunc(fields, func(m member) bool {
+			f, known := kind.FieldByName(m.name)
+			return known && f.Name == standard.name
+		})
+		if !written {
+			fields = append(fields, standard)
+		}
+	}
+	return fields
+}
+
+// checkEditions compares the files with each other, once their projects are known.
+func (l *loader) checkEditions() {
+	l.warnOfMixedEditions()
+	if l.reader.Env == nil { // the settings may be in variables
+		return
+	}
+	for _, n := range l.objs.Required() {
+		i := l.objs.index(n.Key())
+		if i < 0 {
+			continue
+		}
+		// Another project lists it, and would turn the settings off again.
+		if _, lacked := required.Complete(*l.objs[i].Object.(*resource.Namespace)); len(lacked) > 0 {
+			l.failAt(
+				l.objs[i], "%s lacks {%s}, which the edition at %s needs; add that, or list it alike in both projects",
+				n.Key(), strings.Join(lacked, ", "), n.Place,
+			)
+		}
+	}
+}
+
+func (l *loader) warnOfMixedEditions() {
+	stated := map[string]Resource{} // by project
+	for _, r := range slices.Backward(l.objs) {
+		if r.edition.name != "" {
+			stated[r.Metadata().Project] = r
+		}
+	}
+	warned := map[string]bool{}
+	for _, r := range l.objs {
+		other, found := stated[r.Metadata().Project]
+		if !found || r.edition.name == other.edition.name {
+			continue
+		}
+		// Users add their files to the package's project, whose own file has the settings written out.
+		packaged := r.Metadata().Project == resource.PackagedProject && resource.IsAsInstalled(r.Object)
+		if file, _ := splitPlace(r.Place); !packaged && !warned[file] {
+			warned[file] = true
+			l.warnings = append(l.warnings, lint.MixedEditions.At(
+				r.Key(), "", `this file has the older defaults, because "edition: %s" at %s holds only for that file`,
+				other.edition.name, other.editionPlace(),
+			))
+		}
+	}
+}
+
+func (r Resource) editionPlace() string {
+	file, _ := splitPlace(r.Place)
+	return fmt.Sprintf("%s:%d", file, r.edition.line)
+}
+
+func (rs Resources) index(key resource.Key) int {
+	return slices.IndexFunc(rs, func(r Resource) bool { return r.Key() == key })
+}
+
+// projectIn is a project's use of a namespace.
+type projectIn struct{ project, namespace string }
+
+// markRequirements marks the resources that have an edition, and whose project does not list their namespace.
+func (l *loader) markRequirements() {
+	listed := map[projectIn]bool{}
+	for _, r := range l.objs {
+		if key := r.Key(); key.Kind == "namespace" {
+			listed[projectIn{r.Metadata().Project, key.Name}] = true
+		}
+	}
+	for i, r := range l.objs {
+		if in := r.Key().Namespace; in != "" && r.edition.name != "" {
+			l.objs[i].requires = !listed[projectIn{r.Metadata().Project, in}]
+		}
+	}
+}
+
+// Required returns the namespaces that a project uses in a file with an edition, but does not list. Whoever stores the
+// resources has to meet these requirements.
+func (rs Resources) Required() (all required.Namespaces) {
+	index := map[string]int{}
+	for _, r := range rs {
+		if !r.requires {
+			continue
+		}
+		name := r.Key().Namespace
+		if _, found := index[name]; !found {
+			index[name] = len(all)
+			all = append(all, required.Namespace{Name: name, Place: r.editionPlace(), Routes: map[string]bool{}})
+		}
+		if n := &all[index[name]]; !slices.Contains(n.Projects, r.Metadata().Project) {
+			n.Projects = append(n.Projects, r.Metadata().Project)
+		}
+	}
+	for _, r := range rs {
+		i, found := index[r.Key().Namespace]
+		if found && r.Key().Kind == "route" && slices.Contains(all[i].Projects, r.Metadata().Project) {
+			all[i].Routes[r.Key().Name] = true
+		}
+	}
+	return all
+}
+
+// Implied returns the unlisted namespaces that storing the resources would add to an empty store.
+func (rs Resources) Implied() (namespaces Resources) {
+	for _, n := range rs.Required() {
+		if rs.index(n.Key()) < 0 {
+			namespaces = append(namespaces, Resource{Object: resource.SafeNamespace(n.Name), Place: n.Place})
+		}
+	}
+	return namespaces
+}

@@ -1,0 +1,92 @@
+package manifest
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+func TestEditionEqualsItsValuesWrittenOut(t *testing.T) {
+	const (
+		service = "services: [{name: s, urls: ['http://s']"
+		module  = "modules: [{name: m, payload: eA=="
+		strict  = ", strictPaths: true, strictGuards: true"
+	)
+	read := func(text string) resource.Object {
+		files, err := ReadUpload("f.yaml", []byte(text), "")
+		if err != nil {
+			t.Fatalf("%s: %v", text, err)
+		}
+		return files.Resources[0].Object
+	}
+	for written, added := range map[string]string{
+		service: ", retries: 1, requestTimeout: 15m",
+		service + ", retries: 0, requestTimeout: 0": "",
+		service + ", <<: {retries: 3}":              ", requestTimeout: 15m",
+		module:                                      ", edition: 2027",
+		module + ", edition: 2026":                  "",
+		"routes: [{name: r, paths: [/]":             "",
+		"namespaces: [{name: n":                     strict + ", denyByDefault: true, preserveHost: true, errors: json",
+		"namespaces: [{denyByDefault: false, preserveHost: false, errors: null": strict,
+	} {
+		want := read(written + added + "}]")
+		for _, form := range []string{"edition: 2027\nLIST", "LIST\nedition: '2027'", "LIST\n---\nedition: 2027"} {
+			text := strings.Replace(form, "LIST", written+"}]", 1)
+			if diff := cmp.Diff(want, read(text)); diff != "" {
+				t.Errorf("%s (-want +got):\n%s", text, diff)
+			}
+		}
+	}
+}
+
+func TestEditionHoldsForItsFile(t *testing.T) {
+	dir := unpack(t, `
+-- a.yaml --
+project: shop
+edition: 2027
+consumers: [{name: c, namespace: new}]
+-- b.yaml --
+services: [{name: s, urls: ['http://s']}, {name: t, urls: ['http://t']}]
+-- book.yaml --
+edition: 2
+title: of another program
+`)
+	files, err := Reader{Env: environment}.Read([]string{dir})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range files.Resources {
+		if s, ok := r.Object.(*resource.Service); ok && (s.Retries != 3 || s.RequestTimeout != 0) {
+			t.Errorf("the service has another file's defaults: %+v", s)
+		}
+	}
+	if got := files.Resources.Required(); len(got) != 1 || got[0].Name != "new" {
+		t.Errorf("required: %+v", got)
+	}
+	if len(files.Warnings) != 1 || files.Warnings[0].Rule != lint.MixedEditions {
+		t.Errorf("warnings: %v", files.Warnings)
+	}
+}
+
+func TestEditionMistakes(t *testing.T) {
+	const list = "\nconsumers: [{name: c}]\n"
+	for text, want := range map[string]string{
+		"edition: 2027":             "a.yaml:1: edition holds only for its own file",
+		"project: a\nedition: 2027": "a.yaml:2: edition holds only for its own file",
+		"edition: 2028" + list:      "a.yaml:1: edition must be 2027",
+		"edition:" + list:           "a.yaml:1: edition must be 2027",
+		"edition: [2027]" + list:    "a.yaml:1: edition must be 2027",
+
+		"project: a\nedition: 2027" + list + "-- b.yaml --\nproject: b\nnamespaces: [{}]": "default lacks {deny",
+	} {
+		dir := unpack(t, "-- a.yaml --\n"+text)
+		_, err := Reader{Env: environment, SeveralProjects: true}.Read([]string{dir})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: want %q, got %v", text, want, err)
+		}
+	}
+}

@@ -1,0 +1,132 @@
+// Package required decides what becomes of a namespace that files with an edition use, but do not list.
+//
+// Such a namespace must have the safe defaults. It is not a member of the files' project, because several projects may
+// share it, and because pruning a member would turn the settings off.
+package required
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// Namespace is a namespace that must have the safe defaults.
+type Namespace struct {
+	Name string
+	// Place is that of the first line "edition" that requires it, as file:line.
+	Place string
+	// Projects are those that require it. Files without a project count as the project "".
+	Projects []string
+	// Routes are the names of the routes that these projects list in it.
+	Routes map[string]bool
+}
+
+// Namespaces are all that some files require.
+type Namespaces []Namespace
+
+// Has reports whether key is that of a required namespace.
+func (all Namespaces) Has(key resource.Key) bool {
+	return slices.ContainsFunc(all, func(n Namespace) bool { return n.Key() == key })
+}
+
+// Key returns the key of the namespace.
+func (n Namespace) Key() resource.Key { return resource.Key{Kind: "namespace", Name: n.Name} }
+
+// RequiredBy reports whether the owner of a stored resource is one of the projects. Nobody's resources are not.
+func (n Namespace) RequiredBy(owner string) bool {
+	return owner != "" && slices.Contains(n.Projects, owner)
+}
+
+// Complete returns a namespace with the safe defaults turned on, and the settings that it lacked, in YAML. An explicit
+// preserveHost: false is a choice, and stays.
+func Complete(n resource.Namespace) (_ *resource.Namespace, lacked []string) {
+	for setting, present := range map[string]bool{
+		"denyByDefault: true": n.DenyByDefault,
+		"strictPaths: true":   n.StrictPaths,
+		"strictGuards: true":  n.StrictGuards,
+		"preserveHost: true":  n.PreserveHost != resource.Unset,
+		"errors: json":        n.Errors != "",
+	} {
+		if !present {
+			lacked = append(lacked, setting)
+		}
+	}
+	slices.Sort(lacked)
+	n.DenyByDefault, n.StrictPaths, n.StrictGuards = true, true, true
+	n.PreserveHost, n.Errors = cmp.Or(n.PreserveHost, resource.On), cmp.Or(n.Errors, resource.ErrorsJSON)
+	return &n, lacked
+}
+
+// Owners returns the project of each stored route that will stay in a namespace, by the route's name.
+type Owners func() (map[string]string, error)
+
+// Meet returns the namespace to store, with exactly its project, or nil if the stored one will do. stored is nil if
+// there is none. Meet fails if the missing settings would change the routes of another owner.
+func (n Namespace) Meet(stored *resource.Namespace, routes Owners) (*resource.Namespace, error) {
+	if stored == nil {
+		return resource.SafeNamespace(n.Name), nil
+	}
+	next, lacked := Complete(*stored)
+	// Pruning keeps any other namespace while it has resources, but resets this one. If it stayed a member, removing
+	// the line "edition" would turn its settings off.
+	if n.Name == resource.DefaultNamespace && n.RequiredBy(stored.Project) {
+		next.Project = ""
+	}
+	if len(lacked) > 0 {
+		return next, n.checkOwners(stored, lacked, routes)
+	}
+	if next.Project == stored.Project {
+		return nil, nil
+	}
+	return next, nil
+}
+
+func (n Namespace) checkOwners(stored *resource.Namespace, lacked []string, routes Owners) error {
+	owners, err := routes()
+	if err != nil {
+		return err
+	}
+	var others []string
+	for name, owner := range owners {
+		if !n.Routes[name] && !n.RequiredBy(owner) {
+			others = append(others, name)
+		}
+	}
+	if len(others) == 0 {
+		return nil
+	}
+	example := slices.Min(others)
+	if owner := owners[example]; owner != "" {
+		example += " of project " + owner
+	}
+	settings := strings.Join(lacked, ", ")
+	fix := fmt.Sprintf(`run "dgate-cli namespace set %s %s"`, n.Name, asArguments.Replace(settings))
+	if stored.Project != "" && !n.RequiredBy(stored.Project) {
+		fix = fmt.Sprintf("add {%s} to its entry in project %s", settings, stored.Project)
+	}
+	return resource.Errorf(
+		resource.Conflict,
+		"%s: the edition needs the safe defaults in %s, which would change routes that these files do not own, "+
+			"such as %s; if those are ready, %s; otherwise, use another namespace, or list this one with {%s}",
+		n.Place, n.Key(), example, fix, turnedOff.Replace(settings),
+	)
+}
+
+var (
+	asArguments = strings.NewReplacer(": ", "=", ", ", " ")
+	turnedOff   = strings.NewReplacer("true", "null", "json", "null")
+)
+
+// Warnings reports the steps that stay although the project has removed the entry that listed them.
+func (n Namespace) Warnings(stored *resource.Namespace) lint.Findings {
+	if stored == nil || !n.RequiredBy(stored.Project) || len(stored.Steps()) == 0 {
+		return nil
+	}
+	return lint.Findings{lint.StillInEffect.At(
+		n.Key(), "", "%s is no longer listed, but keeps its steps; to remove them, list it with use: []", n.Key(),
+	)}
+}
