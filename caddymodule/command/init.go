@@ -78,7 +78,7 @@ func next(dir string) string {
 // writeProject writes the files of a new project to dir and returns their names. If any of them already exists, it
 // fails without writing anything.
 func writeProject(dir string) (names []string, err error) {
-	files := map[string][]byte{declarations: []byte(types.Declarations)}
+	files := map[string][]byte{declarations: []byte(types.Declarations + types.Edition2027)}
 	if files[schemas.FileName], err = schemas.File(); err != nil {
 		return nil, err
 	}

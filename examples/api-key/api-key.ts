@@ -5,8 +5,8 @@ import { getSecret } from "dgate/secret";
 export const requestModifier: DGate.RequestModifier = (ctx) => {
   const { headers } = ctx.request();
   const key = getSecret("api-key");
-  if (key === null || !timingSafeEqual(headers.get("X-API-Key"), key)) {
+  if (key === null || !timingSafeEqual(headers.get("X-API-Key") ?? "", key)) {
     return new Response("a valid X-API-Key is needed\n", { status: 401 });
   }
-  headers.del("X-API-Key");
+  headers.delete("X-API-Key");
 };

@@ -1,11 +1,8 @@
 project: api-key
-namespaces:
-  - { name: default, denyByDefault: true, strictPaths: true, strictGuards: true, preserveHost: true, errors: json }
+edition: 2027
 services:
   - name: reports
     urls: [http://localhost:8081]
-    requestTimeout: 15m
-    retries: 1
 secrets:
   - name: api-key
     data: "{env.API_KEY}"

@@ -1,3 +1,4 @@
 project: cluster
+edition: 2027
 namespaces:
-  - { name: default, denyByDefault: true, strictPaths: true, strictGuards: true, preserveHost: true, errors: json }
+  - name: default

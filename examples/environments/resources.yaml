@@ -1,12 +1,8 @@
 project: shop
+edition: 2027
 namespaces:
   # Without a name, this is the namespace of -n.
-  - denyByDefault: true
-    strictPaths: true
-    strictGuards: true
-    preserveHost: true
-    errors: json
-    use: [key-auth: {}]
+  - use: [key-auth: {}]
 domains:
   - { name: shop, patterns: "{env.HOSTS}", tls: "off" }
 services:

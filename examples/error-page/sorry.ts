@@ -3,7 +3,7 @@ export const errorHandler: DGate.ErrorHandler = (ctx, error) => {
   console.error(ctx.id, error);
   const response = ctx.response().status(503);
   response.headers.set("Retry-After", "30");
-  if (ctx.request().headers.get("Accept").includes("json")) {
+  if (ctx.request().headers.get("Accept")?.includes("json")) {
     response.json({ error: "We will be back soon.", id: ctx.id });
   } else {
     response.headers.set("Content-Type", "text/html; charset=utf-8");

@@ -1,12 +1,9 @@
 project: go-policy
-namespaces:
-  - { name: default, denyByDefault: true, strictPaths: true, strictGuards: true, preserveHost: true, errors: json }
+edition: 2027
 services:
   - name: files
     urls: [http://localhost:8081]
     identityHeaders: { X-User: sub } # the user that signed-url identifies
-    requestTimeout: 15m
-    retries: 1
 secrets:
   - name: link-key
     data: "{env.LINK_KEY}"

@@ -1,6 +1,5 @@
 project: hono
-namespaces:
-  - { name: default, denyByDefault: true, strictPaths: true, strictGuards: true, preserveHost: true, errors: json }
+edition: 2027
 modules:
   - name: app
     payloadFile: app.ts

@@ -1,7 +1,5 @@
 project: https
-namespaces:
-  - { name: ada, denyByDefault: true, strictPaths: true, strictGuards: true, preserveHost: true, errors: json }
-  - { name: bob, denyByDefault: true, strictPaths: true, strictGuards: true, preserveHost: true, errors: json }
+edition: 2027
 modules:
   - { name: shop, namespace: ada, payloadFile: shop.ts }
   - { name: shop, namespace: bob, payloadFile: shop.ts }

@@ -1,4 +1,5 @@
 project: llm
+edition: 2027
 secrets:
   - { name: openai, data: "{env.OPENAI_API_KEY}" }
   - { name: anthropic, data: "{env.ANTHROPIC_API_KEY}" }
@@ -7,11 +8,6 @@ services:
   - { name: anthropic, urls: ["{env.ANTHROPIC_URL}"], credential: { secret: anthropic, header: X-Api-Key } }
 namespaces:
   - name: default
-    denyByDefault: true
-    strictPaths: true
-    strictGuards: true
-    preserveHost: true
-    errors: json
     use:
       - key-auth: {}
       - rate-limit: { name: budget, limit: 2000000, window: month, count: tokens, plans: { heavy: 20000000 } }

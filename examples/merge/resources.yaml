@@ -1,6 +1,5 @@
 project: merge
-namespaces:
-  - { name: default, denyByDefault: true, strictPaths: true, strictGuards: true, preserveHost: true, errors: json }
+edition: 2027
 modules:
   - name: overview
     payloadFile: overview.ts

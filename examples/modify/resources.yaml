@@ -1,11 +1,8 @@
 project: modify
-namespaces:
-  - { name: default, denyByDefault: true, strictPaths: true, strictGuards: true, preserveHost: true, errors: json }
+edition: 2027
 services:
   - name: shop
     urls: [http://localhost:8081]
-    requestTimeout: 15m
-    retries: 1
 modules:
   - name: tenant
     payloadFile: tenant.ts

@@ -1,6 +1,5 @@
 project: url-shortener
-namespaces:
-  - { name: default, denyByDefault: true, strictPaths: true, strictGuards: true, preserveHost: true, errors: json }
+edition: 2027
 collections:
   - name: links
     schema:

@@ -6,7 +6,7 @@ export const requestHandler: DGate.RequestHandler = async (ctx) => {
   const response = ctx.response();
 
   if (request.method === "POST") {
-    const url = request.query.get("url");
+    const url = request.query.get("url") ?? "";
     const id = createHash("sha256").update(url).digest("base64rawurl").slice(0, 8);
     try {
       await addDocument({ collection: "links", id, data: { url } });

@@ -1,6 +1,5 @@
 project: worker
-namespaces:
-  - { name: default, denyByDefault: true, strictPaths: true, strictGuards: true, preserveHost: true, errors: json }
+edition: 2027
 modules:
   - name: worker
     payloadFile: worker.ts

@@ -13,7 +13,7 @@ export const requestModifier: DGate.RequestModifier = (ctx) => {
 
 // Changes the upstream's response.
 export const responseModifier: DGate.ResponseModifier = (ctx, upstream) => {
-  upstream.headers.del("X-Powered-By");
+  upstream.headers.delete("X-Powered-By");
 };
 
 // Responds if the upstream is unreachable, or another hook fails.

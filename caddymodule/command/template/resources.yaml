@@ -1,11 +1,11 @@
 # yaml-language-server: $schema=./dgate.schema.json
 project: PROJECT # what you remove from these files is removed from the gateway
-namespaces: # without a name, this is the namespace of these files: default, or that of "apply -n staging"
-  - denyByDefault: true # each route needs a guard, such as "use: [key-auth: {}]", or "public: true"
-    strictPaths: true # /Admin and /admin/ cannot avoid the authentication of /admin
-    strictGuards: true # no step serves a client before the guards have accepted it
-    preserveHost: true # upstreams without TLS get the client's Host header
-    errors: json # 404, 401 and other errors of the gateway have a JSON body
+edition: 2027 # the current defaults; write it in each file. Among them are these settings of the namespace:
+#   denyByDefault: true   each route needs a guard, such as "use: [key-auth: {}]", or "public: true"
+#   strictPaths: true     /Admin and /admin/ cannot avoid the authentication of /admin
+#   strictGuards: true    no step serves a client before the guards have accepted it
+#   preserveHost: true    upstreams without TLS get the client's Host header
+#   errors: json          404, 401 and other errors of the gateway have a JSON body
 modules:
   - name: hello
     payloadFile: hello.ts
@@ -28,7 +28,5 @@ services:
   - name: backend # a route proxies to it with "service: backend"
     urls: [http://localhost:3000]
     identityHeaders: { X-User: sub } # the caller that a guard has verified; clients cannot set it
-    requestTimeout: 15m # until the response headers; lower it unless clients use long polling or pause uploads
-    retries: 1 # a request that crashes an upstream reaches at most one more
-  - { name: stable, urls: [http://stable.example], requestTimeout: 15m, retries: 1 } # examples for the route proxy
-  - { name: beta, urls: [http://beta.example], requestTimeout: 15m, retries: 1 }
+  - { name: stable, urls: [http://stable.example] } # examples for the route proxy
+  - { name: beta, urls: [http://beta.example] }
