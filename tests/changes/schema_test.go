@@ -52,6 +52,7 @@ func TestSchemaAcceptsExamples(t *testing.T) {
 	const service = "services:\n- name: s\n  urls: [http://a]\n  "
 	files := []string{
 		"routes:",
+		"edition: 2027\nnamespaces: [{errors: null, preserveHost: null}]",
 		"namespaces: [{denyByDefault: '{env.DENY}'}]",
 		"services: [{name: {env.NAME}, urls: '{env.URLS}', retries: {env.N}, retryOn: [{env.CODES...}]}]",
 		service + "proxy: {health_checks: {passive: {max_fails: {env.N}}}}",

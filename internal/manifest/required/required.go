@@ -118,7 +118,7 @@ func (n Namespace) checkOwners(stored *resource.Namespace, lacked []string, rout
 
 var (
 	asArguments = strings.NewReplacer(": ", "=", ", ", " ")
-	turnedOff   = strings.NewReplacer("true", "null", "json", "null")
+	turnedOff   = strings.NewReplacer("preserveHost: true", "preserveHost: null", "true", "false", "json", "null")
 )
 
 // Warnings reports the steps that stay although the project has removed the entry that listed them.

@@ -114,6 +114,10 @@ func (s *Set) addField(properties Schema, kind *resource.Kind, f resource.Field)
 	default:
 		schema = s.withVariables(schema)
 	}
+	// For these two, only null declines the default of an edition.
+	if s.file && kind.Name == "namespace" && (f.Name == "errors" || f.Name == "preserveHost") {
+		schema = AnyOf(schema, Schema{"type": "null"})
+	}
 	properties[f.Name] = described(schema, f.Help, f.Default)
 	if !s.file {
 		return []string{f.Name}
