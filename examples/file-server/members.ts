@@ -16,6 +16,6 @@ export const responseModifier: DGate.ResponseModifier = async (ctx, upstream) =>
 };
 
 const user = (ctx: DGate.Context) => {
-  const [scheme, credentials] = ctx.request().headers.get("Authorization").split(" ");
+  const [scheme, credentials] = (ctx.request().headers.get("Authorization") ?? "").split(" ");
   return scheme === "Basic" ? atob(credentials).split(":")[0] : "";
 };
