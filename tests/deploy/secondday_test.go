@@ -31,6 +31,7 @@ func TestKubernetesSecondDay(t *testing.T) {
 		"--values="+tempFile(t, submatches("(?s)```yaml\n(controller:.*?)```", page)[0]),
 		"controller.service.ports[0].port=80,controller.service.ports[0].nodePort=30080",
 		"controller.service.annotations.a=b,controller.gatewayAnnotations.c=d")
+	url := "http://" + k.addressOf(namespace, "dgate") + "/app/x"
 	got := k.kubectl("get", "services", "-l", "gateway.networking.k8s.io/gateway-name=dgate",
 		"-o=jsonpath={..annotations.a} {..spec.ports[0].nodePort} {..spec.externalTrafficPolicy}")
 	if got += k.kubectl("get", "gateway/dgate", "-o=jsonpath=/{..annotations.c}"); got != "b 30080 Cluster/d" {
@@ -43,7 +44,6 @@ func TestKubernetesSecondDay(t *testing.T) {
 	inventory, _, _ := strings.Cut(page, "\n## Install")
 	followGuide(t, inventory)
 	k.kubectl("patch", "ingress/shop", "-p", `{"spec": {"ingressClassName": "dgate"}}`)
-	url := "http://" + k.addressOf(namespace, "dgate") + "/app/x"
 	awaitPath := func(want string) {
 		t.Helper()
 		eventually(t, want, func() error {
