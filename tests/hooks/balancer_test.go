@@ -86,10 +86,10 @@ func TestBalancerSeesInstances(t *testing.T) {
 		address := strings.TrimPrefix(ups[name].URL, "http://")
 		g.CLI("instance", "add", "app", address)
 		g.AwaitStatus(g.Site+"/all", http.StatusOK)
-		for _, path := range []string{"/all/x", "/one/x"} {
+		for path, host := range map[string]string{"/all/x": "app.test", "/one/x": address} {
 			e := g.Echo(harness.Request{URL: path})
 			got := strings.Join([]string{e.Upstream, e.Host, e.Path, e.Headers["Authorization"]}, " ")
-			if want := name + " app.test /base/x Bearer k1"; got != want {
+			if want := name + " " + host + " /base/x Bearer k1"; got != want {
 				t.Errorf("%s: got %q, want %q", path, got, want)
 			}
 		}

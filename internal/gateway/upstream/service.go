@@ -223,8 +223,8 @@ func (s *Service) scripted(u *url.URL, p *pool) (targets []*Target, _ error) {
 			seen[t.Dial] = true
 			own := *t
 			own.path, own.query, own.Transport.HTTP2 = chosen.path, chosen.query, chosen.Transport.HTTP2
-			if t.Dial == t.origin {
-				own.Host = chosen.Host
+			if t.Dial == chosen.Dial { // the URL names the host, also for TLS
+				own.Host, own.Transport.ServerName = chosen.Host, ""
 			}
 			targets = append(targets, &own)
 		}
