@@ -71,7 +71,7 @@ var knownBreaks = map[string]struct{ name, line string }{
 	"users share no public response":      {"hooks/none/use/jwt-cache/public-for-bob", "+upstream GET"},
 	"a DELETE fails at an idle close":     {"hooks/none/use/alone/dropped-delete", "+client status: 502"},
 	"a redirect leaves the prefix":        {"hooks/none/use/prefix/redirect-to-route", "+client Location:"},
-	"X-Forwarded-Proto is replaced":       {"hooks/own-proto/use/alone/forwarded", "-upstream X-Forwarded-Proto: https"},
+	"X-Forwarded-Proto is replaced":       {"hooks/own-proto/use/alone/forwarded", "-call 1 X-Forwarded-Proto: https"},
 	"fetch stops at a redirect":           {"hooks/fetch-read/use/alone/redirect", "-upstream GET /moved"},
 	"a hook deletes its own cookie":       {"hooks/own-cookie/modules/alone/headers", "-client Set-Cookie: own=1"},
 	"a customer gets two quotas":          {"hooks/none/use/quota/token", "-client status: 429"},

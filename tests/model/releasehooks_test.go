@@ -141,7 +141,8 @@ func (g *hookGateway) serveUpstream(w http.ResponseWriter, r *http.Request) {
 	g.mu.Lock()
 	e, earlier := g.current, len(g.arrivals)
 	line := fmt.Sprintf("upstream %s %s %q\n", r.Method, r.RequestURI, body)
-	g.arrivals = append(g.arrivals, line+headerLines("upstream", r.Header))
+	// The number makes each line unique, without which the diff would include lines that have not changed.
+	g.arrivals = append(g.arrivals, line+headerLines(fmt.Sprint("call ", earlier+1), r.Header))
 	g.mu.Unlock()
 
 	// A GET is not dropped, because whether it is sent again depends on the connections that happen to be idle.
