@@ -74,6 +74,9 @@ func applyBodyOf(changes []change.Change, all change.Results) adminapi.Applied {
 
 func (c *call) planAll(changes []change.Change) (body adminapi.Applied, warnings lint.Findings, err error) {
 	plan, err := c.plan(changes)
+	if err == nil && change.IsUnattended(c.r.Context()) {
+		err = change.MarkOld(c.db, changes, plan.Warnings, c.plan)
+	}
 	return c.planBody(changes, plan), plan.Warnings, err
 }
 
@@ -84,7 +87,7 @@ func (c *call) planBody(changes []change.Change, plan change.Plan) adminapi.Appl
 	for i, p := range plan.Each {
 		one := outcome(changes[i], p.Created, p.Changed)
 		one.Version, one.Fields = p.Version, p.Differences
-		one.Uncompared, one.Uncompiled = p.Uncompared, p.Uncompiled
+		one.Uncompared, one.Uncompiled, one.Copied = p.Uncompared, p.Uncompiled, p.Copied
 		for _, key := range p.Displaces {
 			one.Displaces = append(one.Displaces, key.Name)
 		}

@@ -35,6 +35,7 @@ func readTrial(rawQuery string) (*candidate.Record, error) {
 	for _, pair := range [...][2]string{
 		{"step", "canary"},
 		{"max4xx", "canary"},
+		{"expect", "canary"},
 		{"minRequests", "step"},
 		{"conclusive", "step"},
 		{"maxUndecided", "rehearse"},
@@ -68,7 +69,7 @@ func ignoredParameters(query url.Values) (warnings lint.Findings) {
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		switch name {
 		case "rehearse", "maxUndecided", "canary", "step", "minRequests", "max4xx", "id", "namespace", "strict",
-			"ignore", "canaryBy", "maxLatency", "acceptUntested", "conclusive",
+			"ignore", "canaryBy", "maxLatency", "acceptUntested", "conclusive", "expect",
 			"consistency", "index", "dryRun":
 		case "maxErrors":
 			if query.Get("canary") == "" {
@@ -127,6 +128,17 @@ func readCanary(query url.Values) (*candidate.Record, error) {
 			return nil, resource.Errorf(resource.BadRequest, "maxLatency must be from 1ms to 24h, not %q", text)
 		}
 		r.MaxLatency = limit
+	}
+	for _, text := range query["expect"] {
+		expected, ok := candidate.ParseExpectation(text)
+		if !ok {
+			return nil, resource.Errorf(
+				resource.BadRequest,
+				"expect must be a resource and a status, such as route/shop/cart:401, not %q",
+				text,
+			)
+		}
+		r.Expected = append(r.Expected, expected)
 	}
 	if query.Get("step") == "" {
 		if len(shares) > 1 {

@@ -136,6 +136,9 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 	if c.r.Header.Get("X-DGate-Show-Values") == "true" {
 		c.r = c.r.WithContext(change.WithDetails(c.r.Context()))
 	}
+	if c.r.Header.Get("X-DGate-Unattended") == "true" {
+		c.r = c.r.WithContext(change.Unattended(c.r.Context()))
+	}
 	if err := c.readStrict(); err != nil {
 		return nil, err
 	}

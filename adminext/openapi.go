@@ -41,6 +41,7 @@ var parameters = map[string]struct{ typ, help string }{
 	"credentials":    {"string", "restore or keep. Required if secrets, keys or tokens were changed or deleted."},
 	"dryRun":         {"boolean", "Only report the changes."},
 	"errors":         {"boolean", "Only errors."},
+	"expect":         {"string", "A response that does not count against a canary, such as route/shop/cart:401."},
 	"expiresAt":      {"string", "Expiry of the document: a date, or an RFC 3339 time."},
 	"force":          {"boolean", "Remove the member even if that leaves no quorum."},
 	"format":         {"string", "json (default) or csv."},

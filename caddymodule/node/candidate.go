@@ -99,10 +99,12 @@ func (n *Node) sumCounts(t *gateway.Candidate) *candidate.Report {
 	if rec.Aborted == "" && t.Problem != nil {
 		r.State, r.Reason = candidate.Broken, t.Problem.Error()
 	}
-	if r.Nodes = append(r.Nodes, n.Store.ID()); over && !t.Tally.Idle() {
+	idle := t.Tally.Idle()
+	all := []candidate.Counts{t.Tally.Counts()}
+	awaitsCoverage := rec.Unattended && rec.Mode == candidate.Rehearsal && all[0].Coverage == nil
+	if r.Nodes = append(r.Nodes, n.Store.ID()); over && (!idle || awaitsCoverage) {
 		r.Missing = append(r.Missing, n.Store.ID())
 	}
-	all := []candidate.Counts{t.Tally.Counts()}
 	n.peerCounts.mu.Lock()
 	defer n.peerCounts.mu.Unlock()
 	for _, other := range n.Store.Others() {
@@ -157,7 +159,11 @@ func (n *Node) followCandidate(ctx context.Context, t *gateway.Candidate) {
 		t.Tally.SetEarlier(earlier)
 	}
 	if t.Record.Mode == candidate.Rehearsal {
-		t.Tally.SetInUse(n.changesInUse(ctx, t))
+		inUse := n.changesInUse(ctx, t)
+		t.Tally.SetInUse(inUse)
+		if t.Record.Unattended {
+			t.Tally.SetCoverage(n.coverage(ctx, t, inUse))
+		}
 	}
 	for last := t.Record; ctx.Err() == nil; t = n.Gateway.Table().Candidate(id) {
 		if pilot != nil && (t == nil || t.Record.Aborted != "") {

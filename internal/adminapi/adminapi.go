@@ -28,6 +28,8 @@ type Effect struct {
 	Uncompared []string `json:"uncompared,omitempty"`
 	// Uncompiled is set for a module that the dry run of a read token has not compiled.
 	Uncompiled bool `json:"uncompiled,omitempty"`
+	// Copied is set in a dry run if files agree with a manual change for the first time. Applying them records that.
+	Copied bool `json:"copied,omitempty"`
 	// Displaces names the stored resources of the same kind and namespace that conflict with this one; in comparisons
 	// only.
 	Displaces []string `json:"displaces,omitempty"`

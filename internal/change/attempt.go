@@ -171,6 +171,9 @@ func (a *attempt) store(ctx context.Context, warnings lint.Findings) (Results, e
 	if err := a.recordOwnEdits(ctx); err != nil {
 		return Results{}, err
 	}
+	if err := a.recordCopiedEdits(ctx); err != nil {
+		return Results{}, err
+	}
 	return a.propose(ctx, warnings)
 }
 

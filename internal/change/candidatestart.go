@@ -74,7 +74,7 @@ func (a *attempt) try(ctx context.Context, c *candidate.Record) (Results, error)
 		return Results{}, err
 	}
 	recordStrict(ctx, c)
-	c.Deployment = state.OriginOf(ctx).Deploys()
+	c.Deployment, c.Unattended = state.OriginOf(ctx).Deploys(), IsUnattended(ctx)
 	ops, action, err := a.place(c, others)
 	if err != nil {
 		return Results{}, err
@@ -143,7 +143,8 @@ func (w *Writer) resealed(ctx context.Context, others []*Candidate) sealing {
 
 // pin makes the operations ones for what is stored now, and notes what they would do.
 func (a *attempt) pin(c *candidate.Record) error {
-	c.Changes = nil
+	c.Changes, c.Project = nil, ""
+	var projects []string
 	err := a.db.View(func(r *state.Reader) error {
 		for i, op := range a.ops {
 			p, err := planned(r, op, resource.Differences)
@@ -160,15 +161,18 @@ func (a *attempt) pin(c *candidate.Record) error {
 			if err != nil {
 				return err
 			}
-			if project := cmp.Or(resource.ProjectOf(op.Data), resource.ProjectOf(stored.Data)); c.Changes == nil {
-				c.Project = project
-			} else if project != c.Project {
-				c.Project = ""
+			// The files of a project can change the settings of a namespace without owning it.
+			project := cmp.Or(resource.ProjectOf(op.Data), resource.ProjectOf(stored.Data))
+			if project != "" || op.Key.Kind != "namespace" {
+				projects = append(projects, project)
 			}
 			c.Changes = append(c.Changes, describe(op, p.Created))
 		}
 		return nil
 	})
+	if projects = slices.Compact(projects); len(projects) == 1 {
+		c.Project = projects[0]
+	}
 	if err == nil && len(c.Changes) == 0 {
 		return resource.Errorf(resource.BadRequest, "the candidate has no changes")
 	}

@@ -92,6 +92,7 @@ type drift struct {
 	now     state.Record       // without data if the resource does not exist
 	earlier []state.Record     // the versions that the changes have replaced, newest first
 	last    *state.Transaction // the newest of the changes, or nil
+	copied  uint64             // the manual change that the files have agreed with, which counts as deployed
 	created bool               // whether the oldest of them has created the resource
 	settled bool               // whether the history reaches back to a deployment
 }
@@ -112,6 +113,9 @@ func (a *attempt) overwrittenEdits() (warnings lint.Findings, _ error) {
 		watched := member || resource.MustKind(key.Kind).Credential || suspended(rec)
 		if alters && watched {
 			drifts[key] = &drift{next: c.Object, now: rec}
+			if _, err := readJSON(a.db, copiedKey(key), &drifts[key].copied); err != nil {
+				return nil, err
+			}
 		}
 	}
 	if len(drifts) == 0 {
@@ -162,7 +166,8 @@ func readDrifts(r *state.Reader, drifts map[resource.Key]*drift) error {
 			}
 			if d.settled, err = deployed(); err != nil {
 				return err
-			} else if d.settled {
+			}
+			if d.settled = d.settled || t.Index == d.copied; d.settled {
 				open--
 				continue
 			}

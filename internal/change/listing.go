@@ -21,6 +21,7 @@ const (
 	listings = "resource" // a listing for each resource that a file has ever listed
 	loaders  = "node"     // for each node, by listing name, the serial of the edition that it loaded last
 	withheld = "canary"   // for each resource, a listing of the editions in canaries that were not promoted
+	copied   = "copied"   // see [copiedKey]
 )
 
 // listing records the editions of one resource that resource files have had.

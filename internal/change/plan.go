@@ -30,6 +30,8 @@ type Planned struct {
 	Uncompared []string
 	// Uncompiled is set for a module that [Writer.Preview] did not compile.
 	Uncompiled bool
+	// Copied is set if files agree with a manual change for the first time. Applying them records that.
+	Copied bool
 	// Displaces are the stored resources that the change conflicts with. Only [Writer.Compare] sets it.
 	Displaces []resource.Key
 }
@@ -63,11 +65,16 @@ func (w *Writer) Plan(ctx context.Context, changes ...Change) (Plan, error) {
 	if err := a.found.err(); err != nil {
 		return Plan{Warnings: warnings}, err
 	}
+	copies, err := a.copiedEdits(ctx, a.ops)
+	if err != nil {
+		return Plan{}, err
+	}
 	p := Plan{Warnings: warnings, Each: make([]Planned, len(changes))}
 	err = a.db.View(func(r *state.Reader) error {
 		p.Index = r.Index()
 		for i, op := range a.ops {
 			p.Each[i], err = planned(r, op, ComparerOf(ctx))
+			_, p.Each[i].Copied = copies[op.Key]
 			if p.Each[i].Created && ctx.Value(detailsKey{}) != nil {
 				p.Each[i].Differences, err = createdFields(op, resource.Details)
 			}

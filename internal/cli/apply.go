@@ -51,10 +51,19 @@ type fileInput struct {
 	prune    bool
 	replace  bool // only apply has this flag
 	adopt    bool
+
+	check func(manifest.Files) error // if set, it can refuse the files before anything is sent
 }
 
 // register adds them. -f is --follow elsewhere; here it is the file.
 func (f *fileInput) register(s *session, cmd *cobra.Command) {
+	f.registerSources(s, cmd)
+	cmd.Flags().BoolVar(&f.prune, "prune", false, "delete resources that the files do not list")
+	s.strictFlag(cmd)
+}
+
+// registerSources adds those that deploy has too.
+func (f *fileInput) registerSources(s *session, cmd *cobra.Command) {
 	cmd.Flags().StringArrayVarP(
 		&f.names, "file", "f", nil, "resource `file`, directory, pattern such as '*.yaml', or -; may be repeated",
 	)
@@ -63,9 +72,7 @@ func (f *fileInput) register(s *session, cmd *cobra.Command) {
 		"environment `variable` that {env.…} may expand in any value, such as urls; may be repeated",
 	)
 	cmd.Flags().StringSliceVar(&f.envfiles, "envfile", nil, envfile.Usage)
-	cmd.Flags().BoolVar(&f.prune, "prune", false, "delete resources that the files do not list")
 	cmd.Flags().BoolVar(&f.adopt, "adopt", false, "take over listed resources that belong to another project")
-	s.strictFlag(cmd)
 	s.showValuesFlag(cmd)
 	cmd.Flags().BoolVar(&s.flags.follow, "follow", s.flags.follow, "follow redirects (env DGATE_FOLLOW_REDIRECTS)")
 }
@@ -101,7 +108,11 @@ requests or settings do not count. --wait exits with 0 if the canary is promoted
 					return err
 				}
 				if !p.differs() {
-					return s.checkCanaries(cmd.Context(), client, p, in.prune, try.wanted())
+					err := s.checkCanaries(cmd.Context(), client, p, in.prune, try.wanted())
+					if err != nil || try.rehearse != 0 {
+						return err
+					}
+					return p.recordCopies(cmd.Context(), client)
 				}
 				if try.wanted() {
 					return try.run(s, cmd, client, p)
@@ -205,6 +216,12 @@ func (f *fileInput) withPlan(
 	for _, name := range files.Passed {
 		fmt.Fprintf(s.stderr, "skipped: %s lists no resources\n", name)
 	}
+	if f.check != nil {
+		if err := f.check(files); err != nil {
+			return err
+		}
+	}
+	s.warn(projectElsewhere(files, s.flags.namespace)...)
 	client, err := s.client(cmd.Flags().Changed)
 	if err != nil {
 		return err
@@ -288,6 +305,15 @@ func (p *plan) differs() bool { return differs(p.effects) }
 
 func differs(effects *adminclient.Effects) bool {
 	return slices.ContainsFunc(effects.Each, func(e adminapi.Effect) bool { return e.Action != adminapi.Unchanged })
+}
+
+// recordCopies applies a plan without differences if its files have copied a manual change. The server then knows
+// that their next edit of it overwrites nothing.
+func (p *plan) recordCopies(ctx context.Context, client *adminclient.Client) (err error) {
+	if slices.ContainsFunc(p.effects.Each, func(e adminapi.Effect) bool { return e.Copied }) {
+		_, err = p.apply(ctx, client, func(...lint.Finding) {})
+	}
+	return err
 }
 
 // guarded are the operations for what the plan was made on, and for nothing later. What is as it

@@ -89,11 +89,7 @@ func (s *session) candidateCall(method string, path ...string) adminclient.Call 
 // checkCanaries warns if files that match the stored resources differ from a running canary, as they do after its
 // commit was reverted. With fail, that is an error.
 func (s *session) checkCanaries(ctx context.Context, client *adminclient.Client, p *plan, prune, fail bool) error {
-	var all []candidate.Report
-	// older servers lack the endpoint
-	if data, err := client.Data(ctx, adminclient.Get(nil, "candidates")); err == nil {
-		_ = json.Unmarshal(data, &all)
-	}
+	all, _ := client.Candidates(ctx) // older servers lack the endpoint
 	listed, namespaces := map[string]bool{}, map[string]bool{s.flags.namespace: true}
 	for _, e := range p.effects.Each {
 		listed[nameOf(e.Kind, e.Key)], namespaces[e.Key["namespace"]] = true, true

@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -23,4 +25,20 @@ func (s *session) checkGuards(ctx context.Context, client *adminclient.Client, f
 		}
 		return namespace, nil
 	})
+}
+
+// projectElsewhere reports files whose project names another namespace than the selected one, as an export does.
+func projectElsewhere(files manifest.Files, selected string) lint.Findings {
+	namespace, name, qualified := strings.Cut(files.Project, "/")
+	if !qualified {
+		namespace, name = resource.DefaultNamespace, files.Project
+	}
+	if name == "" || selected == "" || selected == namespace {
+		return nil
+	}
+	return lint.Findings{lint.ProjectElsewhere.New(
+		`the files belong to the namespace %s, and change it even with -n %s: write "project: %s", and remove `+
+			`"namespace: %[1]s" from the resources and "name: %[1]s" from the namespace, as export --portable does`,
+		namespace, selected, name,
+	)}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -19,6 +20,7 @@ type export struct {
 	namespace          string // or everywhere
 	dir, project       string
 	documents, secrets bool
+	portable           bool
 }
 
 func (s *session) exportCommand() *cobra.Command {
@@ -54,6 +56,9 @@ The output is collected in a temporary file, so a failed export writes nothing.`
 			}
 			defer client.Close()
 			e.namespace = cmp.Or(s.flags.namespace, everywhere)
+			if e.portable && e.namespace == everywhere {
+				return errors.New("--portable exports one namespace: select it with -n")
+			}
 			if cmd.Flags().Changed("project") {
 				// The file names the namespace too, so it is the same project with and without -n.
 				namespace := strings.TrimPrefix(e.namespace, everywhere)
@@ -66,6 +71,7 @@ The output is collected in a temporary file, so a failed export writes nothing.`
 	}
 	cmd.Flags().StringVar(&e.dir, "dir", "", "output `directory`; created if needed")
 	cmd.Flags().StringVar(&e.project, "project", "", "declare the project with this `name`, and omit other projects")
+	cmd.Flags().BoolVar(&e.portable, "portable", false, "name no namespace, so that the files can be applied to any")
 	cmd.Flags().BoolVar(&e.documents, "documents", false, "export documents too")
 	cmd.Flags().BoolVar(&e.secrets, "secrets", true, "export secrets, without their values")
 	return cmd
@@ -77,9 +83,12 @@ const exportAttempts = 3
 var errInconsistent = errors.New("resources are changing during the export; try again")
 
 func (e *export) run(ctx context.Context, s *session, client *adminclient.Client, asJSON bool) error {
-	status := s.statusLine()
+	status, w := s.statusLine(), manifest.Writer{JSON: asJSON, Dir: e.dir, Project: e.project}
+	if e.portable {
+		w.Portable, w.Namespace, w.Project = true, e.namespace, e.project[strings.Index(e.project, "/")+1:]
+	}
 	for attempt := 1; ; attempt++ {
-		out := newOutputFile(e.dir, e.project, asJSON)
+		out := newOutputFile(w)
 		err := e.read(ctx, client, func(obj resource.Object) error {
 			status.set("exporting resource %d", out.count+1)
 			return out.add(obj)

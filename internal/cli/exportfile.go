@@ -32,13 +32,12 @@ type moduleFile struct {
 	code []byte
 }
 
-func newOutputFile(dir, project string, asJSON bool) *outputFile {
-	o := &outputFile{dir: dir, name: "resources.yaml"}
-	if asJSON {
+func newOutputFile(w manifest.Writer) *outputFile {
+	o := &outputFile{dir: w.Dir, name: "resources.yaml"}
+	if w.JSON {
 		o.name = "resources.json"
 	}
-	w := manifest.Writer{JSON: asJSON, Dir: dir, Project: project}
-	if dir != "" {
+	if w.Dir != "" {
 		w.File = func(name string, code []byte) error {
 			o.modules = append(o.modules, moduleFile{name, code})
 			return nil
@@ -100,7 +99,7 @@ func (o *outputFile) discard() { o.body.close() }
 
 // writeDir writes resources, in any order, into a directory.
 func (s *session) writeDir(dir, project string, objs []resource.Object) error {
-	out := newOutputFile(dir, project, false)
+	out := newOutputFile(manifest.Writer{Dir: dir, Project: project})
 	defer out.discard()
 	for _, obj := range inDependencyOrder(objs) {
 		if err := out.add(obj); err != nil {

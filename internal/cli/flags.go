@@ -31,6 +31,7 @@ type flags struct {
 
 	findings lint.Options // only for commands that change resources
 
+	unattended bool // only for deploy
 	showBodies bool // only for commands that report on a rehearsal
 	showValues bool // only for commands that print a plan
 
@@ -100,7 +101,7 @@ func (s *session) client(given func(flag string) bool) (*adminclient.Client, err
 	if !given("show-values") {
 		s.flags.showValues = s.terminal
 	}
-	options.ShowValues = s.flags.showValues
+	options.ShowValues, options.Unattended = s.flags.showValues, s.flags.unattended
 	options.Trace, options.Findings, options.Warn = s.trace(), s.flags.findings, s.warn
 	return adminclient.New(options)
 }

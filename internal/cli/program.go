@@ -26,6 +26,7 @@ const (
 	exitFailure      = 1
 	exitDifferences  = 2 // diff or a rehearsal found some
 	exitAborted      = 2 // the canary that apply has waited for
+	exitStopped      = 2 // deploy has found a reason not to go on
 	exitInconclusive = 4 // a rehearsal has found no differences, but there may be some
 	exitIncomplete   = 2 // import has left something out
 	exitNoTopic      = 3
@@ -163,7 +164,7 @@ func (s *session) rootCommand() *cobra.Command {
 	}
 	root.AddCommand(s.nounCommands()...)
 	root.AddCommand(s.applyCommand(), s.candidateCommand(), s.diffCommand(), s.exportCommand(), s.importCommand())
-	root.AddCommand(s.historyCommand(), s.revertCommand(), s.rollbackCommand())
+	root.AddCommand(s.deployCommand(), s.historyCommand(), s.revertCommand(), s.rollbackCommand())
 	root.AddCommand(s.nodeCommands()...)
 	root.AddCommand(s.backupCommand(), s.restoreCommand(), s.versionCommand())
 	root.SetHelpCommand(helpCommand(root))

@@ -2,9 +2,9 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
@@ -17,23 +17,27 @@ func (s *session) abortCandidatesOf(ctx context.Context, client *adminclient.Cli
 	if project == "" {
 		return errors.New(`--replace needs files that declare a project, as in "project: shop"; nothing was applied`)
 	}
-	var all []candidate.Report
-	data, err := client.Data(ctx, adminclient.Get(nil, "candidates"))
-	if err == nil {
-		err = json.Unmarshal(data, &all)
-	}
+	all, err := client.Candidates(ctx)
 	if err != nil {
-		return fmt.Errorf("--replace: list the candidates: %w", err)
+		return fmt.Errorf("list the candidates: %w", err)
 	}
 	for _, r := range all {
-		if active := r.State == candidate.Running || r.Pending; !active || r.Project != project {
+		if !isActive(&r) || r.Project != project {
 			continue
 		}
 		if _, err := client.Abort(ctx, r.ID); err == nil {
 			fmt.Fprintf(s.stderr, "aborted the earlier %s of project %s\n", oneLine(r.Mode), project)
 		} else if resource.CodeOf(err) != resource.NotFound {
-			return fmt.Errorf("--replace: abort the %s: %w", r.Mode, err)
+			return fmt.Errorf("abort the earlier %s: %w", r.Mode, err)
 		}
 	}
 	return nil
+}
+
+// isActive reports whether a candidate is running, or is a rehearsal whose deploy command may still go on to a canary.
+func isActive(r *candidate.Report) bool {
+	if r.Unattended && r.State == candidate.Over && r.Ends != nil {
+		return time.Since(*r.Ends) < finalGrace+5*reportPause
+	}
+	return r.State == candidate.Running || r.Pending
 }

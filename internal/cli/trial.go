@@ -175,25 +175,15 @@ func (t *trial) unsupported(cmd *cobra.Command, r *candidate.Report) string {
 
 // run tries the changes of a plan.
 func (t *trial) run(s *session, cmd *cobra.Command, client *adminclient.Client, p *plan) error {
-	if len(p.parts) > 1 {
-		return errors.New("too many changes for one candidate: make fewer at a time")
-	}
-	if err := p.checkOmitted(cmd.Context(), client); err != nil {
-		return err
-	}
-	ops := divide.Pick(p.guarded(), slices.Sorted(slices.Values(p.parts[0])))
 	ctx := cmd.Context()
 	if t.canary == "" || t.wait { // before the candidate exists, so that a canceled job cannot leave it behind
 		var stop context.CancelFunc
 		ctx, stop = signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 		defer stop()
 	}
-	report, err := client.Try(cmd.Context(), ops, t.query(cmd))
-	if code := resource.CodeOf(err); code == resource.BadRequest || code == resource.Conflict {
-		return err // it is about the candidate, and not about a resource
-	}
+	report, err := p.try(cmd.Context(), client, t.query(cmd))
 	if err != nil {
-		return p.refused(err)
+		return err
 	}
 	w := &waiter{session: s, cmd: cmd, client: client, report: report}
 	if t.canary == "" {
@@ -222,4 +212,20 @@ func (t *trial) run(s *session, cmd *cobra.Command, client *adminclient.Client, 
 		return w.canary(ctx, t.deadline)
 	}
 	return nil
+}
+
+// try starts a rehearsal or a canary of the plan.
+func (p *plan) try(ctx context.Context, client *adminclient.Client, query url.Values) (*candidate.Report, error) {
+	if len(p.parts) > 1 {
+		return nil, errors.New("too many changes for one candidate: make fewer at a time")
+	}
+	if err := p.checkOmitted(ctx, client); err != nil {
+		return nil, err
+	}
+	ops := divide.Pick(p.guarded(), slices.Sorted(slices.Values(p.parts[0])))
+	report, err := client.Try(ctx, ops, query)
+	if code := resource.CodeOf(err); err == nil || code == resource.BadRequest || code == resource.Conflict {
+		return report, err // such an error is about the candidate, and not about a resource
+	}
+	return nil, p.refused(err)
 }

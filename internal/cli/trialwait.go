@@ -81,8 +81,8 @@ func progress(r *candidate.Report) string {
 	)
 }
 
-// rehearsal waits for the end of a rehearsal, and prints what it has found. It ends with ctx.
-func (w *waiter) rehearsal(ctx context.Context, accept string) error {
+// endOfRehearsal waits for the final report of a rehearsal. It ends the rehearsal if ctx ends first.
+func (w *waiter) endOfRehearsal(ctx context.Context) error {
 	var over time.Time // by this clock, which may differ from the server's
 	err := w.until(ctx, func(r *candidate.Report) bool {
 		if r.State == candidate.Over && over.IsZero() {
@@ -98,7 +98,12 @@ func (w *waiter) rehearsal(ctx context.Context, accept string) error {
 		}
 		return errors.Join(w.printReport(w.cmd, latest), exitError{exitFailure, "the rehearsal was ended early"})
 	}
-	if err != nil {
+	return err
+}
+
+// rehearsal waits for the end of a rehearsal, and prints what it has found.
+func (w *waiter) rehearsal(ctx context.Context, accept string) error {
+	if err := w.endOfRehearsal(ctx); err != nil {
 		return err
 	}
 	if err := w.printReport(w.cmd, w.report); err != nil {
@@ -186,6 +191,7 @@ func (w *waiter) giveUp(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("the canary may still be running; stop it with %s candidate abort: %w", w.program.Name, err)
 	}
+	w.report = r
 	r.State, r.Reason = candidate.Aborted, cmp.Or(r.Reason, strings.TrimSuffix(why+"; "+r.Waiting, "; "))
 	if err := w.printReport(w.cmd, r); err != nil {
 		return err

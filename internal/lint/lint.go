@@ -53,6 +53,8 @@ type Finding struct {
 	Field string `json:"field,omitempty"`
 	// Message can be read without the other fields.
 	Message string `json:"message"`
+	// Old is set in the plan of an unattended deployment if the live configuration has the same finding.
+	Old bool `json:"old,omitempty"`
 }
 
 // Resource is a [resource.Key] as the admin API shows it.
@@ -85,7 +87,7 @@ func (r Rule) New(format string, args ...any) Finding {
 
 // At returns a finding about a field of a resource. The message must name the resource itself.
 func (r Rule) At(key resource.Key, field, format string, args ...any) Finding {
-	return Finding{r, Resource(key), field, fmt.Sprintf(format, args...)}
+	return Finding{Rule: r, Resource: Resource(key), Field: field, Message: fmt.Sprintf(format, args...)}
 }
 
 // Findings is a list of warnings, in the order in which they are shown.

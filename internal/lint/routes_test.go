@@ -91,12 +91,13 @@ func TestParameterFindings(t *testing.T) {
 	route := Resource{"route", "shop", "r"}
 	want := Findings{
 		{
-			"missing-parameter", route, "use[0].when",
-			"route r: use[0] ignores {path.uid} in when, because path /{id}/{file} has no parameter {uid}",
+			Rule: "missing-parameter", Resource: route, Field: "use[0].when",
+			Message: "route r: use[0] ignores {path.uid} in when, because path /{id}/{file} has no parameter {uid}",
 		},
 		{
-			"shadowed-parameter", route, "use[0].caddy",
-			"route r: use[0].caddy gets Caddy's {file} for {path.file}, not the parameter: rename the parameter",
+			Rule: "shadowed-parameter", Resource: route, Field: "use[0].caddy",
+			Message: "route r: use[0].caddy gets Caddy's {file} for {path.file}, not the parameter: " +
+				"rename the parameter",
 		},
 	}
 	if diff := cmp.Diff(want, Route(r, when.Reads)); diff != "" {

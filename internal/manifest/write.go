@@ -25,6 +25,8 @@ type Writer struct {
 	Project string
 	// Namespace, if set, is not named by the resources in it, so that they go into that of the [Reader].
 	Namespace string
+	// Portable also omits the name of Namespace from its own entry.
+	Portable bool
 	// File, if set, is called with the content of each field that may be in a file of its own. The
 	// name has slashes, and is relative to the resource file.
 	File func(name string, content []byte) error
@@ -184,6 +186,7 @@ func (e *Encoder) fields(kind *resource.Kind, obj resource.Object) ([]member, er
 	keys := kind.KeyFields()
 	var fields []member
 	literal := false
+	unnamed := e.writer.Portable && obj.Key() == resource.Key{Kind: "namespace", Name: e.writer.Namespace}
 	for _, f := range kind.Fields {
 		m := member{f.Name, given[f.Name]}
 		needed := f.Required || slices.Contains(keys, f.Name) || f.Value(obj) == resource.Off
@@ -192,6 +195,8 @@ func (e *Encoder) fields(kind *resource.Kind, obj resource.Object) ([]member, er
 		}
 		switch {
 		case f.Name == "namespace" && obj.Key().Namespace == e.writer.Namespace:
+			continue
+		case f.Name == "name" && unnamed:
 			continue
 		case f.Type == "duration":
 			err = asDuration(&m)

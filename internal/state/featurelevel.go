@@ -87,6 +87,9 @@ const (
 	LevelConclusive = 16
 	// LevelPorts adds the "ports" of a domain and the "subjectAltNames" of a service.
 	LevelPorts = 16
+	// LevelUnattended adds "unattended" and "expected" to candidates, and the records of manual changes that files have
+	// copied.
+	LevelUnattended = 17
 	// LevelDeclared adds the options with which users declare what the gateway cannot know: that a step fetches error
 	// pages, that users share cached responses, that a logout revokes nothing, and that redirects are a route's own.
 	LevelDeclared = 17
@@ -125,6 +128,9 @@ func levelOfCandidate(data []byte) int {
 	cmd, err := Decode(record.Command)
 	if err != nil || record.Aborted != "" { // an undecodable or aborted candidate is never served
 		return LevelTrials
+	}
+	if record.Unattended || record.Expected != nil {
+		return max(LevelUnattended, levelOf(cmd.changes))
 	}
 	if record.Conclusive {
 		return max(LevelConclusive, levelOf(cmd.changes))

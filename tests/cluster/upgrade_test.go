@@ -233,6 +233,12 @@ var leveledFeatures = []feature{
 		`{"operations": [{"kind": "service", "put": {"name": "tried", "urls": ["http://up.test"]}}]}`,
 		`"conclusive":true`,
 	},
+	{
+		state.LevelUnattended,
+		"/candidate?canary=5&expect=route/default/tried:401",
+		`{"operations": [{"kind": "service", "put": {"name": "tried", "urls": ["http://up.test"]}}]}`,
+		`"canary"`,
+	},
 	{1, "/api/v1/module/default/page", `{"payload": "ZXhwb3J0IGNvbnN0IGVycm9ySGFuZGxlciA9ICgpID0+IHt9"}`, `"page"`},
 	{
 		state.LevelDeclared,

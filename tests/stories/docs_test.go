@@ -26,6 +26,9 @@ func TestDocs(t *testing.T) {
 			continue
 		}
 		text := read(t, page)
+		if name == "environments.md" { // that page goes on with the same project and tokens
+			text += read(t, "../../docs/pipeline.md")
+		}
 		files := pageFiles(t, text)
 		isTest := func(name string) bool { return strings.HasSuffix(name, ".test.ts") }
 		if files["Caddyfile"] == "" && !slices.ContainsFunc(slices.Collect(maps.Keys(files)), isTest) {

@@ -26,6 +26,7 @@ type comparison struct {
 	live, next MatchResult
 	table      *gateway.Table // the live one
 	status     int            // the status that the client got
+	reaches    func() []int   // see [Request.reaches]
 	affected   bool           // false if only a cached value may have kept the request from using a change
 
 	expired func(key any) bool // set by replayCold
@@ -61,10 +62,13 @@ func (c *comparison) compare() {
 			v = worse(v, cold)
 			if cold.undecided == "" {
 				exercised = append(exercised, c.exercised(cold.live, cold.next)...)
+			} else {
+				tally.Reached(c.exercised(cold.live, cold.next))
 			}
 		}
 	}
 	if v.undecided != "" {
+		tally.Reached(append(exercised, c.reaches()...))
 		tally.Undecided(v.undecided)
 		return
 	}
@@ -79,6 +83,9 @@ func (c *comparison) compare() {
 	}
 	if strings.Contains(v.Parts, responseBody) {
 		example.Body = diffBodies(v.live.body, v.next.body, &c.state.secrets)
+	}
+	if !c.candidate.Record.Unattended {
+		v.ClientParts = ""
 	}
 	tally.Differs(v.Difference, example)
 }
@@ -195,6 +202,7 @@ func difference(live, next *outcome, varying []string) (d candidate.Difference) 
 		d.Upstream, d.Policy = live.upstream, next.policy
 	default:
 		names := slices.DeleteFunc(clientParts(live, next), varies)
+		d.ClientParts = strings.Join(names, ", ")
 		if len(names) == 0 && d.Error == "" {
 			d.Impact = candidate.ImpactUpstream
 		}

@@ -88,7 +88,7 @@ func Begin(
 		req.countUpgrade()
 		return live, nil
 	}
-	req.open.Affected = req.affected
+	req.open.Affected, req.open.Reaches = req.affected, req.reaches
 	cand.Tally.Open(&req.open) // if the candidate has just ended, End does not count it
 	return served, req
 }
@@ -127,6 +127,35 @@ func (req *Request) mayHideChange() bool {
 
 func (req *Request) usesChange() bool { return req.rerouted || len(req.view.Used()) > 0 }
 
+// reaches returns the positions of the changes that a request may use, for one that no replay follows to its end.
+func (req *Request) reaches() []int {
+	view, mayRun := req.candidate.Overlay.View(overlay.Baseline), func(string) bool { return true }
+	view.Use(req.live.Match.Resources(mayRun, true)...)
+	view.Use(req.next.Match.Resources(mayRun, true)...)
+	return append(view.Used(), req.view.Used()...)
+}
+
+// expected reports whether the canary is meant to give the request this error status.
+func (req *Request) expected(status int, state *request.State) bool {
+	record := req.candidate.Record
+	if record.Expected == nil || status < http.StatusBadRequest || status == httpmsg.StatusClientClosed {
+		return false
+	}
+	var resources []string
+	for _, m := range [...]gateway.Match{req.live.Match, req.next.Match} {
+		if m.Route != nil {
+			resources = append(resources, "route/"+m.Names().Namespace+"/"+m.Names().Route)
+		}
+	}
+	for _, i := range req.view.Used() {
+		resources = append(resources, record.Changes[i].Name())
+	}
+	// Once a request is proxied, only a timeout or a hook replaces the status of the upstream.
+	hasHooks := req.next.Match.Route != nil && req.next.Match.RunsScripts()
+	relayed := state.CalledService() != "" && status != http.StatusGatewayTimeout && !hasHooks
+	return record.Expects(resources, status, relayed)
+}
+
 // Responding returns the function to call when the response header is written, or nil.
 func (req *Request) Responding() func() {
 	if req == nil {
@@ -137,6 +166,7 @@ func (req *Request) Responding() func() {
 
 func (req *Request) countUpgrade() {
 	req.candidate.Tally.Touched()
+	req.candidate.Tally.Reached(req.reaches())
 	req.candidate.Tally.Undecided("it is a WebSocket, another upgrade or a CONNECT request")
 }
 
@@ -183,6 +213,7 @@ func (req *Request) End(sent, status int, state *request.State) {
 		cache := state.Field("cache")
 		req.open.HasCache, req.open.CacheHit = cache != "", cache == "hit" || cache == "stale"
 		req.open.Saved = state.TimeSaved()
+		req.open.Expected = req.expected(status, state)
 		bad := failed(state.Result, status)
 		if backgroundFailed := state.Script.Background(); backgroundFailed != nil && !bad {
 			go func() { req.countServed(status, backgroundFailed()) }() // the hook's timeout ends the wait
@@ -199,6 +230,7 @@ func (req *Request) End(sent, status int, state *request.State) {
 	case req.rehearse(sent, state):
 		return // the replay ends it
 	default:
+		tally.Reached(req.reaches())
 		tally.Skipped()
 	}
 	tally.End()
@@ -240,7 +272,7 @@ func (req *Request) rehearse(status int, live *request.State) bool {
 	c := &comparison{
 		replayer:  replayer{rehearser, state, req.candidate},
 		recording: req.recording, live: req.live, next: req.next, table: req.env.Table,
-		status: status, affected: req.affected(),
+		status: status, affected: req.affected(), reaches: req.open.Reaches,
 	}
 	return req.env.Queue.add(func() {
 		defer tally.End()

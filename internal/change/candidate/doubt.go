@@ -14,8 +14,11 @@ const inconclusivePrefix = Inconclusive + ": "
 func IsInconclusive(reason string) bool { return strings.HasPrefix(reason, inconclusivePrefix) }
 
 // doubt describes a limit that the canary is not known to keep, or returns "". Unlike the tests that abort a canary, it
-// takes the rates as they are, with all clients and bursts.
-func (j *Judge) doubt() string {
+// takes the rates as they are, with all clients and bursts. Only an unattended canary needs evidence.
+func (j *Judge) doubt(enough evidence) string {
+	if j.allowsNoise {
+		return j.unexplained(enough)
+	}
 	for r, signal := range j.comparisons {
 		l := j.limits[signal]
 		if signal >= aboveMedian {

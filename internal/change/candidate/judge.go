@@ -53,7 +53,7 @@ type Decision struct {
 //  4. Abort if too many requests are still unanswered, and one of them has waited for 5 minutes. After the last step,
 //     also abort if a burst has not ended, or if a final test finds the canary worse. That test is made only once, so
 //     it needs less evidence, and 3 failures can be enough. With [Record.Conclusive], doubt is enough, once it has
-//     held the last step for 4 more step durations.
+//     held the last step for 4 more step durations. With [Record.Unattended], that doubt must be more than noise.
 //  5. Advance. After the last step, that promotes the change.
 //
 // For example, a route has 100 requests a second, and a canary takes 10% of them, by request, with a margin of 1%. Each
@@ -72,6 +72,7 @@ type Judge struct {
 	limits   [signals]limits
 	timeline Timeline
 
+	allowsNoise  bool // whether doubt needs evidence
 	needsSuccess bool // whether latency is limited, and the canary is not meant to reject every request
 
 	share      float64 // of the current step
@@ -134,6 +135,7 @@ func (j *Judge) setMargins(rec *Record) {
 	if rec.Max4xx != nil {
 		j.limits[rejections].margin = *rec.Max4xx
 	}
+	j.allowsNoise = rec.Unattended && !rec.Conclusive
 	j.needsSuccess = rec.MaxLatency > 0 && (rec.Max4xx == nil || *rec.Max4xx < 1)
 	for signal := aboveMedian; signal < signals; signal++ {
 		l := &j.limits[signal]
@@ -302,8 +304,8 @@ func (j *Judge) hold(rec *Record, now time.Time) string {
 	}); reason != "" {
 		return "waiting for more requests, because " + reason
 	}
-	if rec.Conclusive && !more && held < extraSteps*rec.Schedule.Step {
-		if doubt := j.doubt(); doubt != "" {
+	if rec.abortsInDoubt() && !more && held < extraSteps*rec.Schedule.Step {
+		if doubt := j.doubt(suspicious); doubt != "" {
 			return "waiting for more requests, because " + doubt
 		}
 	}
@@ -338,7 +340,7 @@ func (j *Judge) finalReason(rec *Record) string {
 		return ""
 	}
 	reason := j.find(func(_ *judgedRoute, c *comparison, l limits) bool { return c.rejectsFinally(l) })
-	if doubt := j.doubt(); reason == "" && doubt != "" && rec.Conclusive {
+	if doubt := j.doubt(beyondChance); reason == "" && doubt != "" && rec.abortsInDoubt() {
 		return inconclusivePrefix + doubt
 	}
 	return reason
@@ -371,7 +373,7 @@ func (j *Judge) Describe(r *Report) {
 	if r.State != Running {
 		return
 	}
-	if doubt := j.doubt(); doubt != "" {
+	if doubt := j.doubt(beyondChance); doubt != "" {
 		r.Doubts = []string{doubt}
 	}
 	r.Warning = j.find(func(_ *judgedRoute, c *comparison, l limits) bool { return c.elevated(l) || c.failing(l) })

@@ -14,6 +14,10 @@ type Open struct {
 	Client string
 	// Affected reports whether the candidate affects it, as far as it has got.
 	Affected func() bool
+	// Reaches returns the positions of the changes that it may use. It can be nil.
+	Reaches func() []int
+	// Expected is set if its response meets an [Expectation]. It then counts neither as an error nor for the latency.
+	Expected bool
 	// HasCache is set if it has come to a response cache, and CacheHit if that has served it.
 	HasCache, CacheHit bool
 	// Saved is how long the response of a cache hit once took to fetch, or 0.
@@ -72,6 +76,9 @@ func (t *Tally) Finish(giveUp bool, reason string) {
 		if reason != "" && request.Affected() {
 			t.Touched()
 			t.Undecided(reason)
+			if request.Reaches != nil {
+				t.Reached(request.Reaches())
+			}
 		}
 	}
 	clear(t.open)

@@ -56,6 +56,11 @@ type Record struct {
 	MaxLatency time.Duration `json:"maxLatency,omitempty"`
 	// Conclusive keeps a canary from promoting itself while a rate is above its limit, or cannot be judged.
 	Conclusive bool `json:"conclusive,omitempty"`
+	// Unattended is set by the command deploy. A rehearsal then reports its [Coverage]. A canary is not promoted above
+	// a limit, as with Conclusive, unless chance explains the excess.
+	Unattended bool `json:"unattended,omitempty"`
+	// Expected are the responses that do not count against a canary.
+	Expected []Expectation `json:"expected,omitempty"`
 	// Project is the project of all resources that it changes, or "".
 	Project string `json:"project,omitempty"`
 	// AcceptUntested names the changes that a conclusive rehearsal need not exercise; see [Change.Is].
@@ -114,11 +119,17 @@ func (r *Record) KeepLimits(running *Record) {
 		r.MaxErrors = running.MaxErrors
 	}
 	r.Conclusive = r.Conclusive || running.Conclusive
+	r.Unattended = r.Unattended || running.Unattended
+	if r.Expected == nil {
+		r.Expected = running.Expected
+	}
 	r.Max4xx = cmp.Or(r.Max4xx, running.Max4xx)
 	r.By, r.MaxLatency = cmp.Or(r.By, running.By), cmp.Or(r.MaxLatency, running.MaxLatency)
 	r.Strict, r.StrictAll = r.Strict || running.Strict, r.StrictAll || running.StrictAll
 	r.Ignore = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Ignore, running.Ignore))))
 }
+
+func (r *Record) abortsInDoubt() bool { return r.Conclusive || r.Unattended }
 
 // widens reports whether a wider share is scheduled.
 func (r *Record) widens() (more bool) {

@@ -54,10 +54,11 @@ type Report struct {
 	Share     float64    `json:"share,omitempty"`
 	MaxErrors float64    `json:"maxErrors,omitempty"`
 	Max4xx    *float64   `json:"max4xx,omitempty"`
-	// By, MaxLatency, Conclusive and Project are those of the [Record].
+	// By, MaxLatency, Conclusive, Unattended and Project are those of the [Record].
 	By         string        `json:"by,omitempty"`
 	MaxLatency time.Duration `json:"maxLatency,omitempty"`
 	Conclusive bool          `json:"conclusive,omitempty"`
+	Unattended bool          `json:"unattended,omitempty"`
 	Project    string        `json:"project,omitempty"`
 	// Doubts say what a rehearsal has not tested, whatever its verdict, or which limit a canary is not known to keep.
 	// For a rehearsal, it is nil only if the server is too old to tell.
@@ -95,7 +96,7 @@ func NewReport(rec *Record, now time.Time) *Report {
 		ID: rec.ID, Namespace: rec.Namespace, Mode: rec.Mode, State: Running, Reason: rec.Aborted, Author: rec.Author,
 		Began: rec.Began, By: rec.By, MaxLatency: rec.MaxLatency, Conclusive: rec.Conclusive, Project: rec.Project,
 		Share: rec.Share, MaxErrors: rec.MaxErrors, Max4xx: rec.Max4xx, Schedule: rec.Schedule, Changes: rec.Changes,
-		Nodes: []string{}, Missing: []string{}, Counts: Sum(),
+		Nodes: []string{}, Missing: []string{}, Counts: Sum(), Unattended: rec.Unattended,
 	}
 	if !rec.Ends.IsZero() {
 		r.Ends = &rec.Ends

@@ -46,7 +46,7 @@ type Group struct {
 	Overdue    uint64 `json:"overdue,omitempty"`
 	// Judged has, for each signal, the requests without those of the worst clients. Only nodes exchange it.
 	Judged [signals]Served `json:"judged,omitzero"`
-	// Slow counts, for each signal of latency, the canary's requests that are not known to be within the limit. Only
+	// Slow counts, for each signal of latency, the requests that are not known to be within the limit. Only
 	// nodes exchange it.
 	Slow [signals]Served `json:"slow,omitzero"`
 }
@@ -148,7 +148,9 @@ func (t *Tally) Served(request *Open, status int, failed bool) {
 	if request.InCanary {
 		group = canary
 	}
-	rejected := !failed && status >= http.StatusBadRequest
+	succeeded := !failed && status < http.StatusBadRequest
+	rejected := !failed && !succeeded && !request.Expected
+	failed = failed && !request.Expected
 	seen := [signals]Served{failures: oneRequest(failed)}
 	if !failed { // a failure hides whether the request would have got a 4xx
 		seen[rejections] = oneRequest(rejected)
@@ -160,18 +162,17 @@ func (t *Tally) Served(request *Open, status int, failed bool) {
 		all.latency[group].observe(took)
 	}
 	route := all.of(request.Route)
-	succeeded := !failed && !rejected
 	if succeeded && !request.CacheHit { // errors are often quick, and their repair is no slowdown
 		usual := &cmp.Or(route, &all.total).usual
 		seen[aboveMedian], seen[aboveP95] = all.slow(request, usual, aboveMedian), all.slow(request, usual, aboveP95)
+		all.countSlow(request, took, route)
 		if group == baseline {
 			usual.observe(took)
-		} else if request.maxLatency > 0 {
-			all.countSlow(request, usual, route)
 		}
 	}
 	if succeeded && group == baseline && request.Saved > 0 {
 		cmp.Or(route, &all.total).uncached.observe(took + request.Saved)
+		all.countSlow(request, took+request.Saved, route)
 	}
 	all.total.count(group, client, seen, &all.total)
 	if route != nil {
@@ -205,18 +206,22 @@ func (all *routeTallies) slow(request *Open, usual *histogram, signal int) Serve
 	return oneRequest(time.Duration(request.latency.Load()) > limit)
 }
 
-// countSlow adds a request of the canary to [Group.Slow]. route may be nil.
-func (all *routeTallies) countSlow(request *Open, usual *histogram, route *routeTally) {
-	uncached := &cmp.Or(route, &all.total).uncached
+// countSlow adds a request to [Group.Slow], with the same threshold for both groups. route may be nil.
+func (all *routeTallies) countSlow(request *Open, took time.Duration, route *routeTally) {
+	if request.maxLatency == 0 {
+		return
+	}
+	own := cmp.Or(route, &all.total)
+	usual, uncached := &own.usual, &own.uncached
 	for signal := aboveMedian; signal < signals; signal++ {
 		limit := usual.atLeast(signal, all.earlier[request.Route.direct()])
 		if p := percentiles[signal]; usual.n < p.enough { // a warm cache may leave the baseline without any miss
 			limit = max(limit, uncached.at(uncached.n*(1-p.above)))
 		}
-		one := oneRequest(time.Duration(request.latency.Load()) > limit+request.maxLatency)
-		all.total.Canary.Slow[signal].add(one)
+		one := oneRequest(took > limit+request.maxLatency)
+		all.total.of(request.InCanary).Slow[signal].add(one)
 		if route != nil {
-			route.Canary.Slow[signal].add(one)
+			route.of(request.InCanary).Slow[signal].add(one)
 		}
 	}
 }

@@ -57,6 +57,8 @@ type Counts struct {
 	Exercised []int `json:"exercised,omitempty"`
 	// InUse are the positions of the changes whose resources were in use before a rehearsal. Only nodes exchange it.
 	InUse []int `json:"inUse,omitempty"`
+	// Coverage is set for an unattended rehearsal.
+	Coverage *Coverage `json:"coverage,omitempty"`
 	// Restarted is set if a node has started after the candidate.
 	Restarted bool `json:"restarted,omitempty"`
 }
@@ -91,6 +93,8 @@ type Tally struct {
 	findings  map[Difference]*Finding
 	exercised map[int]bool
 	inUse     []int
+	reached   map[int]bool
+	coverage  *Coverage
 
 	changedUpstream, unverified uint64
 }
@@ -102,6 +106,7 @@ func NewTally() *Tally {
 		findings:  map[Difference]*Finding{},
 		open:      map[*Open]bool{},
 		exercised: map[int]bool{},
+		reached:   map[int]bool{},
 	}
 }
 
@@ -210,6 +215,9 @@ func (t *Tally) Counts() Counts {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c.Exercised, c.InUse = slices.Collect(maps.Keys(t.exercised)), t.inUse
+	if t.coverage != nil {
+		c.Coverage = t.coverage.plus(&Coverage{Reached: union(c.Exercised, slices.Collect(maps.Keys(t.reached)))})
+	}
 	c.Decided, c.Changed, c.Undecided = t.decided+t.untouched.Load(), t.changed, maps.Clone(t.undecided)
 	c.ChangedUpstream, c.Unverified = t.changedUpstream, t.unverified
 	for _, f := range t.findings {
@@ -240,6 +248,7 @@ func Sum(all ...Counts) Counts {
 		sum.Stopped, sum.Restarted = cmp.Or(sum.Stopped, c.Stopped), sum.Restarted || c.Restarted
 		sum.Exercised = append(sum.Exercised, c.Exercised...)
 		sum.InUse = append(sum.InUse, c.InUse...)
+		sum.Coverage = sum.Coverage.plus(c.Coverage)
 		for why, n := range c.Undecided {
 			sum.Undecided[why] += n
 		}

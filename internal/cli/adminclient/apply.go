@@ -140,6 +140,15 @@ func (c *Client) Candidate(ctx context.Context, id string) (*candidate.Report, e
 	return c.report(ctx, Call{Method: http.MethodGet, Path: []string{"candidate"}, Query: url.Values{"id": {id}}})
 }
 
+// Candidates reports on all candidates that the caller may see.
+func (c *Client) Candidates(ctx context.Context) (all []candidate.Report, _ error) {
+	data, err := c.Data(ctx, Get(nil, "candidates"))
+	if err == nil {
+		err = json.Unmarshal(data, &all)
+	}
+	return all, err
+}
+
 // Abort ends the candidate with an ID, and gives its last report.
 func (c *Client) Abort(ctx context.Context, id string) (*candidate.Report, error) {
 	return c.report(ctx, Call{Method: http.MethodDelete, Path: []string{"candidate"}, Query: url.Values{"id": {id}}})

@@ -46,6 +46,8 @@ type Options struct {
 	Source string
 	// ShowValues asks for [resource.Details] in plans and in the history.
 	ShowValues bool
+	// Unattended asks for the plans, rehearsals and canaries of the command deploy.
+	Unattended bool
 	// Trace, if set, is called with every exchange, redirects included.
 	Trace func(Exchange)
 	// Findings says which warnings make the server reject a change.
@@ -265,6 +267,9 @@ func (c *Client) request(
 		"DGate CLI %s;os=%s;arch=%s", c.options.Version, runtime.GOOS, runtime.GOARCH,
 	))
 	req.Header.Set("X-DGate-Accept", resource.HostMarker)
+	if c.options.Unattended {
+		req.Header.Set("X-DGate-Unattended", "true")
+	}
 	if c.options.ShowValues {
 		req.Header.Set("X-DGate-Show-Values", "true")
 	}

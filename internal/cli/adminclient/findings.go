@@ -13,6 +13,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
+// Strict returns a client with other [Options.Findings].
+func (c *Client) Strict(findings lint.Options) *Client {
+	other := *c
+	other.options.Findings = findings
+	return &other
+}
+
 // strictQuery returns the query for a write, with what the options say about warnings. In strict mode, it first checks
 // that the server has that mode: an older one would ignore the parameter and store the change. Dry runs still return
 // their plan and warnings.

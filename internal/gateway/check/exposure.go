@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/overlap"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
@@ -67,6 +68,11 @@ type exposure struct {
 	funded   map[*router.Route]bool
 	openings []opening
 
+	// unattended keeps public from acknowledging that a route loses its own guards: a pasted line can do both.
+	unattended bool
+	// anyMove makes an opening of all requests that change their route, even if they lose no guard.
+	anyMove bool
+
 	// Caches.
 	classes
 	loosened map[[2]router.Guard][]string
@@ -91,6 +97,7 @@ func newExposure(before *gateway.Table, programs programs) *exposure {
 // draftChanges prepares the namespaces as the changes leave them, for the checks that follow.
 func (c *checker) draftChanges() {
 	c.exposure = newExposure(c.table, c.routePrograms())
+	c.exposure.unattended = change.IsUnattended(c.ctx)
 	c.exposure.readChanges(c.changes, c.routes)
 	for _, holder := range c.shared {
 		if slices.ContainsFunc(resource.ModuleUses(holder), func(ref resource.Reference) bool {
@@ -162,7 +169,7 @@ func (c *checker) exposureWarnings() {
 			continue
 		}
 		e.compareHost(move, from, to)
-		if losesStrictPaths(from, to) {
+		if losesStrictPaths(from, to) && len(to.allRoutes()) > 0 { // without routes, every spelling gets 404
 			lax = append(lax, "host "+move.examples[0].host)
 		}
 	}
@@ -213,7 +220,8 @@ func (e *exposure) compareNamespace(d *draft) {
 		from, to := d.stored(name), d.route(name)
 		e.checkCondition(from, to)
 		if from != nil && to != nil && router.SameRequests(from.Resource, to.Resource) {
-			if lost := e.lost(from, to, handover{acknowledged: d.publishes(to)}); lost.reasons != nil {
+			how := handover{acknowledged: d.publishes(to) && !e.unattended}
+			if lost := e.lost(from, to, how); lost.reasons != nil {
 				e.openRoute(lost, to)
 			}
 			continue
@@ -254,7 +262,7 @@ func (e *exposure) checkCondition(from, to *router.Route) {
 	if from.Resource.When == to.Resource.When || !readsClient(from) {
 		return
 	}
-	if published := to.Resource.Public && !from.Resource.Public; !published || readsClient(to) {
+	if published := to.Resource.Public && !from.Resource.Public && !e.unattended; !published || readsClient(to) {
 		rule, phrase := lint.GuardWeakened, "the route's condition on the client has changed"
 		if !when.Reads(from.Resource.When).Does(policyinfo.Client | policyinfo.User) {
 			rule, phrase = lint.OpaqueCondition, "the route's condition has changed, and may depend on the client"

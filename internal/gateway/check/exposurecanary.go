@@ -50,6 +50,17 @@ func (c *checker) canaryWarnings() {
 
 // openedBy describes what changes open in some namespaces of a table. It assumes that each module can stop requests.
 func openedBy(changes []change.Change, table *gateway.Table, namespaces []string) lint.Findings {
+	e := uncompiledExposure(changes, table)
+	for _, name := range namespaces {
+		if d := e.after[name]; d != nil && d.res != nil {
+			e.compareNamespace(d)
+		}
+	}
+	return e.describe()
+}
+
+// uncompiledExposure drafts changes without their modules.
+func uncompiledExposure(changes []change.Change, table *gateway.Table) *exposure {
 	unknown := func(*router.Route, string) *js.Program { return nil }
 	e, routes := newExposure(table, programs{unknown, unknown}), map[resource.Key]*resource.Route{}
 	for _, ch := range changes {
@@ -58,10 +69,5 @@ func openedBy(changes []change.Change, table *gateway.Table, namespaces []string
 		}
 	}
 	e.readChanges(changes, routes)
-	for _, name := range namespaces {
-		if d := e.after[name]; d != nil && d.res != nil {
-			e.compareNamespace(d)
-		}
-	}
-	return e.describe()
+	return e
 }

@@ -80,7 +80,7 @@ func (e *exposure) newTakeovers(stored *gateway.Namespace, removed, added []*rou
 	}
 	for _, p := range removed {
 		t.moved[p] = true
-		if len(p.Protections) == 0 && !denies(p) {
+		if len(p.Protections) == 0 && !denies(p) && !e.anyMove {
 			continue
 		}
 		t.fund(p)
@@ -180,7 +180,8 @@ func (t *takeovers) pair(from, to endpoint) {
 		acknowledged: t.acknowledged(from, to),
 		vacated:      t.moved[from.route] && from.route.Resource.Key() != to.route.Resource.Key(),
 	}
-	if lost := t.lost(from.route, to.route, how); lost.reasons != nil && t.budget.Spend(pairCost) {
+	lost := t.lost(from.route, to.route, how)
+	if (lost.reasons != nil || t.anyMove) && t.budget.Spend(pairCost) {
 		t.pairs = append(t.pairs, takeover{from, to, lost})
 	}
 }
@@ -196,6 +197,8 @@ func (t *takeovers) acknowledged(from, to endpoint) bool {
 		return d.stored(next.Name) == nil
 	case !t.moved[from.route]:
 		return true
+	case t.unattended:
+		return false
 	default:
 		return d.publishes(to.route) &&
 			(old.Name == next.Name || overlap.Path(to.pattern()).Within(overlap.Path(from.pattern()), &t.budget))

@@ -1,0 +1,34 @@
+package node
+
+import (
+	"context"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/check"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// coverage returns what the earlier traffic of this node says about the changes of a rehearsal.
+func (n *Node) coverage(ctx context.Context, t *gateway.Candidate, inUse []int) candidate.Coverage {
+	changes, err := change.ChangesOf(t.Record)
+	diversions, complete := check.Changes{Gateway: n.Gateway}.Diversions(changes)
+	c := candidate.Coverage{InUse: inUse, Diverts: err != nil || !complete}
+	if len(diversions) == 0 {
+		return c
+	}
+	used, recent, shadows := n.Gateway.InUse(ctx), n.trafficBefore(ctx, t.Record), map[resource.Key]bool{}
+	for _, d := range diversions {
+		if !used[d.From] {
+			continue
+		}
+		c.Diverts = true
+		rare := recent[candidate.Route{Namespace: d.From.Namespace, Name: d.From.Name}].Requests < candidate.Enough
+		if d.From.Kind == "route" && rare {
+			shadows[d.To] = true
+		}
+	}
+	c.Shadowing = t.Overlay.Positions(func(key resource.Key) bool { return shadows[key] })
+	return c
+}

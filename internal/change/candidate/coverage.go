@@ -1,0 +1,50 @@
+package candidate
+
+import (
+	"maps"
+	"slices"
+)
+
+// Coverage relates the changes of an unattended rehearsal to the traffic. Its lists have positions in [Record.Changes].
+type Coverage struct {
+	// Reached are the changes that a request has exercised, or may have if it could not be decided.
+	Reached []int `json:"reached,omitempty"`
+	// InUse are the changes whose resources were in use before the rehearsal.
+	InUse []int `json:"inUse,omitempty"`
+	// Diverts is set if a route or a domain can take requests from one that is in use.
+	Diverts bool `json:"diverts,omitempty"`
+	// Shadowing are the routes that can take requests from one that is used too rarely for a rehearsal to show it.
+	Shadowing []int `json:"shadowing,omitempty"`
+}
+
+// plus returns the union of two coverages, each of which may be nil.
+func (c *Coverage) plus(other *Coverage) *Coverage {
+	if c == nil {
+		return other
+	}
+	if other == nil {
+		return c
+	}
+	return &Coverage{
+		Reached: union(c.Reached, other.Reached), InUse: union(c.InUse, other.InUse),
+		Diverts: c.Diverts || other.Diverts, Shadowing: union(c.Shadowing, other.Shadowing),
+	}
+}
+
+func union(a, b []int) []int { return slices.Sorted(maps.Keys(setOf(slices.Concat(a, b)))) }
+
+// SetCoverage provides what a node knows from the traffic before the rehearsal.
+func (t *Tally) SetCoverage(c Coverage) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.coverage = &c
+}
+
+// Reached notes that a request which cannot be decided may use the changes at these positions.
+func (t *Tally) Reached(positions []int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, i := range positions {
+		t.reached[i] = true
+	}
+}

@@ -1,0 +1,71 @@
+package candidate
+
+import "math"
+
+const (
+	// alphaNoise is the probability that noise on some route aborts an unattended canary. It is divided among them.
+	alphaNoise = 0.02
+	// surplusRequests is how many more bad requests than usual an abort for doubt takes, after rounding.
+	surplusRequests = 3
+)
+
+// evidence reports whether a rate above its limit matters. p has the rates of a route, or of the total.
+type evidence func(p pair, total bool, l limits) bool
+
+// suspicious is enough to extend the last step. Waiting is cheap, and more requests tell noise from harm.
+func suspicious(p pair, _ bool, _ limits) bool { return p.excess(0) > 1 }
+
+// beyondChance is enough to abort a canary. The total needs less, because it is not one comparison among many.
+func beyondChance(p pair, total bool, l limits) bool {
+	surplus := math.Round(p[canary].failed - p[canary].n*p[baseline].rate())
+	if surplus < surplusRequests {
+		return false
+	}
+	return total && p.excess(0) > 2 || p.differs(alphaNoise/l.tests)
+}
+
+// unexplained is [Judge.doubt] for an unattended canary. On a quiet route, a single failure is above any limit, so the
+// excess also needs some evidence.
+func (j *Judge) unexplained(enough evidence) string {
+	for r, signal := range j.comparisons {
+		l, p := j.limits[signal], j.plainRates(r, signal)
+		if p[canary].rate() <= max(p[baseline].rate(), l.least)+l.margin {
+			continue
+		}
+		if !enough(p, r == j.routes[0], l) && !neverSucceeds(p, signal) {
+			continue
+		}
+		if signal >= aboveMedian {
+			return r.describeLatency(signal, r.Canary.Slow[signal])
+		}
+		return r.describe(signal)
+	}
+	return ""
+}
+
+// plainRates returns the requests of both groups, with all clients and bursts. The baseline hardly grows in the last
+// step, so it is filled up with what else is known.
+func (j *Judge) plainRates(r *judgedRoute, signal int) pair {
+	fill := func(s sample, rate float64) sample { return s.plus(sample{1, rate}.times(max(0, Enough-s.n))) }
+	if signal >= aboveMedian {
+		usual := sampleOf(r.Live.Slow[signal])
+		if r == j.routes[0] { // a single route without a baseline may always have been slow
+			usual = fill(usual, usual.rate())
+		}
+		return pair{usual, sampleOf(r.Canary.Slow[signal])}
+	}
+	usual, earlier := r.Live.sample(signal), r.by[signal].earlier
+	if differ := max(excess(usual, earlier, 0), excess(earlier, usual, 0)) > 2; !differ {
+		usual = usual.plus(earlier)
+	}
+	return pair{fill(usual, max(usual.rate(), j.limits[signal].usual)), r.Canary.sample(signal)}
+}
+
+// neverSucceeds reports whether all requests of the canary have gone wrong, where most usually succeed. One failure is
+// enough, but not one 4xx response, which any client can cause.
+func neverSucceeds(p pair, signal int) bool {
+	if p[canary].rate() < 1 || p[baseline].rate() >= 0.5 {
+		return false
+	}
+	return signal == failures || signal == rejections && p[canary].n > 1
+}

@@ -1,0 +1,116 @@
+package candidate
+
+import (
+	"math"
+	"math/rand/v2"
+	"net/http"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
+)
+
+// mix has the shares of the requests that fail, get 404, and take a second longer.
+type mix struct{ failing, missing, slow float64 }
+
+// noisyRollout is a canary of the command deploy. Each of its five routes is about a third as busy as the last.
+type noisyRollout struct {
+	noise, added mix    // for both groups, and for the canary
+	only         string // the route that gets added, or "" for all
+	brokenOnce   bool   // whether the canary has a further route with one request, which fails
+}
+
+func (n noisyRollout) play(random *rand.Rand, rate float64) (state, reason string) {
+	r := newRun(1, 5*time.Minute, 0.05, 0.25, 0.9)
+	r.rec.By, r.rec.Max4xx, r.rec.MaxLatency, r.rec.Unattended = ByRequest, new(0.05), 200*time.Millisecond, true
+	if n.brokenOnce {
+		r.send("rare", true, 1, 1, http.StatusBadGateway)
+	}
+	state, _ = r.play(7200, func(int) {
+		for at := random.ExpFloat64(); at < rate; at += random.ExpFloat64() {
+			route := strconv.Itoa(min(4, int(random.ExpFloat64()/math.Log(3))))
+			request, m, status := Open{Route: Route{Namespace: "n", Name: route}}, n.noise, http.StatusOK
+			if r.rec.assign(&request, "", random.Float64); request.InCanary && (n.only == "" || n.only == route) {
+				m.failing, m.slow = m.failing+n.added.failing, m.slow+n.added.slow
+			}
+			took := time.Duration(20 * math.Exp(random.NormFloat64()/2) * float64(time.Millisecond))
+			if random.Float64() < m.slow {
+				took += time.Second
+			}
+			if random.Float64() < m.missing {
+				status = http.StatusNotFound
+			}
+			request.latency.Store(int64(took))
+			r.nodes[0].Served(&request, status, random.Float64() < m.failing)
+		}
+	})
+	return state, r.rec.Aborted
+}
+
+// TestUnattendedRollouts produces the figures in docs/reference/canary-statistics.md.
+func TestUnattendedRollouts(t *testing.T) {
+	mark.Bulky(t)
+	t.Parallel()
+	usual := mix{failing: 0.003, missing: 0.02}
+	for i, tt := range []struct {
+		name    string
+		rollout noisyRollout
+		want    string
+	}{
+		{"errors and 404s", noisyRollout{noise: usual}, Promoted},
+		{"and a slow tail of 5%", noisyRollout{noise: mix{0.003, 0.02, 0.05}}, Promoted},
+		{"and a slow tail of 15%", noisyRollout{noise: mix{0.003, 0.02, 0.15}}, Promoted},
+		{"one failure in six", noisyRollout{noise: usual, added: mix{failing: 1.0 / 6}}, Aborted},
+		{"the same on one route", noisyRollout{noise: usual, added: mix{failing: 1.0 / 6}, only: "1"}, Aborted},
+		{"a route with one failure", noisyRollout{noise: usual, brokenOnce: true}, Aborted},
+		{"a new slow tail", noisyRollout{noise: usual, added: mix{slow: 0.15}}, Aborted},
+	} {
+		for _, rate := range []int{1, 10, 100} {
+			// Quiet rollouts are both the cheapest to simulate and the hardest to judge.
+			runs := *rollouts / int(math.Sqrt(float64(rate)))
+			if tt.rollout.brokenOnce { // chance plays no part, and every step is extended
+				runs = 1
+			}
+			random, wrong := seedtest.Rand(uint64(200+i), uint64(rate)), 0
+			for range runs {
+				if state, reason := tt.rollout.play(random, float64(rate)); state != tt.want {
+					wrong++
+					t.Log(state, reason)
+				}
+			}
+			t.Logf("%s, %d/s: %d of %d were not %s", tt.name, rate, wrong, runs, tt.want)
+			allowed := 0
+			if tt.want == Promoted {
+				allowed = int(math.Round(float64(runs) / 20))
+			}
+			if !seedtest.Default() {
+				allowed += 2
+			}
+			if wrong > allowed {
+				t.Errorf("%s, %d/s: too many wrong decisions", tt.name, rate)
+			}
+		}
+	}
+}
+
+func TestExpects(t *testing.T) {
+	rec := Record{Expected: []Expectation{{"route/n/a", "401"}, {"route/n/gone", AnyRejection}}}
+	for _, tt := range []struct {
+		resource      string
+		status        int
+		relayed, want bool
+	}{
+		{"route/n/a", 401, false, true},
+		{"route/n/a", 401, true, false},
+		{"route/n/a", 403, false, false},
+		{"route/n/b", 401, false, false},
+		{"route/n/gone", 404, true, true},
+		{"route/n/gone", 502, false, false},
+	} {
+		if got := rec.Expects([]string{tt.resource}, tt.status, tt.relayed); got != tt.want {
+			t.Errorf("%+v: got %t", tt, got)
+		}
+	}
+}

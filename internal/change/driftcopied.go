@@ -1,0 +1,84 @@
+package change
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// copiedKey is that of the record with the last manual version of a resource that its files have agreed with. The
+// history cannot tell that, because a deployment that leaves a resource as it is does not enter it.
+func copiedKey(of resource.Key) resource.Key {
+	key := listingKey(of)
+	key.Namespace = copied
+	return key
+}
+
+// copiedEdits returns the operations that store those records, by resource. listed are the operations of a deployment.
+func (a *attempt) copiedEdits(ctx context.Context, listed []state.Op) (map[resource.Key]state.Op, error) {
+	if !state.OriginOf(ctx).Deploys() || a.db.UsedLevel() < state.LevelUnattended {
+		return nil, nil
+	}
+	records, manual := map[resource.Key]state.Op{}, map[uint64]bool{}
+	return records, a.db.View(func(r *state.Reader) error {
+		for _, op := range listed {
+			rec, _, err := r.Get(op.Key)
+			if err != nil {
+				return err
+			}
+			if unchanged := op.Only || bytes.Equal(op.Data, rec.Data); !unchanged || !mayBeCopied(rec) {
+				continue
+			}
+			if _, known := manual[rec.Version]; !known {
+				if manual[rec.Version], err = isManual(r, rec.Version); err != nil {
+					return err
+				}
+			}
+			if !manual[rec.Version] {
+				continue
+			}
+			record := state.Op{Key: copiedKey(op.Key), Data: strconv.AppendUint(nil, rec.Version, 10)}
+			stored, _, err := r.Get(record.Key)
+			if err != nil {
+				return err
+			}
+			if !bytes.Equal(stored.Data, record.Data) {
+				records[op.Key] = record
+			}
+		}
+		return nil
+	})
+}
+
+// recordCopiedEdits stores the results of copiedEdits together with the changes.
+func (a *attempt) recordCopiedEdits(ctx context.Context) error {
+	// A promotion has the unchanged resources of its files as conditions in a.beside.
+	records, err := a.copiedEdits(ctx, slices.Concat(a.ops, a.beside))
+	a.beside = slices.AppendSeq(a.beside, maps.Values(records))
+	return err
+}
+
+// mayBeCopied excludes revocations, which a revert of the files must not undo without a warning.
+func mayBeCopied(rec state.Record) bool {
+	kind, ok := resource.ByName(rec.Key.Kind)
+	return ok && resource.ProjectOf(rec.Data) != "" && !kind.Credential && !suspended(rec)
+}
+
+// isManual reports whether the history has a transaction with this index that is no deployment.
+func isManual(r *state.Reader, index uint64) (manual bool, _ error) {
+	for t, err := range r.History(index + 1) {
+		if err != nil || t.Index < index {
+			return false, err
+		}
+		if t.Index == index {
+			deployed, err := isDeployment(r, t)
+			return !deployed, err
+		}
+	}
+	return false, nil
+}

@@ -1,0 +1,28 @@
+package check
+
+import (
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// Diversion says that a change moves requests from one route to another, or from one namespace to another.
+type Diversion struct{ From, To resource.Key }
+
+// Diversions returns those that valid changes would cause. complete is false if the patterns are too complex to tell.
+func (g Changes) Diversions(changes []change.Change) (all []Diversion, complete bool) {
+	e := uncompiledExposure(changes, g.Table())
+	e.anyMove = true
+	for _, d := range e.drafts() {
+		e.compareNamespace(d)
+	}
+	for _, o := range e.openings {
+		if from, to := o.from.Resource.Key(), o.to.Resource.Key(); from != to {
+			all = append(all, Diversion{from, to})
+		}
+	}
+	namespace := resource.MustKind("namespace")
+	for _, move := range e.hostMoves(changes, !g.Options().NoDefault) {
+		all = append(all, Diversion{namespace.KeyOf(move.from), namespace.KeyOf(move.to)})
+	}
+	return all, !e.budget.Exhausted()
+}

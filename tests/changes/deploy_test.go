@@ -1,0 +1,224 @@
+package changes
+
+import (
+	"bufio"
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/tests/fixture"
+)
+
+// commit is a change of shopFiles, and what deploy does with it.
+type commit struct {
+	name    string
+	before  string // edits that are live already
+	command string // runs after those
+	copied  string // edits that are deployed after the command
+	edit    string
+	busy    string // the paths with traffic. Default: /items
+	flags   string
+	// want is a part of the output, which ends with the values to accept. Default: viaCanary.
+	want string
+}
+
+const (
+	viaCanary = "are live, after a rehearsal and a canary."
+	atOnce    = "are live, without a canary"
+	noChange  = "are live already."
+	aborted   = "canary aborted"
+
+	itemsStep  = "service: app} → service: app, use: "
+	beginSplit = "service: app} → split: [{service: app, weight: 90}, {service: next, weight: 10}]}"
+	hotfix     = "service set app requestTimeout=20m"
+	revokeKey  = "- {name: acme, consumer → # "
+	dropHook   = "- {name: webhook, paths → # "
+)
+
+var harmlessCommits = []commit{
+	{name: "refactor a module", edit: `"7" → String(3+4)`, busy: "/price"},
+	{name: "a comment in YAML", edit: "The gateway → Our gateway", want: noChange},
+	{name: "a comment in a module", edit: "In euros → In EUR", busy: "/price"},
+	{name: "the webhook's message", edit: "thanks → thank you", want: "[untested:module/webhook]"},
+	{name: "a timeout", edit: "10m → 20m"},
+	{name: "a timeout behind a token", edit: "11m → 20m", busy: "/stock"},
+	{name: "a timeout behind a cache", edit: "12m → 20m", busy: "/catalog"},
+	{name: "a route", edit: "routes: → routes: + {name: new, paths: [/new], service: app, public: true}", want: atOnce},
+	{name: "a path", edit: "[/items] → [/items, /products]"},
+	{name: "a replica", edit: "[$UP/app] → [$UP/app, $REPLICA/app]"},
+	{name: "a partner", busy: "/orders /stock", want: atOnce, edit: `{name: idle}] → {name: idle}, {name: new}]
+		keys: → keys: + {name: new, consumer: new, literal: true, value: q7Zr2mXv9LpT4wYc-new}`},
+	{name: "an origin", edit: "https://a.test → https://a.test, https://b.test", busy: "/web"},
+	{
+		name: "an office", edit: "[127.0.0.1] → [127.0.0.1, 192.0.2.7]", busy: "/admin",
+		want: "[guard-weakened:route/admin:",
+	},
+	{name: "a health check", edit: "10m → 10m, proxy: {health_checks: {active: {uri: /health, timeout: 5m}}}"},
+	{name: "validate", edit: itemsStep + "[validate: {query: {properties: {page: {type: integer}}}}]}"},
+	{name: "cors", edit: itemsStep + "[cors: {origins: https://a.test}]}", want: "[response:route/items:header-Vary]"},
+	{name: "cache", edit: itemsStep + "[cache: {ttl: 1m}]}"},
+	{name: "raise a limit", edit: "5000 → 9000", busy: "/orders"},
+	{name: "rotate a credential", edit: "pay-first → pay-second", busy: "/pay"},
+	{name: "rotate an OAuth secret", edit: "client-first → client-second", busy: "/stock"},
+	{name: "rename an unused route", edit: "name: unused → name: spare", want: atOnce},
+	{name: "tag an unused route", edit: "name: unused → name: unused, tags: [old]", want: atOnce},
+	{name: "remove an unused route", edit: "- {name: unused → #", want: atOnce},
+	{name: "remove a partner", edit: ", {name: idle} →\n- {name: idle → #", busy: "/orders", want: atOnce},
+	{name: "begin a split", edit: beginSplit},
+	{name: "shift a split", before: beginSplit, edit: "weight: 90 → weight: 10"},
+	{
+		name: "end a split", before: beginSplit,
+		edit: "split: [{service: app, weight: 90}, {service: next, weight: 10}] → service: next",
+	},
+	{name: "instances", command: "instance add app $ADDR", edit: "10m → 10m, instances: app"},
+	{name: "copy a hotfix", command: hotfix, edit: "10m → 20m", want: noChange},
+	{name: "take it back", command: hotfix, copied: "10m → 20m", edit: "20m → 10m"},
+	{
+		name: "a security header", edit: "use: [] → use: [caddy: header X-Frame-Options DENY]", busy: "/items /price",
+		want: "[response:namespace:header-X-Frame-Options]",
+	},
+	{name: "a new response", edit: `"7" → "7.00"`, busy: "/price", want: "[response:route/price:body]"},
+	{name: "a revert", before: `"7" → "0"`, edit: `"0" → "7"`, busy: "/price", want: "[response:route/price:body]"},
+	{name: "revoke a key", edit: revokeKey, busy: "/orders", want: "[response:route/orders:401]"},
+}
+
+var harmfulCommits = []commit{
+	{name: "public", edit: "use: [key-auth: {}]} → public: true}", busy: "/pay", want: "[guard-removed:route/pay:"},
+	{name: "no ip guard", edit: "ip: {allow: [127.0.0.1]}, →", busy: "/admin", want: "[guard-removed:route/admin:"},
+	{
+		name: "no identity",
+		edit: ", identityHeaders: {X-User: consumer} →",
+		busy: "/orders",
+		want: "[forgeable-identity:",
+	},
+	{name: "a wrong address", edit: "$UP/app → $UP/dead", want: aborted},
+	{name: "a truncated credential", edit: "first-credential → first-cred", busy: "/pay", want: aborted},
+	{name: "a slow upstream", edit: "$UP/app → $UP/slow", flags: "--max-latency 200ms", want: aborted},
+	{name: "errors", edit: "$UP/app → $UP/flaky", want: aborted},
+	{name: "an exception", edit: `"7" → JSON.parse("{")`, busy: "/price", want: "[response:route/price:500]"},
+	{name: "a limit of 5", edit: "5000 → 5", busy: "/orders", want: "[response:route/orders:429]"},
+	{name: "no instances", edit: "10m → 10m, instances: app", want: aborted},
+	{name: "delete the webhook", edit: dropHook, want: "[deleted:route/webhook]"},
+	{name: "a wrong price", edit: `"7" → "0"`, busy: "/price", want: "[response:route/price:body]"},
+	// The busy route tests the service, and nothing shows that the rare one needs longer.
+	{name: "a timeout too short for the export", edit: "10m → 5m", want: viaCanary},
+}
+
+// otherCommits try the limits of acceptances, and of skipping the canary.
+var otherCommits = []commit{
+	{
+		name: "an accepted header and a wrong price", edit: `"7" → "0", {headers: {"X-New": "1"}}`, busy: "/price",
+		flags: "--accept response:route/price:header-X-New", want: "[response:route/price:body]",
+	},
+	{
+		name: "an accepted 401 and a truncated credential", edit: "first-credential → first-cred", busy: "/pay",
+		flags: "--accept response:route/pay:401", want: aborted,
+	},
+	{name: "an accepted deletion", edit: dropHook, busy: "/hooks/pay", flags: "--accept deleted:route/webhook"},
+	{name: "a broken token", edit: "$UP/token → $UP/dead", busy: "/stock", want: aborted},
+	{
+		name: "undecided and untested",
+		edit: "3600 → 900\nthanks → ok",
+		busy: "/stock",
+		want: "[untested:module/webhook]",
+	},
+	{
+		name: "shadow the webhook", want: "[untested:route/new]",
+		edit: "routes: → routes: + {name: new, paths: [/hooks/pay], service: app, public: true}",
+	},
+	{name: "rename a busy route", edit: "name: items → name: goods"},
+	{name: "extend a rare route", edit: "[/export] → [/export, /dump], tags: [slow]"},
+	{name: "an old warning", before: "[/unused] → [/unused/:id]", edit: "10m → 20m"},
+	{name: "a new warning", edit: "[/unused] → [/unused/:id]", flags: "--now", want: "[path-syntax:route/unused:"},
+	{name: "a lost hotfix", command: hotfix, flags: "--now", want: "[overwritten-edit:service/app:"},
+}
+
+var printedAcceptance = regexp.MustCompile(`--accept \S+`)
+
+// play deploys a commit. If a harmless one stops, it must pass with what the command has printed.
+func (c commit) play(s *shopCopy, harmless bool) {
+	s.busy = strings.Fields(cmp.Or(c.busy, "/items"))
+	s.edit(c.before)
+	s.mustRun("apply -f $NS")
+	s.send(1, append(s.busy, "/hooks/pay", "/export")...)
+	if c.command != "" {
+		s.mustRun(c.command)
+	}
+	if c.copied != "" {
+		s.edit(c.copied)
+		s.mustRun("apply -f $NS")
+	}
+	s.edit(c.edit)
+	out, code := s.deploy(c.flags)
+	accept := strings.Join(printedAcceptance.FindAllString(out, -1), " ")
+	out += "[" + strings.ReplaceAll(accept, "--accept ", "") + "]"
+	want, wantCode := cmp.Or(c.want, viaCanary), 2
+	if strings.HasPrefix(want, "are live") {
+		wantCode = 0
+	}
+	if code != wantCode || !strings.Contains(out, want) {
+		s.T.Fatalf("exit code %d, want %d and %q:\n%s", code, wantCode, want, out)
+	}
+	if harmless && code != 0 {
+		if out, code = s.deploy(accept); code != 0 {
+			s.T.Fatalf("with %s:\n%s", accept, out)
+		}
+	}
+	if diff, differs := s.cli("diff -f $NS --prune"); differs != code {
+		s.T.Errorf("deploy exits with %d, but diff says:\n%s", code, diff)
+	}
+}
+
+// Of a team's harmless commits, only those stop that change a response, widen access or edit rarely used code.
+func TestDeployCommits(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, fixture.WithLimits("cpu 10s"))
+	// The commits mostly wait, so more of them run at once than t.Parallel would allow.
+	var running sync.WaitGroup
+	slots := make(chan struct{}, 20)
+	for i, c := range slices.Concat(harmlessCommits, harmfulCommits, otherCommits) {
+		running.Go(func() {
+			slots <- struct{}{}
+			defer func() { <-slots }()
+			t.Run(c.name, func(t *testing.T) { c.play(newShop(t, g, fmt.Sprint("shop", i)), i < len(harmlessCommits)) })
+		})
+	}
+	running.Wait()
+}
+
+func TestDeployBesideOtherCandidates(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, fixture.Start(t, fixture.WithLimits("cpu 10s")), "shop")
+	s.edit("")
+	s.mustRun("apply -f shop")
+	s.edit("10m → 20m")
+	s.mustRun("apply -f shop --canary 5%")
+
+	fixture.WriteFile(t, s.Caddy, "blog.yaml", "project: blog\nconsumers: [{name: reader}]")
+	blog := s.Command(t.Context(), "dgate-cli", strings.Fields("deploy -f blog.yaml -n shop --rehearse 1s")...)
+	pipe, _ := blog.StdoutPipe()
+	if err := blog.Start(); err != nil {
+		t.Fatal(err)
+	}
+	lines := bufio.NewScanner(pipe)
+	await := func(want string) {
+		for !strings.Contains(lines.Text(), want) {
+			if !lines.Scan() {
+				t.Fatalf("the other project's deployment has not printed %q", want)
+			}
+		}
+	}
+	await("waiting for the canary of project shop/shop")
+
+	s.edit("20m → 10m")
+	out, _ := s.cli("deploy -f shop")
+	s.WantText("a revert", out, "aborted the earlier canary", noChange)
+	await(atOnce)
+	if err := blog.Wait(); err != nil {
+		t.Error(err)
+	}
+}
