@@ -81,6 +81,9 @@ func TestAuthURL(t *testing.T) {
 		f.want("/", want, "Authorization", status)
 	}
 
+	f.wantProblem(f.annotate(ingress, "auth-signin", "https://login.test?rm=$request_method"), "")
+	f.wantHeaders(f.want("/x", "302"), "Location", "https://login.test?rm=GET&rd=http://shop.test%2Fx")
+
 	f.authServer("web/auth")
 	f.wantProblem(f.annotate(ingress, "auth-url", "http://auth.web.svc.cluster.local"), "ReferenceGrant")
 	f.want("/", "500", loggedIn...)

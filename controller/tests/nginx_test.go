@@ -54,8 +54,8 @@ func TestNginxHTTPS(t *testing.T) {
 	f := startNginx(t)
 	secure := f.ingress("shop/tls", "tls: [{hosts: [shop.test]}], rules: ["+
 		ingressRule("shop.test", "Prefix", "/", "a")+ingressRule("plain.test", "Prefix", "/", "a")+"]")
-	f.nginx("shop/same-host", "/b", "b")
-	f.nginx("shop/off", "/off", "b", "ingress.kubernetes.io/ssl-redirect", "false")
+	f.nginx("shop/same-host", "/b", "b", "ingress.kubernetes.io/ssl-redirect", "false")
+	f.nginx("shop/off", "/off", "b", "ssl-redirect", "false")
 	f.wantProblem(secure, "")
 	forged := []string{
 		"X-Real-IP", "192.0.2.9", "X-Forwarded-For", "192.0.2.8", "X-Forwarded-Proto", "https", "X-Scheme", "x",
@@ -95,6 +95,9 @@ func TestNginxAnnotations(t *testing.T) {
 		{"denylist-source-range 127.0.0.0/8", "/", "403", ""},
 		{"upstream-vhost inner.test", "/", "shop/a", "Got-Url inner.test/"},
 		{"rewrite-target /", "/x", "shop/a", "Got-Url shop.test/x"},
+		{"ingress.kubernetes.io/rewrite-target /old", "/x", "shop/a", "Got-Url shop.test/x"},
+		{"ingress.kubernetes.io/whitelist-source-range 10.0.0.0/8", "/", "403", ""},
+		{"kubernetes.io/ingress.provider nginx kubernetes.io/ingress.allow-http false", "/", "shop/a", ""},
 		{"enable-cors true", "OPTIONS http://shop.test/", "204", origin + " * Access-Control-Max-Age 1728000"},
 		{
 			"enable-cors true cors-allow-origin https://a.test,https://app.test cors-expose-headers *", "/", "shop/a",
@@ -114,7 +117,7 @@ func TestNginxRefusesByName(t *testing.T) {
 		"configuration-snippet": "deny all;", "auth-type": "basic", "auth-tls-secret": "a/b", "canary": "true",
 		"ssl-passthrough": "true", "auth-url": "http://login.test", "backend-protocol": "FCGI",
 		"rewrite-target": "/{env.HOME}", "app-root": "/`\nrespond 200", "permanent-redirect": "https://a.test/$uri",
-		"whitelist-source-range": "office", "new.example/login": "x",
+		"whitelist-source-range": "office", "new.example/login": "x", "ingress.kubernetes.io/auth-type": "basic",
 	} {
 		ingress := f.nginx("shop/i", "/", "a", name, value)
 		f.wantProblem(ingress, name)
@@ -147,6 +150,7 @@ func TestNginxExpressions(t *testing.T) {
 	for path, want := range map[string]string{
 		"/app": "/", "/APP/x/?q=1": "/x/?q=1", "/%61pp/x": "/x", "/app/a%3Fb%2541%20": "/a%3Fb%2541%20",
 		"/id/12/x": "/n12th", "/bare/x": "/x", "/bare/": "/", "/files../x": "/public/x",
+		"//files/x": "/public//x", "/id//12": "/n12th", "/app%2fx": "/x", "/%2Fapp/x": "/x",
 	} {
 		f.wantHeaders(f.want(path, "shop/a"), "Got-Url", "shop.test"+want)
 	}

@@ -33,6 +33,7 @@ async function askLikeNginx(ctx, request, uri) {
     $scheme: scheme,
     $host: hostname(request),
     $http_host: request.host,
+    $request_method: request.method,
     $request_uri: uri,
     $escaped_request_uri: encodeURIComponent(uri),
   };

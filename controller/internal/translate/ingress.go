@@ -45,10 +45,7 @@ func (t *translation) ingresses() (all []*route) {
 			continue
 		}
 		r := &route{
-			ref: object.RefOf(
-				"Ingress",
-				ingress,
-			),
+			ref:     object.RefOf("Ingress", ingress),
 			object:  ingress,
 			sites:   t.ingressSites(ingress),
 			tls:     ingress.Spec.TLS,

@@ -26,7 +26,7 @@ const (
 const (
 	pathText     = `[\w.~!&()*+,;=:@%/-]`
 	urlText      = pathText + `|[?#]|\$(scheme|host|http_host|request_uri)\b`
-	authURLText  = urlText + `|\$escaped_request_uri\b`
+	authURLText  = urlText + `|\$(escaped_request_uri|request_method)\b`
 	urlVariables = ", with no variables but $scheme, $host, $http_host and $request_uri"
 )
 
@@ -97,6 +97,9 @@ var nginxTable = []valueSyntax{
 	},
 }
 
+// unreadByNginx has annotations that charts set for other controllers, and that have no effect in ingress-nginx.
+var unreadByNginx = []string{"kubernetes.io/ingress.provider", "kubernetes.io/ingress.allow-http"}
+
 // needsOwnName matches the annotations that ignoring their domain does not cover, because they can keep clients out.
 var needsOwnName = regexp.MustCompile(`/(auth-.*|.*snippets?|canary.*)$`)
 
@@ -118,18 +121,22 @@ func readNginxAnnotations(ingress, class object.Object) (nginxValues, *problem) 
 	ignored := splitList(annotations[ignoreAnnotation] + "," + class.GetAnnotations()[ignoreAnnotation])
 	var foreign, messages []string
 	for _, name := range slices.Sorted(maps.Keys(annotations)) { // the newer prefix comes last, and wins
-		if isHarmless(name) || slices.Contains(ignored, name) {
+		if isHarmless(name) || slices.Contains(ignored, name) || slices.Contains(unreadByNginx, name) {
 			continue
 		}
 		short := strings.TrimPrefix(strings.TrimPrefix(name, nginxPrefix), olderNginxPrefix)
 		row := slices.IndexFunc(nginxTable, func(s valueSyntax) bool {
 			return strings.Contains(" "+s.names+" ", " "+short+" ")
 		})
+		isGuard := strings.HasPrefix(short, "auth-") || strings.HasSuffix(short, "-range")
 		switch value := strings.TrimSpace(annotations[name]); {
 		case row < 0:
 			if needsOwnName.MatchString(name) || !listsAnnotation(ignored, name) {
 				foreign = append(foreign, name)
 			}
+		case strings.HasPrefix(name, olderNginxPrefix) && !isGuard:
+			// ingress-nginx does not read this prefix, so charts still carry values that would break them. A guard
+			// stays in force, because its flag --annotations-prefix may have selected the prefix.
 		case nginxTable[row].accepts(value):
 			values[short] = value
 		case value != "" || short == "auth-url" || strings.HasSuffix(short, "-range"): // charts leave others empty

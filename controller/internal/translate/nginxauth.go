@@ -58,10 +58,8 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 	isListed := slices.Contains(hosts, target.Host) || slices.Contains(hosts, target.Hostname())
 	allowed := isListed || g.trusts(from.Namespace)
 	f := forwarding{
-		protocol: strings.ToUpper(
-			target.Scheme,
-		),
-		headers: []gatewayv1.HTTPHeader{{Name: "Host", Value: target.Hostname()}},
+		protocol: strings.ToUpper(target.Scheme),
+		headers:  []gatewayv1.HTTPHeader{{Name: "Host", Value: target.Hostname()}},
 	}
 	var to gatewayv1.BackendObjectReference
 	switch parts, sibling := serviceHost.FindStringSubmatch(target.Hostname()), p.host.pathFor(target); {

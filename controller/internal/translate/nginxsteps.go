@@ -75,8 +75,10 @@ func (p *nginxPath) stepsAfter(a *action) (steps []fields) {
 	// Go would read $1th as one name, and a step cannot have ${1}. No encoder escapes a hyphen, so that is a marker.
 	const separator = "%2d"
 	target := groupBeforeWord.ReplaceAllString(v["rewrite-target"], "${1}"+separator+"${2}")
-	// The expression sees the encoded path. The first line gives that one spelling, or /%61pp would avoid the rewrite.
-	lines := fmt.Sprintf("rewrite * {path}\nuri path_regexp `(?i)^(?:%s).*` `%s`", expression, target)
+	// The expression sees the encoded path. These lines give that one spelling, as nginx does. Otherwise /%61pp and
+	// //app would match the rule but avoid the rewrite.
+	lines := "rewrite * {path}\nuri path_regexp //+ /\n"
+	lines += fmt.Sprintf("uri path_regexp `(?i)^(?:%s).*` `%s`", expression, target)
 	if target != v["rewrite-target"] {
 		lines += "\nuri path_regexp " + separator + " ``"
 	}
