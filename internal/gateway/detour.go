@@ -79,6 +79,7 @@ func (n *Namespace) AsRoute(to http.RoundTripper, route *resource.Route, r hook.
 	req := upstream.Request{
 		RouteHost: route.PreserveHost, NamespaceHost: n.variants.objs.namespace.PreserveHost,
 		ForwardPrefix: route.ForwardPrefix, Stripped: r.Stripped,
+		Service: n.Services[r.Service], Preferred: r.Preferred,
 	}
 	if r.OwnHost {
 		req.Host = r.Host

@@ -9,6 +9,9 @@ type Resend struct {
 	OwnHost bool
 	// Stripped is as in [Info], or "" if a step has changed the path.
 	Stripped string
+	// Preferred is the list that fetchUpstream has returned, or nil. Service names the service with those addresses.
+	Preferred []string
+	Service   string
 }
 
 // AsRouted returns the path under which a service gets the request, whose own escaped path is given, and a transport
@@ -19,6 +22,9 @@ func (f *frame) AsRouted(path string, to http.RoundTripper) (string, http.RoundT
 	resend := Resend{Host: f.s.r.Host, OwnHost: info.State.hostSet}
 	if path == info.Path {
 		path, resend.Stripped = info.ServicePath, info.Stripped
+	}
+	if service := info.service(); service != nil {
+		resend.Service, resend.Preferred = service.Name, info.State.Decisions().Preferred
 	}
 	if info.Services != nil {
 		to = info.Services.AsRoute(to, info.Route, resend)

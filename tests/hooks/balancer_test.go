@@ -71,6 +71,49 @@ func TestPreferredAddresses(t *testing.T) {
 	})
 }
 
+func TestCacheIgnoresOrderOfFallbacks(t *testing.T) {
+	t.Parallel()
+	g, ups := startTenants(t)
+	a, b, c := ups["a"].URL, ups["b"].URL, ups["own"].URL
+	g.Service("app", nil, a, b, c)
+	g.Route("r", "app", preferListed, nil)
+	g.Route("cached", "app", "", fixture.Use(fields{"module": "r"}, fixture.With("cache", fields{})))
+	for _, tt := range []struct {
+		list []string
+		hit  bool
+	}{
+		{[]string{a, b, c}, false},
+		{[]string{a, c, b}, true},
+		{[]string{b, a, c}, false},
+		{[]string{a, b}, false},
+	} {
+		before := ups["a"].Requests() + ups["b"].Requests()
+		g.Echo(sentTo(strings.Join(tt.list, " "), "/cached?header=Cache-Control:public,max-age=600"))
+		if hit := ups["a"].Requests()+ups["b"].Requests() == before; hit != tt.hit {
+			t.Errorf("%v: hit is %t, want %t", tt.list, hit, tt.hit)
+		}
+	}
+}
+
+func TestResentRequestFollowsList(t *testing.T) {
+	t.Parallel()
+	fixture.InBothForms(t, func(t *testing.T) {
+		t.Parallel()
+		g, ups := startTenants(t)
+		g.Service("app", nil, ups["a"].URL, ups["b"].URL)
+		g.Route("r", "app", `import { service } from "dgate";
+		export const responseModifier = (ctx) => service(ctx.queryParam("again")).fetch(ctx.request());
+		`+preferListed, nil)
+		for service, want := range map[string]string{"app": "b", "a": "a"} {
+			for range 2 {
+				if e := g.Echo(sentTo(ups["b"].URL, "/r/x?again="+service)); e.Upstream != want {
+					t.Errorf("service %s: the request was resent to %s, want %s", service, e.Upstream, want)
+				}
+			}
+		}
+	})
+}
+
 func TestBalancerSeesInstances(t *testing.T) {
 	t.Parallel()
 	g, ups := startTenants(t)

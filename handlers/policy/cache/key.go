@@ -55,14 +55,18 @@ type cacheKey struct {
 
 var listSeed = maphash.MakeSeed()
 
-// hashList hashes strings in order. The result is never 0.
+// hashList hashes the first address of a list, and the others in any order. If their order counted, a balancer that
+// shuffles six addresses would spread one response over 720 entries. The result is never 0.
 func hashList(list []string) uint64 {
-	var h maphash.Hash
-	h.SetSeed(listSeed)
-	for _, item := range list {
-		maphash.WriteComparable(&h, item)
+	var sum uint64
+	for i, address := range list {
+		hash := maphash.String(listSeed, address)
+		if i == 0 {
+			hash = maphash.Comparable(listSeed, hash)
+		}
+		sum += hash
 	}
-	return h.Sum64() | 1
+	return sum | 1
 }
 
 func keyOf(r *http.Request, state *request.State) cacheKey {

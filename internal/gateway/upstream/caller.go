@@ -29,11 +29,14 @@ func (ps *Pools) Caller(s *Service, canary string) (base *url.URL, to http.Round
 }
 
 // AsRoute returns a transport like one from [Pools.Caller], but with the settings that req has for the host and the
-// prefix. host is that of the client's request.
+// prefix. host is that of the client's request. The preferred addresses apply only if both name the same service.
 func AsRoute(to http.RoundTripper, req Request, host string) http.RoundTripper {
 	c, ok := to.(*caller)
 	if !ok { // a rehearsal sends nothing
 		return to
+	}
+	if req.Service == nil || req.Service.Resource.Key() != c.request.Service.Resource.Key() {
+		req.Preferred = nil
 	}
 	req.Service, req.Canary = c.request.Service, c.request.Canary
 	return &caller{pools: c.pools, request: req, relative: true, host: host}
