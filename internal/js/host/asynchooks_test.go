@@ -11,6 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/asynchooks"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/hosttest"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+	"github.com/dgate-io/caddy-dgate/internal/js/host/stream"
 )
 
 const asyncHooksPrelude = `import { AsyncLocalStorage, AsyncResource } from "node:async_hooks";
@@ -24,7 +25,7 @@ func asyncHooksHost() hosttest.Host {
 	})
 	return hosttest.Host{
 		Modules: []js.Module{asynchooks.Module()},
-		Globals: []js.Global{io},
+		Globals: append(stream.Globals(), io),
 		Prelude: asyncHooksPrelude,
 		Limits:  js.Limits{CPU: 20 * time.Second},
 	}
@@ -32,6 +33,13 @@ func asyncHooksHost() hosttest.Host {
 
 func TestAsyncLocalStorage(t *testing.T) {
 	asyncHooksHost().Run(t, map[string]hosttest.Case{
+		"a transform does not get the store of a slow reader": {
+			Code: `const t = new TransformStream({ transform(_, c) { c.enqueue(get()) } }), seen = [];
+				const reader = a.run("pipe", () => ReadableStream.from([1, 2, 3, 4]).pipeThrough(t)).getReader();
+				while (seen.length < 3) { await io(); seen.push((await a.run("reader", () => reader.read())).value) }
+				return seen`,
+			Want: `["pipe","pipe","pipe"]`,
+		},
 		"nested": {
 			Code: `return [a.run(1, () => b.run(2, (x) => [get(), b.getStore(), a.run(3, get), a.exit(get), get(), x], 4)), get()]`,
 			Want: `[[1,2,3,null,1,4],null]`,

@@ -67,6 +67,18 @@ func TestEndsOfStreams(t *testing.T) {
 				await w.write(new Uint8Array(4)); await w.write(new Uint8Array(4)); return c.desiredSize`,
 			Want: `2`,
 		},
+		"a pipe waits for an asynchronous transform": {
+			Code: `const transform = (x, c) => x % 2 ? c.enqueue(x) : tick().then(() => c.enqueue(x));
+				return all(sends(1, 2, 3, 4, 5, 6).pipeThrough(new TransformStream({ transform })))`,
+			Want: `[1,2,3,4,5,6]`,
+		},
+		"a transform that throws cancels the source": {
+			Code: `let n = 0, why;
+				const source = new ReadableStream({ pull(c) { c.enqueue(++n) }, cancel(e) { why = e } });
+				const t = new TransformStream({ transform(x, c) { if (x > 3) throw "no"; c.enqueue(x) } });
+				return [await Promise.all([fails(source.pipeTo(t.writable)), fails(all(t.readable))]), why]`,
+			Want: `[["no","no"],"no"]`,
+		},
 		"a transform that drops chunks": {
 			Code: `return all(sends(1, 2, 3).pipeThrough(new TransformStream({ transform(x, c) { if (x > 2) c.enqueue(x) } })))`,
 			Want: `[3]`,

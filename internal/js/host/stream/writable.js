@@ -37,6 +37,7 @@
 		aborting = null;
 		aborted = null; // { reason } of the first abort
 		aborter = null; // the AbortController, once its signal is asked for
+		transform = null; // the state of its TransformStream, if a pipe may bypass the queue
 
 		constructor(sink, strategy) {
 			this.sink = sink;
