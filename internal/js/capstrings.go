@@ -177,6 +177,9 @@ func (vm *VM) replacedLength(name string, replace goja.Callable, s goja.String, 
 		return length + float64(matches)*(each+(groups-1)*float64(text.Length()))
 	}
 	vm.checkLength(name, s, maxArray)
+	if (length+1)*each+(groups+1)*length <= maxString && vm.capturesWithinMatch(pattern) {
+		return 0 // matches do not overlap, so each reference to a group adds the text at most once
+	}
 	last := pattern.Get("lastIndex")
 	must(replace(s, pattern, vm.rt.ToValue(func(match goja.FunctionCall) goja.Value {
 		longest := 0 // a group in a lookahead can be longer than the match

@@ -16,6 +16,7 @@ type sharedRegexes struct {
 	programs sync.Map // compiled literals, by flags and source
 	count    atomic.Int32
 	warned   atomic.Bool // whether warnOfPattern has logged its warning
+	direct   directRegexes
 }
 
 // maxShared bounds the cache, which would keep growing if the patterns differed from VM to VM.
