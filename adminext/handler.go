@@ -138,6 +138,7 @@ func (h *Handler) dispatch(c *call) (rep *reply, err error) {
 	}
 	if c.r.Header.Get("X-DGate-Unattended") == "true" {
 		c.r = c.r.WithContext(change.Unattended(c.r.Context()))
+		c.w.Header().Set("X-DGate-Unattended", "true") // so that clients can detect an older server
 	}
 	if err := c.readStrict(); err != nil {
 		return nil, err

@@ -228,6 +228,9 @@ func (f *fileInput) withPlan(
 	}
 	defer client.Close()
 	client = client.Via(adminclient.FromFile)
+	if err := client.CheckUnattended(cmd.Context()); err != nil {
+		return err
+	}
 	if f.replace {
 		if err := s.abortCandidatesOf(cmd.Context(), client, files.Project); err != nil {
 			return err

@@ -117,7 +117,7 @@ func (d *deployment) checkFiles(files manifest.Files) error {
 	if found := projectElsewhere(files, d.flags.namespace); found != nil {
 		return errors.New(found[0].Message)
 	}
-	return nil
+	return checkConfined(files, d.flags.namespace)
 }
 
 func (d *deployment) run(client *adminclient.Client, p *plan) error {

@@ -102,7 +102,9 @@ func (d *deployment) checkCoverage(r *candidate.Report) {
 			inUse = inUse || reached
 			reached = !slices.ContainsFunc(r.Untested, func(u candidate.Change) bool { return keyOfChange(u) == key })
 		}
-		switch {
+		switch dropped := strings.Join(d.plan.dropped(key), ", "); {
+		case inUse && dropped != "":
+			d.addReason("untested:"+d.subject(key), key.String()+" is in use, and would no longer serve "+dropped)
 		case reached:
 		case slices.Contains(r.Coverage.Shadowing, i):
 			d.addReason("untested:"+d.subject(key), key.String()+" takes requests from a rarely used route")

@@ -149,7 +149,7 @@ func (d *deployment) try(query url.Values) (*waiter, error) {
 		d.unsettled = query.Has("canary") && !isRefusal(err)
 		return nil, err
 	}
-	if !report.Unattended {
+	if !report.Unattended { // a load balancer has chosen an older node this time
 		_, err := d.client.Abort(d.cmd.Context(), report.ID)
 		return nil, errors.Join(errors.New("this server is too old for deploy: upgrade it, or use apply"), err)
 	}

@@ -42,3 +42,24 @@ func projectElsewhere(files manifest.Files, selected string) lint.Findings {
 		namespace, selected, name,
 	)}
 }
+
+// checkConfined rejects a resource outside the selected namespace, such as one that was pasted from production.
+func checkConfined(files manifest.Files, selected string) error {
+	if selected == "" {
+		return nil
+	}
+	for _, r := range files.Resources {
+		key := r.Key()
+		field, namespace := "namespace", key.Namespace
+		if key.Kind == "namespace" {
+			field, namespace = "name", key.Name
+		}
+		if namespace != "" && namespace != selected {
+			return fmt.Errorf(
+				`%s: %s is outside of -n %s: remove "%s: %s", or omit -n if the project spans several namespaces`,
+				r.Place, key, selected, field, namespace,
+			)
+		}
+	}
+	return nil
+}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -29,6 +31,25 @@ func TestStrictNeedsServerSupport(t *testing.T) {
 	sh := &shell{url: old.URL, dir: t.TempDir()}
 	if got := sh.run(t, "route delete a --strict"); got.Code != 1 ||
 		!strings.Contains(got.Stderr, "does not support --strict") {
+		t.Errorf("%+v", got)
+	}
+}
+
+// An older server plans with fewer checks, so deploy must not even abort a canary there.
+func TestDeployNeedsServerSupport(t *testing.T) {
+	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasSuffix(r.URL.Path, "/access") {
+			t.Errorf("the server got %s %s", r.Method, r.URL)
+		}
+		w.Header().Set("X-DGate-Index", "1")
+	}))
+	defer old.Close()
+	sh := &shell{url: old.URL, dir: t.TempDir()}
+	file := filepath.Join(sh.dir, "shop.yaml")
+	if err := os.WriteFile(file, []byte("project: shop\nconsumers: [{name: ada}]"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got := sh.run(t, "deploy --now -f "+file); got.Code != 1 || !strings.Contains(got.Stderr, "too old for deploy") {
 		t.Errorf("%+v", got)
 	}
 }

@@ -130,6 +130,17 @@ var otherCommits = []commit{
 		name: "shadow the webhook", want: "[untested:route/new]",
 		edit: "routes: → routes: + {name: new, paths: [/hooks/pay], service: app, public: true}",
 	},
+	{name: "drop a path", before: "[/items] → [/items, /old]", edit: ", /old →", want: "[untested:route/items]"},
+	{
+		name: "drop a method", before: "[/items] → [/items], methods: [GET, POST]", edit: ", POST →",
+		want: "[untested:route/items]",
+	},
+	{
+		name: "widen a path and move a method", before: "[/items] → [/items, /old/a], methods: [GET, POST]",
+		edit: `/old/a], methods: [GET, POST] → /old/*], methods: [GET]
+			routes: → routes: + {name: new, paths: [/items, /old/*], methods: [POST], service: app, public: true}`,
+		flags: "--accept untested:route/new",
+	},
 	{name: "rename a busy route", edit: "name: items → name: goods"},
 	{name: "extend a rare route", edit: "[/export] → [/export, /dump], tags: [slow]"},
 	{name: "an old warning", before: "[/unused] → [/unused/:id]", edit: "10m → 20m"},

@@ -20,6 +20,19 @@ func (c *Client) Strict(findings lint.Options) *Client {
 	return &other
 }
 
+// CheckUnattended fails if the server ignores [Options.Unattended]. Its plans would lack findings that must stop a
+// deployment.
+func (c *Client) CheckUnattended(ctx context.Context) error {
+	if !c.options.Unattended {
+		return nil
+	}
+	response, err := c.Untraced().Do(ctx, Get(nil, "access"))
+	if err == nil && response.Header.Get("X-DGate-Unattended") == "" {
+		return errors.New("this server is too old for deploy: upgrade it, or use apply")
+	}
+	return err
+}
+
 // strictQuery returns the query for a write, with what the options say about warnings. In strict mode, it first checks
 // that the server has that mode: an older one would ignore the parameter and store the change. Dry runs still return
 // their plan and warnings.

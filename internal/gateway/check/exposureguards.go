@@ -76,6 +76,7 @@ func (e *exposure) lostOnWay(from, to *router.Route, how handover) (l loss) {
 		switch {
 		case kept && phrase == "", !kept && how.acknowledged:
 		case g.Module != "" && !e.moduleHasGuarded(from, to, g, kept, how):
+		case i == len(from.Guards)-1 && e.editsFixedResponse(from, to):
 		case kept:
 			l.add(rule, "use", "may admit more clients: "+phrase, known)
 		case known:
@@ -129,6 +130,24 @@ func (e *exposure) isDestination(p *router.Route, g router.Guard) bool {
 	checksRequests := p.Steps[i].Guard || has(e.programs.before(p, g.Module), hook.RequestModifier)
 	accessDeclared := p.Resource.Public || p.Guarded
 	return nothingBehind && accessDeclared && !checksRequests
+}
+
+// editsFixedResponse is isDestination for directives such as respond and redir: both versions of a route end with a
+// caddy step that has nothing behind it to protect.
+func (e *exposure) editsFixedResponse(from, to *router.Route) bool {
+	endsWithOne := func(p *router.Route) bool {
+		if len(p.Steps) == 0 || p.Resource.Proxies() || len(p.Resource.Modules) > 0 {
+			return false
+		}
+		last := p.Steps[len(p.Steps)-1]
+		traits := e.traitsOf(asGuard(last))
+		// KeepsRequest implies the default directives, of which only basic_auth checks the client.
+		responds := last.Policy == "caddy" && traits.Guard != policyinfo.NoGuard && traits.KeepsRequest
+		checksRequests := last.Guard || last.When != "" || strings.Contains(last.OptionsText(), "basic_auth")
+		accessDeclared := p.Resource.Public || p.Guarded
+		return responds && accessDeclared && !checksRequests
+	}
+	return from.Resource.Key() == to.Resource.Key() && endsWithOne(from) && endsWithOne(to)
 }
 
 // stopsResponding reports whether requests get past the requestHandler of a route, which may have blocked them. That

@@ -1,0 +1,65 @@
+package cli
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/overlap"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// dropped returns the paths and methods that a change takes from a route's lists, and that no route takes over. The
+// requests for its other paths and methods say nothing about these.
+func (p *plan) dropped(key resource.Key) (items []string) {
+	var own *resource.Route
+	var heirs []*resource.Route
+	for i, op := range p.ops {
+		// An unchanged catch-all route would get the requests too, but hardly on purpose.
+		route, ok := op.Put.(*resource.Route)
+		if !ok || route.Namespace != key.Namespace || p.effects.Each[i].Action == adminapi.Unchanged {
+			continue
+		}
+		if heirs = append(heirs, route); route.Key() == key {
+			own = route
+		}
+	}
+	if own == nil {
+		return nil
+	}
+	for _, f := range p.effectOn(key).Fields {
+		var before []string
+		if json.Unmarshal(f.Old, &before) != nil {
+			continue
+		}
+		for _, item := range before {
+			kept := func(heir *resource.Route) bool {
+				switch f.Field {
+				case "paths":
+					return coversPath(heir, item)
+				case "methods":
+					related := slices.ContainsFunc(own.Paths, func(path string) bool { return coversPath(heir, path) })
+					return related && coversMethod(heir, item)
+				}
+				return true
+			}
+			if item != "*" && !slices.ContainsFunc(heirs, kept) {
+				items = append(items, item)
+			}
+		}
+	}
+	return items
+}
+
+func coversMethod(route *resource.Route, method string) bool {
+	return route.Methods == nil || slices.Contains(route.Methods, "*") || slices.Contains(route.Methods, method)
+}
+
+// coversPath reports whether one of a route's paths matches all that another pattern matches.
+func coversPath(route *resource.Route, path string) bool {
+	inner := overlap.Path(resource.ParsePattern(path))
+	return slices.ContainsFunc(route.Paths, func(own string) bool {
+		budget := overlap.Budget(1 << 20)
+		return inner.Within(overlap.Path(resource.ParsePattern(own)), &budget)
+	})
+}
