@@ -3,14 +3,15 @@ package cli
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/overlap"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-// dropped returns the paths and methods that a change takes from a route's lists, and that no route takes over. The
-// requests for its other paths and methods say nothing about these.
+// dropped returns the paths, methods and hosts that a change takes from a route's lists, and that no route takes over.
+// The requests for its other ones say nothing about these.
 func (p *plan) dropped(key resource.Key) (items []string) {
 	var own *resource.Route
 	var heirs []*resource.Route
@@ -27,6 +28,9 @@ func (p *plan) dropped(key resource.Key) (items []string) {
 	if own == nil {
 		return nil
 	}
+	related := func(heir *resource.Route) bool {
+		return slices.ContainsFunc(own.Paths, func(path string) bool { return coversPath(heir, path) })
+	}
 	for _, f := range p.effectOn(key).Fields {
 		var before []string
 		if json.Unmarshal(f.Old, &before) != nil {
@@ -38,12 +42,17 @@ func (p *plan) dropped(key resource.Key) (items []string) {
 				case "paths":
 					return coversPath(heir, item)
 				case "methods":
-					related := slices.ContainsFunc(own.Paths, func(path string) bool { return coversPath(heir, path) })
-					return related && coversMethod(heir, item)
+					return related(heir) && coversMethod(heir, item)
+				case "hosts":
+					return related(heir) && coversHost(heir, item)
 				}
 				return true
 			}
-			if item != "*" && !slices.ContainsFunc(heirs, kept) {
+			switch {
+			case slices.ContainsFunc(heirs, kept):
+			case item == "*":
+				items = append(items, "all "+f.Field)
+			default:
 				items = append(items, item)
 			}
 		}
@@ -53,6 +62,13 @@ func (p *plan) dropped(key resource.Key) (items []string) {
 
 func coversMethod(route *resource.Route, method string) bool {
 	return route.Methods == nil || slices.Contains(route.Methods, "*") || slices.Contains(route.Methods, method)
+}
+
+func coversHost(route *resource.Route, host string) bool {
+	return len(route.Hosts) == 0 || slices.ContainsFunc(route.Hosts, func(own string) bool {
+		suffix, wildcard := strings.CutPrefix(own, "*")
+		return own == host || wildcard && strings.HasSuffix(host, suffix)
+	})
 }
 
 // coversPath reports whether one of a route's paths matches all that another pattern matches.

@@ -141,6 +141,11 @@ var otherCommits = []commit{
 			routes: → routes: + {name: new, paths: [/items, /old/*], methods: [POST], service: app, public: true}`,
 		flags: "--accept untested:route/new",
 	},
+	{name: "list the methods", edit: "[/items] → [/items], methods: [GET]", want: "[untested:route/items]"},
+	{
+		name: "drop a host", before: `[/items] → [/items], hosts: ["*.test", old.example]`, edit: ", old.example →",
+		want: "[untested:route/items]",
+	},
 	{name: "rename a busy route", edit: "name: items → name: goods"},
 	{name: "extend a rare route", edit: "[/export] → [/export, /dump], tags: [slow]"},
 	{name: "an old warning", before: "[/unused] → [/unused/:id]", edit: "10m → 20m"},
