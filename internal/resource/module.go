@@ -37,7 +37,13 @@ func CheckEdition(edition int) error {
 	if edition == 0 || edition == Edition2026 || edition == Edition2027 {
 		return nil
 	}
-	return Invalid("edition", strconv.Itoa(edition), "must be %d, or %d for the older behavior", Edition2027, Edition2026)
+	return Invalid(
+		"edition",
+		strconv.Itoa(edition),
+		"must be %d, or %d for the older behavior",
+		Edition2027,
+		Edition2026,
+	)
 }
 
 // MaxModuleSize bounds the decoded source of a module, in bytes.

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -48,7 +49,7 @@ func playHooks(t *testing.T, b build) transcript {
 					continue
 				}
 				for _, e := range exchanges {
-					results[strings.Join([]string{"hooks", module, form, around, e.name}, "/")] = g.send(t, form, name, e)
+					results[path.Join("hooks", module, form, around, e.name)] = g.send(t, form, name, e)
 				}
 				tryApply(t, g.caddy, toJSON(object{"kind": "route", "delete": object{"namespace": form, "name": name}}))
 			}
@@ -122,14 +123,21 @@ func (g *hookGateway) createNamespace(t *testing.T, b build, form string) {
 	if out, err := g.caddy.Command(t.Context(), b.program("dgate-cli"), args...).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	if !tryApply(t, g.caddy,
+	if !tryApply(
+		t,
+		g.caddy,
 		putOperation("domain", form, form, object{"patterns": []string{"*"}, "tls": "off"}),
 		putOperation("secret", form, "tokens", object{"data": tokenSecret}),
 		putOperation("consumer", form, "ada", object{}),
 		putOperation("key", form, "ada", object{"consumer": "ada", "value": keyValue(form, "ada", 1000)}),
 		putOperation("service", form, "up", object{"urls": []string{g.upstream}, "retryTimeout": "1ms"}),
 		putOperation("service", form, "down", object{"urls": []string{g.down}, "retries": 0}),
-		putOperation("route", form, "bystander", object{"paths": []string{"/docs/*"}, "service": "down", "public": true}),
+		putOperation(
+			"route",
+			form,
+			"bystander",
+			object{"paths": []string{"/docs/*"}, "service": "down", "public": true},
+		),
 	) {
 		t.FailNow()
 	}

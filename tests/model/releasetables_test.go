@@ -116,8 +116,11 @@ var exchanges = []exchange{
 	{name: "public", path: "/catalog", response: sharable},
 	{name: "public-for-bob", path: "/catalog", token: "bob", response: sharable},
 	{
-		name: "json", method: http.MethodPost, body: `{"a":1}`, response: http.Header{"Content-Type": {"application/json"}},
-		content: `[{"id": 9007199254740993, "name": "Zo\u00eb", "password": "x", "price": 1.50, "tags": [ {"a": 1} ]}]`,
+		name:     "json",
+		method:   http.MethodPost,
+		body:     `{"a":1}`,
+		response: http.Header{"Content-Type": {"application/json"}},
+		content:  `[{"id": 9007199254740993, "name": "Zo\u00eb", "password": "x", "price": 1.50, "tags": [ {"a": 1} ]}]`,
 	},
 	{name: "redirect", status: http.StatusFound, response: http.Header{"Location": {"/moved"}}},
 	{name: "redirect-to-route", status: http.StatusFound, response: http.Header{"Location": {"http://HOST/docs/"}}},

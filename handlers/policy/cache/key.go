@@ -53,7 +53,7 @@ type cacheKey struct {
 	revision uint64
 }
 
-var listSeed = maphash.MakeSeed()
+var listSeed = maphash.MakeSeed() //nolint:gochecknoglobals // it never changes
 
 // hashList hashes the first address of a list, and the others in any order. If their order counted, a balancer that
 // shuffles six addresses would spread one response over 720 entries. The result is never 0.
