@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/dop251/goja"
 )
 
 // pageOf returns a page of a list, of about size bytes. An item has 250 bytes.
@@ -30,12 +28,14 @@ func BenchmarkChangeJSON(b *testing.B) {
 			"map",
 			`b => (b.items = b.items.map(i => ({ id: i.id, name: i.name, total: i.price * i.count, tags: i.tags, city: i.seller.city })), b)`,
 		},
+		{"redact", `b => b.items.map(({ sku, ...item }) => item)`},
+		{"sum", `b => b.items.reduce((sum, i) => sum + i.price * i.count, 0)`},
+		{"sort", `b => b.items.sort((x, y) => x.price - y.price)`},
 		{"spread", `b => ({ ...b, items: b.items.map(i => ({ ...i, seen: true })) })`},
 	} {
 		for _, kb := range []int{2, 10, 200} {
 			b.Run(fmt.Sprintf("%s/%dKB", work[0], kb), func(b *testing.B) {
-				vm, _, _ := jsonVM(b)
-				change, _ := goja.AssertFunction(must(vm.rt.RunProgram(goja.MustCompile("change", work[1], true))))
+				vm, change := compiledChange(b, work[1])
 				data := []byte(pageOf(kb << 10))
 				b.ReportAllocs()
 				began := cpuTime()

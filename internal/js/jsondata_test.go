@@ -279,7 +279,15 @@ func TestSmallPartsReleaseTheBody(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			vm, _, _ := jsonVM(t)
 			keep, _ := goja.AssertFunction(must(vm.rt.RunProgram(goja.MustCompile("keep", code, true))))
-			n := vm.lazyOf(must(keep(nil, must(vm.ParseJSON([]byte(text))))).(*goja.Object))
+			data := []byte(text)
+			kept := must(keep(nil, must(vm.ParseBody(data))))
+			if r := recordOf(kept); r != nil {
+				if clear(data); r.src.text != `{"pad":"`+pad+`"}` {
+					t.Error("the record refers to the body")
+				}
+				return
+			}
+			n := vm.lazyOf(kept.(*goja.Object))
 			if len(n.src.text) > 2*lazySize || len(n.src.spans) > 1 {
 				t.Errorf("%d bytes and %d spans are retained", len(n.src.text), len(n.src.spans))
 			}

@@ -80,7 +80,7 @@ func types() []js.Export {
 		{"isNativeError", func(obj *goja.Object, _ reflect.Type) bool { return obj.ClassName() == "Error" }},
 		{"isPromise", func(_ *goja.Object, t reflect.Type) bool { return t == reflect.TypeFor[*goja.Promise]() }},
 		{"isProxy", func(obj *goja.Object, t reflect.Type) bool {
-			return t == reflect.TypeFor[goja.Proxy]() && js.InstanceData(obj) == nil
+			return t == reflect.TypeFor[goja.Proxy]() && js.InstanceData(obj) == nil && !js.IsLazy(obj)
 		}},
 		{"isRegExp", func(obj *goja.Object, _ reflect.Type) bool { return obj.ClassName() == "RegExp" }},
 		{"isSet", func(obj *goja.Object, t reflect.Type) bool {

@@ -1,0 +1,180 @@
+package js
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/dop251/goja"
+)
+
+// recordSteps returns a function that applies operations to the items of a list and to their copies. Each operation is
+// four numbers, which select a step, two objects and a key.
+const recordSteps = `(() => {
+	const symbol = Symbol("s");
+	const keys = ["a", "b", "secret", "inner", "new", "", "1", "é", "\ud800", "\ufffd", "toJSON", symbol];
+	const steps = [
+		({ secret, ...r }) => r,
+		function ({ a: x, b, ...r }, p) { var b; p.new = [x, b]; return r },
+		(o) => { const { a = 5, inner, ...r } = o, s = r; return { inner, ...s, was: a } },
+		(o, p) => { const f = []; for (let { secret, ...r } of [o, p]) f.push(() => r); return f[0]() },
+		({ a, ...r }) => { function r() {} return typeof r },
+		({ ...r }, p, k, later = r) => later,
+		(o, p, k) => { const { [k]: _, ...r } = o; return r },
+		(o) => ({ ...o }),
+		(o) => ({ ...o, secret: undefined, new: 1 }),
+		(o) => ({ b: 0, ...o }),
+		(o) => ({ new: 0, secret: 1, new: 2, ...o, "é": 1, "1": 2 }),
+		(o, p) => ({ ...o, b: 1, ...p }),
+		(o, p, k) => ({ ...{ [k]: 1, b: 2 }, ...o }),
+		(o, p, k) => ({ ...o, ...null, ...{ z: 2, [k]: 1 }, ...p.a }),
+		(o) => ({ a: delete o.b, ...o, new: delete o.secret }),
+		(o) => ({ ...o, f: () => 1 }).f.name,
+		(o) => o.inner,
+		(o) => delete o.inner.secret,
+		(o, p, k) => o[k],
+		(o, p, k) => [k in o, Object.hasOwn(o, k), o.inner === p.inner].join(),
+		(o, p, k) => delete o[k],
+		(o, p, k) => o[k] = p.a,
+		(o, p, k) => o[k] = p,
+		(o) => { for (let i = 0; i < 30; i++) o["k" + i] = i },
+		(o, p, k) => Reflect.defineProperty(o, k, { value: 3 }),
+		(o, p, k) => Reflect.defineProperty(o, k, { enumerable: false }),
+		(o, p, k) => Reflect.defineProperty(o, k, { get: () => 4, enumerable: true }),
+		(o) => Object.freeze(o),
+		(o) => Object.setPrototypeOf(o, { get new() { return "inherited" } }),
+		(o, p) => Object.assign(o, p),
+		(o) => { o.a = { toJSON: () => Reflect.deleteProperty(o, "secret") } },
+		(o) => [Object.keys(o), Object.values(o), Object.entries(o)],
+		(o) => { let all = ""; for (const k in o) { all += k; Reflect.deleteProperty(o, "b") } return all },
+		(o) => JSON.stringify(o),
+		(o) => JSON.stringify(o, null, 1),
+		(o) => {
+			let calls = 0;
+			const p = new Proxy(o, { ownKeys: (t) => (calls++, Reflect.ownKeys(t)) }), { a, ...r } = p;
+			return [r, { ...p }, calls];
+		},
+	];
+	return (list, plan, write) => {
+		const objects = [list[0], list[1]], log = [];
+		const attempt = (f) => { try { return f() } catch (e) { return e.name } };
+		for (let i = 0; i + 3 < plan.length; i += 4) {
+			const pick = (from, n) => from[plan[i + n] % from.length];
+			const v = attempt(() => pick(steps, 0)(pick(objects, 1), pick(objects, 2), pick(keys, 3)));
+			if (Object(v) === v) objects.push(v);
+			else log.push(write(v));
+		}
+		for (const o of [list, ...objects]) log.push(attempt(() => write(o)), objects.indexOf(o));
+		for (const o of objects) log.push(attempt(() => write(Object.getOwnPropertyDescriptors(o))), symbol in o);
+		return log.join("\n");
+	};
+})()`
+
+func randomItem(r *rand.Rand, depth int) string {
+	pick := func(from ...string) string { return from[r.IntN(len(from))] }
+	keys := []string{"a", "b", "secret", "inner", ""}[:3+r.IntN(3)]
+	if r.IntN(5) == 0 {
+		keys = append(keys, pick("secret", `s\u0065cret`, "inner", "1", "é", "__proto__", "toJSON"))
+	}
+	var members []string
+	for _, i := range r.Perm(len(keys)) {
+		value := pick(`1`, `1.50`, `9007199254740993`, `null`, `"}\",é"`, `"\u0041\ud800"`, `[ 1,{}]`)
+		if keys[i] == "inner" && depth > 0 {
+			value = fmt.Sprintf(pick("%s", "%s", "[%s]"), randomItem(r, depth-1))
+		}
+		members = append(members, `"`+keys[i]+pick(`":`, `":`, `" : `)+value)
+	}
+	return "{" + strings.Join(members, ",") + "}"
+}
+
+// recordComparison returns a check that compiled code does the same with records, and with ordinary objects, as goja's
+// own spread and rest do with ordinary objects.
+func recordComparison(tb testing.TB) func(t *testing.T, seed uint64, plan []byte) {
+	vm := newTestVM(tb, newTestEngine(), unhurried,
+		"globalThis.steps = "+recordSteps+"; export const requestHandler = () => {}")
+	lowered, original := vm.rt.Get("steps"), must(vm.rt.RunString(`"use strict";`+recordSteps))
+	write := vm.rt.ToValue(func(call goja.FunctionCall) goja.Value {
+		data, err := vm.WriteJSON(call.Argument(0))
+		vm.Must(err)
+		return vm.rt.ToValue(string(data))
+	})
+	return func(t *testing.T, seed uint64, plan []byte) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		text := "[" + randomItem(r, 4) + "," + randomItem(r, 1) + "]"
+		run := func(steps goja.Value, lazyFrom int) string {
+			fn, _ := goja.AssertFunction(steps)
+			list := must(vm.parseData([]byte(text), lazyFrom, false))
+			if n := vm.lazyOf(list.(*goja.Object)); n != nil {
+				n.span.minRecord = 16
+			}
+			return must(fn(nil, list, vm.rt.ToValue(plan[:min(len(plan), 48)]), write)).String()
+		}
+		want := run(original, math.MaxInt)
+		for _, lazyFrom := range []int{len(text), math.MaxInt} { // the first makes only the list lazy
+			if got := run(lowered, lazyFrom); got != want {
+				t.Fatalf("%s, lazy from %d, plan %v:\ngot  %s\nwant %s", text, lazyFrom, plan, got, want)
+			}
+		}
+	}
+}
+
+func TestRecordsAreOrdinary(t *testing.T) {
+	compare := recordComparison(t)
+	random := rand.NewChaCha8([32]byte{})
+	for seed := range uint64(600) {
+		plan := make([]byte, 4*(seed%12))
+		random.Read(plan)
+		compare(t, seed, plan)
+	}
+}
+
+func FuzzRecords(f *testing.F) {
+	f.Add(uint64(1), []byte{0, 0, 0, 0, 17, 2, 0, 0, 21, 1, 0, 8, 11, 2, 1, 0})
+	f.Fuzz(recordComparison(f))
+}
+
+// compiledChange returns the function that code evaluates to in a module.
+func compiledChange(tb testing.TB, code string) (*VM, goja.Callable) {
+	vm := newTestVM(tb, newTestEngine(), unhurried,
+		"globalThis.change = "+code+"; export const requestHandler = () => {}")
+	change, _ := goja.AssertFunction(vm.rt.Get("change"))
+	return vm, change
+}
+
+func TestCopiesOfRecordsStayUnparsed(t *testing.T) {
+	for _, code := range []string{
+		`({ sku, ...r }) => r`,
+		`function ({ sku, ...r }, index) { return r }`,
+		`i => { const { sku = 1, ...r } = i; return r }`,
+		`i => { for (const { sku, ...r } of [i]) return r }`,
+		`i => ({ a: 1, b: 2, ...i, ...(i.id && { c: 3 }), d: 4 })`,
+	} {
+		vm, change := compiledChange(t, "b => b.items.map("+code+")[0]")
+		if r := recordOf(must(change(nil, must(vm.ParseJSON([]byte(pageOf(1000))))))); r == nil || r.src.reads > 1 {
+			t.Errorf("%s has parsed the item", code)
+		}
+	}
+}
+
+// The heap limit grows with the size of the body, so the smallest objects must not take more memory than they need.
+func TestTinyItemsAreNotRecords(t *testing.T) {
+	vm, first := compiledChange(t, "list => list[0]")
+	list := must(vm.ParseJSON([]byte("[" + strings.Repeat(`{"a":1},`, 100) + "{}]")))
+	if recordOf(must(first(nil, list))) != nil {
+		t.Error("the item is a record")
+	}
+}
+
+func TestShapesAreBounded(t *testing.T) {
+	vm, change := compiledChange(t, `b => { for (let n = 0; n < 5000; n++) ({ ...b.items[0] })["k" + n] = n }`)
+	must(change(nil, must(vm.ParseJSON([]byte(pageOf(1000))))))
+	keys := 0
+	for _, s := range vm.json.shapes.derived {
+		keys += len(s.keys)
+	}
+	if keys == 0 || keys > maxShapeKeys {
+		t.Errorf("the cache holds %d keys, want 1 to %d", keys, maxShapeKeys)
+	}
+}

@@ -1,0 +1,123 @@
+package js
+
+import (
+	"slices"
+	"strings"
+)
+
+const (
+	maxShapeKey  = 64   // length in bytes of the longest key in a shape
+	maxShapeKeys = 4096 // keys in all the shapes that a VM caches
+	maxAssigned  = 24   // values that a script can assign to a record before it becomes an ordinary object
+)
+
+// shape is the immutable list of keys that similar records share.
+type shape struct {
+	keys     []string
+	slots    []int          // for each key, its index in the record's text, or the complement of its index in own
+	places   map[string]int // index of each key plus one; nil for few keys
+	pristine bool           // whether the keys and values are exactly those of the text
+}
+
+// isShapeKey reports whether a record can have key. Such a key needs no escaping and has no special meaning or order.
+func isShapeKey(key string) bool {
+	if len(key) > maxShapeKey || key == "__proto__" || key == "toJSON" {
+		return false
+	}
+	return asciiEnd(key, 0) == len(key) && arrayIndex(key) < 0
+}
+
+// find returns the index of key, or -1.
+func (s *shape) find(key string) int {
+	if s.places != nil {
+		return s.places[key] - 1
+	}
+	return slices.Index(s.keys, key)
+}
+
+// shapeCache holds a VM's recent shapes. Shapes do not point to each other, so a record that a script keeps retains
+// only its own.
+type shapeCache struct {
+	parsed  map[string]*shape // by signature; nil if a record cannot have those keys
+	derived map[shapeChange]*shape
+	size    int // keys in both maps
+}
+
+// shapeChange describes how one shape derives from another.
+type shapeChange struct {
+	from *shape
+	key  string
+	slot int // the new slot of key, which is negative, or 0 to keep its slot
+	edit shapeEdit
+}
+
+type shapeEdit int
+
+const (
+	assignKey  shapeEdit = iota // keep the key's position, or append it
+	prependKey                  // make it the first key
+	deleteKey
+)
+
+// newShape returns a shape, and makes room for it in the cache.
+func (c *shapeCache) newShape(keys []string, slots []int) *shape {
+	if c.parsed == nil || c.size+len(keys) >= maxShapeKeys {
+		*c = shapeCache{parsed: map[string]*shape{}, derived: map[shapeChange]*shape{}}
+	}
+	c.size += len(keys) + 1
+	s := &shape{keys: keys, slots: slots}
+	if len(keys) > fewMembers {
+		s.places = make(map[string]int, len(keys))
+		for i, key := range keys {
+			s.places[key] = i + 1
+		}
+	}
+	return s
+}
+
+// of returns the shape for a signature, which is the keys of an object with a quote before each. It returns nil if a
+// record cannot have these keys, for example because one occurs twice.
+func (c *shapeCache) of(signature []byte) *shape {
+	if s, ok := c.parsed[string(signature)]; ok {
+		return s
+	}
+	text := string(signature)
+	keys := strings.Split(text, `"`)[1:]
+	s := c.newShape(keys, make([]int, len(keys)))
+	s.pristine = true
+	for i, key := range keys {
+		if s.slots[i] = i; !isShapeKey(key) || s.find(key) != i {
+			s = nil
+			break
+		}
+	}
+	c.parsed[text] = s
+	return s
+}
+
+// after returns the shape that results from a change.
+func (c *shapeCache) after(change shapeChange) *shape {
+	if s := c.derived[change]; s != nil {
+		return s
+	}
+	change.key = strings.Clone(change.key) // it may be a slice of a long string
+	keys, slots := slices.Clone(change.from.keys), slices.Clone(change.from.slots)
+	at, slot := change.from.find(change.key), change.slot
+	if at < 0 {
+		at = len(keys)
+	} else {
+		if slot == 0 {
+			slot = slots[at]
+		}
+		keys, slots = slices.Delete(keys, at, at+1), slices.Delete(slots, at, at+1)
+	}
+	if change.edit == prependKey {
+		at = 0
+	}
+	if change.edit != deleteKey {
+		keys, slots = slices.Insert(keys, at, change.key), slices.Insert(slots, at, slot)
+	}
+	s := c.newShape(keys, slots)
+	c.derived[change] = s
+	return s
+}

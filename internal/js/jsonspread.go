@@ -1,0 +1,143 @@
+package js
+
+import (
+	"slices"
+
+	"github.com/dop251/goja"
+)
+
+// objectCopier implements the functions that the compiler substitutes for object spread and rest; see lowerObjects in
+// package compiler. They copy a record without parsing its values.
+//
+// An object literal is built in steps, each of which returns a draft that no script can see. A draft is null at first,
+// and then a record or an object without a prototype, in which assigning a property is the same as defining it.
+type objectCopier struct {
+	vm                                      *VM
+	prototype                               *goja.Object
+	assign, ownKeys, get, set, isEnumerable reflectFunc
+}
+
+// addObjectCopier adds the functions to the bundle's argument. It must run before the script can replace a built-in.
+func (vm *VM) addObjectCopier(arg *goja.Object) {
+	prototype, reflect := vm.rt.NewObject().Prototype(), vm.builtin("Reflect")
+	c := &objectCopier{
+		vm:           vm,
+		prototype:    prototype,
+		assign:       native(vm.builtin("Object").Get("assign")),
+		ownKeys:      native(reflect.Get("ownKeys")),
+		get:          native(reflect.Get("get")),
+		set:          native(reflect.Get("set")),
+		isEnumerable: native(prototype.Get("propertyIsEnumerable")),
+	}
+	vm.put(arg, "spread", vm.Func("spread", 0, c.spread))
+	vm.put(arg, "finish", vm.Func("finish", 0, c.finish))
+	vm.put(arg, "rest", vm.Func("rest", 0, c.rest))
+}
+
+// spread implements spread(draft, key, value, ..., source).
+func (c *objectCopier) spread(call goja.FunctionCall) goja.Value {
+	last := len(call.Arguments) - 1
+	draft, pairs, source := call.Arguments[0], call.Arguments[1:last], call.Arguments[last]
+	from := recordOf(source)
+	if from != nil && goja.IsNull(draft) && len(pairs) <= 2 { // the usual cases need no ordinary draft
+		if r := from.clone(); len(pairs) == 0 || r.prepend(pairs[0].String(), pairs[1]) {
+			return r.newProxy()
+		}
+	}
+	draft = c.extend(draft, pairs)
+	if r := recordOf(draft); r != nil {
+		more := c.assign.call(c.vm.rt.CreateObject(nil), source).(*goja.Object)
+		if r.setAll(more) {
+			return draft
+		}
+		return c.assign.call(c.ordinary(draft), more)
+	}
+	obj := c.ordinary(draft)
+	if from == nil {
+		return c.assign.call(obj, source)
+	}
+	if r := from.clone(); r.prependAll(obj) {
+		return r.newProxy()
+	}
+	return from.copyTo(obj)
+}
+
+// setAll sets the properties of an ordinary draft in r, and reports whether r can hold them all.
+func (r *record) setAll(draft *goja.Object) bool {
+	for _, key := range draft.Keys() {
+		if !r.Set(key, draft.Get(key)) {
+			return false
+		}
+	}
+	return len(draft.Symbols()) == 0
+}
+
+// prependAll is like setAll, for a draft that precedes r.
+func (r *record) prependAll(draft *goja.Object) bool {
+	for _, key := range slices.Backward(draft.Keys()) {
+		if !r.prepend(key, draft.Get(key)) {
+			return false
+		}
+	}
+	return len(draft.Symbols()) == 0
+}
+
+// finish implements finish(draft, key, value, ...), which returns the literal's value.
+func (c *objectCopier) finish(call goja.FunctionCall) goja.Value {
+	obj := c.extend(call.Arguments[0], call.Arguments[1:]).(*goja.Object)
+	if recordOf(obj) == nil {
+		_ = obj.SetPrototype(c.prototype)
+	}
+	return obj
+}
+
+// extend adds pairs of a key and a value to a draft.
+func (c *objectCopier) extend(draft goja.Value, pairs []goja.Value) goja.Value {
+	for pair := range slices.Chunk(pairs, 2) {
+		if r := recordOf(draft); r == nil || !r.Set(pair[0].String(), pair[1]) {
+			obj := c.ordinary(draft)
+			_ = obj.Set(pair[0].String(), pair[1])
+			draft = obj
+		}
+	}
+	return draft
+}
+
+// ordinary converts a draft to an object without a prototype.
+func (c *objectCopier) ordinary(draft goja.Value) *goja.Object {
+	if r := recordOf(draft); r != nil {
+		return r.copyTo(c.vm.rt.CreateObject(nil))
+	}
+	if obj, ok := draft.(*goja.Object); ok {
+		return obj
+	}
+	return c.vm.rt.CreateObject(nil)
+}
+
+// rest implements rest(source, ...omittedKeys).
+func (c *objectCopier) rest(call goja.FunctionCall) goja.Value {
+	source, omitted := call.Arguments[0].ToObject(c.vm.rt), call.Arguments[1:]
+	if r := recordOf(source); r != nil {
+		r = r.clone()
+		for _, key := range omitted {
+			r.Delete(key.String())
+		}
+		return r.newProxy()
+	}
+	obj, keys := c.vm.rt.CreateObject(nil), c.ownKeys.call(source).(*goja.Object)
+	args := make([]goja.Value, 3) // object, key and value; one allocation serves all calls
+	for i := range keys.Get("length").ToInteger() {
+		c.vm.checkpoint()
+		args[0], args[1] = source, keys.GetIdx(i)
+		if slices.ContainsFunc(omitted, args[1].SameAs) {
+			continue
+		}
+		if c.isEnumerable(goja.FunctionCall{This: source, Arguments: args[1:2]}).ToBoolean() {
+			v := orUndefined(c.get.call(args[:2]...))
+			args[0], args[2] = obj, v
+			c.set.call(args...)
+		}
+	}
+	_ = obj.SetPrototype(c.prototype)
+	return obj
+}
