@@ -3,6 +3,7 @@ package bench
 import (
 	"flag"
 	"fmt"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -31,23 +32,46 @@ services:
   - {name: first, urls: ["http://$UP0"]}
   - {name: second, urls: ["http://$UP1"]}
 modules:
-  - {name: field, payloadFile: field.js}
-  - {name: map, payloadFile: map.js}
-  - {name: merge, payloadFile: merge.js}
+  - {name: merge, payloadFile: merge.js}%s
 routes:
-  - {name: field, paths: [/field/*], use: [module: field], service: first}
-  - {name: map, paths: [/map/*], use: [module: map], service: first}
-  - {name: merge, paths: [/merge], use: [module: merge]}
+  - {name: merge, paths: [/merge], use: [module: merge]}%s
 `
 
-// Both servers run these statements.
+// pageScripts are statements that change a page. Both servers run them.
+var pageScripts = []struct{ route, name, code string }{
+	{"field", "changes one field", `page.owner = "ada"`},
+	{"redact", "removes a field with rest", `page.items = page.items.map(({ isbn, ...item }) => item)`},
+	{"spread", "adds a field with spread", `page.items = page.items.map((item) => ({ ...item, seen: true }))`},
+	{"filter", "filters the items", `page.items = page.items.filter((item) => item.inPrint && item.id % 4)`},
+	{"delete", "deletes two fields", `for (const item of page.items) { delete item.isbn; delete item.author.id }`},
+	{"sum", "sums the items", `page.items = page.items.reduce((sum, item) => sum + item.price * item.stock, 0)`},
+	{"pick", "picks five fields", `page.items = page.items.map((item) => ({
+		id: item.id, title: item.title, value: item.price * item.stock, tags: item.tags, author: item.author.name,
+	}))`},
+	{"sort", "sorts the items", `page.items.sort((a, b) => a.id * 37 % 1009 - b.id * 37 % 1009)`},
+}
+
+// The bodies of fetch handlers that both servers run.
 const (
-	scriptField = `page.owner = "ada"`
-	scriptMap   = `page.items = page.items.map((item) => ({
-	id: item.id, title: item.title, value: item.price * item.stock, tags: item.tags, author: item.author.name,
-}))`
 	scriptMerge = `const [a, b] = await Promise.all(requests)
 return Response.json({ ...(await a.json()), related: await b.json() })`
+	scriptFront = `const upstream = await fetch(request), response = new Response(upstream.body, upstream)
+response.headers.set("X-Frame-Options", "DENY")
+return response`
+	scriptEvents = `let rest = ""
+const events = new TransformStream({
+	transform(text, out) {
+		const parts = (rest + text).split("\n\n")
+		rest = parts.pop()
+		for (const part of parts) {
+			const event = JSON.parse(part.slice(6))
+			event.model = "ours"
+			out.enqueue("data: " + JSON.stringify(event) + "\n\n")
+		}
+	},
+})
+const text = (await fetch(request)).body.pipeThrough(new TextDecoderStream())
+return new Response(text.pipeThrough(events).pipeThrough(new TextEncoderStream()))`
 )
 
 const scriptsModifier = `export async function responseModifier(ctx, upstream) {
@@ -62,16 +86,19 @@ export async function requestHandler() {
 	` + scriptMerge + `
 }`
 
-const scriptsWorker = `export default {
+const scriptsWorker = `const changes = { %s }
+export default {
 	async fetch(request, { first, second }) {
-		if (request.url.endsWith("/merge")) {
+		const route = request.url.split("/")[3]
+		if (route === "merge") {
 			const requests = [first.fetch("http://first/1"), second.fetch("http://second/2")]
 			` + scriptMerge + `
 		}
+		if (route === "front") { ` + scriptFront + ` }
+		if (route === "events") { ` + scriptEvents + ` }
 		const upstream = await first.fetch(request)
 		const page = await upstream.json()
-		if (request.url.includes("/map/")) ` + scriptMap + `
-		else ` + scriptField + `
+		changes[route](page)
 		return Response.json(page, upstream)
 	},
 }`
@@ -83,6 +110,7 @@ const config :Workerd.Config = (
     (name = "second", external = (address = "$UP1", http = ())),
     (name = "main", worker = (
       modules = [(name = "main", esModule = embed "main.js")], compatibilityDate = "2026-06-01",
+      globalOutbound = "first",
       bindings = [(name = "first", service = "first"), (name = "second", service = "second")],
     )),
   ],
@@ -90,21 +118,53 @@ const config :Workerd.Config = (
 );
 `
 
-// An item of about 250 bytes, and what scriptMap makes of it.
-const (
-	bookItem = `{"id":%[1]d,"isbn":"978-3-16-14%[1]d-0","title":"Collected works, volume %[1]d","price":19.5,` +
-		`"stock":3,"inPrint":true,"series":null,"added":"2024-11-05T08:30:00Z","tags":["new","sale"],` +
-		`"author":{"id":%[1]d,"name":"Emily Brontë"},"format":"paperback"}`
-	mappedItem = `{"id":%[1]d,"title":"Collected works, volume %[1]d","value":58.5,"tags":["new","sale"],` +
-		`"author":"Emily Brontë"}`
-)
+// bookItem has about 250 bytes.
+const bookItem = `{"id":%[1]d,"isbn":"978-3-16-14%[1]d-0","title":"Collected works, volume %[1]d","price":19.5,` +
+	`"stock":3,"inPrint":true,"series":null,"added":"2024-11-05T08:30:00Z","tags":["new","sale"],` +
+	`"author":{"id":%[1]d,"name":"Emily Brontë"},"format":"paperback"}`
 
-func bookPage(owner, item string, count int) string {
-	items := make([]string, count)
+func bookPage(kb int) string {
+	items := make([]string, 4*kb)
 	for i := range items {
-		items[i] = fmt.Sprintf(item, 1000+i)
+		items[i] = fmt.Sprintf(bookItem, 1000+i)
 	}
-	return fmt.Sprintf(`{"owner":%q,"items":[%s]}`, owner, strings.Join(items, ","))
+	return `{"owner":"","items":[` + strings.Join(items, ",") + "]}"
+}
+
+// changedPage returns what Node.js makes of a page, which is the response that both servers must send.
+func changedPage(b *testing.B, page, code string) string {
+	node := exec.CommandContext(b.Context(), "node", "-e",
+		`const page = JSON.parse(fs.readFileSync(0));`+code+`;process.stdout.write(JSON.stringify(page))`)
+	node.Stdin = strings.NewReader(page)
+	out, err := node.Output()
+	if err != nil {
+		b.Fatalf("node: %v", err)
+	}
+	return string(out)
+}
+
+// scriptsFiles returns the configuration and the scripts of both servers.
+func scriptsFiles() map[string]string {
+	files := map[string]string{
+		"Caddyfile": scriptsCaddyfile, "merge.js": scriptsHandler, "config.capnp": scriptsWorkerd,
+	}
+	var modules, routes, changes strings.Builder
+	add := func(name, options, code string) {
+		files[name+".js"] = code
+		fmt.Fprintf(&modules, "\n  - {name: %[1]s, payloadFile: %[1]s.js}", name)
+		fmt.Fprintf(&routes, "\n  - {name: %[1]s, paths: [/%[1]s/*], service: first, use: [{module: %[1]s%[2]s}]}",
+			name, options)
+	}
+	for _, s := range pageScripts {
+		add(s.route, "", fmt.Sprintf(scriptsModifier, s.code))
+		fmt.Fprintf(&changes, "%s(page) { %s },", s.route, s.code)
+	}
+	for name, code := range map[string]string{"front": scriptFront, "events": scriptEvents} {
+		add(name, ", origin: true", "export default { async fetch(request) { "+code+" } }")
+	}
+	files["resources.yaml"] = fmt.Sprintf(scriptsResources, &modules, &routes)
+	files["main.js"] = fmt.Sprintf(scriptsWorker, &changes)
+	return files
 }
 
 // BenchmarkJSONScripts is like [BenchmarkProduction], for the same scripts in DGate and in workerd:
@@ -114,21 +174,30 @@ func BenchmarkJSONScripts(b *testing.B) {
 	if runtime.GOOS != "linux" {
 		b.Skip("the CPU time of the servers is read from /proc")
 	}
-	one, two := bookPage("", bookItem, 4), bookPage("", bookItem, 8)
+	events := strings.Repeat(`data: {"model":"theirs","choices":[{"delta":{"content":"word"}}]}`+"\n\n", 100)
+	bodies := map[string]string{
+		"1": bookPage(1), "2": bookPage(2), "10": bookPage(10), "200": bookPage(200), "events": events,
+	}
 	works := []productionWork{
-		{name: "changes one field of 10 KB", path: "/field/10", modified: bookPage("ada", bookItem, 40)},
-		{name: "maps all items of 10 KB", path: "/map/10", modified: bookPage("", mappedItem, 40)},
 		{
 			name: "fetches 1 KB and 2 KB from two services, and merges them", path: "/merge", own: true,
-			modified: strings.TrimSuffix(one, "}") + `,"related":` + two + "}",
+			modified: strings.TrimSuffix(bodies["1"], "}") + `,"related":` + bodies["2"] + "}",
+		},
+		{name: "is a Worker in front of a service", path: "/front/1"},
+		{
+			name: "transforms 100 server-sent events", path: "/events/events", own: true,
+			modified: strings.ReplaceAll(events, "theirs", "ours"),
 		},
 	}
-	load := newProductionLoad(b, map[string]string{"1": one, "2": two, "10": bookPage("", bookItem, 40)})
-	files := map[string]string{
-		"Caddyfile": scriptsCaddyfile, "resources.yaml": scriptsResources, "merge.js": scriptsHandler,
-		"field.js": fmt.Sprintf(scriptsModifier, scriptField), "map.js": fmt.Sprintf(scriptsModifier, scriptMap),
-		"config.capnp": scriptsWorkerd, "main.js": scriptsWorker,
+	for _, s := range pageScripts {
+		for _, kb := range []string{"10", "200"} {
+			works = append(works, productionWork{
+				name: s.name + ", " + kb + " KB", path: "/" + s.route + "/" + kb,
+				modified: changedPage(b, bodies[kb], s.code),
+			})
+		}
 	}
+	load, files := newProductionLoad(b, bodies), scriptsFiles()
 	var servers []productionServer
 	start := func(name string, args ...string) {
 		s := productionServer{name: name, scripts: true, plain: ports.Free(b)}
