@@ -64,7 +64,7 @@ test("links", async () => {
 		{"dgate-cli explain GET http://$SITE_ADDR/files/a", "…downloads…signed-url…rate-limit…"},
 		{"! dgate-cli secret delete link-key", "…a policy of route downloads needs it…"},
 		{"dgate-cli secret create link-key data=short", "…the secret link-key must have 16 characters or more…"},
-		{"$PLUGIN dgate check -f resources.yaml", "…4 resources are valid…"},
+		{"$PLUGIN dgate check -f resources.yaml", "…3 resources are valid…"},
 		{"! $PLUGIN dgate check -f invalid.yaml", "…use[0].signed-url.max_lifetime must be at least 1m, not 5s…"},
 		{"! caddy dgate check -f resources.yaml", "…unknown policy…"},
 		{"$PLUGIN dgate test links.test.ts", "…1 passed…"},
