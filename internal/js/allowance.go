@@ -24,11 +24,17 @@ const (
 	// bytesPerChunk is the number of received bytes that count as one chunk. Counting reads would not be enough,
 	// because one read can contain hundreds of events.
 	bytesPerChunk = 64
+	// fieldsPerCPU makes up for the parsing that records put off until a field is read, which must not count against a
+	// script. A call gets one extra Limits.CPU for every fieldsPerCPU fields, up to maxFields. That matters for a list
+	// that an earlier call has parsed and kept, because no body raises the limit then.
+	fieldsPerCPU = 5000
+	maxFields    = 3 * fieldsPerCPU
 )
 
 // cpuLimit returns the current CPU limit, including the allowance for bodies and streams.
 func (s *slot) cpuLimit() time.Duration {
 	more := s.buffered.Load()/bytesPerCPU + min(s.chunks.Load(), maxChunks)/chunksPerCPU
+	more += min(s.fields.Load(), maxFields) / fieldsPerCPU
 	return max(s.cpu, s.cpu*time.Duration(1+more)) // max guards against overflow
 }
 

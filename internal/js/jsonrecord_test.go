@@ -178,3 +178,18 @@ func TestShapesAreBounded(t *testing.T) {
 		t.Errorf("the cache holds %d keys, want 1 to %d", keys, maxShapeKeys)
 	}
 }
+
+// A module may keep a parsed list for later calls, which have no allowance from its body.
+func TestReadingRecordsRaisesCPULimit(t *testing.T) {
+	vm, _, _ := jsonVM(t)
+	item := `{"id":1,"pad":"` + strings.Repeat("x", 500) + `"}`
+	list := must(vm.ParseBody([]byte("[" + strings.Repeat(item+",", 99) + item + "]")))
+	read, _ := goja.AssertFunction(must(vm.rt.RunString(`(list, n) => { while (n--) list[n % 100].id }`)))
+	for reads, want := range map[int]int{1: 1, fieldsPerCPU: 2, 2 * maxFields: 4} {
+		vm.slot.begin(t.Context())
+		must(read(nil, list, vm.rt.ToValue(reads)))
+		if got := int(vm.slot.cpuLimit() / vm.slot.cpu); got != want {
+			t.Errorf("after %d reads, the limit is %d times cpu, want %d", reads, got, want)
+		}
+	}
+}

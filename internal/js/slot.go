@@ -37,6 +37,7 @@ type slot struct {
 
 	buffered atomic.Int64 // bytes of bodies that the call has read; see allowance.go
 	chunks   atomic.Int64 // number of stream chunks processed in this stretch
+	fields   atomic.Int64 // number of times that the call has read a field of a record
 	streamed int          // bytes that the streams of the call have received
 	growth   growth
 	measured bool // whether enter read the heap size at the start of the current stretch
@@ -55,6 +56,7 @@ func (s *slot) begin(ctx context.Context) {
 	s.dog.wake()
 	s.ctx, s.seen, s.growth = ctx, callTiming{}, newGrowth(s.dog.baseline.Load())
 	s.buffered.Store(0)
+	s.fields.Store(0)
 	s.streamed = 0
 }
 
