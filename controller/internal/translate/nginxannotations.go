@@ -45,7 +45,7 @@ var nginxTable = []valueSyntax{
 	{
 		"ssl-redirect force-ssl-redirect from-to-www-redirect use-regex enable-cors cors-allow-credentials " +
 			"session-cookie-secure",
-		"true or false", matching(`[tT]rue|TRUE|[fF]alse|FALSE|[01tTfF]`),
+		"true or false", matching(`true|True|TRUE|false|False|FALSE|[01tTfF]`),
 	},
 	{
 		"permanent-redirect temporal-redirect",

@@ -177,10 +177,11 @@ func (p *nginxPath) cookieStep() fields {
 	if age := cmp.Or(v.seconds("session-cookie-max-age"), v.seconds("session-cookie-expires")); age > 0 {
 		cookie += fmt.Sprint("; Max-Age=", age)
 	}
-	for _, name := range []string{"Domain", "SameSite"} {
-		if value := v["session-cookie-"+strings.ToLower(name)]; value != "" {
-			cookie += "; " + name + "=" + value
-		}
+	if domain := v["session-cookie-domain"]; domain != "" {
+		cookie += "; Domain=" + domain
+	}
+	if sameSite := v["session-cookie-samesite"]; sameSite != "" {
+		cookie += "; SameSite=" + sameSite
 	}
 	return directive(
 		"header >Set-Cookie `^(%s=[^;]*)(?:.*(; Secure))?.*` `%s`",
