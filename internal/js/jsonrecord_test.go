@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // recordSteps returns a function that applies operations to the items of a list and to their copies. Each operation is
@@ -121,6 +123,7 @@ func recordComparison(tb testing.TB) func(t *testing.T, seed uint64, plan []byte
 }
 
 func TestRecordsAreOrdinary(t *testing.T) {
+	mark.Bulky(t)
 	compare := recordComparison(t)
 	random := rand.NewChaCha8([32]byte{})
 	for seed := range uint64(600) {

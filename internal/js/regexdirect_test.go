@@ -1,22 +1,25 @@
 package js
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // An own property sends replace down the general path, and a limit does so for split.
 func TestDirectRegexesAgreeWithExec(t *testing.T) {
-	evalAll(t, map[string][2]string{"generated": {`
-		let seed = 1;
+	mark.Bulky(t)
+	const round = `
 		const pick = (list) => list[(seed = seed * 16807 % 2147483647) % list.length];
 		const some = (list, counts) => Array.from({ length: pick(counts) }, () => pick(list)).join("");
 		const atoms = ["a", "b*", "(a)", "(b)?", "(?:(a)|(b)){2}", "|", ".", "^", "$", "\\b", "\\s*", "(?=(.))",
 			"(?<=(a))", "[^a]", "é", "/", "\n", "😀", "a*?", "()", "\\W"];
 		const letters = ["a", "a", "b", "A", " ", "\n", "/", "É", "é", "😀", "\ud83d"];
 		const references = ["$", "$$", "$&", "$'", "$\x60", "$1", "$2", "$0", "$01", "$<n>", "0", "é", "\ud83d"];
-		for (let i = 0; i < 190; i++) {
+		for (let i = 0; i < 10; i++) {
 			const direct = new RegExp(some(atoms, [1, 2, 3]), pick(["", "g", "g", "gi", "gm", "gs", "gu", "giu", "y"]));
 			const general = Object.assign(new RegExp(direct), { own: true });
 			for (let j = 0; j < 10; j++) {
@@ -29,7 +32,13 @@ func TestDirectRegexesAgreeWithExec(t *testing.T) {
 				if (got !== want) return [direct, text, template, got, want].join(" ");
 			}
 		}
-		return "equal"`, "equal"}})
+		return "equal"`
+	// Short rounds stay far from the timeout of a call, even on a busy machine.
+	rounds := map[string][2]string{}
+	for i := 1; i < 20; i++ {
+		rounds[fmt.Sprint(i)] = [2]string{fmt.Sprintf("let seed = %d;", i*7919) + round, "equal"}
+	}
+	evalAll(t, rounds)
 }
 
 // regexWork returns a function that evaluates expr, in which s is a text of 1,000 words.

@@ -12,6 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
+	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
@@ -36,6 +37,7 @@ func TestEndedRehearsalLeavesNoState(t *testing.T) {
 		env: env, candidate: &gateway.Candidate{Record: &candidate.Record{ID: "a"}, Tally: candidate.NewTally()},
 	}
 	late.rerouted, late.recording = true, new(recording)
+	late.view = late.candidate.Overlay.View(overlay.Baseline)
 	late.candidate.Tally.Open(&late.open)
 	late.End(http.StatusOK, http.StatusOK, new(request.State))
 	if c := late.candidate.Tally.Counts(); c.Skipped != 1 || !late.candidate.Tally.Idle() || len(queue.states) > 0 {
