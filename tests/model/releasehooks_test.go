@@ -61,11 +61,10 @@ func playHooks(t *testing.T, b build) transcript {
 func hookRoute(name, module, form string, around surrounding) object {
 	route := object{"paths": []string{"/" + name + "/*"}, "methods": []string{"*"}, "service": "up"}
 	maps.Copy(route, around.fields)
-	first := object{"module": module}
-	if module == "worker" {
-		first["origin"] = true
+	route["use"] = append([]object{{"module": module}}, around.steps...)
+	if module == "worker" { // it must be the last step
+		route["use"] = slices.Concat(around.steps, []object{{"module": module, "origin": true}})
 	}
-	route["use"] = append([]object{first}, around.steps...)
 	if form == "modules" {
 		route["use"], route["modules"] = around.steps, []string{module}
 		if strings.Contains(habits[module], "requestHandler") { // in this form, the service would respond instead
