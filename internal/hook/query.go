@@ -6,8 +6,8 @@ import (
 
 	"github.com/dop251/goja"
 
-	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
 	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
@@ -56,7 +56,7 @@ func (f *frame) queryFrom(v goja.Value) []pair {
 	if q, ok := f.c.viewOf(obj); ok {
 		return append([]pair(nil), q.pairs.list...)
 	}
-	if js.ClassName(obj) != "Object" {
+	if jsjson.ClassName(obj) != "Object" {
 		f.vm.ThrowType("request.query: expected a string or an object, got %s", native.TypeName(v))
 	}
 	if len(obj.Keys()) == 0 && obj.Get("toString") != nil {
@@ -79,7 +79,7 @@ func queryText(s string) string { return text.PercentEncode(strings.TrimPrefix(s
 // texts converts an array to one string per item, and any other value to a single string.
 func (c *vmCache) texts(v goja.Value) []string {
 	obj, ok := v.(*goja.Object)
-	if !ok || js.ClassName(obj) != "Array" {
+	if !ok || jsjson.ClassName(obj) != "Array" {
 		return []string{native.Text(v)}
 	}
 	var list []string

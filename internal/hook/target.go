@@ -10,6 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
 )
 
 // Target is what fetchUpstream has chosen. At most one field is set.
@@ -33,7 +34,7 @@ func (s *Scope) FetchUpstream(vm *js.VM) (target Target, _ error) {
 		if responded := s.wrote || s.status != 0 || f.pumped != nil; responded || native.Missing(v) {
 			return nil
 		}
-		if list, ok := v.(*goja.Object); ok && js.ClassName(list) == "Array" {
+		if list, ok := v.(*goja.Object); ok && jsjson.ClassName(list) == "Array" {
 			target.Preferred, err = f.preferred(list)
 		} else if target.Service = fetch.ServiceName(v); target.Service == "" {
 			target.URL, err = targetURL(v)

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 // goja performs each BigInt operation in one uninterruptible step: 1n << 10000000000n exhausts memory. Operations that
@@ -20,7 +22,7 @@ func (vm *VM) tooBig() { vm.Throw(&RangeError{"Maximum BigInt size exceeded"}) }
 
 // bigOf returns the value of v if it is a BigInt, or nil.
 func bigOf(v goja.Value) *big.Int {
-	if v == nil || isObject(v) || v.ExportType() != bigIntType {
+	if v == nil || jsval.IsObject(v) || v.ExportType() != jsval.BigIntType {
 		return nil
 	}
 	n, _ := v.Export().(*big.Int)
@@ -33,16 +35,16 @@ func (vm *VM) primitive(v goja.Value) goja.Value {
 	if !ok {
 		return v
 	}
-	if fn, ok := goja.AssertFunction(orUndefined(obj.GetSymbol(goja.SymToPrimitive))); ok {
-		v = must(fn(obj, vm.rt.ToValue("number")))
+	if fn, ok := goja.AssertFunction(jsval.OrUndefined(obj.GetSymbol(goja.SymToPrimitive))); ok {
+		v = jsval.Must(fn(obj, vm.rt.ToValue("number")))
 	} else {
 		for _, name := range [...]string{"valueOf", "toString"} {
-			if fn, ok := goja.AssertFunction(orUndefined(obj.Get(name))); ok && isObject(v) {
-				v = must(fn(obj))
+			if fn, ok := goja.AssertFunction(jsval.OrUndefined(obj.Get(name))); ok && jsval.IsObject(v) {
+				v = jsval.Must(fn(obj))
 			}
 		}
 	}
-	if isObject(v) {
+	if jsval.IsObject(v) {
 		vm.ThrowType("Cannot convert object to primitive value")
 	}
 	return v
@@ -50,7 +52,7 @@ func (vm *VM) primitive(v goja.Value) goja.Value {
 
 // numeric converts v to a number or a BigInt.
 func (vm *VM) numeric(v goja.Value) goja.Value {
-	if v = vm.primitive(v); v.ExportType() == bigIntType {
+	if v = vm.primitive(v); v.ExportType() == jsval.BigIntType {
 		return v
 	}
 	return v.ToNumber()
@@ -61,7 +63,7 @@ func (vm *VM) shift(call goja.FunctionCall) goja.Value {
 	v := call.Argument(0)
 	// Converting an object can run script code, and JavaScript converts the left operand first. To keep that order,
 	// return a wrapper whose valueOf converts and checks v when the operator needs it.
-	if isObject(v) {
+	if jsval.IsObject(v) {
 		later := vm.rt.CreateObject(nil)
 		_ = later.Set("valueOf", func(goja.FunctionCall) goja.Value {
 			return vm.shift(goja.FunctionCall{Arguments: []goja.Value{vm.primitive(v)}})
@@ -76,7 +78,7 @@ func (vm *VM) shift(call goja.FunctionCall) goja.Value {
 
 // newPow returns the implementation of the ** operator.
 func (vm *VM) newPow() func(goja.FunctionCall) goja.Value {
-	ofNumbers := native(vm.builtin("Math").Get("pow"))
+	ofNumbers := jsval.Native(vm.builtin("Math").Get("pow"))
 	return func(call goja.FunctionCall) goja.Value {
 		x, y := vm.numeric(call.Argument(0)), vm.numeric(call.Argument(1))
 		base, exponent := bigOf(x), bigOf(y)
@@ -100,7 +102,7 @@ func (vm *VM) newPow() func(goja.FunctionCall) goja.Value {
 
 func newBigInt(vm *VM) goja.Value {
 	original := vm.builtin("BigInt")
-	convert := native(original)
+	convert := jsval.Native(original)
 	fn := vm.Func("BigInt", 1, func(call goja.FunctionCall) goja.Value {
 		v := vm.primitive(call.Argument(0))
 		if s, ok := v.(goja.String); ok {
@@ -174,7 +176,7 @@ func (vm *VM) wrap(call goja.FunctionCall, signed bool) goja.Value {
 			vm.ThrowType("Cannot convert %s to a BigInt", v.String())
 		}
 		fn, _ := goja.AssertFunction(vm.rt.GlobalObject().Get("BigInt"))
-		x = bigOf(must(fn(goja.Undefined(), v)))
+		x = bigOf(jsval.Must(fn(goja.Undefined(), v)))
 	}
 	size := x.BitLen() // excluding the sign
 	if x.Sign() < 0 {

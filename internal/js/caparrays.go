@@ -5,6 +5,8 @@ import (
 	"strconv"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 // capJoin replaces the join method of o with a version that limits the size of its result. The length function returns
@@ -20,7 +22,7 @@ func lengthProperty(o *goja.Object) goja.Value { return o.Get("length") }
 
 // elements converts the length of an array-like object, and throws if it has too many elements.
 func (vm *VM) elements(what string, length goja.Value) int64 {
-	n := orUndefined(length).ToInteger()
+	n := jsval.OrUndefined(length).ToInteger()
 	vm.capCount(what, float64(n))
 	return max(n, 0)
 }
@@ -125,7 +127,7 @@ func (vm *VM) flatten(to []any, o *goja.Object, n, depth int64, level int) []any
 		if v == nil {
 			continue
 		}
-		if inner, ok := v.(*goja.Object); ok && depth > 0 && isArray(vm.rt, inner) {
+		if inner, ok := v.(*goja.Object); ok && depth > 0 && jsval.IsArray(vm.rt, inner) {
 			to = vm.flatten(to, inner, vm.elements("flat", inner.Get("length")), depth-1, level+1)
 		} else {
 			to = append(to, v)

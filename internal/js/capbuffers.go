@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 // bufferNames lists the constructors that allocate as much memory as their argument requests.
@@ -76,8 +78,8 @@ func (vm *VM) capTypedArrays(one *goja.Object) {
 		return
 	}
 	vm.typed = true
-	describe := native(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
-	length := native(
+	describe := jsval.Native(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
+	length := jsval.Native(
 		describe(goja.FunctionCall{Arguments: []goja.Value{common, vm.rt.ToValue("length")}}).(*goja.Object).Get("get"),
 	)
 	_ = vm.capJoin(common, func(o *goja.Object) goja.Value { return length(goja.FunctionCall{This: o}) })

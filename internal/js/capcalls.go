@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 // maxArguments is the maximum length of an argument list that is passed as an array.
@@ -81,7 +83,7 @@ func newProxy(vm *VM) goja.Value {
 func (vm *VM) capPrototypes() error {
 	object := vm.builtin("Object")
 	proto := object.Get("prototype").(*goja.Object)
-	describe := native(object.Get("getOwnPropertyDescriptor"))
+	describe := jsval.Native(object.Get("getOwnPropertyDescriptor"))
 	accessor := describe(goja.FunctionCall{Arguments: []goja.Value{proto, vm.rt.ToValue("__proto__")}}).(*goja.Object)
 	if err := vm.limit(accessor, "set", func(_ string, call *goja.FunctionCall) {
 		vm.checkPrototype(call.This, call.Argument(0))
@@ -98,12 +100,12 @@ func (vm *VM) capPrototypes() error {
 // that contain no proxy.
 func (vm *VM) checkPrototype(v, proto goja.Value) {
 	first, _ := proto.(*goja.Object)
-	for first != nil && first.ExportType() != proxyType {
+	for first != nil && first.ExportType() != jsval.ProxyType {
 		first = first.Prototype()
 	}
 	changed, _ := v.(*goja.Object)
-	for changed != nil && changed.ExportType() == proxyType {
-		p, _ := proxyOf(changed)
+	for changed != nil && changed.ExportType() == jsval.ProxyType {
+		p, _ := jsval.ProxyOf(changed)
 		changed = p.Target()
 	}
 	seen := map[*goja.Object]bool{}
@@ -115,7 +117,7 @@ func (vm *VM) checkPrototype(v, proto goja.Value) {
 		if seen[obj] = true; obj == changed {
 			vm.ThrowType("cyclic prototype: the target or handler of a proxy cannot inherit from that proxy")
 		}
-		if p, ok := proxyOf(obj); ok {
+		if p, ok := jsval.ProxyOf(obj); ok {
 			todo = append(todo, p.Target(), p.Handler())
 		} else {
 			todo = append(todo, obj.Prototype())

@@ -1,6 +1,10 @@
 package js
 
-import "github.com/dop251/goja"
+import (
+	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
+)
 
 // A built-in that consumes an iterator can be interrupted only if the iterator's next method calls VM.checkpoint.
 // Wrapping that method slows down iteration, because goja then allocates a result object per element.
@@ -35,8 +39,8 @@ type watchedIterators struct{ proto *goja.Object }
 // watchArrayIterators makes iteration over arrays, array-like objects and typed arrays interruptible.
 func (vm *VM) watchArrayIterators() {
 	list := vm.rt.NewArray()
-	if values, ok := goja.AssertFunction(orUndefined(list.GetSymbol(goja.SymIterator))); ok {
-		vm.watchIterator(must(values(list)))
+	if values, ok := goja.AssertFunction(jsval.OrUndefined(list.GetSymbol(goja.SymIterator))); ok {
+		vm.watchIterator(jsval.Must(values(list)))
 	}
 }
 
@@ -52,13 +56,13 @@ func (vm *VM) checkKeys(_ string, call *goja.FunctionCall) {
 
 // isPlainArray reports whether obj is an array and not a proxy, so that reading its length runs no user code.
 func isPlainArray(obj *goja.Object) bool {
-	_, proxy := proxyOf(obj)
+	_, proxy := jsval.ProxyOf(obj)
 	return !proxy && obj.ClassName() == "Array"
 }
 
 // capStringIterator makes string iterators interruptible once a script iterates over a long string.
 func (vm *VM) capStringIterator(proto *goja.Object) error {
-	original := native(proto.GetSymbol(goja.SymIterator))
+	original := jsval.Native(proto.GetSymbol(goja.SymIterator))
 	fn := vm.Func("[Symbol.iterator]", 0, func(call goja.FunctionCall) goja.Value {
 		s := vm.subject(&call)
 		iterator := original(call)
@@ -76,7 +80,7 @@ func newIterator(vm *VM) goja.Value {
 	class := vm.builtin("Iterator")
 	for _, name := range [...]string{"concat", "zip", "zipKeyed"} {
 		fn := class.Get(name).(*goja.Object)
-		original := native(fn)
+		original := jsval.Native(fn)
 		_ = vm.method(class, name, int(fn.Get("length").ToInteger()), func(call goja.FunctionCall) goja.Value {
 			helper := original(call)
 			vm.watchIterator(helper)
@@ -87,6 +91,6 @@ func newIterator(vm *VM) goja.Value {
 }
 
 func isFunction(v goja.Value) bool {
-	_, ok := goja.AssertFunction(orUndefined(v))
+	_, ok := goja.AssertFunction(jsval.OrUndefined(v))
 	return ok
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 const (
@@ -32,7 +34,7 @@ func tooLong(what string, n int) error {
 // arguments.
 func (vm *VM) limit(o *goja.Object, name string, check func(name string, call *goja.FunctionCall)) error {
 	fn := o.Get(name).(*goja.Object)
-	return vm.limited(o, name, int(fn.Get("length").ToInteger()), native(fn), check)
+	return vm.limited(o, name, int(fn.Get("length").ToInteger()), jsval.Native(fn), check)
 }
 
 // limited defines a method on o that runs the check function and then the original implementation.
@@ -54,7 +56,7 @@ func (vm *VM) limited(
 // nil.
 func (vm *VM) limitDepth(o *goja.Object, name string, check func(name string, call *goja.FunctionCall)) error {
 	fn := o.Get(name).(*goja.Object)
-	original := native(fn)
+	original := jsval.Native(fn)
 	return vm.method(o, name, int(fn.Get("length").ToInteger()), func(call goja.FunctionCall) goja.Value {
 		if check != nil {
 			check(name, &call)
@@ -68,23 +70,13 @@ func (vm *VM) limitDepth(o *goja.Object, name string, check func(name string, ca
 	})
 }
 
-// text converts v to a goja.String. goja's ToString is not enough, because it returns numbers, booleans and symbols
-// unchanged.
-func (vm *VM) text(v goja.Value) goja.String {
-	v = v.ToString()
-	if s, ok := v.(goja.String); ok {
-		return s
-	}
-	return vm.rt.ToValue(v.String()).(goja.String)
-}
-
 // toString implements ToString of ECMA-262. Unlike [VM.text], it throws for a symbol.
 func (vm *VM) toString(v goja.Value) goja.String {
 	v = v.ToString()
 	if _, ok := v.(*goja.Symbol); ok {
 		vm.ThrowType("Cannot convert a Symbol value to a string")
 	}
-	return vm.text(v)
+	return jsval.Text(vm.rt, v)
 }
 
 // thisString returns the receiver of a String.prototype method as a string.
@@ -98,7 +90,7 @@ func (vm *VM) thisString(method string, call goja.FunctionCall) goja.String {
 // capLength throws if the length property of v is too large.
 func (vm *VM) capLength(what string, v goja.Value) {
 	if obj, ok := v.(*goja.Object); ok {
-		vm.capCount(what, orUndefined(obj.Get("length")).ToFloat())
+		vm.capCount(what, jsval.OrUndefined(obj.Get("length")).ToFloat())
 	}
 }
 
@@ -112,12 +104,4 @@ func (vm *VM) capCount(what string, n float64) {
 // method defines a method with the property attributes of a built-in.
 func (vm *VM) method(o *goja.Object, name string, arity int, fn func(goja.FunctionCall) goja.Value) error {
 	return o.DefineDataProperty(name, vm.Func(name, arity, fn), goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_FALSE)
-}
-
-// must returns v, or rethrows err.
-func must(v goja.Value, err error) goja.Value {
-	if err != nil {
-		panic(err)
-	}
-	return v
 }

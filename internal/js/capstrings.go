@@ -7,6 +7,7 @@ import (
 
 	"github.com/dop251/goja"
 
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 	"github.com/dgate-io/caddy-dgate/internal/js/regex"
 )
 
@@ -135,23 +136,25 @@ func (vm *VM) capReplace(proto *goja.Object, name string) error {
 	original, _ := goja.AssertFunction(proto.Get(name))
 	return vm.method(proto, name, 2, func(call goja.FunctionCall) goja.Value {
 		if delegates(call) {
-			return must(original(call.This, call.Arguments...))
+			return jsval.Must(original(call.This, call.Arguments...))
 		}
 		s := vm.thisString(name, call)
-		if isObject(call.Argument(1)) {
+		if jsval.IsObject(call.Argument(1)) {
 			vm.checkLength(name, s, maxArray) // goja collects all matches before it calls the replacer function
 		}
 		if vm.replacedLength(name, original, s, call) > maxString {
 			vm.Throw(tooLong(name, maxString))
 		}
-		return must(original(s, call.Arguments...))
+		return jsval.Must(original(s, call.Arguments...))
 	})
 }
 
 // delegates reports whether a string method's receiver and pattern argument are both objects. In that case, the
 // receiver must not be converted to a string yet, because the method may pass it to a method of the pattern, such as
 // Symbol.replace.
-func delegates(call goja.FunctionCall) bool { return isObject(call.This) && isObject(call.Argument(0)) }
+func delegates(call goja.FunctionCall) bool {
+	return jsval.IsObject(call.This) && jsval.IsObject(call.Argument(0))
+}
 
 // replacedLength returns an upper bound on the length of s.replace(pattern, replacement), or 0 if no check is needed. A
 // replacer function needs none, because it can be interrupted.
@@ -181,7 +184,7 @@ func (vm *VM) replacedLength(name string, replace goja.Callable, s goja.String, 
 		return 0 // matches do not overlap, so each reference to a group adds the text at most once
 	}
 	last := pattern.Get("lastIndex")
-	must(replace(s, pattern, vm.rt.ToValue(func(match goja.FunctionCall) goja.Value {
+	jsval.Must(replace(s, pattern, vm.rt.ToValue(func(match goja.FunctionCall) goja.Value {
 		longest := 0 // a group in a lookahead can be longer than the match
 		for _, v := range match.Arguments {
 			if group, ok := v.(goja.String); ok {
@@ -229,7 +232,7 @@ func (vm *VM) checkSearch(name string, call *goja.FunctionCall) {
 		return
 	}
 	vm.checkLength(name, vm.subject(call), maxArray) // there may be a match for every character
-	if pattern := call.Argument(0); !goja.IsUndefined(pattern) && !isObject(pattern) {
+	if pattern := call.Argument(0); !goja.IsUndefined(pattern) && !jsval.IsObject(pattern) {
 		vm.checkPattern(pattern)
 		if regex.Special(regex.Written{Source: vm.patternText(pattern)}) {
 			flags := ""
@@ -255,7 +258,7 @@ func (vm *VM) checkSplit(name string, call *goja.FunctionCall) {
 		return
 	}
 	separator := call.Argument(0)
-	if isObject(separator) {
+	if jsval.IsObject(separator) {
 		vm.checkLength(name, s, maxArray)
 	}
 	if limit := call.Argument(1); !goja.IsUndefined(limit) {
@@ -268,11 +271,6 @@ func (vm *VM) checkSplit(name string, call *goja.FunctionCall) {
 	if !goja.IsUndefined(separator) && strings.Count(s.String(), separator.String()) > maxArray {
 		vm.Throw(&RangeError{fmt.Sprintf("split: more than %d parts", maxArray)})
 	}
-}
-
-func isObject(v goja.Value) bool {
-	_, ok := v.(*goja.Object)
-	return ok
 }
 
 // checkText throws if a string argument is too long. It protects built-ins such as Object.keys, which treat each
@@ -292,7 +290,7 @@ func (vm *VM) checkText(name string, call *goja.FunctionCall) {
 // limited because the output can be several times longer.
 func newEncode(name string) func(*VM) goja.Value {
 	return func(vm *VM) goja.Value {
-		original := native(vm.builtin(name))
+		original := jsval.Native(vm.builtin(name))
 		return vm.Func(name, 1, func(call goja.FunctionCall) goja.Value {
 			text := vm.toString(call.Argument(0))
 			if text.Length() > maxString {

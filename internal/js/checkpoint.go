@@ -19,8 +19,3 @@ func (vm *VM) checkpoint() {
 		panic(&stopped{vm.rt.CaptureCallStack(0, nil)})
 	}
 }
-
-// native returns the Go function behind a goja built-in. Like all native functions, it throws by panicking.
-func native(v goja.Value) func(goja.FunctionCall) goja.Value {
-	return v.Export().(func(goja.FunctionCall) goja.Value)
-}

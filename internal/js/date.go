@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 const (
@@ -48,9 +50,9 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 			return class // Date's built-in setHours etc. are correct if the zone's UTC offset never changes
 		}
 		for _, part := range [...]string{"FullYear", "Month", "Date", "Hours", "Minutes", "Seconds", "Milliseconds"} {
-			set := native(made.Get("setter"))(goja.FunctionCall{Arguments: []goja.Value{vm.rt.ToValue(part)}})
+			set := jsval.Native(made.Get("setter"))(goja.FunctionCall{Arguments: []goja.Value{vm.rt.ToValue(part)}})
 			_ = vm.method(
-				proto, "set"+part, int(integer(proto.Get("set"+part).(*goja.Object).Get("length"))), native(set),
+				proto, "set"+part, int(integer(proto.Get("set"+part).(*goja.Object).Get("length"))), jsval.Native(set),
 			)
 		}
 		return class

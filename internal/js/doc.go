@@ -14,7 +14,7 @@
 //
 // goja checks for interrupts only between instructions. Built-ins that could run or allocate without bound in a single
 // call are limited separately, in guards.go, cap*.go and checkpoint.go: sizes are bounded, and native functions check
-// for an interrupt as they traverse an array or consume an iterator. JSON.stringify is reimplemented.
+// for an interrupt as they traverse an array or consume an iterator. Package jsjson replaces goja's JSON.
 //
 // Overload is not a script's fault: calls queue for VMs (pool.go, share.go) and for memory for large bodies
 // (budget.go), and fail with kind Busy if that takes too long.

@@ -5,6 +5,9 @@ import (
 	"strings"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 // Format formats values as console.log does. If the first is a string, its %s, %d, %i, %f, %j, %o and %O specifiers
@@ -71,7 +74,7 @@ func (vm *VM) formatVerb(verb byte, v goja.Value) string {
 			return v.String()
 		}
 		var own string // the result of a custom toString method
-		if ClassName(obj) == "Object" && vm.rt.Try(func() { own = obj.String() }) == nil &&
+		if jsjson.ClassName(obj) == "Object" && vm.rt.Try(func() { own = obj.String() }) == nil &&
 			!strings.HasPrefix(own, "[object ") {
 			return own
 		}
@@ -84,11 +87,11 @@ func (vm *VM) formatVerb(verb byte, v goja.Value) string {
 		}
 		switch {
 		case verb == 'f':
-			return reflectFunc(native(vm.builtin("parseFloat"))).call(v).String()
+			return jsval.Native(vm.builtin("parseFloat")).Call(v).String()
 		case goja.IsBigInt(v):
 			return v.String() + "n"
 		case verb == 'i':
-			return reflectFunc(native(vm.builtin("parseInt"))).call(v).String()
+			return jsval.Native(vm.builtin("parseInt")).Call(v).String()
 		}
 		return v.ToNumber().String()
 	case 'j':
@@ -96,7 +99,7 @@ func (vm *VM) formatVerb(verb byte, v goja.Value) string {
 		switch ex, failed := errors.AsType[*goja.Exception](err); {
 		case failed: // Node.js throws unless the value is circular, but logging should not fail a request
 			reason, _, _ := strings.Cut(vm.Inspect(ex.Value()), "\n")
-			if strings.HasSuffix(reason, circularJSON) {
+			if strings.HasSuffix(reason, jsjson.Circular) {
 				reason = "Circular"
 			}
 			return "[" + reason + "]"

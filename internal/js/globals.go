@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 // builtinGlobals are the engine's own globals. Options.Globals override them by name.
@@ -178,8 +180,8 @@ func newQueueMicrotask(vm *VM) goja.Value {
 		}
 		p, resolve, _ := vm.NewPromise()
 		then, _ := goja.AssertFunction(p.(*goja.Object).Get("then"))
-		must(then(p, vm.rt.ToValue(func(goja.FunctionCall) goja.Value {
-			must(fn(goja.Undefined()))
+		jsval.Must(then(p, vm.rt.ToValue(func(goja.FunctionCall) goja.Value {
+			jsval.Must(fn(goja.Undefined()))
 			return goja.Undefined()
 		})))
 		resolve(goja.Undefined())

@@ -8,6 +8,9 @@ import (
 	"strings"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 const (
@@ -39,12 +42,6 @@ func truncate(s string, n int) string {
 	}
 	return strings.ToValidUTF8(s[:n], "") + "… (truncated)"
 }
-
-// These are the results of ExportType for classes that goja offers no other way to recognize.
-var (
-	mapType = reflect.TypeFor[[][2]any]()
-	setType = reflect.TypeFor[[]any]() // arrays export as this type too
-)
 
 var inspectedType = reflect.TypeFor[Inspected]()
 
@@ -112,22 +109,22 @@ func (in *inspector) object(o *goja.Object, depth int) {
 		return
 	}
 	switch t {
-	case promiseType:
+	case jsval.PromiseType:
 		in.promise(promiseOf(o), depth)
 		return
 	case arrayBufferType:
 		fmt.Fprintf(in, "ArrayBuffer { byteLength: %d }", integer(o.Get("byteLength")))
 		return
-	case mapType:
+	case jsval.MapType:
 		in.collection(o, "Map", depth)
 		return
-	case setType:
+	case jsval.SetType:
 		if o.ClassName() != "Array" {
 			in.collection(o, "Set", depth)
 			return
 		}
 	}
-	switch class := ClassName(o); class {
+	switch class := jsjson.ClassName(o); class {
 	case "Error":
 		in.error(o, depth)
 	case "Array":

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 // instance lets scripts add properties to an object that is backed by Go data. Frameworks add symbol keys, property
@@ -35,7 +37,7 @@ func (vm *VM) NewInstance(data goja.DynamicObject, proto *goja.Object) *goja.Obj
 
 // InstanceData returns the data passed to NewInstance for obj, or nil.
 func InstanceData(obj *goja.Object) goja.DynamicObject {
-	p, ok := proxyOf(obj)
+	p, ok := jsval.ProxyOf(obj)
 	if !ok || p.Target() == nil || p.Target().ExportType() != reflect.TypeFor[*instance]() {
 		return nil
 	}
@@ -46,12 +48,12 @@ func instanceOf(target *goja.Object) *instance { return target.Export().(*instan
 
 // reflect calls the named function of JavaScript's Reflect object.
 func (vm *VM) reflect(name string, args ...goja.Value) goja.Value {
-	return native(vm.builtin("Reflect").Get(name))(goja.FunctionCall{Arguments: args})
+	return jsval.Native(vm.builtin("Reflect").Get(name))(goja.FunctionCall{Arguments: args})
 }
 
 // Freeze calls Object.freeze, and returns v.
 func (vm *VM) Freeze(v goja.Value) goja.Value {
-	return native(vm.builtin("Object").Get("freeze"))(goja.FunctionCall{Arguments: []goja.Value{v}})
+	return jsval.Native(vm.builtin("Object").Get("freeze"))(goja.FunctionCall{Arguments: []goja.Value{v}})
 }
 
 func newInstanceTraps(vm *VM) any {

@@ -11,6 +11,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 // testHooks are the hooks of the test engines.
@@ -257,3 +259,5 @@ func TestErrorPosition(t *testing.T) {
 		})
 	}
 }
+
+var must = jsval.Must

@@ -15,6 +15,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
+// The sizes at which package jsjson changes its method.
+const (
+	lazySize     = 512
+	maxFlatArray = 250_000
+)
+
 // readWriteEngine is an engine whose scripts read text with read(), and write to out with write(v).
 func readWriteEngine(text string, out *[]byte) *Engine {
 	data := []byte(text)
@@ -102,21 +108,37 @@ func TestNumbersKeepTheirDigits(t *testing.T) {
 func TestDigitsLiveAsLongAsTheirNumber(t *testing.T) {
 	vm, _, _ := jsonVM(t)
 	kept := must(vm.ParseJSON([]byte("9007199254740993")))
-	for i := range 5000 {
-		must(vm.ParseJSON(fmt.Appendf(nil, "9007199254740992.%04d", i)))
-	}
-	runtime.GC()
-	for range 5000 {
-		if v := vm.rt.ToValue(int64(9007199254740992)); vm.HasDigits(v) {
-			t.Fatalf("a new number has the digits %s", vm.json.digits.literal(v))
+	retainsLittle(t, func() any {
+		for i := range 50000 {
+			must(vm.ParseJSON(fmt.Appendf(nil, "9007199254740992.%05d", i)))
 		}
+		runtime.GC()
+		for range 5000 {
+			if v := vm.rt.ToValue(int64(9007199254740992)); vm.HasDigits(v) {
+				t.Fatal("a new number has the digits of an old one")
+			}
+		}
+		if data, err := vm.WriteJSON(kept); err != nil || string(data) != "9007199254740993" {
+			t.Errorf("got %s, %v", data, err)
+		}
+		return kept
+	})
+}
+
+// retainsLittle fails if the heap grows by over 2 MiB while the result of fn is in use. The test must not be parallel.
+func retainsLittle(t *testing.T, fn func() any) {
+	t.Helper()
+	var before, after runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&before)
+	kept := fn()
+	runtime.GC()
+	runtime.ReadMemStats(&after)
+	if after.HeapAlloc > before.HeapAlloc+2<<20 {
+		t.Errorf("%d bytes are retained", after.HeapAlloc-before.HeapAlloc)
 	}
-	if data, err := vm.WriteJSON(kept); err != nil || string(data) != "9007199254740993" {
-		t.Errorf("got %s, %v", data, err)
-	}
-	if n := len(vm.json.digits.byBox); n > 1000 {
-		t.Errorf("the digits of %d numbers are kept", n)
-	}
+	runtime.KeepAlive(kept)
+	runtime.KeepAlive(fn) // and the VM that it uses
 }
 
 // TestNumberConversions compares the fast paths with strconv and goja.
@@ -126,11 +148,12 @@ func TestNumberConversions(t *testing.T) {
 	for range 20000 {
 		f := float64(r.Int64N(1<<r.IntN(62)+1)) * math.Pow10(r.IntN(50)-25) * float64(1-2*r.IntN(2))
 		literal := strconv.FormatFloat(f, "fe"[r.IntN(2)], r.IntN(18)-1, 64)
-		want := vm.rt.ToValue(parseFloat(literal))
-		if got := must(vm.parseJSON(literal)); !got.SameAs(want) {
+		f, _ = strconv.ParseFloat(literal, 64)
+		want := vm.rt.ToValue(f)
+		if got := must(vm.codec().ParseText(literal)); !got.SameAs(want) {
 			t.Fatalf("%s is parsed as %v", literal, got)
 		}
-		if got := string(appendFloat(nil, want.ToFloat())); got != want.String() {
+		if got, _ := vm.Stringify(want); string(got) != want.String() {
 			t.Fatalf("%v is written as %s", want, got)
 		}
 		if got, _ := vm.WriteJSON(must(vm.ParseJSON([]byte(literal)))); string(got) != literal {
@@ -268,7 +291,7 @@ func TestJSONWorkIsLimited(t *testing.T) {
 func TestSmallPartsReleaseTheBody(t *testing.T) {
 	pad := strings.Repeat("x", lazySize)
 	text := `{"pad":"` + pad + `","small":{"pad":"` + pad + `"},"large":[` +
-		listOf(1<<20, func(int) string { return `{"pad":"` + pad + `"}` }) + `]}`
+		listOf(4<<20, func(int) string { return `{"pad":"` + pad + `"}` }) + `]}`
 	for name, code := range map[string]string{
 		"member":    `b => b.small`,
 		"element":   `b => b.large[7]`,
@@ -279,18 +302,7 @@ func TestSmallPartsReleaseTheBody(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			vm, _, _ := jsonVM(t)
 			keep, _ := goja.AssertFunction(must(vm.rt.RunProgram(goja.MustCompile("keep", code, true))))
-			data := []byte(text)
-			kept := must(keep(nil, must(vm.ParseBody(data))))
-			if r := recordOf(kept); r != nil {
-				if clear(data); r.src.text != `{"pad":"`+pad+`"}` {
-					t.Error("the record refers to the body")
-				}
-				return
-			}
-			n := vm.lazyOf(kept.(*goja.Object))
-			if len(n.src.text) > 2*lazySize || len(n.src.spans) > 1 {
-				t.Errorf("%d bytes and %d spans are retained", len(n.src.text), len(n.src.spans))
-			}
+			retainsLittle(t, func() any { return must(keep(nil, must(vm.ParseBody([]byte(text))))) })
 		})
 	}
 }

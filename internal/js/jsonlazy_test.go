@@ -16,6 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/clone"
+	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
@@ -144,7 +145,7 @@ func TestLazyJSONIsOrdinary(t *testing.T) {
 		defer done()
 		lazy := newStepper(t, one, text, rapid.SampledFrom([]int{2, 8, 24}).Draw(t, "lazy from"))
 		ordinary := newStepper(t, other, text, math.MaxInt)
-		if cases++; js.IsLazy(lazy.root.(*goja.Object)) {
+		if cases++; jsjson.IsLazy(lazy.root.(*goja.Object)) {
 			lazyCases++
 		}
 		var names []string

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dop251/goja"
 
+	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
@@ -107,10 +108,8 @@ func recordComparison(tb testing.TB) func(t *testing.T, seed uint64, plan []byte
 		text := "[" + randomItem(r, 4) + "," + randomItem(r, 1) + "]"
 		run := func(steps goja.Value, lazyFrom int) string {
 			fn, _ := goja.AssertFunction(steps)
-			list := must(vm.parseData([]byte(text), lazyFrom, false))
-			if n := vm.lazyOf(list.(*goja.Object)); n != nil {
-				n.span.minRecord = 16
-			}
+			vm.codec().LazyFrom, vm.codec().RecordFrom = lazyFrom, 16
+			list := must(vm.ParseBody([]byte(text)))
 			return must(fn(nil, list, vm.rt.ToValue(plan[:min(len(plan), 48)]), write)).String()
 		}
 		want := run(original, math.MaxInt)
@@ -154,8 +153,9 @@ func TestCopiesOfRecordsStayUnparsed(t *testing.T) {
 		`i => { for (const { sku, ...r } of [i]) return r }`,
 		`i => ({ a: 1, b: 2, ...i, ...(i.id && { c: 3 }), d: 4 })`,
 	} {
-		vm, change := compiledChange(t, "b => b.items.map("+code+")[0]")
-		if r := recordOf(must(change(nil, must(vm.ParseJSON([]byte(pageOf(1000))))))); r == nil || r.src.reads > 1 {
+		vm, change := compiledChange(t, "b => [b.items[0]].map("+code+")[0]")
+		item := must(change(nil, must(vm.ParseJSON([]byte(pageOf(1000))))))
+		if !jsjson.IsLazy(item.(*goja.Object)) || vm.slot.fields.Load() > 1 {
 			t.Errorf("%s has parsed the item", code)
 		}
 	}
@@ -165,21 +165,14 @@ func TestCopiesOfRecordsStayUnparsed(t *testing.T) {
 func TestTinyItemsAreNotRecords(t *testing.T) {
 	vm, first := compiledChange(t, "list => list[0]")
 	list := must(vm.ParseJSON([]byte("[" + strings.Repeat(`{"a":1},`, 100) + "{}]")))
-	if recordOf(must(first(nil, list))) != nil {
+	if jsjson.IsLazy(must(first(nil, list)).(*goja.Object)) {
 		t.Error("the item is a record")
 	}
 }
 
 func TestShapesAreBounded(t *testing.T) {
-	vm, change := compiledChange(t, `b => { for (let n = 0; n < 5000; n++) ({ ...b.items[0] })["k" + n] = n }`)
-	must(change(nil, must(vm.ParseJSON([]byte(pageOf(1000))))))
-	keys := 0
-	for _, s := range vm.json.shapes.derived {
-		keys += len(s.keys)
-	}
-	if keys == 0 || keys > maxShapeKeys {
-		t.Errorf("the cache holds %d keys, want 1 to %d", keys, maxShapeKeys)
-	}
+	vm, change := compiledChange(t, `b => { for (let n = 0; n < 20000; n++) ({ ...b.items[0] })["k" + n] = n }`)
+	retainsLittle(t, func() any { return must(change(nil, must(vm.ParseJSON([]byte(pageOf(1000)))))) })
 }
 
 // A module may keep a parsed list for later calls, which have no allowance from its body.

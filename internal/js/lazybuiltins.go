@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 // lazyBuiltins defers the installation of limits on an object's built-in methods. The methods are removed from the
@@ -29,7 +31,7 @@ func (vm *VM) hide(o *goja.Object, list []builtinLimit) error {
 		g := &list[i]
 		c.hidden[i].builtinLimit = g
 		if fn, ok := o.Get(g.name).(*goja.Object); ok {
-			c.hidden[i].original, c.hidden[i].arity = native(fn), int(fn.Get("length").ToInteger())
+			c.hidden[i].original, c.hidden[i].arity = jsval.Native(fn), int(fn.Get("length").ToInteger())
 			if err := o.Delete(g.name); err != nil {
 				return err
 			}
@@ -111,7 +113,7 @@ func (vm *VM) revealAll(name string, call *goja.FunctionCall) {
 // revealOwn wraps Object.prototype.hasOwnProperty to call reveal. It avoids VM.limit, whose wrapper allocates, because
 // scripts call hasOwnProperty very often.
 func (vm *VM) revealOwn(proto *goja.Object) error {
-	original := native(proto.Get("hasOwnProperty"))
+	original := jsval.Native(proto.Get("hasOwnProperty"))
 	return vm.method(proto, "hasOwnProperty", 1, func(call goja.FunctionCall) goja.Value {
 		vm.reveal(call.This, call.Argument(0))
 		return original(call)
@@ -121,7 +123,7 @@ func (vm *VM) revealOwn(proto *goja.Object) error {
 // skipLazyBuiltins wraps getPrototypeOf so that scripts never see the lazyBuiltins objects that [VM.hide] inserts into
 // prototype chains.
 func (vm *VM) skipLazyBuiltins(o *goja.Object, name string) error {
-	original := native(o.Get(name))
+	original := jsval.Native(o.Get(name))
 	return vm.method(o, name, 1, func(call goja.FunctionCall) goja.Value {
 		proto := original(call)
 		if obj, ok := proto.(*goja.Object); ok {

@@ -6,6 +6,8 @@ import (
 	"sync"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 // A polyfill is installed at run time, when a script first uses the global or method that it implements. The script's
@@ -28,8 +30,8 @@ func (vm *VM) scripted(file string, host goja.Value) goja.Value {
 		}
 		prog, _ = polyfillPrograms.LoadOrStore(file, goja.MustCompile(file, "((host) => {"+string(code)+"})", true))
 	}
-	fn, _ := goja.AssertFunction(must(vm.rt.RunProgram(prog.(*goja.Program))))
-	return must(fn(goja.Undefined(), host))
+	fn, _ := goja.AssertFunction(jsval.Must(vm.rt.RunProgram(prog.(*goja.Program))))
+	return jsval.Must(fn(goja.Undefined(), host))
 }
 
 // polyfill is the name of a JavaScript file that returns an object of methods. It also serves as the [VM.Value] key
@@ -41,7 +43,7 @@ type polyfill string
 func (p polyfill) method(vm *VM, key string) func(goja.FunctionCall) goja.Value {
 	return func(call goja.FunctionCall) goja.Value {
 		methods := vm.Value(p, func(vm *VM) any { return vm.scripted(string(p), goja.Undefined()) }).(*goja.Object)
-		return native(methods.Get(key))(call)
+		return jsval.Native(methods.Get(key))(call)
 	}
 }
 
@@ -58,7 +60,7 @@ func newSymbol(vm *VM) goja.Value {
 	class := vm.builtin("Symbol")
 	for _, name := range [...]string{"dispose", "asyncDispose"} {
 		if class.Get(name) == nil {
-			symbol := native(class.Get("for"))(goja.FunctionCall{
+			symbol := jsval.Native(class.Get("for"))(goja.FunctionCall{
 				Arguments: []goja.Value{vm.rt.ToValue("Symbol." + name)},
 			})
 			_ = class.DefineDataProperty(name, symbol, goja.FLAG_FALSE, goja.FLAG_FALSE, goja.FLAG_FALSE)
@@ -105,7 +107,7 @@ func (vm *VM) localizeNumbers(class string) error {
 // localeCompare wraps String.prototype.localeCompare to limit the length of its receiver, and to use Intl when given
 // locales or options.
 func (vm *VM) localeCompare(proto *goja.Object, name string) error {
-	plain, localized := native(proto.Get(name)), localePolyfill.method(vm, name)
+	plain, localized := jsval.Native(proto.Get(name)), localePolyfill.method(vm, name)
 	return vm.limited(proto, name, 1, func(call goja.FunctionCall) goja.Value {
 		if goja.IsUndefined(call.Argument(1)) && goja.IsUndefined(call.Argument(2)) {
 			return plain(call)

@@ -8,6 +8,8 @@ import (
 
 	"github.com/dop251/goja"
 	"github.com/dop251/goja/ast"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 // sharedRegexes caches the regular expressions that a program's top-level code compiles from strings. All VMs of the
@@ -51,6 +53,6 @@ func (vm *VM) shareRegex(call *goja.ConstructorCall, source, flags string) {
 		return
 	}
 	if p := vm.prog.regexes.literal(source, flags); p != nil {
-		call.Arguments = []goja.Value{must(vm.rt.RunProgram(p))}
+		call.Arguments = []goja.Value{jsval.Must(vm.rt.RunProgram(p))}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dop251/goja"
 
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 	"github.com/dgate-io/caddy-dgate/internal/js/regex"
 )
 
@@ -90,7 +91,7 @@ func (vm *VM) patternText(pattern goja.Value) string {
 }
 
 func isRegExp(obj *goja.Object) bool {
-	_, proxy := proxyOf(obj)
+	_, proxy := jsval.ProxyOf(obj)
 	return !proxy && obj.ClassName() == "RegExp"
 }
 
@@ -114,13 +115,13 @@ func (vm *VM) showWritten() {
 	}
 	vm.written = &writtenRegex{matchers: map[string]*regexMatcher{}}
 	proto := vm.regexPrototype()
-	describe := native(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
+	describe := jsval.Native(vm.builtin("Object").Get("getOwnPropertyDescriptor"))
 	getter := func(name string, get func(regex.Written) goja.Value) func(goja.FunctionCall) goja.Value {
 		original := func(goja.FunctionCall) goja.Value { return vm.rt.ToValue(false) }
 		if d, ok := describe(goja.FunctionCall{
 			Arguments: []goja.Value{proto, vm.rt.ToValue(name)},
 		}).(*goja.Object); ok {
-			original = native(d.Get("get"))
+			original = jsval.Native(d.Get("get"))
 		}
 		fn := vm.Func("get "+name, 0, func(call goja.FunctionCall) goja.Value {
 			if obj, ok := call.This.(*goja.Object); ok && isRegExp(obj) {

@@ -2,10 +2,11 @@ package js
 
 import (
 	"context"
-	"reflect"
 
 	"github.com/dop251/goja"
 	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 // Run is a call in progress. It belongs to the goroutine of its VM, and must not be used after End: the next call on
@@ -149,11 +150,9 @@ func (r *Run) returned(v goja.Value) {
 	r.value, r.done = v, true
 }
 
-var promiseType = reflect.TypeFor[*goja.Promise]()
-
 // promiseOf returns obj as a promise, or nil. It runs no JavaScript.
 func promiseOf(obj *goja.Object) *goja.Promise {
-	if obj.ExportType() != promiseType {
+	if obj.ExportType() != jsval.PromiseType {
 		return nil
 	}
 	p, _ := obj.Export().(*goja.Promise)

@@ -7,8 +7,8 @@ import (
 
 	"github.com/dop251/goja"
 
-	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
 )
 
 var statics = map[string]native.Method[*class]{
@@ -68,7 +68,7 @@ func (c *class) fromPlain(call goja.FunctionCall) goja.Value {
 	if length := obj.Get("length"); goja.IsNumber(length) && obj.ClassName() != "String" {
 		return c.object(c.list(obj, length))
 	}
-	if list, ok := obj.Get("data").(*goja.Object); ok && js.ClassName(list) == "Array" &&
+	if list, ok := obj.Get("data").(*goja.Object); ok && jsjson.ClassName(list) == "Array" &&
 		native.Text(obj.Get("type")) == "Buffer" {
 		return c.object(c.list(list, list.Get("length")))
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/domexception"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
 )
 
 // Global returns the global structuredClone.
@@ -46,8 +47,8 @@ func kindOf(v goja.Value) string {
 	if _, ok := goja.AssertFunction(obj); ok {
 		return ""
 	}
-	if js.IsLazy(obj) {
-		return js.ClassName(obj)
+	if jsjson.IsLazy(obj) {
+		return jsjson.ClassName(obj)
 	}
 	class, tag := obj.ClassName(), native.Text(obj.GetSymbol(goja.SymToStringTag))
 	switch t := obj.ExportType(); t {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
 	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
@@ -129,7 +130,7 @@ func Line(s string) string {
 // values converts v to a list of header values. An array yields one value per element.
 func (c *cache) values(v goja.Value) []string {
 	obj, ok := v.(*goja.Object)
-	if !ok || js.ClassName(obj) != "Array" {
+	if !ok || jsjson.ClassName(obj) != "Array" {
 		return []string{Value(c.vm, v)}
 	}
 	var values []string

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/duration"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
 )
 
 // Method describes a JavaScript method that is implemented in Go. C is the type of the per-VM state that is passed to
@@ -198,7 +199,7 @@ func WarnUnknown(vm *js.VM, what string, options *goja.Object, names ...string) 
 
 // class returns the class name of obj.
 func class(obj *goja.Object) string {
-	name := js.ClassName(obj)
+	name := jsjson.ClassName(obj)
 	if name == "Object" { // goja also reports "Object" for every class newer than ES5
 		if tag := obj.GetSymbol(goja.SymToStringTag); goja.IsString(tag) {
 			return tag.String()

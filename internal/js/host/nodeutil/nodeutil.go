@@ -13,6 +13,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
 )
 
 // maxText is the maximum size of the result of format, in bytes.
@@ -80,7 +81,7 @@ func types() []js.Export {
 		{"isNativeError", func(obj *goja.Object, _ reflect.Type) bool { return obj.ClassName() == "Error" }},
 		{"isPromise", func(_ *goja.Object, t reflect.Type) bool { return t == reflect.TypeFor[*goja.Promise]() }},
 		{"isProxy", func(obj *goja.Object, t reflect.Type) bool {
-			return t == reflect.TypeFor[goja.Proxy]() && js.InstanceData(obj) == nil && !js.IsLazy(obj)
+			return t == reflect.TypeFor[goja.Proxy]() && js.InstanceData(obj) == nil && !jsjson.IsLazy(obj)
 		}},
 		{"isRegExp", func(obj *goja.Object, _ reflect.Type) bool { return obj.ClassName() == "RegExp" }},
 		{"isSet", func(obj *goja.Object, t reflect.Type) bool {

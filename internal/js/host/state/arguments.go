@@ -10,6 +10,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
 )
 
 // maxInteger is Number.MAX_SAFE_INTEGER.
@@ -122,7 +123,7 @@ func (p properties) texts(name string) []string {
 		return nil
 	}
 	list, ok := v.(*goja.Object)
-	if !ok || js.ClassName(list) != "Array" {
+	if !ok || jsjson.ClassName(list) != "Array" {
 		p.vm.ThrowType("%s: expected %s to be an array of strings, got %s", p.what, name, native.TypeName(v))
 	}
 	var texts []string

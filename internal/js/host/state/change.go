@@ -9,6 +9,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -35,7 +36,7 @@ func (m module) addDocument(a *arguments) goja.Value {
 // resolves to the stored documents, with null for deleted ones.
 func (m module) changeDocuments(a *arguments) goja.Value {
 	list, ok := a.call.Argument(0).(*goja.Object)
-	if !ok || js.ClassName(list) != "Array" {
+	if !ok || jsjson.ClassName(list) != "Array" {
 		a.vm.ThrowType("changeDocuments: expected an array of changes, got %s", native.TypeName(a.call.Argument(0)))
 	}
 	var changes []Change

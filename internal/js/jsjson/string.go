@@ -1,4 +1,4 @@
-package js
+package jsjson
 
 import (
 	"math/bits"
@@ -22,13 +22,8 @@ func asciiEnd(text string, i int) int {
 	const ones, highs = 0x0101010101010101, 0x8080808080808080
 	for ; i+8 <= len(text); i += 8 {
 		b := text[i : i+8]
-		w := uint64(
-			b[0],
-		) | uint64(
-			b[1],
-		)<<8 | uint64(
-			b[2],
-		)<<16 | uint64(b[3])<<24 | uint64(b[4])<<32 | uint64(b[5])<<40 | uint64(b[6])<<48 | uint64(b[7])<<56
+		low := uint64(b[0]) | uint64(b[1])<<8 | uint64(b[2])<<16 | uint64(b[3])<<24
+		w := low | uint64(b[4])<<32 | uint64(b[5])<<40 | uint64(b[6])<<48 | uint64(b[7])<<56
 		// Each subtraction sets the high bit of any byte that underflows. The borrow can corrupt only later bytes, so
 		// the first flagged byte is correct.
 		if special := (w | (w - ones*' ') | ((w ^ ones*'"') - ones) | ((w ^ ones*'\\') - ones)) & highs; special != 0 {
@@ -59,28 +54,28 @@ func plainEnd(text string, i int) int {
 }
 
 // stringValue parses a string into a JavaScript value. Short strings often repeat, so their values are cached.
-func (p *jsonParser) stringValue() goja.Value {
+func (p *parser) stringValue() goja.Value {
 	start := p.pos
 	s, inText := p.str()
 	switch {
 	case !inText && p.surrogate:
-		return p.vm.fromWTF8(s)
+		return p.codec.fromWTF8(s)
 	case !inText:
-		return p.vm.rt.ToValue(s)
+		return p.codec.rt.ToValue(s)
 	case len(s) > maxInternedLen:
-		return p.vm.rt.ToValue(strings.Clone(s))
+		return p.codec.rt.ToValue(strings.Clone(s))
 	}
 	literal := p.text[start:p.pos]
-	recent := p.vm.jsonState().recentFor(literal)
+	recent := p.codec.recentFor(literal)
 	if recent.literal != literal {
 		literal = strings.Clone(literal)
-		*recent = recentValue{literal, p.vm.rt.ToValue(literal[1 : len(literal)-1])}
+		*recent = recentValue{literal, p.codec.rt.ToValue(literal[1 : len(literal)-1])}
 	}
 	return recent.value
 }
 
 // str parses a string and returns it as WTF-8. inText reports whether s is a slice of the input.
-func (p *jsonParser) str() (s string, inText bool) {
+func (p *parser) str() (s string, inText bool) {
 	start := p.pos + 1
 	if p.pos = plainEnd(p.text, start); p.peek() == '"' {
 		p.pos++
@@ -108,7 +103,7 @@ func (p *jsonParser) str() (s string, inText bool) {
 	}
 }
 
-func (p *jsonParser) writeRune(b *strings.Builder, r rune) {
+func (p *parser) writeRune(b *strings.Builder, r rune) {
 	if utf16.IsSurrogate(r) {
 		p.surrogate = true
 		writeSurrogate(b, r)
@@ -135,7 +130,7 @@ func stringEnd(text string, i int) int {
 }
 
 // escape parses what follows a backslash. The result may be a lone surrogate.
-func (p *jsonParser) escape() rune {
+func (p *parser) escape() rune {
 	i := strings.IndexByte(`"\/bfnrtu`, p.peek())
 	if i < 0 {
 		p.fail("in string escape code")
@@ -156,7 +151,7 @@ func (p *jsonParser) escape() rune {
 	return r
 }
 
-func (p *jsonParser) hex4() rune {
+func (p *parser) hex4() rune {
 	var r rune
 	for range 4 {
 		c := p.peek()
@@ -183,22 +178,22 @@ const (
 
 // intern returns a copy of s, so that the result does not keep the whole input in memory. Equal strings may share a
 // copy.
-func (vm *VM) intern(s string) string {
-	if t, ok := vm.interned[s]; ok {
+func (c *Codec) intern(s string) string {
+	if t, ok := c.interned[s]; ok {
 		return t
 	}
 	t := strings.Clone(s)
-	if len(vm.interned) < maxInterned && len(t) <= maxInternedLen {
-		if vm.interned == nil {
-			vm.interned = map[string]string{}
+	if len(c.interned) < maxInterned && len(t) <= maxInternedLen {
+		if c.interned == nil {
+			c.interned = map[string]string{}
 		}
-		vm.interned[t] = t
+		c.interned[t] = t
 	}
 	return t
 }
 
 // quote writes a WTF-8 string as JSON. Lone surrogates are escaped.
-func (w *jsonWriter) quote(text string) {
+func (w *writer) quote(text string) {
 	w.buf = append(w.buf, '"')
 	start := 0
 	for i := asciiEnd(text, 0); i < len(text); i++ {
@@ -218,7 +213,7 @@ func (w *jsonWriter) quote(text string) {
 }
 
 // char writes a character that must be escaped.
-func (w *jsonWriter) char(c rune) {
+func (w *writer) char(c rune) {
 	switch c {
 	case '"', '\\':
 		w.buf = append(w.buf, '\\', byte(c))
@@ -238,7 +233,7 @@ func (w *jsonWriter) char(c rune) {
 }
 
 // escape writes a UTF-16 code unit as a \u escape.
-func (w *jsonWriter) escape(c rune) {
+func (w *writer) escape(c rune) {
 	const hex = "0123456789abcdef"
 	w.buf = append(w.buf, '\\', 'u', hex[c>>12&15], hex[c>>8&15], hex[c>>4&15], hex[c&15])
 }

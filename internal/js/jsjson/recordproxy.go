@@ -1,4 +1,4 @@
-package js
+package jsjson
 
 import (
 	"reflect"
@@ -6,6 +6,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 // Scripts see a record as a proxy whose target is a dynamic object. Reading, deleting and listing need no trap. A
@@ -19,7 +21,7 @@ func (r *record) newProxy() goja.Value {
 			return makeOrdinary(target).define(target, key, d)
 		},
 		PreventExtensions: func(target *goja.Object) bool {
-			return makeOrdinary(target).reflector().preventExtensions.call(target).ToBoolean()
+			return makeOrdinary(target).reflector().preventExtensions.Call(target).ToBoolean()
 		},
 		SetPrototypeOf: func(target, prototype *goja.Object) bool {
 			makeOrdinary(target)
@@ -27,7 +29,7 @@ func (r *record) newProxy() goja.Value {
 		},
 		Apply: func(*goja.Object, goja.Value, []goja.Value) goja.Value { return nil }, // see lazyTraps
 	}
-	rt := r.vm.rt
+	rt := r.codec.rt
 	return rt.ToValue(rt.NewProxy(rt.NewDynamicObject(r), &r.traps))
 }
 
@@ -39,26 +41,26 @@ func recordOf(v goja.Value) *record {
 	if !ok {
 		return nil
 	}
-	p, ok := proxyOf(obj)
+	p, ok := jsval.ProxyOf(obj)
 	if !ok || p.Target() == nil || p.Target().ExportType() != recordType {
 		return nil
 	}
 	return p.Target().Export().(*record)
 }
 
-// makeOrdinary turns the target of a record's proxy into an ordinary object, removes the traps, and returns the VM. A
-// goja.Object is only a handle, and no script can reach this one, so it can be overwritten.
-func makeOrdinary(target *goja.Object) *VM {
+// makeOrdinary turns the target of a record's proxy into an ordinary object, removes the traps, and returns the codec.
+// A goja.Object is only a handle, and no script can reach this one, so it can be overwritten.
+func makeOrdinary(target *goja.Object) *Codec {
 	r := target.Export().(*record)
-	vm := r.vm
-	obj := vm.rt.CreateObject(nil)
+	c := r.codec
+	obj := c.rt.CreateObject(nil)
 	// A script can make any number of copies, so only the first conversion of a text is exempt from the CPU limit.
-	vm.jsonWork(r.src.free, func() { r.copyTo(obj) })
+	c.work(r.src.free, func() { r.copyTo(obj) })
 	r.src.free = false
-	_ = obj.SetPrototype(vm.json.objectPrototype)
+	_ = obj.SetPrototype(c.objectPrototype)
 	*target = *obj
 	*r = record{traps: goja.ProxyTrapConfig{Apply: r.traps.Apply}}
-	return vm
+	return c
 }
 
 func defineInRecord(target *goja.Object, key string, d goja.PropertyDescriptor) bool {
@@ -69,45 +71,48 @@ func defineInRecord(target *goja.Object, key string, d goja.PropertyDescriptor) 
 			return true
 		}
 	}
-	vm := makeOrdinary(target)
+	c := makeOrdinary(target)
 	if strings.ContainsRune(key, utf8.RuneError) {
-		vm.defineOnLookup(target, d)
+		c.defineOnLookup(target, d)
 		return true
 	}
-	return vm.define(target, vm.rt.ToValue(key), d)
+	return c.define(target, c.rt.ToValue(key), d)
 }
 
 // defineOnLookup defines a property whose key may have lost a lone surrogate, because Go traps receive keys as UTF-8.
 // ECMA-262 requires a proxy to look the property up in its target right after the trap. For that one lookup, the target
 // becomes a JavaScript proxy, whose trap does receive the exact key.
-func (vm *VM) defineOnLookup(target *goja.Object, d goja.PropertyDescriptor) {
-	ordinary, handler := *target, vm.rt.CreateObject(nil)
+func (c *Codec) defineOnLookup(target *goja.Object, d goja.PropertyDescriptor) {
+	ordinary, handler := *target, c.rt.CreateObject(nil)
 	_ = handler.Set("getOwnPropertyDescriptor", func(call goja.FunctionCall) goja.Value {
 		*target = ordinary
-		vm.define(target, call.Argument(1), d)
-		return vm.reflect("getOwnPropertyDescriptor", target, call.Argument(1))
+		c.define(target, call.Argument(1), d)
+		return jsval.Native(c.host.Builtin("Reflect").Get("getOwnPropertyDescriptor")).Call(target, call.Argument(1))
 	})
-	proxy, err := vm.rt.New(vm.builtin("Proxy"), &ordinary, handler)
-	vm.Must(err)
+	proxy, err := c.rt.New(c.host.Builtin("Proxy"), &ordinary, handler)
+	if err != nil {
+		panic(err)
+	}
 	*target = *proxy
 }
 
-// listing wraps Object.keys, Object.values or Object.entries, which are slow on a proxy, with a shortcut for records.
-// element returns the result's element for the key with index i.
-func listing(name string, element func(r *record, i int) any) builtinLimit {
-	return builtinLimit{name, func(vm *VM, o *goja.Object, name string) error {
-		original := native(o.Get(name))
-		return vm.method(o, name, 1, func(call goja.FunctionCall) goja.Value {
-			r := recordOf(call.Argument(0))
-			if r == nil {
-				vm.checkText(name, &call)
-				return original(call)
-			}
-			list := make([]any, len(r.shape.keys))
-			for i := range list {
-				list[i] = element(r, i)
-			}
-			return vm.rt.NewArray(list...)
-		})
-	}}
+// List is a shortcut for Object.keys, Object.values and Object.entries, which are slow on a proxy. name selects the
+// function. It returns nil unless v is a record.
+func List(name string, v goja.Value) *goja.Object {
+	r := recordOf(v)
+	if r == nil {
+		return nil
+	}
+	list := make([]any, len(r.shape.keys))
+	for i, key := range r.shape.keys {
+		switch name {
+		case "keys":
+			list[i] = key
+		case "values":
+			list[i] = r.value(i)
+		default:
+			list[i] = r.codec.rt.NewArray(key, r.value(i))
+		}
+	}
+	return r.codec.rt.NewArray(list...)
 }

@@ -1,4 +1,4 @@
-package js
+package jsjson
 
 import (
 	"cmp"
@@ -10,46 +10,45 @@ import (
 
 // jsonSpan locates a large array or object in valid JSON.
 type jsonSpan struct {
-	start     int // offset in the original text
-	size      int
-	count     int      // number of elements or members
-	elements  []uint32 // offsets in the original text, if all elements are objects
-	quirks    jsonQuirks
-	eager     bool  // parse into an ordinary array or object despite its size, never into a lazyJSON
-	minRecord int32 // size in bytes from which an element becomes a record
+	start    int // offset in the original text
+	size     int
+	count    int      // number of elements or members
+	elements []uint32 // offsets in the original text, if all elements are objects
+	quirks   jsonQuirks
+	eager    bool // parse into an ordinary array or object despite its size, never into a lazyValue
 }
 
-// jsonSource is JSON input, or a part of it, together with the spans of its large arrays and objects. The spans let
+// source is JSON input, or a part of it, together with the spans of its large arrays and objects. The spans let
 // valueEnd find the end of any array or object in fewer than lazySize steps.
-type jsonSource struct {
+type source struct {
 	text     string
 	spans    []jsonSpan // sorted by start
 	base     int        // where text starts in the original text
-	borrowed bool       // text aliases the slice passed to ParseJSON, which the caller may modify later
+	borrowed bool       // text aliases the slice passed to Parse, which the caller may modify later
 	free     bool       // whether parsing text is exempt from the CPU limit
 }
 
 // spansFrom returns the index of the first span at or after a position in text.
-func (s *jsonSource) spansFrom(pos int) int {
+func (s *source) spansFrom(pos int) int {
 	return sort.Search(len(s.spans), func(i int) bool { return s.spans[i].start >= s.base+pos })
 }
 
 // spanAt returns the span that starts at a position in text, or nil.
-func (s *jsonSource) spanAt(pos int) *jsonSpan {
+func (s *source) spanAt(pos int) *jsonSpan {
 	if i := s.spansFrom(pos); i < len(s.spans) && s.spans[i].start == s.base+pos {
 		return &s.spans[i]
 	}
 	return nil
 }
 
-// part returns a jsonSource for the value at pos. If the value is less than a quarter of the text, it is copied, so
+// part returns a source for the value at pos. If the value is less than a quarter of the text, it is copied, so
 // that it does not keep the whole text in memory. Each copy shrinks the text at least fourfold, so even deeply nested
 // bytes are copied only a few times. Borrowed text is always copied.
-func (s *jsonSource) part(pos, size int) jsonSource {
+func (s *source) part(pos, size int) source {
 	if !s.borrowed && size >= len(s.text)/4 {
 		return *s
 	}
-	return jsonSource{
+	return source{
 		text:  strings.Clone(s.text[pos : pos+size]),
 		spans: slices.Clone(s.spans[s.spansFrom(pos):s.spansFrom(pos+size)]),
 		base:  s.base + pos,
@@ -58,7 +57,7 @@ func (s *jsonSource) part(pos, size int) jsonSource {
 }
 
 // valueEnd returns where the value at a position ends.
-func (s *jsonSource) valueEnd(pos int) int {
+func (s *source) valueEnd(pos int) int {
 	text, depth := s.text, 0
 	switch text[pos] {
 	case '"':
@@ -90,19 +89,19 @@ func (s *jsonSource) valueEnd(pos int) int {
 	}
 }
 
-type jsonMember struct {
+type member struct {
 	key string // WTF-8; may be a slice of the input
 	pos uint32 // offset of the value in the text
 }
 
 // members consumes the object at p.pos, and appends each member's key and value offset to list. It skips the values
 // without parsing them.
-func (p *jsonParser) members(list []jsonMember) []jsonMember {
+func (p *parser) members(list []member) []member {
 	for more := p.enter('}'); more; more = p.next('}') {
-		p.vm.checkpoint()
+		p.codec.host.Checkpoint()
 		key, _ := p.str()
 		p.colon()
-		list = append(list, jsonMember{key, uint32(p.pos)})
+		list = append(list, member{key, uint32(p.pos)})
 		p.pos = p.valueEnd(p.pos)
 	}
 	return list
@@ -113,7 +112,7 @@ const fewMembers = 24
 
 // asProperties rearranges members in place into property order: a duplicate key keeps its first position and its last
 // value, and array indexes come first, in ascending order.
-func asProperties(members []jsonMember) []jsonMember {
+func asProperties(members []member) []member {
 	var places map[string]int32
 	if len(members) > fewMembers {
 		places = make(map[string]int32, len(members))
@@ -133,15 +132,15 @@ func asProperties(members []jsonMember) []jsonMember {
 	if !indexes {
 		return list
 	}
-	named := slices.DeleteFunc(slices.Clone(list), func(m jsonMember) bool { return arrayIndex(m.key) >= 0 })
-	list = slices.DeleteFunc(list, func(m jsonMember) bool { return arrayIndex(m.key) < 0 })
-	slices.SortFunc(list, func(a, b jsonMember) int { return compareIndexes(a.key, b.key) })
+	named := slices.DeleteFunc(slices.Clone(list), func(m member) bool { return arrayIndex(m.key) >= 0 })
+	list = slices.DeleteFunc(list, func(m member) bool { return arrayIndex(m.key) < 0 })
+	slices.SortFunc(list, func(a, b member) int { return compareIndexes(a.key, b.key) })
 	return append(list, named...)
 }
 
 // findMember returns the index in list of the last member with key, or -1. places maps keys to indexes; if it is nil,
 // list is searched linearly.
-func findMember(list []jsonMember, places map[string]int32, key string) int {
+func findMember(list []member, places map[string]int32, key string) int {
 	if places != nil {
 		if i, ok := places[key]; ok {
 			return int(i)

@@ -1,4 +1,4 @@
-package js
+package jsjson
 
 import (
 	"cmp"
@@ -29,11 +29,11 @@ const (
 	quirkKeys                            // duplicate keys, or keys not in property order
 )
 
-// jsonScanner validates JSON without building values, and records the locations of large arrays and objects. For speed,
+// scanner validates JSON without building values, and records the locations of large arrays and objects. For speed,
 // its methods pass the position as an argument and a result, so that it can stay in a CPU register. Rare cases and all
-// errors are delegated to jsonParser.
-type jsonScanner struct {
-	jsonParser
+// errors are delegated to parser.
+type scanner struct {
+	parser
 	lazyFrom int
 	quirks   jsonQuirks // quirks found so far in the innermost open array or object
 	deferred int        // bytes scanned so far that lazy values will parse later
@@ -42,10 +42,10 @@ type jsonScanner struct {
 }
 
 // scanJSON returns the locations of the large arrays and objects in text. On invalid JSON, it fails exactly as
-// jsonParser does.
-func scanJSON(vm *VM, text string, lazyFrom int) []jsonSpan {
-	s := jsonScanner{lazyFrom: lazyFrom, keys: make([]string, 0, 32)}
-	s.vm, s.text = vm, text
+// parser does.
+func scanJSON(c *Codec, text string, lazyFrom int) []jsonSpan {
+	s := scanner{lazyFrom: lazyFrom, keys: make([]string, 0, 32)}
+	s.codec, s.text = c, text
 	s.pos = s.scan(0)
 	s.end()
 	slices.SortFunc(s.spans, func(a, b jsonSpan) int { return cmp.Compare(a.start, b.start) })
@@ -61,9 +61,9 @@ func byteAt(text string, i int) byte {
 }
 
 // token skips white space, and returns the next byte and its position.
-func (s *jsonScanner) token(i int) (c byte, at int) {
+func (s *scanner) token(i int) (c byte, at int) {
 	for ; i < len(s.text); i++ {
-		if c = s.text[i]; !isJSONSpace(c) {
+		if c = s.text[i]; !isSpace(c) {
 			return c, i
 		}
 		s.quirks |= quirkSpelling
@@ -72,7 +72,7 @@ func (s *jsonScanner) token(i int) (c byte, at int) {
 }
 
 // scan validates the value at offset i, after any white space, and returns the offset at which the value ends.
-func (s *jsonScanner) scan(i int) int {
+func (s *scanner) scan(i int) int {
 	c, i := s.token(i)
 	text := s.text
 	switch {
@@ -97,8 +97,8 @@ func (s *jsonScanner) scan(i int) int {
 	return s.pos
 }
 
-func (s *jsonScanner) scanContainer(start int) (end int) {
-	s.vm.checkpoint()
+func (s *scanner) scanContainer(start int) (end int) {
+	s.codec.host.Checkpoint()
 	span := jsonSpan{start: start}
 	outer, deferred := s.quirks, s.deferred
 	s.quirks, s.pos = 0, start
@@ -124,7 +124,7 @@ func (s *jsonScanner) scanContainer(start int) (end int) {
 	return end
 }
 
-func (s *jsonScanner) scanArray(span *jsonSpan) int {
+func (s *scanner) scanArray(span *jsonSpan) int {
 	flat, first := true, len(s.elements)
 	c, i := s.token(span.start + 1)
 	for empty := c == ']'; !empty; i++ {
@@ -143,20 +143,19 @@ func (s *jsonScanner) scanArray(span *jsonSpan) int {
 		span.elements = slices.Clone(s.elements[first:])
 	}
 	s.elements = s.elements[:first]
-	span.minRecord = int32(s.lazyFrom / 8)
 	span.eager = flat && span.count <= maxFlatArray
 	return i + 1
 }
 
 // expectClosing fails unless the closing bracket is at i.
-func (s *jsonScanner) expectClosing(i int, closing byte) {
+func (s *scanner) expectClosing(i int, closing byte) {
 	if byteAt(s.text, i) != closing {
 		s.pos = i
 		s.next(closing)
 	}
 }
 
-func (s *jsonScanner) scanObject(span *jsonSpan) int {
+func (s *scanner) scanObject(span *jsonSpan) int {
 	text, first := s.text, len(s.keys)
 	var seen [4]uint64 // a Bloom filter of the keys
 	c, i := s.token(span.start + 1)
@@ -194,7 +193,7 @@ func (s *jsonScanner) scanObject(span *jsonSpan) int {
 }
 
 // scanKey parses a key that is not plain ASCII.
-func (s *jsonScanner) scanKey(i int, object *jsonSpan) (key string, end int) {
+func (s *scanner) scanKey(i int, object *jsonSpan) (key string, end int) {
 	s.pos = i
 	s.expectKey()
 	key, _ = s.str()
@@ -206,7 +205,7 @@ func (s *jsonScanner) scanKey(i int, object *jsonSpan) (key string, end int) {
 	return key, s.scanRestOfString(i + 1)
 }
 
-func (s *jsonScanner) scanRestOfString(i int) int {
+func (s *scanner) scanRestOfString(i int) int {
 	for s.pos = i; ; {
 		s.pos = plainEnd(s.text, s.pos)
 		switch c := s.peek(); {

@@ -1,15 +1,17 @@
-package js
+package jsjson
 
 import (
 	"reflect"
 	"strconv"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 // setTraps installs the proxy traps that forward operations on string keys to n. Operations on symbol keys and on the
 // prototype go directly to the proxy's target.
-func (n *lazyJSON) setTraps() {
+func (n *lazyValue) setTraps() {
 	n.traps = goja.ProxyTrapConfig{
 		Get:                      n.get,
 		Has:                      n.has,
@@ -19,15 +21,15 @@ func (n *lazyJSON) setTraps() {
 		DefineProperty:           n.define,
 		OwnKeys: func(target *goja.Object) *goja.Object {
 			n.fill()
-			return n.vm.reflector().ownKeys.call(target).ToObject(n.vm.rt)
+			return n.codec.reflector().ownKeys.Call(target).ToObject(n.codec.rt)
 		},
 		PreventExtensions: func(target *goja.Object) bool {
 			n.fill()
-			return n.vm.reflector().preventExtensions.call(target).ToBoolean()
+			return n.codec.reflector().preventExtensions.Call(target).ToBoolean()
 		},
 		// goja never calls Apply, because the target is not a function. lazyOf calls it to get n from the proxy.
 		Apply: func(*goja.Object, goja.Value, []goja.Value) goja.Value {
-			n.vm.json.found = n
+			n.codec.found = n
 			return nil
 		},
 	}
@@ -46,32 +48,32 @@ func (n *lazyJSON) setTraps() {
 	}
 }
 
-func (n *lazyJSON) isLength(key string) bool { return n.array && key == "length" }
+func (n *lazyValue) isLength(key string) bool { return n.array && key == "length" }
 
-func (n *lazyJSON) get(target *goja.Object, key string, receiver goja.Value) goja.Value {
+func (n *lazyValue) get(target *goja.Object, key string, receiver goja.Value) goja.Value {
 	if n.isLength(key) {
-		return n.vm.rt.ToValue(n.length())
+		return n.codec.rt.ToValue(n.length())
 	}
 	if i := n.find(key); i >= 0 {
 		return n.value(i)
 	}
-	return n.vm.reflector().get.call(target, n.vm.rt.ToValue(key), receiver)
+	return n.codec.reflector().get.Call(target, n.codec.rt.ToValue(key), receiver)
 }
 
-func (n *lazyJSON) has(target *goja.Object, key string) bool {
-	return n.find(key) >= 0 || n.vm.inherits(target, key)
+func (n *lazyValue) has(target *goja.Object, key string) bool {
+	return n.find(key) >= 0 || n.codec.inherits(target, key)
 }
 
-func (n *lazyJSON) set(target *goja.Object, key string, v, receiver goja.Value) bool {
+func (n *lazyValue) set(target *goja.Object, key string, v, receiver goja.Value) bool {
 	if receiver == n.proxy && n.assign(key, v) {
 		return true
 	}
 	n.fill()
-	return n.vm.reflector().set.call(target, n.vm.rt.ToValue(key), v, receiver).ToBoolean()
+	return n.codec.reflector().set.Call(target, n.codec.rt.ToValue(key), v, receiver).ToBoolean()
 }
 
 // assign tries to set a property without parsing the other entries, and reports whether it succeeded.
-func (n *lazyJSON) assign(key string, v goja.Value) bool {
+func (n *lazyValue) assign(key string, v goja.Value) bool {
 	if n.isLength(key) {
 		if !goja.IsNumber(v) {
 			return false
@@ -88,9 +90,9 @@ func (n *lazyJSON) assign(key string, v goja.Value) bool {
 		return true
 	}
 	// The property is new. Add it here only if n is an object, or if key is the index just past the end of the array.
-	// Otherwise return false, so that lazyJSON.set falls back to Reflect.set. Do the same for an inherited key, which
+	// Otherwise return false, so that lazyValue.set falls back to Reflect.set. Do the same for an inherited key, which
 	// may have a setter.
-	if n.array && arrayIndex(key) != int64(n.length()) || n.vm.inherits(n.target, key) {
+	if n.array && arrayIndex(key) != int64(n.length()) || n.codec.inherits(n.target, key) {
 		return false
 	}
 	n.open()
@@ -98,16 +100,16 @@ func (n *lazyJSON) assign(key string, v goja.Value) bool {
 	return true
 }
 
-func (n *lazyJSON) remove(_ *goja.Object, key string) bool {
+func (n *lazyValue) remove(_ *goja.Object, key string) bool {
 	if i := n.find(key); i >= 0 {
 		n.replace(i, absent)
 	}
 	return !n.isLength(key)
 }
 
-func (n *lazyJSON) describe(_ *goja.Object, key string) goja.PropertyDescriptor {
+func (n *lazyValue) describe(_ *goja.Object, key string) goja.PropertyDescriptor {
 	if n.isLength(key) {
-		return goja.PropertyDescriptor{Value: n.vm.rt.ToValue(n.length()), Writable: goja.FLAG_TRUE}
+		return goja.PropertyDescriptor{Value: n.codec.rt.ToValue(n.length()), Writable: goja.FLAG_TRUE}
 	}
 	if i := n.find(key); i >= 0 {
 		return goja.PropertyDescriptor{
@@ -117,14 +119,14 @@ func (n *lazyJSON) describe(_ *goja.Object, key string) goja.PropertyDescriptor 
 	return goja.PropertyDescriptor{}
 }
 
-func (n *lazyJSON) define(target *goja.Object, key string, d goja.PropertyDescriptor) bool {
+func (n *lazyValue) define(target *goja.Object, key string, d goja.PropertyDescriptor) bool {
 	n.fill()
-	return n.vm.define(target, n.vm.rt.ToValue(key), d)
+	return n.codec.define(target, n.codec.rt.ToValue(key), d)
 }
 
 // define calls Reflect.defineProperty.
-func (vm *VM) define(target *goja.Object, key goja.Value, d goja.PropertyDescriptor) bool {
-	rt := vm.rt
+func (c *Codec) define(target *goja.Object, key goja.Value, d goja.PropertyDescriptor) bool {
+	rt := c.rt
 	descriptor := rt.CreateObject(nil)
 	for name, v := range map[string]goja.Value{"value": d.Value, "get": d.Getter, "set": d.Setter} {
 		if v != nil {
@@ -138,50 +140,43 @@ func (vm *VM) define(target *goja.Object, key goja.Value, d goja.PropertyDescrip
 			_ = descriptor.Set(name, flag.Bool())
 		}
 	}
-	return vm.reflector().defineProperty.call(target, key, descriptor).ToBoolean()
+	return c.reflector().defineProperty.Call(target, key, descriptor).ToBoolean()
 }
 
 // reflector holds the JavaScript Reflect functions that the proxy traps use.
 type reflector struct {
-	get, has, set, defineProperty, ownKeys, preventExtensions reflectFunc
+	get, has, set, defineProperty, ownKeys, preventExtensions jsval.Func
 }
 
-type reflectFunc func(goja.FunctionCall) goja.Value
-
-func (f reflectFunc) call(args ...goja.Value) goja.Value {
-	return f(goja.FunctionCall{This: goja.Undefined(), Arguments: args})
-}
-
-// reflector returns the Reflect functions that lazyJSON's proxy traps need. The first call looks them up and installs
+// reflector returns the Reflect functions that lazyValue's proxy traps need. The first call looks them up and installs
 // the check for prototype cycles. It returns nil if the script has frozen or removed the required built-ins, in which
 // case all JSON is parsed eagerly.
-func (vm *VM) reflector() *reflector {
-	s := vm.jsonState()
-	if s.prepared {
-		return s.reflector
+func (c *Codec) reflector() *reflector {
+	if c.prepared {
+		return c.reflection
 	}
-	s.prepared = true
-	r, builtin := new(reflector), vm.builtin("Reflect")
-	for name, f := range map[string]*reflectFunc{
+	c.prepared = true
+	r, builtin := new(reflector), c.host.Builtin("Reflect")
+	for name, f := range map[string]*jsval.Func{
 		"get": &r.get, "has": &r.has, "set": &r.set, "defineProperty": &r.defineProperty, "ownKeys": &r.ownKeys,
 		"preventExtensions": &r.preventExtensions,
 	} {
-		fn, ok := orUndefined(builtin.Get(name)).Export().(func(goja.FunctionCall) goja.Value)
+		fn, ok := jsval.OrUndefined(builtin.Get(name)).Export().(func(goja.FunctionCall) goja.Value)
 		if !ok {
 			return nil
 		}
 		*f = fn
 	}
-	if vm.protect(func() { vm.Must(vm.capPrototypes()) }) == nil {
-		s.reflector = r
+	if c.host.AllowProxies() {
+		c.reflection = r
 	}
-	return s.reflector
+	return c.reflection
 }
 
 // inherits evaluates "key in obj". Callers use it to test for inherited properties, although it also finds own
 // properties.
-func (vm *VM) inherits(obj *goja.Object, key string) bool {
-	return vm.reflector().has.call(obj, vm.rt.ToValue(key)).ToBoolean()
+func (c *Codec) inherits(obj *goja.Object, key string) bool {
+	return c.reflector().has.Call(obj, c.rt.ToValue(key)).ToBoolean()
 }
 
 var trapsType = reflect.TypeFor[*goja.ProxyTrapConfig]()
@@ -190,7 +185,7 @@ var trapsType = reflect.TypeFor[*goja.ProxyTrapConfig]()
 // trap on a target that is not a function. Scripts cannot create Go traps, and no other host proxy has this
 // combination.
 func lazyTraps(obj *goja.Object) *goja.ProxyTrapConfig {
-	p, ok := proxyOf(obj)
+	p, ok := jsval.ProxyOf(obj)
 	if !ok {
 		return nil
 	}
@@ -205,24 +200,41 @@ func lazyTraps(obj *goja.Object) *goja.ProxyTrapConfig {
 	return traps
 }
 
-// lazyOf returns the lazyJSON behind the proxy obj, or nil if there is none.
-func (vm *VM) lazyOf(obj *goja.Object) (n *lazyJSON) {
+// lazyOf returns the lazyValue behind the proxy obj, or nil if there is none.
+func (c *Codec) lazyOf(obj *goja.Object) (n *lazyValue) {
 	if traps := lazyTraps(obj); traps != nil {
 		traps.Apply(nil, nil, nil)
-		n, vm.json.found = vm.json.found, nil
+		n, c.found = c.found, nil
 	}
 	return n
 }
 
-// IsLazy reports whether obj is an array or object that ParseJSON parses on demand. Such a value is a proxy, but Go
+// IsLazy reports whether obj is an array or object that a Codec parses on demand. Such a value is a proxy, but Go
 // code must treat it as a plain array or object.
 func IsLazy(obj *goja.Object) bool { return lazyTraps(obj) != nil }
 
 // ClassName is like obj.ClassName, but also returns "Array" for a lazy array. Host code that tests for arrays must use
 // it.
 func ClassName(obj *goja.Object) string {
-	if p, ok := proxyOf(obj); ok && IsLazy(obj) {
+	if p, ok := jsval.ProxyOf(obj); ok && IsLazy(obj) {
 		obj = p.Target()
 	}
 	return obj.ClassName()
+}
+
+// Elements returns the ordinary array behind a lazy one, on which array methods run without the cost of traps. If fill
+// is true, it first parses all elements. It returns nil if obj is not a lazy array, or has unparsed elements. The
+// result must not reach a script.
+func (c *Codec) Elements(obj *goja.Object, fill bool) *goja.Object {
+	n := c.lazyOf(obj)
+	if n == nil || !n.array {
+		return nil
+	}
+	if !n.filled {
+		if !fill {
+			return nil
+		}
+		n.fill()
+	}
+	return n.target
 }

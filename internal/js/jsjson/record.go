@@ -1,10 +1,12 @@
-package js
+package jsjson
 
 import (
 	"encoding/binary"
 	"slices"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 const (
@@ -16,9 +18,9 @@ const (
 // record is an item of a lazy JSON array, or a copy of one. Instead of a property map, it has the item's text and a
 // shape. Values are parsed when the script reads them, and the others are copied to the output.
 //
-// It implements goja.DynamicObject. Scripts see it through a proxy; see jsonrecordproxy.go.
+// It implements goja.DynamicObject. Scripts see it through a proxy; see recordproxy.go.
 type record struct {
-	vm    *VM
+	codec *Codec
 	shape *shape       // nil once the record has become an ordinary object
 	src   *recordText  // shared with copies, so that they have the same nested objects
 	own   []goja.Value // values that the script has assigned
@@ -36,11 +38,10 @@ type recordText struct {
 	nested  recordOptions
 }
 
-// recordOptions tell a jsonParser to parse objects into records. Its text must have been validated.
+// recordOptions tell a parser to parse objects into records. Its text must have been validated.
 type recordOptions struct {
-	levels  uint8      // levels of nesting that may still become records; 0 for none
-	quirks  jsonQuirks // quirks of the text
-	minSize int32      // a smaller object takes less memory as an ordinary one
+	levels uint8      // levels of nesting that may still become records; 0 for none
+	quirks jsonQuirks // quirks of the text
 }
 
 func (t *recordText) literal(slot int) string {
@@ -49,9 +50,9 @@ func (t *recordText) literal(slot int) string {
 }
 
 // record parses the object at p.pos into a record. If the object is unsuitable, it returns nil and consumes nothing.
-func (p *jsonParser) record() goja.Value {
-	p.vm.checkpoint()
-	s, text, start := p.vm.json, p.text, p.pos
+func (p *parser) record() goja.Value {
+	p.codec.host.Checkpoint()
+	s, text, start := p.codec, p.text, p.pos
 	limit := maxRecord
 	if p.records.quirks&quirkKeys != 0 {
 		limit = lazySize // a record has no spans, without which copyObject scans nested values again and again
@@ -81,7 +82,7 @@ func (p *jsonParser) record() goja.Value {
 		}
 	}
 	s.signature, s.offsets = signature, offsets
-	if len(offsets) == 0 || i-start < int(p.records.minSize) {
+	if len(offsets) == 0 || i-start < s.RecordFrom {
 		return nil
 	}
 	shape := s.shapes.of(signature)
@@ -93,12 +94,12 @@ func (p *jsonParser) record() goja.Value {
 	both, size := text[start:p.pos]+string(offsets), p.pos-start
 	src := &recordText{text: both[:size], offsets: both[size:], free: p.free, nested: p.records}
 	src.nested.levels--
-	return (&record{vm: p.vm, shape: shape, src: src}).newProxy()
+	return (&record{codec: p.codec, shape: shape, src: src}).newProxy()
 }
 
 // value returns the value of the key with index i.
 func (r *record) value(i int) goja.Value {
-	r.vm.slot.fields.Add(1)
+	r.codec.host.FieldRead()
 	slot, t := r.shape.slots[i], r.src
 	if slot < 0 {
 		return r.own[^slot]
@@ -106,17 +107,17 @@ func (r *record) value(i int) goja.Value {
 	if t.parsed != nil && t.parsed[slot] != nil {
 		return t.parsed[slot]
 	}
-	p := jsonParser{vm: r.vm, keepDigits: true}
+	p := parser{codec: r.codec, keepDigits: true}
 	p.text, p.free = t.literal(slot), t.free
-	large := len(p.text) >= int(t.nested.minSize)
+	large := len(p.text) >= r.codec.RecordFrom
 	if large {
 		p.records = t.nested
 	}
 	var v goja.Value
-	r.vm.jsonWork(t.free && large, func() { v = p.value() })
+	r.codec.work(t.free && large, func() { v = p.value() })
 	// An object must keep its identity. Short primitives are only worth keeping if the script reads many.
 	const fewReads = 4
-	t.opened = t.opened || isObject(v)
+	t.opened = t.opened || jsval.IsObject(v)
 	if t.reads++; t.opened || large || t.reads > fewReads {
 		if t.parsed == nil {
 			t.parsed = make([]goja.Value, len(t.offsets)/4)
@@ -174,12 +175,12 @@ func (r *record) Delete(key string) bool {
 }
 
 func (r *record) reshape(edit shapeEdit, key string, slot int) {
-	r.shape = r.vm.json.shapes.after(shapeChange{r.shape, key, slot, edit})
+	r.shape = r.codec.shapes.after(shapeChange{r.shape, key, slot, edit})
 }
 
 // clone returns a shallow copy.
 func (r *record) clone() *record {
-	return &record{vm: r.vm, shape: r.shape, src: r.src, own: slices.Clone(r.own)}
+	return &record{codec: r.codec, shape: r.shape, src: r.src, own: slices.Clone(r.own)}
 }
 
 // copyTo adds the properties of r to obj, which must have no prototype, and returns obj.

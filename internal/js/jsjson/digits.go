@@ -1,4 +1,4 @@
-package js
+package jsjson
 
 import (
 	"maps"
@@ -75,8 +75,8 @@ func (t *digitTable) sweep() {
 	t.cycle = weak.Make(new(*int))
 }
 
-// HasDigits reports whether v is a number from ParseJSON that JavaScript would format differently from its original
-// literal. WriteJSON preserves such literals.
-func (vm *VM) HasDigits(v goja.Value) bool {
-	return vm.json != nil && goja.IsNumber(v) && vm.json.digits.literal(v) != ""
+// HasDigits reports whether v is a number from Parse that JavaScript would format differently from its original
+// literal.
+func (c *Codec) HasDigits(v goja.Value) bool {
+	return goja.IsNumber(v) && c.digits.literal(v) != ""
 }

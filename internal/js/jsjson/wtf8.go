@@ -1,4 +1,4 @@
-package js
+package jsjson
 
 import (
 	"strings"
@@ -7,6 +7,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 // JavaScript strings may contain lone surrogates, for example after slicing through an emoji. UTF-8 cannot encode them.
@@ -76,14 +78,14 @@ func eachCharacter(s goja.String, f func(c rune, surrogate bool)) {
 	}
 }
 
-func (vm *VM) fromWTF8(text string) goja.String {
+func (c *Codec) fromWTF8(text string) goja.String {
 	if !hasSurrogate(text) {
-		return vm.rt.ToValue(text).(goja.String)
+		return c.rt.ToValue(text).(goja.String)
 	}
 	units := make([]uint16, 0, len(text))
 	for i := 0; i < len(text); {
-		if c := surrogateAt(text, i); c != 0 {
-			units = append(units, uint16(c))
+		if unit := surrogateAt(text, i); unit != 0 {
+			units = append(units, uint16(unit))
 			i += surrogateLen
 			continue
 		}
@@ -94,8 +96,8 @@ func (vm *VM) fromWTF8(text string) goja.String {
 	return goja.StringFromUTF16(units)
 }
 
-// jsonText converts JSON input to UTF-8, escaping lone surrogates.
-func jsonText(s goja.String) string {
+// Input converts the argument of JSON.parse to UTF-8, escaping lone surrogates.
+func Input(s goja.String) string {
 	text := s.String()
 	if !strings.ContainsRune(text, utf8.RuneError) {
 		return text
@@ -126,55 +128,54 @@ var propertiesProgram = sync.OnceValue(func() *goja.Program {
 ])`, false)
 })
 
-type propertiesKey struct{}
-
-// properties returns the VM's property operations, created on first use.
-func (vm *VM) properties() properties {
-	return vm.Value(propertiesKey{}, func(vm *VM) any {
-		make, _ := goja.AssertFunction(must(vm.rt.RunProgram(propertiesProgram())))
-		list := must(make(goja.Undefined(), vm.builtin("Object"))).(*goja.Object)
+// properties returns the property operations, created on first use.
+func (c *Codec) properties() *properties {
+	if c.anyKey == nil {
+		make, _ := goja.AssertFunction(jsval.Must(c.rt.RunProgram(propertiesProgram())))
+		list := jsval.Must(make(goja.Undefined(), c.host.Builtin("Object"))).(*goja.Object)
 		fn := func(i string) goja.Callable {
 			f, _ := goja.AssertFunction(list.Get(i))
 			return f
 		}
-		return properties{fn("0"), fn("1"), fn("2"), fn("3")}
-	}).(properties)
+		c.anyKey = &properties{fn("0"), fn("1"), fn("2"), fn("3")}
+	}
+	return c.anyKey
 }
 
-func (vm *VM) getWTF8(o *goja.Object, key string) goja.Value {
+func (c *Codec) getWTF8(o *goja.Object, key string) goja.Value {
 	if hasSurrogate(key) {
-		return must(vm.properties().get(goja.Undefined(), o, vm.fromWTF8(key)))
+		return jsval.Must(c.properties().get(goja.Undefined(), o, c.fromWTF8(key)))
 	}
 	return o.Get(key)
 }
 
 // defineWTF8 defines a data property, like CreateDataProperty in ECMA-262. It avoids Object.Set, which would call
 // inherited setters such as __proto__.
-func (vm *VM) defineWTF8(o *goja.Object, key string, v goja.Value) {
+func (c *Codec) defineWTF8(o *goja.Object, key string, v goja.Value) {
 	if hasSurrogate(key) {
-		must(vm.properties().define(goja.Undefined(), o, vm.fromWTF8(key), v))
+		jsval.Must(c.properties().define(goja.Undefined(), o, c.fromWTF8(key), v))
 		return
 	}
 	_ = o.DefineDataProperty(key, v, goja.FLAG_TRUE, goja.FLAG_TRUE, goja.FLAG_TRUE)
 }
 
-func (vm *VM) deleteWTF8(o *goja.Object, key string) {
+func (c *Codec) deleteWTF8(o *goja.Object, key string) {
 	if hasSurrogate(key) {
-		must(vm.properties().remove(goja.Undefined(), o, vm.fromWTF8(key)))
+		jsval.Must(c.properties().remove(goja.Undefined(), o, c.fromWTF8(key)))
 		return
 	}
 	_ = o.Delete(key)
 }
 
 // keysWTF8 returns Object.keys(o) as WTF-8.
-func (vm *VM) keysWTF8(o *goja.Object) []string {
+func (c *Codec) keysWTF8(o *goja.Object) []string {
 	keys := o.Keys()
 	for _, key := range keys {
 		if strings.ContainsRune(key, utf8.RuneError) {
-			list := must(vm.properties().keys(goja.Undefined(), o)).(*goja.Object)
+			list := jsval.Must(c.properties().keys(goja.Undefined(), o)).(*goja.Object)
 			keys = keys[:0]
 			for i := range list.Get("length").ToInteger() {
-				keys = append(keys, toWTF8(vm.text(list.Get(vm.rt.ToValue(i).String()))))
+				keys = append(keys, toWTF8(jsval.Text(c.rt, list.Get(c.rt.ToValue(i).String()))))
 			}
 			return keys
 		}

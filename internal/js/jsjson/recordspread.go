@@ -1,9 +1,11 @@
-package js
+package jsjson
 
 import (
 	"slices"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 // objectCopier implements the functions that the compiler substitutes for object spread and rest; see lowerObjects in
@@ -12,26 +14,24 @@ import (
 // An object literal is built in steps, each of which returns a draft that no script can see. A draft is null at first,
 // and then a record or an object without a prototype, in which assigning a property is the same as defining it.
 type objectCopier struct {
-	vm                                      *VM
+	codec                                   *Codec
 	prototype                               *goja.Object
-	assign, ownKeys, get, set, isEnumerable reflectFunc
+	assign, ownKeys, get, set, isEnumerable jsval.Func
 }
 
-// addObjectCopier adds the functions to the bundle's argument. It must run before the script can replace a built-in.
-func (vm *VM) addObjectCopier(arg *goja.Object) {
-	prototype, reflect := vm.rt.NewObject().Prototype(), vm.builtin("Reflect")
-	c := &objectCopier{
-		vm:           vm,
+// Copiers returns the functions for spread and rest by name. Call it before the script can replace a built-in.
+func (c *Codec) Copiers() map[string]jsval.Func {
+	prototype, reflect := c.rt.NewObject().Prototype(), c.host.Builtin("Reflect")
+	copier := &objectCopier{
+		codec:        c,
 		prototype:    prototype,
-		assign:       native(vm.builtin("Object").Get("assign")),
-		ownKeys:      native(reflect.Get("ownKeys")),
-		get:          native(reflect.Get("get")),
-		set:          native(reflect.Get("set")),
-		isEnumerable: native(prototype.Get("propertyIsEnumerable")),
+		assign:       jsval.Native(c.host.Builtin("Object").Get("assign")),
+		ownKeys:      jsval.Native(reflect.Get("ownKeys")),
+		get:          jsval.Native(reflect.Get("get")),
+		set:          jsval.Native(reflect.Get("set")),
+		isEnumerable: jsval.Native(prototype.Get("propertyIsEnumerable")),
 	}
-	vm.put(arg, "spread", vm.Func("spread", 0, c.spread))
-	vm.put(arg, "finish", vm.Func("finish", 0, c.finish))
-	vm.put(arg, "rest", vm.Func("rest", 0, c.rest))
+	return map[string]jsval.Func{"spread": copier.spread, "finish": copier.finish, "rest": copier.rest}
 }
 
 // spread implements spread(draft, key, value, ..., source).
@@ -46,15 +46,15 @@ func (c *objectCopier) spread(call goja.FunctionCall) goja.Value {
 	}
 	draft = c.extend(draft, pairs)
 	if r := recordOf(draft); r != nil {
-		more := c.assign.call(c.vm.rt.CreateObject(nil), source).(*goja.Object)
+		more := c.assign.Call(c.codec.rt.CreateObject(nil), source).(*goja.Object)
 		if r.setAll(more) {
 			return draft
 		}
-		return c.assign.call(c.ordinary(draft), more)
+		return c.assign.Call(c.ordinary(draft), more)
 	}
 	obj := c.ordinary(draft)
 	if from == nil {
-		return c.assign.call(obj, source)
+		return c.assign.Call(obj, source)
 	}
 	if r := from.clone(); r.prependAll(obj) {
 		return r.newProxy()
@@ -106,17 +106,17 @@ func (c *objectCopier) extend(draft goja.Value, pairs []goja.Value) goja.Value {
 // ordinary converts a draft to an object without a prototype.
 func (c *objectCopier) ordinary(draft goja.Value) *goja.Object {
 	if r := recordOf(draft); r != nil {
-		return r.copyTo(c.vm.rt.CreateObject(nil))
+		return r.copyTo(c.codec.rt.CreateObject(nil))
 	}
 	if obj, ok := draft.(*goja.Object); ok {
 		return obj
 	}
-	return c.vm.rt.CreateObject(nil)
+	return c.codec.rt.CreateObject(nil)
 }
 
 // rest implements rest(source, ...omittedKeys).
 func (c *objectCopier) rest(call goja.FunctionCall) goja.Value {
-	source, omitted := call.Arguments[0].ToObject(c.vm.rt), call.Arguments[1:]
+	source, omitted := call.Arguments[0].ToObject(c.codec.rt), call.Arguments[1:]
 	if r := recordOf(source); r != nil {
 		r = r.clone()
 		for _, key := range omitted {
@@ -124,18 +124,18 @@ func (c *objectCopier) rest(call goja.FunctionCall) goja.Value {
 		}
 		return r.newProxy()
 	}
-	obj, keys := c.vm.rt.CreateObject(nil), c.ownKeys.call(source).(*goja.Object)
+	obj, keys := c.codec.rt.CreateObject(nil), c.ownKeys.Call(source).(*goja.Object)
 	args := make([]goja.Value, 3) // object, key and value; one allocation serves all calls
 	for i := range keys.Get("length").ToInteger() {
-		c.vm.checkpoint()
+		c.codec.host.Checkpoint()
 		args[0], args[1] = source, keys.GetIdx(i)
 		if slices.ContainsFunc(omitted, args[1].SameAs) {
 			continue
 		}
 		if c.isEnumerable(goja.FunctionCall{This: source, Arguments: args[1:2]}).ToBoolean() {
-			v := orUndefined(c.get.call(args[:2]...))
+			v := jsval.OrUndefined(c.get.Call(args[:2]...))
 			args[0], args[2] = obj, v
-			c.set.call(args...)
+			c.set.Call(args...)
 		}
 	}
 	_ = obj.SetPrototype(c.prototype)

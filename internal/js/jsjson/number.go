@@ -1,4 +1,4 @@
-package js
+package jsjson
 
 import (
 	"math"
@@ -14,21 +14,21 @@ const exactDigits = 15
 func isDigit(c byte) bool { return c-'0' <= 9 }
 
 // number parses a JSON number into a JavaScript value.
-func (p *jsonParser) number() goja.Value {
+func (p *parser) number() goja.Value {
 	literal, plain := p.numberLiteral()
 	if plain {
-		return plainNumber(p.vm.rt, literal)
+		return plainNumber(p.codec.rt, literal)
 	}
 	if !p.keepDigits {
-		return p.vm.rt.ToValue(parseFloat(literal))
+		return p.codec.rt.ToValue(parseFloat(literal))
 	}
-	s := p.vm.jsonState()
+	s := p.codec
 	recent := s.recentFor(literal)
 	if recent.literal == literal {
 		return recent.value
 	}
 	f := parseFloat(literal)
-	v := p.vm.rt.ToValue(f)
+	v := p.codec.rt.ToValue(f)
 	var buf [32]byte
 	if string(appendFloat(buf[:0], f)) == literal {
 		return v
@@ -43,7 +43,7 @@ func (p *jsonParser) number() goja.Value {
 
 // numberLiteral consumes a number and returns its text. plain is true if the text has no exponent, has at most
 // exactDigits digits, and is exactly how JavaScript would format the number.
-func (p *jsonParser) numberLiteral() (literal string, plain bool) {
+func (p *parser) numberLiteral() (literal string, plain bool) {
 	start := p.pos
 	if p.peek() == '-' {
 		p.pos++
@@ -72,7 +72,7 @@ func (p *jsonParser) numberLiteral() (literal string, plain bool) {
 	return p.text[start:p.pos], plain
 }
 
-func (p *jsonParser) digits(where string) {
+func (p *parser) digits(where string) {
 	text, i := p.text, p.pos
 	for i < len(text) && isDigit(text[i]) {
 		i++

@@ -1,4 +1,4 @@
-package js
+package jsjson
 
 import (
 	"slices"
@@ -7,25 +7,25 @@ import (
 	"github.com/dop251/goja"
 )
 
-// lazyJSON is a large JSON array or object whose entries are parsed on first access. When it is serialized, entries
+// lazyValue is a large JSON array or object whose entries are parsed on first access. When it is serialized, entries
 // that the script never accessed are copied from the input.
 //
-// Scripts see a proxy with an empty target. The traps in jsontraps.go read, assign, add and delete single entries in
-// the lazyJSON. Any other operation moves all entries to the target and removes the traps. The proxy then behaves like
+// Scripts see a proxy with an empty target. The traps in lazytraps.go read, assign, add and delete single entries in
+// the lazyValue. Any other operation moves all entries to the target and removes the traps. The proxy then behaves like
 // an ordinary array or object. The objects in a lazy array become records where they can; see [record].
-type lazyJSON struct {
-	vm     *VM
-	src    jsonSource
+type lazyValue struct {
+	codec  *Codec
+	src    source
 	span   jsonSpan
 	array  bool
 	proxy  *goja.Object
 	target *goja.Object
 	traps  goja.ProxyTrapConfig
 
-	// The following fields are set by [lazyJSON.open]. An entry is an array element or an object member.
+	// The following fields are set by [lazyValue.open]. An entry is an array element or an object member.
 	values   []goja.Value     // value of each entry: nil if not yet parsed, or [absent] if deleted
 	elements []uint32         // offset in src.text of each array element
-	members  []jsonMember     // the input's members in property order, then added ones
+	members  []member         // the input's members in property order, then added ones
 	places   map[string]int32 // maps a key to its index in members; nil for small objects
 	unsorted bool             // whether an integer key was added, so that members may be out of order
 	dropped  int              // bytes of text whose entries were replaced or deleted
@@ -35,32 +35,32 @@ type lazyJSON struct {
 // absent is the value of an entry that was deleted.
 var absent goja.Value = goja.NewSymbol("absent") //nolint:gochecknoglobals // it never changes
 
-// newLazyJSON returns a lazy value for the array or object at span in src.
-func newLazyJSON(vm *VM, src jsonSource, span *jsonSpan) goja.Value {
-	n := &lazyJSON{vm: vm, src: src, span: *span}
+// newLazyValue returns a lazy value for the array or object at span in src.
+func newLazyValue(c *Codec, src source, span *jsonSpan) goja.Value {
+	n := &lazyValue{codec: c, src: src, span: *span}
 	if n.array = src.text[n.start()] == '['; n.array {
-		n.target = vm.rt.NewArray()
+		n.target = c.rt.NewArray()
 	} else {
-		n.target = vm.rt.NewObject()
+		n.target = c.rt.NewObject()
 	}
 	n.setTraps()
-	n.proxy = vm.rt.ToValue(vm.rt.NewProxy(n.target, &n.traps)).(*goja.Object)
+	n.proxy = c.rt.ToValue(c.rt.NewProxy(n.target, &n.traps)).(*goja.Object)
 	return n.proxy
 }
 
 // start returns the offset of the value in n.src.text.
-func (n *lazyJSON) start() int { return n.span.start - n.src.base }
+func (n *lazyValue) start() int { return n.span.start - n.src.base }
 
-func (n *lazyJSON) parserAt(pos int) jsonParser {
-	return jsonParser{jsonSource: n.src, vm: n.vm, pos: pos, keepDigits: true}
+func (n *lazyValue) parserAt(pos int) parser {
+	return parser{source: n.src, codec: n.codec, pos: pos, keepDigits: true}
 }
 
 // open finds the position of each entry in the input. Later calls do nothing.
-func (n *lazyJSON) open() {
+func (n *lazyValue) open() {
 	if n.values != nil {
 		return
 	}
-	n.vm.jsonWork(n.src.free, func() {
+	n.codec.work(n.src.free, func() {
 		p := n.parserAt(n.start())
 		const spare = 4 // extra capacity, so that adding an entry does not copy a huge slice
 		if n.span.elements != nil {
@@ -74,7 +74,7 @@ func (n *lazyJSON) open() {
 				n.elements = append(n.elements, uint32(p.pos))
 				p.pos = p.valueEnd(p.pos)
 			}
-		} else if n.members = p.members(make([]jsonMember, 0, n.span.count+spare)); n.span.quirks&quirkKeys != 0 {
+		} else if n.members = p.members(make([]member, 0, n.span.count+spare)); n.span.quirks&quirkKeys != 0 {
 			n.members = asProperties(n.members)
 		}
 		count := len(n.elements) + len(n.members)
@@ -85,14 +85,14 @@ func (n *lazyJSON) open() {
 	})
 }
 
-func (n *lazyJSON) index() {
+func (n *lazyValue) index() {
 	n.places = make(map[string]int32, len(n.members))
 	for i, m := range n.members {
 		n.places[m.key] = int32(i)
 	}
 }
 
-func (n *lazyJSON) length() int {
+func (n *lazyValue) length() int {
 	if n.values == nil {
 		return n.span.count
 	}
@@ -100,7 +100,7 @@ func (n *lazyJSON) length() int {
 }
 
 // element returns i if entry i exists, or -1 otherwise.
-func (n *lazyJSON) element(i int) int {
+func (n *lazyValue) element(i int) int {
 	if n.open(); i < 0 || i >= len(n.values) || n.values[i] == absent {
 		return -1
 	}
@@ -108,7 +108,7 @@ func (n *lazyJSON) element(i int) int {
 }
 
 // find returns the index of the entry with the given key, or -1.
-func (n *lazyJSON) find(key string) int {
+func (n *lazyValue) find(key string) int {
 	if !n.array {
 		n.open()
 		return n.element(findMember(n.members, n.places, key))
@@ -120,7 +120,7 @@ func (n *lazyJSON) find(key string) int {
 }
 
 // position returns the offset of entry i in n.src.text, or 0 if the script has added, replaced or deleted the entry.
-func (n *lazyJSON) position(i int) int {
+func (n *lazyValue) position(i int) int {
 	switch {
 	case !n.array:
 		return int(n.members[i].pos)
@@ -130,12 +130,12 @@ func (n *lazyJSON) position(i int) int {
 	return 0
 }
 
-func (n *lazyJSON) value(i int) goja.Value {
+func (n *lazyValue) value(i int) goja.Value {
 	if n.values[i] == nil {
-		n.vm.jsonWork(n.src.free, func() {
+		n.codec.work(n.src.free, func() {
 			p := n.parserAt(n.position(i))
 			if n.array {
-				p.records = recordOptions{recordLevels, n.span.quirks, n.span.minRecord}
+				p.records = recordOptions{recordLevels, n.span.quirks}
 				n.values[i] = p.value()
 			} else {
 				n.values[i] = p.member(n.members[i].key)
@@ -146,7 +146,7 @@ func (n *lazyJSON) value(i int) goja.Value {
 }
 
 // replace sets entry i to v. If v is the sentinel [absent], the entry is deleted.
-func (n *lazyJSON) replace(i int, v goja.Value) {
+func (n *lazyValue) replace(i int, v goja.Value) {
 	n.drop(i)
 	n.values[i] = v
 	n.release()
@@ -154,7 +154,7 @@ func (n *lazyJSON) replace(i int, v goja.Value) {
 
 // drop marks the source text of entry i as unused: it adds the text's size to n.dropped and clears the entry's
 // position.
-func (n *lazyJSON) drop(i int) {
+func (n *lazyValue) drop(i int) {
 	pos := n.position(i)
 	if pos == 0 {
 		return
@@ -169,19 +169,19 @@ func (n *lazyJSON) drop(i int) {
 }
 
 // release parses the remaining entries and frees the source text once most of that text has been replaced or deleted.
-func (n *lazyJSON) release() {
+func (n *lazyValue) release() {
 	if n.dropped > n.span.size/4*3 {
 		n.fill()
 	}
 }
 
 // add appends the entry v. If n is an array, key is ignored.
-func (n *lazyJSON) add(key string, v goja.Value) {
+func (n *lazyValue) add(key string, v goja.Value) {
 	n.values = append(n.values, v)
 	if n.array {
 		return
 	}
-	n.members = append(n.members, jsonMember{key: key})
+	n.members = append(n.members, member{key: key})
 	n.unsorted = n.unsorted || arrayIndex(key) >= 0
 	if n.places != nil {
 		n.places[key] = int32(len(n.members) - 1)
@@ -191,9 +191,9 @@ func (n *lazyJSON) add(key string, v goja.Value) {
 }
 
 // truncate shortens an array.
-func (n *lazyJSON) truncate(length int) {
+func (n *lazyValue) truncate(length int) {
 	n.open()
-	n.vm.jsonWork(n.src.free, func() {
+	n.codec.work(n.src.free, func() {
 		for i := length; i < len(n.elements); i++ {
 			n.drop(i)
 		}
@@ -204,7 +204,7 @@ func (n *lazyJSON) truncate(length int) {
 }
 
 // order returns the indexes of an object's remaining members, in property order.
-func (n *lazyJSON) order() []int32 {
+func (n *lazyValue) order() []int32 {
 	list := make([]int32, 0, len(n.values))
 	var named []int32
 	for i, v := range n.values {
@@ -224,27 +224,27 @@ func (n *lazyJSON) order() []int32 {
 
 // fill parses all remaining entries into n.target, and releases the source text. It also removes the proxy's traps, so
 // that operations go straight to n.target. Only the Apply trap stays, because lazyOf needs it.
-func (n *lazyJSON) fill() {
+func (n *lazyValue) fill() {
 	n.open()
-	n.vm.jsonWork(n.src.free, func() {
+	n.codec.work(n.src.free, func() {
 		prototype := n.target.Prototype()
 		_ = n.target.SetPrototype(nil)
 		if n.array {
 			for i, v := range n.values {
-				if n.vm.checkpoint(); v != absent {
-					n.vm.put(n.target, strconv.Itoa(i), n.value(i))
+				if n.codec.host.Checkpoint(); v != absent {
+					n.codec.put(n.target, strconv.Itoa(i), n.value(i))
 				}
 			}
 			_ = n.target.Set("length", len(n.values))
 		} else {
 			for _, i := range n.order() {
-				n.vm.put(n.target, n.vm.intern(n.members[i].key), n.value(int(i)))
+				n.codec.put(n.target, n.codec.intern(n.members[i].key), n.value(int(i)))
 			}
 		}
 		_ = n.target.SetPrototype(prototype)
 	})
-	*n = lazyJSON{
-		vm:     n.vm,
+	*n = lazyValue{
+		codec:  n.codec,
 		array:  n.array,
 		proxy:  n.proxy,
 		target: n.target,

@@ -1,4 +1,4 @@
-package js
+package jsjson
 
 import (
 	"slices"
@@ -7,7 +7,7 @@ import (
 
 const (
 	maxShapeKey  = 64   // length in bytes of the longest key in a shape
-	maxShapeKeys = 4096 // keys in all the shapes that a VM caches
+	maxShapeKeys = 4096 // keys in all the shapes that a Codec caches
 	maxAssigned  = 24   // values that a script can assign to a record before it becomes an ordinary object
 )
 
@@ -35,7 +35,7 @@ func (s *shape) find(key string) int {
 	return slices.Index(s.keys, key)
 }
 
-// shapeCache holds a VM's recent shapes. Shapes do not point to each other, so a record that a script keeps retains
+// shapeCache holds a Codec's recent shapes. Shapes do not point to each other, so a record that a script keeps retains
 // only its own.
 type shapeCache struct {
 	parsed  map[string]*shape // by signature; nil if a record cannot have those keys

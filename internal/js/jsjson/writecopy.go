@@ -1,40 +1,44 @@
-package js
+package jsjson
 
-import "github.com/dop251/goja"
+import (
+	"github.com/dop251/goja"
 
-// If a script has not accessed a lazy JSON value, jsonWriter copies its source text to the output. The result is byte
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
+)
+
+// If a script has not accessed a lazy JSON value, writer copies its source text to the output. The result is byte
 // for byte the same as parsing and serializing the value.
 
 // canCopy reports whether source text can be copied to the output. That requires no replacer, no indentation, and no
 // toJSON method on Array.prototype or Object.prototype.
-func (w *jsonWriter) canCopy() bool {
+func (w *writer) canCopy() bool {
 	if !w.plainProtos {
-		s := w.vm.json
+		c := w.codec
 		defaultFormat := w.replacer == nil && !w.selected && w.gap == ""
-		w.plainProtos = defaultFormat && !s.hasToJSON(s.arrayPrototype) && !s.hasToJSON(s.objectPrototype)
+		w.plainProtos = defaultFormat && !c.hasToJSON(c.arrayPrototype) && !c.hasToJSON(c.objectPrototype)
 	}
 	return w.plainProtos
 }
 
 // hasToJSON evaluates "toJSON" in obj without allocating.
-func (s *jsonState) hasToJSON(obj *goja.Object) bool {
-	s.toJSON[0] = obj
-	return s.reflector.has.call(s.toJSON[:]...).ToBoolean()
+func (c *Codec) hasToJSON(obj *goja.Object) bool {
+	c.toJSON[0] = obj
+	return c.reflection.has.Call(c.toJSON[:]...).ToBoolean()
 }
 
 // untouched copies the source text of n to the output, and reports whether it did. It does nothing if a script has
 // accessed n or if serializing n could give different output.
-func (w *jsonWriter) untouched(n *lazyJSON) bool {
+func (w *writer) untouched(n *lazyValue) bool {
 	w.plainProtos = false // make canCopy check again
 	accessed := n.filled || n.values != nil
-	if accessed || !w.canCopy() || w.vm.inherits(n.target, "toJSON") {
+	if accessed || !w.canCopy() || w.codec.inherits(n.target, "toJSON") {
 		return false
 	}
 	w.copy(n, n.start())
 	return true
 }
 
-func (w *jsonWriter) lazyElements(n *lazyJSON) {
+func (w *writer) lazyElements(n *lazyValue) {
 	n.open()
 	w.reserve(n.span.size - n.dropped)
 	w.buf = append(w.buf, '[')
@@ -49,7 +53,7 @@ func (w *jsonWriter) lazyElements(n *lazyJSON) {
 	w.buf = append(w.buf, ']')
 }
 
-func (w *jsonWriter) lazyMembers(n *lazyJSON) {
+func (w *writer) lazyMembers(n *lazyValue) {
 	n.open()
 	w.reserve(n.span.size - n.dropped)
 	w.buf = append(w.buf, '{')
@@ -70,7 +74,7 @@ func (w *jsonWriter) lazyMembers(n *lazyJSON) {
 
 // copyEntry copies the source text of entry i if the entry is still unparsed, and reports whether it did. The
 // conditions are checked for every entry, because a toJSON method or a getter may change n or the prototypes.
-func (w *jsonWriter) copyEntry(n *lazyJSON, i int) bool {
+func (w *writer) copyEntry(n *lazyValue, i int) bool {
 	if i >= len(n.values) || n.values[i] != nil || !w.canCopy() {
 		return false
 	}
@@ -79,7 +83,7 @@ func (w *jsonWriter) copyEntry(n *lazyJSON, i int) bool {
 }
 
 // record writes r, which is behind the proxy obj. It does nothing and returns false if text cannot be copied.
-func (w *jsonWriter) record(obj *goja.Object, r *record) bool {
+func (w *writer) record(obj *goja.Object, r *record) bool {
 	w.plainProtos = false // make canCopy check again
 	if !w.canCopy() || r.shape == nil {
 		return false
@@ -101,7 +105,7 @@ func (w *jsonWriter) record(obj *goja.Object, r *record) bool {
 		w.buf = append(append(append(w.buf, '"'), key...), '"', ':')
 		// The toJSON method of an earlier value may have changed the record or the prototypes.
 		inText := slot >= 0 && w.canCopy() && r.shape == s
-		if inText && !(t.opened && isObject(t.parsed[slot])) {
+		if inText && !(t.opened && jsval.IsObject(t.parsed[slot])) {
 			w.copyText(t.literal(slot), t.nested.quirks)
 		} else if !w.value(obj, named(key), obj.Get(key)) {
 			w.buf = w.buf[:before]
@@ -113,25 +117,25 @@ func (w *jsonWriter) record(obj *goja.Object, r *record) bool {
 }
 
 // copyText writes one valid JSON value.
-func (w *jsonWriter) copyText(text string, quirks jsonQuirks) {
+func (w *writer) copyText(text string, quirks jsonQuirks) {
 	if quirks == 0 {
 		w.buf = append(w.buf, text...)
 		return
 	}
-	p := jsonParser{vm: w.vm}
+	p := parser{codec: w.codec}
 	p.text = text
 	w.copyValue(&p, quirks)
 }
 
 // reserve makes room for size bytes plus some slack, so that a large output is allocated once.
-func (w *jsonWriter) reserve(size int) {
+func (w *writer) reserve(size int) {
 	if need := len(w.buf) + size; need > cap(w.buf) {
 		w.buf = append(make([]byte, 0, max(need+256, 2*cap(w.buf))), w.buf...)
 	}
 }
 
 // copy writes the JSON value that starts at offset pos of n.src.text.
-func (w *jsonWriter) copy(n *lazyJSON, pos int) {
+func (w *writer) copy(n *lazyValue, pos int) {
 	p := n.parserAt(pos)
 	size := p.valueEnd(pos) - pos
 	w.progress(size)
@@ -141,8 +145,8 @@ func (w *jsonWriter) copy(n *lazyJSON, pos int) {
 
 // copyValue writes the value at p's position and advances past it. quirks must include every way in which the source
 // text may differ from the output of JSON.stringify.
-func (w *jsonWriter) copyValue(p *jsonParser, quirks jsonQuirks) {
-	w.vm.checkpoint()
+func (w *writer) copyValue(p *parser, quirks jsonQuirks) {
+	w.codec.host.Checkpoint()
 	c := p.peek()
 	container := c == '{' || c == '['
 	if container {
@@ -168,7 +172,7 @@ func (w *jsonWriter) copyValue(p *jsonParser, quirks jsonQuirks) {
 }
 
 // copyObject writes an object in which keys may be duplicate or out of order.
-func (w *jsonWriter) copyObject(p *jsonParser, quirks jsonQuirks) {
+func (w *writer) copyObject(p *parser, quirks jsonQuirks) {
 	first := len(w.members)
 	w.members = p.members(w.members)
 	end := p.pos
@@ -187,7 +191,7 @@ func (w *jsonWriter) copyObject(p *jsonParser, quirks jsonQuirks) {
 }
 
 // copyTokens writes the input up to end token by token, normalized as JSON.stringify would write it.
-func (w *jsonWriter) copyTokens(p *jsonParser, end int, quirks jsonQuirks) {
+func (w *writer) copyTokens(p *parser, end int, quirks jsonQuirks) {
 	numbers := quirks&quirkNumbers != 0 && !w.literals
 	text, from := p.text, p.pos // text[from:] has not been written yet
 	for i := from; i < end && (numbers || quirks&quirkSpelling != 0); {

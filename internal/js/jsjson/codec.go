@@ -1,0 +1,94 @@
+package jsjson
+
+import "github.com/dop251/goja"
+
+// Host is the script engine, which enforces its limits on a Codec. Its methods throw by panicking, as native functions
+// do.
+type Host interface {
+	// Checkpoint stops the script if it has been interrupted.
+	Checkpoint()
+	// Grant reports whether parsing or writing size bytes may be exempt from the CPU limit.
+	Grant(size int) bool
+	// SetExempt stops or resumes charging time to the script, and returns the previous setting.
+	SetExempt(exempt bool) (was bool)
+	// FieldRead reports that the script has read a field of a record, which may have to be parsed first.
+	FieldRead()
+	// CheckOutput is like Checkpoint, and also throws if size bytes of output are too many.
+	CheckOutput(size int)
+	// CheckLength throws if an array is too long for the function what.
+	CheckLength(what string, array goja.Value)
+	// AllowProxies prepares the runtime for values that are proxies, and reports whether that was possible.
+	AllowProxies() bool
+	// Builtin returns one of goja's own global objects.
+	Builtin(name string) *goja.Object
+	// Throw throws a Go error, ThrowRange a RangeError, and ThrowType a TypeError.
+	Throw(err error)
+	ThrowRange(message string)
+	ThrowType(format string, args ...any)
+	// Warn tells the script's author about a likely mistake.
+	Warn(message string)
+}
+
+// Codec parses and writes the JSON of one runtime. Like the runtime, it is not safe for concurrent use.
+type Codec struct {
+	// LazyFrom is the size in bytes from which an array or object is parsed on demand, and RecordFrom the size from
+	// which an item becomes a record. A smaller item takes less memory as an ordinary object.
+	LazyFrom, RecordFrom int
+
+	rt              *goja.Runtime
+	host            Host
+	objectPrototype *goja.Object
+	arrayPrototype  *goja.Object
+	depth           int               // nesting depth of the current stringify or revive
+	recent          *[128]recentValue // cache of parsed values, indexed by a hash of the literal; nil until needed
+	interned        map[string]string // keys of objects
+	digits          digitTable
+	found           *lazyValue // set by the Apply trap to return its value to lazyOf
+	reflection      *reflector
+	prepared        bool        // reflection has been initialized, possibly to nil
+	anyKey          *properties // nil until a key has a lone surrogate
+
+	shapes             shapeCache
+	signature, offsets []byte        // scratch space of parser.record
+	toJSON             [2]goja.Value // arguments of hasToJSON
+}
+
+// recentValue is a string or a number that was parsed recently.
+type recentValue struct {
+	literal string
+	value   goja.Value
+}
+
+// New returns a Codec for rt.
+func New(rt *goja.Runtime, host Host) *Codec {
+	return &Codec{
+		LazyFrom: lazySize, RecordFrom: lazySize / 8, rt: rt, host: host,
+		objectPrototype: rt.NewObject().Prototype(), arrayPrototype: rt.NewArray().Prototype(),
+		toJSON: [2]goja.Value{1: rt.ToValue("toJSON")},
+	}
+}
+
+// recentFor returns the cache slot for a literal.
+func (c *Codec) recentFor(literal string) *recentValue {
+	if c.recent == nil {
+		c.recent = new([128]recentValue)
+	}
+	return &c.recent[shortHash(literal)%uint32(len(c.recent))]
+}
+
+// shortHash is FNV-1a.
+func shortHash(s string) uint32 {
+	h := uint32(2166136261)
+	for i := range len(s) {
+		h = (h ^ uint32(s[i])) * 16777619
+	}
+	return h ^ h>>16
+}
+
+// work calls fn. If free is true, the time that fn takes is exempt from the CPU limit.
+func (c *Codec) work(free bool, fn func()) {
+	if free {
+		defer c.host.SetExempt(c.host.SetExempt(true))
+	}
+	fn()
+}

@@ -1,0 +1,284 @@
+package jsjson
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"unicode/utf8"
+	"unsafe"
+
+	"github.com/dop251/goja"
+)
+
+// maxDepth is the maximum nesting depth of JSON. goja's only limit is the Go stack, whose overflow crashes the
+// process.
+const maxDepth = 10000
+
+// SyntaxError describes invalid JSON.
+type SyntaxError struct {
+	Message string
+	Offset  int // byte offset in the input
+}
+
+// Error returns the message.
+func (e *SyntaxError) Error() string { return e.Message }
+
+// Parse parses data into the same values as JSON.parse would, but parses large arrays and objects on demand and keeps
+// the original text of numbers. If borrowed is true, the caller may modify data later, so the result does not refer to
+// it. The error is a *SyntaxError.
+func (c *Codec) Parse(data []byte, borrowed bool) (v goja.Value, err error) {
+	p := parser{codec: c, keepDigits: true}
+	// Avoid copying the whole input. Parsed strings and lazy values make their own copies where necessary.
+	p.text = unsafe.String(unsafe.SliceData(data), len(data))
+	p.borrowed = borrowed
+	p.free = c.host.Grant(len(data))
+	c.work(p.free, func() {
+		defer catchSyntax(&err)
+		if len(data) >= c.LazyFrom && uint64(len(data)) <= math.MaxUint32 && c.reflector() != nil {
+			p.spans = scanJSON(c, p.text, c.LazyFrom)
+		}
+		v = p.whole()
+	})
+	return v, err
+}
+
+// ParseText is JSON.parse without a reviver. It parses everything at once.
+func (c *Codec) ParseText(text string) (v goja.Value, err error) {
+	c.work(c.host.Grant(len(text)), func() {
+		defer catchSyntax(&err)
+		p := parser{codec: c}
+		p.text = text
+		v = p.whole()
+	})
+	return v, err
+}
+
+// catchSyntax, when deferred, turns the panic of a parser into an error.
+func catchSyntax(err *error) {
+	switch x := recover().(type) {
+	case nil:
+	case *SyntaxError:
+		*err = x
+	default:
+		panic(x)
+	}
+}
+
+// parser is a recursive-descent parser. Errors are panics with a *SyntaxError.
+type parser struct {
+	source
+	codec      *Codec
+	pos        int
+	depth      int
+	keepDigits bool
+	records    recordOptions
+	surrogate  bool  // a string contained a lone surrogate
+	items      []any // elements of the arrays that are being parsed, innermost last
+}
+
+func (p *parser) whole() goja.Value {
+	p.space()
+	v := p.value()
+	p.end()
+	return v
+}
+
+// end rejects anything but white space after the top-level value.
+func (p *parser) end() {
+	if p.space(); p.pos < len(p.text) {
+		p.fail("after top-level value")
+	}
+}
+
+// fail panics with a SyntaxError about the character at p.pos.
+func (p *parser) fail(where string) {
+	if p.pos >= len(p.text) {
+		panic(&SyntaxError{"unexpected end of JSON input", p.pos})
+	}
+	r, _ := utf8.DecodeRuneInString(p.text[p.pos:])
+	panic(&SyntaxError{fmt.Sprintf("invalid character %s %s", strconv.QuoteRune(r), where), p.pos})
+}
+
+func (p *parser) space() {
+	for p.pos < len(p.text) && isSpace(p.text[p.pos]) {
+		p.pos++
+	}
+}
+
+func isSpace(c byte) bool {
+	return c <= ' ' && (c == ' ' || c == '\n' || c == '\t' || c == '\r')
+}
+
+// peek returns the next byte, or 0 at the end of the input.
+func (p *parser) peek() byte {
+	return byteAt(p.text, p.pos)
+}
+
+func (p *parser) value() goja.Value {
+	if p.records.levels > 0 && p.peek() == '{' {
+		if v := p.record(); v != nil {
+			return v
+		}
+		// This attempt has scanned the object too, so it counts as a level.
+		p.records.levels--
+		defer func() { p.records.levels++ }()
+	}
+	if c := p.peek(); c == '{' || c == '[' {
+		if s := p.spanAt(p.pos); s != nil && !s.eager {
+			start := p.pos
+			p.pos += s.size
+			return newLazyValue(p.codec, p.part(start, s.size), s)
+		}
+	}
+	return p.ordinary()
+}
+
+// member parses the value of a property. The value of __proto__ is always parsed eagerly, because a lazy value is a
+// proxy. A script that copies the properties by assignment would make that proxy the prototype of the copy, and goja
+// does not detect prototype cycles that pass through a proxy; see checkPrototype.
+func (p *parser) member(key string) goja.Value {
+	if key == "__proto__" {
+		return p.ordinary()
+	}
+	return p.value()
+}
+
+// ordinary parses the next value now, without wrapping it in a lazyValue proxy. Large arrays and objects nested in it
+// may still be parsed on demand.
+func (p *parser) ordinary() goja.Value {
+	p.codec.host.Checkpoint()
+	switch c := p.peek(); {
+	case c == '{':
+		return p.object()
+	case c == '[':
+		return p.array()
+	case c == '"':
+		return p.stringValue()
+	case c == '-' || isDigit(c):
+		return p.number()
+	}
+	if c := p.literal(); c != 'n' {
+		return p.codec.rt.ToValue(c == 't')
+	}
+	return goja.Null()
+}
+
+// literal parses true, false or null, and returns its first letter.
+func (p *parser) literal() byte {
+	var name string
+	switch p.peek() {
+	case 't':
+		name = "true"
+	case 'f':
+		name = "false"
+	case 'n':
+		name = "null"
+	default:
+		p.fail("looking for beginning of value")
+	}
+	for i := range len(name) {
+		if p.peek() != name[i] {
+			p.fail("in literal " + name)
+		}
+		p.pos++
+	}
+	return name[0]
+}
+
+// descend consumes an opening bracket and enforces maxDepth.
+func (p *parser) descend() {
+	p.pos++
+	if p.depth++; p.depth > maxDepth {
+		panic(&SyntaxError{"JSON nested too deep", p.pos})
+	}
+}
+
+// enter consumes an opening bracket, and reports whether the array or object has entries. If it has none, enter also
+// consumes the closing bracket.
+func (p *parser) enter(closing byte) bool {
+	p.descend()
+	if p.space(); p.peek() != closing {
+		return true
+	}
+	p.pos++
+	p.depth--
+	return false
+}
+
+// next consumes the comma or closing bracket after an element or member. It reports whether more entries follow.
+func (p *parser) next(closing byte) bool {
+	p.space()
+	switch c := p.peek(); {
+	case c == ',':
+		p.pos++
+		p.space()
+		return true
+	case c == closing:
+		p.pos++
+		p.depth--
+	case closing == ']':
+		p.fail("after array element")
+	default:
+		p.fail("after object key:value pair")
+	}
+	return false
+}
+
+// expectKey rejects anything but the start of a string.
+func (p *parser) expectKey() {
+	if p.peek() != '"' {
+		p.fail("looking for beginning of object key string")
+	}
+}
+
+// colon parses the separator between a key and its value.
+func (p *parser) colon() {
+	if p.space(); p.peek() != ':' {
+		p.fail("after object key")
+	}
+	p.pos++
+	p.space()
+}
+
+func (p *parser) array() goja.Value {
+	first := len(p.items)
+	for more := p.enter(']'); more; more = p.next(']') {
+		v := p.value()
+		p.items = append(p.items, v)
+	}
+	a := p.codec.rt.NewArray(p.items[first:]...)
+	clear(p.items[first:])
+	p.items = p.items[:first]
+	return a
+}
+
+func (p *parser) object() goja.Value {
+	obj := p.codec.rt.CreateObject(nil)
+	var indexed []property
+	for more := p.enter('}'); more; more = p.next('}') {
+		p.expectKey()
+		key, _ := p.str()
+		key = p.codec.intern(key)
+		p.colon()
+		if v := p.member(key); arrayIndex(key) < 0 {
+			p.codec.put(obj, key, v)
+		} else {
+			indexed = append(indexed, property{key, v})
+		}
+	}
+	if indexed != nil {
+		obj = p.codec.withIndexed(obj, indexed)
+	}
+	_ = obj.SetPrototype(p.codec.objectPrototype)
+	return obj
+}
+
+// put adds a property to obj by assignment, which is faster than defining the property. obj must not have a prototype
+// yet, so that no inherited setter runs.
+func (c *Codec) put(obj *goja.Object, key string, v goja.Value) {
+	if hasSurrogate(key) {
+		c.defineWTF8(obj, key, v)
+		return
+	}
+	_ = obj.Set(key, v)
+}

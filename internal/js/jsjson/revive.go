@@ -1,0 +1,55 @@
+package jsjson
+
+import (
+	"strconv"
+
+	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
+)
+
+// Revive applies the reviver function of JSON.parse to a parsed value.
+func (c *Codec) Revive(v goja.Value, reviver goja.Callable) goja.Value {
+	defer c.restoreDepth(c.depth)
+	holder := c.rt.NewObject()
+	c.defineWTF8(holder, "", v)
+	return c.reviveProperty(reviver, holder, "")
+}
+
+// reviveProperty applies a reviver to a property. Nested values are processed first.
+func (c *Codec) reviveProperty(reviver goja.Callable, holder *goja.Object, key string) goja.Value {
+	c.host.Checkpoint()
+	v := jsval.OrUndefined(c.getWTF8(holder, key))
+	if obj, ok := v.(*goja.Object); ok {
+		c.nest("JSON.parse")
+		each := func(key string) {
+			if v := c.reviveProperty(reviver, obj, key); goja.IsUndefined(v) {
+				c.deleteWTF8(obj, key)
+			} else {
+				c.defineWTF8(obj, key, v)
+			}
+		}
+		if jsval.IsArray(c.rt, obj) {
+			for i := range obj.Get("length").ToInteger() {
+				each(strconv.FormatInt(i, 10))
+			}
+		} else {
+			for _, key := range c.keysWTF8(obj) {
+				each(key)
+			}
+		}
+		c.depth--
+	}
+	return jsval.OrUndefined(jsval.Must(reviver(holder, c.fromWTF8(key), v)))
+}
+
+// restoreDepth, when deferred, undoes the calls of nest that an exception has unwound.
+func (c *Codec) restoreDepth(depth int) { c.depth = depth }
+
+// nest increments depth, and throws at the limit.
+func (c *Codec) nest(what string) {
+	if c.depth >= maxDepth {
+		c.host.ThrowRange(what + ": nested too deep")
+	}
+	c.depth++
+}

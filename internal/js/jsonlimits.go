@@ -1,0 +1,59 @@
+package js
+
+import (
+	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
+)
+
+// freeBodies limits how much JSON processing is exempt from the CPU limit, as a multiple of Limits.Body or DefaultBody,
+// whichever is larger. The allowance is renewed each time the script waits.
+const freeBodies = 8
+
+// jsonHost implements [jsjson.Host] with a VM's limits.
+type jsonHost struct {
+	*VM
+
+	stretch int64 // slot.number when granted was last reset; that number changes whenever the script waits
+	granted int64 // bytes of JSON that Grant has counted since that reset
+}
+
+// Grant draws on a finite allowance, so that a script that processes JSON in an endless loop is stopped.
+func (h *jsonHost) Grant(size int) bool {
+	if size < jsjson.MinGrant {
+		return false
+	}
+	if h.stretch != h.slot.number {
+		h.stretch, h.granted = h.slot.number, 0
+	}
+	h.granted += int64(size)
+	return h.granted/freeBodies <= max(h.limits.Body, DefaultBody)
+}
+
+func (h *jsonHost) SetExempt(exempt bool) (was bool) {
+	was = h.slot.working
+	if was != exempt && h.slot.entered() {
+		h.slot.leave()
+		h.slot.working = exempt
+		h.slot.resume()
+	}
+	return was
+}
+
+func (h *jsonHost) CheckOutput(size int) {
+	h.checkpoint()
+	if uint64(size) > h.limits.Heap {
+		h.Throw(tooLong("JSON.stringify", int(h.limits.Heap)))
+	}
+}
+
+func (h *jsonHost) AllowProxies() bool {
+	return h.protect(func() { h.Must(h.capPrototypes()) }) == nil
+}
+
+func (h *jsonHost) Checkpoint()                               { h.checkpoint() }
+func (h *jsonHost) FieldRead()                                { h.slot.fields.Add(1) }
+func (h *jsonHost) CheckLength(what string, array goja.Value) { h.capLength(what, array) }
+func (h *jsonHost) Builtin(name string) *goja.Object          { return h.builtin(name) }
+func (h *jsonHost) ThrowRange(message string)                 { h.Throw(&RangeError{message}) }
+func (h *jsonHost) Warn(message string)                       { WarnOnce(h.VM, message) }
