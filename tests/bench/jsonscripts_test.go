@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -167,7 +168,7 @@ func scriptsFiles() map[string]string {
 	return files
 }
 
-// BenchmarkJSONScripts is like [BenchmarkProduction], for the same scripts in DGate and in workerd:
+// BenchmarkJSONScripts is like [BenchmarkProduction], for the same scripts in DGate, workerd and nginx:
 //
 //	go test ./tests/bench -run '^$' -bench JSONScripts -benchtime 5x
 func BenchmarkJSONScripts(b *testing.B) {
@@ -199,6 +200,14 @@ func BenchmarkJSONScripts(b *testing.B) {
 	}
 	load, files := newProductionLoad(b, bodies), scriptsFiles()
 	var servers []productionServer
+	nginx := startScriptedNginx(b, load.upstreams)
+	for _, s := range nginx {
+		for _, work := range works {
+			if slices.Contains(s.only, work.path) {
+				load.measure(b, s, work) // discarded, so that LuaJIT has compiled the script
+			}
+		}
+	}
 	start := func(name string, args ...string) {
 		s := productionServer{name: name, scripts: true, plain: ports.Free(b)}
 		fill := strings.NewReplacer("$PLAIN", s.plain, "$UP0", load.upstreams[0], "$UP1", load.upstreams[1])
@@ -219,5 +228,5 @@ func BenchmarkJSONScripts(b *testing.B) {
 	} else {
 		fmt.Println("workerd is skipped: run npm ci in", workers)
 	}
-	compareServers(b, load, servers, works)
+	compareServers(b, load, append(servers, nginx...), works)
 }

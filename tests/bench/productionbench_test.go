@@ -92,6 +92,9 @@ func compareServers(b *testing.B, load *productionLoad, servers []productionServ
 		for w, work := range works {
 			for turn := range servers {
 				s := (turn + round) % len(servers)
+				if only := servers[s].only; only != nil && !slices.Contains(only, work.path) {
+					continue
+				}
 				times[[2]int{w, s}] = append(times[[2]int{w, s}], load.measure(b, servers[s], work))
 			}
 		}
@@ -112,6 +115,10 @@ func compareServers(b *testing.B, load *productionLoad, servers []productionServ
 				format = " (%.0f) |"
 			}
 			sorted := slices.Sorted(slices.Values(times[[2]int{w, s}]))
+			if len(sorted) == 0 {
+				fmt.Print(" |")
+				continue
+			}
 			fmt.Printf(format, (sorted[len(sorted)/2]+sorted[(len(sorted)-1)/2])/2)
 		}
 		fmt.Println()
@@ -256,8 +263,8 @@ func (l *productionLoad) send(
 	if _, err := body.ReadFrom(res.Body); err != nil {
 		return err
 	}
-	//nolint:staticcheck // String would copy
-	if res.StatusCode != http.StatusOK || string(body.Bytes()) != want || res.Header.Get("X-Received") != received ||
+	right := res.StatusCode == http.StatusOK && s.sameBody(n, body.Bytes(), want)
+	if !right || res.Header.Get("X-Received") != received ||
 		s.dgate && work.tokens > 0 && res.Header.Get("Access-Control-Allow-Origin") != productionOrigin {
 		return fmt.Errorf("wrong response: %s %v %.100s", res.Status, res.Header, body)
 	}

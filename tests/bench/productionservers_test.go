@@ -26,6 +26,8 @@ type productionServer struct {
 	pid                   int
 	plain, logged, secure string // addresses: without and with an access log, and with TLS
 	trust                 *tls.Config
+	only                  []string // the paths that it serves; nil for all
+	reorders              bool     // its scripts do not keep the order of keys
 }
 
 // productionCaddyfile is completed with global options and with the directives of the sites.
