@@ -106,7 +106,7 @@ func startScriptedNginx(b *testing.B, upstreams [2]string) (servers []production
 		}
 		s := productionServer{
 			name: "nginx + " + language.name, scripts: true, plain: ports.Free(b),
-			only: []string{"/merge", "/field/10", "/pick/10"}, reorders: language.name == "Lua",
+			only: []string{"/merge", "/field/10", "/pick/10"}, reorders: true,
 		}
 		s.start(b, strings.Fields("nginx -p . -e stderr -c nginx.conf"), map[string]string{
 			"nginx.conf": fmt.Sprintf(scriptsNginx, &load, language.directives),
