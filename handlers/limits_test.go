@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
@@ -164,7 +165,7 @@ type limitPeers struct {
 	self int
 }
 
-func (limitPeers) Upgraded() bool { return true }
+func (limitPeers) Level() int { return math.MaxInt }
 
 func (p limitPeers) Others() (names []string) {
 	for i := range p.nodes {

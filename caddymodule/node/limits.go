@@ -49,18 +49,17 @@ func (n *Node) startLimits(ctx context.Context) {
 	})
 }
 
-// levelBundles is the feature level from which all nodes read bundles of totals, and the farewell of one that stops.
-const levelBundles = 16
-
 // limitCluster connects the limiter to those of the other nodes.
 type limitCluster struct{ others }
 
 func (n *Node) limitCluster() limitCluster { return limitCluster{others{n.Store, limitsSubject}} }
 
-// Upgraded reports whether all nodes are newer than 0.5.0.
-func (c limitCluster) Upgraded() bool {
-	db := c.store.DB()
-	return db != nil && db.UsedLevel() >= levelBundles
+// Level returns the feature level that all nodes support.
+func (c limitCluster) Level() int {
+	if db := c.store.DB(); db != nil {
+		return db.UsedLevel()
+	}
+	return 1
 }
 
 // limitPeers reports the nodes that do not receive this node's counts, and therefore admit too many requests.

@@ -8,7 +8,7 @@ func (l *Limiter) Backup(add func(record []byte) error) error {
 		record := binary.LittleEndian.AppendUint64(nil, uint64(l.now()))
 		return add(append(binary.AppendUvarint(record, uint64(len(message))), message...))
 	}
-	if err := l.snapshot(snapshot, (*counter).durable, tell); err != nil {
+	if err := l.snapshot(snapshot, allNodes, (*counter).durable, tell); err != nil {
 		return err
 	}
 	return l.totals.encode(tell, allParts())
@@ -23,6 +23,10 @@ func (l *Limiter) Restore(record []byte) error {
 // publish has everything saved and sent to the other nodes.
 func (l *Limiter) publish() {
 	l.saveSoon()
+	l.resendAll()
+}
+
+func (l *Limiter) resendAll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, o := range l.others {

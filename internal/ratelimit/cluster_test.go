@@ -46,7 +46,11 @@ type view struct {
 	self int
 }
 
-func (view) Upgraded() bool { return true }
+func (view) Level() int { return levelSums }
+
+func (l *Limiter) everything(tell func(message []byte) error) error {
+	return l.countsOf(allNodes, tell)
+}
 
 func (v view) Others() (names []string) {
 	for i := range v.nodes {

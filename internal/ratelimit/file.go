@@ -116,7 +116,7 @@ func (l *Limiter) write(path string, k kind, selected func(*counter) bool) error
 	return atomicfile.Stream(path, atomicfile.Options{}, func(f *os.File) error {
 		w := bufio.NewWriter(f) // Flush returns the first error
 		_, _ = w.Write(make([]byte, 8))
-		_ = l.snapshot(k, selected, func(message []byte) error {
+		_ = l.snapshot(k, allNodes, selected, func(message []byte) error {
 			_, _ = w.Write(binary.AppendUvarint(nil, uint64(len(message))))
 			_, err := w.Write(message)
 			return err

@@ -2,7 +2,6 @@ package ratelimit
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"slices"
 	"sync"
@@ -18,10 +17,9 @@ func (l *Limiter) HandOver(ctx context.Context, cluster Cluster) error {
 	var wg sync.WaitGroup
 	for i, name := range names {
 		wg.Go(func() {
-			tell := compatible(cluster, func(message []byte) error { return cluster.Tell(ctx, name, message) })
-			own := partsWhere(func(_ *totalKey, p *totalPart) bool { return p.node() == l.id })
-			if failures[i] = l.tellTotals(tell, own); failures[i] == nil {
-				_ = l.handOverRest(tell) // without the farewell, the receiver's reports name this node as missing
+			b := l.newBundler(cluster, func(message []byte) error { return cluster.Tell(ctx, name, message) })
+			if failures[i] = b.finish(l.totals.encode(b.add, partsOf(l.id))); failures[i] == nil {
+				_ = l.handOverRest(b) // without the farewell, the receiver's reports name this node as missing
 			}
 		})
 	}
@@ -33,21 +31,16 @@ func (l *Limiter) HandOver(ctx context.Context, cluster Cluster) error {
 }
 
 // handOverRest sends this node's counters, and the totals that it has from its earlier starts and from other nodes.
-func (l *Limiter) handOverRest(tell func(message []byte) error) error {
-	if err := l.allCounters(func(message []byte) error {
-		if binary.LittleEndian.Uint64(message[1:]) != l.id {
-			return nil
-		}
-		return tell(message)
-	}); err != nil {
+func (l *Limiter) handOverRest(b *bundler) error {
+	if err := b.finish(l.countersOf(l.id, b.add)); err != nil {
 		return err
 	}
 	now := clock.Now()
 	heard := partsWhere(func(key *totalKey, p *totalPart) bool { return p.node() != l.id && !key.old(now) })
-	if err := l.tellTotals(tell, heard); err != nil {
+	if err := b.finish(l.totals.encode(b.add, heard)); err != nil || b.level < levelBundles {
 		return err
 	}
-	return tell(newMessage(farewell, l.id))
+	return b.send(newMessage(farewell, l.id))
 }
 
 // HasHandedOver reports whether another node has stopped after sending all its totals, and has not been heard since.

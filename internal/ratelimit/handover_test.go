@@ -10,19 +10,19 @@ import (
 
 // heirs is a cluster of a node that never responds, and one that takes 10 ms for a message.
 type heirs struct {
-	up       *Limiter
-	upgraded bool
+	up    *Limiter
+	level int
 }
 
 func (heirs) Others() []string { return []string{"silent", "up"} }
-func (h heirs) Upgraded() bool { return h.upgraded }
+func (h heirs) Level() int     { return h.level }
 
 func (h heirs) Tell(ctx context.Context, to string, message []byte) error {
 	if time.Sleep(10 * time.Millisecond); to == "silent" || ctx.Err() != nil {
 		<-ctx.Done()
 		return ctx.Err()
 	}
-	if !h.upgraded && kind(message[0]) > totalParts {
+	if !readable(h.level, message) {
 		return errMessage
 	}
 	return h.up.Hear("edge", message)
@@ -31,12 +31,13 @@ func (h heirs) Tell(ctx context.Context, to string, message []byte) error {
 // Each node hands over to the next, with all that it has inherited. With bundles, that does not get slower.
 func TestHandOver(t *testing.T) {
 	t.Parallel()
-	for upgraded, nodes := range map[bool]int64{false: 5, true: 150} {
+	for level, nodes := range map[int]int64{levelBundles - 1: 5, levelBundles: 150, levelSums: 150} {
+		upgraded := level >= levelBundles
 		synctest.Test(t, func(t *testing.T) {
 			l := New()
 			for i := range int(nodes) {
 				billPlan(l, strconv.Itoa(i%3), 1)
-				next := heirs{New(), upgraded}
+				next := heirs{New(), level}
 				next.up.meet([]string{"edge"})
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 				if err := l.HandOver(ctx, next); err != nil || next.up.HasHandedOver("edge") != upgraded {

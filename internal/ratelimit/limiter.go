@@ -31,7 +31,6 @@ type Limiter struct {
 	began    time.Time // long before any window, and the same after a restart; see [Limiter.load]
 	shards   [shards]shard
 	sharing  atomic.Bool   // there are other nodes to tell
-	relayDue atomic.Bool   // see [Limiter.relay]
 	urgent   chan struct{} // has a value if the file should be saved now
 	upgrade  upgrade
 	models   modelNames

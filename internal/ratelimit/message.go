@@ -21,12 +21,19 @@ const (
 	positions                  // not counts, but entries of [position]
 	models                     // the same entries, for the names of models
 	totalParts                 // usage totals, which releases up to 0.4.0 cannot read
-	bundle                     // messages of totalParts, each after its length; never stored
+	bundle                     // other messages, each after its length; never stored
 	farewell                   // no entries: the sender has sent all that it has, and stops
+	totalSums                  // a sealed total, which releases up to 0.6.0 cannot read
 )
 
 // maxMessage is about how long a message gets.
 const maxMessage = 1 << 20
+
+// maxPiece is about how long the messages get that a snapshot is made of, and so the least size of its bundles.
+const maxPiece = 32 << 10
+
+// maxBuffered is about how many bytes of unfinished messages a snapshot holds, with one message for each process.
+const maxBuffered = 8 * maxMessage
 
 type header struct {
 	kind kind
@@ -71,11 +78,11 @@ var errMessage = errors.New("cannot decode a rate limit message from another nod
 
 // read takes in a message that was written at a time; see [counter.hear]. It returns the header.
 func (l *Limiter) read(message []byte, at, before int64) (from header, err error) {
-	if len(message) < headerSize || kind(message[0]) < legacy || kind(message[0]) > farewell {
+	if len(message) < headerSize || kind(message[0]) < legacy || kind(message[0]) > totalSums {
 		return from, errMessage
 	}
 	from = header{kind(message[0]), binary.LittleEndian.Uint64(message[1:])}
-	if from.kind >= bundle {
+	if from.kind == bundle || from.kind == farewell {
 		return from, unbundle(message, func(inner []byte) error {
 			_, err := l.read(inner, at, before)
 			return err
@@ -89,6 +96,8 @@ func (l *Limiter) read(message []byte, at, before int64) (from header, err error
 			}
 		} else if from.kind == totalParts {
 			l.readTotal(&m, from.node)
+		} else if from.kind == totalSums {
+			l.readSums(&m)
 		} else if key, p := readPosition(&m); !m.failed && from.kind == models {
 			l.addModel(key, p)
 		} else if !m.failed {

@@ -39,11 +39,14 @@ func TestRelayAfterKill(t *testing.T) {
 				}
 				ctx, kill := context.WithCancel(t.Context())
 				a, b, c := start(t.Context(), 0), start(t.Context(), 1), start(ctx, 2)
+				reset := &Claim{Key: NewKey("reset"), Rule: Months().Rule(9), Cost: 1}
+				b.Decide(reset)
 				time.Sleep(2 * learned)
 				kill()
 				synctest.Wait()
 				key, rule := NewKey("a"), NewRule(9, 0, time.Hour)
 				c.Take(key, rule)
+				c.Reset(reset)
 				c.everything(func(message []byte) error { return a.Hear("c", message) })
 				s.nodes[2].Store(nil)
 				switch fate {
@@ -57,6 +60,9 @@ func TestRelayAfterKill(t *testing.T) {
 					a.Take(NewKey("other"), rule)
 				}
 				time.Sleep(learned)
+				if d := b.Decide(reset); d.Used != 1 {
+					t.Errorf("b counts %d after the reset, want 1", d.Used)
+				}
 				if d := b.Take(key, rule); d.Used != 2 {
 					t.Errorf("b counts %d, want 2", d.Used)
 				}

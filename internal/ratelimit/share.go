@@ -2,14 +2,10 @@ package ratelimit
 
 import (
 	"context"
-	"encoding/binary"
 	"math"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
-
-	"github.com/dgate-io/caddy-dgate/internal/clock"
 )
 
 const (
@@ -17,10 +13,17 @@ const (
 	interval = 200 * time.Millisecond
 	// retry is how long to leave a node alone that cannot be told.
 	retry = time.Second
-	// timeout is how long a message may take.
-	timeout = 2 * time.Second
-	// maxWaiting is how many messages wait for a slow node. Then it is told everything instead.
+	// timeout is how long a short message may take. It gets as long again for each slowBytes.
+	timeout   = 2 * time.Second
+	slowBytes = 256 << 10
+	// maxWaiting is how many updates or relays wait for a slow node. Then it is sent everything instead.
 	maxWaiting = 32
+)
+
+// The feature levels that change what nodes send.
+const (
+	levelBundles = 16 // 0.6.0 reads bundles of totals, and the farewell
+	levelSums    = 17 // later releases read sealed sums, and bundles of any kind
 )
 
 // Cluster is how nodes talk.
@@ -29,59 +32,28 @@ type Cluster interface {
 	Others() []string
 	// Tell has another node call [Limiter.Hear].
 	Tell(ctx context.Context, to string, message []byte) error
-	// Upgraded reports whether all nodes are newer than 0.5.0.
-	Upgraded() bool
+	// Level is the feature level that all nodes support. No node below it can join.
+	Level() int
 }
 
-// other is another node.
-type other struct {
-	id       uint64      // of its start, when it has greeted this one; mu of the limiter holds for it
-	stopped  bool        // whether a farewell has followed its last greeting; mu holds for it too
-	down     atomic.Bool // whether the last message to it failed
-	messages chan []byte
-	lost     chan struct{}   // has a value when it must be told everything
-	ctx      context.Context // ends when it is gone
-	cancel   context.CancelFunc
-}
-
-func newOther() *other {
-	ctx, cancel := context.WithCancel(context.Background())
-	return &other{messages: make(chan []byte, maxWaiting), lost: make(chan struct{}, 1), ctx: ctx, cancel: cancel}
-}
-
-// forget has the node told everything.
-func (o *other) forget() {
-	select {
-	case o.lost <- struct{}{}:
-	default:
-	}
-}
-
-// Share tells the other nodes what this one lets through, until ctx ends.
+// Share tells the other nodes what this one lets through, and seals old months, until ctx ends.
 func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
-	var informing sync.WaitGroup
+	var sending sync.WaitGroup
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	for ctx.Err() == nil {
+		if sealing := cluster.Level() >= levelSums; l.totals.sealing.Swap(sealing) != sealing {
+			l.resendAll() // sums were held back until now
+		}
 		names := cluster.Others()
 		l.sharing.Store(len(names) > 0)
 		for name, o := range l.meet(names) {
-			informing.Go(func() {
-				l.inform(o, compatible(cluster, func(message []byte) error {
-					if kind(message[0]) == totalParts && l.lacksTotals(o) {
-						return nil
-					}
-					ctx, cancel := context.WithTimeout(o.ctx, timeout)
-					defer cancel()
-					return cluster.Tell(ctx, name, message)
-				}))
-			})
+			s := sender{o, l, cluster, name}
+			sending.Go(s.sendUpdates)
+			sending.Go(s.sendSnapshots)
 		}
-		l.changes(l.tellAll)
-		l.shareTotals()
-		if l.relayDue.Swap(false) {
-			l.relay()
-		}
+		l.queueUpdates()
+		l.totals.sealIfDue()
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
@@ -89,14 +61,7 @@ func (l *Limiter) Share(ctx context.Context, cluster Cluster) {
 	}
 	l.sharing.Store(false)
 	l.meet(nil)
-	informing.Wait()
-}
-
-// lacksTotals reports whether a node is known to be of an older release. After its upgrade, it is told everything.
-func (l *Limiter) lacksTotals(o *other) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return o.id != 0 && !keepsTotals(o.id)
+	sending.Wait()
 }
 
 // meet gives the nodes that are new, and has those end that are gone.
@@ -107,7 +72,7 @@ func (l *Limiter) meet(names []string) map[string]*other {
 		if !slices.Contains(names, name) {
 			o.cancel()
 			delete(l.others, name)
-			l.relayDue.Store(true)
+			l.relay(o)
 		}
 	}
 	added := map[string]*other{}
@@ -120,70 +85,38 @@ func (l *Limiter) meet(names []string) map[string]*other {
 	return added
 }
 
-// tellAll has all other nodes told.
-func (l *Limiter) tellAll(message []byte) {
+// queueUpdates queues what this node has counted since the last call.
+func (l *Limiter) queueUpdates() {
+	var messages [][]byte
+	l.changes(func(message []byte) { messages = append(messages, message) })
+	_ = l.totals.encode(func(message []byte) error { // only the callback can fail
+		messages = append(messages, message)
+		return nil
+	}, unsentParts)
+	if len(messages) > 0 {
+		l.tellAll(messages...)
+	}
+}
+
+// tellAll queues an update for all other nodes.
+func (l *Limiter) tellAll(messages ...[]byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, o := range l.others {
-		select {
-		case o.messages <- message:
-		default:
-			o.forget()
-		}
+		enqueue(o, o.updates, messages)
 	}
 }
 
-// relay runs after a node has restarted, left or become unreachable, because its last messages may have reached only
-// some nodes. It sends everything except the counts of running nodes, which send their own.
-func (l *Limiter) relay() {
-	running := map[uint64]bool{}
-	l.mu.Lock()
+// relay passes on the counts of a process that has ended or become unreachable, because its last messages may have
+// reached only some nodes. l.mu is held.
+func (l *Limiter) relay(gone *other) {
+	id := gone.id.Load()
+	if id == 0 && !l.Mixed() { // it has sent no update; only those of the legacy kind do not identify their sender
+		return
+	}
 	for _, o := range l.others {
-		running[o.id] = !o.down.Load()
-	}
-	l.mu.Unlock()
-	_ = l.allCounters(func(message []byte) error { // only the callback can fail
-		if !running[binary.LittleEndian.Uint64(message[1:])] {
-			l.tellAll(message)
-		}
-		return nil
-	})
-	if now := clock.Now(); !l.Mixed() {
-		l.broadcastTotals(partsWhere(func(k *totalKey, p *totalPart) bool { return !k.old(now) && !running[p.node()] }))
-	}
-}
-
-// inform tells a node everything, and then what changes. If that fails it begins again.
-func (l *Limiter) inform(o *other, tell func(message []byte) error) {
-	o.forget()
-	for {
-		var err error
-		updates := o.messages
-		if len(o.lost) > 0 {
-			updates = nil
-		}
-		select {
-		case <-o.ctx.Done():
-			return
-		case <-o.lost:
-			for len(o.messages) > 0 { // too old to be updates, and included in the snapshot
-				<-o.messages
-			}
-			if err = tell(newMessage(legacy, l.id)); err == nil { // a greeting
-				err = l.everything(tell)
-			}
-		case message := <-updates:
-			err = tell(message)
-		}
-		if wasDown := o.down.Swap(err != nil); err != nil && !wasDown {
-			l.relayDue.Store(true)
-		}
-		if err != nil {
-			o.forget()
-			select {
-			case <-time.After(retry):
-			case <-o.ctx.Done():
-			}
+		if o != gone {
+			enqueue(o, o.relays, id)
 		}
 	}
 }
@@ -191,7 +124,7 @@ func (l *Limiter) inform(o *other, tell func(message []byte) error) {
 // Hear takes in what another node tells. One that has started again knows nothing, so it is told everything.
 func (l *Limiter) Hear(from string, message []byte) error {
 	h, err := l.read(message, math.MaxInt64, 1)
-	if err != nil || len(message) > headerSize { // neither a greeting nor a farewell
+	if err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -203,9 +136,15 @@ func (l *Limiter) Hear(from string, message []byte) error {
 	if o == nil {
 		return nil
 	}
-	if o.stopped = h.kind == farewell; o.id != h.node {
-		o.id = h.node
-		l.relayDue.Store(true)
+	empty := len(message) == headerSize // a greeting or a farewell
+	if empty {
+		o.stopped = h.kind == farewell
+	}
+	// The greeting alone is not enough, because it can arrive before this node knows of the member.
+	namesSender := empty || h.kind == update || h.kind == bundle
+	if namesSender && o.id.Load() != h.node {
+		l.relay(o)
+		o.id.Store(h.node)
 		o.forget()
 	}
 	return nil
@@ -234,81 +173,6 @@ func (l *Limiter) changes(tell func(message []byte)) {
 		if len(message) >= maxMessage || i == shards-1 && len(message) > headerSize {
 			tell(message)
 			message = newMessage(k, l.id)
-		}
-	}
-}
-
-// everything tells of all that the other nodes can read.
-func (l *Limiter) everything(tell func(message []byte) error) error {
-	if err := l.allCounters(tell); err != nil || l.Mixed() {
-		return err
-	}
-	return l.tellTotals(tell, allParts())
-}
-
-func (l *Limiter) allCounters(tell func(message []byte) error) error {
-	if l.Mixed() {
-		return l.snapshot(legacy, (*counter).fitsLegacy, tell)
-	}
-	return l.snapshot(snapshot, func(*counter) bool { return true }, tell)
-}
-
-// snapshot tells of the selected counters, with the counts of all nodes, and drops finished ones. Unless the kind is
-// legacy, it begins with the positions and the names of models.
-func (l *Limiter) snapshot(k kind, selected func(*counter) bool, tell func(message []byte) error) error {
-	if k != legacy {
-		for _, message := range append(l.positionMessages(), l.modelMessages()...) {
-			if err := tell(message); err != nil {
-				return err
-			}
-		}
-	}
-	messages := map[uint64][]byte{}
-	add := func(node uint64, c *counter, t *tally) {
-		if messages[node] == nil {
-			messages[node] = newMessage(k, node)
-		}
-		messages[node] = c.appendTally(messages[node], t)
-	}
-	for i := range l.shards {
-		l.visit(&l.shards[i], func(c *counter) {
-			if !selected(c) {
-				return
-			}
-			if c.own.sum > 0 || c.refunded || c.reset != 0 {
-				c.exposed = c.queued
-				add(l.id, c, &c.own)
-			}
-			for j := range c.others {
-				if other := &c.others[j]; other.sum > 0 {
-					add(other.node, c, &other.tally)
-				}
-			}
-		})
-		for node, message := range messages {
-			if len(message) >= maxMessage || i == shards-1 {
-				if err := tell(message); err != nil {
-					return err
-				}
-				delete(messages, node)
-			}
-		}
-	}
-	return nil
-}
-
-// visit calls f for the unfinished counters of a shard, and drops the others.
-func (l *Limiter) visit(s *shard, f func(*counter)) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	now := l.now()
-	for p := range s.pools {
-		for c := s.pools[p].oldest; c != nil; c = c.newer {
-			if c.idle(now) {
-				s.remove(c)
-			} else {
-				f(c)
-			}
 		}
 	}
 }

@@ -88,6 +88,9 @@ type totals struct {
 	ofUsers atomic.Int64  // how many totals have a User
 	changes atomic.Uint64 // see [Limiter.version]
 
+	sealing atomic.Bool  // whether all nodes read sealed sums
+	sealAt  atomic.Int64 // when to seal next, in Unix seconds
+
 	// See [Limiter.CarryIfDue].
 	uncarried atomic.Bool
 	carrying  sync.Mutex
@@ -109,6 +112,7 @@ type totalKey struct {
 
 type total struct {
 	parts []totalPart // sorted by ID, because each start of a node adds some
+	sums  []totalPart // one for each plan, without an ID, or nil; see [total.seal]
 }
 
 type partRef struct {
@@ -240,8 +244,11 @@ func (t *totals) create(s *totalShard, key totalKey) *total {
 
 // merge takes in a part that was counted elsewhere or earlier.
 func (t *totals) merge(key totalKey, heard totalPart) {
-	s := t.shard(key.Account)
-	t.lock(s, clock.Now())
+	s, now := t.shard(key.Account), clock.Now()
+	if key.old(now) {
+		t.sealAt.Store(now.Add(sealDelay).Unix())
+	}
+	t.lock(s, now)
 	defer s.mu.Unlock()
 	sum := s.all[key]
 	if sum == nil {

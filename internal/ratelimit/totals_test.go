@@ -75,17 +75,18 @@ func TestTotalsAreShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, other, want := New(), New(), map[string]int64{}
 		l.sharing.Store(true)
-		messages := l.meet([]string{"other"})["other"].messages
+		updates := l.meet([]string{"other"})["other"].updates
 		for i := range 6000 {
 			user := fmt.Sprintf("%0200d", i)
 			want[user] = 3
 			l.AddTotal(quotaEntry(Account{User: user}, Months()), Amounts{Used: 3})
 		}
-		if l.shareTotals(); len(messages) != 2 {
-			t.Errorf("%d messages, want 2", len(messages))
+		l.queueUpdates()
+		messages := <-updates
+		if len(messages) < 2 {
+			t.Errorf("%d messages, want several", len(messages))
 		}
-		for len(messages) > 0 {
-			message := <-messages
+		for _, message := range messages {
 			if other.Hear("l", message[:len(message)-1]) == nil || other.Hear("l", message) != nil {
 				t.Error("want an error for the truncated message only")
 			}

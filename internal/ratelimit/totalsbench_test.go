@@ -7,32 +7,45 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/clock"
 )
 
-// BenchmarkTotalsOfStarts saves what remains of a month with 10 starts a day, each of which has served 1,000 rows.
+// BenchmarkTotalsOfStarts saves what remains of 14 months with 10 starts a day, each of which has served 1,000 rows.
+// It ends on the last day of a month, when two whole months are unsealed.
 func BenchmarkTotalsOfStarts(b *testing.B) {
-	const starts, rows = 300, 1000
-	calendar, _ := LoadCalendar("month", "")
-	l, now, path := New(), time.Now(), filepath.Join(b.TempDir(), "totals")
-	var before, after runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&before)
-	for range starts {
-		process := New()
-		for row := range rows {
-			process.AddTotal(Entry{
-				Namespace: "default", Account: Account{Consumer: "customer-" + strconv.Itoa(row)},
-				Item: Item{Quota: "monthly", Window: "month", Count: "requests"},
-				Plan: "gold", Limit: 100_000, Calendar: calendar,
-			}, Amounts{Used: 200})
+	defer clock.Reset()
+	l, path := sealingLimiter(), filepath.Join(b.TempDir(), "totals")
+	first := time.Date(time.Now().Year()+1, time.July, 1, 14, 0, 0, 0, time.UTC)
+	for day := first; day.Before(first.AddDate(0, 14, 0)); day = day.AddDate(0, 0, 1) {
+		clock.Set(day)
+		for range 10 {
+			process := New()
+			for row := range 1000 {
+				name := "customer-" + strconv.Itoa(row)
+				process.Decide(&Claim{Key: NewKey(name), Rule: Months().Rule(100_000), Cost: 200, Pool: Users})
+				process.AddTotal(Entry{
+					Namespace: "default", Account: Account{Consumer: name},
+					Item: Item{Quota: "monthly", Window: "month", Count: "requests"},
+					Plan: "gold", Limit: 100_000, Calendar: Months(),
+				}, Amounts{Used: 200})
+			}
+			if err := process.Backup(l.Restore); err != nil {
+				b.Fatal(err)
+			}
 		}
-		if err := process.Backup(l.Restore); err != nil {
-			b.Fatal(err)
-		}
+		l.totals.sealIfDue()
 	}
+	sent := 0
+	l.everything(func(message []byte) error {
+		sent += len(message)
+		return nil
+	})
+	var memory runtime.MemStats
 	runtime.GC()
-	runtime.ReadMemStats(&after)
-	if all, _ := l.Totals("default", now, Span{}); len(all) != rows || all[0].Used != 200*starts {
+	runtime.ReadMemStats(&memory)
+	all, _ := l.Totals("default", clock.Now(), Span{Month: first.Truncate(24 * time.Hour)})
+	if len(all) != 1000 || all[0].Used != 200*310 {
 		b.Fatal("the totals are incomplete")
 	}
 	for b.Loop() {
@@ -44,6 +57,7 @@ func BenchmarkTotalsOfStarts(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	b.ReportMetric(float64(after.HeapAlloc-before.HeapAlloc)/1e6, "heap-MB")
+	b.ReportMetric(float64(memory.HeapAlloc)/1e6, "heap-MB")
 	b.ReportMetric(float64(file.Size())/1e6, "file-MB")
+	b.ReportMetric(float64(sent)/1e6, "snapshot-MB")
 }

@@ -1,6 +1,8 @@
 package ratelimit
 
 import (
+	"bufio"
+	"bytes"
 	"compress/gzip"
 	"encoding/binary"
 	"errors"
@@ -34,10 +36,17 @@ func (l *Limiter) saveTotals(path string) error {
 
 // loadTotals loads the file, if there is one. If that fails, it renames the file, which the next save would replace.
 func (l *Limiter) loadTotals(path string, logger func() *zap.Logger) {
-	saved, err := readGzip(path)
+	// The checksum is at the end, so a first pass verifies it. That avoids holding the whole file in memory.
+	err := scanTotals(path, func([]byte) error { return nil })
 	if err == nil {
-		err = l.load(saved)
+		err = scanTotals(path, func(message []byte) error {
+			if _, err := l.read(message, 0, 0); err != nil {
+				return errFile
+			}
+			return nil
+		})
 	}
+	l.totals.sealAt.Store(0) // no more parts follow
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		aside := path + ".unreadable"
 		err = errors.Join(err, os.Rename(path, aside))
@@ -48,15 +57,33 @@ func (l *Limiter) loadTotals(path string, logger func() *zap.Logger) {
 	}
 }
 
-func readGzip(path string) ([]byte, error) {
+// scanTotals calls use with each message of the file.
+func scanTotals(path string, use func(message []byte) error) error {
 	f, err := os.Open(path) //nolint:gosec // it is in the data directory
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer f.Close()
-	r, err := gzip.NewReader(f)
+	unzipped, err := gzip.NewReader(f)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return io.ReadAll(r)
+	r := bufio.NewReader(unzipped)
+	if _, err := r.Discard(8); err != nil {
+		return err
+	}
+	for message := new(bytes.Buffer); ; message.Reset() {
+		size, err := binary.ReadUvarint(r)
+		if errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if _, err := io.CopyN(message, r, int64(size)); err != nil {
+			return err
+		}
+		if err := use(message.Bytes()); err != nil {
+			return err
+		}
+	}
 }

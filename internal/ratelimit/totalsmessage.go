@@ -3,12 +3,17 @@ package ratelimit
 import (
 	"context"
 	"encoding/binary"
+	"maps"
+	"slices"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/clock"
 )
 
 // A message of the kind totalParts has the parts with the ID in its header. Each entry has the texts of the key, the
 // plan and the time zone, each after its length. The date, the time of the terms, the limit and the amounts follow.
+//
+// A message of the kind totalSums has one sealed total, with such an entry for each plan.
 
 func (k *totalKey) texts(plan, zone *string) [11]*string {
 	return [...]*string{
@@ -18,15 +23,36 @@ func (k *totalKey) texts(plan, zone *string) [11]*string {
 
 // totalsEncoder collects parts in messages.
 type totalsEncoder struct {
-	open map[uint64][]byte // by the ID of the parts
-	full [][]byte
+	open    map[uint64][]byte // by the ID of the parts
+	full    [][]byte
+	size    int // of the entries that were added since open was last emptied
+	now     time.Time
+	sealing bool
 }
 
 func (e *totalsEncoder) add(key totalKey, part *totalPart) {
-	message, zone := e.open[part.id], part.calendar.zone.String()
-	if message == nil {
-		message = newMessage(totalParts, part.id)
+	before := e.open[part.id]
+	if before == nil {
+		before = newMessage(totalParts, part.id)
 	}
+	message := appendPart(before, key, part)
+	e.size += len(message) - len(before)
+	if e.open[part.id] = message; len(message) >= maxPiece {
+		e.full = append(e.full, message)
+		delete(e.open, part.id)
+	}
+}
+
+func (e *totalsEncoder) addSums(key totalKey, sums []totalPart) {
+	message := newMessage(totalSums, 0)
+	for i := range sums {
+		message = appendPart(message, key, &sums[i])
+	}
+	e.full = append(e.full, message)
+}
+
+func appendPart(message []byte, key totalKey, part *totalPart) []byte {
+	zone := part.calendar.zone.String()
 	for _, text := range key.texts(&part.plan, &zone) {
 		message = append(binary.AppendUvarint(message, uint64(len(*text))), *text...)
 	}
@@ -36,42 +62,62 @@ func (e *totalsEncoder) add(key totalKey, part *totalPart) {
 	for _, n := range part.fields() {
 		message = binary.AppendUvarint(message, uint64(*n))
 	}
-	if e.open[part.id] = message; len(message) >= maxMessage {
-		e.full = append(e.full, message)
-		delete(e.open, part.id)
-	}
+	return message
 }
 
 // readTotal takes in one entry of a message.
 func (l *Limiter) readTotal(m *reader, id uint64) {
-	var key totalKey
-	var under terms
+	if key, part := readPart(m); !m.failed && !key.expired(clock.Now()) {
+		part.id = id
+		l.totals.merge(key, part)
+	}
+}
+
+// readSums takes in all entries of a message of the kind totalSums.
+func (l *Limiter) readSums(m *reader) {
+	key, first := readPart(m)
+	sums := []totalPart{first}
+	for len(m.rest) > 0 && !m.failed {
+		_, sum := readPart(m)
+		sums = append(sums, sum)
+	}
+	if !m.failed && !key.expired(clock.Now()) {
+		l.totals.mergeSums(key, sums)
+	}
+}
+
+func readPart(m *reader) (key totalKey, part totalPart) {
 	var zone string
-	for _, text := range key.texts(&under.plan, &zone) {
+	for _, text := range key.texts(&part.plan, &zone) {
 		*text = string(m.bytes(int(m.number(maxMessage))))
 	}
-	key.date, under.at, under.limit = int64(m.number(maxTime)), int64(m.number(maxTime)), int(m.number(MaxBudget))
-	var amounts Amounts
-	for _, n := range amounts.fields() {
+	key.date, part.at, part.limit = int64(m.number(maxTime)), int64(m.number(maxTime)), int(m.number(MaxBudget))
+	for _, n := range part.fields() {
 		*n = int64(m.number(1 << 62))
 	}
 	if m.failed = m.failed || !IsPeriod(key.Window); m.failed {
-		return
+		return key, part
 	}
 	var err error
-	if under.calendar, err = LoadCalendar(key.Window, zone); err != nil {
-		m.failed = true
-	} else if !key.expired(clock.Now()) {
-		l.totals.merge(key, totalPart{id, under, amounts})
-	}
+	part.calendar, err = LoadCalendar(key.Window, zone)
+	m.failed = err != nil
+	return key, part
 }
 
 // picker adds some parts of a locked shard to an encoder.
 type picker func(*totalShard, *totalsEncoder)
 
+// partsWhere picks the selected parts. The sums of a total are selected together, as a part of no process.
 func partsWhere(selected func(*totalKey, *totalPart) bool) picker {
 	return func(s *totalShard, e *totalsEncoder) {
-		for key, t := range s.all {
+		for key, stored := range s.all {
+			t := *stored
+			if e.sealing && key.old(e.now) {
+				t.seal() // otherwise, nodes would keep returning the parts to those that have dropped them
+			}
+			if t.sums != nil && selected(&key, &t.sums[0]) {
+				e.addSums(key, t.sums)
+			}
 			for i := range t.parts {
 				if selected(&key, &t.parts[i]) {
 					e.add(key, &t.parts[i])
@@ -81,20 +127,32 @@ func partsWhere(selected func(*totalKey, *totalPart) bool) picker {
 	}
 }
 
-func allParts() picker { return partsWhere(func(*totalKey, *totalPart) bool { return true }) }
+// partsOf picks the parts of one process, or of [allNodes].
+func partsOf(node uint64) picker {
+	return partsWhere(func(_ *totalKey, p *totalPart) bool { return node == allNodes || p.node() == node })
+}
+
+func allParts() picker { return partsOf(allNodes) }
+
+// unsentParts picks the parts that this node has added to since the last time.
+func unsentParts(s *totalShard, e *totalsEncoder) {
+	for ref, key := range s.unsent {
+		e.add(key, ref.of.part(ref.id))
+	}
+	clear(s.unsent)
+}
 
 // encode tells of the parts that pick adds from each shard. No shard is locked while tell runs.
 func (t *totals) encode(tell func(message []byte) error, pick picker) error {
-	e, now := &totalsEncoder{open: map[uint64][]byte{}}, clock.Now()
+	e := &totalsEncoder{open: map[uint64][]byte{}, now: clock.Now(), sealing: t.sealing.Load()}
 	for i := range t.shards {
 		s := &t.shards[i]
-		t.lock(s, now)
+		t.lock(s, e.now)
 		pick(s, e)
 		s.mu.Unlock()
-		if i == totalShards-1 {
-			for _, message := range e.open {
-				e.full = append(e.full, message)
-			}
+		if i == totalShards-1 || e.size >= maxBuffered {
+			e.full, e.size = slices.AppendSeq(e.full, maps.Values(e.open)), 0
+			clear(e.open)
 		}
 		for _, message := range e.full {
 			if err := tell(message); err != nil {
@@ -106,74 +164,12 @@ func (t *totals) encode(tell func(message []byte) error, pick picker) error {
 	return nil
 }
 
-// tellTotals encodes parts in bundles. Without those, each plan of each node that ever ran would cost a round trip.
-func (l *Limiter) tellTotals(tell func(message []byte) error, pick picker) error {
-	all := newMessage(bundle, l.id)
-	err := l.totals.encode(func(message []byte) (err error) {
-		if all = append(binary.AppendUvarint(all, uint64(len(message))), message...); len(all) >= maxMessage {
-			err = tell(all)
-			all = newMessage(bundle, l.id)
-		}
-		return err
-	}, pick)
-	if err != nil || len(all) == headerSize {
-		return err
-	}
-	return tell(all)
-}
-
-// unbundle calls use with each message of a bundle.
-func unbundle(all []byte, use func(message []byte) error) error {
-	for m := (reader{rest: all[headerSize:]}); len(m.rest) > 0; {
-		message := m.bytes(int(m.number(uint64(len(all)))))
-		if len(message) < headerSize || kind(message[0]) != totalParts {
-			return errMessage
-		}
-		if err := use(message); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// compatible wraps tell, so that it gets only the kinds that 0.5.0 reads while the cluster may have such nodes.
-func compatible(cluster Cluster, tell func(message []byte) error) func(message []byte) error {
-	return func(message []byte) error {
-		switch k := kind(message[0]); {
-		case k <= totalParts || cluster.Upgraded():
-			return tell(message)
-		case k == bundle:
-			return unbundle(message, tell)
-		}
-		return nil
-	}
-}
-
-// SendTotals sends another node the totals that it needs for a report.
+// SendTotals sends another node the totals that it needs for a report. A node of 0.6.0 rejects sealed sums, so that
+// its report names this node as missing instead of being too low without a warning.
 func (l *Limiter) SendTotals(ctx context.Context, cluster Cluster, to, namespace string, span Span) error {
 	now := clock.Now()
-	return l.tellTotals(
-		compatible(cluster, func(message []byte) error { return cluster.Tell(ctx, to, message) }),
-		partsWhere(func(key *totalKey, _ *totalPart) bool {
-			return key.namespace == namespace && span.needs(key, now)
-		}),
-	)
-}
-
-// broadcastTotals queues parts for all other nodes.
-func (l *Limiter) broadcastTotals(pick picker) {
-	_ = l.tellTotals(func(message []byte) error { // only the callback can fail
-		l.tellAll(message)
-		return nil
-	}, pick)
-}
-
-// shareTotals tells the other nodes of the totals that this one has added to since the last time.
-func (l *Limiter) shareTotals() {
-	l.broadcastTotals(func(s *totalShard, e *totalsEncoder) {
-		for ref, key := range s.unsent {
-			e.add(key, ref.of.part(ref.id))
-		}
-		clear(s.unsent)
-	})
+	b := l.newBundler(cluster, func(message []byte) error { return cluster.Tell(ctx, to, message) })
+	return b.finish(l.totals.encode(b.add, partsWhere(func(key *totalKey, _ *totalPart) bool {
+		return key.namespace == namespace && span.needs(key, now)
+	})))
 }

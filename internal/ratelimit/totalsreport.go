@@ -70,7 +70,7 @@ func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Tota
 				continue
 			}
 			hasUsers = hasUsers || key.User != "" && key.Window == "month"
-			last := slices.MaxFunc(t.parts, byTime)
+			last := slices.MaxFunc(t.counted(), byTime)
 			if _, known := periods[last.calendar]; !known {
 				periods[last.calendar] = span.in(last.calendar, now)
 			}
@@ -88,16 +88,12 @@ func byTime(a, b totalPart) int { return cmp.Compare(a.at, b.at) }
 
 // sum adds up all parts, and those of each plan.
 func (t *total) sum() (all Amounts, plans []PlanUsage) {
-	byPlan := map[string]totalPart{}
-	for _, part := range slices.SortedStableFunc(slices.Values(t.parts), byTime) {
-		all.add(part.Amounts)
-		part.add(byPlan[part.plan].Amounts)
-		byPlan[part.plan] = part
-	}
-	for _, plan := range slices.Sorted(maps.Keys(byPlan)) {
-		p := byPlan[plan]
+	sums := sumByPlan(t.counted())
+	slices.SortFunc(sums, func(a, b totalPart) int { return cmp.Compare(a.plan, b.plan) })
+	for _, p := range sums {
+		all.add(p.Amounts)
 		plans = append(plans, PlanUsage{
-			Plan: plan, Limit: p.limit, Used: p.Used + p.Input + p.Output, Input: p.Input, Cached: p.Cached,
+			Plan: p.plan, Limit: p.limit, Used: p.Used + p.Input + p.Output, Input: p.Input, Cached: p.Cached,
 			Output: p.Output, CacheWrite: p.CacheWrite, Estimated: p.Estimated,
 		})
 	}

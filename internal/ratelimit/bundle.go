@@ -1,0 +1,71 @@
+package ratelimit
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+)
+
+// bundler packs messages into bundles, as far as all nodes can read those. Without bundles, each process that has ever
+// counted would cost a round trip.
+type bundler struct {
+	level int
+	size  int // at which a bundle is sent
+	open  []byte
+	send  func(message []byte) error
+}
+
+func (l *Limiter) newBundler(cluster Cluster, send func(message []byte) error) *bundler {
+	return &bundler{cluster.Level(), maxMessage, newMessage(bundle, l.id), send}
+}
+
+func (b *bundler) add(message []byte) error {
+	fits := b.level >= levelSums || b.level >= levelBundles && kind(message[0]) == totalParts
+	if !fits {
+		return b.send(message)
+	}
+	b.open = append(binary.AppendUvarint(b.open, uint64(len(message))), message...)
+	if len(b.open) < b.size {
+		return nil
+	}
+	return b.finish(nil)
+}
+
+// finish sends the open bundle, unless adding to it has failed with err. The bundler can then be used again.
+func (b *bundler) finish(err error) error {
+	if err != nil || len(b.open) == headerSize {
+		return err
+	}
+	full := b.open
+	b.open = slices.Clone(full[:headerSize])
+	return b.send(full)
+}
+
+// unbundle calls use with each message of a bundle.
+func unbundle(all []byte, use func(message []byte) error) error {
+	for m := (reader{rest: all[headerSize:]}); len(m.rest) > 0; {
+		message := m.bytes(int(m.number(uint64(len(all)))))
+		if len(message) < headerSize || kind(message[0]) == bundle {
+			return errMessage
+		}
+		if err := use(message); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// coalesce adds messages to a list. It joins those that have the same header, and keeps the order of their entries.
+func coalesce(list, messages [][]byte) [][]byte {
+	for _, message := range messages {
+		i := slices.IndexFunc(list, func(m []byte) bool {
+			return len(m) < maxMessage && bytes.HasPrefix(m, message[:headerSize])
+		})
+		if i < 0 {
+			list = append(list, slices.Clip(message)) // other senders share its array
+		} else {
+			list[i] = append(list[i], message[headerSize:]...)
+		}
+	}
+	return list
+}

@@ -1,0 +1,164 @@
+package ratelimit
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// other is another node.
+type other struct {
+	id      atomic.Uint64   // of its process, or 0 until that has sent a message
+	stopped bool            // whether a farewell has followed its last greeting; guarded by the limiter's mu
+	down    atomic.Bool     // whether the last message to it failed
+	updates chan [][]byte   // the messages of each interval
+	relays  chan uint64     // see [Limiter.relay]
+	lost    chan struct{}   // has a value when it must be sent everything
+	ctx     context.Context // ends when it is gone
+	cancel  context.CancelFunc
+}
+
+func newOther() *other {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &other{
+		updates: make(chan [][]byte, maxWaiting), relays: make(chan uint64, maxWaiting), lost: make(chan struct{}, 1),
+		ctx: ctx, cancel: cancel,
+	}
+}
+
+// forget has everything sent to the node.
+func (o *other) forget() {
+	select {
+	case o.lost <- struct{}{}:
+	default:
+	}
+}
+
+// enqueue adds to one of a node's queues without blocking.
+func enqueue[T any](o *other, queue chan<- T, item T) {
+	if o.down.Load() { // it gets everything when it is back
+		return
+	}
+	select {
+	case queue <- item:
+	default:
+		o.forget()
+	}
+}
+
+// sender sends counts to one node. Updates and snapshots have a goroutine each, so that no update waits for a
+// snapshot, whose size depends on the cluster's history. The receiver ignores what is late or repeated.
+type sender struct {
+	*other
+	limiter *Limiter
+	cluster Cluster
+	name    string
+}
+
+// send sends one message. After a failure, the node needs a full snapshot.
+func (s sender) send(message []byte) error {
+	k, id := kind(message[0]), s.id.Load()
+	lacksTotals := id != 0 && !keepsTotals(id)
+	// Older releases reject these, and get them after the upgrade. From levelSums on, sums are inside bundles.
+	if k == totalSums || k == totalParts && lacksTotals {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, timeout*time.Duration(1+len(message)/slowBytes))
+	defer cancel()
+	err := s.cluster.Tell(ctx, s.name, message)
+	if wasDown := s.down.Swap(err != nil); err != nil && !wasDown {
+		s.limiter.mu.Lock()
+		s.limiter.relay(s.other)
+		s.limiter.mu.Unlock()
+	}
+	if err != nil {
+		s.forget()
+	}
+	return err
+}
+
+// sendUpdates sends all waiting updates in each round trip, until the node is gone.
+func (s sender) sendUpdates() {
+	for {
+		var waiting [][]byte
+		select {
+		case <-s.ctx.Done():
+			return
+		case messages := <-s.updates:
+			waiting = coalesce(waiting, messages)
+		}
+		for len(s.updates) > 0 {
+			waiting = coalesce(waiting, <-s.updates)
+		}
+		var round errgroup.Group // older releases need several messages, which must not cost a round trip each
+		b := s.limiter.newBundler(s.cluster, func(message []byte) error {
+			round.Go(func() error { return s.send(message) })
+			return nil
+		})
+		for _, message := range waiting {
+			_ = b.add(message) // only the callback can fail
+		}
+		_ = b.finish(nil)
+		if round.Wait() != nil {
+			for len(s.updates) > 0 { // too old for the burst buckets
+				<-s.updates
+			}
+			s.forget()
+		}
+	}
+}
+
+// sendSnapshots sends everything at first and after each loss, and relays, until the node is gone.
+func (s sender) sendSnapshots() {
+	s.forget()
+	for {
+		var err error
+		select {
+		case <-s.ctx.Done():
+			return
+		case <-s.lost:
+			if err = s.send(newMessage(legacy, s.limiter.id)); err == nil { // a greeting
+				err = s.sendSnapshot(allNodes)
+			}
+		case node := <-s.relays:
+			err = s.sendSnapshot(node)
+		}
+		if err != nil && !errors.Is(err, errNewProcess) {
+			select {
+			case <-time.After(retry):
+			case <-s.ctx.Done():
+			}
+		}
+	}
+}
+
+// bundleTime is how long a bundle of a snapshot should take, with its round trip. Updates use the same connection, and
+// would wait behind a bundle that is too large for the link.
+const bundleTime = 400 * time.Millisecond
+
+// errNewProcess ends a snapshot early, because [Limiter.Hear] has asked for another.
+var errNewProcess = errors.New("the receiver has started since the snapshot began")
+
+// sendSnapshot sends the counts of one process, or of [allNodes].
+func (s sender) sendSnapshot(node uint64) error {
+	receiver := s.id.Load()
+	if len(s.lost) > 0 {
+		return nil // a full snapshot follows
+	}
+	b := s.limiter.newBundler(s.cluster, nil)
+	b.size = maxPiece
+	b.send = func(message []byte) error {
+		if s.id.Load() != receiver {
+			return errNewProcess
+		}
+		began := time.Now()
+		err := s.send(message)
+		inTime := float64(len(message)) * bundleTime.Seconds() / time.Since(began).Seconds()
+		b.size = int(min(max(inTime, maxPiece), maxMessage))
+		return err
+	}
+	return b.finish(s.limiter.countsOf(node, b.add))
+}

@@ -1,0 +1,189 @@
+package ratelimit
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
+)
+
+// readable reports whether the release of a feature level accepts a message. The numbers are those of the releases.
+func readable(level int, message []byte) bool {
+	switch {
+	case level >= 17 || message[0] <= 6:
+		return true
+	case level < 16 || message[0] > 8:
+		return false
+	}
+	return unbundle(message, func(inner []byte) error {
+		if inner[0] != 6 {
+			return errMessage
+		}
+		return nil
+	}) == nil
+}
+
+// network connects limiters in virtual time. It fails the test if the oldest release would reject a message.
+type network struct {
+	t            *testing.T
+	roundTrip    time.Duration
+	nodes        sync.Map // of *Limiter by name
+	links        sync.Map // of a semaphore by sender and receiver, whose messages share one connection
+	level, bytes atomic.Int64
+}
+
+func newNetwork(t *testing.T, level int, roundTrip time.Duration) *network {
+	n := &network{t: t, roundTrip: roundTrip}
+	n.level.Store(int64(level))
+	return n
+}
+
+func (n *network) join(name string, l *Limiter) (kill func()) {
+	ctx, cancel := context.WithCancel(n.t.Context())
+	var sharing sync.WaitGroup
+	n.nodes.Store(name, l)
+	sharing.Go(func() { l.Share(ctx, member{n, name}) })
+	n.t.Cleanup(sharing.Wait)
+	return func() {
+		n.nodes.Delete(name)
+		cancel()
+		sharing.Wait()
+	}
+}
+
+type member struct {
+	*network
+	name string
+}
+
+func (m member) Level() int { return int(m.level.Load()) }
+
+func (m member) Others() (names []string) {
+	for name := range m.nodes.Range {
+		if name != m.name {
+			names = append(names, name.(string))
+		}
+	}
+	return names
+}
+
+func (m member) Tell(ctx context.Context, to string, message []byte) error {
+	if !readable(m.Level(), message) {
+		m.t.Errorf("level %d cannot read a message of the kind %d", m.Level(), message[0])
+	}
+	m.bytes.Add(int64(len(message)))
+	link, _ := m.links.LoadOrStore([2]string{m.name, to}, make(chan bool, 1))
+	link.(chan bool) <- true
+	time.Sleep(time.Duration(len(message)) * time.Microsecond) // 1 MB/s
+	<-link.(chan bool)
+	time.Sleep(m.roundTrip / 2)
+	defer time.Sleep(m.roundTrip / 2)
+	l, found := m.nodes.Load(to)
+	if !found || ctx.Err() != nil {
+		return context.Canceled
+	}
+	return l.(*Limiter).Hear(m.name, message)
+}
+
+// serve counts and bills one request against a monthly quota.
+func serve(l *Limiter, consumer, plan string) {
+	l.Take(NewKey(consumer), Months().Rule(MaxLimit))
+	e := quotaEntry(Account{Consumer: consumer}, Months())
+	e.Plan = plan
+	l.AddTotal(e, Amounts{Used: 1})
+}
+
+// served returns the lower of a consumer's counter and total.
+func served(l *Limiter, consumer string) int64 {
+	all, _ := l.Totals("a", time.Now(), Span{})
+	for _, total := range all {
+		if total.Consumer == consumer {
+			return min(total.Used, l.Used(NewKey(consumer), total.Period))
+		}
+	}
+	return 0
+}
+
+// afterStarts returns a limiter that knows of one request to each of many earlier processes.
+func afterStarts(starts int) *Limiter {
+	l := New()
+	for range starts {
+		earlier := New()
+		serve(earlier, "history", "")
+		earlier.Backup(l.Restore)
+	}
+	return l
+}
+
+// With a round trip of up to 300 ms, a peer learns a count within a second, whatever the cluster's history, and also
+// during a full exchange.
+func TestSharingKeepsUp(t *testing.T) {
+	t.Parallel()
+	for i := range 6 {
+		random, level, roundTrip := seedtest.Rand(1, uint64(i)), 15+i%3, 300*time.Millisecond
+		if i >= 3 {
+			roundTrip = time.Duration(1+random.IntN(300)) * time.Millisecond
+		}
+		t.Run(fmt.Sprintf("level %d, %s", level, roundTrip), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n, a, b := newNetwork(t, level, roundTrip), afterStarts(50+random.IntN(100)), New()
+				for user := range 2500 { // a snapshot that takes over a second
+					e := quotaEntry(Account{User: strconv.Itoa(user)}, Months())
+					e.Namespace = strings.Repeat("n", 500)
+					a.AddTotal(e, Amounts{Used: 1})
+				}
+				n.join("b", b)
+				n.join("a", a)
+				kill := n.join("edge", New())
+				synctest.Wait()
+				var checks sync.WaitGroup
+				for count := range int64(150) {
+					time.Sleep(time.Duration(random.IntN(200)) * time.Millisecond)
+					switch random.IntN(40) {
+					case 0:
+						a.resendAll()
+					case 1:
+						kill()
+						kill = n.join(strconv.Itoa(random.IntN(2)), New())
+					}
+					serve(a, "ada", strconv.Itoa(random.IntN(5)))
+					checks.Go(func() {
+						if time.Sleep(time.Second); served(b, "ada") <= count {
+							t.Errorf("a second after request %d, the peer knows of %d", count+1, served(b, "ada"))
+						}
+					})
+				}
+				checks.Wait()
+			})
+		})
+	}
+}
+
+// A new edge gets the history in a few round trips, and its departure does not have the history sent again.
+func TestEdgeComesAndGoes(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n, edge := newNetwork(t, levelSums, 80*time.Millisecond), New()
+		n.join("a", afterStarts(100))
+		n.join("b", New())
+		time.Sleep(learned)
+		kill := n.join("edge", edge)
+		if time.Sleep(time.Second); served(edge, "history") != 100 {
+			t.Errorf("the edge knows of %d requests, want 100", served(edge, "history"))
+		}
+		serve(edge, "ada", "")
+		time.Sleep(learned)
+		n.bytes.Store(0)
+		kill()
+		if time.Sleep(learned); n.bytes.Load() == 0 || n.bytes.Load() > 500 {
+			t.Errorf("the departure has moved %d bytes, want only the edge's counts", n.bytes.Load())
+		}
+	})
+}

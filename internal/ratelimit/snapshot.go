@@ -1,0 +1,85 @@
+package ratelimit
+
+// allNodes selects the counts of every process, in place of the ID of one.
+const allNodes = 0
+
+// countsOf encodes the counters and totals of a process, as far as the other nodes can read them.
+func (l *Limiter) countsOf(node uint64, tell func(message []byte) error) error {
+	if err := l.countersOf(node, tell); err != nil || l.Mixed() {
+		return err
+	}
+	return l.totals.encode(tell, partsOf(node))
+}
+
+func (l *Limiter) countersOf(node uint64, tell func(message []byte) error) error {
+	if l.Mixed() {
+		return l.snapshot(legacy, node, (*counter).fitsLegacy, tell)
+	}
+	return l.snapshot(snapshot, node, func(*counter) bool { return true }, tell)
+}
+
+// snapshot encodes a process's counts in the selected counters, and drops finished counters. Unless the kind is
+// legacy, it begins with the positions and the names of models.
+func (l *Limiter) snapshot(k kind, of uint64, selected func(*counter) bool, tell func(message []byte) error) error {
+	if k != legacy {
+		for _, message := range append(l.positionMessages(), l.modelMessages()...) {
+			if err := tell(message); err != nil {
+				return err
+			}
+		}
+	}
+	wanted := func(node uint64) bool { return of == allNodes || of == node }
+	messages := map[uint64][]byte{}
+	add := func(node uint64, c *counter, t *tally) {
+		if messages[node] == nil {
+			messages[node] = newMessage(k, node)
+		}
+		messages[node] = c.appendTally(messages[node], t)
+	}
+	for i := range l.shards {
+		l.visit(&l.shards[i], func(c *counter) {
+			if !selected(c) {
+				return
+			}
+			counted := c.own.sum > 0 || c.refunded
+			if counted && wanted(l.id) || c.reset != 0 { // any process may have made the reset
+				c.exposed = c.queued
+				add(l.id, c, &c.own)
+			}
+			for j := range c.others {
+				if other := &c.others[j]; other.sum > 0 && wanted(other.node) {
+					add(other.node, c, &other.tally)
+				}
+			}
+		})
+		buffered := 0
+		for _, message := range messages {
+			buffered += len(message)
+		}
+		for node, message := range messages {
+			if len(message) >= maxPiece || buffered >= maxBuffered || i == shards-1 {
+				if err := tell(message); err != nil {
+					return err
+				}
+				delete(messages, node)
+			}
+		}
+	}
+	return nil
+}
+
+// visit calls f for the unfinished counters of a shard, and drops the others.
+func (l *Limiter) visit(s *shard, f func(*counter)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := l.now()
+	for p := range s.pools {
+		for c := s.pools[p].oldest; c != nil; c = c.newer {
+			if c.idle(now) {
+				s.remove(c)
+			} else {
+				f(c)
+			}
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package ratelimit
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/clock"
+)
+
+// A total has a part for each process that has added to it. Once its month is old, each node seals it: it replaces the
+// parts with one sum for each plan.
+//
+// Sums do not record which parts they contain, so they are never added to parts or to other sums. Each is a lower
+// bound of the true total, and the greatest counts. Nodes therefore need not agree on when to seal. Totals are compared
+// as a whole, not plan by plan, because 0.5.0 relays parts under another plan, and those would count under both.
+//
+// Release 0.6.0 would add sums to the parts that it has. So nothing is sealed while the cluster may have such a node,
+// and sums have a kind of message that it rejects.
+
+// sealDelay is how long sealing waits after a part of an old month has arrived. The parts of a total are spread over
+// many messages or backup records, and sealing between two of them would keep only the greater half.
+const sealDelay = 5 * time.Minute
+
+// sealIfDue seals the old months, once an hour.
+func (t *totals) sealIfDue() {
+	now, due := clock.Now(), t.sealAt.Load()
+	if !t.sealing.Load() || now.Unix() < due {
+		return
+	}
+	t.each(func(s *totalShard) {
+		if t.sealAt.Load() != due { // parts have begun to arrive
+			return
+		}
+		maps.DeleteFunc(s.unsent, func(_ partRef, key totalKey) bool { return key.old(now) }) // if the clock has jumped
+		for key, sum := range s.all {
+			if sum.parts != nil && key.old(now) {
+				sum.seal()
+				t.changes.Add(1)
+			}
+		}
+	})
+	t.sealAt.CompareAndSwap(due, now.Add(time.Hour).Unix())
+}
+
+// seal drops the parts, and keeps what reports need of them.
+func (t *total) seal() { t.sums, t.parts = sumByPlan(t.counted()), nil }
+
+// counted returns what reports add up: either the sums or the parts.
+func (t *total) counted() []totalPart {
+	if exceeds(t.parts, t.sums) {
+		return t.parts
+	}
+	return t.sums
+}
+
+// mergeSums takes in a total that was sealed elsewhere or earlier.
+func (t *totals) mergeSums(key totalKey, heard []totalPart) {
+	s := t.shard(key.Account)
+	t.lock(s, clock.Now())
+	defer s.mu.Unlock()
+	sum := s.all[key]
+	if sum == nil {
+		sum = t.create(s, key)
+	}
+	if exceeds(heard, sum.counted()) {
+		sum.sums = heard
+		t.changes.Add(1)
+	}
+}
+
+// exceeds reports whether one version of a total has counted more than another, which may be nil.
+func exceeds(a, b []totalPart) bool { return b == nil || weight(a) > weight(b) }
+
+// weight grows with each of the amounts.
+func weight(parts []totalPart) (sum int64) {
+	for i := range parts {
+		for _, n := range parts[i].fields() {
+			sum += *n
+		}
+	}
+	return sum
+}
+
+// sumByPlan returns the sum of each plan's parts, with their latest terms.
+func sumByPlan(parts []totalPart) (sums []totalPart) {
+	for _, part := range parts {
+		i := slices.IndexFunc(sums, func(sum totalPart) bool { return sum.plan == part.plan })
+		if i < 0 {
+			i, sums = len(sums), append(sums, totalPart{})
+		}
+		if sums[i].add(part.Amounts); part.at >= sums[i].at {
+			sums[i].terms = part.terms
+		}
+	}
+	return sums
+}

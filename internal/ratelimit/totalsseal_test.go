@@ -1,0 +1,188 @@
+package ratelimit
+
+import (
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"go.uber.org/zap"
+
+	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
+)
+
+const untilOld = 64 * 24 * time.Hour
+
+// monthlyReports returns the rows of the first months of virtual time.
+func monthlyReports(l *Limiter) map[string]string {
+	rows := map[string]string{}
+	for month := time.January; month <= time.August; month++ {
+		all, _ := l.Totals("a", time.Now(), Span{Month: time.Date(2000, month, 1, 0, 0, 0, 0, time.UTC)})
+		for _, row := range all {
+			rows[month.String()+row.Consumer] = fmt.Sprintln(row.Plan, row.Limit, row.Start, row.Amounts, row.Plans)
+		}
+	}
+	return rows
+}
+
+func wantReports(t *testing.T, l *Limiter, want map[string]string) {
+	t.Helper()
+	if got := monthlyReports(l); !maps.Equal(want, got) {
+		t.Fatalf("reports on %s (-want +got):\n%s", time.Now(), cmp.Diff(want, got))
+	}
+}
+
+func oldParts(l *Limiter) (n int) {
+	l.totals.each(func(s *totalShard) {
+		for key, sum := range s.all {
+			if key.old(time.Now()) {
+				n += len(sum.parts)
+			}
+		}
+	})
+	return n
+}
+
+func backupOf(l *Limiter) (records [][]byte) {
+	l.Backup(func(record []byte) error {
+		records = append(records, record)
+		return nil
+	})
+	return records
+}
+
+func sealingLimiter() *Limiter {
+	l := New()
+	l.totals.sealing.Store(true)
+	return l
+}
+
+// Sealing changes no report, also with a restored backup, nodes of 0.6.0, or a node that returns within a month. The
+// reference is one process that bills every request, and never seals.
+func TestSealingChangesNoReport(t *testing.T) {
+	t.Parallel()
+	for i := range 6 {
+		random := seedtest.Rand(2, uint64(i))
+		synctest.Test(t, func(t *testing.T) {
+			n, path := newNetwork(t, levelBundles, 10*time.Millisecond), filepath.Join(t.TempDir(), "counts")
+			reference, nodes, upgrade := New(), []*Limiter{New(), New(), New()}, random.IntN(14)
+			var backups [][][]byte
+			for step := range 16 {
+				time.Sleep(time.Duration(10*24+random.IntN(5*24)) * time.Hour)
+				if step == upgrade {
+					n.level.Store(levelSums)
+				}
+				for range 10 {
+					time.Sleep(time.Second)
+					e := quotaEntry(Account{Consumer: strconv.Itoa(random.IntN(3))}, Months())
+					e.Plan, e.Limit = strconv.Itoa(random.IntN(3)), random.IntN(100)
+					var more Amounts
+					*more.fields()[random.IntN(6)] = 1 + random.Int64N(100)
+					nodes[random.IntN(3)].AddTotal(e, more)
+					reference.AddTotal(e, more)
+				}
+				restarted := random.IntN(3)
+				backups = append(backups, backupOf(nodes[restarted]))
+				if err := nodes[restarted].saveTotals(path); err != nil {
+					t.Fatal(err)
+				}
+				nodes[restarted] = New()
+				nodes[restarted].loadTotals(path, zap.NewNop)
+				for _, record := range backups[random.IntN(len(backups))] {
+					if err := nodes[step%3].Restore(record); err != nil {
+						t.Fatal(err)
+					}
+				}
+				// In every other step, one node is away with counts that only it has. An edge without data joins.
+				present, complete := append(slices.Clone(nodes), New()), step%2 == 1
+				if !complete {
+					present[random.IntN(3)] = New()
+				}
+				var kills []func()
+				for i, l := range present {
+					kills = append(kills, n.join(strconv.Itoa(i), l))
+				}
+				time.Sleep(time.Second)
+				for i, kill := range kills {
+					if kill(); complete {
+						wantReports(t, present[i], monthlyReports(reference))
+					}
+				}
+			}
+			if got := oldParts(nodes[1]); got > 0 { // the last restore went to another node
+				t.Errorf("%d parts of old months remain", got)
+			}
+		})
+	}
+}
+
+func TestSealingWaitsForRestore(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		source, l := afterStarts(10), sealingLimiter()
+		time.Sleep(untilOld)
+		for _, record := range backupOf(source) {
+			l.Restore(record)
+			time.Sleep(sealDelay / 2)
+			l.totals.sealIfDue()
+		}
+		time.Sleep(sealDelay)
+		if l.totals.sealIfDue(); oldParts(l) > 0 {
+			t.Error("the restored parts are not sealed")
+		}
+		wantReports(t, l, monthlyReports(source))
+	})
+}
+
+// Release 0.5.0 stores all parts under the latest plan. Sealed or not, its copy does not count a second time.
+func TestSealingWithPlansOfOlderRelease(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l, older := sealingLimiter(), New()
+		billPlan(l, "gold", 50)
+		billPlan(l, "free", 1)
+		want := monthlyReports(l)
+		l.totals.each(func(s *totalShard) {
+			for key, sum := range s.all {
+				for _, part := range sum.parts {
+					part.terms = slices.MaxFunc(sum.parts, byTime).terms
+					older.totals.merge(key, part)
+				}
+			}
+		})
+		for _, sealed := range []bool{false, true} {
+			time.Sleep(untilOld)
+			l.totals.sealIfDue()
+			older.totals.sealing.Store(sealed)
+			older.Backup(l.Restore)
+			wantReports(t, l, want)
+		}
+	})
+}
+
+// A backup can bring sums into a cluster that has nodes of 0.6.0. Those never take them for parts.
+func TestSumsWaitForUpgrade(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		source, a, b, month := sealingLimiter(), New(), New(), Span{Month: time.Now().UTC()}
+		billPlan(source, "gold", 50)
+		time.Sleep(untilOld)
+		source.Backup(a.Restore)
+		n := newNetwork(t, levelBundles, time.Millisecond)
+		n.join("a", a)
+		n.join("b", b)
+		time.Sleep(learned)
+		if a.SendTotals(t.Context(), heirs{b, levelBundles}, "up", "a", month) == nil {
+			t.Error("the older node's report lacks the month without a warning")
+		}
+		wantReports(t, b, nil)
+		n.level.Store(levelSums)
+		time.Sleep(learned)
+		wantReports(t, b, monthlyReports(source))
+	})
+}
