@@ -169,9 +169,18 @@ func (p *totalPart) prefers(heard *totalPart) bool {
 func (t *total) part(id uint64) *totalPart {
 	i, found := slices.BinarySearchFunc(t.parts, id, func(p totalPart, id uint64) int { return cmp.Compare(p.id, id) })
 	if !found {
-		t.parts = slices.Insert(t.parts, i, totalPart{id: id})
+		t.parts = slices.Insert(withRoom(t.parts), i, totalPart{id: id})
 	}
 	return &t.parts[i]
+}
+
+// withRoom makes room for one more element in a list that grows with the starts of nodes. Those lists can be most of
+// the heap, and append would leave up to half of each unused.
+func withRoom[T any](list []T) []T {
+	if len(list) < cap(list) {
+		return list
+	}
+	return append(make([]T, 0, len(list)+len(list)/16+1), list...)
 }
 
 // expired reports whether the total is no longer kept.
