@@ -74,8 +74,16 @@ func (c Claims) Opaque(name string) string {
 	return fmt.Sprint(claim)
 }
 
-// List returns the items of a list claim, the keys of an object, or scopes, for the operator in of conditions.
-func (c Claims) List(name string) (items []string) {
+// List returns what a claim grants: its [Claims.Members], without the keys of an object whose value is false or null.
+func (c Claims) List(name string) []string {
+	object, isObject := c.Lookup(name).(map[string]any)
+	return slices.DeleteFunc(c.Members(name), func(key string) bool {
+		return isObject && (object[key] == nil || object[key] == false)
+	})
+}
+
+// Members returns the items of a list claim, the keys of an object, or scopes, for the operator in of conditions.
+func (c Claims) Members(name string) (items []string) {
 	claim := c.Lookup(name)
 	if text, ok := claim.(string); ok && (name == "scope" || name == "scp") {
 		return strings.Split(text, " ")

@@ -121,6 +121,7 @@ func TestIdentityHeaderSeparator(t *testing.T) {
 	for claim, want := range map[string]string{
 		`["Billing Admins"]`: "Billing Admins", `["Billing", "Admins"]`: "Billing, Admins",
 		`["a", "b,Admins", " Admins", 7]`: "a, 7", `"b,Admins"`: "", `"one"`: "one", `null`: "",
+		`{"admin": false, "editor": {}, "owner": null, "viewer": true}`: "editor, viewer",
 	} {
 		header := http.Header{"X-Claim": {claim}, "X-Groups": {"forged"}}
 		if got := g.Echo(harness.Request{URL: "/a", Header: header}).Headers["X-Groups"]; got != want {

@@ -164,7 +164,7 @@ func (in input) list(key string) []string {
 	name, ofUser := strings.CutPrefix(key, "http.auth.user.")
 	if claims := request.StateOf(in.r).Script.Identity.Claims; claims != nil && ofUser {
 		// unless a key's consumer takes precedence
-		if items := claims.List(name); strings.Join(items, " ") == text || claims.Opaque(name) == text {
+		if items := claims.Members(name); strings.Join(items, " ") == text || claims.Opaque(name) == text {
 			return items
 		}
 	}
