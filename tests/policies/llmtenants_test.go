@@ -136,6 +136,7 @@ func TestLLMCredentials(t *testing.T) {
 		check(
 			model, "?key=key-of-a-page&api-version=1", "Cookie", "Api-Key", "Cf-Access-Jwt-Assertion",
 			"X-Forwarded-Access-Token", "OpenAI-Organization", "OpenAI-Project",
+			"Anthropic-Workspace-Id", "Anthropic-User-Profile-Id",
 		)
 	}
 	g.Service("main", nil, provider.URL)

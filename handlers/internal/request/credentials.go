@@ -20,7 +20,7 @@ type Credentials struct{ Headers, Params []string }
 var (
 	credentialEndings = []string{
 		"authorization", "auth", "key", "token", "jwt", "assertion", "oidc-data", "secret", "password",
-		"openai-organization", "openai-project",
+		"openai-organization", "openai-project", "anthropic-workspace-id", "anthropic-user-profile-id",
 	}
 	otherEndings = []string{"idempotency-key", "cache-key", "pagetoken", "page_token"}
 )
