@@ -17,11 +17,11 @@ var item = methods{
 func getItem(c *call) (*reply, error) { return c.get(c.kind.KeyOf(c.key...)) }
 
 func putItem(c *call) (*reply, error) {
-	obj, err := c.decodeItem()
+	obj, body, err := c.decodeItem()
 	if err != nil {
 		return nil, err
 	}
-	result, err := c.put(obj)
+	result, err := c.putDecoded(obj, body)
 	if err != nil {
 		return nil, err
 	}
@@ -49,15 +49,19 @@ func deleteItem(c *call) (*reply, error) {
 }
 
 // decodeItem decodes the body as the resource at the request's path. For a document, the body is its data.
-func (c *call) decodeItem() (resource.Object, error) {
+// For other kinds, it rejects unknown fields, and also returns the body.
+func (c *call) decodeItem() (obj resource.Object, body []byte, err error) {
 	if c.kind.Scope == resource.InCollection {
-		return c.decodeData(c.kind.KeyOf(c.key...))
+		obj, err = c.decodeData(c.kind.KeyOf(c.key...))
+		return obj, nil, err
 	}
-	obj, err := c.decode()
-	if err != nil {
-		return nil, err
+	if body, err = readBody(c.w, c.r, c.kind); err != nil {
+		return nil, nil, err
 	}
-	return obj, c.adopt(obj)
+	if obj, err = resource.Decode(c.kind, body, resource.Strict); err != nil {
+		return nil, nil, err
+	}
+	return obj, body, c.adopt(obj)
 }
 
 // adopt sets the key of obj from the request's path. It returns an error if a key field in the body contradicts the

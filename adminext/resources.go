@@ -155,15 +155,6 @@ func (c *call) condition(key resource.Key) (state.Condition, error) {
 	})
 }
 
-// decode parses the request body as a resource of c.kind, rejecting unknown fields.
-func (c *call) decode() (resource.Object, error) {
-	body, err := readBody(c.w, c.r, c.kind)
-	if err != nil {
-		return nil, err
-	}
-	return resource.Decode(c.kind, body, resource.Strict)
-}
-
 // objectReply returns a JSON response with obj in its "data" field.
 func (c *call) objectReply(status int, obj resource.Object, warnings lint.Findings) (*reply, error) {
 	data, err := resource.Marshal(obj)

@@ -59,11 +59,15 @@ func (c *call) listReply(status int, namespace string, warnings lint.Findings) (
 
 // putV1 stores the object in the body, and responds with all resources of its kind and namespace.
 func putV1(c *call) (*reply, error) {
-	obj, warnings, err := c.readLenient()
+	body, err := readBody(c.w, c.r, c.kind)
 	if err != nil {
 		return nil, err
 	}
-	result, err := c.put(obj)
+	obj, warnings, err := c.decodeLenient(body)
+	if err != nil {
+		return nil, err
+	}
+	result, err := c.putDecoded(obj, body)
 	if err != nil {
 		return nil, asV1(err, http.StatusBadRequest)
 	}

@@ -23,8 +23,9 @@ var (
 		"Store a value as the message describes.")
 	RevivedCredential = define("revived-credential",
 		"A restore or a resource file brings back a key, token or secret that was deleted, replaced or restricted, "+
-			"perhaps because it had leaked. Or a file lifts the suspension of a consumer.",
-		"Make the same change in the files. If the credential is already back, revoke it again.")
+			"perhaps because it had leaked. Or a file, or a PUT that omits `suspended`, lifts a suspension.",
+		"Make the same change in the files, or state `suspended` in the PUT. "+
+			"If the credential is already back, revoke it again.")
 )
 
 var alreadyExpired = define("already-expired",

@@ -1,0 +1,32 @@
+package adminext
+
+import (
+	"github.com/tidwall/gjson"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// putDecoded is put for a resource that was decoded from body. It warns if the body lifts a consumer's suspension by
+// omission, which the resource no longer shows.
+func (c *call) putDecoded(obj resource.Object, body []byte) (change.Result, error) {
+	var found lint.Findings
+	key, onlyCreates := obj.Key(), c.r.Header.Get("If-None-Match") == "*"
+	if key.Kind == "consumer" && !onlyCreates && !gjson.GetBytes(body, "suspended").IsBool() {
+		stored, _ := c.read(key) // it is new, or put fails too
+		if gjson.GetBytes(stored.Data, "suspended").Bool() {
+			found = append(found, lint.RevivedCredential.At(key, "suspended",
+				"%s: replacing it lifts its suspension; set suspended to true or false", key))
+		}
+	}
+	if err := change.CheckStrict(c.r.Context(), found); err != nil {
+		return change.Result{}, err
+	}
+	result, err := c.put(obj)
+	if err == nil {
+		c.warn(found)
+		result.Warnings = append(result.Warnings, found...)
+	}
+	return result, err
+}
