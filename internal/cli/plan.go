@@ -41,14 +41,46 @@ func (s *session) printPlan(data json.RawMessage) error {
 	return s.printData(objectOf(append(members, member{"findings", findings})))
 }
 
+// masked returns the effects and the JSON of the plan without the values of variables, which the server cannot tell
+// from other values.
+func (p *plan) masked() ([]adminapi.Effect, json.RawMessage, error) {
+	templates := map[resource.Key][]resource.Template{}
+	for _, r := range p.files.Resources {
+		if r.Templates != nil {
+			templates[r.Key()] = r.Templates
+		}
+	}
+	if len(templates) == 0 {
+		return p.effects.Each, p.effects.JSON, nil
+	}
+	effects := slices.Clone(p.effects.Each)
+	for i, e := range effects {
+		key, _ := e.Target()
+		for _, t := range templates[key] {
+			effects[i].Fields = t.Mask(effects[i].Fields)
+		}
+	}
+	members, err := membersOf(p.effects.JSON)
+	for i, m := range members {
+		if m.name == "results" {
+			members[i].value, err = resource.PlainJSON(effects)
+		}
+	}
+	return effects, objectOf(members), err
+}
+
 // showPlan prints a plan for people, or as -o asks for.
 func (s *session) showPlan(cmd *cobra.Command, p *plan) error {
 	defer s.showUnchecked(cmd, p)
+	effects, data, err := p.masked()
+	if err != nil {
+		return err
+	}
 	if s.forPrograms(cmd) {
-		return s.printPlan(p.effects.JSON)
+		return s.printPlan(data)
 	}
 	count := map[string]int{}
-	for _, e := range p.effects.Each {
+	for _, e := range effects {
 		count[e.Action]++
 		if e.Action == adminapi.Created { // they all have the project of the files
 			isProject := func(d resource.Difference) bool { return d.Field == "project" }
@@ -60,7 +92,7 @@ func (s *session) showPlan(cmd *cobra.Command, p *plan) error {
 		_, err := fmt.Fprintf(s.stdout, "nothing to change; %s\n", s.unchanged(len(p.ops), "listed"))
 		return err
 	}
-	_, err := fmt.Fprintf(s.stdout, "%d to create, %d to change, %d to delete; %s\n",
+	_, err = fmt.Fprintf(s.stdout, "%d to create, %d to change, %d to delete; %s\n",
 		count[adminapi.Created], count[adminapi.Changed], count[adminapi.Deleted],
 		s.unchanged(count[adminapi.Unchanged], "listed"))
 	return err

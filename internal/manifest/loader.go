@@ -39,6 +39,7 @@ type loader struct {
 
 	warnings   lint.Findings
 	unexpanded lint.Findings                       // about the resource that is being read
+	templates  []resource.Template                 // of that resource
 	moved      struct{ any, routes, guarded bool } // what has got its namespace from the reader
 }
 
@@ -173,7 +174,7 @@ func (l *loader) item(kind *resource.Kind, node *yaml.Node) {
 	if !ok {
 		return
 	}
-	l.unexpanded = nil
+	l.unexpanded, l.templates = nil, nil
 	if fields, ok = l.expand(kind, node, fields); !ok {
 		return
 	}
@@ -208,6 +209,7 @@ func (l *loader) item(kind *resource.Kind, node *yaml.Node) {
 	l.seen[obj.Key()] = where
 	l.objs = append(l.objs, Resource{
 		Object: obj, Place: where, File: src.path, item: l.items, undecoded: undecoded, edition: l.edition,
+		Templates: l.templates,
 	})
 	l.warnings = append(l.warnings, l.unexpanded.Unique().Of(obj.Key())...)
 	if src.module, ok = obj.(*resource.Module); ok && src.path != "" {

@@ -149,6 +149,8 @@ type Resource struct {
 	Place string
 	// File is the one that payloadFile names, or "".
 	File string
+	// Templates are the fields whose variables a plan must not show.
+	Templates []resource.Template
 
 	item      int     // of those that its file lists, from 0
 	undecoded []byte  // the fields that need [Reader.Env], if there is none

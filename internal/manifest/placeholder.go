@@ -54,6 +54,7 @@ func (l *loader) expand(kind *resource.Kind, node *yaml.Node, fields []member) (
 		if len(l.missing) > missing {
 			unknown = append(unknown, f)
 		}
+		l.noteTemplate(f, fields[i].value, value)
 		fields[i].value = value
 	}
 	return withoutValues(kind, fields, unknown), ok

@@ -1,0 +1,46 @@
+package manifest
+
+import (
+	"bytes"
+	"encoding/json"
+	"regexp"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+var (
+	// variableUse matches a variable in JSON, with or without quotes. One of its groups is the name.
+	variableUse = regexp.MustCompile(`\{"env\.([^"\\{}]*)":null\}|\{env\.([^{}]*)\}`)
+	// plainValue matches booleans, numbers and durations. More digits could be a credential.
+	plainValue = regexp.MustCompile(`^(true|false|-?[\d.]{1,15}|([\d.]+([num]?s|[mhd]))+)$`)
+	// urlTail matches a URL in JSON. Its group is the path and the query.
+	urlTail = regexp.MustCompile(`://[^/?"]*([/?][^"]+)`)
+)
+
+// noteTemplate records a field as it is written, if its variables may have put a credential into it.
+func (l *loader) noteTemplate(f *resource.Field, written, filled json.RawMessage) {
+	switch {
+	case bytes.Equal(written, filled):
+		return
+	case f.Name == "urls":
+		isFilled := func(tail [][]byte) bool { return !bytes.Contains(written, tail[1]) }
+		if !slices.ContainsFunc(urlTail.FindAllSubmatch(filled, -1), isFilled) {
+			return
+		}
+	case f.Type != "json":
+		return
+	}
+	value := variableUse.ReplaceAllFunc(written, func(use []byte) []byte {
+		name := string(variableUse.ReplaceAll(use, []byte("$1$2")))
+		text, _ := l.reader.Env(name)
+		if !l.allows(name) || !plainValue.MatchString(text) {
+			text = "{env." + name + "}"
+		}
+		if unquoted := use[1] == '"'; unquoted {
+			return literal(text)
+		}
+		return []byte(text)
+	})
+	l.templates = append(l.templates, resource.Template{Field: f.Name, Value: value})
+}
