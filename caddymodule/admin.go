@@ -95,7 +95,9 @@ func (a *App) Explain(ctx context.Context, request explain.Request) (*explain.An
 
 // Audit implements [adminext.App].
 func (a *App) Audit(selected func(namespace string) bool) *audit.Report {
-	return check.Audit(a.node.Gateway, selected)
+	report := check.Audit(a.node.Gateway, selected)
+	report.UnreachableSite = handlers.UnreachableSites(a.ctx) != nil
+	return report
 }
 
 // Schedules implements [adminext.App].

@@ -3,6 +3,7 @@ package handlers
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
@@ -20,15 +21,39 @@ var earlyDirectives = map[string]func(site.Rule) bool{
 	"dgate_js": func(rule site.Rule) bool { return rule.Reads&(policyinfo.Client|policyinfo.User) != 0 },
 }
 
-// WarnOfSkippedRules logs the access rules of sites that run too late for dgate_admin or dgate_js. The dgate app calls
-// it when all servers are provisioned.
-func WarnOfSkippedRules(ctx caddy.Context, logger *zap.Logger) {
+func serversOf(ctx caddy.Context) map[string]*caddyhttp.Server {
 	found, _ := ctx.AppIfConfigured("http") // without it, there are no sites
-	app, ok := found.(*caddyhttp.App)
-	if !ok {
-		return
+	if app, ok := found.(*caddyhttp.App); ok {
+		return app.Servers
 	}
-	for _, server := range app.Servers {
+	return nil
+}
+
+// UnreachableSites returns the hosts and addresses of the sites in which no request reaches the directive dgate.
+// All servers must be provisioned.
+func UnreachableSites(ctx caddy.Context) (sites []string) {
+	isGateway := func(h caddyhttp.MiddlewareHandler) bool { return caddy.GetModuleName(h) == "dgate" }
+	for _, server := range serversOf(ctx) {
+		for _, place := range site.Find(server, isGateway) {
+			if place.Unreachable {
+				sites = append(sites, strings.Join(slices.Concat(place.Hosts, server.Listen), " "))
+			}
+		}
+	}
+	return sites
+}
+
+// WarnOfSkippedRules logs the access rules of sites that run too late for dgate_admin or dgate_js, and the
+// [UnreachableSites]. The dgate app calls it when all servers are provisioned.
+func WarnOfSkippedRules(ctx caddy.Context, logger *zap.Logger) {
+	for _, name := range UnreachableSites(ctx) {
+		logger.Warn(
+			"dgate and its guards never run, because a directive such as handle or respond gets every request first: "+
+				"move dgate into that block, or give it its own, as in handle /api/* { dgate }",
+			zap.String("site", name), zap.String("rule", string(lint.UnreachableDirective)),
+		)
+	}
+	for _, server := range serversOf(ctx) {
 		for directive, meant := range earlyDirectives {
 			isDirective := func(h caddyhttp.MiddlewareHandler) bool { return caddy.GetModuleName(h) == directive }
 			for _, place := range site.Find(server, isDirective) {

@@ -48,6 +48,7 @@ func (t Traits) classify(handler Handler) policyinfo.Traits {
 		removed = remover.RemovedHeaders()
 	}
 	server, declares := handler.(interface{ MayServe() bool })
+	responder, responds := handler.(interface{ Serves() bool })
 	return policyinfo.Traits{
 		Guard: t.Guard, Access: t.Access, KeepsRequest: t.KeepsRequest, IdentityHeaders: t.IdentityHeaders,
 		Level: t.Level, RemovedHeaders: removed,
@@ -57,6 +58,7 @@ func (t Traits) classify(handler Handler) policyinfo.Traits {
 		Identifies:   t.Phase == PhaseAuthentication,
 		NeverRejects: t.Guard == NoGuard && !t.Rejects && (t.Phase < PhaseAccess || t.Phase > PhaseValidation),
 		NeverServes:  declares && !server.MayServe(),
+		Serves:       responds && responder.Serves(),
 		Portable:     t.Guard != UnknownGuard && t.KeepsRequest && judges,
 		OwnCounters:  counts && !limit.SharesCounters(),
 		Delivers:     caches || t.Phase == PhaseDelivery && t.Guard == NoGuard,

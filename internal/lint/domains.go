@@ -16,6 +16,10 @@ var (
 	HostInOtherNamespace = define("host-in-other-namespace",
 		"The domains lead a host to another namespace, or to none, so this route or certificate is not used for it.",
 		"Add a domain for the host to this namespace, or raise the `priority` of its domain.")
+	HostTaken = define("host-taken",
+		"After a change of domains, a host that a route lists leads to another namespace, so the route does not get "+
+			"its requests.",
+		"Give the domain other hosts. To hand the host over, remove it from the route, or delete the route.")
 	FirstDomain = define("first-domain",
 		"A namespace without domains serves all hosts. With its first domain, other hosts get 404.",
 		"List all its hosts, or add a domain with the pattern `*` and a lower `priority`.")

@@ -27,9 +27,9 @@ var (
 		"A step such as `mirror` or `llm` sends requests to a service without that service's guards or token limits.",
 		"List those steps beside the step that names the service.")
 	AvoidableGuard = define("avoidable-guard",
-		"A route has no guard but those of its service. They do not run if `fetchUpstream` chooses another service, "+
-			"which may have none.",
-		"Put a guard on the route, or set `denyByDefault`, under which every request must pass one.")
+		"The guards of a route's service do not run if `fetchUpstream` chooses another service, which may lack them.",
+		"Move the guard to the route or the namespace. If each service has its own guards on purpose, ignore this "+
+			"rule for the route.")
 	DenyTurnedOff = define("deny-turned-off",
 		"Without `denyByDefault`, routes that have no guard are served even if they are not public.",
 		"Keep the option, and set `public: true` on the routes that need no guard.")
@@ -52,3 +52,9 @@ var SkippedSiteRule = define("skipped-site-rule",
 		"`abort @outside` does not protect the first two, and turns the cache off for the URLs that it covers.",
 	"Put the rule and the directive in a `route` block, in that order, or use `dgate_ip`. If the rule is not meant "+
 		"for the directive, give them separate `handle` blocks.")
+
+// UnreachableDirective is logged for the sites of a Caddyfile.
+var UnreachableDirective = define("unreachable-directive",
+	"Caddy runs `handle`, `route` and `respond` before `dgate`, wherever they are written. One of them responds to "+
+		"every request of the site, so no route or guard applies.",
+	"Move `dgate` into that block, or give it its own, as in `handle /api/* { dgate }`.")

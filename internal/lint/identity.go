@@ -27,6 +27,20 @@ var (
 		"A module or a `caddy` step runs before a guard. If it responds, the client gets that response without "+
 			"passing the guard. The guards of a service run after all steps of the route.",
 		"Set `strictGuards` on the namespace. If anyone may get the step's responses, set `public: true` on the step.")
+	WithheldResponse = define("withheld-response",
+		"A step sends a successful response before a guard, such as a health check or a login form. `strictGuards` "+
+			"turns that response into 403.",
+		"If anyone may get the response, set `public: true` on the step. Otherwise, move the step after the guard.")
+	ModuleBeforeGuard = define("module-before-guard",
+		"A route's module runs before its service authenticates the client. The module does not see that user, so a "+
+			"check of the plan passes everyone, and its redirects reach clients whom the guard would reject.",
+		"Move the guard to the namespace, or to the route before the module. If the module has to run first, as when "+
+			"it prepares credentials, set `public: true` on its step.")
+	QuotaBeforeAuthentication = define("quota-before-authentication",
+		"A calendar quota or an LLM budget runs before authentication, so it counts by address and bills no consumer. "+
+			"The guards of a service run after all steps of the route.",
+		"Put the guard before the limit, on the namespace or the route. "+
+			"To count by address, set `by: \"{client_ip}\"`.")
 	UnusedAuthenticate = define("unused-authenticate",
 		"A route runs a module that exports `authenticate`, but not that hook. Unlike other hooks, it runs only in "+
 			"the policy `authenticate`, and not with `guard: true`.",

@@ -116,3 +116,37 @@ func TestWarningOfSkippedSiteRules(t *testing.T) {
 		}
 	}
 }
+
+// A site gets the warning exactly if a guarded route is open on it.
+func TestWarningOfUnreachableDirective(t *testing.T) {
+	t.Parallel()
+	const app, static = "handle { reverse_proxy APP };", "handle /static/* { respond file };"
+	sites := map[string]string{
+		"open-handle":  "dgate;" + app,
+		"open-group":   "dgate;" + static + app,
+		"open-matcher": "dgate /api/*;" + app,
+		"open-nested":  "handle /api/* { dgate; respond ok };" + app,
+		"open-route":   "dgate; route { " + static + app + " }",
+
+		"plain":   "dgate; reverse_proxy APP",
+		"static":  "dgate;" + static,
+		"own":     "handle /api/* { dgate };" + app,
+		"inside":  "handle { dgate; reverse_proxy APP }",
+		"ordered": "route { dgate;" + app + " }",
+		"passing": "dgate; handle /api/* { header X-A b };" + app,
+		"login":   "dgate; forward_auth APP { uri /other }",
+	}
+	g := startSites(t, sites)
+	g.Put("route", "api", fields{"paths": []string{"/api/*"}, "use": []fields{{"key-auth": fields{}}}})
+	if err := g.AwaitLog("serving initial configuration"); err != nil {
+		t.Fatal(err)
+	}
+	for name := range sites {
+		warned := regexp.MustCompile(`"` + name + ` .*unreachable-directive`).MatchString(g.Log())
+		open := g.Send("GET /api/a Host="+name).Status != http.StatusUnauthorized
+		if warned != open || open != strings.HasPrefix(name, "open-") {
+			t.Errorf("%s: warned: %t, open: %t", name, warned, open)
+		}
+	}
+	g.WantText("audit", g.CLI("audit"), "unreachable-directive")
+}

@@ -91,8 +91,15 @@ func runExampleOn(t *testing.T, dir string, c *harness.Caddy) *harness.Caddy {
 			t.Errorf("$ %s\n%s\nREADME shows\n%s", step.command, out, step.output)
 		}
 	}
+	if found := misplacedGuard.FindString(c.Log()); found != "" {
+		t.Errorf("the example gets a warning: %s", found)
+	}
 	return c
 }
+
+// misplacedGuard matches the log entries about guards that requests reach late or never.
+var misplacedGuard = regexp.MustCompile(`.*(avoidable-guard|module-before-guard|quota-before-authentication|` +
+	`withheld-response|host-taken|unreachable-directive).*`)
 
 // runBeside runs a further Caddy until the end of the test.
 func runBeside(t *testing.T, c *harness.Caddy, command string) {

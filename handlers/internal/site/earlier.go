@@ -73,3 +73,35 @@ func describesClient(value string) bool {
 		return !keyed && policyinfo.PartsOf(name)&^(policyinfo.URL|policyinfo.Connection) != 0
 	})
 }
+
+// blocks reports whether no request gets through the earlier routes of a position. The last of them leads to the
+// position, so its matchers hold, and its last handler has the earlier routes of the next level.
+func (t tree) blocks(earlier caddyhttp.RouteList) bool {
+	if len(earlier) == 0 {
+		return false
+	}
+	last := len(earlier) - 1
+	own := earlier[last].Handlers
+	_, next := t.enter(own[len(own)-1])
+	return t.endAll(earlier[:last]) || t.blocks(next) || slices.ContainsFunc(own[:len(own)-1], t.ends)
+}
+
+// endAll reports whether the routes respond to every request.
+func (t tree) endAll(routes caddyhttp.RouteList) bool {
+	passable := map[string]bool{} // the groups of handle blocks that a request can leave through an earlier block
+	for _, route := range routes {
+		if !slices.ContainsFunc(route.Handlers, t.ends) {
+			passable[route.Group] = route.Group != ""
+		} else if len(route.MatcherSets) == 0 && !passable[route.Group] {
+			return true
+		}
+	}
+	return false
+}
+
+func (t tree) ends(handler caddyhttp.MiddlewareHandler) bool {
+	if block, ok := handler.(*caddyhttp.Subroute); ok {
+		return t.endAll(block.Routes)
+	}
+	return new(collector).handler(t, handler, nil)
+}

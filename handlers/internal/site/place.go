@@ -20,6 +20,8 @@ type Place struct {
 	Hosts []string
 	// Later has the rules that a request skips if the handler responds to it.
 	Later []Rule
+	// Unreachable is true if earlier directives respond to every request.
+	Unreachable bool
 
 	forwardsAuth bool // an earlier directive may ask another server about the client
 	personalizes bool // an earlier directive changes the request depending on the client
@@ -52,7 +54,7 @@ func Find(server *caddyhttp.Server, selects func(caddyhttp.MiddlewareHandler) bo
 	for _, at := range t.locate(server.Routes, selects) {
 		var later collector
 		later.routes(t, at.later, nil)
-		place := Place{Hosts: at.hosts, Later: later.rules}
+		place := Place{Hosts: at.hosts, Later: later.rules, Unreachable: t.blocks(at.earlier)}
 		place.noteEarlier(t, at.earlier, false)
 		places = append(places, place)
 	}

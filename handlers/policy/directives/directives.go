@@ -15,6 +15,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/caddyconfig"
+	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/caddycompat"
@@ -112,6 +113,18 @@ func (l *Handler) MayServe() bool {
 	return err != nil || slices.Contains(used, "respond")
 }
 
+// Serves reports whether one of the directives is meant to send a successful response.
+func (l *Handler) Serves() bool {
+	tokens, _ := caddyfile.Tokenize([]byte(l.text), "use") // Provision reports the error
+	for d := caddyfile.NewDispenser(tokens); d.Next(); {
+		name, args := d.Val(), d.RemainingArgs()
+		if name == "file_server" || name == "respond" && !slices.ContainsFunc(args, unsuccessful.MatchString) {
+			return true
+		}
+	}
+	return false
+}
+
 // renameGroups gives the route groups in config unique names, which it also returns. Caddy runs one route of each group
 // in a request, and every step and the site would have a group0.
 func renameGroups(config []byte) (renamed []byte, names []string) {
@@ -177,6 +190,8 @@ func adapt(text string) ([]byte, error) {
 var (
 	// groups matches the name that the adapter gives to mutually exclusive routes, such as rewrites.
 	groups = regexp.MustCompile(`(\{"group":")(group\d+)(","handle":\[)`)
+	// unsuccessful matches a status other than 2xx.
+	unsuccessful = regexp.MustCompile(`^[13-5]\d\d$`)
 	// places matches locations in the adapter's errors: the innermost block comes first.
 	places = regexp.MustCompile(`Caddyfile:\d+`)
 	// redirWithoutTarget matches a redir whose only argument Caddy takes for a matcher.

@@ -9,6 +9,8 @@ type Report struct {
 	Endpoints []Endpoint `json:"endpoints"`
 	// Candidate is true during a rehearsal or a canary, whose changes the report does not include.
 	Candidate bool `json:"candidate,omitempty"`
+	// UnreachableSite is true if a site of this node responds before its directive dgate, so that no guard runs there.
+	UnreachableSite bool `json:"unreachableSite,omitempty"`
 }
 
 // Namespace says which hosts lead to a namespace.
@@ -52,8 +54,8 @@ type Endpoint struct {
 	Percent *float64 `json:"percent,omitempty"`
 	// Public is the field of the route.
 	Public bool `json:"public,omitempty"`
-	// Caveat says why one of the guards may not run although its condition holds, and which modules can serve
-	// refused requests.
+	// Caveat says why one of the guards may not run although its condition holds, or runs too late, and which
+	// modules can serve refused requests.
 	Caveat string `json:"caveat,omitempty"`
 	// Denial is set if denyByDefault rejects requests whatever their credentials, or would if the namespace had it.
 	Denial *Denial `json:"denial,omitempty"`

@@ -12,6 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -90,8 +91,11 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 			e.Percent = &share.Percent
 		}
 		e.Access, e.Caveat = c.accessInOrder(p, n.Resource, program)
-		if e.Access == audit.Guarded && c.guardAvoider(p, n.Resource, program) != "" {
-			e.Access = audit.Conditional
+		for _, f := range c.lateGuards(p, n.Resource, program) {
+			e.Caveat = strings.TrimPrefix(e.Caveat+"; "+f.Message, "; ")
+			if e.Access == audit.Guarded && (f.Rule == lint.AvoidableGuard || f.Rule == lint.ModuleBeforeGuard) {
+				e.Access = audit.Conditional
+			}
 		}
 		if e.Access == audit.Unknown && e.Public { // the declaration settles what its steps leave open
 			e.Access = audit.Public

@@ -4,9 +4,6 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
-	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
-	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
@@ -57,34 +54,4 @@ func (c *checker) detourWarning(of resource.Key, steps []resource.Step, ref reso
 			))
 		}
 	}
-}
-
-// guardAvoider returns a module with fetchUpstream if the route relies on the guards of its service or share.
-// They do not run if that hook chooses another service. Otherwise, it returns "".
-func (c classes) guardAvoider(p *router.Route, n *resource.Namespace, program programOf) string {
-	common := p.Steps[:min(len(p.Steps), len(n.Steps())+len(p.Resource.Steps()))]
-	if len(common) == len(p.Steps) || p.NeedsGuard() || c.accessOf(p) != audit.Guarded {
-		return ""
-	}
-	i := slices.IndexFunc(common, func(step resource.Step) bool {
-		return step.Module != "" && has(program(p, step.Module), hook.FetchUpstream)
-	})
-	if i < 0 || c.accessOf(draftRoute(p.Resource, common, false)) == audit.Guarded {
-		return ""
-	}
-	return common[i].Module
-}
-
-// choiceWarnings reports the routes whose guards fetchUpstream can avoid.
-func (c *checker) choiceWarnings() {
-	c.warnOfRoutes(func(d *draft, p *router.Route) (f lint.Finding, found bool) {
-		module := c.exposure.guardAvoider(p, d.res, c.exposure.programs.after)
-		if module == "" || p.Resource.Public {
-			return f, false
-		}
-		return lint.AvoidableGuard.At(p.Resource.Key(), "use",
-			"route %s: the guards of service %s do not run if fetchUpstream of module %s chooses another "+
-				"service: put a guard on the route, or set denyByDefault",
-			p.Resource.Name, p.Resource.Service, module), true
-	})
 }

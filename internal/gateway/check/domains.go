@@ -3,6 +3,8 @@ package check
 import (
 	"fmt"
 	"slices"
+	"strings"
+	"sync"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
@@ -11,9 +13,9 @@ import (
 )
 
 // hostWarnings reports the names in the hosts of routes that the domains do not lead to the route's namespace. A
-// namespace without domains may be selected by a site, and changes of domains are left to the next check.
+// namespace without domains may be selected by a site, and changes of domains are left to takenHostWarnings.
 func (c *checker) hostWarnings() {
-	if slices.ContainsFunc(c.changes, func(ch change.Change) bool { return ch.Target().Kind == "domain" }) {
+	if c.changesDomains() {
 		return
 	}
 	for _, ch := range c.changes {
@@ -41,6 +43,71 @@ func (c *checker) hostWarnings() {
 			}
 		}
 	}
+}
+
+func (c *checker) changesDomains() bool {
+	return slices.ContainsFunc(c.changes, func(ch change.Change) bool { return ch.Target().Kind == "domain" })
+}
+
+// domainsAfter returns the domains as the changes leave them.
+func (c *checker) domainsAfter() *router.Domains {
+	all := map[resource.Key]*router.Domain{}
+	for _, d := range slices.Concat(c.table.Domains.Ranked, c.table.Domains.Ported) {
+		all[d.Resource.Key()] = d
+	}
+	for _, ch := range c.changes {
+		delete(all, ch.Target())
+		if d, ok := ch.Object.(*resource.Domain); ok {
+			all[d.Key()] = router.ParseDomain(d)
+		}
+	}
+	after, _ := router.NewDomains(all) // validation reports the error
+	return after
+}
+
+// takenHostWarnings reports the names in the hosts of routes that lead to another namespace after a change of domains.
+func (c *checker) takenHostWarnings() {
+	if !c.changesDomains() {
+		return
+	}
+	var found lint.Findings
+	after, confined := sync.OnceValue(c.domainsAfter), c.confined()
+	examine := func(route *resource.Route, isNew bool) {
+		for _, host := range route.HostPatterns() {
+			d := after().Find(host.Text)
+			if host.Form != resource.HostExact || d == nil || d.Resource.Namespace == route.Namespace {
+				continue
+			}
+			before := c.table.NamespaceOf(host.Text, !c.options.NoDefault)
+			wasServed := before != nil && before.Resource.Name == route.Namespace
+			switch {
+			case !wasServed && !isNew, leadsByPort(after(), host.Text, route.Namespace):
+			case confined:
+				found.Add(lint.HostTaken, "", "a domain takes a host from a route of another namespace")
+			default:
+				found = append(found, lint.HostTaken.At(d.Resource.Key(), "patterns",
+					"%s takes host %s from %s", d.Resource.Key(), host.Text, route.Key()))
+			}
+		}
+	}
+	stored := map[resource.Key]*resource.Route{}
+	for _, n := range c.table.Namespaces {
+		for _, p := range n.Routes {
+			stored[p.Resource.Key()] = p.Resource
+		}
+	}
+	for _, ch := range c.changes {
+		if route, ok := ch.Object.(*resource.Route); ok && c.valid(route) {
+			old := stored[route.Key()]
+			examine(route, old == nil || !slices.Equal(old.Hosts, route.Hosts))
+		}
+		delete(stored, ch.Target())
+	}
+	for _, route := range stored {
+		examine(route, false)
+	}
+	slices.SortFunc(found, func(a, b lint.Finding) int { return strings.Compare(a.Message, b.Message) })
+	c.warn(found.Unique().Few()...)
 }
 
 // leadsByPort reports whether the domains of any port lead a host to a namespace.

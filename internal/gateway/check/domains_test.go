@@ -2,6 +2,7 @@ package check
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -141,6 +142,32 @@ func TestHostWarnings(t *testing.T) {
 		"domain new new.test;" + route:  "",
 	} {
 		if got := strings.Join(checkWarnings(t, g, w, gatewaytest.ParseChanges(changes)...), "\n"); got != want {
+			t.Errorf("%s: got %q, want %q", changes, got, want)
+		}
+	}
+}
+
+func TestTakenHostWarnings(t *testing.T) {
+	g, w := following(t, 0)
+	gatewaytest.Apply(t, w, gatewaytest.ParseChanges(
+		"namespace b; domain b/old old.test; route docs GET /d @docs.test; route lost GET /l @old.test",
+	)...)
+	const taken = "domain b/d takes host docs.test from route default/docs"
+	for changes, want := range map[string]string{
+		"domain b/d docs.test": taken,
+		"domain b/d *.test":    taken,
+		"domain b/d blog.test": "",
+		"domain d docs.test":   "",
+
+		"domain b/d docs.test; -route docs; route b/docs GET /d @docs.test": "",
+		"domain b/d docs.test; route docs GET /d @other.test":               "",
+
+		"domain b/d n.test; route n GET /n @n.test": "domain b/d takes host n.test from route default/n",
+	} {
+		got := slices.DeleteFunc(checkWarnings(t, g, w, gatewaytest.ParseChanges(changes)...), func(m string) bool {
+			return !strings.Contains(m, "takes host")
+		})
+		if strings.Join(got, "\n") != want {
 			t.Errorf("%s: got %q, want %q", changes, got, want)
 		}
 	}

@@ -59,10 +59,8 @@ type habits struct {
 	report    func(rule lint.Rule, at ast.Node, warning string)
 }
 
-// findHabits reports the tests that cannot work, if node defines a hook.
-func findHabits(node any, standard bool, report func(lint.Rule, ast.Node, string)) {
-	var name unistring.String
-	var definition ast.Node
+// definitionOf returns the function or variable that node declares, if any.
+func definitionOf(node any) (name unistring.String, definition ast.Node) {
 	switch n := node.(type) {
 	case *ast.FunctionDeclaration:
 		if n.Function.Name != nil {
@@ -73,6 +71,12 @@ func findHabits(node any, standard bool, report func(lint.Rule, ast.Node, string
 			name, definition = id.Name, n.Initializer
 		}
 	}
+	return name, definition
+}
+
+// findHabits reports the tests that cannot work, if node defines a hook.
+func findHabits(node any, standard bool, report func(lint.Rule, ast.Node, string)) {
+	name, definition := definitionOf(node)
 	parts := []part{ctxPart}
 	switch name {
 	case "responseModifier":

@@ -21,6 +21,8 @@ type Findings struct {
 	// Patterns holds warnings about regular expressions, Cloudflare Workers features and [habits]. Each warning
 	// includes its source position.
 	Patterns lint.Findings
+	// ContentHooks names the hooks that return a successful response, which is a bug if they run before a guard.
+	ContentHooks []string
 }
 
 // Lint returns the findings for all of src. It also checks the exports that tree shaking removed from p, because other
@@ -63,6 +65,9 @@ func (t *tree) lint(entry Source, o Options) (found Findings) {
 	walk(t.Program, func(node any) {
 		g.collect(node)
 		findHabits(node, entry.StandardObjects, add)
+		if hook, ok := contentHook(node); ok {
+			found.ContentHooks = append(found.ContentHooks, hook)
+		}
 		rule, warning := lint.WorkersDifference, cmp.Or(workersWarning(node), worker.warning(node))
 		if w, ok := constantPattern(node); ok {
 			rule, warning = lint.RegexpSyntax, regex.Warning(w)

@@ -28,6 +28,8 @@ type Traits struct {
 	NeverRejects bool
 	// NeverServes is true if a step that may be a guard is known to end requests only with errors and redirects.
 	NeverServes bool
+	// Serves is true if the step is known to send a successful response to some requests.
+	Serves bool
 	// Portable is true if the step can judge a copy of another route's request.
 	Portable bool
 	// OwnCounters is true if equal steps of different resources count separately, so that one cannot replace the other.

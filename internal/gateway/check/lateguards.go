@@ -1,0 +1,133 @@
+package check
+
+import (
+	"slices"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/hook"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+	"github.com/dgate-io/caddy-dgate/internal/when"
+)
+
+// lateGuards returns what goes wrong because a guard of a route runs after another step. Warnings and the audit both
+// report it, so the messages do not name the route.
+func (c classes) lateGuards(p *router.Route, n *resource.Namespace, program programOf) lint.Findings {
+	found := append(c.serviceGuards(p, n, program), c.anonymousQuota(p)...)
+	if n.StrictGuards {
+		found = append(found, c.withheldResponses(p, program)...)
+	}
+	return found
+}
+
+// lateGuardWarnings reports the lateGuards of the affected routes.
+func (c *checker) lateGuardWarnings() {
+	if len(c.errs) > 0 {
+		return
+	}
+	var found lint.Findings
+	for _, d := range c.exposure.drafts() {
+		for _, p := range d.ways(d.affected()) {
+			key := p.Resource.Key()
+			for _, f := range c.exposure.lateGuards(p, d.res, c.exposure.programs.after) {
+				if f.Rule != lint.AvoidableGuard || !p.Resource.Public {
+					found = append(found, f.Rule.At(key, "use", "route %s: %s", key.Name, f.Message))
+				}
+			}
+		}
+	}
+	c.warn(found.Few()...)
+}
+
+// serviceGuards reports the modules that get around a guard of the route's service or share. Those guards run after
+// all steps of the route, an order that the user has not chosen.
+func (c classes) serviceGuards(p *router.Route, n *resource.Namespace, program programOf) (found lint.Findings) {
+	common := p.Steps[:min(len(p.Steps), len(n.Steps())+len(p.Resource.Steps()))]
+	for _, late := range p.Steps[len(common):] {
+		guard := asGuard(late)
+		traits := c.traitsOf(guard).Declared(late.Guard)
+		repeated := slices.ContainsFunc(common, func(step resource.Step) bool { return asGuard(step) == guard })
+		if repeated || !traits.Admits && traits.Guard != policyinfo.PartialGuard {
+			continue
+		}
+		for i, step := range common {
+			if step.Module == "" {
+				continue
+			}
+			// Without strictGuards, the rule early-response covers the module.
+			suspect := n.StrictGuards && traits.Identifies && i >= len(n.Steps()) && !step.Public
+			switch prog := program(p, step.Module); {
+			case has(prog, hook.FetchUpstream):
+				found.Add(lint.AvoidableGuard, "",
+					"%s of service %s does not run if fetchUpstream of module %s chooses another service: "+
+						"move the guard to the route or the namespace", guard, p.Resource.Service, step.Module)
+			case suspect && has(prog, hook.RequestModifier) && !prog.OnlyEditsHeaders():
+				found.Add(lint.ModuleBeforeGuard, "",
+					"module %s runs before %s of service %s, so it also acts on clients whom that guard rejects: "+
+						"move the guard before the module, on the route or the namespace",
+					step.Module, guard, p.Resource.Service)
+			}
+		}
+	}
+	return found
+}
+
+// anonymousQuota reports a quota of each user that precedes all authentication.
+func (c classes) anonymousQuota(p *router.Route) (found lint.Findings) {
+	login := slices.IndexFunc(p.Steps, func(step resource.Step) bool { return c.traitsOf(asGuard(step)).Identifies })
+	if login > 0 && slices.ContainsFunc(p.Steps[:login], c.isUserQuota) {
+		found.Add(lint.QuotaBeforeAuthentication, "",
+			"rate-limit runs before %s, so it counts by address and bills no consumer: "+
+				`move the guard before it, on the route or the namespace, or set by: "{client_ip}"`,
+			asGuard(p.Steps[login]))
+	}
+	return found
+}
+
+// isUserQuota reports whether a step is a quota or a budget that counts users by default. A limit with by or plans is
+// left to the rule step-before-authentication, and one with a sliding window may be there to protect the login.
+func (c classes) isUserQuota(step resource.Step) bool {
+	options := gjson.Parse(step.OptionsText())
+	if step.Policy != "rate-limit" || options.Get("by").Str != "" || options.Get("plans").IsObject() {
+		return false
+	}
+	calendar := slices.Contains([]string{"day", "week", "month"}, options.Get("window").Str)
+	return calendar || c.traitsOf(asGuard(step)).NeedsUsage
+}
+
+// withheldResponses reports the steps whose content strictGuards rejects.
+func (c classes) withheldResponses(p *router.Route, program programOf) (found lint.Findings) {
+	guard := c.orderOf(p, true, program).required
+	for _, step := range p.Steps[:max(guard, 0)] {
+		if !step.Public && c.serves(p, step, program) {
+			found.Add(lint.WithheldResponse, "",
+				"%s responds before a later %s, which strictGuards turns into 403: "+
+					"set public: true on the step if anyone may get its response, or move it after the guard",
+				asGuard(step), asGuard(p.Steps[guard]))
+		}
+	}
+	return found
+}
+
+// serves reports whether a step is known to respond to some requests with content. A requestHandler that responds to
+// all of them is left to checkResponders.
+func (c classes) serves(p *router.Route, step resource.Step, program programOf) bool {
+	if reads := when.Reads(step.When); reads.May(policyinfo.Method) && !reads.May(policyinfo.Path) {
+		return false // probably for CORS preflight requests, which pass
+	}
+	return c.traitsOf(asGuard(step)).Serves || slices.ContainsFunc(step.Modules(), func(m resource.StepModule) bool {
+		switch prog := program(p, m.Name); {
+		case prog == nil:
+			return false
+		case m.Authenticates:
+			return slices.Contains(prog.Findings.ContentHooks, "authenticate")
+		case prog.Has(hook.RequestHandler):
+			return step.When != ""
+		default:
+			return slices.Contains(prog.Findings.ContentHooks, "requestModifier")
+		}
+	})
+}

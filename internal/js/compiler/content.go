@@ -1,0 +1,57 @@
+package compiler
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dop251/goja/ast"
+)
+
+// contentHook returns the name of the hook that node defines, if that hook can run before a guard and returns a
+// successful response with a body. It does not follow variables or calls, because a false alarm stops a deployment.
+func contentHook(node any) (hook string, found bool) {
+	name, definition := definitionOf(node)
+	if name != "authenticate" && name != "requestModifier" {
+		return "", false
+	}
+	visitor(func(node any) {
+		switch n := node.(type) {
+		case *ast.ReturnStatement:
+			found = found || isContent(n.Argument)
+		case *ast.ExpressionBody:
+			found = found || isContent(n.Expression)
+		}
+	}).node(definition)
+	return name.String(), found
+}
+
+func isContent(e ast.Expression) bool {
+	switch e := e.(type) {
+	case *ast.ConditionalExpression:
+		return isContent(e.Consequent) || isContent(e.Alternate)
+	case *ast.NewExpression:
+		return isNamed(e.Callee, "Response") && describesContent(e.ArgumentList)
+	case *ast.CallExpression:
+		dot, ok := e.Callee.(*ast.DotExpression)
+		return ok && isNamed(dot.Left, "Response") && dot.Identifier.Name == "json" && describesContent(e.ArgumentList)
+	}
+	return false
+}
+
+// describesContent reports whether the arguments of a Response certainly give it a body and a 2xx status.
+func describesContent(args []ast.Expression) bool {
+	if len(args) < 2 {
+		return len(args) == 1
+	}
+	_, empty := args[0].(*ast.NullLiteral) // as for a CORS preflight
+	options, ok := args[1].(*ast.ObjectLiteral)
+	return ok && !empty && !slices.ContainsFunc(options.Value, func(property ast.Property) bool {
+		keyed, ok := property.(*ast.PropertyKeyed)
+		if !ok {
+			return true
+		}
+		status, ok := keyed.Value.(*ast.NumberLiteral)
+		succeeds := ok && strings.HasPrefix(status.Literal, "2")
+		return keyName(keyed.Key) == "status" && !succeeds
+	})
+}
