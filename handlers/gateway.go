@@ -105,6 +105,7 @@ func (h *Gateway) Provision(ctx caddy.Context) error {
 	h.headers = h.app.GlobalHeaderList()
 	h.closing, h.place = serverClosing(ctx), site.Of(ctx, h)
 	h.app.PrepareServer(ctx)
+	request.PrepareBodyIdle(ctx)
 	if h.ByPort {
 		recordSocketAddrs(ctx)
 	}

@@ -50,6 +50,7 @@ func (h *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 		}
 		return h.fallThroughVerified(&route, out, r, next)
 	}
+	route.state.LimitBodyIdle(r)
 	upload := request.GuardUpload(w, r, route.scripted())
 	if upload != nil {
 		out.ResponseWriter = upload

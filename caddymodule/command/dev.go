@@ -176,8 +176,6 @@ func (d *dev) config() ([]byte, error) {
 			"http": object{"grace_period": "1s", "servers": object{"dev": object{
 				"listen": []string{d.site}, "automatic_https": object{"disable": true}, "logs": object{},
 				"routes": []object{{"handle": []object{{"handler": "dgate"}}}},
-
-				"read_idle_timeout": "-1s", // as in the Caddyfile of init
 			}}},
 		},
 	})

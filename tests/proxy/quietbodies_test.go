@@ -2,12 +2,14 @@ package proxy
 
 import (
 	"context"
+	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
@@ -83,16 +85,36 @@ func TestQuietBodyNamesCaddysOption(t *testing.T) {
 	}
 }
 
-func TestNewProjectsAllowQuietBodies(t *testing.T) {
+func TestRefusedUploadHoldsNoConnection(t *testing.T) {
 	t.Parallel()
-	c := harness.New(t, fixture.Caddyfile)
-	for _, dir := range []string{
-		"caddymodule/command/template", "deploy/compose/single", "deploy/compose/cluster",
-	} {
-		file, _ := filepath.Abs(filepath.Join("../..", dir, "Caddyfile"))
-		out, err := c.Command(t.Context(), "caddy", "adapt", "--config", file).CombinedOutput()
-		if err != nil || !strings.Contains(string(out), `"read_idle_timeout":-`) {
-			t.Errorf("%s: %v\n%s", dir, err, out)
+	var conns []net.Conn
+	for _, option := range []string{"", "servers {\ntimeouts {\nread_body_idle -1s\n}\n}\n"} {
+		g := fixture.Start(t, strings.Replace(fixture.Caddyfile, "grace_period", option+"grace_period", 1))
+		g.Service("up", nil, harness.NewUpstream(t, "up", harness.HTTP).URL)
+		g.Route("key", "up", "", fields{"use": []any{fixture.With("key-auth", fields{})}})
+		g.Route(
+			"page",
+			"up",
+			"",
+			fields{"use": []any{fields{"caddy": "respond " + strings.Repeat("x", 3000) + " 403"}}},
+		)
+		for _, path := range []string{"/key", "/page", "/unknown"} {
+			for _, body := range []string{"Content-Length: 100\r\n\r\n{", "Transfer-Encoding: chunked\r\n\r\n"} {
+				conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", strings.TrimPrefix(g.Site, "http://"))
+				if err != nil {
+					t.Fatal(err)
+				}
+				t.Cleanup(func() { conn.Close() })
+				fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: %s\r\n%s", path, conn.RemoteAddr(), body)
+				conns = append(conns, conn)
+			}
+		}
+	}
+	deadline := time.Now().Add(45 * time.Second) // before Caddy's default
+	for i, conn := range conns {
+		_ = conn.SetReadDeadline(deadline)
+		if got, err := io.ReadAll(conn); err != nil || !strings.HasPrefix(string(got), "HTTP/1.1 40") {
+			t.Errorf("connection %d: %.40q, %v", i, got, err)
 		}
 	}
 }

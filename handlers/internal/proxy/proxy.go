@@ -18,6 +18,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/caddycompat"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/egress"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
@@ -71,7 +72,9 @@ func New(ctx caddy.Context, guard egress.Guard) (*Proxy, error) {
 
 // Forward implements [upstream.Forwarder].
 func (p *Proxy) Forward(w http.ResponseWriter, r *http.Request) error {
-	if service := upstream.ExchangeFrom(r.Context()).Proxied(); service != nil {
+	x := upstream.ExchangeFrom(r.Context())
+	defer request.LiftBodyIdle(r, x.Service.StallLimit() > 0)()
+	if service := x.Proxied(); service != nil {
 		return p.with(service, func(s *serviceProxy) error { return s.serve(p.fastPath, w, r) })
 	}
 	c := newCall(p.transports, w, r)

@@ -89,14 +89,18 @@ func LogOfflineError(log *zap.Logger, err error) {
 	log.Debug("responded with "+strconv.Itoa(status), zap.Error(errors.New(reason)))
 }
 
+func hasErrorRoutes(r *http.Request) bool {
+	server, ok := r.Context().Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
+	return ok && server.Errors != nil && len(server.Errors.Routes) > 0
+}
+
 // LogHandledError logs a 5xx error on a server with handle_errors routes, where Caddy logs it only at level DEBUG.
 func LogHandledError(log *zap.Logger, r *http.Request, state *State, err error) {
 	se, ok := errors.AsType[*httpmsg.StatusError](err)
 	if !ok || se.Logged || se.Status < http.StatusInternalServerError {
 		return
 	}
-	server, ok := r.Context().Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
-	if !ok || server.Errors == nil || len(server.Errors.Routes) == 0 {
+	if !hasErrorRoutes(r) {
 		return
 	}
 	log.Error(

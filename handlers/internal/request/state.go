@@ -33,6 +33,7 @@ type State struct {
 
 	Result  tail.Outcome // of the whole request, once it has ended
 	Limited bool         // whether the last rate limit has rejected the request
+	idle    idleSetting  // see LimitBodyIdle
 	Index   uint16       // of Step in the chain
 	Chain   *Chain       // the one that is running, or nil
 	Counted *Counted     // by the rate limits that the request has passed

@@ -206,7 +206,7 @@ func (x *Exchange) prepare(w http.ResponseWriter, r *http.Request) (_ *http.Requ
 	}
 	hasBody := r.Body != nil && r.Body != http.NoBody && r.ContentLength != 0
 	if hasBody && r.Method != http.MethodConnect && !x.Service.replayed {
-		x.timeouts.upload = &upload{ReadCloser: r.Body, w: w, left: r.ContentLength, limit: x.Service.stallLimit()}
+		x.timeouts.upload = &upload{ReadCloser: r.Body, w: w, left: r.ContentLength, limit: x.Service.StallLimit()}
 		r.Body = x.timeouts.upload
 	}
 	return r, nil

@@ -32,7 +32,7 @@ var errBodyConsumed = errors.New("cannot retry: the request body has been sent")
 //
 //  1. request.Upload, for HTTP/1 clients, keeps net/http from discarding unread bytes when the response begins early.
 //     If it must, it closes the client's connection after the response.
-//  2. [upload] times each read from the client. A pause as long as [Service.stallLimit] ends the request with 504
+//  2. [upload] times each read from the client. A pause as long as [Service.StallLimit] ends the request with 504
 //     (counted as 408), a body over its size limit with 413, and a broken one with 400. These are the client's
 //     failures: they are not retried, and do not count against the upstream. Once the response header has arrived, the
 //     client may pause for as long as it likes.

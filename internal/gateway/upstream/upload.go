@@ -197,9 +197,9 @@ func (p progress) after(t time.Time) time.Time {
 	return t
 }
 
-// stallLimit is how long an upload to the service may pause, or 0 for no limit. It is requestTimeout, or the
+// StallLimit is how long an upload to the service may pause, or 0 for no limit. It is requestTimeout, or the
 // transport's response_header_timeout if that is set, and at most totalTimeout.
-func (s *Service) stallLimit() time.Duration {
+func (s *Service) StallLimit() time.Duration {
 	limit := s.Resource.RequestTimeout
 	if own := s.settings.Transport.ResponseHeaderTimeout; own != nil {
 		limit = *own
