@@ -144,6 +144,7 @@ func (t *contacts) forget(id string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.byID, id)
+	t.addresses.Forget(raft.ServerID(id))
 }
 
 // problems returns the non-empty [contact.problem] values, by server ID.

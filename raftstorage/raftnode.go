@@ -118,6 +118,7 @@ func (s *store) startMember(c *Cluster, p place) (_ *raftNode, err error) {
 	if m.networked {
 		m.loop(m.logLeaderChanges)
 		m.loop(m.nudge)
+		m.loop(m.forgetDeparted)
 	}
 	if m.networked && !s.cfg.manual {
 		m.loop(s.membership.maintainMembership)

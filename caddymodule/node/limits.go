@@ -72,7 +72,8 @@ type limitPeers struct {
 // Tell sends counts to another node.
 func (p limitPeers) Tell(ctx context.Context, to string, message []byte) error {
 	err := p.others.Tell(ctx, to, message)
-	if errors.Is(ctx.Err(), context.Canceled) { // one of the two nodes is leaving
+	left := err != nil && !slices.Contains(p.Others(), to)
+	if left || errors.Is(ctx.Err(), context.Canceled) { // one of the two nodes is leaving
 		return err
 	}
 	name, failing := p.failing.Load(to)

@@ -112,6 +112,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 		Exiting: caddy.Exiting,
 		Told: map[string]func(string, []byte) error{
 			limitsSubject:    n.Limiter.Hear,
+			statsSubject:     n.takeStats,
 			candidateSubject: n.peerCounts.receive,
 			tailSubject:      func(from string, message []byte) error { return n.Gateway.Tail.Hear(from, message) },
 		},

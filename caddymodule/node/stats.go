@@ -4,12 +4,16 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"iter"
 	"maps"
 	"path/filepath"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/caddyserver/caddy/v2"
+	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/handlers/policy/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/event"
@@ -28,7 +32,37 @@ func (n *Node) startStats(ctx context.Context) {
 		path = filepath.Join(n.key.Dir, "statistics")
 	}
 	run := n.Gateway.Traffic.Start(path, n.logger)
-	n.background.Go(func() { run(ctx) })
+	n.background.Go(func() {
+		run(ctx)
+		if c := n.settings.Load().Cluster; c != nil && c.LeaveOnExit && caddy.Exiting() {
+			self := n.Store.Status()
+			if err := n.Gateway.Traffic.HandOver(self.ID, self.Name, path, n.sendStats); err != nil {
+				n.logger().Warn("failed to hand this node's request statistics to another node", zap.Error(err))
+			}
+		}
+	})
+}
+
+// sendStats offers the statistics to the other nodes until one takes them. The oldest members come first, which are
+// usually voters. A timeout ends the search, because that node may have taken them.
+func (n *Node) sendStats(message []byte) error {
+	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
+	defer cancel()
+	err := errors.New("there is no other node")
+	for _, id := range n.Store.Others() {
+		if err = n.Store.Tell(ctx, id, statsSubject, message); err == nil || ctx.Err() != nil {
+			break
+		}
+	}
+	return err
+}
+
+// takeStats receives the statistics of a node that has left.
+func (n *Node) takeStats(_ string, message []byte) error {
+	if !n.Open() || caddy.Exiting() {
+		return errors.New("the node is starting or stopping")
+	}
+	return n.Gateway.Traffic.TakeOver(message)
 }
 
 // serveStats responds to another node's query for this node's traffic statistics.

@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptrace"
@@ -24,6 +25,15 @@ type link struct {
 	ready chan struct{} // closed when conn and err are set
 	conn  *http.ClientConn
 	err   error
+}
+
+func (l *link) closed() bool {
+	select {
+	case <-l.ready:
+		return l.err != nil || l.conn.Err() != nil
+	default:
+		return false
+	}
 }
 
 func newClient(p *Port) *client {
@@ -95,6 +105,8 @@ func (c *client) link(address string) *link {
 	if l := c.conns[address]; l != nil {
 		return l
 	}
+	// No request will find out that the connection to a node that has left is closed, and its buffers are large.
+	maps.DeleteFunc(c.conns, func(_ string, l *link) bool { return l.closed() })
 	l := &link{ready: make(chan struct{})}
 	if !c.port.start(func() { c.open(address, l) }) {
 		l.err = &Error{Address: address, Err: net.ErrClosed}

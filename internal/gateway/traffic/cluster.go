@@ -331,7 +331,9 @@ func (r *Reporter) Failures(ctx context.Context, q Query) Failures {
 	var omitted int
 	for _, n := range p.ask(ctx, topicFailures, q) {
 		for _, e := range n.Failures {
-			e.Node = n.id
+			if e.NodeName == "" { // otherwise, it is from a node that has left
+				e.Node = n.id
+			}
 			events = append(events, e)
 		}
 		omitted += n.More

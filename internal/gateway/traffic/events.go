@@ -124,7 +124,8 @@ func (p *poll) collect(ctx context.Context, t topic, q Query) (all nodeResponse)
 func (r *Reporter) NodeNamer() func([]tail.Event) {
 	names := map[string]string{}
 	return func(events []tail.Event) {
-		if len(r.Cluster.Others()) == 0 {
+		takenOver := slices.ContainsFunc(events, func(e tail.Event) bool { return e.NodeName != "" })
+		if !takenOver && len(r.Cluster.Others()) == 0 {
 			return
 		}
 		for i := range events {
@@ -132,7 +133,7 @@ func (r *Reporter) NodeNamer() func([]tail.Event) {
 			if names[id] == "" {
 				names[id] = r.Cluster.NameOf(id)
 			}
-			events[i].NodeName = names[id]
+			events[i].NodeName = cmp.Or(events[i].NodeName, names[id])
 		}
 	}
 }

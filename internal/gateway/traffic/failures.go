@@ -209,6 +209,8 @@ func (l *failureLog) list(selected func(*tail.Event) bool) (events []tail.Event)
 	return events
 }
 
+func (l *failureLog) all() []tail.Event { return l.list(func(*tail.Event) bool { return true }) }
+
 func byEnd(a, b tail.Event) int { return a.End().Compare(b.End()) }
 
 // version increases with each entry.

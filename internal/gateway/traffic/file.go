@@ -43,7 +43,7 @@ var errDamaged = errors.New("the file is damaged, or has the format of another r
 
 // encode writes the file format.
 func (r *Recorder) encode(to io.Writer) error {
-	header := fileHeader{Failures: r.failures.list(func(*tail.Event) bool { return true }), Keys: r.keys.list()}
+	header := fileHeader{Failures: r.failures.all(), Keys: r.keys.list()}
 	header.Events, header.Runs = r.Events.Events(), r.Events.Runs(event.MaxRuns)
 	var frames []frame
 	r.mu.Lock()
@@ -102,9 +102,7 @@ func (r *Recorder) decode(file io.ReaderAt, size int64) error {
 		}
 	}
 	r.Events.Restore(header.Events, header.Runs)
-	for _, key := range header.Keys {
-		r.KeyUsed(key.ID, key.Used)
-	}
+	r.addKeys(header.Keys)
 	for i := range header.Failures {
 		r.failures.add(&header.Failures[i])
 	}

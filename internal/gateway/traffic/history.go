@@ -109,15 +109,17 @@ func (h *history) replace(first, end int, with ...frame) {
 }
 
 // commit adds the records that were written to h.out at a time.
-func (h *history) commit(at int64) {
-	f := frame{floor(at, tick), tick, h.out.finish()}
+func (h *history) commit(at int64) { h.insert(frame{floor(at, tick), tick, h.out.finish()}) }
+
+// insert merges a frame with those that it overlaps. Of two such frames, the wider one contains the other.
+func (h *history) insert(f frame) {
 	if len(f.Data) == 0 {
 		return
 	}
 	first, end := h.span(f.Start, f.end())
 	if first < end {
-		old := h.frames[first]
-		f = frame{old.Start, old.Width, h.out.merge([]frame{old, f})}
+		old, data := h.frames[first], h.out.merge(append([]frame{f}, h.frames[first:end]...))
+		f = frame{min(old.Start, f.Start), max(old.Width, f.Width), data}
 	}
 	h.replace(first, end, f)
 }

@@ -58,6 +58,15 @@ func (r *Recorder) KeyUsed(id uint64, at int64) {
 	}
 }
 
+// addKeys records the uses that are later than the known ones.
+func (r *Recorder) addKeys(keys []keyTime) {
+	for _, key := range keys {
+		if key.Used > r.keys.find([]uint64{key.ID})[0] {
+			r.KeyUsed(key.ID, key.Used)
+		}
+	}
+}
+
 // entries returns all keys. The caller holds mu.
 func (l *keyLog) entries() []keyTime {
 	all := make([]keyTime, 0, len(l.used))

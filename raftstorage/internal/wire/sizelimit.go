@@ -33,6 +33,12 @@ func (r *sizeLimits) of(id raft.ServerID) int {
 	return maxAppendBytes
 }
 
+func (r *sizeLimits) forget(id raft.ServerID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.bytes, id)
+}
+
 // adjust adjusts a server's size limit after a request. A timeout halves the limit. A successful request that used more
 // than half of the limit doubles it.
 func (r *sizeLimits) adjust(id raft.ServerID, sent int, err error) {

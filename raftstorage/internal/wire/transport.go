@@ -31,7 +31,7 @@ type Transport struct {
 	heartbeatWaiters heartbeatWaiters
 	sizeLimits       sizeLimits
 	mayLead          func(raft.ServerAddress, uint64) error
-	approved         sync.Map        // by server ID, the term for which mayLead has succeeded
+	approved         sync.Map        // by server ID, the term for which mayLead has succeeded, or nil
 	done             <-chan struct{} // closed when raft stops
 }
 
@@ -98,6 +98,13 @@ func (a *Addresses) Set(id raft.ServerID, address raft.ServerAddress) {
 	a.known[id] = address
 }
 
+// Forget removes a server's address.
+func (a *Addresses) Forget(id raft.ServerID) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	delete(a.known, id)
+}
+
 // Of returns a server's last reported address, or fallback if the server has reported none.
 func (a *Addresses) Of(id raft.ServerID, fallback raft.ServerAddress) raft.ServerAddress {
 	a.mu.Lock()
@@ -136,9 +143,22 @@ func (t *Transport) lead(
 		t.approved.Store(id, term)
 	}
 	if err = send(target); err != nil {
-		t.approved.Delete(id)
+		t.approved.Store(id, nil) // the key stays for Retain
 	}
 	return err
+}
+
+// Retain releases what the transport holds for servers that are no longer members. Raft never closes their pooled
+// connections, and can only close those of all servers, so the members are dialed again.
+func (t *Transport) Retain(member func(id string) bool) {
+	for key := range t.approved.Range {
+		if id := key.(raft.ServerID); !member(string(id)) {
+			t.approved.Delete(id)
+			t.sizeLimits.forget(id)
+			t.heartbeatWaiters.notify(id) // no heartbeat will end the wait
+			t.CloseStreams()
+		}
+	}
 }
 
 // SetHeartbeatHandler implements raft.Transport. Raft calls it just before starting its goroutines, so it also runs the

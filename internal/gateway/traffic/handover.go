@@ -1,0 +1,81 @@
+package traffic
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/event"
+)
+
+// The budgets for frames that are handed over. They leave half of a 4 MiB message for names, failures and keys.
+const (
+	handedTotals  = 1 << 19
+	handedDetails = 3 << 19
+)
+
+// HandOver calls send with a message for another node's [Recorder.TakeOver]. The recorder must have stopped, and id and
+// name are those of its node. After a success, the file at path keeps only events and runs, so that no request counts
+// twice if the node returns. path may be empty.
+func (r *Recorder) HandOver(id, name, path string, send func(message []byte) error) error {
+	handed := &Recorder{totals: r.totals, details: r.details}
+	for _, e := range r.failures.all() {
+		if e.NodeName == "" { // otherwise, this node has taken it over
+			e.Node, e.NodeName = id, name
+		}
+		handed.Failed(&e)
+	}
+	handed.addKeys(r.keys.list())
+	var message bytes.Buffer
+	r.mu.Lock()
+	r.totals.budget, r.details.budget = handedTotals, handedDetails
+	r.sample(time.Now().Unix()) // applies the budgets
+	err := handed.encode(&message)
+	r.mu.Unlock()
+	if err == nil {
+		err = send(message.Bytes())
+	}
+	if err != nil || path == "" {
+		return err
+	}
+	rest := keeper{recorder: NewRecorder(), path: path}
+	rest.recorder.Events.Restore(r.Events.Events(), r.Events.Runs(event.MaxRuns))
+	_, err = rest.write()
+	return err
+}
+
+// TakeOver adds the counts, failures and key uses of a node that has left.
+func (r *Recorder) TakeOver(message []byte) error {
+	handed := NewRecorder()
+	if err := handed.decode(bytes.NewReader(message), int64(len(message))); err != nil {
+		return err
+	}
+	for _, e := range handed.failures.all() {
+		r.Failed(&e)
+	}
+	r.addKeys(handed.keys.list())
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.totals.absorb(handed.totals)
+	r.details.absorb(handed.details)
+	r.version++
+	return nil
+}
+
+// absorb adds the frames of another history, whose series have other IDs.
+func (h *history) absorb(other *history) {
+	for _, f := range other.frames {
+		records := map[uint32]*Counts{}
+		for r := (reader{rest: f.Data}); r.next(); {
+			id := h.id(other.series[r.id].Key, f.end()-1)
+			records[id] = cmp.Or(records[id], new(Counts))
+			r.addTo(records[id])
+		}
+		for _, id := range slices.Sorted(maps.Keys(records)) {
+			h.out.write(id, records[id])
+		}
+		h.insert(frame{f.Start, f.Width, h.out.finish()})
+	}
+}
