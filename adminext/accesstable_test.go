@@ -96,7 +96,10 @@ func needed(endpoint string) string {
 		return ""
 	case strings.HasPrefix(path, "/api/v1/token"),
 		slices.Contains(
-			[]string{"/cluster/token", "/cluster/backup", "/cluster/restore", "/cluster/restore/preview"}, path,
+			[]string{
+				"/cluster/token", "/cluster/backup", "/cluster/restore", "/cluster/restore/preview",
+				"/cluster/restore/keep-instances",
+			}, path,
 		):
 		return "admin"
 	case raft &&

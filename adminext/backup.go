@@ -13,6 +13,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change/history"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
 // BackupStatus describes the scheduled backups of a node.
@@ -87,7 +88,12 @@ func (w *lazyHeaderWriter) Write(data []byte) (int, error) {
 }
 
 // clusterRestore replaces the state with the backup in the request body.
-func clusterRestore(c *call) (*reply, error) {
+func clusterRestore(c *call) (*reply, error) { return c.restore(false) }
+
+// restoreKeepingInstances has its own path because earlier releases would ignore a parameter and replace the lists.
+func restoreKeepingInstances(c *call) (*reply, error) { return c.restore(true) }
+
+func (c *call) restore(keepInstances bool) (*reply, error) {
 	c.audit("restoring a backup")
 	var warnings lint.Findings
 	err := c.readBackup(func(body io.Reader) error {
@@ -98,11 +104,11 @@ func clusterRestore(c *call) (*reply, error) {
 		go func() {
 			defer close(forwarded)
 			tee := &stickyErrorReader{r: io.TeeReader(body, w)}
-			warnings, _ = c.restoreWarnings(tee) // ignore the error: Restore also detects a damaged backup
+			warnings, _ = c.restoreWarnings(tee, keepInstances) // Restore also detects a damaged backup
 			_, err := io.Copy(io.Discard, tee)
 			w.CloseWithError(err)
 		}()
-		err := c.app.Operations().Restore(c.r.Context(), compared)
+		err := c.app.Operations().Restore(state.WithKeepInstances(c.r.Context(), keepInstances), compared)
 		_ = compared.Close()
 		<-forwarded
 		return err
@@ -120,12 +126,12 @@ func clusterRestore(c *call) (*reply, error) {
 
 // restoreWarnings warns about secrets in a backup that this node cannot decrypt, and about revoked credentials that a
 // restore would make valid again.
-func (c *call) restoreWarnings(backup io.Reader) (lint.Findings, error) {
+func (c *call) restoreWarnings(backup io.Reader, keepInstances bool) (lint.Findings, error) {
 	keys, ok := c.app.Operations().(interface {
 		Unreadable(io.Reader) (lint.Findings, error)
 	})
 	if !ok {
-		return history.Revived(c.db, backup)
+		return history.Revived(c.db, backup, keepInstances)
 	}
 	var unreadable lint.Findings
 	var failed error
@@ -135,7 +141,7 @@ func (c *call) restoreWarnings(backup io.Reader) (lint.Findings, error) {
 		unreadable, failed = keys.Unreadable(copied)
 		_, _ = io.Copy(io.Discard, copied) // drain the pipe, so that an early error does not block the writer
 	})
-	revived, err := history.Revived(c.db, io.TeeReader(backup, w))
+	revived, err := history.Revived(c.db, io.TeeReader(backup, w), keepInstances)
 	_ = w.Close()
 	wg.Wait()
 	return append(unreadable, revived...), cmp.Or(err, failed)
@@ -160,7 +166,7 @@ func (k *stickyErrorReader) Read(p []byte) (n int, err error) {
 func previewRestore(c *call) (*reply, error) {
 	var warnings lint.Findings
 	err := c.readBackup(func(body io.Reader) (err error) {
-		warnings, err = c.restoreWarnings(body)
+		warnings, err = c.restoreWarnings(body, c.r.URL.Query().Get("keepInstances") == "true")
 		return err
 	})
 	if err != nil {

@@ -12,6 +12,8 @@ type ServiceHealth struct {
 	Checks []string `json:"checks"`
 	// Upstreams are in the order of the service's URLs.
 	Upstreams []UpstreamHealth `json:"upstreams"`
+	// Draining counts the requests in flight, on all nodes, to each address that the service no longer has.
+	Draining map[string]int `json:"draining,omitempty"`
 	// Problems lists the service's problems on all nodes of the cluster.
 	Problems []HealthProblem `json:"problems,omitempty"`
 	// Missing names the nodes that did not respond.

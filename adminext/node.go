@@ -90,6 +90,10 @@ var nodePaths = []struct {
 		methods{http.MethodPost: {run: clusterRestore, need: administrates, everything: "a restore"}},
 	},
 	{
+		[]string{"cluster", "restore", "keep-instances"},
+		methods{http.MethodPost: {run: restoreKeepingInstances, need: administrates, everything: "a restore"}},
+	},
+	{
 		[]string{"cluster", "restore", "preview"},
 		methods{http.MethodPost: {run: previewRestore, need: administrates, everything: "a restore"}},
 	},

@@ -65,6 +65,7 @@ var parameters = map[string]struct{ typ, help string }{
 	"rehearse":       {"string", "Duration of a rehearsal, such as 60s."},
 	"route":          {"string", "Only this route. In statistics, (none) selects unmatched requests."},
 	"service":        {"string", "Only this service."},
+	"keepInstances":  {"boolean", "Preview a restore that keeps the lists of instances."},
 	"since":          {"string", "Start: a duration before now, such as 1h, or an RFC 3339 time."},
 	"sort":           {"string", "failures (default) or requests."},
 	"status":         {"string", "A status such as 429, or a class such as 5xx."},

@@ -302,8 +302,11 @@ func (d describer) nodeOperations() map[string]operation {
 			"getBackupLocally", "Download a backup on the node's machine", "", nil, responses{200: binary},
 		},
 		"POST /cluster/restore": {"restore", "Replace all data with a backup", "", backup, status},
+		"POST /cluster/restore/keep-instances": {
+			"restoreKeepingInstances", "Restore a backup, but keep the lists of instances", "", backup, status,
+		},
 		"POST /cluster/restore/preview": {
-			"previewRestore", "Get the warnings of a restore", "", backup, d.ok(struct{}{}),
+			"previewRestore", "Get the warnings of a restore", "keepInstances", backup, d.ok(struct{}{}),
 		},
 	}
 	for name := range raftAdmin {

@@ -40,11 +40,15 @@ func (a *App) ClusterHealth(ctx context.Context, namespace, service string) (adm
 		return adminext.ServiceHealth{}, nodes[0].Err
 	}
 	health := serviceHealth(nodes[0].Health)
+	health.Draining = map[string]int{}
 	slices.SortFunc(nodes, func(a, b node.ServiceHealth) int { return cmp.Compare(a.Node, b.Node) })
 	for _, n := range nodes {
 		if n.Err != nil {
 			health.Missing = append(health.Missing, n.Node)
 			continue
+		}
+		for address, requests := range n.Health.Draining {
+			health.Draining[address] += requests
 		}
 		if n.Health.Discovery != "" {
 			health.Problems = append(health.Problems, adminext.HealthProblem{

@@ -68,6 +68,9 @@ func (n *Node) restoreFrom(ctx context.Context, s *store, f *spool, r io.Reader)
 	if err != nil {
 		return err
 	}
+	if state.KeepsInstances(ctx) {
+		header.Level = max(header.Level, state.LevelKeepInstances)
+	}
 	if err := s.membership.awaitLevel(ctx, header.Level); err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
@@ -221,6 +224,7 @@ func (n *Node) endRestore(ctx context.Context, s *store, restore *state.Restore)
 	return s.restorer.insist(ctx, func(ctx context.Context) error {
 		_, err := s.propose(ctx, state.Command{
 			Restore: restore, Anew: s.membership.allSupport(state.LevelAnew), Origin: &origin,
+			KeepInstances: state.KeepsInstances(ctx),
 		})
 		if err == nil || resource.CodeOf(err) == resource.ValidationFailed {
 			return err

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -172,7 +173,7 @@ fails without restoring anything.
 To decrypt the restored secrets, a node needs the keys that were in use when the
 backup was made: list the old encryption_key after the new one, or put the old
 cluster secret in secret_previous.`,
-		Example: "  " + s.program.Name + " restore dgate.backup --yes\n  " + s.program.Name +
+		Example: "  " + s.program.Name + " restore dgate.backup --keep-instances --yes\n  " + s.program.Name +
 			" restore dgate.backup.age --identity key.txt --yes",
 		Args: cobra.ExactArgs(1), ValidArgsFunction: fileCompletion,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -184,10 +185,11 @@ cluster secret in secret_previous.`,
 					return err
 				}
 			}
-			return s.restore(cmd, args[0], identity, "restore")
+			return s.restore(cmd, args[0], identity, false)
 		},
 	}
 	cmd.Flags().StringVar(&identity, "identity", "", "age identity `file` to decrypt the backup with")
+	cmd.Flags().Bool("keep-instances", false, "keep the lists of instances that have addresses now")
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that all stored data is replaced")
 	_ = cmd.RegisterFlagCompletionFunc("identity", fileCompletion)
 	return cmd
@@ -197,7 +199,7 @@ cluster secret in secret_previous.`,
 func (s *session) confirmRestore(cmd *cobra.Command, name, identity string) error {
 	const effect = "restore replaces every resource, document and secret on all nodes"
 	unconfirmed := errors.New(effect + "; back up the current data, then confirm with --yes")
-	err := s.restore(cmd, name, identity, "restore", "preview")
+	err := s.restore(cmd, name, identity, true)
 	if rejected, ok := errors.AsType[*adminclient.Error](err); ok && rejected.Status == http.StatusNotFound {
 		err = errors.New("the server is too old to list the keys and tokens that a restore revives")
 	}
@@ -211,8 +213,18 @@ func (s *session) confirmRestore(cmd *cobra.Command, name, identity string) erro
 	return s.confirm(false)
 }
 
-// restore sends a backup to a path below /cluster, and prints the warnings of the response.
-func (s *session) restore(cmd *cobra.Command, name, identity string, path ...string) error {
+// restore sends a backup to be restored or previewed, and prints the warnings of the response.
+func (s *session) restore(cmd *cobra.Command, name, identity string, preview bool) error {
+	call, title := adminclient.Call{Method: http.MethodPost, Path: []string{"cluster", "restore"}}, "restore"
+	keep, _ := cmd.Flags().GetBool("keep-instances")
+	if preview {
+		call.Path, title = append(call.Path, "preview"), "restore preview"
+		if keep {
+			call.Query = url.Values{"keepInstances": {"true"}}
+		}
+	} else if keep {
+		call.Path = append(call.Path, "keep-instances")
+	}
 	from := s.stdin
 	if name != standard {
 		f, err := os.Open(filepath.Clean(name))
@@ -231,17 +243,16 @@ func (s *session) restore(cmd *cobra.Command, name, identity string, path ...str
 		return err
 	}
 	defer client.Close()
-	counting := s.progress(strings.Join(path, " "))
+	counting := s.progress(title)
 	defer counting.clear()
-	answer, err := client.Upload(
-		cmd.Context(),
-		adminclient.Call{Method: http.MethodPost, Path: append([]string{"cluster"}, path...)},
-		io.TeeReader(plain, counting),
-	)
+	answer, err := client.Upload(cmd.Context(), call, io.TeeReader(plain, counting))
+	if rejected, ok := errors.AsType[*adminclient.Error](err); ok && keep && rejected.Status == http.StatusNotFound {
+		return errors.New("the server is too old for --keep-instances; omit it, and update the lists afterwards")
+	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	if len(path) > 1 {
+	if preview {
 		counting.end("")
 	} else {
 		counting.end(", at index " + oneLine(answer.Header.Get("X-DGate-Index")))

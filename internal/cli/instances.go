@@ -10,7 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -63,16 +65,18 @@ func (s *session) editInstancesCommand(verb, short string) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				s.noteUnusedList(cmd.Context(), client.Untraced(), args[0])
+				var counts adminapi.InstanceCounts
+				emptied := json.Unmarshal(data, &counts) == nil && counts.Removed > 0 && counts.Total == 0
+				s.noteListUse(cmd.Context(), client.Untraced(), args[0], emptied)
 				return s.printData(data)
 			})
 		},
 	}
 }
 
-// noteUnusedList points out a name that may be mistyped. That is no error, because a list is filled before a service
-// switches to it.
-func (s *session) noteUnusedList(ctx context.Context, client *adminclient.Client, name string) {
+// noteListUse points out a name that may be mistyped. That is no error, because a list is filled before a service
+// switches to it. It also warns if a list that is in use has been emptied.
+func (s *session) noteListUse(ctx context.Context, client *adminclient.Client, name string, emptied bool) {
 	used := false
 	err := eachOf(ctx, client, resource.MustKind("service"), s.instanceNamespace(), func(data json.RawMessage) error {
 		var service struct{ Instances string }
@@ -80,6 +84,9 @@ func (s *session) noteUnusedList(ctx context.Context, client *adminclient.Client
 		used = used || service.Instances == name
 		return err
 	})
+	if used && emptied {
+		s.warn(lint.NoInstances.New("the list of instances %s is now empty, so its services respond with 503", name))
+	}
 	if err == nil && !used {
 		fmt.Fprintf(s.stderr, "note: no service has instances=%s\n", name)
 	}

@@ -19,7 +19,7 @@ func (g *Gateway) Health(ctx context.Context, namespace, name string) (upstream.
 		return upstream.Health{}, err
 	}
 	h := s.Health()
-	h.Secrets = s.SecretsProblem(ctx)
+	h.Secrets, h.Draining = s.SecretsProblem(ctx), g.pools.Draining(s)
 	return h, nil
 }
 

@@ -25,6 +25,19 @@ var MissingService = define("missing-service",
 	"A step such as `mirror` or `llm` names a service that does not exist.",
 	"Create the service, or correct its name.")
 
+// These rules are about the addresses that requests reach.
+var (
+	NoInstances = define("no-instances",
+		"A change leaves a service that had addresses with an empty list of instances, so its requests get 503.",
+		"Fill the list with `dgate-cli instance add` first, or correct its name.")
+	RestoredInstances = define("restored-instances",
+		"A restore resets a list of instances to that of the backup, whose addresses another application may have now.",
+		"Pass `--keep-instances`, or update the list right after the restore.")
+	SplitAffinity = define("split-affinity",
+		"A split draws a service for each request, so a service's cookie does not keep a client on one instance.",
+		"Use a canary, which keeps each client on one side, or choose the service with the conditions of two routes.")
+)
+
 var (
 	// joinedURLs matches the separator and the start of a second URL, in a string that was meant as a list.
 	joinedURLs = regexp.MustCompile(`(?i)[,;\s](https?|h2c|wss?)://`)

@@ -29,6 +29,7 @@ const formatPlain byte = 0x01
 //	  uint64 since       = 8;  // the proposer's applied index at its first attempt
 //	  bool   anew        = 9;  // since level 2: resource versions jump; see Command.Anew
 //	  Origin origin      = 10; // since level 7: the command is part of the history
+//	  bool   keep        = 11; // since level 17: see Command.KeepInstances
 //	  fixed32 checksum   = 15;
 //	}
 const (
@@ -42,6 +43,7 @@ const (
 	envSince      protowire.Number = 8
 	envAnew       protowire.Number = 9
 	envOrigin     protowire.Number = 10
+	envKeep       protowire.Number = 11
 )
 
 // Protobuf field numbers of the Change message, which encodes one operation of a command.
@@ -89,6 +91,9 @@ func (c *Command) Encode() ([]byte, error) {
 	b = appendVarint(b, envSince, c.Since)
 	if c.Anew {
 		b = appendVarint(b, envAnew, 1)
+	}
+	if c.KeepInstances {
+		b = appendVarint(b, envKeep, 1)
 	}
 	if c.Origin != nil {
 		b = protowire.AppendBytes(protowire.AppendTag(b, envOrigin, protowire.BytesType), c.Origin.encode())
@@ -174,6 +179,10 @@ func decodeEnvelope(entry []byte) (*envelope, error) {
 		case envAnew:
 			v, err := f.varint()
 			cmd.Anew = v != 0
+			return err
+		case envKeep:
+			v, err := f.varint()
+			cmd.KeepInstances = v != 0
 			return err
 		case envOrigin:
 			msg, err := f.bytes()

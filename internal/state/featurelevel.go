@@ -87,6 +87,8 @@ const (
 	LevelConclusive = 16
 	// LevelPorts adds the "ports" of a domain and the "subjectAltNames" of a service.
 	LevelPorts = 16
+	// LevelKeepInstances adds [Command.KeepInstances].
+	LevelKeepInstances = 17
 	// LevelUnattended adds "unattended" and "expected" to candidates, and the records of manual changes that files have
 	// copied.
 	LevelUnattended = 17
@@ -181,6 +183,9 @@ func levelOf(changes []change) int {
 // levelWith returns the level that the command needs with the given changes.
 func (c *Command) levelWith(changes []change) int {
 	level := levelOf(changes)
+	if c.KeepInstances {
+		level = max(level, LevelKeepInstances)
+	}
 	if c.Anew {
 		level = max(level, LevelAnew)
 	}

@@ -245,7 +245,11 @@ func (r *replacement) fill(tx *bolt.Tx, backup meta) error {
 func (r *replacement) put(l *loader, tx *bolt.Tx, key resource.Key, value []byte) error {
 	var same bool
 	if kind := tx.Bucket(bucketResources).Bucket([]byte(key.Kind)); kind != nil {
-		same = bytes.Equal(kind.Get(itemKey(key)), value)
+		current := kind.Get(itemKey(key))
+		if current != nil && key.Kind == Instances && r.cmd.KeepInstances {
+			return nil // keep copies it
+		}
+		same = bytes.Equal(current, value)
 	}
 	if !same {
 		s, err := decodeStored(value, true)
@@ -264,7 +268,11 @@ func (r *replacement) put(l *loader, tx *bolt.Tx, key resource.Key, value []byte
 // retried command could be applied twice.
 func (r *replacement) keep(l *loader, tx *bolt.Tx) error {
 	resources := tx.Bucket(bucketResources)
-	for _, name := range clusterKinds {
+	kinds := clusterKinds
+	if r.cmd.KeepInstances {
+		kinds = append([]string{Instances}, kinds...)
+	}
+	for _, name := range kinds {
 		kind := resources.Bucket([]byte(name))
 		if kind == nil || name == Part || name == PendingSchema {
 			continue

@@ -227,7 +227,7 @@ func TestOpenAPI(t *testing.T) {
 			}
 		}
 	}
-	a.callAll(backup, "previewRestore", "restore")
+	a.callAll(backup, "previewRestore", "restoreKeepingInstances", "restore")
 
 	// These cannot succeed on a single node, so only their errors are checked.
 	failing := strings.Fields(

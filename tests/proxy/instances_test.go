@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -210,4 +211,110 @@ func TestInvalidInstances(t *testing.T) {
 	g.ExpectCLIError("namespace not found", "instance", "add", "a", "a:1", "--namespace", "none")
 	g.ExpectCLIError("must be one URL", "service", "create", "a", "urls=http://a,http://b", "instances=a")
 	g.ExpectCLIError("with discovery", "service", "create", "a", "urls=http://a", "instances=a", "discovery=dns")
+}
+
+// expectWarning runs a command, and checks whether its output names a rule.
+func expectWarning(g *fixture.Gateway, rule string, want bool, args ...string) {
+	g.T.Helper()
+	out, err := g.Command(g.T.Context(), "dgate-cli", args...).CombinedOutput()
+	if strings.Contains(string(out), rule) != want || err != nil && !strings.Contains(string(out), "with --yes") {
+		g.T.Errorf("%v: want %s: %t; got %v\n%s", args, rule, want, err, out)
+	}
+}
+
+func TestRestoreKeepsInstances(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, fixture.Caddyfile)
+	const rule = "restored-instances"
+	backup := filepath.Join(g.Dir, "backup")
+	g.Service("orders", fields{"instances": "orders"}, "http://localhost")
+	has := func(want string) {
+		t.Helper()
+		if got := serviceHealth(g, "orders").Upstreams; len(got) != 1 || got[0].Address != want {
+			t.Errorf("got %v, want %s", got, want)
+		}
+	}
+	updateOrders(g, http.MethodPut, "addresses", "old.test:80")
+	expectWarning(g, rule, false, "backup", "-o", backup)
+	expectWarning(g, rule, false, "restore", backup)
+	updateOrders(g, http.MethodPut, "addresses", "new.test:80")
+	expectWarning(g, rule, true, "restore", backup)
+	expectWarning(g, rule, false, "restore", backup, "--keep-instances")
+	expectWarning(g, rule, false, "restore", backup, "--keep-instances", "--yes")
+	has("new.test:80")
+	updateOrders(g, http.MethodPut, "addresses")
+	expectWarning(g, rule, true, "restore", backup, "--keep-instances", "--yes")
+	has("old.test:80")
+}
+
+func TestWarningsAboutAddresses(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, fixture.Caddyfile)
+	apply := func(rule string, want bool, text string) {
+		t.Helper()
+		file := filepath.Join(g.Dir, "shop.yaml")
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		expectWarning(g, rule, want, "apply", "-f", file, "--strict")
+	}
+	const service = "services: [{name: a, urls: [http://a], %s}, {name: b, urls: [http://b]}]"
+	updateOrders(g, http.MethodPut, "addresses", "a.test:80")
+	apply("no-instances", false, fmt.Sprintf(service, "instances: blue"))
+	apply("no-instances", false, fmt.Sprintf(service, "instances: orders"))
+	expectWarning(g, "no-instances", true, "rollback", "service", "a", "--dry-run")
+	expectWarning(g, "no-instances", true, "revert", fmt.Sprint(g.History(1)[0]), "--dry-run")
+	expectWarning(g, "no-instances", true, "instance", "remove", "orders", "a.test:80")
+
+	const split = "routes: [{name: r, paths: [/], split: [{service: a, weight: 1}, {service: b, weight: %d}]}]"
+	apply("split-affinity", false, fmt.Sprintf(split, 1))
+	apply("split-affinity", true, fmt.Sprintf(service, "proxy: {load_balancing: {selection_policy: {policy: cookie}}}"))
+	apply("split-affinity", false, fmt.Sprintf(split, 0))
+	apply("split-affinity", true, fmt.Sprintf(split, 2))
+	apply("no-instances", true, fmt.Sprintf(service, "instances: blue"))
+}
+
+// A new instance is a last resort until its first check, and a removed one is shown until it has drained.
+func TestInstancesJoinAndDrain(t *testing.T) {
+	t.Parallel()
+	g := fixture.Start(t, fixture.Caddyfile)
+	_, old := newInstance(t, "old", harness.HTTP)
+	starting := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/health" {
+			<-t.Context().Done()
+		}
+		w.WriteHeader(http.StatusTeapot)
+	}))
+	t.Cleanup(starting.Close)
+	updateOrders(g, http.MethodPost, "add", old)
+	g.Service("orders", fields{"instances": "orders", "proxy": fields{
+		"health_checks": fields{"active": fields{"uri": "/health", "timeout": "10m"}},
+	}}, "http://localhost")
+	g.Route("orders", "orders", "", nil)
+	stream := fixture.SocketFlight(g, "/orders")
+	if err := <-stream.Begun; err != nil {
+		t.Fatal(err)
+	}
+	updateOrders(g, http.MethodPost, "add", starting.Listener.Addr().String())
+	for range 4 {
+		g.ExpectStatus(g.Site+"/orders", http.StatusOK)
+	}
+	updateOrders(g, http.MethodPost, "remove", old)
+	g.ExpectStatus(g.Site+"/orders", http.StatusTeapot)
+	g.Route("other", "orders", "", nil)
+	if got := serviceHealth(g, "orders").Draining; got[old] == 0 {
+		t.Errorf("draining: %v, want %s", got, old)
+	}
+	close(stream.Land)
+	if err := <-stream.Landed; err != nil {
+		t.Error(err)
+	}
+	if err := harness.Await(func() error {
+		if got := serviceHealth(g, "orders").Draining; len(got) > 0 {
+			return fmt.Errorf("still draining: %v", got)
+		}
+		return nil
+	}); err != nil {
+		t.Error(err)
+	}
 }

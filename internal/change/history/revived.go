@@ -16,24 +16,38 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 
-// maxUnrelated is how many credentials of another cluster's backup are named. All of them are new here.
-const maxUnrelated = 20
+// maxNamed is how many resources one warning names.
+const maxNamed = 20
+
+// abridge joins the first names, and counts the others.
+func abridge(names []string) string {
+	if more := len(names) - maxNamed; more > 0 {
+		names = append(names[:maxNamed], fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(names, ", ")
+}
 
 // Revived compares a backup with the store. It returns a warning for each key, token and secret that a restore would
-// bring back after it was deleted, replaced or restricted, and one for a backup that is empty or lacks usage.
-func Revived(db *state.DB, backup io.Reader) (warnings lint.Findings, err error) {
+// bring back after it was deleted, replaced or restricted, and one for a backup that is empty or lacks usage. It also
+// names the lists of instances that would change; keepInstances is [state.Command.KeepInstances].
+func Revived(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.Findings, err error) {
 	type revival struct {
 		key    resource.Key
 		reason string
 	}
 	var found []revival
+	lists := map[resource.Key][]byte{}
 	empty, billed := true, false
 	wanted := func(kind string) bool {
 		_, public := resource.ByName(kind)
 		empty = empty && (!public || kind == "namespace") // every cluster starts with a namespace
-		return credential(resource.Key{Kind: kind}) || slices.Contains([]string{"namespace", "service", "route"}, kind)
+		return credential(resource.Key{Kind: kind}) ||
+			slices.Contains([]string{"namespace", "service", "route", state.Instances}, kind)
 	}
 	header, err := state.ScanBackup(backup, wanted, func(was state.Record) error {
+		if was.Key.Kind == state.Instances {
+			lists[was.Key] = bytes.Clone(was.Data)
+		}
 		if !credential(was.Key) {
 			billed = billed || slices.ContainsFunc(gjson.GetBytes(was.Data, "use").Array(), bills)
 			return nil
@@ -69,21 +83,16 @@ func Revived(db *state.DB, backup io.Reader) (warnings lint.Findings, err error)
 			unknown = append(unknown, r.key.String())
 		}
 	}
-	if more := len(unknown) - maxUnrelated; more > 0 {
-		unknown = append(unknown[:maxUnrelated], fmt.Sprintf("and %d more", more))
-	}
 	if len(unknown) > 0 {
 		warnings.Add(
 			lint.RevivedCredential,
 			"",
 			"the backup is of another cluster, so it is unknown which of its keys and tokens were revoked after it; the restore makes these valid: %s",
-			strings.Join(
-				unknown,
-				", ",
-			),
+			abridge(unknown),
 		)
 	}
-	return warnings, nil
+	rewound, err := rewoundInstances(db, lists, keepInstances)
+	return append(warnings, rewound...), err
 }
 
 // bills reports whether a stored step can add to the usage report.

@@ -63,7 +63,7 @@ func TestRevived(t *testing.T) {
 				"key default/deleted, key default/expiring, key default/extended, key default/replaced, key default/tagged, token ci",
 		},
 	} {
-		got, err := history.Revived(db, bytes.NewReader(backup.Bytes()))
+		got, err := history.Revived(db, bytes.NewReader(backup.Bytes()), false)
 		if diff := cmp.Diff(want, got.Messages()); diff != "" || err != nil {
 			t.Errorf("error %v; warnings (-want +got):\n%s", err, diff)
 		}
@@ -72,12 +72,12 @@ func TestRevived(t *testing.T) {
 	if _, err := other.db().Backup(&empty, time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := history.Revived(w.db(), &empty); err != nil || len(got) != 1 ||
+	if got, err := history.Revived(w.db(), &empty, false); err != nil || len(got) != 1 ||
 		!strings.Contains(got[0].Message, "has no resources") {
 		t.Errorf("an empty backup: %q, %v", got, err)
 	}
 	if _, err := history.Revived(
-		w.db(), bytes.NewReader(backup.Bytes()[:backup.Len()-9]),
+		w.db(), bytes.NewReader(backup.Bytes()[:backup.Len()-9]), false,
 	); resource.CodeOf(err) != resource.ValidationFailed {
 		t.Errorf("a truncated backup: %v", err)
 	}

@@ -32,6 +32,8 @@ var checks = []func(*checker){
 	(*checker).stepWarnings,
 	(*checker).planWarnings,
 	(*checker).missingServices,
+	(*checker).instanceWarnings,
+	(*checker).affinityWarnings,
 	(*checker).draftChanges,
 	(*checker).checkDenials, // needs the programs
 	(*checker).checkResponders,

@@ -18,11 +18,7 @@ func (t *Target) Requests() int {
 	if t.health == nil {
 		return 0
 	}
-	n := t.health.inFlight.Load()
-	if canary := t.health.canary.Load(); canary != nil {
-		n += canary.inFlight.Load()
-	}
-	return int(n)
+	return t.health.requests()
 }
 
 // trackerOf returns the tracker that the attempts at t are recorded in, or nil. A canary has its own.

@@ -8,6 +8,8 @@ type Health struct {
 	Checks []string
 	// Upstreams are in the order of the service's URLs.
 	Upstreams []TargetHealth
+	// Draining is the result of [Pools.Draining].
+	Draining map[string]int
 	// Discovery is why the last lookup has failed, or "".
 	Discovery string
 	// Secrets is what is wrong with the credential or the client certificate, or "".
@@ -40,7 +42,7 @@ type TargetHealth struct {
 	Failures uint64
 }
 
-// Health reports the state of the service's upstreams on this node. It leaves Secrets empty.
+// Health reports the state of the service's upstreams on this node. It leaves Secrets and Draining empty.
 func (s *Service) Health() Health {
 	p := s.pool.Load()
 	h := Health{Checks: s.settings.checks(), Upstreams: healthOf(p.targets)}

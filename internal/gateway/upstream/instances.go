@@ -50,11 +50,7 @@ func (ps *Pools) UseInstances() {
 	for _, s := range affected {
 		ps.bindService(s, health, nil, options)
 	}
-	for key, h := range health {
-		if ps.health[key] == nil {
-			h.stopChecks()
-		}
-	}
+	ps.retire(health)
 	if slices.ContainsFunc(affected, func(s *Service) bool { return s.proxied != nil }) {
 		options.keep(ps.services)
 	}

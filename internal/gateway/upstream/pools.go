@@ -49,6 +49,7 @@ type Pools struct {
 	mu       sync.Mutex
 	services []*Service // those in use
 	health   map[trackerKey]*tracker
+	retired  []*tracker // of removed upstreams, which may still have requests
 	lookups  map[lookupKey]*lookup
 	starting []*checker // those that wait for their proxies
 	closed   bool
@@ -118,11 +119,7 @@ func (ps *Pools) bind(options *Options) {
 			l.stop()
 		}
 	}
-	for key, h := range health {
-		if ps.health[key] == nil {
-			h.stopChecks()
-		}
-	}
+	ps.retire(health)
 }
 
 // bindService replaces the pool of a service, unless it is up to date.
@@ -147,11 +144,17 @@ func (ps *Pools) bindService(
 		if !p.bound && s.auth != nil {
 			s.auth.pools = ps
 		}
+		// Only an address that joins a list in use waits for its first check. At a start, none is known to be better.
+		awaitsCheck := p.bound && instances != nil && s.settings.HealthChecks.Active != nil
 		p = s.newPool(lookups, results, instances)
 		for _, t := range p.targets {
 			key := trackerKey{s.Resource.Namespace, s.Resource.Name, s.canary, t.label(), t.Dial}
 			if t.health = cmp.Or(ps.health[key], oldHealth[key]); t.health == nil {
 				t.health = &tracker{key: key, logger: ps.log, report: ps.reportHealth}
+				if awaitsCheck {
+					t.health.version = s.proxied.Key // or bindChecks would reset the state
+					t.health.state.Store(uint32(unready))
+				}
 			}
 			if ps.health[key] = t.health; s.canary != "" {
 				key.canary = ""

@@ -28,7 +28,7 @@ const (
 	demoted                       // it fails its passive checks, but requests may have caused that
 	ejected                       // it certainly fails its passive checks
 	down                          // it fails its active checks
-	unready                       // it has failed an active check and passed none
+	unready                       // it has passed no active check, and has failed one or is new in its list
 
 	out       = ejected | down // it gets no requests
 	condemned = out | demoted  // it fails its health checks
@@ -68,6 +68,7 @@ type trackerKey struct {
 //
 // A [checker] sends requests of its own. The upstream is down after as many failed checks in a row as the option fails
 // says, and recovers likewise by the option passes. If its very first check fails, it is unready until one passes.
+// An address that joins a list of instances is unready from the start.
 //
 // # Selection
 //
@@ -318,12 +319,18 @@ func (h *tracker) log() *zap.Logger {
 	return log
 }
 
+// requests counts those in flight, including a canary's.
+func (h *tracker) requests() int {
+	n := h.inFlight.Load()
+	if canary := h.canary.Load(); canary != nil {
+		n += canary.inFlight.Load()
+	}
+	return int(n)
+}
+
 // describe fills in the state of the upstream.
 func (h *tracker) describe(to *TargetHealth) {
-	to.Label, to.Requests, to.Failures = h.key.url, int(h.inFlight.Load()), h.failures.Load()
-	if canary := h.canary.Load(); canary != nil {
-		to.Requests += int(canary.inFlight.Load())
-	}
+	to.Label, to.Requests, to.Failures = h.key.url, h.requests(), h.failures.Load()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	c := h.condition()

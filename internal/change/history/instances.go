@@ -1,0 +1,41 @@
+package history
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// rewoundInstances warns of the lists of instances that a restore changes. It consumes backup, which has their data.
+func rewoundInstances(db *state.DB, backup map[resource.Key][]byte, keep bool) (warnings lint.Findings, err error) {
+	var replaced, refilled []string
+	err = db.View(func(r *state.Reader) error {
+		for now, err := range r.List(state.Instances, "") {
+			if err != nil {
+				return err
+			}
+			if !keep && !bytes.Equal(now.Data, backup[now.Key]) {
+				replaced = append(replaced, now.Key.Namespace+"/"+now.Key.Name)
+			}
+			delete(backup, now.Key)
+		}
+		return nil
+	})
+	for key := range backup {
+		refilled = append(refilled, key.Namespace+"/"+key.Name)
+	}
+	if replaced != nil {
+		warnings.Add(lint.RestoredInstances, "",
+			"without --keep-instances, the restore resets these lists of instances to their old addresses: %s",
+			abridge(replaced))
+	}
+	if slices.Sort(refilled); refilled != nil {
+		warnings.Add(lint.RestoredInstances, "",
+			"the restore fills these empty lists of instances with old addresses, which may have new owners: %s",
+			abridge(refilled))
+	}
+	return warnings, err
+}

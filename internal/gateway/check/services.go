@@ -1,0 +1,104 @@
+package check
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/state"
+)
+
+// instanceWarnings reports services that go from some addresses to none. A new service may precede its instances.
+func (c *checker) instanceWarnings() {
+	for _, ch := range c.changes {
+		s, ok := ch.Object.(*resource.Service)
+		if !ok || c.hasAddresses(s) {
+			continue
+		}
+		if before, err := c.table.Service(s.Namespace, s.Name); err == nil && c.hasAddresses(before.Resource) {
+			var f lint.Findings
+			f.Add(lint.NoInstances, "instances",
+				"the list of instances %s is empty, so requests get 503; fill it first, or correct its name",
+				s.Instances)
+			c.warn(f.Of(s.Key())...)
+		}
+	}
+}
+
+func (c *checker) hasAddresses(s *resource.Service) bool {
+	if s.Instances == "" {
+		return true
+	}
+	_, found, err := c.db.Get(resource.Key{Kind: state.Instances, Namespace: s.Namespace, Name: s.Instances})
+	c.reject(s.Key(), err)
+	return found // an empty list is not stored
+}
+
+// affinityWarnings reports splits over services with cookie affinity, if the route or the service changes.
+func (c *checker) affinityWarnings() {
+	sticky := map[resource.Key]bool{} // for the changed services
+	var routes []*resource.Route
+	for _, ch := range c.changes {
+		switch obj := ch.Object.(type) {
+		case *resource.Route:
+			routes = append(routes, obj)
+		case *resource.Service:
+			if sticky[obj.Key()] = hasAffinity(obj); sticky[obj.Key()] {
+				routes = append(routes, c.unchangedSplits(obj)...)
+			}
+		}
+	}
+	for _, route := range routes {
+		services := map[string]bool{}
+		for _, share := range route.Shares() {
+			if share.Weight == 0 || share.Service == "" {
+				continue
+			}
+			has, changed := sticky[resource.Key{Kind: "service", Namespace: route.Namespace, Name: share.Service}]
+			if s, err := c.table.Service(route.Namespace, share.Service); err == nil && !changed {
+				has = hasAffinity(s.Resource)
+			}
+			services[share.Service] = has
+		}
+		if len(services) > 1 && slices.Contains(slices.Collect(maps.Values(services)), true) {
+			f := lint.SplitAffinity.At(route.Key(), "split",
+				"%s: split ignores the cookie affinity of its services, so sessions move between them; use a canary",
+				route.Key())
+			if !slices.Contains(c.findings, f) {
+				c.warn(f)
+			}
+		}
+	}
+}
+
+// unchangedSplits returns the routes outside the change that have a service in their split.
+func (c *checker) unchangedSplits(s *resource.Service) (routes []*resource.Route) {
+	n := c.table.Namespaces[s.Namespace]
+	if n == nil {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(n.Routes)) {
+		route := n.Routes[name].Resource
+		if route.Split == nil || !route.HasService(func(name string) bool { return name == s.Name }) {
+			continue
+		}
+		if !slices.ContainsFunc(c.changes, func(ch change.Change) bool { return ch.Target() == route.Key() }) {
+			routes = append(routes, route)
+		}
+	}
+	return routes
+}
+
+// hasAffinity reports whether the service's selection policy, or a fallback of it, is cookie.
+func hasAffinity(s *resource.Service) bool {
+	for p := gjson.GetBytes(s.Proxy, "load_balancing.selection_policy"); p.Exists(); p = p.Get("fallback") {
+		if p.Get("policy").Str == "cookie" {
+			return true
+		}
+	}
+	return false
+}
