@@ -391,7 +391,7 @@ declare namespace DGate {
 		};
 		/** Counts the tokens of requests to OpenAI's Chat Completions, Responses and embeddings APIs, Anthropic's Messages API, and compatible servers. The counts go to limits with `count: tokens`, the access log, metrics and tail. The route's rejections get the provider's error format. */
 		"llm": {
-			/** The models that clients can name; others get 404. Each has a list of entries such as `{"service": "local", "model": "qwen3"}`, which are tried in order. `service` defaults to the route's, and `model` to the client's. Default: any model, unchanged. */
+			/** The models that clients can name; others get 404. Each has a list of entries such as `{"service": "local", "model": "qwen3"}`, which are tried in order. `service` defaults to the route's, and `model` to the client's. For limits with `count: cost`, an entry needs a `price` per million tokens, such as `{"input": 0.25, "cached": 0.03, "output": 2}`. Default: any model, unchanged. */
 			models?: { [name: string]: Record<string, string>[] };
 			/** The largest request body. Default: 32 MiB. */
 			max_body?: string | number;
@@ -450,7 +450,7 @@ declare namespace DGate {
 		};
 		/** Limits each client's requests in a sliding window or a calendar period. Excess requests get 429. The `RateLimit-Policy`, `RateLimit` and `Retry-After` headers report the quota and when it resets. */
 		"rate-limit": {
-			/** Number of requests or tokens allowed per window. */
+			/** Number of requests, tokens or whole currency units allowed per window. */
 			limit: number;
 			/** A duration from 1s to 31d for a sliding window, or `day`, `week` or `month` for a calendar period. */
 			window: string | number;
@@ -464,7 +464,7 @@ declare namespace DGate {
 			plans?: Record<string, number>;
 			/** Limits of a namespace with the same name and window share their counters. Without a name, the counters belong to the resource, `window`, `by` and `when`. */
 			name?: string;
-			/** What to count: `requests`, or the `tokens` that the policy llm reports. Default: requests. */
+			/** What to count: `requests`, the `tokens` that the policy llm reports, or their `cost` at the prices in its `models`. Default: requests. */
 			count?: string;
 		};
 		/** Responds with a redirect to the request's URL, with some parts replaced. The query is kept. Values are literal: placeholders are not expanded. */

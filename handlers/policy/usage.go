@@ -2,7 +2,6 @@ package policy
 
 import (
 	"net/http"
-	"slices"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
@@ -40,18 +39,7 @@ func (e *Env) ReportUsage(r *http.Request, u Usage) {
 	sum := extra.Usage
 	sum.Input, sum.Cached, sum.Output = sum.Input+u.Input, sum.Cached+u.Cached, sum.Output+u.Output
 	sum.CacheWrite, sum.Estimated = sum.CacheWrite+u.CacheWrite, sum.Estimated || u.Estimated
-	budgets := state.Budgets()
-	for i, budget := range budgets {
-		claim := budget.Claim
-		if slices.ContainsFunc(budgets[:i], func(other request.Budget) bool { return other.Claim.Key == claim.Key }) {
-			continue
-		}
-		claim.Mode, claim.Cost = ratelimit.Charge, u.Input+u.Output
-		rehearsal.Decide(ctx, e.Limiter, &claim)
-		if budget.Entry != nil {
-			e.Limiter.AddTotal(*budget.Entry, ratelimit.Amounts{Used: int64(claim.Cost)})
-		}
-	}
+	state.Charge(ctx, ratelimit.Tokens, float64(u.Input+u.Output))
 	if rehearsal.Of(ctx) == nil && u.Input+u.Output > 0 {
 		e.billModel(r, u)
 	}

@@ -2,7 +2,6 @@ package adminapi
 
 import (
 	"iter"
-	"strconv"
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
@@ -35,11 +34,11 @@ var UsageColumns = []string{
 
 // UsageCells returns the values of [UsageColumns].
 func UsageCells(u *ratelimit.PeriodUsage) []string {
-	number := func(n int64) string { return strconv.FormatInt(n, 10) }
+	number := func(n int64) string { return ratelimit.Format(u.Count, n) }
 	start, end := u.Start.Format(time.RFC3339), u.End.Format(time.RFC3339)
 	if u.ModelUsage == nil {
 		return []string{
-			u.Consumer, u.Plan, u.Quota, "", u.Window, start, end, u.Count, strconv.Itoa(u.Limit), number(u.Used),
+			u.Consumer, u.Plan, u.Quota, "", u.Window, start, end, u.Count, number(int64(u.Limit)), number(u.Used),
 			"", "", "", "", "", u.Issuer, u.User,
 		}
 	}

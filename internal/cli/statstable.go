@@ -10,6 +10,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
 
 const summaryHeader = "REQUESTS\t2XX\t3XX\t4XX\t429\t5XX\tP50\tP95\tP99"
@@ -151,8 +152,8 @@ func (s *session) printQuotas(list traffic.Quotas) error {
 			q.Consumer,
 			q.Namespace,
 			q.Plan,
-			q.Used,
-			q.Limit,
+			ratelimit.Format(q.Count, q.Used),
+			ratelimit.Format(q.Count, q.Limit),
 			q.Window,
 			localTime(q.Reset),
 			shorten(cmp.Or(q.Name, strings.Join(q.Of, ", "))),

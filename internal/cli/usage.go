@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -41,12 +42,28 @@ func (s *session) printUsage(data json.RawMessage) error {
 	models := slices.IndexFunc(rows, func(row json.RawMessage) bool {
 		return bytes.HasPrefix(row, []byte(`{"model":`))
 	})
-	if s.flags.output != formatTable || models <= 0 {
+	if s.flags.output != formatTable || len(rows) == 0 {
 		return s.printData(data)
+	}
+	for i, row := range rows {
+		rows[i] = formatAmounts(row)
+	}
+	if models <= 0 {
+		return s.printValue(rows)
 	}
 	if err := s.printValue(rows[:models]); err != nil {
 		return err
 	}
 	fmt.Fprintln(s.stdout)
 	return s.printValue(rows[models:])
+}
+
+// formatAmounts converts the millionths of a cost. It edits the JSON, whose order of members is that of the columns.
+func formatAmounts(row []byte) []byte {
+	var q ratelimit.Quota
+	_ = json.Unmarshal(row, &q) // any other row stays as it is
+	for name, n := range map[string]int64{`"limit":`: int64(q.Limit), `"used":`: q.Used, `"remaining":`: q.Remaining} {
+		row = bytes.Replace(row, fmt.Append(nil, name, n), []byte(name+ratelimit.Format(q.Count, n)), 1)
+	}
+	return row
 }

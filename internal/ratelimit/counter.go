@@ -25,6 +25,7 @@ type counter struct {
 	exposed  bool  // whether a snapshot has included some of unsent
 	refunded bool  // whether other nodes may know of a count that was refunded
 	pool     Pool
+	excess   uint32 // the sum of [Claim.Excess] that is not deducted yet; neither saved nor shared
 }
 
 // otherTally is that of another node.
@@ -124,6 +125,10 @@ func (c *counter) decide(q *Claim, also *tally, periodLeft time.Duration, now in
 	r, cost := &q.Rule, uint64(q.Cost)
 	bucket := c.expires == 0 && (q.Mode == Count || q.Mode == Peek)
 	if c.move(now); q.Mode == Charge {
+		if c.excess += q.Excess; c.excess >= Million {
+			c.excess -= Million
+			cost--
+		}
 		return c.charge(cost, r.pace)
 	}
 	if q.Mode == Counted {

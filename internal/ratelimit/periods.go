@@ -59,7 +59,7 @@ type PeriodUsage struct {
 	Quota  string `json:"quota,omitempty"`
 	Window string `json:"window"`
 	Period
-	// Count is "requests" or "tokens".
+	// Count is "requests", "tokens" or "cost". The amounts of a cost are in millionths.
 	Count string `json:"count"`
 	// Limit is that of the consumer's current plan. In any other period, or without the consumer or the limit, it
 	// is the last that applied.

@@ -1,9 +1,6 @@
 package ratelimit
 
-import (
-	"slices"
-	"sync"
-)
+import "sync"
 
 // reservations has the estimated cost of the requests in flight on this node. It is neither saved nor shared, so a node
 // that stops leaves nothing reserved. Its keys have no period: a request is charged to the one in which it ends.
@@ -27,26 +24,26 @@ type Refusal struct {
 	Released <-chan struct{}
 }
 
-// Reserve sets an amount aside in the counters of all claims, if the count and the reservations of each are below its
+// Reserve sets the Cost of each claim aside in its counter, if the count and the reservations of each are below its
 // limit. The claims have the mode [Below]. The caller charges the actual cost, and then calls release once.
-func (l *Limiter) Reserve(claims []Claim, amount int64) (release func(), refusal *Refusal) {
+func (l *Limiter) Reserve(claims []Claim) (release func(), refusal *Refusal) {
 	all := &l.reservations
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	var keys []Key
+	amounts := map[Key]int64{}
 	for i := range claims {
 		d, key := l.Decide(&claims[i]), claims[i].Key
 		switch r := all.keys[key]; {
 		case !d.Pass:
 			return nil, &Refusal{Claim: i, Decision: d}
-		case amount == 0:
+		case claims[i].Cost == 0:
 		case r != nil && r.amount >= int64(d.Left):
 			if r.released == nil {
 				r.released = make(chan struct{})
 			}
 			refusal = &Refusal{i, d, r.released}
-		case !slices.Contains(keys, key):
-			keys = append(keys, key)
+		default:
+			amounts[key] = int64(claims[i].Cost)
 		}
 	}
 	if refusal != nil {
@@ -55,19 +52,19 @@ func (l *Limiter) Reserve(claims []Claim, amount int64) (release func(), refusal
 	if all.keys == nil {
 		all.keys = map[Key]*reserved{}
 	}
-	for _, key := range keys {
+	for key, amount := range amounts {
 		if all.keys[key] == nil {
 			all.keys[key] = new(reserved)
 		}
 		all.keys[key].amount += amount
 	}
-	return func() { all.release(keys, amount) }, nil
+	return func() { all.release(amounts) }, nil
 }
 
-func (all *reservations) release(keys []Key, amount int64) {
+func (all *reservations) release(amounts map[Key]int64) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	for _, key := range keys {
+	for key, amount := range amounts {
 		r := all.keys[key]
 		if r.released != nil {
 			close(r.released)

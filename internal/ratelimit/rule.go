@@ -47,6 +47,9 @@ type Claim struct {
 	Rule Rule
 	// Cost is the amount, from 1 to [MaxLimit].
 	Cost int
+	// Excess is by how many millionths the Cost of a [Charge] was rounded up. The counter deducts it from later
+	// charges, so that rounding errors do not add up.
+	Excess uint32
 	// Pool holds the counter, if its window is at least [MinQuota].
 	Pool Pool
 	Mode Mode
@@ -86,3 +89,6 @@ type Receipt struct {
 	part, reset int64
 	cost        uint32
 }
+
+// Cost returns the amount that was counted.
+func (r Receipt) Cost() int64 { return int64(r.cost) }

@@ -193,7 +193,7 @@ type Quota struct {
 	Window string `json:"window"`
 	// Timezone is that of a calendar period, if it is not UTC.
 	Timezone string `json:"timezone,omitempty"`
-	// Count is "tokens", or empty for requests.
+	// Count is "tokens", "cost", or empty for requests. The amounts of a cost are in millionths.
 	Count string `json:"count,omitempty"`
 	// Limit is that of the consumer's plan.
 	Limit int `json:"limit"`

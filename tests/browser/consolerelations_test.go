@@ -65,7 +65,10 @@ func consoleRelations(t *testing.T, c *harness.Caddy, p page) {
 		t,
 		c,
 		"route/mall/chat",
-		`{"paths": ["/chat"], "use": [{"key-auth": {}}, {"rate-limit": {"limit": 5000, "window": "month", "count": "tokens"}}, {"llm": {}},
+		`{"paths": ["/chat"], "use": [{"key-auth": {}},
+		{"rate-limit": {"limit": 5000, "window": "month", "count": "tokens"}},
+		{"rate-limit": {"limit": 50, "window": "day", "count": "cost"}},
+		{"llm": {"models": {"<b>m": [{"price": {"input": 1000, "output": 10000}}]}}},
 		{"caddy": "respond \u0060{\"usage\": {\"input_tokens\": 1200, \"output_tokens\": 34}}\u0060"}]}`,
 	)
 	if _, err := harness.Do(t.Context(), harness.Request{
@@ -76,6 +79,7 @@ func consoleRelations(t *testing.T, c *harness.Caddy, p page) {
 		t.Fatal(err)
 	}
 	p.see("[aria-label=Quotas]", "1,234 of 5,000 tokens per month")
+	p.see("[aria-label=Quotas]", "1.54 spent of 50.00 per day")
 	p.see("[aria-label='Tokens by model']", "<b>m1,234 tokens this month1,200 input, 34 output")
 }
 

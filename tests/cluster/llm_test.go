@@ -1,10 +1,13 @@
 package cluster
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/tidwall/gjson"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/llmtest"
@@ -90,4 +93,65 @@ func TestTokenBudget(t *testing.T) {
 	want = []string{fmt.Sprintf(`"limit":%d,"used":%[1]d,"remaining":0`, total)}
 	agree()
 	c.must(each(c.nodes, func(n *node) error { return send(n, 0, http.StatusTooManyRequests) }))
+}
+
+// TestCostBudget: on three nodes, the reported cost is the sum of each response's tokens times the price at that time,
+// rounded up once on each node. It survives a restart, and a spent budget is spent everywhere.
+func TestCostBudget(t *testing.T) {
+	const key = "key-of-ada-for-this-test"
+	c, provider := startCluster(t, 3), llmtest.New(t, "mock")
+	put := func(path, format string, args ...any) {
+		c.put(path, json.RawMessage(fmt.Sprintf(format, args...)))
+	}
+	put("secret/default/mock", `{"data": "mock-key"}`)
+	put("service/default/mock", `{"urls": [%q], "credential": {"secret": "mock"}}`, provider.URL)
+	put("consumer/default/ada", `{}`)
+	put("key/default/ada", `{"consumer": "ada", "value": %q}`, key)
+	route := func(limit int, cents llmtest.Tokens) {
+		put("route/default/llm", `{"paths": ["/v1/*"], "service": "mock", "use": [{"key-auth": {}},
+			{"rate-limit": {"limit": %d, "window": "month", "count": "cost"}}, {"llm": {"models": {"m": [
+			{"model": "at%d", "price": {"input": %[2]de-2, "cached": %de-2, "output": %de-2}}]}}}]}`,
+			limit, cents.Input, cents.Cached, cents.Output)
+	}
+	send := func(n *node, i, status int) error {
+		path := []string{"chat/completions", "responses", "messages", "embeddings"}[i%4]
+		got, err := harness.Do(t.Context(), harness.Request{
+			Method: http.MethodPost, URL: n.Site + "/v1/" + path, Header: http.Header{"X-Api-Key": {key}},
+			Body: strings.NewReader(fmt.Sprintf(`{"model": "m", "stream": %t}`, i < 3)),
+		})
+		if err == nil && got.Status != status {
+			err = fmt.Errorf("%s: %s", n.name, got)
+		}
+		return err
+	}
+	prices := []llmtest.Tokens{{Input: 25, Cached: 3, Output: 201}, {Input: 9001, Cached: 907, Output: 60013}}
+	for _, cents := range prices {
+		route(50, cents)
+		for i := range 7 {
+			c.must(each(c.nodes, func(n *node) error { return send(n, i, http.StatusOK) }))
+		}
+	}
+	reports := func(n *node) error {
+		exact := 0 // in hundredths of a millionth
+		for _, cents := range prices {
+			u := provider.Reported(fmt.Sprint("at", cents.Input))
+			exact += (u.Input-u.Cached)*cents.Input + u.Cached*cents.Cached + u.Output*cents.Output
+		}
+		for _, path := range []string{"consumer/default/ada/usage", "usage?namespace=default"} {
+			got, err := harness.Get(n.Admin + "/dgate/api/v1/" + path)
+			if err != nil {
+				return err
+			}
+			if over := int(gjson.Get(got.Body, "data.0.used").Int())*100 - exact; over < 0 || over >= 100*len(c.nodes) {
+				return fmt.Errorf("%s: want %de-2 millionths in %s", n.name, exact, got)
+			}
+		}
+		return nil
+	}
+	c.must(await(harness.Patience, func() error { return each(c.nodes, reports) }))
+	route(1, prices[0])
+	c.must(each(c.nodes, func(n *node) error { return send(n, 0, http.StatusTooManyRequests) }))
+	c.must(each(c.nodes, func(n *node) error { return n.Stop() }))
+	c.start()
+	c.must(await(harness.Patience, func() error { return each(c.nodes, reports) }))
 }

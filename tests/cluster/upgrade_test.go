@@ -253,6 +253,18 @@ var leveledFeatures = []feature{
 		`"ownRedirects":true`,
 	},
 	{state.LevelDeclared, "/api/v1/module/default/standard", `{"payload": "MQ==", "edition": 2027}`, `"edition":2027`},
+	{
+		state.LevelDeclared,
+		"/api/v1/namespace/priced",
+		`{"use": [{"llm": {"models": {"a": [{"price": {"input": 1, "output": 2}}]}}}]}`,
+		`"price":`,
+	},
+	{
+		state.LevelDeclared,
+		"/api/v1/namespace/spending",
+		`{"use": [{"rate-limit": {"limit": 5, "window": "month", "count": "cost"}}]}`,
+		`"count":"cost"`,
+	},
 	{state.LevelDeclared, "/api/v1/namespace/shared", `{"use": [{"cache": {"share_public": true}}]}`, `"share_public"`},
 	{
 		state.LevelDeclared,

@@ -239,8 +239,16 @@ func (l *link) leave(w http.ResponseWriter, r *http.Request, state *request.Stat
 		}
 		state.MarkPersonal() // a cache among the steps does not know the user whom Verify has seen
 	}
-	if extra := state.PeekExtra(); extra != nil && extra.BeforeProxy != nil && !unadmitted &&
-		l.chain.Match.Routing.Rejection == nil {
+	extra := state.PeekExtra()
+	if extra == nil || unadmitted || l.chain.Match.Routing.Rejection != nil {
+		return l.last.ServeHTTP(w, r)
+	}
+	if state.Veto != nil { // also here, because a module may respond in place of the proxy
+		if err := state.Veto(r); err != nil {
+			return err
+		}
+	}
+	if extra.BeforeProxy != nil {
 		return extra.BeforeProxy(w, r, l.last)
 	}
 	return l.last.ServeHTTP(w, r)

@@ -3,6 +3,7 @@ package request
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -11,11 +12,13 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
 
-// Budget is a limit of tokens that a request has passed.
+// Budget is a limit of tokens or cost that a request has passed.
 type Budget struct {
 	Limiter *ratelimit.Limiter
 	Claim   ratelimit.Claim
-	// Entry is the total to which the tokens are billed, or nil.
+	// Count is [ratelimit.Tokens] or [ratelimit.Cost].
+	Count string
+	// Entry is the total to which the charges are billed, or nil.
 	Entry *ratelimit.Entry
 	// Service is the service that lists the limit, or "".
 	Service string
@@ -36,8 +39,9 @@ func (s *State) Budgets() []Budget {
 // reservationWait is how long a request waits for others to settle. They mostly use far less than they have reserved.
 const reservationWait = 10 * time.Second
 
-// Reserve sets tokens aside in the budgets of the current attempt, until the caller calls release.
-func (s *State) Reserve(ctx context.Context, tokens int) (release func(), _ error) {
+// Reserve sets tokens, or their cost in millionths, aside in the budgets of the current attempt, until the caller calls
+// release.
+func (s *State) Reserve(ctx context.Context, tokens int, cost float64) (release func(), _ error) {
 	budgets := s.Budgets()
 	if len(budgets) == 0 || rehearsal.Of(ctx) != nil {
 		return func() {}, nil
@@ -45,9 +49,12 @@ func (s *State) Reserve(ctx context.Context, tokens int) (release func(), _ erro
 	claims := make([]ratelimit.Claim, len(budgets))
 	for i, b := range budgets {
 		claims[i] = b.Claim
+		if claims[i].Cost = tokens; b.Count == ratelimit.Cost {
+			claims[i].Cost = int(min(math.Ceil(cost), ratelimit.MaxBudget))
+		}
 	}
 	for deadline := time.Now().Add(reservationWait); ; {
-		release, refusal := budgets[0].Limiter.Reserve(claims, int64(tokens))
+		release, refusal := budgets[0].Limiter.Reserve(claims)
 		if refusal == nil {
 			return release, nil
 		}
@@ -59,6 +66,29 @@ func (s *State) Reserve(ctx context.Context, tokens int) (release func(), _ erro
 		case <-time.After(time.Until(deadline)):
 		case <-ctx.Done():
 			return nil, &httpmsg.StatusError{Status: httpmsg.StatusClientClosed, Err: ctx.Err()}
+		}
+	}
+}
+
+// Charge adds tokens, or a cost in millionths, to the budgets of the current attempt that count them, and to their
+// totals.
+func (s *State) Charge(ctx context.Context, count string, amount float64) {
+	budgets := s.Budgets()
+	for i, b := range budgets {
+		charged := slices.ContainsFunc(budgets[:i], func(other Budget) bool { return other.Claim.Key == b.Claim.Key })
+		if charged || b.Count != count {
+			continue
+		}
+		var total ratelimit.Amounts
+		b.Claim.Mode = ratelimit.Charge
+		// In a currency with a small unit, a response can cost more than one claim holds.
+		for rest := min(amount, ratelimit.MaxBudget); rest > 0; rest -= ratelimit.MaxLimit {
+			whole := min(math.Ceil(rest), ratelimit.MaxLimit)
+			b.Claim.Cost, b.Claim.Excess = int(whole), uint32(math.Round(max(whole-rest, 0)*ratelimit.Million))
+			total.Used += rehearsal.Decide(ctx, b.Limiter, &b.Claim).Receipt.Cost()
+		}
+		if b.Entry != nil {
+			b.Limiter.AddTotal(*b.Entry, total)
 		}
 	}
 }

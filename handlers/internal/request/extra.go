@@ -17,6 +17,8 @@ type Extra struct {
 	// Budgets are the counters to which Usage is charged.
 	Budgets []Budget
 	Usage   *tail.Usage
+	// Priced reports whether all models of a request have a price. It is nil unless llm is serving a call.
+	Priced func(*http.Request) bool
 	// Billed lists the request quotas to whose totals an attempt has added.
 	Billed *Counted
 

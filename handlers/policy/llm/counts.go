@@ -10,8 +10,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/llmapi"
 )
 
-// tally is a number of tokens. input includes cached and cacheWrite.
-type tally struct{ input, cached, cacheWrite, output int }
+// tally is a number of tokens. input includes cached and cacheWrite, which includes hourWrite.
+type tally struct{ input, cached, cacheWrite, hourWrite, output int }
+
+// usage is what one model has used.
+type usage struct {
+	policy.Usage
+	hourWrite int // the part of CacheWrite that Anthropic keeps for an hour, at a higher price
+}
 
 // iteration is work that Anthropic reports beside the message, such as compaction or an advisor.
 type iteration struct {
@@ -71,7 +77,7 @@ func bounded(n float64) int {
 
 // usage returns the reported counts, completed by estimates. The first has no model; any others are of the models that
 // the request's tools name. It is empty for an error without counts.
-func (c *counts) usage(call *call) []policy.Usage {
+func (c *counts) usage(call *call) []usage {
 	if c.failed && c.tally == (tally{}) {
 		return nil
 	}
@@ -84,15 +90,16 @@ func (c *counts) usage(call *call) []policy.Usage {
 	if !c.final && call.kind != llmapi.Embeds && !c.binary {
 		u.Output = max(u.Output, c.estimate)
 	}
-	all := []policy.Usage{u}
+	all := []usage{{u, c.hourWrite}}
 	for _, step := range c.iterations {
 		to := &all[0]
 		if slices.Contains(call.toolModels, step.model) {
-			all = append(all, policy.Usage{Model: step.model})
+			all = append(all, usage{Usage: policy.Usage{Model: step.model}})
 			to = &all[len(all)-1]
 		}
 		to.Input, to.Cached, to.Output = to.Input+step.input, to.Cached+step.cached, to.Output+step.output
 		to.CacheWrite += step.cacheWrite
+		to.hourWrite += step.hourWrite
 	}
 	return all
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	services "github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/llmapi"
+	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
 
 // defaultModel stands for a model that neither the request nor the response names.
@@ -35,7 +36,8 @@ type exchange struct {
 	client   *meter
 	provider upstream
 
-	model   string // that the last attempt has sent
+	entry   Entry  // of the last attempt
+	model   string // that this attempt has sent
 	sent    bool   // whether that attempt has reached the proxy
 	final   bool   // whether only skipped entries are left, so that any response is better than moving on
 	release func() // ends its reservation; may be nil
@@ -58,7 +60,7 @@ func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	defer x.unreserve()
 	defer l.env.Limiter.ExpectBill(r)()
 	defer x.report(r) // also if the response breaks off
-	extra.BeforeProxy = x.reserve
+	extra.BeforeProxy, extra.Priced = x.reserve, x.priced
 	tracked, budgets := len(entries) > 1 && rehearsal.Of(ctx) == nil, len(extra.Budgets)
 	for {
 		i := max(0, slices.IndexFunc(entries, func(e Entry) bool {
@@ -102,9 +104,9 @@ func (x *exchange) try(
 			}
 		}()
 	}
-	x.model, x.sent, x.state.Extra().Service = entry.Model, false, entry.Service
+	x.entry, x.model, x.sent, x.state.Extra().Service = entry, entry.Model, false, entry.Service
 	// a service's budget before llm has left this open
-	if x.release, err = x.state.Reserve(out.Context(), 0); err != nil {
+	if x.release, err = x.state.Reserve(out.Context(), 0, 0); err != nil {
 		return false, err
 	}
 	body := x.call.rename(func(name string) string {
@@ -143,7 +145,8 @@ func (x *exchange) chargeTimeout(r *http.Request, earlier *services.Fault) {
 	fault := x.state.Fault
 	if timedOut := fault != earlier && fault != nil && fault.Overdue; timedOut && x.call.kind != llmapi.Counts {
 		x.sent = false // so that it is not charged again if the client has left too
-		x.charge(r, policy.Usage{Model: cmp.Or(x.model, defaultModel), Input: x.call.estimate, Estimated: true})
+		input := policy.Usage{Model: cmp.Or(x.model, defaultModel), Input: x.call.estimate, Estimated: true}
+		x.charge(r, usage{Usage: input})
 	}
 }
 
@@ -157,7 +160,9 @@ func (x *exchange) reserve(w http.ResponseWriter, r *http.Request, next caddyhtt
 		}
 	}
 	x.unreserve()
-	if x.release, err = x.state.Reserve(r.Context(), x.call.reservation); err != nil {
+	tokens := x.call.reservation
+	most := usage{Usage: policy.Usage{Input: min(x.call.estimate, tokens), Output: tokens - x.call.estimate}}
+	if x.release, err = x.state.Reserve(r.Context(), tokens, x.priceOf(x.model).cost(most)); err != nil {
 		return err
 	}
 	return next.ServeHTTP(w, r)
@@ -175,16 +180,22 @@ func (x *exchange) observe(_ gateway.Copier, r *http.Request) (done func()) {
 	if x.final {
 		x.state.Extra().RetryOn = nil
 	}
-	if x.sent = true; r.GetBody != nil {
+	x.sent, x.model = true, x.modelOf(r)
+	return func() {}
+}
+
+// modelOf returns the model in the body of an outgoing request, or else that of the entry.
+func (x *exchange) modelOf(r *http.Request) string {
+	if r.GetBody != nil {
 		body, err := r.GetBody()
 		if _, own := body.(*bodyReader); err == nil && !own {
 			data, _ := io.ReadAll(body) // it is in memory
 			if name := gjson.GetBytes(data, "model").Str; validModel(name) {
-				x.model = name
+				return name
 			}
 		}
 	}
-	return func() {}
+	return x.entry.Model
 }
 
 // report records the owner of a response, and reports its tokens if the provider may charge for them.
@@ -218,9 +229,12 @@ func (x *exchange) abandoned(r *http.Request) bool {
 }
 
 // charge adds tokens to the budgets of the current attempt, the totals, the access log and the metrics.
-func (x *exchange) charge(r *http.Request, all ...policy.Usage) {
+func (x *exchange) charge(r *http.Request, all ...usage) {
 	for _, u := range all {
-		x.env.ReportUsage(r, u)
+		x.env.ReportUsage(r, u.Usage)
+		if p := x.priceOf(u.Model); p != nil {
+			x.state.Charge(r.Context(), ratelimit.Cost, p.cost(u))
+		}
 		policy.Add(r, inputTokens, u.Model, u.Input)
 		policy.Add(r, cachedTokens, u.Model, u.Cached)
 		policy.Add(r, outputTokens, u.Model, u.Output)

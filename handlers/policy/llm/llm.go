@@ -21,7 +21,8 @@ import (
 type LLM struct {
 	// The models that clients can name; others get 404. Each has a list of entries such as
 	// `{"service": "local", "model": "qwen3"}`, which are tried in order. `service` defaults to the route's, and
-	// `model` to the client's. Default: any model, unchanged.
+	// `model` to the client's. For limits with `count: cost`, an entry needs a `price` per million tokens, such as
+	// `{"input": 0.25, "cached": 0.03, "output": 2}`. Default: any model, unchanged.
 	Models map[string][]Entry `json:"models,omitempty"`
 
 	// The largest request body. Default: 32 MiB.
@@ -39,6 +40,8 @@ type LLM struct {
 	events *request.Reporter // nil without Models
 	health health
 	names  string // of Models, for an error message
+
+	pricedEntries []Entry // of Models, in the order of their names
 }
 
 const defaultMaxBody = 32 << 20
@@ -92,7 +95,7 @@ func (l *LLM) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.H
 	if err != nil {
 		return err
 	}
-	defer func() { extra.BeforeProxy = nil }()
+	defer func() { extra.BeforeProxy, extra.Priced = nil, nil }()
 	r = gateway.Prepare(r, func(out *http.Request) { extra.WithholdCredentials(out, policy.User(out)) })
 	if c != nil && ids != nil { // only serveRead checks their owner
 		return storedError()

@@ -39,7 +39,7 @@ func (r response) pass(hideUsage bool, parts ...[]byte) (client *httptest.Respon
 		clear(buffer) // a proxy reuses it
 	}
 	m.end()
-	return client, append(m.counts.usage(m.call), policy.Usage{})[0]
+	return client, append(m.counts.usage(m.call), usage{})[0].Usage
 }
 
 func (r response) replace(old, with string) response {

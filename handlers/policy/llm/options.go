@@ -23,10 +23,12 @@ const (
 
 // Entry is a model of a service.
 type Entry struct {
-	Service       string `json:"service,omitempty"`
-	Model         string `json:"model,omitempty"`
-	StreamOptions *bool  `json:"stream_options,omitempty"`
+	Service       string          `json:"service,omitempty"`
+	Model         string          `json:"model,omitempty"`
+	StreamOptions *bool           `json:"stream_options,omitempty"`
+	Price         json.RawMessage `json:"price,omitempty"`
 
+	price   price
 	unknown string // the name of another member
 }
 
@@ -36,9 +38,25 @@ func (e *Entry) UnmarshalJSON(data []byte) error {
 	var members map[string]json.RawMessage
 	err := cmp.Or(json.Unmarshal(data, &members), json.Unmarshal(data, (*fields)(e)))
 	for name := range members {
-		if name != "service" && name != "model" && name != "stream_options" {
+		if !slices.Contains([]string{"service", "model", "price", "stream_options"}, name) {
 			e.unknown = max(e.unknown, name)
 		}
+	}
+	return err
+}
+
+// prepare validates the entry at field, which clients know by a name, and fills in its defaults.
+func (e *Entry) prepare(field, name string) (err error) {
+	if e.unknown != "" {
+		return policy.OptionError(
+			field, "has the unknown member %.50q: an entry has service, model, price and stream_options", e.unknown,
+		)
+	}
+	if e.Model = cmp.Or(e.Model, name); !validModel(e.Model) {
+		return policy.OptionError(field+".model", "must be %s", modelSyntax)
+	}
+	if e.Price != nil {
+		e.price, err = parsePrice(field+".price", e.Price)
 	}
 	return err
 }
@@ -65,15 +83,11 @@ func (l *LLM) Provision(ctx caddy.Context) error {
 			)
 		}
 		for i := range entries {
-			if unknown := entries[i].unknown; unknown != "" {
-				return policy.OptionError(
-					fmt.Sprintf("models.%s[%d]", name, i),
-					"has the unknown member %.50q: an entry has service, model and stream_options",
-					unknown,
-				)
+			if err := entries[i].prepare(fmt.Sprintf("models.%s[%d]", name, i), name); err != nil {
+				return err
 			}
-			if entries[i].Model = cmp.Or(entries[i].Model, name); !validModel(entries[i].Model) {
-				return policy.OptionError(fmt.Sprintf("models.%s[%d].model", name, i), "must be %s", modelSyntax)
+			if entries[i].price != nil {
+				l.pricedEntries = append(l.pricedEntries, entries[i])
 			}
 		}
 	}
@@ -91,6 +105,10 @@ func (l *LLM) Provision(ctx caddy.Context) error {
 func (l *LLM) AdjustTraits(t *policy.Traits) {
 	recent := l.StreamOptions != nil || l.AllowStored != nil
 	for _, entries := range l.Models {
+		if slices.ContainsFunc(entries, func(e Entry) bool { return e.Price != nil }) {
+			t.Level = state.LevelDeclared
+			return
+		}
 		recent = recent || slices.ContainsFunc(entries, func(e Entry) bool { return e.StreamOptions != nil })
 	}
 	if recent {

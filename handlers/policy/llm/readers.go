@@ -1,6 +1,10 @@
 package llm
 
-import "github.com/tidwall/gjson"
+import (
+	"cmp"
+
+	"github.com/tidwall/gjson"
+)
 
 // readers has one reader for each API. The first of which a response or an event has a mark reads it. The request's
 // path does not decide, because rewrites and hooks can send a request to another API.
@@ -84,7 +88,8 @@ func readMessages(c *counts, doc gjson.Result) {
 		if first(u, "cache_read_input_tokens", "cache_creation_input_tokens", "iterations").Type == gjson.Null {
 			t.input, t.cached = t.input+c.cached+c.cacheWrite, c.cached
 		} else {
-			c.cacheWrite = t.cacheWrite
+			// message_delta may repeat the writes without their lifetimes
+			c.cacheWrite, c.hourWrite = t.cacheWrite, min(cmp.Or(t.hourWrite, c.hourWrite), t.cacheWrite)
 		}
 		c.input, c.cached = t.input, t.cached
 	}
@@ -104,7 +109,8 @@ func readMessages(c *counts, doc gjson.Result) {
 // messageTokens converts Anthropic's counts, whose input_tokens exclude the cache.
 func messageTokens(u gjson.Result) tally {
 	cached, written := highest(u, "cache_read_input_tokens"), highest(u, "cache_creation_input_tokens")
-	return tally{highest(u, "input_tokens") + cached + written, cached, written, highest(u, "output_tokens")}
+	hour := highest(u, "cache_creation.ephemeral_1h_input_tokens")
+	return tally{highest(u, "input_tokens") + cached + written, cached, written, hour, highest(u, "output_tokens")}
 }
 
 // readCohere reads Cohere's chat and embed. Only the former has tokens, of which the cached ones are a part.
@@ -115,7 +121,7 @@ func readCohere(c *counts, doc gjson.Result) {
 		units, images = u.Get("billed_units"), highest(u, "billed_units.image_tokens")
 	}
 	c.tally = tally{
-		highest(units, "input_tokens") + images, highest(u, "cached_tokens"), 0, highest(units, "output_tokens"),
+		highest(units, "input_tokens") + images, highest(u, "cached_tokens"), 0, 0, highest(units, "output_tokens"),
 	}
 	c.final = c.input > 0
 }

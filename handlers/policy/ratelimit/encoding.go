@@ -64,6 +64,9 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 	if given.Count != nil {
 		l.level = state.LevelTokens
 	}
+	if l.Count == ratelimit.Cost {
+		l.level = state.LevelDeclared
+	}
 	return nil
 }
 

@@ -132,7 +132,7 @@ func (l *RateLimit) positionKey(step string, who client) ratelimit.Key {
 
 // hasPosition reports whether format 2 can run the limit as a step.
 func (l *RateLimit) hasPosition() bool {
-	return !l.env.Site && l.Name == "" && l.Period == "" && !l.countsTokens()
+	return !l.env.Site && l.Name == "" && l.Period == "" && !l.isBudget()
 }
 
 // byPosition reports whether requests must be counted where nodes of format 2 look for them.

@@ -23,7 +23,7 @@ import (
 // RateLimit limits each client's requests in a sliding window or a calendar period. Excess requests get 429. The
 // `RateLimit-Policy`, `RateLimit` and `Retry-After` headers report the quota and when it resets.
 type RateLimit struct {
-	// Number of requests or tokens allowed per window. Required.
+	// Number of requests, tokens or whole currency units allowed per window. Required.
 	Limit int `json:"limit,omitempty"`
 
 	// A duration from 1s to 31d for a sliding window, or `day`, `week` or `month` for a calendar period. Required.
@@ -51,7 +51,8 @@ type RateLimit struct {
 	// the resource, `window`, `by` and `when`.
 	Name string `json:"name,omitempty"`
 
-	// What to count: `requests`, or the `tokens` that the policy llm reports. Default: requests.
+	// What to count: `requests`, the `tokens` that the policy llm reports, or their `cost` at the prices in its
+	// `models`. Default: requests.
 	Count string `json:"count,omitempty"`
 
 	// From decoding.
@@ -74,6 +75,7 @@ type RateLimit struct {
 type limitRule struct {
 	ratelimit.Rule
 	name, policy string // for a calendar period, policy ends before its length
+	budget       string // in messages
 }
 
 const policyName = "rate-limit"
@@ -165,8 +167,8 @@ func (l *RateLimit) prepareKey() error {
 	if err := options.CheckPlaceholders(l.By); !l.env.Site && err != nil {
 		return fmt.Errorf("by: %w", err)
 	}
-	if l.measure = l.window; l.countsTokens() {
-		l.measure += "/" + tokens
+	if l.measure = l.window; l.isBudget() {
+		l.measure += "/" + l.Count
 	}
 	_, perUser := l.consumer(&resource.Consumer{Name: "any", Plan: "any"})
 	l.billed = perUser && l.calendar != nil && !l.env.Site
@@ -186,28 +188,33 @@ func (l *RateLimit) prepareKey() error {
 }
 
 func (l *RateLimit) rule(field string, limit int) (r limitRule, err error) {
-	most, unit := ratelimit.MaxLimit, ""
-	if l.countsTokens() {
-		if unit = `;qu="tokens"`; l.calendar != nil {
-			most = ratelimit.MaxBudget
-		}
+	most, scale, unit := ratelimit.MaxLimit, 1, ""
+	if l.isBudget() && l.calendar != nil {
+		most = ratelimit.MaxBudget
+	}
+	switch l.Count {
+	case ratelimit.Tokens:
+		unit, r.budget = `;qu="tokens"`, fmt.Sprintf("budget of %d tokens", limit)
+	case ratelimit.Cost: // the headers allow only integers
+		unit, r.budget = `;qu="cost-millionths"`, fmt.Sprintf("cost budget of %d", limit)
+		most, scale = most/ratelimit.Million, ratelimit.Million
 	}
 	if limit < 1 || limit > most {
 		return r, fmt.Errorf("%s must be from 1 to %d, not %d", field, most, limit)
 	}
 	if l.calendar != nil {
-		r.Rule, r.name = l.calendar.Rule(limit), fmt.Sprintf(`"%d/%s"`, limit, l.Period)
-		r.policy = fmt.Sprintf("%s;q=%d%s;w=", r.name, limit, unit)
+		r.Rule, r.name = l.calendar.Rule(limit*scale), fmt.Sprintf(`"%d/%s"`, limit, l.Period)
+		r.policy = fmt.Sprintf("%s;q=%d%s;w=", r.name, r.Limit(), unit)
 		return r, nil
 	}
 	window := time.Duration(l.Window)
-	r.Rule, r.name = ratelimit.NewRule(limit, l.Burst, window), fmt.Sprintf(`"%d/%ss"`, limit, seconds(window))
-	r.policy = fmt.Sprintf("%s;q=%d%s;w=%s", r.name, limit, unit, seconds(window))
+	r.Rule, r.name = ratelimit.NewRule(limit*scale, l.Burst, window), fmt.Sprintf(`"%d/%ss"`, limit, seconds(window))
+	r.policy = fmt.Sprintf("%s;q=%d%s;w=%s", r.name, r.Limit(), unit, seconds(window))
 	return r, nil
 }
 
 // AdjustTraits implements [policy.TraitsAdjuster].
 func (l *RateLimit) AdjustTraits(t *policy.Traits) {
 	t.NeedsIdentity = len(l.Plans) > 0 || strings.Contains(l.By, "{http.auth.user.")
-	t.Level, t.NeedsUsage = max(t.Level, l.level), l.countsTokens()
+	t.Level, t.NeedsUsage = max(t.Level, l.level), l.isBudget()
 }

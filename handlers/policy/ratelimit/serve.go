@@ -16,8 +16,8 @@ import (
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	if l.countsTokens() {
-		return l.serveTokens(w, r, next)
+	if l.isBudget() {
+		return l.serveBudget(w, r, next)
 	}
 	ctx, state := r.Context(), request.StateOf(r)
 	at, who, rule := l.read(r)
@@ -102,7 +102,7 @@ func (l *RateLimit) decideAgain(r *http.Request, claim *ratelimit.Claim, at plac
 // RetryAfter implements [policy.Throttler].
 func (l *RateLimit) RetryAfter(r *http.Request) time.Duration {
 	at, who, rule := l.read(r)
-	if state := request.StateOf(r); l.countsTokens() &&
+	if state := request.StateOf(r); l.isBudget() &&
 		(!state.ServedBy(at.service()) || at.service() != "" && skippedLLM(state)) {
 		return 0
 	}

@@ -135,8 +135,8 @@ func (u use) quota(claim ratelimit.Claim) *ratelimit.Quota {
 		Used:      d.Used,
 		Remaining: max(int64(limit)-d.Used, 0),
 	}
-	if u.countsTokens() {
-		q.Count = tokens
+	if u.isBudget() {
+		q.Count = u.Count
 	}
 	if u.Name == "" {
 		q.When = u.when

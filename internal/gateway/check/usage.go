@@ -59,6 +59,10 @@ func (c *checker) checkUsage() {
 				route.Name,
 			))
 		}
+		if culprit, err := u.unpriced(route); err != nil && reported < maxUsageErrors {
+			reported++
+			c.reject(culprit, err)
+		}
 	}
 }
 
@@ -73,7 +77,7 @@ func namespaceOf(key resource.Key) string {
 
 // weakens reports whether the change of a namespace or service can affect routes that do not change.
 func (u *usageCheck) weakens(key resource.Key) bool {
-	return u.of(key, nil).needs || usageOf(storedHolder(u.stored, key)).reports
+	return u.of(key, nil) != usageSteps{} || usageOf(storedHolder(u.stored, key)).reports
 }
 
 // unreported reports whether a route has the problem, and returns the changed resource to which the error belongs.
@@ -112,14 +116,18 @@ func (u *usageCheck) of(key resource.Key, route *resource.Route) usageSteps {
 	}
 	steps, known := u.steps[key]
 	if !known {
-		holder, changed := u.changed[key]
-		if !changed {
-			holder = storedHolder(u.stored, key)
-		}
-		steps = usageOf(holder)
+		steps = usageOf(u.holder(key))
 		u.steps[key] = steps
 	}
 	return steps
+}
+
+// holder returns a namespace or service after the changes, or nil.
+func (u *usageCheck) holder(key resource.Key) resource.PolicyHolder {
+	if holder, changed := u.changed[key]; changed {
+		return holder
+	}
+	return storedHolder(u.stored, key)
 }
 
 // storedHolder returns a stored namespace or service, or nil.

@@ -209,8 +209,11 @@ func (s *Set) policy(p policyinfo.Policy) Schema {
 		schema := s.option(o.Type)
 		switch p.Name + "." + o.Name { // the registry does not describe nested options
 		case "llm.models":
+			rate := s.orVariable(Schema{"type": "number"})
+			price := Schema{"input": rate, "output": rate, "cached": rate, "cache_write": rate, "cache_write_1h": rate}
 			entry := Schema{
 				"service": s.option("string"), "model": s.option("string"), "stream_options": s.value("bool"),
+				"price": Object(price, "input", "output"),
 			}
 			schema["additionalProperties"] = Array(Object(entry))
 		case "auth.any":

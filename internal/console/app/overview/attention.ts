@@ -1,6 +1,6 @@
 import { type Child, h, href } from "../shared/dom.ts";
 import { refill } from "../shared/focus.ts";
-import { ago, amount, count, date } from "../shared/format.ts";
+import { ago, amount, count, date, spent } from "../shared/format.ts";
 import { type Merged, qualified, stats } from "../shared/metrics.ts";
 import { rejectedByUpstream } from "./findings.ts";
 import type { Outage } from "./outages.ts";
@@ -29,7 +29,7 @@ interface Quota {
   consumer: string;
   name?: string;
   window: string;
-  count?: "tokens";
+  count?: "tokens" | "cost";
   limit: number;
   used: number;
   reset?: string;
@@ -82,7 +82,8 @@ function certificate(c: Certificate): Item {
 }
 
 function quota(q: Quota): Item {
-  const used = `${amount(q.used)} of ${amount(q.limit)}${q.count ? " tokens" : ""} per ${q.window}`;
+  const share = q.count === "cost" ? spent(q) : `${amount(q.used)} of ${amount(q.limit)}${q.count ? " tokens" : ""}`;
+  const used = `${share} per ${q.window}`;
   return {
     path: ["consumer", q.namespace, q.consumer],
     title: qualified(q.namespace, q.consumer),

@@ -1,7 +1,7 @@
 import { api, data } from "../shared/api.ts";
 import { badge, type Card, card, note } from "../shared/card.ts";
 import { h } from "../shared/dom.ts";
-import { amount, count, date, tokens } from "../shared/format.ts";
+import { amount, count, date, spent, tokens } from "../shared/format.ts";
 
 /** A consumer's use of one rate limit: see `GET /dgate/api/v1/consumer/<namespace>/<name>/usage`. */
 interface Quota {
@@ -10,7 +10,7 @@ interface Quota {
   when?: string;
   window: string;
   timezone?: string;
-  count?: "tokens";
+  count?: "tokens" | "cost";
   limit: number;
   used: number;
   remaining: number;
@@ -83,6 +83,7 @@ function share(quota: Quota): number {
 }
 
 function used(quota: Quota): string {
+  if (quota.count === "cost") return `${spent(quota)} per ${quota.window}`;
   return `${amount(quota.used)} of ${count(quota.limit, quota.count ? "token" : "request")} per ${quota.window}`;
 }
 

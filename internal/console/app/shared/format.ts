@@ -91,3 +91,10 @@ export function count(n: number, one: string, many = one + "s"): string {
 export function tokens({ input, cached, output }: { input: number; cached: number; output: number }): string {
   return `${amount(input)} input${cached ? ` (${amount(cached)} cached)` : ""}, ${amount(output)} output`;
 }
+
+/** The use of a cost budget. The API has millionths of a currency that it does not know. */
+export function spent({ used, limit }: { used: number; limit: number }): string {
+  const money = (n: number) =>
+    (n / 1e6).toLocaleString("en", { minimumFractionDigits: 2, maximumFractionDigits: n < 1e4 ? 6 : 2 });
+  return `${money(used)} spent of ${money(limit)}`;
+}

@@ -15,13 +15,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-const tokens = "tokens"
-
-func (l *RateLimit) countsTokens() bool { return l.Count == tokens }
+// isBudget reports whether the limit counts what llm reports after the response.
+func (l *RateLimit) isBudget() bool { return l.Count == ratelimit.Tokens || l.Count == ratelimit.Cost }
 
 // peekMode is the mode of a claim that decides without counting.
 func (l *RateLimit) peekMode() ratelimit.Mode {
-	if l.countsTokens() {
+	if l.isBudget() {
 		return ratelimit.Below
 	}
 	return ratelimit.Peek
@@ -31,10 +30,10 @@ func (l *RateLimit) checkCount() error {
 	switch {
 	case l.Count == "" || l.Count == "requests":
 		return nil
-	case !l.countsTokens():
-		return policy.OptionError("count", "must be requests or tokens, not %.100q", l.Count)
+	case !l.isBudget():
+		return policy.OptionError("count", "must be requests, tokens or cost, not %.100q", l.Count)
 	case l.env.Site:
-		return policy.OptionError("count", "can be tokens only in resources, together with the policy llm")
+		return policy.OptionError("count", "can be %s only in resources, together with the policy llm", l.Count)
 	case l.Burst != 0:
 		return policy.OptionError(
 			"burst",
@@ -60,9 +59,9 @@ func skippedLLM(state *request.State) bool {
 		})
 }
 
-// serveTokens admits a request while the count is below the limit. The policy llm reserves tokens after the last step,
-// and [policy.Env.ReportUsage] charges them.
-func (l *RateLimit) serveTokens(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+// serveBudget admits a request while the count is below the limit. The policy llm reserves its use after the last step,
+// and [request.State.Charge] charges it.
+func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	at, who, rule := l.read(r)
 	state := request.StateOf(r)
 	if !state.ServedBy(at.service()) {
@@ -87,9 +86,7 @@ func (l *RateLimit) serveTokens(w http.ResponseWriter, r *http.Request, next cad
 		if state.Limited = true; chain != nil {
 			state.Enter(chain, index)
 		}
-		return policy.Reject(
-			http.StatusTooManyRequests, "the budget of %d tokens in %s %s", rule.Limit(), l.span(), reason,
-		)
+		return policy.Reject(http.StatusTooManyRequests, "the %s in %s %s", rule.budget, l.span(), reason)
 	}
 	// A later llm may choose another service. If not, its reservation fails.
 	chooses := func(s resource.Step) bool { return s.Policy == "llm" && s.When == "" }
@@ -104,6 +101,27 @@ func (l *RateLimit) serveTokens(w http.ResponseWriter, r *http.Request, next cad
 	}
 	state.Limited, extra.Budgets = false, append(extra.Budgets, request.Budget{
 		Limiter: l.env.Limiter, Claim: claim, Entry: l.entry(r, at, rule), Service: at.service(), Reject: reject,
+		Count: l.Count,
 	})
+	if l.Count == ratelimit.Cost {
+		state.Veto = func(out *http.Request) error { return requirePrice(state, out) }
+	}
 	return next.ServeHTTP(w, r)
+}
+
+// requirePrice rejects a request that could use a model without being charged to its cost budgets.
+func requirePrice(state *request.State, r *http.Request) error {
+	limited := slices.ContainsFunc(state.Budgets(), func(b request.Budget) bool { return b.Count == ratelimit.Cost })
+	// llm, which sets BeforeProxy, has rejected WebSockets but accepts an offer of h2c.
+	onlyReads := r.ContentLength == 0 && (r.Header["Upgrade"] == nil || state.Extra().BeforeProxy != nil)
+	switch priced := state.Extra().Priced; {
+	case !limited:
+	case priced != nil && !priced(r):
+		return policy.Reject(http.StatusForbidden,
+			"a cost budget applies, but a model of this request has no price: the gateway needs one in llm.models")
+	case priced == nil && !onlyReads:
+		return policy.Reject(http.StatusForbidden,
+			"a cost budget applies, but this request has no price: the gateway needs an llm step for it")
+	}
+	return nil
 }
