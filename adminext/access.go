@@ -1,6 +1,7 @@
 package adminext
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"net/http"
@@ -56,6 +57,10 @@ func (c *call) identify() error {
 	v, _ := visitOf(c.r)
 	if v.granted != nil {
 		c.rights = *v.granted
+	}
+	if claims := claimsOf(c.r); claims != nil && !v.token {
+		// dgate_oidc has removed an email address that the provider marks as unverified.
+		c.rights.Person = cmp.Or(claims.Text("email"), claims.Text("preferred_username"))
 	}
 	if v.bearer == "" {
 		return nil
@@ -124,7 +129,7 @@ func storedToken(db *state.DB, text string) (token *resource.Token, err error) {
 
 // origin returns the request's author and source, for the history.
 func (c *call) origin() state.Origin {
-	o := state.Origin{Author: c.rights.Author}
+	o := state.Origin{Author: c.rights.Author, Person: c.rights.Person}
 	if source := c.r.Header.Get(sourceHeader); slices.Contains(sources, source) {
 		o.Source = source
 	}

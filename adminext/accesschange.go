@@ -15,6 +15,9 @@ import (
 // endpoint would execute as a real change.
 func (c *call) admit(e endpoint) error {
 	err := c.rights.meet(e.need)
+	if e.keys && c.rights.Role == resource.RoleKeys {
+		err = nil
+	}
 	dryRun, invalid := c.flag("dryRun")
 	wantsDryRun := dryRun || invalid != nil
 	wouldChange := e.dryRun == 0 && !c.readOnly(e)
@@ -63,6 +66,9 @@ func (c *call) authorizeChange(asked *change.Change) error {
 	}
 	if err != nil {
 		return err
+	}
+	if may.Role == resource.RoleKeys {
+		return c.checkOutsideProjects(asked)
 	}
 	return may.checkTokenExpiry(asked.Object)
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -62,6 +64,10 @@ type rights struct {
 	Author     string   `json:"author"`
 	Role       string   `json:"role"`
 	Namespaces []string `json:"namespaces"`
+	// Person is the email address or user name of a caller who logged in with single sign-on.
+	Person string `json:"person,omitempty"`
+	// Logout is the path that ends such a login.
+	Logout string `json:"logout,omitempty"`
 
 	token *resource.Token // the caller's stored token, or nil
 }
@@ -77,7 +83,7 @@ func forbidden(format string, args ...any) error {
 	return refuse(http.StatusForbidden, resource.Unauthorized, format, args...)
 }
 
-// meet returns an error unless the rights satisfy n.
+// meet returns an error unless the rights satisfy n. [resource.RoleKeys] satisfies only free.
 func (a *rights) meet(n need) error { return a.meetFor("this", n) }
 
 func (a *rights) meetFor(what string, n need) error {
@@ -115,6 +121,9 @@ func (a *rights) in(namespace string) error {
 func (a *rights) see(key resource.Key) error { return a.reach(key, false) }
 
 func (a *rights) reach(key resource.Key, change bool) error {
+	if a.Role == resource.RoleKeys && managedByKeys(key.Kind) {
+		return a.in(key.Namespace)
+	}
 	what := "this"
 	if change {
 		what = "a change of " + key.String()
@@ -133,5 +142,8 @@ func (a *rights) reach(key resource.Key, change bool) error {
 
 // showAccess responds with the caller's rights.
 func showAccess(c *call) (*reply, error) {
+	if path, ok := caddyhttp.GetVar(c.r.Context(), "dgate.logout").(*string); ok {
+		c.rights.Logout = *path
+	}
 	return dataReply(http.StatusOK, c.rights), nil
 }

@@ -238,6 +238,8 @@ type endpoint struct {
 	need need
 	// dryRun is the permission that is enough for requests with dryRun=true. It is zero if the endpoint has no dry run.
 	dryRun need
+	// keys is true if the endpoint also admits [resource.RoleKeys].
+	keys bool
 	// alive is true if the endpoint works without opening the store.
 	alive bool
 	// everything is set on endpoints that expose or replace all secrets, which [call.trusted] restricts. The value
@@ -312,6 +314,9 @@ func (c *call) methodsOf(segments []string) (methods, error) {
 	}
 	c.kind, c.key = kind, segments[3:]
 	found, err := c.methodsOfKind(kind)
+	if isSubresource := len(c.key) > len(kind.KeyFields()); managedByKeys(kind.Name) && !isSubresource {
+		found = found.forKeys()
+	}
 	return found.needing(kind.Name), err
 }
 

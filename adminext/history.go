@@ -50,6 +50,7 @@ func shown(t *state.Transaction) resource.Transaction {
 		Index:   t.Index,
 		Time:    t.Time,
 		Author:  t.Author,
+		Person:  t.Person,
 		Source:  t.Source,
 		Reverts: t.Reverts,
 		Changes: []resource.Revision{},
@@ -122,7 +123,7 @@ func (c *call) wantedHistory() (func(*state.Transaction) bool, error) {
 	}
 	is := func(asked, is string) bool { return asked == "" || asked == is }
 	return func(t *state.Transaction) bool {
-		if !is(author, t.Author) && t.Author != "token/"+author {
+		if !is(author, t.Author) && t.Author != "token/"+author && t.Person != author {
 			return false
 		}
 		for _, rev := range t.Changes {

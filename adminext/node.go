@@ -37,7 +37,7 @@ var nodePaths = []struct {
 	{[]string{"api", "v1", "unlisted"}, methods{http.MethodPost: {run: unlisted, need: reads}}},
 	{[]string{"api", "v1", "project"}, methods{http.MethodGet: {run: listProjects, need: reads}}},
 	{[]string{"api", "v1", "audit"}, methods{http.MethodGet: {run: auditRoutes, need: reads}}},
-	{[]string{"api", "v1", "usage"}, methods{http.MethodGet: {run: usageReport, need: reads}}},
+	{[]string{"api", "v1", "usage"}, methods{http.MethodGet: {run: usageReport, need: reads, keys: true}}},
 	{[]string{"api", "v1", "explain"}, methods{http.MethodPost: {run: explained, need: reads}}},
 	{[]string{"api", "v1", "import"}, methods{http.MethodPost: {run: importFile, need: writes, dryRun: writes}}},
 	{[]string{"api", "v1", "policy"}, methods{http.MethodGet: {run: policies, alive: true, need: reads}}},
@@ -63,7 +63,7 @@ var nodePaths = []struct {
 	{[]string{"stats", "routes"}, statistics(statsRoutes, "since", "until", "sort", "limit")},
 	{[]string{"stats", "services"}, statistics(statsServices, "since", "until", "sort", "limit")},
 	{[]string{"stats", "instances"}, statistics(statsInstances, "since", "until", "service", "sort", "limit")},
-	{[]string{"stats", "keys"}, statistics(statsKeys, "consumer", "key")},
+	{[]string{"stats", "keys"}, statistics(statsKeys, "consumer", "key").forKeys()},
 	{
 		[]string{"stats", "failures"},
 		statistics(statsFailures, "since", "until", "route", "service", "status", "consumer", "limit"),

@@ -177,6 +177,8 @@ func (op operation) describe(method, path string, e endpoint) object {
 	switch need := needed[e.need]; {
 	case need.Role == "":
 		result["security"] = []object{}
+	case e.keys:
+		result["description"] = fmt.Sprintf("A token needs the role %s or keys.", need.Role)
 	case need.Everywhere:
 		result["description"] = fmt.Sprintf("A token needs the role %s in all namespaces.", need.Role)
 	default:

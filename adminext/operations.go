@@ -335,8 +335,12 @@ func (d describer) addKind(all map[string]operation, kind *resource.Kind) {
 		"description":          "The resource's " + strings.Join(fields, ", ") + ".",
 	})
 
+	filters := scope
+	if kind.Name == "key" {
+		filters += " consumer"
+	}
 	all["GET "+base] = operation{
-		"list" + schemas.Name(kind.Plural), "List " + kind.Plural, scope, nil, responses{200: list},
+		"list" + schemas.Name(kind.Plural), "List " + kind.Plural, filters, nil, responses{200: list},
 	}
 	all["PUT "+base] = operation{"put" + name + "ByBody", "Store" + a + original, write, body, responses{201: list}}
 	all["DELETE "+base] = operation{

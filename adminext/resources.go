@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"net/http"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -71,6 +73,9 @@ func (c *call) list(namespace string) ([]json.RawMessage, error) {
 			return nil, err
 		}
 	}
+	// An empty name matches no key, so that a client with an unset variable does not show those of all consumers.
+	consumers, filtered := c.r.URL.Query()["consumer"]
+	filtered = filtered && c.kind.Name == "key"
 	data := []json.RawMessage{} // an empty list is [], not null
 	err := c.db.View(func(r *state.Reader) error {
 		c.index = r.Index()
@@ -82,6 +87,9 @@ func (c *call) list(namespace string) ([]json.RawMessage, error) {
 				return err
 			}
 			if c.rights.see(record.Key) != nil {
+				continue
+			}
+			if filtered && gjson.GetBytes(record.Data, "consumer").Str != consumers[0] {
 				continue
 			}
 			one, err := c.marshalListed(record)

@@ -34,6 +34,9 @@ func (g RoleGrant) scope() []string {
 
 func (g RoleGrant) check() error {
 	errs := (&resource.Token{Role: g.Role, Namespaces: g.scope()}).CheckRights()
+	if g.Role == resource.RoleKeys {
+		errs = append(errs, errors.New("the role keys is only for tokens: use read, write or admin"))
+	}
 	if g.Claim == "" || len(g.Values) == 0 || slices.Contains(g.Values, "") {
 		errs = append(errs, errors.New("a claim and its values are required, such as: claim groups developers"))
 	}

@@ -22,6 +22,7 @@ func TestInvalidRoles(t *testing.T) {
 		"read {;claim a {env.B};}":         "compared literally",
 		"read {;claim a b;namespaces;}":    "wrong argument count",
 		"read {;claim a b;namespace c;}":   "expected claim or namespaces",
+		"keys {;claim a b;}":               "only for tokens",
 		"owner {;claim a b;}":              "must be one of read, write, admin",
 		"admin {;claim a b;namespaces c;}": "cluster-wide",
 	} {

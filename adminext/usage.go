@@ -29,7 +29,10 @@ type modelRow struct {
 const usageSegment = "usage"
 
 // consumerUsage are the endpoints of a consumer's quotas.
-var consumerUsage = methods{http.MethodGet: {run: usage, need: reads}, http.MethodDelete: {run: usage, need: writes}}
+var consumerUsage = methods{
+	http.MethodGet:    {run: usage, need: reads, keys: true},
+	http.MethodDelete: {run: usage, need: writes},
+}
 
 func usage(c *call) (*reply, error) {
 	key := c.kind.KeyOf(c.key[:len(c.key)-1]...)

@@ -36,8 +36,7 @@ func (n *Node) Propose(ctx context.Context, ops ...state.Op) (state.Outcome, err
 	}
 	cmd := state.Command{Ops: ops}
 	if origin := state.OriginOf(ctx); origin.Keeps(ops) {
-		// Older nodes cannot decode this mark, and the change is valid without it.
-		origin.Deployment = origin.Deployment && s.db.UsedLevel() >= state.LevelDeployments
+		origin = origin.AtLevel(s.db.UsedLevel())
 		cmd.Origin = &origin
 	}
 	return s.propose(ctx, cmd)

@@ -220,7 +220,7 @@ func (r *restorer) insist(ctx context.Context, do func(context.Context) error) e
 // endRestore proposes the command that replaces all user data with the uploaded backup. Applying that command can take
 // longer than the proposal timeout, so after an error, endRestore checks whether the restore has succeeded anyway.
 func (n *Node) endRestore(ctx context.Context, s *store, restore *state.Restore) error {
-	origin := state.OriginOf(ctx)
+	origin := state.OriginOf(ctx).AtLevel(s.db.UsedLevel())
 	return s.restorer.insist(ctx, func(ctx context.Context) error {
 		_, err := s.propose(ctx, state.Command{
 			Restore: restore, Anew: s.membership.allSupport(state.LevelAnew), Origin: &origin,

@@ -247,7 +247,7 @@ declare namespace DGate {
 	interface Token {
 		/** Name of the token, recorded in the change history. Generated tokens include it: dgate_<name>_… */
 		name: string;
-		/** Role of the token: read, write or admin. */
+		/** Role of the token: read, write, admin, or keys for only consumers and their keys. */
 		role: string;
 		/** Namespaces that the role applies to, or * for all. The admin role requires *. */
 		namespaces?: string[];

@@ -90,6 +90,9 @@ func (s *session) printHistory(all []resource.Transaction, limit int) error {
 	table := tabbed(func(w *tabwriter.Writer) {
 		fmt.Fprintln(w, strings.Join(historyRow(named, "INDEX", "TIME", "AUTHOR", "SOURCE", "CHANGES"), "\t"))
 		for _, t := range all {
+			if s.terminal { // scripts rely on the subject
+				t.Author = cmp.Or(t.Person, t.Author)
+			}
 			row := historyRow(named, strconv.FormatUint(t.Index, 10), t.Time.Local().Format("2006-01-02 15:04:05"),
 				shorten(oneLine(cmp.Or(t.Author, "-"))), oneLine(cmp.Or(t.Source, "api")), changesOf(t))
 			fmt.Fprintln(w, strings.Join(row, "\t"))
@@ -172,6 +175,9 @@ func (s *session) printTransaction(t resource.Transaction) error {
 	by := ""
 	if t.Author != "" {
 		by = " by " + oneLine(t.Author)
+	}
+	if s.terminal && t.Person != "" {
+		by += " (" + oneLine(t.Person) + ")"
 	}
 	fmt.Fprintf(
 		s.stdout, "transaction %d%s, %s (%s)\n", t.Index, by, t.Time.Local().Format("2006-01-02 15:04:05"),

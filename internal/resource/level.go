@@ -37,6 +37,9 @@ func (k *Kind) LevelOf(data []byte) int {
 	if ProjectOf(data) != "" {
 		level = max(level, levelProjects)
 	}
+	if k.Name == "token" && bytes.Contains(data, []byte(`"role":"keys"`)) {
+		level = max(level, levelKeysRole)
+	}
 	// Fast path: fields with a level are omitted when unset, so most resources need no decoding.
 	mayHaveScheme := k.Name == "service" &&
 		(bytes.Contains(data, []byte(`"scheme"`)) || bytes.Contains(data, []byte(`"unix:`)))

@@ -26,13 +26,19 @@ const (
 // Roles has them in this order.
 var Roles = []string{RoleRead, RoleWrite, RoleAdmin}
 
+// RoleKeys manages consumers and their keys. It is not one of the ordered [Roles], because it can read nothing else.
+const RoleKeys = "keys"
+
+// levelKeysRole introduced [RoleKeys].
+const levelKeysRole = 17
+
 // Everywhere stands for all namespaces.
 const Everywhere = "*"
 
 // Token is a token of the admin API. Its fields are described by their help tags.
 type Token struct {
 	Name       string   `json:"name" dgate:"required" help:"Name of the token, recorded in the change history. Generated tokens include it: dgate_<name>_…"`
-	Role       string   `json:"role" dgate:"required,choices=read|write|admin" help:"Role of the token: read, write or admin."`
+	Role       string   `json:"role" dgate:"required,choices=read|write|admin|keys" help:"Role of the token: read, write, admin, or keys for only consumers and their keys."`
 	Namespaces []string `json:"namespaces" dgate:"default=*" help:"Namespaces that the role applies to, or * for all. The admin role requires *."`
 	Hash       string   `json:"hash,omitempty" help:"SHA-256 of the token, as 64 hexadecimal digits. Required unless value is given."`
 	Value      string   `json:"value,omitempty" dgate:"secret" help:"Plaintext token of at least 16 characters, instead of hash. Never stored or returned."`
@@ -61,11 +67,12 @@ func (t *Token) Validate() error {
 
 // CheckRights says what is wrong with what the token may do.
 func (t *Token) CheckRights() (errs []error) {
+	roles := append(slices.Clone(Roles), RoleKeys)
 	switch {
 	case t.Role == "":
-		errs = append(errs, Invalid("role", "", "is required: %s", strings.Join(Roles, ", ")))
-	case !slices.Contains(Roles, t.Role):
-		errs = append(errs, Invalid("role", t.Role, "must be one of %s", strings.Join(Roles, ", ")))
+		errs = append(errs, Invalid("role", "", "is required: %s", strings.Join(roles, ", ")))
+	case !slices.Contains(roles, t.Role):
+		errs = append(errs, Invalid("role", t.Role, "must be one of %s", strings.Join(roles, ", ")))
 	}
 	t.Namespaces = unique(t.Namespaces)
 	switch {

@@ -28,8 +28,8 @@ func TestToken(t *testing.T) {
 		"an admin of one": {
 			`"role":"admin","namespaces":["a"]`, "namespaces must be * for the admin role, which is cluster-wide", nil,
 		},
-		"no role":      {`"tags":["a"]`, "role is required: read, write, admin", nil},
-		"another role": {`"role":"root"`, "role must be one of read, write, admin", nil},
+		"no role":      {`"tags":["a"]`, "role is required: read, write, admin, keys", nil},
+		"another role": {`"role":"root"`, "role must be one of read, write, admin, keys", nil},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

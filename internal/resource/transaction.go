@@ -8,6 +8,8 @@ type Transaction struct {
 	Time   time.Time `json:"time"`
 	Author string    `json:"author"`
 	Source string    `json:"source"`
+	// Person is the email address or user name of an author who logged in with single sign-on.
+	Person string `json:"person,omitempty"`
 	// Reverts is the transaction that it undid.
 	Reverts uint64 `json:"reverts,omitempty"`
 	// Canary is what it did to a canary, if anything.

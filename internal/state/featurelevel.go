@@ -95,6 +95,8 @@ const (
 	// LevelDeclared adds the options with which users declare what the gateway cannot know: that a step fetches error
 	// pages, that users share cached responses, that a logout revokes nothing, and that redirects are a route's own.
 	LevelDeclared = 17
+	// LevelPersons adds [Origin.Person], and the role "keys" of tokens.
+	LevelPersons = 17
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data.
@@ -200,6 +202,9 @@ func (c *Command) levelWith(changes []change) int {
 	}
 	if c.Origin != nil && c.Origin.Deployment {
 		level = max(level, LevelDeployments)
+	}
+	if c.Origin != nil && c.Origin.Person != "" {
+		level = max(level, LevelPersons)
 	}
 	return level
 }

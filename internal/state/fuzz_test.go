@@ -35,7 +35,7 @@ func FuzzEntry(f *testing.F) {
 		{Restore: restore, Origin: &Origin{}},
 		{
 			Ops:    []Op{put(f, service("s", "http://b"))},
-			Origin: &Origin{"ada", "command", 3, true, CanaryEvent{"id", "shop", "aborted", "why"}, true},
+			Origin: &Origin{"ada", "Ada", "command", 3, true, CanaryEvent{"id", "shop", "aborted", "why"}, true},
 		},
 		{
 			Ops: append(

@@ -9,6 +9,8 @@ import (
 type Origin struct {
 	// Author is the token, user or certificate subject that the server authenticated, or "" if there was none.
 	Author string
+	// Person is a readable name for an Author that is the subject of a login. It needs [LevelPersons].
+	Person string
 	// Source is the kind of client: command, file, console, or "" for any other client of the admin API.
 	Source string
 	// Reverts is the [Transaction.Index] of the earlier change that this change undoes, or 0.
@@ -24,6 +26,15 @@ type Origin struct {
 
 // Deploys reports whether the change comes from resource files. Any other change is a manual one.
 func (o Origin) Deploys() bool { return o.Source == "file" || o.Deployment }
+
+// AtLevel returns o without the details that nodes of a feature level cannot decode. A change is valid without them.
+func (o Origin) AtLevel(level int) Origin {
+	o.Deployment = o.Deployment && level >= LevelDeployments
+	if level < LevelPersons {
+		o.Person = ""
+	}
+	return o
+}
 
 // AsDeployment returns a context whose changes count as coming from resource files.
 func AsDeployment(ctx context.Context) context.Context {
@@ -77,6 +88,9 @@ func (o *Origin) encode() []byte {
 	if o.Deployment {
 		b = appendVarint(b, 10, 1)
 	}
+	if o.Person != "" {
+		b = appendString(b, 11, clipped(o.Person))
+	}
 	return b
 }
 
@@ -98,6 +112,8 @@ func decodeOrigin(msg []byte) (*Origin, error) {
 			o.Rollback = f.num != 0
 		case 10:
 			o.Deployment = f.num != 0
+		case 11:
+			o.Person, err = f.string()
 		default:
 			return unknownField("the author of a change", f)
 		}

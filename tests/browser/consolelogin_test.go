@@ -46,6 +46,37 @@ func TestConsoleBehindLogin(t *testing.T) {
 	p.see("body", "Reload the page to log in")
 }
 
+func TestConsoleNamesPersonAndLogsOut(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t)
+	id := openid.New(t)
+	id.Ask = true
+	c := harness.Start(t, strings.Replace(consoleFile, "dgate_admin\n", fmt.Sprintf(`dgate_oidc {
+		issuer %s
+		client_id %s
+		client_secret %q
+		logout /leave
+		logged_out /dgate/
+	}
+	dgate_admin
+	`, id.URL, openid.ClientID, openid.ClientSecret), 1))
+	p := page{b}
+	p.addScript(stepsScript)
+	b.open(c.Site + "/dgate/")
+	for person, verified := range map[string]bool{"ops@example.com": true, "lovelace": false} {
+		id.Claims = map[string]any{
+			"email": "ops@example.com", "email_verified": verified, "preferred_username": "lovelace",
+		}
+		b.click("#ada")
+		p.see(".who", person)
+		want(t, b.fetch("/dgate/api/v1/consumer/default/"+person[:3], `{method: "PUT", body: "{}"}`), "201 ")
+		want(t, b.fetch("/dgate/history?author="+person, "{}"), `"author":"ada"`, `"person":"`+person+`"`)
+		p.show("#/history")
+		p.see(".history-row", person)
+		want(t, b.click(".who button"), loginPage)
+	}
+}
+
 func TestConsoleRoleByClaim(t *testing.T) {
 	t.Parallel()
 	b := newBrowser(t)

@@ -227,6 +227,7 @@ var leveledFeatures = []feature{
 		`"subjectAltNames":["a.test"]`,
 	},
 	{state.LevelDeployments, "/api/v1/consumer/default/paused", `{"suspended": true}`, `"suspended":true`},
+	{state.LevelPersons, "/api/v1/token/signup", `{"role": "keys", "value": "token-for-sign-ups"}`, `"role":"keys"`},
 	{
 		state.LevelConclusive,
 		"/candidate?canary=5&step=1h&conclusive=true",

@@ -307,6 +307,7 @@ func (o *OIDC) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.
 		return caddyhttp.Error(http.StatusForbidden, errors.New("the user lacks "+claim))
 	}
 	c.cookies.strip(r)
+	caddyhttp.SetVar(r.Context(), "dgate.logout", &o.Logout) // for the console; a pointer needs no allocation
 	request.SetIdentity(r, o, identity.OfUser(claims))
 	setClaimHeaders(r, claims, o.Headers)
 	return next.ServeHTTP(w, r)

@@ -110,7 +110,7 @@ function pathOf(hash: string): string[] {
 }
 
 function who(access: Access): HTMLElement {
-  const name = access.author.replace(/^token\//, "");
+  const name = access.person ?? access.author.replace(/^token\//, "");
   return h(
     "div",
     { class: "who" },
@@ -121,12 +121,13 @@ function who(access: Access): HTMLElement {
       { read: "read-only access", write: "write access", admin: name && "full access" }[access.role],
       !isEverywhere() && ` in ${access.namespaces.join(", ")}`,
     ),
-    hasToken() &&
+    (hasToken() || !!access.logout) &&
       button(
         "Log out",
         () => {
           forgetToken();
-          location.reload();
+          if (access.logout) location.assign(access.logout);
+          else location.reload();
         },
         { class: "quiet" },
       ),

@@ -5,6 +5,10 @@ import { scope } from "./scope.ts";
 /** What whoever uses the console may do. */
 export interface Access {
   author: string;
+  /** The email address or user name from single sign-on. */
+  person?: string;
+  /** The path that ends such a login. */
+  logout?: string;
   role: "read" | "write" | "admin";
   namespaces: string[];
 }

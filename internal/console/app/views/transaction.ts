@@ -13,6 +13,7 @@ export interface Transaction {
   index: number;
   time: string;
   author: string;
+  person?: string;
   source: string;
   reverts?: number;
   canary?: { namespace?: string; action: string; detail: string };
@@ -26,7 +27,7 @@ const maxShown = 200;
 
 /** Who made a change, as far as that is known. */
 export function author(t: Transaction): string {
-  return t.author.replace(/^token\//, "") || "–";
+  return t.person || t.author.replace(/^token\//, "") || "–";
 }
 
 /** Summarizes a transaction in one line. */
@@ -82,7 +83,9 @@ function details(t: Transaction, reverted: () => void): Child[] {
     h(
       "p",
       { class: "muted" },
-      [date(t.time), t.author && `by ${author(t)}`, t.source && `via ${t.source}`].filter(Boolean).join(", "),
+      [date(t.time), t.author && `by ${author(t)}`, t.person && `subject ${t.author}`, t.source && `via ${t.source}`]
+        .filter(Boolean)
+        .join(", "),
     ),
     t.canary && h("p", {}, title(canaryEvent(t))),
     t.canary && h("p", { class: "links" }, link(["candidate"], "Open Candidate")),

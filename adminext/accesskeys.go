@@ -1,0 +1,49 @@
+package adminext
+
+import (
+	"cmp"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// managedByKeys reports whether [resource.RoleKeys] may read and change resources of a kind.
+func managedByKeys(kind string) bool { return kind == "consumer" || kind == "key" }
+
+// forKeys returns a copy of m whose endpoints also admit [resource.RoleKeys].
+func (m methods) forKeys() methods {
+	all := methods{}
+	for method, e := range m {
+		e.keys = true
+		all[method] = e
+	}
+	return all
+}
+
+// checkOutsideProjects keeps [resource.RoleKeys] from changing members of a project. That includes all keys
+// of a member, because a new key would let the caller act as that consumer.
+func (c *call) checkOutsideProjects(asked *change.Change) error {
+	target := asked.Target()
+	stored, _, err := c.db.Get(target)
+	if err != nil {
+		return err
+	}
+	project := resource.ProjectOf(stored.Data)
+	consumers := []string{gjson.GetBytes(stored.Data, "consumer").Str}
+	if key, ok := asked.Object.(*resource.APIKey); ok {
+		consumers = append(consumers, key.Consumer)
+	}
+	for _, name := range consumers {
+		consumer, _, err := c.db.Get(resource.Key{Kind: "consumer", Namespace: target.Namespace, Name: name})
+		if err != nil {
+			return err
+		}
+		project = cmp.Or(project, resource.ProjectOf(consumer.Data))
+	}
+	if project == "" {
+		return nil
+	}
+	return c.rights.meetFor("a change of "+target.String()+", which concerns the project "+project+",", writes)
+}
