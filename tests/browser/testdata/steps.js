@@ -5,7 +5,8 @@
   let destination;
   navigation.addEventListener("navigate", (e) => e.hashChange && (destination = e.destination.url));
   addEventListener("hashchange", (e) => e.newURL === destination && (destination = undefined));
-  const settled = () => !destination && !document.querySelector("dialog:not([open])");
+  // Dialogs with an id are the developer portal's, which stay in the page.
+  const settled = () => !destination && !document.querySelector("dialog:not([open], [id])");
 
   /** Resolves once the page has settled and `condition` is true. An exception, as for a missing element, is "not yet". */
   const until = (condition, { atEachMutation }) =>

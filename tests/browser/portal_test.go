@@ -1,0 +1,166 @@
+package browser
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
+	"github.com/dgate-io/caddy-dgate/tests/openid"
+)
+
+// startPortal runs examples/portal on free ports.
+func startPortal(t *testing.T, id *openid.Provider) *harness.Caddy {
+	t.Helper()
+	example, err := filepath.Abs("../../examples/portal")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(filepath.Join(example, "node_modules")); err != nil {
+		t.Skip("the viewer is not installed: run npm ci in examples/portal")
+	}
+	c, dir := harness.New(t, ""), t.TempDir()
+	local := strings.NewReplacer(
+		"localhost:2019", strings.TrimPrefix(c.Admin, "http://"), "http://localhost:8080", c.Site,
+		"localhost:8081", ports.Free(t), "localhost:8082", ports.Free(t), "\troot ", "\troot * "+example+"/",
+	)
+	for _, name := range []string{"Caddyfile", "resources.yaml", "portal.ts", "admin.ts"} {
+		data, err := os.ReadFile(filepath.Join(example, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(local.Replace(string(data))), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.Caddyfile = filepath.Join(dir, "Caddyfile")
+	c.Setenv("OIDC_ISSUER", id.URL)
+	c.Setenv("OIDC_CLIENT_ID", openid.ClientID)
+	c.Setenv("OIDC_CLIENT_SECRET", openid.ClientSecret)
+	c.Setenv("PORTAL_TOKEN", "the-token-of-the-portal")
+	if err := c.Start(); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// portal is a tab that shows the developer portal.
+type portal struct {
+	page
+	id *openid.Provider
+}
+
+// logIn returns the name of the consumer. All subjects have the same email address, which must not join accounts.
+func (p portal) logIn(subject string) string {
+	p.t.Helper()
+	p.id.Claims = map[string]any{"sub": subject, "email": "ada@example.com"}
+	p.see("#welcome:not([hidden])", "Log in")
+	p.click("#login")
+	p.see("#person", "ada@example.com")
+	return p.run(`document.querySelector("#consumer").textContent`)
+}
+
+func (p portal) createKey(label string) string {
+	p.t.Helper()
+	p.run(fmt.Sprintf(`document.querySelector("#label").value = %q`, label))
+	p.press("button", "Create key")
+	p.see("#value", "key_")
+	value := p.run(`document.querySelector("#value").textContent`)
+	p.press("button", "Done")
+	p.await(`!document.body.textContent.includes("key_")`)
+	p.see("#keys", label)
+	return value
+}
+
+func (p portal) callAPI(key string) string {
+	p.t.Helper()
+	return p.fetch("/v1/weather", fmt.Sprintf(`{headers: {"X-API-Key": %q}}`, key))
+}
+
+func (p portal) post(body string) string {
+	p.t.Helper()
+	return p.fetch("/account/keys", fmt.Sprintf(`{method: "POST", body: %q}`, body))
+}
+
+func TestPortal(t *testing.T) {
+	t.Parallel()
+	p := portal{page{newBrowser(t)}, openid.New(t)}
+	c := startPortal(t, p.id)
+	p.addScript(stepsScript)
+	p.open(c.Site)
+	ada := p.logIn("auth0|ada")
+	key := p.createKey("<b>Café</b>, 2")
+	want(t, p.callAPI(key), "200 ", "temperature")
+	p.open(c.Site)
+	p.see("#quotas", "1 of 1,000 requests per month")
+	p.await(`!document.querySelector("#keys").textContent.includes("Never")`)
+	adasKey := p.run(`fetch("/account").then(r => r.json()).then(({keys: [{name, version}]}) =>
+		"/account/keys?" + new URLSearchParams({name, version}))`)
+
+	// Another customer can neither see nor revoke that key.
+	p.click("#logout")
+	want(t, p.post(`{"label": "a"}`), "401 ")
+	bob := p.logIn("auth0|bob")
+	want(t, p.fetch("/account?consumer="+ada, "{}"), `"keys":[]`, `"used":0`)
+	want(t, p.fetch(adasKey+"&consumer="+ada, `{method: "DELETE"}`), "404 ")
+
+	// A page on another port gets the cookie sent, but creates no key. Nor does invalid input.
+	p.open(harness.NewUpstream(t, "other", harness.HTTP).URL)
+	p.fetch(c.Site+"/account/keys", `{method: "POST", mode: "no-cors", credentials: "include", body: '{"label":"a"}'}`)
+	p.open(c.Site)
+	long := `{"label": "` + strings.Repeat("鍵", 40) + `"}`
+	for _, body := range []string{"", "{", "null", `{"label": 1}`, `{"label": " "}`, long} {
+		want(t, p.post(body), "400 ")
+	}
+	want(t, p.fetch("/account", "{}"), `"keys":[]`)
+
+	// The body chooses only the label, and concurrent requests do not exceed the number of keys.
+	want(t, p.post(fmt.Sprintf(`{"label": "a", "plan": "pro", "consumer": %q, "name": "%[1]s-1"}`, ada)), "201 ")
+	want(t, p.run(`Promise.all(Array.from({length: 6}, () =>
+		fetch("/account/keys", {method: "POST", body: '{"label": "b"}'}).then(r => r.status)))
+		.then(s => s.sort().join())`),
+		"201,201,201,201,409,409")
+	want(t, get(t, c, "consumer/default/"+bob), `"plan":"free"`)
+	want(t, p.callAPI(key), "200 ")
+
+	// A suspension and a plan outlast a new login. Revoking still works.
+	put(t, c, "consumer/default/"+ada, `{"plan": "pro", "suspended": true}`)
+	p.open(c.Site + "/oauth2/logout")
+	p.logIn("auth0|ada")
+	p.see("#suspended:not([hidden])", "suspended")
+	p.see("#quotas", "2 of 100,000")
+	want(t, p.post(`{"label": "a", "suspended": false}`), "403 ")
+	want(t, p.callAPI(key), "403 ")
+	p.press("#keys button", "Revoke")
+	p.press("button", "Revoke key")
+	p.see("#count", "0 of 5")
+	want(t, p.callAPI(key), "401 ")
+	want(t, get(t, c, "consumer/default/"+ada), `"suspended":true`)
+
+	// An outdated page does not revoke the next key of the same name.
+	put(t, c, "consumer/default/"+ada, `{"plan": "free", "suspended": false}`)
+	p.open(c.Site)
+	p.see("#plan", "free")
+	key = p.createKey("Production")
+	want(t, p.fetch(adasKey, `{method: "DELETE"}`), "404 ")
+	axe, err := os.ReadFile("../../tools/node_modules/axe-core/axe.min.js")
+	if err != nil {
+		t.Fatal("run npm ci in tools: ", err)
+	}
+	p.run(string(axe) + `;""`)
+	p.audit("the account")
+
+	// Without the admin API, no change appears to succeed, and keys and the reference still work.
+	put(t, c, "service/default/admin", fmt.Sprintf(`{"urls": ["http://%s"]}`, ports.Free(t)))
+	p.press("#keys button", "Revoke")
+	p.press("button", "Revoke key")
+	p.see("#failure:not([hidden])", "unavailable")
+	p.see("#keys", "Production")
+	want(t, p.post(`{"label": "a"}`), "503 ")
+	want(t, p.callAPI(key), "200 ")
+	p.open(c.Site + "/portal/reference.html")
+	p.await(`document.querySelector("rapi-doc").shadowRoot.textContent.includes("Get the current weather")`)
+}
