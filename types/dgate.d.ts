@@ -392,7 +392,7 @@ declare namespace DGate {
 		/** Counts the tokens of requests to OpenAI's Chat Completions, Responses and embeddings APIs, Anthropic's Messages API, and compatible servers. The counts go to limits with `count: tokens`, the access log, metrics and tail. The route's rejections get the provider's error format. */
 		"llm": {
 			/** The models that clients can name; others get 404. Each has a list of entries such as `{"service": "local", "model": "qwen3"}`, which are tried in order. `service` defaults to the route's, and `model` to the client's. For limits with `count: cost`, an entry needs a `price` per million tokens, such as `{"input": 0.25, "cached": 0.03, "output": 2}`. Default: any model, unchanged. */
-			models?: { [name: string]: Record<string, unknown>[] };
+			models?: { [name: string]: Record<string, any>[] };
 			/** The largest request body. Default: 32 MiB. */
 			max_body?: string | number;
 			/** Whether providers accept `stream_options`, with which streams of Chat Completions report their usage. With false, it is removed from requests. An entry of models can override it. Default: true. */

@@ -160,7 +160,7 @@ var optionTypes = map[string]string{
 	"string": "string", "bool": "boolean", "integer": "number", "duration": "string | number",
 	"size": "string | number", "JSON": "unknown",
 	"object of JSON":           "Record<string, unknown>",
-	"object of list of object": "{ [name: string]: Record<string, unknown>[] }",
+	"object of list of object": "{ [name: string]: Record<string, any>[] }",
 	"object of integer":        "Record<string, number>", "object of string": "Record<string, string>",
 	"string, or list of string": "string | string[]",
 }
