@@ -34,7 +34,7 @@ func TestAuditOfLateGuards(t *testing.T) {
 		key, local = "key-auth: {}", "ip: {allow: [127.0.0.0/8]}"
 		quota      = "rate-limit: {name: q, limit: 99, window: month"
 	)
-	rules := regexp.MustCompile(`avoidable-guard|module-before-guard|quota-before-authentication|withheld-response`)
+	rules := regexp.MustCompile(`avoidable-guard|module-before-guard|\w+-before-authentication|withheld-response`)
 	for _, tt := range []struct {
 		service, use string
 		status       int
@@ -47,6 +47,8 @@ func TestAuditOfLateGuards(t *testing.T) {
 		{"locked", local + ", module: beta", 200, "avoidable-guard"},
 		{"locked", "module: beta, " + key, 401, ""},
 		{"locked", quota + "}", 401, "quota-before-authentication"},
+		{"locked", quota + ", plans: {gold: 999}}", 401, "step-before-authentication"},
+		{"locked", quota + ", by: '{http.auth.user.id}'}", 401, "step-before-authentication"},
 		{"locked", quota + ", by: '{client_ip}'}", 401, ""},
 		{"locked", key + ", " + quota + "}", 401, ""},
 		{"locked", "rate-limit: {limit: 99, window: 1m}", 401, ""},

@@ -91,7 +91,7 @@ func (c classes) audit(n *gateway.Namespace, program programOf) (endpoints []aud
 			e.Percent = &share.Percent
 		}
 		e.Access, e.Caveat = c.accessInOrder(p, n.Resource, program)
-		for _, f := range c.lateGuards(p, n.Resource, program) {
+		for _, f := range append(c.lateGuards(p, n.Resource, program), c.anonymousQuota(p, namesUser)...).Unique() {
 			e.Caveat = strings.TrimPrefix(e.Caveat+"; "+f.Message, "; ")
 			if e.Access == audit.Guarded && (f.Rule == lint.AvoidableGuard || f.Rule == lint.ModuleBeforeGuard) {
 				e.Access = audit.Conditional

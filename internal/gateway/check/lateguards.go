@@ -2,6 +2,7 @@ package check
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/tidwall/gjson"
 
@@ -16,7 +17,7 @@ import (
 // lateGuards returns what goes wrong because a guard of a route runs after another step. Warnings and the audit both
 // report it, so the messages do not name the route.
 func (c classes) lateGuards(p *router.Route, n *resource.Namespace, program programOf) lint.Findings {
-	found := append(c.serviceGuards(p, n, program), c.anonymousQuota(p)...)
+	found := append(c.serviceGuards(p, n, program), c.anonymousQuota(p, c.isUserQuota)...)
 	if n.StrictGuards {
 		found = append(found, c.withheldResponses(p, program)...)
 	}
@@ -76,9 +77,9 @@ func (c classes) serviceGuards(p *router.Route, n *resource.Namespace, program p
 }
 
 // anonymousQuota reports a quota of each user that precedes all authentication.
-func (c classes) anonymousQuota(p *router.Route) (found lint.Findings) {
+func (c classes) anonymousQuota(p *router.Route, isQuota func(resource.Step) bool) (found lint.Findings) {
 	login := slices.IndexFunc(p.Steps, func(step resource.Step) bool { return c.traitsOf(asGuard(step)).Identifies })
-	if login > 0 && slices.ContainsFunc(p.Steps[:login], c.isUserQuota) {
+	if login > 0 && slices.ContainsFunc(p.Steps[:login], isQuota) {
 		found.Add(lint.QuotaBeforeAuthentication, "",
 			"rate-limit runs before %s, so it counts by address and bills no consumer: "+
 				`move the guard before it, on the route or the namespace, or set by: "{client_ip}"`,
@@ -96,6 +97,15 @@ func (c classes) isUserQuota(step resource.Step) bool {
 	}
 	calendar := slices.Contains([]string{"day", "week", "month"}, options.Get("window").Str)
 	return calendar || c.traitsOf(asGuard(step)).NeedsUsage
+}
+
+// namesUser reports whether a step is a limit whose options depend on the user. Only the audit needs it, because a
+// change gets the warning step-before-authentication.
+func namesUser(step resource.Step) bool {
+	options := gjson.Parse(step.OptionsText())
+	by := options.Get("by").Str
+	byPlan := by == "" && options.Get("plans").IsObject()
+	return step.Policy == "rate-limit" && (byPlan || strings.Contains(by, "{http.auth.user."))
 }
 
 // withheldResponses reports the steps whose content strictGuards rejects.
