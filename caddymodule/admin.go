@@ -96,7 +96,7 @@ func (a *App) Explain(ctx context.Context, request explain.Request) (*explain.An
 // Audit implements [adminext.App].
 func (a *App) Audit(selected func(namespace string) bool) *audit.Report {
 	report := check.Audit(a.node.Gateway, selected)
-	report.UnreachableSite = handlers.UnreachableSites(a.ctx) != nil
+	handlers.AuditSites(a.ctx, report)
 	return report
 }
 

@@ -29,10 +29,9 @@ func serversOf(ctx caddy.Context) map[string]*caddyhttp.Server {
 	return nil
 }
 
-// UnreachableSites returns the hosts and addresses of the sites in which no request reaches the directive dgate.
+// unreachableSites returns the hosts and addresses of the sites in which no request reaches the directive dgate.
 // All servers must be provisioned.
-func UnreachableSites(ctx caddy.Context) (sites []string) {
-	isGateway := func(h caddyhttp.MiddlewareHandler) bool { return caddy.GetModuleName(h) == "dgate" }
+func unreachableSites(ctx caddy.Context) (sites []string) {
 	for _, server := range serversOf(ctx) {
 		for _, place := range site.Find(server, isGateway) {
 			if place.Unreachable {
@@ -44,9 +43,9 @@ func UnreachableSites(ctx caddy.Context) (sites []string) {
 }
 
 // WarnOfSkippedRules logs the access rules of sites that run too late for dgate_admin or dgate_js, and the
-// [UnreachableSites]. The dgate app calls it when all servers are provisioned.
+// sites that hide dgate. The dgate app calls it when all servers are provisioned.
 func WarnOfSkippedRules(ctx caddy.Context, logger *zap.Logger) {
-	for _, name := range UnreachableSites(ctx) {
+	for _, name := range unreachableSites(ctx) {
 		logger.Warn(
 			"dgate and its guards never run, because a directive such as handle or respond gets every request first: "+
 				"move dgate into that block, or give it its own, as in handle /api/* { dgate }",

@@ -71,9 +71,6 @@ func (s *session) printAudit(report audit.Report) error {
 	if report.Candidate {
 		fmt.Fprintln(w, "note: the changes of the candidate are not listed, and a canary serves them to some clients")
 	}
-	if report.UnreachableSite {
-		fmt.Fprintln(w, "note: a site responds before dgate, past all guards; see unreachable-directive in the log")
-	}
 	return w.Flush()
 }
 

@@ -117,7 +117,7 @@ func TestWarningOfSkippedSiteRules(t *testing.T) {
 	}
 }
 
-// A site gets the warning exactly if a guarded route is open on it.
+// audit has a note exactly if a guarded route is open on its site. The log has a warning if all routes are.
 func TestWarningOfUnreachableDirective(t *testing.T) {
 	t.Parallel()
 	const app, static = "handle { reverse_proxy APP };", "handle /static/* { respond file };"
@@ -128,6 +128,10 @@ func TestWarningOfUnreachableDirective(t *testing.T) {
 		"open-nested":  "handle /api/* { dgate; respond ok };" + app,
 		"open-route":   "dgate; route { " + static + app + " }",
 
+		"part-block":   "dgate; handle /api/* { reverse_proxy APP }",
+		"part-sibling": "handle_path /api/* { reverse_proxy APP }; handle { dgate }",
+
+		"office":  "dgate; handle @office { respond 403 }",
 		"plain":   "dgate; reverse_proxy APP",
 		"static":  "dgate;" + static,
 		"own":     "handle /api/* { dgate };" + app,
@@ -137,16 +141,20 @@ func TestWarningOfUnreachableDirective(t *testing.T) {
 		"login":   "dgate; forward_auth APP { uri /other }",
 	}
 	g := startSites(t, sites)
-	g.Put("route", "api", fields{"paths": []string{"/api/*"}, "use": []fields{{"key-auth": fields{}}}})
+	for name := range sites {
+		use := []fields{{"key-auth": fields{}}}
+		g.Put("route", name, fields{"hosts": []string{name}, "paths": []string{"/api/*"}, "use": use})
+	}
+	notes := g.CLI("audit")
 	if err := g.AwaitLog("serving initial configuration"); err != nil {
 		t.Fatal(err)
 	}
 	for name := range sites {
 		warned := regexp.MustCompile(`"` + name + ` .*unreachable-directive`).MatchString(g.Log())
 		open := g.Send("GET /api/a Host="+name).Status != http.StatusUnauthorized
-		if warned != open || open != strings.HasPrefix(name, "open-") {
-			t.Errorf("%s: warned: %t, open: %t", name, warned, open)
+		noted := strings.Contains(notes, "default/"+name+": a site responds")
+		if warned != strings.HasPrefix(name, "open-") || noted != open || open != strings.Contains(name, "-") {
+			t.Errorf("%s: warned: %t, noted: %t, open: %t", name, warned, noted, open)
 		}
 	}
-	g.WantText("audit", g.CLI("audit"), "unreachable-directive")
 }

@@ -9,8 +9,6 @@ type Report struct {
 	Endpoints []Endpoint `json:"endpoints"`
 	// Candidate is true during a rehearsal or a canary, whose changes the report does not include.
 	Candidate bool `json:"candidate,omitempty"`
-	// UnreachableSite is true if a site of this node responds before its directive dgate, so that no guard runs there.
-	UnreachableSite bool `json:"unreachableSite,omitempty"`
 }
 
 // Namespace says which hosts lead to a namespace.

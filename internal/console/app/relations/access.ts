@@ -66,6 +66,7 @@ function render(paths: Endpoint[]): Child[] {
   const access = levelOf(paths);
   const routeLink = (name: string) => link(["route", namespace, name], name);
   const bypass = paths.find((e) => e.bypass)?.bypass;
+  const caveat = paths.find((e) => e.caveat)?.caveat;
   const names = guards
     .filter((guard) => !guard.partial && access !== "denied")
     .map((guard) => guard.name + (guard.when ? ` when ${guard.when}` : ""))
@@ -76,7 +77,7 @@ function render(paths: Endpoint[]): Child[] {
     first.percent !== undefined &&
       note(`This is the least guarded share of the split: ${percentText(first.percent)} to ${first.service ?? "no service"}.`),
     first.public && note("The route is declared public."),
-    first.caveat && note(`Here, ${first.caveat}.`),
+    caveat && note(`Here, ${caveat}.`),
     denial && note(`With denyByDefault, ${denial.all ? "all" : "some"} requests get 403, because ${denial.reason}.`),
     sharesServiceWith && note("The guarded route ", routeLink(sharesServiceWith), " has the same service."),
     bypass &&

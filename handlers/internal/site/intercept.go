@@ -1,0 +1,68 @@
+package site
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
+)
+
+// Intercepted returns the selected handler whose matchers accept a request, if an earlier directive responds to that
+// request. Otherwise, it returns nil. It ignores rewrites, and the routes that depend on more than the method and URL.
+func Intercepted(
+	server *caddyhttp.Server, selects func(caddyhttp.MiddlewareHandler) bool, method, host, path string,
+) caddyhttp.MiddlewareHandler {
+	ctx := context.WithValue(context.Background(), caddy.ReplacerCtxKey, caddy.NewReplacer())
+	r := &http.Request{Method: method, Host: host, URL: &url.URL{Path: path}}
+	p := probe{request: r.WithContext(ctx), selects: selects}
+	if found := p.find(tree{server: server}, server.Routes); p.answered {
+		return found
+	}
+	return nil
+}
+
+// probe follows a request through routes, and continues past the directive that responds to it.
+type probe struct {
+	request  *http.Request
+	selects  func(caddyhttp.MiddlewareHandler) bool
+	answered bool
+}
+
+func (p *probe) find(t tree, routes caddyhttp.RouteList) caddyhttp.MiddlewareHandler {
+	entered := map[string]bool{} // Caddy runs only one route of a group
+	for _, route := range routes {
+		matches := len(route.MatcherSets) == 0 || slices.ContainsFunc(route.MatcherSets, p.matches)
+		if !matches || entered[route.Group] && !p.answered {
+			continue
+		}
+		entered[route.Group] = route.Group != ""
+		for _, handler := range route.Handlers {
+			if p.selects(handler) {
+				return handler
+			}
+			if _, proxies := handler.(*reverseproxy.Handler); !proxies { // its routes depend on the response
+				if found := p.find(t.enter(handler)); found != nil {
+					return found
+				}
+			}
+			p.answered = p.answered || t.ends(handler)
+		}
+	}
+	return nil
+}
+
+func (p *probe) matches(set caddyhttp.MatcherSet) bool {
+	for _, matcher := range set {
+		switch matcher.(type) {
+		case *caddyhttp.MatchHost, *caddyhttp.MatchPath, *caddyhttp.MatchMethod:
+		default:
+			return false
+		}
+	}
+	matches, _ := set.MatchWithError(p.request) // these matchers do not fail
+	return matches
+}

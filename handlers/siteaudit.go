@@ -1,0 +1,63 @@
+package handlers
+
+import (
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/site"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
+)
+
+const siteCaveat = "a site responds before dgate, so no guard runs there: " +
+	"move dgate into its handle or route block (see unreachable-directive)"
+
+// AuditSites adds a caveat to the guarded endpoints whose requests another directive of a site takes before dgate.
+// All servers must be provisioned.
+func AuditSites(ctx caddy.Context, report *audit.Report) {
+	domains := map[string][]string{}
+	for _, n := range report.Namespaces {
+		domains[n.Name] = n.Hosts
+	}
+	for _, server := range serversOf(ctx) {
+		hosts := []string{"*"} // for a site without a host
+		for _, place := range site.Find(server, isGateway) {
+			hosts = append(hosts, place.Hosts...)
+		}
+		for i, e := range report.Endpoints {
+			hides := func(host string) bool { return siteHides(server, host, &e, domains[e.Namespace]) }
+			if len(e.Guards) > 0 && !strings.HasSuffix(e.Caveat, siteCaveat) && slices.ContainsFunc(hosts, hides) {
+				report.Endpoints[i].Caveat = strings.TrimPrefix(e.Caveat+"; "+siteCaveat, "; ")
+			}
+		}
+	}
+}
+
+func isGateway(h caddyhttp.MiddlewareHandler) bool { return caddy.GetModuleName(h) == "dgate" }
+
+// siteHides reports whether the site of a host would serve an endpoint if no earlier directive responded. The
+// pattern serves as the path, so a block that takes only some of its paths, such as static files, does not count.
+func siteHides(server *caddyhttp.Server, host string, e *audit.Endpoint, domains []string) bool {
+	method := http.MethodGet
+	if len(e.Methods) > 0 && e.Methods[0] != "*" {
+		method = e.Methods[0]
+	}
+	overlaps := func(pattern string) bool {
+		wider, _ := path.Match(pattern, host) // a regular expression matches nothing
+		narrower, _ := path.Match(host, pattern)
+		return wider || narrower
+	}
+	hidden, ok := site.Intercepted(server, isGateway, method, host, e.Path).(*Gateway)
+	switch {
+	case !ok, len(e.Hosts) > 0 && !slices.ContainsFunc(e.Hosts, overlaps):
+		return false
+	case hidden.Namespace != "":
+		return hidden.Namespace == e.Namespace
+	default:
+		return slices.ContainsFunc(domains, overlaps)
+	}
+}
