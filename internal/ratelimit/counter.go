@@ -28,10 +28,29 @@ type counter struct {
 	excess   uint32 // the sum of [Claim.Excess] that is not deducted yet; neither saved nor shared
 }
 
-// otherTally is that of another node.
+// otherTally is the [tally] of another process. A calendar period has one for each start of a node, and needs only
+// their sums, so its inPart is nil.
 type otherTally struct {
-	node uint64
-	tally
+	node, total, sum uint64
+	inPart           *[kept]uint32
+}
+
+// in returns the count of a part. The sum of a calendar period fills one part after another, as in [counter.charge].
+func (o *otherTally) in(part int64) uint64 {
+	if o.inPart != nil {
+		return uint64(o.inPart[part%kept])
+	}
+	filled := uint64(parts-part%kept) * math.MaxUint32 //nolint:gosec // not negative
+	return min(o.sum-min(o.sum, filled), math.MaxUint32)
+}
+
+// expand returns the tally in the form that messages have.
+func (o *otherTally) expand() tally {
+	t := tally{total: o.total}
+	for part := range int64(kept) {
+		t.add(part, o.in(part))
+	}
+	return t
 }
 
 // maxDebt is how many windows it can take to refill the bucket.
@@ -59,7 +78,9 @@ func (c *counter) move(now int64) {
 		from++
 		c.own.drop(from)
 		for i := range c.others {
-			c.others[i].drop(from)
+			other := &c.others[i]
+			other.sum -= other.in(from)
+			other.inPart[from%kept] = 0 // a calendar period never moves
 		}
 	}
 }
@@ -77,7 +98,7 @@ func (c *counter) used() uint64 {
 func (c *counter) inPart(part int64) uint64 {
 	sum := uint64(*c.own.at(part))
 	for i := range c.others {
-		sum += uint64(*c.others[i].at(part))
+		sum += c.others[i].in(part)
 	}
 	return sum
 }
@@ -218,21 +239,27 @@ func (c *counter) hear(from *header, t *told, at, before, now int64) {
 		// perhaps of nodes that are gone
 		c.others = slices.DeleteFunc(c.others, func(t otherTally) bool { return t.sum == 0 })
 		i = len(c.others)
-		c.others = append(c.others, otherTally{node: from.node})
+		c.others = append(withRoom(c.others), otherTally{node: from.node})
+		if c.expires == 0 {
+			c.others[i].inPart = new([kept]uint32)
+		}
 	}
 	known := &c.others[i]
 	if t.total <= known.total {
 		return // it came late, or twice
 	}
 	growth, first := t.total-known.total, known.total == 0
-	known.tally = tally{total: t.total}
+	var heard tally
 	if c.expires != 0 {
 		before = 0 // its parts are not times
 	}
 	for age, n := range t.ages {
 		if back := c.newest - c.part(at) + max(int64(age)-before, 0); back <= parts {
-			known.add(c.newest-back, uint64(n))
+			heard.add(c.newest-back, uint64(n))
 		}
+	}
+	if known.total, known.sum = t.total, heard.sum; known.inPart != nil {
+		*known.inPart = heard.inPart
 	}
 	if t.pace < c.pace || c.unsent <= 0 {
 		c.setPace(t.pace, now)

@@ -160,9 +160,6 @@ func (l *Limiter) hear(from *header, t *told, at, before int64) {
 	if c.durable() {
 		s.changes++
 	}
-	if len(c.others) >= 16 { // a short list wastes little, and rarely grows
-		c.others = withRoom(c.others)
-	}
 	c.hear(from, t, min(at, now), before, now)
 	if t.expires != 0 && !keepsTotals(from.node) {
 		l.totals.uncarried.Store(true)

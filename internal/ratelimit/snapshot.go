@@ -1,5 +1,7 @@
 package ratelimit
 
+import "slices"
+
 // allNodes selects the counts of every process, in place of the ID of one.
 const allNodes = 0
 
@@ -15,7 +17,15 @@ func (l *Limiter) countersOf(node uint64, tell func(message []byte) error) error
 	if l.Mixed() {
 		return l.snapshot(legacy, node, (*counter).fitsLegacy, tell)
 	}
-	return l.snapshot(snapshot, node, func(*counter) bool { return true }, tell)
+	now, upgraded := l.now(), l.totals.sealing.Load()
+	return l.snapshot(snapshot, node, func(c *counter) bool { return !upgraded || !c.settled(now) }, tell)
+}
+
+// settled reports whether the counter's period has ended, and the totals have all its counts. Only releases without
+// totals read such a counter.
+func (c *counter) settled(now int64) bool {
+	ended := c.expires != 0 && now >= c.expires
+	return ended && !slices.ContainsFunc(c.others, func(o otherTally) bool { return !keepsTotals(o.node) })
 }
 
 // snapshot encodes a process's counts in the selected counters, and drops finished counters. Unless the kind is
@@ -30,11 +40,11 @@ func (l *Limiter) snapshot(k kind, of uint64, selected func(*counter) bool, tell
 	}
 	wanted := func(node uint64) bool { return of == allNodes || of == node }
 	messages := map[uint64][]byte{}
-	add := func(node uint64, c *counter, t *tally) {
+	add := func(node uint64, c *counter, t tally) {
 		if messages[node] == nil {
 			messages[node] = newMessage(k, node)
 		}
-		messages[node] = c.appendTally(messages[node], t)
+		messages[node] = c.appendTally(messages[node], &t)
 	}
 	for i := range l.shards {
 		l.visit(&l.shards[i], func(c *counter) {
@@ -44,11 +54,11 @@ func (l *Limiter) snapshot(k kind, of uint64, selected func(*counter) bool, tell
 			counted := c.own.sum > 0 || c.refunded
 			if counted && wanted(l.id) || c.reset != 0 { // any process may have made the reset
 				c.exposed = c.queued
-				add(l.id, c, &c.own)
+				add(l.id, c, c.own)
 			}
 			for j := range c.others {
 				if other := &c.others[j]; other.sum > 0 && wanted(other.node) {
-					add(other.node, c, &other.tally)
+					add(other.node, c, other.expand())
 				}
 			}
 		})

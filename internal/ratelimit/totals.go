@@ -32,7 +32,7 @@ type Item struct {
 	// Quota is the label of a limit. By tells apart those that have one label, but separate counters.
 	Quota, By string
 	Model     string
-	// Window is the unit of the calendar, and Count is "requests" or "tokens".
+	// Window is the unit of the calendar, and Count is "requests", "tokens" or "cost".
 	Window, Count string
 }
 
@@ -122,7 +122,12 @@ type partRef struct {
 
 // terms describe a part in reports, once its period has ended, or its consumer or limit no longer exists.
 type terms struct {
-	at       int64 // in Unix nanoseconds; the latest terms win
+	at int64 // in Unix nanoseconds; the latest terms win
+	*allowance
+}
+
+// allowance is the same for most parts of a total, which therefore share it. It is never modified.
+type allowance struct {
 	plan     string
 	limit    int
 	calendar *Calendar
@@ -159,7 +164,7 @@ func (p *totalPart) node() uint64 {
 
 // prefers reports whether another copy of the part has better terms.
 func (p *totalPart) prefers(heard *totalPart) bool {
-	if own := heard.hasOwnPlan(); p.calendar != nil && own != p.hasOwnPlan() {
+	if own := heard.hasOwnPlan(); p.allowance != nil && own != p.hasOwnPlan() {
 		return own
 	}
 	return heard.at >= p.at
@@ -172,6 +177,21 @@ func (t *total) part(id uint64) *totalPart {
 		t.parts = slices.Insert(withRoom(t.parts), i, totalPart{id: id})
 	}
 	return &t.parts[i]
+}
+
+// setTerms sets the terms of one of the total's parts, and reports whether that has changed them.
+func (t *total) setTerms(part *totalPart, at int64, a allowance) bool {
+	before := part.terms
+	same := func(p totalPart) bool { return p.allowance != nil && *p.allowance == a }
+	if part.at = at; same(*part) {
+		return part.terms != before
+	}
+	if i := slices.IndexFunc(t.parts, same); i >= 0 {
+		part.allowance = t.parts[i].allowance
+	} else {
+		part.allowance = new(a)
+	}
+	return true
 }
 
 // withRoom makes room for one more element in a list that grows with the starts of nodes. Those lists can be most of
@@ -264,8 +284,7 @@ func (t *totals) merge(key totalKey, heard totalPart) {
 		sum = t.create(s, key)
 	}
 	part := sum.part(heard.id)
-	if part.terms != heard.terms && part.prefers(&heard) {
-		part.terms = heard.terms
+	if part.prefers(&heard) && sum.setTerms(part, heard.at, *heard.allowance) {
 		t.changes.Add(1)
 	}
 	from := heard.fields()
@@ -295,7 +314,7 @@ func (l *Limiter) AddTotal(e Entry, more Amounts) {
 	}
 	defer s.mu.Unlock()
 	part := sum.part(l.id ^ planMask(e.Plan))
-	part.terms = terms{now.UnixNano(), e.Plan, e.Limit, e.Calendar}
+	sum.setTerms(part, now.UnixNano(), allowance{e.Plan, e.Limit, e.Calendar})
 	part.add(more)
 	t.changes.Add(1)
 	if l.sharing.Load() {

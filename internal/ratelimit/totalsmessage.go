@@ -88,6 +88,7 @@ func (l *Limiter) readSums(m *reader) {
 
 func readPart(m *reader) (key totalKey, part totalPart) {
 	var zone string
+	part.allowance = new(allowance)
 	for _, text := range key.texts(&part.plan, &zone) {
 		*text = string(m.bytes(int(m.number(maxMessage))))
 	}

@@ -87,7 +87,7 @@ func sumByPlan(parts []totalPart) (sums []totalPart) {
 	for _, part := range parts {
 		i := slices.IndexFunc(sums, func(sum totalPart) bool { return sum.plan == part.plan })
 		if i < 0 {
-			i, sums = len(sums), append(sums, totalPart{})
+			i, sums = len(sums), append(sums, totalPart{terms: part.terms})
 		}
 		if sums[i].add(part.Amounts); part.at >= sums[i].at {
 			sums[i].terms = part.terms

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"testing"
@@ -184,5 +185,87 @@ func TestSumsWaitForUpgrade(t *testing.T) {
 		n.level.Store(levelSums)
 		time.Sleep(learned)
 		wantReports(t, b, monthlyReports(source))
+	})
+}
+
+// A cost is in millionths, so it soon exceeds the 32 bits of a counter's part. It stays exact when another process
+// passes it on, and when it is sealed.
+func TestSealingKeepsLargeCosts(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l, e := sealingLimiter(), quotaEntry(Account{Consumer: "ada"}, Months())
+		e.Count, e.Limit = Cost, 50_000*Million
+		claim := Claim{Key: NewKey("ada"), Rule: Months().Rule(1000), Cost: 900*Million + 1, Pool: Users, Mode: Charge}
+		restart := func() {
+			next := sealingLimiter()
+			if err := l.Backup(next.Restore); err != nil {
+				t.Fatal(err)
+			}
+			l = next
+		}
+		for range 3 {
+			for range 11 {
+				l.AddTotal(e, Amounts{Used: l.Decide(&claim).Receipt.Cost()})
+			}
+			restart()
+		}
+		want, month := 33*int64(claim.Cost), Span{Month: time.Now().UTC()}
+		claim.Mode = Below
+		if got := l.Decide(&claim).Used; got != want {
+			t.Errorf("the budget has counted %d, want %d", got, want)
+		}
+		time.Sleep(untilOld)
+		restart()
+		all, _ := l.Totals("a", time.Now(), month)
+		if oldParts(l) > 0 || len(all) != 1 || all[0].Used != want || all[0].Limit != e.Limit {
+			t.Errorf("%d unsealed parts and the report %+v, want a sum of %d", oldParts(l), all, want)
+		}
+	})
+}
+
+// The two months that are not sealed take memory for each row and process.
+func TestUnsealedMonthsAreCompact(t *testing.T) {
+	const starts, rows = 100, 200
+	runtime.GC() // pools take two collections
+	l, before := New(), heap()
+	for range starts {
+		process := New()
+		for row := range rows {
+			name := strconv.Itoa(row)
+			process.Decide(&Claim{Key: NewKey(name), Rule: Months().Rule(100), Cost: 1, Pool: Users})
+			process.AddTotal(quotaEntry(Account{Consumer: name}, Months()), Amounts{Used: 1})
+		}
+		process.Backup(l.Restore)
+	}
+	if each := int64(heap()-before) / (starts * rows); each > 160 {
+		t.Errorf("a row takes %d bytes for each start", each)
+	}
+	runtime.KeepAlive(l)
+}
+
+// A new node gets last month's counters only if a release without totals may read them, or has counted in them.
+func TestSnapshotOmitsSettledCounters(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l, older, month := sealingLimiter(), New(), Months().Period(time.Now(), false)
+		older.id = 1
+		for name, process := range map[string]*Limiter{"ada": New(), "bob": older} {
+			process.Decide(&Claim{Key: NewKey(name), Rule: Months().Rule(100), Cost: 1, Pool: Users})
+			process.Backup(l.Restore)
+		}
+		wantSent := func(want [2]int64) {
+			t.Helper()
+			edge := New()
+			l.everything(func(message []byte) error { return edge.Hear("a", message) })
+			if got := [2]int64{edge.Used(NewKey("ada"), month), edge.Used(NewKey("bob"), month)}; got != want {
+				t.Errorf("a new node has the counts %v, want %v", got, want)
+			}
+		}
+		time.Sleep(time.Until(month.End) - time.Second)
+		wantSent([2]int64{1, 1})
+		time.Sleep(24 * time.Hour)
+		wantSent([2]int64{0, 1})
+		l.totals.sealing.Store(false)
+		wantSent([2]int64{1, 1})
 	})
 }
