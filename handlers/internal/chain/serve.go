@@ -217,6 +217,9 @@ func (st *step) serve(w http.ResponseWriter, r *http.Request, state *request.Sta
 	if !st.class.Caches && !st.class.Opaque {
 		return st.handler.ServeHTTP(w, r, next)
 	}
+	if st.class.Opaque {
+		defer state.KeepBodyIdleOff(r)()
+	}
 	return script.KeepHeaders(w, r, &state.Script, func(w http.ResponseWriter, r *http.Request) error {
 		return st.handler.ServeHTTP(w, r, next)
 	})

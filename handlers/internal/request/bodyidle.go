@@ -74,6 +74,15 @@ func LiftBodyIdle(r *http.Request, bounded bool) (restore func()) {
 	return func() {}
 }
 
+// KeepBodyIdleOff is like [LiftBodyIdle], for a step that may proxy the request itself, such as reverse_proxy. Whether
+// it does is unknown, so the limit is lifted only if the user has turned it off.
+func (s *State) KeepBodyIdleOff(r *http.Request) (restore func()) {
+	if s.idle != idleOff {
+		return func() {}
+	}
+	return LiftBodyIdle(r, false)
+}
+
 // mayStream reports whether the body may be one direction of a two-way stream.
 func mayStream(r *http.Request) bool { return r.ProtoMajor > 1 && r.ContentLength < 0 }
 

@@ -30,7 +30,12 @@ func TestOnlyProxiedBodiesPauseWithoutLimit(t *testing.T) {
 		r := &http.Request{ProtoMajor: tt.version, ContentLength: -1}
 		r = r.WithContext(caddyhttp.ContextWithIdleTimeouts(ctx, reader, nil))
 		StateOf(r).LimitBodyIdle(r)
-		restore := LiftBodyIdle(r, tt.bounded)
+		restore := StateOf(r).KeepBodyIdleOff(r)
+		if inStep := reader.Deadline.Timeout; (inStep == endlessIdle) != (tt.option < 0) {
+			t.Errorf("%s: %s in a step that may proxy", name, inStep)
+		}
+		restore()
+		restore = LiftBodyIdle(r, tt.bounded)
 		proxied := reader.Deadline.Timeout
 		if restore(); proxied != tt.proxied || reader.Deadline.Timeout != tt.otherwise {
 			t.Errorf("%s: %s while proxied, and %s otherwise", name, proxied, reader.Deadline.Timeout)
