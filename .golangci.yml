@@ -73,7 +73,7 @@ linters:
         - pattern: ^zap\.(L|S)$
           msg: use the logger that was handed in
         - pattern: ^((time|caddy)\.ParseDuration|p?flag\.FlagSet\.Duration(Var)?P?)$
-          msg: durations have one grammar, that of internal/duration
+          msg: durations have one grammar, that of internal/lib/duration
         # The next two hold only in what applies the log, see the exclusions.
         - pattern: ^panic$
           msg: every node would panic on the same entry, on every boot
@@ -127,7 +127,7 @@ linters:
         path-except: ^internal/state/
       - linters: [forbidigo]
         text: durations have one grammar
-        path: ^(internal/duration|tests)/
+        path: ^(internal/lib/duration|tests)/
       # Scripts are offered weak hashes as well.
       - linters: [gosec]
         text: G(401|50[15])

@@ -9,7 +9,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
+	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/disk"
 )
 

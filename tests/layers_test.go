@@ -16,13 +16,13 @@ const module = "github.com/dgate-io/caddy-dgate"
 // layers below its own, and from packages that share its line: those of one directory tree.
 var layers = [][]string{
 	{
-		"internal/atomicfile", "internal/clock", "internal/drain", "internal/duration", "internal/httpmsg",
-		"internal/httpwriter", "internal/memoize", "internal/llmapi", "internal/text", "internal/event",
+		"internal/lib/atomicfile", "internal/lib/clock", "internal/drain", "internal/lib/duration", "internal/httpmsg",
+		"internal/httpwriter", "internal/lib/memoize", "internal/llmapi", "internal/lib/text", "internal/event",
 	},
 	{
-		"internal/change/candidate", "internal/text/codeframe", "internal/http1", "internal/js/jsx",
-		"internal/text/pemfile", "internal/resource/policyinfo", "internal/ratelimit", "internal/schedule",
-		"internal/js/sourcemap", "internal/gateway/tail", "internal/urlpath", "internal/version", "internal/watch",
+		"internal/change/candidate", "internal/lib/text/codeframe", "internal/http1", "internal/js/jsx",
+		"internal/lib/text/pemfile", "internal/resource/policyinfo", "internal/ratelimit", "internal/lib/schedule",
+		"internal/lib/sourcemap", "internal/gateway/tail", "internal/urlpath", "internal/version", "internal/lib/watch",
 		"types",
 	},
 	{"internal/change/rehearsal", "internal/gateway/traffic"},
@@ -55,7 +55,7 @@ var layers = [][]string{
 	{""}, // the import path of the plugin
 
 	// Nobody imports these, but tests.
-	{"cmd", "examples", "internal/benchtest", "internal/gen", "tests", "adminext/admintest"},
+	{"cmd", "examples", "internal/lib/benchtest", "internal/gen", "tests", "adminext/admintest"},
 }
 
 // forbidden says what packages must not be linked with, whoever in between imports it. Every name
@@ -101,12 +101,12 @@ var forbidden = []struct {
 	{
 		who:    "internal/gateway/upstream",
 		names:  []string{module + "/internal/js", module + "/internal/hook"},
-		except: []string{module + "/internal/js/sourcemap"}, // for the fields of modules
+		except: []string{module + "/internal/lib/sourcemap"}, // for the fields of modules
 	},
 	{
 		who:    "internal/gateway/router",
 		names:  []string{module + "/internal/js", module + "/internal/hook"},
-		except: []string{module + "/internal/js/sourcemap"}, // for the fields of modules
+		except: []string{module + "/internal/lib/sourcemap"}, // for the fields of modules
 	},
 	{
 		who:   "internal/js",

@@ -10,9 +10,9 @@ import (
 	"golang.org/x/term"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text/codeframe"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text/envfile"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
-	"github.com/dgate-io/caddy-dgate/internal/text/codeframe"
-	"github.com/dgate-io/caddy-dgate/internal/text/envfile"
 )
 
 func init() {

@@ -18,8 +18,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli"
+	"github.com/dgate-io/caddy-dgate/internal/lib/watch"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
-	"github.com/dgate-io/caddy-dgate/internal/watch"
 )
 
 // Default site and admin addresses of `caddy dgate dev`. If a port is in use, the next free one is chosen.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dgate-io/caddy-dgate/internal/text/codeframe"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text/codeframe"
 )
 
 // The output of check goes to the logs of pipelines, so it quotes no file that may hold a secret, valid or not.

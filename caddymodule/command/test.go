@@ -13,7 +13,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/moduletest"
 	"github.com/dgate-io/caddy-dgate/internal/cli"
-	"github.com/dgate-io/caddy-dgate/internal/duration"
+	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
 )
 
 // Exit codes of the test command.

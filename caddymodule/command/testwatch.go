@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/moduletest"
-	"github.com/dgate-io/caddy-dgate/internal/text/codeframe"
-	"github.com/dgate-io/caddy-dgate/internal/watch"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text/codeframe"
+	"github.com/dgate-io/caddy-dgate/internal/lib/watch"
 )
 
 // testPause is the interval at which files are polled. Tests rerun once a changed file is the same in two consecutive

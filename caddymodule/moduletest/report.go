@@ -14,8 +14,8 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
-	"github.com/dgate-io/caddy-dgate/internal/text"
-	"github.com/dgate-io/caddy-dgate/internal/text/codeframe"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text/codeframe"
 )
 
 // Report prints human-readable results.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/internal/event"
+	"github.com/dgate-io/caddy-dgate/internal/lib/schedule"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/schedule"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
+	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
 	"github.com/dgate-io/caddy-dgate/internal/state"
 )
 

@@ -17,9 +17,9 @@ import (
 	"filippo.io/age/armor"
 	"github.com/spf13/cobra"
 
-	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
-	"github.com/dgate-io/caddy-dgate/internal/text"
+	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
 // standard is the name that stands for the standard input or output.

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/term"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
-	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
 // flags are those of every command; they may stand anywhere.

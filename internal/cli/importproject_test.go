@@ -8,8 +8,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient/original/originaltest"
+	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 )
 
 // someOf calls item for at least one of the names, in random order, and returns the results as the items of a list.

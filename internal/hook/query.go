@@ -8,7 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
-	"github.com/dgate-io/caddy-dgate/internal/text"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
 // queryView backs request.query and ctx.query().

@@ -13,7 +13,7 @@ import (
 	"github.com/dop251/goja"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
+	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 )
 
 // slowBody is a body that arrives in pieces of 32 KiB, one each millisecond.

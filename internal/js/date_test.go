@@ -8,7 +8,7 @@ import (
 	"time"
 	_ "time/tzdata" // for machines without a zone database
 
-	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
+	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 )
 
 func testZone(t *testing.T, name string) *time.Location {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/dop251/goja"
 
-	"github.com/dgate-io/caddy-dgate/internal/benchtest"
+	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest"
 )
 
 // idleVM is how large an idle VM of a small module may be, in KiB.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
-	"github.com/dgate-io/caddy-dgate/internal/clock"
+	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 )
 
 // replay returns the rehearsal run that the current call belongs to, or nil. It returns nil for the top-level code of a

@@ -17,7 +17,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
-	"github.com/dgate-io/caddy-dgate/internal/text"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
 const (

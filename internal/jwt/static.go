@@ -11,7 +11,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"github.com/dgate-io/caddy-dgate/internal/text/pemfile"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text/pemfile"
 )
 
 // signatures are the algorithms that need no shared secret.

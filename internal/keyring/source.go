@@ -8,8 +8,8 @@ import (
 	"os"
 	"slices"
 
-	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
-	"github.com/dgate-io/caddy-dgate/internal/text"
+	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
 // FileName is the usual name of a generated key file, in the data directory.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/npm"
-	"github.com/dgate-io/caddy-dgate/internal/js/sourcemap"
+	"github.com/dgate-io/caddy-dgate/internal/lib/sourcemap"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 

@@ -13,10 +13,10 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/schemas"
-	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
 // loader reads files, one after the other.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/npm"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
 // Writer writes resource files. The zero value writes YAML that needs no other file.

@@ -11,7 +11,7 @@ import (
 	"time"
 	_ "time/tzdata" // container images often have no zone database
 
-	"github.com/dgate-io/caddy-dgate/internal/clock"
+	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 )
 
 // IsPeriod reports whether a window is the name of a calendar period.

@@ -11,8 +11,8 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
 	"github.com/dgate-io/caddy-dgate/internal/event"
+	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
 )
 
 // saving is between two times that counts are saved.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/dgate-io/caddy-dgate/internal/clock"
+	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 )
 
 // HandOver sends the last counts of a node that stops, after [Limiter.Share] has returned. It waits for all other

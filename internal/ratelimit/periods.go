@@ -3,7 +3,7 @@ package ratelimit
 import (
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/clock"
+	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 )
 
 // Period is a day, week or month of a [Calendar].

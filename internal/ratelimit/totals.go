@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/clock"
+	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 )
 
 // Totals are what users are billed for. Unlike the counters of limits, they are never reset, refunded or evicted, and

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/clock"
+	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 )
 
 // BenchmarkTotalsOfStarts saves what remains of 14 months with 10 starts a day, each of which has served 1,000 rows.

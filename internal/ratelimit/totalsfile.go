@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
+	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
 )
 
 // totalsSuffix names the file of the usage totals, which an older release leaves alone after a rollback.

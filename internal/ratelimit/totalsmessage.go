@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/clock"
+	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 )
 
 // A message of the kind totalParts has the parts with the ID in its header. Each entry has the texts of the key, the

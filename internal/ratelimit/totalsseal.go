@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/clock"
+	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 )
 
 // A total has a part for each process that has added to it. Once its month is old, each node seals it: it replaces the

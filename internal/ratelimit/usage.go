@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/clock"
+	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 )
 
 // The tokens of a consumer are counted by model, in counters for the calendar month. Keys are hashes, so the nodes also

@@ -17,7 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/text/pemfile"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text/pemfile"
 )
 
 // Bounds of the certificate and the key of a domain, in bytes of PEM.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/diff"
 
-	"github.com/dgate-io/caddy-dgate/internal/js/sourcemap"
+	"github.com/dgate-io/caddy-dgate/internal/lib/sourcemap"
 )
 
 // Difference is a field that two resources do not have in common.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/dgate-io/caddy-dgate/internal/js/sourcemap"
+	"github.com/dgate-io/caddy-dgate/internal/lib/sourcemap"
 )
 
 // What changes in a list of policies is told by step and option.

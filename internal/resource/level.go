@@ -6,8 +6,8 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/dgate-io/caddy-dgate/internal/lib/schedule"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
-	"github.com/dgate-io/caddy-dgate/internal/schedule"
 )
 
 // levelRoutes introduced modules in the steps of namespaces and services, parameters in the conditions of steps,

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/schedule"
+	"github.com/dgate-io/caddy-dgate/internal/lib/schedule"
 )
 
 var moduleKind = Kind{

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/duration"
+	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
 )
 
 // ModuleLimits is the field `limits` of a module. A zero member is not set.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/duration"
+	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
 )
 
 // MaxProxySize bounds the object `proxy` of a service, in bytes of its JSON.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/text/pemfile"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text/pemfile"
 )
 
 // Credential is the field `credential` of a service.

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
-	"github.com/dgate-io/caddy-dgate/internal/memoize"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memoize"
 )
 
 // Limits of the field split.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/duration"
+	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
 )
 
 // Time is a moment. It is written as RFC 3339 has it, in UTC, and read from that or from a date, which

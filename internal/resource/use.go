@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/memoize"
+	"github.com/dgate-io/caddy-dgate/internal/lib/memoize"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 

@@ -10,7 +10,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/text"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
 // Normal is the path of a URL in the form in which paths and patterns are compared: decoded, except

@@ -9,8 +9,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/text"
-	"github.com/dgate-io/caddy-dgate/internal/text/pemfile"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text/pemfile"
 )
 
 // filesCheck is the minimum interval between checks for changed PKI files.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
+	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 )
 
 // caller is a client whose requests fare the same with and without the change.

@@ -13,9 +13,9 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
 // The bounds of a call.

@@ -9,8 +9,8 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
-	"github.com/dgate-io/caddy-dgate/internal/text"
 )
 
 // Strict returns a client with other [Options.Findings].

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
+	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 )
 
 // epoch is a time at which all frames begin.

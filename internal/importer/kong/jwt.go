@@ -7,8 +7,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/dgate-io/caddy-dgate/internal/lib/text/pemfile"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/text/pemfile"
 )
 
 // convertJWT returns one jwt step for each credential of the consumers that the rules admit.

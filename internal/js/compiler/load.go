@@ -9,7 +9,7 @@ import (
 	"github.com/evanw/esbuild/pkg/api"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/jsx"
-	"github.com/dgate-io/caddy-dgate/internal/js/sourcemap"
+	"github.com/dgate-io/caddy-dgate/internal/lib/sourcemap"
 )
 
 // noSourceMap is appended to every source to stop esbuild from reading the file named in a sourceMappingURL comment.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/js/sourcemap"
+	"github.com/dgate-io/caddy-dgate/internal/lib/sourcemap"
 )
 
 // fixSourceMap prepares esbuild's map for goja: it renames the sources and shifts the columns. Source map columns are

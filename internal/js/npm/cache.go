@@ -17,7 +17,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
+	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
 )
 
 // Cache reuses bundles whose inputs have not changed. A Cache checks each input file only once, so call [Cache.Next] to

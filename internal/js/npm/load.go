@@ -11,8 +11,8 @@ import (
 	"github.com/evanw/esbuild/pkg/api"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/jsx"
-	"github.com/dgate-io/caddy-dgate/internal/js/sourcemap"
-	"github.com/dgate-io/caddy-dgate/internal/text"
+	"github.com/dgate-io/caddy-dgate/internal/lib/sourcemap"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
 // load is esbuild's OnLoad callback for files. It reads text files outside node_modules itself, to convert them to

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/js/sourcemap"
+	"github.com/dgate-io/caddy-dgate/internal/lib/sourcemap"
 )
 
 // smallMap reduces a source map for storage with a module. For packages it keeps only line mappings: with columns, the

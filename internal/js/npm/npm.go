@@ -21,7 +21,7 @@ import (
 
 	"github.com/evanw/esbuild/pkg/api"
 
-	"github.com/dgate-io/caddy-dgate/internal/js/sourcemap"
+	"github.com/dgate-io/caddy-dgate/internal/lib/sourcemap"
 )
 
 // File is the source file of a module.

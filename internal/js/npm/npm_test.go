@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/npm"
-	"github.com/dgate-io/caddy-dgate/internal/js/sourcemap"
+	"github.com/dgate-io/caddy-dgate/internal/lib/sourcemap"
 )
 
 // project has some packages, and files of the author's.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/npm"
-	"github.com/dgate-io/caddy-dgate/internal/js/sourcemap"
+	"github.com/dgate-io/caddy-dgate/internal/lib/sourcemap"
 )
 
 // workspace is a monorepo in pnpm's layout. Contents that start with "-> " are symbolic links.

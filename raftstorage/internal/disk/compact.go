@@ -8,7 +8,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 	"go.uber.org/zap"
 
-	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
+	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
 	"github.com/dgate-io/caddy-dgate/internal/state/boltfile"
 )
 

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/dgate-io/caddy-dgate/internal/atomicfile"
+	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 

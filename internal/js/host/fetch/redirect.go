@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/js"
-	"github.com/dgate-io/caddy-dgate/internal/text"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
 // lenientLocation escapes the Location of a redirect for net/http, which parses it even if it does not follow it. The

@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
-	"github.com/dgate-io/caddy-dgate/internal/text"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
 // maxNames bounds the VM's cache of canonical header names.

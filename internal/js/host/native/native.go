@@ -14,9 +14,9 @@ import (
 
 	"github.com/dop251/goja"
 
-	"github.com/dgate-io/caddy-dgate/internal/duration"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/jsjson"
+	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
 )
 
 // Method describes a JavaScript method that is implemented in Go. C is the type of the per-VM state that is passed to

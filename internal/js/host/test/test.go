@@ -11,10 +11,10 @@ import (
 	"github.com/dop251/goja"
 	"github.com/rogpeppe/go-internal/diff"
 
-	"github.com/dgate-io/caddy-dgate/internal/clock"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/nodeutil"
+	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 )
 
 // Name is the import name of the module.

@@ -9,7 +9,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/text"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
 // Usage is the help of the flag.

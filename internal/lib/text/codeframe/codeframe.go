@@ -6,7 +6,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/text"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 )
 
 // Style is how a frame looks.

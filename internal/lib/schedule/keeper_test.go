@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/benchtest/seedtest"
+	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 )
 
 // cluster is what nodes agree on, and what has run there.

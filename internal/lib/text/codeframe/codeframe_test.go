@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/dgate-io/caddy-dgate/internal/text/codeframe"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text/codeframe"
 )
 
 func TestFrames(t *testing.T) {
