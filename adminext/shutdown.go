@@ -8,7 +8,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
-	"github.com/dgate-io/caddy-dgate/internal/drain"
+	"github.com/dgate-io/caddy-dgate/internal/web/drain"
 )
 
 const (

@@ -15,9 +15,9 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 	"go.uber.org/zap"
 
-	"github.com/dgate-io/caddy-dgate/internal/drain"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/web/drain"
 )
 
 func init() { caddy.RegisterModule(new(Site)) }

@@ -8,7 +8,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
-	"github.com/dgate-io/caddy-dgate/internal/drain"
+	"github.com/dgate-io/caddy-dgate/internal/web/drain"
 )
 
 // readyTimeout is how long a request waits for the store to open.

@@ -15,7 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // moduleHeader names the versions of the modules that served a request, when Caddy logs at debug level.

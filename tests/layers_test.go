@@ -16,13 +16,13 @@ const module = "github.com/dgate-io/caddy-dgate"
 // layers below its own, and from packages that share its line: those of one directory tree.
 var layers = [][]string{
 	{
-		"internal/lib/atomicfile", "internal/lib/clock", "internal/drain", "internal/lib/duration", "internal/httpmsg",
-		"internal/httpwriter", "internal/lib/memoize", "internal/llmapi", "internal/lib/text", "internal/event",
+		"internal/lib/atomicfile", "internal/lib/clock", "internal/web/drain", "internal/lib/duration", "internal/web/httpmsg",
+		"internal/web/httpwriter", "internal/lib/memoize", "internal/llmapi", "internal/lib/text", "internal/event",
 	},
 	{
-		"internal/change/candidate", "internal/lib/text/codeframe", "internal/http1", "internal/js/jsx",
+		"internal/change/candidate", "internal/lib/text/codeframe", "internal/web/http1", "internal/js/jsx",
 		"internal/lib/text/pemfile", "internal/resource/policyinfo", "internal/ratelimit", "internal/lib/schedule",
-		"internal/lib/sourcemap", "internal/gateway/tail", "internal/urlpath", "internal/version", "internal/lib/watch",
+		"internal/lib/sourcemap", "internal/gateway/tail", "internal/web/urlpath", "internal/version", "internal/lib/watch",
 		"types",
 	},
 	{"internal/change/rehearsal", "internal/gateway/traffic"},

@@ -22,9 +22,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
-	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
 // Timeout limits a call to [Run], including the setup of its gateway.

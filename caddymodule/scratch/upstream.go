@@ -11,7 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/caddymodule/offline"
-	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
 // maxBody is how much of a body is kept, in bytes.

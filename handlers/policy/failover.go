@@ -9,7 +9,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
-	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
 // Attempt is one call of [TryService].

@@ -4,8 +4,8 @@ import (
 	"net/http"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/identity"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // ClientIP returns the client's IP address, as Caddy determines it with trusted_proxies.

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
-	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
 // origin sends the requests of a Worker to its route's service, as the route would send the client's. It has copies of

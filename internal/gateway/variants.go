@@ -11,7 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // variants holds the routes of a namespace as they would be if they named another service, which fetchUpstream or llm

@@ -12,9 +12,9 @@ import (
 
 	"github.com/dop251/goja"
 
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // ErrBodyTooLarge is the cause when a script reads a body larger than Info.MaxBody. For a request body, the gateway

@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
 // Info holds what the gateway knows about a request, such as the route that it matched. The gateway fills it from its

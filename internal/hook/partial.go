@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // partial is a response that lacks some or all of its body, because the client sent HEAD, a range or a condition.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/dop251/goja"
 
-	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
 // strictSchedule is the export with which a job fails if some of its work is canceled when it ends. Other jobs get a

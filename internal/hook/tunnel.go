@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // MayUpgrade reports whether the running hook is requestHandler and the request is a WebSocket handshake. Only then may

@@ -6,11 +6,11 @@ import (
 
 	"github.com/dop251/goja"
 
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/secret"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // worker runs a Workers-style fetch(request, env, ctx) method of the default export, in place of requestHandler.

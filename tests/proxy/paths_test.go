@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
-	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )

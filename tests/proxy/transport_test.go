@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/dgate-io/caddy-dgate/internal/http1/http1test"
+	"github.com/dgate-io/caddy-dgate/internal/web/http1/http1test"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 )
 

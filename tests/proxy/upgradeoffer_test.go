@@ -6,7 +6,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/dgate-io/caddy-dgate/internal/http1/http1test"
+	"github.com/dgate-io/caddy-dgate/internal/web/http1/http1test"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 )
 

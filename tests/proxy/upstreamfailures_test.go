@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dgate-io/caddy-dgate/internal/http1/http1test"
+	"github.com/dgate-io/caddy-dgate/internal/web/http1/http1test"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"

@@ -11,7 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // asAmbiguity replaces a guard's rejection with the error of the reading for which it has run, unless that is nil.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/egress"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
-	"github.com/dgate-io/caddy-dgate/internal/http1"
+	"github.com/dgate-io/caddy-dgate/internal/web/http1"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
 
-	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
 // interleaved replaces Caddy's weighted_round_robin, which gives an upstream all its turns in a row.

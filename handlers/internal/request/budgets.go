@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // Budget is a limit of tokens or cost that a request has passed.

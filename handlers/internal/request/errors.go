@@ -11,8 +11,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // debugHeader carries the cause of a 5xx response when Caddy logs at level DEBUG.

@@ -10,9 +10,9 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
 // Normalize prepares a request for routing, policies and hooks.

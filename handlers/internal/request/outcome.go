@@ -5,8 +5,8 @@ import (
 	"net/http"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // Conclude decides the outcome of a request that has ended with err, which may be nil, and stores it in the state. It

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
-	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
 // parts are the named values that a rehearsal compares, such as "response header Location".

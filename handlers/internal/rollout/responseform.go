@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // responseForm describes which part of a response a request asks for, and in which encodings. A route whose hooks

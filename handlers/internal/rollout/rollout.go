@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/storage"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // Env is what canaries and rehearsals need from the running configuration.

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
 const (

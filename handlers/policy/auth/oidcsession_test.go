@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 	"github.com/dgate-io/caddy-dgate/tests/openid"
 )
 

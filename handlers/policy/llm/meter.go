@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
 	"github.com/dgate-io/caddy-dgate/internal/llmapi"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
 // statusClientClosed is what Caddy's reverse proxy writes after the client has left.

@@ -18,8 +18,8 @@ import (
 	"github.com/tidwall/sjson"
 
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/llmapi"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // call is a request to a model.

@@ -5,10 +5,10 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
-	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 	"github.com/dgate-io/caddy-dgate/internal/when"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
 // Effects says what the code of a module is known to be limited to. With the zero value, it may be authentication.

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
 // Match is a route, and how a request fits its pattern.

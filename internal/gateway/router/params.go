@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
-	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
 // ParamReader finds the path parameters of requests for policies, so that routing need not capture them. The zero

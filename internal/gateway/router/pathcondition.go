@@ -9,7 +9,7 @@ import (
 	"unicode"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
-	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 	"github.com/dgate-io/caddy-dgate/internal/when"
 )
 

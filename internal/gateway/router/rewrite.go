@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
-	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
 // strip records that rest, the escaped value of the wildcard, follows a slash in the upstream's path. With a pattern

@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
 )
 

@@ -6,8 +6,8 @@ import (
 	"sync"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/pathtree"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // search looks up the routes for one request, which takes several lookups for HEAD, 405 and ambiguous paths. Searches

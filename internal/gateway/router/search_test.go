@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 	"github.com/dgate-io/caddy-dgate/tests/gatewaytest"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/hook"
-	"github.com/dgate-io/caddy-dgate/internal/httpwriter"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
 // A response header that a hook sets before there is a response replaces the upstream's, except that cookies

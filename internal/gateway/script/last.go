@@ -8,8 +8,8 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/dgate-io/caddy-dgate/internal/hook"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // Destination is what follows the last module of a route: the first of its field modules, or a step with origin: true.

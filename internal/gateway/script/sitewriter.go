@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/hook"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // siteWriter is the writer of the next handler if there is a responseModifier or an errorHandler. responseModifier

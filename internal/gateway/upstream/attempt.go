@@ -12,7 +12,7 @@ import (
 	oteltrace "go.opentelemetry.io/otel/trace"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
-	"github.com/dgate-io/caddy-dgate/internal/http1"
+	"github.com/dgate-io/caddy-dgate/internal/web/http1"
 )
 
 // attempt is the state of an exchange's current or last attempt.

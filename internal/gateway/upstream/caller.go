@@ -14,9 +14,9 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
 // Caller returns a transport for the requests of scripts to a service, and the URL with which theirs begin. canary is

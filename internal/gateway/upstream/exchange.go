@@ -21,9 +21,9 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
-	"github.com/dgate-io/caddy-dgate/internal/http1"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/web/http1"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // Request describes what an [Exchange] sends. Its fields may change until the exchange is forwarded.

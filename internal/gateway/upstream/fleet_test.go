@@ -16,9 +16,9 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
-	"github.com/dgate-io/caddy-dgate/internal/http1"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/web/http1"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // What a simulated upstream does with a request.

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
-	"github.com/dgate-io/caddy-dgate/internal/http1"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/web/http1"
 )
 
 func withChecks(checks string) resource.Service {

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/dgate-io/caddy-dgate/internal/http1"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/web/http1"
 )
 
 // bodyRecorder notes the announced length and the body of a request.

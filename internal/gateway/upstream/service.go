@@ -16,7 +16,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/urlpath"
+	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
 )
 
 // Target is one upstream, ready to be dialled.

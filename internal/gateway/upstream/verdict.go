@@ -11,8 +11,8 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
-	"github.com/dgate-io/caddy-dgate/internal/http1"
-	"github.com/dgate-io/caddy-dgate/internal/httpmsg"
+	"github.com/dgate-io/caddy-dgate/internal/web/http1"
+	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
 // longWait separates a wait that an upstream or a client has noticed from the ordinary time of a request.

@@ -17,8 +17,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/http1"
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
+	"github.com/dgate-io/caddy-dgate/internal/web/http1"
 )
 
 // post returns a POST whose body is streamed.

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/dgate-io/caddy-dgate/internal/http1"
+	"github.com/dgate-io/caddy-dgate/internal/web/http1"
 )
 
 // The body of an answer tells whether all of it is there already.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/http1"
+	"github.com/dgate-io/caddy-dgate/internal/web/http1"
 )
 
 // idleCase is a request that is sent twice, with a pause.

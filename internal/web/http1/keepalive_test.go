@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/http1"
+	"github.com/dgate-io/caddy-dgate/internal/web/http1"
 )
 
 // These transports have no idle timeout of their own, so only the response can make them close a connection.

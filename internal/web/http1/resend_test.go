@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dgate-io/caddy-dgate/internal/http1"
-	"github.com/dgate-io/caddy-dgate/internal/http1/http1test"
+	"github.com/dgate-io/caddy-dgate/internal/web/http1"
+	"github.com/dgate-io/caddy-dgate/internal/web/http1/http1test"
 )
 
 // Wherever an upstream fails, the caller gets the same result as from net/http in a reverse proxy, where bodies have no

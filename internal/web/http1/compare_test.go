@@ -18,8 +18,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/dgate-io/caddy-dgate/internal/http1"
-	"github.com/dgate-io/caddy-dgate/internal/http1/http1test"
+	"github.com/dgate-io/caddy-dgate/internal/web/http1"
+	"github.com/dgate-io/caddy-dgate/internal/web/http1/http1test"
 )
 
 // A client behind a reverse proxy gets the same bytes, and the upstream too, whichever transport the proxy has.
