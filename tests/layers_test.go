@@ -26,7 +26,7 @@ var layers = [][]string{
 		"types",
 	},
 	{"internal/change/rehearsal", "internal/gateway/traffic"},
-	{"internal/gateway/pathtree", "internal/js/npm", "internal/resource", "internal/jwt", "internal/gateway/telemetry"},
+	{"internal/gateway/pathtree", "internal/js/npm", "internal/resource", "internal/auth/jwt", "internal/gateway/telemetry"},
 	{"internal/lint", "internal/when"},
 	{
 		"internal/adminapi", "internal/console", "internal/gateway/audit", "internal/gateway/explain",
@@ -39,7 +39,7 @@ var layers = [][]string{
 	},
 	{"internal/gateway/router", "internal/gateway/upstream"},
 	{"internal/cli/adminclient", "internal/change/history", "internal/moduledata"},
-	{"internal/identity"},
+	{"internal/auth/identity"},
 	{"internal/hook"},
 	{"internal/gateway/script"},
 	{"internal/gateway", "internal/cli"},

@@ -8,10 +8,10 @@ import (
 
 	"github.com/dop251/goja"
 
-	"github.com/dgate-io/caddy-dgate/internal/identity"
+	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
+	"github.com/dgate-io/caddy-dgate/internal/auth/jwt"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
-	"github.com/dgate-io/caddy-dgate/internal/jwt"
 )
 
 // Verdict is the result of the authenticate hook. One of its fields is set.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
-	"github.com/dgate-io/caddy-dgate/internal/identity"
 )
 
 // State is shared by all scripts that run for a request, one at a time, across modules. The zero value is ready to

@@ -1,6 +1,6 @@
 package request
 
-import "github.com/dgate-io/caddy-dgate/internal/identity"
+import "github.com/dgate-io/caddy-dgate/internal/auth/identity"
 
 // VerifiedClaims returns the claims of the user, or nil. Package adminext cannot import this one, and calls the method
 // on the request variable [stateKey].

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/identity"
-	"github.com/dgate-io/caddy-dgate/internal/jwt"
+	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
+	"github.com/dgate-io/caddy-dgate/internal/auth/jwt"
 )
 
 // claimRule requires a claim to have one of several values.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/internal/identity"
+	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 )
 
 // checkHeaders validates the names of identity headers.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/identity"
-	"github.com/dgate-io/caddy-dgate/internal/jwt"
+	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
+	"github.com/dgate-io/caddy-dgate/internal/auth/jwt"
 )
 
 // assurance is how recent and how strong a login must be. The parameters that ask for it pass through the browser,

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/jwt"
+	"github.com/dgate-io/caddy-dgate/internal/auth/jwt"
 )
 
 // session is stored in the cookies of a logged-in user. Other releases read it, so its field names must not change.
