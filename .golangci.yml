@@ -121,10 +121,10 @@ linters:
         text: ^(All|builtinGlobals|methods|regexClock|order) is
       - linters: [forbidigo]
         text: every node would panic
-        path-except: ^(internal/state|raftstorage)/
+        path-except: ^(internal/store/state|raftstorage)/
       - linters: [forbidigo]
         text: what is not deterministic
-        path-except: ^internal/state/
+        path-except: ^internal/store/state/
       - linters: [forbidigo]
         text: durations have one grammar
         path: ^(internal/lib/duration|tests)/

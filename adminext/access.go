@@ -11,7 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // sourceHeader names the kind of client that makes a change.

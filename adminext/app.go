@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // App is the admin API's interface to the running gateway. It is looked up for each request and never cached.

@@ -9,7 +9,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/batch"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // apply applies several changes atomically. With dryRun it only reports their effects.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/adminext/admintest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 

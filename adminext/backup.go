@@ -13,7 +13,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change/history"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // BackupStatus describes the scheduled backups of a node.

@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/batch"
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // candidateReporter is an [App] that can report on any candidate (a rehearsal or canary) by ID. [App.Candidate] covers

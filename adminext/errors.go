@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // statuses maps error codes to HTTP statuses. Conflict and InUse are 400, as in the original DGate.

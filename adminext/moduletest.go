@@ -9,7 +9,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // ModuleTest is a module and a request to run it against.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // fromOldCLI reports whether the client is a dgate-cli before 0.5.0. Its export and set --dry-run reject the JSON

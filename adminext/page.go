@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // Limits on one page of a document listing. A document can be 1 MiB, so the page's size in bytes is limited as well as

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // Schedule is a module that runs at certain times.

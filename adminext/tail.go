@@ -11,7 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // watch streams events from all nodes, one JSON line per batch, until the client disconnects.

@@ -18,7 +18,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // usageReporter is an [App] that can report each consumer's usage in a period.

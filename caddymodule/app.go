@@ -25,9 +25,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/js/npm"
-	"github.com/dgate-io/caddy-dgate/internal/keyring"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 

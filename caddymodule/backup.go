@@ -15,8 +15,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/caddymodule/node"
 	"github.com/dgate-io/caddy-dgate/handlers"
-	"github.com/dgate-io/caddy-dgate/internal/backup"
 	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
+	"github.com/dgate-io/caddy-dgate/internal/store/backup"
 )
 
 // Backup schedules backups of this node's store.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/cluster"
-	"github.com/dgate-io/caddy-dgate/internal/keyring"
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 )
 
 // Without a key of its own, what a node encrypts is readable with the cluster's secret, and with

@@ -7,10 +7,10 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/cluster"
-	"github.com/dgate-io/caddy-dgate/internal/keyring"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 )
 
 // parseKEKs parses the values of the encryption_key option into key-encryption keys. An error may name a placeholder

@@ -8,8 +8,8 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/adminext"
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
-	"github.com/dgate-io/caddy-dgate/internal/keyring"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 )
 
 // Ready implements [adminext.App]. It returns an error if the node has no leader, even though such a node keeps routing

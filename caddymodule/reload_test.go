@@ -11,10 +11,10 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
-	"github.com/dgate-io/caddy-dgate/internal/keyring"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/resourcetest"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // failing refuses to start, as an app, and to load a configuration, which Caddy asks it for when all

@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/node"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // A running node encrypts its record again after a restore, so that the next edit of a secret is detected.

@@ -12,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/node"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // Resource files that the store cannot take yet do not fail the start: they are stored when it can.

@@ -21,7 +21,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy/ratelimit"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/redirect"
 	"github.com/dgate-io/caddy-dgate/handlers/policy/validate"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 func init() {

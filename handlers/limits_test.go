@@ -32,7 +32,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 

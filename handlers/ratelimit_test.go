@@ -19,7 +19,7 @@ import (
 	limitpolicy "github.com/dgate-io/caddy-dgate/handlers/policy/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // TestRateLimitClients: requests count together by user, else by address, or by what the options say, and users

@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // Backup writes a consistent copy of all user data to w. It reads only local state, so it also works on a node that has

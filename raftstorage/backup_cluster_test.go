@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // TestRestoreInACluster: a follower restores a backup of another cluster while others write; all

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // TestCountOnAllNodes: whoever counts learns what he counted, also on nodes that do not lead, and while others

@@ -10,8 +10,8 @@ import (
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
-	"github.com/dgate-io/caddy-dgate/internal/keyring"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/disk"
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/form"
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // TestDivergedByNothing has a follower miss the last change there is, after which nothing happens.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // TestExpiredAreRemoved: what nobody reads any more leaves the disks, too, without another change.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/lock"
 )
 

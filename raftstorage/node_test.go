@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 func TestConcurrentProposals(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/form"
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // wireError is the JSON form of an RPC error.

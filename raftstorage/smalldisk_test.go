@@ -20,7 +20,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // smallDisk mounts a disk of so many bytes at a new directory.

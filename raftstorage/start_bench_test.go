@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // BenchmarkStart opens a store with 100,000 documents of 200 bytes and random IDs. It reports processor time, which

@@ -31,11 +31,11 @@ var layers = [][]string{
 	{
 		"internal/adminapi", "internal/console", "internal/gateway/audit", "internal/gateway/explain",
 		"internal/gateway/hosts", "internal/gateway/overlap", "internal/js", "internal/manifest",
-		"internal/importer/openapi", "internal/state",
+		"internal/importer/openapi", "internal/store/state",
 	},
 	{
-		"internal/backup", "internal/js/host", "internal/importer/kong", "internal/importer/reimport",
-		"internal/change", "internal/keyring",
+		"internal/store/backup", "internal/js/host", "internal/importer/kong", "internal/importer/reimport",
+		"internal/change", "internal/store/keyring",
 	},
 	{"internal/gateway/router", "internal/gateway/upstream"},
 	{"internal/cli/adminclient", "internal/change/history", "internal/moduledata"},
@@ -95,7 +95,7 @@ var forbidden = []struct {
 		names: []string{"go.uber.org/zap", "github.com/dop251/goja", "github.com/hashicorp/raft", "go.etcd.io/bbolt"},
 	},
 	{
-		who:   "internal/state",
+		who:   "internal/store/state",
 		names: []string{"github.com/hashicorp/raft", "github.com/dop251/goja"},
 	},
 	{

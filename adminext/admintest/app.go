@@ -23,9 +23,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
-	"github.com/dgate-io/caddy-dgate/internal/keyring"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 

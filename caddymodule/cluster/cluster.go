@@ -11,8 +11,8 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
-	"github.com/dgate-io/caddy-dgate/internal/keyring"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )

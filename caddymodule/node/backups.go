@@ -8,7 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/dgate-io/caddy-dgate/internal/backup"
+	"github.com/dgate-io/caddy-dgate/internal/store/backup"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/backup"
+	"github.com/dgate-io/caddy-dgate/internal/store/backup"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
 )

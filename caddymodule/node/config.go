@@ -16,12 +16,12 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/certs"
-	"github.com/dgate-io/caddy-dgate/internal/backup"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
-	"github.com/dgate-io/caddy-dgate/internal/keyring"
+	"github.com/dgate-io/caddy-dgate/internal/store/backup"
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 	"github.com/dgate-io/caddy-dgate/internal/version"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )

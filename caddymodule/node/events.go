@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // changeEvent is the Caddy event emitted for each applied resource change.

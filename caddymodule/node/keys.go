@@ -8,7 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/dgate-io/caddy-dgate/internal/keyring"
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 )
 
 // kekSource returns the source of the node's key-encryption keys. An in-memory store has an ephemeral key in addition

@@ -14,7 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // levelUserKeys is the feature level from which all nodes know a user by the same key in limits and in llm.

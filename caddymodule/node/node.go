@@ -17,7 +17,6 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/certs"
 	"github.com/dgate-io/caddy-dgate/handlers"
-	"github.com/dgate-io/caddy-dgate/internal/backup"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
@@ -29,9 +28,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/storage"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/test"
-	"github.com/dgate-io/caddy-dgate/internal/keyring"
 	"github.com/dgate-io/caddy-dgate/internal/moduledata"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
+	"github.com/dgate-io/caddy-dgate/internal/store/backup"
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 )
 

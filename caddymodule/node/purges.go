@@ -10,7 +10,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // purgesKey returns the key of the store record through which cache purges are replicated. The record lists the

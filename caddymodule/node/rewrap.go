@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/keyring"
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 )
 
 // rewrapTimeout bounds the wait for peers, which may have to derive keys from passphrases.

@@ -19,7 +19,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // Events returns the node's reloads, and the failures of its dependencies and background tasks.

@@ -17,7 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	counts "github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/caddymodule/offline"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // most is the maximum number of resources of one kind that addAll copies. It does not apply to modules and routes,

@@ -21,7 +21,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/memoize"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // Handler is a policy with its options: a pointer to a struct into which they are decoded from JSON. Steps with equal

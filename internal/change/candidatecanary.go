@@ -6,7 +6,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // TryAgain is [Writer.Try] for the changes of a stored candidate. The canary c replaces a rehearsal, or gives a running

@@ -14,7 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // Try stores changes as the candidate c, after the checks that [Writer.Apply] makes. They are made by

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // check validates every object and asks the state about all of them. Mistakes of both kinds are

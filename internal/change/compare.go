@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // Compare says which changes would have an effect. Unlike [Writer.Plan], it looks at each alone and checks no

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // checkDocuments checks the data of documents with the schemas of their collections, as the

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // copiedKey is that of the record with the last manual version of a resource that its files have agreed with. The

@@ -8,7 +8,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/divide"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 func (w *Writer) divide(changes []Change) ([]divide.Batch, error) {

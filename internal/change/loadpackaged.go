@@ -5,7 +5,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // withoutMisplacedDefaults leaves out the package's project if that is still as installed, but the gateway was set up

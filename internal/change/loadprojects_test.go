@@ -11,7 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // loadProjects loads a text such as "a: s=1 b: r=1", and returns the stored members as project:name.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // assignOwners sets the project that each resource will be stored with. A command changes the member of a project

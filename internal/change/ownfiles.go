@@ -5,7 +5,7 @@ import (
 	"maps"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // ownEdits are the changes of a command that this node's resource files have too, although it has not loaded them yet.

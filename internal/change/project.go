@@ -6,7 +6,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/divide"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // Prune returns the changes that remove the members of projects which their files do not list. Together with the

@@ -14,7 +14,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 func filesOf(project string, objs []resource.Object) change.Files {

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // Sealer encrypts the values of secret fields. What it gives is what is stored, sent to other

@@ -13,7 +13,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/resourcetest"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // sealer is a [change.Sealer] that writes backwards, never the same way twice.

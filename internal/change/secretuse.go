@@ -8,7 +8,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // checkUnused refuses to remove a secret that a policy or a service needs. That is no reference: a secret may come

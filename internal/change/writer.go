@@ -7,7 +7,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/divide"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // Store is the part of the replicated store that a change needs.

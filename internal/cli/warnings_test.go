@@ -15,7 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/adminext/admintest"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // readInstances passes a changed list of instances to the pools. The table does not contain the lists.

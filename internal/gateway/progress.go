@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // errClosing means that the table will not be updated again. Its code tells a writer that nothing was changed.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // readable reads the record of a collection that modules of the namespace caller may read. It is

@@ -11,7 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // Consumer is who brings a key.

@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/secret"
 	hoststate "github.com/dgate-io/caddy-dgate/internal/js/host/state"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // Data is what modules read and write.

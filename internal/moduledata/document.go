@@ -8,7 +8,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	hoststate "github.com/dgate-io/caddy-dgate/internal/js/host/state"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 func documentKey(k hoststate.Key) resource.Key {

@@ -9,10 +9,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	hoststate "github.com/dgate-io/caddy-dgate/internal/js/host/state"
-	"github.com/dgate-io/caddy-dgate/internal/keyring"
 	"github.com/dgate-io/caddy-dgate/internal/moduledata"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // What scripts see of documents and collections is tested by the host module, on this package and

@@ -10,7 +10,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // reader reads the store as one request sees it: with the changes of a candidate, and in a replay as it was when the

@@ -11,7 +11,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // replayWrites are the documents that a replay has written. They go nowhere else.

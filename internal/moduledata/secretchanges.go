@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // secretChanges counts changes of secrets. Its readers poll the store's feed themselves: a goroutine that followed the

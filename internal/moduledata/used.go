@@ -6,7 +6,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // useID identifies a secret or a collection among the API keys, whose use the statistics record.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/caddyserver/certmagic"
 
-	"github.com/dgate-io/caddy-dgate/internal/keyring"
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 	"github.com/dgate-io/caddy-dgate/raftstorage/internal/waittest"
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 func fileKey(name string) resource.Key { return resource.Key{Kind: state.File, Name: name} }

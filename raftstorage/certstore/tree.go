@@ -7,7 +7,7 @@ import (
 
 	"github.com/caddyserver/certmagic"
 
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // Exists implements [certmagic.Storage], for values and directories.

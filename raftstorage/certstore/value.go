@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // The first byte of a stored value gives its format.

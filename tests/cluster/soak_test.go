@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 

@@ -20,7 +20,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 func init() {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/mark"

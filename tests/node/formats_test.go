@@ -134,7 +134,7 @@ func testFormat(t *testing.T, dir, source string) {
 		}
 		fixture.DeleteFields(want, "version") // these are the new store's own
 		// A restore drops the transactions that are older than 90 days. TestReleasedBackupHistory, in
-		// internal/state, checks them at a fixed time.
+		// internal/store/state, checks them at a fixed time.
 		delete(want, "history")
 	} else {
 		s.run("tar", "-xzf", filepath.Join(dir, "data.tar.gz"), "-C", s.Dir)

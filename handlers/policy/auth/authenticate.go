@@ -17,7 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // authenticate admits a request if the hook `authenticate` of a module returns the claims of a user: an object with a

@@ -20,7 +20,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // load provisions the policy with options in YAML.

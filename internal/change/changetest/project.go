@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // RandomProject returns one version of the project shop, in dependency order. Names, paths and hashes come from small

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // Store is a [change.Store] without raft.

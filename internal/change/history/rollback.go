@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // Rollback restores a version of one resource, even if the resource was deleted. Version 0 selects the latest version

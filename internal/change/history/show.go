@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // Differences are the fields that a transaction has given other values. Of a resource that it made or removed, they

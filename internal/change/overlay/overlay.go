@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // Overlay indexes the changes of a candidate for requests, which read secrets, consumers, keys, collections and

@@ -6,7 +6,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // checkDates rejects a domain whose chain has an expired certificate. If that is stored already, it only warns: storing

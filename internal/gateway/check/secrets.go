@@ -8,7 +8,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // secretsOf returns a test of whether the namespace of m has a secret after the changes. It decrypts nothing.

@@ -9,7 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
-	"github.com/dgate-io/caddy-dgate/internal/state/boltfile"
+	"github.com/dgate-io/caddy-dgate/internal/store/state/boltfile"
 )
 
 // raft.db never shrinks by itself, so it is rewritten at startup if it is large and mostly free space.

@@ -15,8 +15,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
-	"github.com/dgate-io/caddy-dgate/internal/state"
-	"github.com/dgate-io/caddy-dgate/internal/state/boltfile"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state/boltfile"
 )
 
 // Dir is a data directory.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // retire reports whether s has been unused for Timing.Idle and has no locks left to release. If so, it detaches s from

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // sighting records the version of a session record and when this node first saw that version. Each renewal changes the

@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // lastRun is the stored record of a job's most recent run. Slot identifies the run, usually by its scheduled time.

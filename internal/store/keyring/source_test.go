@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
-	"github.com/dgate-io/caddy-dgate/internal/keyring"
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 )
 
 func TestParseKEK(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
-	"github.com/dgate-io/caddy-dgate/internal/keyring"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // flaky is a store that has no leader now and then.

@@ -13,7 +13,7 @@ import (
 // old enough to be dropped. TestFormats, in tests, checks the rest of the backup.
 func TestReleasedBackupHistory(t *testing.T) {
 	t.Parallel()
-	backup, err := os.ReadFile("../../tests/testdata/formats/2/backup")
+	backup, err := os.ReadFile("../../../tests/testdata/formats/2/backup")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,7 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 
-	"github.com/dgate-io/caddy-dgate/internal/state/boltfile"
+	"github.com/dgate-io/caddy-dgate/internal/store/state/boltfile"
 )
 
 // StoredNames returns the names of the resources of a kind by reading state.db in dir directly, without modifying it.

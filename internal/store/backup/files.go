@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // nameLayout is the end of a file name. Names sort by time.

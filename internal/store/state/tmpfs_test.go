@@ -17,7 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
-	"github.com/dgate-io/caddy-dgate/internal/state/boltfile"
+	"github.com/dgate-io/caddy-dgate/internal/store/state/boltfile"
 )
 
 // smallDisk mounts a disk of so many bytes at a new directory.

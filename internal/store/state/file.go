@@ -12,7 +12,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
-	"github.com/dgate-io/caddy-dgate/internal/state/boltfile"
+	"github.com/dgate-io/caddy-dgate/internal/store/state/boltfile"
 )
 
 // dirtyFile names a marker file. Open writes it and Close removes it, so finding it at startup indicates an unclean

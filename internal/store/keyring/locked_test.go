@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
-	"github.com/dgate-io/caddy-dgate/internal/keyring"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
-	"github.com/dgate-io/caddy-dgate/internal/state"
+	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
 // propose applies ops that must succeed.
