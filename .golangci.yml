@@ -113,7 +113,7 @@ linters:
         source: '=\s*(map\[|\[\]|\[\.\.\.\]|\[\d+\]|&?(resource\.)?Kind\{|caddy\.NewUsagePool|sync\.Pool\{|strings\.NewReplacer|template\.Must|reflect\.TypeFor|sync\.Once|func\(\)|methods\{|native\.NewScript)'
       # Rules are constants, which define also registers.
       - linters: [gochecknoglobals]
-        path: ^internal/lint/
+        path: ^internal/resource/lint/
         source: '= define\('
       # The rest of them: the registry of kinds, two that init fills, the one clock of a library that
       # has only one, and another name for a value of the standard library.

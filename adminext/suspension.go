@@ -4,8 +4,8 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // putDecoded is put for a resource that was decoded from body. It warns if the body lifts a consumer's suspension by

@@ -8,8 +8,8 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/caddymodule/cluster"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 )
 

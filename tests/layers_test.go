@@ -17,7 +17,7 @@ const module = "github.com/dgate-io/caddy-dgate"
 var layers = [][]string{
 	{
 		"internal/lib/atomicfile", "internal/lib/clock", "internal/web/drain", "internal/lib/duration", "internal/web/httpmsg",
-		"internal/web/httpwriter", "internal/lib/memoize", "internal/llmapi", "internal/lib/text", "internal/event",
+		"internal/web/httpwriter", "internal/lib/memoize", "internal/resource/llmapi", "internal/lib/text", "internal/event",
 	},
 	{
 		"internal/change/candidate", "internal/lib/text/codeframe", "internal/web/http1", "internal/js/jsx",
@@ -27,7 +27,7 @@ var layers = [][]string{
 	},
 	{"internal/change/rehearsal", "internal/gateway/traffic"},
 	{"internal/gateway/pathtree", "internal/js/npm", "internal/resource", "internal/auth/jwt", "internal/gateway/telemetry"},
-	{"internal/lint", "internal/when"},
+	{"internal/resource/lint", "internal/resource/when"},
 	{
 		"internal/adminapi", "internal/console", "internal/gateway/audit", "internal/gateway/explain",
 		"internal/gateway/hosts", "internal/gateway/overlap", "internal/js", "internal/manifest",

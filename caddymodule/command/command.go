@@ -12,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text/codeframe"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text/envfile"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 func init() {

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/text/envfile"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // envfileUsage is the help text of --envfile for commands that read the project's .env by default.

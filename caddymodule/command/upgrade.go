@@ -7,11 +7,11 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+	"github.com/dgate-io/caddy-dgate/internal/resource/when"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
-	"github.com/dgate-io/caddy-dgate/internal/when"
 )
 
 // behaviorChange describes a difference between releases that affects only some routes. Each corresponds to an entry

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/divide"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 

@@ -10,8 +10,8 @@ import (
 	"syscall"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // bearer tells the kinds that are known by a text whose hash is stored: keys and tokens.

@@ -12,8 +12,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient/original"
 	"github.com/dgate-io/caddy-dgate/internal/importer/kong"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 const importHelp = `Import an OpenAPI description, a Kong configuration, or an original DGate.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 const summaryHeader = "REQUESTS\t2XX\t3XX\t4XX\t429\t5XX\tP50\tP95\tP99"

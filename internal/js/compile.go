@@ -15,7 +15,7 @@ import (
 	"github.com/maypok86/otter/v2"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/compiler"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // Source is one module: its name, language and code.

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/compiler"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // Module is a host module: one that is implemented in Go and that scripts import by name, such as "dgate/http".

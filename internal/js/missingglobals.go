@@ -3,7 +3,7 @@ package js
 import (
 	"cmp"
 
-	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // lint returns the warnings about the code of src. p must have been compiled from src alone.

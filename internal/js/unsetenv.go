@@ -7,7 +7,7 @@ import (
 	"github.com/dop251/goja"
 	"go.uber.org/zap"
 
-	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // Top-level code cannot read secrets. It runs when a module is validated, its result is shared by all namespaces with

@@ -25,8 +25,8 @@ import (
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/npm"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // MaxFile bounds one resource file, in bytes.

@@ -4,7 +4,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
-	"github.com/dgate-io/caddy-dgate/internal/when"
+	"github.com/dgate-io/caddy-dgate/internal/resource/when"
 )
 
 // cacheSafe reports whether a cache may stand before a step, which it then skips on a hit. That requires the step to

@@ -20,8 +20,8 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+	"github.com/dgate-io/caddy-dgate/internal/resource/when"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
-	"github.com/dgate-io/caddy-dgate/internal/when"
 )
 
 // ErrUnset is wrapped by the error of a condition that cannot be evaluated with an empty placeholder, as in

@@ -12,7 +12,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
-	"github.com/dgate-io/caddy-dgate/internal/when"
+	"github.com/dgate-io/caddy-dgate/internal/resource/when"
 )
 
 type matcher = caddyhttp.RequestMatcherWithError

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // Notes are what decoding found out about valid options.

@@ -9,7 +9,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
-	"github.com/dgate-io/caddy-dgate/internal/when"
+	"github.com/dgate-io/caddy-dgate/internal/resource/when"
 )
 
 // clientMatchers returns the names of the matchers that read more than the method and the URL, with what else they

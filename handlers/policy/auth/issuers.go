@@ -16,8 +16,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/auth/jwt"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text/pemfile"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // issuerKey identifies the cached state of an issuer. Handlers with equal keys share it, also across reloads, so it

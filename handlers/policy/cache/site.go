@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/site"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // findPlace is [site.Of] for the directive dgate_cache. It also tells the user if the site's rules turn the cache off.

@@ -5,7 +5,7 @@ import (
 	"io"
 	"mime/multipart"
 
-	"github.com/dgate-io/caddy-dgate/internal/llmapi"
+	"github.com/dgate-io/caddy-dgate/internal/resource/llmapi"
 )
 
 // readForm reads a call that uploads audio or images. Its body goes to the provider unchanged.

@@ -12,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
-	"github.com/dgate-io/caddy-dgate/internal/llmapi"
+	"github.com/dgate-io/caddy-dgate/internal/resource/llmapi"
 )
 
 // LLM counts the tokens of requests to OpenAI's Chat Completions, Responses and embeddings APIs, Anthropic's Messages

@@ -18,7 +18,7 @@ import (
 	"github.com/tidwall/sjson"
 
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
-	"github.com/dgate-io/caddy-dgate/internal/llmapi"
+	"github.com/dgate-io/caddy-dgate/internal/resource/llmapi"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 

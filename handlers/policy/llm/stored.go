@@ -11,7 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
-	"github.com/dgate-io/caddy-dgate/internal/llmapi"
+	"github.com/dgate-io/caddy-dgate/internal/resource/llmapi"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // The bounds of a call.

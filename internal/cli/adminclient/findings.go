@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // Strict returns a client with other [Options.Findings].

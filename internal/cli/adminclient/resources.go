@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // Condition is what must hold for a write to be done. The zero value is nothing.

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // identityWarnings checks the identity headers of the services that change, or whose routes do.

@@ -3,8 +3,8 @@ package check
 import (
 	"cmp"
 
-	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // llmWarnings checks the routes with the policy llm that change, or whose inherited steps do.

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // loginPath is a path that an oidc step serves itself. Steps with an equal one can serve it for each other.

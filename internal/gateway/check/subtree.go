@@ -5,7 +5,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // subtreeWarnings reports the guarded paths such as /admin below which a wider route such as /* begins to lead to the

@@ -6,9 +6,9 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+	"github.com/dgate-io/caddy-dgate/internal/resource/when"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
-	"github.com/dgate-io/caddy-dgate/internal/when"
 )
 
 type Evaluator interface {

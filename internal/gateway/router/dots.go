@@ -7,9 +7,9 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+	"github.com/dgate-io/caddy-dgate/internal/resource/when"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
-	"github.com/dgate-io/caddy-dgate/internal/when"
 )
 
 // SetLiteralPaths records that the route's service has literalPaths.

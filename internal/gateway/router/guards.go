@@ -7,7 +7,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
-	"github.com/dgate-io/caddy-dgate/internal/when"
+	"github.com/dgate-io/caddy-dgate/internal/resource/when"
 )
 
 // Guard is a step that can reject a request. Within a namespace, equal guards admit the same clients.

@@ -9,8 +9,8 @@ import (
 	"unicode"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+	"github.com/dgate-io/caddy-dgate/internal/resource/when"
 	"github.com/dgate-io/caddy-dgate/internal/web/urlpath"
-	"github.com/dgate-io/caddy-dgate/internal/when"
 )
 
 // CheckSkipped is called when the condition of a step is false for a request. If the step can reject it and the

@@ -12,8 +12,8 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/js"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // Site runs modules around the next handler of a site. It needs neither a table nor a store, and is safe for concurrent

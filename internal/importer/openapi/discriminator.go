@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // discriminator converts that keyword. For a schema that subtypes include with allOf, it adds them to the mapping.

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // bareHost matches the beginning of a URL that has a host and no scheme. A relative path such as v1.0 does not match.

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // Options configure [Import.Plan].

@@ -6,8 +6,8 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // derivedKeyName matches the names that the conversion for a project gives to keys.

@@ -8,7 +8,7 @@ import (
 	jstoken "github.com/dop251/goja/token"
 	"github.com/dop251/goja/unistring"
 
-	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // The objects of hooks resemble those of the Fetch API, but differ in released ways that turn a common test into

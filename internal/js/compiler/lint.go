@@ -7,7 +7,7 @@ import (
 	"github.com/dop251/goja/ast"
 
 	"github.com/dgate-io/caddy-dgate/internal/js/regex"
-	"github.com/dgate-io/caddy-dgate/internal/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // MaxFindings limits the length of each list in [Findings].

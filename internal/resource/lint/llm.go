@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/llmapi"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/llmapi"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 

@@ -14,7 +14,7 @@ import (
 
 // mayReadText lists the files and directories that may search the text of a condition.
 var mayReadText = []string{
-	"internal/when/",
+	"internal/resource/when/",
 	// They look up placeholders for validation and feature levels, and must not link CEL.
 	"internal/resource/level.go",
 	"internal/resource/route.go",
@@ -29,7 +29,7 @@ var searches = regexp.MustCompile(
 
 // Two spellings of a condition must be treated alike, which a search of the text never achieves: use [Reads].
 func TestNoPackageSearchesConditions(t *testing.T) {
-	root, files, exempt := os.DirFS("../.."), token.NewFileSet(), 0
+	root, files, exempt := os.DirFS("../../.."), token.NewFileSet(), 0
 	err := fs.WalkDir(root, ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
