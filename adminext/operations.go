@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
-	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
@@ -13,6 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 	"github.com/dgate-io/caddy-dgate/internal/resource/schemas"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
 // describer builds OpenAPI operations from the Go types of request and response bodies.

@@ -20,12 +20,12 @@ var layers = [][]string{
 		"internal/web/httpwriter", "internal/lib/memoize", "internal/resource/llmapi", "internal/lib/text", "internal/event",
 	},
 	{
-		"internal/change/candidate", "internal/lib/text/codeframe", "internal/web/http1", "internal/js/jsx",
+		"internal/rollout/candidate", "internal/lib/text/codeframe", "internal/web/http1", "internal/js/jsx",
 		"internal/lib/text/pemfile", "internal/resource/policyinfo", "internal/ratelimit", "internal/lib/schedule",
 		"internal/lib/sourcemap", "internal/gateway/tail", "internal/web/urlpath", "internal/version", "internal/lib/watch",
 		"types",
 	},
-	{"internal/change/rehearsal", "internal/gateway/traffic"},
+	{"internal/rollout/rehearsal", "internal/gateway/traffic"},
 	{"internal/gateway/pathtree", "internal/js/npm", "internal/resource", "internal/auth/jwt", "internal/gateway/telemetry"},
 	{"internal/resource/lint", "internal/resource/when"},
 	{

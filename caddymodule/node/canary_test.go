@@ -3,7 +3,7 @@ package node
 import (
 	"testing"
 
-	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
 func TestCanaryIsNotItsOwnBaseline(t *testing.T) {

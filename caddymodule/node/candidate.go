@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
 // candidateSubject labels the messages in which nodes exchange their request counts for a candidate (a rehearsal or

@@ -7,11 +7,11 @@ import (
 	"net/url"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
-	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/js/host"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/storage"
 	"github.com/dgate-io/caddy-dgate/internal/moduledata"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 

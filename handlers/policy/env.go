@@ -11,9 +11,9 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/egress"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/moduledata"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
 
 // Env holds the dependencies of a policy. The server, a rehearsal and a test gateway each pass their own, so a

@@ -9,11 +9,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
-	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
 type strictKey struct{}

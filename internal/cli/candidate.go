@@ -16,9 +16,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
-	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
 // candidateCommand is about changes that are tried.

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
-	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
 // judgedByCanary are differences that matter only if requests are rejected or fail. A rehearsal reports the first as a

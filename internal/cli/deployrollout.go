@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
-	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
 const (

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
 // abortCandidatesOf implements --replace. It must precede the plan, which the promotion of such a candidate would

@@ -6,8 +6,8 @@ import (
 	"io"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
 
 // replay returns the rehearsal run that the current call belongs to, or nil. It returns nil for the top-level code of a

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
-	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 

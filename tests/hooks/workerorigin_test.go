@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )

@@ -14,8 +14,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 

@@ -23,7 +23,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy/ip"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/change/changetest"
-	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/check"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
@@ -32,6 +31,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
 
 func init() {

@@ -11,9 +11,9 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/condition"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
-	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
 
 // partKey identifies a handler by its policy and options, or a condition by its source alone.

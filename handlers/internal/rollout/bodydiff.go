@@ -10,7 +10,7 @@ import (
 	"sync"
 	"unicode/utf8"
 
-	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
 // An excerpt has at most maxExcerpt bytes, of which excerptLead precede the first difference.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
 // replayCold compares the versions as they behave once values in dgate/storage have expired, because a hit skips the

@@ -10,12 +10,12 @@ import (
 	"sync"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
-	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
-	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 

@@ -20,7 +20,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
 
 // maxRecordedBody is the size of the largest body that a rehearsal records.

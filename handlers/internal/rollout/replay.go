@@ -15,11 +15,11 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
-	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
 
 // outcome is the result of replaying a request against one table: the upstream request and the client's response.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/proxy"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 

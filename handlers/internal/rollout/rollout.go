@@ -8,11 +8,11 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/chain"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/storage"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
-	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].

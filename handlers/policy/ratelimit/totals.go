@@ -5,8 +5,8 @@ import (
 	"net/http"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
 
 // item names the limit in totals. Limits have the same item if and only if they share their counters.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
 
 const (

@@ -9,9 +9,9 @@ import (
 	"strconv"
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
-	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
 // Operation is one of several changes that are made together.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
 // CanaryNotes describes the canaries that affect a request, or did until they were aborted.

@@ -3,8 +3,8 @@ package state
 import (
 	"encoding/json"
 
-	"github.com/dgate-io/caddy-dgate/internal/change/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 )
 
 // FeatureLevel is the highest feature level that this release supports. The level increases whenever commands gain

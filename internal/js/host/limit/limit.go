@@ -8,11 +8,11 @@ import (
 
 	"github.com/dop251/goja"
 
-	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/native"
 	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
 
 // Module returns the module "dgate/limit".

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/change/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/js"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
 
 // store is the interface through which scripts use the cache. [access] implements it for live requests, and [replay]
