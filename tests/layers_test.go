@@ -22,7 +22,7 @@ var layers = [][]string{
 	{
 		"internal/rollout/candidate", "internal/lib/text/codeframe", "internal/web/http1", "internal/js/jsx",
 		"internal/lib/text/pemfile", "internal/resource/policyinfo", "internal/ratelimit", "internal/lib/schedule",
-		"internal/lib/sourcemap", "internal/gateway/tail", "internal/web/urlpath", "internal/version", "internal/lib/watch",
+		"internal/lib/sourcemap", "internal/event/tail", "internal/web/urlpath", "internal/version", "internal/lib/watch",
 		"types",
 	},
 	{"internal/rollout/rehearsal", "internal/gateway/traffic"},

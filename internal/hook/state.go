@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
-	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 )
 
 // State is shared by all scripts that run for a request, one at a time, across modules. The zero value is ready to

@@ -20,7 +20,7 @@ import (
 
 	"golang.org/x/net/http2"
 
-	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/web/http1/http1test"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"

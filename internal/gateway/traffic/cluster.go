@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/event"
-	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 )
 
 // askTimeout is how long another node may take to respond.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/dgate-io/caddy-dgate/internal/event"
-	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 )
 
 // Events lists what has happened on the nodes, newest first.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 )
 
 const (

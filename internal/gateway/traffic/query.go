@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 )
 
 const (

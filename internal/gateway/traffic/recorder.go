@@ -10,7 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/event"
-	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 )
 
 // The budgets for frames, in bytes. With names, meters and failures, a recorder holds less than 32 MiB for 10,000

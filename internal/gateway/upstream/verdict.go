@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dgate-io/caddy-dgate/internal/gateway/tail"
+	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/web/http1"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
