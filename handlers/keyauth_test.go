@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
-	"github.com/dgate-io/caddy-dgate/internal/moduledata"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/moduledata"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 

@@ -38,7 +38,7 @@ var layers = [][]string{
 		"internal/change", "internal/store/keyring",
 	},
 	{"internal/gateway/router", "internal/gateway/upstream"},
-	{"internal/cli/adminclient", "internal/change/history", "internal/moduledata"},
+	{"internal/cli/adminclient", "internal/change/history", "internal/gateway/moduledata"},
 	{"internal/auth/identity"},
 	{"internal/hook"},
 	{"internal/gateway/script"},

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/internal/change"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/moduledata"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
@@ -25,7 +26,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/npm"
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
-	"github.com/dgate-io/caddy-dgate/internal/moduledata"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/egress"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/internal/moduledata"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/moduledata"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )

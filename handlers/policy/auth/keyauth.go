@@ -21,7 +21,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
-	"github.com/dgate-io/caddy-dgate/internal/moduledata"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/moduledata"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )

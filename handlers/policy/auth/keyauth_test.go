@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
-	"github.com/dgate-io/caddy-dgate/internal/moduledata"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/moduledata"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 

@@ -4,7 +4,7 @@ package identity
 import (
 	"strings"
 
-	"github.com/dgate-io/caddy-dgate/internal/moduledata"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/moduledata"
 )
 
 // Identity is what authentication has verified about a request. The zero value is anonymous.
