@@ -14,9 +14,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/dgate-io/caddy-dgate/adminext"
+	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/change"
 	"github.com/dgate-io/caddy-dgate/internal/event"
-	"github.com/dgate-io/caddy-dgate/internal/gateway/moduledata"
 	"github.com/dgate-io/caddy-dgate/internal/js/npm"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -340,7 +340,7 @@ func (a *App) AwaitResources(ctx context.Context) error {
 type servingConsumers struct{ app *App }
 
 // Consumer implements [handlers.Consumers].
-func (c servingConsumers) Consumer(ctx context.Context, namespace, key string) (*moduledata.Consumer, error) {
+func (c servingConsumers) Consumer(ctx context.Context, namespace, key string) (*identity.Consumer, error) {
 	if err := c.app.AwaitResources(ctx); err != nil {
 		return nil, err
 	}

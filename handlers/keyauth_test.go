@@ -9,19 +9,19 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
-	"github.com/dgate-io/caddy-dgate/internal/gateway/moduledata"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // oneKey is that of ada, who is in the EU and has the plan gold.
 type oneKey string
 
-func (k oneKey) Consumer(_ context.Context, _, key string) (*moduledata.Consumer, error) {
+func (k oneKey) Consumer(_ context.Context, _, key string) (*identity.Consumer, error) {
 	if key != string(k) {
 		return nil, resource.Errorf(resource.Unauthorized, "unknown")
 	}
-	return &moduledata.Consumer{Name: "ada", Plan: "gold", Tags: []string{"eu"}, Key: "laptop"}, nil
+	return &identity.Consumer{Name: "ada", Plan: "gold", Tags: []string{"eu"}, Key: "laptop"}, nil
 }
 
 func TestKeyAuth(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/egress"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/internal/gateway/moduledata"
+	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
@@ -51,7 +51,7 @@ type Secrets interface {
 }
 
 // Consumer is the owner of an API key.
-type Consumer = moduledata.Consumer
+type Consumer = identity.Consumer
 
 // Consumers looks up the API keys of namespaces.
 type Consumers interface {

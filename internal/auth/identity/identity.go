@@ -3,8 +3,6 @@ package identity
 
 import (
 	"strings"
-
-	"github.com/dgate-io/caddy-dgate/internal/gateway/moduledata"
 )
 
 // Identity is what authentication has verified about a request. The zero value is anonymous.
@@ -19,9 +17,19 @@ type Identity struct {
 	// Claims describe the user. They are nil if only an API key was verified, which identifies an application.
 	Claims Claims
 	// Consumer is the owner of the API key, or nil.
-	Consumer *moduledata.Consumer
+	Consumer *Consumer
 	// Method describes the step that has verified a user. It may be nil.
 	Method *Method
+}
+
+// Consumer is the owner of an API key.
+type Consumer struct {
+	Name, Plan string
+	Tags       []string
+	// Key is the name of the key.
+	Key string
+	// JSON is the resource, for scripts.
+	JSON []byte
 }
 
 // OfUser returns the identity that verified claims describe.
@@ -32,12 +40,12 @@ func OfUser(claims Claims) Identity {
 }
 
 // OfConsumer returns the identity of the owner of a verified API key.
-func OfConsumer(c *moduledata.Consumer) Identity { return Identity{Subject: c.Name, Consumer: c} }
+func OfConsumer(c *Consumer) Identity { return Identity{Subject: c.Name, Consumer: c} }
 
 // Field returns the value for an entry of a service's identityHeaders, or "" if there is none. No claim can stand in
 // for the name of a consumer or of a key.
 func (who Identity) Field(name string) string {
-	var consumer moduledata.Consumer
+	var consumer Consumer
 	if who.Consumer != nil {
 		consumer = *who.Consumer
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
 	"github.com/dgate-io/caddy-dgate/internal/lib/clock"
@@ -14,14 +15,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
-// Consumer is who brings a key.
-type Consumer struct {
-	Name, Plan string
-	Tags       []string
-	// Key is the name of the key.
-	Key string
-	// JSON is the resource, for scripts.
-	JSON []byte
+// keyOwner is the consumer of a key, with what decides whether the key is accepted.
+type keyOwner struct {
+	identity.Consumer
 
 	suspended bool
 	expiresAt resource.Time // of the key
@@ -34,7 +30,7 @@ var ErrSuspended = errors.New("the consumer is suspended")
 
 // RejectedKeyError is the rejection of a key whose owner is known.
 type RejectedKeyError struct {
-	Owner *Consumer
+	Owner *identity.Consumer
 	Err   error
 }
 
@@ -45,7 +41,7 @@ func (e *RejectedKeyError) Unwrap() error { return e.Err }
 
 // Consumer finds the one that the text of a key belongs to. If the namespace has no such key, or not any more,
 // the error has the code unauthorized. What is applied on this node when it is called holds.
-func (d *Data) Consumer(ctx context.Context, namespace, text string) (*Consumer, error) {
+func (d *Data) Consumer(ctx context.Context, namespace, text string) (*identity.Consumer, error) {
 	id := keyID{namespace, resource.HashKey(text)}
 	db, err := d.consumers.open(ctx, d)
 	if err != nil {
@@ -61,18 +57,18 @@ func (d *Data) Consumer(ctx context.Context, namespace, text string) (*Consumer,
 	now := clock.Now()
 	if found.expiresAt.Passed(now) {
 		return nil, &RejectedKeyError{
-			found, resource.Errorf(resource.Unauthorized, "the key %s has expired", found.Key),
+			&found.Consumer, resource.Errorf(resource.Unauthorized, "the key %s has expired", found.Key),
 		}
 	}
 	if found.suspended {
-		return nil, &RejectedKeyError{found, &resource.Error{
+		return nil, &RejectedKeyError{&found.Consumer, &resource.Error{
 			Code: resource.Unauthorized, Message: "consumer " + found.Name + " is suspended", Err: ErrSuspended,
 		}}
 	}
 	if at := now.Unix(); found.usedAt.Load() != at && found.usedAt.Swap(at) != at {
 		d.Traffic.KeyUsed(found.useID, at)
 	}
-	return found, nil
+	return &found.Consumer, nil
 }
 
 // keyID is what a key is found by. Its hash is compared as a whole, but how long that takes tells nobody
@@ -83,7 +79,7 @@ type keyID struct {
 }
 
 // dependsOnCandidate reports whether a candidate changes a key or its consumer. live is nil if the store lacks the key.
-func dependsOnCandidate(view *overlay.View, id keyID, live *Consumer) bool {
+func dependsOnCandidate(view *overlay.View, id keyID, live *keyOwner) bool {
 	var keys []resource.Key
 	if key, ok := view.Key(id.namespace, hex.EncodeToString(id.hash[:])); ok {
 		keys = append(keys, key)
@@ -117,14 +113,14 @@ func readKey(r *state.Reader, view *overlay.View, id keyID) (*resource.APIKey, e
 }
 
 // readConsumer reads a key and its consumer. The view may be nil.
-func readConsumer(db *state.DB, view *overlay.View, id keyID) (found *Consumer, err error) {
+func readConsumer(db *state.DB, view *overlay.View, id keyID) (found *keyOwner, err error) {
 	var consumerRecord state.Record
 	err = db.View(func(r *state.Reader) error {
 		key, err := readKey(r, view, id)
 		ok := key != nil
 		if ok {
-			found = &Consumer{
-				Key:       key.Name,
+			found = &keyOwner{
+				Consumer:  identity.Consumer{Key: key.Name},
 				expiresAt: key.ExpiresAt,
 				useID:     traffic.KeyID(id.namespace, key.Hash),
 				usedAt:    new(atomic.Int64),
@@ -152,7 +148,7 @@ func readConsumer(db *state.DB, view *overlay.View, id keyID) (found *Consumer, 
 const maxConsumers = 64 << 20
 
 // size is about how much memory a consumer takes.
-func (c *Consumer) size() int { return 512 + len(c.JSON) }
+func (c *keyOwner) size() int { return 512 + len(c.JSON) }
 
 // consumers keeps those whose keys were used. It is emptied when any key or consumer changes: to read one
 // again takes microseconds. The zero value is ready to use.
@@ -160,7 +156,7 @@ type consumers struct {
 	mu      sync.Mutex
 	db      *state.DB
 	changes *state.Subscription
-	byKey   map[keyID]*Consumer
+	byKey   map[keyID]*keyOwner
 	size    int
 	emptied int // how often
 }
@@ -183,13 +179,13 @@ func (c *consumers) open(ctx context.Context, d *Data) (*state.DB, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.db == nil {
-		c.db, c.changes, c.byKey = db, db.Subscribe(db.Applied()), map[keyID]*Consumer{}
+		c.db, c.changes, c.byKey = db, db.Subscribe(db.Applied()), map[keyID]*keyOwner{}
 	}
 	return c.db, nil
 }
 
 // find returns the consumer of a stored key.
-func (c *consumers) find(db *state.DB, id keyID) (*Consumer, error) {
+func (c *consumers) find(db *state.DB, id keyID) (*keyOwner, error) {
 	found, emptied, err := c.get(id)
 	if found == nil && err == nil {
 		if found, err = readConsumer(db, nil, id); err == nil {
@@ -200,7 +196,7 @@ func (c *consumers) find(db *state.DB, id keyID) (*Consumer, error) {
 }
 
 // get finds a consumer that is kept, or nil, and how often the others were forgotten before.
-func (c *consumers) get(id keyID) (*Consumer, int, error) {
+func (c *consumers) get(id keyID) (*keyOwner, int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	changes, resync, err := c.changes.Poll()
@@ -228,7 +224,7 @@ func touched(changes []state.Change) bool {
 }
 
 // keep keeps what was read, unless there was a change since then.
-func (c *consumers) keep(id keyID, found *Consumer, emptied int) {
+func (c *consumers) keep(id keyID, found *keyOwner, emptied int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.emptied != emptied || c.byKey[id] != nil {
