@@ -163,7 +163,7 @@ func (h *Gateway) run(route *routing, w http.ResponseWriter, r *http.Request) er
 		w.Header().Set(moduleHeader, match.Module())
 	}
 	// An earlier handler may have had its own route or script.
-	route.state.Admitted = false
+	route.state.Script.Admission.BeginRoute()
 	route.state.Script.Restore(hook.Decisions{})
 	route.state.Names, route.state.Stats, route.state.Revision = match.Names(), match.Stats(), match.Revision()
 	match.Stats().InFlight.Add(1)

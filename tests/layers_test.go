@@ -23,7 +23,7 @@ var layers = [][]string{
 		"internal/rollout/candidate", "internal/lib/text/codeframe", "internal/web/http1", "internal/js/jsx",
 		"internal/lib/text/pemfile", "internal/resource/policyinfo", "internal/ratelimit", "internal/lib/schedule",
 		"internal/lib/sourcemap", "internal/event/tail", "internal/web/urlpath", "internal/version", "internal/lib/watch",
-		"types",
+		"types", "internal/auth/admission",
 	},
 	{"internal/rollout/rehearsal", "internal/gateway/traffic"},
 	{"internal/gateway/pathtree", "internal/js/npm", "internal/resource", "internal/auth/jwt", "internal/gateway/telemetry"},

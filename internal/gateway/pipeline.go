@@ -7,6 +7,7 @@ import (
 
 	oteltrace "go.opentelemetry.io/otel/trace"
 
+	"github.com/dgate-io/caddy-dgate/internal/auth/admission"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
@@ -44,7 +45,7 @@ func (g *Gateway) Serve(
 	steps ServiceSteps,
 ) (err error) {
 	p, decided := m.Route, trace.Script.Decisions()
-	trace.Script.Judge = hook.NoJudge
+	trace.Script.Admission.EndChecks()
 	if m.Routing.Rejection != nil {
 		return m.Routing.Rejection
 	}
@@ -137,7 +138,8 @@ func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *scr
 // Detour implements [script.Destination].
 func (d *destination) Detour(w http.ResponseWriter, r *http.Request) error {
 	state := &d.trace.Script
-	state.Decide().PastLast, state.Judge = true, hook.Guard
+	state.Decide().PastLast = true
+	state.Admission.GuardsUnknown()
 	m, err := d.match.Via(r.Context(), state.Decisions().Service)
 	if err != nil {
 		return err
@@ -147,7 +149,7 @@ func (d *destination) Detour(w http.ResponseWriter, r *http.Request) error {
 
 // Denied returns the 403 error of denyByDefault, unless a guard has accepted the request or the route needs none.
 func (m Match) Denied(trace *Trace) error {
-	if trace.Admitted || !m.Route.NeedsGuard() {
+	if !trace.Script.Admission.Denied(m.Route.Admission()) {
 		return nil
 	}
 	return httpmsg.Errorf(
@@ -155,6 +157,11 @@ func (m Match) Denied(trace *Trace) error {
 		"denyByDefault: no guard has accepted the request, and route %s is not public",
 		m.Route.Resource.Name,
 	)
+}
+
+// Admission returns the settings by which the route admits requests.
+func (p *Route) Admission() admission.Route {
+	return admission.Route{NeedsGuard: p.NeedsGuard(), StrictGuards: p.StrictGuards()}
 }
 
 // StrictGuards returns that setting of the route's namespace.

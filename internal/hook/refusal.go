@@ -6,13 +6,14 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/dgate-io/caddy-dgate/internal/auth/admission"
 	"github.com/dgate-io/caddy-dgate/internal/js"
 )
 
 // A request that a step has refused still passes the errorHandler and responseModifier of earlier modules. They may
 // reword the refusal, but the client gets no content and causes no call:
 //
-//   - The response must remain an error, or be a redirect.
+//   - The response must remain an error, or be a redirect; see [admission.MayReword].
 //   - fetch, service().fetch and WebSocket fail.
 //   - Calls that are passed to ctx.waitUntil, such as an entry for an audit log, wait until the hook has ended. They
 //     are sent unless it has tried to turn the refusal into a success.
@@ -23,43 +24,6 @@ import (
 var ErrRefused = errors.New("the request was refused")
 
 var errRefusedCall = fmt.Errorf("%w, so this hook can send nothing outside ctx.waitUntil", ErrRefused)
-
-// Judge says which responses and errors of a step are refusals, if the request ends there.
-type Judge uint8
-
-// The kinds of steps.
-const (
-	NoJudge  Judge = iota // the upstream, a requestHandler or a cache, none of whose responses is a refusal
-	MayJudge              // a module or a directive that is not declared as a guard: 401, 403 and 429
-	Policy                // a policy that checks or limits requests: 4xx
-	Guard                 // all but a success, including its own failure and a redirect to a login
-)
-
-func (j Judge) refuses(status int) bool {
-	switch j {
-	case MayJudge:
-		return status == http.StatusUnauthorized || status == http.StatusForbidden ||
-			status == http.StatusTooManyRequests
-	case Policy:
-		return status >= http.StatusBadRequest && status < http.StatusInternalServerError
-	case Guard:
-		return status >= http.StatusMultipleChoices
-	default:
-		return false
-	}
-}
-
-// Refused reports whether a response with this status refuses the request. isError is true for an error in place of a
-// response. No upstream sends those, so one with a status such as 403 counts whoever returns it. Before a guard, every
-// error counts: a client could otherwise avoid the guard by making a hook fail, as with malformed JSON.
-func (s *State) Refused(status int, isError bool) bool {
-	errorRefuses := s.GuardAhead || MayJudge.refuses(status)
-	refused := s.Judge.refuses(status) || isError && errorRefuses
-	if refused {
-		s.Judge = Guard // for the hooks of earlier modules, however this one rewords it
-	}
-	return refused
-}
 
 // refusal restricts one hook. It is used on the goroutine of the hook's VM.
 type refusal struct {
@@ -80,12 +44,7 @@ func (s *Scope) Refuse(vm *js.VM, status int) {
 
 // allow returns an error unless the hook may respond with a status. r may be nil.
 func (r *refusal) allow(status int) error {
-	if r == nil {
-		return nil
-	}
-	stays := status >= http.StatusMultipleChoices && status != http.StatusNotModified
-	// A fallback may serve outdated content with 503, which is no rewording of 401.
-	if stays && (status < http.StatusInternalServerError || r.status >= http.StatusInternalServerError) {
+	if r == nil || admission.MayReword(r.status, status) {
 		return nil
 	}
 	r.overruled = true

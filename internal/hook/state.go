@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dgate-io/caddy-dgate/internal/auth/admission"
 	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 )
@@ -25,10 +26,8 @@ type State struct {
 	// then know more about the client than Identity says, so a cache stores only public responses.
 	Examined bool
 
-	// Judge describes the step that the request has entered and not yet passed. GuardAhead is true if a guard follows
-	// that step, or denyByDefault has yet to see one.
-	Judge      Judge
-	GuardAhead bool
+	// Admission decides whether the request may be served.
+	Admission admission.State
 
 	hostRead, hostSet bool         // by any script of the request
 	forwardedRead     forwardedSet // likewise

@@ -11,9 +11,9 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/auth/admission"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
-	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
@@ -42,17 +42,15 @@ type compiled struct {
 }
 
 type step struct {
-	index      int                  // in the source chain
-	next       int                  // the step that follows if this one runs
-	when       *condition.Condition // nil for all requests
-	handler    policy.Handler       // nil for a module, whose script belongs to the route
-	traits     *policy.Traits
-	class      policyinfo.Traits
-	judge      hook.Judge
-	guardAhead bool // a later step is a guard
-	watched    bool // it may examine the client, and a cache follows
-	splits     bool // it edits only some requests, and a cache follows
-	gating
+	index     int                  // in the source chain
+	next      int                  // the step that follows if this one runs
+	when      *condition.Condition // nil for all requests
+	handler   policy.Handler       // nil for a module, whose script belongs to the route
+	traits    *policy.Traits
+	class     policyinfo.Traits
+	admission admission.Step
+	watched   bool // it may examine the client, and a cache follows
+	splits    bool // it edits only some requests, and a cache follows
 }
 
 func newCompiled() *compiled {
@@ -75,7 +73,7 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 			c.err = fmt.Errorf("%s: %w", chain.IDs[i], err)
 			return c
 		}
-		steps[i].index, steps[i].judge = i, judgeOf(steps[i].class)
+		steps[i].index = i
 	}
 	for _, st := range steps {
 		if st.when.Reads().Does(policyinfo.Captures) || st.class.Reads.Does(policyinfo.Captures) {
@@ -84,16 +82,14 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		}
 	}
 	c.steps = arrange(chain, steps)
-	guardAhead := false
 	for i, st := range slices.Backward(c.steps) {
-		c.steps[i].guardAhead, guardAhead = guardAhead, guardAhead || st.class.Admits
 		if cacher, ok := st.handler.(policy.Cacher); ok && c.personal {
 			c.steps[i].handler = cacher.Bypassed()
 		}
 		c.personal = c.personal || !cacheSafe(st.traits, chain.Steps[st.index].When)
 	}
 	c.collectHeaders()
-	c.planGates(chain)
+	c.planAdmission(chain)
 	c.markForCaches(chain)
 	for _, st := range c.steps {
 		if _, ok := st.handler.(policy.ErrorWriter); ok {
@@ -106,19 +102,6 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		c.err = fmt.Errorf("%s: no step counts tokens: add llm", chain.IDs[i])
 	}
 	return c
-}
-
-// judgeOf says how a step refuses requests.
-func judgeOf(class policyinfo.Traits) hook.Judge {
-	switch {
-	case class.Admits, class.Identifies:
-		return hook.Guard
-	case class.NeverRejects:
-		return hook.NoJudge
-	case class.Guard == policy.UnknownGuard:
-		return hook.MayJudge
-	}
-	return hook.Policy
 }
 
 // rejects reports whether a phase is one that admits or rejects requests.

@@ -9,7 +9,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
-	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
@@ -62,7 +61,7 @@ func (l *link) diverted(state *request.State) bool {
 // detour continues in the chain of the chosen service, after the step with an index.
 func (l *link) detour(after int, w http.ResponseWriter, r *http.Request) error {
 	state := request.StateOf(r)
-	state.Script.Judge = hook.Guard // if this fails, the guards of no service have seen the request
+	state.Script.Admission.GuardsUnknown() // if this fails, the guards of no service have seen the request
 	service := state.Script.Decisions().Service
 	if l.detours == maxDetours {
 		return httpmsg.Errorf(

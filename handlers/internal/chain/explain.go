@@ -46,13 +46,13 @@ func (s *Set) Explain(m gateway.Match, r *http.Request, steps []explain.Step) (r
 			out.State, out.Why = explain.Skipped, "its condition does not hold"
 		case denied != nil && st.class.Delivers:
 			out.State, out.Why = explain.Skipped, "no guard has accepted the request yet"
-		case denied != nil && st.class.Opaque && !st.public:
+		case denied != nil && st.class.Opaque && !st.admission.Public:
 			rejection = cmp.Or(rejection, denied)
 			out.State, out.Why = explain.Skipped, "no guard has accepted the request yet"
 		default:
 			out.State, next = explain.Runs, st.next
 		}
-		if (st.class.Admits || st.public) && out.State != explain.Skipped {
+		if (st.class.Admits || st.admission.Public) && out.State != explain.Skipped {
 			denied = nil
 		}
 	}

@@ -10,9 +10,9 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/auth/admission"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
-	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
 )
 
@@ -29,7 +29,7 @@ type run struct {
 	// reserved lists the headers of strictGuards that carry credentials, and so are removed after the last step.
 	reserved []string
 
-	strict     bool  // the namespace has strictGuards
+	route      admission.Route
 	unverified bool  // the request is an ambiguous preflight
 	detours    uint8 // how often a hook has replaced its service
 }
@@ -45,7 +45,7 @@ type link struct {
 // Serve sends a request through the steps of its match, and to last if all of them admit it.
 func (s *Set) Serve(m gateway.Match, w http.ResponseWriter, r *http.Request, last caddyhttp.Handler) error {
 	state, chain := request.StateOf(r), m.Chain()
-	state.Script.Judge = hook.Guard // until the first step
+	state.Script.Admission.GuardsUnknown()
 	if chain == nil {
 		return s.Verify(m, w, r, last)
 	}
@@ -70,7 +70,7 @@ func (s *Set) newRun(c *compiled, m gateway.Match, state *request.State, last ca
 		state.MarkPersonal()
 	}
 	run := &run{
-		compiled: c, set: s, last: last, strict: m.Route.StrictGuards(),
+		compiled: c, set: s, last: last, route: m.Route.Admission(),
 		chain: request.Chain{Source: m.Chain(), Match: m, Params: &c.params, Errors: c},
 	}
 	run.links = append(slices.Grow(run.short[:0], len(c.steps)+1), link{run: run, after: -1})
@@ -142,50 +142,51 @@ func (s *Set) begin(c *compiled, chain *request.Chain, state *request.State, r *
 	return chain.Match.DropReservedHeaders(r.Header, c.credentials.Headers)
 }
 
-// ServeHTTP implements [caddyhttp.Handler].
+// ServeHTTP runs the next step that applies, by the rules of package [admission].
 func (l *link) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 	state := request.StateOf(r) // not kept in the run: a cache continues with a copy of the request
-	state.Policy, state.Admitted = "", state.Admitted || l.admits
+	progress := &state.Script.Admission
+	state.Policy = ""
+	if l.admits {
+		progress.Accept()
+	}
 	if int(l.after) < l.chain.Source.Common && l.diverted(state) {
 		return l.detour(int(l.after), w, r)
 	}
-	unadmitted := !state.Admitted && l.chain.Match.Route.NeedsGuard()
 	for i := int(l.from); i < len(l.steps); i++ {
 		st, next := &l.steps[i], &l.links[i+1]
 		applies, ambiguity, err := st.selects(&l.chain, r)
-		reliesOnStep := applies && unadmitted && next.admits // passing this step would admit the request
+		reliesOnStep := applies && progress.Denied(l.route) && next.admits // passing this step would admit the request
 		if reliesOnStep && (ambiguity != nil || !st.admits(&l.chain, r)) {
 			next.admits = false
 		}
 		if applies && st.class.Caches {
 			state.AddIdentity(r.Header, l.identity)
 		}
-		state.Script.Judge, state.Script.GuardAhead = st.judge, st.guardAhead || unadmitted
-		state.Withheld = l.strict && (st.guardPending || unadmitted)
-		switch {
+		switch verdict := progress.BeginStep(l.route, st.admission); {
 		case err != nil:
-			state.Script.Judge = hook.Guard // the step may have been one
+			progress.GuardsUnknown() // the step may have been one
 			return err
-		case !applies, unadmitted && st.class.Delivers:
+		case !applies, verdict == admission.Skip:
 			continue
-		case unadmitted && st.class.Opaque && !st.public:
+		case verdict == admission.Deny:
 			return l.chain.Match.Denied(&state.Trace)
-		case state.Withheld && st.gated:
+		case verdict == admission.RunGated:
 			return l.serveGated(st, w, r, func(w http.ResponseWriter) error {
 				return next.runStep(st, w, r, state, ambiguity)
 			})
 		}
 		return next.runStep(st, w, r, state, ambiguity)
 	}
-	state.Withheld = l.strict && unadmitted
-	return l.leave(w, r, state, unadmitted)
+	progress.EndSteps(l.route)
+	return l.leave(w, r, state)
 }
 
 // runStep runs the step that precedes l. ambiguity is the result of [step.selects].
 func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *request.State, ambiguity error) error {
 	if st.handler == nil {
 		var denied error
-		if !l.admits && !st.public {
+		if !l.admits && !st.admission.Public {
 			denied = l.chain.Match.Denied(&state.Trace)
 		}
 		info := l.chain.Match.HookInfo(request.ClientIP(r), &state.Trace)
@@ -226,11 +227,11 @@ func (st *step) serve(w http.ResponseWriter, r *http.Request, state *request.Sta
 }
 
 // leave follows the last step.
-func (l *link) leave(w http.ResponseWriter, r *http.Request, state *request.State, unadmitted bool) error {
+func (l *link) leave(w http.ResponseWriter, r *http.Request, state *request.State) error {
 	if l.diverted(state) { // by a step of the service, whose other steps have run all the same
 		return l.detour(l.chain.Source.Common-1, w, r)
 	}
-	state.Script.Judge, state.Script.GuardAhead = hook.Policy, false
+	state.Script.Admission.LeaveChain()
 	for _, name := range append(slices.Clip(l.ambiguous), l.reserved...) {
 		if slices.Equal(r.Header[name], l.sent[name]) {
 			delete(r.Header, name)
@@ -243,7 +244,7 @@ func (l *link) leave(w http.ResponseWriter, r *http.Request, state *request.Stat
 		state.MarkPersonal() // a cache among the steps does not know the user whom Verify has seen
 	}
 	extra := state.PeekExtra()
-	if extra == nil || unadmitted || l.chain.Match.Routing.Rejection != nil {
+	if extra == nil || state.Script.Admission.Denied(l.route) || l.chain.Match.Routing.Rejection != nil {
 		return l.last.ServeHTTP(w, r)
 	}
 	if state.Veto != nil { // also here, because a module may respond in place of the proxy

@@ -54,10 +54,6 @@ func (rt *Runtime) Wait(ctx context.Context) int { return rt.tasks.wait(ctx) }
 type Record struct {
 	telemetry.Names
 	Script hook.State
-	// Admitted reports that a guard of the current route has accepted the request.
-	Admitted bool
-	// Withheld reports that strictGuards allows no successful response yet, because a guard has not accepted it.
-	Withheld bool
 
 	personal uint32
 }

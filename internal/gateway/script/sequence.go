@@ -20,10 +20,7 @@ type Next func(http.ResponseWriter, *http.Request) error
 // next is nil for the last module, which has a [Destination] instead.
 func (s *Runner) around(next Next) error {
 	defer s.finish()
-	s.state.Judge = hook.MayJudge
-	if s.guard {
-		s.state.Judge = hook.Guard
-	}
+	s.state.Admission.BeginHooks(s.guard)
 	host := s.r.Host
 	target, err := s.fetchUpstream()
 	if err == nil && !s.scope.Answered() && s.prog.Has(hook.RequestModifier) {
@@ -33,14 +30,14 @@ func (s *Runner) around(next Next) error {
 		})
 	}
 	if err == nil && !s.scope.Answered() {
-		s.state.Judge = hook.NoJudge
+		s.state.Admission.EndChecks()
 		switch {
 		case s.handles():
 			if target.Chosen() {
 				s.warnOnce(&s.warnedOfTarget, "the result of fetchUpstream is not used, because requestHandler "+
 					"responds in place of any upstream: move one of them to another module", nil)
 			}
-			s.state.GuardAhead = false // no request gets there
+			s.state.Admission.BeginHandler()
 			err = s.handle()
 		case s.last != nil:
 			s.decide(host)
@@ -167,7 +164,7 @@ func (s *Runner) rescue(cause error) error {
 	}
 	var responded bool
 	err := s.run(hook.ErrorHandler, func(vm *js.VM) (err error) {
-		if s.state.Refused(status.Status, true) {
+		if s.state.Admission.Refused(status.Status, true) {
 			s.scope.Refuse(vm, status.Status)
 		}
 		responded, err = s.scope.ErrorHandler(vm, causeError{status.Err, status.Status})

@@ -166,7 +166,7 @@ func (s *siteWriter) modify(status int) {
 		s.fail(err)
 		return
 	}
-	if v.state.Refused(status, false) {
+	if v.state.Admission.Refused(status, false) {
 		s.refusal = header.Clone()
 		v.scope.Refuse(v.vm, status)
 	}

@@ -1,0 +1,55 @@
+package chain
+
+import (
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/auth/admission"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+)
+
+// planAdmission describes each step to package admission. Chains that begin with their guards need no gate.
+func (c *compiled) planAdmission(chain *gateway.Chain) {
+	ahead, pending := false, false
+	for i, st := range slices.Backward(c.steps) {
+		source := chain.Steps[st.index]
+		lastGuard := st.class.Admits && !pending
+		// Clients need the responses of these policies to get credentials, such as the metadata of jwt.
+		servesLogin := st.class.Identifies && source.Modules() == nil
+		pending = pending || st.class.Admits && router.GuardsTheRest(chain.Steps, st.index)
+		c.steps[i].admission = admission.Step{
+			Kind: kindOf(st.class), Delivers: st.class.Delivers, Opaque: st.class.Opaque, Public: source.Public,
+			GuardAhead: ahead, GuardPending: pending, Exempt: source.Public || lastGuard || servesLogin,
+		}
+		ahead = ahead || st.class.Admits
+	}
+	behindGate := false
+	for i, st := range c.steps {
+		if st.admission.Exempt {
+			c.steps[i].admission.Gated = behindGate
+		} else if !onlyChecks(st.class, chain.Steps[st.index]) {
+			c.steps[i].admission.Gated, behindGate = true, true
+		}
+	}
+}
+
+// kindOf says how a step refuses requests.
+func kindOf(class policyinfo.Traits) admission.Kind {
+	switch {
+	case class.Admits, class.Identifies:
+		return admission.Guard
+	case class.NeverRejects:
+		return admission.Responder
+	case class.Guard == policy.UnknownGuard:
+		return admission.Undeclared
+	}
+	return admission.Policy
+}
+
+// onlyChecks reports whether a step is a policy that has no content to serve, such as cors, ip or rate-limit.
+func onlyChecks(class policyinfo.Traits, source resource.Step) bool {
+	return class.Preflights || class.Portable && source.Modules() == nil
+}

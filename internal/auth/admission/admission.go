@@ -1,0 +1,172 @@
+// Package admission decides whether a request may be served, and whether a response refuses it.
+//
+// A guard is a step whose acceptance admits a request, such as key-auth. The loop in handlers/internal/chain/serve.go
+// reports a request's progress through the steps to a [State], and asks it what may happen next. There are three rules.
+//
+// # denyByDefault
+//
+// On a route that is not public, a request is denied until one guard has accepted it. A denied request reaches no
+// service and no requestHandler, and gets 403 instead. It skips the steps that serve or copy admitted requests,
+// such as cache. At a step that may reach an upstream by itself, it gets 403 unless that step is marked public.
+//
+// # strictGuards
+//
+// No client gets a successful response while its request is denied, or has yet to pass a guard that every request
+// meets. Nothing predicts which steps respond. Instead, a step that runs in that state writes through a gate, which
+// asks [State.MaySend] when the response begins. So it makes no difference whether the step responds by itself, or
+// turns the failure of a later one into a success. Public steps, login policies and the last guard are exempt.
+//
+// # Refusals
+//
+// A response passes the hooks of earlier modules on its way out. If it is a refusal, they may reword it, but not
+// replace it with content; package hook enforces that. Which statuses are refusals depends on the [Kind] of the step at
+// which the request has ended. An error, unlike a response, never comes from an upstream, so one with status 401, 403
+// or 429 is a refusal wherever it arises. Before a guard, every error is: a client could otherwise avoid the guard by
+// making a hook fail, as with malformed JSON.
+package admission
+
+// Route has the settings that apply to a request's route.
+type Route struct {
+	NeedsGuard   bool // the namespace has denyByDefault, and the route is not public
+	StrictGuards bool
+}
+
+// Step describes a step and its place in a chain.
+type Step struct {
+	Kind         Kind
+	Delivers     bool // it serves or copies admitted requests
+	Opaque       bool // it may reach an upstream by itself
+	Public       bool // the user lets it respond before the guards
+	GuardAhead   bool // a later step is a guard
+	GuardPending bool // this step or a later one is a guard that every request meets
+	Gated        bool // under strictGuards, its responses need a gate, or open that of an earlier step
+	Exempt       bool // strictGuards allows its own responses
+}
+
+// Verdict says what to do with a step that applies to a request.
+type Verdict uint8
+
+// The verdicts of [State.BeginStep].
+const (
+	Deny     Verdict = iota // respond with 403
+	Skip                    // continue with the next step
+	RunGated                // run it, and ask [State.MaySend] before it responds
+	Run
+)
+
+// State is the progress of one request. The zero value is a request that no guard has accepted.
+type State struct {
+	at         Kind // of the step that the request has entered and not yet passed
+	accepted   bool // by a guard of the current route
+	guardAhead bool // a guard follows the current step, or denyByDefault has yet to see one
+	withheld   bool // strictGuards allows no successful response yet
+}
+
+// BeginRoute reports that the request has matched a route. The guards of an earlier handler's route do not count.
+func (s *State) BeginRoute() { s.accepted = false }
+
+// BeginStep reports that the request has reached a step, and returns what to do if the step's condition holds.
+func (s *State) BeginStep(route Route, step Step) Verdict {
+	denied := s.Denied(route)
+	s.at, s.guardAhead = step.Kind, step.GuardAhead || denied
+	s.withheld = route.StrictGuards && (step.GuardPending || denied)
+	switch {
+	case denied && step.Delivers:
+		return Skip
+	case denied && step.Opaque && !step.Public:
+		return Deny
+	case s.withheld && step.Gated:
+		return RunGated
+	}
+	return Run
+}
+
+// Accept reports that a guard has passed the request on.
+func (s *State) Accept() { s.accepted = true }
+
+// GuardsUnknown reports that the guards ahead have yet to be determined: the chain is being loaded, a hook has chosen
+// another service, or a condition has failed. Every failure until the next step is a refusal.
+func (s *State) GuardsUnknown() { s.at = Guard }
+
+// EndSteps reports that no step remains in the chain. The chain of a service that a hook has chosen may still follow.
+func (s *State) EndSteps(route Route) { s.withheld = route.StrictGuards && s.Denied(route) }
+
+// LeaveChain reports that no other chain follows. What remains are checks that policies have put off, such as budgets.
+func (s *State) LeaveChain() { s.at, s.guardAhead = Policy, false }
+
+// BeginHooks reports that a module begins to examine the request. guard is true if the module is declared as one.
+func (s *State) BeginHooks(guard bool) {
+	s.at = Undeclared
+	if guard {
+		s.at = Guard
+	}
+}
+
+// EndChecks reports that a module's hooks, or all steps, have let the request continue.
+func (s *State) EndChecks() { s.at = Responder }
+
+// BeginHandler reports that a requestHandler responds, so that no request reaches the guards after it.
+func (s *State) BeginHandler() { s.guardAhead = false }
+
+// Denied reports whether denyByDefault keeps the request from being served.
+func (s *State) Denied(route Route) bool { return route.NeedsGuard && !s.accepted }
+
+// MaySend reports whether strictGuards lets a response pass the gate of a step. Once an exempt step has responded, the
+// gates of earlier steps are open too.
+func (s *State) MaySend(step Step, status int) bool {
+	if !succeeds(status) {
+		return true
+	}
+	if step.Exempt {
+		s.withheld = false
+	}
+	return !s.withheld
+}
+
+// Refused reports whether a response with this status refuses the request. isError is true for an error in place of a
+// response. A refusal remains one for the hooks of earlier modules, however a hook rewords it.
+func (s *State) Refused(status int, isError bool) bool {
+	errorRefuses := s.guardAhead || Undeclared.refuses(status)
+	refused := s.at.refuses(status) || isError && errorRefuses
+	if refused {
+		s.at = Guard
+	}
+	return refused
+}
+
+// MayReword reports whether a hook may replace a refusal with a response that has this status. It must remain an error
+// or be a redirect. A fallback may serve outdated content with 503, so 5xx can only replace 5xx.
+func MayReword(refusal, status int) bool {
+	const notModified = 304
+	if succeeds(status) || status == notModified {
+		return false
+	}
+	return status < 500 || refusal >= 500
+}
+
+// Kind says which statuses are refusals, if the request ends at a step.
+type Kind uint8
+
+// The kinds of steps.
+const (
+	Responder  Kind = iota // the upstream, a requestHandler or a cache: none
+	Undeclared             // a module or a directive that is not declared as a guard: 401, 403 and 429
+	Policy                 // a policy that checks or limits requests: 4xx
+	Guard                  // all but a success, including its own failure and a redirect to a login
+)
+
+func (k Kind) refuses(status int) bool {
+	switch k {
+	case Undeclared:
+		return status == 401 || status == 403 || status == 429
+	case Policy:
+		return status >= 400 && status < 500
+	case Guard:
+		return !succeeds(status)
+	default:
+		return false
+	}
+}
+
+// succeeds reports whether a final status serves the request. That includes 101, which opens a tunnel.
+func succeeds(status int) bool { return status < 300 }

@@ -1,0 +1,103 @@
+package admission
+
+import (
+	"slices"
+	"testing"
+)
+
+var statuses = []int{101, 200, 302, 304, 400, 401, 403, 429, 503}
+
+func matching(holds func(status int) bool) []int {
+	return slices.DeleteFunc(slices.Clone(statuses), func(status int) bool { return !holds(status) })
+}
+
+func TestVerdicts(t *testing.T) {
+	deny, strict, both := Route{NeedsGuard: true}, Route{StrictGuards: true}, Route{true, true}
+	for name, c := range map[string]struct {
+		route         Route
+		step          Step
+		before, after Verdict // a guard has accepted the request
+	}{
+		"open route":       {Route{}, Step{Delivers: true, Opaque: true, Gated: true, GuardPending: true}, Run, Run},
+		"policy":           {both, Step{GuardPending: true}, Run, Run},
+		"cache":            {deny, Step{Delivers: true}, Skip, Run},
+		"public cache":     {deny, Step{Delivers: true, Public: true}, Skip, Run},
+		"directive":        {deny, Step{Opaque: true}, Deny, Run},
+		"public directive": {deny, Step{Opaque: true, Public: true}, Run, Run},
+		"module":           {both, Step{Gated: true}, RunGated, Run},
+		"between guards":   {strict, Step{Gated: true, GuardPending: true}, RunGated, RunGated},
+		"no guard pending": {strict, Step{Gated: true, GuardAhead: true}, Run, Run},
+	} {
+		var s State
+		got := []Verdict{s.BeginStep(c.route, c.step)}
+		s.Accept()
+		got = append(got, s.BeginStep(c.route, c.step))
+		s.BeginRoute()
+		got = append(got, s.BeginStep(c.route, c.step))
+		if want := []Verdict{c.before, c.after, c.before}; !slices.Equal(got, want) {
+			t.Errorf("%s: got %v, want %v", name, got, want)
+		}
+	}
+}
+
+func TestGates(t *testing.T) {
+	route, failures := Route{true, true}, statuses[2:]
+	for name, c := range map[string]struct {
+		events func(*State)
+		want   []int
+	}{
+		"at once":            {func(*State) {}, failures},
+		"all guards skipped": {func(s *State) { s.EndSteps(route) }, failures},
+		"second guard":       {func(s *State) { s.Accept(); s.BeginStep(route, Step{GuardPending: true}) }, failures},
+		"accepted":           {func(s *State) { s.Accept(); s.EndSteps(route) }, statuses},
+		"exempt success":     {func(s *State) { s.MaySend(Step{Exempt: true}, 200) }, statuses},
+		"exempt failure":     {func(s *State) { s.MaySend(Step{Exempt: true}, 401) }, failures},
+	} {
+		var s State
+		step := Step{Gated: true, GuardPending: true}
+		s.BeginStep(route, step)
+		c.events(&s)
+		if got := matching(func(status int) bool { return s.MaySend(step, status) }); !slices.Equal(got, c.want) {
+			t.Errorf("%s: %v may be sent, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestRefusals(t *testing.T) {
+	failures, clientErrors, denials := statuses[2:], statuses[4:8], statuses[5:8]
+	beforeGuard := func(s *State) { s.BeginStep(Route{}, Step{GuardAhead: true}) }
+	for name, c := range map[string]struct {
+		events            func(*State)
+		responses, errors []int
+	}{
+		"upstream":       {func(s *State) { s.LeaveChain(); s.EndChecks() }, nil, denials},
+		"module":         {func(s *State) { s.BeginHooks(false) }, denials, denials},
+		"guard module":   {func(s *State) { s.BeginHooks(true) }, failures, failures},
+		"policy":         {func(s *State) { s.BeginStep(Route{}, Step{Kind: Policy}) }, clientErrors, clientErrors},
+		"budget":         {func(s *State) { beforeGuard(s); s.LeaveChain() }, clientErrors, clientErrors},
+		"unknown guards": {(*State).GuardsUnknown, failures, failures},
+		"before a guard": {beforeGuard, nil, statuses},
+		"denied":         {func(s *State) { s.BeginStep(Route{NeedsGuard: true}, Step{}) }, nil, statuses},
+		"handler":        {func(s *State) { beforeGuard(s); s.BeginHandler() }, nil, denials},
+		"reworded":       {func(s *State) { s.Refused(401, true) }, failures, failures},
+	} {
+		for isError, want := range map[bool][]int{false: c.responses, true: c.errors} {
+			got := matching(func(status int) bool {
+				var s State
+				c.events(&s)
+				return s.Refused(status, isError)
+			})
+			if !slices.Equal(got, want) {
+				t.Errorf("%s, isError %t: %v are refusals, want %v", name, isError, got, want)
+			}
+		}
+	}
+}
+
+func TestRewording(t *testing.T) {
+	for refusal, want := range map[int][]int{401: {302, 400, 401, 403, 429}, 502: {302, 400, 401, 403, 429, 503}} {
+		if got := matching(func(status int) bool { return MayReword(refusal, status) }); !slices.Equal(got, want) {
+			t.Errorf("%d may become %v, want %v", refusal, got, want)
+		}
+	}
+}
