@@ -15,35 +15,17 @@ const module = "github.com/dgate-io/caddy-dgate"
 // layers has the packages of this module from the bottom to the top. A package imports only from
 // layers below its own, and from packages that share its line: those of one directory tree.
 var layers = [][]string{
-	{
-		"internal/lib/atomicfile", "internal/lib/clock", "internal/web/drain", "internal/lib/duration", "internal/web/httpmsg",
-		"internal/web/httpwriter", "internal/lib/memoize", "internal/resource/llmapi", "internal/lib/text", "internal/event",
-	},
-	{
-		"internal/rollout/candidate", "internal/lib/text/codeframe", "internal/web/http1", "internal/js/jsx",
-		"internal/lib/text/pemfile", "internal/resource/policyinfo", "internal/ratelimit", "internal/lib/schedule",
-		"internal/lib/sourcemap", "internal/event/tail", "internal/web/urlpath", "internal/version", "internal/lib/watch",
-		"types", "internal/auth/admission",
-	},
-	{"internal/rollout/rehearsal", "internal/gateway/traffic"},
-	{"internal/gateway/pathtree", "internal/js/npm", "internal/resource", "internal/auth/jwt", "internal/gateway/telemetry"},
-	{"internal/resource/lint", "internal/resource/when"},
-	{
-		"internal/adminapi", "internal/console", "internal/gateway/audit", "internal/gateway/explain",
-		"internal/gateway/hosts", "internal/gateway/overlap", "internal/js", "internal/manifest",
-		"internal/importer/openapi", "internal/store/state",
-	},
-	{
-		"internal/store/backup", "internal/js/host", "internal/importer/kong", "internal/importer/reimport",
-		"internal/change", "internal/store/keyring",
-	},
-	{"internal/gateway/router", "internal/gateway/upstream"},
-	{"internal/cli/adminclient", "internal/change/history", "internal/gateway/moduledata"},
-	{"internal/auth/identity"},
-	{"internal/hook"},
-	{"internal/gateway/script"},
-	{"internal/gateway", "internal/cli"},
-	{"internal/gateway/check"},
+	{"internal/lib", "internal/version", "types"},
+	{"internal/web", "internal/event"},
+	{"internal/ratelimit"},
+	{"internal/resource", "internal/rollout"},
+	{"internal/auth", "internal/store"},
+	{"internal/js"},
+	{"internal/manifest"},
+	{"internal/change", "internal/hook"},
+	{"internal/gateway"},
+	{"internal/adminapi", "internal/console", "internal/importer"},
+	{"internal/cli"},
 	{"raftstorage/internal/disk", "raftstorage/internal/lock", "raftstorage/internal/wire"},
 	{"raftstorage/internal/form"},
 	{"handlers/internal"},
@@ -99,14 +81,12 @@ var forbidden = []struct {
 		names: []string{"github.com/hashicorp/raft", "github.com/dop251/goja"},
 	},
 	{
-		who:    "internal/gateway/upstream",
-		names:  []string{module + "/internal/js", module + "/internal/hook"},
-		except: []string{module + "/internal/lib/sourcemap"}, // for the fields of modules
+		who:   "internal/gateway/upstream",
+		names: []string{module + "/internal/js", module + "/internal/hook"},
 	},
 	{
-		who:    "internal/gateway/router",
-		names:  []string{module + "/internal/js", module + "/internal/hook"},
-		except: []string{module + "/internal/lib/sourcemap"}, // for the fields of modules
+		who:   "internal/gateway/router",
+		names: []string{module + "/internal/js", module + "/internal/hook"},
 	},
 	{
 		who:   "internal/js",
@@ -117,6 +97,8 @@ var forbidden = []struct {
 // pkg is what `go list` says of a package.
 type pkg struct {
 	ImportPath string
+	Doc        string
+	GoFiles    []string
 	Imports    []string
 	Deps       []string
 }
@@ -158,33 +140,31 @@ func TestLayers(t *testing.T) {
 	}
 }
 
-// The package tables of docs/architecture.md list every package, and only existing ones.
-func TestArchitectureListsPackages(t *testing.T) {
+// The diagram in docs/architecture.md has every folder of internal, in the order of the layers. Below that level,
+// package comments are the map.
+func TestArchitectureShowsFolders(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../docs/architecture.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "\n## Packages\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	pkgs, listed := list(t), map[string]bool{}
-	for _, row := range regexp.MustCompile("(?m)^\\| `([^|]+)` \\|").FindAllStringSubmatch(section, -1) {
-		for pattern := range strings.SplitSeq(row[1], "`, `") {
-			dir, recursive := strings.CutSuffix(strings.TrimSuffix(module+"/"+pattern, "/."), "/...")
-			found := false
-			for _, p := range pkgs {
-				if p.ImportPath == dir || recursive && below(p.ImportPath, dir) {
-					listed[p.ImportPath], found = true, true
-				}
-			}
-			if !found {
-				t.Errorf("docs/architecture.md lists %s, which does not exist", pattern)
-			}
+	var shown []string
+	above := len(layers)
+	for _, row := range regexp.MustCompile(`(?m)^[├└]─ (\w+)`).FindAllStringSubmatch(string(page), -1) {
+		folder := "internal/" + row[1]
+		layer, _ := layerOf(folder)
+		if layer < 0 || layer > above {
+			t.Errorf("%s is in no layer, or too low in the diagram", folder)
 		}
+		shown, above = append(shown, folder), layer
 	}
-	for _, p := range pkgs {
-		if !listed[p.ImportPath] && !strings.HasSuffix(p.ImportPath, "test") {
-			t.Errorf("%s needs a row in docs/architecture.md", p.ImportPath)
+	for _, p := range list(t) {
+		name := relative(p.ImportPath)
+		if below(name, "internal") && !belowAny(name, shown) {
+			t.Errorf("the diagram lacks the folder of %s", name)
+		}
+		if p.Doc == "" && p.GoFiles != nil {
+			t.Errorf("%s has no package comment", name)
 		}
 	}
 }
@@ -195,7 +175,7 @@ func list(t *testing.T) []pkg {
 	if testing.Short() {
 		t.Skip("starts a process")
 	}
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-e", "-json=ImportPath,Imports,Deps", "./...")
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-e", "-json=ImportPath,Doc,GoFiles,Imports,Deps", "./...")
 	cmd.Dir = ".." // the root of the module
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
