@@ -7,6 +7,7 @@ import (
 
 	"github.com/dop251/goja"
 
+	"github.com/dgate-io/caddy-dgate/internal/js/inspect"
 	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
@@ -145,7 +146,7 @@ func (vm *VM) parseBigInt(s goja.String) goja.Value {
 	n, ok := new(big.Int).SetString(digits, base)
 	validOnlyInGo := ok && (digits[0] == '-' || digits[0] == '+' || strings.Contains(digits, "_"))
 	if !ok || validOnlyInGo {
-		vm.Throw(&SyntaxError{Message: "Cannot convert " + truncate(s.String(), maxName) + " to a BigInt"})
+		vm.Throw(&SyntaxError{Message: "Cannot convert " + inspect.Truncate(s.String(), maxName) + " to a BigInt"})
 	}
 	if text != "" && text[0] == '-' {
 		n.Neg(n)

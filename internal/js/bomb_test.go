@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/inspect"
 )
 
 const (
@@ -106,9 +108,9 @@ func explode(t *testing.T, code string) string {
 	runtime.ReadMemStats(&mem)
 	verdict := fmt.Sprintf("%v, %d MiB: ", took.Round(time.Millisecond), mem.HeapSys>>20)
 	if e, ok := errors.AsType[*Error](error(res.err)); ok && e != nil {
-		verdict += e.Kind.String() + ": " + truncate(e.Message, 100)
+		verdict += e.Kind.String() + ": " + inspect.Truncate(e.Message, 100)
 	} else {
-		verdict += "ok: " + truncate(res.value, 100)
+		verdict += "ok: " + inspect.Truncate(res.value, 100)
 	}
 	res.vm.forget()
 	debug.FreeOSMemory()

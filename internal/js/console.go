@@ -8,6 +8,8 @@ import (
 	"github.com/dop251/goja"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/inspect"
 )
 
 const (
@@ -201,7 +203,7 @@ func labelOf(args []goja.Value) string {
 	if len(args) == 0 || goja.IsUndefined(args[0]) {
 		return "default"
 	}
-	return truncate(args[0].String(), 1000)
+	return inspect.Truncate(args[0].String(), 1000)
 }
 
 // after returns separator + text, or "" if text is empty.

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/inspect"
 )
 
 func TestConsole(t *testing.T) {
@@ -121,7 +123,7 @@ func TestConsoleIsBounded(t *testing.T) {
 		t.Fatalf("%d lines", len(res.logs))
 	}
 	for _, line := range res.logs {
-		if len(line) > maxLine+100 {
+		if len(line) > inspect.MaxLine+100 {
 			t.Errorf("line of %d bytes", len(line))
 		}
 	}

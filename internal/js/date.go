@@ -52,7 +52,10 @@ func newDate(zone *time.Location) func(*VM) goja.Value {
 		for _, part := range [...]string{"FullYear", "Month", "Date", "Hours", "Minutes", "Seconds", "Milliseconds"} {
 			set := jsval.Native(made.Get("setter"))(goja.FunctionCall{Arguments: []goja.Value{vm.rt.ToValue(part)}})
 			_ = vm.method(
-				proto, "set"+part, int(integer(proto.Get("set"+part).(*goja.Object).Get("length"))), jsval.Native(set),
+				proto,
+				"set"+part,
+				int(jsval.Integer(proto.Get("set"+part).(*goja.Object).Get("length"))),
+				jsval.Native(set),
 			)
 		}
 		return class

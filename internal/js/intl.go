@@ -16,6 +16,8 @@ import (
 	"golang.org/x/text/feature/plural"
 	"golang.org/x/text/language"
 	"golang.org/x/text/unicode/norm"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/inspect"
 )
 
 // localeData is the parsed intl.txt: the data for Intl, by locale and key.
@@ -60,7 +62,8 @@ func newIntl(vm *VM) goja.Value {
 		"unknown": func(call goja.FunctionCall) goja.Value {
 			vm.prog.english.Do(func() {
 				vm.log.Warn(
-					"Intl has no data for the locale "+strconv.Quote(truncate(call.Argument(0).String(), maxName))+
+					"Intl has no data for the locale "+
+						strconv.Quote(inspect.Truncate(call.Argument(0).String(), maxName))+
 						"; falling back to English",
 					zap.String("module", vm.prog.entry),
 				)
@@ -91,7 +94,7 @@ func (vm *VM) timeFields(call goja.FunctionCall) goja.Value {
 	name := call.Argument(1).String()
 	zone, err := loadZone(name)
 	if err != nil {
-		vm.Throw(&RangeError{"Invalid time zone specified: " + truncate(name, maxName)})
+		vm.Throw(&RangeError{"Invalid time zone specified: " + inspect.Truncate(name, maxName)})
 	}
 	t := time.UnixMilli(call.Argument(0).ToInteger()).In(zone)
 	abbreviation, offset := t.Zone()

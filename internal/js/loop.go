@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
 // loop is the event loop of a call. It runs timers and completions, which are the callbacks of finished Go work. It has
@@ -204,7 +206,7 @@ func (r *Run) Await(v goja.Value) (goja.Value, error) {
 	if !ok {
 		return v, nil
 	}
-	p := promiseOf(obj)
+	p := jsval.PromiseOf(obj)
 	if p == nil {
 		return v, nil
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/dop251/goja"
+
+	"github.com/dgate-io/caddy-dgate/internal/js/inspect"
 )
 
 // maxFrames is how many lines of a stack are kept.
@@ -79,7 +81,7 @@ func (vm *VM) describe(e *Error, v goja.Value) {
 		e.Message = vm.Inspect(v)
 		return
 	}
-	e.Message = truncate(obj.String(), maxLine)
+	e.Message = inspect.Truncate(obj.String(), inspect.MaxLine)
 	if stack, ok := obj.Get("stack").(goja.String); ok {
 		vm.parseStack(e, cleanStack(stack.String()))
 	}

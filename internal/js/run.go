@@ -143,20 +143,11 @@ func (r *Run) leave() {
 // returned records the hook's return value.
 func (r *Run) returned(v goja.Value) {
 	if obj, ok := v.(*goja.Object); ok {
-		if r.promise = promiseOf(obj); r.promise != nil {
+		if r.promise = jsval.PromiseOf(obj); r.promise != nil {
 			return
 		}
 	}
 	r.value, r.done = v, true
-}
-
-// promiseOf returns obj as a promise, or nil. It runs no JavaScript.
-func promiseOf(obj *goja.Object) *goja.Promise {
-	if obj.ExportType() != jsval.PromiseType {
-		return nil
-	}
-	p, _ := obj.Export().(*goja.Promise)
-	return p
 }
 
 // settle finishes the run if its promise has settled.

@@ -10,11 +10,12 @@ import (
 
 // The results of ExportType by which built-in classes are recognized.
 var (
-	BigIntType  = reflect.TypeFor[*big.Int]()
-	MapType     = reflect.TypeFor[[][2]any]()
-	SetType     = reflect.TypeFor[[]any]() // arrays export as this type too
-	PromiseType = reflect.TypeFor[*goja.Promise]()
-	ProxyType   = reflect.TypeFor[goja.Proxy]()
+	ArrayBufferType = reflect.TypeFor[goja.ArrayBuffer]()
+	BigIntType      = reflect.TypeFor[*big.Int]()
+	MapType         = reflect.TypeFor[[][2]any]()
+	SetType         = reflect.TypeFor[[]any]() // arrays export as this type too
+	PromiseType     = reflect.TypeFor[*goja.Promise]()
+	ProxyType       = reflect.TypeFor[goja.Proxy]()
 )
 
 // Func is a native function. It throws by panicking.
@@ -81,4 +82,21 @@ func ProxyOf(obj *goja.Object) (p goja.Proxy, ok bool) {
 	}
 	p, ok = obj.Export().(goja.Proxy)
 	return p, ok
+}
+
+// PromiseOf returns obj as a promise, or nil. It runs no JavaScript.
+func PromiseOf(obj *goja.Object) *goja.Promise {
+	if obj.ExportType() != PromiseType {
+		return nil
+	}
+	p, _ := obj.Export().(*goja.Promise)
+	return p
+}
+
+// Integer converts the value of a property such as length to an integer. It returns -1 if the property is missing.
+func Integer(v goja.Value) int64 {
+	if v == nil {
+		return -1
+	}
+	return v.ToInteger()
 }

@@ -143,7 +143,7 @@ func each(item func(*classes, param) any) native.Method[*classes] {
 	}}
 }
 
-// Inspect implements js.Inspected.
+// Inspect implements inspect.Inspected.
 func (p *params) Inspect() goja.Value {
 	pairs := make([]any, len(p.list))
 	for i, q := range p.list {

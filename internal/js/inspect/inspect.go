@@ -1,4 +1,5 @@
-package js
+// Package inspect formats JavaScript values for the console, like Node's util.inspect and util.format.
+package inspect
 
 import (
 	"fmt"
@@ -13,30 +14,48 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/jsval"
 )
 
+// MaxLine is the maximum length of a console line, in bytes.
+const MaxLine = 16 << 10
+
 const (
-	maxLine  = 16 << 10 // bytes of a console line
-	maxDepth = 4        // nesting levels printed
-	maxItems = 100      // entries printed per array, object, Map or Set
-	maxText  = 4 << 10  // bytes of a nested string
-	maxBytes = 50       // bytes printed per Buffer
+	maxDepth = 4       // nesting levels printed
+	maxItems = 100     // entries printed per array, object, Map or Set
+	maxText  = 4 << 10 // bytes of a nested string
+	maxBytes = 50      // bytes printed per Buffer
 )
+
+// VM is the virtual machine that the values belong to.
+type VM interface {
+	Runtime() *goja.Runtime
+	// Builtin returns an original global, even if the script has replaced it.
+	Builtin(name string) *goja.Object
+	// Bytes returns the contents of a typed array.
+	Bytes(v goja.Value) ([]byte, bool)
+	// Stringify implements JSON.stringify.
+	Stringify(v goja.Value) ([]byte, error)
+	// InstanceData returns the Go data behind an instance of a host class, or nil.
+	InstanceData(obj *goja.Object) goja.DynamicObject
+	// CleanStack removes goja's program counters from a stack trace.
+	CleanStack(stack string) string
+}
 
 // Inspected is implemented by a [goja.DynamicObject] that controls how the console prints it. The output is the
 // object's class name, followed by the value that its Inspect method returns.
 type Inspected interface{ Inspect() goja.Value }
 
-// Inspect formats a value for display, much like Node's console. Objects are shown to a depth of 4 with at most 100
+// Value formats a value for display, much like Node's console. Objects are shown to a depth of 4 with at most 100
 // properties each, and errors with their stack. It never fails.
-func (vm *VM) Inspect(v goja.Value) string { return vm.InspectDepth(v, maxDepth) }
+func Value(vm VM, v goja.Value) string { return ValueToDepth(vm, v, maxDepth) }
 
-// InspectDepth is like Inspect with the given depth, capped at 100.
-func (vm *VM) InspectDepth(v goja.Value, depth int) string {
+// ValueToDepth is like [Value] with the given depth, capped at 100.
+func ValueToDepth(vm VM, v goja.Value, depth int) string {
 	in := inspector{vm: vm, depth: min(max(depth, 0), 100)}
 	in.value(v, 0)
-	return truncate(in.String(), maxLine)
+	return Truncate(in.String(), MaxLine)
 }
 
-func truncate(s string, n int) string {
+// Truncate shortens s to n bytes, and marks it as truncated if it was longer.
+func Truncate(s string, n int) string {
 	if len(s) <= n {
 		return s
 	}
@@ -47,27 +66,27 @@ var inspectedType = reflect.TypeFor[Inspected]()
 
 type inspector struct {
 	strings.Builder
-	vm    *VM
+	vm    VM
 	depth int
 	stack []*goja.Object // objects that are being written
 }
 
 func (in *inspector) value(v goja.Value, depth int) {
-	if in.Len() > maxLine {
+	if in.Len() > MaxLine {
 		return
 	}
 	switch v := v.(type) {
 	case nil:
 		in.WriteString("undefined")
 	case *goja.Object:
-		if ex := in.vm.rt.Try(func() { in.object(v, depth) }); ex != nil {
+		if ex := in.vm.Runtime().Try(func() { in.object(v, depth) }); ex != nil {
 			in.WriteString("[" + v.ClassName() + "]")
 		}
 	case goja.String:
 		if depth == 0 {
 			in.WriteString(v.String())
 		} else {
-			in.WriteString(quote(truncate(v.String(), maxText)))
+			in.WriteString(quote(Truncate(v.String(), maxText)))
 		}
 	case *goja.Symbol:
 		in.WriteString("Symbol(" + v.String() + ")")
@@ -97,7 +116,7 @@ func (in *inspector) object(o *goja.Object, depth int) {
 		in.function(o)
 		return
 	}
-	if data, ok := InstanceData(o).(Inspected); ok {
+	if data, ok := in.vm.InstanceData(o).(Inspected); ok {
 		in.WriteString(className(o) + " ")
 		in.value(data.Inspect(), depth)
 		return
@@ -110,10 +129,10 @@ func (in *inspector) object(o *goja.Object, depth int) {
 	}
 	switch t {
 	case jsval.PromiseType:
-		in.promise(promiseOf(o), depth)
+		in.promise(jsval.PromiseOf(o), depth)
 		return
-	case arrayBufferType:
-		fmt.Fprintf(in, "ArrayBuffer { byteLength: %d }", integer(o.Get("byteLength")))
+	case jsval.ArrayBufferType:
+		fmt.Fprintf(in, "ArrayBuffer { byteLength: %d }", jsval.Integer(o.Get("byteLength")))
 		return
 	case jsval.MapType:
 		in.collection(o, "Map", depth)
@@ -128,7 +147,7 @@ func (in *inspector) object(o *goja.Object, depth int) {
 	case "Error":
 		in.error(o, depth)
 	case "Array":
-		in.list("[", "]", depth, integer(o.Get("length")), func(i int64) {
+		in.list("[", "]", depth, jsval.Integer(o.Get("length")), func(i int64) {
 			in.value(o.Get(strconv.FormatInt(i, 10)), depth+1)
 		})
 	case "Date":
@@ -152,7 +171,7 @@ func (in *inspector) function(o *goja.Object) {
 		kind = "class"
 	}
 	if name := o.Get("name"); name != nil && name.String() != "" {
-		in.WriteString("[" + kind + ": " + truncate(name.String(), maxText) + "]")
+		in.WriteString("[" + kind + ": " + Truncate(name.String(), maxText) + "]")
 		return
 	}
 	in.WriteString("[" + kind + " (anonymous)]")
@@ -162,7 +181,7 @@ func (in *inspector) function(o *goja.Object) {
 func (in *inspector) error(o *goja.Object, depth int) {
 	stack := o.Get("stack")
 	if s, ok := stack.(goja.String); ok && depth < in.depth && s.Length() > 0 {
-		in.WriteString(strings.TrimRight(cleanStack(s.String()), "\n"))
+		in.WriteString(strings.TrimRight(in.vm.CleanStack(s.String()), "\n"))
 	} else {
 		in.WriteString("[" + o.String() + "]")
 	}
@@ -212,7 +231,7 @@ func (in *inspector) list(open, end string, depth int, n int64, item func(int64)
 		if i > 0 {
 			in.WriteString(", ")
 		}
-		if i == maxItems || in.Len() > maxLine {
+		if i == maxItems || in.Len() > MaxLine {
 			fmt.Fprintf(in, "… %d more", n-i)
 			break
 		}
@@ -225,7 +244,7 @@ func (in *inspector) list(open, end string, depth int, n int64, item func(int64)
 func className(o *goja.Object) string {
 	if ctor, _ := o.Get("constructor").(*goja.Object); ctor != nil {
 		if name := ctor.Get("name"); name != nil && name.String() != "Object" {
-			return truncate(name.String(), maxText)
+			return Truncate(name.String(), maxText)
 		}
 	}
 	return ""
@@ -243,7 +262,7 @@ func (in *inspector) properties(o *goja.Object, keys []string, depth int) {
 		if isIdentifier(keys[i]) {
 			in.WriteString(keys[i] + ": ")
 		} else {
-			in.WriteString(quote(truncate(keys[i], maxText)) + ": ")
+			in.WriteString(quote(Truncate(keys[i], maxText)) + ": ")
 		}
 		in.property(o, keys[i], depth)
 	})
@@ -252,7 +271,7 @@ func (in *inspector) properties(o *goja.Object, keys []string, depth int) {
 // property writes one property; reading it may run a getter, which may throw.
 func (in *inspector) property(o *goja.Object, key string, depth int) {
 	var v goja.Value
-	if ex := in.vm.rt.Try(func() { v = o.Get(key) }); ex != nil {
+	if ex := in.vm.Runtime().Try(func() { v = o.Get(key) }); ex != nil {
 		in.WriteString("[throws]")
 		return
 	}
@@ -272,10 +291,10 @@ func isIdentifier(s string) bool {
 }
 
 func (in *inspector) collection(o *goja.Object, class string, depth int) {
-	n := integer(o.Get("size"))
+	n := jsval.Integer(o.Get("size"))
 	in.WriteString(class + "(" + strconv.FormatInt(n, 10) + ") ")
 	var items []goja.Value
-	in.vm.rt.ForOf(o, func(v goja.Value) bool {
+	in.vm.Runtime().ForOf(o, func(v goja.Value) bool {
 		items = append(items, v)
 		return len(items) < maxItems
 	})
@@ -322,7 +341,7 @@ func (in *inspector) typedArray(o *goja.Object, depth int) {
 		in.WriteString(">")
 		return
 	}
-	n := integer(o.Get("length"))
+	n := jsval.Integer(o.Get("length"))
 	in.WriteString(name + "(" + strconv.FormatInt(n, 10) + ") ")
 	in.list("[", "]", depth, n, func(i int64) { in.value(o.Get(strconv.FormatInt(i, 10)), depth+1) })
 }

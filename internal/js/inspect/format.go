@@ -1,4 +1,4 @@
-package js
+package inspect
 
 import (
 	"errors"
@@ -11,20 +11,17 @@ import (
 )
 
 // Format formats values as console.log does. If the first is a string, its %s, %d, %i, %f, %j, %o and %O specifiers
-// consume the following values. The rest are appended: strings verbatim, other values as by Inspect. The result is
-// truncated to 16 KiB.
-func (vm *VM) Format(args []goja.Value) string { return vm.FormatUpTo(args, maxLine) }
-
-// FormatUpTo is like Format, but truncates to limit bytes.
-func (vm *VM) FormatUpTo(args []goja.Value, limit int) string {
+// consume the following values. The rest are appended: strings verbatim, other values as by [Value]. The result is
+// truncated to limit bytes.
+func Format(vm VM, args []goja.Value, limit int) string {
 	var b strings.Builder
 	if len(args) > 0 {
 		if s, ok := args[0].(goja.String); ok && len(args) == 1 {
-			return truncate(s.String(), limit)
+			return Truncate(s.String(), limit)
 		} else if ok {
-			args = vm.formatVerbs(&b, s.String(), args[1:])
+			args = formatVerbs(vm, &b, s.String(), args[1:])
 		} else {
-			b.WriteString(vm.Inspect(args[0]))
+			b.WriteString(Value(vm, args[0]))
 			args = args[1:]
 		}
 	}
@@ -36,14 +33,14 @@ func (vm *VM) FormatUpTo(args []goja.Value, limit int) string {
 		if s, ok := v.(goja.String); ok {
 			b.WriteString(s.String())
 		} else {
-			b.WriteString(vm.Inspect(v))
+			b.WriteString(Value(vm, v))
 		}
 	}
-	return truncate(b.String(), limit)
+	return Truncate(b.String(), limit)
 }
 
 // formatVerbs writes a format string, and returns the values it has not used.
-func (vm *VM) formatVerbs(b *strings.Builder, format string, args []goja.Value) []goja.Value {
+func formatVerbs(vm VM, b *strings.Builder, format string, args []goja.Value) []goja.Value {
 	for i := 0; i < len(format); i++ {
 		if format[i] != '%' || i+1 == len(format) {
 			b.WriteByte(format[i])
@@ -60,13 +57,13 @@ func (vm *VM) formatVerbs(b *strings.Builder, format string, args []goja.Value) 
 			b.WriteByte(verb)
 			continue
 		}
-		b.WriteString(vm.formatVerb(verb, args[0]))
+		b.WriteString(formatVerb(vm, verb, args[0]))
 		args = args[1:]
 	}
 	return args
 }
 
-func (vm *VM) formatVerb(verb byte, v goja.Value) string {
+func formatVerb(vm VM, verb byte, v goja.Value) string {
 	switch verb {
 	case 's':
 		obj, ok := v.(*goja.Object)
@@ -74,7 +71,7 @@ func (vm *VM) formatVerb(verb byte, v goja.Value) string {
 			return v.String()
 		}
 		var own string // the result of a custom toString method
-		if jsjson.ClassName(obj) == "Object" && vm.rt.Try(func() { own = obj.String() }) == nil &&
+		if jsjson.ClassName(obj) == "Object" && vm.Runtime().Try(func() { own = obj.String() }) == nil &&
 			!strings.HasPrefix(own, "[object ") {
 			return own
 		}
@@ -87,18 +84,18 @@ func (vm *VM) formatVerb(verb byte, v goja.Value) string {
 		}
 		switch {
 		case verb == 'f':
-			return jsval.Native(vm.builtin("parseFloat")).Call(v).String()
+			return jsval.Native(vm.Builtin("parseFloat")).Call(v).String()
 		case goja.IsBigInt(v):
 			return v.String() + "n"
 		case verb == 'i':
-			return jsval.Native(vm.builtin("parseInt")).Call(v).String()
+			return jsval.Native(vm.Builtin("parseInt")).Call(v).String()
 		}
 		return v.ToNumber().String()
 	case 'j':
 		data, err := vm.Stringify(v)
 		switch ex, failed := errors.AsType[*goja.Exception](err); {
 		case failed: // Node.js throws unless the value is circular, but logging should not fail a request
-			reason, _, _ := strings.Cut(vm.Inspect(ex.Value()), "\n")
+			reason, _, _ := strings.Cut(Value(vm, ex.Value()), "\n")
 			if strings.HasSuffix(reason, jsjson.Circular) {
 				reason = "Circular"
 			}
@@ -110,5 +107,5 @@ func (vm *VM) formatVerb(verb byte, v goja.Value) string {
 	case 'c': // browsers apply the argument as CSS; it is ignored here
 		return ""
 	}
-	return vm.Inspect(v)
+	return Value(vm, v)
 }
