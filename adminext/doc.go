@@ -6,6 +6,26 @@
 //
 // [Admin] mounts the API on Caddy's local admin endpoint. [Site] mounts it on a site, and can require a token. The
 // package does no other authentication. Each endpoint declares the permission that it requires; see [Needs]. The
-// package stores nothing. It treats all resource kinds alike, except for the original DGate's quirks (quirks.go),
-// documents (documents.go) and permissions (accessrights.go).
+// package stores nothing. It treats all resource kinds alike, except for the original DGate's quirks
+// (compat_quirks.go), documents (resource_documents.go) and permissions (access_rights.go).
+//
+// # Source files
+//
+// A file's name begins with its subject:
+//
+//   - caddy: the Caddy modules and their Caddyfile syntax
+//   - app: the interface to the running gateway
+//   - handler: routing, and what all requests and responses share
+//   - access: callers and their permissions
+//   - resource: reading and writing resources
+//   - change: batches, imports, projects and the history
+//   - candidate: rehearsals and canaries
+//   - cluster: members, backups and advice to operators
+//   - status: the health of the node, services and domains
+//   - stats: statistics, metrics, events and usage
+//   - module: running a module on demand
+//   - explain: how a request would be routed
+//   - compat: the original DGate's API, and older clients
+//   - openapi: the API's description
+//   - console: the web console
 package adminext

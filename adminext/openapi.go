@@ -84,8 +84,8 @@ func resourceSchema(*call) (*reply, error) {
 	return jsonReply(http.StatusOK, json.RawMessage(data)), err
 }
 
-// openAPI responds with the OpenAPI description of the admin API. It fails if operations.go does not describe every
-// endpoint.
+// openAPI responds with the OpenAPI description of the admin API. It fails if openapi_operations.go does not describe
+// every endpoint.
 func openAPI(c *call) (*reply, error) {
 	d := describer{schemas.NewSet("#/components/schemas/")}
 	if err := d.DefineSteps(); err != nil {

@@ -12,4 +12,25 @@
 // nothing of the admin API or Caddy: pooling nodes across config reloads is up to the caller.
 //
 // DESIGN.md in this directory explains the design.
+//
+// # Source files
+//
+// A file's name begins with its subject:
+//
+//   - node: the [Node], its configuration, status and readiness
+//   - store: an open node's resources and background work
+//   - propose: writes, with their IDs and timestamps
+//   - barrier: waiting for committed writes before a read
+//   - fsm: applying the log to the state
+//   - data: the data directory
+//   - raftnode: the running Raft instance
+//   - leadership: who leads, and how far a follower lags
+//   - membership: what every member does to find, join and leave a cluster
+//   - autopilot: what the leader does to admit, promote and remove members
+//   - rpc: calls and messages between members
+//   - diverge: detecting and repairing a log that conflicts with the leader's
+//   - recover: recovery from the loss of quorum
+//   - backup: backup and restore
+//   - locks: cluster-wide locks
+//   - logger: log output
 package raftstorage

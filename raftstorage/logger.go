@@ -54,7 +54,7 @@ var routine = []string{
 	"failed to decode incoming command", // the connection broke
 	"failed to flush response",
 	"appendEntries rejected, sending older logs", // logged by the leader for a lagging follower
-	"failed to get previous log",                 // logged by a lagging follower; see nudge.go
+	"failed to get previous log",                 // logged by a lagging follower; see raftnode_commit_notify.go
 	"previous log term mis-match",
 	"clearing log suffix",
 	"skipping application of old log",

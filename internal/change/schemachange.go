@@ -21,7 +21,7 @@ const (
 // maxRejected is how many documents the error for a rejected schema names.
 const maxRejected = 3
 
-// schemaChange replaces the schema of a stored collection. The steps are described in state/pending.go.
+// schemaChange replaces the schema of a stored collection. The steps are described in state/apply_pending_schema.go.
 type schemaChange struct {
 	db       *state.DB
 	after    *resource.Collection

@@ -12,4 +12,17 @@
 //
 // Matching requests, choosing modules, borrowing VMs, proxying and mapping errors to status codes are left to
 // internal/gateway. This package does not depend on Caddy, the store or how scripts are compiled.
+//
+// # Source files
+//
+// A file's name begins with its subject:
+//
+//   - hooks: the table of hooks, and running each of them
+//   - scope: the state of one request
+//   - ctx: the ctx object, its values and background work
+//   - request: the request and its body
+//   - response: the response that a script writes or returns
+//   - upstream: the upstream's response in responseModifier
+//   - body: decoding compressed request and response bodies
+//   - view: what the JavaScript objects share
 package hook

@@ -12,9 +12,9 @@ import (
 
 // Wrapping RegExp.prototype.exec is enough to limit all regular expression matching, because ECMA-262 requires the
 // other built-ins to call it. goja has fast paths that bypass exec, but it disables them once RegExp.prototype is
-// modified. regexdirect.go has interruptible substitutes for two of them.
+// modified. builtin_regex_direct.go has interruptible substitutes for two of them.
 
-// installMatching wraps RegExp.prototype.exec to enforce the limits in matchlimit.go.
+// installMatching wraps RegExp.prototype.exec to enforce the limits in builtin_regex_limit.go.
 func (vm *VM) installMatching() error {
 	proto := vm.regexPrototype()
 	match := vm.limitMatch(jsval.Native(proto.Get("exec")))

@@ -70,8 +70,8 @@ func TestLimits(t *testing.T) {
 }
 
 // stoppedAs reports whether an error has a kind. On a busy machine, a script shares the growth of the heap with other
-// runnable goroutines, and may be stopped under memory pressure before it provably exceeds its limit. growth_test.go
-// tests that decision.
+// runnable goroutines, and may be stopped under memory pressure before it provably exceeds its limit.
+// limits_heap_growth_test.go tests that decision.
 func stoppedAs(err *Error, kind Kind) bool {
 	return err != nil &&
 		(err.Kind == kind || kind == Heap && err.Kind == Busy && strings.Contains(err.Message, "memory pressure"))

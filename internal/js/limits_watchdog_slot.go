@@ -35,7 +35,7 @@ type slot struct {
 	working bool            // whether Go work that is exempt from the CPU limit is running
 	seen    callTiming
 
-	buffered atomic.Int64 // bytes of bodies that the call has read; see allowance.go
+	buffered atomic.Int64 // bytes of bodies that the call has read; see limits_allowance.go
 	chunks   atomic.Int64 // number of stream chunks processed in this stretch
 	fields   atomic.Int64 // number of times that the call has read a field of a record
 	streamed int          // bytes that the streams of the call have received

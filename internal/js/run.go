@@ -232,7 +232,8 @@ func (r *Run) WaitEach(before func()) (goja.Value, error) {
 }
 
 // End ends the call. It must be called once, when the result is no longer needed. It cancels the call's context and
-// drops the results of operations that finish later. Unfinished work may make the pool discard the VM; see leftover.go.
+// drops the results of operations that finish later. Unfinished work may make the pool discard the VM; see
+// run_leftover.go.
 func (r *Run) End() {
 	vm := r.vm
 	if !vm.active {

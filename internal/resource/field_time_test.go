@@ -42,7 +42,7 @@ func TestProxyStoresGoDurations(t *testing.T) {
 		t.Errorf("got %s, %v\nwant %s", s.Proxy, err, want)
 	}
 
-	source, err := os.ReadFile("proxy.go") // shapes are closures, which cannot be listed
+	source, err := os.ReadFile("service_proxy.go") // shapes are closures, which cannot be listed
 	members := regexp.MustCompile(`("\w+":)\s+span\(`).FindAllSubmatch(source, -1)
 	if len(members) == 0 {
 		t.Fatalf("no member is a duration: %v", err)

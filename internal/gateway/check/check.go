@@ -1,5 +1,3 @@
-// Package check examines a gateway's table without changing it: it checks changes before they are stored, explains how
-// a request is routed, and audits the guards of routes.
 package check
 
 import (

@@ -16,7 +16,7 @@ import (
 var mayReadText = []string{
 	"internal/resource/when/",
 	// They look up placeholders for validation and feature levels, and must not link CEL.
-	"internal/resource/level.go",
+	"internal/resource/kind_level.go",
 	"internal/resource/route.go",
 	// It recognizes the conditions that it has written itself, to replace them.
 	"internal/importer/openapi/merge.go",

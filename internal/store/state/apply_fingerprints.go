@@ -13,7 +13,7 @@ import (
 //
 // Two rules make this equivalent to validating at apply time. First, a resource is stored only if the fingerprints in
 // its command are still current. Second, a fingerprint cannot change while a resource that was validated against it
-// exists, unless the proposer has validated that resource again; see pending.go.
+// exists, unless the proposer has validated that resource again; see apply_pending_schema.go.
 
 // checkFingerprints enforces the two fingerprint rules above for one resource.
 func (p *plan) checkFingerprints(e *effect) error {

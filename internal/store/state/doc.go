@@ -15,7 +15,7 @@
 //
 // # Commands
 //
-// A log entry is one format byte and a protobuf message (see envelope.go for the fields). The proposer computes
+// A log entry is one format byte and a protobuf message (see command_envelope.go for the fields). The proposer computes
 // references, claims and fingerprints and includes them, so that two versions of the program never derive different
 // indexes from the same entry. A node does not apply an entry that it does not understand: it halts with an error
 // ([DB.Halted]) and keeps serving its current state.
@@ -25,4 +25,17 @@
 // A snapshot is the whole state, and replaces a node's own when restored. A backup holds user data. It is restored by
 // a command ([Restore]), on all nodes or none, and cluster membership data is kept. Both are fully verified before
 // anything changes.
+//
+// # Source files
+//
+// A file's name begins with its subject:
+//
+//   - db: the [DB], its file and its layout
+//   - command: commands, their encoding and their feature levels
+//   - apply: checking and applying log entries
+//   - reader: reading the state, and waiting for changes
+//   - history: who changed what
+//   - snapshot: writing, reading and restoring snapshots
+//   - backup: writing and restoring backups
+//   - errors: the error types
 package state

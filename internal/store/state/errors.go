@@ -14,7 +14,7 @@ import (
 var ErrClosed = errors.New("the state is closed")
 
 // ErrOutdated means that a resource's dependency changed after the resource was validated against it (see
-// fingerprints.go). The command's error wraps ErrOutdated, and the caller can validate again and retry.
+// apply_fingerprints.go). The command's error wraps ErrOutdated, and the caller can validate again and retry.
 var ErrOutdated = errors.New("a dependency of the resource changed after validation")
 
 // HaltError is the reason that this node stopped applying entries. Its state remains readable.
