@@ -8,15 +8,13 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/dgate-io/caddy-dgate/internal/web/http1"
 )
 
-// idleCase is a request that is sent twice, with a pause.
+// idleCase is a request that is sent twice.
 type idleCase struct {
 	method, protocol, body, keepAlive string
 	reuses                            bool
@@ -24,8 +22,7 @@ type idleCase struct {
 
 // A request that could not be resent avoids a connection that the upstream may be closing. Others keep it.
 func TestIdleCloseIsAvoided(t *testing.T) {
-	t.Parallel()
-	var cases sync.WaitGroup // they share the pause, which needs real time because the connections are real
+	http1.WithoutSafeIdle(t)
 	for _, tt := range []idleCase{
 		{method: "DELETE"},
 		{method: "DELETE", protocol: "https"},
@@ -39,11 +36,10 @@ func TestIdleCloseIsAvoided(t *testing.T) {
 		for _, delegated := range []bool{false, true} {
 			for _, send := range []bool{false, true} {
 				name := fmt.Sprintf("%v delegated=%t send=%t", tt, delegated, send)
-				cases.Go(func() { t.Run(name, func(t *testing.T) { tt.run(t, delegated, send) }) })
+				t.Run(name, func(t *testing.T) { tt.run(t, delegated, send) })
 			}
 		}
 	}
-	cases.Wait()
 }
 
 func (tt idleCase) run(t *testing.T, delegated, send bool) {
@@ -85,7 +81,6 @@ func (tt idleCase) run(t *testing.T, delegated, send bool) {
 		return res.Header.Get("Peer")
 	}
 	first := peer()
-	time.Sleep(1100 * time.Millisecond)
 	want := tt.reuses || delegated && tt.body != ""
 	if reused := peer() == first; reused != want || calls.Load() != 2 {
 		t.Errorf("reused: %t, want %t; the upstream got %d of 2 requests", reused, want, calls.Load())

@@ -1,0 +1,11 @@
+package http1
+
+import "testing"
+
+// WithoutSafeIdle makes every idle connection count as one that its upstream may be closing. t must not be parallel.
+func WithoutSafeIdle(t *testing.T) {
+	t.Helper()
+	before := safeIdle
+	safeIdle = 0
+	t.Cleanup(func() { safeIdle = before })
+}
