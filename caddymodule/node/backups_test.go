@@ -9,10 +9,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/backup"
 	"github.com/dgate-io/caddy-dgate/raftstorage"
 	"github.com/dgate-io/caddy-dgate/raftstorage/peer"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // A node that a recovery has left behind must not write the newest backups, because it misses all later changes.
 func TestNoBackupWhenLeftBehind(t *testing.T) {
+	mark.Long(t)
 	secret := peer.NewSecret()
 	open := func(dir string, join ...string) *raftstorage.Node {
 		n := raftstorage.New(raftstorage.Config{

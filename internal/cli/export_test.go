@@ -115,6 +115,7 @@ func TestExportAppliesUnchanged(t *testing.T) {
 // long.
 func TestLargeExport(t *testing.T) {
 	mark.Huge(t)
+	mark.Long(t)
 	if testing.Short() {
 		t.Skip("exports more than 64 MiB")
 	}

@@ -125,6 +125,7 @@ func TestImportOpenAPIToFiles(t *testing.T) {
 // An import that exceeds one transaction is stored in several.
 func TestImportManyOperations(t *testing.T) {
 	mark.Bulky(t)
+	mark.Long(t)
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}

@@ -80,6 +80,7 @@ func TestUnchangedResourcesAlterNothing(t *testing.T) {
 
 func TestPruneBeyondOneTransaction(t *testing.T) {
 	mark.Bulky(t)
+	mark.Long(t)
 	if testing.Short() {
 		t.Skip("applies a large set of resources")
 	}

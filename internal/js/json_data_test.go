@@ -241,7 +241,7 @@ func largeBodySize(t *testing.T) int {
 // TestAnyBodyCanBeChanged uses the default heap limit, and the CPU limit that a call gets for a body of this size.
 func TestAnyBodyCanBeChanged(t *testing.T) {
 	mark.Bulky(t)
-	size := largeBodySize(t)
+	size := largeBodySize(t) / mark.Sample(t, 10, 1)
 	lim := Limits{CPU: DefaultCPU * time.Duration(1+size/bytesPerCPU), Timeout: time.Hour}
 	for name, shape := range bodyShapes(size) {
 		t.Run(name, func(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // The panel of a route lists the changes before its first failure, also after a flood of failures.
@@ -86,6 +87,7 @@ func TestOverviewBlame(t *testing.T) {
 
 // Events are markers, a reload can be a cause, and a failing job leads to its runs.
 func TestOverviewEvents(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)
@@ -109,6 +111,7 @@ func TestOverviewEvents(t *testing.T) {
 
 // A row of the ranking works as soon as it appears, even if the charts and the history load later.
 func TestBlameWhileLoading(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)

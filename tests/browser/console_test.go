@@ -15,6 +15,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func quoted(text string) string {
@@ -51,6 +52,7 @@ func remove(t *testing.T, c *harness.Caddy, resource string) {
 const evil = `<img src=x onerror=alert(1)><style>*{display:none}</style>`
 
 func TestConsole(t *testing.T) {
+	last := mark.Sample(t, "change", "") // the sample ends after this story
 	t.Parallel()
 	c := harness.Start(t, consoleFile)
 	b := newBrowser(t)
@@ -97,6 +99,9 @@ func TestConsole(t *testing.T) {
 	} {
 		if !t.Run(story.name, func(t *testing.T) { story.test(t, c, openConsole(t, b, story.site)) }) {
 			return // the stories share a Caddy, where this one may have left a candidate or a domain
+		}
+		if story.name == last {
+			return
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 	"github.com/dgate-io/caddy-dgate/tests/openid"
 )
 
@@ -78,6 +79,7 @@ func TestConsoleNamesPersonAndLogsOut(t *testing.T) {
 }
 
 func TestConsoleRoleByClaim(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	b := newBrowser(t)
 	id := openid.New(t)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // nextBar waits until a step of the statistics begins.
@@ -115,11 +116,12 @@ var shopFaults = []func(*faultyShop) string{
 // Faults happen at random among harmless changes and requests. The cause is listed, and no change that was followed by
 // a healthy step is.
 func TestBlameByTime(t *testing.T) {
+	shopsPerFault := mark.Sample(t, 1, 2)
 	t.Parallel()
 	random := seedtest.Rand(7, 2)
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)
-	shops := make([]*faultyShop, 2*len(shopFaults))
+	shops := make([]*faultyShop, shopsPerFault*len(shopFaults))
 	for i := range shops {
 		shops[i] = &faultyShop{
 			t: t, c: c, name: fmt.Sprint("shop", i), path: "/orders/7",

@@ -8,9 +8,11 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func TestFirstSteps(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)

@@ -20,6 +20,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 const (
@@ -123,6 +124,7 @@ func (s *incidentShop) traffic(t *testing.T, orders, routineEach int) time.Time 
 // Each incident has fewer requests than the routine 429s beside it, and an unrelated change follows its cause. Orders
 // drop during the incident, as if clients were waiting, so the share of the 429s rises.
 func TestFirstSuspect(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 	"github.com/dgate-io/caddy-dgate/tests/openid"
 )
 
@@ -60,6 +61,7 @@ func TestOIDC(t *testing.T) {
 // Access tokens have expired when they come, so each request has to renew the session, with a token that works
 // once. The provider would ask who somebody is who has none.
 func TestOIDCRenewal(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	first := newBrowser(t)
 	id := openid.New(t)

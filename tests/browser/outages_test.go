@@ -10,12 +10,14 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 const listedOutages = `[...document.querySelectorAll(".outages b")].map((e) => e.textContent).sort().join()`
 
 // Routes that fail with 4xx are outages, but a scanner's requests are not. Their causes may be older changes.
 func TestOutages(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	const round, acmeKey = 20, "acme-0123456789abcdefghij"
 	b := newBrowser(t)
@@ -79,6 +81,7 @@ func TestOutages(t *testing.T) {
 
 // Neither routine failures nor a scanner hide an outage, and unrelated changes do not hide its cause.
 func TestOutagesAmongNoise(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	const guarded = 10
 	b := newBrowser(t)
@@ -132,6 +135,7 @@ func TestOutagesAmongNoise(t *testing.T) {
 }
 
 func TestOutagesNameTheirCause(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)
@@ -173,6 +177,7 @@ func TestOutagesNameTheirCause(t *testing.T) {
 }
 
 func TestFailuresOfOneNode(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	b := newBrowser(t)
 	start := func(name, region, join string) *harness.Caddy {
@@ -219,6 +224,7 @@ func TestFailuresOfOneNode(t *testing.T) {
 
 // Clients notice none of these problems, so the overview must show them.
 func TestHiddenFailures(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	b := newBrowser(t)
 	must := func(errs ...error) {

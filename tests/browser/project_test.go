@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func TestProjectIsShown(t *testing.T) {
@@ -29,6 +30,7 @@ func TestProjectIsShown(t *testing.T) {
 }
 
 func TestKubernetesOwnerIsShown(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)

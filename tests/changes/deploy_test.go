@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // commit is a change of shopFiles, and what deploy does with it.
@@ -191,12 +192,16 @@ func (c commit) play(s *shopCopy, harmless bool) {
 
 // Of a team's harmless commits, only those stop that change a response, widen access or edit rarely used code.
 func TestDeployCommits(t *testing.T) {
+	stride := mark.Sample(t, 10, 1)
 	t.Parallel()
 	g := fixture.Start(t, fixture.WithLimits("cpu 10s"))
 	// The commits mostly wait, so more of them run at once than t.Parallel would allow.
 	var running sync.WaitGroup
 	slots := make(chan struct{}, 20)
 	for i, c := range slices.Concat(harmlessCommits, harmfulCommits, otherCommits) {
+		if i%stride != 0 {
+			continue
+		}
 		running.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()

@@ -40,6 +40,7 @@ http://:{$SITE_PORT} {
 // It runs alone, because its limits on time are low.
 func TestLimits(t *testing.T) {
 	mark.Racing(t)
+	mark.Long(t)
 	c := harness.New(t, limited)
 	c.Setenv("GOGC", "100") // what a script may add to the heap begins where the next collection does
 	if err := c.Start(); err != nil {

@@ -1,8 +1,12 @@
 // Package mark tells .ci/run in which of its steps a test belongs. Call a mark at the top of the test function itself,
 // because that is where .ci/run looks for it. DGATE_SKIP skips the tests with some marks, as in DGATE_SKIP=Bulky,Huge.
+//
+// [Long] and [Sample] keep a plain "go test" quick. They have no effect on a test that -run selects, so "-run ." runs
+// every case.
 package mark
 
 import (
+	"flag"
 	"os"
 	"slices"
 	"strings"
@@ -45,6 +49,26 @@ func Faults(t *testing.T) {
 	t.Helper()
 	skipIfAsked(t, "Faults")
 }
+
+// Long marks a slow test whose subject quicker tests cover too. It is skipped unless -run selects it.
+func Long(t *testing.T) {
+	t.Helper()
+	if !selected() {
+		t.Skip("takes long: select it with -run")
+	}
+}
+
+// Sample marks a test with many cases. It returns whole if -run selects the test, and otherwise sample.
+func Sample[T any](t *testing.T, sample, whole T) T {
+	t.Helper()
+	if selected() {
+		return whole
+	}
+	t.Log("only a sample: select this test with -run for all cases") // tools/skips looks for this line
+	return sample
+}
+
+func selected() bool { return flag.Lookup("test.run").Value.String() != "" }
 
 func skipIfAsked(t *testing.T, mark string) {
 	t.Helper()

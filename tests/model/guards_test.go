@@ -15,6 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // Each of these modules acts only on a request whose X-Act names its step, so that a test can try the steps in turn.
@@ -70,6 +71,7 @@ func drawOrderedStep(t *rapid.T, id string) orderedStep {
 // step, and no upstream gets its value of another service's identity header. With or without that setting, the former
 // holds for every route that audit calls guarded.
 func TestStrictGuardsModel(t *testing.T) {
+	count := mark.Sample(t, sampleCount, caseCount)
 	upstream := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, "content", r.Header["X-User"], r.Header["X-Forwarded-Prefix"])
 	}))
@@ -84,7 +86,7 @@ func TestStrictGuardsModel(t *testing.T) {
 	}
 	put("/key/default/bob", object{"consumer": "bob", "value": key})
 	put("/service/default/owner", object{"urls": urls, "identityHeaders": object{"X-User": "sub"}})
-	seedtest.Check(t, 3*caseCount, func(t *rapid.T) {
+	seedtest.Check(t, 3*count, func(t *rapid.T) {
 		var steps []orderedStep
 		uses := [3][]object{{}, {}, {}}
 		for level := range uses {

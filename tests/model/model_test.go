@@ -13,10 +13,11 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
-// caseCount is the default number of cases of each model.
-const caseCount = 120
+// caseCount is the default number of cases of each model, and sampleCount that of its sample.
+const caseCount, sampleCount = 120, 10
 
 func TestMain(m *testing.M) {
 	_ = flag.Set("rapid.steps", "12") // the command line wins
@@ -24,6 +25,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestAccessModel(t *testing.T) {
+	count := mark.Sample(t, sampleCount, caseCount)
 	for _, kind := range stepKinds() {
 		if stepGenerators[kind] == nil {
 			t.Fatalf("stepGenerators has no model of the policy %s", kind)
@@ -42,7 +44,7 @@ func TestAccessModel(t *testing.T) {
 		}
 	}
 	t.Run("guards", func(t *testing.T) {
-		seedtest.Check(t, caseCount, func(t *rapid.T) {
+		seedtest.Check(t, count, func(t *rapid.T) {
 			c := newCase(t)
 			c.generator = c.system.generator.focus(t)
 			c.config = c.generator.config(t, cases*1000)
@@ -54,7 +56,7 @@ func TestAccessModel(t *testing.T) {
 		})
 	})
 	t.Run("caches", func(t *testing.T) {
-		seedtest.Check(t, caseCount, func(t *rapid.T) {
+		seedtest.Check(t, count, func(t *rapid.T) {
 			c := newCase(t)
 			c.generator = c.system.generator.focusOnCaches(t)
 			c.config = c.generator.cachingConfig(t, cases*1000)
@@ -81,7 +83,7 @@ func TestAccessModel(t *testing.T) {
 		"206", "304", "412", "416", "revalidation", "background revalidation", "namesakes", "invalidation",
 		"route by host", "route by condition", "rewritten path", "problem details",
 	) {
-		if seen[event] == 0 && seedtest.Default() && !t.Failed() {
+		if seen[event] == 0 && count == caseCount && seedtest.Default() && !t.Failed() {
 			t.Errorf("no test case had: %s", event)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 const defaultSites = 200
@@ -35,18 +36,19 @@ var (
 //
 // It reports the first example of each kind of violation.
 func TestUpstreamModel(t *testing.T) {
+	sites := mark.Sample(t, max(1, *siteCount/12), *siteCount)
 	upstreams := []pageServer{startNginx(t), startExpress(t), startGo(t)}
 	m := startUpstreamModel(t, upstreams)
-	for i := range *siteCount {
+	for i := range sites {
 		d := dice{seedtest.Rand(1, uint64(i))}
 		g := siteGenerator{d, []*siteCondition{roll(d, siteConditions...), roll(d, siteConditions...)}}
 		m.run(i, g, g.site(roll(d, upstreams...), *oldCaddy == ""))
 	}
-	t.Logf("%d configurations, %d requests: %s", *siteCount, m.requests, toJSON(m.seen))
+	t.Logf("%d configurations, %d requests: %s", sites, m.requests, toJSON(m.seen))
 	for _, kind := range slices.Sorted(maps.Keys(m.violations)) {
 		t.Errorf("%s (%d times)\n%s", kind, m.violations[kind].count, m.violations[kind].example)
 	}
-	if !seedtest.Default() && *siteCount < 10*defaultSites {
+	if sites < *siteCount || !seedtest.Default() && sites < 10*defaultSites {
 		return
 	}
 	for _, event := range []string{

@@ -17,13 +17,15 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // TestRehearsalModel checks that the verdict unchanged is sound: after promotion, the same traffic from the same state
 // gets the same responses, sends the same upstream requests, and leaves the same documents.
 func TestRehearsalModel(t *testing.T) {
+	count := mark.Sample(t, sampleCount, caseCount)
 	s, seen, cases := start(t, "INFO"), map[string]int{}, 0
-	seedtest.Check(t, caseCount, func(t *rapid.T) {
+	seedtest.Check(t, count, func(t *rapid.T) {
 		cases++
 		c := &testCase{system: s, subdomain: fmt.Sprint("case", cases), seen: seen}
 		c.generator = s.generator.focus(t)
@@ -66,7 +68,7 @@ func TestRehearsalModel(t *testing.T) {
 	for _, event := range []string{
 		candidate.Changed, candidate.Inconclusive, candidate.Unchanged, "unchanged with writes",
 	} {
-		if seen[event] == 0 && seedtest.Default() && !t.Failed() {
+		if seen[event] == 0 && count == caseCount && seedtest.Default() && !t.Failed() {
 			t.Errorf("no test case had: %s", event)
 		}
 	}

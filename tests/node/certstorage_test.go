@@ -88,6 +88,7 @@ func handshake(t *testing.T, c *harness.Caddy, name string, root *x509.Certifica
 
 // TestCertificateStorage has a Caddy keep its certificates and its authority in the store.
 func TestCertificateStorage(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	for name, block := range map[string]string{"without a dgate block": "", "with a dgate block": "\tdgate\n"} {
 		t.Run(name, func(t *testing.T) {

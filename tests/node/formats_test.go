@@ -17,6 +17,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 var writeFormat = flag.String(
@@ -91,6 +92,7 @@ func (s *stored) answers() map[string]any {
 // TestFormats opens the data directories and backups that releases have written. To add those of a new
 // release, see "Releases" in CONTRIBUTING.md.
 func TestFormats(t *testing.T) {
+	sources := mark.Sample(t, []string{"data directory"}, []string{"data directory", "snapshot and log", "backup"})
 	t.Parallel()
 	if *writeFormat != "" {
 		writeFormats(t, filepath.Join("../testdata/formats", *writeFormat))
@@ -101,7 +103,7 @@ func TestFormats(t *testing.T) {
 	}
 	for _, file := range answers {
 		dir := absolute(t, filepath.Dir(file))
-		for _, source := range []string{"data directory", "snapshot and log", "backup"} {
+		for _, source := range sources {
 			t.Run(filepath.Base(dir)+"/"+source, func(t *testing.T) {
 				t.Parallel()
 				testFormat(t, dir, source)

@@ -18,6 +18,7 @@ import (
 // a WebSocket, each with and without modules, all begun before it and ended after it.
 func TestInFlight(t *testing.T) {
 	mark.Racing(t)
+	mark.Long(t)
 	t.Parallel()
 	fixture.InBothForms(t, testInFlight)
 }

@@ -20,6 +20,7 @@ import (
 
 // A service is charged with its own responses, and with nothing that happens before or after them.
 func TestStatsBlameTheRightParty(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	fixture.InBothForms(t, testStatsBlameTheRightParty)
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/storage"
 	"github.com/dgate-io/caddy-dgate/internal/js/npm"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 var update = flag.Bool("update", false, "rewrite the page of packages")
@@ -47,9 +48,16 @@ var limits = js.Limits{CPU: 10 * time.Second, Timeout: 5 * time.Minute}
 // TestPackages runs the modules in cases, each of which is named after the package that it imports. The
 // function test of it returns a pair: what came out, and what must. process.env.MOCKS is the URL of the [mocks].
 func TestPackages(t *testing.T) {
+	stride := mark.Sample(t, 8, 1)
+	if *update {
+		stride = 1
+	}
 	engine := newEngine(t)
-	table, works := strings.Builder{}, 0
+	table, works, listed := strings.Builder{}, 0, 0
 	for name, version := range versions(t) {
+		if listed++; listed%stride != 0 {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			got, err := run(t, engine, filepath.Join("cases", name+".ts"))
 			result := "yes"
@@ -73,6 +81,14 @@ func TestPackages(t *testing.T) {
 		}
 	}
 	old, err := os.ReadFile(page)
+	if stride > 1 {
+		for row := range strings.Lines(table.String()) {
+			if !strings.Contains(string(old), row) {
+				t.Errorf("%s lacks the row %q: %v", page, row, err)
+			}
+		}
+		return
+	}
 	if diff := gocmp.Diff(string(old), text); err != nil || diff != "" {
 		t.Errorf("%s is stale: run go test ./tests/packages -update, %v (-have +want):\n%s", page, err, diff)
 	}

@@ -11,15 +11,17 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/js/npm"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // TestVerifiers gives the same good and bad input to packages in Node.js and in a module. Each file exports checks,
 // which takes the keys, tokens and signatures that Node.js has made, and returns functions by name. Those whose name
 // ends in "good" must accept, all others must reject, and both runtimes must return the same.
 func TestVerifiers(t *testing.T) {
+	names := mark.Sample(t, []string{"tokens"}, []string{"crypto", "tokens", "webhooks", "schemas"})
 	engine := newEngine(t)
 	input := inNode(t, `import { input } from "./verifiers/input.mjs"; console.log(JSON.stringify(input))`)
-	for _, name := range []string{"crypto", "tokens", "webhooks", "schemas"} {
+	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
 			code := fmt.Sprintf(`import { checks } from "./verifiers/%s.mjs";
 				export async function test() {

@@ -25,6 +25,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
 	"github.com/dgate-io/caddy-dgate/tests/harness/ports"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // realServers are Node.js, nginx in front of it, and grpc-go as upstreams, and nginx as a proxy for all three.
@@ -140,6 +141,7 @@ func (s *realServers) abandon(addr, path, framing, part string) string {
 
 // Bodies arrive whole or visibly broken, on every path, as they do with nginx as the proxy.
 func TestBodiesAreLikeNginx(t *testing.T) {
+	sizes := mark.Sample(t, []int{8 << 10}, []int{100, 8 << 10, 300 << 10, 3 << 20})
 	t.Parallel()
 	s := startRealServers(t)
 	g := fixture.Start(
@@ -169,7 +171,7 @@ func TestBodiesAreLikeNginx(t *testing.T) {
 								)
 							}
 						}
-						for _, size := range []int{100, 8 << 10, 300 << 10, 3 << 20} {
+						for _, size := range sizes {
 							data := randomBytes(size)
 							want := fixture.Post(
 								t.Context(),

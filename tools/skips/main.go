@@ -1,5 +1,5 @@
 // Command skips fails if a test of the repository has passed in none of the given logs of "go test -json", unless a
-// list allows that. It finds tests that were skipped, and tests that no command selected.
+// list allows that. It finds tests that were skipped, that ran only a sample, or that no command selected.
 //
 //	skips [-root dir] [-without root,limits] list log...
 //
@@ -56,8 +56,8 @@ type test struct{ dir, name string }
 
 // result is what the logs say about a test.
 type result struct {
-	passed, skipped bool
-	message         string // its last line of output
+	passed, skipped, sampled bool
+	message                  string // its last line of output
 }
 
 // check returns an error for each test that has not passed and that the list does not excuse, and for each entry of the
@@ -86,6 +86,8 @@ func check(repo fs.FS, list string, without []string, log []byte) error {
 		}
 		switch {
 		case r.passed || excused:
+		case r.sampled:
+			problems = append(problems, fmt.Sprintf("%s %s has passed only as a sample", t.dir, t.name))
 		case r.skipped:
 			problems = append(problems, fmt.Sprintf("%s %s was skipped: %s", t.dir, t.name, r.message))
 		default:
@@ -173,7 +175,11 @@ func findTests(repo fs.FS, dir, importPath string, results map[test]result, dirs
 // framing matches the lines that package testing prints around the output of a test.
 var framing = regexp.MustCompile(`^\s*(===|---) `)
 
+// sampleNotice is what Sample of tests/mark logs when it leaves cases out.
+const sampleNotice = "only a sample: select this test with -run for all cases"
+
 func readLog(log []byte, dirs map[string]string, results map[test]result) error {
+	sampling := map[test]bool{} // the top-level tests whose current run is a sample
 	for dec := json.NewDecoder(bytes.NewReader(log)); dec.More(); {
 		var event struct{ Action, Package, Test, Output string }
 		if err := dec.Decode(&event); err != nil {
@@ -184,7 +190,18 @@ func readLog(log []byte, dirs map[string]string, results map[test]result) error 
 		}
 		t := test{dirs[event.Package], event.Test}
 		r := results[t]
-		r.passed = r.passed || event.Action == "pass"
+		name, _, _ := strings.Cut(t.name, "/")
+		top := test{t.dir, name}
+		switch {
+		case event.Action == "run":
+			delete(sampling, t)
+		case strings.Contains(event.Output, sampleNotice):
+			sampling[top] = true
+		case event.Action == "pass" && sampling[top]:
+			r.sampled = true
+		case event.Action == "pass":
+			r.passed = true
+		}
 		r.skipped = r.skipped || event.Action == "skip"
 		if event.Output != "" && !framing.MatchString(event.Output) {
 			r.message = strings.TrimSpace(event.Output)

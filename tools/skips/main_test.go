@@ -2,10 +2,19 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"testing/fstest"
 )
+
+// The marks are in another module, so the two cannot share a constant.
+func TestSampleNoticeIsThatOfTheMark(t *testing.T) {
+	source, err := os.ReadFile("../../tests/mark/mark.go")
+	if err != nil || !strings.Contains(string(source), sampleNotice) {
+		t.Errorf("tests/mark does not log %q: %v", sampleNotice, err)
+	}
+}
 
 func TestCheck(t *testing.T) {
 	repo := fstest.MapFS{
@@ -23,6 +32,8 @@ func TestCheck(t *testing.T) {
 			{"Action":%[1]q,"Package":"example.com/m/a","Test":%[2]q}`, action, name)
 	}
 	pass, skip := event("pass", "TestA"), event("skip", "TestA")
+	const begin = `{"Action":"run","Package":"example.com/m/a","Test":"TestA"}`
+	sample := begin + `{"Action":"output","Package":"example.com/m/a","Test":"TestA","Output":"` + sampleNotice + `"}`
 	for name, tt := range map[string]struct{ list, without, log, want string }{
 		"passed":                  {log: pass},
 		"passed in another step":  {log: skip + pass + skip},
@@ -39,6 +50,12 @@ func TestCheck(t *testing.T) {
 		"another directory": {list: "never b TestA why", log: pass, want: "line 1 of the list matches no test"},
 		"no reason": {
 			list: "never a TestA", want: "line 1 of the list: want a condition, a directory, tests and a reason",
+		},
+		"only a sample":      {log: sample + pass, want: "a TestA has passed only as a sample"},
+		"sample, then whole": {log: sample + pass + begin + pass},
+		"whole, then sample": {log: begin + pass + sample + pass},
+		"subtest only in a sample": {
+			log: pass + sample + event("pass", "TestA/x") + pass, want: "a TestA/x has passed only as a sample",
 		},
 		"truncated log": {log: pass + "{", want: "reading the logs: unexpected EOF"},
 	} {

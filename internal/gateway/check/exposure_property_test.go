@@ -18,6 +18,7 @@ import (
 // after each. There must be a warning if, and only if, one of the requests loses a guard.
 func TestExposureAgainstBruteForce(t *testing.T) {
 	mark.Bulky(t)
+	steps := mark.Sample(t, 300, 2000)
 	rnd := seedtest.Rand(1, 2)
 	pick := func(from ...string) string { return from[rnd.IntN(len(from))] }
 	guards := func() string { return pick("", "", "login", "address") }
@@ -35,7 +36,7 @@ func TestExposureAgainstBruteForce(t *testing.T) {
 		segment := func(name string) string {
 			return pick("a", "b", "1", "{"+name+"}", "{"+name+":[0-9]+}", "{"+name+"}.c")
 		}
-		compareWithBruteForce(t, "service t", []string{"x"}, []string{
+		compareWithBruteForce(t, steps, "service t", []string{"x"}, []string{
 			"GET", "HEAD", "POST", "PURGE", "OTHER",
 		}, paths, func() string {
 			name := pick("a", "b", "c", "d", "e", "f")
@@ -50,7 +51,7 @@ func TestExposureAgainstBruteForce(t *testing.T) {
 	t.Run("hosts and conditions of routes", func(t *testing.T) {
 		hosts := []string{"a.io", "b.io", "x.io", "a.b.io", "x.b.io", "x"}
 		compareWithBruteForce(
-			t, "namespace n", hosts, []string{"GET", "HEAD", "POST", "OTHER"},
+			t, steps, "namespace n", hosts, []string{"GET", "HEAD", "POST", "OTHER"},
 			[]string{"/", "/a", "/b", "/a/x", "/x", "/x/x"}, func() string {
 				name := pick("", "", "n/") + pick("a", "b", "c", "d", "e")
 				route := fmt.Sprintf(
@@ -71,7 +72,7 @@ func TestExposureAgainstBruteForce(t *testing.T) {
 			hosts = append(hosts, prefix+"io", prefix+"b.io", prefix+"x")
 		}
 		const setup = "namespace m; namespace n; route r * /* login; route m/r * /* login address; route n/r * /*"
-		compareWithBruteForce(t, setup, hosts, []string{"GET"}, []string{"/"}, func() string {
+		compareWithBruteForce(t, steps, setup, hosts, []string{"GET"}, []string{"/"}, func() string {
 			name := pick("", "m/", "n/") + pick("d", "e")
 			return pick(
 				"-domain "+name, "domain "+name+" "+pick("a.io", "b.io", "*.io", "*.b.io", "a.*", "*", `/^[0-9]\./`),
@@ -81,7 +82,8 @@ func TestExposureAgainstBruteForce(t *testing.T) {
 }
 
 func compareWithBruteForce(
-	t *testing.T, setup string, hosts, methods, paths []string, random func() string, conditions ...[2]string,
+	t *testing.T, steps int, setup string, hosts, methods, paths []string, random func() string,
+	conditions ...[2]string,
 ) {
 	g, w := following(t, 0)
 	gatewaytest.Apply(t, w, gatewaytest.ParseChanges(setup)...)
@@ -111,10 +113,6 @@ func compareWithBruteForce(
 	}
 	var history []string
 	warned := 0
-	steps := 2000
-	if testing.Short() {
-		steps = 300
-	}
 	for i := range steps {
 		before, text := g.Table(), random()
 		if other := random(); i%2 == 0 && strings.Fields(other)[1] != strings.Fields(text)[1] {

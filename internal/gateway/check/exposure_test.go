@@ -325,6 +325,7 @@ func TestExposureListsKnownGuardsFirst(t *testing.T) {
 // The budget is linear, so a change that stays within it took linear time.
 func TestExposureOfManyRoutes(t *testing.T) {
 	mark.Bulky(t)
+	mark.Long(t)
 	count := 5000
 	if testing.Short() {
 		count = 500

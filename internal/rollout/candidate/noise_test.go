@@ -52,6 +52,7 @@ func (n noisyRollout) play(random *rand.Rand, rate float64) (state, reason strin
 // TestUnattendedRollouts produces the figures in docs/reference/canary-statistics.md.
 func TestUnattendedRollouts(t *testing.T) {
 	mark.Bulky(t)
+	rates := mark.Sample(t, []int{1}, []int{1, 10, 100})
 	t.Parallel()
 	usual := mix{failing: 0.003, missing: 0.02}
 	for i, tt := range []struct {
@@ -67,7 +68,7 @@ func TestUnattendedRollouts(t *testing.T) {
 		{"a route with one failure", noisyRollout{noise: usual, brokenOnce: true}, Aborted},
 		{"a new slow tail", noisyRollout{noise: usual, added: mix{slow: 0.15}}, Aborted},
 	} {
-		for _, rate := range []int{1, 10, 100} {
+		for _, rate := range rates {
 			// Quiet rollouts are both the cheapest to simulate and the hardest to judge.
 			runs := *rollouts / int(math.Sqrt(float64(rate)))
 			if tt.rollout.brokenOnce { // chance plays no part, and every step is extended

@@ -132,10 +132,14 @@ func (s scenario) simulate(random *rand.Rand, background, added float64) (state 
 // TestRolloutsAtScale produces the figures in docs/reference/canary-statistics.md.
 func TestRolloutsAtScale(t *testing.T) {
 	mark.Bulky(t)
+	highestRate := mark.Sample(t, 10.0, math.Inf(1))
 	var all, allAborted, allMissed int
 	for i, s := range []scenario{
 		{rate: 1, step: 385}, {rate: 10, step: 60}, {rate: 100, step: 60}, {rate: 1000, step: 60},
 	} {
+		if float64(s.rate) > highestRate {
+			break
+		}
 		for k, row := range []struct {
 			pattern    string
 			background float64
