@@ -15,6 +15,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/resourcetest"
 	"github.com/dgate-io/caddy-dgate/internal/store/keyring"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // failing refuses to start, as an app, and to load a configuration, which Caddy asks it for when all
@@ -41,6 +42,7 @@ func (failing) LoadConfig(caddy.Context) ([]byte, error) { return nil, errFailin
 // After a reload that fails, wherever that is, what the node does by itself goes on for the configuration
 // before: changes are announced, and certificates that end; and secrets stay readable with its keys.
 func TestFailedReloads(t *testing.T) {
+	mark.Long(t)
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	t.Setenv("XDG_DATA_HOME", t.TempDir())
 	t.Cleanup(func() {

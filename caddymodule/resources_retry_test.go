@@ -13,10 +13,12 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // Resource files that the store cannot take yet do not fail the start: they are stored when it can.
 func TestResourcesWaitForTheStore(t *testing.T) {
+	mark.Long(t)
 	n := node.New(node.Key{Memory: true})
 	t.Cleanup(func() {
 		if err := n.Destruct(); err != nil {

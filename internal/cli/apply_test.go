@@ -437,6 +437,7 @@ routes:
 // More resources than a server takes at once are exported, compared and applied in parts.
 func TestParts(t *testing.T) {
 	mark.Bulky(t)
+	mark.Long(t)
 	if testing.Short() {
 		t.Skip("applies a large set of resources")
 	}

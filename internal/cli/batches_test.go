@@ -15,6 +15,7 @@ import (
 // An apply in several batches prints the index of each batch that changed something.
 func TestApplyPrintsIndexOfEachBatch(t *testing.T) {
 	mark.Bulky(t)
+	mark.Long(t)
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}

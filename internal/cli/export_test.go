@@ -149,6 +149,7 @@ func intercepted(t *testing.T, before func(app *admintest.App, w http.ResponseWr
 
 func TestFailedExportWritesNothing(t *testing.T) {
 	mark.Bulky(t)
+	mark.Long(t)
 	var failing atomic.Bool
 	sh := intercepted(t, func(_ *admintest.App, w http.ResponseWriter, r *http.Request) bool {
 		fail := failing.Load() && strings.HasSuffix(r.URL.Path, "/key")

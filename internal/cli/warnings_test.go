@@ -90,6 +90,7 @@ func (combinationApp) Check(_ context.Context, _ *state.DB, changes []change.Cha
 
 func TestWarningsAcrossParts(t *testing.T) {
 	mark.Bulky(t)
+	mark.Long(t)
 	if testing.Short() {
 		t.Skip("it plans 10,000 resources")
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js"
 	"github.com/dgate-io/caddy-dgate/internal/js/host"
 	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // A response may take any time while the script keeps sending it. One that stalls is cut at the timeout.
@@ -62,6 +63,7 @@ func TestStreamsRestartTheTimeout(t *testing.T) {
 
 // The CPU limit applies to each chunk of a stream, not to their sum.
 func TestStreamsRestartTheCPULimit(t *testing.T) {
+	mark.Long(t)
 	if testing.Short() {
 		t.Skip("computes for seconds")
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // visitor is a person at the overview. Unlike [page.press], their clicks are counted, and hit only what is on top.
@@ -115,6 +116,7 @@ func stageIncidents(t *testing.T, c *harness.Caddy) (dead string) {
 
 // Each console is opened after the incidents and after a restart, so it has seen none of their requests.
 func TestOverviewIncidents(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	b := newBrowser(t)
 	c := harness.Start(t, consoleFile)

@@ -190,6 +190,7 @@ func wantBody(g *fixture.Gateway, what, path string, want any) {
 // A module that a change does not include sees the same storage during a canary, after its promotion or abort, and
 // after an undo. So does one that declares its value as shared.
 func TestRolloutLeavesOtherStorage(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	for name, change := range map[string]fixture.Operation{
 		"service":  {Kind: "service", Put: fields{"name": "x", "urls": []string{"http://up.test"}}},

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 const kongSecret = "0123456789-0123456789-0123456789-"
@@ -408,6 +409,7 @@ func TestImportKongKeepsOwnRoute(t *testing.T) {
 
 // A credential that is removed from the file must not stay valid in the steps that have moved to other routes.
 func TestImportKongRevokesLogins(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	up := harness.NewUpstream(t, "up", harness.HTTP)
 	const ada = `{username: ada, basicauth_credentials: [{username: ada, password: b}], jwt_secrets: [{key: ada, secret: ` + kongSecret + `}]}`

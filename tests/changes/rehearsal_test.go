@@ -9,6 +9,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 const priceModule = `const LEVELS: any = { c1: { name: "gold" }, c42: null };
@@ -188,6 +189,7 @@ func TestRehearsal(t *testing.T) {
 
 // TestRehearsalOfScripts: what a module does beside deciding is not done, and said if it matters.
 func TestRehearsalOfScripts(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	fixture.InBothForms(t, testRehearsalOfScripts)
 }

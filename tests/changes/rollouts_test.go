@@ -85,6 +85,7 @@ func TestRehearsalOfUntestedChanges(t *testing.T) {
 }
 
 func TestRehearsalShowsBodies(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	fixture.InBothForms(t, testRehearsalShowsBodies)
 }

@@ -13,9 +13,11 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/resource/resourcetest"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func TestByPortBehindProxyProtocol(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	const (
 		servers = "servers {\nprotocols %s\nlistener_wrappers {\nproxy_protocol {\nallow 127.0.0.1/32\n}\n%s\ntls\n}\n}\n"

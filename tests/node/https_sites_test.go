@@ -154,6 +154,7 @@ func TestHTTPSStrangers(t *testing.T) {
 // A certificate of its own takes the place of an issued one that Caddy has in memory, on whatever site a
 // handler of DGate is.
 func TestHTTPSOwnAfterIssued(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	for name, handler := range map[string]string{
 		"dgate":         "dgate",

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/resource/resourcetest"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 // Domains decide which names are served with which certificate, from the moment that they are stored.
@@ -241,6 +242,7 @@ func TestHTTPSExpiring(t *testing.T) {
 
 // Without a permission module, and with options that are none, the TLS modules do not load.
 func TestHTTPSRefusals(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	tests := map[string]struct{ old, new, want string }{
 		"no permission": {

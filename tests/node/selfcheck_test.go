@@ -160,6 +160,7 @@ func TestQuotaIsSavedAtSignal(t *testing.T) {
 }
 
 func TestRestoreWaitsForRoutes(t *testing.T) {
+	mark.Long(t)
 	t.Parallel()
 	g := fixture.Start(t, probedCaddyfile("", ""))
 	routes := make([]string, 1000) // enough that compiling them outlasts the response
@@ -180,6 +181,7 @@ func TestRestoreWaitsForRoutes(t *testing.T) {
 // Nodes get new keys one at a time. After each step, every node that takes traffic can read the secrets.
 func TestKeysChangeNodeByNode(t *testing.T) {
 	mark.Racing(t)
+	mark.Long(t)
 	t.Parallel()
 	first := fixture.Start(t, probedCaddyfile("", probedCluster("")))
 	first.Put("secret", "s", fields{"data": "a value"})

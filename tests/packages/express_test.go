@@ -21,6 +21,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/tests/harness"
+	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }
@@ -51,6 +52,7 @@ var guardedPaths = []string{
 // TestExpress puts the gateway in front of testdata/shop.js. With strictPaths, no spelling of a path reaches the
 // guarded part without credentials, whether a route or a condition selects that part.
 func TestExpress(t *testing.T) {
+	only := mark.Sample(t, "routes", "")
 	app := startExpress(t)
 	var spellings []string // that Express serves from its guarded part
 	generated := generateSpellings(seedtest.Rand(1, 2))
@@ -87,6 +89,9 @@ func TestExpress(t *testing.T) {
 			`path_regexp('^/admin/') || path_regexp('^/(account/apiKeys$|reports/.*[.]pdf$|files/private/)')`,
 		),
 	} {
+		if only != "" && name != only {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			c := harness.Start(t, caddyfile)
 			put := func(path, body string) {
