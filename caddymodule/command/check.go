@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
@@ -78,7 +79,7 @@ only warnings. Warnings of rules that are newer than 0.4.0 count only with
 		settingsFlag, "",
 		"`fields` of the namespace of -n, if no file lists it: 'denyByDefault: true', or the output of namespace get",
 	)
-	cli.FindingFlags(
+	session.FindingFlags(
 		cmd, &options, "with --strict=all, exit with 2 on any warning; otherwise, only on the rules of 0.4.0",
 	)
 	cmd.Flags().Bool("follow", false, "")

@@ -10,16 +10,11 @@ import (
 	"syscall"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
-
-// bearer tells the kinds that are known by a text whose hash is stored: keys and tokens.
-func bearer(k *resource.Kind) bool {
-	_, hash := k.FieldByName("hash")
-	_, value := k.FieldByName("value")
-	return hash && value
-}
 
 // keyToMake are the fields of a key or a token that is created: it gets a name if none is given.
 func keyToMake(k *resource.Kind) (allowed, required []string) {
@@ -29,36 +24,36 @@ func keyToMake(k *resource.Kind) (allowed, required []string) {
 
 // needsValue reports whether the input is a key or a token whose value must be generated.
 func (in *input) needsValue() bool {
-	return bearer(in.kind) && in.word("hash") == "" && in.word("value") == ""
+	return display.IsBearer(in.kind) && in.word("hash") == "" && in.word("value") == ""
 }
 
 // warnAboutScope warns if -n appears to limit a new token. It cannot begin to do so, because scripts that pass -n to
 // every command rely on the tokens that they get.
-func (s *session) warnAboutScope(in *input) {
-	selectsOne := s.flags.namespace != "" && s.flags.namespace != everywhere
+func (s *commands) warnAboutScope(in *input) {
+	selectsOne := s.Flags.Namespace != "" && s.Flags.Namespace != session.AllNamespaces
 	if in.kind.Name != "token" || !selectsOne || in.values["namespaces"] != nil {
 		return
 	}
-	fix := "namespaces=" + oneLine(s.flags.namespace)
+	fix := "namespaces=" + display.Line(s.Flags.Namespace)
 	if in.word("role") == resource.RoleAdmin { // which cannot be limited
 		fix = "role=write " + fix
 	}
-	s.warn(lint.UnscopedToken.New("this token is for all namespaces, because -n does not limit it: write %s", fix))
+	s.Warn(lint.UnscopedToken.New("this token is for all namespaces, because -n does not limit it: write %s", fix))
 }
 
 // runCreateKey creates a key or a token and prints it. The server gets its hash, so that only whoever runs the
 // command ever sees the text.
-func runCreateKey(ctx context.Context, s *session, client *adminclient.Client, in *input) error {
+func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
 	if in.word("name") == "" {
-		in.values["name"] = quote(strings.ToLower(rand.Text()[:12]))
+		in.values["name"] = display.Quote(strings.ToLower(rand.Text()[:12]))
 	}
 	if err := in.kind.CheckKey(in.key()); err != nil {
 		return fmt.Errorf("input error: %w", err)
 	}
 	if resource.Unexpanded(in.word("value")) {
-		s.warn(lint.GuessableCredential.At(in.key(), "value", "value %s", resource.UnexpandedProblem))
+		s.Warn(lint.GuessableCredential.At(in.key(), "value", "value %s", resource.UnexpandedProblem))
 	}
-	if err := s.checkStrict(); err != nil {
+	if err := s.CheckStrict(); err != nil {
 		return err
 	}
 	if !in.needsValue() {
@@ -78,14 +73,14 @@ func runCreateKey(ctx context.Context, s *session, client *adminclient.Client, i
 	broken := make(chan os.Signal, 1)
 	signal.Notify(broken, syscall.SIGPIPE) // so that a closed pipe is a write error
 	defer signal.Stop(broken)
-	s.warn(written.Warnings...)
-	fmt.Fprintln(s.stderr, "keep the value: it is not stored, and cannot be shown again")
+	s.Warn(written.Warnings...)
+	fmt.Fprintln(s.Stderr, "keep the value: it is not stored, and cannot be shown again")
 	delete(in.values, "hash")
-	in.values["value"] = quote(text)
-	if s.flags.output == formatValue {
-		_, err = fmt.Fprintln(s.stdout, text)
+	in.values["value"] = display.Quote(text)
+	if s.Flags.Output == session.FormatValue {
+		_, err = fmt.Fprintln(s.Stdout, text)
 	} else {
-		err = s.print(in.kind, in.render(map[string]string{"namespace": string(quote(in.key().Namespace))}))
+		err = s.Print(in.kind, in.render(map[string]string{"namespace": string(display.Quote(in.key().Namespace))}))
 	}
 	if err == nil {
 		return nil
@@ -106,6 +101,6 @@ func (in *input) hashValue(text string) error {
 		return fmt.Errorf("input error: %w", err)
 	}
 	delete(in.values, "value")
-	in.values["hash"] = quote(hash)
+	in.values["hash"] = display.Quote(hash)
 	return nil
 }

@@ -1,11 +1,8 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"strings"
-
-	"github.com/spf13/cobra"
 )
 
 // operator says how a value is written.
@@ -49,14 +46,4 @@ func parseArgs(args []string) (pairs []pair, positional []string, err error) {
 		pairs = append(pairs, p)
 	}
 	return pairs, positional, nil
-}
-
-// argCount accepts from least to most positional arguments, and fails with usage otherwise.
-func argCount(least, most int, usage string) cobra.PositionalArgs {
-	return func(_ *cobra.Command, args []string) error {
-		if len(args) < least || len(args) > most {
-			return errors.New(usage)
-		}
-		return nil
-	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -77,21 +78,20 @@ const completionTimeout = 5 * time.Second
 var shellSafe = regexp.MustCompile(`^\w[\w.@/-]*$`)
 
 // lookup decodes a response for a completion. It never prompts or prints; on an error, there is nothing to offer.
-func (s *session) lookup(cmd *cobra.Command, call adminclient.Call, into any) {
-	quiet := &session{
-		program: s.program, flags: s.flags, stdin: strings.NewReader(""), stdout: io.Discard, stderr: io.Discard,
-	}
-	quiet.flags.output = formatJSON
+func (s *commands) lookup(cmd *cobra.Command, call adminclient.Call, into any) {
+	quiet := *s.Session
+	quiet.Stdin, quiet.Stdout, quiet.Stderr, quiet.Terminal = strings.NewReader(""), io.Discard, io.Discard, false
+	quiet.Flags.Output = session.FormatJSON
 	ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 	defer cancel()
-	_ = quiet.connected(cmd, func(client *adminclient.Client) error {
+	_ = quiet.Connected(cmd, func(client *adminclient.Client) error {
 		data, err := client.Data(ctx, call)
 		return cmp.Or(err, json.Unmarshal(data, into))
 	})
 }
 
 // storedNames returns the names of a kind that begin with prefix, in the scope that -n and args select.
-func (s *session) storedNames(
+func (s *commands) storedNames(
 	cmd *cobra.Command, kind string, args []string, prefix string,
 ) (found []cobra.Completion) {
 	given := map[string]string{}
@@ -99,7 +99,7 @@ func (s *session) storedNames(
 	for _, p := range pairs {
 		given[p.key] = p.value
 	}
-	namespace := cmp.Or(given["namespace"], s.flags.namespace, resource.DefaultNamespace)
+	namespace := cmp.Or(given["namespace"], s.Flags.Namespace, resource.DefaultNamespace)
 	call := adminclient.Get(nil, "api", "v1", kind)
 	switch resource.MustKind(kind).Scope {
 	case resource.InNamespace:
@@ -118,14 +118,14 @@ func (s *session) storedNames(
 }
 
 // completeNames completes the name of a resource.
-func (s *session) completeNames(kind string) cobra.CompletionFunc {
+func (s *commands) completeNames(kind string) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, word string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		return s.storedNames(cmd, kind, args, word), cobra.ShellCompDirectiveNoFileComp
 	}
 }
 
 // completeArgs completes the arguments of a verb: its resource, field names, and the resources that fields refer to.
-func (s *session) completeArgs(kind *resource.Kind, allowed []string) cobra.CompletionFunc {
+func (s *commands) completeArgs(kind *resource.Kind, allowed []string) cobra.CompletionFunc {
 	nameField := kind.KeyFields()[len(kind.KeyFields())-1]
 	isName := func(arg string) bool { return !strings.Contains(arg, "=") || strings.HasPrefix(arg, nameField+"=") }
 	return func(cmd *cobra.Command, args []string, word string) ([]cobra.Completion, cobra.ShellCompDirective) {
@@ -152,7 +152,7 @@ func (s *session) completeArgs(kind *resource.Kind, allowed []string) cobra.Comp
 }
 
 // completeKindAndName completes a kind, and then the name of one of its resources.
-func (s *session) completeKindAndName(
+func (s *commands) completeKindAndName(
 	cmd *cobra.Command, args []string, word string,
 ) ([]cobra.Completion, cobra.ShellCompDirective) {
 	if len(args) == 0 {
@@ -165,10 +165,10 @@ func (s *session) completeKindAndName(
 }
 
 // completeIndexes completes the indexes of recent transactions. A kind and a name in args restrict them.
-func (s *session) completeIndexes(
+func (s *commands) completeIndexes(
 	cmd *cobra.Command, args []string, _ string,
 ) (indexes []cobra.Completion, _ cobra.ShellCompDirective) {
-	query := url.Values{"limit": {"20"}, "namespace": {strings.TrimPrefix(s.flags.namespace, everywhere)}}
+	query := url.Values{"limit": {"20"}, "namespace": {strings.TrimPrefix(s.Flags.Namespace, session.AllNamespaces)}}
 	var all []resource.Transaction
 	if filterHistory(query, args) == nil {
 		s.lookup(cmd, adminclient.Get(query, "history"), &all)
@@ -182,7 +182,7 @@ func (s *session) completeIndexes(
 }
 
 // completeFlags registers completions for the flags of cmd and its subcommands that name a resource.
-func (s *session) completeFlags(cmd *cobra.Command) {
+func (s *commands) completeFlags(cmd *cobra.Command) {
 	for _, kind := range []string{"route", "service", "consumer"} {
 		if cmd.Flags().Lookup(kind) != nil {
 			_ = cmd.RegisterFlagCompletionFunc(kind, s.completeNames(kind))

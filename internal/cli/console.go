@@ -15,19 +15,20 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 )
 
 // consoleCommand serves the console of the server on this machine.
-func (s *session) consoleCommand() *cobra.Command {
+func (s *commands) consoleCommand() *cobra.Command {
 	listen := "localhost:0"
 	cmd := &cobra.Command{
-		Use: "console", Short: "Open the web console in your browser", GroupID: groupNode,
+		Use: "console", Short: "Open the web console in your browser", GroupID: session.GroupNode,
 		Long: `Serve the web console at a local URL until Ctrl+C. Works with any server that the other
 commands can reach, with the same credentials. Only someone who knows the URL can use it.`,
-		Example: "  " + s.program.Name + " console",
+		Example: "  " + s.Name + " console",
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			client, err := s.client(cmd.Flags().Changed)
+			client, err := s.Client(cmd.Flags().Changed)
 			if err != nil {
 				return err
 			}
@@ -42,7 +43,7 @@ commands can reach, with the same credentials. Only someone who knows the URL ca
 				return err
 			}
 			key := "/" + strings.ToLower(rand.Text())
-			errorLog := log.New(s.stderr, "", 0)
+			errorLog := log.New(s.Stderr, "", 0)
 			server := &http.Server{
 				Handler: http.StripPrefix(key, client.Forward(errorLog)), ErrorLog: errorLog,
 				ReadHeaderTimeout: 10 * time.Second,
@@ -51,8 +52,8 @@ commands can reach, with the same credentials. Only someone who knows the URL ca
 			defer stop()
 			host, _, _ := net.SplitHostPort(listen) // as it was written: browsers know localhost
 			_, port, _ := net.SplitHostPort(listener.Addr().String())
-			fmt.Fprintf(s.stdout, "http://%s%s/dgate/\n", net.JoinHostPort(cmp.Or(host, "localhost"), port), key)
-			fmt.Fprintln(s.stderr, "open this address in your browser; press Ctrl+C to stop")
+			fmt.Fprintf(s.Stdout, "http://%s%s/dgate/\n", net.JoinHostPort(cmp.Or(host, "localhost"), port), key)
+			fmt.Fprintln(s.Stderr, "open this address in your browser; press Ctrl+C to stop")
 			if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 				return err
 			}

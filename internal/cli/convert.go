@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
 	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
 	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -44,13 +45,13 @@ func convert(field *resource.Field, p pair, readFile func(string) ([]byte, error
 func fromFile(field *resource.Field, p pair, content []byte) (json.RawMessage, error) {
 	switch field.Type {
 	case "bytes":
-		return quote(base64.StdEncoding.EncodeToString(content)), nil
+		return display.Quote(base64.StdEncoding.EncodeToString(content)), nil
 	case "string":
 		value := string(content)
 		if field.Secret {
 			value = strings.TrimSuffix(strings.TrimSuffix(value, "\n"), "\r")
 		}
-		return quote(value), nil
+		return display.Quote(value), nil
 	case "strings", "int", "ints", "bool", "duration", "time":
 		return fromText(field, p, strings.TrimSpace(string(content)))
 	}
@@ -112,7 +113,7 @@ func fromText(field *resource.Field, p pair, word string) (json.RawMessage, erro
 		}
 		d, err := duration.Parse(word)
 		if err == nil && d > 0 && d < time.Millisecond {
-			return quote(d.String()), nil // the server takes such a number for one without its unit
+			return display.Quote(d.String()), nil // the server takes such a number for one without its unit
 		}
 		return scalar(int64(d), p, err)
 	case "json":
@@ -121,9 +122,9 @@ func fromText(field *resource.Field, p pair, word string) (json.RawMessage, erro
 				"input error: %s=… is a string; for JSON use %s:='{…}' or %s@=<file>", p.key, p.key, p.key,
 			)
 		}
-		return quote(word), nil
+		return display.Quote(word), nil
 	default: // text, base64, and kinds of values that are newer than this code
-		return quote(word), nil
+		return display.Quote(word), nil
 	}
 }
 
@@ -197,9 +198,4 @@ func scalar(v any, p pair, err error) (json.RawMessage, error) {
 		return nil, fmt.Errorf("input error: error decoding '%s': %w", p.key, err)
 	}
 	return resource.PlainJSON(v)
-}
-
-func quote(s string) json.RawMessage {
-	data, _ := resource.PlainJSON(s) // a string always has a JSON form
-	return data
 }

@@ -9,45 +9,47 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // documentFlags adds the flags that only the commands of documents have.
-func (s *session) documentFlags(cmd *cobra.Command, v verb) {
+func (s *commands) documentFlags(cmd *cobra.Command, v verb) {
 	switch v.name {
 	case "list":
-		cmd.Flags().IntVar(&s.flags.limit, "limit", 100, "maximum number of documents to list, up to 1000")
-		cmd.Flags().IntVar(&s.flags.offset, "offset", 0, "number of documents to skip")
+		cmd.Flags().IntVar(&s.limit, "limit", 100, "maximum number of documents to list, up to 1000")
+		cmd.Flags().IntVar(&s.offset, "offset", 0, "number of documents to skip")
 	case "delete":
-		cmd.Flags().BoolVar(&s.flags.all, "all", false, "delete all documents of the collection")
+		cmd.Flags().BoolVar(&s.all, "all", false, "delete all documents of the collection")
 	}
 }
 
 // required are the keys that must be given, of those that usually must.
-func (s *session) required(kind *resource.Kind, usually []string) []string {
-	if s.flags.all {
+func (s *commands) required(kind *resource.Kind, usually []string) []string {
+	if s.all {
 		return without(usually, kind.KeyFields()[len(kind.KeyFields())-1])
 	}
 	return usually
 }
 
-func listDocuments(ctx context.Context, s *session, client *adminclient.Client, in *input) error {
+func listDocuments(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
 	namespace, collection, err := in.collection()
 	if err != nil {
 		return err
 	}
-	data, err := client.Documents(ctx, namespace, collection, s.flags.limit, s.flags.offset, "")
+	data, err := client.Documents(ctx, namespace, collection, s.limit, s.offset, "")
 	if err != nil {
 		return err
 	}
-	rows, err := tableRows(data)
+	rows, err := display.Rows(data)
 	if err != nil {
 		return err
 	}
-	if len(rows) > 0 && len(rows) == s.flags.limit {
-		fmt.Fprintf(s.stderr, "there may be more: --offset %d\n", s.flags.offset+s.flags.limit)
+	if len(rows) > 0 && len(rows) == s.limit {
+		fmt.Fprintf(s.Stderr, "there may be more: --offset %d\n", s.offset+s.limit)
 	}
-	return s.print(in.kind, data)
+	return s.Print(in.kind, data)
 }
 
 // put stores the resource. A document ends when it is given, or else as before.
@@ -81,7 +83,7 @@ func (in *input) collection() (namespace, collection string, err error) {
 		return "", "", errors.New("input error: either an id or --all, not both")
 	}
 	values := in.keyValues()
-	if values[0] == everywhere {
+	if values[0] == session.AllNamespaces {
 		return "", "", errors.New("input error: documents require a single namespace, not *")
 	}
 	if values[1] == "" {

@@ -13,16 +13,17 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/change/divide"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/plan"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // dryRuns has the verbs that take --dry-run. Each function returns the operations that its verb would perform.
-var dryRuns = map[string]func(context.Context, *session, *adminclient.Client, *input) ([]adminclient.Operation, error){
+var dryRuns = map[string]func(context.Context, *commands, *adminclient.Client, *input) ([]adminclient.Operation, error){
 	"set": setOperations, "delete": deleteOperations,
 }
 
 // dryRun prints the plan of a verb. It uses the apply endpoint, because PUT and DELETE have no dry run.
-func (s *session) dryRun(ctx context.Context, cmd *cobra.Command, client *adminclient.Client, in *input) error {
+func (s *commands) dryRun(ctx context.Context, cmd *cobra.Command, client *adminclient.Client, in *input) error {
 	ops, err := dryRuns[cmd.Name()](ctx, s, client, in)
 	if err != nil {
 		return err
@@ -33,7 +34,7 @@ func (s *session) dryRun(ctx context.Context, cmd *cobra.Command, client *adminc
 		if err != nil {
 			return withLinked(ctx, client, in.key(), err)
 		}
-		s.warn(effects.Warnings...)
+		s.Warn(effects.Warnings...)
 		all.Index, all.ReadOnly, all.Results = effects.Index, effects.ReadOnly, append(all.Results, effects.Each...)
 	}
 	data, err := resource.PlainJSON(all)
@@ -41,12 +42,17 @@ func (s *session) dryRun(ctx context.Context, cmd *cobra.Command, client *adminc
 		return err
 	}
 	return cmp.Or(
-		s.showPlan(cmd, &plan{ops: ops, effects: &adminclient.Effects{Each: all.Results, JSON: data}}), s.checkStrict(),
+		plan.Show(
+			s.Session,
+			cmd,
+			&plan.Plan{Ops: ops, Effects: &adminclient.Effects{Each: all.Results, JSON: data}},
+		),
+		s.CheckStrict(),
 	)
 }
 
 func setOperations(
-	ctx context.Context, _ *session, client *adminclient.Client, in *input,
+	ctx context.Context, _ *commands, client *adminclient.Client, in *input,
 ) ([]adminclient.Operation, error) {
 	before, version, err := in.stored(ctx, client)
 	if err != nil {
@@ -72,17 +78,17 @@ func setOperations(
 }
 
 func deleteOperations(
-	ctx context.Context, s *session, client *adminclient.Client, in *input,
+	ctx context.Context, s *commands, client *adminclient.Client, in *input,
 ) (ops []adminclient.Operation, err error) {
-	if !s.flags.all {
+	if !s.all {
 		return []adminclient.Operation{{Delete: in.key()}}, nil
 	}
 	namespace, collection, err := in.collection()
 	if err != nil {
 		return nil, err
 	}
-	err = eachDocument(ctx, client, namespace, collection, func(document json.RawMessage) error {
-		key, err := keyOf(in.kind, document)
+	err = plan.EachDocument(ctx, client, namespace, collection, func(document json.RawMessage) error {
+		key, err := plan.KeyOf(in.kind, document)
 		ops = append(ops, adminclient.Operation{Delete: key})
 		return err
 	})

@@ -12,27 +12,36 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/plan"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // historyCommand lists what people have changed.
-func (s *session) historyCommand() *cobra.Command {
+func (s *commands) historyCommand() *cobra.Command {
 	var author string
 	var before uint64
 	limit := 20
 	cmd := &cobra.Command{
-		Use: "history [<kind> [<name>]]", Short: "Show the change history (audit log)", GroupID: groupHistory,
+		Use:     "history [<kind> [<name>]]",
+		Short:   "Show the change history (audit log)",
+		GroupID: session.GroupHistory,
 		Long: `Show who changed what, newest first: + created, ~ changed, - deleted.
 Each line is a transaction; pass its index to revert to undo it.`,
-		Example: "  " + s.program.Name + " history\n  " + s.program.Name + " history route users\n  " +
-			s.program.Name + " history show 1240",
-		Args:              argCount(0, 2, "input error: history takes a kind and a name, as in history route users"),
+		Example: "  " + s.Name + " history\n  " + s.Name + " history route users\n  " +
+			s.Name + " history show 1240",
+		Args: session.ArgCount(
+			0,
+			2,
+			"input error: history takes a kind and a name, as in history route users",
+		),
 		ValidArgsFunction: s.completeKindAndName,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			query := url.Values{
 				"limit":     {strconv.Itoa(limit)},
 				"author":    {author},
-				"namespace": {strings.TrimPrefix(s.flags.namespace, everywhere)},
+				"namespace": {strings.TrimPrefix(s.Flags.Namespace, session.AllNamespaces)},
 			}
 			if before > 0 {
 				query.Set("before", strconv.FormatUint(before, 10))
@@ -40,18 +49,18 @@ Each line is a transaction; pass its index to revert to undo it.`,
 			if err := filterHistory(query, args); err != nil {
 				return err
 			}
-			show := decoded(func(all []resource.Transaction) error { return s.printHistory(all, limit) })
-			if s.forPrograms(cmd) {
-				show = s.printData
+			show := session.Decoded(func(all []resource.Transaction) error { return s.printHistory(all, limit) })
+			if s.ForPrograms(cmd) {
+				show = s.PrintData
 			}
-			return s.call(cmd, adminclient.Get(query, "history"), show)
+			return s.Call(cmd, adminclient.Get(query, "history"), show)
 		},
 	}
 	cmd.Flags().StringVar(&author, "author", "", "only changes made by this `name`")
 	cmd.Flags().IntVar(&limit, "limit", limit, "the `number` of transactions to show, up to 1000")
 	cmd.Flags().Uint64Var(&before, "before", 0, "only transactions before this `index`")
 	_ = cmd.RegisterFlagCompletionFunc("before", s.completeIndexes)
-	cmd.AddCommand(s.showHistoryCommand(), helpCommand(cmd))
+	cmd.AddCommand(s.showHistoryCommand(), session.HelpCommand(cmd))
 	return cmd
 }
 
@@ -81,27 +90,35 @@ func filterHistory(query url.Values, args []string) error {
 	return nil
 }
 
-func (s *session) printHistory(all []resource.Transaction, limit int) error {
+func (s *commands) printHistory(all []resource.Transaction, limit int) error {
 	if len(all) == 0 {
-		_, err := fmt.Fprintln(s.stdout, "no changes")
+		_, err := fmt.Fprintln(s.Stdout, "no changes")
 		return err
 	}
 	named := slices.ContainsFunc(all, func(t resource.Transaction) bool { return t.Author != "" })
-	table := tabbed(func(w *tabwriter.Writer) {
+	table := display.Tabbed(func(w *tabwriter.Writer) {
 		fmt.Fprintln(w, strings.Join(historyRow(named, "INDEX", "TIME", "AUTHOR", "SOURCE", "CHANGES"), "\t"))
 		for _, t := range all {
-			if s.terminal { // scripts rely on the subject
+			if s.Terminal { // scripts rely on the subject
 				t.Author = cmp.Or(t.Person, t.Author)
 			}
-			row := historyRow(named, strconv.FormatUint(t.Index, 10), t.Time.Local().Format("2006-01-02 15:04:05"),
-				shorten(oneLine(cmp.Or(t.Author, "-"))), oneLine(cmp.Or(t.Source, "api")), changesOf(t))
+			row := historyRow(
+				named,
+				strconv.FormatUint(t.Index, 10),
+				t.Time.Local().Format("2006-01-02 15:04:05"),
+				display.Shorten(
+					display.Line(cmp.Or(t.Author, "-")),
+				),
+				display.Line(cmp.Or(t.Source, "api")),
+				changesOf(t),
+			)
 			fmt.Fprintln(w, strings.Join(row, "\t"))
 		}
 	})
-	if _, err := s.stdout.Write(trimLines(table)); err != nil || len(all) < limit {
+	if _, err := s.Stdout.Write(display.TrimLines(table)); err != nil || len(all) < limit {
 		return err
 	}
-	_, err := fmt.Fprintf(s.stderr, "for older ones: --before %d\n", all[len(all)-1].Index)
+	_, err := fmt.Fprintf(s.Stderr, "for older ones: --before %d\n", all[len(all)-1].Index)
 	return err
 }
 
@@ -122,7 +139,7 @@ func changesOf(t resource.Transaction) string {
 	var text string
 	switch {
 	case t.Changes[0].Kind == resource.CanaryKind && t.Canary != nil:
-		return oneLine(t.Canary.String())
+		return display.Line(t.Canary.String())
 	case t.Canary != nil:
 		text = "canary promoted: "
 	}
@@ -130,32 +147,37 @@ func changesOf(t resource.Transaction) string {
 		text = fmt.Sprintf("reverted %d: ", t.Reverts)
 	}
 	for i, c := range t.Changes {
-		one := signs[c.Action] + " " + strings.Replace(nameOf(c.Kind, c.Key), " "+resource.DefaultNamespace+"/", " ", 1)
+		one := plan.Signs[c.Action] + " " + strings.Replace(
+			plan.NameOf(c.Kind, c.Key),
+			" "+resource.DefaultNamespace+"/",
+			" ",
+			1,
+		)
 		if i > 0 && len(text)+len(one) > maxSummary {
 			return fmt.Sprintf("%s and %d more", text, len(t.Changes)-i+t.More)
 		}
 		if i > 0 {
 			text += ", "
 		}
-		text += shorten(one)
+		text += display.Shorten(one)
 	}
 	return text
 }
 
-func (s *session) showHistoryCommand() *cobra.Command {
+func (s *commands) showHistoryCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "show <index>", Short: "Show a transaction with the fields that it changed",
-		Example: "  " + s.program.Name + " history show 1240",
+		Example: "  " + s.Name + " history show 1240",
 		Args:    takesIndex("history show"), ValidArgsFunction: s.completeIndexes,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			show := decoded(s.printTransaction)
-			if s.forPrograms(cmd) {
-				show = s.printData
+			show := session.Decoded(s.printTransaction)
+			if s.ForPrograms(cmd) {
+				show = s.PrintData
 			}
-			return s.call(cmd, adminclient.Get(nil, "history", args[0]), show)
+			return s.Call(cmd, adminclient.Get(nil, "history", args[0]), show)
 		},
 	}
-	s.showValuesFlag(cmd)
+	s.ShowValuesFlag(cmd)
 	return cmd
 }
 
@@ -171,37 +193,37 @@ func takesIndex(command string) cobra.PositionalArgs {
 	}
 }
 
-func (s *session) printTransaction(t resource.Transaction) error {
+func (s *commands) printTransaction(t resource.Transaction) error {
 	by := ""
 	if t.Author != "" {
-		by = " by " + oneLine(t.Author)
+		by = " by " + display.Line(t.Author)
 	}
-	if s.terminal && t.Person != "" {
-		by += " (" + oneLine(t.Person) + ")"
+	if s.Terminal && t.Person != "" {
+		by += " (" + display.Line(t.Person) + ")"
 	}
 	fmt.Fprintf(
-		s.stdout, "transaction %d%s, %s (%s)\n", t.Index, by, t.Time.Local().Format("2006-01-02 15:04:05"),
-		oneLine(cmp.Or(t.Source, "api")),
+		s.Stdout, "transaction %d%s, %s (%s)\n", t.Index, by, t.Time.Local().Format("2006-01-02 15:04:05"),
+		display.Line(cmp.Or(t.Source, "api")),
 	)
 	switch {
 	case t.Reverts != 0:
-		fmt.Fprintf(s.stdout, "reverted %d\n", t.Reverts)
+		fmt.Fprintf(s.Stdout, "reverted %d\n", t.Reverts)
 	case t.Canary != nil:
-		fmt.Fprintln(s.stdout, oneLine(t.Canary.String()))
+		fmt.Fprintln(s.Stdout, display.Line(t.Canary.String()))
 		t.Changes = slices.DeleteFunc(t.Changes, func(c resource.Revision) bool {
 			return c.Kind == resource.CanaryKind
 		})
 	case len(t.Changes) == 0:
-		fmt.Fprintln(s.stdout, "restored a backup")
+		fmt.Fprintln(s.Stdout, "restored a backup")
 	}
 	for _, c := range t.Changes {
-		s.showChange(c.Action, c.Kind, c.Key, c.Fields)
+		plan.ShowChange(s.Session, c.Action, c.Kind, c.Key, c.Fields)
 		shown := slices.ContainsFunc(c.Fields, func(d resource.Difference) bool { return d.Field == "project" })
 		if c.Project != "" && !shown {
-			fmt.Fprintf(s.stdout, "    project: %s\n", oneLine(c.Project))
+			fmt.Fprintf(s.Stdout, "    project: %s\n", display.Line(c.Project))
 		}
 		if c.Unknown {
-			fmt.Fprintln(s.stdout, "    the values are no longer in the history")
+			fmt.Fprintln(s.Stdout, "    the values are no longer in the history")
 		}
 	}
 	return nil

@@ -5,14 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/js/npm"
-	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -26,7 +25,7 @@ type input struct {
 
 // readInput reads arguments that may set the fields allowed. A positional argument is the last of
 // the key fields: the name.
-func (s *session) readInput(kind *resource.Kind, args []string, allowed []string) (*input, error) {
+func (s *commands) readInput(kind *resource.Kind, args []string, allowed []string) (*input, error) {
 	pairs, positional, err := parseArgs(args)
 	if err != nil {
 		return nil, err
@@ -43,8 +42,8 @@ func (s *session) readInput(kind *resource.Kind, args []string, allowed []string
 	if len(positional) > 0 {
 		return nil, fmt.Errorf("input error: unexpected argument %q; values are given as key=value", positional[0])
 	}
-	if s.flags.namespace != "" && slices.Contains(allowed, "namespace") {
-		pairs = append(pairs, pair{key: "namespace", op: asText, value: s.flags.namespace})
+	if s.Flags.Namespace != "" && slices.Contains(allowed, "namespace") {
+		pairs = append(pairs, pair{key: "namespace", op: asText, value: s.Flags.Namespace})
 	}
 	return s.readPairs(kind, pairs, allowed)
 }
@@ -58,7 +57,7 @@ func names(kind *resource.Kind, pairs []pair, field, word string) bool {
 }
 
 // readPairs converts pairs to fields.
-func (s *session) readPairs(kind *resource.Kind, pairs []pair, allowed []string) (*input, error) {
+func (s *commands) readPairs(kind *resource.Kind, pairs []pair, allowed []string) (*input, error) {
 	in := &input{kind: kind, values: map[string]json.RawMessage{}, pairs: pairs}
 	var unused []string
 	for _, p := range pairs {
@@ -111,16 +110,11 @@ func (in *input) require(fields []string) error {
 
 // one makes sure that a resource is meant, and not those of all namespaces.
 func (in *input) one() error {
-	if in.kind.Scope != resource.Global && in.word("namespace") == everywhere {
-		return errEverywhere
+	if in.kind.Scope != resource.Global && in.word("namespace") == session.AllNamespaces {
+		return session.ErrAllNamespaces
 	}
 	return nil
 }
-
-// everywhere is the namespace that stands for all of them in a listing.
-const everywhere = "*"
-
-var errEverywhere = errors.New("input error: " + everywhere + " as a namespace is for list only")
 
 // maxHint is the longest value that an error repeats.
 const maxHint = 100
@@ -179,21 +173,21 @@ func (in *input) body() json.RawMessage {
 
 // render is object, with further fields and their values where they were not given.
 func (in *input) render(further map[string]string) json.RawMessage {
-	var members []member
+	var members []display.Member
 	for _, f := range in.kind.Fields {
 		if value, ok := in.values[f.Name]; ok {
-			members = append(members, member{f.Name, value})
+			members = append(members, display.Member{Name: f.Name, Value: value})
 		} else if text, ok := further[f.Name]; ok {
-			members = append(members, member{f.Name, json.RawMessage(text)})
+			members = append(members, display.Member{Name: f.Name, Value: json.RawMessage(text)})
 		}
 	}
-	return objectOf(members)
+	return display.ObjectOf(members)
 }
 
 // readField reads the file that a field is to have. Code gets the packages that it imports.
-func (s *session) readField(in *input, field *resource.Field, name string) ([]byte, error) {
-	content, err := s.readFile(name, in.kind.MaxBody)
-	if err != nil || field != sourceField(in.kind) || name == "-" {
+func (s *commands) readField(in *input, field *resource.Field, name string) ([]byte, error) {
+	content, err := s.ReadFile(name, in.kind.MaxBody)
+	if err != nil || field != display.SourceField(in.kind) || name == "-" {
 		return content, err
 	}
 	code, ok, err := npm.File{Path: name, Code: content, Limit: resource.MaxModuleSize}.Bundle()
@@ -202,32 +196,4 @@ func (s *session) readField(in *input, field *resource.Field, name string) ([]by
 	}
 	in.bundle = true
 	return code, nil
-}
-
-// readFile reads the text of a file that is to become a value; "-" is the standard input.
-func (s *session) readFile(name string, limit int64) ([]byte, error) {
-	if content, ok := s.readAhead[name]; ok {
-		return content, nil
-	}
-	from := s.stdin
-	if name != "-" {
-		f, err := os.Open(name)
-		if err != nil {
-			return nil, err
-		}
-		defer f.Close()
-		from = f
-	}
-	content, err := io.ReadAll(io.LimitReader(from, limit+1))
-	if err != nil {
-		return nil, err
-	}
-	if int64(len(content)) > limit {
-		return nil, fmt.Errorf("%s is larger than %d bytes", name, limit)
-	}
-	decoded, err := text.Decode(content)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w, or binary data as base64", name, err)
-	}
-	return decoded, nil
 }

@@ -12,53 +12,55 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/plan"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // instanceCommand is about the lists that services take their addresses from.
-func (s *session) instanceCommand() *cobra.Command {
+func (s *commands) instanceCommand() *cobra.Command {
 	add := s.editInstancesCommand("add", "Add instances to a list")
 	remove := s.editInstancesCommand("remove", "Remove instances from a list; their open requests finish")
 	remove.Aliases = []string{"rm"}
 	instances := &cobra.Command{
 		Use: "instance", Aliases: []string{"instances"}, Short: "Add and remove the instances of services",
-		GroupID: groupResources, RunE: helpOrNoTopic, Example: add.Example,
+		GroupID: session.GroupResources, RunE: session.HelpOrNoTopic, Example: add.Example,
 		Long: "Update the list of addresses that a service names in its field instances.\n" +
 			"Updates do not enter the history, and do not end a canary.",
 	}
-	instances.AddCommand(add, remove, s.listInstancesCommand(), helpCommand(instances))
+	instances.AddCommand(add, remove, s.listInstancesCommand(), session.HelpCommand(instances))
 	return instances
 }
 
-func (s *session) instanceNamespace() string {
-	return cmp.Or(s.flags.namespace, resource.DefaultNamespace)
+func (s *commands) instanceNamespace() string {
+	return cmp.Or(s.Flags.Namespace, resource.DefaultNamespace)
 }
 
-func (s *session) listInstancesCommand() *cobra.Command {
+func (s *commands) listInstancesCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "list [<list>]", Aliases: []string{"ls"}, Short: "Show one list of instances, or all",
-		Example:           "  " + s.program.Name + " instance list orders",
-		Args:              argCount(0, 1, "instance list takes the name of at most one list"),
+		Example:           "  " + s.Name + " instance list orders",
+		Args:              session.ArgCount(0, 1, "instance list takes the name of at most one list"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			call := adminclient.Get(url.Values{"namespace": {s.instanceNamespace()}}, "api", "v1", "instances")
 			if len(args) > 0 {
 				call = adminclient.Get(nil, "api", "v1", "instances", s.instanceNamespace(), args[0])
 			}
-			return s.call(cmd, call, s.printData)
+			return s.Call(cmd, call, s.PrintData)
 		},
 	}
 }
 
-func (s *session) editInstancesCommand(verb, short string) *cobra.Command {
+func (s *commands) editInstancesCommand(verb, short string) *cobra.Command {
 	example := "instance " + verb + " orders 10.0.0.7:8080"
 	return &cobra.Command{
-		Use: verb + " <list> <host:port>...", Short: short, Example: "  " + s.program.Name + " " + example,
-		Args:              argCount(2, math.MaxInt, "name a list and at least one address, as in "+example),
+		Use: verb + " <list> <host:port>...", Short: short, Example: "  " + s.Name + " " + example,
+		Args:              session.ArgCount(2, math.MaxInt, "name a list and at least one address, as in "+example),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return s.connected(cmd, func(client *adminclient.Client) error {
+			return s.Connected(cmd, func(client *adminclient.Client) error {
 				data, err := client.Data(cmd.Context(), adminclient.Post(
 					map[string][]string{verb: args[1:]}, "api", "v1", "instances", s.instanceNamespace(), args[0],
 				))
@@ -68,7 +70,7 @@ func (s *session) editInstancesCommand(verb, short string) *cobra.Command {
 				var counts adminapi.InstanceCounts
 				emptied := json.Unmarshal(data, &counts) == nil && counts.Removed > 0 && counts.Total == 0
 				s.noteListUse(cmd.Context(), client.Untraced(), args[0], emptied)
-				return s.printData(data)
+				return s.PrintData(data)
 			})
 		},
 	}
@@ -76,18 +78,24 @@ func (s *session) editInstancesCommand(verb, short string) *cobra.Command {
 
 // noteListUse points out a name that may be mistyped. That is no error, because a list is filled before a service
 // switches to it. It also warns if a list that is in use has been emptied.
-func (s *session) noteListUse(ctx context.Context, client *adminclient.Client, name string, emptied bool) {
+func (s *commands) noteListUse(ctx context.Context, client *adminclient.Client, name string, emptied bool) {
 	used := false
-	err := eachOf(ctx, client, resource.MustKind("service"), s.instanceNamespace(), func(data json.RawMessage) error {
-		var service struct{ Instances string }
-		err := json.Unmarshal(data, &service)
-		used = used || service.Instances == name
-		return err
-	})
+	err := plan.EachOf(
+		ctx,
+		client,
+		resource.MustKind("service"),
+		s.instanceNamespace(),
+		func(data json.RawMessage) error {
+			var service struct{ Instances string }
+			err := json.Unmarshal(data, &service)
+			used = used || service.Instances == name
+			return err
+		},
+	)
 	if used && emptied {
-		s.warn(lint.NoInstances.New("the list of instances %s is now empty, so its services respond with 503", name))
+		s.Warn(lint.NoInstances.New("the list of instances %s is now empty, so its services respond with 503", name))
 	}
 	if err == nil && !used {
-		fmt.Fprintf(s.stderr, "note: no service has instances=%s\n", name)
+		fmt.Fprintf(s.Stderr, "note: no service has instances=%s\n", name)
 	}
 }

@@ -11,6 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/plan"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -23,7 +26,7 @@ type verb struct {
 	fields func(*resource.Kind) (allowed, required []string)
 	// several tells that it is about all resources of a scope, and not about one.
 	several bool
-	run     func(context.Context, *session, *adminclient.Client, *input) error
+	run     func(context.Context, *commands, *adminclient.Client, *input) error
 }
 
 // showing is the verb that shows one resource.
@@ -75,18 +78,18 @@ func without(words []string, word string) []string {
 }
 
 // nounCommands makes a command for each kind, with its verbs below.
-func (s *session) nounCommands() []*cobra.Command {
+func (s *commands) nounCommands() []*cobra.Command {
 	var nouns []*cobra.Command
 	for _, kind := range resource.All {
 		noun := &cobra.Command{
 			Use: kind.Name, Aliases: append([]string{kind.Plural}, kind.Aliases...),
 			Short: "Manage " + kind.Plural, Long: kind.Help + "\n\n" + fieldHelp(kind, everyField),
-			GroupID: groupResources,
-			Example: example(s.program.Name, kind, verbs[0]),
-			RunE:    helpOrNoTopic,
+			GroupID: session.GroupResources,
+			Example: example(s.Name, kind, verbs[0]),
+			RunE:    session.HelpOrNoTopic,
 		}
 		for _, v := range verbs {
-			if bearer(kind) && v.name == "create" {
+			if display.IsBearer(kind) && v.name == "create" {
 				v.fields, v.run = keyToMake, runCreateKey
 			}
 			noun.AddCommand(s.verbCommand(kind, v))
@@ -100,21 +103,13 @@ func (s *session) nounCommands() []*cobra.Command {
 		if kind.Name == "consumer" {
 			noun.AddCommand(s.usageCommand(kind))
 		}
-		noun.AddCommand(helpCommand(noun))
+		noun.AddCommand(session.HelpCommand(noun))
 		nouns = append(nouns, noun)
 	}
 	return append(nouns, s.instanceCommand())
 }
 
-// helpOrNoTopic is what a command does that only has others below it.
-func helpOrNoTopic(cmd *cobra.Command, args []string) error {
-	if len(args) > 0 {
-		return noTopic(cmd, args[0])
-	}
-	return cmd.Help()
-}
-
-func (s *session) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
+func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 	allowed, required := v.fields(kind)
 	var dryRun bool
 	var shown *resource.Kind // what the output may be the source of
@@ -126,7 +121,7 @@ func (s *session) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 		Aliases: v.aliases,
 		Short:   summary(kind, v),
 		Long:    summary(kind, v) + ".\n\n" + fieldHelp(kind, v.fields),
-		Example: example(s.program.Name, kind, v),
+		Example: example(s.Name, kind, v),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s.warnAboutFile(cmd, args)
 			in, err := s.readInput(kind, args, allowed)
@@ -144,11 +139,11 @@ func (s *session) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 			if v.name == "create" {
 				s.warnAboutScope(in)
 			}
-			printsValue := s.flags.output == formatValue && v.name == "create" && in.needsValue()
-			if err := s.checkOutput(shown); err != nil && !printsValue {
+			printsValue := s.Flags.Output == session.FormatValue && v.name == "create" && in.needsValue()
+			if err := s.CheckOutput(shown); err != nil && !printsValue {
 				return err
 			}
-			client, err := s.client(cmd.Flags().Changed)
+			client, err := s.Client(cmd.Flags().Changed)
 			if err != nil {
 				return err
 			}
@@ -159,7 +154,7 @@ func (s *session) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 			if err := v.run(cmd.Context(), s, client, in); err != nil {
 				return err
 			}
-			return s.end()
+			return s.End()
 		},
 		ValidArgsFunction: s.completeArgs(kind, allowed),
 	}
@@ -167,26 +162,26 @@ func (s *session) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 		s.documentFlags(cmd, v)
 	}
 	if v.name == "create" || v.name == "set" || v.name == "delete" {
-		s.strictFlag(cmd)
+		s.StrictFlag(cmd)
 	}
 	if v.name == "create" {
 		s.createFlags(cmd, kind)
 	}
 	if dryRuns[v.name] != nil {
 		cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the changes without applying them")
-		s.showValuesFlag(cmd)
+		s.ShowValuesFlag(cmd)
 	}
 	return cmd
 }
 
-func runDelete(ctx context.Context, s *session, client *adminclient.Client, in *input) error {
-	if s.flags.all {
+func runDelete(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
+	if s.all {
 		return deleteAll(ctx, client, in)
 	}
 	return withLinked(ctx, client, in.key(), client.Delete(ctx, in.key(), adminclient.Condition{}))
 }
 
-func runList(ctx context.Context, s *session, client *adminclient.Client, in *input) error {
+func runList(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
 	if in.kind.Scope == resource.InCollection {
 		return listDocuments(ctx, s, client, in)
 	}
@@ -201,7 +196,7 @@ func runList(ctx context.Context, s *session, client *adminclient.Client, in *in
 	return s.printStored(ctx, client, in, data)
 }
 
-func runGet(ctx context.Context, s *session, client *adminclient.Client, in *input) error {
+func runGet(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
 	data, err := client.Get(ctx, in.key())
 	if err != nil {
 		return err
@@ -212,13 +207,13 @@ func runGet(ctx context.Context, s *session, client *adminclient.Client, in *inp
 // subresource returns the verb that shows a subresource, such as the health of a service.
 func subresource(name, short string) verb {
 	return verb{name, nil, short, keyFields, false, func(
-		ctx context.Context, s *session, client *adminclient.Client, in *input,
+		ctx context.Context, s *commands, client *adminclient.Client, in *input,
 	) error {
 		data, err := client.Get(ctx, in.key(), name)
 		if err != nil {
 			return err
 		}
-		return s.printData(data)
+		return s.PrintData(data)
 	}}
 }
 
@@ -239,11 +234,11 @@ func withLinked(ctx context.Context, client *adminclient.Client, key resource.Ke
 	kind := resource.All[at]
 	var names []string
 	// what cannot be read is not named
-	_ = eachOf(ctx, client.Untraced(), kind, cmp.Or(key.Namespace, key.Name), func(data json.RawMessage) error {
+	_ = plan.EachOf(ctx, client.Untraced(), kind, cmp.Or(key.Namespace, key.Name), func(data json.RawMessage) error {
 		obj, err := resource.Decode(kind, data, resource.Lenient)
 		if err == nil &&
 			slices.ContainsFunc(obj.References(), func(r resource.Reference) bool { return r.Target == key }) {
-			names = append(names, oneLine(obj.Key().Name))
+			names = append(names, display.Line(obj.Key().Name))
 		}
 		return nil
 	})

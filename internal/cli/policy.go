@@ -9,22 +9,24 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
 // policyCommand explains the policies of the server, which may have another version than this program.
-func (s *session) policyCommand() *cobra.Command {
+func (s *commands) policyCommand() *cobra.Command {
 	policies := &cobra.Command{
 		Use: "policy", Aliases: []string{"policies"}, Short: "Show the policies that resources can use",
-		GroupID: groupNode, RunE: helpOrNoTopic,
-		Example: "  " + s.program.Name + " policy show cors",
+		GroupID: session.GroupNode, RunE: session.HelpOrNoTopic,
+		Example: "  " + s.Name + " policy show cors",
 		Long:    "Show the policies that namespaces, routes and services can list in their use field.",
 	}
 	policies.AddCommand(
 		&cobra.Command{
 			Use: "list", Aliases: []string{"ls"}, Short: "List the policies",
-			Example: "  " + s.program.Name + " policy list",
+			Example: "  " + s.Name + " policy list",
 			Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 			RunE: func(cmd *cobra.Command, _ []string) error {
 				return s.askPolicies(cmd, func(all []policyinfo.Policy) (any, string, error) {
@@ -34,7 +36,7 @@ func (s *session) policyCommand() *cobra.Command {
 		},
 		&cobra.Command{
 			Use: "show <name>", Aliases: []string{"get"}, Short: "Show the options of a policy, and an example",
-			Example: "  " + s.program.Name + " policy show cors",
+			Example: "  " + s.Name + " policy show cors",
 			Args:    cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 			RunE: func(cmd *cobra.Command, args []string) error {
 				return s.askPolicies(cmd, func(all []policyinfo.Policy) (any, string, error) {
@@ -52,46 +54,50 @@ func (s *session) policyCommand() *cobra.Command {
 				})
 			},
 		},
-		helpCommand(policies),
+		session.HelpCommand(policies),
 	)
 	return policies
 }
 
 // askPolicies asks the server for its policies, and prints what choose makes of them: a text for people, or data
 // as -o asks for.
-func (s *session) askPolicies(
+func (s *commands) askPolicies(
 	cmd *cobra.Command, choose func([]policyinfo.Policy) (data any, text string, err error),
 ) error {
-	return s.call(cmd, adminclient.Get(nil, "api", "v1", "policy"), s.last(decoded(func(all []policyinfo.Policy) error {
-		chosen, text, err := choose(all)
-		if err != nil {
+	return s.Call(
+		cmd,
+		adminclient.Get(nil, "api", "v1", "policy"),
+		s.Last(session.Decoded(func(all []policyinfo.Policy) error {
+			chosen, text, err := choose(all)
+			if err != nil {
+				return err
+			}
+			if s.ForPrograms(cmd) {
+				return s.PrintValue(chosen)
+			}
+			_, err = fmt.Fprint(s.Stdout, text)
 			return err
-		}
-		if s.forPrograms(cmd) {
-			return s.printValue(chosen)
-		}
-		_, err = fmt.Fprint(s.stdout, text)
-		return err
-	})))
+		})),
+	)
 }
 
 // policyList has a line for each policy.
 func policyList(all []policyinfo.Policy) string {
-	return tabbed(func(w *tabwriter.Writer) {
+	return display.Tabbed(func(w *tabwriter.Writer) {
 		for _, p := range all {
 			first, _, _ := strings.Cut(p.Help, ". ")
-			fmt.Fprintf(w, "%s\t%s\n", oneLine(p.Name), oneLine(strings.TrimSuffix(first, ".")))
+			fmt.Fprintf(w, "%s\t%s\n", display.Line(p.Name), display.Line(strings.TrimSuffix(first, ".")))
 		}
 	})
 }
 
 // policyHelp is all about one policy.
 func policyHelp(p policyinfo.Policy) string {
-	text := oneLine(p.Help) + "\n\nExample:\n  use:\n    - " + oneLine(p.Example) + "\n"
+	text := display.Line(p.Help) + "\n\nExample:\n  use:\n    - " + display.Line(p.Example) + "\n"
 	if len(p.Options) == 0 {
 		return text
 	}
-	return text + "\nOptions:\n" + tabbed(func(w *tabwriter.Writer) {
+	return text + "\nOptions:\n" + display.Tabbed(func(w *tabwriter.Writer) {
 		for _, o := range p.Options {
 			help := o.Help
 			switch {
@@ -100,16 +106,7 @@ func policyHelp(p policyinfo.Policy) string {
 			case o.Default != "":
 				help += " Default: " + o.Default + "."
 			}
-			fmt.Fprintf(w, "  %s\t%s\t%s\n", oneLine(o.Name), oneLine(o.Type), oneLine(help))
+			fmt.Fprintf(w, "  %s\t%s\t%s\n", display.Line(o.Name), display.Line(o.Type), display.Line(help))
 		}
 	})
-}
-
-// tabbed aligns columns.
-func tabbed(write func(*tabwriter.Writer)) string {
-	var b strings.Builder
-	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	write(w)
-	_ = w.Flush() // a strings.Builder takes everything
-	return b.String()
 }

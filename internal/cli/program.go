@@ -13,24 +13,20 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/change/divide"
-	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/cluster"
+	"github.com/dgate-io/caddy-dgate/internal/cli/importexport"
+	"github.com/dgate-io/caddy-dgate/internal/cli/reports"
+	"github.com/dgate-io/caddy-dgate/internal/cli/rollouts"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text"
 	"github.com/dgate-io/caddy-dgate/internal/lib/text/envfile"
-	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 	"github.com/dgate-io/caddy-dgate/internal/version"
 )
 
-// Exit codes.
-const (
-	exitOK           = 0
-	exitFailure      = 1
-	exitDifferences  = 2 // diff or a rehearsal found some
-	exitAborted      = 2 // the canary that apply has waited for
-	exitStopped      = 2 // deploy has found a reason not to go on
-	exitInconclusive = 4 // a rehearsal has found no differences, but there may be some
-	exitIncomplete   = 2 // import has left something out
-	exitNoTopic      = 3
-)
+const exitOK = 0
+
+// GroupAuthors is the group of commands for authors of modules.
+const GroupAuthors = "authors"
 
 // Program is a command line under some name. The zero value is dgate-cli.
 type Program struct {
@@ -56,10 +52,10 @@ func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 }
 
 // Command is the tree of commands, to read what there is.
-func (p Program) Command() *cobra.Command { return (&session{program: p.complete()}).rootCommand() }
+func (p Program) Command() *cobra.Command { return p.start().rootCommand(p.Commands) }
 
-// complete fills in what is not set.
-func (p Program) complete() Program {
+// start begins a session, with defaults for what is not set.
+func (p Program) start() *commands {
 	p.Name = cmp.Or(p.Name, "dgate-cli")
 	if p.Version == (version.Info{}) {
 		p.Version = version.Get()
@@ -70,13 +66,16 @@ func (p Program) complete() Program {
 	if p.Setenv == nil {
 		p.Setenv = envfile.Setenv
 	}
-	return p
+	return &commands{Session: &session.Session{
+		Name: p.Name, Version: p.Version, Getenv: p.Getenv, Setenv: p.Setenv, Limits: p.Limits,
+	}}
 }
 
 // Run runs the program with args, which do not begin with the program's name, and gives the exit code.
 func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	s := &session{program: p.complete(), stdin: stdin, stdout: stdout, stderr: stderr}
-	root := s.rootCommand()
+	s := p.start()
+	s.Stdin, s.Stdout, s.Stderr = stdin, stdout, stderr
+	root := s.rootCommand(p.Commands)
 	if p.Commands == nil {
 		root.AddCommand(caddyOnlyCommands()...)
 	}
@@ -97,92 +96,81 @@ func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout
 	if message := err.Error(); message != "" {
 		fmt.Fprintln(stderr, text.Printable(message))
 	}
-	if code, ok := errors.AsType[exitError](err); ok {
-		return code.code
-	}
-	return exitFailure
+	return session.ExitCode(err)
 }
 
-// session is one run.
-type session struct {
-	program  Program
-	stdin    io.Reader
-	stdout   io.Writer
-	stderr   io.Writer
-	flags    flags
-	warnings lint.Findings         // those printed so far
-	printed  map[lint.Finding]bool // the same as a set
+// commands builds and runs the commands of this package.
+type commands struct {
+	*session.Session
 
-	terminal bool // whether stdout is one
+	yes, safeDefaults bool // flags of create
 
-	readAhead map[string][]byte // files that were read to detect their format; a pipe cannot be read twice
+	// Flags of documents.
+	limit, offset int
+	all           bool
 }
-
-// exitError ends the program with a code of its own. Without a text it is no error to tell about.
-type exitError struct {
-	code int
-	text string
-}
-
-func (e exitError) Error() string { return e.text }
 
 // Exit is an error that ends the program with a code of its own. Without a text nothing is printed.
-func Exit(code int, text string) error { return exitError{code, text} }
+func Exit(code int, text string) error { return session.Exit(code, text) }
 
 // rootCommand builds the tree anew: it is short, and shares nothing between runs.
-func (s *session) rootCommand() *cobra.Command {
-	name, _, _ := strings.Cut(s.program.Name, " ")
+func (s *commands) rootCommand(extra func() []*cobra.Command) *cobra.Command {
+	name, _, _ := strings.Cut(s.Name, " ")
 	root := &cobra.Command{
 		Use:         name,
-		Annotations: map[string]string{cobra.CommandDisplayNameAnnotation: s.program.Name},
+		Annotations: map[string]string{cobra.CommandDisplayNameAnnotation: s.Name},
 		Short:       "Manage the resources of a DGate gateway",
 		Long:        rootHelp,
-		Example: "  " + s.program.Name + " apply -f resources.yaml\n  " +
-			s.program.Name + " service create users urls=http://10.0.0.1:8080\n  " +
-			s.program.Name + ` route create users 'paths=/users/*' service=users use:='[{"key-auth":{}}]'`,
+		Example: "  " + s.Name + " apply -f resources.yaml\n  " +
+			s.Name + " service create users urls=http://10.0.0.1:8080\n  " +
+			s.Name + ` route create users 'paths=/users/*' service=users use:='[{"key-auth":{}}]'`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		// A script for the shell completes programs, not the commands of another one.
-		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: s.program.Name != name},
+		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: s.Name != name},
 		RunE:              func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			s.chooseOutput(cmd)
-			if s.flags.version {
+			s.ChooseOutput(cmd)
+			if s.Flags.Version {
 				cmd.RunE = func(*cobra.Command, []string) error { return s.printVersion() }
 			}
 			return nil
 		},
 	}
-	s.flags.register(root.PersistentFlags(), s.program.Getenv)
+	s.Flags.Register(root.PersistentFlags(), s.Getenv)
 	root.AddGroup(
-		&cobra.Group{ID: groupResources, Title: "Resources:"}, &cobra.Group{ID: groupFiles, Title: "Resource files:"},
-		&cobra.Group{ID: groupHistory, Title: "History:"}, &cobra.Group{ID: groupNode, Title: "Server:"},
+		&cobra.Group{
+			ID:    session.GroupResources,
+			Title: "Resources:",
+		},
+		&cobra.Group{ID: session.GroupFiles, Title: "Resource files:"},
+		&cobra.Group{
+			ID:    session.GroupHistory,
+			Title: "History:",
+		},
+		&cobra.Group{ID: session.GroupNode, Title: "Server:"},
 	)
-	if s.program.Commands != nil {
+	if extra != nil {
 		root.AddGroup(&cobra.Group{ID: GroupAuthors, Title: "Development, without a server:"})
-		root.AddCommand(s.program.Commands()...)
+		root.AddCommand(extra()...)
 	}
 	root.AddCommand(s.nounCommands()...)
-	root.AddCommand(s.applyCommand(), s.candidateCommand(), s.diffCommand(), s.exportCommand(), s.importCommand())
-	root.AddCommand(s.deployCommand(), s.historyCommand(), s.revertCommand(), s.rollbackCommand())
+	root.AddCommand(rollouts.Commands(s.Session)...)
+	root.AddCommand(importexport.Commands(s.Session)...)
+	root.AddCommand(cluster.Commands(s.Session)...)
+	root.AddCommand(reports.Commands(s.Session)...)
+	root.AddCommand(s.historyCommand(), s.revertCommand(), s.rollbackCommand())
 	root.AddCommand(s.nodeCommands()...)
-	root.AddCommand(s.backupCommand(), s.restoreCommand(), s.versionCommand())
-	root.SetHelpCommand(helpCommand(root))
-	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp))
+	root.AddCommand(s.versionCommand())
+	root.SetHelpCommand(session.HelpCommand(root))
+	_ = root.RegisterFlagCompletionFunc(
+		"output",
+		cobra.FixedCompletions(session.Formats, cobra.ShellCompDirectiveNoFileComp),
+	)
 	_ = root.RegisterFlagCompletionFunc("namespace", s.completeNames("namespace"))
 	s.completeFlags(root)
 	return root
 }
-
-const (
-	groupResources = "resources"
-	groupFiles     = "files"
-	groupHistory   = "history"
-	groupNode      = "node"
-
-	// GroupAuthors is the group of commands for authors of modules.
-	GroupAuthors = "authors"
-)
 
 const rootHelp = `Manage the resources of a DGate gateway.
 
@@ -204,66 +192,32 @@ func caddyOnlyCommands() (commands []*cobra.Command) {
 	return commands
 }
 
-// helpCommand is "help [command…]", on every level.
-func helpCommand(parent *cobra.Command) *cobra.Command {
-	return &cobra.Command{
-		Use: "help [command]", Aliases: []string{"h"}, Short: "Show help for a command",
-		RunE: func(_ *cobra.Command, args []string) error {
-			target, rest, err := parent.Find(args)
-			if err != nil || len(rest) > 0 {
-				return noTopic(target, args[len(args)-max(1, len(rest))])
-			}
-			target.InitDefaultHelpFlag() // which cobra adds only to what it runs
-			return target.Help()
-		},
-	}
-}
-
-func (s *session) versionCommand() *cobra.Command {
+func (s *commands) versionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "version", Short: "Print the version and build commit",
-		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions, Example: "  " + s.program.Name + " version",
+		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions, Example: "  " + s.Name + " version",
 		RunE: func(*cobra.Command, []string) error { return s.printVersion() },
 	}
 }
 
-func (s *session) printVersion() error {
-	_, err := fmt.Fprintf(s.stdout, "%s version %s\n", s.program.Name, s.program.Version)
+func (s *commands) printVersion() error {
+	_, err := fmt.Fprintf(s.Stdout, "%s version %s\n", s.Name, s.Version)
 	return err
 }
 
 // nodeCommands are about the server, not about resources.
-func (s *session) nodeCommands() []*cobra.Command {
-	status := s.statusCommand()
-	changelog := s.nodeCommand(
+func (s *commands) nodeCommands() []*cobra.Command {
+	changelog := s.RequestCommand(
 		"changelog", "Show the change count and a state hash for comparing nodes", http.MethodGet, "changelog",
 	)
-	status.GroupID, changelog.GroupID = groupNode, groupNode
+	changelog.GroupID = session.GroupNode
 	return []*cobra.Command{
-		status,
-		s.explainCommand(),
-		s.auditCommand(),
-		s.clusterCommand(),
 		s.policyCommand(),
 		s.projectCommand(),
 		s.scheduleCommand(),
-		s.statsCommand(),
-		s.usageReportCommand(),
-		s.tailCommand(),
 		s.consoleCommand(),
 		changelog,
 		s.typesCommand(),
 		s.schemaCommand(),
-	}
-}
-
-// nodeCommand prints the answer to a request without a body.
-func (s *session) nodeCommand(use, short, method string, path ...string) *cobra.Command {
-	return &cobra.Command{
-		Use: use, Short: short, Args: cobra.NoArgs, Example: "  " + s.program.Name + " " + strings.Join(path, " "),
-		ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return s.call(cmd, adminclient.Call{Method: method, Path: path}, s.last(s.printData))
-		},
 	}
 }

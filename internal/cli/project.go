@@ -7,14 +7,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 )
 
 // projectCommand is about the owners of resources.
-func (s *session) projectCommand() *cobra.Command {
-	example := "  " + s.program.Name + " project list"
+func (s *commands) projectCommand() *cobra.Command {
+	example := "  " + s.Name + " project list"
 	projects := &cobra.Command{
 		Use: "project", Aliases: []string{"projects"}, Short: "List the projects that own resources",
-		GroupID: groupFiles, RunE: helpOrNoTopic, Example: example,
+		GroupID: session.GroupFiles, RunE: session.HelpOrNoTopic, Example: example,
 		Long: "A project is declared by resource files, and exists as long as it has members.",
 	}
 	list := &cobra.Command{
@@ -22,12 +23,12 @@ func (s *session) projectCommand() *cobra.Command {
 		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions, Example: example,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			call := adminclient.Call{Method: http.MethodGet, Path: []string{"api", "v1", "project"}}
-			if s.flags.namespace != "" {
-				call.Query = url.Values{"namespace": {s.flags.namespace}}
+			if s.Flags.Namespace != "" {
+				call.Query = url.Values{"namespace": {s.Flags.Namespace}}
 			}
-			return s.call(cmd, call, s.last(s.printData))
+			return s.Call(cmd, call, s.Last(s.PrintData))
 		},
 	}
-	projects.AddCommand(list, helpCommand(projects))
+	projects.AddCommand(list, session.HelpCommand(projects))
 	return projects
 }

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -21,17 +22,17 @@ func (in *input) echo(terminal bool) []byte {
 	shown := &input{kind: in.kind, values: maps.Clone(in.values)}
 	for _, f := range in.kind.Fields {
 		if f.Secret && in.word(f.Name) != "" {
-			shown.values[f.Name] = quote(resource.Redacted)
+			shown.values[f.Name] = display.Quote(resource.Redacted)
 		}
 	}
-	if f := sourceField(in.kind); f != nil {
+	if f := display.SourceField(in.kind); f != nil {
 		delete(shown.values, f.Name)
 	}
 	further := map[string]string{}
 	if in.kind.Scope != resource.Global {
 		further["namespace"] = `""`
 		if terminal {
-			further["namespace"] = string(quote(in.key().Namespace))
+			further["namespace"] = string(display.Quote(in.key().Namespace))
 		}
 	}
 	maps.Copy(further, echoed[in.kind.Name])
@@ -60,6 +61,6 @@ func deduce(in *input, p pair) {
 		extension = ".js"
 	}
 	if value, ok := rule.byExtension[extension]; ok {
-		in.values[rule.field] = quote(value)
+		in.values[rule.field] = display.Quote(value)
 	}
 }

@@ -4,33 +4,34 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/resource/schemas"
 )
 
 // schemaCommand prints the server's descriptions of its formats.
-func (s *session) schemaCommand() *cobra.Command {
+func (s *commands) schemaCommand() *cobra.Command {
 	run := func(cmd *cobra.Command, _ []string) error {
-		return s.connected(cmd, func(client *adminclient.Client) error {
+		return s.Connected(cmd, func(client *adminclient.Client) error {
 			response, err := client.Do(cmd.Context(), adminclient.Get(nil, "schema", cmd.Name()))
 			if err != nil {
 				return err
 			}
-			return s.printData(response.Body)
+			return s.PrintData(response.Body)
 		})
 	}
 	resources := &cobra.Command{
 		Use: "resources", Short: "Print the JSON Schema of resource files",
-		Example: "  " + s.program.Name + " schema resources > " + schemas.FileName,
+		Example: "  " + s.Name + " schema resources > " + schemas.FileName,
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions, RunE: run,
 	}
 	schema := &cobra.Command{
 		Use: "schema", Short: "Print schemas of resource files and the admin API", Example: resources.Example,
-		GroupID: groupNode, RunE: helpOrNoTopic,
+		GroupID: session.GroupNode, RunE: session.HelpOrNoTopic,
 	}
 	schema.AddCommand(resources, &cobra.Command{
 		Use: "openapi", Short: "Print the OpenAPI description of the admin API",
-		Example: "  " + s.program.Name + " schema openapi -o yaml",
+		Example: "  " + s.Name + " schema openapi -o yaml",
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions, RunE: run,
-	}, helpCommand(schema))
+	}, session.HelpCommand(schema))
 	return schema
 }

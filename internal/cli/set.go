@@ -11,12 +11,13 @@ import (
 	"strings"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // runSet changes the fields that are given and leaves the others, unless somebody else has changed
 // the resource in between.
-func runSet(ctx context.Context, s *session, client *adminclient.Client, in *input) error {
+func runSet(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
 	before, version, err := in.stored(ctx, client)
 	if err != nil {
 		return err
@@ -32,8 +33,8 @@ func runSet(ctx context.Context, s *session, client *adminclient.Client, in *inp
 	if err != nil {
 		return in.withHint(err)
 	}
-	s.warn(written.Warnings...)
-	return s.print(in.kind, withoutFiles(in.kind, written.Object))
+	s.Warn(written.Warnings...)
+	return s.Print(in.kind, withoutFiles(in.kind, written.Object))
 }
 
 // stored returns the fields and the version of the resource that set changes.
@@ -120,10 +121,10 @@ func merge(before, patch json.RawMessage) (json.RawMessage, error) {
 // withoutFiles leaves out the fields that are whole files, which nobody wants to read again.
 func withoutFiles(kind *resource.Kind, object json.RawMessage) json.RawMessage {
 	stored := &input{kind: kind}
-	if sourceField(kind) == nil || json.Unmarshal(object, &stored.values) != nil {
+	if display.SourceField(kind) == nil || json.Unmarshal(object, &stored.values) != nil {
 		return object
 	}
-	delete(stored.values, sourceField(kind).Name)
+	delete(stored.values, display.SourceField(kind).Name)
 	return stored.object()
 }
 
@@ -143,7 +144,7 @@ func replaced(kind *resource.Kind, key resource.Key, before, after json.RawMessa
 		case old == nil:
 			changes = append(changes, f.Name+" (was not set)")
 		default:
-			changes = append(changes, f.Name+" (was "+shorten(oneLine(string(old)))+")")
+			changes = append(changes, f.Name+" (was "+display.Shorten(display.Line(string(old)))+")")
 		}
 	}
 	if len(changes) == 0 {

@@ -5,18 +5,19 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/types"
 )
 
 // typesCommand prints the declarations for authors of modules. It needs no server.
-func (s *session) typesCommand() *cobra.Command {
+func (s *commands) typesCommand() *cobra.Command {
 	var edition int
 	cmd := &cobra.Command{
-		Use: "types", Short: "Print TypeScript declarations for the module API", GroupID: groupNode,
+		Use: "types", Short: "Print TypeScript declarations for the module API", GroupID: session.GroupNode,
 		Long: "Print TypeScript declarations for the module API, for editors and " +
 			"compilers.\nThe header comment contains a matching tsconfig.json.",
-		Example: "  " + s.program.Name + " types --edition 2027 > dgate.d.ts",
+		Example: "  " + s.Name + " types --edition 2027 > dgate.d.ts",
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(*cobra.Command, []string) error {
 			if err := resource.CheckEdition(edition); err != nil {
@@ -26,7 +27,7 @@ func (s *session) typesCommand() *cobra.Command {
 			if edition == resource.Edition2027 {
 				text += types.Edition2027
 			}
-			_, err := io.WriteString(s.stdout, text)
+			_, err := io.WriteString(s.Stdout, text)
 			return err
 		},
 	}

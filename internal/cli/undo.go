@@ -12,72 +12,75 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/plan"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // undoing are the flags of commands that undo changes.
 type undoing struct{ yes, dryRun bool }
 
-func (u *undoing) register(s *session, cmd *cobra.Command) {
-	s.strictFlag(cmd)
-	s.showValuesFlag(cmd)
+func (u *undoing) register(s *commands, cmd *cobra.Command) {
+	s.StrictFlag(cmd)
+	s.ShowValuesFlag(cmd)
 	cmd.Flags().BoolVarP(&u.yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&u.dryRun, "dry-run", false, "show the changes without applying them")
 }
 
 // run shows what undo would change, asks, and has it done.
-func (u *undoing) run(s *session, cmd *cobra.Command, undo func(dryRun bool) (*adminclient.Effects, error)) error {
+func (u *undoing) run(s *commands, cmd *cobra.Command, undo func(dryRun bool) (*adminclient.Effects, error)) error {
 	effects, err := undo(true)
 	if err != nil {
 		return err
 	}
-	s.warn(effects.Warnings...)
-	if s.forPrograms(cmd) {
-		err = s.printPlan(effects.JSON)
+	s.Warn(effects.Warnings...)
+	if s.ForPrograms(cmd) {
+		err = plan.Print(s.Session, effects.JSON)
 	} else {
 		for _, e := range effects.Each {
-			s.showChange(e.Action, e.Kind, e.Key, e.Fields)
+			plan.ShowChange(s.Session, e.Action, e.Kind, e.Key, e.Fields)
 		}
 		for _, values := range effects.Drops {
-			fmt.Fprintln(s.stderr, "drops from dgate/storage:", oneLine(values))
+			fmt.Fprintln(s.Stderr, "drops from dgate/storage:", display.Line(values))
 		}
 	}
-	if err := cmp.Or(err, s.checkStrict()); err != nil || u.dryRun || !differs(effects) {
+	if err := cmp.Or(err, s.CheckStrict()); err != nil || u.dryRun || !plan.Differs(effects) {
 		return err
 	}
-	if err := s.confirm(u.yes); err != nil {
+	if err := s.Confirm(u.yes); err != nil {
 		return err
 	}
 	if effects, err = undo(false); err != nil {
 		return err
 	}
-	s.warn(effects.Warnings...)
-	if !differs(effects) { // it was undone in the meantime
+	s.Warn(effects.Warnings...)
+	if !plan.Differs(effects) { // it was undone in the meantime
 		return nil
 	}
-	_, err = fmt.Fprintf(s.notes(cmd), "done, at index %d\n", effects.Index)
+	_, err = fmt.Fprintf(s.Notes(cmd), "done, at index %d\n", effects.Index)
 	return err
 }
 
-func (s *session) revertCommand() *cobra.Command {
+func (s *commands) revertCommand() *cobra.Command {
 	var u undoing
 	var credentials string
 	cmd := &cobra.Command{
-		Use: "revert <index>", Short: "Undo a transaction", GroupID: groupHistory,
+		Use: "revert <index>", Short: "Undo a transaction", GroupID: session.GroupHistory,
 		Long: `Undo all changes of a transaction in the history.
 
 Fails if one of its resources has changed since, or if a newer resource depends
 on one that would be deleted. If it changed or deleted secrets, keys or tokens,
 --credentials must say what to do with them. The plan lists the values that are
 dropped from dgate/storage. Asks for confirmation if run in a terminal.`,
-		Example: "  " + s.program.Name + " revert 1240 --dry-run",
+		Example: "  " + s.Name + " revert 1240 --dry-run",
 		Args:    takesIndex("revert"), ValidArgsFunction: s.completeIndexes,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			index, err := strconv.ParseUint(args[0], 10, 64)
 			if err != nil {
 				return err
 			}
-			return s.connected(cmd, func(client *adminclient.Client) error {
+			return s.Connected(cmd, func(client *adminclient.Client) error {
 				return u.run(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
 					effects, err := client.Revert(cmd.Context(), index, credentials, dryRun)
 					if err == nil && credentials != "keep" && slices.ContainsFunc(effects.Warnings, skipsCredential) {
@@ -104,17 +107,17 @@ func skipsCredential(f lint.Finding) bool {
 	return strings.Contains(f.Message, "revert does not restore secrets")
 }
 
-func (s *session) rollbackCommand() *cobra.Command {
+func (s *commands) rollbackCommand() *cobra.Command {
 	var u undoing
 	var version uint64
 	cmd := &cobra.Command{
-		Use: "rollback <kind> <name>", Short: "Restore an earlier version of a resource", GroupID: groupHistory,
+		Use: "rollback <kind> <name>", Short: "Restore an earlier version of a resource", GroupID: session.GroupHistory,
 		Long: `Restore an earlier version of one resource, even a deleted one: the most recent
 different version, or the one given by --to. Without --to, a second rollback
 undoes the first. Asks for confirmation if run in a terminal.`,
-		Example: "  " + s.program.Name + " rollback route users\n  " + s.program.Name +
-			" rollback module auth --to 1240\n  " + s.program.Name + " rollback document ada collection=people",
-		Args: argCount(
+		Example: "  " + s.Name + " rollback route users\n  " + s.Name +
+			" rollback module auth --to 1240\n  " + s.Name + " rollback document ada collection=people",
+		Args: session.ArgCount(
 			2, math.MaxInt, "input error: rollback takes a kind and a name, as in rollback route users",
 		),
 		ValidArgsFunction: s.completeKindAndName,
@@ -131,7 +134,7 @@ undoes the first. Asks for confirmation if run in a terminal.`,
 			if err := errors.Join(in.require(required), in.one()); err != nil {
 				return err
 			}
-			return s.connected(cmd, func(client *adminclient.Client) error {
+			return s.Connected(cmd, func(client *adminclient.Client) error {
 				return u.run(s, cmd, func(dryRun bool) (*adminclient.Effects, error) {
 					return client.Rollback(cmd.Context(), in.key(), version, dryRun)
 				})
@@ -142,17 +145,4 @@ undoes the first. Asks for confirmation if run in a terminal.`,
 	_ = cmd.RegisterFlagCompletionFunc("to", s.completeIndexes)
 	u.register(s, cmd)
 	return cmd
-}
-
-// printApplied prints the history's index of each batch that changed something.
-func (s *session) printApplied(cmd *cobra.Command, indexes []uint64) error {
-	for _, index := range indexes {
-		if _, err := fmt.Fprintf(s.notes(cmd), "applied, at index %d\n", index); err != nil {
-			return err
-		}
-	}
-	if len(indexes) > 1 {
-		fmt.Fprintf(s.stderr, "these are %d transactions: to undo all, revert each, the last one first\n", len(indexes))
-	}
-	return nil
 }

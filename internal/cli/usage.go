@@ -10,15 +10,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
 // usageCommand shows or resets the quotas of a consumer.
-func (s *session) usageCommand(consumer *resource.Kind) *cobra.Command {
+func (s *commands) usageCommand(consumer *resource.Kind) *cobra.Command {
 	var reset bool
 	v := subresource("usage", "Show or reset the quotas and LLM tokens of a %s")
-	v.run = func(ctx context.Context, s *session, client *adminclient.Client, in *input) (err error) {
+	v.run = func(ctx context.Context, s *commands, client *adminclient.Client, in *input) (err error) {
 		var data json.RawMessage
 		if reset {
 			data, err = client.ResetUsage(ctx, in.key())
@@ -36,26 +37,26 @@ func (s *session) usageCommand(consumer *resource.Kind) *cobra.Command {
 }
 
 // printUsage prints the quotas and the tokens by model, which follow them in one list, as two tables.
-func (s *session) printUsage(data json.RawMessage) error {
+func (s *commands) printUsage(data json.RawMessage) error {
 	var rows []json.RawMessage
 	_ = json.Unmarshal(data, &rows) // printData reports the error
 	models := slices.IndexFunc(rows, func(row json.RawMessage) bool {
 		return bytes.HasPrefix(row, []byte(`{"model":`))
 	})
-	if s.flags.output != formatTable || len(rows) == 0 {
-		return s.printData(data)
+	if s.Flags.Output != session.FormatTable || len(rows) == 0 {
+		return s.PrintData(data)
 	}
 	for i, row := range rows {
 		rows[i] = formatAmounts(row)
 	}
 	if models <= 0 {
-		return s.printValue(rows)
+		return s.PrintValue(rows)
 	}
-	if err := s.printValue(rows[:models]); err != nil {
+	if err := s.PrintValue(rows[:models]); err != nil {
 		return err
 	}
-	fmt.Fprintln(s.stdout)
-	return s.printValue(rows[models:])
+	fmt.Fprintln(s.Stdout)
+	return s.PrintValue(rows[models:])
 }
 
 // formatAmounts converts the millionths of a cost. It edits the JSON, whose order of members is that of the columns.

@@ -1,0 +1,308 @@
+package cluster
+
+import (
+	"bufio"
+	"bytes"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"filippo.io/age"
+	"filippo.io/age/armor"
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/lib/atomicfile"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
+)
+
+// standard is the name that stands for the standard input or output.
+const standard = "-"
+
+func (s *commands) backupCommand() *cobra.Command {
+	var file string
+	var recipients []string
+	var force bool
+	cmd := &cobra.Command{
+		Use: "backup", Short: "Back up the store to a file", GroupID: session.GroupNode,
+		Long: `Write a consistent backup of resources, documents, secrets, certificates and usage.
+Works on any node, even without a leader. Secrets stay encrypted, and the keys
+are not in the backup: keep a separate copy of encryption_key, the cluster secret
+or the encryption.key file.
+
+--age encrypts the backup to an age recipient before it is written. The server
+never sees the matching identity.`,
+		Example: "  " + s.Name + " backup -o dgate.backup\n" +
+			"  " + s.Name +
+			" backup --age age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p -o dgate.backup.age",
+		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			to, err := parseRecipients(recipients)
+			if err != nil {
+				return err
+			}
+			client, err := s.Client(cmd.Flags().Changed)
+			if err != nil {
+				return err
+			}
+			defer client.Close()
+			write := func(w io.Writer) error { return s.backup(cmd, client, to, w) }
+			if file == "" || file == standard {
+				if session.IsTerminal(s.Stdout) {
+					return errors.New("a backup is binary: write it to a file with -o <file>")
+				}
+				return write(s.Stdout)
+			}
+			return writeWhole(file, force, write)
+		},
+	}
+	// This hides the flag of the same name that all commands have: there are no formats here.
+	cmd.Flags().StringVarP(&file, "output", "o", "", "output `file`; standard output if omitted or -")
+	cmd.Flags().StringArrayVar(
+		&recipients, "age", nil, "encrypt to this age `recipient` or recipients file; may be repeated",
+	)
+	cmd.Flags().BoolVar(&force, "force", false, "overwrite an existing file")
+	_ = cmd.RegisterFlagCompletionFunc("output", fileCompletion)
+	_ = cmd.RegisterFlagCompletionFunc("age", fileCompletion)
+	return cmd
+}
+
+func fileCompletion(*cobra.Command, []string, string) ([]cobra.Completion, cobra.ShellCompDirective) {
+	return nil, cobra.ShellCompDirectiveDefault
+}
+
+// backup asks for a backup and writes it, encrypted if there is anybody to encrypt it for.
+func (s *commands) backup(cmd *cobra.Command, client *adminclient.Client, to []age.Recipient, w io.Writer) error {
+	counting := s.progress("backup")
+	defer counting.Clear()
+	into := io.WriteCloser(nopCloser{w})
+	if len(to) > 0 {
+		encrypted, err := age.Encrypt(w, to...)
+		if err != nil {
+			return fmt.Errorf("encrypt: %w", err)
+		}
+		into = encrypted
+	}
+	header, err := adminclient.Reveal(func(method string) (http.Header, error) {
+		return client.Download(
+			cmd.Context(),
+			adminclient.Call{Method: method, Path: []string{"cluster", "backup"}},
+			io.MultiWriter(into, counting),
+		)
+	})
+	if err == nil {
+		err = into.Close()
+	}
+	if err != nil {
+		return err
+	}
+	counting.end(", as of index " + display.Line(header.Get("X-DGate-Index")))
+	return nil
+}
+
+type nopCloser struct{ io.Writer }
+
+func (nopCloser) Close() error { return nil }
+
+// parseRecipients reads recipients of age, or files with some.
+func parseRecipients(texts []string) ([]age.Recipient, error) {
+	var all []age.Recipient
+	for _, text := range texts {
+		source, where := text, "--age"
+		if !strings.HasPrefix(text, "age1") {
+			data, err := readKeys(text)
+			if err != nil {
+				return nil, fmt.Errorf(
+					"--age %s is neither a recipient (age1…) nor a recipients file: %w", display.Line(text), err,
+				)
+			}
+			source, where = string(data), "--age "+display.Line(text)
+		}
+		found, err := age.ParseRecipients(strings.NewReader(source))
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", where, err)
+		}
+		all = append(all, found...)
+	}
+	return all, nil
+}
+
+// readKeys reads a file of age, which > has saved as UTF-16 in Windows PowerShell.
+func readKeys(name string) ([]byte, error) {
+	data, err := os.ReadFile(filepath.Clean(name))
+	if err != nil {
+		return nil, err
+	}
+	return text.Decode(data)
+}
+
+// writeWhole writes a file atomically.
+func writeWhole(name string, force bool, write func(io.Writer) error) error {
+	if _, err := os.Lstat(name); err == nil && !force {
+		return fmt.Errorf("%s exists; use --force to overwrite it", name)
+	}
+	temp := filepath.Join(filepath.Dir(name), "."+filepath.Base(name)+"."+rand.Text()[:10])
+	return atomicfile.Stream(name, atomicfile.Options{Temp: temp, NoReplace: !force}, func(f *os.File) error {
+		buffered := bufio.NewWriterSize(f, 1<<20)
+		if err := write(buffered); err != nil {
+			return err
+		}
+		return buffered.Flush()
+	})
+}
+
+func (s *commands) restoreCommand() *cobra.Command {
+	var identity string
+	var yes bool
+	cmd := &cobra.Command{
+		Use: "restore <file>", Short: "Restore the store from a backup", GroupID: session.GroupNode,
+		Long: `Replace all stored data with a backup, on all nodes. Cluster membership does not
+change. A corrupt or incomplete backup changes nothing.
+
+Names the keys, tokens and secrets that were deleted or replaced since the backup,
+and that the restore brings back, and the secrets that the node cannot decrypt.
+Without --yes, it does so first, and then asks for confirmation in a terminal, or
+fails without restoring anything.
+
+To decrypt the restored secrets, a node needs the keys that were in use when the
+backup was made: list the old encryption_key after the new one, or put the old
+cluster secret in secret_previous.`,
+		Example: "  " + s.Name + " restore dgate.backup --keep-instances --yes\n  " + s.Name +
+			" restore dgate.backup.age --identity key.txt --yes",
+		Args: cobra.ExactArgs(1), ValidArgsFunction: fileCompletion,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := s.CheckOutput(nil); err != nil {
+				return err
+			}
+			if !yes {
+				if err := s.confirmRestore(cmd, args[0], identity); err != nil {
+					return err
+				}
+			}
+			return s.restore(cmd, args[0], identity, false)
+		},
+	}
+	cmd.Flags().StringVar(&identity, "identity", "", "age identity `file` to decrypt the backup with")
+	cmd.Flags().Bool("keep-instances", false, "keep the lists of instances that have addresses now")
+	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that all stored data is replaced")
+	_ = cmd.RegisterFlagCompletionFunc("identity", fileCompletion)
+	return cmd
+}
+
+// confirmRestore shows what a restore would revive, and asks for confirmation if it can.
+func (s *commands) confirmRestore(cmd *cobra.Command, name, identity string) error {
+	const effect = "restore replaces every resource, document and secret on all nodes"
+	unconfirmed := errors.New(effect + "; back up the current data, then confirm with --yes")
+	err := s.restore(cmd, name, identity, true)
+	if rejected, ok := errors.AsType[*adminclient.Error](err); ok && rejected.Status == http.StatusNotFound {
+		err = errors.New("the server is too old to list the keys and tokens that a restore revives")
+	}
+	if err != nil || name == standard || !session.IsTerminal(s.Stdin) {
+		return errors.Join(err, unconfirmed)
+	}
+	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() { // a pipe cannot be read again
+		return unconfirmed
+	}
+	fmt.Fprintln(s.Stderr, effect)
+	return s.Confirm(false)
+}
+
+// restore sends a backup to be restored or previewed, and prints the warnings of the response.
+func (s *commands) restore(cmd *cobra.Command, name, identity string, preview bool) error {
+	call, title := adminclient.Call{Method: http.MethodPost, Path: []string{"cluster", "restore"}}, "restore"
+	keep, _ := cmd.Flags().GetBool("keep-instances")
+	if preview {
+		call.Path, title = append(call.Path, "preview"), "restore preview"
+		if keep {
+			call.Query = url.Values{"keepInstances": {"true"}}
+		}
+	} else if keep {
+		call.Path = append(call.Path, "keep-instances")
+	}
+	from := s.Stdin
+	if name != standard {
+		f, err := os.Open(filepath.Clean(name))
+		if err != nil {
+			return err
+		}
+		defer f.Close() //nolint:errcheck // it was only read
+		from = f
+	}
+	plain, err := decrypted(from, identity)
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	client, err := s.Client(cmd.Flags().Changed)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	counting := s.progress(title)
+	defer counting.Clear()
+	answer, err := client.Upload(cmd.Context(), call, io.TeeReader(plain, counting))
+	if rejected, ok := errors.AsType[*adminclient.Error](err); ok && keep && rejected.Status == http.StatusNotFound {
+		return errors.New("the server is too old for --keep-instances; omit it, and update the lists afterwards")
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	if preview {
+		counting.end("")
+	} else {
+		counting.end(", at index " + display.Line(answer.Header.Get("X-DGate-Index")))
+	}
+	for _, f := range answer.Findings() {
+		f.Message = display.Line(f.Message)
+		s.Warn(f)
+	}
+	return nil
+}
+
+const (
+	ageHeader      = "age-encryption.org/"
+	ageArmorHeader = armor.Header
+)
+
+// decrypted reads what from has, decrypted if it is encrypted.
+func decrypted(from io.Reader, identity string) (io.Reader, error) {
+	buffered := bufio.NewReaderSize(from, 1<<16)
+	start, err := buffered.Peek(len(ageArmorHeader))
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	armored := bytes.HasPrefix(start, []byte(ageArmorHeader))
+	encrypted := armored || bytes.HasPrefix(start, []byte(ageHeader))
+	switch {
+	case !encrypted && identity != "":
+		return nil, errors.New("it is not encrypted with age: omit --identity")
+	case !encrypted:
+		return buffered, nil
+	case identity == "":
+		return nil, errors.New("it is encrypted with age: specify the identity file with --identity")
+	}
+	keys, err := readKeys(identity)
+	if err != nil {
+		return nil, err
+	}
+	identities, err := age.ParseIdentities(bytes.NewReader(keys))
+	if err != nil {
+		return nil, fmt.Errorf("--identity %s: %w", identity, err)
+	}
+	source := io.Reader(buffered)
+	if armored {
+		source = armor.NewReader(buffered)
+	}
+	plain, err := age.Decrypt(source, identities...)
+	if err != nil {
+		return nil, fmt.Errorf("decrypt with %s: %w", identity, err)
+	}
+	return plain, nil
+}

@@ -1,0 +1,119 @@
+package cluster
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+)
+
+// printMembers prints a list of nodes, as a table with what people look for.
+func (s *commands) printMembers(data json.RawMessage) error {
+	if s.Flags.Output != session.FormatTable {
+		return s.Print(nil, data)
+	}
+	var members []adminapi.Member
+	if err := json.Unmarshal(data, &members); err != nil {
+		return fmt.Errorf("print response: %w", err)
+	}
+	return writeClusterMembers(s.Stdout, members)
+}
+
+func writeClusterMembers(out io.Writer, members []adminapi.Member) error {
+	table := display.Tabbed(func(w *tabwriter.Writer) {
+		fmt.Fprintln(w, "NAME\tID\tADDRESS\tROLE\tSTATE\tAPPLIED\tLAG\tVERSION\tPROBLEM")
+		for _, m := range members {
+			applied, lag := "", "" // of one that did not answer nothing is known
+			if m.Reachable {
+				applied, lag = strconv.FormatUint(m.Applied, 10), strconv.FormatUint(m.Lag, 10)
+			}
+			fmt.Fprintf(
+				w,
+				"%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n",
+				display.Line(m.Name),
+				display.Line(m.ID),
+				display.Line(m.Address),
+				display.Line(
+					m.Role,
+				),
+				memberState(m),
+				applied,
+				lag,
+				display.Line(m.Version),
+				display.Shorten(display.Line(memberProblem(m))),
+			)
+		}
+	})
+	_, err := out.Write(display.TrimLines(table))
+	return err
+}
+
+// memberState describes a node in a word or two.
+func memberState(m adminapi.Member) string {
+	words := []string{"up"}
+	switch {
+	case !m.Reachable:
+		words[0] = "down"
+	case m.Leader:
+		words[0] = "leader"
+	}
+	if m.Self {
+		words = append(words, "(asked)")
+	}
+	return strings.Join(words, " ")
+}
+
+func memberProblem(m adminapi.Member) string {
+	if m.Problem == "" && m.Storage != "" && m.Storage != "ok" {
+		return m.Storage
+	}
+	if m.Problem == "" && m.Exiting {
+		return "shutting down"
+	}
+	return m.Problem
+}
+
+// printStatus prints the status of a node: as a table, its own state, the members, and then what to
+// do next.
+func (s *commands) printStatus(data json.RawMessage) error {
+	if s.Flags.Output != session.FormatTable {
+		return s.Print(nil, data)
+	}
+	var status struct {
+		Members    []adminapi.Member `json:"members"`
+		Candidates []string          `json:"candidates"`
+		Events     []string          `json:"events"`
+		Failing    []string          `json:"failing"`
+		Next       []string          `json:"next"`
+	}
+	members, err := display.MembersOf(data)
+	if err == nil {
+		err = json.Unmarshal(data, &status)
+	}
+	if err != nil {
+		return fmt.Errorf("print response: %w", err)
+	}
+	own := slices.DeleteFunc(members, func(m display.Member) bool {
+		// next includes the faults
+		return slices.Contains([]string{"members", "candidates", "events", "failing", "next", "selfCheck"}, m.Name)
+	})
+	if err := s.Print(nil, display.ObjectOf(own)); err != nil {
+		return err
+	}
+	fmt.Fprintln(s.Stdout)
+	if err := writeClusterMembers(s.Stdout, status.Members); err != nil {
+		return err
+	}
+	s.PrintList("Candidates", status.Candidates)
+	s.PrintList("Last events", status.Events)
+	s.PrintList("Failing", status.Failing)
+	s.PrintList("Next", status.Next)
+	return nil
+}

@@ -1,0 +1,143 @@
+package display
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// Member is a name and its value in a JSON object.
+type Member struct {
+	Name  string
+	Value json.RawMessage
+}
+
+// MembersOf reads an object, and keeps the order of its members.
+func MembersOf(data json.RawMessage) ([]Member, error) {
+	dec := json.NewDecoder(bytes.NewReader(data))
+	if start, err := dec.Token(); err != nil || start != json.Delim('{') {
+		return nil, errors.Join(errors.New("not a JSON object"), err)
+	}
+	var members []Member
+	for dec.More() {
+		name, err := dec.Token()
+		if err != nil {
+			return nil, err
+		}
+		m := Member{Name: Line(fmt.Sprint(name))}
+		if err := dec.Decode(&m.Value); err != nil {
+			return nil, err
+		}
+		members = append(members, m)
+	}
+	return members, nil
+}
+
+// ObjectOf is the inverse of [MembersOf].
+func ObjectOf(members []Member) json.RawMessage {
+	encoded := make([]string, len(members))
+	for i, m := range members {
+		encoded[i] = string(Quote(m.Name)) + ":" + string(m.Value)
+	}
+	return json.RawMessage("{" + strings.Join(encoded, ",") + "}")
+}
+
+// IsObject reports whether valid JSON is an object.
+func IsObject(data json.RawMessage) bool { return bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) }
+
+// objectsOf reads a list of objects; ok is false if it is something else.
+func objectsOf(data json.RawMessage) (objects []json.RawMessage, ok bool) {
+	if json.Unmarshal(data, &objects) != nil || len(objects) == 0 {
+		return nil, false
+	}
+	return objects, !slices.ContainsFunc(objects, func(o json.RawMessage) bool { return !IsObject(o) })
+}
+
+// writeMembers has a line for each member of an object, in its order and with its whole value. The
+// members of a member have their path as a name, and each object of a list has a line.
+func writeMembers(w *tabwriter.Writer, path string, data json.RawMessage) error {
+	members, err := MembersOf(data)
+	if err != nil {
+		return err
+	}
+	for _, m := range members {
+		name := path + m.Name
+		if IsObject(m.Value) {
+			if err := writeMembers(w, name+".", m.Value); err != nil {
+				return err
+			}
+			continue
+		}
+		objects, ok := objectsOf(m.Value)
+		if !ok {
+			fmt.Fprintf(w, "%s\t%s\n", name, Cell(nil, m.Value))
+			continue
+		}
+		for i, object := range objects {
+			line, err := pairsOf(object)
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(w, "%s[%d]\t%s\n", name, i, line)
+		}
+	}
+	return nil
+}
+
+// pairsOf is an object on one line, in the spelling of arguments.
+func pairsOf(object json.RawMessage) (string, error) {
+	members, err := MembersOf(object)
+	if err != nil {
+		return "", err
+	}
+	var pairs []string
+	for _, m := range members {
+		if text := Cell(nil, m.Value); text != "" {
+			pairs = append(pairs, m.Name+"="+text)
+		}
+	}
+	return strings.Join(pairs, " "), nil
+}
+
+// writeObjects has a line for each object of a list, and a column for each member that any has.
+func writeObjects(w *tabwriter.Writer, data json.RawMessage) error {
+	var objects []json.RawMessage
+	if err := json.Unmarshal(data, &objects); err != nil {
+		return err
+	}
+	var columns []string
+	rows := make([]map[string]string, len(objects))
+	for i, object := range objects {
+		members, err := MembersOf(object)
+		if err != nil {
+			return err
+		}
+		rows[i] = map[string]string{}
+		for _, m := range members {
+			if !slices.Contains(columns, m.Name) {
+				columns = append(columns, m.Name)
+			}
+			rows[i][m.Name] = Cell(nil, m.Value)
+		}
+	}
+	fmt.Fprintln(w, strings.ToUpper(strings.Join(columns, "\t")))
+	for _, row := range rows {
+		for i, name := range columns {
+			fmt.Fprint(w, Tab(i), row[name])
+		}
+		fmt.Fprintln(w)
+	}
+	return nil
+}
+
+// Quote encodes a string as JSON.
+func Quote(s string) json.RawMessage {
+	data, _ := resource.PlainJSON(s) // a string always has a JSON form
+	return data
+}

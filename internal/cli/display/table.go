@@ -1,0 +1,156 @@
+package display
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+	"unicode/utf8"
+
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// maxCell is the width of the widest cell, in characters.
+const maxCell = 60
+
+// Table writes one line per resource. What is no resource has a line per object of a list, or per
+// member of an object.
+func Table(kind *resource.Kind, data json.RawMessage) ([]byte, error) {
+	rows, err := Rows(data)
+	if err != nil {
+		return nil, err
+	}
+	table := Tabbed(func(w *tabwriter.Writer) {
+		switch {
+		case kind != nil:
+			writeResources(w, kind, rows)
+		case IsObject(data):
+			err = writeMembers(w, "", data)
+		default:
+			err = writeObjects(w, data)
+		}
+	})
+	return TrimLines(table), err
+}
+
+// Rows reads an object or a list of them.
+func Rows(data json.RawMessage) ([]map[string]json.RawMessage, error) {
+	var rows []map[string]json.RawMessage
+	if json.Unmarshal(data, &rows) == nil {
+		return rows, nil
+	}
+	var row map[string]json.RawMessage
+	if err := json.Unmarshal(data, &row); err != nil {
+		return nil, err
+	}
+	return []map[string]json.RawMessage{row}, nil
+}
+
+// writeResources has a column for each key field, and for each other field that says something.
+func writeResources(w *tabwriter.Writer, kind *resource.Kind, rows []map[string]json.RawMessage) {
+	keys := kind.KeyFields()
+	columns := make([]*resource.Field, 0, len(kind.Fields))
+	for _, key := range slices.Backward(keys) { // the name first
+		if f, ok := kind.FieldByName(key); ok {
+			columns = append(columns, f)
+		}
+	}
+	for i := range kind.Fields {
+		f := &kind.Fields[i]
+		if f.Quiet && f.Type != "json" || slices.Contains(keys, f.Name) {
+			continue
+		}
+		if slices.ContainsFunc(rows, func(row map[string]json.RawMessage) bool { return says(f, row[f.Name]) }) {
+			columns = append(columns, f)
+		}
+	}
+	if f, _ := kind.FieldByName("value"); IsBearer(kind) && len(rows) == 1 && says(f, rows[0][f.Name]) {
+		columns = append(columns, f) // a key that was just generated
+	}
+	for i, f := range columns {
+		fmt.Fprint(w, Tab(i), strings.ToUpper(f.Name))
+	}
+	fmt.Fprintln(w)
+	for _, row := range rows {
+		for i, f := range columns {
+			text := Cell(f, row[f.Name])
+			if !f.Secret {
+				text = Shorten(text)
+			}
+			fmt.Fprint(w, Tab(i), text)
+		}
+		fmt.Fprintln(w)
+	}
+}
+
+// Tab returns the separator that precedes column i.
+func Tab(i int) string {
+	if i == 0 {
+		return ""
+	}
+	return "\t"
+}
+
+// says tells whether a value is worth a column: it is set, and not what everybody expects.
+func says(f *resource.Field, value json.RawMessage) bool {
+	zero := string(value) == "false" || string(value) == "0"
+	return Cell(f, value) != "" && (!zero || f.Default != "")
+}
+
+// Cell is a value on one line; what is not set is empty.
+func Cell(f *resource.Field, value json.RawMessage) string {
+	var text string
+	var list []string
+	var number int64
+	switch {
+	case len(value) == 0, string(value) == "null":
+		return ""
+	case json.Unmarshal(value, &text) == nil:
+	case json.Unmarshal(value, &list) == nil:
+		text = strings.Join(list, ",")
+	case f != nil && f.Type == "duration" && json.Unmarshal(value, &number) == nil:
+		text = time.Duration(number).String()
+	default:
+		text = string(value)
+	}
+	return Line(text)
+}
+
+// Line makes a string safe to print on one line or in a table cell.
+func Line(s string) string { return text.PrintableLine(s) }
+
+// Shorten keeps a cell from being wider than [maxCell].
+func Shorten(text string) string {
+	if utf8.RuneCountInString(text) > maxCell {
+		text = string([]rune(text)[:maxCell-1]) + "…"
+	}
+	return text
+}
+
+// TrimLines removes the padding after the last column.
+func TrimLines(text string) []byte {
+	lines := strings.Split(text, "\n")
+	for i := range lines {
+		lines[i] = strings.TrimRight(lines[i], " ")
+	}
+	return []byte(strings.Join(lines, "\n"))
+}
+
+// IsBearer reports whether a kind is a credential of which only a hash is stored: a key or a token.
+func IsBearer(k *resource.Kind) bool {
+	_, hash := k.FieldByName("hash")
+	_, value := k.FieldByName("value")
+	return hash && value
+}
+
+// Tabbed aligns columns.
+func Tabbed(write func(*tabwriter.Writer)) string {
+	var b strings.Builder
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	write(w)
+	_ = w.Flush() // a strings.Builder takes everything
+	return b.String()
+}

@@ -1,0 +1,27 @@
+// Package importexport has the commands import and export, which share the code that writes resource files.
+//
+// import.go has the command and reads an original DGate. importkong.go and importopenapi.go read files, which the
+// packages under internal/importer convert. importtarget.go reconciles the result with what the server has, and
+// importproject.go and importnames.go make it a project. importstore.go stores it on the server, and importdir.go
+// writes it to a directory instead.
+//
+// export.go reads the resources of a server, and exportfile.go writes them to files.
+package importexport
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+)
+
+// exitIncomplete is the exit code of an import that has left something out.
+const exitIncomplete = 2
+
+// commands builds and runs the commands of this package.
+type commands struct{ *session.Session }
+
+// Commands returns the top-level commands of this package.
+func Commands(run *session.Session) []*cobra.Command {
+	s := &commands{Session: run}
+	return []*cobra.Command{s.exportCommand(), s.importCommand()}
+}

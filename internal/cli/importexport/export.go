@@ -1,0 +1,184 @@
+package importexport
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/plan"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// export is what the command export is to write.
+type export struct {
+	namespace          string // or everywhere
+	dir, project       string
+	documents, secrets bool
+	portable           bool
+}
+
+func (s *commands) exportCommand() *cobra.Command {
+	var e export
+	cmd := &cobra.Command{
+		Use: "export", Short: "Export resources as resource files", GroupID: session.GroupFiles,
+		Long: `Export resources as a resource file, to standard output or, with --dir, to
+<dir>/resources.yaml with module source code in separate files.
+
+Exports all namespaces unless -n is given. Secret values and private keys cannot
+be exported: they are written as ` + resource.Redacted + `, which keeps the stored value when
+applied to the same server. For another server, fill in the values, or omit
+secrets with --secrets=false.
+
+The output is collected in a temporary file, so a failed export writes nothing.`,
+		Example: "  " + s.Name + " export --project shop > gateway.yaml\n  " + s.Name +
+			" export -n prod --dir ./dgate --documents",
+		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			asJSON := false
+			if cmd.Flags().Changed("output") {
+				switch s.Flags.Output {
+				case session.FormatJSON:
+					asJSON = true
+				case session.FormatYAML:
+				default:
+					return errors.New("output of export must be one of json, yaml")
+				}
+			}
+			client, err := s.Client(cmd.Flags().Changed)
+			if err != nil {
+				return err
+			}
+			defer client.Close()
+			e.namespace = cmp.Or(s.Flags.Namespace, session.AllNamespaces)
+			if e.portable && e.namespace == session.AllNamespaces {
+				return errors.New("--portable exports one namespace: select it with -n")
+			}
+			if cmd.Flags().Changed("project") {
+				// The file names the namespace too, so it is the same project with and without -n.
+				namespace := strings.TrimPrefix(e.namespace, session.AllNamespaces)
+				if e.project, err = resource.ProjectID(e.project, namespace); err != nil {
+					return err
+				}
+			}
+			return e.run(cmd.Context(), s, client, asJSON)
+		},
+	}
+	cmd.Flags().StringVar(&e.dir, "dir", "", "output `directory`; created if needed")
+	cmd.Flags().StringVar(&e.project, "project", "", "declare the project with this `name`, and omit other projects")
+	cmd.Flags().BoolVar(&e.portable, "portable", false, "name no namespace, so that the files can be applied to any")
+	cmd.Flags().BoolVar(&e.documents, "documents", false, "export documents too")
+	cmd.Flags().BoolVar(&e.secrets, "secrets", true, "export secrets, without their values")
+	return cmd
+}
+
+// exportAttempts is how often an export starts over because resources were created while it ran.
+const exportAttempts = 3
+
+var errInconsistent = errors.New("resources are changing during the export; try again")
+
+func (e *export) run(ctx context.Context, s *commands, client *adminclient.Client, asJSON bool) error {
+	status, w := s.StatusLine(), manifest.Writer{JSON: asJSON, Dir: e.dir, Project: e.project}
+	if e.portable {
+		w.Portable, w.Namespace, w.Project = true, e.namespace, e.project[strings.Index(e.project, "/")+1:]
+	}
+	for attempt := 1; ; attempt++ {
+		out := newOutputFile(w)
+		err := e.read(ctx, client, func(obj resource.Object) error {
+			status.Set("exporting resource %d", out.count+1)
+			return out.add(obj)
+		})
+		status.Clear()
+		if err == nil {
+			err = out.commit(s)
+		}
+		out.discard()
+		if !errors.Is(err, errInconsistent) || attempt == exportAttempts {
+			return err
+		}
+	}
+}
+
+// read calls write with each resource. The kinds are listed one after the other, so a resource
+// can refer to one that was created after its kind was listed: that is [errInconsistent].
+func (e *export) read(ctx context.Context, client *adminclient.Client, write func(resource.Object) error) error {
+	var collections []resource.Key
+	written, awaited := map[resource.Key]bool{}, map[resource.Key]resource.Key{} // awaited: by target, who refers to it
+	for _, kind := range resource.All {
+		take := func(data json.RawMessage) error {
+			obj, err := decodeValid(kind, data)
+			if err != nil {
+				return err
+			}
+			for _, ref := range obj.References() {
+				if !written[ref.Target] {
+					awaited[ref.Target] = obj.Key() // the steps of a namespace or service may name a later resource
+				}
+			}
+			if kind.Stage != resource.StageLast { // nothing refers to those
+				written[obj.Key()] = true
+			}
+			if kind.Name == "collection" {
+				collections = append(collections, obj.Key())
+			}
+			if owner := plan.ProjectOf(data); e.project != "" && owner != "" && owner != e.project {
+				return nil
+			}
+			return write(obj)
+		}
+		var err error
+		switch {
+		case kind.Name == "secret" && !e.secrets:
+		case kind.Scope == resource.InCollection && !e.documents:
+		case kind.Scope == resource.InCollection:
+			for _, c := range collections {
+				if err = plan.EachDocument(ctx, client, c.Namespace, c.Name, take); err != nil {
+					break
+				}
+			}
+		case kind.Name == "token": // they are for all namespaces, and for those who may change them
+			if e.namespace != session.AllNamespaces {
+				continue
+			}
+			err = plan.EachOf(ctx, client, kind, "", take)
+			if code := resource.CodeOf(err); code == resource.Unauthorized || code == resource.NotFound {
+				err = nil
+			}
+		case kind.Scope == resource.Global && e.namespace != session.AllNamespaces:
+			var data json.RawMessage
+			if data, err = client.Get(ctx, kind.KeyOf(e.namespace)); err == nil {
+				err = take(data)
+			}
+		default:
+			err = plan.EachOf(ctx, client, kind, e.namespace, take)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for target, from := range awaited {
+		if !written[target] {
+			return fmt.Errorf("%s refers to %s, which is newer: %w", from, target, errInconsistent)
+		}
+	}
+	return nil
+}
+
+// decodeValid decodes and validates a resource that the server has sent.
+func decodeValid(kind *resource.Kind, data json.RawMessage) (resource.Object, error) {
+	obj, err := resource.Decode(kind, data, resource.Strict)
+	if err == nil {
+		err = obj.Validate()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the server has a %s that this version does not understand: %w", kind.Name, err)
+	}
+	return obj, nil
+}

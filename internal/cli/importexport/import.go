@@ -1,0 +1,266 @@
+package importexport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient/original"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/importer/kong"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+)
+
+const importHelp = `Import an OpenAPI description, a Kong configuration, or an original DGate.
+
+Given a Swagger 2.0 or OpenAPI 3.0 or 3.1 file (YAML or JSON), each operation
+becomes a route in the namespace selected by -n, with a validate policy for its
+parameters and body. Warnings name what is not checked. References may lead to
+local files, but not to the network. Routes proxy to --service, or to a service
+created from the first server, whose path prefixes the route paths. On an existing
+route, the first validate step is replaced, and with --security the imported
+authentication too. --verbose lists every occurrence of a warning.
+--security turns security schemes into key-auth, jwt and auth steps.
+--preflight passes CORS preflight requests to an API that handles them itself.
+
+--from reads the resources of a running original DGate (v0.11) without changing
+them: all namespaces, unless -n is given.
+
+The command shows a plan (+ create, ~ change) and asks for confirmation if run in
+a terminal. It stores resources in one transaction, then documents in batches.
+
+To repeat an import, pass --project. It works like apply --prune: it replaces the
+members of that project, including your edits, and deletes those that the source
+no longer has. Without a project, the command lists the resources that were
+removed from the files since the last import, and --prune deletes them.
+
+Resources that are invalid here or that the original does not expose (secret
+values, documents in private collections) are skipped and listed with the reason.
+--dir stores nothing and writes resource files to review and pass to apply -f.
+Importing the same file again replaces them, unless you have edited them.
+
+Exits with 0 if everything was imported, 2 if something was skipped, and 1 if
+nothing could be read or stored.`
+
+// importer is one import.
+type importer struct {
+	session *commands
+	from    string
+	auth    string
+	headers []string
+	dir     string
+	service string
+	yes     bool
+	dryRun  bool
+	prune   bool
+
+	project, projectID string // the value of --project, and its [resource.ProjectID]
+	adopt              bool
+
+	source    string // the first argument
+	positions map[resource.Object]kong.Position
+
+	security, preflight bool // of an OpenAPI document
+	issuer, audience    string
+
+	left []original.Unread // what is not imported
+}
+
+func (s *commands) importCommand() *cobra.Command {
+	im := &importer{session: s}
+	cmd := &cobra.Command{
+		Use: "import [<file>…]", Short: "Import an OpenAPI document, a Kong file or an original DGate",
+		GroupID: session.GroupFiles,
+		Long:    importHelp + kongHelp,
+		Example: "  " + s.Name + " import openapi.yaml\n" +
+			"  " + s.Name + " import kong.yml --project shop --dir ./dgate\n" +
+			"  " + s.Name + " import --from http://10.0.0.1:9080 --dry-run\n" +
+			"  " + s.Name + " import --from http://10.0.0.1:9080 --from-auth admin --dir ./dgate",
+		Args: cobra.ArbitraryArgs,
+		RunE: im.run,
+	}
+	s.StrictFlag(cmd)
+	s.ShowValuesFlag(cmd)
+	set := cmd.Flags()
+	set.StringVar(
+		&im.from, "from", "", "admin `address` of the original: a URL, which may have credentials and a query",
+	)
+	set.StringVar(&im.auth, "from-auth", "", "`user:password` for --from; prompts if the password is omitted")
+	set.StringArrayVar(
+		&im.headers, "from-header", nil, "`header` to send to --from, such as 'X-DGate-Key: key'; may be repeated",
+	)
+	set.StringVar(&im.dir, "dir", "", "write resource files to this `directory`, and store nothing")
+	set.StringVar(&im.service, "service", "", "`name` of the service for the routes of an OpenAPI document")
+	set.BoolVar(
+		&im.security, "security", false, "turn the security schemes of an OpenAPI document into authentication steps",
+	)
+	set.StringVar(&im.issuer, "issuer", "", "`URL` of the issuer of bearer tokens, for --security")
+	set.StringVar(&im.audience, "audience", "", "`audience` that bearer tokens must have, for --security")
+	set.BoolVar(
+		&im.preflight, "preflight", false,
+		"add routes that pass CORS preflight requests to the API of an OpenAPI document",
+	)
+	set.BoolVar(
+		&im.prune, "prune", false, "delete the resources that were removed from the files since the last import",
+	)
+	set.StringVar(&im.project, "project", "", "`name` of the project whose members the import replaces")
+	set.BoolVar(&im.adopt, "adopt", false, "take over resources that belong to another project")
+	set.BoolVarP(&im.yes, "yes", "y", false, "do not ask for confirmation")
+	set.BoolVar(&im.dryRun, "dry-run", false, "show the plan without storing anything")
+	return cmd
+}
+
+func (im *importer) run(cmd *cobra.Command, args []string) error {
+	if im.from != "" && im.session.Flags.Namespace == session.AllNamespaces {
+		im.session.Flags.Namespace = ""
+	}
+	if cmd.Flags().Changed("project") {
+		var err error
+		if im.projectID, err = resource.ProjectID(im.project, im.session.Flags.Namespace); err != nil {
+			return fmt.Errorf("input error: %w", err)
+		}
+	}
+	switch {
+	case im.adopt && (im.project == "" || im.dir != ""):
+		return errors.New("input error: --adopt needs --project, and cannot be combined with --dir")
+	case len(args) > 0 && im.from != "":
+		return errors.New("input error: import takes a file or --from, not both")
+	case im.prune && (len(args) == 0 || im.dir != ""):
+		return errors.New("input error: --prune needs a file, and cannot be combined with --dir")
+	case len(args) > 0:
+		im.source = args[0]
+		return im.files(cmd, args)
+	case im.from == "":
+		return errors.New("input error: no server to import from; specify it with --from <url>")
+	}
+	if err := im.session.CheckOutput(nil); err != nil {
+		return err
+	}
+	found, err := im.read(cmd.Context())
+	if err != nil {
+		return fmt.Errorf("read the original: %w", err)
+	}
+	im.left = found.Unread
+	for _, obj := range found.Objects {
+		if ns, ok := obj.(*resource.Namespace); ok {
+			if ns.StrictPaths = ns.Name != resource.DefaultNamespace; ns.StrictPaths { // that one exists from the start
+				ns.Errors = resource.ErrorsJSON
+			}
+		}
+	}
+	switch {
+	case im.dir != "":
+		err = im.write(found.Objects)
+	case im.project != "":
+		err = im.store(cmd, im.withoutInvalid(found.Objects))
+	default:
+		err = im.store(cmd, found.Objects)
+	}
+	if err == nil {
+		err = im.report()
+	}
+	return err
+}
+
+// read reads the original.
+func (im *importer) read(ctx context.Context) (*original.Found, error) {
+	header := http.Header{}
+	for _, text := range im.headers {
+		name, value, ok := strings.Cut(text, ":")
+		if !ok || name == "" {
+			return nil, errors.New("--from-header must be 'Name: value'")
+		}
+		header.Add(name, strings.TrimSpace(value))
+	}
+	options := adminclient.Options{
+		Address: im.from, Original: true, Follow: im.session.Flags.Follow, Version: im.session.Version.Version,
+		Trace: im.session.Trace(),
+	}
+	if im.auth != "" {
+		var err error
+		if options.User, options.Password, err = im.session.UserInfo(im.auth); err != nil {
+			return nil, err
+		}
+	}
+	client, err := adminclient.New(options)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	return original.Server{Client: client, Header: header}.Read(ctx, im.session.Flags.Namespace)
+}
+
+// write writes resource files. Private keys are not among what is written, nor is what has names
+// that cannot be here, or in the name of a file.
+func (im *importer) write(objs []resource.Object) error {
+	var named []resource.Object
+	for _, obj := range objs {
+		key := obj.Key()
+		if err := resource.MustKind(key.Kind).CheckKey(key); err != nil {
+			im.leave(key, err.Error())
+			continue
+		}
+		named = append(named, obj)
+		for _, f := range resource.SecretFields(obj) {
+			if *f.Value != "" {
+				im.leave(key, f.Name+" is not written to files; put it there by hand")
+			}
+		}
+	}
+	if err := im.checkStrict(); err != nil {
+		return err
+	}
+	return im.session.writeDir(im.dir, im.projectID, named)
+}
+
+// report lists what was left out. Documents of one collection, for one reason, share a line.
+func (im *importer) report() error {
+	if len(im.left) == 0 {
+		return nil
+	}
+	fmt.Fprintln(im.session.Stderr, "not imported:")
+	eachGroup(im.left, inGeneral, func(u original.Unread, more string) {
+		fmt.Fprintf(im.session.Stderr, "  %s\n", display.Line(u.Key.String()+": "+u.Why+more))
+	})
+	return session.Exit(exitIncomplete, "")
+}
+
+// eachGroup calls show with the first item of each group, and a suffix that counts the others.
+func eachGroup[T any, K comparable](items []T, group func(T) K, show func(first T, more string)) {
+	count := map[K]int{}
+	for _, item := range items {
+		count[group(item)]++
+	}
+	for _, item := range items {
+		switch n := count[group(item)]; {
+		case n == 1:
+			show(item, "")
+		case n > 1:
+			show(item, fmt.Sprintf(" (and %d more)", n-1))
+		}
+		delete(count, group(item))
+	}
+}
+
+// inGeneral is equal for documents of a collection that are left out for the same reason.
+func inGeneral(u original.Unread) original.Unread {
+	if kind := resource.MustKind(u.Key.Kind); kind.Scope == resource.InCollection {
+		u.Key.Name = resource.InThatCollection(kind.KeyValues(u.Key)[1])
+	}
+	return u
+}
+
+// checkStrict fails if --strict is set and there are warnings or skipped resources.
+func (im *importer) checkStrict() error {
+	if im.session.Flags.Findings.Strictness != lint.Lenient && im.report() != nil {
+		return errors.New("--strict: the import would be incomplete; nothing was stored")
+	}
+	return im.session.CheckStrict()
+}

@@ -1,0 +1,301 @@
+package importexport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/plan"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/importer/kong"
+	"github.com/dgate-io/caddy-dgate/internal/importer/reimport"
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+const kongHelp = `
+
+Given a declarative configuration of Kong (_format_version 1.1 to 3.0, YAML or
+JSON) in one or more files and directories, its services, routes, consumers and
+plugins are imported into the namespace selected by -n, which is created if needed.
+$NAME, ${NAME} and decK's ${{ env "DECK_NAME" }} are read from the environment.
+Whatever is not converted is listed with its line. If it may be a guard, its routes
+respond 501 until you replace their first step.`
+
+// files imports a Kong configuration or an OpenAPI document.
+func (im *importer) files(cmd *cobra.Command, args []string) error {
+	names, err := filesIn(args)
+	if err != nil {
+		return err
+	}
+	files, size := make([]kong.File, len(names)), 0
+	for i, name := range names {
+		text, err := im.session.ReadFile(name, manifest.MaxFile)
+		if err != nil {
+			return err
+		}
+		if files[i], size = (kong.File{Name: name, Content: text}), size+len(text); size > maxReferenced {
+			return fmt.Errorf("the files exceed %d bytes", maxReferenced)
+		}
+	}
+	switch {
+	case slices.ContainsFunc(files, func(f kong.File) bool { return kong.Detect(f.Content) }):
+		return im.kong(cmd, args[0], files)
+	case len(files) > 1:
+		return errors.New(
+			"input error: none of the files has Kong's _format_version; import OpenAPI documents one at a time",
+		)
+	}
+	im.session.ReadAhead = map[string][]byte{names[0]: files[0].Content}
+	return im.openAPI(cmd, names[0])
+}
+
+// filesIn replaces each directory by the YAML and JSON files below it, as decK does.
+func filesIn(args []string) (names []string, _ error) {
+	for _, arg := range args {
+		if info, err := os.Stat(arg); arg == "-" || err != nil || !info.IsDir() {
+			names = append(names, arg)
+			continue
+		}
+		before := len(names)
+		// arg may be a link
+		err := filepath.WalkDir(arg+string(filepath.Separator), func(name string, entry fs.DirEntry, err error) error {
+			if err == nil && !entry.IsDir() &&
+				slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(name))) {
+				names = append(names, name)
+			}
+			return err
+		})
+		if err != nil || len(names) == before {
+			return nil, cmp.Or(err, fmt.Errorf("%s has no .yaml, .yml or .json files", arg))
+		}
+	}
+	return names, nil
+}
+
+func (im *importer) kong(cmd *cobra.Command, source string, files []kong.File) error {
+	s := im.session
+	switch {
+	case s.Flags.Namespace == session.AllNamespaces:
+		return session.ErrAllNamespaces
+	case im.service != "":
+		return errors.New("--service is only for OpenAPI documents; a Kong file has its own services")
+	case im.preflight:
+		return errors.New("--preflight is only for OpenAPI documents; the routes of a Kong file have their own methods")
+	}
+	if err := s.CheckOutput(nil); err != nil {
+		return err
+	}
+	options := kong.Options{Namespace: cmp.Or(s.Flags.Namespace, resource.DefaultNamespace), Getenv: s.Getenv}
+	options.Project = im.project != ""
+	if err := newNamespace(options.Namespace).Validate(); err != nil {
+		return fmt.Errorf("namespace: %w", err)
+	}
+	var result *kong.Result
+	var err error
+	if im.dir != "" {
+		result, err = im.writeKong(source, files, options)
+	} else {
+		result, err = im.storeKong(cmd, source, files, options)
+	}
+	if err != nil || result.Incomplete() == 0 {
+		return err
+	}
+	fmt.Fprintf(s.Stderr, "incomplete: see the warnings marked \"not converted\" (%d)\n", result.Incomplete())
+	return session.Exit(exitIncomplete, "")
+}
+
+// convertKong converts a file and prints its findings. Those that differ only in their line share a warning.
+func (im *importer) convertKong(files []kong.File, options kong.Options) (*kong.Result, error) {
+	result, err := kong.Convert(files, options)
+	if err != nil {
+		lines := strings.Split(err.Error(), "\n")
+		for i := range lines {
+			lines[i] = display.Line(lines[i])
+		}
+		return nil, errors.New(strings.Join(lines, "\n"))
+	}
+	const shown = 10
+	lines, group := map[string][]string{}, func(f *kong.Finding) string { return f.File + ": " + f.String() }
+	for _, f := range result.Findings {
+		lines[group(f)] = append(lines[group(f)], fmt.Sprint(f.Line))
+	}
+	eachGroup(result.Findings, group, func(f *kong.Finding, _ string) {
+		warning := f.Warning()
+		if others := lines[group(f)][1:]; len(others) > 0 {
+			warning.Message += " (also at " + strings.Join(others[:min(len(others), shown)], ", ")
+			if len(others) > shown {
+				warning.Message += fmt.Sprintf(" and %d more", len(others)-shown)
+			}
+			warning.Message += ")"
+		}
+		warning.Message = display.Line(warning.Message)
+		im.session.Warn(warning)
+	})
+	return result, nil
+}
+
+// storeKong stores all resources or none: if a guarded route were skipped, a wider one would get its requests.
+func (im *importer) storeKong(
+	cmd *cobra.Command, source string, files []kong.File, options kong.Options,
+) (*kong.Result, error) {
+	client, err := im.session.Client(cmd.Flags().Changed)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	target, err := readTarget(cmd.Context(), client, options.Namespace, reimport.Kinds...)
+	if err != nil {
+		return nil, err
+	}
+	options.DenyByDefault = target.namespace.DenyByDefault
+	options.PreserveHost = target.namespace.PreserveHost == resource.On
+	for _, holder := range reimport.All[resource.PolicyHolder](target.stored) {
+		for _, step := range holder.Steps() {
+			options.AddPasswordHashes(step.Options)
+		}
+	}
+	result, err := im.convertKong(files, options)
+	if err != nil {
+		return nil, err
+	}
+	if len(result.Objects) == 0 && !im.prune {
+		return nil, fmt.Errorf("%s has no services, routes or consumers", source)
+	}
+	for _, obj := range target.stored {
+		if err := result.CheckWorkspace(obj); err != nil {
+			return nil, fmt.Errorf("%s: %w", source, err)
+		}
+	}
+	if err := target.identify(reimport.Kong, source, result.Objects); err != nil {
+		return nil, err
+	}
+	if im.project != "" {
+		return result, im.storeKongProject(cmd, target, result)
+	}
+	if result.Team != "" {
+		fmt.Fprintf(
+			im.session.Stderr, "note: to keep teams apart as select_tags does, import with --project %s\n", result.Team,
+		)
+	}
+	if err := target.checkUnsetKeys(result); err != nil {
+		return nil, err
+	}
+	target.usernames = result.Usernames
+	change, err := im.reconcile(cmd.Context(), target, result.Objects)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkKong(cmd.Context(), client, operations(change.Put, change.Delete), result); err != nil {
+		return nil, err
+	}
+	if err := im.store(cmd, change.Put, change.Delete...); err != nil {
+		return nil, err
+	}
+	if target.namespace.Errors == "" {
+		im.suggestNamespace(options.Namespace)
+	}
+	if err := im.report(); err != nil || !change.Closes || result.Incomplete() > 0 {
+		return result, err
+	}
+	return result, session.Exit(exitIncomplete, "")
+}
+
+// checkUnsetKeys keeps a forgotten variable from revoking a key: its consumer must not end up with fewer valid keys.
+func (t *importTarget) checkUnsetKeys(result *kong.Result) error {
+	count := map[string]int{}
+	for _, k := range reimport.All[*resource.APIKey](result.Objects) {
+		count[k.Consumer]++
+	}
+	for _, k := range reimport.All[*resource.APIKey](t.stored) {
+		if name := result.UnsetKeys[k.Consumer]; name != "" && t.Owns(k.Key()) && !k.ExpiresAt.Passed(time.Now()) {
+			if count[k.Consumer]--; count[k.Consumer] < 0 {
+				return fmt.Errorf(
+					"consumer %s would lose a key, and the environment variable %s is not set; export it, or remove it from the file",
+					k.Consumer,
+					name,
+				)
+			}
+		}
+	}
+	return nil
+}
+
+// checkKong returns the server's objections, with their lines.
+func checkKong(
+	ctx context.Context, client *adminclient.Client, ops []adminclient.Operation, result *kong.Result,
+) error {
+	if ops == nil {
+		return nil
+	}
+	trial := &plan.Plan{Ops: ops}
+	err := trial.Ask(ctx, client)
+	if err == nil {
+		return nil
+	}
+	reasons := refusals(err)
+	if len(reasons) == 0 || divided(trial) { // the server numbers the operations of one part
+		return fmt.Errorf("%w; nothing was stored", err)
+	}
+	var errs []error
+	for _, i := range slices.Sorted(maps.Keys(reasons)) {
+		op := ops[min(i, len(ops)-1)]
+		key := op.Delete
+		if op.Put != nil {
+			key = op.Put.Key()
+		}
+		err := errors.New(display.Line(key.String() + ": " + strings.Join(reasons[i], "; ")))
+		if at, ok := result.Positions[op.Put]; ok {
+			err = &manifest.Error{File: at.File, Line: at.Line, Err: err}
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(append(errs, errors.New("nothing was stored"))...)
+}
+
+func (im *importer) suggestNamespace(name string) {
+	fmt.Fprintf(
+		im.session.Stderr, "note: for JSON error responses like Kong's, run: %s namespace set %s errors=json\n",
+		im.session.Name, name,
+	)
+}
+
+// writeKong writes resource files. They do not list the namespace, because applying them would reset its settings.
+func (im *importer) writeKong(source string, files []kong.File, options kong.Options) (*kong.Result, error) {
+	dir, err := im.readGenerated(source)
+	if err != nil {
+		return nil, err
+	}
+	options.AddPasswordHashes(dir.previous[kong.ResourceFile])
+	options.DenyByDefault, options.PreserveHost = true, true // the files may be applied to any namespace
+	result, err := im.convertKong(files, options)
+	if err != nil {
+		return nil, err
+	}
+	if len(result.Objects) == 0 && im.project != "" { // applying the result would delete all members
+		return nil, fmt.Errorf("%s has no services, routes or consumers", source)
+	}
+	written, err := result.Files(im.fileWriter(result.Workspace == options.Namespace))
+	if err != nil {
+		return nil, err
+	}
+	if err := im.writeGenerated(dir, written, len(result.Objects)); err != nil {
+		return nil, err
+	}
+	if options.Namespace == resource.DefaultNamespace && !im.dryRun {
+		im.suggestNamespace(options.Namespace)
+	}
+	return result, nil
+}

@@ -1,0 +1,84 @@
+package importexport
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/importer/reimport"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// projectNames keeps the routes and services of an OpenAPI project apart from those of other APIs. Their names come
+// from operation IDs and titles, such as health, which are unique only within one description.
+type projectNames struct {
+	target  *importTarget
+	project string
+	adopt   bool
+}
+
+// assign renames the imported services and routes whose names something else has.
+func (n projectNames) assign(services []*resource.Service, routes []*resource.Route) {
+	byRequests, taken := map[string]*resource.Route{}, map[resource.Key]bool{}
+	requests := func(r *resource.Route) string { return r.Claims()[0].Token }
+	for _, stored := range reimport.All[*resource.Route](n.target.stored) {
+		byRequests[requests(stored)] = stored
+	}
+	previous := map[string]string{} // the stored service that has the requests of each imported one
+	for _, route := range routes {
+		if old := byRequests[requests(route)]; old != nil {
+			previous[route.Service] = old.Service
+		}
+		taken[route.Key()] = true
+	}
+	renamed := map[string]string{}
+	for _, service := range services {
+		taken[service.Key()] = true
+	}
+	for _, service := range services {
+		name, stored := service.Name, n.target.Stored(service.Key())
+		// Users create a service under the API's title for the import to take.
+		unowned := stored != nil && stored.Metadata().Project == "" && !n.target.Foreign(service.Key())
+		service.Name = n.choose(service.Key(), previous[name], unowned || n.adopt, taken)
+		renamed[name] = service.Name
+	}
+	for _, route := range routes {
+		if name, ok := renamed[route.Service]; ok {
+			route.Service = name
+		}
+		earlier, same := "", false
+		if old := byRequests[requests(route)]; old != nil {
+			earlier = old.Name
+		}
+		if stored, ok := n.target.Stored(route.Key()).(*resource.Route); ok {
+			same = slices.Equal(stored.Paths, route.Paths) || n.adopt && stored.Service == route.Service
+		}
+		route.Name = n.choose(route.Key(), earlier, same, taken)
+	}
+}
+
+// choose returns the name for an imported resource. earlier names the stored one that serves its requests, if any.
+// same says that the stored one with its key is a version of it, whoever owns that.
+func (n projectNames) choose(key resource.Key, earlier string, same bool, taken map[resource.Key]bool) string {
+	prefixed, kept := key, key
+	prefixed.Name, kept.Name = path.Base(n.project)+"-"+key.Name, earlier
+	prefixed.Name = prefixed.Name[:min(len(prefixed.Name), resource.MaxNameLength)]
+	hasFormerPrefix := n.adopt && strings.HasSuffix(earlier, "-"+key.Name) // the project is being renamed
+	switch free := n.target.Stored(key) == nil || n.owns(key); {
+	case !n.owns(key) && n.owns(prefixed) && !taken[prefixed]: // even if the other API has gone
+		key = prefixed
+	case free || earlier == key.Name:
+	case (n.owns(kept) || hasFormerPrefix) && !taken[kept]:
+		key = kept
+	case !same && !taken[prefixed]:
+		key = prefixed
+	}
+	taken[key] = true
+	return key.Name
+}
+
+// owns reports whether a stored resource is a member, or is from an import of this API without a project.
+func (n projectNames) owns(key resource.Key) bool {
+	stored := n.target.Stored(key)
+	return stored != nil && (stored.Metadata().Project == n.project || n.target.Owns(key))
+}

@@ -1,0 +1,307 @@
+package importexport
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/importer/kong"
+	"github.com/dgate-io/caddy-dgate/internal/importer/openapi"
+	"github.com/dgate-io/caddy-dgate/internal/importer/reimport"
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+)
+
+// openAPI imports a document.
+func (im *importer) openAPI(cmd *cobra.Command, file string) error {
+	s := im.session
+	if s.Flags.Namespace == session.AllNamespaces {
+		return session.ErrAllNamespaces
+	}
+	if err := s.CheckOutput(nil); err != nil {
+		return err
+	}
+	if !im.security && im.issuer+im.audience != "" {
+		return errors.New("input error: --issuer and --audience need --security")
+	}
+	found, err := im.readOpenAPI(file)
+	if err != nil {
+		return err
+	}
+	if im.dir != "" {
+		err = im.writeOpenAPI(file, found)
+	} else {
+		err = im.storeOpenAPI(cmd, file, found)
+	}
+	if err == nil && found.Incomplete {
+		return session.Exit(exitIncomplete, "")
+	}
+	return err
+}
+
+// storeOpenAPI updates the imported routes that already exist, and creates the others.
+func (im *importer) storeOpenAPI(cmd *cobra.Command, file string, found *openapi.Found) error {
+	s := im.session
+	client, err := s.Client(cmd.Flags().Changed)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	target, err := readTarget(cmd.Context(), client, found.Service.Namespace, "route", "service")
+	if err != nil {
+		return err
+	}
+	if err := target.identify(reimport.OpenAPI, file, withRoutes(found.Services(), found)); err != nil {
+		return err
+	}
+	if im.project != "" {
+		return im.storeOpenAPIProject(cmd, target, found)
+	}
+	routes, follows := reimport.All[*resource.Route](target.stored), func(key resource.Key) bool {
+		if !im.prune || !target.Owns(key) {
+			return false
+		}
+		service, isService := target.Stored(key).(*resource.Service)
+		return !isService || !found.Edited(service)
+	}
+	found.SkipForeign(routes, target.Foreign)
+	again := found.Merge(routes, follows)
+	if !target.namespace.DenyByDefault { // which closes such routes
+		if err := found.CheckSecurity(routes, target.Owns); err != nil {
+			return err
+		}
+	}
+	for _, key := range found.Kept {
+		target.Disown(key)
+	}
+	services, err := im.mergeServices(target, found, again)
+	if err != nil {
+		return err
+	}
+	if im.preflight {
+		found.AddPreflights(routes)
+	}
+	target.denyByDefault(found, services)
+	im.warn(file, found.Warnings)
+	change, err := im.reconcile(cmd.Context(), target, withRoutes(services, found))
+	if err != nil {
+		return err
+	}
+	if err := im.store(cmd, change.Put, change.Delete...); err != nil {
+		return err
+	}
+	if found.Incomplete = found.Incomplete || change.Closes; !again {
+		im.suggestPreflight()
+	}
+	return im.report()
+}
+
+// denyByDefault prepares the routes for that setting, if the namespace has it. services are those to be stored.
+func (t *importTarget) denyByDefault(found *openapi.Found, services []*resource.Service) {
+	if !t.namespace.DenyByDefault {
+		return
+	}
+	found.DenyByDefault(func(name string) bool {
+		service, _ := t.Stored(resource.Key{
+			Kind: "service", Namespace: t.namespace.Name, Name: name,
+		}).(resource.PolicyHolder)
+		if i := slices.IndexFunc(services, func(s *resource.Service) bool { return s.Name == name }); i >= 0 {
+			service = services[i]
+		}
+		return openapi.HasGuard(t.namespace) || openapi.HasGuard(service)
+	})
+}
+
+func (im *importer) suggestPreflight() {
+	if !im.preflight {
+		fmt.Fprintln(
+			im.session.Stderr,
+			"note: browsers on other origins need a cors step, or --preflight if the API handles CORS itself",
+		)
+	}
+}
+
+// mergeServices returns the services to store. One that the import has not made stays as it is.
+func (im *importer) mergeServices(
+	target *importTarget, found *openapi.Found, again bool,
+) (services []*resource.Service, _ error) {
+	// A new server or title must not lead around the steps that the user has put on the API's service.
+	guarded := slices.DeleteFunc(reimport.All[*resource.Service](target.stored), func(s *resource.Service) bool {
+		return len(s.Steps()) == 0 || s.Name != found.Service.Name && !target.Owns(s.Key())
+	})
+	for _, service := range found.Services() {
+		old, exists := target.Stored(service.Key()).(*resource.Service)
+		if !exists && len(guarded) > 0 {
+			service.Use = guarded[0].Use
+			found.Warnings = append(found.Warnings, openapi.Warning{
+				Rule: lint.ImportChangesAccess, Resource: service.Key(), Place: "servers",
+				Problem: fmt.Sprintf(
+					"needs the new service %s, which gets the steps of %s", service.Name, guarded[0].Name),
+			})
+		}
+		switch {
+		case !exists && service.URLs == nil:
+			return nil, im.missingService(service)
+		case !exists || target.Owns(service.Key()):
+			old = found.MergeService(old, service, im.prune)
+			services = append(services, old)
+		}
+		// Generators give many APIs the same title. After a first import, other URLs are the user's edit.
+		if !again && service.URLs != nil && !slices.Contains(old.URLs, service.URLs[0]) {
+			found.Warnings = append(found.Warnings, openapi.Warning{
+				Rule: lint.OpenAPIServer, Resource: service.Key(), Place: "info.title",
+				Problem: fmt.Sprintf(
+					"selects the existing service %s, which does not lead to %s; if this is another API, create a service and pass --service",
+					service.Name,
+					service.URLs[0],
+				),
+			})
+		}
+	}
+	return services, nil
+}
+
+// readDescription returns a YAML or JSON file as JSON.
+func (im *importer) readDescription(file string) (json.RawMessage, error) {
+	text, err := im.session.ReadFile(file, manifest.MaxFile)
+	if err != nil {
+		return nil, err
+	}
+	data, err := manifest.JSON(text)
+	if wrong, ok := errors.AsType[*manifest.Error](err); ok {
+		wrong.File = file
+		return nil, wrong
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	return data, nil
+}
+
+// maxReferenced bounds the files that a description refers to, in bytes of their JSON.
+const maxReferenced = 4 * manifest.MaxFile
+
+// referenced returns a function that reads the files that a description in dir refers to.
+func (im *importer) referenced(dir string) func(string) (json.RawMessage, error) {
+	size := 0
+	return func(name string) (json.RawMessage, error) {
+		file := dir + string(filepath.Separator) + filepath.FromSlash(name) // never "-", which is standard input
+		switch info, err := os.Stat(file); {
+		case err != nil:
+			return nil, err
+		case !info.Mode().IsRegular():
+			return nil, errors.New("it is not a regular file")
+		case size > maxReferenced:
+			return nil, fmt.Errorf("the referenced files exceed %d bytes", maxReferenced)
+		}
+		data, err := im.readDescription(file)
+		size += len(data)
+		return data, err
+	}
+}
+
+func (im *importer) readOpenAPI(file string) (*openapi.Found, error) {
+	data, err := im.readDescription(file)
+	if err != nil {
+		return nil, err
+	}
+	found, err := openapi.Read(data, openapi.Options{
+		Namespace: cmp.Or(im.session.Flags.Namespace, resource.DefaultNamespace),
+		Name:      filepath.Base(file), Load: im.referenced(filepath.Dir(file)),
+		Service: im.service, Security: im.security, Issuer: im.issuer, Audience: im.audience,
+	})
+	if err != nil {
+		mistakes := strings.Split(err.Error(), "\n")
+		for i, text := range mistakes {
+			mistakes[i] = display.Line(file + ": " + text)
+		}
+		return nil, errors.New(strings.Join(mistakes, "\n"))
+	}
+	return found, nil
+}
+
+func (im *importer) missingService(service *resource.Service) error {
+	if im.service != "" {
+		return fmt.Errorf("service %s not found; create it first", im.service)
+	}
+	return fmt.Errorf(
+		"the document specifies no server host; create the service %s first, or select one with --service",
+		service.Name,
+	)
+}
+
+func withRoutes(services []*resource.Service, found *openapi.Found) (objs []resource.Object) {
+	for _, service := range services {
+		objs = append(objs, service)
+	}
+	for _, route := range found.Routes {
+		objs = append(objs, route)
+	}
+	return objs
+}
+
+// describedServices returns the services that the description defines, regardless of any stored ones.
+func (im *importer) describedServices(found *openapi.Found) ([]*resource.Service, error) {
+	if im.service != "" {
+		return nil, nil
+	}
+	services := found.Services()
+	if slices.ContainsFunc(services, func(s *resource.Service) bool { return s.URLs == nil }) {
+		return nil, errors.New("the document specifies no server host; create a service, and select it with --service")
+	}
+	return services, nil
+}
+
+// writeOpenAPI writes a resource file.
+func (im *importer) writeOpenAPI(file string, found *openapi.Found) error {
+	dir, err := im.readGenerated(file)
+	if err != nil {
+		return err
+	}
+	services, err := im.describedServices(found)
+	if err != nil {
+		return err
+	}
+	if im.preflight {
+		found.AddPreflights(nil)
+	}
+	found.DenyByDefault(nil)
+	im.warn(file, found.Warnings)
+	im.suggestPreflight()
+	var text bytes.Buffer
+	objs := withRoutes(services, found)
+	if err := im.fileWriter(false).Write(&text, objs); err != nil {
+		return err
+	}
+	return im.writeGenerated(dir, []kong.File{{Name: kong.ResourceFile, Content: text.Bytes()}}, len(objs))
+}
+
+// warn lists what is not done. A problem at several places has one line, unless --verbose is set.
+func (im *importer) warn(file string, warnings []openapi.Warning) {
+	group := func(w openapi.Warning) openapi.Warning {
+		if !im.session.Flags.Verbose && !strings.Contains(w.Place, "x-kong-") {
+			w.Place, w.Resource = "", resource.Key{}
+		}
+		return w
+	}
+	// Accepting the first warning of a group must not hide the others.
+	warnings = slices.DeleteFunc(slices.Clone(warnings), func(w openapi.Warning) bool {
+		return im.session.Flags.Findings.Accepts(w.Finding(""))
+	})
+	eachGroup(warnings, group, func(w openapi.Warning, more string) {
+		found := w.Finding(file + ": ")
+		found.Message = display.Line(found.Message + more)
+		im.session.Warn(found)
+	})
+}

@@ -1,0 +1,101 @@
+package importexport
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/plan"
+	"github.com/dgate-io/caddy-dgate/internal/importer/kong"
+	"github.com/dgate-io/caddy-dgate/internal/importer/openapi"
+	"github.com/dgate-io/caddy-dgate/internal/importer/reimport"
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// planProject plans what apply --prune does with files that list objs. Unlike other imports, it skips nothing that the
+// server rejects, because that would delete the previous version.
+func (im *importer) planProject(
+	ctx context.Context, client *adminclient.Client, objs []resource.Object,
+) (*plan.Plan, error) {
+	files := manifest.Files{Project: im.projectID}
+	for _, obj := range inDependencyOrder(objs) {
+		place := cmp.Or(im.source, "--from")
+		if at, ok := im.positions[obj]; ok {
+			place = fmt.Sprintf("%s:%d", at.File, at.Line)
+		}
+		// A file does not describe the namespace that is created for it, so that is no member.
+		if im.from != "" || obj.Key().Kind != "namespace" {
+			obj = resource.InProject(obj, im.projectID)
+		}
+		files.Resources = append(files.Resources, manifest.Resource{Object: obj, Place: place})
+	}
+	return (&plan.Input{Prune: true, Adopt: im.adopt}).Plan(ctx, im.session.Session, client, files)
+}
+
+// storeProject makes converted resources the members of the project.
+func (im *importer) storeProject(cmd *cobra.Command, target *importTarget, objs []resource.Object) error {
+	im.session.Warn(target.Unadopted(objs)...)
+	if !target.exists {
+		objs = append(objs, target.namespace)
+	}
+	return im.store(cmd, objs)
+}
+
+func (im *importer) storeKongProject(cmd *cobra.Command, target *importTarget, result *kong.Result) error {
+	im.positions = result.Positions
+	im.session.Warn(reimport.Inherit(target.stored, result.Objects, result.Usernames)...)
+	return im.storeProject(cmd, target, result.Objects)
+}
+
+func (im *importer) storeOpenAPIProject(cmd *cobra.Command, target *importTarget, found *openapi.Found) error {
+	services, err := im.describedServices(found)
+	if err != nil {
+		return err
+	}
+	if len(found.Routes) == 0 && !im.prune {
+		return fmt.Errorf("%s has no operations; to delete the routes of the project, add --prune", im.source)
+	}
+	own := func(key resource.Key) bool {
+		return target.Owns(key) || target.Stored(key).Metadata().Project == im.projectID
+	}
+	routes := reimport.All[*resource.Route](target.stored)
+	projectNames{target, im.projectID, im.adopt}.assign(services, found.Routes)
+	found.Merge(nil, nil) // records the authentication, for CheckSecurity in the next import
+	if err := found.CheckSecurity(routes, own); err != nil {
+		return err
+	}
+	if im.preflight {
+		found.AddPreflights(nil)
+	}
+	target.denyByDefault(found, services)
+	im.warn(im.source, found.Warnings)
+	return im.storeProject(cmd, target, withRoutes(services, found))
+}
+
+// withoutInvalid leaves out the resources of an original DGate that no server would store.
+func (im *importer) withoutInvalid(objs []resource.Object) []resource.Object {
+	return slices.DeleteFunc(objs, func(obj resource.Object) bool {
+		err := obj.Validate()
+		if err != nil {
+			im.leave(obj.Key(), err.Error())
+		}
+		return err != nil
+	})
+}
+
+// fileWriter returns the writer for --dir. A project leaves its namespace to apply -n, unless it is bound to one, as a
+// workspace of Kong is. Other files name theirs, because they are applied without -n too.
+func (im *importer) fileWriter(bound bool) manifest.Writer {
+	if im.project == "" || bound {
+		return manifest.Writer{Project: im.projectID, Namespace: resource.DefaultNamespace}
+	}
+	return manifest.Writer{
+		Project:   im.project,
+		Namespace: cmp.Or(im.session.Flags.Namespace, resource.DefaultNamespace),
+	}
+}

@@ -1,0 +1,267 @@
+package importexport
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient/original"
+	"github.com/dgate-io/caddy-dgate/internal/cli/plan"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// store puts what was read into the server, in parts.
+func (im *importer) store(cmd *cobra.Command, objs []resource.Object, deleted ...resource.Key) error {
+	client, err := im.session.Client(cmd.Flags().Changed)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if err := keepNamespaceSettings(cmd.Context(), client, objs); err != nil {
+		return err
+	}
+	// Documents join no project, which would delete them once their collection cannot be read.
+	resources := slices.DeleteFunc(slices.Clone(objs), isDocument)
+	var first *plan.Plan
+	if im.project != "" {
+		client = client.Via(adminclient.FromFile)
+		first, err = im.planProject(cmd.Context(), client, resources)
+	} else {
+		first, err = im.accepted(cmd.Context(), client, resources, deleted...)
+	}
+	if err != nil {
+		return err
+	}
+	if first.Effects.ReadOnly && !im.dryRun {
+		return plan.ErrReadOnly
+	}
+	plans := []*plan.Plan{first}
+	for _, part := range parts(im.housed(objs, first)) {
+		p, err := im.accepted(cmd.Context(), client, part)
+		if err != nil {
+			return err
+		}
+		plans = append(plans, p)
+	}
+	if err := cmp.Or(im.show(cmd, plans), im.checkStrict()); err != nil || im.dryRun ||
+		!slices.ContainsFunc(plans, (*plan.Plan).Differs) {
+		return err
+	}
+	if err := im.session.Confirm(im.yes); err != nil {
+		return err
+	}
+	status := im.session.StatusLine()
+	for i, p := range plans {
+		if !p.Differs() {
+			continue
+		}
+		if i == 0 {
+			if _, err := p.Apply(cmd.Context(), client, im.session.Warn); err != nil {
+				return err
+			}
+			continue
+		}
+		status.Set("applying batch %d of %d", i+1, len(plans))
+		done, err := client.Apply(cmd.Context(), p.Ops) // without versions: the first part has changed the collections
+		status.Clear()
+		if err != nil {
+			return fmt.Errorf("batch %d of %d, after %d were stored: %w", i+1, len(plans), i, p.Refused(err))
+		}
+		im.session.Warn(done.Warnings...)
+	}
+	_, err = fmt.Fprintln(im.session.Notes(cmd), "imported")
+	return err
+}
+
+// The bounds of a part with documents: well below those of a command.
+const (
+	partCount = 2000
+	partSize  = 8 << 20
+)
+
+func isDocument(obj resource.Object) bool { return obj.Key().Kind == "document" }
+
+// housed is a document with the namespace and the collection that it is in.
+type housed struct {
+	*resource.Document
+	in []resource.Object
+}
+
+// housed gives the documents whose collections are accepted.
+func (im *importer) housed(objs []resource.Object, accepted *plan.Plan) []housed {
+	there := map[resource.Key]resource.Object{}
+	for _, op := range accepted.Ops {
+		if op.Put != nil {
+			there[op.Put.Key()] = op.Put
+		}
+	}
+	var all []housed
+	for _, obj := range objs {
+		d, ok := obj.(*resource.Document)
+		if !ok {
+			continue
+		}
+		namespace := there[resource.Key{Kind: "namespace", Name: d.Namespace}]
+		collection := there[resource.Key{Kind: "collection", Namespace: d.Namespace, Name: d.Collection}]
+		if namespace == nil || collection == nil {
+			im.leave(d.Key(), "its collection was skipped")
+			continue
+		}
+		all = append(all, housed{d, []resource.Object{namespace, collection}})
+	}
+	return all
+}
+
+// parts splits documents into what is stored at once. What they are in is in each part, so that it
+// can be planned before anything is stored.
+func parts(documents []housed) (all [][]resource.Object) {
+	var part []resource.Object
+	size, added := 0, map[resource.Object]bool{}
+	for _, d := range documents {
+		if len(part) >= partCount || size+len(d.Data) > partSize && size > 0 {
+			all, part, size = append(all, part), nil, 0
+			clear(added)
+		}
+		for _, obj := range d.in {
+			if !added[obj] {
+				part, added[obj] = append(part, obj), true
+			}
+		}
+		part, size = append(part, d.Document), size+len(d.Data)
+	}
+	if len(part) > 0 {
+		all = append(all, part)
+	}
+	return all
+}
+
+// accepted plans a part, without what the server refuses. What refers to that is refused in turn.
+func (im *importer) accepted(
+	ctx context.Context, client *adminclient.Client, objs []resource.Object, deleted ...resource.Key,
+) (*plan.Plan, error) {
+	p := &plan.Plan{Ops: operations(objs, deleted), Effects: &adminclient.Effects{JSON: []byte(`{"results":[]}`)}}
+	for i := range p.Ops { // the collections of documents are planned before they are adopted
+		p.Ops[i].Adopt = im.adopt
+	}
+	for len(p.Ops) > 0 {
+		asked := &plan.Plan{Ops: p.Ops}
+		err := asked.Ask(ctx, client)
+		if err == nil {
+			im.session.Warn(asked.Effects.Warnings...)
+			return asked, nil
+		}
+		reasons := refusals(err)
+		// The server numbers the operations of one part. A deleted route may be the one that a skipped route replaces.
+		if len(reasons) == 0 || divided(asked) || deleted != nil {
+			return nil, err
+		}
+		var kept []adminclient.Operation
+		for i, op := range p.Ops {
+			if why := reasons[i]; why != nil {
+				im.leave(op.Put.Key(), strings.Join(why, "; "))
+			} else {
+				kept = append(kept, op)
+			}
+		}
+		if len(kept) == len(p.Ops) {
+			return nil, err
+		}
+		p.Ops = kept
+	}
+	return p, nil
+}
+
+func operations(objs []resource.Object, deleted []resource.Key) (ops []adminclient.Operation) {
+	for _, obj := range objs {
+		ops = append(ops, adminclient.Operation{Put: obj})
+	}
+	for _, key := range deleted {
+		ops = append(ops, adminclient.Operation{Delete: key})
+	}
+	return ops
+}
+
+// leave notes what is not imported.
+func (im *importer) leave(key resource.Key, why string) {
+	im.left = append(im.left, original.Unread{Key: key, Why: why})
+}
+
+// refusals says which operations a server has refused, and why.
+func refusals(err error) map[int][]string {
+	refused, ok := errors.AsType[*adminclient.Error](err)
+	if !ok {
+		return nil
+	}
+	reasons := map[int][]string{}
+	for _, f := range refused.Fields {
+		rest, ok := strings.CutPrefix(f.Field, "operations[")
+		number, field, _ := strings.Cut(rest, "]")
+		i, err := strconv.Atoi(number)
+		if !ok || err != nil || i < 0 {
+			return nil // it is about something else
+		}
+		field = strings.TrimPrefix(strings.TrimPrefix(field, ".put"), ".")
+		reasons[i] = append(reasons[i], strings.TrimPrefix(field+": "+f.Problem, ": "))
+	}
+	return reasons
+}
+
+// show prints the plan of the first part, and how many documents the others have.
+func (im *importer) show(cmd *cobra.Command, plans []*plan.Plan) error {
+	if err := plan.Show(im.session.Session, cmd, plans[0]); err != nil {
+		return err
+	}
+	count := map[string]int{}
+	for _, p := range plans[1:] {
+		for i, op := range p.Ops {
+			if _, ok := op.Put.(*resource.Document); ok {
+				count[p.Effects.Each[i].Action]++
+			}
+		}
+	}
+	if len(plans) == 1 {
+		return nil
+	}
+	_, err := fmt.Fprintf(
+		im.session.Notes(cmd),
+		"documents: %d to create, %d to change; %s\n",
+		count[adminapi.Created],
+		count[adminapi.Changed],
+		plan.Unchanged(im.session.Session, count[adminapi.Unchanged], "read"),
+	)
+	return err
+}
+
+// keepNamespaceSettings keeps the settings of [resource.SafeNamespace] as the existing namespaces have them.
+func keepNamespaceSettings(ctx context.Context, client *adminclient.Client, objs []resource.Object) error {
+	for _, obj := range objs {
+		ns, ok := obj.(*resource.Namespace)
+		if !ok || ns.Validate() != nil { // the plan reports an invalid one
+			continue
+		}
+		data, err := client.Get(ctx, ns.Key())
+		if resource.CodeOf(err) == resource.NotFound {
+			continue
+		}
+		var existing resource.Namespace
+		if err := cmp.Or(err, json.Unmarshal(data, &existing)); err != nil {
+			return fmt.Errorf("read %s: %w", ns.Key(), err)
+		}
+		ns.DenyByDefault, ns.StrictPaths, ns.Errors = existing.DenyByDefault, existing.StrictPaths, existing.Errors
+		ns.PreserveHost, ns.StrictGuards = existing.PreserveHost, existing.StrictGuards
+	}
+	return nil
+}
+
+// divided reports whether the server got only some of the operations at a time, so that its errors number them
+// differently.
+func divided(p *plan.Plan) bool { return len(p.Parts) != 1 || len(p.Parts[0]) != len(p.Ops) }

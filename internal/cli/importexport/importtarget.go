@@ -1,0 +1,129 @@
+package importexport
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/plan"
+	"github.com/dgate-io/caddy-dgate/internal/importer/reimport"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+)
+
+// importTarget is the namespace that files are imported into.
+type importTarget struct {
+	*reimport.Import
+	client    *adminclient.Client
+	namespace *resource.Namespace
+	exists    bool
+	stored    []resource.Object
+	usernames map[string]string
+}
+
+func newNamespace(name string) *resource.Namespace {
+	return &resource.Namespace{Name: name, StrictPaths: true, Errors: resource.ErrorsJSON}
+}
+
+// readTarget reads a namespace, which may not exist, and its resources of some kinds.
+func readTarget(ctx context.Context, client *adminclient.Client, name string, kinds ...string) (*importTarget, error) {
+	t := &importTarget{client: client, namespace: newNamespace(name)}
+	data, err := client.Get(ctx, t.namespace.Key())
+	if resource.CodeOf(err) == resource.NotFound {
+		return t, nil
+	}
+	t.namespace, t.exists = new(resource.Namespace), true
+	if err := cmp.Or(err, json.Unmarshal(data, t.namespace)); err != nil {
+		return nil, err
+	}
+	for _, kind := range kinds {
+		err := plan.EachOf(ctx, client, resource.MustKind(kind), name, func(data json.RawMessage) error {
+			obj, err := decodeValid(resource.MustKind(kind), data)
+			if err != nil {
+				return err
+			}
+			t.stored = append(t.stored, obj)
+			return json.Unmarshal(data, obj.Metadata())
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return t, nil
+}
+
+// identify finds the resources of earlier imports. The source of an import is its first argument.
+func (t *importTarget) identify(format, file string, imported []resource.Object) error {
+	path, err := filepath.Abs(file)
+	if err != nil {
+		return err
+	}
+	if file == "-" || path == "/dev/stdin" || filepath.Base(filepath.Dir(path)) == "fd" {
+		path = "stdin"
+	}
+	t.Import = reimport.New(format, path, t.stored, imported)
+	return nil
+}
+
+// changedSecrets asks the server which stored secrets get another value.
+func (t *importTarget) changedSecrets(ctx context.Context, imported []resource.Object) (map[resource.Key]bool, error) {
+	p, changed := new(plan.Plan), map[resource.Key]bool{}
+	for _, secret := range reimport.All[*resource.Secret](imported) {
+		if old, ok := t.Stored(secret.Key()).(*resource.Secret); ok {
+			probe := *secret
+			probe.Tags = old.Tags
+			p.Ops = append(p.Ops, adminclient.Operation{Put: &probe})
+		}
+	}
+	if p.Ops == nil {
+		return changed, nil
+	}
+	if err := p.Ask(ctx, t.client); err != nil {
+		return nil, err
+	}
+	for i, op := range p.Ops {
+		changed[op.Put.Key()] = p.Effects.Each[i].Action != adminapi.Unchanged
+	}
+	return changed, nil
+}
+
+// reconcile lists the leftovers, and returns the whole change.
+func (im *importer) reconcile(
+	ctx context.Context, t *importTarget, imported []resource.Object,
+) (*reimport.Plan, error) {
+	changed, err := t.changedSecrets(ctx, imported)
+	if err != nil {
+		return nil, err
+	}
+	p, err := t.Plan(imported, reimport.Options{
+		Namespace: t.namespace, Prune: im.prune, ChangedSecrets: changed, Usernames: t.usernames,
+	})
+	if err != nil {
+		return nil, err
+	}
+	if !t.exists {
+		p.Put = slices.Insert(p.Put, 0, resource.Object(t.namespace))
+	}
+	im.session.Warn(p.Warnings...)
+	if p.Doubtful != nil {
+		im.session.Warn(lint.ImportUnknownOrigin.New(
+			"these stay in effect, because their origin is uncertain: %s; "+
+				"delete those that are from an earlier version of these files", strings.Join(p.Doubtful, ", "),
+		))
+	}
+	if others := t.Others(); im.prune && others != nil {
+		fmt.Fprintf(
+			im.session.Stderr,
+			"note: --prune leaves the resources of other imports: %s\n",
+			display.FirstFew(others),
+		)
+	}
+	return p, nil
+}

@@ -1,0 +1,67 @@
+package plan
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+)
+
+// formerProject returns the project that an effect takes a resource from, or "".
+func formerProject(e adminapi.Effect) (project string) {
+	for _, d := range e.Fields {
+		if d.Field == "project" && e.Action == adminapi.Changed {
+			_ = json.Unmarshal(d.Old, &project) // it is a string
+		}
+	}
+	return project
+}
+
+// takeoverWarnings says what --adopt does to the projects that lose members.
+func (p *Plan) takeoverWarnings(ctx context.Context, client *adminclient.Client) (found lint.Findings, _ error) {
+	listed, _ := listedIn(p.Files)
+	former := map[string]bool{}
+	ofPaths := func(d resource.Difference) bool { return strings.HasPrefix(d.Field, "paths") }
+	for _, e := range p.Effects.Each {
+		key, _ := e.Target()
+		project := formerProject(e)
+		if project == "" || !listed[key] {
+			continue
+		}
+		if former[project] = true; slices.ContainsFunc(e.Fields, ofPaths) {
+			found = append(found, lint.AdoptionMovesRoute.At(
+				key, "paths", "%s is taken from project %s, and gets other paths; if it is another route, rename yours",
+				key, project,
+			))
+		}
+	}
+	for _, project := range slices.Sorted(maps.Keys(former)) {
+		rest, err := client.Unlisted(ctx, project, maps.Keys(listed))
+		if err != nil {
+			return nil, err
+		}
+		var left []resource.Key
+		for _, e := range rest.Each {
+			key, _ := e.Target()
+			left = append(left, key)
+		}
+		for _, kept := range rest.Warnings { // about the members that pruning would not delete
+			left = append(left, resource.Key(kept.Resource))
+		}
+		for _, key := range left {
+			if key.Kind != "" {
+				found = append(found, lint.LeftInProject.At(
+					key, "", "%s is not listed, and stays in project %s; if you are renaming that, list or delete it",
+					key, project,
+				))
+			}
+		}
+	}
+	return found.Few(), nil
+}

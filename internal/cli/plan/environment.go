@@ -1,0 +1,66 @@
+package plan
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+)
+
+// checkGuards compares the guards that the files show with those of the stored namespace of -n.
+func checkGuards(ctx context.Context, s *session.Session, client *adminclient.Client, files manifest.Files) error {
+	return files.CheckGuards(func() (*resource.Namespace, error) {
+		namespace := &resource.Namespace{Name: s.Flags.Namespace}
+		data, err := client.Get(ctx, namespace.Key())
+		if err == nil {
+			err = json.Unmarshal(data, namespace)
+		}
+		if err != nil && resource.CodeOf(err) != resource.NotFound {
+			return nil, fmt.Errorf("read %s: %w", namespace.Key(), err)
+		}
+		return namespace, nil
+	})
+}
+
+// ProjectElsewhere reports files whose project names another namespace than the selected one, as an export does.
+func ProjectElsewhere(files manifest.Files, selected string) lint.Findings {
+	namespace, name, qualified := strings.Cut(files.Project, "/")
+	if !qualified {
+		namespace, name = resource.DefaultNamespace, files.Project
+	}
+	if name == "" || selected == "" || selected == namespace {
+		return nil
+	}
+	return lint.Findings{lint.ProjectElsewhere.New(
+		`the files belong to the namespace %s, and change it even with -n %s: write "project: %s", and remove `+
+			`"namespace: %[1]s" from the resources and "name: %[1]s" from the namespace, as export --portable does`,
+		namespace, selected, name,
+	)}
+}
+
+// CheckConfined rejects a resource outside the selected namespace, such as one that was pasted from production.
+func CheckConfined(files manifest.Files, selected string) error {
+	if selected == "" {
+		return nil
+	}
+	for _, r := range files.Resources {
+		key := r.Key()
+		field, namespace := "namespace", key.Namespace
+		if key.Kind == "namespace" {
+			field, namespace = "name", key.Name
+		}
+		if namespace != "" && namespace != selected {
+			return fmt.Errorf(
+				`%s: %s is outside of -n %s: remove "%s: %s", or omit -n if the project spans several namespaces`,
+				r.Place, key, selected, field, namespace,
+			)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,176 @@
+package plan
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text/envfile"
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+)
+
+// Input holds the flags of commands that read resource files.
+type Input struct {
+	names    []string
+	env      []string
+	envfiles []string
+	Prune    bool
+	Adopt    bool
+
+	Check func(manifest.Files) error // if set, it can refuse the files before anything is sent
+
+	// BeforePlan, if set, is called once the server is connected, with the project of the files.
+	BeforePlan func(ctx context.Context, client *adminclient.Client, project string) error
+}
+
+// Register adds the flags of apply and diff. -f is --follow elsewhere; here it is the file.
+func (f *Input) Register(s *session.Session, cmd *cobra.Command) {
+	f.RegisterSources(s, cmd)
+	cmd.Flags().BoolVar(&f.Prune, "prune", false, "delete resources that the files do not list")
+	s.StrictFlag(cmd)
+}
+
+// RegisterSources adds the flags that deploy shares with apply and diff.
+func (f *Input) RegisterSources(s *session.Session, cmd *cobra.Command) {
+	cmd.Flags().StringArrayVarP(
+		&f.names, "file", "f", nil, "resource `file`, directory, pattern such as '*.yaml', or -; may be repeated",
+	)
+	cmd.Flags().StringSliceVar(
+		&f.env, "env", nil,
+		"environment `variable` that {env.…} may expand in any value, such as urls; may be repeated",
+	)
+	cmd.Flags().StringSliceVar(&f.envfiles, "envfile", nil, envfile.Usage)
+	cmd.Flags().BoolVar(&f.Adopt, "adopt", false, "take over listed resources that belong to another project")
+	s.ShowValuesFlag(cmd)
+	cmd.Flags().BoolVar(&s.Flags.Follow, "follow", s.Flags.Follow, "follow redirects (env DGATE_FOLLOW_REDIRECTS)")
+}
+
+// WithPlan reads files, has the server make a plan, and calls use with it.
+func (f *Input) WithPlan(
+	s *session.Session, cmd *cobra.Command, args []string, use func(*adminclient.Client, *Plan) error,
+) error {
+	names := append(f.names, args...)
+	switch {
+	case len(names) == 0:
+		return errors.New("input error: no files; specify them with -f <file>")
+	case s.Flags.Namespace == session.AllNamespaces:
+		return session.ErrAllNamespaces
+	}
+	if err := s.CheckOutput(nil); err != nil {
+		return err
+	}
+	if err := s.LoadEnv(cmd, f.envfiles); err != nil {
+		return err
+	}
+	status := s.StatusLine()
+	if !slices.Contains(names, manifest.Stdin) { // which could be the terminal
+		status.Set("reading files")
+	}
+	getenv := func(name string) (string, bool) { value := s.Getenv(name); return value, value != "" }
+	reader := manifest.Reader{
+		Env: getenv, Listed: f.env, Namespace: s.Flags.Namespace, Stdin: s.Stdin, MaxSize: manifest.MaxExport,
+	}
+	files, err := reader.Read(names)
+	if err != nil && !slices.Contains(names, manifest.Stdin) {
+		files, err = readForReview(s, cmd, reader, names, err)
+	}
+	status.Clear()
+	s.Warn(manifest.Unread(names)...)
+	if err != nil {
+		// Local secrets must not reach a server by accident, so .env is only suggested.
+		if _, missing := os.Stat(".env"); missing == nil && len(f.envfiles) == 0 &&
+			strings.Contains(err.Error(), "the environment variable") {
+			return fmt.Errorf("%w\nto use the values in .env, add --envfile .env", err)
+		}
+		return err
+	}
+	if len(files.Unmatched) > 0 { // which --prune would take for a list of nothing
+		return fmt.Errorf("no file matches %s", strings.Join(files.Unmatched, ", "))
+	}
+	for _, name := range files.Passed {
+		fmt.Fprintf(s.Stderr, "skipped: %s lists no resources\n", name)
+	}
+	if f.Check != nil {
+		if err := f.Check(files); err != nil {
+			return err
+		}
+	}
+	s.Warn(ProjectElsewhere(files, s.Flags.Namespace)...)
+	client, err := s.Client(cmd.Flags().Changed)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	client = client.Via(adminclient.FromFile)
+	if err := client.CheckUnattended(cmd.Context()); err != nil {
+		return err
+	}
+	if f.BeforePlan != nil {
+		if err := f.BeforePlan(cmd.Context(), client, files.Project); err != nil {
+			return err
+		}
+	}
+	p, err := f.Plan(cmd.Context(), s, client, files)
+	if err != nil {
+		return err
+	}
+	left, err := p.leftByAdoption(cmd.Context(), client)
+	if err != nil {
+		return err
+	}
+	s.Warn(left...)
+	return use(client, p)
+}
+
+// Plan has the server plan the changes that make it match the files, and prints the warnings.
+func (f *Input) Plan(
+	ctx context.Context, s *session.Session, client *adminclient.Client, files manifest.Files,
+) (*Plan, error) {
+	if err := checkGuards(ctx, s, client, files); err != nil {
+		return nil, err
+	}
+	p := &Plan{Files: files, status: s.StatusLine(), limits: s.Limits}
+	requirements, err := readRequirements(ctx, client, files)
+	if err != nil {
+		return nil, err
+	}
+	removals, err := removals(ctx, s, client, files, requirements, f.Prune)
+	if err != nil {
+		return nil, err
+	}
+	if p.Ops, err = meet(ctx, s, client, requirements, removals); err != nil {
+		return nil, err
+	}
+	for _, r := range files.Resources {
+		p.Ops = append(p.Ops, adminclient.Operation{Put: r.Object, Adopt: f.Adopt})
+	}
+	p.Ops = append(p.Ops, removals...)
+	p.Effects = &adminclient.Effects{JSON: []byte(`{"results":[]}`)}
+	if len(p.Ops) > 0 {
+		if err := p.Ask(ctx, client); err != nil {
+			return nil, files.Resources.Locate(err)
+		}
+	}
+	locate := files.Resources.Places().Located
+	for _, r := range files.Resources { // the server gets only the hashes of keys and tokens
+		s.WarnAt(lint.Guessable(r.Object), locate)
+	}
+	s.WarnAt(files.Warnings, locate)
+	s.WarnAt(p.Effects.Warnings, locate)
+	if f.Adopt {
+		found, err := p.takeoverWarnings(ctx, client)
+		if err != nil {
+			return nil, err
+		}
+		s.WarnAt(found, locate)
+	}
+	return p, nil
+}

@@ -1,0 +1,256 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/change/divide"
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+)
+
+// split divides the operations with the given indexes. The batches have indexes of p.ops too.
+func (p *Plan) split(limits divide.Limits, indexes []int, deleteFirst bool) ([]divide.Batch, error) {
+	ops := make([]divide.Op, len(indexes))
+	for i, n := range indexes {
+		op := p.Ops[n]
+		ops[i] = divide.Op{Put: op.Put, Delete: op.Delete}
+		if op.Put == nil {
+			ops[i].First = deleteFirst && op.Delete.Kind != "document"
+			continue
+		}
+		for _, name := range p.Effects.Each[n].Displaces {
+			key := op.Put.Key()
+			key.Name = name
+			ops[i].Displaces = append(ops[i].Displaces, key)
+		}
+	}
+	batches, err := limits.Split(ops)
+	for i, batch := range batches {
+		batches[i] = divide.Batch{Ops: divide.Pick(indexes, batch.Ops), DryRun: divide.Pick(indexes, batch.DryRun)}
+	}
+	return batches, err
+}
+
+// Ask has the server make the plan. If the operations do not fit in one transaction, it drops those that change
+// nothing, and divides the rest only if that is still too much.
+func (p *Plan) Ask(ctx context.Context, client *adminclient.Client) error {
+	p.status.Set("planning")
+	defer p.status.Clear()
+	p.Effects = &adminclient.Effects{Each: make([]adminapi.Effect, len(p.Ops))}
+	all := make([]int, len(p.Ops))
+	for i := range all {
+		all[i] = i
+	}
+	batches, err := p.split(p.limits, all, false)
+	if err != nil {
+		return err
+	}
+	if len(batches) == 1 {
+		p.Parts = [][]int{batches[0].Ops}
+		p.Effects, err = client.Plan(ctx, p.Ops)
+		return err
+	}
+	changed, err := p.compare(ctx, client, batches)
+	if adminclient.Unsupported(err) {
+		batches, err = p.split(p.limits, all, true)
+	} else if err == nil {
+		batches, err = p.split(p.limits, changed, false)
+	}
+	if err != nil {
+		return err
+	}
+	for i, batch := range batches {
+		p.status.Set("planning batch %d of %d", i+1, len(batches))
+		p.Parts = append(p.Parts, batch.Ops)
+		if err := p.planBatch(ctx, client, batch.DryRun); err != nil {
+			return err
+		}
+	}
+	across, err := p.warningsAcrossParts(ctx, client)
+	if err != nil {
+		return err
+	}
+	others, err := p.warningsOfOmitted(ctx, client, changed)
+	if err != nil {
+		return err
+	}
+	p.Effects.Warnings = slices.Concat(p.Effects.Warnings, across, others).Unique()
+	p.Effects.JSON, err = json.Marshal(
+		adminapi.Applied{Index: p.Effects.Index, Results: p.Effects.Each, ReadOnly: p.Effects.ReadOnly},
+	)
+	return err
+}
+
+// record keeps the server's answer about the operations with the given indexes.
+func (p *Plan) record(indexes []int, answer *adminclient.Effects) {
+	for i, n := range indexes {
+		p.Effects.Each[n] = answer.Each[i]
+	}
+	p.Effects.Index, p.Effects.ReadOnly = cmp.Or(p.Effects.Index, answer.Index), answer.ReadOnly
+	p.Effects.Warnings = append(p.Effects.Warnings, answer.Warnings...)
+}
+
+func (p *Plan) planBatch(ctx context.Context, client *adminclient.Client, indexes []int) error {
+	if len(indexes) == 0 {
+		return nil
+	}
+	answer, err := client.Plan(ctx, divide.Pick(p.Ops, indexes))
+	if err == nil {
+		p.record(indexes, answer)
+	}
+	return err
+}
+
+// compare returns the indexes of the operations that have an effect, and puts the others into p.omitted.
+func (p *Plan) compare(ctx context.Context, client *adminclient.Client, batches []divide.Batch) ([]int, error) {
+	for i, batch := range batches {
+		p.status.Set("comparing batch %d of %d", i+1, len(batches))
+		answer, err := client.Compare(ctx, divide.Pick(p.Ops, batch.Ops))
+		if err != nil {
+			return nil, err
+		}
+		p.record(batch.Ops, answer)
+	}
+	var changed []int
+	for n, effect := range p.Effects.Each {
+		if effect.Action == adminapi.Unchanged {
+			p.omitted = append(p.omitted, n)
+		} else {
+			changed = append(changed, n)
+		}
+	}
+	return changed, nil
+}
+
+// warningsOfOmitted returns the warnings that the unchanged resources would get in smaller files. If there is room,
+// each batch is planned together with the change, which may remove the cause of a warning.
+func (p *Plan) warningsOfOmitted(
+	ctx context.Context, client *adminclient.Client, changed []int,
+) (warnings lint.Findings, _ error) {
+	if len(p.omitted) == 0 {
+		return nil, nil
+	}
+	if halves, err := p.split(p.limits.Half(), changed, false); err != nil {
+		return nil, err
+	} else if len(halves) > 1 {
+		changed = nil
+	}
+	batches, err := p.split(p.limits.Half(), p.omitted, false)
+	if err != nil {
+		return nil, err
+	}
+	for _, batch := range batches {
+		answer, err := client.Plan(ctx, divide.Pick(p.Ops, slices.Concat(changed, batch.Ops)))
+		if err != nil {
+			return nil, err
+		}
+		warnings = append(warnings, answer.Warnings...)
+	}
+	return warnings, nil
+}
+
+// CheckOmitted fails if a resource that the plan found unchanged has been modified since. For files that fit in one
+// transaction, the server checks this atomically.
+func (p *Plan) CheckOmitted(ctx context.Context, client *adminclient.Client) error {
+	if len(p.omitted) == 0 {
+		return nil
+	}
+	batches, err := p.split(p.limits, p.omitted, false)
+	if err != nil {
+		return err
+	}
+	for _, batch := range batches {
+		now, err := client.Compare(ctx, divide.Pick(p.Ops, batch.Ops))
+		if err != nil {
+			return err
+		}
+		for i, n := range batch.Ops {
+			if e := now.Each[i]; e.Version != p.Effects.Each[n].Version {
+				return p.Refused(resource.Errorf(
+					resource.PreconditionFailed, "%s has version %d", NameOf(e.Kind, e.Key), e.Version,
+				))
+			}
+		}
+	}
+	return nil
+}
+
+// Apply makes the changes of the plan: all or none, or all or none of each part. It returns the indexes of the
+// transactions, also after an error.
+func (p *Plan) Apply(
+	ctx context.Context, client *adminclient.Client, warn func(...lint.Finding),
+) (indexes []uint64, err error) {
+	if err := p.CheckOmitted(ctx, client); err != nil {
+		return nil, err
+	}
+	ops := p.Guarded()
+	for i, part := range p.Parts {
+		p.status.Set("applying batch %d of %d", i+1, len(p.Parts))
+		done, err := client.Apply(ctx, divide.Pick(ops, part))
+		p.status.Clear()
+		if err != nil && i > 0 {
+			return indexes, fmt.Errorf(
+				"%w; this was batch %d of %d, and earlier batches were applied: apply the files again for the rest",
+				p.Refused(err), i+1, len(p.Parts),
+			)
+		}
+		if err != nil {
+			return nil, p.Refused(err)
+		}
+		warn(done.Warnings...)
+		if Differs(done) {
+			indexes = append(indexes, done.Index)
+		}
+	}
+	return indexes, nil
+}
+
+// warningsAcrossParts plans the routing changes of all parts together. Parts that are harmless alone can open a
+// path in combination: one deletes a guarded route, and another adds a wider one.
+func (p *Plan) warningsAcrossParts(ctx context.Context, client *adminclient.Client) (lint.Findings, error) {
+	var routing []int
+	parts := map[int]bool{}
+	additive := true // a new route opens the same requests whichever other routes are added
+	for i, part := range p.Parts {
+		for _, n := range part {
+			effect := p.Effects.Each[n]
+			kind, ok := resource.ByName(effect.Kind)
+			// A namespace can be deleted only with its consumers and collections, and has no routes by then.
+			if !ok || effect.Action == adminapi.Unchanged || p.Ops[n].Delete.Kind == "namespace" {
+				continue
+			}
+			if kind.Routed || kind.Name == "secret" { // policies need their secrets
+				routing = append(routing, n)
+			}
+			if kind.Routed {
+				parts[i] = true
+				additive = additive && effect.Action == adminapi.Created && kind.Name != "domain"
+			}
+		}
+	}
+	if len(parts) < 2 || additive {
+		return nil, nil
+	}
+	batches, err := p.split(p.limits, routing, false)
+	if err != nil {
+		return nil, err
+	}
+	if len(batches) > 1 {
+		return lint.Findings{
+			lint.ExposureUnchecked.New(
+				"the routing changes do not fit in one transaction, so their combined exposure is not checked; apply fewer at a time, or run audit afterwards",
+			),
+		}, nil
+	}
+	together, err := client.Plan(ctx, divide.Pick(p.Ops, routing))
+	if err != nil {
+		return nil, err
+	}
+	return together.Warnings, nil
+}

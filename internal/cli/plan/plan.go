@@ -1,0 +1,66 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/change/divide"
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+)
+
+// Plan is a list of operations, with the effects that the server expects of them.
+type Plan struct {
+	Files   manifest.Files
+	Ops     []adminclient.Operation
+	Parts   [][]int // the indexes of the ops in each transaction
+	omitted []int   // the indexes of unchanged ops that are in no transaction, because the files do not fit in one
+	limits  divide.Limits
+	Effects *adminclient.Effects
+	status  *session.StatusLine
+}
+
+// Differs tells whether there is something to do.
+func (p *Plan) Differs() bool { return Differs(p.Effects) }
+
+// Differs reports whether any of the effects changes a resource.
+func Differs(effects *adminclient.Effects) bool {
+	return slices.ContainsFunc(effects.Each, func(e adminapi.Effect) bool { return e.Action != adminapi.Unchanged })
+}
+
+// RecordCopies applies a plan without differences if its files have copied a manual change. The server then knows
+// that their next edit of it overwrites nothing.
+func (p *Plan) RecordCopies(ctx context.Context, client *adminclient.Client) (err error) {
+	if slices.ContainsFunc(p.Effects.Each, func(e adminapi.Effect) bool { return e.Copied }) {
+		_, err = p.Apply(ctx, client, func(...lint.Finding) {})
+	}
+	return err
+}
+
+// Guarded returns the operations, each conditional on the version that the plan saw. Unchanged resources are
+// included, because they must still be unchanged.
+func (p *Plan) Guarded() []adminclient.Operation {
+	ops := make([]adminclient.Operation, len(p.Ops))
+	for i, op := range p.Ops {
+		op.Version = cmp.Or(op.Version, &p.Effects.Each[i].Version)
+		ops[i] = op
+	}
+	return ops
+}
+
+// Refused is the error of an apply whose plan was accepted.
+func (p *Plan) Refused(err error) error {
+	located := p.Files.Resources.Locate(err)
+	if resource.CodeOf(err) == resource.PreconditionFailed {
+		return fmt.Errorf(
+			"%w; it has changed since the plan was made, and nothing was applied: run the command again", located,
+		)
+	}
+	return located
+}

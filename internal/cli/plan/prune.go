@@ -1,0 +1,188 @@
+package plan
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+)
+
+// removals returns the operations that delete what the files no longer list, and warns about what stays.
+func removals(
+	ctx context.Context,
+	s *session.Session,
+	client *adminclient.Client,
+	files manifest.Files,
+	requirements []requirement,
+	prune bool,
+) ([]adminclient.Operation, error) {
+	listed, within := listedIn(files)
+	for _, r := range requirements {
+		if r.stored != nil && r.RequiredBy(r.stored.Project) { // the project used to list it
+			listed[r.Key()] = true
+		}
+	}
+	selected := s.Flags.Namespace
+	if elsewhere := selected != "" && len(within) > 0 && within[selected] == nil; elsewhere && prune {
+		return nil, fmt.Errorf(
+			"--prune -n %s: the files list nothing in %[1]s, only in %s, so nothing was changed; "+
+				"-n applies to resources without a namespace: remove theirs from the files, or omit -n",
+			selected, display.FirstFew(slices.Sorted(maps.Keys(within))),
+		)
+	}
+	if prune && files.Project != "" && files.Incomplete {
+		return nil, errors.New("--prune: one of the directories has no resource files, so nothing was changed")
+	}
+	status := s.StatusLine()
+	status.Set("listing stored resources")
+	var ops []adminclient.Operation
+	var found lint.Findings
+	var err error
+	if files.Project != "" {
+		ops, found, err = unlistedMembers(ctx, client, files.Project, listed, within, prune)
+	} else if prune {
+		within.add(selected, "")
+		ops, found, err = unlistedInScope(ctx, client, files.Kinds, listed, within)
+	}
+	status.Clear()
+	s.Warn(found...)
+	return ops, err
+}
+
+// listedIn returns the keys of the files' resources, and the namespaces and collections that they are in.
+func listedIn(files manifest.Files) (map[resource.Key]bool, scopes) {
+	listed, within := map[resource.Key]bool{}, scopes{}
+	for _, r := range files.Resources {
+		key := r.Key()
+		listed[key] = true
+		if key.Kind == "namespace" {
+			within.add(key.Name, "")
+		} else {
+			within.add(key.Namespace, key.Fields()["collection"])
+		}
+	}
+	return listed, within
+}
+
+// leftByAdoption warns about what the files may have listed before they declared their project. For example, a key
+// that is removed in the commit that adds the declaration never becomes a member, so --prune never deletes it.
+func (p *Plan) leftByAdoption(ctx context.Context, client *adminclient.Client) (found lint.Findings, _ error) {
+	getsOwner := func(d resource.Difference) bool { return d.Field == "project" && string(d.Old) == `""` }
+	adopted := func(e adminapi.Effect) bool { return slices.ContainsFunc(e.Fields, getsOwner) }
+	if !slices.ContainsFunc(p.Effects.Each, adopted) {
+		return nil, nil
+	}
+	listed, within := listedIn(p.Files)
+	stored, err := client.Unlisted(ctx, "", maps.Keys(listed))
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range stored.Each {
+		key, _ := e.Target()
+		if key.Kind == "token" || within[key.Namespace] != nil && key.Kind != "document" {
+			found = append(found, lint.StillInEffect.At(
+				key, "", "%s came from a file, but is not listed, so the project neither adopts nor deletes it", key,
+			))
+		}
+	}
+	return found.Few(), nil
+}
+
+// unlistedMembers has the server say what a project deletes.
+func unlistedMembers(
+	ctx context.Context, client *adminclient.Client, project string, listed map[resource.Key]bool, within scopes,
+	prune bool,
+) (ops []adminclient.Operation, found lint.Findings, err error) {
+	members, err := client.Unlisted(ctx, project, maps.Keys(listed))
+	if adminclient.Unsupported(err) {
+		return nil, nil, fmt.Errorf("the files declare a project, which needs a server of 0.5.0 or later: %w", err)
+	} else if err != nil {
+		return nil, nil, err
+	}
+	for _, e := range members.Each {
+		key, known := e.Target()
+		if !known {
+			return nil, nil, fmt.Errorf("the project has a %s, which needs a newer dgate-cli", display.Line(e.Kind))
+		}
+		if !prune {
+			found = append(found, lint.StillInEffect.At(key, "", "%s is no longer listed; --prune deletes it", key))
+			continue
+		}
+		op := adminclient.Operation{Delete: key, Version: &e.Version}
+		if e.Action == adminapi.Changed {
+			op = adminclient.Operation{Put: resource.InitialNamespace(), Adopt: true, Version: &e.Version}
+		}
+		ops = append(ops, op)
+		if key.Namespace != "" && within[key.Namespace] == nil {
+			found = append(found, lint.NamespaceVacated.At(
+				resource.Key{Kind: "namespace", Name: key.Namespace}, "",
+				"the files list nothing in the namespace %s, so all that project %s has there is deleted",
+				key.Namespace, project,
+			))
+		}
+	}
+	return ops, slices.Concat(members.Warnings, found.Unique().Few()), nil
+}
+
+// unlistedInScope is --prune without a project. It deletes by kind and namespace, in reverse dependency order.
+func unlistedInScope(
+	ctx context.Context, client *adminclient.Client, kinds map[string]bool, listed map[resource.Key]bool, within scopes,
+) (ops []adminclient.Operation, found lint.Findings, err error) {
+	if len(within) == 0 {
+		return nil, lint.Findings{lint.NothingPruned.New(
+			"--prune deletes nothing: the files list no namespaced resource; select a namespace with -n",
+		)}, nil
+	}
+	for _, kind := range slices.Backward(resource.All) {
+		if !kinds[kind.Name] {
+			continue
+		}
+		keys, err := within.unowned(ctx, client, kind)
+		if err != nil {
+			return nil, nil, err
+		}
+		for _, key := range keys {
+			if !listed[key] {
+				ops = append(ops, adminclient.Operation{Delete: key})
+			}
+		}
+	}
+	stored, err := client.Unlisted(ctx, "", maps.Keys(listed))
+	if adminclient.Unsupported(err) || resource.CodeOf(err) == resource.TooLarge {
+		return ops, nil, nil // only the advice is missing
+	} else if err != nil {
+		return nil, nil, err
+	}
+	fromFile := map[resource.Key]bool{}
+	for _, e := range stored.Each {
+		key, _ := e.Target()
+		fromFile[key] = true
+		// Files often leave documents out on purpose, as export does.
+		if within[key.Namespace] != nil && !kinds[key.Kind] && key.Kind != "document" {
+			found = append(found, lint.StillInEffect.At(
+				key, "", "%s came from a file, and stays because these files have no list of its kind", key,
+			))
+		} else if key.Kind == "token" && kinds[key.Kind] {
+			found = append(found, lint.StillInEffect.At(
+				key, "", "%s came from a file, and stays because only a project prunes tokens", key,
+			))
+		}
+	}
+	for _, op := range ops {
+		if !fromFile[op.Delete] {
+			found = append(found, lint.PrunesUnfiled.At(
+				op.Delete, "", "--prune deletes %s, although the history does not show that a file made it", op.Delete,
+			))
+		}
+	}
+	return ops, found.Few(), nil
+}

@@ -1,0 +1,82 @@
+package plan
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/manifest/required"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// requirement is a namespace that files require, and its state on the server.
+type requirement struct {
+	required.Namespace
+	stored *resource.Namespace // nil if there is none
+}
+
+func readRequirements(ctx context.Context, client *adminclient.Client, files manifest.Files) ([]requirement, error) {
+	var all []requirement
+	for _, n := range files.Resources.Required() {
+		data, err := client.Get(ctx, n.Key())
+		if err != nil && resource.CodeOf(err) == resource.NotFound {
+			all = append(all, requirement{n, nil})
+			continue
+		}
+		stored := new(resource.Namespace)
+		if err == nil {
+			err = json.Unmarshal(data, stored)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", n.Key(), err)
+		}
+		stored.Project, stored.Version = ProjectOf(data), gjson.GetBytes(data, "version").Uint()
+		all = append(all, requirement{n, stored})
+	}
+	return all, nil
+}
+
+// meet returns the operations that give the required namespaces the safe defaults.
+func meet(
+	ctx context.Context,
+	s *session.Session,
+	client *adminclient.Client,
+	requirements []requirement,
+	removals []adminclient.Operation,
+) (ops []adminclient.Operation, _ error) {
+	for _, r := range requirements {
+		next, err := r.Meet(r.stored, func() (map[string]string, error) {
+			return routeOwners(ctx, client, r.Name, removals)
+		})
+		if err != nil {
+			return nil, err
+		}
+		if next != nil {
+			ops = append(ops, adminclient.Operation{Put: next, Adopt: true, Version: &next.Version})
+		}
+		s.Warn(r.Warnings(r.stored)...)
+	}
+	return ops, nil
+}
+
+// routeOwners implements [required.Owners].
+func routeOwners(
+	ctx context.Context, client *adminclient.Client, namespace string, removals []adminclient.Operation,
+) (map[string]string, error) {
+	owners := map[string]string{}
+	err := EachOf(ctx, client, resource.MustKind("route"), namespace, func(route json.RawMessage) error {
+		owners[gjson.GetBytes(route, "name").Str] = ProjectOf(route)
+		return nil
+	})
+	for _, op := range removals {
+		if op.Delete.Kind == "route" && op.Delete.Namespace == namespace {
+			delete(owners, op.Delete.Name)
+		}
+	}
+	return owners, err
+}

@@ -1,0 +1,40 @@
+package plan
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// readForReview reads files again after the error cause, without their secret values. It returns cause unless those
+// were all that was missing, and the token is one that can neither compare nor apply them.
+func readForReview(
+	s *session.Session, cmd *cobra.Command, reader manifest.Reader, names []string, cause error,
+) (manifest.Files, error) {
+	reader.WithoutSecrets, reader.NeedsCertificates = true, true
+	files, err := reader.Read(names)
+	if err != nil {
+		return files, cause
+	}
+	var access struct{ Role string }
+	err = s.Call(cmd, adminclient.Get(nil, "access"), func(data json.RawMessage) error {
+		return json.Unmarshal(data, &access)
+	})
+	if err != nil || access.Role != resource.RoleRead {
+		return files, cause
+	}
+	fmt.Fprintf(
+		s.Stderr,
+		"not compared, because they have no value here: %s\n",
+		display.Line(strings.Join(files.Missing, ", ")),
+	)
+	return files, nil
+}

@@ -1,0 +1,58 @@
+package plan
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// scopes are namespaces, and collections in them.
+type scopes map[string]map[string]bool
+
+func (sc scopes) add(namespace, collection string) {
+	if namespace == "" {
+		return
+	}
+	if sc[namespace] == nil {
+		sc[namespace] = map[string]bool{}
+	}
+	if collection != "" {
+		sc[namespace][collection] = true
+	}
+}
+
+// unowned lists the resources of a kind in these scopes that belong to no project. Global kinds have none.
+func (sc scopes) unowned(ctx context.Context, client *adminclient.Client, kind *resource.Kind) ([]resource.Key, error) {
+	var keys []resource.Key
+	take := func(object json.RawMessage) error {
+		if ProjectOf(object) != "" {
+			return nil
+		}
+		key, err := KeyOf(kind, object)
+		keys = append(keys, key)
+		return err
+	}
+	for _, namespace := range slices.Sorted(maps.Keys(sc)) {
+		var err error
+		switch kind.Scope {
+		case resource.Global:
+			return nil, nil
+		case resource.InCollection:
+			for _, collection := range slices.Sorted(maps.Keys(sc[namespace])) {
+				if err = EachDocument(ctx, client, namespace, collection, take); err != nil {
+					break
+				}
+			}
+		default:
+			err = EachOf(ctx, client, kind, namespace, take)
+		}
+		if err != nil && resource.CodeOf(err) != resource.NotFound {
+			return nil, err
+		}
+	}
+	return keys, nil
+}

@@ -1,0 +1,221 @@
+package plan
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// Signs are how a plan shows what becomes of a resource. What does not change is only counted.
+var Signs = map[string]string{adminapi.Created: "+", adminapi.Changed: "~", adminapi.Deleted: "-"}
+
+// Print prints the JSON of a plan in the output format, with the warnings so far as its findings.
+func Print(s *session.Session, data json.RawMessage) error {
+	if len(s.Warnings) == 0 {
+		return s.PrintData(data)
+	}
+	members, err := display.MembersOf(data)
+	if err != nil {
+		return err
+	}
+	findings, err := resource.PlainJSON(s.Warnings)
+	if err != nil {
+		return err
+	}
+	return s.PrintData(display.ObjectOf(append(members, display.Member{Name: "findings", Value: findings})))
+}
+
+// masked returns the effects and the JSON of the plan without the values of variables, which the server cannot tell
+// from other values.
+func (p *Plan) masked() ([]adminapi.Effect, json.RawMessage, error) {
+	templates := map[resource.Key][]resource.Template{}
+	for _, r := range p.Files.Resources {
+		if r.Templates != nil {
+			templates[r.Key()] = r.Templates
+		}
+	}
+	if len(templates) == 0 {
+		return p.Effects.Each, p.Effects.JSON, nil
+	}
+	effects := slices.Clone(p.Effects.Each)
+	for i, e := range effects {
+		key, _ := e.Target()
+		for _, t := range templates[key] {
+			effects[i].Fields = t.Mask(effects[i].Fields)
+		}
+	}
+	members, err := display.MembersOf(p.Effects.JSON)
+	for i, m := range members {
+		if m.Name == "results" {
+			members[i].Value, err = resource.PlainJSON(effects)
+		}
+	}
+	return effects, display.ObjectOf(members), err
+}
+
+// Show prints a plan for people, or as -o asks for.
+func Show(s *session.Session, cmd *cobra.Command, p *Plan) error {
+	defer showUnchecked(s, cmd, p)
+	effects, data, err := p.masked()
+	if err != nil {
+		return err
+	}
+	if s.ForPrograms(cmd) {
+		return Print(s, data)
+	}
+	count := map[string]int{}
+	for _, e := range effects {
+		count[e.Action]++
+		if e.Action == adminapi.Created { // they all have the project of the files
+			isProject := func(d resource.Difference) bool { return d.Field == "project" }
+			e.Fields = slices.DeleteFunc(slices.Clone(e.Fields), isProject)
+		}
+		ShowChange(s, e.Action, e.Kind, e.Key, e.Fields)
+	}
+	if !p.Differs() {
+		_, err := fmt.Fprintf(s.Stdout, "nothing to change; %s\n", Unchanged(s, len(p.Ops), "listed"))
+		return err
+	}
+	_, err = fmt.Fprintf(s.Stdout, "%d to create, %d to change, %d to delete; %s\n",
+		count[adminapi.Created], count[adminapi.Changed], count[adminapi.Deleted],
+		Unchanged(s, count[adminapi.Unchanged], "listed"))
+	return err
+}
+
+// ErrReadOnly stops an apply even if its plan shows no difference, since secret values were not compared.
+var ErrReadOnly = errors.New(
+	"applying needs the role write, and the token has the role read; it can use diff or --dry-run",
+)
+
+// showUnchecked says what the plan of a read token has left out.
+func showUnchecked(s *session.Session, cmd *cobra.Command, p *Plan) {
+	var uncompared, uncompiled []string
+	for _, e := range p.Effects.Each {
+		if len(e.Uncompared) > 0 {
+			uncompared = append(uncompared, NameOf(e.Kind, e.Key))
+		}
+		if e.Uncompiled {
+			uncompiled = append(uncompiled, NameOf(e.Kind, e.Key))
+		}
+	}
+	if len(uncompared) > 0 {
+		fmt.Fprintf(
+			s.Notes(cmd),
+			"secret values were not compared, because the token has the role read: %s\n",
+			display.FirstFew(uncompared),
+		)
+	}
+	if len(uncompiled) > 0 {
+		fmt.Fprintf(
+			s.Notes(cmd),
+			"changed code was not compiled, because the token has the role read; use caddy dgate check: %s\n",
+			display.FirstFew(uncompiled),
+		)
+	}
+}
+
+// ShowChange prints what becomes of a resource, and below it the fields that change.
+func ShowChange(s *session.Session, action, kind string, key map[string]string, fields []resource.Difference) {
+	sign, shown := Signs[action]
+	if !shown {
+		return
+	}
+	fmt.Fprintf(s.Stdout, "%s %s\n", sign, NameOf(kind, key))
+	for _, d := range fields {
+		text := describe(kind, d, s.Flags.ShowValues)
+		if s.Terminal {
+			text = strings.ReplaceAll(text, "0001-01-01T00:00:00Z", "(none)")
+			isDefaultNamespace := kind == "namespace" && key["name"] == resource.DefaultNamespace
+			if isDefaultNamespace && d.Field == "tags" && string(d.Old) == `["default"]` {
+				text += "  # DGate added this tag at its first start"
+			}
+		}
+		fmt.Fprintf(s.Stdout, "    %s\n", text)
+		for line := range strings.Lines(d.Lines) {
+			fmt.Fprintf(
+				s.Stdout,
+				"        %s\n",
+				display.Line(strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", "    ")),
+			)
+		}
+	}
+}
+
+// NameOf names a resource that an answer has, which may be of a kind that only the server knows.
+func NameOf(name string, key map[string]string) string {
+	kind, ok := resource.ByName(name)
+	if !ok {
+		return display.Line(name + " " + key["namespace"] + "/" + key["name"])
+	}
+	var values []string
+	for _, field := range kind.KeyFields() {
+		values = append(values, key[field])
+	}
+	return display.Line(kind.KeyOf(values...).String())
+}
+
+// Unchanged formats the number of resources that a plan does not change.
+func Unchanged(s *session.Session, n int, as string) string {
+	switch {
+	case s.Terminal:
+		return fmt.Sprintf("%d unchanged", n)
+	case n == 1:
+		return "1 resource is as " + as
+	}
+	return fmt.Sprintf("%d resources are as %s", n, as)
+}
+
+// describe is a difference on one line. Unless whole is set, it shortens long values.
+func describe(kindName string, d resource.Difference, whole bool) string {
+	name := display.Line(d.Field)
+	switch {
+	case d.Lines != "":
+		return name
+	case len(d.Old) == 0 && len(d.New) == 0: // it is large, or could be secret
+		return name + ": (not shown)"
+	}
+	var field *resource.Field
+	if kind, ok := resource.ByName(kindName); ok {
+		field, _ = kind.FieldByName(d.Field)
+	}
+	value := func(data []byte) string {
+		text := cmp.Or(display.Cell(field, data), "(none)")
+		if whole {
+			return text
+		}
+		return display.Shorten(text)
+	}
+	if len(d.Old) == 0 || len(d.New) == 0 { // of a resource that there was not before, or is not any more
+		return name + ": " + value(append(d.Old, d.New...))
+	}
+	before, after := value(d.Old), value(d.New)
+	if before == after && whole { // the type changes, or what is masked
+		before, after = display.Line(string(d.Old)), display.Line(string(d.New))
+	} else if before == after { // what changes is further back in a long value
+		return name
+	}
+	return name + ": " + before + " → " + after
+}
+
+// PrintApplied prints the history's index of each batch that changed something.
+func PrintApplied(s *session.Session, cmd *cobra.Command, indexes []uint64) error {
+	for _, index := range indexes {
+		if _, err := fmt.Fprintf(s.Notes(cmd), "applied, at index %d\n", index); err != nil {
+			return err
+		}
+	}
+	if len(indexes) > 1 {
+		fmt.Fprintf(s.Stderr, "these are %d transactions: to undo all, revert each, the last one first\n", len(indexes))
+	}
+	return nil
+}

@@ -1,0 +1,89 @@
+package plan
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// ProjectOf returns the project of a resource in a response, or "".
+func ProjectOf(object json.RawMessage) string { return gjson.GetBytes(object, "project").Str }
+
+// KeyOf is the key of a resource in an answer.
+func KeyOf(kind *resource.Kind, object json.RawMessage) (resource.Key, error) {
+	var members map[string]json.RawMessage
+	if err := json.Unmarshal(object, &members); err != nil {
+		return resource.Key{}, err
+	}
+	var values []string
+	for _, name := range kind.KeyFields() {
+		var value string
+		if err := json.Unmarshal(members[name], &value); err != nil {
+			return resource.Key{}, err
+		}
+		values = append(values, value)
+	}
+	key := kind.KeyOf(values...)
+	return key, kind.CheckKey(key)
+}
+
+// EachOf calls take with the resources of a kind in a namespace, or in all.
+func EachOf(
+	ctx context.Context,
+	client *adminclient.Client,
+	kind *resource.Kind,
+	namespace string,
+	take func(json.RawMessage) error,
+) error {
+	data, err := client.List(ctx, kind, namespace)
+	if err != nil {
+		return err
+	}
+	_, err = each(data, take)
+	return err
+}
+
+// documentsPage is how many documents are asked for at once: so many of the largest fit into an
+// answer.
+const documentsPage = 50
+
+// EachDocument calls take with the documents of a collection. Others may write some meanwhile, so each page
+// begins after the last id, and not behind so many documents.
+func EachDocument(
+	ctx context.Context, client *adminclient.Client, namespace, collection string, take func(json.RawMessage) error,
+) error {
+	var last struct{ ID string }
+	for offset := 0; ; offset += documentsPage {
+		data, err := client.Documents(ctx, namespace, collection, documentsPage, offset, last.ID)
+		if err != nil {
+			return err
+		}
+		n, err := each(data, func(document json.RawMessage) error {
+			if err := json.Unmarshal(document, &last); err != nil {
+				return err
+			}
+			return take(document)
+		})
+		if err != nil || n < documentsPage {
+			return err
+		}
+	}
+}
+
+// each calls take with the items of a list, and counts them.
+func each(data json.RawMessage, take func(json.RawMessage) error) (int, error) {
+	var items []json.RawMessage
+	if err := json.Unmarshal(data, &items); err != nil {
+		return 0, err
+	}
+	for _, item := range items {
+		if err := take(item); err != nil {
+			return 0, err
+		}
+	}
+	return len(items), nil
+}

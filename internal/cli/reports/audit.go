@@ -1,0 +1,169 @@
+package reports
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/audit"
+)
+
+func (s *commands) auditCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "audit", Short: "List all routes with their guards, public ones first", GroupID: session.GroupNode,
+		Long: `List each host, method and path pattern with its guards, public ones first.
+
+A guard is a step that can reject a client because of who it is. Modules and
+caddy steps may be guards, and are marked with a question mark unless they have
+guard: true. Notes name unguarded routes to a service that is guarded elsewhere,
+steps that can respond before a guard, paths that strictPaths would protect, and
+what denyByDefault rejects or would reject.
+
+It covers all namespaces that you may read, or the one given with -n.`,
+		Example: "  " + s.Name + " audit\n  " + s.Name + " audit -n shop -o json",
+		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			show := session.Decoded(s.printAudit)
+			if s.ForPrograms(cmd) {
+				show = s.Last(s.PrintData)
+			}
+			query := url.Values{"namespace": {cmp.Or(s.Flags.Namespace, session.AllNamespaces)}}
+			return s.Call(cmd, adminclient.Get(query, "api", "v1", "audit"), show)
+		},
+	}
+}
+
+func (s *commands) printAudit(report audit.Report) error {
+	hosts := map[string]string{}
+	for _, n := range report.Namespaces {
+		hosts[n.Name] = hostList(n.Hosts)
+	}
+	w := tabwriter.NewWriter(s.Stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "ACCESS\tHOSTS\tMETHODS\tPATH\tROUTE\tGUARDS")
+	for _, e := range report.Endpoints {
+		if e.When != "" {
+			e.Path += " when " + display.Shorten(e.When)
+		}
+		if e.Percent != nil {
+			e.Route += fmt.Sprintf(" (%.4g%% %s)", *e.Percent, cmp.Or(e.Service, "no service"))
+		}
+		cells := []string{
+			e.Access,
+			cmp.Or(hostList(e.Hosts), hosts[e.Namespace]),
+			strings.Join(e.Methods, ","),
+			e.Path,
+			e.Namespace + "/" + e.Route,
+			guardList(e),
+		}
+		for i, text := range cells {
+			cells[i] = cmp.Or(display.Line(text), "-")
+		}
+		fmt.Fprintln(w, strings.Join(cells, "\t"))
+	}
+	for _, note := range append(auditNotes(report.Endpoints), denialNotes(report)...) {
+		fmt.Fprintln(w, "note:", display.Line(note))
+	}
+	if report.Candidate {
+		fmt.Fprintln(w, "note: the changes of the candidate are not listed, and a canary serves them to some clients")
+	}
+	return w.Flush()
+}
+
+func hostList(hosts []string) string {
+	const shown = 3
+	if len(hosts) > shown {
+		return fmt.Sprintf("%s,+%d", strings.Join(hosts[:shown], ","), len(hosts)-shown)
+	}
+	return strings.Join(hosts, ",")
+}
+
+func guardList(e audit.Endpoint) string {
+	var names []string
+	for i, g := range e.Guards {
+		names = append(names, g.Name)
+		if g.Unknown {
+			names[i] += "?"
+		}
+		if g.Partial {
+			names[i] += " (deny list)"
+		}
+		if g.When != "" {
+			names[i] += " when " + g.When
+		}
+	}
+	if e.Public {
+		names = append(names, "public: true")
+	}
+	return strings.Join(names, ", ")
+}
+
+// auditNotes returns at most one note of each kind for a route.
+func auditNotes(endpoints []audit.Endpoint) (notes []string) {
+	shared, bypassed, qualified := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	for _, e := range endpoints {
+		route := e.Namespace + "/" + e.Route
+		if e.SharesServiceWith != "" && !shared[route] {
+			shared[route] = true
+			notes = append(notes, fmt.Sprintf(
+				"route %s has no known guard, but leads to service %s like the guarded route %s", route,
+				cmp.Or(e.SharedService, e.Service), e.SharesServiceWith,
+			))
+		}
+		if e.Caveat != "" && !qualified[route] {
+			qualified[route] = true
+			notes = append(notes, "route "+route+": "+e.Caveat)
+		}
+		if e.Bypass != nil && !bypassed[route] {
+			bypassed[route] = true
+			notes = append(notes, fmt.Sprintf(
+				"%s goes to route %s, past the guards of route %s; set strictPaths on namespace %s", e.Bypass.Path,
+				e.Bypass.Route, e.Route, e.Namespace,
+			))
+		}
+	}
+	return notes
+}
+
+// denialNotes say for each namespace what denyByDefault rejects, or would reject.
+func denialNotes(report audit.Report) (notes []string) {
+	denied, seen := map[string][]audit.Endpoint{}, map[[2]string]bool{}
+	for _, e := range report.Endpoints {
+		key := [2]string{e.Namespace, e.Route}
+		if e.Denial != nil && !seen[key] {
+			denied[e.Namespace] = append(denied[e.Namespace], e)
+		}
+		seen[key], seen[[2]string{e.Namespace}] = true, true
+	}
+	for _, n := range report.Namespaces {
+		var routes []string
+		for _, e := range denied[n.Name] {
+			if !e.Denial.All || e.Percent != nil {
+				e.Route += " (some requests)"
+			}
+			routes = append(routes, e.Route)
+		}
+		switch {
+		case n.DenyByDefault:
+			notes = append(notes, "namespace "+n.Name+" has denyByDefault")
+			for i, e := range denied[n.Name] {
+				notes = append(notes, fmt.Sprintf(
+					"route %s/%s gets 403, because %s", n.Name, routes[i], e.Denial.Reason,
+				))
+			}
+		case routes != nil:
+			notes = append(notes, fmt.Sprintf(
+				"denyByDefault on namespace %s would reject: %s", n.Name, strings.Join(routes, ", "),
+			))
+		case seen[[2]string{n.Name}]:
+			notes = append(notes, "denyByDefault on namespace "+n.Name+" would reject nothing")
+		}
+	}
+	return notes
+}

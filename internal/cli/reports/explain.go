@@ -1,0 +1,137 @@
+package reports
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/explain"
+)
+
+// explainCommand asks the server where a request would go.
+func (s *commands) explainCommand() *cobra.Command {
+	var request explain.Request
+	explaining := &cobra.Command{
+		Use:     "explain <method> <url>",
+		Short:   "Explain how a request would be routed",
+		GroupID: session.GroupNode,
+		Long: `Explain how a request would be routed: its domain, namespace, route, steps and
+upstream URL. Near matches are listed with the reason why they do not apply.
+
+No request is sent and no script runs. Conditions are evaluated against the
+original request, without changes made by earlier steps.`,
+		Example:           "  " + s.Name + " explain GET shop.example.com/cart/7 -H 'Accept: text/html'",
+		ValidArgsFunction: cobra.NoFileCompletions,
+		Args: session.ArgCount(
+			2,
+			2,
+			"explain takes a method and a URL, as in explain GET http://localhost/hello",
+		),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			request.Method, request.URL, request.Namespace = args[0], args[1], s.Flags.Namespace
+			show := session.Decoded(func(a explain.Answer) error {
+				_, err := fmt.Fprint(s.Stdout, explained(a))
+				return err
+			})
+			if s.ForPrograms(cmd) {
+				show = s.Last(s.PrintData)
+			}
+			return s.Call(cmd, adminclient.Post(request, "api", "v1", "explain"), show)
+		},
+	}
+	explaining.Flags().StringArrayVarP(
+		&request.Headers, "header", "H", nil, "request `header`, such as 'Accept: text/html'; may be repeated",
+	)
+	explaining.Flags().StringVar(&request.Body, "body", "", "request `body`, for conditions that read it")
+	return explaining
+}
+
+// explained is an answer for people.
+func explained(a explain.Answer) string {
+	text := a.Method + " " + display.Line(a.URL) + "\n"
+	if a.Error != "" {
+		text += fmt.Sprintf("%d %s: %s\n", a.Status, http.StatusText(a.Status), display.Line(a.Error))
+	}
+	text += "\n" + display.Tabbed(func(w *tabwriter.Writer) {
+		row := func(name, value, more string) {
+			if value != "" {
+				fmt.Fprintln(w, strings.TrimRight(name+"\t"+display.Line(value)+"\t"+display.Line(more), "\t"))
+			}
+		}
+		if a.Domain != nil {
+			row("domain", a.Domain.Name, strings.Join(a.Domain.Patterns, ", "))
+		}
+		row("namespace", cmp.Or(a.Namespace, "none"), a.Because)
+		if a.Route != nil {
+			matched := strings.Join(a.Route.Methods, ",") + " " + a.Route.Host + a.Route.Path
+			if a.Route.When != "" {
+				matched += " when " + a.Route.When
+			}
+			row("route", a.Route.Name, matched)
+		}
+		for i, step := range a.Steps {
+			row(fmt.Sprintf("step %d", i+1), stepName(step), stepState(step))
+		}
+		row("module", a.Module, strings.Join(a.Hooks, ", "))
+		row("service", a.Service, "")
+		for _, url := range a.Upstreams {
+			row("upstream", url, "")
+		}
+		for _, share := range a.Split {
+			row(fmt.Sprintf("share %.4g%%", share.Percent), cmp.Or(share.Service, "no service"), share.Error)
+			for i, step := range share.Steps {
+				row(fmt.Sprintf("  step %d", len(a.Steps)+i+1), stepName(step), stepState(step))
+			}
+			for _, url := range share.Upstreams {
+				row("  upstream", url, "")
+			}
+		}
+		for _, note := range a.Notes {
+			row("note", note, "")
+		}
+	})
+	if len(a.Others) == 0 {
+		return text
+	}
+	return text + "\nnear matches:\n" + display.Tabbed(func(w *tabwriter.Writer) {
+		for _, o := range a.Others {
+			fmt.Fprintf(w, "  %s %s\t%s\n", o.Kind, display.Line(o.Namespace+"/"+o.Name), display.Line(o.Why))
+		}
+	})
+}
+
+func stepName(s explain.Step) string {
+	switch {
+	case s.Module == "":
+		return s.Policy
+	case s.Policy == "module":
+		return "module " + s.Module
+	}
+	return s.Policy + " with module " + s.Module
+}
+
+// stepState says whose a step is, and whether it runs.
+func stepState(s explain.Step) string {
+	text := "of " + s.Of
+	if len(s.Hooks) > 0 {
+		text += ", " + strings.Join(s.Hooks, ", ")
+	}
+	if s.When == "" && s.State == explain.Skipped {
+		return text + ", skipped: " + s.Why
+	} else if s.When == "" && s.State == explain.Depends {
+		return text + ", depends " + s.Why
+	} else if s.When == "" {
+		return text
+	}
+	state := map[string]string{
+		explain.Runs: "runs", explain.Skipped: "skipped", explain.Depends: "depends " + s.Why,
+	}[s.State]
+	return text + ", " + cmp.Or(state, s.State) + ": when " + s.When
+}

@@ -1,0 +1,147 @@
+package reports
+
+import (
+	"encoding/json"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
+)
+
+// statsFlags are the help texts of the flags of stats, which are named like the parameters of the admin API.
+var statsFlags = map[string]string{
+	"since":    "start of the range: a `duration` before now, or an RFC 3339 time (default 1h)",
+	"until":    "end of the range: a `duration` before now, or an RFC 3339 time (default now)",
+	"step":     "minimum `duration` of a row",
+	"route":    "only the route with this `name`",
+	"service":  "only the service with this `name`",
+	"consumer": "only the consumer or user with this `name`",
+	"key":      "only the key with this `name`",
+	"module":   "only the scheduled module with this `name`",
+	"status":   "only this `status`, such as 429 or 5xx",
+	"sort":     "`order`: failures (default) or requests",
+	"limit":    "maximum `number` of rows, up to 1000",
+}
+
+// statsCommand shows the statistics of all nodes.
+func (s *commands) statsCommand() *cobra.Command {
+	stats := s.statsQuery(
+		"",
+		"Show requests, errors and latency of the last 24 hours",
+		session.Decoded(s.printSeries),
+		"since",
+		"until",
+		"step",
+		"route",
+		"service",
+	)
+	stats.Use, stats.GroupID = "stats", session.GroupNode
+	stats.Long = `Show requests, status classes and latency over time, from all nodes: of all
+namespaces that you may read, or of one namespace, route or service. The counts of
+a service are its upstream attempts. -o json prints the response of the admin API.`
+	stats.Example = "  " + s.Name + " stats --since 6h --route shop\n  " + s.Name +
+		" stats routes\n  " + s.Name + " stats failures --status 429"
+	stats.Args = func(cmd *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			return session.NoTopic(cmd, args[0])
+		}
+		return nil
+	}
+	ranking := func(kind string) func(json.RawMessage) error {
+		return session.Decoded(func(r traffic.Ranking) error { return s.printRanking(kind, r) })
+	}
+	stats.AddCommand(
+		s.statsQuery("routes", "List the routes that fail most", ranking("ROUTE"), "since", "until", "sort", "limit"),
+		s.statsQuery(
+			"services", "List the services that fail most", ranking("SERVICE"), "since", "until", "sort", "limit",
+		),
+		s.statsQuery(
+			"instances", "List errors and latency for each upstream of a service", ranking("SERVICE\tADDRESS"), "since",
+			"until", "service", "sort", "limit",
+		),
+		s.statsQuery("keys", "List when API keys were last used", session.Decoded(s.printKeyUses), "consumer", "key"),
+		s.statsQuery(
+			"failures", "List failed requests", session.Decoded(s.printFailures), "since", "until", "route", "service",
+			"consumer", "status", "limit",
+		),
+		s.statsQuery(
+			"events",
+			"List reloads, and background tasks that failed or recovered",
+			session.Decoded(s.printEvents),
+			"since",
+			"until",
+			"limit",
+		),
+		s.statsQuery(
+			"runs",
+			"List the last runs of scheduled modules",
+			session.Decoded(s.printRuns),
+			"module",
+			"limit",
+		),
+		s.statsQuery(
+			"upstreams",
+			"List the upstreams that are unhealthy on any node",
+			session.Decoded(s.printUpstreams),
+		),
+		s.statsQuery("certificates", "List the certificates that expire soon", session.Decoded(s.printCertificates)),
+		s.statsQuery(
+			"quotas",
+			"List the consumers that have used 80% of a quota",
+			session.Decoded(s.printQuotas),
+			"limit",
+		),
+		session.HelpCommand(stats),
+	)
+	return stats
+}
+
+// statsQuery returns the command for a path below /stats, or with an empty name for the time series.
+func (s *commands) statsQuery(name, short string, table func(json.RawMessage) error, params ...string) *cobra.Command {
+	path := strings.Fields("stats " + name)
+	cmd := &cobra.Command{
+		Use: name, Short: short, Example: "  " + s.Name + " " + strings.Join(path, " "),
+		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			query := url.Values{"namespace": {s.Flags.Namespace}}
+			cmd.Flags().Visit(func(f *pflag.Flag) {
+				if statsFlags[f.Name] != "" {
+					query.Set(f.Name, f.Value.String())
+				}
+			})
+			if s.ForPrograms(cmd) {
+				return s.Call(cmd, adminclient.Get(query, path...), s.Last(s.PrintData))
+			}
+			if name == "" && !query.Has("step") {
+				query.Set("step", screenStep(query, time.Now()).String())
+			}
+			return s.Call(cmd, adminclient.Get(query, path...), table)
+		},
+	}
+	for _, param := range params {
+		cmd.Flags().String(param, "", statsFlags[param])
+	}
+	return cmd
+}
+
+// screenStep returns the step with which the range of a query fits on a screen.
+func screenStep(query url.Values, now time.Time) time.Duration {
+	const rows = 24
+	ago := func(param string, otherwise time.Duration) time.Duration {
+		if d, err := duration.Parse(query.Get(param)); err == nil {
+			return min(d, traffic.Retention)
+		}
+		if t, err := time.Parse(time.RFC3339, query.Get(param)); err == nil {
+			return min(now.Sub(t), traffic.Retention)
+		}
+		return otherwise // the server reports an invalid value
+	}
+	return min(max((ago("since", time.Hour)-ago("until", 0))/rows, time.Second), time.Hour)
+}

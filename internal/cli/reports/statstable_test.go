@@ -1,0 +1,46 @@
+package reports
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/event/tail"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/traffic"
+)
+
+func TestFailuresNameRejectingUpstream(t *testing.T) {
+	for status, want := range map[int]bool{401: true, 429: true, 499: false} {
+		var out strings.Builder
+		s := commands{&session.Session{Stdout: &out, Stderr: &out}}
+		err := s.printFailures(traffic.Failures{Events: []tail.Event{{Status: status, Upstream: "shop:80"}}})
+		if err != nil || strings.Contains(out.String(), "response from shop:80") != want {
+			t.Errorf("%d: %s, %v", status, &out, err)
+		}
+	}
+}
+
+func TestFailuresNameTheNode(t *testing.T) {
+	const released = "STATUS TOOK REQUEST NAMESPACE ROUTE CONSUMER CLIENT REASON"
+	for name, tt := range map[string]struct {
+		terminal, table bool
+		node, header    string
+	}{
+		"terminal":           {true, true, "gw2", "TIME NODE " + released},
+		"single node":        {true, true, "", "TIME " + released},
+		"pipe":               {false, false, "gw2", "TIME " + released},
+		"pipe with -o table": {false, true, "gw2", "TIME " + released + " NODE"},
+	} {
+		var out strings.Builder
+		s := commands{&session.Session{Stdout: &out, Stderr: &out, Terminal: tt.terminal}}
+		if tt.table {
+			s.Flags.Output = session.FormatTable
+		}
+		err := s.printFailures(traffic.Failures{Events: []tail.Event{{Status: 500, NodeName: tt.node}}})
+		header, row, _ := strings.Cut(out.String(), "\n")
+		if err != nil || strings.Join(strings.Fields(header), " ") != tt.header ||
+			strings.Index(row, "gw2") != strings.Index(header, "NODE") {
+			t.Errorf("%s: %s, %v", name, &out, err)
+		}
+	}
+}

@@ -1,0 +1,234 @@
+package reports
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/event/tail"
+)
+
+// tailCommand shows live requests.
+func (s *commands) tailCommand() *cobra.Command {
+	var filter tail.Filter
+	var since string
+	cmd := &cobra.Command{
+		Use: "tail", Short: "Stream requests and module logs from all nodes", GroupID: session.GroupNode,
+		Long: `Stream requests with their timings, and the console output of modules, from all nodes.
+With -o json, each event is one line of JSON. Under heavy traffic, some events are dropped
+and counted. With --since, the failed requests that the nodes have kept come first.`,
+		Example: "  " + s.Name + " tail --route shop --errors\n  " + s.Name + " tail --since 1h",
+		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return s.Connected(cmd, func(client *adminclient.Client) error {
+				query := url.Values{
+					"errors":    {strconv.FormatBool(filter.Errors)},
+					"route":     {filter.Route},
+					"namespace": {s.Flags.Namespace},
+				}
+				show := &tailLines{to: s.Stdout, json: s.ForPrograms(cmd)}
+				show.detailed, show.missing = since != "" || s.Terminal, s.WarnMissing
+				show.named = s.Terminal
+				if show.awaitsEarlier = since != ""; show.awaitsEarlier {
+					query.Set("since", since)
+				}
+				if !show.json {
+					show.hints = s.Stderr
+				}
+				err := followTail(cmd.Context(), client, query, show)
+				if cmd.Context().Err() != nil {
+					return nil // that is how it ends
+				}
+				return err
+			})
+		},
+	}
+	cmd.Flags().StringVar(&filter.Route, "route", "", "only requests of the route with this `name`")
+	cmd.Flags().BoolVar(&filter.Errors, "errors", false, "only 5xx responses and module errors")
+	cmd.Flags().StringVar(
+		&since, "since", "", "first show the failed requests since this time: a `duration` such as 1h, or RFC 3339",
+	)
+	return cmd
+}
+
+// How often, and how far apart, tail tries to connect again after a reload.
+const (
+	tailReconnects     = 10
+	tailReconnectPause = 200 * time.Millisecond
+)
+
+// followTail shows the stream of events, and opens a new one whenever a reload ends it. For a moment after a reload,
+// Caddy's old listener can still accept a connection and then close it, so a reconnection that gets no response is
+// repeated.
+func followTail(ctx context.Context, client *adminclient.Client, query url.Values, show *tailLines) error {
+	for triesLeft := 0; ; {
+		show.reconnect = false
+		_, err := client.Download(ctx, adminclient.Get(query, "tail"), show)
+		query.Del("since") // those were shown
+		_, noResponse := errors.AsType[*url.Error](err)
+		switch {
+		case show.reconnect:
+			triesLeft = tailReconnects
+		case noResponse && triesLeft > 1:
+			triesLeft--
+			select {
+			case <-time.After(tailReconnectPause):
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		default:
+			return err
+		}
+	}
+}
+
+// tailLines writes the batches that the server sends, a line for each event.
+type tailLines struct {
+	to    io.Writer
+	hints io.Writer // is told once that the server answers; may be nil
+	json  bool
+	rest  []byte // the beginning of a batch
+
+	named         bool // lines have the name of a node instead of its ID
+	detailed      bool // lines also name the client and the upstream that has failed
+	awaitsEarlier bool // the next batch must have the earlier failures
+	missing       func(nodes []string)
+	reconnect     bool // the server ends the stream because of a reload
+}
+
+// Write implements [io.Writer].
+func (l *tailLines) Write(data []byte) (int, error) {
+	if l.hints != nil {
+		fmt.Fprintln(l.hints, "waiting for requests; press Ctrl+C to stop")
+		l.hints = nil
+	}
+	l.rest = append(l.rest, data...)
+	for {
+		line, rest, whole := bytes.Cut(l.rest, []byte("\n"))
+		if !whole {
+			return len(data), nil
+		}
+		l.rest = rest
+		var batch struct {
+			tail.Batch
+			Reconnect bool `json:"reconnect"`
+		}
+		if err := json.Unmarshal(line, &batch); err != nil {
+			return 0, fmt.Errorf("read event stream: %w", err)
+		}
+		l.reconnect = batch.Reconnect
+		if err := l.show(batch.Batch); err != nil {
+			return 0, err
+		}
+	}
+}
+
+func (l *tailLines) show(batch tail.Batch) error {
+	if l.awaitsEarlier && batch.Since.IsZero() {
+		return errors.New("this server does not support --since: upgrade it")
+	}
+	l.awaitsEarlier = false
+	l.missing(batch.Missing)
+	var out bytes.Buffer
+	lines := json.NewEncoder(&out)
+	lines.SetEscapeHTML(false)
+	for _, e := range batch.Events {
+		if l.json {
+			if err := lines.Encode(e); err != nil {
+				return err
+			}
+			continue
+		}
+		if l.named && e.NodeName != "" {
+			e.Node = e.NodeName
+		}
+		if fmt.Fprint(&out, eventLines(e)); l.detailed {
+			fmt.Fprint(&out, display.Line(eventDetails(e)))
+		}
+		fmt.Fprintln(&out)
+	}
+	switch {
+	case batch.Missed > 0 && l.json:
+		if err := lines.Encode(tail.Batch{Missed: batch.Missed}); err != nil {
+			return err
+		}
+	case batch.Missed > 0:
+		fmt.Fprintf(&out, "… %d more\n", batch.Missed)
+	}
+	_, err := l.to.Write(out.Bytes())
+	return err
+}
+
+// eventLines is an event for people. Only a message has more than one line: the others are indented.
+func eventLines(e tail.Event) string {
+	if e.Method != "" {
+		return display.Line(eventLine(e))
+	}
+	e.Message = strings.ReplaceAll(strings.TrimRight(e.Message, "\r\n"), "\t", "    ")
+	lines := strings.Split(eventLine(e), "\n")
+	for i, line := range lines {
+		lines[i] = display.Line(strings.TrimSuffix(line, "\r"))
+	}
+	return strings.Join(lines, "\n  ")
+}
+
+func eventLine(e tail.Event) string {
+	parts := []string{e.Time.Local().Format("15:04:05.000"), e.Node}
+	if e.Method == "" {
+		return strings.Join(append(parts, e.Level, e.Module+":", e.Message), " ")
+	}
+	parts = append(parts, strconv.Itoa(e.Status), short(e.Took), e.Method, e.Host+e.Path)
+	if e.Route != "" {
+		parts = append(parts, "→ "+e.Route)
+	}
+	for _, step := range e.Steps {
+		parts = append(parts, "· "+step.Name+" "+short(step.Took))
+	}
+	if u := e.Usage; u != nil {
+		parts = append(parts, fmt.Sprintf("· %s %d + %d tokens", u.Model, u.Input, u.Output))
+		if u.Estimated {
+			parts = append(parts, "(estimated)")
+		}
+	}
+	if why := strings.Trim(e.Policy+": "+e.Reason, ": "); why != "" {
+		parts = append(parts, "· "+why)
+	}
+	return strings.Join(parts, " ")
+}
+
+// eventDetails says whose request it was, and which upstream has failed.
+func eventDetails(e tail.Event) (text string) {
+	for _, detail := range [][2]string{
+		{"failed upstream", e.FailedUpstream},
+		{"consumer", e.Consumer},
+		{"user", e.User},
+		{"client", e.Client},
+		{"canary", e.Canary},
+	} {
+		if detail[1] != "" {
+			text += " · " + detail[0] + " " + detail[1]
+		}
+	}
+	return text
+}
+
+// short is a duration with three digits or so.
+func short(d time.Duration) string {
+	unit := time.Nanosecond
+	for d >= 1000*unit {
+		unit *= 10
+	}
+	return d.Round(unit).String()
+}

@@ -1,0 +1,141 @@
+package reports
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+)
+
+func (s *commands) usageReportCommand() *cobra.Command {
+	var period string
+	var byPlan, strict, incomplete bool
+	cmd := &cobra.Command{
+		Use: "usage", Short: "List the quotas and LLM tokens of all consumers, for billing", GroupID: session.GroupNode,
+		Long: `List what each consumer and user of a namespace has used of each calendar quota
+and of each model, in the current or the previous day, week or month. Resetting,
+renaming or deleting a quota or a consumer does not change these totals.
+
+A period such as 2026-12 lists the monthly quotas and the models of that month.
+Consumers' months are kept for 13 months.
+
+The output formats are table, json and csv.`,
+		Example: "  " + s.Name + " usage\n  " + s.Name +
+			" usage -n shop --period 2026-12 --by-plan --strict -o csv",
+		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			query, show := url.Values{"namespace": {s.Flags.Namespace}, "period": {period}}, printUsageJSON
+			if byPlan {
+				query.Set("by", "plan")
+			}
+			switch s.Flags.Output {
+			case session.FormatJSON:
+			case session.FormatTable:
+				show = printUsageTable
+			case "csv":
+				query.Set("format", "csv")
+				s.Flags.Output, show = session.FormatJSON, nil // connected accepts only the common formats
+			default:
+				return errors.New("output must be one of table, json, csv")
+			}
+			err := s.Connected(cmd, func(client *adminclient.Client) error {
+				download := func(w io.Writer) error {
+					header, err := client.Download(cmd.Context(), adminclient.Get(query, "api", "v1", "usage"), w)
+					missing, gaps := header.Values(adminapi.MissingHeader), header.Values(adminapi.IncompleteHeader)
+					s.WarnMissing(missing)
+					for _, gap := range gaps {
+						s.Warn(lint.IncompleteReport.New("%s", display.Line(gap)))
+					}
+					incomplete = len(missing)+len(gaps) > 0
+					return err
+				}
+				if show == nil {
+					return download(s.Stdout)
+				}
+				body, w := io.Pipe()
+				defer body.Close()
+				go func() { w.CloseWithError(download(w)) }()
+				out := bufio.NewWriter(s.Stdout)
+				if err := show(out, body); err != nil {
+					return err
+				}
+				_, err := io.Copy(io.Discard, body) // wait for the end of download, which prints the warning
+				return cmp.Or(err, out.Flush())
+			})
+			if err == nil && strict && incomplete {
+				return errors.New("the report is incomplete: resolve the warnings above, or omit --strict to accept it")
+			}
+			return err
+		},
+	}
+	cmd.Flags().StringVar(&period, "period", "current", "the `period`: current, previous, or a month such as 2026-12")
+	cmd.Flags().BoolVar(&byPlan, "by-plan", false, "list a row for each plan under which a quota or model was used")
+	cmd.Flags().BoolVar(&strict, "strict", false, "fail if the report is incomplete or mixes two months")
+	return cmd
+}
+
+// eachRow decodes the elements of the list that begins an envelope, one at a time.
+func eachRow[T any](body io.Reader, use func(i int, row T) error) error {
+	in := json.NewDecoder(body)
+	for _, want := range []json.Token{json.Delim('{'), "data", json.Delim('[')} {
+		if got, err := in.Token(); got != want {
+			return cmp.Or(err, errors.New("the response is not a list"))
+		}
+	}
+	for i := 0; in.More(); i++ {
+		var row T
+		if err := in.Decode(&row); err != nil {
+			return err
+		}
+		if err := use(i, row); err != nil {
+			return err
+		}
+	}
+	_, err := in.Token() // fails if the list has no end
+	return err
+}
+
+func printUsageJSON(w io.Writer, body io.Reader) error {
+	fmt.Fprint(w, "[")
+	separator := ""
+	err := eachRow(body, func(_ int, row json.RawMessage) error {
+		_, err := fmt.Fprintf(w, "%s\n  %s", separator, row)
+		separator = ","
+		return err
+	})
+	if err == nil {
+		fmt.Fprintln(w, "\n]")
+	}
+	return err
+}
+
+// printUsageTable aligns a thousand rows at a time.
+func printUsageTable(w io.Writer, body io.Reader) error {
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, strings.ToUpper(strings.Join(adminapi.UsageColumns, "\t")))
+	err := eachRow(body, func(i int, row ratelimit.PeriodUsage) error {
+		cells := adminapi.UsageCells(&row)
+		for n, text := range cells {
+			cells[n] = cmp.Or(display.Line(strings.TrimSuffix(text, "T00:00:00Z")), "-")
+		}
+		if fmt.Fprintln(table, strings.Join(cells, "\t")); (i+1)%1000 == 0 {
+			return table.Flush()
+		}
+		return nil
+	})
+	return cmp.Or(err, table.Flush())
+}

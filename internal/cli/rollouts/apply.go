@@ -1,0 +1,116 @@
+package rollouts
+
+import (
+	"cmp"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/plan"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+)
+
+const filesHelp = `
+
+Files are YAML or JSON with one list of resources per kind, in the format of
+export and of the Caddyfile's resources option. For a directory, its .yaml, .yml
+and .json resource files are read; - reads standard input. Resources without a
+namespace go into the one given by -n, or into default. An entry of namespaces
+without a name describes that namespace.
+
+The line "edition: 2027" selects the current defaults for its file. Unlisted
+namespaces that the file uses are created or given the safe defaults.
+
+If a file declares a project, as in "project: shop", --prune deletes the members
+of that project that the files no longer list, and nothing else.
+
+Without a project, --prune deletes all unlisted resources that belong to none. It
+is limited to kinds that have a list in the files, even an empty one (routes: []),
+to namespaces named by the files or by -n, and, for documents, to the collections
+of listed documents. Namespaces and tokens are then never deleted.`
+
+func (s *commands) applyCommand() *cobra.Command {
+	var in plan.Input
+	var yes, dryRun, replace bool
+	var try trial
+	cmd := &cobra.Command{
+		Use: "apply -f <file>…", Short: "Apply resource files to the server", GroupID: session.GroupFiles,
+		Long: `Apply resource files to the server.
+
+Shows a plan (+ create, ~ change, - delete), asks for confirmation if run in a
+terminal, and applies all changes atomically. If one of the resources is modified
+in the meantime, nothing is applied. Changes to more than 10,000 resources, or of
+more than 23 MiB, are applied in several batches.
+
+--rehearse and --canary test the changes on live traffic first; see candidate.
+
+Exits with 0 if everything was applied or there was nothing to do, and 1 on
+failure. A rehearsal exits with 0 for the verdict unchanged, 2 for changed, and 4
+for inconclusive. With --accept upstream, differences that are only in upstream
+requests or settings do not count. --wait exits with 0 if the canary is promoted,
+2 if it is aborted, and 4 if --conclusive or --deadline ends it as inconclusive.` + filesHelp,
+		Example: "  " + s.Name + " apply -f gateway.yaml\n  " + s.Name +
+			" apply -f ./dgate --prune --yes",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if replace {
+				in.BeforePlan = s.abortCandidatesOf
+			}
+			return in.WithPlan(s.Session, cmd, args, func(client *adminclient.Client, p *plan.Plan) error {
+				if p.Effects.ReadOnly && !dryRun {
+					return plan.ErrReadOnly
+				}
+				if err := cmp.Or(plan.Show(s.Session, cmd, p), s.CheckStrict()); err != nil || dryRun {
+					return err
+				}
+				if !p.Differs() {
+					err := s.checkCanaries(cmd.Context(), client, p, in.Prune, try.wanted())
+					if err != nil || try.rehearse != 0 {
+						return err
+					}
+					return p.RecordCopies(cmd.Context(), client)
+				}
+				if try.wanted() {
+					return try.run(s, cmd, client, p)
+				}
+				if err := s.Confirm(yes); err != nil {
+					return err
+				}
+				indexes, err := p.Apply(cmd.Context(), client, s.Warn)
+				return cmp.Or(err, plan.PrintApplied(s.Session, cmd, indexes))
+			})
+		},
+	}
+	in.Register(s.Session, cmd)
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the plan without applying it")
+	cmd.Flags().BoolVar(&replace, "replace", false, "first abort a running rehearsal or canary of the same project")
+	cmd.MarkFlagsMutuallyExclusive("replace", "dry-run")
+	try.register(s, cmd)
+	return cmd
+}
+
+func (s *commands) diffCommand() *cobra.Command {
+	var in plan.Input
+	cmd := &cobra.Command{
+		Use: "diff -f <file>…", Short: "Show what apply would change", GroupID: session.GroupFiles,
+		Long: `Show what apply would change: + create, ~ change, - delete. Modules are shown as
+a line diff. Secret values are never shown. A token with the read role suffices,
+but then secret values are not compared and changed modules are not compiled.
+
+Exits with 0 if there are no differences, 2 if there are, and 1 on failure.` + filesHelp,
+		Example: "  " + s.Name + " diff -f gateway.yaml",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return in.WithPlan(s.Session, cmd, args, func(_ *adminclient.Client, p *plan.Plan) error {
+				if err := cmp.Or(plan.Show(s.Session, cmd, p), s.CheckStrict()); err != nil {
+					return err
+				}
+				if p.Differs() {
+					return session.Exit(exitDifferences, "")
+				}
+				return nil
+			})
+		},
+	}
+	in.Register(s.Session, cmd)
+	return cmd
+}

@@ -1,0 +1,368 @@
+package rollouts
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/plan"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
+)
+
+// candidateCommand is about changes that are tried.
+func (s *commands) candidateCommand() *cobra.Command {
+	candidates := &cobra.Command{
+		Use: "candidate", Short: "Show, promote or abort a rehearsal or canary", GroupID: session.GroupFiles,
+		RunE: session.HelpOrNoTopic,
+		Example: "  " + s.Name + " apply -f gateway.yaml --canary 5%\n  " + s.Name +
+			" candidate promote",
+		Long: `Show, promote or abort a candidate: the changes that apply --rehearse or apply
+--canary tests on live traffic. Each namespace can have one. If there are
+several, select one with -n; -n '*' selects the one that covers all namespaces.`,
+	}
+	status := s.RequestCommand(
+		"status", "Show how the candidate affects requests on all nodes", http.MethodGet, "candidate",
+	)
+	status.Example = "  " + s.Name + " candidate status"
+	s.showBodiesFlag(status)
+	status.RunE = func(cmd *cobra.Command, _ []string) error {
+		return s.Call(
+			cmd,
+			s.candidateCall(http.MethodGet),
+			session.Decoded(func(r candidate.Report) error { return s.printReport(cmd, &r) }),
+		)
+	}
+	list := s.RequestCommand("list", "List the candidates of all namespaces", http.MethodGet, "candidates")
+	list.Example = "  " + s.Name + " candidate list"
+	list.RunE = func(cmd *cobra.Command, _ []string) error {
+		return s.Call(
+			cmd,
+			adminclient.Get(nil, "candidates"),
+			session.Decoded(func(all []*candidate.Report) error { return s.printCandidates(cmd, all) }),
+		)
+	}
+	promote := s.RequestCommand(
+		"promote",
+		"Apply the candidate to all clients",
+		http.MethodPost,
+		"candidate",
+		"promote",
+	)
+	s.StrictFlag(promote)
+	promote.RunE = func(cmd *cobra.Command, _ []string) error {
+		show := session.Decoded(func(made struct{ Index uint64 }) error {
+			_, err := fmt.Fprintf(s.Stdout, "done, at index %d\n", made.Index)
+			return err
+		})
+		if s.ForPrograms(cmd) {
+			show = s.Last(s.PrintData)
+		}
+		return s.Call(cmd, s.candidateCall(http.MethodPost, "promote"), show)
+	}
+	abort := s.RequestCommand("abort", "Discard the candidate", http.MethodDelete, "candidate")
+	abort.Example = "  " + s.Name + " candidate abort"
+	abort.RunE = func(cmd *cobra.Command, _ []string) error {
+		return s.Call(cmd, s.candidateCall(http.MethodDelete), func(json.RawMessage) error {
+			_, err := fmt.Fprintln(s.Notes(cmd), "aborted: all clients are served as before")
+			return err
+		})
+	}
+	candidates.AddCommand(status, list, promote, abort, session.HelpCommand(candidates))
+	return candidates
+}
+
+// candidateCall is a request about the candidate that -n selects.
+func (s *commands) candidateCall(method string, path ...string) adminclient.Call {
+	call := adminclient.Call{Method: method, Path: append([]string{"candidate"}, path...)}
+	if s.Flags.Namespace != "" {
+		call.Query = url.Values{"namespace": {s.Flags.Namespace}}
+	}
+	return call
+}
+
+// checkCanaries warns if files that match the stored resources differ from a running canary, as they do after its
+// commit was reverted. With fail, that is an error.
+func (s *commands) checkCanaries(
+	ctx context.Context,
+	client *adminclient.Client,
+	p *plan.Plan,
+	prune, fail bool,
+) error {
+	all, _ := client.Candidates(ctx) // older servers lack the endpoint
+	listed, namespaces := map[string]bool{}, map[string]bool{s.Flags.Namespace: true}
+	for _, e := range p.Effects.Each {
+		listed[plan.NameOf(e.Kind, e.Key)], namespaces[e.Key["namespace"]] = true, true
+	}
+	for _, r := range all {
+		i := slices.IndexFunc(r.Changes, func(c candidate.Change) bool {
+			in := c.Key["namespace"]
+			prunesKind := prune && (p.Files.Kinds[c.Kind] || p.Files.Project != "")
+			createsInScope := c.Action == adminapi.Created && in != "" && namespaces[in]
+			return listed[plan.NameOf(c.Kind, c.Key)] || prunesKind && createsInScope
+		})
+		if i < 0 || r.Mode != candidate.Canary || r.State != candidate.Running {
+			continue
+		}
+		text := fmt.Sprintf(
+			"a running canary still changes %s, and may be promoted; to stop it, run %s candidate abort",
+			plan.NameOf(r.Changes[i].Kind, r.Changes[i].Key), s.Name,
+		)
+		if fail {
+			return errors.New(text)
+		}
+		s.Warn(lint.CanaryStillRunning.New("%s", text))
+	}
+	return s.CheckStrict()
+}
+
+func (s *commands) showBodiesFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(
+		&s.showBodies, "show-bodies", false,
+		"print a rehearsal's excerpts of response bodies even if the output is not a terminal",
+	)
+}
+
+// hideBodies keeps the data of clients out of CI logs, whose readers need no role on the gateway.
+func (s *commands) hideBodies(reports ...*candidate.Report) {
+	if s.Terminal || s.showBodies {
+		return
+	}
+	for _, r := range reports {
+		for _, f := range r.Findings {
+			for i := range f.Examples {
+				f.Examples[i].Body = candidate.BodyDiff{}
+			}
+		}
+	}
+}
+
+func (s *commands) printCandidates(cmd *cobra.Command, all []*candidate.Report) error {
+	s.hideBodies(all...)
+	if s.ForPrograms(cmd) {
+		return s.PrintValue(all)
+	}
+	var text strings.Builder
+	for _, r := range all {
+		text.WriteString(display.Line(r.Summary()) + "\n")
+	}
+	if len(all) == 0 {
+		text.WriteString("no candidates\n")
+	}
+	_, err := fmt.Fprint(s.Stdout, text.String())
+	return err
+}
+
+// printReport prints for people, or as -o asks for.
+func (s *commands) printReport(cmd *cobra.Command, r *candidate.Report) error {
+	s.hideBodies(r)
+	if s.ForPrograms(cmd) {
+		return s.PrintValue(r)
+	}
+	_, err := fmt.Fprint(s.Stdout, s.reported(r))
+	return err
+}
+
+// reported is a report for people.
+func (s *commands) reported(r *candidate.Report) string {
+	if r.State == candidate.Promoted {
+		return fmt.Sprintf("canary promoted, at index %d\n", r.Index)
+	}
+	text := r.Mode + " " + r.State
+	if r.Reason != "" {
+		text += ": " + display.Line(r.Reason)
+	}
+	if r.Author != "" {
+		text += ", by " + display.Line(r.Author)
+	}
+	if r.Mode == candidate.Canary {
+		return text + "\n" + s.canaryLines(r) + missing(r)
+	}
+	return text + "\n" + s.rehearsalLines(r) + missing(r) + verdictLine(r)
+}
+
+func (s *commands) canaryLines(r *candidate.Report) string {
+	if r.Began.IsZero() && r.Share == 0 { // it is known only from the history
+		return ""
+	}
+	text := fmt.Sprintf(
+		s.Wording(
+			"%s; %[3]d of %[2]d requests are affected\n",
+			"%s; of %d requests, the changes touch %d\n",
+		),
+		candidate.Portion(r.Share, r.By), r.Requests, r.Touched,
+	) + groupLines(r)
+	if text += s.rejectedLine(r.Rejected, r.Max4xx); r.Unanswered.Canary > 0 {
+		text += fmt.Sprintf(
+			"requests still waiting for a response: %d with the changes, %d without\n",
+			r.Unanswered.Canary,
+			r.Unanswered.Live,
+		)
+	}
+	text += latencyLine(r) + emptyStepLines(r, 0)
+	if r.Schedule == nil || r.State != candidate.Running {
+		return text
+	}
+	next := "promotion"
+	if share, more := r.Schedule.After(r.Share); more {
+		next = candidate.Percent(share)
+	}
+	if r.Waiting != "" {
+		return text + "next: " + next + "; " + display.Line(r.Waiting) + "\n"
+	}
+	return text + fmt.Sprintf("next: %s, in %s\n", next, max(0, time.Until(r.Schedule.Due)).Round(time.Second))
+}
+
+func groupLines(r *candidate.Report) string {
+	return display.Tabbed(func(w *tabwriter.Writer) {
+		fmt.Fprintf(w, "  with the changes\t%d requests\t%d failed\n", r.Canary.Requests, r.Canary.Failures)
+		fmt.Fprintf(w, "  without them\t%d requests\t%d failed\n", r.Live.Requests, r.Live.Failures)
+	})
+}
+
+func latencyLine(r *candidate.Report) string {
+	if r.Latency.Live.P50 == 0 && r.Latency.Canary.P50 == 0 {
+		return ""
+	}
+	of := func(l candidate.Latency) string {
+		if l.P50 == 0 {
+			return "unknown"
+		}
+		return fmt.Sprintf("median %.1f ms, p95 %.1f ms", l.P50.Seconds()*1000, l.P95.Seconds()*1000)
+	}
+	label := "latency"
+	if r.MaxLatency > 0 {
+		label += " (allowed increase: " + display.Duration(r.MaxLatency) + ")"
+	}
+	return fmt.Sprintf("%s: %s with the changes; %s without\n", label, of(r.Latency.Canary), of(r.Latency.Live))
+}
+
+// emptyStepLines warns of the steps, from the given share on, that have tested nothing.
+func emptyStepLines(r *candidate.Report, from float64) string {
+	advice := "with few clients, use --canary-by request"
+	if r.By == candidate.ByRequest {
+		advice = "use a longer --step"
+	}
+	var text strings.Builder
+	for _, share := range r.EmptySteps {
+		if share >= from {
+			fmt.Fprintf(&text, "warning: the step of %s served no request; %s\n", candidate.Percent(share), advice)
+		}
+	}
+	return text.String()
+}
+
+func (s *commands) rejectedLine(n candidate.ByGroup, limit *float64) string {
+	if n.Canary == 0 {
+		return ""
+	}
+	if limit != nil {
+		return fmt.Sprintf(
+			"4xx responses (allowed increase: %s): %d with the changes, %d without\n", candidate.Percent(*limit),
+			n.Canary, n.Live,
+		)
+	}
+	label := s.Wording("4xx responses (not counted as errors)", "responses with status 4xx, which are no failures")
+	return fmt.Sprintf("%s: %d with the changes, %d without\n", label, n.Canary, n.Live)
+}
+
+// shownUntested is how many untested resources a report names.
+const shownUntested = 50
+
+func (s *commands) rehearsalLines(r *candidate.Report) string {
+	var text strings.Builder
+	switch {
+	case r.State == candidate.Over && r.Decided+r.Skipped == 0 && len(r.Undecided) == 0:
+		text.WriteString("no requests were received, so the changes are untested\n")
+	case r.Decided == 0 && r.Touched > 0:
+		text.WriteString("no request was decided\n")
+	case r.Changed == 0:
+		fmt.Fprintf(
+			&text, s.Wording("0 of %d requests would change\n", "of %d requests none would change\n"), r.Decided,
+		)
+	default:
+		fmt.Fprintf(
+			&text, s.Wording("%[2]d of %[1]d requests would change:\n", "of %d requests %d would change:\n"), r.Decided,
+			r.Changed,
+		)
+	}
+	text.WriteString(findingLines(r))
+	for _, why := range slices.Sorted(maps.Keys(r.Undecided)) {
+		fmt.Fprintf(&text, "%d more cannot be decided: %s\n", r.Undecided[why], display.Line(why))
+	}
+	if r.Skipped > 0 {
+		fmt.Fprintf(&text, "%d more were skipped because of load\n", r.Skipped)
+	}
+	for _, c := range r.Untested[:min(len(r.Untested), shownUntested)] {
+		fmt.Fprintf(&text, "not exercised by any request: %s\n", plan.NameOf(c.Kind, c.Key))
+	}
+	if more := len(r.Untested) - shownUntested; more > 0 {
+		fmt.Fprintf(&text, "not exercised by any request: %d more, which -o json lists\n", more)
+	}
+	return text.String()
+}
+
+// findingLines lists the findings by impact. An older server reports no impact.
+func findingLines(r *candidate.Report) string {
+	var response, upstream strings.Builder
+	if r.Impact == candidate.ImpactResponse {
+		fmt.Fprintf(
+			&response, "%d would get a different response or write different data\n", r.Changed-r.ChangedUpstream,
+		)
+	}
+	if r.ChangedUpstream > 0 {
+		fmt.Fprintf(&upstream, "%d differ only in the upstream request or a setting\n", r.ChangedUpstream)
+	}
+	for _, f := range r.Findings {
+		text := &response
+		if f.Impact == candidate.ImpactUpstream {
+			text = &upstream
+		}
+		fmt.Fprintf(text, "%7d  %s\n", f.Count, display.Line(f.Text))
+		for _, e := range f.Examples {
+			fmt.Fprintf(text, "         %s\n", display.Line(strings.TrimSuffix(e.Method+" "+e.URL+": "+e.Detail, ": ")))
+			if e.Body != (candidate.BodyDiff{}) {
+				fmt.Fprintf(text, "           - %s\n           + %s\n", bodyLine(e.Body.Old), bodyLine(e.Body.New))
+			}
+		}
+	}
+	return response.String() + upstream.String()
+}
+
+func bodyLine(excerpt string) string {
+	return display.Line(strings.NewReplacer("\n", `\n`, "\r", `\r`, "\t", `\t`).Replace(excerpt))
+}
+
+func verdictLine(r *candidate.Report) string {
+	switch {
+	case r.Verdict == "":
+		return ""
+	case len(r.Reasons) > 0 && r.Verdict == candidate.Changed:
+		return "responses may change too: " + display.Line(strings.Join(r.Reasons, "; ")) + "\nverdict: changed\n"
+	case len(r.Reasons) > 0:
+		return "verdict: " + display.Line(r.Verdict+": "+strings.Join(r.Reasons, "; ")) + "\n"
+	}
+	return "verdict: " + display.Line(r.Verdict) + "\n"
+}
+
+// missing says which nodes are not in a report.
+func missing(r *candidate.Report) string {
+	if len(r.Missing) == 0 {
+		return ""
+	}
+	return "results are incomplete for these nodes: " + display.Line(strings.Join(r.Missing, ", ")) + "\n"
+}

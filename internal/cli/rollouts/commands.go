@@ -1,0 +1,35 @@
+// Package rollouts has the commands that put resource files into effect: diff, apply, deploy and candidate.
+//
+// apply.go has diff and apply. trial.go starts a rehearsal or a canary, and trialwait.go waits for its end.
+// candidate.go manages running candidates and prints their reports. replace.go aborts an earlier one.
+//
+// deploy.go has deploy, and deployrollout.go takes it through the rehearsal and the canary. deployfindings.go,
+// deployrehearsal.go and deploydropped.go find reasons to stop, which deployaccept.go compares with --accept.
+package rollouts
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+)
+
+// Exit codes.
+const (
+	exitDifferences  = 2 // diff or a rehearsal found some
+	exitAborted      = 2 // the canary that apply has waited for
+	exitStopped      = 2 // deploy has found a reason not to go on
+	exitInconclusive = 4 // a rehearsal has found no differences, but there may be some
+)
+
+// commands builds and runs the commands of this package.
+type commands struct {
+	*session.Session
+
+	showBodies bool // flag of the commands that report on a rehearsal
+}
+
+// Commands returns the top-level commands of this package.
+func Commands(run *session.Session) []*cobra.Command {
+	s := &commands{Session: run}
+	return []*cobra.Command{s.applyCommand(), s.candidateCommand(), s.diffCommand(), s.deployCommand()}
+}

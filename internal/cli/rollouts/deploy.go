@@ -1,0 +1,201 @@
+package rollouts
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/plan"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
+)
+
+const deployHelp = `Check a project's resource files, test them on live traffic, and apply them.
+
+Shows the plan, checks it for new warnings, rehearses it, and serves it to 5%,
+25% and 90% of the requests. A change that affects no traffic needs no canary.
+The files must declare a project; members that they no longer list are deleted.
+An earlier deployment of the project is replaced, and that of another is awaited.
+
+It stops for a new warning, a changed response, or a resource that is in use but
+that no request has tested. It then prints a value for --accept for each reason.
+
+Exits with 0 if the files are live or pass --dry-run, 2 if a check, the rehearsal
+or the canary has stopped them, and 1 on failure.`
+
+// deployment is one run of the command deploy.
+type deployment struct {
+	*commands
+	cmd *cobra.Command
+
+	dryRun, now                          bool
+	rehearse, step, deadline, maxLatency time.Duration
+	by                                   string
+	accepted                             []string
+
+	client  *adminclient.Client
+	plan    *plan.Plan
+	reasons []reason // to stop, including the accepted ones
+	// unsettled is set while the changes may be in effect, so that an error does not say what is live.
+	unsettled bool
+}
+
+func (s *commands) deployCommand() *cobra.Command {
+	d := &deployment{
+		commands: s, rehearse: 5 * time.Minute, step: 5 * time.Minute, deadline: 2 * time.Hour,
+		maxLatency: 200 * time.Millisecond,
+	}
+	in := plan.Input{Prune: true, Check: d.checkFiles}
+	d.cmd = &cobra.Command{
+		Use:     "deploy -f <file>…",
+		Short:   "Check, test and apply a project",
+		GroupID: session.GroupFiles,
+		Long:    deployHelp,
+		Example: "  " + s.Name + " deploy -f gateway -n shop --envfile production.env\n  " +
+			s.Name + " deploy -f gateway -n shop --dry-run",
+		PreRunE: func(*cobra.Command, []string) error { return d.checkFlags() },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			s.Flags.Unattended = true
+			if !d.dryRun {
+				in.BeforePlan = s.abortCandidatesOf
+			}
+			return d.withOutcome(in.WithPlan(s.Session, cmd, args, d.run))
+		},
+	}
+	in.RegisterSources(s.Session, d.cmd)
+	s.showBodiesFlag(d.cmd)
+	flags := d.cmd.Flags()
+	flags.BoolVar(&d.dryRun, "dry-run", false, "only plan and check; a token with the read role suffices")
+	flags.BoolVar(&d.now, "now", false, "check and apply, without a rehearsal or canary")
+	flags.StringArrayVar(
+		&d.accepted, "accept", nil,
+		"`values` that a stopped deployment has printed, separated by white space; may be repeated",
+	)
+	flags.Var((*duration.Flag)(&d.rehearse), "rehearse", "`duration` of the rehearsal")
+	flags.Var((*duration.Flag)(&d.step), "step", "`duration` of each of the canary's three steps")
+	flags.Var(
+		(*duration.Flag)(&d.deadline), "deadline", "longest `duration` of the canary, and of waiting for another one",
+	)
+	flags.Var(
+		(*duration.Flag)(&d.maxLatency), "max-latency",
+		"`duration` by which the canary's median and p95 latency may exceed the baseline",
+	)
+	flags.StringVar(
+		&d.by, "canary-by", candidate.ByRequest,
+		"`unit` of the canary's share: request, or address to keep each client on one version",
+	)
+	return d.cmd
+}
+
+// checkFlags rejects at once what the server would reject only after the rehearsal.
+func (d *deployment) checkFlags() error {
+	switch {
+	case min(d.rehearse, d.step) < time.Second:
+		return errors.New("--rehearse and --step must be at least 1s; to skip the traffic, use --now")
+	case d.deadline <= 3*d.step:
+		return errors.New("--deadline must be longer than the three steps together")
+	case d.maxLatency < time.Millisecond:
+		return errors.New("--max-latency must be at least 1ms")
+	case d.by != candidate.ByRequest && d.by != candidate.ByAddress:
+		return fmt.Errorf("--canary-by must be request or address, not %q", d.by)
+	}
+	d.accepted = strings.Fields(strings.Join(d.accepted, " "))
+	for _, value := range d.accepted {
+		if !acceptance.MatchString(value) {
+			return fmt.Errorf("--accept takes what deploy prints, such as untested:module/refund, not %q", value)
+		}
+	}
+	return nil
+}
+
+func (d *deployment) checkFiles(files manifest.Files) error {
+	if files.Project == "" {
+		return errors.New(`deploy needs files that declare a project: add a line such as "project: shop"`)
+	}
+	if found := plan.ProjectElsewhere(files, d.Flags.Namespace); found != nil {
+		return errors.New(found[0].Message)
+	}
+	return plan.CheckConfined(files, d.Flags.Namespace)
+}
+
+func (d *deployment) run(client *adminclient.Client, p *plan.Plan) error {
+	if p.Effects.ReadOnly && !d.dryRun {
+		return plan.ErrReadOnly
+	}
+	if err := plan.Show(d.Session, d.cmd, p); err != nil {
+		return err
+	}
+	d.client, d.plan = client.Strict(onlyKnownFindings(p)), p
+	d.checkFindings()
+	if !d.dryRun && !d.now && p.Differs() {
+		return d.rollOut()
+	}
+	if err := d.stopUnlessAccepted(); err != nil {
+		return err
+	}
+	switch {
+	case d.dryRun:
+		d.say("The checks have passed; this was a dry run, so what is live has not changed.")
+		return nil
+	case p.Differs():
+		return d.commit("without a test on traffic")
+	}
+	if err := p.RecordCopies(d.cmd.Context(), d.client); err != nil {
+		return err
+	}
+	d.say("These files of project %s are live already.", p.Files.Project)
+	return nil
+}
+
+// commit applies the plan at once. how completes the last sentence.
+func (d *deployment) commit(how string) error {
+	indexes, err := d.plan.Apply(d.cmd.Context(), d.client, func(...lint.Finding) {}) // the plan has shown them
+	if err != nil {
+		d.unsettled = len(indexes) > 0 || !isRefusal(err)
+		return err
+	}
+	if err := plan.PrintApplied(d.Session, d.cmd, indexes); err != nil {
+		d.unsettled = true
+		return err
+	}
+	d.sayLive(how)
+	return nil
+}
+
+// isRefusal reports whether a failed request has certainly had no effect, unlike one whose response was lost.
+func isRefusal(err error) bool {
+	return slices.Contains([]resource.Code{
+		resource.BadRequest, resource.ValidationFailed, resource.Conflict, resource.PreconditionFailed,
+		resource.Unauthorized,
+	}, resource.CodeOf(err))
+}
+
+func (d *deployment) say(format string, args ...any) {
+	fmt.Fprintln(d.Notes(d.cmd), display.Line(fmt.Sprintf(format, args...)))
+}
+
+func (d *deployment) sayLive(how string) {
+	d.say("These files of project %s are live, %s.", d.plan.Files.Project, how)
+}
+
+// withOutcome ends an error with the sentence that says what is live.
+func (d *deployment) withOutcome(err error) error {
+	if err == nil {
+		return nil
+	}
+	outcome := "Nothing was deployed, so the previous configuration is still live."
+	if d.unsettled {
+		outcome = fmt.Sprintf("These files may or may not be live; %s history shows what happened.", d.Name)
+	}
+	return session.Exit(session.ExitCode(err), strings.TrimSpace(err.Error()+"\n"+outcome))
+}

@@ -1,0 +1,82 @@
+package rollouts
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/cli/plan"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/overlap"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// dropped returns the paths, methods and hosts that a change takes from a route's lists, and that no route takes over.
+// The requests for its other ones say nothing about these.
+func dropped(p *plan.Plan, key resource.Key) (items []string) {
+	var own *resource.Route
+	var heirs []*resource.Route
+	for i, op := range p.Ops {
+		// An unchanged catch-all route would get the requests too, but hardly on purpose.
+		route, ok := op.Put.(*resource.Route)
+		if !ok || route.Namespace != key.Namespace || p.Effects.Each[i].Action == adminapi.Unchanged {
+			continue
+		}
+		if heirs = append(heirs, route); route.Key() == key {
+			own = route
+		}
+	}
+	if own == nil {
+		return nil
+	}
+	related := func(heir *resource.Route) bool {
+		return slices.ContainsFunc(own.Paths, func(path string) bool { return coversPath(heir, path) })
+	}
+	for _, f := range effectOn(p, key).Fields {
+		var before []string
+		if json.Unmarshal(f.Old, &before) != nil {
+			continue
+		}
+		for _, item := range before {
+			kept := func(heir *resource.Route) bool {
+				switch f.Field {
+				case "paths":
+					return coversPath(heir, item)
+				case "methods":
+					return related(heir) && coversMethod(heir, item)
+				case "hosts":
+					return related(heir) && coversHost(heir, item)
+				}
+				return true
+			}
+			switch {
+			case slices.ContainsFunc(heirs, kept):
+			case item == "*":
+				items = append(items, "all "+f.Field)
+			default:
+				items = append(items, item)
+			}
+		}
+	}
+	return items
+}
+
+func coversMethod(route *resource.Route, method string) bool {
+	return route.Methods == nil || slices.Contains(route.Methods, "*") || slices.Contains(route.Methods, method)
+}
+
+func coversHost(route *resource.Route, host string) bool {
+	return len(route.Hosts) == 0 || slices.ContainsFunc(route.Hosts, func(own string) bool {
+		suffix, wildcard := strings.CutPrefix(own, "*")
+		return own == host || wildcard && strings.HasSuffix(host, suffix)
+	})
+}
+
+// coversPath reports whether one of a route's paths matches all that another pattern matches.
+func coversPath(route *resource.Route, path string) bool {
+	inner := overlap.Path(resource.ParsePattern(path))
+	return slices.ContainsFunc(route.Paths, func(own string) bool {
+		budget := overlap.Budget(1 << 20)
+		return inner.Within(overlap.Path(resource.ParsePattern(own)), &budget)
+	})
+}

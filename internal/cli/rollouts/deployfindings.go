@@ -1,0 +1,84 @@
+package rollouts
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"regexp"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/cli/plan"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+)
+
+// checkFindings adds a reason to stop for each warning that the changes cause.
+func (d *deployment) checkFindings() {
+	old := 0
+	for _, f := range d.Warnings {
+		if d.isOld(f) {
+			old++
+		} else {
+			d.addReason(d.findingValue(f), f.String())
+		}
+	}
+	if old > 0 {
+		d.say("warnings that the live configuration has too, and that stop nothing: %d", old)
+	}
+}
+
+// isOld reports whether a finding holds without the changes too. The server says that for its own findings. The others
+// need the files, or the value of a credential.
+func (d *deployment) isOld(f lint.Finding) bool {
+	action := effectOn(d.plan, resource.Key(f.Resource)).Action
+	switch {
+	case f.Rule == lint.GuessableCredential:
+		return action == adminapi.Unchanged
+	case slices.Contains(d.plan.Effects.Warnings, f):
+		return f.Old
+	case f.Rule == lint.StillNeeded: // the resource stays as it is, but a consumer was meant to lose its access
+		return f.Resource.Kind != "consumer"
+	case f.Rule == lint.SkippedFile: // it matters if resources have been moved there
+		deletes := func(e adminapi.Effect) bool { return e.Action == adminapi.Deleted }
+		return !slices.ContainsFunc(d.plan.Effects.Each, deletes)
+	case f.Rule == lint.MixedEditions: // it names the first resource of a file
+		return action != adminapi.Created
+	}
+	return action == adminapi.Unchanged || !d.plan.Differs()
+}
+
+// effectOn returns the zero value for a resource that is not in the plan.
+func effectOn(p *plan.Plan, key resource.Key) adminapi.Effect {
+	for i, op := range p.Ops {
+		if op.Put == nil && op.Delete == key || op.Put != nil && op.Put.Key() == key {
+			return p.Effects.Each[i]
+		}
+	}
+	return adminapi.Effect{}
+}
+
+// findingValue returns the acceptance of a finding. It ends with a digest of the message, so that it does not cover
+// another finding of the same rule about the same resource. Like a subject, that omits the namespace of -n.
+func (d *deployment) findingValue(f lint.Finding) string {
+	own := regexp.QuoteMeta(d.namespace())
+	detail := regexp.MustCompile(` `+own+`/|namespace `+own+`\b`).ReplaceAllString(f.Message, " ")
+	value := string(f.Rule)
+	if f.Resource.Kind != "" {
+		value += ":" + d.subject(resource.Key(f.Resource))
+	}
+	return fmt.Sprintf("%s:%.3x", value, sha256.Sum256([]byte(detail)))
+}
+
+// onlyKnownFindings makes the server refuse a change that has gained a finding since its plan, as it can through
+// another project. The two rules about candidates appear in no plan, so they could not be accepted.
+func onlyKnownFindings(p *plan.Plan) lint.Options {
+	ignore := []string{string(lint.RehearsedOwnFiles), string(lint.CanaryNewCollection)}
+	for _, f := range p.Effects.Warnings {
+		entry := string(f.Rule) + ":" + f.Resource.String()
+		if lint.CheckIgnore(entry) != nil {
+			entry = string(f.Rule)
+		}
+		ignore = append(ignore, entry)
+	}
+	return lint.Options{Strictness: lint.StrictAll, Ignore: slices.Compact(slices.Sorted(slices.Values(ignore)))}
+}

@@ -1,0 +1,180 @@
+package rollouts
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
+)
+
+// judgedByCanary are differences that matter only if requests are rejected or fail. A rehearsal reports the first as a
+// new status, and only a canary can show the second.
+var judgedByCanary = []string{
+	"the counter of a rate limit", "dgate/limit calls",
+	"response header Ratelimit", "response header Ratelimit-Policy", "response header Retry-After",
+	"service proxy health_checks active", "service proxy transport read_timeout",
+	"service proxy transport write_timeout", "service proxy transport max_response_header_size",
+}
+
+const headerEffect = "header-"
+
+// effectsOf names what a difference changes for clients, such as 401, body or header-Location.
+func effectsOf(d candidate.Difference) (effects []string) {
+	switch {
+	case d.Status == http.StatusTooManyRequests && d.NewStatus < http.StatusBadRequest && d.Error == "":
+		return nil // a limit was raised
+	case d.NewStatus != 0 && d.NewStatus != d.Status:
+		return []string{strconv.Itoa(d.NewStatus)}
+	case d.Error != "":
+		effects = []string{"error"}
+	case d.ClientParts == "": // an upstream responds instead of the gateway, or the reverse
+		return []string{"source"}
+	}
+	for part := range strings.SplitSeq(d.ClientParts, ", ") {
+		if part == "response header Content-Length" { // which is all that HEAD shows of a new body
+			part = "response body"
+		}
+		if part != "" && !slices.Contains(judgedByCanary, part) {
+			words := strings.NewReplacer(" ", "-", "/", "-").Replace(strings.TrimPrefix(part, "response "))
+			effects = append(effects, url.QueryEscape(words))
+		}
+	}
+	return effects
+}
+
+func routeKey(namespace, name string) resource.Key {
+	return resource.Key{Kind: "route", Namespace: namespace, Name: name}
+}
+
+// checkResponses adds a reason to stop for each effect on each route.
+func (d *deployment) checkResponses(r *candidate.Report) {
+	unlisted := r.Changed - r.ChangedUpstream
+	for _, f := range r.Findings {
+		if f.Impact == candidate.ImpactResponse {
+			unlisted -= f.Count
+		}
+		route := routeKey(f.Namespace, cmp.Or(f.Route, f.NewRoute))
+		action := effectOn(d.plan, route).Action
+		renamed := effectOn(d.plan, routeKey(f.Namespace, f.NewRoute)).Action == adminapi.Created
+		if action == adminapi.Deleted && !renamed {
+			d.addUntested(route, action)
+			continue
+		}
+		if f.Impact != candidate.ImpactResponse {
+			continue
+		}
+		namespace := resource.Key{Kind: "namespace", Name: cmp.Or(f.Namespace, d.namespace())}
+		inherited := action != adminapi.Changed && effectOn(d.plan, namespace).Action == adminapi.Changed
+		for _, effect := range effectsOf(f.Difference) {
+			subject := route
+			// A header of the namespace shows on whichever routes have requests, so the next run could stop for others.
+			if route.Name == "" || inherited && strings.HasPrefix(effect, headerEffect) {
+				subject = namespace
+			}
+			d.addReason("response:"+d.subject(subject)+":"+effect, "responses change: "+f.Text)
+		}
+	}
+	if unlisted > 0 {
+		d.addReason("response:unlisted", fmt.Sprintf("%d responses change in more ways than a report lists", unlisted))
+	}
+}
+
+func keyOfChange(c candidate.Change) resource.Key {
+	key, _ := adminapi.Effect{Kind: c.Kind, Key: c.Key}.Target()
+	return key
+}
+
+// checkCoverage adds a reason to stop for each change that matters to requests which the rehearsal has not seen.
+func (d *deployment) checkCoverage(r *candidate.Report) {
+	for i, c := range r.Changes {
+		key, reached := keyOfChange(c), slices.Contains(r.Coverage.Reached, i)
+		// A node that has not reported may have used anything.
+		inUse := slices.Contains(r.Coverage.InUse, i) || len(r.Missing) > 0 && c.Action == adminapi.Deleted
+		if c.Kind == "route" && c.Action == adminapi.Deleted { // only a decided request shows that it was renamed
+			inUse = inUse || reached
+			reached = !slices.ContainsFunc(r.Untested, func(u candidate.Change) bool { return keyOfChange(u) == key })
+		}
+		switch dropped := strings.Join(dropped(d.plan, key), ", "); {
+		case inUse && dropped != "":
+			d.addReason("untested:"+d.subject(key), key.String()+" is in use, and would no longer serve "+dropped)
+		case reached:
+		case slices.Contains(r.Coverage.Shadowing, i):
+			d.addReason("untested:"+d.subject(key), key.String()+" takes requests from a rarely used route")
+		case inUse && !onlyAdds(effectOn(d.plan, key)):
+			d.addUntested(key, c.Action)
+		}
+	}
+}
+
+func (d *deployment) untestedValue(key resource.Key, action string) string {
+	if action == adminapi.Deleted {
+		return "deleted:" + d.subject(key)
+	}
+	return "untested:" + d.subject(key)
+}
+
+func (d *deployment) addUntested(key resource.Key, action string) {
+	text := " is in use, but too few requests have tested the change"
+	if action == adminapi.Deleted {
+		text = " is in use, and would be deleted"
+	}
+	d.addReason(d.untestedValue(key, action), key.String()+text)
+}
+
+// onlyAdds reports whether a change leaves the requests that a resource has now as they are, so that there is nothing
+// to test with them. A rehearsal could never test a certificate.
+func onlyAdds(e adminapi.Effect) bool {
+	if e.Action != adminapi.Changed {
+		return e.Action == adminapi.Created
+	}
+	return len(e.Fields) > 0 && !slices.ContainsFunc(e.Fields, func(f resource.Difference) bool {
+		switch f.Field {
+		case "project":
+			return false
+		case "tags": // those of a client can decide its access
+			return e.Kind == "consumer" || e.Kind == "key"
+		case "cert", "key":
+			return e.Kind != "domain"
+		case "paths", "patterns", "methods", "hosts":
+			return !grows(f)
+		}
+		return true
+	})
+}
+
+// grows reports whether a list keeps all its items. An empty list stands for everything, so it can only shrink.
+func grows(f resource.Difference) bool {
+	var before, after []string
+	if json.Unmarshal(f.Old, &before) != nil || json.Unmarshal(f.New, &after) != nil {
+		return false
+	}
+	return len(before) > 0 &&
+		!slices.ContainsFunc(before, func(item string) bool { return !slices.Contains(after, item) })
+}
+
+// affectsNothing reports whether a complete rehearsal has shown that a canary would have no requests to judge.
+// r.Touched cannot tell, because it includes the requests that were replayed only as a precaution.
+func affectsNothing(r *candidate.Report) bool {
+	complete := len(r.Missing) == 0 && !r.Restarted && r.Skipped == 0 && len(r.Undecided) == 0
+	unused := len(r.Coverage.Reached) == 0 && len(r.Coverage.InUse) == 0 && !r.Coverage.Diverts
+	return complete && unused && r.Changed == 0
+}
+
+// awaited returns the changes for whose requests the canary waits: those that had some in the rehearsal, unless they
+// are accepted without a test.
+func (d *deployment) awaited(rehearsal *candidate.Report) (changes []candidate.Change) {
+	for i, c := range rehearsal.Changes {
+		if slices.Contains(rehearsal.Coverage.Reached, i) && !d.accepts(d.untestedValue(keyOfChange(c), c.Action)) {
+			changes = append(changes, c)
+		}
+	}
+	return changes
+}

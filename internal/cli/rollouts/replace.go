@@ -1,0 +1,44 @@
+package rollouts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
+)
+
+// abortCandidatesOf implements --replace. It must precede the plan, which the promotion of such a candidate would
+// outdate: a Git revert would find nothing to change.
+func (s *commands) abortCandidatesOf(ctx context.Context, client *adminclient.Client, project string) error {
+	if project == "" {
+		return errors.New(`--replace needs files that declare a project, as in "project: shop"; nothing was applied`)
+	}
+	all, err := client.Candidates(ctx)
+	if err != nil {
+		return fmt.Errorf("list the candidates: %w", err)
+	}
+	for _, r := range all {
+		if !isActive(&r) || r.Project != project {
+			continue
+		}
+		if _, err := client.Abort(ctx, r.ID); err == nil {
+			fmt.Fprintf(s.Stderr, "aborted the earlier %s of project %s\n", display.Line(r.Mode), project)
+		} else if resource.CodeOf(err) != resource.NotFound {
+			return fmt.Errorf("abort the earlier %s: %w", r.Mode, err)
+		}
+	}
+	return nil
+}
+
+// isActive reports whether a candidate is running, or is a rehearsal whose deploy command may still go on to a canary.
+func isActive(r *candidate.Report) bool {
+	if r.Unattended && r.State == candidate.Over && r.Ends != nil {
+		return time.Since(*r.Ends) < finalGrace+5*reportPause
+	}
+	return r.State == candidate.Running || r.Pending
+}

@@ -1,0 +1,232 @@
+package rollouts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/change/divide"
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/plan"
+	"github.com/dgate-io/caddy-dgate/internal/lib/duration"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
+)
+
+// trial is how apply is to try changes instead of making them.
+type trial struct {
+	rehearse, step, deadline                     time.Duration
+	canary, maxErrors, maxUndecided, minRequests string
+	wait, conclusive                             bool
+
+	accept, by string
+	untested   []string
+}
+
+func (t *trial) register(s *commands, cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.Var(
+		(*duration.Flag)(&t.rehearse),
+		"rehearse",
+		"apply nothing; report which live requests would get a different response over this `duration`",
+	)
+	flags.StringVar(
+		&t.maxUndecided, "max-undecided", "",
+		"`percentage` of the affected requests that a conclusive rehearsal may leave undecided (default 0%)",
+	)
+	flags.StringVar(
+		&t.accept, "accept", "",
+		"ignore differences up to this `impact` in a rehearsal's exit code: upstream or response",
+	)
+	flags.StringVar(
+		&t.canary, "canary", "",
+		"apply the changes to this `share` of traffic, such as 5%, or with --step to 5%,25%,100% in turn",
+	)
+	flags.Var(
+		(*duration.Flag)(&t.step), "step", "`duration` of each canary step; the canary is promoted after the last one",
+	)
+	flags.StringVar(
+		&t.minRequests, "min-requests", "",
+		"`number` of affected requests that a canary with --step must serve before it is promoted (default 20)",
+	)
+	flags.StringVar(
+		&t.maxErrors, "max-errors", "",
+		"percentage `points` by which the canary's error rate may exceed the baseline (default 1%)",
+	)
+	flags.String(
+		"max-4xx",
+		"",
+		"percentage `points` by which the canary's rate of 4xx responses may exceed the baseline (default: not judged)",
+	)
+	flags.String(
+		"max-latency", "",
+		"`duration` by which the canary's median and p95 latency may exceed the baseline (default: not judged)",
+	)
+	flags.StringVar(
+		&t.by, "canary-by", "",
+		"`unit` of a canary's share: request, or address to keep each client on one version (default address)",
+	)
+	_ = cmd.RegisterFlagCompletionFunc("canary-by", cobra.FixedCompletions(
+		[]string{candidate.ByRequest, candidate.ByAddress}, cobra.ShellCompDirectiveNoFileComp,
+	))
+	flags.StringSliceVar(
+		&t.untested, "accept-untested", nil,
+		"changed `resources` that a conclusive rehearsal need not exercise, such as module/refund",
+	)
+	s.showBodiesFlag(cmd)
+	flags.BoolVar(&t.wait, "wait", false, "wait until the canary is promoted or aborted")
+	flags.Var(
+		(*duration.Flag)(&t.deadline), "deadline",
+		"with --wait, abort the canary after this `duration`, or on SIGINT or SIGTERM",
+	)
+	flags.BoolVar(
+		&t.conclusive, "conclusive", false,
+		"with --step, abort a canary that ends above a limit, or with one that cannot be judged",
+	)
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		ways := slices.DeleteFunc([]string{
+			"rehearse", "canary", "dry-run",
+		}, func(name string) bool { return !flags.Changed(name) })
+		if len(ways) > 1 {
+			return fmt.Errorf("--%s: choose one of them", strings.Join(ways, " and --"))
+		}
+		isImpact := t.accept == candidate.ImpactUpstream || t.accept == candidate.ImpactResponse
+		if flags.Changed("accept") && (!isImpact || !flags.Changed("rehearse")) {
+			return errors.New("--accept takes upstream or response, and needs --rehearse; nothing was applied")
+		}
+		if flags.Changed("deadline") && t.deadline <= t.step*time.Duration(1+strings.Count(t.canary, ",")) {
+			return errors.New("--deadline must be longer than all steps together; nothing was applied")
+		}
+		// An empty variable in a pipeline must not turn a test into a plain apply.
+		emptyRehearse := flags.Changed("rehearse") && t.rehearse == 0
+		emptyCanary := flags.Changed("canary") && t.canary == ""
+		if emptyRehearse || emptyCanary {
+			return fmt.Errorf("--%s needs a value such as 60s or 5%%; nothing was applied", ways[0])
+		}
+		for _, pair := range [...][2]string{
+			{"step", "canary"},
+			{"wait", "canary"},
+			{"deadline", "wait"},
+			{"conclusive", "step"},
+			{"max-4xx", "canary"},
+			{"max-latency", "canary"},
+			{"canary-by", "canary"},
+			{"accept-untested", "rehearse"},
+			{"show-bodies", "rehearse"},
+			{"min-requests", "step"},
+			{"max-undecided", "rehearse"},
+		} {
+			if flags.Changed(pair[0]) && !flags.Changed(pair[1]) {
+				return fmt.Errorf("--%s needs --%s; nothing was applied", pair[0], pair[1])
+			}
+		}
+		if flags.Changed("max-errors") && !flags.Changed("canary") {
+			s.Warn(lint.IneffectiveFlag.New("--max-errors has no effect without --canary"))
+		}
+		return nil
+	}
+}
+
+// wanted tells whether there is to be a trial.
+func (t *trial) wanted() bool { return t.rehearse != 0 || t.canary != "" }
+
+// query returns the options for the server.
+func (t *trial) query(cmd *cobra.Command) url.Values {
+	query := url.Values{}
+	for flag, name := range map[string]string{
+		"rehearse": "rehearse", "max-undecided": "maxUndecided", "canary": "canary", "step": "step",
+		"min-requests": "minRequests", "max-errors": "maxErrors",
+		"max-4xx": "max4xx", "max-latency": "maxLatency", "canary-by": "canaryBy", "conclusive": "conclusive",
+	} {
+		if f := cmd.Flags().Lookup(flag); f.Changed {
+			query.Set(name, f.Value.String())
+		}
+	}
+	if t.canary == "" {
+		query.Del("maxErrors") // the command has already warned about it
+	}
+	query["acceptUntested"] = t.untested
+	return query
+}
+
+// unsupported returns a flag of a canary that an older server has ignored, or "".
+func (t *trial) unsupported(cmd *cobra.Command, r *candidate.Report) string {
+	switch {
+	case cmd.Flags().Changed("max-4xx") && r.Max4xx == nil:
+		return "--max-4xx"
+	case cmd.Flags().Changed("max-latency") && r.MaxLatency == 0:
+		return "--max-latency"
+	case t.by == candidate.ByRequest && r.By != t.by:
+		return "--canary-by"
+	case t.conclusive && !r.Conclusive:
+		return "--conclusive"
+	}
+	return ""
+}
+
+// run tries the changes of a plan.
+func (t *trial) run(s *commands, cmd *cobra.Command, client *adminclient.Client, p *plan.Plan) error {
+	ctx := cmd.Context()
+	if t.canary == "" || t.wait { // before the candidate exists, so that a canceled job cannot leave it behind
+		var stop context.CancelFunc
+		ctx, stop = signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+		defer stop()
+	}
+	report, err := try(cmd.Context(), p, client, t.query(cmd))
+	if err != nil {
+		return err
+	}
+	w := &waiter{commands: s, cmd: cmd, client: client, report: report}
+	if t.canary == "" {
+		return w.rehearsal(ctx, t.accept)
+	}
+	if flag := t.unsupported(cmd, report); flag != "" {
+		if _, err := client.Abort(cmd.Context(), report.ID); err != nil {
+			return fmt.Errorf("this server does not support %s, and the canary could not be aborted: %w", flag, err)
+		}
+		return fmt.Errorf(
+			"this server does not support %s, so the canary was aborted: upgrade the server or omit the flag", flag,
+		)
+	}
+	if _, err := fmt.Fprintf(
+		s.Notes(cmd), "%s are served by these changes; see %s candidate status\n",
+		candidate.Portion(report.Share, report.By), s.Name,
+	); err != nil {
+		return err
+	}
+	if t.step != 0 && report.Schedule == nil {
+		return errors.New(
+			"this server does not support --step: the canary stays at its share until it is promoted or aborted",
+		)
+	}
+	if t.wait {
+		return w.canary(ctx, t.deadline)
+	}
+	return nil
+}
+
+// try starts a rehearsal or a canary of the plan.
+func try(ctx context.Context, p *plan.Plan, client *adminclient.Client, query url.Values) (*candidate.Report, error) {
+	if len(p.Parts) > 1 {
+		return nil, errors.New("too many changes for one candidate: make fewer at a time")
+	}
+	if err := p.CheckOmitted(ctx, client); err != nil {
+		return nil, err
+	}
+	ops := divide.Pick(p.Guarded(), slices.Sorted(slices.Values(p.Parts[0])))
+	report, err := client.Try(ctx, ops, query)
+	if code := resource.CodeOf(err); err == nil || code == resource.BadRequest || code == resource.Conflict {
+		return report, err // such an error is about the candidate, and not about a resource
+	}
+	return nil, p.Refused(err)
+}

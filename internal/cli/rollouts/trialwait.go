@@ -1,0 +1,229 @@
+package rollouts
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
+)
+
+const (
+	// reportPause is how often a waiting command asks for the report.
+	reportPause = time.Second
+	// finalGrace is how long the last nodes have to tell what they have seen.
+	finalGrace = 10 * time.Second
+	// maxOutage is how long a waiting command tolerates a server that does not respond, as during a restart.
+	maxOutage = time.Minute
+)
+
+// waiter follows a candidate until it ends.
+type waiter struct {
+	*commands
+	cmd    *cobra.Command
+	client *adminclient.Client
+	report *candidate.Report // the latest
+}
+
+// until polls the report until done is true of it. It returns the error of ctx if that ends first.
+func (w *waiter) until(ctx context.Context, done func(*candidate.Report) bool) error {
+	defer w.showProgress("")
+	for heard := time.Now(); !done(w.report); {
+		w.showProgress(progress(w.report))
+		select {
+		case <-time.After(reportPause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		latest, err := w.client.Candidate(ctx, w.report.ID)
+		switch code := resource.CodeOf(err); {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case code == resource.NotFound, err == nil && latest.ID != w.report.ID:
+			return fmt.Errorf(
+				"the %s was promoted, aborted or replaced by someone else; see %s history",
+				w.report.Mode,
+				w.Name,
+			)
+		case err == nil:
+			w.report, heard = latest, time.Now()
+		case code == resource.Unauthorized || time.Since(heard) > maxOutage:
+			return err
+		}
+	}
+	return nil
+}
+
+// showProgress replaces the last line of a terminal.
+func (w *waiter) showProgress(text string) {
+	if session.IsTerminal(w.Stderr) {
+		fmt.Fprint(w.Stderr, "\r\x1b[K", text)
+	}
+}
+
+func progress(r *candidate.Report) string {
+	if r.Mode == candidate.Rehearsal && r.Ends != nil {
+		return fmt.Sprintf(
+			"%s left: %d requests, %d would change", max(0, time.Until(*r.Ends)).Round(time.Second), r.Requests,
+			r.Changed,
+		)
+	}
+	return fmt.Sprintf(
+		"%s: %d requests, %d failed", candidate.Portion(r.Share, r.By), r.Canary.Requests, r.Canary.Failures,
+	)
+}
+
+// endOfRehearsal waits for the final report of a rehearsal. It ends the rehearsal if ctx ends first.
+func (w *waiter) endOfRehearsal(ctx context.Context) error {
+	var over time.Time // by this clock, which may differ from the server's
+	err := w.until(ctx, func(r *candidate.Report) bool {
+		if r.State == candidate.Over && over.IsZero() {
+			over = time.Now()
+		}
+		awaitsNodes := r.State == candidate.Over && len(r.Missing) > 0 && time.Since(over) <= finalGrace
+		return r.State != candidate.Running && !awaitsNodes
+	})
+	if ctx.Err() != nil {
+		latest, err := w.client.Abort(context.WithoutCancel(ctx), w.report.ID)
+		if err != nil {
+			return fmt.Errorf("end the rehearsal: %w", err)
+		}
+		return errors.Join(
+			w.printReport(w.cmd, latest),
+			session.Exit(session.ExitFailure, "the rehearsal was ended early"),
+		)
+	}
+	return err
+}
+
+// rehearsal waits for the end of a rehearsal, and prints what it has found.
+func (w *waiter) rehearsal(ctx context.Context, accept string) error {
+	if err := w.endOfRehearsal(ctx); err != nil {
+		return err
+	}
+	if err := w.printReport(w.cmd, w.report); err != nil {
+		return err
+	}
+	switch r := w.report; {
+	case r.State != candidate.Over:
+		return errors.New("the rehearsal was ended: " + r.Reason)
+	case r.Impact == candidate.ImpactResponse && accept == r.Impact:
+		if r.Doubts == nil {
+			return errors.New("this server does not support --accept response: upgrade the server")
+		}
+		if len(r.Doubts) > 0 {
+			return session.Exit(exitInconclusive, "inconclusive: "+display.Line(strings.Join(r.Doubts, "; ")))
+		}
+	case accept != "" && r.Impact == candidate.ImpactUpstream:
+		if len(r.Reasons) > 0 {
+			return session.Exit(exitInconclusive, "")
+		}
+	case r.Changed > 0:
+		return session.Exit(exitDifferences, "")
+	case r.Verdict != candidate.Unchanged: // also that of a server which has no verdicts
+		return session.Exit(exitInconclusive, "")
+	}
+	return nil
+}
+
+// canary waits until a canary is promoted or aborted. With a deadline, it aborts the canary if that or ctx ends first.
+func (w *waiter) canary(ctx context.Context, deadline time.Duration) error {
+	if deadline > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, deadline)
+		defer cancel()
+	}
+	last, waiting := w.report, false // the last report of the running canary
+	var ended time.Time
+	err := w.until(ctx, func(r *candidate.Report) bool {
+		if r.State != candidate.Running {
+			if ended.IsZero() {
+				ended = time.Now()
+			}
+			return !r.Pending && (len(r.Missing) == 0 || time.Since(ended) > finalGrace)
+		}
+		if r.Share != last.Share {
+			w.showProgress("")
+			fmt.Fprint(w.Stderr, emptyStepLines(r, last.Share))
+			fmt.Fprintf(w.Notes(w.cmd), "%s are served by these changes\n", candidate.Portion(r.Share, r.By))
+		} else if r.Waiting != "" && !waiting {
+			w.showProgress("")
+			fmt.Fprintln(w.Notes(w.cmd), display.Line(r.Waiting))
+		}
+		last, waiting = r, r.Waiting != ""
+		return false
+	})
+	switch {
+	case w.report.State != candidate.Running && !w.report.Pending: // at most the final counts are missing
+	case ctx.Err() != nil && deadline > 0:
+		if err := w.giveUp(ctx); err != nil {
+			return err
+		}
+	case ctx.Err() != nil:
+		return fmt.Errorf(
+			"stopped waiting; the canary keeps running until %s candidate promote or abort, or the end of its steps",
+			w.Name,
+		)
+	case err != nil:
+		return err
+	}
+	return w.canaryResult(last)
+}
+
+// giveUp aborts the canary because ctx has ended. It returns nil if the canary has just ended by itself.
+func (w *waiter) giveUp(ctx context.Context) error {
+	why, code := "the command was interrupted", session.ExitFailure
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		why, code = "inconclusive: the deadline has passed", exitInconclusive
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxOutage)
+	defer cancel()
+	r, err := w.client.Abort(ctx, w.report.ID)
+	if resource.CodeOf(err) == resource.NotFound {
+		w.report, err = w.client.Candidate(ctx, w.report.ID)
+		return err
+	}
+	if err != nil {
+		return fmt.Errorf("the canary may still be running; stop it with %s candidate abort: %w", w.Name, err)
+	}
+	w.report = r
+	r.State, r.Reason = candidate.Aborted, cmp.Or(r.Reason, strings.TrimSuffix(why+"; "+r.Waiting, "; "))
+	if err := w.printReport(w.cmd, r); err != nil {
+		return err
+	}
+	return session.Exit(code, "")
+}
+
+// canaryResult prints how a canary has ended. last is the last report from while it ran.
+func (w *waiter) canaryResult(last *candidate.Report) error {
+	r := w.report
+	if r.Began.IsZero() { // it is known only from the history
+		if len(r.Nodes) > 0 { // the server still has the counts that it has judged by
+			last.Counts, last.Doubts = r.Counts, r.Doubts
+		}
+		fmt.Fprint(w.Stderr, groupLines(last))
+	}
+	if r.State == candidate.Promoted {
+		fmt.Fprint(w.Notes(w.cmd), w.rejectedLine(last.Rejected, last.Max4xx), latencyLine(last))
+		for _, doubt := range last.Doubts {
+			w.Warn(lint.CanaryInconclusive.New("promoted although %s; see --conclusive", display.Line(doubt)))
+		}
+	}
+	if err := w.printReport(w.cmd, r); err != nil || r.State == candidate.Promoted {
+		return err
+	}
+	if candidate.IsInconclusive(r.Reason) {
+		return session.Exit(exitInconclusive, "")
+	}
+	return session.Exit(exitAborted, "")
+}

@@ -1,0 +1,133 @@
+package session
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
+)
+
+// Call sends one request and shows the data of its response.
+func (s *Session) Call(cmd *cobra.Command, call adminclient.Call, show func(json.RawMessage) error) error {
+	return s.Connected(cmd, func(client *adminclient.Client) error {
+		data, err := client.Data(cmd.Context(), call)
+		if err != nil {
+			return err
+		}
+		return show(data)
+	})
+}
+
+// Decoded returns a function that decodes the data of a response for show.
+func Decoded[T any](show func(T) error) func(json.RawMessage) error {
+	return func(data json.RawMessage) error {
+		var value T
+		if err := json.Unmarshal(data, &value); err != nil {
+			return fmt.Errorf("read response: %w", err)
+		}
+		return show(value)
+	}
+}
+
+// Connected checks the output format, and calls use with a client for the admin API.
+func (s *Session) Connected(cmd *cobra.Command, use func(*adminclient.Client) error) error {
+	if err := s.CheckOutput(nil); err != nil {
+		return err
+	}
+	client, err := s.Client(cmd.Flags().Changed)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	return use(client)
+}
+
+// Client makes the client that the flags ask for.
+func (s *Session) Client(given func(flag string) bool) (*adminclient.Client, error) {
+	if !slices.Contains(Formats, s.Flags.Output) {
+		return nil, fmt.Errorf("output must be one of %s", strings.Join(Formats, ", "))
+	}
+	options := adminclient.Options{
+		Address: s.Flags.admin,
+		Follow:  s.Flags.Follow,
+		Version: s.Version.Version,
+		Source:  adminclient.FromCommand,
+	}
+	if env := s.Getenv("DGATE_ADMIN_API"); env != "" && !given("admin") {
+		options.Address = env
+	}
+	if err := s.credentials(&options, given); err != nil {
+		return nil, err
+	}
+	if !given("show-values") {
+		s.Flags.ShowValues = s.Terminal
+	}
+	options.ShowValues, options.Unattended = s.Flags.ShowValues, s.Flags.Unattended
+	options.Trace, options.Findings, options.Warn = s.Trace(), s.Flags.Findings, s.Warn
+	return adminclient.New(options)
+}
+
+// Trace returns a function that prints a line for each request, or nil without --verbose.
+func (s *Session) Trace() func(adminclient.Exchange) {
+	if !s.Flags.Verbose {
+		return nil
+	}
+	return func(e adminclient.Exchange) {
+		fmt.Fprintf(s.Stdout, "%s %s %s - %s %s\n", e.Proto, e.Method, e.URL, e.Status, e.Took)
+	}
+}
+
+// credentials are those of the flags, or else of the environment.
+func (s *Session) credentials(options *adminclient.Options, given func(flag string) bool) error {
+	auth, token := s.Flags.auth, s.Flags.token
+	switch {
+	case given("auth") && given("token"):
+		return errors.New("either --auth or --token, not both")
+	case !given("auth") && !given("token"):
+		auth, token = s.Getenv("DGATE_ADMIN_AUTH"), s.Getenv("DGATE_ADMIN_TOKEN")
+	}
+	options.Token = text.Word(token) // as the server reads those that it compares with
+	if auth == "" || token != "" {
+		return nil
+	}
+	var err error
+	options.User, options.Password, err = s.UserInfo(auth)
+	return err
+}
+
+// UserInfo splits user:password, and asks for a password that is not there.
+func (s *Session) UserInfo(auth string) (user, password string, err error) {
+	user, password, ok := strings.Cut(auth, ":")
+	if !ok {
+		password, err = s.askPassword(user)
+	}
+	return user, password, err
+}
+
+// askPassword reads a password, unseen if somebody is typing.
+func (s *Session) askPassword(user string) (string, error) {
+	fmt.Fprintf(s.Stderr, "password for %s:", user)
+	defer fmt.Fprintln(s.Stderr)
+	if f, ok := s.Stdin.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+		password, err := term.ReadPassword(int(f.Fd()))
+		return string(password), err
+	}
+	line, err := bufio.NewReader(s.Stdin).ReadString('\n')
+	if err != nil && !errors.Is(err, io.EOF) {
+		return "", fmt.Errorf("read the password: %w", err)
+	}
+	if line == "" {
+		return "", errors.New("no password given")
+	}
+	return strings.TrimRight(line, "\r\n"), nil
+}

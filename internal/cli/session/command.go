@@ -1,0 +1,102 @@
+package session
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// exitNoTopic is the exit code for an unknown subcommand.
+const exitNoTopic = 3
+
+// The groups of commands in help.
+const (
+	GroupResources = "resources"
+	GroupFiles     = "files"
+	GroupHistory   = "history"
+	GroupNode      = "node"
+)
+
+// HelpCommand is "help [command…]", on every level.
+func HelpCommand(parent *cobra.Command) *cobra.Command {
+	return &cobra.Command{
+		Use: "help [command]", Aliases: []string{"h"}, Short: "Show help for a command",
+		RunE: func(_ *cobra.Command, args []string) error {
+			target, rest, err := parent.Find(args)
+			if err != nil || len(rest) > 0 {
+				return NoTopic(target, args[len(args)-max(1, len(rest))])
+			}
+			target.InitDefaultHelpFlag() // which cobra adds only to what it runs
+			return target.Help()
+		},
+	}
+}
+
+// RequestCommand prints the answer to a request without a body.
+func (s *Session) RequestCommand(use, short, method string, path ...string) *cobra.Command {
+	return &cobra.Command{
+		Use: use, Short: short, Args: cobra.NoArgs, Example: "  " + s.Name + " " + strings.Join(path, " "),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return s.Call(cmd, adminclient.Call{Method: method, Path: path}, s.Last(s.PrintData))
+		},
+	}
+}
+
+// ArgCount accepts from least to most positional arguments, and fails with usage otherwise.
+func ArgCount(least, most int, usage string) cobra.PositionalArgs {
+	return func(_ *cobra.Command, args []string) error {
+		if len(args) < least || len(args) > most {
+			return errors.New(usage)
+		}
+		return nil
+	}
+}
+
+// HelpOrNoTopic runs a command that only has subcommands: it shows help, or rejects an unknown subcommand.
+func HelpOrNoTopic(cmd *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		return NoTopic(cmd, args[0])
+	}
+	return cmd.Help()
+}
+
+// Synonyms maps the verbs of other tools to ours.
+var Synonyms = map[string]string{
+	"describe": "get", "show": "get", "edit": "set", "update": "set", "patch": "set", "add": "create",
+	"remove": "delete",
+}
+
+// NoTopic returns the error for an unknown subcommand of parent.
+func NoTopic(parent *cobra.Command, word string) error {
+	var names []string
+	for _, cmd := range parent.Commands() {
+		names = append(names, cmd.Name())
+	}
+	near := Synonyms[word]
+	if !slices.Contains(names, near) {
+		near = resource.Nearest(word, names)
+	}
+	if !IsTerminal(parent.ErrOrStderr()) { // scripts may match the released message
+		return Exit(exitNoTopic, withSuggestion("No help topic for '"+word+"'", near))
+	}
+	return Exit(exitNoTopic, UnknownCommand(parent, word, near))
+}
+
+// UnknownCommand returns the message for a word that is no subcommand of parent. The suggestion may be empty.
+func UnknownCommand(parent *cobra.Command, word, suggestion string) string {
+	return withSuggestion(fmt.Sprintf("unknown command %q for %q", word, parent.CommandPath()), suggestion)
+}
+
+func withSuggestion(text, suggestion string) string {
+	if suggestion != "" {
+		text += "; did you mean " + suggestion + "?"
+	}
+	return text
+}

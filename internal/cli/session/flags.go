@@ -1,0 +1,91 @@
+package session
+
+import (
+	"errors"
+	"strconv"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/adminclient"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text/envfile"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+)
+
+// Flags holds the global flags, and those that commands of several packages share.
+type Flags struct {
+	admin     string
+	auth      string
+	token     string
+	Namespace string
+	Output    string
+	Follow    bool
+	Verbose   bool
+	Version   bool
+
+	Findings lint.Options // only for commands that change resources
+
+	Unattended bool // only for deploy
+	ShowValues bool // only for commands that print a plan
+}
+
+// The output formats.
+const (
+	FormatJSON   = "json"
+	FormatYAML   = "yaml"
+	FormatTable  = "table"
+	FormatSource = "source" // what a field has that is a file; only get knows it
+	FormatValue  = "value"  // only the generated key or token
+)
+
+// Formats lists the values of --output.
+var Formats = []string{FormatJSON, FormatYAML, FormatTable, FormatSource, FormatValue}
+
+// Register adds the flags. What the environment has is not a default, since help would show it.
+func (f *Flags) Register(set *pflag.FlagSet, getenv func(string) string) {
+	follow, _ := strconv.ParseBool(getenv("DGATE_FOLLOW_REDIRECTS"))
+	set.StringVar(
+		&f.admin, "admin", adminclient.DefaultAddress,
+		"Caddy's admin `address`: a URL, or unix//path (env DGATE_ADMIN_API)",
+	)
+	set.StringVarP(
+		&f.auth, "auth", "a", "",
+		"`user:password` for the admin API; prompts if the password is omitted (env DGATE_ADMIN_AUTH)",
+	)
+	set.StringVar(&f.token, "token", "", "bearer `token` for the admin API (env DGATE_ADMIN_TOKEN)")
+	set.StringVarP(&f.Namespace, "namespace", "n", "", "`namespace` of the resource; * lists all")
+	set.StringVarP(
+		&f.Output,
+		"output",
+		"o",
+		FormatJSON,
+		"output `format`: json, yaml or table; source for module get; value for a new key or token; on a terminal, lists default to table",
+	)
+	set.BoolVarP(&f.Follow, "follow", "f", follow, "follow redirects (env DGATE_FOLLOW_REDIRECTS)")
+	set.BoolVarP(&f.Verbose, "verbose", "V", false, "print a line for each request")
+	set.BoolVarP(&f.Version, "version", "v", false, "print the version")
+}
+
+// LoadEnv adds the variables of files to the environment.
+func (s *Session) LoadEnv(cmd *cobra.Command, files []string) error {
+	warnings, err := envfile.Load(files, s.Setenv)
+	s.Warn(lint.FromMessages(lint.EnvFileSyntax, warnings)...)
+	if !cmd.Flags().Changed("follow") { // its default was read before the files
+		s.Flags.Follow, _ = strconv.ParseBool(s.Getenv("DGATE_FOLLOW_REDIRECTS"))
+	}
+	return err
+}
+
+// AllNamespaces is the namespace that stands for all of them in a listing.
+const AllNamespaces = "*"
+
+// ErrAllNamespaces is the error of a command that needs one namespace and was given [AllNamespaces].
+var ErrAllNamespaces = errors.New("input error: " + AllNamespaces + " as a namespace is for list only")
+
+// ShowValuesFlag adds --show-values to a command that prints changes.
+func (s *Session) ShowValuesFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(
+		&s.Flags.ShowValues, "show-values", false,
+		"show all changed values in full, except what may be a credential; the default on a terminal",
+	)
+}

@@ -1,0 +1,133 @@
+package session
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// CheckOutput refuses an output that a command does not have, before it does anything. kind is nil
+// for what does not show one resource.
+func (s *Session) CheckOutput(kind *resource.Kind) error {
+	if s.Flags.Output == FormatValue {
+		return fmt.Errorf("output %s is for key create and token create, when they generate the value", FormatValue)
+	}
+	if s.Flags.Output != FormatSource || (kind != nil && display.SourceField(kind) != nil) {
+		return nil
+	}
+	var kinds []string
+	for _, k := range resource.All {
+		if display.SourceField(k) != nil {
+			kinds = append(kinds, k.Name+" get")
+		}
+	}
+	return fmt.Errorf("output %s is for %s", FormatSource, strings.Join(kinds, ", "))
+}
+
+// End writes what follows every success: an extra newline, as it always did, unless what was
+// printed is a file or a bare value.
+func (s *Session) End() error {
+	if s.Flags.Output == FormatSource || s.Flags.Output == FormatValue {
+		return nil
+	}
+	_, err := fmt.Fprintln(s.Stdout)
+	return err
+}
+
+// Print writes data in the format that was asked for. kind may be nil.
+func (s *Session) Print(kind *resource.Kind, data json.RawMessage) error {
+	var out []byte
+	var err error
+	switch s.Flags.Output {
+	case FormatYAML:
+		if s.Terminal && kind != nil {
+			data = display.WithUnits(kind, data)
+		}
+		out, err = display.YAML(data)
+	case FormatTable:
+		if s.Terminal && kind != nil {
+			data, err = display.Readable(kind, data)
+		}
+		if err == nil {
+			out, err = display.Table(kind, data)
+		}
+	case FormatSource:
+		out, err = display.Source(kind, data)
+	default:
+		out, err = display.JSON(data)
+	}
+	if err != nil {
+		return fmt.Errorf("print response: %w", err)
+	}
+	_, err = s.Stdout.Write(out)
+	return err
+}
+
+// PrintData prints data that is not a resource.
+func (s *Session) PrintData(data json.RawMessage) error { return s.Print(nil, data) }
+
+// PrintValue prints the JSON encoding of a value in the output format.
+func (s *Session) PrintValue(value any) error {
+	data, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return s.PrintData(data)
+}
+
+// Last wraps show for the last thing that a command prints, which [Session.End] follows.
+func (s *Session) Last(show func(json.RawMessage) error) func(json.RawMessage) error {
+	return func(data json.RawMessage) error {
+		if err := show(data); err != nil {
+			return err
+		}
+		return s.End()
+	}
+}
+
+// PrintList prints lines under a title, unless there are none.
+func (s *Session) PrintList(title string, lines []string) {
+	if len(lines) > 0 {
+		fmt.Fprintf(s.Stdout, "\n%s:\n", title)
+	}
+	for _, text := range lines {
+		fmt.Fprintln(s.Stdout, "  -", display.Line(text))
+	}
+}
+
+// ForPrograms reports whether -o explicitly selects a format other than table.
+func (s *Session) ForPrograms(cmd *cobra.Command) bool {
+	return cmd.Flags().Changed("output") && s.Flags.Output != FormatTable
+}
+
+// Notes returns the writer for remarks, which must not mix with output for programs.
+func (s *Session) Notes(cmd *cobra.Command) io.Writer {
+	if s.ForPrograms(cmd) {
+		return s.Stderr
+	}
+	return s.Stdout
+}
+
+// ChooseOutput makes tables the default of lists and status reports on a terminal. Output to a pipe does not change.
+func (s *Session) ChooseOutput(cmd *cobra.Command) {
+	s.Terminal = IsTerminal(s.Stdout)
+	if s.Terminal && !cmd.Flags().Changed("output") &&
+		slices.Contains([]string{"list", "status", "members", "health", "usage"}, cmd.Name()) {
+		s.Flags.Output = FormatTable
+	}
+}
+
+// Wording chooses between two forms of a message. A pipe gets the released one, which scripts may match.
+func (s *Session) Wording(terminal, pipe string) string {
+	if s.Terminal {
+		return terminal
+	}
+	return pipe
+}

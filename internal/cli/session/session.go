@@ -1,0 +1,88 @@
+package session
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"golang.org/x/term"
+
+	"github.com/dgate-io/caddy-dgate/internal/change/divide"
+	"github.com/dgate-io/caddy-dgate/internal/lib/text"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+	"github.com/dgate-io/caddy-dgate/internal/version"
+)
+
+// Session is one run of the program: its streams, its flags and the warnings that it has printed.
+type Session struct {
+	Name    string // what help calls the program
+	Version version.Info
+	Getenv  func(string) string
+	Setenv  func(name, value string) error // for --envfile
+	Limits  divide.Limits                  // of the batches of apply
+
+	Stdin    io.Reader
+	Stdout   io.Writer
+	Stderr   io.Writer
+	Flags    Flags
+	Warnings lint.Findings         // those printed so far
+	printed  map[lint.Finding]bool // the same as a set
+
+	Terminal bool // whether stdout is one
+
+	ReadAhead map[string][]byte // files that were read to detect their format; a pipe cannot be read twice
+}
+
+// Confirm asks for confirmation in a terminal, unless yes is set.
+func (s *Session) Confirm(yes bool) error {
+	if yes || !IsTerminal(s.Stdin) {
+		return nil
+	}
+	fmt.Fprint(s.Stderr, "apply this? [y/N] ")
+	line, err := bufio.NewReader(s.Stdin).ReadString('\n')
+	if err != nil && !errors.Is(err, io.EOF) {
+		return fmt.Errorf("read response: %w", err)
+	}
+	switch strings.ToLower(strings.TrimSpace(line)) {
+	case "y", "yes":
+		return nil
+	}
+	return errors.New("nothing was applied")
+}
+
+// IsTerminal reports whether a reader or writer is a terminal.
+func IsTerminal(stream any) bool {
+	f, ok := stream.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// ReadFile reads the text of a file that is to become a value; "-" is the standard input.
+func (s *Session) ReadFile(name string, limit int64) ([]byte, error) {
+	if content, ok := s.ReadAhead[name]; ok {
+		return content, nil
+	}
+	from := s.Stdin
+	if name != "-" {
+		f, err := os.Open(name)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		from = f
+	}
+	content, err := io.ReadAll(io.LimitReader(from, limit+1))
+	if err != nil {
+		return nil, err
+	}
+	if int64(len(content)) > limit {
+		return nil, fmt.Errorf("%s is larger than %d bytes", name, limit)
+	}
+	decoded, err := text.Decode(content)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w, or binary data as base64", name, err)
+	}
+	return decoded, nil
+}

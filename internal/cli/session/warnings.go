@@ -1,0 +1,108 @@
+package session
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+)
+
+// FindingFlags adds --strict and --ignore to a command. strictUsage describes the first.
+func FindingFlags(cmd *cobra.Command, options *lint.Options, strictUsage string) {
+	cmd.Flags().VarPF((*strictValue)(&options.Strictness), "strict", "", strictUsage).NoOptDefVal = "true"
+	cmd.Flags().Var(
+		(*ignoreValue)(&options.Ignore), "ignore",
+		"accept the warnings of a `rule`, or with rule:route/orders those about one resource; may be repeated",
+	)
+}
+
+// strictValue is a boolean flag that also takes the value all.
+type strictValue lint.Strictness
+
+func (v *strictValue) Type() string { return "bool" }
+
+func (v *strictValue) String() string { return [...]string{"false", "true", "all"}[*v] }
+
+func (v *strictValue) Set(text string) error {
+	if on, err := strconv.ParseBool(text); err == nil {
+		text = strconv.FormatBool(on)
+	}
+	strictness, err := lint.ParseStrictness(text)
+	*v = strictValue(strictness)
+	return err
+}
+
+// ignoreValue collects the values of --ignore.
+type ignoreValue []string
+
+func (v *ignoreValue) Type() string { return "string" }
+
+func (v *ignoreValue) String() string { return strings.Join(*v, " ") }
+
+func (v *ignoreValue) Set(entry string) error {
+	*v = append(*v, entry)
+	return lint.CheckIgnore(entry)
+}
+
+// StrictFlag adds --strict and --ignore to a command that changes resources or plans a change.
+func (s *Session) StrictFlag(cmd *cobra.Command) {
+	FindingFlags(
+		cmd, &s.Flags.Findings,
+		"with --strict=all, fail on any warning before anything is stored; alone, only on the rules of 0.4.0",
+	)
+}
+
+// Warn prints warnings, except ignored ones and those of earlier calls: a change repeats the warnings of its plan.
+func (s *Session) Warn(warnings ...lint.Finding) {
+	s.WarnAt(warnings, func(f lint.Finding) lint.Finding { return f })
+}
+
+// WarnAt is like [Session.Warn]. locate adds a file position to a warning.
+func (s *Session) WarnAt(warnings lint.Findings, locate func(lint.Finding) lint.Finding) {
+	if s.printed == nil {
+		s.printed = map[lint.Finding]bool{}
+	}
+	for _, f := range s.Flags.Findings.Shown(warnings) {
+		if !s.printed[f] {
+			s.printed[f], s.Warnings = true, append(s.Warnings, f)
+			fmt.Fprintln(s.Stderr, "warning:", locate(f))
+		}
+	}
+}
+
+// CheckStrict fails if --strict covers a warning that was printed. The server checks again when it stores a change.
+func (s *Session) CheckStrict() error {
+	failing := s.Flags.Findings.Failing(s.Warnings)
+	if len(failing) == 0 {
+		return nil
+	}
+	const rejected = "--strict: there are warnings; nothing was stored"
+	first := failing[0]
+	if first.Rule == "" { // the server is too old to name rules
+		return errors.New(rejected)
+	}
+	entry := string(first.Rule)
+	if first.Resource.Kind != "" {
+		entry += ":" + first.Resource.String()
+	}
+	return fmt.Errorf(
+		"%s\nfix them, or accept each that is intended, as with --ignore %s",
+		rejected,
+		display.Line(entry),
+	)
+}
+
+// WarnMissing warns that a report lacks the data of nodes, if there are any.
+func (s *Session) WarnMissing(nodes []string) {
+	if len(nodes) > 0 {
+		// Unlike other warnings, this one is repeated, because each report of a stream may lack other nodes.
+		fmt.Fprintln(s.Stderr, "warning:", lint.IncompleteReport.New(
+			"no data from %s: unreachable, or of an older release", display.Line(strings.Join(nodes, ", ")),
+		))
+	}
+}
