@@ -7,7 +7,7 @@
 // A shared secret controls access. Every node derives the same certificate authority from the secret and the cluster
 // name, and issues its own certificate, so there are no files to distribute. A custom PKI ([Files]) is the alternative.
 // [Credentials] can change at run time: new handshakes see the change, and connections to peers that are still trusted
-// stay open.
+// stay open. That is how the secret is rotated; see [Credentials.UseSecrets].
 //
 // Any node that knows the secret has full control of the cluster and can claim any ID. Identities distinguish nodes,
 // but do not protect one member from another.

@@ -1,5 +1,6 @@
 // Package proxy sends requests to the upstreams of services: on the fast path, with a shared Caddy reverse
-// proxy, or with the reverse proxy of one service.
+// proxy, or with the reverse proxy of one service. The last is in serviceproxy.go, and applies the service's proxy
+// field, with TLS options such as a private CA. [Transport] offers the fast path to Caddy's reverse_proxy directive.
 package proxy
 
 import (

@@ -1,13 +1,16 @@
 // Package admission decides whether a request may be served, and whether a response refuses it.
 //
 // A guard is a step whose acceptance admits a request, such as key-auth. The loop in handlers/internal/chain/serve.go
-// reports a request's progress through the steps to a [State], and asks it what may happen next. There are three rules.
+// reports a request's progress through the steps to a [State], and asks it what may happen next.
+// Beside that loop, admission.go classifies the steps. After it, Gateway.Serve in internal/gateway/pipeline.go returns
+// the 403 for a request that is still denied. There are three rules.
 //
 // # denyByDefault
 //
 // On a route that is not public, a request is denied until one guard has accepted it. A denied request reaches no
 // service and no requestHandler, and gets 403 instead. It skips the steps that serve or copy admitted requests,
 // such as cache. At a step that may reach an upstream by itself, it gets 403 unless that step is marked public.
+// Likewise, the requestHandler of a step does run if that step is public or is itself the guard.
 //
 // # strictGuards
 //
@@ -15,6 +18,7 @@
 // meets. Nothing predicts which steps respond. Instead, a step that runs in that state writes through a gate, which
 // asks [State.MaySend] when the response begins. So it makes no difference whether the step responds by itself, or
 // turns the failure of a later one into a success. Public steps, login policies and the last guard are exempt.
+// The gate (gate.go in the chain) also lets the response to a CORS preflight pass, without its body.
 //
 // # Refusals
 //

@@ -7,7 +7,7 @@ import (
 // ExitFailure is the exit code of an error that has no other.
 const ExitFailure = 1
 
-// exitError ends the program with a code of its own. Without a text it is no error to tell about.
+// exitError ends the program with a code of its own. If text is empty, nothing is printed.
 type exitError struct {
 	code int
 	text string

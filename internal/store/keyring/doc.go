@@ -3,7 +3,8 @@
 //
 // Each value is encrypted with a data key, and bound to the cluster, the resource and the field
 // that it belongs to. Data keys are stored beside the resources, encrypted with a key-encryption
-// key (KEK) that is never stored there: it comes from the configuration, or from a file.
+// key (KEK) that is never stored there: it comes from the configuration, or from a file. When the KEK
+// is rotated, [Keyring.Unlock] encrypts the data keys with the new one.
 //
 // The package does not decide which fields are secret, logs nothing, deletes nothing, and talks
 // to no key service. It does not notice when a record is replaced with an older one of the same
