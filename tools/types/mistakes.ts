@@ -35,3 +35,7 @@ export const use: DGate.Step[] = [
 export const errorHandler: DGate.ErrorHandler = (ctx) => ctx.response().status(503).json({ later: true });
 export const fetchUpstream: DGate.FetchUpstream = async (ctx) =>
 	ctx.query().has("closed") ? ctx.response().send("closed\n") : "http://localhost:8081";
+
+// An entry of llm can have a price, and its other members can still be read as strings.
+const priced: DGate.Policies["llm"] = { models: { fast: [{ model: "small", price: { input: 1, output: 2 } }] } };
+export const pricedModel: string | undefined = priced.models?.fast[0].model;

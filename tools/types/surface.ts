@@ -242,7 +242,3 @@ void fetch;
 void navigator;
 void performance;
 void structuredClone;
-
-// An entry of llm can have a price, and its other members can still be read as strings.
-const priced: DGate.Policies["llm"] = { models: { fast: [{ model: "small", price: { input: 1, output: 2 } }] } };
-export const pricedModel: string | undefined = priced.models?.fast[0].model;
