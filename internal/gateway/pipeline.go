@@ -19,8 +19,6 @@ import (
 type Trace struct {
 	script.Record
 	upstream.Attempts
-	// Veto can reject a request that is about to be proxied, after all steps and hooks have changed it. It may be nil.
-	Veto func(*http.Request) error
 }
 
 // CalledService returns the name of the service if the request has reached it, or else "".
@@ -107,10 +105,8 @@ func (d *destination) request(r *http.Request) upstream.Request {
 
 // Forward implements [script.Destination].
 func (d *destination) Forward(w http.ResponseWriter, r *http.Request, hooks *script.Runner) error {
-	if veto := d.trace.Veto; veto != nil {
-		if err := veto(r); err != nil {
-			return err
-		}
+	if err := d.trace.Script.Veto(r); err != nil {
+		return err
 	}
 	req, decided, fw := d.request(r), d.trace.Script.Decisions(), d.fw
 	switch {

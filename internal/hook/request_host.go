@@ -20,7 +20,7 @@ func (v *requestView) SetHost(host string) {
 		v.vm.ThrowType("request.host: %q is not a host or host:port", host)
 	}
 	v.s.r.Host = host
-	v.s.hostSet, v.s.info.State.hostSet = true, true
+	v.s.hostSet, v.s.bags().hostSet = true, true
 }
 
 // NoteHostListed implements [headers.HostOwner].

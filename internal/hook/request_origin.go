@@ -19,14 +19,14 @@ func (s *Scope) SetOrigin(service http.RoundTripper) { s.service = service }
 func (f *frame) revealHost() {
 	s := f.s
 	s.info.State.hostRead = true
-	if f.origin == nil && (!s.info.State.hostSet || s.service != nil) {
+	if f.origin == nil && (!s.info.State.hostSet() || s.service != nil) {
 		f.origin = &fetch.Origin{URL: absoluteURL(s.r), Route: s.info.Route, Service: s.service, Loops: f.loops}
 	}
 }
 
 // hostTrace returns the trace for a URL with the request's current host, or nil if a script has set that host.
 func (f *frame) hostTrace() *weburl.Trace {
-	if f.s.info.State.hostSet {
+	if f.s.info.State.hostSet() {
 		return nil
 	}
 	return f.origin.Trace()

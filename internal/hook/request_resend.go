@@ -19,7 +19,7 @@ type Resend struct {
 // path.
 func (f *frame) AsRouted(path string, to http.RoundTripper) (string, http.RoundTripper) {
 	info := &f.s.info
-	resend := Resend{Host: f.s.r.Host, OwnHost: info.State.hostSet}
+	resend := Resend{Host: f.s.r.Host, OwnHost: info.State.hostSet()}
 	if path == info.Path {
 		path, resend.Stripped = info.ServicePath, info.Stripped
 	}

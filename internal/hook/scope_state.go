@@ -2,6 +2,7 @@ package hook
 
 import (
 	"maps"
+	"net/http"
 	"slices"
 	"time"
 
@@ -29,8 +30,8 @@ type State struct {
 	// Admission decides whether the request may be served.
 	Admission admission.State
 
-	hostRead, hostSet bool         // by any script of the request
-	forwardedRead     forwardedSet // likewise
+	hostRead      bool         // by any script of the request
+	forwardedRead forwardedSet // likewise
 
 	// Watched is true if a client of /dgate/tail is watching the request. Only then are Steps recorded.
 	Watched bool
@@ -58,9 +59,24 @@ type bags struct {
 	locals, ctx, request, response []byte
 
 	decisions  Decisions
+	veto       func(*http.Request) error
+	hostSet    bool // by any script of the request
 	background func() (failed bool)
 	lookups    []string // see frame.NoteLookup
 }
+
+// SetVeto sets a check of the request that is about to be proxied, after all steps and hooks have changed it.
+func (s *State) SetVeto(check func(*http.Request) error) { s.bags().veto = check }
+
+// Veto returns the error of the check that [State.SetVeto] has set, if any.
+func (s *State) Veto(r *http.Request) error {
+	if s.kept == nil || s.kept.veto == nil {
+		return nil
+	}
+	return s.kept.veto(r)
+}
+
+func (s *State) hostSet() bool { return s.kept != nil && s.kept.hostSet }
 
 // Background returns a function that waits for the ctx.waitUntil work of all hooks, or nil if there is none. The
 // function may be called after the request has ended.

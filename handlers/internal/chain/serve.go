@@ -247,10 +247,8 @@ func (l *link) leave(w http.ResponseWriter, r *http.Request, state *request.Stat
 	if extra == nil || state.Script.Admission.Denied(l.route) || l.chain.Match.Routing.Rejection != nil {
 		return l.last.ServeHTTP(w, r)
 	}
-	if state.Veto != nil { // also here, because a module may respond in place of the proxy
-		if err := state.Veto(r); err != nil {
-			return err
-		}
+	if err := state.Script.Veto(r); err != nil { // also here, because a module may respond in place of the proxy
+		return err
 	}
 	if extra.BeforeProxy != nil {
 		return extra.BeforeProxy(w, r, l.last)

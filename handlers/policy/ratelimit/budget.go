@@ -104,7 +104,7 @@ func (l *RateLimit) serveBudget(w http.ResponseWriter, r *http.Request, next cad
 		Count: l.Count,
 	})
 	if l.Count == ratelimit.Cost {
-		state.Veto = func(out *http.Request) error { return requirePrice(state, out) }
+		state.Script.SetVeto(func(out *http.Request) error { return requirePrice(state, out) })
 	}
 	return next.ServeHTTP(w, r)
 }
