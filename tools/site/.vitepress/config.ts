@@ -4,6 +4,7 @@ import { defineConfig } from "vitepress";
 import { checkLinks } from "./links";
 import { markdown } from "./markdown";
 import { address, repository, rewrite, root, sidebars } from "./pages";
+import { checkSearch, miniSearch } from "./search";
 
 const icon = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16">
 <path d="M3 2h5a6 6 0 0 1 0 12H3zm3 3v6h2a3 3 0 0 0 0-6z" fill="#12807a"/></svg>`;
@@ -20,7 +21,10 @@ export default defineConfig({
   rewrites: rewrite,
   markdown,
   ignoreDeadLinks: "localhostLinks", // the reader's own gateway
-  buildEnd: checkLinks,
+  async buildEnd(site) {
+    checkLinks();
+    await checkSearch(site);
+  },
   vite: {
     // Pages import Vue, but are outside the folder that has node_modules.
     resolve: { alias: { vue: join(root, "tools/site/node_modules/vue") } },
@@ -39,7 +43,7 @@ export default defineConfig({
     editLink: { pattern: `${repository}/edit/main/:path` },
     search: {
       provider: "local",
-      options: { detailedView: true, miniSearch: { searchOptions: { combineWith: "AND" } } },
+      options: { detailedView: true, miniSearch },
     },
   },
 });

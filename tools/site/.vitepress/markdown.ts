@@ -30,6 +30,16 @@ function escapeBraces(md: MarkdownRenderer): void {
   md.renderer.render = (...args) => render(...args).replace(/\{(?=\{)/g, "&#123;");
 }
 
+/** The README begins with commands, for those who have a clone. A visitor of the site first asks what DGate offers. */
+function leadWithFeatures(md: MarkdownRenderer): void {
+  md.core.ruler.after("normalize", "features_first", (state) => {
+    if (!state.src.startsWith("# DGate for Caddy\n")) return;
+    const parts = /^(# .+?\n\n.+?\n\n)(.+?)(## What sets DGate apart\n.+?\n)(?=## )/s;
+    if (!parts.test(state.src)) throw new Error('README.md needs the section "What sets DGate apart"');
+    state.src = state.src.replace(parts, "$1$3## Try it\n\n$2");
+  });
+}
+
 export const markdown: MarkdownOptions = {
   html: false, // <name> is text
   attrs: { disable: true }, // and so is {name}
@@ -47,5 +57,5 @@ export const markdown: MarkdownOptions = {
       ],
     },
   ],
-  config: (md) => md.use(resolveLinks).use(captionFences).use(markLongCells).use(escapeBraces),
+  config: (md) => md.use(leadWithFeatures).use(resolveLinks).use(captionFences).use(markLongCells).use(escapeBraces),
 };
