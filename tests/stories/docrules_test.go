@@ -1,13 +1,19 @@
 package stories
 
 import (
+	"io/fs"
+	"os"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
 
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
 )
 
 // manualPages returns the text of each page of docs, by path.
@@ -92,4 +98,66 @@ func listedNamespaces(t *testing.T, page, text string, defaults map[string]any) 
 		}
 	}
 	return all
+}
+
+// checkStrictly runs check --strict=all on the resource files of a page or an example, which are in dir. The files
+// resources*.yaml belong together, and any other may rely on them. A page that shows its own check of a file can add
+// flags, or demonstrate a finding.
+func checkStrictly(t *testing.T, c *harness.Caddy, dir string) {
+	if strings.HasPrefix(t.Name(), "TestPages/") { // readers never see these
+		return
+	}
+	check := func(files ...string) ([]byte, error) {
+		args := []string{"dgate", "check", "--strict=all"}
+		for _, file := range files {
+			args = append(args, "-f", file)
+		}
+		return c.Command(t.Context(), "caddy", args...).CombinedOutput()
+	}
+	steps := console(read(t, filepath.Join(dir, "README.md")))
+	top, _ := fs.Glob(os.DirFS(dir), "*.yaml")
+	nested, _ := fs.Glob(os.DirFS(dir), "*/*.yaml")
+	isProject := regexp.MustCompile(`(?m)^(project|edition|routes):`)
+	for _, file := range append(top, nested...) {
+		name, _, _ := strings.Cut(file, "/")
+		shown := slices.ContainsFunc(steps, func(s step) bool {
+			covers := strings.Contains(s.command, " -f "+name) || !strings.Contains(s.command, " -f ")
+			return covers && strings.Contains(s.command, "dgate check") && strings.Contains(s.command, "--strict=all")
+		})
+		if shown || !isProject.MatchString(read(t, filepath.Join(dir, file))) {
+			continue
+		}
+		const shared = "resources*.yaml"
+		if strings.HasPrefix(name, "resources") {
+			name = shared
+		}
+		out, err := check(name)
+		if err != nil && name != shared && slices.Contains(top, "resources.yaml") {
+			var more []byte
+			more, err = check(shared, name)
+			out = append(out, more...)
+		}
+		if err != nil {
+			t.Errorf("%s fails check --strict=all: %v\n%s", file, err, out)
+		}
+	}
+}
+
+// The site shows 72 columns of code in a window of 1280 pixels.
+func TestManualFitsThePage(t *testing.T) {
+	flowResource := regexp.MustCompile(`(?m)^ *- \{.*`)
+	for page, text := range manualPages(t) {
+		t.Run(strings.TrimSuffix(filepath.Base(page), ".md"), func(t *testing.T) {
+			for _, b := range codeBlocks(text) {
+				for line := range strings.SplitSeq(b.text, "\n") {
+					if utf8.RuneCountInString(strings.ReplaceAll(line, "\t", "    ")) > 72 {
+						t.Errorf("%s: this line has over 72 columns:\n%s", page, line)
+					}
+				}
+				if line := flowResource.FindString(b.text); b.language == "yaml" && line != "" {
+					t.Errorf("%s: write this as block YAML:\n%s", page, line)
+				}
+			}
+		})
+	}
 }

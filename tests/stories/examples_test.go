@@ -66,6 +66,7 @@ func runExampleOn(t *testing.T, dir string, c *harness.Caddy) *harness.Caddy {
 			c.Setenv(name, value)
 		}
 	}
+	checkStrictly(t, c, place)
 	if missing(c.Caddyfile, "run.sh") && !missing(c.Caddyfile, "Caddyfile") { // run.sh starts what it needs
 		if err := c.Start(); err != nil {
 			t.Fatal(err)
@@ -185,6 +186,9 @@ func console(text string) []step {
 		case strings.HasPrefix(line, "```"):
 			inside = strings.HasPrefix(line, "```console")
 		case !inside:
+		case len(steps) > 0 && strings.HasSuffix(steps[len(steps)-1].command, `\`): // the command continues
+			last := &steps[len(steps)-1]
+			last.command = strings.TrimSuffix(last.command, `\`) + strings.TrimSpace(line)
 		case line == "$ echo $?\n" && len(steps) > 0:
 			// The page shows how the last command fails. Each step has its own shell, so the two become one.
 			steps[len(steps)-1].command += " 2>&1; echo $?"
