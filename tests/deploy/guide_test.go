@@ -31,7 +31,7 @@ func TestKubernetesGuide(t *testing.T) {
 	check(t, err)
 	page := strings.ReplaceAll(readFile(t, repository+"docs/kubernetes.md"),
 		"oci://ghcr.io/dgate-io/charts/dgate", local+" --timeout="+patience.String()+" "+flag)
-	installation, rest, _ := strings.Cut(page, "\n## A route")
+	installation, rest, _ := strings.Cut(page, "\n## Expose")
 	followGuide(t, installation)
 
 	// What the guide asks for in prose: DNS, and a connection for dgate-cli.
@@ -73,7 +73,8 @@ func followGuide(t *testing.T, text string) {
 			check(t, os.WriteFile(filepath.Join(dir, name), []byte(files[name]), 0o600))
 			continue
 		}
-		for step := range strings.SplitSeq(strings.TrimPrefix(block[2], "$ "), "\n$ ") {
+		joined := strings.ReplaceAll(block[2], "\\\n", "") // as a shell joins continued lines
+		for step := range strings.SplitSeq(strings.TrimPrefix(joined, "$ "), "\n$ ") {
 			command, want, shown := strings.Cut(strings.TrimSpace(step), "\n")
 			pattern := regexp.MustCompile("(?s)^" + strings.ReplaceAll(regexp.QuoteMeta(want), "…", ".*") + `\s*$`)
 			t.Log("$ " + command)
