@@ -2,6 +2,10 @@
 #
 #   docker build -t dgate .
 #   docker run -p 8080:8080 -v dgate-data:/data -v dgate-config:/config dgate
+#
+# To add Caddy plugins, list their Go modules, separated by spaces:
+#
+#   docker build -t dgate --build-arg XCADDY_WITH=github.com/caddy-dns/cloudflare .
 
 # The compiler runs on the build platform and cross-compiles for the target.
 FROM --platform=$BUILDPLATFORM golang:1.26 AS build
@@ -10,6 +14,8 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
+# xcaddy.sh reads this from its environment. It is declared late, so that changing it keeps the downloads cached.
+ARG XCADDY_WITH
 # The last stage has no shell, so its writable directories are created here.
 RUN GOOS=$TARGETOS GOARCH=$TARGETARCH ./xcaddy.sh release && mkdir -p /made/data /made/config /made/srv
 RUN GOOS=$TARGETOS GOARCH=$TARGETARCH CGO_ENABLED=0 \
