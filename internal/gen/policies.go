@@ -8,7 +8,10 @@ import (
 	"regexp"
 	"strings"
 
+	"go.yaml.in/yaml/v4"
+
 	"github.com/dgate-io/caddy-dgate/handlers"
+	"github.com/dgate-io/caddy-dgate/internal/manifest"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
@@ -92,7 +95,11 @@ func policyPage() ([]byte, error) {
 	var b bytes.Buffer
 	b.WriteString(policiesHead)
 	for _, p := range all {
-		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n```yaml\n- %s\n```\n", p.Name, p.Help, p.Example)
+		example, err := blockYAML("- " + p.Example)
+		if err != nil {
+			return nil, fmt.Errorf("the example of %s: %w", p.Name, err)
+		}
+		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n```yaml\n%s```\n", p.Name, p.Help, example)
 		if len(p.Options) == 0 {
 			continue
 		}
@@ -163,4 +170,16 @@ var optionTypes = map[string]string{
 	"object of list of object": "{ [name: string]: Record<string, any>[] }",
 	"object of integer":        "Record<string, number>", "object of string": "Record<string, string>",
 	"string, or list of string": "string | string[]",
+}
+
+// blockYAML rewrites a one-line example in the style of the manual.
+func blockYAML(text string) ([]byte, error) {
+	var root yaml.Node
+	if err := yaml.Unmarshal([]byte(text), &root); err != nil {
+		return nil, err
+	}
+	for todo := []*yaml.Node{&root}; len(todo) > 0; todo = append(todo[1:], todo[0].Content...) {
+		todo[0].Style &^= yaml.FlowStyle
+	}
+	return manifest.EncodeYAML(&root)
 }
