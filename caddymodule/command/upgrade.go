@@ -15,7 +15,7 @@ import (
 )
 
 // behaviorChange describes a difference between releases that affects only some routes. Each corresponds to an entry
-// in docs/upgrading.md.
+// in docs/upgrading.md or docs/reference/older-releases.md.
 type behaviorChange struct {
 	level   int // the feature level of the release that made the change
 	effect  string
