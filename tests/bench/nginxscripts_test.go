@@ -39,6 +39,7 @@ http {
 }
 `
 
+//nolint:dupword // Lua closes each block with the same word
 const scriptsLua = `local json = require "cjson"
 local page
 if ngx.var.uri == "/merge" then

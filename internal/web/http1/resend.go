@@ -22,7 +22,7 @@ func (l lostError) resendable(req *http.Request) bool {
 
 // safeIdle is how long an upstream is trusted to keep an idle connection open if it announces no limit. Short defaults,
 // such as gunicorn's, are two seconds.
-var safeIdle = time.Second // a variable for tests
+var safeIdle = time.Second //nolint:gochecknoglobals // a test shortens it
 
 // avoidsIdleClose reports whether a request gets a new connection in place of one that has been idle for longer than
 // safeIdle. If it crossed the upstream's close, it could not be sent again, because a crash looks the same. With TLS,
