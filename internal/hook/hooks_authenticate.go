@@ -49,6 +49,9 @@ func verdictOf(vm *js.VM, v goja.Value) (Verdict, error) {
 	if goja.IsNull(v) {
 		return Verdict{Rejection: ErrNoCredentials}, nil
 	}
+	if v.StrictEquals(vm.Runtime().ToValue(false)) {
+		return Verdict{Rejection: errors.New("authenticate rejected the credentials")}, nil
+	}
 	if obj, ok := v.(*goja.Object); !ok || obj.ClassName() != "Object" {
 		return Verdict{Rejection: fmt.Errorf("authenticate returned %s, not a user", native.TypeName(v))}, nil
 	}

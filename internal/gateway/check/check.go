@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"slices"
 	"time"
@@ -155,10 +156,11 @@ type checker struct {
 	// namespaces and services with modules that the changes touch or use
 	shared []resource.PolicyHolder
 
-	bad      map[resource.Key]bool        // modules that have errors of their own
-	programs map[routeEntry]*js.Program   // of the touched routes
-	alone    map[resource.Key]*js.Program // of the modules of shared
-	exposure *exposure                    // the namespaces as the changes leave them
-	findings lint.Findings
-	errs     []error
+	bad        map[resource.Key]bool        // modules that have errors of their own
+	validSteps map[[sha256.Size]byte]bool   // the results of tryPolicies, by digest
+	programs   map[routeEntry]*js.Program   // of the touched routes
+	alone      map[resource.Key]*js.Program // of the modules of shared
+	exposure   *exposure                    // the namespaces as the changes leave them
+	findings   lint.Findings
+	errs       []error
 }

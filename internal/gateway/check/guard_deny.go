@@ -130,6 +130,9 @@ func (c *checker) checkDenials() {
 			if to.Resource.Service != "" && d.service(to.Resource.Service) == nil { // reported elsewhere
 				continue
 			}
+			if len(c.errs) > 0 && slices.ContainsFunc(to.Steps, c.invalidStep) { // once corrected, it may be a guard
+				continue
+			}
 			key, denied := to.Resource.Key(), e.denialOf(to, e.programs.after)
 			edited := c.changed[key] || from == nil
 			switch {

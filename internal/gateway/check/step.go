@@ -124,16 +124,22 @@ func (c *checker) tryPolicies() {
 	if c.options.Policies == nil {
 		return
 	}
-	valid := map[[sha256.Size]byte]bool{}
+	c.validSteps = map[[sha256.Size]byte]bool{}
 	for _, user := range c.users {
 		for at, step := range resource.ListedSteps(user) {
-			if key := step.Digest(); !valid[key] {
+			if key := step.Digest(); !c.validSteps[key] {
 				err := c.options.Policies.Try(at, step)
-				valid[key] = err == nil
+				c.validSteps[key] = err == nil
 				c.reject(user.Key(), err)
 			}
 		}
 	}
+}
+
+// invalidStep reports whether tryPolicies has rejected a step.
+func (c *checker) invalidStep(step resource.Step) bool {
+	valid, tried := c.validSteps[step.Digest()]
+	return tried && !valid
 }
 
 // checkConditions compiles the conditions of the changed routes.

@@ -41,7 +41,9 @@ func Reason(failed *js.Error, modules []*resource.Module) string {
 	name := errorName.FindString(failed.Message)
 	message := failed.Message[len(name):]
 	known := writtenPrefix(message, modules)
-	if own := hostMessage(failed.Err, modules); own != "" && !failedService.MatchString(message) {
+	if strings.HasSuffix(message, errEventStream.Error()) {
+		known = errEventStream.Error()
+	} else if own := hostMessage(failed.Err, modules); own != "" && !failedService.MatchString(message) {
 		known = own
 	} else if parts := engineMessage.FindStringSubmatch(message); parts != nil {
 		identifier := strings.Join(parts[1:], "")

@@ -35,6 +35,8 @@ func TestScriptReason(t *testing.T) {
 		"TypeError: Invalid URL: s3cret":                                   "TypeError: Invalid URL: …",
 		`TypeError: service("auth").fetch: there is no service "auth"`:     `TypeError: service("auth").fetch: there is no service …`,
 		`TypeError: service("s3cret").fetch: there is no service "s3cret"`: "TypeError: …",
+
+		"Error: read the upstream's body: " + errEventStream.Error(): "Error: " + errEventStream.Error(),
 	} {
 		if got := Reason(
 			&js.Error{Kind: js.Throw, File: "m.ts", Line: 1, Column: 2, Message: message}, modules,

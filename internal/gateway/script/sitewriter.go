@@ -53,7 +53,9 @@ const (
 )
 
 // errEventStream is why the body of an event stream cannot be read.
-var errEventStream = errors.New("an event stream cannot be buffered: its headers can be changed, but not its body")
+var errEventStream = errors.New(
+	"an event stream cannot be buffered: its headers can be changed, but not its body; use a Worker to transform it",
+)
 
 // errReplaced ends an event stream that the hook has replaced.
 var errReplaced = errors.New("the response was replaced by responseModifier")
