@@ -244,6 +244,9 @@ func (d describer) nodeOperations() map[string]operation {
 			nil,
 			d.ok(traffic.Ranking{}),
 		},
+		"GET /stats/consumers": {
+			"rankConsumers", "List the busiest consumers", period + "route service", nil, d.ok(traffic.Consumers{}),
+		},
 		"GET /stats/keys": {
 			"listKeyUses", "List when keys were last used", "namespace consumer key", nil, d.ok(traffic.KeyUses{}),
 		},

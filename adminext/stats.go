@@ -173,6 +173,10 @@ func statsInstances(ctx context.Context, r *traffic.Reporter, q traffic.Query) (
 	return statsServices(ctx, r, q)
 }
 
+func statsConsumers(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any, error) {
+	return r.Consumers(ctx, retained(q)), nil
+}
+
 func statsKeys(ctx context.Context, r *traffic.Reporter, q traffic.Query) (any, error) {
 	return r.Keys(ctx, q)
 }

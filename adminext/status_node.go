@@ -63,6 +63,7 @@ var nodePaths = []struct {
 	{[]string{"stats", "routes"}, statistics(statsRoutes, "since", "until", "sort", "limit")},
 	{[]string{"stats", "services"}, statistics(statsServices, "since", "until", "sort", "limit")},
 	{[]string{"stats", "instances"}, statistics(statsInstances, "since", "until", "service", "sort", "limit")},
+	{[]string{"stats", "consumers"}, statistics(statsConsumers, "since", "until", "route", "service")},
 	{[]string{"stats", "keys"}, statistics(statsKeys, "consumer", "key").forKeys()},
 	{
 		[]string{"stats", "failures"},

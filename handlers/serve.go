@@ -227,6 +227,9 @@ func (h *Gateway) record(route *routing, r *http.Request, out *request.Writer, e
 	} else {
 		gw.Count(&route.Match, status, took)
 		route.Match.CountPolicy(state.Policy, status)
+		if consumer := state.Script.Identity.Consumer; consumer != nil {
+			gw.CountConsumer(&route.Match, consumer.Name, state.CalledService())
+		}
 	}
 	if route.rollout != nil {
 		route.rollout.End(out.FinalStatus(err), status, state)

@@ -24,6 +24,7 @@ type RouteStats struct {
 	responses, policies telemetry.Counters[Response]
 	labeled             telemetry.Counters[Series]
 	meter               traffic.Meter
+	consumers           traffic.ConsumerMeter
 }
 
 // Response is a class of responses: a status, and the policy that responded if one did.
@@ -84,6 +85,12 @@ func (g *Gateway) Count(m *Match, status int, took time.Duration) {
 		traffic.Key{Kind: traffic.Route, Namespace: m.Route.Names.Namespace, Name: m.Route.Names.Route}, &s.meter,
 		status, took,
 	)
+}
+
+// CountConsumer counts a request of a route for its consumer. service is the one that it has reached, or "".
+func (g *Gateway) CountConsumer(m *Match, consumer, service string) {
+	route := traffic.Key{Namespace: m.Route.Names.Namespace, Name: m.Route.Names.Route}
+	g.Traffic.CountConsumer(route, &m.Route.stats.consumers, consumer, service)
 }
 
 // Stats are those of the route.

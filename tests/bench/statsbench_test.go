@@ -30,6 +30,7 @@ keys:
   - {name: a, consumer: ada, value: a-key-of-20-characters}
 routes:
   - {name: "200", paths: [/200], methods: [GET], service: up}
+  - {name: consumer, paths: [/consumer], methods: [GET], service: up, use: [{key-auth: {}}]}
   - {name: "429", paths: [/429], methods: [GET], service: up, use: [{key-auth: {}}, {rate-limit: {limit: 1, window: 1h}}]}
   - {name: "503", paths: [/503], methods: [GET], service: failing}
 `
@@ -50,11 +51,14 @@ func BenchmarkStatistics(b *testing.B) {
 	}
 	gw := app.(handlers.App).Gateway()
 	recorder := gw.Traffic
-	for _, status := range []int{200, 404, 429, 503} {
-		b.Run(fmt.Sprint(status), func(b *testing.B) {
+	for _, tt := range []struct {
+		name   string
+		status int
+	}{{"200", 200}, {"consumer", 200}, {"404", 404}, {"429", 429}, {"503", 503}} {
+		b.Run(tt.name, func(b *testing.B) {
 			text := fmt.Sprintf(
-				"GET /%d?page=2&sort=name HTTP/1.1\r\nHost: bench\r\nUser-Agent: bench\r\nAccept: */*\r\nX-Api-Key: a-key-of-20-characters\r\n\r\n",
-				status,
+				"GET /%s?page=2&sort=name HTTP/1.1\r\nHost: bench\r\nUser-Agent: bench\r\nAccept: */*\r\nX-Api-Key: a-key-of-20-characters\r\n\r\n",
+				tt.name,
 			)
 			r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(text)))
 			if err != nil {
@@ -62,7 +66,7 @@ func BenchmarkStatistics(b *testing.B) {
 			}
 			r.RemoteAddr = "127.0.0.1:1"
 			handle := func() { server.ServeHTTP(httptest.NewRecorder(), r.Clone(b.Context())) }
-			send := connect(b, server.Listeners()[0].Addr().String(), text, status)
+			send := connect(b, server.Listeners()[0].Addr().String(), text, tt.status)
 			batch := func(with *traffic.Recorder, request func()) float64 {
 				const n = 50
 				gw.Traffic = with

@@ -266,3 +266,59 @@ func TestHiddenFailures(t *testing.T) {
 	p.see(".tasks", "llm fast")
 	p.await(`!document.querySelector(".tasks").textContent.includes("hook.ts")`)
 }
+
+// A service that only a module calls can be failing. A deleted route is not, nor is one where a consumer's 404s come on
+// top of the usual successes.
+func TestOutagesOfServices(t *testing.T) {
+	mark.Long(t)
+	t.Parallel()
+	b := newBrowser(t)
+	c := harness.Start(t, consoleFile)
+	url := harness.NewUpstream(t, "up", harness.HTTP).URL
+	instances := func(url string) string { return `{"addresses": ["` + strings.TrimPrefix(url, "http://") + `"]}` }
+	for _, r := range [][2]string{
+		{"service/default/app", `{"urls": ["` + url + `"]}`},
+		{"service/default/sessions", `{"urls": ["` + url + `"]}`},
+		{"instances/default/pods", instances(url)},
+		{"service/default/cart", `{"urls": ["` + url + `"], "instances": "pods"}`},
+		{"module/default/login", moduleOf(`import { service } from "dgate";
+			export const authenticate = async () => (await service("sessions").fetch("/?status=503")).ok;`)},
+		{"consumer/default/globex", `{}`},
+		{"key/default/globex", `{"consumer": "globex", "value": "` + shopKey + `"}`},
+		{"route/default/files", `{"paths": ["/files"], "service": "app", "use": [{"key-auth": {}}]}`},
+		{"route/default/me", `{"paths": ["/me"], "service": "app", "use": [{"authenticate": {"module": "login"}}]}`},
+		{"route/default/old", `{"paths": ["/old"], "service": "sessions"}`},
+		{"route/default/cart", `{"paths": ["/cart"], "service": "cart"}`},
+	} {
+		put(t, c, r[0], r[1])
+	}
+	nextBar(t, c)
+	send(t, c, 30, "/files", shopKey, http.StatusOK)
+	send(t, c, 30, "/cart", "", http.StatusOK)
+	nextBar(t, c)
+	put(t, c, "instances/default/pods", instances(harness.NewUpstream(t, "wrong", harness.HTTP).URL))
+	put(t, c, "consumer/default/unrelated", `{}`)
+	for range 30 {
+		send(t, c, 2, "/files", shopKey, http.StatusOK)
+		send(t, c, 3, "/files?status=404", shopKey, http.StatusNotFound)
+		send(t, c, 1, "/cart?status=500", "", http.StatusInternalServerError)
+		send(t, c, 1, "/me", "", http.StatusUnauthorized)
+	}
+	p := openConsole(t, b, c.Site)
+	p.see(".upstreams", "sessionsfailing")
+	p.press(".outages b", "cart")
+	p.see(".began ~ .changes li:first-child", "instances pods")
+	if got := p.fetch("stats/failures?route=me", "{}"); !strings.Contains(got, "rejected the credentials") {
+		t.Errorf("reason for false: %s", got)
+	}
+
+	send(t, c, 10, "/old?status=500", "", http.StatusInternalServerError)
+	p.show("#/overview/15m")
+	p.await(listedOutages + ` === "cart,old"`)
+	deletion := harness.Request{Method: http.MethodDelete, URL: c.Admin + "/dgate/api/v1/route/default/old"}
+	if _, err := harness.Do(t.Context(), deletion); err != nil {
+		t.Fatal(err)
+	}
+	p.show("#/overview/1h")
+	p.await(listedOutages + ` === "cart"`)
+}

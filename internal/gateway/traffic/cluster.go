@@ -45,6 +45,7 @@ const (
 	topicRanking      topic = "ranking"
 	topicInstances    topic = "instances" // a ranking by address, which older nodes must reject
 	topicKeys         topic = "keys"
+	topicConsumers    topic = "consumers"
 	topicFailures     topic = "failures"
 	topicUpstreams    topic = "upstreams"
 	topicCertificates topic = "certificates"
@@ -63,6 +64,7 @@ type responseOf[C any] struct {
 	Timeline     timelineOf[C]
 	Ranking      rankingOf[C]
 	KeysUsed     []int64 // in Unix seconds, or 0, for each of Query.KeyIDs
+	Consumers    Consumers
 	Failures     []tail.Event
 	Upstreams    []Upstream
 	Certificates []Certificate
@@ -99,6 +101,8 @@ func (r *Reporter) local(t topic, q *Query) *nodeResponse {
 	switch t {
 	case topicTimeline:
 		res.Timeline = r.Recorder.timeline(q, time.Now())
+	case topicConsumers:
+		res.Consumers = r.Recorder.consumers.busiest(q)
 	case topicKeys:
 		res.KeysUsed = r.Recorder.keys.find(q.KeyIDs)
 	case topicRanking, topicInstances:

@@ -28,8 +28,9 @@ type Recorder struct {
 	queueing sync.Mutex
 	queue    []changed
 
-	failures failureLog
-	keys     keyLog
+	failures  failureLog
+	keys      keyLog
+	consumers consumerLog
 
 	mu      sync.Mutex
 	totals  *history // of namespaces, apart so that many routes do not cost them resolution
@@ -47,7 +48,10 @@ type changed struct {
 
 // NewRecorder returns an empty recorder.
 func NewRecorder() *Recorder {
-	return &Recorder{totals: newHistory(totalsBudget), details: newHistory(detailsBudget)}
+	return &Recorder{
+		totals: newHistory(totalsBudget), details: newHistory(detailsBudget),
+		consumers: consumerLog{completeFrom: time.Now().Unix()},
+	}
 }
 
 // Failed keeps a failed request.

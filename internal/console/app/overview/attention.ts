@@ -1,9 +1,11 @@
 import { type Child, h, href } from "../shared/dom.ts";
 import { refill } from "../shared/focus.ts";
 import { ago, amount, count, date, spent } from "../shared/format.ts";
-import { type Merged, qualified, stats } from "../shared/metrics.ts";
-import { rejectedByUpstream } from "./findings.ts";
-import type { Outage } from "./outages.ts";
+import { errors, type Merged, qualified, type Ranked, type Ranking, stats, type TimeSeries } from "../shared/metrics.ts";
+import { fewest, rejectedByUpstream } from "./findings.ts";
+import { isDeleted } from "./lastchanges.ts";
+import { maxExamined, type Outage, recent } from "./outages.ts";
+import { latest, shareOf, stepsOf } from "./shift.ts";
 
 interface Upstream {
   namespace: string;
@@ -58,15 +60,26 @@ function upstream(u: Upstream): Item {
   };
 }
 
-/** The services behind outages that respond with 4xx, which passes for healthy in load balancing. */
-function rejecting(outages: Outage[]): Item[] {
-  const items = new Map<string, Item>();
-  for (const { namespace, events: [seen] } of outages) {
-    if (!seen?.service || !rejectedByUpstream(seen)) continue;
-    const title = qualified(namespace, seen.service);
-    items.set(title, { path: ["service", namespace, seen.service], title, state: `responds ${seen.status}`, severe: true, details: [] });
-  }
-  return [...items.values()];
+/**
+ * The services whose latest attempts nearly all fail, which can pass for healthy in load balancing. Any client can
+ * cause 4xx responses, so those count only behind an outage.
+ */
+async function failing(outages: Outage[], signal: AbortSignal): Promise<Item[]> {
+  const rejections = outages.flatMap((o) => o.events.slice(0, 1)).filter(rejectedByUpstream);
+  const examine = async ({ namespace, name, status }: Ranked): Promise<Item[]> => {
+    const rejection = rejections.find((seen) => seen.namespace === namespace && seen.service === name);
+    if (!rejection && status["5xx"] < fewest) return [];
+    const series = await stats<TimeSeries>("", { namespace, service: name, since: recent }, signal),
+      steps = stepsOf(series, rejection ? errors : (counts) => counts.status["5xx"]);
+    if (!steps.length) return [];
+    const run = latest(steps, 2 * fewest);
+    if (shareOf(run) < 0.9 || (await isDeleted("service", namespace, name, signal))) return [];
+    const state = rejection ? `responds ${rejection.status}` : "failing",
+      details = [`${amount(run.failed)} of the last ${count(run.requests, "attempt")} failed`];
+    return [{ path: ["service", namespace, name], title: qualified(namespace, name), state, severe: true, details }];
+  };
+  const { rows } = await stats<Ranking>("services", { since: recent, limit: String(maxExamined) }, signal);
+  return (await Promise.all(rows.map(examine))).flat();
 }
 
 function certificate(c: Certificate): Item {
@@ -105,14 +118,16 @@ function watchlist<K extends string, T>(
   title: string,
   fine: string,
   item: (entry: T) => Item,
-  implied?: (outages: Outage[]) => Item[],
+  implied?: (outages: Outage[], signal: AbortSignal) => Promise<Item[]>,
 ): Watchlist {
   const body = h("div", { class: "tile-body" }, h("p", { class: "muted" }, "Loading …")),
     total = h("span", { class: "muted" });
   const load = async (signal: AbortSignal, outages: Promise<Outage[]>) => {
     try {
       const response = await stats<Merged & Record<K, T[]> & { more: number; incomplete?: true }>(path, {}, signal);
-      const entries = [...(response[path] as T[]).map(item), ...(implied?.(await outages) ?? [])],
+      const reported = (response[path] as T[]).map(item),
+        others = (await implied?.(await outages, signal)) ?? [],
+        entries = [...reported, ...others.filter((other) => !reported.some((r) => r.title === other.title))],
         items = entries.slice(0, 50),
         more = entries.length - items.length + response.more;
       const partial = response.incomplete || response.missing.length > 0;
@@ -159,7 +174,7 @@ function entry({ path, title, state, severe, details }: Item): HTMLElement {
 /** The tiles of unhealthy upstreams, consumers near their quota and expiring certificates. */
 export function watchlists(): Watchlist[] {
   return [
-    watchlist("upstreams", "Upstreams", "None is unhealthy", upstream, rejecting),
+    watchlist("upstreams", "Upstreams", "None is unhealthy", upstream, failing),
     watchlist("quotas", "Quotas", "No consumer is near a quota", quota),
     watchlist("certificates", "Certificates", "None expires soon", certificate),
   ];

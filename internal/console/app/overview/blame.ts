@@ -5,7 +5,7 @@ import { clock } from "../shared/format.ts";
 import { changeList, ChangeLog, type Entry, isEvent, keyOf, timeOf } from "./changes.ts";
 import { bySubject, subjectOf } from "./events.ts";
 import type { Finding, Suspect } from "./findings.ts";
-import { anySecret, lastChanges } from "./lastchanges.ts";
+import { anySecret, current, lastChanges } from "./lastchanges.ts";
 import { type Onset, onset } from "./onset.ts";
 
 /** How many entries are listed. Without a time to begin at, older ones say little. */
@@ -32,6 +32,12 @@ function creates(entry: Entry, { namespace, route }: Suspect = {}): boolean {
 function concerns(entry: Entry, { route, service }: Suspect): boolean {
   if (isEvent(entry)) return entry.task === "upstream" && entry.type === "failing" && !!entry.name?.endsWith(` of ${service}`);
   return !route && !service && entry.changes.some((c) => c.kind === "domain" || (c.kind === "route" && c.action !== "created"));
+}
+
+/** The name of the list of instances that a suspect's service uses, unless a step has caused the failure. */
+async function instancesOf({ namespace, service, policy, outcome }: Suspect, signal: AbortSignal): Promise<unknown> {
+  if (!namespace || !service || policy || outcome === "script") return undefined;
+  return (await current("service", namespace, service, signal))?.instances;
 }
 
 function describe({ suspect, slow }: Finding, { healthy, began }: Onset): string {
@@ -68,7 +74,9 @@ export async function blame(
   const newest = finding?.events[0] ? ended(finding.events[0]) : period.to,
     own = await lastChanges(finding, log.all.findLast((t) => timeOf(t) > newest)?.index ?? 0, signal),
     ownOf = (entry: Entry) => own.find((t) => keyOf(t) === keyOf(entry))?.of.join(", ");
+  const instances = finding && (await instancesOf(finding.suspect, signal));
   const rank = (entry: Entry) => {
+    if (isEvent(entry) && entry.task === "instances" && entry.name === instances) return -1;
     if (ownOf(entry)) return ownOf(entry) === anySecret ? 1 : 0;
     if (finding && concerns(entry, finding.suspect)) return 1;
     return isEvent(entry) && entry.type === "recovered" ? 3 : 2;

@@ -7,6 +7,7 @@ import { errors, stats, type TimeSeries } from "../shared/metrics.ts";
 import { changePanel } from "../views/transaction.ts";
 import { requestPanel } from "../views/request.ts";
 import { blame } from "./blame.ts";
+import { busiest } from "./busiest.ts";
 import { causeEntry, diagnose } from "./causes.ts";
 import { changeList, type ChangeLog, isEvent, keyOf } from "./changes.ts";
 import { type Finding, notable, ranked, type Suspect } from "./findings.ts";
@@ -131,6 +132,10 @@ export class Inspector {
     };
     const entry = (f: Finding) => h("li", {}, causeEntry(f, before.requests > 0, () => open(f)));
     const list = (some: Finding[]) => h("ul", { class: "entries causes" }, ...some.map(entry));
+    const [senders, changes] = await Promise.all([
+      sendersOf(about, period, signal),
+      blame(first, period, (index) => this.showChange(index, back), signal),
+    ]);
     return [
       missing.length > 0 && h("p", { class: "warn" }, `Missing: the requests of ${missing.join(", ")}.`),
       h("h3", {}, "Suspects"),
@@ -155,9 +160,23 @@ export class Inspector {
         ),
       instances.length > 0 && h("h3", {}, `Upstreams of ${about.service}`),
       instances.length > 0 && instanceTable(instances),
-      ...(await blame(first, period, (index) => this.showChange(index, back), signal)),
+      ...changes,
+      ...senders,
     ];
   }
+}
+
+/** The busiest senders to a suspect's service, which other routes may share, or else to its route. */
+async function sendersOf(suspect: Suspect, period: Period, signal: AbortSignal): Promise<Child[]> {
+  const { namespace } = suspect,
+    kind = suspect.service && !suspect.policy ? "service" : "route",
+    name = suspect[kind];
+  if (!namespace || !name || name === noRoute) return [];
+  const unknown = (e: Error) => [h("p", { class: "muted" }, `Unknown: ${e.message}`)];
+  return [
+    h("h3", {}, `Most requests to ${kind} ${name}`),
+    ...(await busiest({ namespace, [kind]: name }, period, signal).catch(unknown)),
+  ];
 }
 
 /** A period with some context: at least five minutes around its middle. */

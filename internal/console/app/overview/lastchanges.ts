@@ -15,6 +15,16 @@ export const anySecret = "a secret that modules can read";
 /** A resource may have been deleted since the request, or be hidden from the token. */
 const absent = (e: ApiError) => (e.status === 403 || e.status === 404 ? undefined : Promise.reject(e));
 
+/** Loads a route or a service, unless it has been deleted. */
+export function current(kind: string, namespace: string, name: string, signal: AbortSignal) {
+  return data<Resource>(api(kind, namespace, name), { signal }).catch(absent);
+}
+
+/** Reports whether a resource is known to be gone. A failed lookup must not hide an outage. */
+export function isDeleted(kind: string, namespace: string, name: string, signal: AbortSignal): Promise<boolean> {
+  return data(api(kind, namespace, name), { signal }).then(() => false, (e: ApiError) => e.status === 404);
+}
+
 /** The secrets that a service or the options of a step name. */
 function secretsIn(value: unknown): string[] {
   if (!value || typeof value !== "object") return [];

@@ -1,20 +1,21 @@
 import { badge } from "../shared/card.ts";
 import { type Child, h } from "../shared/dom.ts";
-import { caller, noRoute, type Period, periodQuery, term } from "../shared/filter.ts";
+import { noRoute, type Period, periodQuery, term } from "../shared/filter.ts";
 import { clock, percent } from "../shared/format.ts";
 import { errors, type Failures, qualified, type Ranked, type Ranking, stats, type TimeSeries } from "../shared/metrics.ts";
 import type { Seen } from "../shared/stream.ts";
 import { nodesOf } from "./causes.ts";
 import { grouped, lookback } from "./evidence.ts";
 import { causeOf, fewest, isScan, isStray, nameOf, rejectedByUpstream } from "./findings.ts";
+import { isDeleted } from "./lastchanges.ts";
 import { joined, latest, leastShare, type Run, shareOf, shiftOf, stepsOf } from "./shift.ts";
 import { lostByRoutes, seriesOf } from "./unmatched.ts";
 
 /** How many routes are examined. Most take one request, and a failing one a few more. */
-const maxExamined = 32;
+export const maxExamined = 32;
 
 /** How long a route without new requests counts as failing. */
-const recent = "5m";
+export const recent = "5m";
 
 /** How long before a rise of unmatched requests the usual traffic of routes is measured, in milliseconds. */
 const usualTime = 300_000;
@@ -53,8 +54,10 @@ async function examine(row: Ranked, signal: AbortSignal): Promise<Outage | undef
     [events = []] = [...grouped(stored, causeOf).values()].sort((a, b) => b.length - a.length),
     [seen] = events,
     outage = { ...run, namespace, name, events };
+  // The route of a canary need not be stored.
+  if (name && !seen?.canary && (await isDeleted("route", namespace, name, signal))) return undefined;
   if (broken) return outage;
-  if (name && seen && !isStray(seen) && (down || seen.status! >= 500 || caller(seen))) return outage;
+  if (name && seen && !isStray(seen) && (down || seen.status! >= 500)) return outage;
 
   // Anyone can cause the remaining failures, so they count only if requests that used to succeed no longer do.
   if (shift) {

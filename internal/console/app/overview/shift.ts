@@ -26,11 +26,11 @@ export interface Shift extends Run {
 export const shareOf = ({ failed, requests }: Run) => failed / requests;
 
 /** The steps that have requests. The last one may not be over. */
-export function stepsOf({ points, step }: TimeSeries): Run[] {
+export function stepsOf({ points, step }: TimeSeries, failures = errors): Run[] {
   return points.flatMap((p) => {
     const from = Date.parse(p.time),
       to = Math.min(from + step / 1e6, Math.max(Date.now(), from + 1000));
-    return p.requests ? [{ from, to, requests: p.requests, failed: errors(p) }] : [];
+    return p.requests ? [{ from, to, requests: p.requests, failed: failures(p) }] : [];
   });
 }
 

@@ -1,3 +1,4 @@
+import { busiestCard } from "../overview/busiest.ts";
 import { isEverywhere, mayWrite } from "../shared/access.ts";
 import type { Card } from "../shared/card.ts";
 import { link } from "../shared/dom.ts";
@@ -26,7 +27,8 @@ export function relations(kind: Kind, resource: Resource): Card[] {
       const upstreams = servicesOf(resource).map((service) =>
         healthCard(namespace, service, link(["service", namespace, service], `Service ${service}`)),
       );
-      return [accessCard(resource), ...sharesOf(resource).map((share) => pipelineCard(resource, share)), ...upstreams];
+      const pipelines = sharesOf(resource).map((share) => pipelineCard(resource, share));
+      return [accessCard(resource), ...pipelines, ...upstreams, busiestCard({ namespace, route: name })];
     }
     case "service":
       return [
@@ -38,6 +40,7 @@ export function relations(kind: Kind, resource: Resource): Card[] {
           describe: requests,
           action: create("route"),
         }),
+        busiestCard({ namespace, service: name }),
       ];
     case "module":
       return [

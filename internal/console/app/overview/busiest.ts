@@ -1,0 +1,93 @@
+import { periodText } from "../shared/axes.ts";
+import { type Card, card, note } from "../shared/card.ts";
+import { type Child, h, link } from "../shared/dom.ts";
+import { type Period, periodQuery } from "../shared/filter.ts";
+import { amount, date } from "../shared/format.ts";
+import { type Merged, type Ranking, stats } from "../shared/metrics.ts";
+import { list } from "../shared/store.ts";
+import { servicesOf } from "../shared/use.ts";
+
+const minute = 60_000,
+  retention = 24 * 60 * minute;
+
+/** How many of the busiest names of each period a table has. */
+const maxShown = 5;
+
+/** The most rows that the server returns. */
+const maxRows = 1000;
+
+/** Requests by name, the most first. Any name, listed or not, may have up to `undercount` more. */
+interface Tally {
+  rows: { name: string; requests: number }[];
+  undercount: number;
+}
+
+/** See `GET /dgate/stats/consumers`. */
+type Consumers = Tally & Merged & { completeFrom: string };
+
+/** A route or a service. */
+type Subject = { namespace: string; route?: string; service?: string };
+
+function table(kind: "Consumer" | "Route", namespace: string, tallies: Tally[]): Child {
+  const names = new Set(tallies.flatMap(({ rows }) => rows.slice(0, maxShown).map((r) => r.name)));
+  if (!names.size) return undefined;
+  const cell = (name: string, { rows, undercount }: Tally) => {
+    const least = rows.find((r) => r.name === name)?.requests ?? 0;
+    return h("td", {}, amount(least), undercount > 0 && `–${amount(least + undercount)}`);
+  };
+  const row = (name: string) =>
+    h(
+      "tr",
+      {},
+      h("th", { scope: "row" }, h("span", { title: name }, link([kind.toLowerCase(), namespace, name], name))),
+      ...tallies.map((tally) => cell(name, tally)),
+    );
+  const columns = [kind, "Now", "Before"].map((name) => h("th", { scope: "col" }, name));
+  return h(
+    "div",
+    { class: "ranking busiest" },
+    h("table", {}, h("thead", {}, h("tr", {}, ...columns)), h("tbody", {}, ...[...names].map(row))),
+  );
+}
+
+/** Counts all requests of the routes that name a service, in each period. */
+async function routesOf({ namespace, service }: Subject, periods: Period[], signal: AbortSignal): Promise<Tally[]> {
+  if (!service) return [];
+  const routes = await list("route", namespace),
+    names = new Set(routes.filter((r) => servicesOf(r).includes(service)).map((r) => r.name));
+  const load = async (period: Period) => {
+    const query = { namespace, ...periodQuery(period), sort: "requests", limit: String(maxRows) },
+      { rows } = await stats<Ranking>("routes", query, signal);
+    return { rows: rows.filter((r) => names.has(r.name)), undercount: rows[maxRows - 1]?.requests ?? 0 };
+  };
+  return Promise.all(periods.map(load));
+}
+
+/** Shows who sent the most requests in the whole minutes of a period, and in as many minutes before. */
+export async function busiest(subject: Subject, period: Period, signal: AbortSignal): Promise<Child[]> {
+  const now = { from: Math.floor(period.from / minute) * minute, to: Math.ceil(period.to / minute) * minute },
+    before = { from: 2 * now.from - now.to, to: now.from },
+    load = (p: Period) => stats<Consumers>("consumers", { ...subject, ...periodQuery(p) }, signal),
+    [routes, ...consumers] = await Promise.all([routesOf(subject, [now, before], signal), load(now), load(before)]),
+    missing = [...new Set(consumers.flatMap((c) => c.missing))],
+    complete = new Date(Math.max(Date.parse(consumers[1].completeFrom), Date.now() - retention)),
+    inexact = consumers.some((c) => c.undercount > 0);
+  return [
+    table("Consumer", subject.namespace, consumers) || (!inexact && note("No requests of consumers were counted.")),
+    table("Route", subject.namespace, routes),
+    note(`Now is ${periodText(now)}${now.to > Date.now() ? ", so far" : ""}. Before is ${periodText(before)}.`),
+    inexact && note("There are too many consumers to count each exactly."),
+    complete.getTime() > before.from &&
+      note(`Consumers are fully counted only since ${date(complete.toISOString())}.`),
+    missing.length > 0 && h("p", { class: "warn" }, `Missing: the consumers of ${missing.join(", ")}.`),
+  ];
+}
+
+/** Shows the last 15 minutes on the page of a route or a service. */
+export function busiestCard(subject: Subject): Card {
+  return card({
+    title: "Most requests",
+    load: () => busiest(subject, { from: Date.now() - 14 * minute, to: Date.now() }, new AbortController().signal),
+    render: (content) => content,
+  });
+}

@@ -1,0 +1,176 @@
+package traffic
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// listSize is the number of counters that a route has for its consumers in one minute.
+	listSize = 32
+	// maxLists bounds the lists that a node keeps, to about 12 MiB if all are full.
+	maxLists = 8192
+)
+
+// ConsumerMeter counts the requests of one route by consumer. The zero value is ready to use.
+type ConsumerMeter struct{ current atomic.Pointer[consumerList] }
+
+// consumerList has the busiest consumers of one route in one minute. It is a Misra-Gries summary: a request that finds
+// no free counter is not counted, and decrements all counters instead. A count is therefore never too high, and too low
+// by at most the number of decrements, which is at most one in listSize+1 requests. Such lists can be added up.
+type consumerList struct {
+	route Key
+	start int64 // in Unix seconds
+
+	mu         sync.Mutex
+	counters   []consumerCounter
+	services   []string // all that have had a request; a consumer can be undercounted once for each
+	decrements uint64
+}
+
+type consumerCounter struct {
+	consumer, service string
+	requests          uint64
+}
+
+func (l *consumerList) add(consumer, service string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := range l.counters {
+		if c := &l.counters[i]; c.consumer == consumer && c.service == service {
+			c.requests++
+			return
+		}
+	}
+	if !slices.Contains(l.services, service) {
+		l.services = append(l.services, service)
+	}
+	if len(l.counters) < listSize {
+		l.counters = append(l.counters, consumerCounter{consumer, service, 1})
+		return
+	}
+	l.decrements++
+	for i := range l.counters {
+		l.counters[i].requests--
+	}
+	l.counters = slices.DeleteFunc(l.counters, func(c consumerCounter) bool { return c.requests == 0 })
+}
+
+// consumerLog has the newest lists of all routes, oldest first.
+type consumerLog struct {
+	mu           sync.Mutex
+	lists        []*consumerList
+	completeFrom int64 // when the node started, or the end of the last list that was dropped
+}
+
+func (g *consumerLog) add(l *consumerList) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.lists = append(g.lists, l); len(g.lists) > maxLists {
+		g.completeFrom = g.lists[0].start + minute
+		g.lists[0] = nil
+		g.lists = g.lists[1:]
+	}
+}
+
+// CountConsumer counts a consumer's request to a route. service is empty unless the request has reached one. A meter
+// must always be used with the same route. The recorder may be nil.
+func (r *Recorder) CountConsumer(route Key, m *ConsumerMeter, consumer, service string) {
+	if r == nil {
+		return
+	}
+	l := m.current.Load()
+	if start := floor(time.Now().Unix(), minute); l == nil || l.start != start {
+		if next := (&consumerList{route: route, start: start}); m.current.CompareAndSwap(l, next) {
+			r.consumers.add(next)
+		}
+	}
+	m.current.Load().add(consumer, service)
+}
+
+// Consumers lists the busiest consumers, in descending order.
+type Consumers struct {
+	Range
+	Rows []ConsumerRow `json:"rows"`
+	// Undercount is the most requests that any consumer, listed or not, has sent beyond its count.
+	Undercount uint64 `json:"undercount"`
+	// CompleteFrom is the time before which some node has no counts. Undercount does not cover those.
+	CompleteFrom time.Time `json:"completeFrom"`
+}
+
+// ConsumerRow has the least number of requests that a consumer has sent.
+type ConsumerRow struct {
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+	Requests  uint64 `json:"requests"`
+}
+
+// setRows lists the MaxRows largest counts. The largest of the others adds to the undercount.
+func (c *Consumers) setRows(counts map[Key]uint64) {
+	c.Rows = make([]ConsumerRow, 0, len(counts))
+	for key, n := range counts {
+		c.Rows = append(c.Rows, ConsumerRow{key.Namespace, key.Name, n})
+	}
+	slices.SortFunc(c.Rows, func(a, b ConsumerRow) int {
+		return cmp.Or(
+			cmp.Compare(b.Requests, a.Requests), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name),
+		)
+	})
+	if len(c.Rows) > MaxRows {
+		c.Undercount += c.Rows[MaxRows].Requests
+		c.Rows = c.Rows[:MaxRows]
+	}
+}
+
+// busiest adds up the lists of this node that a query selects.
+func (g *consumerLog) busiest(q *Query) Consumers {
+	g.mu.Lock()
+	lists, out := slices.Clone(g.lists), Consumers{CompleteFrom: unix(g.completeFrom)}
+	g.mu.Unlock()
+	from, to := q.seconds()
+	counts := map[Key]uint64{}
+	for _, l := range lists {
+		inRange := l.start >= from && l.start < to
+		if !inRange || !q.Sees(l.route.Namespace) || !passes(q.Route, l.route.Name) {
+			continue
+		}
+		l.mu.Lock()
+		for _, c := range l.counters {
+			if passes(q.Service, c.service) {
+				counts[Key{Namespace: l.route.Namespace, Name: c.consumer}] += c.requests
+			}
+		}
+		for _, service := range l.services {
+			if passes(q.Service, service) {
+				out.Undercount += l.decrements
+			}
+		}
+		l.mu.Unlock()
+	}
+	out.setRows(counts)
+	return out
+}
+
+// Consumers returns the consumers that have sent the most requests, in a range that is extended to whole minutes. Nodes
+// of releases that do not count consumers are reported as missing.
+func (r *Reporter) Consumers(ctx context.Context, q Query) (out Consumers) {
+	from, to := q.seconds()
+	q.From, q.To = unix(floor(from, minute)), unix(ceil(to, minute))
+	p, counts := r.poll(), map[Key]uint64{}
+	for _, n := range p.ask(ctx, topicConsumers, q) {
+		for _, row := range n.Consumers.Rows {
+			counts[Key{Namespace: row.Namespace, Name: row.Name}] += row.Requests
+		}
+		out.Undercount += n.Consumers.Undercount
+		if n.Consumers.CompleteFrom.After(out.CompleteFrom) {
+			out.CompleteFrom = n.Consumers.CompleteFrom
+		}
+	}
+	out.Range = Range{q.From, q.To, p.missing}
+	out.setRows(counts)
+	return out
+}
