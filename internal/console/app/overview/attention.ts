@@ -126,7 +126,8 @@ function watchlist<K extends string, T>(
     try {
       const response = await stats<Merged & Record<K, T[]> & { more: number; incomplete?: true }>(path, {}, signal);
       const reported = (response[path] as T[]).map(item),
-        others = (await implied?.(await outages, signal)) ?? [],
+        keepReported = (error: unknown) => (reported.length ? [] : Promise.reject(error)),
+        others = (await implied?.(await outages, signal).catch(keepReported)) ?? [],
         entries = [...reported, ...others.filter((other) => !reported.some((r) => r.title === other.title))],
         items = entries.slice(0, 50),
         more = entries.length - items.length + response.more;

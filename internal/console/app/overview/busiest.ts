@@ -57,10 +57,13 @@ async function routesOf({ namespace, service }: Subject, periods: Period[], sign
     names = new Set(routes.filter((r) => servicesOf(r).includes(service)).map((r) => r.name));
   const load = async (period: Period) => {
     const query = { namespace, ...periodQuery(period), sort: "requests", limit: String(maxRows) },
-      { rows } = await stats<Ranking>("routes", query, signal);
-    return { rows: rows.filter((r) => names.has(r.name)), undercount: rows[maxRows - 1]?.requests ?? 0 };
+      { from, to, rows } = await stats<Ranking>("routes", query, signal);
+    return { from, to, rows: rows.filter((r) => names.has(r.name)), undercount: rows[maxRows - 1]?.requests ?? 0 };
   };
-  return Promise.all(periods.map(load));
+  const tallies = await Promise.all(periods.map(load)),
+    [now, before] = tallies;
+  // Older statistics have coarser steps, so that both periods may count the same requests.
+  return now && before && Date.parse(before.to) - Date.parse(now.from) >= minute ? [] : tallies;
 }
 
 /** Shows who sent the most requests in the whole minutes of a period, and in as many minutes before. */
