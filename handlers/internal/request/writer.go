@@ -41,7 +41,7 @@ func (w *Writer) WriteHeader(status int) {
 		if w.Status = status; w.Responding != nil {
 			w.Responding()
 		}
-		if status == http.StatusOK && mayStream(w.Request) {
+		if status == http.StatusOK && w.Request != nil && mayStream(w.Request) {
 			LiftBodyIdle(w.Request, false) // a module or a Caddy handler may be proxying it
 		}
 		w.Headers.add(w.Header(), w.Request)
