@@ -2,6 +2,7 @@ package raftstorage
 
 import (
 	"context"
+	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -228,6 +229,12 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 		return answer, nil
 	}
 	answer.Known = ms.contacts.whereabouts()
+	// Otherwise, each leader would pass on to the next all the servers that an autoscaler has ever started.
+	servers := ms.servers()
+	maps.DeleteFunc(answer.Known, func(id string, w whereabouts) bool {
+		_, member := findServer(servers, id)
+		return !member && w.Age > ms.timing.vanished.Milliseconds()
+	})
 	records, _, err := ms.records()
 	if err != nil {
 		return nil, err
