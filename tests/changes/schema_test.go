@@ -71,7 +71,7 @@ func TestSchemaAcceptsExamples(t *testing.T) {
 		before := len(files)
 		names, _ := filepath.Glob(pattern)
 		for _, name := range names {
-			if strings.Contains(name, "go-policy") {
+			if strings.Contains(name, "go-policy") || filepath.Base(name) == "go-policies.md" {
 				continue // needs its plugin: see TestGoPolicyCommands
 			}
 			text, _ := os.ReadFile(name)

@@ -135,6 +135,15 @@ func withoutBoundary(a *harness.Answer) string {
 	return strings.ReplaceAll(a.String(), params["boundary"], "")
 }
 
+// becameWhole reports whether a module that reads the body has turned an unsatisfiable or multiple range into the whole
+// response, as docs/reference/ranges.md describes. partial and whole are responses without the module.
+func becameWhole(code string, req harness.Request, partial, got, whole *harness.Answer) bool {
+	noSingleRange := partial.Status == http.StatusRequestedRangeNotSatisfiable ||
+		strings.HasPrefix(partial.Header.Get("Content-Type"), "multipart/byteranges")
+	isWhole := got.Status == http.StatusOK && (req.Method == http.MethodHead || got.Body == whole.Body)
+	return strings.Contains(code, "await upstream.") && noSingleRange && isWhole
+}
+
 // If a module leaves a body alone, the client gets the same response as without the module, but for the headers that it
 // sets. Otherwise, the client gets the module's result for a plain GET, whatever it asks for.
 func TestModuleChangesOnlyWhatItTouches(t *testing.T) {
@@ -161,6 +170,9 @@ func TestModuleChangesOnlyWhatItTouches(t *testing.T) {
 					req.URL = prefix + path
 					got := g.Do(req)
 					if result.Body == original.Body {
+						if becameWhole(code, req, want, got, original) {
+							continue
+						}
 						for name, values := range result.Header {
 							if original.Header[name] == nil {
 								want.Header[name] = values
