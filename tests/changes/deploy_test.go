@@ -102,7 +102,7 @@ var harmfulCommits = []commit{
 	{name: "errors", edit: "$UP/app → $UP/flaky", want: aborted},
 	{name: "an exception", edit: `"7" → JSON.parse("{")`, busy: "/price", want: "[response:route/price:500]"},
 	{name: "a limit of 5", edit: "5000 → 5", busy: "/orders", want: "[response:route/orders:429]"},
-	{name: "no instances", edit: "10m → 10m, instances: app", want: aborted},
+	{name: "no instances", edit: "10m → 10m, instances: app", want: "[no-instances:service/app:"},
 	{name: "delete the webhook", edit: dropHook, want: "[deleted:route/webhook]"},
 	{name: "a wrong price", edit: `"7" → "0"`, busy: "/price", want: "[response:route/price:body]"},
 	// The busy route tests the service, and nothing shows that the rare one needs longer.
