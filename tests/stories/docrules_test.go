@@ -1,6 +1,7 @@
 package stories
 
 import (
+	"cmp"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -113,7 +114,7 @@ func checkStrictly(t *testing.T, c *harness.Caddy, dir string) {
 		for _, file := range files {
 			args = append(args, "-f", file)
 		}
-		return c.Command(t.Context(), "caddy", args...).CombinedOutput()
+		return c.Command(t.Context(), cmp.Or(c.Program, "caddy"), args...).CombinedOutput()
 	}
 	steps := console(read(t, filepath.Join(dir, "README.md")))
 	top, _ := fs.Glob(os.DirFS(dir), "*.yaml")
