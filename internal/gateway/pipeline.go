@@ -93,6 +93,7 @@ func (d *destination) request(r *http.Request) upstream.Request {
 	if req.ForwardPrefix && !m.Route.Resource.OwnRedirects {
 		routes, own := m.namespace.Router, m.Route.Route
 		req.Elsewhere = func(host, path string) bool { return routes.LeadsElsewhere(own, host, path) }
+		req.ForeignRedirects = m.Route.Resource.ForeignRedirects
 	}
 	mayDiffer := m.Route.Chain != nil
 	req.OwnPath = decided.OwnPath || mayDiffer && r.URL.EscapedPath() != m.Routing.Path

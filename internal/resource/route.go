@@ -32,24 +32,25 @@ const MaxWhen = 4096
 
 // Route connects requests to a service, to modules, or to both. Its fields are described by their help tags.
 type Route struct {
-	Name          string          `json:"name" dgate:"required" help:"Name of the route."`
-	Hosts         []string        `json:"hosts,omitempty" dgate:"level=12" help:"Hosts to match: example.com or *.example.com. Without any, the route matches every host of its namespace."`
-	Paths         []string        `json:"paths" dgate:"required" help:"Patterns: /users, /users/{id}, /users/{id:[0-9]+}, /files/*. The pattern / matches only the root; /* matches every path."`
-	Methods       []string        `json:"methods" dgate:"default=*" help:"HTTP methods, such as GET or PROPFIND, or * alone for any method."`
-	When          string          `json:"when,omitempty" dgate:"level=12" label:"Condition" help:"Condition that a request must meet, such as header({'X-Beta': '1'}). Other requests go to the next route that matches."`
-	Public        bool            `json:"public,omitempty" dgate:"level=14" help:"The route is meant to be reachable without a guard. denyByDefault requires this of routes that have none."`
-	PreserveHost  Toggle          `json:"preserveHost" help:"Send the client's Host header upstream instead of the service's. If unset, the service or the namespace decides."`
-	StripPath     bool            `json:"stripPath" help:"Send upstream only the part of the path that * matched."`
-	ForwardPrefix bool            `json:"forwardPrefix,omitempty" dgate:"level=15" help:"Send what stripPath removes as X-Forwarded-Prefix, and rewrite a Location that lacks it or names the upstream."`
-	OwnRedirects  bool            `json:"ownRedirects,omitempty" dgate:"level=17" help:"The upstream never redirects to another application on the same host, so forwardPrefix also rewrites a Location that matches another route."`
-	Rewrite       string          `json:"rewrite,omitempty" dgate:"level=12" help:"Path to send upstream, with the parameters and the wildcard of the pattern: /v2/users/{id}/{*}."`
-	Service       string          `json:"service,omitempty" help:"Service to proxy to; without one, a module must respond."`
-	Split         json.RawMessage `json:"split,omitempty" dgate:"quiet,level=16" label:"Traffic split" help:"Divides the requests among services, in place of service: [{service: stable, weight: 90}, {service: beta, weight: 10}]. An entry can have its own steps in use."`
-	Namespace     string          `json:"namespace" dgate:"default=default" help:"Namespace of the route, its service and its modules."`
-	Modules       []string        `json:"modules,omitempty" help:"The older way to run a module; prefer a module step in use. Only the hooks of the first run; the others can be imported."`
-	Tags          []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
-	Use           json.RawMessage `json:"use,omitempty" dgate:"quiet,level=3" label:"Policies" help:"Policies and modules (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
-	Meta          `json:"-"`
+	Name             string          `json:"name" dgate:"required" help:"Name of the route."`
+	Hosts            []string        `json:"hosts,omitempty" dgate:"level=12" help:"Hosts to match: example.com or *.example.com. Without any, the route matches every host of its namespace."`
+	Paths            []string        `json:"paths" dgate:"required" help:"Patterns: /users, /users/{id}, /users/{id:[0-9]+}, /files/*. The pattern / matches only the root; /* matches every path."`
+	Methods          []string        `json:"methods" dgate:"default=*" help:"HTTP methods, such as GET or PROPFIND, or * alone for any method."`
+	When             string          `json:"when,omitempty" dgate:"level=12" label:"Condition" help:"Condition that a request must meet, such as header({'X-Beta': '1'}). Other requests go to the next route that matches."`
+	Public           bool            `json:"public,omitempty" dgate:"level=14" help:"The route is meant to be reachable without a guard. denyByDefault requires this of routes that have none."`
+	PreserveHost     Toggle          `json:"preserveHost" help:"Send the client's Host header upstream instead of the service's. If unset, the service or the namespace decides."`
+	StripPath        bool            `json:"stripPath" help:"Send upstream only the part of the path that * matched."`
+	ForwardPrefix    bool            `json:"forwardPrefix,omitempty" dgate:"level=15" help:"Send what stripPath removes as X-Forwarded-Prefix, and rewrite a Location that lacks it or names the upstream."`
+	OwnRedirects     bool            `json:"ownRedirects,omitempty" dgate:"level=17" help:"The upstream never redirects to another application on the same host, so forwardPrefix also rewrites a Location that matches another route."`
+	ForeignRedirects bool            `json:"foreignRedirects,omitempty" dgate:"level=18" help:"The upstream redirects to other applications on the same host, so forwardPrefix leaves a Location that matches another route alone, unless it only adds a slash."`
+	Rewrite          string          `json:"rewrite,omitempty" dgate:"level=12" help:"Path to send upstream, with the parameters and the wildcard of the pattern: /v2/users/{id}/{*}."`
+	Service          string          `json:"service,omitempty" help:"Service to proxy to; without one, a module must respond."`
+	Split            json.RawMessage `json:"split,omitempty" dgate:"quiet,level=16" label:"Traffic split" help:"Divides the requests among services, in place of service: [{service: stable, weight: 90}, {service: beta, weight: 10}]. An entry can have its own steps in use."`
+	Namespace        string          `json:"namespace" dgate:"default=default" help:"Namespace of the route, its service and its modules."`
+	Modules          []string        `json:"modules,omitempty" help:"The older way to run a module; prefer a module step in use. Only the hooks of the first run; the others can be imported."`
+	Tags             []string        `json:"tags,omitempty" help:"Free-form labels, visible to modules."`
+	Use              json.RawMessage `json:"use,omitempty" dgate:"quiet,level=3" label:"Policies" help:"Policies and modules (middleware) applied to requests, in order: first the namespace's, then the route's, then the service's."`
+	Meta             `json:"-"`
 }
 
 // Key implements [Object].
@@ -77,12 +78,7 @@ func (r *Route) Validate() error {
 	if r.Service != "" {
 		errs = append(errs, checkName("service", r.Service))
 	}
-	if r.ForwardPrefix && (!r.StripPath || !r.Proxies()) {
-		errs = append(errs, Invalid("forwardPrefix", "", "needs stripPath: true and a service"))
-	}
-	if r.OwnRedirects && !r.ForwardPrefix {
-		errs = append(errs, Invalid("ownRedirects", "", "needs forwardPrefix: true"))
-	}
+	errs = append(errs, r.checkForwardPrefix()...)
 	if len(r.Modules) > MaxModules {
 		errs = append(errs, Invalid("modules", "", "must not be more than %d", MaxModules))
 	}
@@ -90,6 +86,23 @@ func (r *Route) Validate() error {
 		errs = append(errs, checkName(index("modules", i), m))
 	}
 	return errors.Join(append(errs, checkUse(&r.Use, r)...)...)
+}
+
+func (r *Route) checkForwardPrefix() []error {
+	var errs []error
+	if r.ForwardPrefix && (!r.StripPath || !r.Proxies()) {
+		errs = append(errs, Invalid("forwardPrefix", "", "needs stripPath: true and a service"))
+	}
+	if r.OwnRedirects && !r.ForwardPrefix {
+		errs = append(errs, Invalid("ownRedirects", "", "needs forwardPrefix: true"))
+	}
+	if r.ForeignRedirects && !r.ForwardPrefix {
+		errs = append(errs, Invalid("foreignRedirects", "", "needs forwardPrefix: true"))
+	}
+	if r.ForeignRedirects && r.OwnRedirects {
+		errs = append(errs, Invalid("foreignRedirects", "", "contradicts ownRedirects; remove one of them"))
+	}
+	return errs
 }
 
 func (r *Route) checkPaths() []error {

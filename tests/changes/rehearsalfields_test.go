@@ -54,6 +54,10 @@ var fieldEdits = map[string]fieldEdit{
 		"paths: ['/r/*'], service: twin, stripPath: true, forwardPrefix: true", "true",
 		"GET /r/moved|Host: a.test", fixture.SeenByClient,
 	},
+	"route.foreignRedirects": {
+		"paths: ['/r/*'], service: twin, stripPath: true, forwardPrefix: true", "true",
+		"GET /r/guarded|Host: a.test", fixture.SeenByClient,
+	},
 	"route.split": {
 		"service: '', split: [{service: up, weight: 1}]", "[{service: up, weight: 0}, {service: twin, weight: 1}]",
 		"", fixture.SeenUpstream,

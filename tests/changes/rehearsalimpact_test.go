@@ -38,7 +38,7 @@ func startEditor(t *testing.T) *editor {
 		switch {
 		case r.Header.Get("If-Match") == `"old"`:
 			w.WriteHeader(http.StatusPreconditionFailed)
-		case r.URL.Path == "/moved":
+		case r.URL.Path == "/moved", r.URL.Path == "/guarded":
 			http.Redirect(w, r, "http://a.test/guarded/1", http.StatusFound)
 		case r.URL.Path == "/r/large":
 			fmt.Fprint(w, strings.Repeat("a", 300<<10))

@@ -253,6 +253,12 @@ var leveledFeatures = []feature{
 		`{"paths": ["/wiki/*"], "service": "plain", "stripPath": true, "forwardPrefix": true, "ownRedirects": true}`,
 		`"ownRedirects":true`,
 	},
+	{
+		state.LevelForeignRedirects,
+		"/api/v1/route/default/app",
+		`{"paths": ["/app/*"], "service": "plain", "stripPath": true, "forwardPrefix": true, "foreignRedirects": true}`,
+		`"foreignRedirects":true`,
+	},
 	{state.LevelDeclared, "/api/v1/module/default/standard", `{"payload": "MQ==", "edition": 2027}`, `"edition":2027`},
 	{
 		state.LevelDeclared,

@@ -48,7 +48,7 @@ var crossedKinds = map[string]crossedKind{
 		fields: `{"payload": "ZXhwb3J0IGNvbnN0IHNjaGVkdWxlZCA9ICgpID0+IHt9", "moduleType": "javascript", "edition": 2027, "imports": ["base"], "schedule": "@yearly", "limits": {"cpu": "1s"}, "tags": ["a"]}`,
 	},
 	"route": {
-		fields: `{"paths": ["/x/{id:[0-9]{1,3}}"], "methods": ["GET", "PURGE"], "public": true, "preserveHost": false, "stripPath": false, "forwardPrefix": false, "ownRedirects": false, "service": "", "modules": ["base"],
+		fields: `{"paths": ["/x/{id:[0-9]{1,3}}"], "methods": ["GET", "PURGE"], "public": true, "preserveHost": false, "stripPath": false, "forwardPrefix": false, "ownRedirects": false, "foreignRedirects": false, "service": "", "modules": ["base"],
 		"split": [{"service": "base", "weight": 9}, {"service": "base", "weight": 1, "use": [{"module": "base"}]}],
 		"hosts": ["x.test", "*.x.test"], "when": "header({'X-Beta': '1'})", "rewrite": "/v2/{id}", "tags": ["a"], "use": [{"ip": {"deny": "192.0.2.1"}, "when": "method('GET')"}]}`,
 	},

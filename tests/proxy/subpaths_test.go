@@ -89,6 +89,8 @@ func TestForwardPrefixLeavesOtherApplications(t *testing.T) {
 		}
 	}
 	g.Route("own", "sso", "", fields{"forwardPrefix": true, "ownRedirects": true})
+	g.Route("unset", "sso", "", fields{"forwardPrefix": true, "ownRedirects": false})
+	g.Route("foreign", "sso", "", fields{"forwardPrefix": true, "foreignRedirects": true})
 	for _, tt := range []struct{ path, sent, want string }{
 		{"/sso/shop", "/shop/", "/sso/shop/"},
 		{"/sso/shop/", "/shop/index.html", "/sso/shop/index.html"},
@@ -98,13 +100,30 @@ func TestForwardPrefixLeavesOtherApplications(t *testing.T) {
 		{"/sso/", "/shop/", "/shop/"},
 		{"/own/a", "/shop/in", "/own/shop/in"},
 		{"/own/a", "/own/b", "/own/b"},
+		{"/unset/shop", "/shop/in", "/unset/shop/in"},
+		{"/foreign/shop", "/shop/in", "/shop/in"},
+		{"/foreign/shop/", "/shop/index.html", "/shop/index.html"},
+		{"/foreign/shop", "/shop/", "/foreign/shop/"},
+		{"/foreign/shop/a", "/shop/a/?q=1", "/foreign/shop/a/?q=1"},
+		{"/foreign/orders", "/orders/7", "/foreign/orders/7"},
 	} {
 		const origin = "https://shop.test"
 		if got := location(g, tt.path, origin+tt.sent); got != origin+tt.want {
 			t.Errorf("%s: %s became %s, want %s", tt.path, tt.sent, got, tt.want)
 		}
 	}
-	if g.TryPut("route", "whole", fields{"paths": []string{"/w"}, "service": "sso", "ownRedirects": true}) == nil {
-		t.Error("ownRedirects was accepted without forwardPrefix")
+
+	for _, option := range []string{"ownRedirects", "foreignRedirects"} {
+		if g.TryPut("route", "whole", fields{"paths": []string{"/w"}, "service": "sso", option: true}) == nil {
+			t.Errorf("%s was accepted without forwardPrefix", option)
+		}
+	}
+
+	both := fields{
+		"paths": []string{"/both/*"}, "service": "sso", "stripPath": true, "forwardPrefix": true,
+		"ownRedirects": true, "foreignRedirects": true,
+	}
+	if g.TryPut("route", "both", both) == nil {
+		t.Error("ownRedirects was accepted together with foreignRedirects")
 	}
 }

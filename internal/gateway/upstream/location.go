@@ -81,20 +81,30 @@ func (x *Exchange) makePublic(to *url.URL) bool {
 	return true
 }
 
-// leadsElsewhere reports whether a URL with the client's host belongs to another application. One that only extends the
-// path that was sent, as from /docs to /docs/, does not. At the application's root, that would be true of every URL.
+// leadsElsewhere reports whether a URL with the client's host belongs to another application.
 func (x *Exchange) leadsElsewhere(to *url.URL, base string) bool {
 	if x.Elsewhere == nil {
 		return false
 	}
-	sent := x.sentURL.Path
+
+	// At the application's root, every URL extends the path, so that says nothing.
 	atRoot := strings.TrimSuffix(x.sentURL.EscapedPath(), "/") == base
-	// An equal path does not count, because the client would come back to the same URL.
-	extends := len(to.Path) > len(sent) && isBelow(to.Path, strings.TrimSuffix(sent, "/"))
-	if extends && !atRoot {
+	if !atRoot && x.extendsSentPath(to) {
 		return false
 	}
 	return x.Elsewhere(to.Host, cmp.Or(to.EscapedPath(), "/"))
+}
+
+// extendsSentPath reports whether a redirect only extends the path that the upstream got, as from /docs to /docs/.
+// Such a redirect is the application's own, even if another route has that path.
+func (x *Exchange) extendsSentPath(to *url.URL) bool {
+	sent := x.sentURL.Path
+	if x.ForeignRedirects { // the page /auth may lead to a login server at /auth/login
+		return to.Path == sent+"/"
+	}
+
+	// An equal path does not count, because the client would come back to the same URL.
+	return len(to.Path) > len(sent) && isBelow(to.Path, strings.TrimSuffix(sent, "/"))
 }
 
 func isBelow(path, dir string) bool { return path == dir || strings.HasPrefix(path, dir+"/") }
