@@ -50,6 +50,10 @@ func (f *Input) RegisterSources(s *session.Session, cmd *cobra.Command) {
 	cmd.Flags().StringSliceVar(&f.envfiles, "envfile", nil, envfile.Usage)
 	cmd.Flags().BoolVar(&f.Adopt, "adopt", false, "take over listed resources that belong to another project")
 	s.ShowValuesFlag(cmd)
+	cmd.Flags().BoolVar(
+		&s.Flags.ShowVariables, "show-variables", false,
+		"show the old and new values of variables in the plan, in place of {env.…}",
+	)
 	cmd.Flags().BoolVar(&s.Flags.Follow, "follow", s.Flags.Follow, "follow redirects (env DGATE_FOLLOW_REDIRECTS)")
 }
 

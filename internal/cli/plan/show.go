@@ -35,18 +35,19 @@ func Print(s *session.Session, data json.RawMessage) error {
 	return s.PrintData(display.ObjectOf(append(members, display.Member{Name: "findings", Value: findings})))
 }
 
-// masked returns the effects and the JSON of the plan without the values of variables, which the server cannot tell
-// from other values.
-func (p *Plan) masked() ([]adminapi.Effect, json.RawMessage, error) {
+// shown returns the effects and the JSON of the plan. Without showVariables, they lack the values of variables, which
+// the server cannot tell from other values.
+func (p *Plan) shown(showVariables bool) ([]adminapi.Effect, json.RawMessage, error) {
 	templates := map[resource.Key][]resource.Template{}
 	for _, r := range p.Files.Resources {
 		if r.Templates != nil {
 			templates[r.Key()] = r.Templates
 		}
 	}
-	if len(templates) == 0 {
+	if showVariables || len(templates) == 0 {
 		return p.Effects.Each, p.Effects.JSON, nil
 	}
+
 	effects := slices.Clone(p.Effects.Each)
 	for i, e := range effects {
 		key, _ := e.Target()
@@ -66,7 +67,7 @@ func (p *Plan) masked() ([]adminapi.Effect, json.RawMessage, error) {
 // Show prints a plan for people, or as -o asks for.
 func Show(s *session.Session, cmd *cobra.Command, p *Plan) error {
 	defer showUnchecked(s, cmd, p)
-	effects, data, err := p.masked()
+	effects, data, err := p.shown(s.Flags.ShowVariables)
 	if err != nil {
 		return err
 	}

@@ -25,8 +25,9 @@ type Flags struct {
 
 	Findings lint.Options // only for commands that change resources
 
-	Unattended bool // only for deploy
-	ShowValues bool // only for commands that print a plan
+	Unattended    bool // only for deploy
+	ShowValues    bool // only for commands that print a plan
+	ShowVariables bool // only for commands that read resource files
 }
 
 // The output formats.
