@@ -63,6 +63,9 @@ type bags struct {
 	hostSet    bool // by any script of the request
 	background func() (failed bool)
 	lookups    []string // see frame.NoteLookup
+
+	tracksSetHeaders bool
+	setHeaders       []headerField // see State.NoteSetHeader
 }
 
 // SetVeto sets a check of the request that is about to be proxied, after all steps and hooks have changed it.
@@ -108,6 +111,7 @@ func (s *State) Clone() State {
 	if s.kept != nil {
 		kept := *s.kept
 		kept.lookups = slices.Clone(kept.lookups)
+		kept.setHeaders = slices.Clone(kept.setHeaders)
 		out.kept = &kept
 	}
 	return out

@@ -143,6 +143,61 @@ func TestLLMCredentials(t *testing.T) {
 	check("paid", "?api-version=1", "Cookie")
 }
 
+// TestLLMAccountOfStep: the provider gets the account that a step chooses, and never one that only the client chooses.
+func TestLLMAccountOfStep(t *testing.T) {
+	t.Parallel()
+	g := fixture.StartLLM(t)
+	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, r.Header["Openai-Project"], r.Header["Anthropic-Workspace-Id"])
+	}))
+	t.Cleanup(provider.Close)
+	g.Service("main", fields{"credential": fields{"secret": "main"}}, provider.URL)
+
+	hook := func(method string) string {
+		return `export const requestModifier = (ctx) => {
+			for (const name of ["openai-project", "anthropic-workspace-id"]) ctx.request().headers.` + method + `(name, "team");
+		};`
+	}
+	g.Module("sets", hook("set"))
+	g.Module("appends", hook("append"))
+	g.Put("module", "standard", fields{"payload": []byte(hook("set")), "edition": 2027})
+
+	accounts := fields{"OpenAI-Project": "team", "anthropic-workspace-id": "team"}
+	directives := func(matcher string) fields {
+		return fixture.With("caddy", fmt.Sprintf(
+			"request_header %[1]s OpenAI-Project team\nrequest_header %[1]s anthropic-workspace-id team", matcher,
+		))
+	}
+	const chosen, none = "[team] [team]", "[] []"
+	for name, tt := range map[string]struct {
+		step fields
+		want string
+	}{
+		"headers":                    {fixture.With("headers", fields{"request_set": accounts}), chosen},
+		"directive":                  {directives(""), chosen},
+		"hook":                       {fields{"module": "sets"}, chosen},
+		"hook with standard Headers": {fields{"module": "standard"}, chosen},
+		"skipped step":               {fields{"headers": fields{"request_set": accounts}, "when": "method('PUT')"}, none},
+		"directive for other paths":  {directives("/other"), none},
+		"headers that adds":          {fixture.With("headers", fields{"request_add": accounts}), none},
+		"hook that appends":          {fields{"module": "appends"}, none},
+	} {
+		llm := fixture.With("llm", fields{})
+		for _, steps := range [][]fields{{llm, tt.step}, {tt.step, llm}} {
+			g.Put("route", "llm", fixture.LLMRoute(steps...))
+			for _, sent := range []string{"team", "other"} {
+				r := g.Call(fixture.ChatPath, "fast", false, "")
+				r.Header.Set("OpenAI-Project", sent)
+				r.Header.Set("Anthropic-Workspace-Id", sent)
+
+				if got := g.Do(r); got.Body != tt.want {
+					t.Errorf("%s, %v, the client sends %s: got %s, want %s", name, steps, sent, got, tt.want)
+				}
+			}
+		}
+	}
+}
+
 // TestLLMServiceBudgets: the budget of a service limits and counts what that service serves, wherever llm is listed.
 func TestLLMServiceBudgets(t *testing.T) {
 	t.Parallel()

@@ -51,6 +51,8 @@ type step struct {
 	admission admission.Step
 	watched   bool // it may examine the client, and a cache follows
 	splits    bool // it edits only some requests, and a cache follows
+
+	setHeaders []string // those of a [headerSetter], if the chain has llm
 }
 
 func newCompiled() *compiled {
@@ -97,6 +99,9 @@ func (s *Set) compile(chain *gateway.Chain) *compiled {
 		}
 	}
 	c.reportsUsage = slices.ContainsFunc(steps, func(st step) bool { return st.traits.ReportsUsage })
+	if c.reportsUsage {
+		c.findSetHeaders()
+	}
 	// only after concurrent changes
 	if i := slices.IndexFunc(steps, func(st step) bool { return st.traits.NeedsUsage }); i >= 0 && !c.reportsUsage {
 		c.err = fmt.Errorf("%s: no step counts tokens: add llm", chain.IDs[i])

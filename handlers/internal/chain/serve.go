@@ -93,6 +93,7 @@ func (run *run) remember(state *request.State, r *http.Request) {
 	if run.detours == 0 || extra.Sent == nil {
 		extra.Sent, extra.SentQuery = r.Header.Clone(), r.URL.RawQuery
 	}
+	state.Script.TrackSetHeaders()
 	extra.Credentials = run.credentials
 	if service := run.chain.Match.Route.Service; service != nil {
 		extra.RouteService = service.Resource
@@ -200,7 +201,7 @@ func (l *link) runStep(st *step, w http.ResponseWriter, r *http.Request, state *
 		})
 	}
 	state.Enter(&l.chain, st.index)
-	err := st.serve(w, r, state, st.watchIdentity(r, l))
+	err := st.serve(w, r, state, st.watchIdentity(r, st.noteSetHeaders(l)))
 	stoppedHere := err != nil && state.Policy != "" && state.Chain == &l.chain && int(state.Index) == st.index
 	if !stoppedHere {
 		return err

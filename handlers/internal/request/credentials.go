@@ -15,22 +15,33 @@ import (
 // Credentials are the headers and query parameters from which the steps of a chain read credentials.
 type Credentials struct{ Headers, Params []string }
 
-// credentialEndings are those of headers and query parameters such as X-Goog-Api-Key, Cf-Access-Jwt-Assertion and
-// access_token, and of those that select a key's account. otherEndings are the exceptions.
 var (
+	// credentialEndings are those of headers and query parameters such as X-Goog-Api-Key, Cf-Access-Jwt-Assertion and
+	// access_token. otherEndings are the exceptions.
 	credentialEndings = []string{
 		"authorization", "auth", "key", "token", "jwt", "assertion", "oidc-data", "secret", "password",
-		"openai-organization", "openai-project", "anthropic-workspace-id", "anthropic-user-profile-id",
 	}
 	otherEndings = []string{"idempotency-key", "cache-key", "pagetoken", "page_token"}
+
+	// accountEndings are those of the headers that select one of the accounts to which a key has access.
+	accountEndings = []string{
+		"openai-organization", "openai-project", "anthropic-workspace-id", "anthropic-user-profile-id",
+	}
 )
 
-// namesCredential reports whether a name is one of known, or ends like that of a credential.
+// namesCredential reports whether a name is one of known, or ends like that of a credential or an account.
 func namesCredential(name string, known []string) bool {
+	isKnown := slices.ContainsFunc(known, func(other string) bool { return strings.EqualFold(name, other) })
+	if isKnown || hasEnding(name, accountEndings) {
+		return true
+	}
+	return hasEnding(name, credentialEndings) && !hasEnding(name, otherEndings)
+}
+
+// hasEnding reports whether a name has one of some lower-case endings, in any case.
+func hasEnding(name string, endings []string) bool {
 	name = strings.ToLower(name)
-	ends := func(ending string) bool { return strings.HasSuffix(name, ending) }
-	return slices.ContainsFunc(known, func(other string) bool { return strings.EqualFold(name, other) }) ||
-		slices.ContainsFunc(credentialEndings, ends) && !slices.ContainsFunc(otherEndings, ends)
+	return slices.ContainsFunc(endings, func(ending string) bool { return strings.HasSuffix(name, ending) })
 }
 
 // WithholdCredentials removes the client's credentials from a request that is about to be proxied, and leaves what
@@ -49,7 +60,14 @@ func (e *Extra) WithholdCredentials(r *http.Request, user string) {
 	r.Header = r.Header.Clone()
 	e.withholdCookies(r.Header, service)
 	for name, sent := range e.Sent {
-		if value := r.Header.Get(name); slices.Contains(sent, value) && withheld(name, value, e.Credentials.Headers) {
+		value := r.Header.Get(name)
+		if !slices.Contains(sent, value) || !withheld(name, value, e.Credentials.Headers) {
+			continue
+		}
+
+		// A step may have chosen the same account as the client.
+		chosenByStep := hasEnding(name, accountEndings) && StateOf(r).Script.HasSetHeader(name, value)
+		if !chosenByStep {
 			r.Header.Del(name)
 		}
 	}

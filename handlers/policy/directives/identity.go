@@ -1,6 +1,7 @@
 package directives
 
 import (
+	"net/http"
 	"strings"
 
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
@@ -42,6 +43,27 @@ func (l *Handler) RemovedHeaders() (names []string) {
 			if name, removes := strings.CutPrefix(line[1].Text, "-"); removes {
 				names = append(names, name)
 			}
+		}
+	}
+	return names
+}
+
+// SetHeaders returns the canonical names of the request headers that the directives replace in every request: with
+// request_header, outside any block and without a matcher.
+func (l *Handler) SetHeaders() []string {
+	tokens, _ := caddyfile.Tokenize([]byte(l.text), "use") // Provision reports the error
+
+	var names []string
+	for d := caddyfile.NewDispenser(tokens); d.Next(); {
+		line := d.NextSegment()
+		if len(line) != 3 || line.Directive() != "request_header" {
+			continue
+		}
+
+		// Other first characters begin a matcher, or stand for another operation.
+		name := strings.TrimSuffix(line[1].Text, ":")
+		if name != "" && !strings.ContainsAny(name[:1], "/*@+-?>") {
+			names = append(names, http.CanonicalHeaderKey(name))
 		}
 	}
 	return names

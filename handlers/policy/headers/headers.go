@@ -75,6 +75,17 @@ func (p *Headers) RemovedHeaders() []string {
 	return append(slices.Sorted(maps.Keys(p.RequestSet)), p.RequestRemove...)
 }
 
+// SetHeaders returns the canonical names of the request headers that the step replaces.
+func (p *Headers) SetHeaders() []string {
+	var names []string
+	for _, e := range p.request {
+		if e.operation == set {
+			names = append(names, e.name)
+		}
+	}
+	return names
+}
+
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (p *Headers) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	p.request.apply(r.Header)

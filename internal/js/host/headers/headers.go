@@ -24,6 +24,11 @@ type Watcher interface {
 	BeforeWrite(name string)
 }
 
+// SetWatcher is a [Watcher] that is also told when a script has replaced all values of a header.
+type SetWatcher interface {
+	AfterSet(name string, values []string)
+}
+
 // View is the JavaScript object for one http.Header. Its zero value is ready for Open.
 type View struct {
 	// Watcher may be nil.
@@ -93,13 +98,21 @@ func (v *View) has(name string) bool {
 	return ok
 }
 
-// set replaces the values of a header.
+// set replaces the values of a header, or the host of a request.
 func (v *View) set(name string, values []string) {
 	if owner := v.ownerOf(name); owner != nil {
 		owner.SetHost(strings.Join(values, ", "))
 		return
 	}
+	v.replace(name, values)
+}
+
+// replace replaces the values of a header in v.h.
+func (v *View) replace(name string, values []string) {
 	v.h[v.changing(name)] = values
+	if watcher, ok := v.Watcher.(SetWatcher); ok {
+		watcher.AfterSet(name, values)
+	}
 }
 
 // add appends a value to a header.

@@ -21,7 +21,8 @@ func init() {
 		}},
 		"set": {Arity: 2, Call: func(c *cache, call goja.FunctionCall) goja.Value {
 			v := c.of(call.This)
-			v.h[v.changing(c.name("headers.set", call.Argument(0).String()))] = []string{Value(c.vm, call.Argument(1))}
+			name := c.name("headers.set", call.Argument(0).String())
+			v.replace(name, []string{Value(c.vm, call.Argument(1))})
 			return goja.Undefined()
 		}},
 		"add": {Arity: 2, Call: add}, "append": {Arity: 2, Call: add},

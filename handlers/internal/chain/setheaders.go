@@ -1,0 +1,42 @@
+package chain
+
+import (
+	"net/http"
+
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+)
+
+// The policy llm removes the client's choice of an account at the provider, and keeps that of a step. If both choose
+// the same account, only the step can tell that it has set the header. Modules do so through their Headers object.
+
+// headerSetter is a policy that sets request headers.
+type headerSetter interface {
+	// SetHeaders returns the canonical names of the headers that the step replaces in every request.
+	SetHeaders() []string
+}
+
+// findSetHeaders fills in the field setHeaders of the steps.
+func (c *compiled) findSetHeaders() {
+	for i, st := range c.steps {
+		if setter, ok := st.handler.(headerSetter); ok {
+			c.steps[i].setHeaders = setter.SetHeaders()
+		}
+	}
+}
+
+// noteSetHeaders returns a handler that records the headers that the step has set, and then calls next.
+func (st *step) noteSetHeaders(next caddyhttp.Handler) caddyhttp.Handler {
+	if len(st.setHeaders) == 0 {
+		return next
+	}
+
+	return caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
+		state := request.StateOf(r)
+		for _, name := range st.setHeaders {
+			state.Script.NoteSetHeader(name, r.Header[name])
+		}
+		return next.ServeHTTP(w, r)
+	})
+}
