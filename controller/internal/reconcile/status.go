@@ -230,21 +230,27 @@ func (b statusBuilder) policy(current gatewayv1.PolicyStatus) gatewayv1.PolicySt
 	return gatewayv1.PolicyStatus{Ancestors: ancestors}
 }
 
-// ingress gives an accepted Ingress the addresses of its Gateway. A rejected one keeps those that it has: DNS records
-// often follow them, and must neither move to a gateway that responds with 500, nor vanish because of a typing error.
-func (b statusBuilder) ingress(current networkingv1.IngressStatus) (next networkingv1.IngressStatus) {
+// ingress gives an accepted Ingress the addresses that its class states, or else those of its Gateway. A rejected one
+// keeps those that it has: DNS records often follow them, and must neither move to a gateway that responds with 500,
+// nor vanish because of a typing error.
+func (b statusBuilder) ingress(current networkingv1.IngressStatus) networkingv1.IngressStatus {
 	isProgrammed := func(c translate.Condition) bool { return c.Type == "Programmed" && c.True }
 	if len(b.Parents) == 0 || !slices.ContainsFunc(b.Parents[0].Conditions, isProgrammed) {
 		return current
 	}
+
 	gateway := b.Parents[0].Gateway
-	if _, isPending := b.pending[gateway]; isPending {
+	if _, isPending := b.pending[gateway]; isPending || b.KeepsAddresses {
 		return current
 	}
-	if b.exposures[gateway].internal {
-		return next
+
+	addresses := b.Addresses
+	if exposed := b.exposures[gateway]; addresses == nil && !exposed.internal {
+		addresses = exposed.addresses
 	}
-	for _, address := range b.exposures[gateway].addresses {
+
+	var next networkingv1.IngressStatus
+	for _, address := range addresses {
 		entry := networkingv1.IngressLoadBalancerIngress{IP: address}
 		if net.ParseIP(address) == nil {
 			entry = networkingv1.IngressLoadBalancerIngress{Hostname: address}

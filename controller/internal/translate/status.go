@@ -24,6 +24,10 @@ type Status struct {
 	Gateway      object.Ref
 	// Parents are the Gateways of a route, an Ingress or a policy.
 	Parents []ParentStatus
+	// Addresses are those that an Ingress publishes in place of its Gateway's. If its class states invalid ones,
+	// KeepsAddresses is set instead.
+	Addresses      []string
+	KeepsAddresses bool
 	// Warnings describe what works, but probably not as it was meant to.
 	Warnings []string
 }
