@@ -26,6 +26,10 @@ type storedRoute struct {
 	besideApplication bool
 	// limitSpansLogins is true if a rate limit counts this route's users, and on another route those of another login.
 	limitSpansLogins bool
+	// mayPreserveHost is true if some service of the namespace would get the client's host from this route.
+	mayPreserveHost bool
+	// hasInstances is true if a service of the route has a list of instances, or discovers its addresses.
+	hasInstances bool
 }
 
 type storedStep struct {
@@ -146,7 +150,40 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 	markUnchecked(routes)
 	markApplications(routes)
 	markSharedLimits(routes)
+	markPreservedHosts(routes, objs)
+	markInstances(routes, services)
 	return routes
+}
+
+// markPreservedHosts sets mayPreserveHost.
+func markPreservedHosts(routes []storedRoute, objs []resource.Object) {
+	ofNamespace := map[string]resource.Toggle{}
+	byAnyService := map[string]bool{}
+	for _, obj := range objs {
+		switch o := obj.(type) {
+		case *resource.Namespace:
+			ofNamespace[o.Name] = o.PreserveHost
+		case *resource.Service:
+			if cmp.Or(o.PreserveHost, ofNamespace[o.Namespace]) == resource.On {
+				byAnyService[o.Namespace] = true
+			}
+		}
+	}
+
+	for i, r := range routes {
+		inherits := r.PreserveHost == resource.Unset
+		routes[i].mayPreserveHost = r.PreserveHost == resource.On || (inherits && byAnyService[r.Namespace])
+	}
+}
+
+// markInstances sets hasInstances.
+func markInstances(routes []storedRoute, services map[resource.Key]*resource.Service) {
+	for i, r := range routes {
+		routes[i].hasInstances = r.HasService(func(name string) bool {
+			s := services[resource.MustKind("service").KeyOf(r.Namespace, name)]
+			return s != nil && (s.Instances != "" || s.Discovery != "")
+		})
+	}
 }
 
 // markUnchecked sets besideUnchecked on each route that has a rejecting step that some other route in its namespace

@@ -42,6 +42,8 @@ var (
 	fetchesWithRequest = regexp.MustCompile(`\b(fetch|Request)\([^;]*,\s*[\w$]+(\.request\(\))?[\s,]*\)`)
 	callsService       = regexp.MustCompile(`(?s)\bservice\b.*\.fetch\(`)
 	passesHeaders      = regexp.MustCompile(`\breq(uest)?\b|\.headers\b`)
+	namesRequest       = regexp.MustCompile(`\.request\b|[{,]\s*request\s*[,}]`)
+	fetchesVariable    = regexp.MustCompile(`\.fetch\(\s*[\w$]+(\.request)?(\(\))?\s*[,)]`)
 )
 
 // strictChanges fail plain --strict, so they must not name further routes. Add new entries to [behaviorChanges].
@@ -226,6 +228,31 @@ var behaviorChanges = []behaviorChange{
 				r.hasOption("auth", "any.#(oidc)")
 		},
 	},
+	{
+		state.LevelDeclared,
+		"forwardPrefix adds the prefix to a redirect that extends the request's path, even into another " +
+			"application's route, unless the route has foreignRedirects",
+		func(r storedRoute) bool { return r.ForwardPrefix && r.besideApplication },
+	},
+	{
+		state.LevelDeclared, "service().fetch(ctx.request()) sends the host and the prefix that the route would send",
+		resendsHostOrPrefix,
+	},
+	{
+		state.LevelDeclared,
+		"a URL from fetchUpstream that names an instance of the service gets the service's credential, " +
+			"and 503 while that instance fails its health checks",
+		func(r storedRoute) bool { return r.hasInstances && r.hasCode(upstreamHook) },
+	},
+}
+
+// resendsHostOrPrefix reports whether a hook may pass its request to a service that then gets another host than its
+// own, or a prefix.
+func resendsHostOrPrefix(r storedRoute) bool {
+	if !r.hasCode(callsService, namesRequest, fetchesVariable) {
+		return false
+	}
+	return r.mayPreserveHost || r.ForwardPrefix || r.hasCode(setsHost)
 }
 
 // mayServeRefused reports whether a hook that sees the refusals of later steps may fetch or change their status.
