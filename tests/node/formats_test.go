@@ -123,7 +123,7 @@ func testFormat(t *testing.T, dir, source string) {
 	s.must(err)
 	// The YAML files say what each format adds.
 	hasPolicies, hasUsage, hasDeny, hasProject := format >= 2, format >= 3, format >= 4, format >= 5
-	hasSteps := format >= 6
+	hasSteps, hasDeclared := format >= 6, format >= 7
 
 	if source == "backup" {
 		if hasProject {
@@ -179,6 +179,13 @@ func testFormat(t *testing.T, dir, source string) {
 		s.checkUsageByPlan()
 		if source != "backup" {
 			s.checkCanaryConclusive()
+		}
+	}
+	if hasDeclared {
+		s.checkDeclared()
+		s.checkCost()
+		if source != "backup" {
+			s.checkCanaryUnattended()
 		}
 	}
 	if hasPolicies {
@@ -243,6 +250,11 @@ func writeFormats(t *testing.T, dir string) {
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "deny.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "project.yaml"))
 	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "steps.yaml"))
+	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "declared.yaml"))
+	// A deployment records that its files agree with a manual change.
+	s.run(cli, "route", "set", "wiki", "tags=manual")
+	s.run(cli, "route", "set", "wiki", "tags=copied")
+	s.run(cli, "apply", "-f", filepath.Join(dir, "..", "declared.yaml"))
 	s.run(cli, "instance", "add", "pods", "localhost:8081")
 	s.run(cli, "route", "set", "prefixed", "tags=undone")
 	s.run(cli, "rollback", "route", "prefixed")
@@ -257,7 +269,7 @@ func writeFormats(t *testing.T, dir string) {
 	s.run(
 		cli, "apply", "-f", filepath.Join(dir, "..", "candidate.yaml"), "--canary", "25%,50%,100%", "--step", "1s",
 		"--min-requests", "1000", "--max-4xx", "90%", "--strict=all", "--ignore", "guard-removed",
-		"--canary-by", "request", "--max-latency", "1m", "--conclusive",
+		"--canary-by", "request", "--max-latency", "1m", "--conclusive", "--admin", s.unattendedAdmin(),
 	)
 	s.awaitLastShare()
 	s.checkCanaryLimits()
@@ -275,6 +287,10 @@ func writeFormats(t *testing.T, dir string) {
 	s.checkUsageByPlan()
 	s.checkSteps()
 	s.checkCanaryConclusive()
+	s.checkDeclared()
+	s.spend()
+	s.checkCost()
+	s.checkCanaryUnattended()
 	s.run(cli, "backup", "--force", "-o", filepath.Join(dir, "backup"))
 	text, err := json.MarshalIndent(s.answers(), "", "\t")
 	s.must(err)

@@ -180,6 +180,7 @@ func (s *stored) checkUsage() {
 	for _, r := range rows {
 		got[r.Name+r.Model] = r
 	}
+	delete(got, "spend") // another consumer uses that budget; see checkCost
 	s.equal("usage", map[string]row{
 		"":        {Window: "30d", Used: storedQuotaUsed},
 		"daily":   {Name: "daily", Window: "day", Used: 4},

@@ -1,0 +1,1 @@
+export const errorHandler = () => new Response("please log in");
