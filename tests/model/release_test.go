@@ -21,6 +21,21 @@ type build struct{ programs, source string }
 
 const currentSource = "../.."
 
+// oldBuild returns the release that .ci/previous has built.
+func oldBuild() build {
+	programs := os.Getenv("DGATE_OLD_PROGRAMS")
+	return build{programs, filepath.Join(programs, "_source")}
+}
+
+// newBuild returns the programs to compare with it: those of this checkout, or of a later release.
+func newBuild() build {
+	programs := os.Getenv("DGATE_PROGRAMS")
+	if os.Getenv("DGATE_KNOWN_BREAKS") != "" {
+		return build{programs: programs}
+	}
+	return build{programs, currentSource}
+}
+
 func (b build) program(name string) string { return filepath.Join(b.programs, name) }
 
 // refuses notes input that should be valid. Only an old build may refuse it, or a typo would drop cases unnoticed.
@@ -43,14 +58,14 @@ type transcript map[string]string
 // A scenario gives every build the same input.
 type scenario func(*testing.T, build) transcript
 
-// TestSameAsRelease checks that clients, upstreams and Kubernetes see the same before and after an upgrade.
+// TestSameAsRelease checks that clients, upstreams, pipelines and Kubernetes see the same before and after an upgrade.
 func TestSameAsRelease(t *testing.T) {
 	if os.Getenv("DGATE_OLD_PROGRAMS") == "" {
 		t.Skip("DGATE_OLD_PROGRAMS is not set: run bash .ci/run compat")
 	}
 	accepted := readAccepted(t)
 	for name, play := range map[string]scenario{
-		"hooks": playHooks, "model": playModel, "render": playRender, "chart": playChart,
+		"hooks": playHooks, "model": playModel, "cli": playCLI, "render": playRender, "chart": playChart,
 	} {
 		t.Run(name, func(t *testing.T) {
 			const shown = 20
@@ -63,43 +78,13 @@ func TestSameAsRelease(t *testing.T) {
 	}
 }
 
-// knownBreaks are differences between 0.5.0 and 0.6.0: a case that shows each, and the start of a line of its diff.
-var knownBreaks = map[string]struct{ name, line string }{
-	"a hook's header drops a restriction": {"hooks/defaults/use/alone/restricted", "-client Cache-Control: private"},
-	"no error page after a refusal":       {"hooks/error-page/use/key/guest", `-client body: "page`},
-	"--safe-defaults means more":          {"hooks/none/safe/probe/guest", "+client status: 403"},
-	"users share no public response":      {"hooks/none/use/jwt-cache/public-for-bob", "+upstream GET"},
-	"a DELETE fails at an idle close":     {"hooks/none/use/alone/dropped-delete", "+client status: 502"},
-	"a redirect leaves the prefix":        {"hooks/none/use/prefix/redirect-to-route", "+client Location:"},
-	"X-Forwarded-Proto is replaced":       {"hooks/own-proto/use/alone/forwarded", "-call 1 X-Forwarded-Proto: https"},
-	"fetch stops at a redirect":           {"hooks/fetch-read/use/alone/redirect", "-upstream GET /moved"},
-	"a hook deletes its own cookie":       {"hooks/own-cookie/modules/alone/headers", "-client Set-Cookie: own=1"},
-	"a customer gets two quotas":          {"hooks/none/use/quota/token", "-client status: 429"},
-}
-
-func TestKnownBreaksAreFound(t *testing.T) {
-	if os.Getenv("DGATE_KNOWN_BREAKS") == "" {
-		t.Skip("DGATE_KNOWN_BREAKS is not set: run bash .ci/run breaks")
-	}
-	diffs := map[string]string{}
-	for _, d := range compareBuilds(t, playHooks) {
-		diffs[d.name] = d.diff
-	}
-	for what, want := range knownBreaks {
-		if !strings.Contains(diffs[want.name], "\n"+want.line) {
-			t.Errorf("not found: %s. The diff of %s lacks %q:\n%s", what, want.name, want.line, diffs[want.name])
-		}
-	}
-}
-
 // difference is a case with two results, as the hunks of a unified diff from the old to the new one.
 type difference struct{ name, diff string }
 
 // compareBuilds plays a scenario on the old and the new build.
 func compareBuilds(t *testing.T, play scenario) []difference {
-	oldPrograms := os.Getenv("DGATE_OLD_PROGRAMS")
-	before := play(t, build{oldPrograms, filepath.Join(oldPrograms, "_source")})
-	after := play(t, build{os.Getenv("DGATE_PROGRAMS"), currentSource})
+	before := play(t, oldBuild())
+	after := play(t, newBuild())
 	t.Logf("the old build has run %d cases, and the new one %d", len(before), len(after))
 	if len(before) <= len(after)/2 {
 		t.Fatal("the old build has refused most of the input, so the comparison says little")
@@ -113,6 +98,9 @@ func differences(before, after transcript) (found []difference) {
 		result, ran := after[name]
 		if !ran {
 			result = "the input is refused\n"
+		}
+		if strings.HasPrefix(name, "cli/") {
+			result = withoutAdditions(before[name], result)
 		}
 		if result != before[name] {
 			text := string(diff.Diff("old", []byte(before[name]), "new", []byte(result)))

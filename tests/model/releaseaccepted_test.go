@@ -17,48 +17,96 @@ type acceptance struct{ cases, lines *regexp.Regexp }
 
 type acceptances []acceptance
 
+// differenceList is the content of .ci/differences.txt.
+type differenceList struct {
+	release  string
+	accepted acceptances
+	actions  []string // what users must do, other than nothing
+
+	needs string // the keyword with which the entry that is being read must go on, or ""
+}
+
 func readAccepted(t *testing.T) acceptances {
 	text, err := os.ReadFile("../../.ci/differences.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
-	accepted, err := parseAccepted(string(text), version.Release)
+	guide, err := os.ReadFile("../../docs/upgrading.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	accepted, err := parseAccepted(string(text), version.Release, string(guide))
 	if err != nil {
 		t.Fatalf(".ci/differences.txt: %v", err)
 	}
 	return accepted
 }
 
-func parseAccepted(text, release string) (accepted acceptances, err error) {
-	var current, needsReason bool
+// parseAccepted reads the list of differences from a release, and checks that the upgrade guide has its actions.
+func parseAccepted(text, release, guide string) (acceptances, error) {
+	var list differenceList
 	for i, line := range strings.Split(text+"\n", "\n") {
-		keyword, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
-		switch {
-		case keyword == "" && needsReason:
-			return nil, fmt.Errorf("line %d: the entry must end with a line \"because\"", i)
-		case keyword == "", strings.HasPrefix(keyword, "#"):
-		case keyword == "release":
-			current = rest == release
-		case keyword == "because" && rest != "":
-			needsReason = false
-		case keyword == "test" && rest != "": // .ci/compat reads these
-			needsReason = true
-		case keyword == "case" && strings.Contains(rest, " "):
-			casePattern, linePattern, _ := strings.Cut(rest, " ")
-			cases, caseErr := regexp.Compile("^(" + casePattern + ")$")
-			lines, lineErr := regexp.Compile(strings.TrimSpace(linePattern))
-			if err := errors.Join(caseErr, lineErr); err != nil {
-				return nil, fmt.Errorf("line %d: %w", i+1, err)
-			}
-			accepted, needsReason = append(accepted, acceptance{cases, lines}), true
-		default:
-			return nil, fmt.Errorf("line %d: want \"test NAME\", \"case CASES LINES\" or \"because REASON\"", i+1)
+		if err := list.readLine(line); err != nil {
+			return nil, fmt.Errorf("line %d: %w", i+1, err)
 		}
 	}
-	if !current {
+	if list.release != release {
 		return nil, fmt.Errorf("each release starts a new list: delete the entries, and write \"release %s\"", release)
 	}
-	return accepted, nil
+
+	heading := "## From " + release
+	_, section, _ := strings.Cut(guide, heading+"\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	for _, action := range list.actions {
+		if !strings.Contains(section, action) {
+			return nil, fmt.Errorf("the section %q of docs/upgrading.md must say: %s", heading, action)
+		}
+	}
+	return list.accepted, nil
+}
+
+func (l *differenceList) readLine(line string) error {
+	keyword, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
+	switch {
+	case strings.HasPrefix(keyword, "#"), keyword == "" && l.needs == "":
+		return nil
+
+	case keyword == "release" && l.needs == "":
+		l.release = rest
+		return nil
+
+	case keyword == "because" && l.needs == "because" && rest != "":
+		l.needs = "action"
+		return nil
+
+	case keyword == "action" && l.needs == "action" && rest != "":
+		if rest != "nothing" {
+			l.actions = append(l.actions, rest)
+		}
+		l.needs = ""
+		return nil
+
+	case keyword == "test" && l.needs != "action" && rest != "": // .ci/compat reads these
+		l.needs = "because"
+		return nil
+
+	case keyword == "case" && l.needs != "action" && strings.Contains(rest, " "):
+		l.needs = "because"
+		return l.readCase(rest)
+
+	case l.needs != "":
+		return fmt.Errorf("the entry must go on with a line %q", l.needs)
+	}
+	return errors.New(`want "test NAME" or "case CASES LINES"`)
+}
+
+func (l *differenceList) readCase(patterns string) error {
+	casePattern, linePattern, _ := strings.Cut(patterns, " ")
+	cases, caseErr := regexp.Compile("^(" + casePattern + ")$")
+	lines, lineErr := regexp.Compile(strings.TrimSpace(linePattern))
+	l.accepted = append(l.accepted, acceptance{cases, lines})
+	return errors.Join(caseErr, lineErr)
 }
 
 // covers reports whether every changed line of a difference is accepted.
@@ -75,7 +123,7 @@ func (accepted acceptances) covers(d difference) bool {
 
 func TestAcceptingOneDifferenceAcceptsNoOther(t *testing.T) {
 	t.Parallel()
-	accepted, err := parseAccepted("release 1.0.0\ncase a/.* ^.Host:\nbecause the manual says so", "1.0.0")
+	accepted, err := parseAccepted("release 1.0.0\ncase a/.* ^.Host:\nbecause it says so\naction nothing", "1.0.0", "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,14 +142,29 @@ func TestAcceptingOneDifferenceAcceptsNoOther(t *testing.T) {
 func TestListOfDifferences(t *testing.T) {
 	t.Parallel()
 	readAccepted(t)
-	for text, want := range map[string]string{
-		"release 0.9.0":                        "starts a new list",
-		"release 1.0.0\ntest TestA":            "line 2: the entry must end",
-		"release 1.0.0\ncase a\nbecause why":   "line 2: want",
-		"release 1.0.0\ncase a (\nbecause why": "line 2: error parsing regexp",
-	} {
-		if _, err := parseAccepted(text, "1.0.0"); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: got %v, want %q", text, err, want)
+
+	const (
+		guide = "## From 1.0.0\nIf a route has a, set `b` on it.\n## From 0.9.0\nRemove c."
+		entry = "release 1.0.0\ntest TestA\nbecause why\n"
+	)
+	tests := map[string]struct{ text, wantErr string }{
+		"no action needed":           {text: entry + "action nothing"},
+		"action in the guide":        {text: entry + "action set `b` on it"},
+		"action not in the guide":    {entry + "action Restart.", "docs/upgrading.md must say: Restart."},
+		"action for another release": {entry + "action Remove c.", "docs/upgrading.md must say: Remove c."},
+		"no action":                  {entry, `line 4: the entry must go on with a line "action"`},
+		"no action before an entry":  {entry + "test TestB", `line 4: the entry must go on with a line "action"`},
+		"no reason":                  {"release 1.0.0\ntest TestA\naction nothing", `line 3: the entry must go on with a line "because"`},
+		"earlier release":            {"release 0.9.0", "starts a new list"},
+		"no pattern for lines":       {"release 1.0.0\ncase a\nbecause why", "line 2: want"},
+		"invalid pattern":            {"release 1.0.0\ncase a (\nbecause why", "line 2: error parsing regexp"},
+	}
+
+	for name, tt := range tests {
+		_, err := parseAccepted(tt.text, "1.0.0", guide)
+		failed := err != nil
+		if failed != (tt.wantErr != "") || !strings.Contains(fmt.Sprint(err), tt.wantErr) {
+			t.Errorf("%s: got %v, want %q", name, err, tt.wantErr)
 		}
 	}
 }

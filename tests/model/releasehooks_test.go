@@ -130,6 +130,9 @@ func (g *hookGateway) createNamespace(t *testing.T, b build, form string) {
 		putOperation("consumer", form, "ada", object{}),
 		putOperation("key", form, "ada", object{"consumer": "ada", "value": keyValue(form, "ada", 1000)}),
 		putOperation("service", form, "up", object{"urls": []string{g.upstream}, "retryTimeout": "1ms"}),
+		putOperation("service", form, "provider", object{
+			"urls": []string{g.upstream}, "retryTimeout": "1ms", "credential": object{"secret": "tokens"},
+		}),
 		putOperation("service", form, "down", object{"urls": []string{g.down}, "retries": 0}),
 		putOperation(
 			"route",

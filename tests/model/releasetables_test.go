@@ -64,6 +64,8 @@ var (
 	useKey   = object{"key-auth": object{}}
 	useCache = object{"cache": object{}}
 	useJWT   = object{"jwt": object{"issuer": staff, "secret": "tokens"}}
+
+	headersOfStep = object{"Anthropic-Workspace-Id": "team", "OpenAI-Project": "team", "X-B": "team"}
 )
 
 var surroundings = map[string]surrounding{
@@ -81,6 +83,10 @@ var surroundings = map[string]surrounding{
 	"equal-headers": {steps: []object{{"cors": object{"origins": []string{origin}}}, {"caddy": "header X-A step"}}},
 	"prefix":        {fields: object{"stripPath": true, "forwardPrefix": true, "preserveHost": true}},
 	"down":          {fields: object{"service": "down"}},
+	"provider": {
+		steps:  []object{{"headers": object{"request_set": headersOfStep}}, {"llm": object{}}},
+		fields: object{"service": "provider"},
+	},
 }
 
 // exchange is a request, and how the upstream responds to it.
@@ -113,6 +119,10 @@ var exchanges = []exchange{
 		response: http.Header{"Cache-Control": {"private, no-store"}, "Content-Security-Policy": {"script-src 'self'"}},
 	},
 	{name: "forwarded", header: http.Header{"X-Forwarded-Proto": {"https"}, "X-Forwarded-For": {"192.0.2.1"}}},
+	{
+		name:   "same-header", // as headersOfStep
+		header: http.Header{"Anthropic-Workspace-Id": {"team"}, "Openai-Project": {"team"}, "X-B": {"team"}},
+	},
 	{name: "public", path: "/catalog", response: sharable},
 	{name: "public-for-bob", path: "/catalog", token: "bob", response: sharable},
 	{
@@ -127,6 +137,10 @@ var exchanges = []exchange{
 	{
 		name: "redirect-to-slash", path: "/docs",
 		status: http.StatusMovedPermanently, response: http.Header{"Location": {"http://HOST/docs/"}},
+	},
+	{
+		name: "redirect-deeper", path: "/docs",
+		status: http.StatusFound, response: http.Header{"Location": {"http://HOST/docs/login"}},
 	},
 	{
 		name: "redirect-to-same", path: "/docs/",
