@@ -28,7 +28,8 @@ type pipelineCommand struct {
 
 // pipelineCommands run in this order, each as it is and with -o json.
 var pipelineCommands = []pipelineCommand{
-	{"check", "caddy dgate check $LIVE --envfile production.env", 0},
+	{"check", "caddy dgate check $LIVE --envfile production.env", 2},
+	{"check-ignoring", "caddy dgate check $LIVE --envfile production.env --ignore denied-by-default", 0},
 	{"check-next", "caddy dgate check $NEXT --envfile production.env --strict=all", 2},
 
 	{"diff-unchanged", "dgate-cli diff $LIVE --envfile production.env --prune", 0},

@@ -3,13 +3,12 @@ project: shop
 consumers:
   - {name: eve}
 keys:
-  - {name: eve, consumer: eve, value: aaaaaaaaaaaaaaaaaaaaaaaa}
+  - {name: eve, consumer: eve, value: aaaaaaaaaaaaaaaaaaaaaaaa, literal: true}
 routes:
   - {name: orders, paths: [/orders/*], service: orders, use: [key-auth: {}]}
   - {name: refunds, paths: [/refunds/*], service: orders, public: true}
   - {name: invoices, paths: [/invoices/*], service: orders, use: [key-auth: {}]}
   - {name: pdf, paths: [/invoices/pdf/*], service: orders, public: true}
-  - {name: forgotten, paths: [/forgotten], service: orders}
   - name: early
     paths: [/early]
     service: orders
