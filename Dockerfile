@@ -21,7 +21,7 @@ RUN GOOS=$TARGETOS GOARCH=$TARGETARCH ./xcaddy.sh release && mkdir -p /made/data
 RUN GOOS=$TARGETOS GOARCH=$TARGETARCH CGO_ENABLED=0 \
 	go build -C controller -trimpath -ldflags='-w -s' -o /src/bin/dgate-controller ./cmd/dgate-controller
 
-FROM gcr.io/distroless/static-debian12:nonroot
+FROM gcr.io/distroless/static-debian13:nonroot
 COPY --from=build --chown=nonroot:nonroot /made/ /
 COPY --from=build /src/caddy /usr/bin/caddy
 COPY --from=build /src/bin/dgate-controller /usr/bin/dgate-controller

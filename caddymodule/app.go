@@ -287,6 +287,8 @@ func (a *App) Start() error {
 		a.node.Unlock(ctx) // decrypt secrets with this configuration's keys
 	}
 	a.saveBundles()
+	a.warnOfUnusedKey()
+	a.serveStoredRoutes()
 	// Set no overall timeout, because compiling modules can be slow. Each store operation has its own timeout.
 	return a.store(a.ctx)
 }

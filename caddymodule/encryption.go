@@ -3,6 +3,7 @@ package caddymodule
 import (
 	"errors"
 	"fmt"
+	"os"
 
 	"github.com/caddyserver/caddy/v2"
 
@@ -34,6 +35,21 @@ func (a *App) parseKEKs(texts []string) ([]*keyring.KEK, error) {
 		}
 	}
 	return keks, nil
+}
+
+// warnOfUnusedKey warns a user who expects that the variable alone sets the key. Reading it by default would change the
+// key of existing data.
+func (a *App) warnOfUnusedKey() {
+	const variable = "DGATE_ENCRYPTION_KEY"
+	if len(a.EncryptionKey) > 0 || os.Getenv(variable) == "" { //nolint:forbidigo // only whether it is set
+		return
+	}
+
+	a.logger.Warn(
+		variable+" is set but not used, so it cannot decrypt the secrets of a backup: "+
+			"add encryption_key {env."+variable+"} to the global option dgate",
+		ruleField(lint.UnusedEncryptionKey),
+	)
 }
 
 // provisionCluster sets a.cluster from the cluster option. It also appends to a.keks the key-encryption keys derived

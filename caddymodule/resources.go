@@ -117,18 +117,28 @@ func (a *App) store(ctx context.Context) error {
 				"keys and tokens that the resource files have replaced are still valid", zap.Error(err),
 			)
 		}
+		a.finishLoad(ctx)
 		return nil
 	}
-	if resource.Passes(err) {
+
+	switch {
+	case resource.Passes(err):
 		log.Error("resource files are not stored yet", zap.Error(err))
-	} else if err != nil || len(a.objects) == 0 && len(a.files.Projects) == 0 {
+	case err != nil:
 		return err
+	default:
+		a.finishLoad(ctx)
+		if len(a.objects) == 0 && len(a.files.Projects) == 0 {
+			return nil
+		}
 	}
+
 	background, stop := context.WithCancel(a.ctx)
 	a.stop = stop
 	a.background.Go(func() {
 		if err != nil {
 			recorded, err = a.retry(background, mode)
+			a.finishLoad(background)
 		}
 		if err == nil {
 			err = a.maintain(background, recorded, restore)
@@ -161,6 +171,8 @@ func (a *App) retry(ctx context.Context, mode change.LoadMode) (recorded bool, e
 		if recorded, err = a.load(ctx, mode); !resource.Passes(err) {
 			return recorded, err
 		}
+		a.serveStoredRoutes() // a new node may have received its cluster's by now
+
 		select {
 		case <-pause.C:
 		case <-ctx.Done():

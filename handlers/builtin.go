@@ -54,8 +54,9 @@ func init() {
 }
 
 // registerDirective makes a policy available to sites: rate-limit becomes dgate_rate_limit.
+//
+// The policy's own package registers the module, because Caddy's download page finds modules only there.
 func registerDirective(spec policy.Spec, module caddy.Module) {
-	caddy.RegisterModule(module)
 	name := module.CaddyModule().ID.Name()
 	httpcaddyfile.RegisterHandlerDirective(name, func(h httpcaddyfile.Helper) (caddyhttp.MiddlewareHandler, error) {
 		handler := spec.New(policy.SiteEnv())

@@ -81,6 +81,8 @@ type Gateway struct {
 	closing context.Context    // see serverClosing
 	place   func() *site.Place // nil if offline
 	offline bool               // no Caddy server logs its errors
+
+	firstLoadDone <-chan struct{} // see FileLoader
 }
 
 // CaddyModule implements [caddy.Module].
@@ -104,6 +106,9 @@ func (h *Gateway) Provision(ctx caddy.Context) error {
 	h.debug = request.Debugging(h.logger)
 	h.headers = h.app.GlobalHeaderList()
 	h.closing, h.place = serverClosing(ctx), site.Of(ctx, h)
+	if loader, ok := app.(FileLoader); ok {
+		h.firstLoadDone = loader.FirstLoadDone()
+	}
 	h.app.PrepareServer(ctx)
 	request.PrepareBodyIdle(ctx)
 	if h.ByPort {

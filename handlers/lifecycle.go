@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"time"
 
@@ -11,7 +12,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/drain"
 )
 
-// readyTimeout is how long a request waits for the store to open.
+// readyTimeout is how long a request waits for the store to open, and then for the resource files.
 const readyTimeout = 10 * time.Second
 
 // clusteredApp is an [App] whose store can be open before it has the resources of its cluster.
@@ -33,6 +34,36 @@ func awaitResources(ctx context.Context, app App) error {
 		return clustered.AwaitResources(ctx)
 	}
 	return nil
+}
+
+// FileLoader is an [App] that loads resource files when it starts.
+type FileLoader interface {
+	// FirstLoadDone returns a channel that is closed once the routing table no longer waits for the files, or nil if
+	// there are none.
+	FirstLoadDone() <-chan struct{}
+}
+
+// awaitRoutes is like awaitResources, but on a node with an empty store it also waits for the resource files.
+func (h *Gateway) awaitRoutes(ctx context.Context) error {
+	if err := awaitResources(ctx, h.app); err != nil || h.firstLoadDone == nil {
+		return err
+	}
+
+	// Only the first requests of a node need a timer.
+	select {
+	case <-h.firstLoadDone:
+		return nil
+	default:
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
+	select {
+	case <-h.firstLoadDone:
+		return nil
+	case <-ctx.Done():
+		return errors.New("the resource files are not stored yet")
+	}
 }
 
 // serverClosing returns a context that is done when the handler's server stops accepting connections, or nil if

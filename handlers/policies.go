@@ -25,6 +25,8 @@ type Policies struct {
 	Announce func(ctx context.Context, purge []byte) error
 	// Directives are allowed in the policy caddy, in addition to the default ones.
 	Directives Directives
+	// Isolated is as in [policy.Env].
+	Isolated bool
 	// Limiter counts requests for rate limits. Default: that of the process.
 	Limiter *ratelimit.Limiter
 	// Values holds the values of [policy.Shared]. Configurations that replace each other must use the same map.
@@ -48,6 +50,7 @@ func NewPolicies(ctx caddy.Context, guard Guard, secrets Secrets, consumers Cons
 	p.chains = chain.NewSet(ctx, func() *policy.Env {
 		env := p.env
 		env.Broadcast, env.Directives, env.Limiter, env.Values = p.Announce, p.Directives, p.Limiter, p.Values
+		env.Isolated = p.Isolated
 		return &env
 	})
 	return p

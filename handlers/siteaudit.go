@@ -2,7 +2,6 @@ package handlers
 
 import (
 	"net/http"
-	"path"
 	"slices"
 	"strings"
 
@@ -16,9 +15,15 @@ import (
 const siteCaveat = "a site responds before dgate, so no guard runs there: " +
 	"move dgate into its handle or route block (see unreachable-directive)"
 
-// AuditSites adds a caveat to the guarded endpoints whose requests another directive of a site takes before dgate.
-// All servers must be provisioned.
+// AuditSites adds caveats and notes on the requests that sites let avoid a guard, or one of their own rules. All
+// servers must be provisioned.
 func AuditSites(ctx caddy.Context, report *audit.Report) {
+	auditInterceptions(ctx, report)
+	auditOpenSites(ctx, report)
+}
+
+// auditInterceptions adds a caveat to the guarded endpoints whose requests another directive takes before dgate.
+func auditInterceptions(ctx caddy.Context, report *audit.Report) {
 	domains := map[string][]string{}
 	for _, n := range report.Namespaces {
 		domains[n.Name] = n.Hosts
@@ -46,11 +51,7 @@ func siteHides(server *caddyhttp.Server, host string, e *audit.Endpoint, domains
 	if len(e.Methods) > 0 && e.Methods[0] != "*" {
 		method = e.Methods[0]
 	}
-	overlaps := func(pattern string) bool {
-		wider, _ := path.Match(pattern, host) // a regular expression matches nothing
-		narrower, _ := path.Match(host, pattern)
-		return wider || narrower
-	}
+	overlaps := func(pattern string) bool { return matchesHost(pattern, host) || matchesHost(host, pattern) }
 	hidden, ok := site.Intercepted(server, isGateway, method, host, e.Path).(*Gateway)
 	switch {
 	case !ok, len(e.Hosts) > 0 && !slices.ContainsFunc(e.Hosts, overlaps):

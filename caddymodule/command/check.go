@@ -214,7 +214,8 @@ type validator interface {
 // provisioned returns an in-memory dgate app for validating resources. The app is provisioned but never started. env
 // names the environment variables that modules may read.
 func provisioned(env []string) (validator, error) {
-	options, err := json.Marshal(map[string]any{"storage": "memory", "env": env})
+	// Only the server knows which directives it enables.
+	options, err := json.Marshal(map[string]any{"storage": "memory", "env": env, "directives": []string{"*"}})
 	if err != nil {
 		return nil, err
 	}

@@ -123,7 +123,10 @@ func (g *gateway) open(ctx context.Context) (*offline.Gateway, error) {
 		return g.real, g.err
 	}
 	ctx = context.WithoutCancel(ctx) // later tests reuse g.real or g.err, so ignore this test's cancellation
-	real, err := offline.New(ctx, offline.Options{Network: g.back, Env: g.env, Logger: g.log})
+	real, err := offline.New(ctx, offline.Options{
+		Network: g.back, Env: g.env, Logger: g.log,
+		Directives: []string{"*"}, Isolated: true, // only the server knows which directives it enables
+	})
 	if err == nil {
 		err = g.apply(ctx, real, g.first)
 	}

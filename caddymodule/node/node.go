@@ -62,6 +62,8 @@ type Node struct {
 	Backups *backup.Scheduler
 	// Ready is closed once the first routing table is built.
 	Ready chan struct{}
+	// FirstLoad ends when that table has routes, or the resource files have been dealt with.
+	FirstLoad *FirstLoad
 
 	serving    atomic.Bool // whether the last CheckServing succeeded
 	probes     probes
@@ -99,6 +101,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 		key:       key,
 		process:   rand.Text(),
 		Ready:     make(chan struct{}),
+		FirstLoad: newFirstLoad(),
 		followed:  make(chan struct{}),
 		announced: make(chan struct{}),
 	}

@@ -47,6 +47,8 @@ type Options struct {
 	Settings node.Settings
 	// Directives lists the Caddy directives that "caddy" steps may use in addition to the defaults.
 	Directives handlers.Directives
+	// Isolated makes a step with one of those Directives fail its requests, because they would bypass Network.
+	Isolated bool
 }
 
 // Gateway is an in-memory gateway with its own store. The caller must call Close.
@@ -111,6 +113,7 @@ func (g *Gateway) start(ctx context.Context, within caddy.Context, o Options) (e
 	g.node.Fetch.Configure(fetch.Options{Network: s.Network}) // must happen before any transport is created
 	g.policies = handlers.NewPolicies(within, g.node.Fetch, g.node.Data, g.node.Data)
 	g.policies.Limiter, g.policies.Directives = g.node.Limiter, o.Directives
+	g.policies.Isolated = o.Isolated
 	if g.proxy, err = handlers.NewProxy(within, g.node.Fetch); err != nil {
 		return err
 	}

@@ -35,6 +35,8 @@ type Env struct {
 	Handlers iter.Seq[Handler]
 	// Directives are the Caddyfile directives that the server allows in addition to the default ones.
 	Directives []string
+	// Isolated is true in the tests of modules, where nothing may reach the network except through [Env.Transport].
+	Isolated bool
 	// Values holds the values of [Shared].
 	Values *sync.Map
 }

@@ -36,6 +36,7 @@ func newBrowser(t *testing.T) tab {
 	}
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.ExecPath(path), chromedp.StartTimeout(harness.Patience), chromedp.DisableGPU,
+		chromedp.NoSandbox, // AppArmor denies it on hosted runners, and the browser opens only the tests' pages
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true),
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"), // it connects to nobody else
 	)

@@ -259,6 +259,12 @@ var leveledFeatures = []feature{
 		`{"paths": ["/app/*"], "service": "plain", "stripPath": true, "forwardPrefix": true, "foreignRedirects": true}`,
 		`"foreignRedirects":true`,
 	},
+	{
+		state.LevelRepeatCounts,
+		"/api/v1/namespace/repeating",
+		`{"use": [{"caddy": "uri path_regexp ^/[a-z]{2}/ /"}]}`,
+		`[a-z]{2}`,
+	},
 	{state.LevelDeclared, "/api/v1/module/default/standard", `{"payload": "MQ==", "edition": 2027}`, `"edition":2027`},
 	{
 		state.LevelDeclared,

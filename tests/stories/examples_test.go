@@ -100,7 +100,7 @@ func runExampleOn(t *testing.T, dir string, c *harness.Caddy) *harness.Caddy {
 
 // misplacedGuard matches the log entries about guards that requests reach late or never.
 var misplacedGuard = regexp.MustCompile(`.*(avoidable-guard|module-before-guard|quota-before-authentication|` +
-	`withheld-response|host-taken|unreachable-directive).*`)
+	`withheld-response|host-taken|unreachable-directive|rule-after-dgate|hidden-proxy|unguarded-proxy|shared-by-sites).*`)
 
 // runBeside runs a further Caddy until the end of the test.
 func runBeside(t *testing.T, c *harness.Caddy, command string) {

@@ -104,14 +104,16 @@ func (c *collector) handler(t tree, handler caddyhttp.MiddlewareHandler, within 
 		}
 		return !continues
 	}
-	switch name := caddy.GetModuleName(handler); name {
+	name := caddy.GetModuleName(handler)
+	if isLogin(name) {
+		c.rules = append(c.rules, Rule{name, policyinfo.User, within})
+	}
+	switch name {
 	case "error", "copy_response", "metrics":
 		return true
 	case "file_server": // its package is not imported, because it links a template engine
 		options, _ := json.Marshal(handler) // it came from JSON
 		return !gjson.GetBytes(options, "pass_thru").Bool()
-	case "authentication", "dgate_auth", "dgate_jwt", "dgate_key_auth", "dgate_oidc":
-		c.rules = append(c.rules, Rule{name, policyinfo.User, within})
 	case "dgate_ip":
 		c.rules = append(c.rules, Rule{name, policyinfo.Client, within})
 	case "rewrite", "dgate_js":

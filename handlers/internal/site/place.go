@@ -1,6 +1,8 @@
 // Package site finds out what the directives around one of DGate's do in a Caddy site. Caddy sorts directives, so a
-// rule
-// such as `abort @outside` runs after dgate_cache, dgate_admin and dgate_js, wherever it is written.
+// rule such as `abort @outside` runs after dgate_cache, dgate_admin and dgate_js, wherever it is written.
+//
+// A [Place] describes the surroundings of one handler, whatever the request. A [Site] follows sample requests, to find
+// the rules that some of them avoid.
 //
 // It reads provisioned routes, so it cannot be asked before the whole server is provisioned.
 package site
@@ -82,6 +84,14 @@ func (t tree) enter(handler caddyhttp.MiddlewareHandler) (_ tree, routes caddyht
 		}
 	}
 	return t, routes
+}
+
+// enterBlock is like enter, but leaves out the routes of a reverse proxy, which depend on its response.
+func (t tree) enterBlock(handler caddyhttp.MiddlewareHandler) (tree, caddyhttp.RouteList) {
+	if _, proxies := handler.(*reverseproxy.Handler); proxies {
+		return t, nil
+	}
+	return t.enter(handler)
 }
 
 // position has the routes that a request can pass before and after a handler.

@@ -23,6 +23,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
+func init() { caddy.RegisterModule(new(Auth)) }
+
 // Auth admits a request if one of several authentication methods accepts it: an API key or a token, or tokens of
 // several issuers. The first method that accepts it sets the identity. Other requests get 401, or 403 if their
 // credentials are valid but lack a required claim, plan or tag.

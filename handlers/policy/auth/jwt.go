@@ -24,6 +24,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
+func init() { caddy.RegisterModule(new(JWT)) }
+
 // JWT requires a valid JSON Web Token in `Authorization: Bearer <token>`. Other requests get 401, or 403 if the token
 // lacks a required claim. The token must have an expiry, and be signed with RS, PS, ES or EdDSA, or with HS if a
 // secret is configured.

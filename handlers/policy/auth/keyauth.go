@@ -26,6 +26,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
+func init() { caddy.RegisterModule(new(KeyAuth)) }
+
 // KeyAuth admits requests that have the API key of a consumer; keys and consumers are resources of the dgate app.
 // A request with no key, with different keys, or with an unknown or expired key gets the same 401. A consumer
 // without the required plan or tag gets 403. Open streams and WebSockets end when their key is no longer accepted.

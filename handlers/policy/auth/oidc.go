@@ -22,6 +22,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
+func init() { caddy.RegisterModule(new(OIDC)) }
+
 // OIDC requires users to log in with an OpenID Connect provider. Without a session, page navigations are redirected to
 // the provider and other requests get 401. The session is an encrypted cookie that every node can read, and lasts as
 // long as the provider renews it.

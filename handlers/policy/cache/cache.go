@@ -66,6 +66,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
+func init() { caddy.RegisterModule(new(Cache)) }
+
 // Cache stores responses to GET requests in memory, per route and user, as the upstream allows with Cache-Control,
 // CDN-Cache-Control, Expires and Vary (RFC 9111, RFC 9213). Concurrent requests for the same response are collapsed
 // into one. A successful unsafe request, such as POST, invalidates its URL, Location and Content-Location on the node

@@ -24,6 +24,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
 
+func init() { caddy.RegisterModule(new(CORS)) }
+
 // CORS enables cross-origin resource sharing. It responds to preflight requests and sets CORS headers on all
 // responses, including errors, replacing the upstream's. Put it before authentication.
 type CORS struct {

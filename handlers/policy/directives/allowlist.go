@@ -52,20 +52,22 @@ func isDirective(name string) bool {
 
 // allow rejects a directive that is not allowed.
 func (d Allowlist) allow(name string) error {
-	all := slices.Contains(d, "*")
+	all, isMatcher := slices.Contains(d, "*"), strings.HasPrefix(name, "@")
 	switch {
 	case name == "import":
 		return errors.New("import cannot be used here")
-	case all || slices.Contains(defaultAllowed, name) || slices.Contains(d, name):
+	case slices.Contains(defaultAllowed, name) || slices.Contains(d, name):
 		return nil
-	case strings.HasPrefix(name, "@"):
+	case all && (isMatcher || isDirective(name)):
+		return nil
+	case isMatcher:
 		return errors.New("named matchers cannot be used here; the field when of the step can")
 	case isDirective(name):
 		return fmt.Errorf("%s can be used only if the server's global option dgate has: directives %[1]s", name)
 	}
-	return fmt.Errorf(
-		"%s is an unknown directive%s", name, resource.Hint(name, "there are", slices.Concat(defaultAllowed, d)),
-	)
+
+	known := slices.DeleteFunc(slices.Concat(defaultAllowed, d), func(name string) bool { return name == "*" })
+	return fmt.Errorf("%s is an unknown directive%s", name, resource.Hint(name, "there are", known))
 }
 
 // check inspects text before the adapter does, which reads variables and files. It returns the directives used.

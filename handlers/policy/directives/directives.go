@@ -40,13 +40,16 @@ type Handler struct {
 	cancel  context.CancelFunc
 
 	readsUser bool
+
+	isolated bool  // see [policy.Env.Isolated]
+	refusal  error // set instead of handler if the directives must not run
 }
 
 // Spec describes the policy caddy.
 func Spec() policy.Spec {
 	return policy.Spec{
 		Name: "caddy", Example: "caddy: encode zstd gzip",
-		New: func(env *policy.Env) policy.Handler { return &Handler{allowed: env.Directives} },
+		New: func(env *policy.Env) policy.Handler { return &Handler{allowed: env.Directives, isolated: env.Isolated} },
 	}
 }
 
@@ -55,13 +58,24 @@ func (l *Handler) UnmarshalJSON(data []byte) error { return json.Unmarshal(data,
 
 // Provision implements [caddy.Provisioner].
 func (l *Handler) Provision(ctx caddy.Context) error {
-	if _, err := l.allowed.check(l.text); err != nil {
+	used, err := l.allowed.check(l.text)
+	if err != nil {
 		return err
 	}
 	config, err := adapt(l.text)
 	if err != nil {
 		return err
 	}
+
+	// Even provisioning may reach the network, as the health checks of reverse_proxy do.
+	isEnabled := func(name string) bool { return !slices.Contains(defaultAllowed, name) }
+	if i := slices.IndexFunc(used, isEnabled); i >= 0 && l.isolated {
+		l.refusal = caddyhttp.Error(http.StatusNotImplemented, fmt.Errorf(
+			"%s does not run in tests, which reach no network or files: test this route on a server", used[i],
+		))
+		return nil
+	}
+
 	config, l.groups = renameGroups(config)
 	if err := json.Unmarshal(config, &l.handler); err != nil {
 		return err
@@ -90,6 +104,9 @@ func (l *Handler) AdjustTraits(t *policy.Traits) {
 	t.IdentityHeaders = identityHeaders(l.text)
 	if resource.PathParams(l.text) != nil {
 		t.Level = max(t.Level, state.LevelRoutes)
+	}
+	if resource.RepeatCount.MatchString(l.text) {
+		t.Level = max(t.Level, state.LevelRepeatCounts)
 	}
 	used, _ := Allowlist{"*"}.check(l.text) // Provision reports the error
 	t.RewritesPath = slices.ContainsFunc(used, func(name string) bool {
@@ -157,7 +174,7 @@ func adapt(text string) ([]byte, error) {
 			return nil, errors.New(warning.Message)
 		}
 	}
-	if err := options.CheckPlaceholders(string(config)); err != nil {
+	if err := options.CheckPlaceholders(withoutRepeatCounts(string(config))); err != nil {
 		return nil, err
 	}
 	var adapted struct {
@@ -187,7 +204,17 @@ func adapt(text string) ([]byte, error) {
 	return nil, errors.New("there are no directives")
 }
 
+// withoutRepeatCounts removes counts such as {2} from the regular expressions in adapted JSON. Anywhere else, Caddy
+// takes them for placeholders.
+func withoutRepeatCounts(config string) string {
+	return expressions.ReplaceAllStringFunc(config, func(member string) string {
+		return resource.RepeatCount.ReplaceAllString(member, "")
+	})
+}
+
 var (
+	// expressions matches the JSON members in which Caddy's handlers and matchers have regular expressions.
+	expressions = regexp.MustCompile(`"(find|search_regexp|input_regexp|pattern|expression|expr)":"(\\.|[^"\\])*"`)
 	// groups matches the name that the adapter gives to mutually exclusive routes, such as rewrites.
 	groups = regexp.MustCompile(`(\{"group":")(group\d+)(","handle":\[)`)
 	// unsuccessful matches a status other than 2xx.
@@ -210,6 +237,10 @@ func atLine(text string, line int, err error) error {
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (l *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	if l.refusal != nil {
+		return l.refusal
+	}
+
 	request.ResetRouteGroups(r, l.groups) // equal steps share a handler, which may have run for this request before
 	// Caddy keeps an unknown placeholder as text, which an upstream would take for a user's name
 	if l.readsUser {

@@ -19,6 +19,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
+func init() { caddy.RegisterModule(new(IP)) }
+
 // IP filters requests by client IP address, as Caddy determines it with trusted_proxies and trusted_proxies_strict.
 // Rejected clients get 403. HTTP/3 early data gets 425, because its address is not verified yet.
 type IP struct {

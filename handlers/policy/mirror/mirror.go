@@ -30,6 +30,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
+func init() { caddy.RegisterModule(new(Mirror)) }
+
 // Mirror sends a copy of each completed request to another server, and ignores the response. The copy has all
 // request headers and `X-DGate-Mirror: true`; requests with that header are not mirrored again.
 type Mirror struct {

@@ -20,6 +20,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
+func init() { caddy.RegisterModule(new(RateLimit)) }
+
 // RateLimit limits each client's requests in a sliding window or a calendar period. Excess requests get 429. The
 // `RateLimit-Policy`, `RateLimit` and `Retry-After` headers report the quota and when it resets.
 type RateLimit struct {

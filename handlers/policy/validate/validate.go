@@ -18,6 +18,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/store/state"
 )
 
+func init() { caddy.RegisterModule(new(Validate)) }
+
 // Validate checks requests against JSON Schemas. Invalid requests get 400 with application/problem+json (RFC 9457)
 // that lists the errors.
 type Validate struct {

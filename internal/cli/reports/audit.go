@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -23,8 +24,9 @@ func (s *commands) auditCommand() *cobra.Command {
 A guard is a step that can reject a client because of who it is. Modules and
 caddy steps may be guards, and are marked with a question mark unless they have
 guard: true. Notes name unguarded routes to a service that is guarded elsewhere,
-steps that can respond before a guard, paths that strictPaths would protect, and
-what denyByDefault rejects or would reject.
+steps that can respond before a guard, paths that strictPaths would protect, what
+denyByDefault rejects or would reject, and sites that let requests avoid a guard
+or one of their own rules.
 
 It covers all namespaces that you may read, or the one given with -n.`,
 		Example: "  " + s.Name + " audit\n  " + s.Name + " audit -n shop -o json",
@@ -67,7 +69,7 @@ func (s *commands) printAudit(report audit.Report) error {
 		}
 		fmt.Fprintln(w, strings.Join(cells, "\t"))
 	}
-	for _, note := range append(auditNotes(report.Endpoints), denialNotes(report)...) {
+	for _, note := range slices.Concat(report.Notes, auditNotes(report.Endpoints), denialNotes(report)) {
 		fmt.Fprintln(w, "note:", display.Line(note))
 	}
 	if report.Candidate {

@@ -9,6 +9,8 @@ type Report struct {
 	Endpoints []Endpoint `json:"endpoints"`
 	// Candidate is true during a rehearsal or a canary, whose changes the report does not include.
 	Candidate bool `json:"candidate,omitempty"`
+	// Notes are about the sites that serve the namespaces, such as one whose login runs after dgate.
+	Notes []string `json:"notes,omitempty"`
 }
 
 // Namespace says which hosts lead to a namespace.

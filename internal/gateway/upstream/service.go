@@ -41,6 +41,9 @@ type Target struct {
 	auth        *serviceAuth // nil: it gets no credentials
 }
 
+// HasPath reports whether the target's URL has a path, which then precedes that of each request.
+func (t *Target) HasPath() bool { return strings.Trim(t.path, "/") != "" }
+
 // label is the URL without its query, or the origin of one that a script has chosen.
 func (t *Target) label() string {
 	if t.url == "" {
@@ -254,6 +257,9 @@ type Stats struct {
 	used  atomic.Bool   // an attempt has begun
 	meter traffic.Meter // for targets without a tracker
 }
+
+// URLTargets returns a target for each of the service's URLs, before discovery. They must not be modified.
+func (s *Service) URLTargets() []*Target { return s.targets }
 
 // SharesAddress reports whether two services have a URL with the same host and port. A list of instances may get any
 // address at any time.

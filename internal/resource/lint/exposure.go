@@ -45,16 +45,3 @@ var (
 			"without another warning.",
 		"Make it in smaller steps, or run `dgate-cli audit` afterwards.")
 )
-
-// SkippedSiteRule is logged for the sites of a Caddyfile.
-var SkippedSiteRule = define("skipped-site-rule",
-	"Caddy runs `dgate_admin`, `dgate_js` and `dgate_cache` before `handle`, `abort` and `respond`. A rule such as "+
-		"`abort @outside` does not protect the first two, and turns the cache off for the URLs that it covers.",
-	"Put the rule and the directive in a `route` block, in that order, or use `dgate_ip`. If the rule is not meant "+
-		"for the directive, give them separate `handle` blocks.")
-
-// UnreachableDirective is logged for the sites of a Caddyfile.
-var UnreachableDirective = define("unreachable-directive",
-	"Caddy runs `handle`, `route` and `respond` before `dgate`, wherever they are written. One of them responds to "+
-		"every request of the site, so no route or guard applies.",
-	"Move `dgate` into that block, or give it its own, as in `handle /api/* { dgate }`.")

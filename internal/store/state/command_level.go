@@ -99,6 +99,8 @@ const (
 	LevelPersons = 17
 	// LevelForeignRedirects adds "foreignRedirects" to routes.
 	LevelForeignRedirects = 18
+	// LevelRepeatCounts adds repeat counts in the regular expressions of caddy steps.
+	LevelRepeatCounts = 18
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data.

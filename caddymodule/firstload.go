@@ -1,0 +1,53 @@
+package caddymodule
+
+import (
+	"context"
+
+	"github.com/dgate-io/caddy-dgate/handlers"
+)
+
+// FirstLoadDone implements [handlers.FileLoader].
+func (a *App) FirstLoadDone() <-chan struct{} {
+	if len(a.objects) == 0 {
+		return nil
+	}
+	return a.node.FirstLoad.Done()
+}
+
+// serveStoredRoutes ends the first load early if the node has routes already, or expects none from files. Storing the
+// files needs a leader, and the routes must be served without one.
+func (a *App) serveStoredRoutes() {
+	if len(a.objects) == 0 || a.hasRoutes() {
+		a.node.FirstLoad.End()
+	}
+}
+
+func (a *App) hasRoutes() bool {
+	table := a.node.Gateway.Table()
+	if table == nil {
+		return false
+	}
+
+	for _, namespace := range table.Namespaces {
+		if len(namespace.Routes) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// finishLoad is called when the resource files have been stored, skipped or rejected, and Caddy keeps running.
+func (a *App) finishLoad(ctx context.Context) {
+	// If another node has stored the same files, this one has written nothing, and so has not waited for its table.
+	if db := a.node.Store.DB(); db != nil {
+		_ = a.node.Gateway.Live(ctx, db.Applied()) // the gateway reports a table that does not compile
+	}
+	if ctx.Err() != nil {
+		return
+	}
+
+	a.node.FirstLoad.End()
+	handlers.WarnOfOpenSites(a.ctx, a.logger)
+}
+
+var _ handlers.FileLoader = (*App)(nil)

@@ -1,0 +1,20 @@
+package node
+
+import "sync"
+
+// FirstLoad holds back the requests for routes while a node with an empty store loads its resource files. They would
+// otherwise match no route, and with fallthrough reach the application without their guards.
+//
+// It ends once for each node, so no reload holds a request back.
+type FirstLoad struct {
+	done chan struct{}
+	once sync.Once
+}
+
+func newFirstLoad() *FirstLoad { return &FirstLoad{done: make(chan struct{})} }
+
+// Done returns a channel that is closed when requests may be routed.
+func (l *FirstLoad) Done() <-chan struct{} { return l.done }
+
+// End lets requests be routed. It may be called again.
+func (l *FirstLoad) End() { l.once.Do(func() { close(l.done) }) }

@@ -1,0 +1,144 @@
+package site
+
+import (
+	"slices"
+
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+)
+
+// Hidden is a rule or a proxy that comes after a dgate handler, and misses requests that it was written for.
+type Hidden struct {
+	Stop
+	Gateway caddyhttp.MiddlewareHandler
+	// Hosts are those for which that happens.
+	Hosts []string
+
+	samples int // how many of the samples that reach Gateway it certainly matches
+}
+
+// FindHidden returns what the site's dgate handlers hide. hasFallthrough reports that option of such a handler.
+func (s *Site) FindHidden(hasFallthrough func(caddyhttp.MiddlewareHandler) bool) []*Hidden {
+	search := hiddenSearch{
+		hasFallthrough: hasFallthrough,
+		byHandlers:     map[[2]caddyhttp.MiddlewareHandler]*Hidden{},
+		arrivals:       map[caddyhttp.MiddlewareHandler]int{},
+	}
+	fallsThrough := func(gateway caddyhttp.MiddlewareHandler, _ string) bool { return hasFallthrough(gateway) }
+	for _, host := range s.Hosts {
+		for _, path := range s.Paths {
+			search.add(host, s.Follow(Sample{Host: host, Path: path, FallsThrough: fallsThrough}))
+		}
+	}
+
+	return slices.DeleteFunc(search.found, search.isFallback)
+}
+
+// hiddenSearch collects what the samples of a site show.
+type hiddenSearch struct {
+	hasFallthrough func(caddyhttp.MiddlewareHandler) bool
+
+	found      []*Hidden
+	byHandlers map[[2]caddyhttp.MiddlewareHandler]*Hidden // by the dgate handler and the hidden one
+	arrivals   map[caddyhttp.MiddlewareHandler]int        // how many samples reach each dgate handler and each proxy
+}
+
+// add takes the stops of one sample.
+func (s *hiddenSearch) add(host string, stops []Stop) {
+	for i, stop := range stops {
+		if !stop.Reached || (stop.Role != Gateway && stop.Role != Proxy) {
+			continue
+		}
+		s.arrivals[stop.Handler]++
+
+		if stop.Role != Gateway {
+			continue
+		}
+		for _, later := range stops[i+1:] {
+			if s.concerns(stop, later) {
+				s.record(host, stop, later)
+			}
+		}
+	}
+}
+
+// concerns reports whether a later stop may have been written for the requests of a dgate handler.
+func (s *hiddenSearch) concerns(gateway, later Stop) bool {
+	own, isAlternative := later.apartFrom(gateway)
+	if isAlternative {
+		// What another handle block does is meant for that block's requests, unless it only rejects them.
+		hasMatchers := func(b block) bool { return len(b.route.MatcherSets) > 0 }
+		onlyRejects := later.Role == Response && later.rejects() && !slices.ContainsFunc(own[1:], hasMatchers)
+		return onlyRejects && hasMatchers(own[0])
+	}
+
+	switch later.Role {
+	case Login, Plugin, Proxy:
+		return true
+	case Response:
+		// With fallthrough, the site is meant to respond to the paths that have no route.
+		return !s.hasFallthrough(gateway.Handler) || clientParts(own) != 0
+	default:
+		return false
+	}
+}
+
+func (s *hiddenSearch) record(host string, gateway, later Stop) {
+	handlers := [2]caddyhttp.MiddlewareHandler{gateway.Handler, later.Handler}
+	hidden := s.byHandlers[handlers]
+	if hidden == nil {
+		hidden = &Hidden{Stop: later, Gateway: gateway.Handler}
+		s.byHandlers[handlers] = hidden
+		s.found = append(s.found, hidden)
+	}
+
+	if len(hidden.Hosts) == 0 || hidden.Hosts[len(hidden.Hosts)-1] != host { // the samples come host by host
+		hidden.Hosts = append(hidden.Hosts, host)
+	}
+
+	own, _ := later.apartFrom(gateway)
+	if !slices.ContainsFunc(own, func(b block) bool { return b.match == maybe }) {
+		hidden.samples++
+	}
+}
+
+// isFallback reports whether a handler is there for the requests that dgate does not take.
+func (s *hiddenSearch) isFallback(hidden *Hidden) bool {
+	switch hidden.Role {
+	case Proxy:
+		return s.arrivals[hidden.Handler] > 0
+	case Response:
+		// If it came first, dgate would get no request at all.
+		return hidden.samples == s.arrivals[hidden.Gateway]
+	default:
+		return false
+	}
+}
+
+// apartFrom returns the blocks around s that are not around another stop. isAlternative is true if the two are in
+// different handle blocks, of which a request enters only one.
+func (s Stop) apartFrom(other Stop) (own []block, isAlternative bool) {
+	shared := 0
+	for shared < min(len(s.blocks), len(other.blocks)) && s.blocks[shared].route == other.blocks[shared].route {
+		shared++
+	}
+
+	own = s.blocks[shared:]
+	if len(own) == 0 || shared == len(other.blocks) {
+		return own, false
+	}
+	group := own[0].route.Group
+	return own, group != "" && group == other.blocks[shared].route.Group
+}
+
+// clientParts returns what the matchers of blocks read besides the method and the URL.
+func clientParts(blocks []block) policyinfo.Parts {
+	var parts policyinfo.Parts
+	for _, b := range blocks {
+		for _, reads := range clientMatchers(b.route.MatcherSets) {
+			parts |= reads
+		}
+	}
+	return parts
+}

@@ -1,0 +1,107 @@
+package site
+
+import (
+	"net/http"
+	"reflect"
+	"strconv"
+	"strings"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
+)
+
+// Role is what a handler does for access to a site.
+type Role int
+
+// The roles of handlers.
+const (
+	Other    Role = iota
+	Gateway       // the directive dgate
+	Proxy         // reverse_proxy
+	Login         // basic_auth, forward_auth, a guard of DGate, or a plugin that extends Caddy's authentication
+	Plugin        // any other handler that is neither Caddy's nor DGate's; it may be a firewall
+	Response      // abort, error or respond
+)
+
+const caddyPackages = "github.com/caddyserver/caddy/v2/"
+
+func (t tree) roleOf(handler caddyhttp.MiddlewareHandler) Role {
+	switch h := handler.(type) {
+	case *reverseproxy.Handler:
+		if t.ends(h) {
+			return Proxy
+		}
+		return Login
+	case *caddyhttp.StaticError:
+		return Response
+	case *caddyhttp.StaticResponse:
+		if h.Headers.Get("Location") != "" || !t.ends(h) { // redir, or Early Hints
+			return Other
+		}
+		return Response
+	}
+
+	name := caddy.GetModuleName(handler)
+	handlerType := reflect.Indirect(reflect.ValueOf(handler)).Type()
+	switch {
+	case name == "dgate":
+		return Gateway
+	case isLogin(name), name == "dgate_ip":
+		return Login
+	case strings.HasPrefix(name, "dgate_"), strings.HasPrefix(handlerType.PkgPath(), caddyPackages):
+		return Other
+	}
+	return Plugin
+}
+
+// isLogin reports whether the handler of a name authenticates clients.
+func isLogin(name string) bool {
+	switch name {
+	case "authentication", "dgate_auth", "dgate_jwt", "dgate_key_auth", "dgate_oidc":
+		return true
+	}
+	return false
+}
+
+// rejects reports whether a stop with the role [Response] refuses the request.
+func (s Stop) rejects() bool {
+	h, ok := s.Handler.(*caddyhttp.StaticResponse)
+	if !ok || h.Abort {
+		return true
+	}
+	status, _ := strconv.Atoi(string(h.StatusCode)) // 0 stands for 200, or for a placeholder
+	return status >= http.StatusBadRequest
+}
+
+// Name returns the directive of a stop as a user knows it, with the paths of its matcher.
+func (s Stop) Name() string {
+	name := caddy.GetModuleName(s.Handler)
+	switch h := s.Handler.(type) {
+	case *caddyhttp.StaticResponse:
+		name = "respond"
+		if h.Abort {
+			name = "abort"
+		}
+	case *reverseproxy.Handler:
+		if s.Role == Login {
+			name = "forward_auth"
+		}
+	}
+
+	switch {
+	case name == "authentication":
+		name = "a login"
+	case s.Role == Plugin:
+		name = "the plugin " + name
+	}
+
+	for _, set := range s.blocks[len(s.blocks)-1].route.MatcherSets {
+		for _, matcher := range set {
+			if paths, ok := matcher.(*caddyhttp.MatchPath); ok {
+				return name + " " + strings.Join(*paths, " ")
+			}
+		}
+	}
+	return name
+}

@@ -1,0 +1,45 @@
+package lint
+
+// SkippedSiteRule is logged for the sites of a Caddyfile.
+var SkippedSiteRule = define("skipped-site-rule",
+	"Caddy runs `dgate_admin`, `dgate_js` and `dgate_cache` before `handle`, `abort` and `respond`. A rule such as "+
+		"`abort @outside` does not protect the first two, and turns the cache off for the URLs that it covers.",
+	"Put the rule and the directive in a `route` block, in that order, or use `dgate_ip`. If the rule is not meant "+
+		"for the directive, give them separate `handle` blocks.")
+
+// UnreachableDirective is logged for the sites of a Caddyfile.
+var UnreachableDirective = define("unreachable-directive",
+	"Caddy runs `handle`, `route` and `respond` before `dgate`, wherever they are written. One of them responds to "+
+		"every request of the site, so no route or guard applies.",
+	"Move `dgate` into that block, or give it its own, as in `handle /api/* { dgate }`.")
+
+// The log at startup and audit report these rules.
+var (
+	RuleAfterDGate = define("rule-after-dgate",
+		"A site's login, plugin, `abort`, `respond` or `error` runs after `dgate`, so the requests that `dgate` takes "+
+			"skip it. That happens if `dgate` is in a `handle` or `route` block and the rule is outside, or if an `order` "+
+			"line puts a plugin `before reverse_proxy`.",
+		"Change the `order` line to `before dgate`. Write `dgate` without a block, or move the rule into its block. If "+
+			"the directive is meant only for other requests, give it its own `handle` block.")
+	HiddenProxy = define("hidden-proxy",
+		"`dgate` runs before all `reverse_proxy` lines of its block, whatever their paths, and takes every request of "+
+			"one of them.",
+		"Exclude that proxy's requests from the matcher of `dgate`, as with `not path /live/*`. Remove a proxy that is no "+
+			"longer needed.")
+	UnguardedProxy = define("unguarded-proxy",
+		"A site's own `reverse_proxy` has the address of a guarded route's service, and can get requests for that route's "+
+			"paths. They reach the service without its guards. If the route changes the path, any request counts.",
+		"Let `dgate` take those requests, or exclude the route's paths from the proxy. With `fallthrough`, the route must "+
+			"match the path after `handle_path` and `rewrite`, and all hosts of the site.")
+	SharedBySites = define("shared-by-sites",
+		"Two sites serve the same namespace, and only one has a login, a plugin or an address rule before `dgate`. A public "+
+			"route without `hosts` is open on the other.",
+		"Give the route `hosts`, or each site its own `namespace`. If the route is meant for both sites, list both hosts.")
+)
+
+// UnusedEncryptionKey is logged at startup.
+var UnusedEncryptionKey = define("unused-encryption-key",
+	"The variable `DGATE_ENCRYPTION_KEY` is set, but no option reads it. Secrets are encrypted with another key, so the "+
+		"variable cannot decrypt those of a backup.",
+	"Add `encryption_key {env.DGATE_ENCRYPTION_KEY}` to the global option `dgate`, as in "+
+		"[Rotate the encryption key](../secrets.md#rotate-the-encryption-key). Then make a new backup.")
