@@ -26,6 +26,8 @@ type storedRoute struct {
 	besideApplication bool
 	// limitSpansLogins is true if a rate limit counts this route's users, and on another route those of another login.
 	limitSpansLogins bool
+	// allCode has every module that may run for the route, also by an import, a split or a chosen service.
+	allCode code
 	// mayPreserveHost is true if some service of the namespace would get the client's host from this route.
 	mayPreserveHost bool
 	// hasInstances is true if a service of the route has a list of instances, or discovers its addresses.
@@ -152,6 +154,7 @@ func storedRoutes(objs []resource.Object) (routes []storedRoute) {
 	markSharedLimits(routes)
 	markPreservedHosts(routes, objs)
 	markInstances(routes, services)
+	markAllCode(routes, objs, modules)
 	return routes
 }
 

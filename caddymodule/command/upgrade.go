@@ -43,7 +43,7 @@ var (
 	callsService       = regexp.MustCompile(`(?s)\bservice\b.*\.fetch\(`)
 	passesHeaders      = regexp.MustCompile(`\breq(uest)?\b|\.headers\b`)
 	namesRequest       = regexp.MustCompile(`\.request\b|[{,]\s*request\s*[,}]`)
-	fetchesVariable    = regexp.MustCompile(`\.fetch\(\s*[\w$]+(\.request)?(\(\))?\s*[,)]`)
+	fetchesVariable    = regexp.MustCompile(`\.fetch\(\s*[\w$]+(\.request)?(\(\))?\s*([,)!]|as\b)`)
 )
 
 // strictChanges fail plain --strict, so they must not name further routes. Add new entries to [behaviorChanges].
@@ -242,17 +242,17 @@ var behaviorChanges = []behaviorChange{
 		state.LevelDeclared,
 		"a URL from fetchUpstream that names an instance of the service gets the service's credential, " +
 			"and 503 while that instance fails its health checks",
-		func(r storedRoute) bool { return r.hasInstances && r.hasCode(upstreamHook) },
+		func(r storedRoute) bool { return r.hasInstances && r.allCode.has(upstreamHook) },
 	},
 }
 
 // resendsHostOrPrefix reports whether a hook may pass its request to a service that then gets another host than its
 // own, or a prefix.
 func resendsHostOrPrefix(r storedRoute) bool {
-	if !r.hasCode(callsService, namesRequest, fetchesVariable) {
+	if !r.allCode.has(callsService, namesRequest, fetchesVariable) {
 		return false
 	}
-	return r.mayPreserveHost || r.ForwardPrefix || r.hasCode(setsHost)
+	return r.mayPreserveHost || r.ForwardPrefix || r.allCode.has(setsHost)
 }
 
 // mayServeRefused reports whether a hook that sees the refusals of later steps may fetch or change their status.

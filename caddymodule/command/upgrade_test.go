@@ -127,6 +127,16 @@ func TestChangesSince060(t *testing.T) {
 			code:  fallback + `, requestModifier = (ctx) => { ctx.request().host = "a.test" }`,
 			want:  resendWarning,
 		},
+		"request with a type": {
+			route: step + preserves,
+			code:  `errorHandler = (ctx) => service("standby").fetch(ctx.request() as any)`,
+			want:  resendWarning,
+		},
+		"fallback in an import": {route: "use: [module: importer], " + preserves, code: fallback, want: resendWarning},
+		"fallback of a chosen service": {
+			standby: step, route: "use: [module: chooser], " + preserves, code: fallback, want: resendWarning,
+		},
+		"fallback of another service": {standby: step, route: preserves, code: fallback},
 		"call with a path": {
 			route: step + preserves,
 			code:  `errorHandler = (ctx) => service("standby").fetch(ctx.request().path, ctx.request())`,
@@ -145,6 +155,10 @@ namespaces: [{name: default, %s}]
 services: [{name: s, urls: [http://s.test], %s}, {name: standby, urls: [http://standby.test], %s}]
 routes: [{name: a, paths: [/a/*], service: s, %s}, {name: b, paths: [/b], %s}]
 `, tt.namespace, tt.service, tt.standby, tt.route, tt.otherRoute))
+			objs = append(objs,
+				&resource.Module{Name: "importer", Namespace: "default", Payload: []byte(`export * from "m"`), Imports: []string{"m"}},
+				&resource.Module{Name: "chooser", Namespace: "default", Payload: []byte("export const " + chooser)},
+			)
 
 			if got := upgradeWarnings(objs, state.LevelDeclared); got != nil {
 				t.Errorf("from 0.7.0, got %v", got)

@@ -69,4 +69,7 @@ func (v *requestView) BeforeWrite(name string) {
 	if strings.HasPrefix(name, "X-Forwarded-") {
 		(*frame)(v).Peer()
 	}
+	if s := v.state(); s != nil {
+		s.writtenHeaders = s.writtenHeaders.with(name)
+	}
 }

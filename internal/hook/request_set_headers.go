@@ -6,17 +6,47 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/js/host/headers"
 )
 
+// Hooks and steps change a request in place, so it does not show where its headers come from. This file records that,
+// for two purposes: logs hide what a module has written, and llm keeps the account that a step has chosen.
+
+// nameList is a list of header names. It is never modified, so copies of a request can share it.
+type nameList struct {
+	name string
+	next *nameList
+}
+
+func (l *nameList) has(name string) bool {
+	for ; l != nil; l = l.next {
+		if l.name == name {
+			return true
+		}
+	}
+	return false
+}
+
+// with returns a list that has a name.
+func (l *nameList) with(name string) *nameList {
+	if l.has(name) {
+		return l
+	}
+	return &nameList{name, l}
+}
+
+// WroteHeader reports whether a hook has set a request header, or added a value to it. The name must be canonical.
+func (s *State) WroteHeader(name string) bool { return s.writtenHeaders.has(name) }
+
 // headerField is one line of a header.
 type headerField struct{ name, value string }
 
-// TrackSetHeaders makes s remember the request headers that steps and hooks set from now on. The request alone does
-// not show that if the client has sent the same value.
+// TrackSetHeaders makes s remember the values that steps and hooks give to request headers from now on.
 func (s *State) TrackSetHeaders() { s.bags().tracksSetHeaders = true }
 
-// NoteSetHeader records that a step or a hook has replaced the values of a request header. It does nothing before
-// [State.TrackSetHeaders].
+func (s *State) tracksSetHeaders() bool { return s.kept != nil && s.kept.tracksSetHeaders }
+
+// NoteSetHeader records that a step or a hook has replaced the values of a request header with its own. It does
+// nothing before [State.TrackSetHeaders].
 func (s *State) NoteSetHeader(name string, values []string) {
-	if s.kept == nil || !s.kept.tracksSetHeaders {
+	if !s.tracksSetHeaders() {
 		return
 	}
 
@@ -34,9 +64,25 @@ func (s *State) HasSetHeader(name, value string) bool {
 
 var _ headers.SetWatcher = (*requestView)(nil)
 
-// AfterSet implements [headers.SetWatcher].
+// state returns the State of the request, or nil in background work, which must not access it.
+func (v *requestView) state() *State {
+	if v.late.begun() {
+		return nil
+	}
+	return v.s.info.State
+}
+
+// AfterGet implements [headers.SetWatcher].
+func (v *requestView) AfterGet(name string) {
+	if s := v.state(); s != nil && s.tracksSetHeaders() {
+		s.kept.readHeaders = s.kept.readHeaders.with(name)
+	}
+}
+
+// AfterSet implements [headers.SetWatcher]. A script that has read the header may only be writing the client's value
+// back, as in a loop over all headers.
 func (v *requestView) AfterSet(name string, values []string) {
-	if !v.late.begun() { // background work must not access the State
-		v.s.info.State.NoteSetHeader(name, values)
+	if s := v.state(); s != nil && s.tracksSetHeaders() && !s.kept.readHeaders.has(name) {
+		s.NoteSetHeader(name, values)
 	}
 }

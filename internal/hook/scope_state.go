@@ -37,6 +37,8 @@ type State struct {
 	Watched bool
 	Steps   []tail.Step
 
+	writtenHeaders *nameList // see WroteHeader
+
 	id     string // the request ID; generated on first use unless set by SetID
 	values map[string]kept
 	kept   *bags
@@ -66,6 +68,7 @@ type bags struct {
 
 	tracksSetHeaders bool
 	setHeaders       []headerField // see State.NoteSetHeader
+	readHeaders      *nameList     // by any script of the request
 }
 
 // SetVeto sets a check of the request that is about to be proxied, after all steps and hooks have changed it.

@@ -42,7 +42,7 @@ type Route struct {
 	StripPath        bool            `json:"stripPath" help:"Send upstream only the part of the path that * matched."`
 	ForwardPrefix    bool            `json:"forwardPrefix,omitempty" dgate:"level=15" help:"Send what stripPath removes as X-Forwarded-Prefix, and rewrite a Location that lacks it or names the upstream."`
 	OwnRedirects     bool            `json:"ownRedirects,omitempty" dgate:"level=17" help:"The upstream never redirects to another application on the same host, so forwardPrefix also rewrites a Location that matches another route."`
-	ForeignRedirects bool            `json:"foreignRedirects,omitempty" dgate:"level=18" help:"The upstream redirects to other applications on the same host, so forwardPrefix leaves a Location that matches another route alone, unless it only adds a slash."`
+	ForeignRedirects bool            `json:"foreignRedirects,omitempty" dgate:"level=18" help:"The upstream redirects to other applications on the same host, so forwardPrefix leaves an absolute URL that matches another route alone, unless it only adds a slash."`
 	Rewrite          string          `json:"rewrite,omitempty" dgate:"level=12" help:"Path to send upstream, with the parameters and the wildcard of the pattern: /v2/users/{id}/{*}."`
 	Service          string          `json:"service,omitempty" help:"Service to proxy to; without one, a module must respond."`
 	Split            json.RawMessage `json:"split,omitempty" dgate:"quiet,level=16" label:"Traffic split" help:"Divides the requests among services, in place of service: [{service: stable, weight: 90}, {service: beta, weight: 10}]. An entry can have its own steps in use."`

@@ -65,7 +65,8 @@ func TestSameAsRelease(t *testing.T) {
 	}
 	accepted := readAccepted(t)
 	for name, play := range map[string]scenario{
-		"hooks": playHooks, "model": playModel, "cli": playCLI, "render": playRender, "chart": playChart,
+		"hooks": playHooks, "model": playModel, "cli": playCLI, "wording": playWording,
+		"render": playRender, "chart": playChart,
 	} {
 		t.Run(name, func(t *testing.T) {
 			const shown = 20

@@ -40,8 +40,11 @@ func readRules(t *testing.T, source string) ruleSet {
 }
 
 var (
-	// timestamp matches the times that vary between two runs.
-	timestamp = regexp.MustCompile(`\b20\d\d-\d\d-\d\d(T[\d:.]+Z)?`)
+	// timestamp matches the times that vary between two runs. Those of periods are whole hours, and stay.
+	timestamp = regexp.MustCompile(`\b20\d\d-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z`)
+
+	// logPosition matches the JSON fields with an index of the Raft log, which also has internal entries.
+	logPosition = regexp.MustCompile(`("(index|version)": ?)\d+`)
 
 	// warningCount matches the end of a line of deploy, whose number includes the warnings of new rules.
 	warningCount = regexp.MustCompile(`stop nothing: \d+$`)
@@ -55,7 +58,13 @@ var (
 
 // outputLines returns the lines to compare for what a command has written to one stream.
 func outputLines(output string, rules ruleSet) []string {
-	output = timestamp.ReplaceAllString(stable(output), "TIME")
+	output = logPosition.ReplaceAllString(stable(output), "${1}0")
+	output = timestamp.ReplaceAllStringFunc(output, func(text string) string {
+		if strings.HasSuffix(text, ":00:00Z") {
+			return text
+		}
+		return "TIME"
+	})
 
 	var value any
 	decoder := json.NewDecoder(strings.NewReader(output))
@@ -126,6 +135,9 @@ func jsonLines(path string, value any, rules ruleSet) []string {
 		return []string{"json " + path + " = []"}
 
 	case string:
+		if strings.HasPrefix(path, ".notes[") { // without its index, which a new note would change
+			return []string{"note: " + value}
+		}
 		if strings.HasSuffix(path, ".caveat") {
 			for caveat := range strings.SplitSeq(value, "; ") {
 				lines = append(lines, "json "+path+" = "+caveat)
@@ -199,10 +211,15 @@ func TestOnlyAdditionsToOutputAreIgnored(t *testing.T) {
 		"another row":        {before: `[{"a": 1}]`, after: `[{"a": 1}, {"a": 2}]`},
 		"first row":          {before: `{"rows": []}`, after: `{"rows": [{"a": 1}]}`},
 
-		"new caveat":      {before: `{"caveat": "a"}`, after: `{"caveat": "b; a"}`, same: true},
-		"reworded caveat": {before: `{"caveat": "a"}`, after: `{"caveat": "b"}`},
-		"new note":        {before: "note: route a: b\n", after: "note: c\nnote: route a: b; d\n", same: true},
-		"lost note":       {before: "table\nnote: a\n", after: "table\n"},
+		"new caveat":       {before: `{"caveat": "a"}`, after: `{"caveat": "b; a"}`, same: true},
+		"reworded caveat":  {before: `{"caveat": "a"}`, after: `{"caveat": "b"}`},
+		"new note":         {before: "note: route a: b\n", after: "note: c\nnote: route a: b; d\n", same: true},
+		"new note in JSON": {before: `{"notes": ["a"]}`, after: `{"notes": ["b", "a"]}`, same: true},
+		"other period":     {before: "2027-01-01T00:00:00Z", after: "2027-02-01T00:00:00Z"},
+		"other time and index": {
+			before: `{"index": 7, "at": "2027-01-01T10:20:30.4Z"}`, after: `{"index": 8, "at": "2027-01-01T10:21:00Z"}`, same: true,
+		},
+		"lost note": {before: "table\nnote: a\n", after: "table\n"},
 
 		"new rule":               {before: warning + "end\n", after: newWarning + warning + "end\n", same: true},
 		"line after a new rule":  {before: "", after: newWarning + "end\n"},

@@ -160,6 +160,14 @@ func TestLLMAccountOfStep(t *testing.T) {
 	}
 	g.Module("sets", hook("set"))
 	g.Module("appends", hook("append"))
+	g.Module("writes-back", `export const requestModifier = (ctx) => {
+		const { headers } = ctx.request();
+		for (const [name, value] of [...headers.entries()]) headers.set(name, value.trim());
+	};`)
+	g.Module("assigns", `export const requestModifier = (ctx) => {
+		const { headers } = ctx.request();
+		Object.assign(headers, { ...headers.clone(), "X-A": "1" });
+	};`)
 	g.Put("module", "standard", fields{"payload": []byte(hook("set")), "edition": 2027})
 
 	accounts := fields{"OpenAI-Project": "team", "anthropic-workspace-id": "team"}
@@ -180,6 +188,8 @@ func TestLLMAccountOfStep(t *testing.T) {
 		"skipped step":               {fields{"headers": fields{"request_set": accounts}, "when": "method('PUT')"}, none},
 		"directive for other paths":  {directives("/other"), none},
 		"headers that adds":          {fixture.With("headers", fields{"request_add": accounts}), none},
+		"hook that writes all back":  {fields{"module": "writes-back"}, none},
+		"hook that assigns a copy":   {fields{"module": "assigns"}, none},
 		"hook that appends":          {fields{"module": "appends"}, none},
 	} {
 		llm := fixture.With("llm", fields{})

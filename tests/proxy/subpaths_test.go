@@ -104,7 +104,8 @@ func TestForwardPrefixLeavesOtherApplications(t *testing.T) {
 		{"/foreign/shop", "/shop/in", "/shop/in"},
 		{"/foreign/shop/", "/shop/index.html", "/shop/index.html"},
 		{"/foreign/shop", "/shop/", "/foreign/shop/"},
-		{"/foreign/shop/a", "/shop/a/?q=1", "/foreign/shop/a/?q=1"},
+		{"/foreign/shop/a", "/shop/a/", "/foreign/shop/a/"},
+		{"/foreign/shop", "/shop/?client=a", "/shop/?client=a"},
 		{"/foreign/orders", "/orders/7", "/foreign/orders/7"},
 	} {
 		const origin = "https://shop.test"

@@ -100,7 +100,8 @@ func (x *Exchange) leadsElsewhere(to *url.URL, base string) bool {
 func (x *Exchange) extendsSentPath(to *url.URL) bool {
 	sent := x.sentURL.Path
 	if x.ForeignRedirects { // the page /auth may lead to a login server at /auth/login
-		return to.Path == sent+"/"
+		addsQuery := to.RawQuery != "" && to.RawQuery != x.sentURL.RawQuery
+		return to.Path == sent+"/" && !addsQuery
 	}
 
 	// An equal path does not count, because the client would come back to the same URL.

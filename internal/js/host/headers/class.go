@@ -76,7 +76,7 @@ var webMethods = map[string]native.Method[*cache]{
 	"getSetCookie": {Call: getSetCookie},
 	"clone": {Call: func(c *cache, call goja.FunctionCall) goja.Value {
 		v := c.of(call.This)
-		h := v.read().Clone()
+		h := v.cloneHeader()
 		v.copyHost(h)
 		return c.class.Object(&View{c: c, web: true, h: h, Incoming: v.Incoming})
 	}},

@@ -24,8 +24,11 @@ type Watcher interface {
 	BeforeWrite(name string)
 }
 
-// SetWatcher is a [Watcher] that is also told when a script has replaced all values of a header.
+// SetWatcher is a [Watcher] that tells a script's own values from those that it writes back.
 type SetWatcher interface {
+	// AfterGet is called when a script has got the values of a header, or a copy that has them.
+	AfterGet(name string)
+	// AfterSet is called when a script has replaced all values of a header.
 	AfterSet(name string, values []string)
 }
 
@@ -127,14 +130,29 @@ func (v *View) add(name, value string) {
 	}
 }
 
-// noteRead tells the scope that a script gets the value of a header, if that is one of the client's X-Forwarded-*.
+// noteRead tells a [SetWatcher] that a script gets the value of a header. The scope is told only of the client's
+// X-Forwarded-*.
 func (v *View) noteRead(name string) {
+	if watcher, ok := v.Watcher.(SetWatcher); ok {
+		watcher.AfterGet(name)
+	}
+
 	if !v.Incoming || !strings.HasPrefix(name, "X-Forwarded-") {
 		return
 	}
 	if scope, ok := v.c.vm.Scope().(interface{ NoteForwarded(name string) }); ok {
 		scope.NoteForwarded(name)
 	}
+}
+
+// cloneHeader returns a copy of v.h for a new View, which has no watcher.
+func (v *View) cloneHeader() http.Header {
+	if watcher, ok := v.Watcher.(SetWatcher); ok {
+		for name := range v.h {
+			watcher.AfterGet(name)
+		}
+	}
+	return v.read().Clone()
 }
 
 // changing announces that a script sets or deletes a header, and returns its name.

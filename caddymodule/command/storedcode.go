@@ -1,0 +1,66 @@
+package command
+
+import (
+	"cmp"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+)
+
+// markAllCode sets allCode.
+func markAllCode(routes []storedRoute, objs []resource.Object, modules map[resource.Key]storedModule) {
+	uses := map[resource.Key][]resource.Key{} // the modules that a resource runs or imports
+	services := map[string][]resource.Key{}   // those that have modules, by namespace
+	for _, obj := range objs {
+		key := obj.Key()
+		for _, name := range moduleNames(obj) {
+			uses[key] = append(uses[key], resource.MustKind("module").KeyOf(cmp.Or(key.Namespace, key.Name), name))
+		}
+		if key.Kind == "service" && uses[key] != nil {
+			services[key.Namespace] = append(services[key.Namespace], key)
+		}
+	}
+
+	for i, r := range routes {
+		seen := map[resource.Key]bool{}
+		var add func(user resource.Key)
+		add = func(user resource.Key) {
+			for _, module := range uses[user] {
+				if !seen[module] {
+					seen[module] = true
+					routes[i].allCode = append(routes[i].allCode, modules[module])
+					add(module)
+				}
+			}
+		}
+
+		add(resource.MustKind("namespace").KeyOf(r.Namespace))
+		add(r.Key())
+
+		mayChooseAny := routes[i].allCode.has(upstreamHook)
+		for _, service := range services[r.Namespace] {
+			if mayChooseAny || r.HasService(func(name string) bool { return name == service.Name }) {
+				add(service)
+			}
+		}
+	}
+}
+
+// moduleNames returns the modules that a resource runs or imports directly.
+func moduleNames(obj resource.Object) []string {
+	var names []string
+	switch o := obj.(type) {
+	case *resource.Module:
+		names = append(names, o.Imports...)
+	case *resource.Route:
+		names = append(names, o.Modules...)
+	}
+
+	if holder, ok := obj.(resource.PolicyHolder); ok {
+		for _, step := range resource.ListedSteps(holder) {
+			for _, module := range step.Modules() {
+				names = append(names, module.Name)
+			}
+		}
+	}
+	return names
+}
