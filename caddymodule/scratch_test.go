@@ -95,6 +95,12 @@ export const requestHandler = async (ctx) => {
 			code: `export const requestHandler = async (ctx) => ctx.response().send(String((await (await fetch("https://api.example/stock")).json()).left))`,
 			sent: []string{"GET https://api.example/stock"},
 		},
+		"a scheduled job": {
+			module: "new", url: "/", status: http.StatusOK, own: true,
+			code:  `export const scheduled = () => { throw new Error("broken") }`,
+			sent:  []string{"GET http://upstream.test/"},
+			lines: []string{"warn  Run sends a request, and does not call scheduled; to run a job, use dgate-cli schedule run"},
+		},
 		"a failure": {
 			module: "price", url: "/price/7", status: http.StatusInternalServerError,
 			code: "export const requestHandler = () => {\n\tnothing.at.all }",

@@ -15,8 +15,8 @@ import (
 // no leader or is read-only. A truncated backup is detected when it is read. Secrets stay encrypted as stored: with
 // data keys that are wrapped by the configured encryption keys.
 //
-// The backup is spooled to the data directory, so that a slow w blocks nothing else. If the disk is full, it is written
-// to w directly.
+// The backup is spooled to the data directory, so that a slow w blocks nothing else. If the disk is full, or the
+// directory is gone, it is written to w directly.
 func (n *Node) Backup(ctx context.Context, w io.Writer) (state.SnapshotHeader, error) {
 	s, err := n.current()
 	if err != nil {
@@ -32,10 +32,13 @@ func (n *Node) Backup(ctx context.Context, w io.Writer) (state.SnapshotHeader, e
 // backup writes a backup to a temporary file, and then to w.
 func (s *store) backup(ctx context.Context, now time.Time, w io.Writer) (header state.SnapshotHeader, err error) {
 	f, err := newSpool(s.cfg.Dir)
-	if err == nil {
-		if header, err = s.db.BackupWith(&stoppable{withContext(ctx, f), s.stop}, now, s.cfg.BackupUsage); err != nil {
-			err = errors.Join(err, f.discard())
-		}
+	if err != nil { // this process may have the only copy of the data
+		return s.db.BackupWith(w, now, s.cfg.BackupUsage)
+	}
+
+	header, err = s.db.BackupWith(&stoppable{withContext(ctx, f), s.stop}, now, s.cfg.BackupUsage)
+	if err != nil {
+		err = errors.Join(err, f.discard())
 	}
 	if state.NoSpace(err) {
 		return s.db.BackupWith(w, now, s.cfg.BackupUsage)

@@ -49,6 +49,16 @@ func (n *Node) Once(ctx context.Context, job, slot string) (bool, error) {
 	return s.locks.Once(ctx, job, slot)
 }
 
+// OnceUpTo is like [Node.Once], but disregards an assigned slot that sorts after latest. If slots are times, that keeps
+// a node whose clock was ahead from blocking the job.
+func (n *Node) OnceUpTo(ctx context.Context, job, slot, latest string) (bool, error) {
+	s, err := n.current()
+	if err != nil {
+		return false, err
+	}
+	return s.locks.OnceUpTo(ctx, job, slot, latest)
+}
+
 // LastRun returns the last slot that [Node.Once] assigned for a job and the ID of the server that got it, according to
 // the local state. Both are empty if there is none.
 func (n *Node) LastRun(job string) (slot, server string, err error) {

@@ -19,7 +19,8 @@ type contact struct {
 	from    string    // source host of the server's requests
 	applied confirmed
 	clock   clockReading
-	level   int // feature level that the server reported when last queried
+	jobTime clockReading // reported while the server led
+	level   int          // feature level that the server reported when last queried
 
 	follows time.Time // start of uninterrupted contact with this leader, or zero
 	silent  time.Time // when the server stopped responding to this leader, or zero

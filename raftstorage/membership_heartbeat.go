@@ -42,6 +42,8 @@ type echo struct {
 	// files must be replaced, or is "". It takes precedence over ReplacedBy, except up to DGate 0.4.0.
 	Compared bool   `json:"compared,omitempty"`
 	Diverged string `json:"diverged,omitempty"`
+	// JobTime is the leader's [Node.JobTime]. Other responders, and releases up to 0.7.0, leave it zero.
+	JobTime time.Time `json:"job_time,omitzero"`
 
 	dialed string // the address that the pulse was sent to
 }
@@ -141,6 +143,9 @@ func (ms *membership) heard(ctx context.Context, a echo) {
 		// Remember each server's applied index. If this node becomes leader, it needs the index to detect a server that
 		// restarts on a stale data directory; see [confirmed].
 		ms.contacts.edit(id, func(c *contact) { c.applied = c.applied.with(w.Nonce, w.Applied) })
+	}
+	if !a.JobTime.IsZero() {
+		ms.contacts.edit(a.ID, func(c *contact) { c.jobTime = clockReading{a.JobTime, now} })
 	}
 	ms.contacts.said(a.nodeInfo)
 	ms.contacts.located(a.ID, a.Address, now)
@@ -249,6 +254,7 @@ func (ms *membership) servePulse(ctx context.Context, from peer.Identity, r *htt
 		}
 		return answer, nil
 	}
+	answer.JobTime = ms.jobTime()
 	if _, member := findServer(ms.servers(), g.ID); !member {
 		answer.Decided, answer.Gone = true, true
 		return answer, nil

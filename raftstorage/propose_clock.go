@@ -24,27 +24,69 @@ func readClock(g nodeInfo) clockReading { return clockReading{g.Clock, time.Now(
 // now reads this node's clock.
 func (d *data) now() time.Time { return time.Now().Add(d.cfg.skew).Round(0) }
 
-// clockOf estimates what a server's clock shows now. The estimate advances with the monotonic clock, so it stays right
+// now estimates what the server's clock shows now. The estimate advances with the monotonic clock, so it stays right
 // when this node's clock is set.
-func (s *store) clockOf(id raft.ServerID) (now time.Time, known bool) {
-	if id == s.id() {
-		return s.now(), true
-	}
-	c := s.membership.contacts.of(string(id)).clock
+func (c clockReading) now() (_ time.Time, known bool) {
 	return c.reported.Add(time.Since(c.arrived)), !c.reported.IsZero()
 }
 
-// clusterTime returns the median of the members' clocks. Of two middle ones it takes the earlier, because a late expiry
-// loses nothing. Even a new leader knows the clocks of a quorum, from [raftNode.mayLead].
-func (s *store) clusterTime() time.Time {
-	clocks := []time.Time{s.now()}
-	for _, server := range s.membership.servers() {
-		if now, known := s.clockOf(server.ID); known && server.ID != s.id() {
+// clockOf estimates what a server's clock shows now.
+func (ms *membership) clockOf(id raft.ServerID) (now time.Time, known bool) {
+	if id == ms.id() {
+		return ms.now(), true
+	}
+	return ms.contacts.of(string(id)).clock.now()
+}
+
+// middleClocks returns the median of the members' clocks twice, or the two middle ones of an even number. Even a new
+// leader knows the clocks of a quorum, from [raftNode.mayLead].
+func (ms *membership) middleClocks() (earlier, later time.Time) {
+	clocks := []time.Time{ms.now()}
+	for _, server := range ms.servers() {
+		if now, known := ms.clockOf(server.ID); known && server.ID != ms.id() {
 			clocks = append(clocks, now)
 		}
 	}
 	slices.SortFunc(clocks, time.Time.Compare)
-	return clocks[(len(clocks)-1)/2]
+	return clocks[(len(clocks)-1)/2], clocks[len(clocks)/2]
+}
+
+// clusterTime returns the median of the members' clocks. Of two middle ones it takes the earlier, because a late expiry
+// loses nothing.
+func (s *store) clusterTime() time.Time {
+	earlier, _ := s.membership.middleClocks()
+	return earlier
+}
+
+// JobTime returns the time by which the cluster runs jobs: that of the leader's clock, unless most members disagree
+// with it. A node that has not heard it from its leader returns its own.
+func (n *Node) JobTime() time.Time {
+	s, err := n.current()
+	if err != nil {
+		return time.Now()
+	}
+	return s.membership.jobTime()
+}
+
+func (ms *membership) jobTime() time.Time {
+	leader, _ := ms.leading.get()
+	own := ms.now()
+	if !leader.self {
+		if now, known := ms.contacts.of(string(leader.id)).jobTime.now(); known {
+			return now
+		}
+		return own
+	}
+
+	// Unlike an expiry, a job must not be late either. So a tie goes to the leader, and not to the earlier clock.
+	earlier, later := ms.middleClocks()
+	switch {
+	case own.Before(earlier):
+		return earlier
+	case own.After(later):
+		return later
+	}
+	return own
 }
 
 // notAhead returns t, or the cluster's time if t is too far ahead of that.
@@ -68,7 +110,7 @@ func (s *store) limitTime(cmd state.Command, data []byte) ([]byte, error) {
 
 // describeSkew says how wrong a server's clock is, or returns "".
 func (s *store) describeSkew(id raft.ServerID) string {
-	now, known := s.clockOf(id)
+	now, known := s.membership.clockOf(id)
 	skew := now.Sub(s.clusterTime())
 	if !known || skew.Abs() <= maxSkew {
 		return ""

@@ -52,3 +52,36 @@ func TestWrongClock(t *testing.T) {
 		})
 	}
 }
+
+// All nodes know the right time for jobs, whether one clock is ahead or behind.
+func TestJobTime(t *testing.T) {
+	t.Parallel()
+	tests := map[string]struct {
+		size       int
+		skew       time.Duration
+		wrongLeads bool
+	}{
+		"ahead, of two":    {size: 2, skew: 9 * time.Hour},
+		"behind, of two":   {size: 2, skew: -9 * time.Hour},
+		"leader is ahead":  {size: 3, skew: 9 * time.Hour, wrongLeads: true},
+		"leader is behind": {size: 3, skew: -9 * time.Hour, wrongLeads: true},
+	}
+
+	for name, tt := range tests {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := alone(t)
+			c.grow(2, 2, func(_ int, cfg *Config) { cfg.skew = tt.skew })
+			c.grow(tt.size, tt.size)
+			leader := c.nodes[0]
+			if tt.wrongLeads {
+				leader = c.nodes[1]
+			}
+
+			c.eventually("agree on the right time", func() bool {
+				isWrong := func(n *Node) bool { return time.Since(n.JobTime()).Abs() > time.Minute }
+				return leader.Transfer(t.Context(), leader.ID()) == nil && !slices.ContainsFunc(c.nodes, isWrong)
+			})
+		})
+	}
+}

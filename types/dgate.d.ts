@@ -125,7 +125,7 @@ declare namespace DGate {
 		forwardPrefix?: boolean;
 		/** The upstream never redirects to another application on the same host, so forwardPrefix also rewrites a Location that matches another route. */
 		ownRedirects?: boolean;
-		/** The upstream redirects to other applications on the same host, so forwardPrefix leaves a Location that matches another route alone, unless it only adds a slash. */
+		/** The upstream redirects to other applications on the same host, so forwardPrefix leaves an absolute URL that matches another route alone, unless it only adds a slash. */
 		foreignRedirects?: boolean;
 		/** Path to send upstream, with the parameters and the wildcard of the pattern: /v2/users/{id}/{*}. */
 		rewrite?: string;

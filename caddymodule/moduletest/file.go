@@ -40,6 +40,10 @@ type file struct {
 
 	mu      sync.Mutex
 	missing []string // the placeholders of secrets and keys that had no value
+
+	// bundles spares each gateway of the file from bundling all modules again.
+	bundles  npm.Cache
+	bundling sync.Mutex
 }
 
 // nowhere is the network behind the global fetch function in test code. It rejects all connections.

@@ -94,7 +94,12 @@ func (r resources) load() (all manifest.Resources, err error) {
 		reader.Env = func(name string) (string, bool) { value, ok := r.env[name]; return value, ok }
 		reader.Listed = slices.Collect(maps.Keys(r.env))
 		reader.WithoutSecrets = true
+		reader.Bundles = &r.file.bundles
+
+		r.file.bundling.Lock()
 		files, err := reader.Read(patterns)
+		r.file.bundling.Unlock()
+
 		r.file.mu.Lock()
 		defer r.file.mu.Unlock()
 		r.file.missing = append(r.file.missing, files.Missing...)

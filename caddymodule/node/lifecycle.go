@@ -75,6 +75,10 @@ func (n *Node) serve(ctx context.Context) (opened bool, err error) {
 	if err := n.Store.Open(ctx); err != nil {
 		return false, err // the error already names the store
 	}
+	keepLimits, err := n.loadLimits()
+	if err != nil {
+		return false, err
+	}
 	follower, err := n.Gateway.Load(n.Store.DB())
 	if err != nil {
 		return false, fmt.Errorf("read the store: %w", err)
@@ -85,7 +89,7 @@ func (n *Node) serve(ctx context.Context) (opened bool, err error) {
 	}
 	following, cancel := context.WithCancel(context.Background())
 	n.started, n.cancel = true, cancel
-	n.startLimits(following) // must run before any change is applied to the routing table
+	n.startLimits(following, keepLimits) // must run before any change is applied to the routing table
 	n.startStats(following)
 	go n.follow(following, follower)
 	n.background.Go(func() { n.Keys.Watch(following, n.unlocked) })

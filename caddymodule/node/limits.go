@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -20,13 +21,33 @@ import (
 // levelUserKeys is the feature level from which all nodes know a user by the same key in limits and in llm.
 const levelUserKeys = 16
 
-// startLimits loads the saved rate limit counters. It then starts goroutines that save the counters to disk and
-// exchange them with other nodes until ctx is done.
-func (n *Node) startLimits(ctx context.Context) {
-	keep := func(context.Context) {}
-	if !n.key.Memory {
-		keep = n.Limiter.Keep(filepath.Join(n.key.Dir, "rate-limits"), n.logger)
+// loadLimits loads the saved rate limit counters and usage totals. It returns the function that keeps saving them.
+//
+// If a file cannot be read, a single node must not start: it would serve all quotas anew, and bill too little. A member
+// of a cluster gets the counts from the others.
+func (n *Node) loadLimits() (keep func(context.Context), _ error) {
+	if n.key.Memory {
+		return func(context.Context) {}, nil
 	}
+
+	keep = n.Limiter.Keep(filepath.Join(n.key.Dir, "rate-limits"), n.logger)
+	err := n.Limiter.FileError()
+	if err == nil {
+		return keep, nil
+	}
+	if len(n.Store.Others()) == 0 {
+		return nil, fmt.Errorf("read the counts of quotas and usage: %w; give the file to the user that runs Caddy", err)
+	}
+
+	n.logger().Error(
+		"failed to read the counts of quotas and usage; using those of the other nodes, and saving none",
+		zap.Error(err), event.StateOf("rate limit file"),
+	)
+	return keep, nil
+}
+
+// startLimits starts goroutines that run keep, and exchange the counters with other nodes, until ctx is done.
+func (n *Node) startLimits(ctx context.Context, keep func(context.Context)) {
 	n.Limiter.SkipOwnersWhile(func() bool { return ctx.Err() == nil && n.Store.DB().UsedLevel() < state.LevelDeny })
 	settled := n.afterLastBill(ctx)
 	n.Limiter.UseFormerNamesWhile(func() bool {

@@ -37,6 +37,7 @@ type metrics struct {
 	table, build, built        *prometheus.Desc
 	selfCheck                  *prometheus.Desc
 	limits, evictions          *prometheus.Desc
+	usageSaved                 *prometheus.Desc
 }
 
 // descs describes the metrics whose values are read at scrape time.
@@ -119,6 +120,7 @@ func newMetrics(n *Node) *metrics {
 	m.evictions = d.add(
 		"rate_limit_evictions_total", "Rate limit counters that lost their counts because their pool was full.", "pool",
 	)
+	m.usageSaved = d.add("usage_save_ok", "1 unless the last attempt to save the counts of quotas and usage has failed.")
 	m.store, m.canaries = newStoreMetrics(d), newCanaryMetrics(d)
 	m.backups = newBackupMetrics(d)
 	m.registry.MustRegister(m)
@@ -198,6 +200,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 		for _, check := range adminapi.Checks {
 			out <- gauge(m.selfCheck, boolToFloat(!slices.Contains(failed, check)), check)
 		}
+		out <- gauge(m.usageSaved, boolToFloat(m.node.Limiter.FileError() == nil))
 		m.node.Certs.Collect(out)
 		m.backups.collect(out, m.node.Backups.Status())
 		m.store.collect(out, m.node.Store)

@@ -24,6 +24,8 @@ const (
 	doneRuns, failedRuns = "done/", "failed/"
 	// recordPause is the delay before retrying to store the result of a run.
 	recordPause = 5 * time.Second
+	// maxAhead is how far a run's time may be ahead of the cluster's. Beyond that, it comes from a wrong clock.
+	maxAhead = time.Minute
 )
 
 // jobOf returns the cluster job for a scheduled module.
@@ -48,12 +50,7 @@ func (n *Node) scheduler() *schedule.Keeper {
 			}
 			return jobs, changed
 		},
-		Claimed: func(job, slot string) bool {
-			last, _, err := n.Store.LastRun(job)
-			// If the last run cannot be read, report that no node has claimed this slot. The scheduler then tries to
-			// claim it with Store.Once, and reports any error from that call.
-			return err == nil && last >= slot
-		},
+		Claimed: n.isClaimed,
 		TryLock: func(ctx context.Context, job string, run func(context.Context)) (bool, error) {
 			lock, err := n.Store.TryLock(ctx, job)
 			if lock == nil {
@@ -62,7 +59,7 @@ func (n *Node) scheduler() *schedule.Keeper {
 			n.holding(ctx, lock, run)
 			return false, nil
 		},
-		Once: n.Store.Once,
+		Once: n.claim,
 		Run: func(ctx context.Context, job schedule.Job, due time.Time) error {
 			namespace, name, _ := strings.Cut(strings.TrimPrefix(job.Name, scheduledJobs), "/")
 			return n.runJob(ctx, resource.Key{Kind: "module", Namespace: namespace, Name: name}, due)
@@ -78,6 +75,26 @@ func (n *Node) scheduler() *schedule.Keeper {
 			n.logger().Warn("failed to start a scheduled run", zap.String("job", job.Name), zap.Error(err))
 		},
 	}
+}
+
+// latestSlot returns the last slot that a node with a correct clock could claim now.
+func (n *Node) latestSlot() string { return schedule.Slot(n.Store.JobTime().Add(maxAhead)) }
+
+// isClaimed reports whether this node must leave out a run of a job.
+func (n *Node) isClaimed(job, slot string) bool {
+	latest := n.latestSlot()
+	if slot > latest { // this node's clock is ahead, so the others will run the job in time
+		return true
+	}
+
+	// If the last run cannot be read, the scheduler tries to claim the slot, and reports the error of that.
+	last, _, err := n.Store.LastRun(job)
+	return err == nil && last >= slot && last <= latest
+}
+
+// claim stores a slot as the last of a job, and reports whether this call is the first for it.
+func (n *Node) claim(ctx context.Context, job, slot string) (bool, error) {
+	return n.Store.OnceUpTo(ctx, job, slot, n.latestSlot())
 }
 
 // RunScheduled waits until no node is running the scheduled module, and then runs it on this node.
@@ -175,7 +192,7 @@ func (n *Node) recordRun(ctx context.Context, name, slot string) {
 	for {
 		last := ctx.Err() != nil
 		late, done := context.WithTimeout(context.WithoutCancel(ctx), exitTimeout)
-		_, err := n.Store.Once(late, name, slot)
+		_, err := n.claim(late, name, slot)
 		done()
 		if err == nil {
 			return

@@ -153,3 +153,30 @@ func start(t *testing.T, key Key, logging ...zap.Option) *Node {
 	}
 	return n
 }
+
+// A run that a node with a wrong clock has claimed for the future blocks no other, and no such run is claimed.
+func TestFutureRunsDoNotCount(t *testing.T) {
+	n := start(t, Key{Memory: true})
+	keeper := n.scheduler()
+	const job = "schedule/default/clean"
+	now, future := schedule.Slot(time.Now()), schedule.Slot(time.Now().Add(9*time.Hour))
+
+	if !keeper.Claimed(job, future) {
+		t.Error("the node would claim a run in the future")
+	}
+
+	if _, err := n.Store.Once(t.Context(), job, future); err != nil { // as an older release does
+		t.Fatal(err)
+	}
+	if keeper.Claimed(job, now) {
+		t.Error("the current run counts as claimed")
+	}
+	for _, want := range []bool{true, false} {
+		if mine, err := keeper.Once(t.Context(), job, now); mine != want || err != nil {
+			t.Errorf("claiming the current run: got %t, %v, want %t", mine, err, want)
+		}
+	}
+	if !keeper.Claimed(job, now) {
+		t.Error("the current run can be claimed again")
+	}
+}

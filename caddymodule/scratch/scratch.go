@@ -77,18 +77,26 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (answer *a
 	if err := store(ctx, gateway.Writer(), changes); err != nil {
 		return nil, err
 	}
+	hasHook := true
 	if route != nil {
-		if err := complete(ctx, gateway, route, test.Request); err != nil {
+		if hasHook, err = complete(ctx, gateway, route, test.Request); err != nil {
 			return nil, err
 		}
 	}
+
 	answer = &adminext.ModuleTestResult{OwnRoute: route != nil, Lines: []adminext.ModuleLine{}, Steps: []tail.Step{}}
+	if test.Module.Schedule != "" || !hasHook {
+		answer.Lines = append(answer.Lines, adminext.ModuleLine{Level: "warn", Text: scheduledNotice})
+	}
 	if err := ask(ctx, gateway, request, answer); err != nil {
 		return nil, err
 	}
 	answer.Sent = others.requests()
 	return answer, nil
 }
+
+// scheduledNotice keeps a user from taking the mock upstream's 200 for the result of a job.
+const scheduledNotice = "Run sends a request, and does not call scheduled; to run a job, use dgate-cli schedule run"
 
 // store applies the copied resources. It enables denyByDefault last, because a namespace with that setting rejects new
 // unguarded routes.
@@ -109,11 +117,14 @@ func store(ctx context.Context, w *change.Writer, changes []change.Change) error
 }
 
 // complete points the generated test route at the mock upstream, unless a requestHandler hook will respond to request.
-func complete(ctx context.Context, gateway *offline.Gateway, route *resource.Route, request explain.Request) error {
+// It reports whether the module has any hook for requests.
+func complete(
+	ctx context.Context, gateway *offline.Gateway, route *resource.Route, request explain.Request,
+) (hasHook bool, _ error) {
 	request.Namespace = route.Namespace
 	found, err := gateway.Explain(ctx, request)
 	if err != nil || slices.Contains(found.Hooks, "requestHandler") {
-		return err
+		return true, err
 	}
 	with := *route
 	with.Service = route.Name
@@ -122,11 +133,13 @@ func complete(ctx context.Context, gateway *offline.Gateway, route *resource.Rou
 		login := with
 		login.Use = fmt.Appendf(nil, `[{"authenticate": {"module": %q}}]`, route.Modules[0])
 		if _, err := gateway.Writer().Apply(ctx, change.Change{Object: &login}); err == nil {
-			return nil
+			return true, nil
 		}
+		_, err = gateway.Writer().Apply(ctx, change.Change{Object: &with})
+		return false, err
 	}
 	_, err = gateway.Writer().Apply(ctx, change.Change{Object: &with})
-	return err
+	return true, err
 }
 
 // errAnswered is returned by the Watch callback in ask to stop watching once the test request has completed. It does

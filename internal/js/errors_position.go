@@ -82,9 +82,22 @@ func (vm *VM) describe(e *Error, v goja.Value) {
 		return
 	}
 	e.Message = inspect.Truncate(obj.String(), inspect.MaxLine)
+	if isFrozenArrayError(obj) {
+		e.Message = "TypeError: Cannot assign to an element of a frozen array; change a copy, as from slice() or toSorted()"
+	}
 	if stack, ok := obj.Get("stack").(goja.String); ok {
 		vm.parseStack(e, cleanStack(stack.String()))
 	}
+}
+
+// isFrozenArrayError recognizes the only error that goja throws with an empty message. A script's own new TypeError()
+// has no such property. It may run JavaScript.
+func isFrozenArrayError(err *goja.Object) bool {
+	equals := func(name, want string) bool {
+		value, ok := err.Get(name).(goja.String)
+		return ok && value.String() == want
+	}
+	return equals("message", "") && equals("name", "TypeError") && slices.Contains(err.GetOwnPropertyNames(), "message")
 }
 
 // cleanStack removes goja's bytecode offsets from a stack trace.

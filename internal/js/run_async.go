@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 
 	"github.com/dop251/goja"
+	"go.uber.org/zap"
 )
 
 var errTimers = errors.New("too many timers")
@@ -40,9 +41,9 @@ func Cancelable[T any](
 	}
 	caller := vm.caller()
 	settle, waive := vm.waivable()
-	ctx := vm.Context()
+	ctx, log := vm.Context(), vm.log
 	go func() {
-		v, err := recovered(ctx, work)
+		v, err := recovered(ctx, log, work)
 		settle(func() {
 			if err != nil {
 				obj := vm.Error(err)
@@ -71,10 +72,11 @@ func Cancelable[T any](
 	}
 }
 
-// recovered calls work and converts a panic to an error.
-func recovered[T any](ctx context.Context, work func(context.Context) (T, error)) (v T, err error) {
+// recovered calls work and converts a panic to an error. It logs the stack, because the script gets only the message.
+func recovered[T any](ctx context.Context, log *zap.Logger, work func(context.Context) (T, error)) (v T, err error) {
 	defer func() {
 		if x := recover(); x != nil {
+			log.Error("an asynchronous operation panicked", zap.Any("panic", x), zap.Stack("stack"))
 			err = &goError{x, debug.Stack()}
 		}
 	}()

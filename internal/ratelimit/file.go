@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -22,51 +23,121 @@ const saving = time.Minute
 // node can be rolled back.
 const extraSuffix = ".extra"
 
-// Keep loads the counts of long windows from a file, if there is one. What it returns saves them there every minute,
-// and when its context ends.
+// Keep loads the counts of long windows and the usage totals from the files at a path, if there are any. What it
+// returns saves them there every minute, and when its context ends.
+//
+// If a file exists but cannot be read, [Limiter.FileError] says so. Nothing is saved until a later attempt has read it,
+// because that would replace its counts.
 func (l *Limiter) Keep(path string, logger func() *zap.Logger) func(context.Context) {
-	for _, path := range []string{path, path + extraSuffix} {
-		saved, err := os.ReadFile(path) //nolint:gosec // it is in the data directory
-		if err == nil {
-			err = l.load(saved)
+	k := &keeper{
+		limiter: l, path: path, logger: logger,
+		unread: []string{path, path + extraSuffix, path + totalsSuffix},
+	}
+	err := k.loadUnread()
+	l.fileError.Store(&err)
+	k.saved = l.version()
+	return k.run
+}
+
+// FileError returns why the last attempt to load or save the counts has failed, or nil.
+func (l *Limiter) FileError() error {
+	if err := l.fileError.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// keeper is the state of [Limiter.Keep].
+type keeper struct {
+	limiter *Limiter
+	path    string
+	logger  func() *zap.Logger
+
+	unread []string // the files that have not been loaded yet
+	saved  uint64   // the limiter's version at the last save
+}
+
+// loadUnread loads the files that can be read now, and returns the errors of the others.
+func (k *keeper) loadUnread() error {
+	var errs []error
+	k.unread = slices.DeleteFunc(k.unread, func(file string) bool {
+		load := k.limiter.loadCounters
+		if file == k.path+totalsSuffix {
+			load = k.limiter.loadTotals
 		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			logger().Warn(
-				"failed to load rate limit counters; starting from zero", zap.String("file", path), zap.Error(err),
-			)
+
+		err := load(file, k.logger)
+		errs = append(errs, err)
+		return err == nil
+	})
+	return errors.Join(errs...)
+}
+
+// loadCounters loads a file, if there is one. It fails only if the file cannot be read. A damaged one is logged.
+func (l *Limiter) loadCounters(path string, logger func() *zap.Logger) error {
+	saved, err := os.ReadFile(path) //nolint:gosec // it is in the data directory
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	if err := l.load(saved); err != nil {
+		logger().Warn(
+			"failed to load rate limit counters; starting from zero", zap.String("file", path), zap.Error(err),
+		)
+	}
+	return nil
+}
+
+func (k *keeper) run(ctx context.Context) {
+	l := k.limiter
+	ticker := time.NewTicker(saving)
+	defer ticker.Stop()
+
+	for {
+		// A failed attempt is repeated, also if nothing has been counted since.
+		due := l.FileError() != nil
+		select {
+		case <-ticker.C:
+		case <-l.urgent:
+			due = true
+		case <-ctx.Done():
+		}
+
+		stopping := ctx.Err() != nil // if it ends while saving, that may have missed some
+		if due || l.version() != k.saved || (stopping && len(l.urgent) > 0) {
+			k.save()
+		}
+		if stopping {
+			return
 		}
 	}
-	l.loadTotals(path+totalsSuffix, logger)
-	last := l.version()
-	return func(ctx context.Context) {
-		ticker := time.NewTicker(saving)
-		defer ticker.Stop()
-		for due, failing := false, false; ; {
-			select {
-			case <-ticker.C:
-			case <-l.urgent:
-				due = true
-			case <-ctx.Done():
-			}
-			stopping := ctx.Err() != nil // if it ends while saving, that may have missed some
-			if now := l.version(); due || now != last || stopping && len(l.urgent) > 0 {
-				if err := l.save(path); err == nil {
-					if failing {
-						logger().Info("rate limit counters are saved again", event.StateOf("rate limit file"))
-					}
-					last, due, failing = now, false, false
-				} else {
-					failing = true
-					logger().Warn(
-						"failed to save rate limit counters; a restart would reset them", zap.Error(err),
-						event.StateOf("rate limit file"),
-					)
-				}
-			}
-			if stopping {
-				return
-			}
-		}
+}
+
+// save saves the counts, and reports the result.
+func (k *keeper) save() {
+	l := k.limiter
+	err := k.loadUnread()
+	version := l.version()
+	if err == nil {
+		err = l.save(k.path)
+	}
+
+	failedBefore := l.FileError() != nil
+	l.fileError.Store(&err)
+	if err != nil {
+		k.logger().Warn(
+			"failed to save rate limit counters; a restart would reset them", zap.Error(err),
+			event.StateOf("rate limit file"),
+		)
+		return
+	}
+
+	k.saved = version
+	if failedBefore {
+		k.logger().Info("rate limit counters are saved again", event.StateOf("rate limit file"))
 	}
 }
 

@@ -2,6 +2,7 @@ package ratelimit
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"sync"
@@ -144,4 +145,39 @@ func TestFailedSaveLeavesNoTemporaryFile(t *testing.T) {
 			t.Errorf("mixed %t: the directory has %v, %v", mixed, files, err)
 		}
 	}
+}
+
+// A file that cannot be read is not replaced. Once it can be read, its counts are added to those since the start.
+func TestUnreadableFileIsKept(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "limits")
+	synctest.Test(t, func(t *testing.T) {
+		key, rule := NewKey("a"), NewRule(10, 0, 2*time.Hour)
+		earlier := New()
+		earlier.Take(key, rule)
+		if err := errors.Join(earlier.save(path+".real"), os.Symlink("limits", path)); err != nil { // a link to itself
+			t.Fatal(err)
+		}
+
+		ctx, cancel := context.WithCancel(t.Context())
+		var keeping sync.WaitGroup
+		defer keeping.Wait()
+		defer cancel()
+		l := New()
+		keep := l.Keep(path, zap.NewNop)
+		keeping.Go(func() { keep(ctx) })
+
+		l.Take(key, rule)
+		time.Sleep(saving + time.Second)
+		if _, err := os.Readlink(path); err != nil || l.FileError() == nil {
+			t.Fatalf("the file was replaced: %v, %v", err, l.FileError())
+		}
+
+		if err := os.Rename(path+".real", path); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(saving)
+		if left := l.Take(key, rule).Left; left != 7 || l.FileError() != nil {
+			t.Errorf("%d requests are left, want 7: %v", left, l.FileError())
+		}
+	})
 }

@@ -40,6 +40,7 @@ type Limiter struct {
 	reservations reservations
 	formerNames  atomic.Pointer[func() bool]
 	skipOwners   atomic.Pointer[func() bool]
+	fileError    atomic.Pointer[error] // see [Limiter.FileError]
 
 	mu     sync.Mutex
 	others map[string]*other // by name

@@ -113,6 +113,8 @@ type totalKey struct {
 type total struct {
 	parts []totalPart // sorted by ID, because each start of a node adds some
 	sums  []totalPart // one for each plan, without an ID, or nil; see [total.seal]
+
+	heardSums bool // another node has sealed it, even if its sums were not kept
 }
 
 type partRef struct {

@@ -34,8 +34,9 @@ func (l *Limiter) saveTotals(path string) error {
 	})
 }
 
-// loadTotals loads the file, if there is one. If that fails, it renames the file, which the next save would replace.
-func (l *Limiter) loadTotals(path string, logger func() *zap.Logger) {
+// loadTotals loads the file, if there is one. It fails only if the file cannot be read. A damaged one is
+// renamed, because the next save would replace it.
+func (l *Limiter) loadTotals(path string, logger func() *zap.Logger) error {
 	// The checksum is at the end, so a first pass verifies it. That avoids holding the whole file in memory.
 	err := scanTotals(path, func([]byte) error { return nil })
 	if err == nil {
@@ -47,14 +48,21 @@ func (l *Limiter) loadTotals(path string, logger func() *zap.Logger) {
 		})
 	}
 	l.totals.sealAt.Store(0) // no more parts follow
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		aside := path + ".unreadable"
-		err = errors.Join(err, os.Rename(path, aside))
-		logger().Error(
-			"failed to load the usage totals; reports lack them until another node or a backup supplies them",
-			zap.String("file", aside), zap.Error(err),
-		)
+
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
+	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
+		return err
+	}
+
+	aside := path + ".unreadable"
+	err = errors.Join(err, os.Rename(path, aside))
+	logger().Error(
+		"failed to load the usage totals; reports lack them until another node or a backup supplies them",
+		zap.String("file", aside), zap.Error(err),
+	)
+	return nil
 }
 
 // scanTotals calls use with each message of the file.

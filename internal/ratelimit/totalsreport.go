@@ -64,6 +64,7 @@ func (s Span) needs(key *totalKey, now time.Time) bool {
 // Totals lists the totals of a namespace, in no order. gaps are the reasons why they are unfit for an invoice.
 func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Total, gaps []string) {
 	periods, hasUsers := map[*Calendar]Period{}, false
+	sealedEarly := false
 	l.totals.each(func(s *totalShard) {
 		for key, t := range s.all {
 			if key.namespace != namespace || !span.needs(&key, now) {
@@ -78,10 +79,16 @@ func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Tota
 				entry := Entry{namespace, key.Account, key.Item, last.plan, last.limit, last.calendar}
 				sum, plans := t.sum()
 				all = append(all, Total{entry, p, sum, plans})
+				sealedEarly = sealedEarly || t.sealedEarly(&key, now)
 			}
 		}
 	})
-	return all, span.gaps(periods, hasUsers, now)
+
+	gaps = span.gaps(periods, hasUsers, now)
+	if sealedEarly {
+		gaps = append(gaps, "a node whose clock was far ahead has sealed this month, so its totals may be too low")
+	}
+	return all, gaps
 }
 
 func byTime(a, b totalPart) int { return cmp.Compare(a.at, b.at) }

@@ -46,6 +46,13 @@ func (t *totals) sealIfDue() {
 // seal drops the parts, and keeps what reports need of them.
 func (t *total) seal() { t.sums, t.parts = sumByPlan(t.counted()), nil }
 
+// sealedEarly reports whether a clock that was far ahead has sealed a month. The parts that were counted afterwards
+// begin at zero, and are not added to the sums, so some requests are missing.
+func (t *total) sealedEarly(key *totalKey, now time.Time) bool {
+	const ordinarySkew = 24 * time.Hour // by which another node may seal a closed month before this one does
+	return (t.sums != nil || t.heardSums) && key.Window == "month" && !key.old(now.Add(ordinarySkew))
+}
+
 // counted returns what reports add up: either the sums or the parts.
 func (t *total) counted() []totalPart {
 	if exceeds(t.parts, t.sums) {
@@ -63,6 +70,7 @@ func (t *totals) mergeSums(key totalKey, heard []totalPart) {
 	if sum == nil {
 		sum = t.create(s, key)
 	}
+	sum.heardSums = true
 	if exceeds(heard, sum.counted()) {
 		sum.sums = heard
 		t.changes.Add(1)

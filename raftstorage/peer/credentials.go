@@ -37,8 +37,12 @@ type Credentials struct {
 // NewCredentials returns credentials for a server of a cluster. Every handshake fails until UseSecrets or UseFiles is
 // called.
 func NewCredentials(cluster, serverID string) *Credentials {
-	return &Credentials{cluster: cluster, serverID: serverID, now: time.Now}
+	return &Credentials{cluster: cluster, serverID: serverID, now: wallClock}
 }
+
+// wallClock returns the time without its monotonic reading. Certificates are valid by the wall clock, so comparisons
+// must see a step of it, as when NTP corrects it after the start.
+func wallClock() time.Time { return time.Now().Round(0) }
 
 // UseSecrets trusts the members that know any of the secrets. This node's certificate is signed by the CA derived from
 // the current secret.

@@ -44,6 +44,15 @@ func (m *member) clock(at time.Time) {
 	m.cred.now = func() time.Time { return at }
 }
 
+// TestLeafIsRenewed sets the clock with times that have no monotonic reading. The real clock must be like that too, or
+// comparisons would not see that it was set.
+func TestCredentialsUseWallClock(t *testing.T) {
+	t.Parallel()
+	if now := NewCredentials("prod", "a").now(); strings.Contains(now.String(), " m=") {
+		t.Errorf("the time %v has a monotonic reading", now)
+	}
+}
+
 // TestLeafIsRenewed goes through a year, with a handshake each day.
 func TestLeafIsRenewed(t *testing.T) {
 	t.Parallel()

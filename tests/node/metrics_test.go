@@ -59,6 +59,7 @@ func testMetrics(t *testing.T) {
 		`dgate_hook_failures_total{hook="requestHandler",module="script",namespace="default"} 1`,
 		`dgate_table_last_build_successful 1`,
 		`dgate_store_writable 1`,
+		`dgate_usage_save_ok 1`,
 		`dgate_store_snapshot_index 0`,
 	}
 	for _, page := range []string{"/metrics", "/dgate/metrics"} {

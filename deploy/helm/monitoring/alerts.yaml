@@ -108,6 +108,14 @@ groups:
           summary: "{{ $labels.instance }} cannot store or apply changes."
           runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatestorenotwritable
 
+      - alert: DGateUsageNotSaved
+        expr: dgate_usage_save_ok == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot save its usage, and a restart would lose it."
+          runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateusagenotsaved
+
       - alert: DGateBackupOverdue
         expr: time() - dgate_backup_last_success_timestamp_seconds > 2 * dgate_backup_interval_seconds
         for: 15m

@@ -47,6 +47,7 @@ func WriteResponse(w http.ResponseWriter, res *http.Response) error {
 	if len(res.Trailer) != announced {
 		prefix = http.TrailerPrefix
 	}
+	h = w.Header() // a cache returns another map once the status is written
 	for name, values := range res.Trailer {
 		for _, v := range values {
 			h.Add(prefix+name, v)

@@ -10,6 +10,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
 )
 
@@ -35,7 +36,11 @@ func prepare(w http.ResponseWriter, r *http.Request) *http.Request {
 		return r.WithContext(context.WithValue(ctx, caddyhttp.VarsCtxKey, vars))
 	}
 	server, _ := r.Context().Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
+	if server == nil { // a scheduled job has none, but Caddy's proxy reads its log settings
+		server = new(caddyhttp.Server)
+	}
 	r = caddyhttp.PrepareRequest(r, caddy.NewReplacer(), w, server)
+	redact.MarkScripted(r)
 	if r.RemoteAddr == localAddr {
 		caddyhttp.SetVar(r.Context(), caddyhttp.TrustedProxyVarKey, true) // the script may set X-Forwarded-*
 	}

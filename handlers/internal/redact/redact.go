@@ -50,15 +50,15 @@ func Server(ctx caddy.Context) error {
 		return nil // a server outside the app has no logs
 	}
 	app := found.(*caddyhttp.App)
-	err = wrapField(app, "logger") // servers that are provisioned later derive their loggers from it
+	err = wrapField(app, "logger", core{}) // servers that are provisioned later derive their loggers from it
 	for _, server := range app.Servers {
-		err = cmp.Or(err, wrapField(server, "errorLogger"), wrapField(server, "accessLogger"))
+		err = cmp.Or(err, wrapField(server, "errorLogger", core{}), wrapField(server, "accessLogger", core{}))
 	}
 	return err
 }
 
 // Proxy redacts the log of a provisioned reverse proxy.
-func Proxy(h *reverseproxy.Handler) error { return wrapField(h, "logger") }
+func Proxy(h *reverseproxy.Handler) error { return wrapField(h, "logger", core{afterHooks: true}) }
 
 // Handler redacts the logs of a provisioned handler, and of those in its subroutes. Caddy's handlers that log requests,
 // such as rewrite and reverse_proxy, keep their logger in a field of the same name.
@@ -70,12 +70,12 @@ func Handler(h caddyhttp.MiddlewareHandler) {
 			}
 		}
 	} else if t := reflect.TypeOf(h); t.Kind() == reflect.Pointer && t.Elem().Kind() == reflect.Struct {
-		_ = wrapField(h, "logger") // most handlers have none
+		_ = wrapField(h, "logger", core{afterHooks: true}) // most handlers have none
 	}
 }
 
-// wrapField replaces a logger in an unexported field, for which Caddy has no hook.
-func wrapField(owner any, name string) error {
+// wrapField replaces a logger in an unexported field, for which Caddy has no hook. wrapper has the settings.
+func wrapField(owner any, name string, wrapper core) error {
 	field := reflect.ValueOf(owner).Elem().FieldByName(name)
 	if !field.IsValid() || field.Type() != reflect.TypeFor[*zap.Logger]() {
 		return fmt.Errorf(
@@ -86,18 +86,34 @@ func wrapField(owner any, name string) error {
 	}
 	if logger := (**zap.Logger)(unsafe.Pointer(field.UnsafeAddr())); *logger != nil {
 		if _, wrapped := (*logger).Core().(core); !wrapped {
-			*logger = (*logger).WithOptions(zap.WrapCore(func(c zapcore.Core) zapcore.Core { return core{c} }))
+			*logger = (*logger).WithOptions(zap.WrapCore(func(c zapcore.Core) zapcore.Core {
+				wrapper.Core = c
+				return wrapper
+			}))
 		}
 	}
 	return nil
 }
 
 // core redacts the requests and headers that a logger gets. Caddy adds requests lazily, so only logged ones pay for it.
-type core struct{ zapcore.Core }
+type core struct {
+	zapcore.Core
+
+	// afterHooks is true for a handler, which logs a request with the changes of modules. The server logs the client's.
+	afterHooks bool
+	// call is the request in the fields of this core, if a script has made it.
+	call *http.Request
+}
 
 // With implements [zapcore.Core].
 func (c core) With(fields []zapcore.Field) zapcore.Core {
-	return core{c.Core.With(cleanFields(fields))}
+	for _, f := range fields {
+		if logged, ok := f.Interface.(caddyhttp.LoggableHTTPRequest); ok && isScripted(logged.Request) {
+			c.call = logged.Request
+		}
+	}
+	c.Core = c.Core.With(c.cleanFields(fields))
+	return c
 }
 
 // Check implements [zapcore.Core]. The wrapped core still selects the logs that get the entry.
@@ -110,18 +126,22 @@ func (c core) Check(e zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.Che
 
 // pending is an entry that waits for its fields.
 type pending struct {
-	zapcore.Core
+	core
 	selected *zapcore.CheckedEntry
 }
 
 // Write implements [zapcore.Core].
 func (p pending) Write(e zapcore.Entry, fields []zapcore.Field) error {
+	if e.Level == zap.WarnLevel && p.call != nil && wasCanceled(p.call, fields) {
+		return nil
+	}
+
 	p.selected.Entry, p.selected.ErrorOutput = e, os.Stderr
-	p.selected.Write(cleanFields(fields)...)
+	p.selected.Write(p.cleanFields(fields)...)
 	return nil
 }
 
-func cleanFields(fields []zapcore.Field) []zapcore.Field {
+func (c core) cleanFields(fields []zapcore.Field) []zapcore.Field {
 	fields = slices.Clone(fields)
 	for i, f := range fields {
 		switch logged := f.Interface.(type) {
@@ -130,6 +150,9 @@ func cleanFields(fields []zapcore.Field) []zapcore.Field {
 				fields[i].String = cleanURI(f.String)
 			}
 		case caddyhttp.LoggableHTTPRequest:
+			if c.afterHooks {
+				logged = withoutModuleHeaders(logged)
+			}
 			fields[i].Interface = clean(logged)
 		case caddyhttp.LoggableHTTPHeader: // of a response: a redirect repeats the query
 			if header := cleanHeader(logged.Header); header != nil && !logged.ShouldLogCredentials {
@@ -140,12 +163,13 @@ func cleanFields(fields []zapcore.Field) []zapcore.Field {
 	return fields
 }
 
-// Request returns the log field for a request.
+// Request returns the log field for a request that modules may have changed.
 func Request(r *http.Request) zap.Field {
 	server, _ := r.Context().Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
-	return zap.Object("request", clean(caddyhttp.LoggableHTTPRequest{
+	logged := caddyhttp.LoggableHTTPRequest{
 		Request: r, ShouldLogCredentials: server != nil && server.Logs != nil && server.Logs.ShouldLogCredentials,
-	}))
+	}
+	return zap.Object("request", clean(withoutModuleHeaders(logged)))
 }
 
 // clean returns a request without credentials, unless the server has log_credentials. It copies only to redact.

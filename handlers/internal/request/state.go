@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/dgate-io/caddy-dgate/handlers/internal/redact"
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
@@ -93,7 +94,12 @@ func (f *fields) all() []field {
 }
 
 // stateKey is the request variable that holds the state.
-const stateKey = "dgate.trace"
+const stateKey = redact.StateVar
+
+var _ redact.State = (*State)(nil)
+
+// IsModuleHeader implements [redact.State].
+func (s *State) IsModuleHeader(name string) bool { return s.Script.WroteHeader(name) }
 
 // StateOf returns the state of a request. The first call registers it with Caddy; with the access log only if there
 // is one, because a log field is expensive.

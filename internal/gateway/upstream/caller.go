@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 
+	"go.uber.org/zap"
+
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpmsg"
@@ -82,7 +84,7 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 	a := arrive(r)
 	// Otherwise the forwarder would wait forever for a script that does not read the body.
 	unread := context.AfterFunc(r.Context(), func() { _ = a.body.CloseWithError(context.Cause(r.Context())) })
-	go a.serve(func() error {
+	go a.serve(c.pools.log(), func() error {
 		defer unread()
 		if r.Body != nil {
 			//nolint:errcheck // a round tripper must close it, and all of it that matters has been read
@@ -157,10 +159,11 @@ func arrive(r *http.Request) *arrival {
 	}
 }
 
-func (a *arrival) serve(handler func() error) {
+func (a *arrival) serve(log *zap.Logger, handler func() error) {
 	err := io.ErrUnexpectedEOF // if it panics, as the reverse proxy does when a body breaks off
 	defer func() {
 		if x := recover(); x != nil && x != http.ErrAbortHandler { //nolint:errorlint // it is compared as it is thrown
+			log.Error("a call to a service panicked", zap.Any("panic", x), zap.Stack("stack"))
 			err = fmt.Errorf("panic: %v", x)
 		}
 		if a.res.StatusCode == 0 && err != nil {

@@ -98,6 +98,10 @@ func (k *Keeper) keep(ctx, waiting context.Context, job Job) {
 		if due.IsZero() || !sleepUntil(waiting, due) {
 			return
 		}
+		if time.Now().Before(due) { // the clock was set back, so an earlier run may be next
+			continue
+		}
+
 		busy, err := k.attempt(ctx, job, due)
 		var pause time.Duration
 		switch {
@@ -139,14 +143,18 @@ func (k *Keeper) attempt(ctx context.Context, job Job, due time.Time) (busy bool
 	return busy, errors.Join(err, claimErr)
 }
 
-// sleepUntil returns at a time of the node's clock, even if that is set, or false when ctx ends.
+// sleepUntil returns at a time of the node's clock, even if that is set forward, or false when ctx ends. It returns
+// early if the clock is set back.
 func sleepUntil(ctx context.Context, at time.Time) bool {
 	at = at.Round(0) // or the clock that cannot be set would count
+	before := time.Until(at)
 	for {
 		left := time.Until(at)
-		if left <= 0 {
+		if left <= 0 || left > before {
 			return ctx.Err() == nil
 		}
+		before = left
+
 		select {
 		case <-time.After(min(left, maxSleep)):
 		case <-ctx.Done():

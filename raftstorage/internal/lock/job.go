@@ -19,7 +19,13 @@ type lastRun struct {
 	Claim string `json:"claim"`
 }
 
+// Once claims a slot of a job, and reports whether this call is the first for that slot or a later one.
 func (l *Manager) Once(ctx context.Context, job, slot string) (bool, error) {
+	return l.OnceUpTo(ctx, job, slot, "")
+}
+
+// OnceUpTo is like [Manager.Once], but disregards a claim of a slot after latest, unless that is "".
+func (l *Manager) OnceUpTo(ctx context.Context, job, slot, latest string) (bool, error) {
 	if job == "" || slot == "" {
 		return false, resource.Errorf(resource.BadRequest, "a job and its slot must have names")
 	}
@@ -34,7 +40,7 @@ func (l *Manager) Once(ctx context.Context, job, slot string) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		if last.Slot >= slot {
+		if disregarded := latest != "" && last.Slot > latest; last.Slot >= slot && !disregarded {
 			return last.Claim == mine.Claim, nil
 		}
 		_, err = l.group.Change(ctx, state.Op{Key: key, Data: data, If: cond})

@@ -215,6 +215,21 @@ tests:
               summary: a cannot store or apply changes.
               runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgatestorenotwritable
 
+  - name: DGateUsageNotSaved, but not for a node that saves
+    interval: 1m
+    input_series:
+      - { series: 'dgate_usage_save_ok{job="dgate", instance="a"}', values: 0x10 }
+      - { series: 'dgate_usage_save_ok{job="dgate", instance="b"}', values: 1x10 }
+    alert_rule_test:
+      - { alertname: DGateUsageNotSaved, eval_time: 1m }
+      - alertname: DGateUsageNotSaved
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: dgate, instance: a }
+            exp_annotations:
+              summary: a cannot save its usage, and a restart would lose it.
+              runbook_url: https://github.com/dgate-io/caddy-dgate/blob/main/docs/troubleshooting.md#dgateusagenotsaved
+
   - name: DGateBackupOverdue, but not for a node that keeps its schedule
     interval: 1m
     input_series:

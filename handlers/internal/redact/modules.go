@@ -1,0 +1,68 @@
+package redact
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"slices"
+
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+	"go.uber.org/zap/zapcore"
+)
+
+// A module may put a secret in a header of any name, so logs hide every header that a module has written.
+
+const (
+	// StateVar is the request variable that holds a [State].
+	StateVar = "dgate.trace"
+
+	scriptedVar = "dgate.scripted"
+)
+
+// State is what this package needs of a request's state.
+type State interface {
+	// IsModuleHeader reports whether a module has written a header of the request.
+	IsModuleHeader(name string) bool
+}
+
+// MarkScripted declares that the gateway itself sends r, as for a script. All its headers count as a module's.
+func MarkScripted(r *http.Request) { caddyhttp.SetVar(r.Context(), scriptedVar, true) }
+
+func isScripted(r *http.Request) bool { return caddyhttp.GetVar(r.Context(), scriptedVar) == true }
+
+// withoutModuleHeaders returns a request without the values of modules, unless the server has log_credentials.
+func withoutModuleHeaders(logged caddyhttp.LoggableHTTPRequest) caddyhttp.LoggableHTTPRequest {
+	if logged.ShouldLogCredentials {
+		return logged
+	}
+
+	r := logged.Request
+	state, _ := caddyhttp.GetVar(r.Context(), StateVar).(State)
+	scripted := isScripted(r)
+
+	var cleaned http.Header
+	for name := range r.Header {
+		if !scripted && (state == nil || !state.IsModuleHeader(name)) {
+			continue
+		}
+		if cleaned == nil {
+			cleaned = r.Header.Clone()
+		}
+		cleaned[name] = []string{redacted}
+	}
+
+	if cleaned != nil {
+		logged.Request = r.WithContext(r.Context())
+		logged.Header = cleaned
+	}
+	return logged
+}
+
+// wasCanceled reports whether the error among the fields of a log entry means only that a script wants no more of the
+// response to its call. Caddy's proxy takes that for a client that has left, and warns.
+func wasCanceled(call *http.Request, fields []zapcore.Field) bool {
+	return slices.ContainsFunc(fields, func(f zapcore.Field) bool {
+		err, isError := f.Interface.(error)
+		return isError && (errors.Is(err, io.ErrClosedPipe) || call.Context().Err() != nil)
+	})
+}
