@@ -288,7 +288,7 @@ func (a *App) Start() error {
 	}
 	a.saveBundles()
 	a.warnOfUnusedKey()
-	a.serveStoredRoutes()
+	a.endFirstLoadEarly()
 	// Set no overall timeout, because compiling modules can be slow. Each store operation has its own timeout.
 	return a.store(a.ctx)
 }

@@ -14,9 +14,9 @@ func (a *App) FirstLoadDone() <-chan struct{} {
 	return a.node.FirstLoad.Done()
 }
 
-// serveStoredRoutes ends the first load early if the node has routes already, or expects none from files. Storing the
+// endFirstLoadEarly lets requests in if the node has routes already, or expects none from files. Storing the
 // files needs a leader, and the routes must be served without one.
-func (a *App) serveStoredRoutes() {
+func (a *App) endFirstLoadEarly() {
 	if len(a.objects) == 0 || a.hasRoutes() {
 		a.node.FirstLoad.End()
 	}
@@ -37,6 +37,7 @@ func (a *App) hasRoutes() bool {
 }
 
 // finishLoad is called when the resource files have been stored, skipped or rejected, and Caddy keeps running.
+// It lets requests in, and checks the sites against the new routes.
 func (a *App) finishLoad(ctx context.Context) {
 	// If another node has stored the same files, this one has written nothing, and so has not waited for its table.
 	if db := a.node.Store.DB(); db != nil {

@@ -171,7 +171,7 @@ func (a *App) retry(ctx context.Context, mode change.LoadMode) (recorded bool, e
 		if recorded, err = a.load(ctx, mode); !resource.Passes(err) {
 			return recorded, err
 		}
-		a.serveStoredRoutes() // a new node may have received its cluster's by now
+		a.endFirstLoadEarly() // a new node may have received its cluster's by now
 
 		select {
 		case <-pause.C:

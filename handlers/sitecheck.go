@@ -30,12 +30,14 @@ type siteFinding struct {
 	route      string   // "" if it concerns the site itself
 }
 
-// siteCheck has the sites of the servers that use dgate.
+// siteCheck has the sites of all servers.
 type siteCheck struct {
-	sites        []*site.Site
-	withGateway  map[*site.Site]bool
-	table        *gateway.Table
-	usesFallback bool // the option default_namespace
+	sites       []*site.Site
+	withGateway map[*site.Site]bool
+	table       *gateway.Table
+	usesDefault bool // the option default_namespace
+
+	proxySites map[string][]*site.Site // by the addresses that their reverse_proxy directives dial
 }
 
 // newSiteCheck returns nil if no site has dgate. All servers must be provisioned.
@@ -43,24 +45,21 @@ func newSiteCheck(ctx caddy.Context) *siteCheck {
 	c := &siteCheck{withGateway: map[*site.Site]bool{}}
 	servers := serversOf(ctx)
 	for _, name := range slices.Sorted(maps.Keys(servers)) {
-		sites := site.Sites(servers[name])
-		usesGateway := false
-		for _, s := range sites {
-			if h := firstGateway(s); h != nil {
-				usesGateway, c.withGateway[s] = true, true
-				c.table = h.app.Gateway().Table()
-				c.usesFallback = !h.app.Gateway().Options().NoDefault
-			}
-		}
-
-		if usesGateway {
-			c.sites = append(c.sites, sites...)
-		}
+		c.sites = append(c.sites, site.Sites(servers[name])...)
 	}
 
+	for _, s := range c.sites {
+		if h := firstGateway(s); h != nil {
+			c.withGateway[s] = true
+			c.table = h.app.Gateway().Table()
+			c.usesDefault = !h.app.Gateway().Options().NoDefault
+		}
+	}
 	if c.table == nil {
 		return nil
 	}
+
+	c.proxySites = sitesByUpstream(c.sites)
 	return c
 }
 
@@ -79,7 +78,7 @@ func checkSites(ctx caddy.Context) []siteFinding {
 	if c == nil {
 		return nil
 	}
-	return slices.Concat(c.hiddenDirectives(), c.unguardedProxies(), c.unequalSites())
+	return slices.Concat(c.hiddenDirectives(), c.rulesOfOtherProxies(), c.unguardedProxies(), c.unequalSites())
 }
 
 // WarnOfOpenSites logs how sites let requests avoid their own rules, or the guards of routes. The dgate app calls it
@@ -157,7 +156,7 @@ func (c *siteCheck) hiddenDirectives() []siteFinding {
 			if hidden.Role == site.Proxy {
 				f.rule = lint.HiddenProxy
 			}
-			f.message = fmt.Sprintf("on the site %s, dgate runs before %s, %s", s.Name, hidden.Name(), effectAndFix(hidden.Role))
+			f.message = fmt.Sprintf("on the site %s, dgate runs before %s, %s", s.Name, hidden.Name(), effectAndFix(hidden))
 
 			for _, host := range hidden.Hosts {
 				f.namespaces = append(f.namespaces, c.namespacesOf(hidden.Gateway.(*Gateway), host)...)
@@ -169,16 +168,17 @@ func (c *siteCheck) hiddenDirectives() []siteFinding {
 }
 
 // effectAndFix ends the message about a directive that dgate hides.
-func effectAndFix(role site.Role) string {
-	switch role {
-	case site.Proxy:
+func effectAndFix(hidden *site.Hidden) string {
+	const forOthers = ". If it is for other requests, give it its own handle block"
+
+	switch {
+	case hidden.Role == site.Proxy:
 		return "which gets no request: exclude its requests from the matcher of dgate, as with not path, or remove it"
-	case site.Response:
-		return "which does not apply to the requests of dgate: " +
-			"take dgate out of its handle or route block, or put the rule in that block, before dgate"
+	case hidden.InSameBlock:
+		return `which does not apply to the requests of dgate: write "before dgate" in its order line, ` +
+			"or in a route block, move it up" + forOthers
 	default:
-		return `which does not protect the requests of dgate: write "before dgate" in its order line, ` +
-			"or put it in the block of dgate, before that. If it is for other requests, give it its own handle block"
+		return "which does not apply to the requests of dgate: copy it into the block of dgate, before that" + forOthers
 	}
 }
 
@@ -191,7 +191,7 @@ func (c *siteCheck) namespacesOf(h *Gateway, host string) []string {
 	}
 
 	var names []string
-	if n := c.table.NamespaceOf(strings.ToLower(host), c.usesFallback); n != nil && !h.ByPort {
+	if n := c.table.NamespaceOf(strings.ToLower(host), c.usesDefault); n != nil && !h.ByPort {
 		names = append(names, n.Resource.Name)
 	}
 	if !strings.Contains(host, "*") && !h.ByPort {
@@ -230,27 +230,16 @@ func isGuarded(route *gateway.Route) bool {
 	return slices.ContainsFunc(route.Guards, func(g router.Guard) bool { return g.Known })
 }
 
-// samplesOf returns the paths with which to follow the requests for a pattern of a route through a site: the pattern,
-// and those of the site's own that are within it. Each also comes with the prefixes that the site removes.
-func samplesOf(s *site.Site, pattern string) []string {
-	paths := []string{pattern}
-	for _, prefix := range s.StrippedPrefixes {
-		paths = append(paths, prefix+pattern)
+// isPublic reports whether a route admits every client that reaches dgate.
+func isPublic(n *gateway.Namespace, route *gateway.Route) bool {
+	if route.Guarded {
+		return false
 	}
-
-	for _, sitePath := range s.Paths {
-		isWithin := func(prefix string) bool { return mayMatch(prefix+pattern, sitePath) }
-		if isWithin("") || slices.ContainsFunc(s.StrippedPrefixes, isWithin) {
-			paths = append(paths, sitePath)
-		}
-	}
-	return paths
+	return route.Resource.Public || (len(route.Guards) == 0 && !n.Resource.DenyByDefault)
 }
 
-// mayMatch reports whether a path has the literal start of a route's pattern.
-func mayMatch(pattern, path string) bool {
-	if i := strings.IndexAny(pattern, "{*"); i >= 0 {
-		return strings.HasPrefix(path, pattern[:i])
-	}
-	return path == pattern
+// servesHost reports whether a route serves the host of a sample.
+func servesHost(route *gateway.Route, host string) bool {
+	includesHost := func(pattern string) bool { return matchesHost(pattern, strings.ToLower(host)) }
+	return len(route.Resource.Hosts) == 0 || slices.ContainsFunc(route.Resource.Hosts, includesHost)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -13,23 +14,12 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/site"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // unguardedProxies finds the guarded routes whose requests can also reach their service through a reverse_proxy.
 func (c *siteCheck) unguardedProxies() []siteFinding {
-	sitesByAddress := map[string][]*site.Site{}
-	for _, s := range c.sites {
-		for _, handler := range s.Handlers() {
-			for _, address := range addressesOf(handler) {
-				sitesByAddress[address] = append(sitesByAddress[address], s)
-			}
-		}
-	}
-	if len(sitesByAddress) == 0 {
-		return nil
-	}
-
 	var found []siteFinding
 	for _, namespace := range slices.Sorted(maps.Keys(c.table.Namespaces)) {
 		eachRoute(c.table.Namespaces[namespace], func(route *gateway.Route) {
@@ -37,39 +27,42 @@ func (c *siteCheck) unguardedProxies() []siteFinding {
 				return
 			}
 
-			if s := c.findUnguardedSite(route, sitesByAddress); s != nil {
-				found = append(found, siteFinding{
-					rule: lint.UnguardedProxy,
-					message: fmt.Sprintf(
-						"a reverse_proxy of the site %s also reaches service %s, without the route's guards: "+
-							"give its requests to dgate, or exclude the route's paths from it",
-						s.Name, route.Resource.Service,
-					),
-					namespaces: []string{namespace},
-					route:      route.Resource.Name,
-				})
+			s, path := c.findUnguardedSite(route)
+			if s == nil {
+				return
 			}
+
+			found = append(found, siteFinding{
+				rule: lint.UnguardedProxy,
+				message: fmt.Sprintf(
+					"a reverse_proxy of the site %s also reaches service %s, without the route's guards, as for %s: "+
+						"give those requests to dgate. If they are meant to be open, add a public route for them",
+					s.Name, route.Resource.Service, path,
+				),
+				namespaces: []string{namespace},
+				route:      route.Resource.Name,
+			})
 		})
 	}
 	return found
 }
 
-// findUnguardedSite returns a site that proxies requests of a route to its service by itself, or nil.
-func (c *siteCheck) findUnguardedSite(route *gateway.Route, sitesByAddress map[string][]*site.Site) *site.Site {
+// findUnguardedSite returns a site that proxies requests of a route to its service by itself, and the path of one.
+func (c *siteCheck) findUnguardedSite(route *gateway.Route) (_ *site.Site, path string) {
 	for _, target := range route.Service.URLTargets() {
 		address := comparableAddress(target.Dial)
 
 		// The guarded paths then have other names at the service, so any request may be for one of them.
 		changesPath := route.Resource.StripPath || route.Resource.Rewrite != "" || target.HasPath()
 
-		for _, s := range slices.Compact(slices.Clone(sitesByAddress[address])) {
+		for _, s := range c.proxySites[address] {
 			probe := proxyProbe{siteCheck: c, site: s, route: route, address: address, anyPath: changesPath}
-			if probe.findsProxy() {
-				return s
+			if path := probe.findOpenPath(); path != "" {
+				return s, path
 			}
 		}
 	}
-	return nil
+	return nil, ""
 }
 
 // proxyProbe follows the requests of one route through one site.
@@ -81,8 +74,8 @@ type proxyProbe struct {
 	anyPath bool   // every path counts as one of the route's
 }
 
-// findsProxy reports whether one of the requests reaches a reverse_proxy for the service.
-func (p *proxyProbe) findsProxy() bool {
+// findOpenPath returns the path of a request that reaches a reverse_proxy for the service, or "".
+func (p *proxyProbe) findOpenPath() string {
 	var paths []string
 	if p.anyPath {
 		paths = slices.Clone(p.site.Paths)
@@ -94,11 +87,11 @@ func (p *proxyProbe) findsProxy() bool {
 	for _, host := range p.site.Hosts {
 		for _, path := range paths {
 			if p.reachesProxy(host, path) {
-				return true
+				return path
 			}
 		}
 	}
-	return false
+	return ""
 }
 
 func (p *proxyProbe) reachesProxy(host, path string) bool {
@@ -109,12 +102,12 @@ func (p *proxyProbe) reachesProxy(host, path string) bool {
 	stops := p.site.Follow(site.Sample{Host: host, Path: path, FallsThrough: fallsThrough})
 
 	for i, stop := range stops {
-		if !stop.Reached || stop.Role != site.Proxy || !slices.Contains(addressesOf(stop.Handler), p.address) {
+		if !isProxyTo(stop, p.address) || p.isDeclaredPublic(host, stop.Path) {
 			continue
 		}
 
 		// A site without dgate that has a rule of its own is a second entrance, such as one for staff.
-		isOtherEntrance := !p.withGateway[p.site] && site.AccessRule(stops[:i+1]) != ""
+		isOtherEntrance := !p.withGateway[p.site] && site.AccessTo(stops[:i+1]).Level == site.AllowList
 		isOfRoute := p.anyPath || p.hasPath(path) || p.hasPath(stop.Path)
 		if isOfRoute && !isOtherEntrance {
 			return true
@@ -125,16 +118,57 @@ func (p *proxyProbe) reachesProxy(host, path string) bool {
 
 // isServedBy reports whether a dgate handler finds the route for a host and a path.
 func (p *proxyProbe) isServedBy(h *Gateway, host, path string) bool {
-	hosts := p.route.Resource.Hosts
-	includesHost := func(pattern string) bool { return matchesHost(pattern, strings.ToLower(host)) }
-	if len(hosts) > 0 && !slices.ContainsFunc(hosts, includesHost) {
-		return false
+	hasNamespace := slices.Contains(p.namespacesOf(h, host), p.route.Resource.Namespace)
+	return hasNamespace && servesHost(p.route, host) && p.hasPath(path)
+}
+
+// isDeclaredPublic reports whether a public route would take a path from the guarded one, and send it to the same
+// service.
+func (p *proxyProbe) isDeclaredPublic(host, path string) bool {
+	methods := p.route.Resource.Methods
+	if len(methods) == 0 {
+		methods = []string{http.MethodGet, http.MethodPost}
 	}
-	return p.hasPath(path) && slices.Contains(p.namespacesOf(h, host), p.route.Resource.Namespace)
+
+	n := p.table.Namespaces[p.route.Resource.Namespace]
+	for _, method := range methods {
+		entry := n.Router.Find(router.Probe{Host: router.HostKey(strings.ToLower(host))}, method, path)
+		if entry == nil {
+			return false
+		}
+
+		winner := gateway.RouteOf(entry.Route)
+		if !isPublic(n, winner) || winner.Resource.Service != p.route.Resource.Service {
+			return false
+		}
+	}
+	return true
 }
 
 func (p *proxyProbe) hasPath(path string) bool {
 	return slices.ContainsFunc(p.route.Resource.Paths, func(pattern string) bool { return mayMatch(pattern, path) })
+}
+
+// isProxyTo reports whether a sample ends at a reverse_proxy that dials an address.
+func isProxyTo(stop site.Stop, address string) bool {
+	return stop.Reached && stop.Role == site.Proxy && slices.Contains(addressesOf(stop.Handler), address)
+}
+
+// sitesByUpstream lists the sites under the addresses that their proxies dial.
+func sitesByUpstream(sites []*site.Site) map[string][]*site.Site {
+	byAddress := map[string][]*site.Site{}
+	for _, s := range sites {
+		var addresses []string
+		for _, handler := range s.Handlers() {
+			addresses = append(addresses, addressesOf(handler)...)
+		}
+
+		slices.Sort(addresses)
+		for _, address := range slices.Compact(addresses) {
+			byAddress[address] = append(byAddress[address], s)
+		}
+	}
+	return byAddress
 }
 
 // addressesOf returns the static upstreams of a reverse proxy, or nil for another handler.

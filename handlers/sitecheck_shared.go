@@ -1,11 +1,10 @@
 package handlers
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
-
-	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/site"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
@@ -19,10 +18,13 @@ type entrance struct {
 	gateway *Gateway
 }
 
-// entrances are those to the routes of one namespace. One that has an access rule only for some paths is in both lists.
-type entrances struct{ protected, open []entrance }
+// entrances are those to the routes of one namespace. One can be in both lists.
+type entrances struct {
+	protected []entrance // with a rule for some path
+	open      []entrance // with a path that no allow list protects
+}
 
-// unequalSites finds the public routes without hosts that one site protects, and that another serves to everyone.
+// unequalSites finds the public routes that one site protects better than another.
 func (c *siteCheck) unequalSites() []siteFinding {
 	byNamespace := c.findEntrances()
 
@@ -34,8 +36,7 @@ func (c *siteCheck) unequalSites() []siteFinding {
 		}
 
 		eachRoute(n, func(route *gateway.Route) {
-			isPublic := route.Resource.Public || (len(route.Guards) == 0 && !n.Resource.DenyByDefault)
-			if !isPublic || route.Guarded || len(route.Resource.Hosts) > 0 {
+			if !isPublic(n, route) {
 				return
 			}
 
@@ -58,24 +59,24 @@ func (c *siteCheck) findEntrances() map[string]*entrances {
 	type kind struct {
 		gateway   *Gateway
 		namespace string
-		protected bool
+		level     site.Level
 	}
 	seen := map[kind]bool{}
 	byNamespace := map[string]*entrances{}
 
-	add := func(e entrance, protected bool) {
+	add := func(e entrance, level site.Level) {
 		for _, namespace := range c.namespacesOf(e.gateway, e.host) {
-			if seen[kind{e.gateway, namespace, protected}] {
+			if seen[kind{e.gateway, namespace, level}] {
 				continue
 			}
-			seen[kind{e.gateway, namespace, protected}] = true
+			seen[kind{e.gateway, namespace, level}] = true
 
-			if byNamespace[namespace] == nil {
-				byNamespace[namespace] = new(entrances)
-			}
-			if all := byNamespace[namespace]; protected {
+			all := cmp.Or(byNamespace[namespace], new(entrances))
+			byNamespace[namespace] = all
+			if level > site.Open {
 				all.protected = append(all.protected, e)
-			} else {
+			}
+			if level < site.AllowList {
 				all.open = append(all.open, e)
 			}
 		}
@@ -89,7 +90,7 @@ func (c *siteCheck) findEntrances() map[string]*entrances {
 			for _, path := range s.Paths {
 				for _, a := range arrivalsAt(s, host, path) {
 					if !a.gateway.ByPort { // its port selects the namespace, so sites share none
-						add(entrance{s, host, a.gateway}, a.rule != "")
+						add(entrance{s, host, a.gateway}, a.access.Level)
 					}
 				}
 			}
@@ -98,24 +99,54 @@ func (c *siteCheck) findEntrances() map[string]*entrances {
 	return byNamespace
 }
 
-// compare returns a message if the route has an access rule at one entrance, and none at that of another site or host.
+// compare returns a message if the route has a rule at one entrance that it lacks at that of another site or host.
 func (all *entrances) compare(route *gateway.Route) string {
 	for _, protected := range all.protected {
-		rules := protected.rulesFor(route)
-		i := slices.IndexFunc(rules, func(rule string) bool { return rule != "" })
-		if i < 0 {
-			continue
-		}
-
 		for _, open := range all.open {
-			isSame := open.site == protected.site && open.host == protected.host
-			if !isSame && slices.Contains(open.rulesFor(route), "") {
+			fix := fixFor(route, protected, open)
+			if fix == "" {
+				continue
+			}
+
+			if rule := missingRule(route, protected, open); rule != "" {
 				return fmt.Sprintf(
-					"the site %s has %s, but %s serves the same public route without it: "+
-						"give the route hosts, or each site its own namespace",
-					protected.name(), rules[i], open.name(),
+					"the site %s has %s, but %s serves the same public route without it: %s",
+					protected.name(), rule, open.name(), fix,
 				)
 			}
+		}
+	}
+	return ""
+}
+
+// fixFor says how to keep a route from the open entrance. It returns "" if the route cannot be taken there by mistake.
+func fixFor(route *gateway.Route, protected, open entrance) string {
+	if open.site == protected.site && open.host == protected.host {
+		return ""
+	}
+
+	// On another port, a client can ask a site that has no hosts for any host.
+	if open.host == site.AnyHost && !open.site.SharesPortWith(protected.site) && servesHost(route, protected.host) {
+		return "give each site its own namespace"
+	}
+	if len(route.Resource.Hosts) > 0 {
+		return ""
+	}
+	return "give the route hosts, or each site its own namespace"
+}
+
+// missingRule returns a rule that a path of the route has at one entrance, and that is stricter than any at the other.
+func missingRule(route *gateway.Route, protected, open entrance) string {
+	strictest := map[string]site.Access{} // by path
+	for _, a := range arrivalsFor(route, protected.site, protected.host, protected.site, open.site) {
+		if a.gateway == protected.gateway && a.access.Level > strictest[a.path].Level {
+			strictest[a.path] = a.access
+		}
+	}
+
+	for _, a := range arrivalsFor(route, open.site, open.host, protected.site, open.site) {
+		if a.gateway == open.gateway && a.access.Level < strictest[a.path].Level {
+			return strictest[a.path].Rule
 		}
 	}
 	return ""
@@ -126,39 +157,4 @@ func (e entrance) name() string {
 		return e.site.Name
 	}
 	return e.host
-}
-
-// rulesFor returns the access rule, or "", of each sample that reaches a route through the entrance.
-func (e entrance) rulesFor(route *gateway.Route) []string {
-	var rules []string
-	for _, pattern := range route.Resource.Paths {
-		for _, path := range samplesOf(e.site, pattern) {
-			for _, a := range arrivalsAt(e.site, e.host, path) {
-				if a.gateway == e.gateway && mayMatch(pattern, a.path) {
-					rules = append(rules, a.rule)
-				}
-			}
-		}
-	}
-	return rules
-}
-
-// arrival is a sample at a dgate handler.
-type arrival struct {
-	gateway *Gateway
-	path    string // after rewrites
-	rule    string // the access rule that it has passed, or ""
-}
-
-func arrivalsAt(s *site.Site, host, path string) []arrival {
-	fallsThrough := func(handler caddyhttp.MiddlewareHandler, _ string) bool { return hasFallthrough(handler) }
-	stops := s.Follow(site.Sample{Host: host, Path: path, FallsThrough: fallsThrough})
-
-	var all []arrival
-	for i, stop := range stops {
-		if stop.Reached && stop.Role == site.Gateway {
-			all = append(all, arrival{stop.Handler.(*Gateway), stop.Path, site.AccessRule(stops[:i+1])})
-		}
-	}
-	return all
 }

@@ -269,3 +269,31 @@ func TestSnapshotOmitsSettledCounters(t *testing.T) {
 		wantSent([2]int64{1, 1})
 	})
 }
+
+// A node whose clock is months ahead seals the current month. Reports then say that they are unfit for an invoice.
+func TestSealingByWrongClockIsReported(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ahead, other := sealingLimiter(), New()
+		month := Span{Month: time.Now().UTC()}
+		trueTime := time.Now().AddDate(0, 1, 5) // the month has closed, but is too young to be sealed
+		billPlan(ahead, "gold", 50)
+		billPlan(other, "gold", 70)
+		_, before := other.Totals("a", trueTime, month)
+
+		time.Sleep(untilOld)
+		ahead.totals.sealIfDue()
+		if err := ahead.Backup(other.Restore); err != nil {
+			t.Fatal(err)
+		}
+
+		for name, l := range map[string]*Limiter{"the sealing node": ahead, "another node": other} {
+			if _, gaps := l.Totals("a", trueTime, month); len(gaps) != len(before)+1 {
+				t.Errorf("%s reports the gaps %q, and before %q", name, gaps, before)
+			}
+			if _, gaps := l.Totals("a", time.Now(), month); len(gaps) > 0 {
+				t.Errorf("with the right clock, %s reports the gaps %q", name, gaps)
+			}
+		}
+	})
+}

@@ -70,7 +70,7 @@ func startLogging(t *testing.T, logCredentials bool) *fixture.Gateway {
 	g := fixture.Start(t, text)
 
 	up := harness.NewUpstream(t, "up", harness.HTTP).URL
-	g.Put("namespace", "default", fields{"errors": "json"})
+	g.SetNamespace(`"errors":"json"`)
 	g.Service("down", fields{"retries": 0}, harness.NewUpstream(t, "down", harness.Dead).URL)
 	g.Service("fast", nil, up)
 	g.Service("flushing", fields{"proxy": fields{"flush_interval": -1}}, up)

@@ -119,6 +119,8 @@ func TestRulesAfterDGate(t *testing.T) {
 		"later-login":   {"route { dgate;" + login + " }", "GET /a", true},
 		"falls-through": {"handle { " + fallThru + " }; error @outside 403; reverse_proxy OTHER", "GET /a", true},
 
+		"copied":        {"error @outside 403; handle /api/* { error @outside 403; dgate }; reverse_proxy OTHER", "GET /api/a", false},
+		"copied-login":  {"handle /api/* { " + login + " dgate }; route { " + login + " reverse_proxy OTHER }", "GET /api/a", false},
 		"in-place":      {"dgate /api/*; error @outside 403;", "GET /api/a", false},
 		"earlier-login": {api + login, "GET /api/a", false},
 		"inside":        {"handle /api/* { dgate; error @outside 403 }", "GET /api/a", false},
@@ -146,6 +148,47 @@ func TestRulesAfterDGate(t *testing.T) {
 		g.expectReport(tt.skipped, "rule-after-dgate", "site "+name+",")
 		g.expectReport(false, "hidden-proxy", "site "+name+",")
 	}
+}
+
+func TestRulesOfReplacedProxies(t *testing.T) {
+	t.Parallel()
+	const (
+		api       = "handle /api/* { dgate };"
+		login     = "forward_auth OTHER { uri /verify?status=401 };"
+		protected = "handle { " + login + " reverse_proxy APP }"
+	)
+	// Without dgate, each site keeps the request from the application.
+	tests := map[string]struct {
+		site    string
+		skipped bool
+	}{
+		"login":        {api + protected, true},
+		"stripped":     {"handle_path /api/* { dgate };" + protected, true},
+		"by-address":   {api + "handle @office { reverse_proxy APP }; handle { respond 403 }", true},
+		"own-matcher":  {"dgate /api/*; reverse_proxy @office APP", true},
+		"crawlers":     {"handle /api/* { @bot header User-Agent bot; abort @bot; dgate };" + protected, true},
+		"copied":       {"handle /api/* { " + login + " dgate };" + protected, false},
+		"same-block":   {"handle { " + login + " dgate /api/*; reverse_proxy APP }", false},
+		"same-matcher": {"@api { path /api/*; client_ip 10.0.0.0/8 }; dgate @api; reverse_proxy @office APP", false},
+	}
+
+	for name, tt := range tests {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			g := startOpenSites(t, "", one(tt.site), publicApp)
+
+			if skipped := g.reachesApp("site", "GET /api/a"); skipped != tt.skipped {
+				t.Errorf("the request reaches the application: %t", skipped)
+			}
+			g.expectReport(tt.skipped, "rule-after-dgate", "the reverse_proxy to service app has")
+		})
+	}
+
+	t.Run("declared as open", func(t *testing.T) {
+		t.Parallel()
+		site := api + "@rest not path /api/*; handle @rest { " + login + " reverse_proxy APP }"
+		startOpenSites(t, "", one(site), publicApp).expectReport(false, "rule-after-dgate", "")
+	})
 }
 
 func TestPluginsAfterDGate(t *testing.T) {
@@ -237,7 +280,15 @@ func TestUnguardedProxies(t *testing.T) {
 		"route strips its path": {one("handle /api/* { dgate };" + rest), api + ", stripPath: true", "GET /a", true},
 		"route of another host": {one(fallThru), api + ", hosts: [shop]", "GET /api/a", true},
 		"second site":           {map[string]string{"shop": "dgate", "site": "reverse_proxy APP"}, api, "GET /api/a", true},
+		"site that rejects only crawlers": {
+			map[string]string{"shop": "dgate", "site": "@bot header User-Agent bot; abort @bot; reverse_proxy APP"}, api,
+			"GET /api/a", true,
+		},
 
+		"proxy by header, excluded": {
+			one("@ws header X-Upgrade 1; reverse_proxy @ws OTHER; @api { path /api/*; not header X-Upgrade 1 };" +
+				"dgate @api; reverse_proxy APP"), api, "GET /api/a X-Upgrade=1", false,
+		},
 		"rest of the site":  {one("handle /api/* { dgate };" + rest), api, "GET /api/a", false},
 		"matcher":           {one("dgate /api/*; reverse_proxy APP"), "paths: ['/api/{id}']", "GET /api/a", false},
 		"expression":        {one("@api path_regexp ^/api/; dgate @api; reverse_proxy APP"), api, "GET /api/a", false},
@@ -268,6 +319,29 @@ routes: [{name: api, service: app, use: [key-auth: {}], `+tt.route+`}]
 	}
 }
 
+func TestProxyOnAnotherPort(t *testing.T) {
+	t.Parallel()
+	g := startOpenSites(t, "", one("dgate }; http://:{$HTTP_PORT} { reverse_proxy APP"), `
+services: [{name: app, urls: ["APP"]}]
+routes: [{name: api, paths: [/api/*], service: app, use: [key-auth: {}]}]
+`)
+	g.expectReport(true, "unguarded-proxy", "also reaches service app")
+}
+
+func TestPublicRouteExcusesProxy(t *testing.T) {
+	t.Parallel()
+	const site = "handle /live/* { reverse_proxy APP }; handle { dgate }"
+	for live, reported := range map[string]bool{"": false, "methods: [GET],": true} {
+		g := startOpenSites(t, "", one(site), `
+services: [{name: app, urls: ["APP"]}]
+routes:
+  - {name: api, paths: [/*], service: app, use: [key-auth: {}]}
+  - {name: live, paths: [/live/*], `+live+` service: app, public: true}
+`)
+		g.expectReport(reported, "unguarded-proxy", `as for /live/\*`)
+	}
+}
+
 // one returns a single site, whose host is site.
 func one(site string) map[string]string { return map[string]string{"site": site} }
 
@@ -275,6 +349,7 @@ func TestRoutesSharedBySites(t *testing.T) {
 	t.Parallel()
 	const (
 		login  = "forward_auth OTHER { uri /verify?status=401 }; dgate"
+		partly = "forward_auth /payroll/all/* OTHER { uri /verify?status=401 }; dgate"
 		public = "public: true"
 	)
 	tests := map[string]struct {
@@ -284,12 +359,14 @@ func TestRoutesSharedBySites(t *testing.T) {
 		"login":        {staff: login, shop: "dgate", route: public, reported: true},
 		"address rule": {staff: "error @outside 403; dgate", shop: "handle /pay* { dgate }", route: public, reported: true},
 		"matcher":      {staff: "dgate @office", shop: "dgate", route: public, reported: true},
+		"crawlers":     {staff: login, shop: "@bot header User-Agent bot; abort @bot; dgate", route: public, reported: true},
 
-		"hosts":         {staff: login, shop: "dgate", route: public + ", hosts: [staff]"},
-		"guard":         {staff: login, shop: "dgate", route: "use: [key-auth: {}]"},
-		"both have one": {staff: login, shop: "error @outside 403; dgate", route: public},
-		"other paths":   {staff: login, shop: "dgate /books/*", route: public},
-		"own namespace": {staff: login, shop: "dgate { namespace shop }", route: public},
+		"same rule for a part": {staff: partly, shop: partly, route: public},
+		"hosts":                {staff: login, shop: "dgate", route: public + ", hosts: [staff]"},
+		"guard":                {staff: login, shop: "dgate", route: "use: [key-auth: {}]"},
+		"both have one":        {staff: login, shop: "error @outside 403; dgate", route: public},
+		"other paths":          {staff: login, shop: "dgate /books/*", route: public},
+		"own namespace":        {staff: login, shop: "dgate { namespace shop }", route: public},
 		"domain": {
 			staff: login, shop: "dgate", route: public,
 			more: `namespaces: [name: shop]

@@ -1,35 +1,84 @@
 package site
 
-import "github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+import (
+	"slices"
 
-// AccessRule names a rule that keeps some clients from the last of the stops, or returns "" if there is none.
-func AccessRule(stops []Stop) string {
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+)
+
+// Access is the strictest rule that a request passes on its way to a handler.
+type Access struct {
+	Level Level
+	Rule  string // for messages
+}
+
+// Level says how many clients a rule keeps out. A stricter level is greater.
+type Level int
+
+// The levels of access.
+const (
+	Open      Level = iota
+	DenyList        // the rule rejects some clients, such as crawlers, and admits the rest
+	AllowList       // the rule admits only some, as a login does
+)
+
+// AccessTo returns the rule that protects the last of the stops.
+func AccessTo(stops []Stop) Access {
 	target := stops[len(stops)-1]
 	if checksAddress(clientParts(target.blocks)) {
-		return "a matcher on the client's address"
+		return Access{AllowList, "a matcher on the client's address"}
 	}
 
+	var strictest Access
 	for _, stop := range stops[:len(stops)-1] {
-		if !stop.Reached {
-			continue
-		}
-
-		own, isAlternative := stop.apartFrom(target)
-		switch stop.Role {
-		case Login, Plugin:
-			if !isAlternative {
-				return stop.Name()
-			}
-		case Response:
-			// A response by header that is no refusal, as to a CORS preflight, keeps no client out.
-			parts := clientParts(own)
-			if checksAddress(parts) || (parts != 0 && stop.rejects()) {
-				return stop.Name()
-			}
-		default:
+		if level := stop.levelFor(target); level > strictest.Level {
+			strictest = Access{level, stop.Name()}
 		}
 	}
-	return ""
+	return strictest
+}
+
+// levelFor returns how well a stop protects a later one.
+func (s Stop) levelFor(target Stop) Level {
+	if !s.Reached {
+		return Open
+	}
+
+	own, isAlternative := s.apartFrom(target)
+	switch s.Role {
+	case Login, Plugin:
+		if isAlternative {
+			return Open
+		}
+		return AllowList
+
+	case Response:
+		// A response by header that is no refusal, as to a CORS preflight, keeps no client out.
+		parts := clientParts(own)
+		keepsOut := checksAddress(parts) || (parts != 0 && s.rejects())
+		if !keepsOut {
+			return Open
+		}
+		if slices.ContainsFunc(own, excludesClients) {
+			return AllowList
+		}
+		return DenyList
+
+	default:
+		return Open
+	}
+}
+
+// excludesClients reports whether a block is for all but some clients, as with "not remote_ip 10.0.0.0/8".
+func excludesClients(b block) bool {
+	for _, matcher := range slices.Concat(b.route.MatcherSets...) {
+		if not, ok := matcher.(*caddyhttp.MatchNot); ok && len(clientMatchers(not.MatcherSets)) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // checksAddress reports whether matchers are known to read the client's address.

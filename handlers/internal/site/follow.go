@@ -1,10 +1,10 @@
 package site
 
 import (
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
@@ -18,6 +18,8 @@ type Sample struct {
 	Host, Path string
 	// FallsThrough reports whether a dgate handler, which gets the request with a path, passes it on.
 	FallsThrough func(gateway caddyhttp.MiddlewareHandler, path string) bool
+	// WithoutGateway follows the request as if the site had no dgate, and no handle block that ends with one.
+	WithoutGateway bool
 }
 
 // Stop is a handler whose matchers may accept a [Sample].
@@ -38,20 +40,11 @@ type block struct {
 	match match
 }
 
-// match says whether matchers accept a sample. For matchers that read more than its host and path, that is open.
-type match int
-
-const (
-	never match = iota
-	maybe
-	always
-)
-
 // Follow returns the handlers that match a sample, in the order in which they run. It continues past the one that
 // responds, so the result also shows what that one hides.
 func (s *Site) Follow(sample Sample) []Stop {
 	r := &http.Request{Method: http.MethodGet, Host: sample.Host, URL: &url.URL{Path: sample.Path}, Body: http.NoBody}
-	w := walk{sample: sample, replacer: caddy.NewReplacer()}
+	w := walk{sample: sample, replacer: caddy.NewReplacer(), known: map[string]match{}}
 	w.request = caddyhttp.PrepareRequest(r, w.replacer, request.Discard(), new(caddyhttp.Server))
 
 	w.routes(s.tree, s.routes, nil, true)
@@ -64,6 +57,9 @@ type walk struct {
 	request  *http.Request
 	replacer *caddy.Replacer
 	stops    []Stop
+
+	known    map[string]match // the results of matchers that follow from the way so far; see [walk.assumeRejected]
+	gateways int              // how many dgate handlers [Sample.WithoutGateway] has left out
 }
 
 // routes adds the stops of routes that are within the blocks outer. reached says whether the request gets to them, and
@@ -78,17 +74,28 @@ func (w *walk) routes(t tree, routes caddyhttp.RouteList, outer []block, reached
 		}
 
 		enters := reached && !takenGroups[route.Group]
-		before := *w.request.URL
+		urlBefore, knownBefore, gatewaysBefore := *w.request.URL, maps.Clone(w.known), w.gateways
 		leaves := w.handlers(t, append(slices.Clip(outer), block{route, matched}), enters)
 
-		// Later routes see a rewrite only if the request has certainly been through it.
-		certain := enters && matched == always
+		isOnlyForGateway := leaves && route.Group != "" && w.gateways > gatewaysBefore
+		certain := enters && matched == always && !isOnlyForGateway
+
+		// What happens in a block counts for later routes only if the request has certainly been through it.
 		if !certain || !leaves {
-			*w.request.URL = before
+			*w.request.URL = urlBefore
 		}
-		if certain {
+		if !certain {
+			w.known = knownBefore
+		}
+
+		switch {
+		case certain:
 			reached = leaves
-			takenGroups[route.Group] = route.Group != ""
+			if route.Group != "" {
+				takenGroups[route.Group] = true
+			}
+		case enters && !leaves:
+			w.assumeRejected(route.MatcherSets)
 		}
 	}
 	return reached
@@ -107,6 +114,11 @@ func (w *walk) handlers(t tree, blocks []block, reached bool) (passes bool) {
 		}
 
 		stop := Stop{Handler: handler, Role: t.roleOf(handler), Path: w.request.URL.Path, Reached: reached, blocks: blocks}
+		if stop.Role == Gateway && w.sample.WithoutGateway {
+			w.gateways++
+			continue
+		}
+
 		w.stops = append(w.stops, stop)
 		if stop.Role == Gateway {
 			reached = reached && w.sample.FallsThrough(handler, stop.Path)
@@ -115,50 +127,4 @@ func (w *walk) handlers(t tree, blocks []block, reached bool) (passes bool) {
 		}
 	}
 	return reached
-}
-
-// matchAny evaluates matcher sets, of which one must match.
-func (w *walk) matchAny(sets caddyhttp.MatcherSets) match {
-	if len(sets) == 0 {
-		return always
-	}
-
-	best := never
-	for _, set := range sets {
-		all := always
-		for _, matcher := range set {
-			all = min(all, w.matchOne(matcher))
-		}
-		best = max(best, all)
-	}
-	return best
-}
-
-func (w *walk) matchOne(matcher any) match {
-	switch m := matcher.(type) {
-	case *caddyhttp.MatchNot:
-		return always - w.matchAny(m.MatcherSets)
-
-	case *caddyhttp.MatchHost, *caddyhttp.MatchPath:
-		if w.accepts(m) {
-			return always
-		}
-		return never
-
-	case *caddyhttp.MatchPathRE:
-		if w.accepts(m) {
-			return always
-		}
-		// A sample such as /api/* stands for many paths, and the expression may match some of them.
-		if !strings.ContainsAny(w.request.URL.Path, "*{") {
-			return never
-		}
-	}
-	return maybe
-}
-
-// accepts asks one of Caddy's matchers on the host or path, which do not fail.
-func (w *walk) accepts(matcher any) bool {
-	matches, _ := caddyhttp.MatcherSet{matcher}.MatchWithError(w.request)
-	return matches
 }

@@ -14,6 +14,8 @@ type Hidden struct {
 	Gateway caddyhttp.MiddlewareHandler
 	// Hosts are those for which that happens.
 	Hosts []string
+	// InSameBlock is true if it stands beside the dgate handler, so that only their order is wrong.
+	InSameBlock bool
 
 	samples int // how many of the samples that reach Gateway it certainly matches
 }
@@ -32,7 +34,7 @@ func (s *Site) FindHidden(hasFallthrough func(caddyhttp.MiddlewareHandler) bool)
 		}
 	}
 
-	return slices.DeleteFunc(search.found, search.isFallback)
+	return slices.DeleteFunc(search.found, search.isForOtherRequests)
 }
 
 // hiddenSearch collects what the samples of a site show.
@@ -56,7 +58,7 @@ func (s *hiddenSearch) add(host string, stops []Stop) {
 			continue
 		}
 		for _, later := range stops[i+1:] {
-			if s.concerns(stop, later) {
+			if s.concerns(stop, later) && !later.isCopyOfOneBefore(stops[:i+1]) {
 				s.record(host, stop, later)
 			}
 		}
@@ -68,9 +70,11 @@ func (s *hiddenSearch) concerns(gateway, later Stop) bool {
 	own, isAlternative := later.apartFrom(gateway)
 	if isAlternative {
 		// What another handle block does is meant for that block's requests, unless it only rejects them.
+		// An example is `handle @outside { respond 403 }`.
+		handleBlock, within := own[0], own[1:]
 		hasMatchers := func(b block) bool { return len(b.route.MatcherSets) > 0 }
-		onlyRejects := later.Role == Response && later.rejects() && !slices.ContainsFunc(own[1:], hasMatchers)
-		return onlyRejects && hasMatchers(own[0])
+		onlyRejects := later.Role == Response && later.rejects() && !slices.ContainsFunc(within, hasMatchers)
+		return onlyRejects && hasMatchers(handleBlock)
 	}
 
 	switch later.Role {
@@ -84,11 +88,23 @@ func (s *hiddenSearch) concerns(gateway, later Stop) bool {
 	}
 }
 
+// isCopyOfOneBefore reports whether a login or plugin like s runs before the last of some stops.
+func (s Stop) isCopyOfOneBefore(stops []Stop) bool {
+	if s.Role != Login && s.Role != Plugin {
+		return false
+	}
+
+	target := stops[len(stops)-1]
+	return slices.ContainsFunc(stops, func(earlier Stop) bool {
+		return earlier.levelFor(target) == AllowList && earlier.Name() == s.Name()
+	})
+}
+
 func (s *hiddenSearch) record(host string, gateway, later Stop) {
 	handlers := [2]caddyhttp.MiddlewareHandler{gateway.Handler, later.Handler}
 	hidden := s.byHandlers[handlers]
 	if hidden == nil {
-		hidden = &Hidden{Stop: later, Gateway: gateway.Handler}
+		hidden = &Hidden{Stop: later, Gateway: gateway.Handler, InSameBlock: later.parent() == gateway.parent()}
 		s.byHandlers[handlers] = hidden
 		s.found = append(s.found, hidden)
 	}
@@ -103,17 +119,26 @@ func (s *hiddenSearch) record(host string, gateway, later Stop) {
 	}
 }
 
-// isFallback reports whether a handler is there for the requests that dgate does not take.
-func (s *hiddenSearch) isFallback(hidden *Hidden) bool {
+// isForOtherRequests reports whether a handler is there for the requests that dgate does not take.
+func (s *hiddenSearch) isForOtherRequests(hidden *Hidden) bool {
 	switch hidden.Role {
 	case Proxy:
 		return s.arrivals[hidden.Handler] > 0
 	case Response:
-		// If it came first, dgate would get no request at all.
+		// It matches all that reaches dgate, as a final `respond 404` does. If it came first, dgate would get nothing.
 		return hidden.samples == s.arrivals[hidden.Gateway]
 	default:
 		return false
 	}
+}
+
+// parent returns the route of the block in which a stop is written, or nil if that is the server itself.
+func (s Stop) parent() *caddyhttp.Route {
+	// The last block holds the handler's own matcher.
+	if len(s.blocks) < 2 {
+		return nil
+	}
+	return s.blocks[len(s.blocks)-2].route
 }
 
 // apartFrom returns the blocks around s that are not around another stop. isAlternative is true if the two are in

@@ -155,3 +155,6 @@ func (t tree) handlers(routes caddyhttp.RouteList) []caddyhttp.MiddlewareHandler
 	}
 	return all
 }
+
+// SharesPortWith reports whether Caddy chooses between two sites by the host of a request.
+func (s *Site) SharesPortWith(other *Site) bool { return s.tree.server == other.tree.server }

@@ -18,9 +18,10 @@ var (
 	RuleAfterDGate = define("rule-after-dgate",
 		"A site's login, plugin, `abort`, `respond` or `error` runs after `dgate`, so the requests that `dgate` takes "+
 			"skip it. That happens if `dgate` is in a `handle` or `route` block and the rule is outside, or if an `order` "+
-			"line puts a plugin `before reverse_proxy`.",
-		"Change the `order` line to `before dgate`. Write `dgate` without a block, or move the rule into its block. If "+
-			"the directive is meant only for other requests, give it its own `handle` block.")
+			"line puts a plugin `before reverse_proxy`. It also happens if a public route takes requests from a "+
+			"`reverse_proxy` to the same service, whose block or matcher has a rule.",
+		"Change the `order` line to `before dgate`, or copy the rule into the block of `dgate`. If the rule is meant only "+
+			"for other requests, give it a `handle` block whose matcher excludes those of `dgate`.")
 	HiddenProxy = define("hidden-proxy",
 		"`dgate` runs before all `reverse_proxy` lines of its block, whatever their paths, and takes every request of "+
 			"one of them.",
@@ -29,11 +30,12 @@ var (
 	UnguardedProxy = define("unguarded-proxy",
 		"A site's own `reverse_proxy` has the address of a guarded route's service, and can get requests for that route's "+
 			"paths. They reach the service without its guards. If the route changes the path, any request counts.",
-		"Let `dgate` take those requests, or exclude the route's paths from the proxy. With `fallthrough`, the route must "+
-			"match the path after `handle_path` and `rewrite`, and all hosts of the site.")
+		"Let `dgate` take those requests. If they are meant to be open, add a public route for their paths and all methods. "+
+			"With `fallthrough`, the route must match the path after `handle_path` and `rewrite`, and all hosts of the site.")
 	SharedBySites = define("shared-by-sites",
 		"Two sites serve the same namespace, and only one has a login, a plugin or an address rule before `dgate`. A public "+
-			"route without `hosts` is open on the other.",
+			"route without `hosts` is open on the other. So is one with `hosts`, if the other site has another port and "+
+			"accepts any host.",
 		"Give the route `hosts`, or each site its own `namespace`. If the route is meant for both sites, list both hosts.")
 )
 

@@ -1,0 +1,94 @@
+package handlers
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/site"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+)
+
+// rulesOfOtherProxies finds the public routes whose requests would otherwise reach the same service through a
+// reverse_proxy with a rule. That happens when a new handle block for dgate takes them from a block with a login.
+func (c *siteCheck) rulesOfOtherProxies() []siteFinding {
+	var found []siteFinding
+	for _, namespace := range slices.Sorted(maps.Keys(c.table.Namespaces)) {
+		n := c.table.Namespaces[namespace]
+		eachRoute(n, func(route *gateway.Route) {
+			if route.Service == nil || !isPublic(n, route) {
+				return
+			}
+
+			s, rule := c.findSkippedRule(route)
+			if s == nil {
+				return
+			}
+
+			found = append(found, siteFinding{
+				rule: lint.RuleAfterDGate,
+				message: fmt.Sprintf(
+					"on the site %s, the reverse_proxy to service %s has %s, but dgate serves a public route without it: "+
+						"give dgate the same rule. If the route is meant to be open, exclude its paths from that proxy",
+					s.Name, route.Resource.Service, rule,
+				),
+				namespaces: []string{namespace},
+				route:      route.Resource.Name,
+			})
+		})
+	}
+	return found
+}
+
+// findSkippedRule returns a site on which a route avoids the rule of a proxy to its service, and that rule.
+func (c *siteCheck) findSkippedRule(route *gateway.Route) (_ *site.Site, rule string) {
+	for _, target := range route.Service.URLTargets() {
+		address := comparableAddress(target.Dial)
+
+		for _, s := range c.proxySites[address] {
+			for _, a := range c.arrivalsOfRoute(s, route) {
+				if proxy := accessToProxy(s, a.sample, address); proxy.Level > a.access.Level {
+					return s, proxy.Rule
+				}
+			}
+		}
+	}
+	return nil, ""
+}
+
+// arrivalsOfRoute returns the samples that reach a route through a site.
+func (c *siteCheck) arrivalsOfRoute(s *site.Site, route *gateway.Route) []arrival {
+	if !c.withGateway[s] {
+		return nil
+	}
+
+	var all []arrival
+	for _, host := range s.Hosts {
+		for _, a := range arrivalsFor(route, s, host, s) {
+			if servesHost(route, host) && slices.Contains(c.namespacesOf(a.gateway, host), route.Resource.Namespace) {
+				all = append(all, a)
+			}
+		}
+	}
+	return all
+}
+
+// accessToProxy returns the rule that a sample would pass on its way to a proxy, if the site had no dgate.
+func accessToProxy(s *site.Site, sample site.Sample, address string) site.Access {
+	sample.WithoutGateway = true
+	stops := s.Follow(sample)
+
+	// If there are several such proxies, a client can choose the weakest rule.
+	var all []site.Access
+	for i, stop := range stops {
+		if isProxyTo(stop, address) {
+			all = append(all, site.AccessTo(stops[:i+1]))
+		}
+	}
+	if all == nil {
+		return site.Access{}
+	}
+	return slices.MinFunc(all, func(a, b site.Access) int { return cmp.Compare(a.Level, b.Level) })
+}

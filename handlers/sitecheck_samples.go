@@ -1,0 +1,81 @@
+package handlers
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/site"
+	"github.com/dgate-io/caddy-dgate/internal/gateway"
+)
+
+// samplesOf returns the paths with which to follow the requests for a pattern of a route through a site: the pattern,
+// and those of the site's own that are within it. Each also comes with the prefixes that the site removes.
+func samplesOf(s *site.Site, pattern string) []string {
+	paths := []string{pattern}
+	for _, prefix := range s.StrippedPrefixes {
+		paths = append(paths, prefix+pattern)
+	}
+
+	for _, sitePath := range s.Paths {
+		isWithin := func(prefix string) bool { return mayMatch(prefix+pattern, sitePath) }
+		if isWithin("") || slices.ContainsFunc(s.StrippedPrefixes, isWithin) {
+			paths = append(paths, sitePath)
+		}
+	}
+	return paths
+}
+
+// mayMatch reports whether a path has the literal start of a route's pattern.
+func mayMatch(pattern, path string) bool {
+	if i := strings.IndexAny(pattern, "{*"); i >= 0 {
+		return strings.HasPrefix(path, pattern[:i])
+	}
+	return path == pattern
+}
+
+// arrival is a sample at a dgate handler.
+type arrival struct {
+	sample  site.Sample
+	gateway *Gateway
+	path    string // after rewrites
+	access  site.Access
+}
+
+// arrivalsAt returns the dgate handlers of a site that a request may reach.
+func arrivalsAt(s *site.Site, host, path string) []arrival {
+	fallsThrough := func(handler caddyhttp.MiddlewareHandler, _ string) bool { return hasFallthrough(handler) }
+	sample := site.Sample{Host: host, Path: path, FallsThrough: fallsThrough}
+	stops := s.Follow(sample)
+
+	var all []arrival
+	for i, stop := range stops {
+		if stop.Reached && stop.Role == site.Gateway {
+			all = append(all, arrival{sample, stop.Handler.(*Gateway), stop.Path, site.AccessTo(stops[:i+1])})
+		}
+	}
+	return all
+}
+
+// arrivalsFor returns the arrivals at a host of a site that have a path of the route. The sites in sources supply the
+// samples.
+func arrivalsFor(route *gateway.Route, s *site.Site, host string, sources ...*site.Site) []arrival {
+	var all []arrival
+	for _, pattern := range route.Resource.Paths {
+		var paths []string
+		for _, source := range sources {
+			paths = append(paths, samplesOf(source, pattern)...)
+		}
+		slices.Sort(paths)
+
+		for _, path := range slices.Compact(paths) {
+			for _, a := range arrivalsAt(s, host, path) {
+				if mayMatch(pattern, a.path) {
+					all = append(all, a)
+				}
+			}
+		}
+	}
+	return all
+}
