@@ -101,6 +101,12 @@ export const requestHandler = async (ctx) => {
 			sent:  []string{"GET http://upstream.test/"},
 			lines: []string{"warn  Run sends a request, and does not call scheduled; to run a job, use dgate-cli schedule run"},
 		},
+		"a scheduled Worker": {
+			module: "new", url: "/", status: http.StatusOK, own: true,
+			code:  `export default { scheduled() { throw new Error("broken") } }`,
+			sent:  []string{"GET http://upstream.test/"},
+			lines: []string{"warn  Run sends a request, and does not call scheduled; to run a job, use dgate-cli schedule run"},
+		},
 		"a failure": {
 			module: "price", url: "/price/7", status: http.StatusInternalServerError,
 			code: "export const requestHandler = () => {\n\tnothing.at.all }",

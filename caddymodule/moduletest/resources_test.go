@@ -13,7 +13,7 @@ import (
 func TestModulesAreBundledOnce(t *testing.T) {
 	dir := t.TempDir()
 	for name, content := range map[string]string{
-		"resources.yaml": "modules: [{name: m, payloadFile: m.ts}]",
+		"resources.yaml": "{modules: [{name: m, payloadFile: m.ts}], routes: [{name: r, paths: [/], modules: [m]}]}",
 		"m.ts":           `export { requestHandler } from "./lib.ts";`,
 		"lib.ts":         `export const requestHandler = () => new Response("from the library");`,
 	} {
@@ -34,7 +34,13 @@ func TestModulesAreBundledOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if code := loaded[0].Object.(*resource.Module).Payload; !bytes.Contains(code, []byte("from the library")) {
+	var code []byte
+	for _, r := range loaded {
+		if module, ok := r.Object.(*resource.Module); ok {
+			code = module.Payload
+		}
+	}
+	if !bytes.Contains(code, []byte("from the library")) {
 		t.Errorf("got the code %s", code)
 	}
 }

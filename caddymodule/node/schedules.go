@@ -50,7 +50,7 @@ func (n *Node) scheduler() *schedule.Keeper {
 			}
 			return jobs, changed
 		},
-		Claimed: n.isClaimed,
+		Claimed: n.mustSkip,
 		TryLock: func(ctx context.Context, job string, run func(context.Context)) (bool, error) {
 			lock, err := n.Store.TryLock(ctx, job)
 			if lock == nil {
@@ -80,8 +80,8 @@ func (n *Node) scheduler() *schedule.Keeper {
 // latestSlot returns the last slot that a node with a correct clock could claim now.
 func (n *Node) latestSlot() string { return schedule.Slot(n.Store.JobTime().Add(maxAhead)) }
 
-// isClaimed reports whether this node must leave out a run of a job.
-func (n *Node) isClaimed(job, slot string) bool {
+// mustSkip reports whether this node must leave out a run of a job.
+func (n *Node) mustSkip(job, slot string) bool {
 	latest := n.latestSlot()
 	if slot > latest { // this node's clock is ahead, so the others will run the job in time
 		return true

@@ -77,17 +77,19 @@ func Run(ctx context.Context, db *state.DB, test adminext.ModuleTest) (answer *a
 	if err := store(ctx, gateway.Writer(), changes); err != nil {
 		return nil, err
 	}
-	hasHook := true
+
+	var hooks []string
 	if route != nil {
-		if hasHook, err = complete(ctx, gateway, route, test.Request); err != nil {
+		if hooks, err = complete(ctx, gateway, route, test.Request); err != nil {
 			return nil, err
 		}
 	}
 
 	answer = &adminext.ModuleTestResult{OwnRoute: route != nil, Lines: []adminext.ModuleLine{}, Steps: []tail.Step{}}
-	if test.Module.Schedule != "" || !hasHook {
+	if test.Module.Schedule != "" || slices.Contains(hooks, "scheduled") {
 		answer.Lines = append(answer.Lines, adminext.ModuleLine{Level: "warn", Text: scheduledNotice})
 	}
+
 	if err := ask(ctx, gateway, request, answer); err != nil {
 		return nil, err
 	}
@@ -117,15 +119,19 @@ func store(ctx context.Context, w *change.Writer, changes []change.Change) error
 }
 
 // complete points the generated test route at the mock upstream, unless a requestHandler hook will respond to request.
-// It reports whether the module has any hook for requests.
+// It returns the hooks that the module exports.
 func complete(
 	ctx context.Context, gateway *offline.Gateway, route *resource.Route, request explain.Request,
-) (hasHook bool, _ error) {
+) (hooks []string, _ error) {
 	request.Namespace = route.Namespace
 	found, err := gateway.Explain(ctx, request)
-	if err != nil || slices.Contains(found.Hooks, "requestHandler") {
-		return true, err
+	if err != nil {
+		return nil, err
 	}
+	if slices.Contains(found.Hooks, "requestHandler") {
+		return found.Hooks, nil
+	}
+
 	with := *route
 	with.Service = route.Name
 	if len(found.Hooks) == 0 && len(route.Modules) > 0 {
@@ -133,13 +139,12 @@ func complete(
 		login := with
 		login.Use = fmt.Appendf(nil, `[{"authenticate": {"module": %q}}]`, route.Modules[0])
 		if _, err := gateway.Writer().Apply(ctx, change.Change{Object: &login}); err == nil {
-			return true, nil
+			return nil, nil
 		}
-		_, err = gateway.Writer().Apply(ctx, change.Change{Object: &with})
-		return false, err
 	}
+
 	_, err = gateway.Writer().Apply(ctx, change.Change{Object: &with})
-	return true, err
+	return found.Hooks, err
 }
 
 // errAnswered is returned by the Watch callback in ask to stop watching once the test request has completed. It does

@@ -33,9 +33,9 @@ type State struct {
 	hostRead      bool         // by any script of the request
 	forwardedRead forwardedSet // likewise
 
-	// Watched is true if a client of /dgate/tail is watching the request. Only then are Steps recorded.
+	// Watched is true if a client of /dgate/tail is watching the request. Only then are steps recorded.
 	Watched bool
-	Steps   []tail.Step
+	steps   *stepList
 
 	writtenHeaders *nameList // see WroteHeader
 
@@ -47,12 +47,28 @@ type State struct {
 // SetID sets the request ID that scripts see, in place of a random one.
 func (s *State) SetID(id string) { s.id = id }
 
-// Step appends a processing step, such as a hook call, to s.Steps with the time elapsed since began. It does nothing
+// stepList has the steps of a request, the latest first. It is never modified, so copies of a request can share it.
+type stepList struct {
+	step    tail.Step
+	earlier *stepList
+}
+
+// Step records a processing step, such as a hook call, with the time elapsed since began. It does nothing
 // unless s.Watched is true.
 func (s *State) Step(began time.Time, kind, name string) {
 	if s != nil && s.Watched {
-		s.Steps = append(s.Steps, tail.Step{Name: kind + " " + name, Took: time.Since(began)})
+		s.steps = &stepList{tail.Step{Name: kind + " " + name, Took: time.Since(began)}, s.steps}
 	}
+}
+
+// Steps returns what [State.Step] has recorded, in order.
+func (s *State) Steps() []tail.Step {
+	var steps []tail.Step
+	for l := s.steps; l != nil; l = l.earlier {
+		steps = append(steps, l.step)
+	}
+	slices.Reverse(steps)
+	return steps
 }
 
 // bags holds the custom properties that scripts have set on response.locals, ctx, request and response. They are stored

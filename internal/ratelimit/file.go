@@ -70,6 +70,8 @@ func (k *keeper) loadUnread() error {
 		errs = append(errs, err)
 		return err == nil
 	})
+
+	k.limiter.totalsUnread.Store(slices.Contains(k.unread, k.path+totalsSuffix))
 	return errors.Join(errs...)
 }
 

@@ -181,3 +181,26 @@ func TestUnreadableFileIsKept(t *testing.T) {
 		}
 	})
 }
+
+func TestUnreadableTotalsAreReported(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "limits")
+	if err := os.Symlink("limits"+totalsSuffix, path+totalsSuffix); err != nil { // a link to itself
+		t.Fatal(err)
+	}
+
+	l := New()
+	keep := l.Keep(path, zap.NewNop)
+	if _, gaps := l.Totals("a", time.Now(), Span{}); len(gaps) != 1 {
+		t.Errorf("got the gaps %q, want one", gaps)
+	}
+
+	if err := os.Remove(path + totalsSuffix); err != nil {
+		t.Fatal(err)
+	}
+	stopped, cancel := context.WithCancel(t.Context())
+	cancel()
+	keep(stopped) // makes one more attempt
+	if _, gaps := l.Totals("a", time.Now(), Span{}); len(gaps) > 0 {
+		t.Errorf("after the repair, got the gaps %q", gaps)
+	}
+}

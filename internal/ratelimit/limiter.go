@@ -41,6 +41,7 @@ type Limiter struct {
 	formerNames  atomic.Pointer[func() bool]
 	skipOwners   atomic.Pointer[func() bool]
 	fileError    atomic.Pointer[error] // see [Limiter.FileError]
+	totalsUnread atomic.Bool           // the file of the totals exists, but cannot be read
 
 	mu     sync.Mutex
 	others map[string]*other // by name

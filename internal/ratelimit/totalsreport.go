@@ -88,6 +88,10 @@ func (l *Limiter) Totals(namespace string, now time.Time, span Span) (all []Tota
 	if sealedEarly {
 		gaps = append(gaps, "a node whose clock was far ahead has sealed this month, so its totals may be too low")
 	}
+	if l.totalsUnread.Load() {
+		// The other nodes may have the same problem, so it is not enough that they have answered.
+		gaps = append(gaps, "this node cannot read its file of usage totals, so they may be too low")
+	}
 	return all, gaps
 }
 

@@ -25,7 +25,7 @@ func (s *State) Describe(e *tail.Event, r *http.Request, err error) (query strin
 		e.Method, e.Path, query = original.Method, original.URL.Path, original.URL.RawQuery
 	}
 	e.Route, e.Module, e.Service, e.Upstream = s.Route, s.Module, s.CalledService(), s.Upstream()
-	e.Steps, e.Policy, e.Reason, e.Client = s.Script.Steps, s.Policy, s.reason(err), ClientIP(r)
+	e.Steps, e.Policy, e.Reason, e.Client = s.Script.Steps(), s.Policy, s.reason(err), ClientIP(r)
 	e.Usage, e.Outcome = s.PeekExtra().usage(), s.Result.String()
 	if s.Fault != nil {
 		e.FailedUpstream = s.Fault.URL

@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/caddyserver/caddy/v2"
@@ -51,7 +50,7 @@ func inherit(r, client *http.Request) {
 	state := StateOf(r)
 	*state = *StateOf(client)
 	state.Script, state.fields = state.Script.Clone(), state.fields.clone()
-	state.Script.Steps, state.OnResult, state.Proxy = slices.Clone(state.Script.Steps), nil, nil
+	state.OnResult, state.Proxy = nil, nil
 	state.Outcome, state.Attempts.Status = 0, 0
 }
 

@@ -93,7 +93,7 @@ func (f *fields) all() []field {
 	return f.list
 }
 
-// stateKey is the request variable that holds the state.
+// stateKey is the request variable that holds the state. Package redact reads it too, and cannot import this one.
 const stateKey = redact.StateVar
 
 var _ redact.State = (*State)(nil)

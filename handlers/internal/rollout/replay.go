@@ -132,7 +132,7 @@ func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run,
 		run.Undecided("the request failed over to another service or model")
 	}
 	result.effects, result.settings = rp.effects(ctx, run)
-	result.Names, result.steps, result.undecided = state.Names, state.Script.Steps, run.Why()
+	result.Names, result.steps, result.undecided = state.Names, state.Script.Steps(), run.Why()
 	result.hookErr, result.body, result.hits = state.Script.Failure, to.body, run.Hits()
 	if result.stopped {
 		return result
