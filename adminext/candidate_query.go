@@ -38,6 +38,7 @@ func readTrial(rawQuery string) (*candidate.Record, error) {
 		{"expect", "canary"},
 		{"minRequests", "step"},
 		{"conclusive", "step"},
+		{"await", "step"},
 		{"maxUndecided", "rehearse"},
 		{"canaryBy", "canary"},
 		{"maxLatency", "canary"},
@@ -47,9 +48,26 @@ func readTrial(rawQuery string) (*candidate.Record, error) {
 			return nil, resource.Errorf(resource.BadRequest, "%s has no effect without %s", pair[0], pair[1])
 		}
 	}
+
+	read := readRehearsal
 	if canary != "" {
-		return readCanary(query)
+		read = readCanary
 	}
+	record, err := read(query)
+	if err != nil {
+		return nil, err
+	}
+
+	if text := query.Get("rules"); query.Has("rules") {
+		if text != strconv.Itoa(candidate.Rules2) {
+			return nil, resource.Errorf(resource.BadRequest, "rules must be %d, not %q", candidate.Rules2, text)
+		}
+		record.Rules = candidate.Rules2
+	}
+	return record, nil
+}
+
+func readRehearsal(query url.Values) (*candidate.Record, error) {
 	d, err := readDuration(query, "rehearse")
 	if err != nil {
 		return nil, err
@@ -69,7 +87,7 @@ func ignoredParameters(query url.Values) (warnings lint.Findings) {
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		switch name {
 		case "rehearse", "maxUndecided", "canary", "step", "minRequests", "max4xx", "id", "namespace", "strict",
-			"ignore", "canaryBy", "maxLatency", "acceptUntested", "conclusive", "expect",
+			"ignore", "canaryBy", "maxLatency", "acceptUntested", "conclusive", "expect", "rules", "await",
 			"consistency", "index", "dryRun":
 		case "maxErrors":
 			if query.Get("canary") == "" {
@@ -153,6 +171,7 @@ func readCanary(query url.Values) (*candidate.Record, error) {
 		return nil, err
 	}
 	r.Schedule = &candidate.Schedule{Shares: shares, Step: step, MinRequests: candidate.Enough}
+	r.Awaited = query["await"]
 	if text := query.Get("conclusive"); query.Has("conclusive") {
 		if r.Conclusive, err = strconv.ParseBool(text); err != nil {
 			return nil, resource.Errorf(resource.BadRequest, "conclusive must be true or false, not %q", text)

@@ -59,7 +59,8 @@ func (d describer) batch() object {
 
 // nodeOperations describes the endpoints that are not specific to a resource kind. The map is keyed by method and path.
 func (d describer) nodeOperations() map[string]operation {
-	const canary = "canary canaryBy step minRequests maxErrors max4xx maxLatency conclusive expect strict ignore"
+	const canary = "canary canaryBy step minRequests maxErrors max4xx maxLatency conclusive expect await rules " +
+		"strict ignore"
 	const period = "namespace since until "
 	batch, applied := requiredBody(d.Define("Batch", d.batch)), d.ok(adminapi.Applied{})
 	status, report := d.ok(Status{}), d.ok(candidate.Report{})

@@ -81,6 +81,8 @@ func (n *Node) trafficBefore(ctx context.Context, rec *candidate.Record) map[can
 				Group: candidate.Group{
 					Served:   candidate.Served{Requests: row.Requests, Failures: row.Status.ServerError + row.Canceled},
 					Rejected: row.Status.ClientError - row.Canceled,
+					// Statistics do not tell these from 304 and the gateway's own, so the rate may be too high.
+					Redirected: row.Status.Redirection,
 				},
 				Latency: candidate.Latency{P50: row.P50, P95: row.P95},
 			}
@@ -97,7 +99,8 @@ func subtractCanary(earlier map[candidate.Route]candidate.Earlier, counts candid
 		if e, ok := earlier[route]; ok {
 			e.Failures -= min(e.Failures, served.Canary.Failures)
 			e.Rejected -= min(e.Rejected, served.Canary.Rejected)
-			e.Requests = max(e.Requests-min(e.Requests, served.Canary.Requests), e.Failures+e.Rejected)
+			e.Redirected -= min(e.Redirected, served.Canary.Redirected)
+			e.Requests = max(e.Requests-min(e.Requests, served.Canary.Requests), e.Failures+e.Rejected+e.Redirected)
 			earlier[route] = e
 		}
 	}

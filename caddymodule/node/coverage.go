@@ -15,10 +15,22 @@ func (n *Node) coverage(ctx context.Context, t *gateway.Candidate, inUse []int) 
 	changes, err := change.ChangesOf(t.Record)
 	diversions, complete := check.Changes{Gateway: n.Gateway}.Diversions(changes)
 	c := candidate.Coverage{InUse: inUse, Diverts: err != nil || !complete}
+
+	used := n.Gateway.InUse(ctx)
+	c.Routes = map[string]uint64{}
+	addRoute := func(key resource.Key) {
+		if used[key] && t.Record.Rules >= candidate.Rules2 {
+			c.Routes[key.Namespace+"/"+key.Name] = 0 // the tally adds its requests
+		}
+	}
+	for _, key := range t.ChangedRoutes(n.Gateway.Table()) {
+		addRoute(key)
+	}
 	if len(diversions) == 0 {
 		return c
 	}
-	used, recent, shadows := n.Gateway.InUse(ctx), n.trafficBefore(ctx, t.Record), map[resource.Key]bool{}
+
+	recent, shadows := n.trafficBefore(ctx, t.Record), map[resource.Key]bool{}
 	for _, d := range diversions {
 		if !used[d.From] {
 			continue
@@ -27,6 +39,7 @@ func (n *Node) coverage(ctx context.Context, t *gateway.Candidate, inUse []int) 
 		rare := recent[candidate.Route{Namespace: d.From.Namespace, Name: d.From.Name}].Requests < candidate.Enough
 		if d.From.Kind == "route" && rare {
 			shadows[d.To] = true
+			addRoute(d.From)
 		}
 	}
 	c.Shadowing = t.Overlay.Positions(func(key resource.Key) bool { return shadows[key] })

@@ -139,6 +139,27 @@ func (t *Candidate) MayReach(m Match) bool {
 		t.serviceModules[p.Names.Namespace] && p.ChoosesUpstream(context.Background())
 }
 
+// ChangedRoutes returns the routes of the live table that the candidate keeps, but with other settings, modules, steps
+// or services.
+func (t *Candidate) ChangedRoutes(live *Table) (keys []resource.Key) {
+	if t.table == nil {
+		return nil
+	}
+
+	for namespace, n := range live.Namespaces {
+		next := t.table.Namespaces[namespace]
+		if next == nil || next == n {
+			continue
+		}
+		for name, route := range n.Routes {
+			if other := next.Routes[name]; other != nil && other != route {
+				keys = append(keys, route.Resource.Key())
+			}
+		}
+	}
+	return keys
+}
+
 // findServiceModules sets serviceModules.
 func (t *Candidate) findServiceModules(live *Table) {
 	t.serviceModules = map[string]bool{}

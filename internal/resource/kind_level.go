@@ -26,6 +26,9 @@ const levelOrigin = 16
 // levelServesRefused introduced servesRefused in steps.
 const levelServesRefused = 17
 
+// levelNeverGuards introduced guard: never in steps.
+const levelNeverGuards = 18
+
 // RepeatCount matches a count in a regular expression, such as {2} or {1,3}.
 var RepeatCount = regexp.MustCompile(`\{\d+(,\d*)?\}`)
 
@@ -75,6 +78,9 @@ func (k *Kind) LevelOf(data []byte) int {
 	}
 	if holder, ok := obj.(PolicyHolder); ok {
 		for _, step := range ListedSteps(holder) {
+			if step.NeverGuards {
+				level = max(level, levelNeverGuards)
+			}
 			if step.hasServesField {
 				level = max(level, levelServesRefused)
 			}

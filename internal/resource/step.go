@@ -34,6 +34,8 @@ type Step struct {
 	When string
 	// Guard declares that a module, a caddy step or a plugin admits only the clients that may use the route.
 	Guard bool
+	// NeverGuards declares, with guard: never, that a module has no part in who may use the route.
+	NeverGuards bool
 	// Public declares that the step may serve clients whom the later guards have not accepted.
 	Public bool
 	// Origin makes the route's service the origin of a Worker. See [Route.Last].
@@ -61,6 +63,9 @@ func (s Step) derive() *derivedFromStep {
 	text := fmt.Appendf(nil, "%q %q %q %t %s", s.Policy, s.Module, s.When, s.Guard, s.Options)
 	if s.Public {
 		text = append(text, " public"...)
+	}
+	if s.NeverGuards {
+		text = append(text, " never"...)
 	}
 	if s.ServesRefused {
 		text = append(text, " servesRefused"...)
@@ -253,8 +258,8 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 		delete(members, "when")
 	}
 	if guard, ok := members["guard"]; ok && len(members) > 1 { // alone, it is the name of a policy
-		if json.Unmarshal(guard, &step.Guard) != nil {
-			return step, one(at+".guard", "must be true or false")
+		if errs := step.readGuard(at+".guard", guard, members["module"] != nil); errs != nil {
+			return step, errs
 		}
 		step.hasGuardField = true
 		delete(members, "guard")
@@ -294,6 +299,18 @@ func parseStep(at string, data json.RawMessage) (step Step, errs []error) {
 	}
 	step.Options, errs = stepOptions(at+selector(step.Policy), members[step.Policy])
 	return step, errs
+}
+
+// readGuard reads the value of guard. false is the default, and so declares nothing.
+func (step *Step) readGuard(at string, value json.RawMessage, isModule bool) []error {
+	step.NeverGuards = string(value) == `"never"`
+	switch {
+	case step.NeverGuards && !isModule:
+		return one(at, "can be never only for a module")
+	case !step.NeverGuards && json.Unmarshal(value, &step.Guard) != nil:
+		return one(at, "must be true or false, or never for a module")
+	}
+	return nil
 }
 
 // readModule reads {"module": "audit", "options": {}}.

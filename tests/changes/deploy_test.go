@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/dgate-io/caddy-dgate/internal/lib/benchtest/seedtest"
 	"github.com/dgate-io/caddy-dgate/tests/fixture"
 	"github.com/dgate-io/caddy-dgate/tests/mark"
 )
@@ -23,20 +24,24 @@ type commit struct {
 	edit    string
 	busy    string // the paths with traffic. Default: /items
 	flags   string
-	// want is a part of the output, which ends with the values to accept. Default: viaCanary.
+	// want is a part of the output, which ends with the values to accept, apart from those of quiet routes.
+	// Default: viaCanary.
 	want string
 }
 
 const (
 	viaCanary = "are live, after a rehearsal and a canary."
+	unserved  = "are live, after a rehearsal and a canary that has served no request."
 	atOnce    = "are live, without a canary"
 	noChange  = "are live already."
 	aborted   = "canary aborted"
+	onlyQuiet = "still live.\n[]"
 
 	itemsStep  = "service: app} → service: app, use: "
 	beginSplit = "service: app} → split: [{service: app, weight: 90}, {service: next, weight: 10}]}"
 	hotfix     = "service set app requestTimeout=20m"
 	revokeKey  = "- {name: acme, consumer → # "
+	firstStep  = "&traced [ → &traced ["
 	dropHook   = "- {name: webhook, paths → # "
 )
 
@@ -85,6 +90,39 @@ var harmlessCommits = []commit{
 	{name: "a new response", edit: `"7" → "7.00"`, busy: "/price", want: "[response:route/price:body]"},
 	{name: "a revert", before: `"7" → "0"`, edit: `"0" → "7"`, busy: "/price", want: "[response:route/price:body]"},
 	{name: "revoke a key", edit: revokeKey, busy: "/orders", want: "[response:route/orders:401]"},
+
+	{
+		name: "a header on quiet routes", edit: firstStep + "headers: {response_set: {X-New: a}},", busy: "/traced/a",
+		want: "[response:route/traced:header-X-New]",
+	},
+	{
+		name: "compression", edit: `use: [] → use: [caddy: "encode {\ngzip\nminimum_length 1\n}"]`,
+		want: "[response:namespace:header-Content-Encoding response:namespace:header-Vary]",
+	},
+	{
+		name: "a request header before the ID", edit: firstStep + "headers: {request_set: {X-New: a}},",
+		busy: "/traced/a", want: onlyQuiet,
+	},
+	{
+		name: "a limit for bodies", edit: firstStep + `caddy: "request_body {\nmax_size 1MB\n}",`,
+		busy: "/traced/a", want: onlyQuiet,
+	},
+	{
+		name: "rename the ID's module", edit: "name: trace, → name: id,\nmodule: trace → module: id",
+		busy: "/traced/a", flags: "--accept deleted:module/trace", want: onlyQuiet,
+	},
+	{
+		name: "a route below the ID's", busy: "/traced/a",
+		edit: "routes: → routes: + {name: new, paths: [/traced/new], service: next, public: true}",
+		// Whether the route traced counts as rarely used depends on its earlier requests.
+		flags: "--accept untested:route/new", want: unserved,
+	},
+	{
+		name: "declare the ID's module", before: ", guard: never →", edit: "module: trace → module: trace, guard: never",
+		busy: "/traced/a", want: onlyQuiet,
+	},
+	{name: "move a rare service", edit: "$UP/rare → $REPLICA/rare"},
+	{name: "an upstream with 304s", edit: "$UP/app → $UP/unmodified"},
 }
 
 var harmfulCommits = []commit{
@@ -99,6 +137,8 @@ var harmfulCommits = []commit{
 	{name: "a wrong address", edit: "$UP/app → $UP/dead", want: aborted},
 	{name: "a truncated credential", edit: "first-credential → first-cred", busy: "/pay", want: aborted},
 	{name: "a slow upstream", edit: "$UP/app → $UP/slow", flags: "--max-latency 200ms", want: aborted},
+	{name: "a redirect loop", edit: "$UP/app → $UP/loop", want: "[response:route/items:3xx]"},
+	{name: "a wrong rare address", edit: "$UP/app → $REPLICA/app\n$UP/rare → $UP/dead", want: aborted},
 	{name: "errors", edit: "$UP/app → $UP/flaky", want: aborted},
 	{name: "an exception", edit: `"7" → JSON.parse("{")`, busy: "/price", want: "[response:route/price:500]"},
 	{name: "a limit of 5", edit: "5000 → 5", busy: "/orders", want: "[response:route/orders:429]"},
@@ -118,6 +158,19 @@ var otherCommits = []commit{
 	{
 		name: "an accepted 401 and a truncated credential", edit: "first-credential → first-cred", busy: "/pay",
 		flags: "--accept response:route/pay:401", want: aborted,
+	},
+	{name: "accepted redirects", edit: "$UP/app → $UP/loop", flags: "--accept response:route/items:3xx"},
+	{
+		name: "accepted rejections and a redirect loop", edit: "$UP/app → $UP/loop",
+		flags: "--accept response:route/items:4xx", want: "[response:route/items:3xx]",
+	},
+	{
+		name: "a quiet route with a new status", edit: `"7" → JSON.parse("{")`, busy: "/price",
+		flags: "--accept quiet:route/price", want: "[response:route/price:500]",
+	},
+	{
+		name: "a guard is declared to be none", before: "guard: never → guard: true", edit: "guard: true → guard: never",
+		flags: "--now", want: "[guard-removed:route/",
 	},
 	{name: "an accepted deletion", edit: dropHook, busy: "/hooks/pay", flags: "--accept deleted:route/webhook"},
 	{name: "a broken token", edit: "$UP/token → $UP/dead", busy: "/stock", want: aborted},
@@ -148,7 +201,7 @@ var otherCommits = []commit{
 		want: "[untested:route/items]",
 	},
 	{name: "rename a busy route", edit: "name: items → name: goods"},
-	{name: "extend a rare route", edit: "[/export] → [/export, /dump], tags: [slow]"},
+	{name: "extend a rare route", edit: "[/export] → [/export, /dump], tags: [slow]", want: unserved},
 	{name: "an old warning", before: "[/unused] → [/unused/:id]", edit: "10m → 20m"},
 	{name: "a new warning", edit: "[/unused] → [/unused/:id]", flags: "--now", want: "[path-syntax:route/unused:"},
 	{name: "a lost hotfix", command: hotfix, flags: "--now", want: "[overwritten-edit:service/app:"},
@@ -161,7 +214,7 @@ func (c commit) play(s *shopCopy, harmless bool) {
 	s.busy = strings.Fields(cmp.Or(c.busy, "/items"))
 	s.edit(c.before)
 	s.mustRun("apply -f $NS")
-	s.send(1, append(s.busy, "/hooks/pay", "/export")...)
+	s.send(1, slices.Concat(s.busy, quietPaths, []string{"/hooks/pay", "/export"})...)
 	if c.command != "" {
 		s.mustRun(c.command)
 	}
@@ -171,8 +224,11 @@ func (c commit) play(s *shopCopy, harmless bool) {
 	}
 	s.edit(c.edit)
 	out, code := s.deploy(c.flags)
-	accept := strings.Join(printedAcceptance.FindAllString(out, -1), " ")
-	out += "[" + strings.ReplaceAll(accept, "--accept ", "") + "]"
+	printed := printedAcceptance.FindAllString(out, -1)
+	accept := c.flags + " " + strings.Join(printed, " ")
+	printed = slices.DeleteFunc(printed, func(flag string) bool { return strings.HasPrefix(flag, "--accept quiet:") })
+	out += "[" + strings.ReplaceAll(strings.Join(printed, " "), "--accept ", "") + "]"
+
 	want, wantCode := cmp.Or(c.want, viaCanary), 2
 	if strings.HasPrefix(want, "are live") {
 		wantCode = 0
@@ -205,7 +261,11 @@ func TestDeployCommits(t *testing.T) {
 		running.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			t.Run(c.name, func(t *testing.T) { c.play(newShop(t, g, fmt.Sprint("shop", i)), i < len(harmlessCommits)) })
+			t.Run(c.name, func(t *testing.T) {
+				s := newShop(t, g, fmt.Sprint("shop", i))
+				s.quiet = someQuietPaths(seedtest.Rand(1, uint64(i)))
+				c.play(s, i < len(harmlessCommits))
+			})
 		})
 	}
 	running.Wait()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -39,6 +40,7 @@ modules:
   - {name: price, payloadFile: price.ts}
   - {name: token, payloadFile: token.ts}
   - {name: webhook, payloadFile: webhook.ts}
+  - {name: trace, payloadFile: trace.ts}
 services:
   - {name: app, urls: [$UP/app], requestTimeout: 10m}
   - {name: next, urls: [$UP/next]}
@@ -46,6 +48,7 @@ services:
   - {name: b2b, urls: [$UP/b2b], identityHeaders: {X-User: consumer}}
   - {name: stock, urls: [$UP/stock], requestTimeout: 11m}
   - {name: catalog, urls: [$UP/catalog], requestTimeout: 12m}
+  - {name: rare, urls: [$UP/rare]}
 routes:
   - {name: items, paths: [/items], public: true, service: app}
   - {name: web, paths: [/web], public: true, service: next, use: [cors: {origins: [https://a.test]}]}
@@ -58,6 +61,10 @@ routes:
   - {name: webhook, paths: [/hooks/*], public: true, use: [module: webhook]}
   - {name: export, paths: [/export], service: app, public: true}
   - {name: unused, paths: [/unused], service: next, public: true}
+  - {name: traced, paths: [/traced/*], public: true, service: next, use: &traced [{module: trace, guard: never}]}
+$QUIET
+== trace.ts
+export const requestModifier = (ctx) => { ctx.request().headers.set("X-Request-Id", crypto.randomUUID()); };
 == price.ts
 // In euros.
 export const requestHandler = () => new Response("7");
@@ -72,11 +79,37 @@ export const requestModifier = async (ctx) => {
 };
 `
 
+// quietPaths are those of twelve routes that share the steps of the route traced, and rarely get a request.
+var quietPaths = strings.Fields("/q1 /q2 /q3 /q4 /q5 /q6 /q7 /q8 /q9 /q10 /q11 /q12")
+
+func quietRoutes() string {
+	var lines []string
+	for _, path := range quietPaths {
+		lines = append(lines, fmt.Sprintf(
+			"  - {name: %s, paths: [%s], public: true, service: rare, use: *traced}", path[1:], path,
+		))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// someQuietPaths returns a function that draws a third of the quiet paths.
+func someQuietPaths(random *rand.Rand) func(mode string) []string {
+	return func(string) (paths []string) {
+		for _, i := range random.Perm(len(quietPaths))[:len(quietPaths)/3] {
+			paths = append(paths, quietPaths[i])
+		}
+		return paths
+	}
+}
+
 // shopCopy is a copy of that project in its own namespace, with its own upstream.
 type shopCopy struct {
 	*fixture.Gateway
 	namespace, upstream, files string
 	busy                       []string // the paths that get requests during a deployment
+
+	// quiet returns further paths, of which each gets one request in a rehearsal or canary.
+	quiet func(mode string) []string
 }
 
 func newShop(t *testing.T, g *fixture.Gateway, namespace string) *shopCopy {
@@ -87,6 +120,11 @@ func newShop(t *testing.T, g *fixture.Gateway, namespace string) *shopCopy {
 			w.WriteHeader(http.StatusUnauthorized)
 		case service == "flaky" && flaky.Add(1)%20%7 == 1: // 3 of 20
 			w.WriteHeader(http.StatusInternalServerError)
+		case service == "loop":
+			w.Header().Set("Location", "https://"+r.Host+r.URL.Path)
+			w.WriteHeader(http.StatusPermanentRedirect)
+		case service == "unmodified":
+			w.WriteHeader(http.StatusNotModified)
 		case service == "dead":
 			panic(http.ErrAbortHandler)
 		case service == "slow":
@@ -97,13 +135,16 @@ func newShop(t *testing.T, g *fixture.Gateway, namespace string) *shopCopy {
 	t.Cleanup(upstream.Close)
 	return &shopCopy{
 		Gateway: &fixture.Gateway{Caddy: g.Caddy, T: t}, namespace: namespace, upstream: upstream.URL, files: shopFiles,
+		quiet: func(string) []string { return nil },
 	}
 }
 
 func (s *shopCopy) expand(text string) string {
 	address := strings.TrimPrefix(s.upstream, "http://")
 	other := strings.Replace(s.upstream, "127.0.0.1", "localhost", 1)
-	return strings.NewReplacer("$NS", s.namespace, "$UP", s.upstream, "$ADDR", address, "$REPLICA", other).Replace(text)
+	return strings.NewReplacer(
+		"$NS", s.namespace, "$UP", s.upstream, "$ADDR", address, "$REPLICA", other, "$QUIET", quietRoutes(),
+	).Replace(text)
 }
 
 // edit changes the files by lines of the form "old → new", and saves them.
@@ -139,6 +180,7 @@ func (s *shopCopy) send(n int, paths ...string) {
 	for i := range n * len(paths) {
 		clients.Go(func() {
 			header := http.Header{"Host": {s.namespace + ".test"}, "X-Api-Key": {"q7Zr2mXv9LpT4wYc-acme"}}
+			header.Set("Accept-Encoding", "gzip")
 			request := harness.Request{URL: s.Site + paths[i%len(paths)], Header: header}
 			if _, err := harness.Do(s.T.Context(), request); err != nil {
 				s.T.Error(err)
@@ -164,7 +206,9 @@ func (s *shopCopy) deploy(flags string) (output string, code int) {
 			switch r := reply.Data; {
 			case r.Mode == candidate.Canary && r.State == candidate.Running:
 				s.send(20, s.busy...)
+				s.send(1, s.quiet(r.Mode)...)
 			case r.Mode == candidate.Rehearsal && res.Request.Method == http.MethodPut:
+				s.send(1, s.quiet(r.Mode)...)
 				if s.send(7, s.busy...); time.Now().After(*r.Ends) {
 					late.Store(true)
 					return errors.New("too late")

@@ -254,6 +254,12 @@ var leveledFeatures = []feature{
 		`"ownRedirects":true`,
 	},
 	{
+		state.LevelRules,
+		"/api/v1/route/default/traced",
+		`{"paths": ["/traced"], "service": "plain", "use": [{"module": "page", "guard": "never"}]}`,
+		`"guard":"never"`,
+	},
+	{
 		state.LevelForeignRedirects,
 		"/api/v1/route/default/app",
 		`{"paths": ["/app/*"], "service": "plain", "stripPath": true, "forwardPrefix": true, "foreignRedirects": true}`,

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/json"
@@ -13,6 +14,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
+	"github.com/dgate-io/caddy-dgate/internal/js/host/fetch"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 	"github.com/dgate-io/caddy-dgate/internal/web/httpwriter"
 )
@@ -75,6 +77,8 @@ type responseRecorder struct {
 	hash  hash.Hash   // of the body
 	body  []byte      // its beginning
 	begun atomic.Bool // set at its first byte
+
+	decodes bool // whether the body counts without its content coding
 }
 
 func newResponseRecorder(header http.Header) *responseRecorder {
@@ -91,10 +95,30 @@ func (w *responseRecorder) Write(p []byte) (int, error) {
 
 const responseBody = "response body"
 
+// maxDecodedBody bounds the work for a small body that expands to a huge one.
+const maxDecodedBody = 64 << 20
+
+// bodyDigest returns the digest of the decoded body if that is wanted and possible, and else of the body as it is.
+func (w *responseRecorder) bodyDigest() string {
+	asSent := string(w.hash.Sum(nil))
+	codings, err := fetch.Codings(w.Sent["Content-Encoding"])
+	isWhole := len(w.body) == w.Size
+	if !w.decodes || err != nil || len(codings) != 1 || !isWhole {
+		return asSent
+	}
+
+	digest := sha256.New()
+	decoded := fetch.Decode(bytes.NewReader(w.body), codings[0])
+	if n, err := io.Copy(digest, io.LimitReader(decoded, maxDecodedBody)); err != nil || n == maxDecodedBody {
+		return asSent
+	}
+	return string(digest.Sum(nil))
+}
+
 // parts splits the response.
 func (w *responseRecorder) parts() parts {
 	w.Flush()
-	p := parts{responseBody: string(w.hash.Sum(nil))}
+	p := parts{responseBody: w.bodyDigest()}
 	for name, values := range w.Sent {
 		p["response header "+name] = strings.Join(values, "\n")
 	}

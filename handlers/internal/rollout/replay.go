@@ -19,6 +19,7 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/telemetry"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
 
@@ -89,6 +90,8 @@ type replayer struct {
 // candidate gets the recorded response even for another upstream request, which shows what the gateway itself changes.
 func (rp *replayer) run(rec *recording, matched MatchResult, run *rehearsal.Run, baseline *outcome) *outcome {
 	result, to := new(outcome), newResponseRecorder(http.Header{})
+	to.decodes = rp.candidate.Record.Rules >= candidate.Rules2
+
 	ctx, cancel := context.WithTimeout(context.Background(), maxReplay)
 	defer cancel()
 	if baseline != nil {

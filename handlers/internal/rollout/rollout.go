@@ -107,10 +107,10 @@ func revealStorage(record *candidate.Record, r *http.Request, m gateway.Match) {
 	}
 }
 
-// countedRoute returns the route that a request counts for. It does not depend on the group, so that a new or renamed
-// route is compared with what served the same requests before.
-func countedRoute(next, live MatchResult) candidate.Route {
-	for _, m := range [...]gateway.Match{next.Match, live.Match} {
+// countedRoute returns the route that a request counts for: that of the first match which has one. It does not depend
+// on the group, so that a new or renamed route is compared with what served the same requests before.
+func countedRoute(first, second MatchResult) candidate.Route {
+	for _, m := range [...]gateway.Match{first.Match, second.Match} {
 		if m.Route != nil {
 			return candidate.Route{Namespace: m.Names().Namespace, Name: m.Names().Route}
 		}
@@ -135,10 +135,11 @@ func (req *Request) reaches() []int {
 	return append(view.Used(), req.view.Used()...)
 }
 
-// expected reports whether the canary is meant to give the request this error status.
+// expected reports whether the canary is meant to give the request this error status or redirect.
 func (req *Request) expected(status int, state *request.State) bool {
 	record := req.candidate.Record
-	if record.Expected == nil || status < http.StatusBadRequest || status == httpmsg.StatusClientClosed {
+	isJudged := status >= http.StatusBadRequest || req.open.Redirected
+	if record.Expected == nil || !isJudged || status == httpmsg.StatusClientClosed {
 		return false
 	}
 	var resources []string
@@ -213,8 +214,11 @@ func (req *Request) End(sent, status int, state *request.State) {
 		cache := state.Field("cache")
 		req.open.HasCache, req.open.CacheHit = cache != "", cache == "hit" || cache == "stale"
 		req.open.Saved = state.TimeSaved()
+		req.open.Redirected = req.wasRedirected(status, state)
 		req.open.Expected = req.expected(status, state)
+
 		bad := failed(state.Result, status)
+		req.countCalls(state, !bad && status < http.StatusBadRequest && !req.open.Redirected)
 		if backgroundFailed := state.Script.Background(); backgroundFailed != nil && !bad {
 			go func() { req.countServed(status, backgroundFailed()) }() // the hook's timeout ends the wait
 		} else {
@@ -222,6 +226,11 @@ func (req *Request) End(sent, status int, state *request.State) {
 		}
 		return
 	}
+
+	if req.candidate.Record.Rules >= candidate.Rules2 && req.affected() {
+		tally.Rehearsed(countedRoute(req.live, req.next), req.reaches())
+	}
+
 	switch {
 	case !req.affected() && !req.mayHideChange():
 		tally.Untouched()

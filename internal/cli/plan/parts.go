@@ -158,10 +158,24 @@ func (p *Plan) warningsOfOmitted(
 // CheckOmitted fails if a resource that the plan found unchanged has been modified since. For files that fit in one
 // transaction, the server checks this atomically.
 func (p *Plan) CheckOmitted(ctx context.Context, client *adminclient.Client) error {
-	if len(p.omitted) == 0 {
+	return p.checkVersions(ctx, client, p.omitted)
+}
+
+// IsOutdated reports whether the server says that a resource of the plan has been modified since.
+func (p *Plan) IsOutdated(ctx context.Context, client *adminclient.Client) bool {
+	all := make([]int, len(p.Ops))
+	for i := range all {
+		all[i] = i
+	}
+	return resource.CodeOf(p.checkVersions(ctx, client, all)) == resource.PreconditionFailed
+}
+
+// checkVersions fails if the resource of one of some operations has another version than in the plan.
+func (p *Plan) checkVersions(ctx context.Context, client *adminclient.Client, indexes []int) error {
+	if len(indexes) == 0 {
 		return nil
 	}
-	batches, err := p.split(p.limits, p.omitted, false)
+	batches, err := p.split(p.limits, indexes, false)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package rollouts
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -38,7 +39,7 @@ type deployment struct {
 	*commands
 	cmd *cobra.Command
 
-	dryRun, now                          bool
+	dryRun, now, stopIfQuiet             bool
 	rehearse, step, deadline, maxLatency time.Duration
 	by                                   string
 	accepted                             []string
@@ -46,6 +47,10 @@ type deployment struct {
 	client  *adminclient.Client
 	plan    *plan.Plan
 	reasons []reason // to stop, including the accepted ones
+	// rehearsal is the final report of the rehearsal, or nil.
+	rehearsal *candidate.Report
+	// overtaken is set if someone else has ended this deployment, or has begun another.
+	overtaken bool
 	// unsettled is set while the changes may be in effect, so that an error does not say what is live.
 	unsettled bool
 }
@@ -77,6 +82,10 @@ func (s *commands) deployCommand() *cobra.Command {
 	flags := d.cmd.Flags()
 	flags.BoolVar(&d.dryRun, "dry-run", false, "only plan and check; a token with the read role suffices")
 	flags.BoolVar(&d.now, "now", false, "check and apply, without a rehearsal or canary")
+	flags.BoolVar(
+		&d.stopIfQuiet, "stop-if-quiet", false,
+		"stop as soon as the canary's traffic seems too thin to pass before the deadline",
+	)
 	flags.StringArrayVar(
 		&d.accepted, "accept", nil,
 		"`values` that a stopped deployment has printed, separated by white space; may be repeated",
@@ -193,9 +202,27 @@ func (d *deployment) withOutcome(err error) error {
 	if err == nil {
 		return nil
 	}
-	outcome := "Nothing was deployed, so the previous configuration is still live."
-	if d.unsettled {
-		outcome = fmt.Sprintf("These files may or may not be live; %s history shows what happened.", d.Name)
+	return session.Exit(session.ExitCode(err), strings.TrimSpace(err.Error()+"\n"+d.outcomeOfFailure()))
+}
+
+func (d *deployment) outcomeOfFailure() string {
+	switch {
+	case d.unsettled:
+		return fmt.Sprintf("These files may or may not be live; %s history shows what happened.", d.Name)
+	case d.overtaken || d.isOutdated():
+		return fmt.Sprintf("Someone else has ended or overtaken this deployment; %s history shows what is live.", d.Name)
+	default:
+		return "Nothing was deployed, so the previous configuration is still live."
 	}
-	return session.Exit(session.ExitCode(err), strings.TrimSpace(err.Error()+"\n"+outcome))
+}
+
+// isOutdated reports whether someone else has changed the resources of the plan.
+func (d *deployment) isOutdated() bool {
+	if d.plan == nil || d.dryRun {
+		return false
+	}
+
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(d.cmd.Context()), finalGrace)
+	defer cancel()
+	return d.plan.IsOutdated(ctx, d.client)
 }

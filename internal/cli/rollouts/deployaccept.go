@@ -17,38 +17,62 @@ import (
 )
 
 // reason is why a deployment stops, unless --accept has its value.
-type reason struct{ value, text string }
+type reason struct {
+	text  string
+	value string   // the one that is printed
+	also  []string // other values that accept it
+
+	// precaution is set if it stops nothing now, but may at the next attempt, when other quiet routes get a request.
+	precaution bool
+}
+
+func (r reason) isAcceptedBy(value string) bool {
+	return r.value == value || slices.Contains(r.also, value)
+}
 
 // acceptance matches such values. They need no quotes in a shell or in the trailer of a commit.
 var acceptance = regexp.MustCompile(`^[\w.-]+:[\w.~%+/:-]+$`)
 
-func (d *deployment) addReason(value, text string) {
-	if !slices.ContainsFunc(d.reasons, func(r reason) bool { return r.value == value }) {
-		d.reasons = append(d.reasons, reason{value, text})
-	}
+func (d *deployment) addReason(value, text string, also ...string) {
+	d.reasons = append(d.reasons, reason{text: text, value: value, also: also})
 }
 
 func (d *deployment) accepts(value string) bool { return slices.Contains(d.accepted, value) }
 
+func (d *deployment) isAccepted(r reason) bool {
+	return slices.ContainsFunc(d.accepted, r.isAcceptedBy)
+}
+
 // unaccepted lists the reasons that stop the deployment, or returns "".
 func (d *deployment) unaccepted() string {
-	var list strings.Builder
-	for _, r := range d.reasons {
-		if !d.accepts(r.value) {
-			fmt.Fprintf(&list, "\n  %s\n      --accept %s", display.Line(r.text), r.value)
-		}
-	}
-	if list.Len() == 0 {
+	open := slices.DeleteFunc(slices.Clone(d.reasons), d.isAccepted)
+	if !slices.ContainsFunc(open, func(r reason) bool { return !r.precaution }) {
 		return ""
 	}
-	return "stopped; fix each of these, or accept it if you intend it:" + list.String()
+	return "stopped; fix each of these, or accept it if you intend it:" + listReasons(open)
+}
+
+// listReasons returns a line for each text, and then a block with a line for each value.
+func listReasons(reasons []reason) string {
+	var texts, values strings.Builder
+	listed := map[string]bool{}
+	for _, r := range reasons {
+		if !listed[r.text] {
+			fmt.Fprintf(&texts, "\n  %s", display.Line(r.text))
+		}
+		if !listed[r.value] {
+			fmt.Fprintf(&values, "\n      --accept %s", r.value)
+		}
+		listed[r.text], listed[r.value] = true, true
+	}
+	return texts.String() + values.String()
 }
 
 // stopUnlessAccepted says what has become of each acceptance. An unused one is no error, because one commit goes to
 // several environments, and their traffic differs.
 func (d *deployment) stopUnlessAccepted() error {
 	for _, value := range d.accepted {
-		if slices.ContainsFunc(d.reasons, func(r reason) bool { return r.value == value }) {
+		if slices.ContainsFunc(d.reasons, func(r reason) bool { return r.isAcceptedBy(value) }) {
 			d.say("accepted: %s", value)
 		} else {
 			d.say("not needed so far: %s", value)
@@ -82,7 +106,11 @@ func (d *deployment) expectations() (all []string) {
 			route = d.namespace() + "/" + route
 		}
 		route, _ = url.QueryUnescape("route/" + route)
-		if _, isStatus := candidate.ParseExpectation(route); ok && isStatus {
+		expected, isStatus := candidate.ParseExpectation(route)
+
+		// The first rules do not judge redirects, and a server that has only those refuses to expect one.
+		isRedirect := strings.HasPrefix(expected.Status, "3")
+		if ok && isStatus && (!isRedirect || d.hasRules2()) {
 			all = append(all, route)
 		}
 	}

@@ -19,7 +19,8 @@ func (d *deployment) checkFindings() {
 		if d.isOld(f) {
 			old++
 		} else {
-			d.addReason(d.findingValue(f), f.String())
+			// 0.7.0 has printed the digest of the message with its hosts.
+			d.addReason(d.findingValue(f, d.withoutHosts(f.Message)), f.String(), d.findingValue(f, f.Message))
 		}
 	}
 	if old > 0 {
@@ -59,9 +60,9 @@ func effectOn(p *plan.Plan, key resource.Key) adminapi.Effect {
 
 // findingValue returns the acceptance of a finding. It ends with a digest of the message, so that it does not cover
 // another finding of the same rule about the same resource. Like a subject, that omits the namespace of -n.
-func (d *deployment) findingValue(f lint.Finding) string {
+func (d *deployment) findingValue(f lint.Finding, message string) string {
 	own := regexp.QuoteMeta(d.namespace())
-	detail := regexp.MustCompile(` `+own+`/|namespace `+own+`\b`).ReplaceAllString(f.Message, " ")
+	detail := regexp.MustCompile(` `+own+`/|namespace `+own+`\b`).ReplaceAllString(message, " ")
 	value := string(f.Rule)
 	if f.Resource.Kind != "" {
 		value += ":" + d.subject(resource.Key(f.Resource))
@@ -70,9 +71,10 @@ func (d *deployment) findingValue(f lint.Finding) string {
 }
 
 // onlyKnownFindings makes the server refuse a change that has gained a finding since its plan, as it can through
-// another project. The two rules about candidates appear in no plan, so they could not be accepted.
+// another project. The two rules about candidates appear in no plan, so they could not be accepted. An older
+// server does not know the parameter rules.
 func onlyKnownFindings(p *plan.Plan) lint.Options {
-	ignore := []string{string(lint.RehearsedOwnFiles), string(lint.CanaryNewCollection)}
+	ignore := []string{string(lint.RehearsedOwnFiles), string(lint.CanaryNewCollection), string(lint.UnknownParameter)}
 	for _, f := range p.Effects.Warnings {
 		entry := string(f.Rule) + ":" + f.Resource.String()
 		if lint.CheckIgnore(entry) != nil {

@@ -79,11 +79,27 @@ func (d *deployment) checkResponses(r *candidate.Report) {
 			if route.Name == "" || inherited && strings.HasPrefix(effect, headerEffect) {
 				subject = namespace
 			}
-			d.addReason("response:"+d.subject(subject)+":"+effect, "responses change: "+f.Text)
+			d.addResponse(route, subject, effect, "responses change: "+f.Text)
 		}
 	}
 	if unlisted > 0 {
 		d.addReason("response:unlisted", fmt.Sprintf("%d responses change in more ways than a report lists", unlisted))
+	}
+}
+
+// addResponse adds a reason to stop for one effect on a route. subject is that route, or its namespace.
+func (d *deployment) addResponse(route, subject resource.Key, effect, text string) {
+	exact := "response:" + d.subject(subject) + ":" + effect
+
+	_, err := strconv.Atoi(effect)
+	isStatusOrError := err == nil || effect == "error"
+	switch {
+	case isStatusOrError || route.Name == "":
+		d.addReason(exact, text)
+	case subject == route && d.isQuietRoute(route):
+		d.addReason(d.quietValue(route), text, exact)
+	default:
+		d.addReason(exact, text, d.quietValue(route))
 	}
 }
 
@@ -107,26 +123,39 @@ func (d *deployment) checkCoverage(r *candidate.Report) {
 			d.addReason("untested:"+d.subject(key), key.String()+" is in use, and would no longer serve "+dropped)
 		case reached:
 		case slices.Contains(r.Coverage.Shadowing, i):
-			d.addReason("untested:"+d.subject(key), key.String()+" takes requests from a rarely used route")
+			d.reasons = append(d.reasons, d.shadowing(key))
 		case inUse && !onlyAdds(effectOn(d.plan, key)):
 			d.addUntested(key, c.Action)
 		}
 	}
 }
 
-func (d *deployment) untestedValue(key resource.Key, action string) string {
-	if action == adminapi.Deleted {
-		return "deleted:" + d.subject(key)
-	}
-	return "untested:" + d.subject(key)
+func (d *deployment) shadowing(key resource.Key) reason {
+	return reason{text: key.String() + " takes requests from a rarely used route", value: "untested:" + d.subject(key)}
 }
 
 func (d *deployment) addUntested(key resource.Key, action string) {
-	text := " is in use, but too few requests have tested the change"
+	d.reasons = append(d.reasons, d.untested(key, action))
+}
+
+// untested is the reason to stop for a change that has had too few requests.
+func (d *deployment) untested(key resource.Key, action string) reason {
 	if action == adminapi.Deleted {
-		text = " is in use, and would be deleted"
+		return reason{text: key.String() + " is in use, and would be deleted", value: "deleted:" + d.subject(key)}
 	}
-	d.addReason(d.untestedValue(key, action), key.String()+text)
+
+	r := reason{
+		text:  key.String() + " is in use, but too few requests have tested the change",
+		value: "untested:" + d.subject(key),
+	}
+	switch {
+	case key.Kind != "route":
+	case d.hasRules2():
+		r.value, r.also = d.quietValue(key), []string{r.value}
+	default:
+		r.also = []string{d.quietValue(key)}
+	}
+	return r
 }
 
 // onlyAdds reports whether a change leaves the requests that a resource has now as they are, so that there is nothing
@@ -166,15 +195,4 @@ func affectsNothing(r *candidate.Report) bool {
 	complete := len(r.Missing) == 0 && !r.Restarted && r.Skipped == 0 && len(r.Undecided) == 0
 	unused := len(r.Coverage.Reached) == 0 && len(r.Coverage.InUse) == 0 && !r.Coverage.Diverts
 	return complete && unused && r.Changed == 0
-}
-
-// awaited returns the changes for whose requests the canary waits: those that had some in the rehearsal, unless they
-// are accepted without a test.
-func (d *deployment) awaited(rehearsal *candidate.Report) (changes []candidate.Change) {
-	for i, c := range rehearsal.Changes {
-		if slices.Contains(rehearsal.Coverage.Reached, i) && !d.accepts(d.untestedValue(keyOfChange(c), c.Action)) {
-			changes = append(changes, c)
-		}
-	}
-	return changes
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -15,16 +16,8 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/adminapi"
 	"github.com/dgate-io/caddy-dgate/internal/cli/display"
 	"github.com/dgate-io/caddy-dgate/internal/cli/plan"
-	"github.com/dgate-io/caddy-dgate/internal/cli/session"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
-)
-
-const (
-	// deployShares end at 90%, so that a baseline remains to compare with.
-	deployShares = "5,25,90"
-	// deployMax4xx is by how much the share of 4xx responses may rise.
-	deployMax4xx = 0.05
 )
 
 // rollOut rehearses the plan, and then commits it or runs its canary. A warning does not prevent the rehearsal, which
@@ -32,87 +25,44 @@ const (
 func (d *deployment) rollOut() error {
 	ctx, stop := signal.NotifyContext(d.cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	w, err := d.start(ctx, "", url.Values{"rehearse": {d.rehearse.String()}})
+
+	w, err := d.start(ctx, "", url.Values{"rehearse": {d.rehearse.String()}, "rules": {strconv.Itoa(candidate.Rules2)}})
 	if err != nil {
 		return err
+	}
+	if w.report.Rules < candidate.Rules2 {
+		d.say("a node has release 0.7.0, so its rules apply: new addresses and redirects may pass untested")
 	}
 	if d.unaccepted() != "" {
 		d.say("the new warnings will stop this deployment; the rehearsal may find more reasons")
 	}
 	d.say("rehearsing for %s", display.Duration(d.rehearse))
 	if err := w.endOfRehearsal(ctx); err != nil {
+		d.overtaken = w.overtaken
 		return err
 	}
 	r := w.report
 	if r.State != candidate.Over || r.Coverage == nil {
 		return errors.New(strings.TrimSuffix("the rehearsal has no result: "+r.Reason, ": "))
 	}
+
+	d.rehearsal = r
 	d.hideBodies(r)
 	fmt.Fprint(d.Notes(d.cmd), d.rehearsalLines(r), missing(r))
 	d.checkResponses(r)
 	d.checkCoverage(r)
+	d.addPrecautions()
 	if err := d.stopUnlessAccepted(); err != nil {
 		return err // the report stays for candidate status
 	}
+
 	if !affectsNothing(r) {
-		return d.runCanary(ctx, r)
+		return d.runCanary(ctx)
 	}
 	if _, err := d.client.Abort(ctx, r.ID); err != nil {
 		return fmt.Errorf("end the rehearsal: %w", err)
 	}
 	return d.commit("without a canary, because the changes affect no traffic")
-}
-
-func (d *deployment) runCanary(ctx context.Context, rehearsal *candidate.Report) error {
-	query := url.Values{
-		"canary": {deployShares}, "canaryBy": {d.by}, "step": {d.step.String()}, "expect": d.expectations(),
-		"max4xx": {candidate.Percent(deployMax4xx)}, "maxLatency": {d.maxLatency.String()},
-	}
-	awaited := d.awaited(rehearsal)
-	if len(awaited) == 0 {
-		query.Set("minRequests", "0")
-	}
-	for _, c := range rehearsal.Changes {
-		if c.Kind == "collection" && c.Action == adminapi.Created {
-			d.say("%s takes no writes during the canary; deploy it first if modules write there", keyOfChange(c))
-		}
-	}
-	w, err := d.start(ctx, rehearsal.ID, query)
-	if err != nil {
-		return err
-	}
-	d.say("running a canary in steps of %s", display.Duration(d.step))
-	d.say("%s are served by these changes", candidate.Portion(w.report.Share, d.by))
-	err = w.canary(ctx, d.deadline)
-	r := w.report
-	if r.State == candidate.Promoted {
-		d.sayLive("after a rehearsal and a canary")
-		return nil
-	}
-	if d.unsettled = r.State == candidate.Running; d.unsettled || ctx.Err() != nil {
-		return err
-	}
-	if r.Waiting != "" && r.Canary.Requests < candidate.Enough { // the deadline has passed
-		for _, c := range awaited {
-			d.addUntested(keyOfChange(c), c.Action)
-		}
-	}
-	d.checkRejections(r)
-	return session.Exit(exitStopped, d.unaccepted())
-}
-
-// checkRejections offers to accept the 4xx responses that have aborted a canary. They may be intended, although the
-// rehearsal could not predict them, as for a guard that calls fetch.
-func (d *deployment) checkRejections(r *candidate.Report) {
-	if !strings.Contains(r.Reason, "got a 4xx status") {
-		return
-	}
-	share := func(g candidate.Group) float64 { return float64(g.Rejected) / float64(max(g.Requests, 1)) }
-	for _, c := range r.Routes {
-		if key := routeKey(c.Namespace, c.Name); share(c.Canary) > share(c.Live)+deployMax4xx {
-			d.addReason("response:"+d.subject(key)+":"+candidate.AnyRejection, key.String()+" rejects more requests")
-		}
-	}
 }
 
 // start starts a candidate as soon as no other is in the way. own is the ID of this deployment's rehearsal, or "".
@@ -169,6 +119,7 @@ func (d *deployment) otherCandidate(ctx context.Context, own string) (string, er
 		switch {
 		case r.ID == own || !isActive(&r) || !mayAffect(d.plan, r.Namespace):
 		case r.Project == d.plan.Files.Project: // earlier ones were aborted before the plan was made
+			d.overtaken = true
 			return "", fmt.Errorf("another deployment of project %s has begun meanwhile", r.Project)
 		case r.Project == "":
 			return "the " + r.Mode + " in " + candidate.Scope(r.Namespace), nil

@@ -33,7 +33,14 @@ type waiter struct {
 	cmd    *cobra.Command
 	client *adminclient.Client
 	report *candidate.Report // the latest
+
+	observe   func(*candidate.Report) // gets each report of a running canary; may be nil
+	served    uint64                  // the requests of a canary that has ended
+	overtaken bool                    // someone else has ended the candidate, and it is unknown how
 }
+
+// errTooQuiet is the cause with which an observer ends the wait for a canary.
+var errTooQuiet = errors.New("the changes get too few requests to pass before the deadline")
 
 // until polls the report until done is true of it. It returns the error of ctx if that ends first.
 func (w *waiter) until(ctx context.Context, done func(*candidate.Report) bool) error {
@@ -50,6 +57,7 @@ func (w *waiter) until(ctx context.Context, done func(*candidate.Report) bool) e
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case code == resource.NotFound, err == nil && latest.ID != w.report.ID:
+			w.overtaken = true
 			return fmt.Errorf(
 				"the %s was promoted, aborted or replaced by someone else; see %s history",
 				w.report.Mode,
@@ -161,6 +169,10 @@ func (w *waiter) canary(ctx context.Context, deadline time.Duration) error {
 			fmt.Fprintln(w.Notes(w.cmd), display.Line(r.Waiting))
 		}
 		last, waiting = r, r.Waiting != ""
+
+		if w.observe != nil {
+			w.observe(r)
+		}
 		return false
 	})
 	switch {
@@ -183,9 +195,13 @@ func (w *waiter) canary(ctx context.Context, deadline time.Duration) error {
 // giveUp aborts the canary because ctx has ended. It returns nil if the canary has just ended by itself.
 func (w *waiter) giveUp(ctx context.Context) error {
 	why, code := "the command was interrupted", session.ExitFailure
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	switch cause := context.Cause(ctx); {
+	case errors.Is(cause, context.DeadlineExceeded):
 		why, code = "inconclusive: the deadline has passed", exitInconclusive
+	case errors.Is(cause, errTooQuiet):
+		why, code = "inconclusive: "+cause.Error(), exitInconclusive
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxOutage)
 	defer cancel()
 	r, err := w.client.Abort(ctx, w.report.ID)
@@ -213,6 +229,8 @@ func (w *waiter) canaryResult(last *candidate.Report) error {
 		}
 		fmt.Fprint(w.Stderr, groupLines(last))
 	}
+	w.served = max(last.Canary.Requests, r.Canary.Requests)
+
 	if r.State == candidate.Promoted {
 		fmt.Fprint(w.Notes(w.cmd), w.rejectedLine(last.Rejected, last.Max4xx), latencyLine(last))
 		for _, doubt := range last.Doubts {

@@ -75,6 +75,7 @@ func (e *exposure) lostOnWay(from, to *router.Route, how handover) (l loss) {
 		known := e.certain(from, g)
 		switch {
 		case kept && phrase == "", !kept && how.acknowledged:
+		case !known && isDeclaredNoGuard(to, g.Module):
 		case g.Module != "" && !e.moduleHasGuarded(from, to, g, kept, how):
 		case i == len(from.Guards)-1 && e.editsFixedResponse(from, to):
 		case kept:
@@ -104,6 +105,21 @@ func (e *exposure) lostOnWay(from, to *router.Route, how handover) (l loss) {
 		}
 	}
 	return l
+}
+
+// isDeclaredNoGuard reports whether a route has steps for a module, and all of them say guard: never.
+func isDeclaredNoGuard(p *router.Route, module string) bool {
+	declared := false
+	for _, step := range append(slices.Clip(p.Steps), p.Resource.Last()) {
+		if module == "" || step.Module != module {
+			continue
+		}
+		if !step.NeverGuards {
+			return false
+		}
+		declared = true
+	}
+	return declared
 }
 
 // moduleHasGuarded reports whether the module g of from may have held back requests, so that losing it matters. kept
@@ -271,6 +287,9 @@ func (e *exposure) guardDifference(from *router.Route, i int, to *router.Route, 
 		return ""
 	}
 	before, after := e.stepsBefore(from, i), e.stepsBefore(to, j)
+	before = slices.DeleteFunc(slices.Clone(before), func(step resource.Step) bool {
+		return !step.Guard && isDeclaredNoGuard(to, step.Module) // this change may have added the declaration
+	})
 	if !slices.Equal(e.rewriters(from, before, e.programs.before), e.rewriters(to, after, e.programs.after)) {
 		return "the request may be rewritten differently before " + g.String()
 	}
@@ -306,7 +325,7 @@ func (e *exposure) sameIdentity(before, after []resource.Step, to *router.Route,
 // stepsBefore returns the steps that precede the i-th guard.
 func (e *exposure) stepsBefore(p *router.Route, i int) []resource.Step {
 	for n, step := range p.Steps {
-		if e.traitsOf(asGuard(step)).Guard != policyinfo.NoGuard {
+		if e.traitsOf(asGuard(step)).Guard != policyinfo.NoGuard && !step.NeverGuards {
 			if i--; i < 0 {
 				return p.Steps[:n]
 			}
@@ -318,6 +337,9 @@ func (e *exposure) stepsBefore(p *router.Route, i int) []resource.Step {
 // rewriters returns those of a route's steps that can alter what a later condition or module sees.
 func (e *exposure) rewriters(p *router.Route, steps []resource.Step, program programOf) (found []router.Guard) {
 	for _, step := range steps {
+		if step.NeverGuards {
+			continue
+		}
 		if g := asGuard(step); !e.traitsOf(g).KeepsRequest && (g.Module == "" || intercepts(program(p, g.Module), g)) {
 			found = append(found, g)
 		}

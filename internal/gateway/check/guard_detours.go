@@ -44,7 +44,8 @@ func (c *checker) detourWarning(of resource.Key, steps []resource.Step, ref reso
 	}
 	for _, step := range service.Steps() {
 		traits := c.exposure.traitsOf(asGuard(step))
-		protects := traits.Guard != policyinfo.NoGuard || traits.NeedsUsage && !ref.IsModelEntry()
+		mayGuard := traits.Guard != policyinfo.NoGuard && !step.NeverGuards
+		protects := mayGuard || (traits.NeedsUsage && !ref.IsModelEntry())
 		sameStep := func(own resource.Step) bool { return asGuard(own) == asGuard(step) }
 		if protects && !slices.ContainsFunc(steps, sameStep) {
 			c.warn(lint.GuardDetour.At(

@@ -62,7 +62,7 @@ func (p *Route) setGuards(owners []resource.Key) {
 		}
 		p.stepGuards = append(p.stepGuards, g)
 		switch {
-		case traits.NeverRejects:
+		case traits.NeverRejects, step.NeverGuards:
 			continue
 		case traits.Guard == policyinfo.NoGuard:
 			others = append(others, g)
@@ -80,7 +80,7 @@ func (p *Route) setGuards(owners []resource.Key) {
 		p.RewriteKey += "stripPath"
 	}
 	p.RewriteKey += p.Resource.Rewrite
-	if last := p.Resource.Last(); last.Module != "" {
+	if last := p.Resource.Last(); last.Module != "" && !last.NeverGuards {
 		guards = append(guards, Guard{Module: last.Module, Options: string(last.Options)})
 	}
 	if p.NeedsGuard() && !p.Guarded {

@@ -1,24 +1,28 @@
 package lint
 
+const neverAdvice = "If the warning names a module that rejects nobody, such as one for request IDs, " +
+	"give its step `guard: never`."
+
 // These rules are about requests that pass with fewer guards, or that denyByDefault closes. Finding them takes the
 // routing table before and after a change: see internal/gateway/check.
 var (
 	GuardRemoved = define(
 		"guard-removed",
 		"Requests that had to pass a guard no longer do, because the guard was removed or another route now takes them.",
-		"Keep the guard. To open a route on purpose, set `public: true` in the same change.",
+		"Keep the guard. To open a route on purpose, set `public: true` in the same change. "+neverAdvice,
 	)
 	GuardWeakened = define("guard-weakened",
 		"A guard stays, but may admit more clients, because its options, its condition or the steps before it have "+
 			"changed. The same goes for a route's condition on the client.",
-		"Review the change. If it is intended, ignore this rule for that route, in this one deployment.")
+		"Review the change. If it is intended, ignore this rule for that route, in this one deployment. "+neverAdvice)
 	OpaqueCondition = define("opaque-condition",
 		"A condition reads a placeholder such as `{vars.x}`, which may stand for anything. So a change to a route's "+
 			"condition, or to what a guard's condition could depend on, may admit more clients.",
 		"Review the change. Where you can, write the condition on what it is about, such as `client_ip('10.0.0.0/8')`.")
 	GuardBypass = define("guard-bypass",
 		"Another spelling of a guarded path, such as `/Admin` or `//admin`, can reach the upstream without the guard.",
-		"Set `strictPaths` on the namespace. Set `literalPaths` only on services that do not normalize paths.")
+		"Set `strictPaths` on the namespace. Set `literalPaths` only on services that do not normalize paths. For "+
+			"a constant path, use the route's field `rewrite` instead of a `caddy` step.")
 	UnguardedSubtree = define("unguarded-subtree",
 		"A guarded route has a path such as `/admin`, which is not a prefix. A wider route such as `/*` sends "+
 			"`/admin/users` to the same upstream without the guard.",

@@ -164,8 +164,9 @@ func (s *Set) DefineSteps() error {
 			"",
 		),
 		"guard": described(
-			s.option("bool"),
-			"Declares that this module, caddy step or plugin admits only the clients that may use the route.",
+			AnyOf(s.option("bool"), Schema{"const": "never"}),
+			"Declares that this module, caddy step or plugin admits only the clients that may use the route. "+
+				"never declares that a module is no guard.",
 			"",
 		),
 		"public": described(

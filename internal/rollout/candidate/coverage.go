@@ -15,6 +15,12 @@ type Coverage struct {
 	Diverts bool `json:"diverts,omitempty"`
 	// Shadowing are the routes that can take requests from one that is used too rarely for a rehearsal to show it.
 	Shadowing []int `json:"shadowing,omitempty"`
+
+	// Requests says how many requests have reached each change. It needs [Rules2].
+	Requests map[int]uint64 `json:"requests,omitempty"`
+	// Routes has the routes in use that the changes affect, as NAMESPACE/NAME, with their affected requests. It needs
+	// [Rules2].
+	Routes map[string]uint64 `json:"routes,omitempty"`
 }
 
 // plus returns the union of two coverages, each of which may be nil.
@@ -28,7 +34,17 @@ func (c *Coverage) plus(other *Coverage) *Coverage {
 	return &Coverage{
 		Reached: union(c.Reached, other.Reached), InUse: union(c.InUse, other.InUse),
 		Diverts: c.Diverts || other.Diverts, Shadowing: union(c.Shadowing, other.Shadowing),
+		Requests: sumByKey(c.Requests, other.Requests), Routes: sumByKey(c.Routes, other.Routes),
 	}
+}
+
+func sumByKey[K comparable](a, b map[K]uint64) map[K]uint64 {
+	sum := map[K]uint64{}
+	maps.Copy(sum, a)
+	for key, n := range b {
+		sum[key] += n
+	}
+	return sum
 }
 
 func union(a, b []int) []int { return slices.Sorted(maps.Keys(setOf(slices.Concat(a, b)))) }
@@ -46,5 +62,18 @@ func (t *Tally) Reached(positions []int) {
 	defer t.mu.Unlock()
 	for _, i := range positions {
 		t.reached[i] = true
+	}
+}
+
+// Rehearsed counts a request for [Coverage.Requests] and [Coverage.Routes]. positions are the changes that it has
+// reached.
+func (t *Tally) Rehearsed(route Route, positions []int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for i := range setOf(positions) {
+		t.changeRequests[i]++
+	}
+	if route.Name != "" {
+		t.routeRequests[route.Namespace+"/"+route.Name]++
 	}
 }

@@ -13,6 +13,12 @@ const inconclusivePrefix = Inconclusive + ": "
 // IsInconclusive reports whether a canary with this reason was aborted for doubt, rather than for evidence of harm.
 func IsInconclusive(reason string) bool { return strings.HasPrefix(reason, inconclusivePrefix) }
 
+// redirectedVerb is in the reason of a canary that has ended because of redirects.
+const redirectedVerb = "were redirected by the upstream"
+
+// IsAboutRedirects reports whether a canary with this reason was aborted because of redirects.
+func IsAboutRedirects(reason string) bool { return strings.Contains(reason, redirectedVerb) }
+
 // doubt describes a limit that the canary is not known to keep, or returns "". Unlike the tests that abort a canary, it
 // takes the rates as they are, with all clients and bursts. Only an unattended canary needs evidence.
 func (j *Judge) doubt(enough evidence) string {
@@ -21,7 +27,7 @@ func (j *Judge) doubt(enough evidence) string {
 	}
 	for r, signal := range j.comparisons {
 		l := j.limits[signal]
-		if signal >= aboveMedian {
+		if isLatency(signal) {
 			if r.Canary.Slow[signal].Rate() > l.least+l.margin {
 				return r.describeSlow(signal)
 			}
@@ -80,6 +86,11 @@ func (j *Judge) down(r *judgedRoute, signal int) bool {
 	if signal == failures {
 		return false
 	}
+	if signal == redirects {
+		// Many routes exist to redirect, so the rate of the others cannot stand in for a missing baseline.
+		return r.Canary.Redirected > 0 && r.Live.sample(signal).n+r.by[signal].earlier.n == 0
+	}
+
 	usual := r.Live.Served
 	if signal == rejections || usual.Requests == 0 {
 		usual.add(j.earlier[r.direct()].Served)

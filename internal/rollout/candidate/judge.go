@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -33,8 +34,8 @@ type Decision struct {
 // Comparing two error rates once a second would abort most harmless changes sooner or later: by chance, for one broken
 // client, or for an outage that the change has not caused. So the judge asks for statistical evidence that the canary's
 // rate exceeds that of the baseline, the affected requests that are served without the change, by more than a margin.
-// It does so for each route and for their total, and for each signal: failures, and also 4xx statuses and latency if
-// the [Record] limits them.
+// It does so for each route and for their total, and for each signal: failures, and also 4xx statuses, redirects and
+// latency if the [Record] limits them.
 //
 // Each node counts its own requests in a [Tally]. In a canary by address, that leaves out up to two clients with the
 // most recent failures, if the others send enough to judge by. Each node also has its own Judge, in memory, and gives
@@ -48,8 +49,8 @@ type Decision struct {
 //  2. Continue if the step is not due yet. A canary without a [Schedule] never gets past this stage.
 //  3. Hold the step while there is doubt. Too many unanswered requests hold it for up to 5 minutes, a rate that looks
 //     elevated for up to 4 more step durations, and a burst in progress for the sum of both. The last step also waits,
-//     without a time limit, for [Schedule.MinRequests], and for [Enough] requests if its rate is elevated. Earlier
-//     steps advance even without any request, because a small share may have no clients.
+//     without a time limit, for [Schedule.MinRequests], for [Record.Awaited], and for [Enough] requests if its rate
+//     is elevated. Earlier steps advance even without any request, because a small share may have no clients.
 //  4. Abort if too many requests are still unanswered, and one of them has waited for 5 minutes. After the last step,
 //     also abort if a burst has not ended, or if a final test finds the canary worse. That test is made only once, so
 //     it needs less evidence, and 3 failures can be enough. With [Record.Conclusive], doubt is enough, once it has
@@ -73,6 +74,7 @@ type Judge struct {
 	timeline Timeline
 
 	allowsNoise  bool // whether doubt needs evidence
+	weighsRoutes bool // whether that evidence must be stronger if there are many routes
 	needsSuccess bool // whether latency is limited, and the canary is not meant to reject every request
 
 	share      float64 // of the current step
@@ -122,7 +124,7 @@ func (j *Judge) Observe(rec *Record, c Counts, nodes int, now time.Time) Decisio
 	if !j.due.Equal(rec.Schedule.Due) {
 		j.due, j.heldSince = rec.Schedule.Due, now
 	}
-	if j.waiting = j.hold(rec, now); j.waiting != "" {
+	if j.waiting = j.hold(rec, rec.awaiting(c.Calls), now); j.waiting != "" {
 		return Decision{}
 	}
 	reason := j.finalReason(rec)
@@ -135,9 +137,15 @@ func (j *Judge) setMargins(rec *Record) {
 	if rec.Max4xx != nil {
 		j.limits[rejections].margin = *rec.Max4xx
 	}
+	j.limits[redirects].margin = 1
+	if rec.Rules >= Rules2 {
+		j.limits[redirects].margin = j.limits[rejections].margin
+	}
+
 	j.allowsNoise = rec.Unattended && !rec.Conclusive
+	j.weighsRoutes = j.allowsNoise && rec.Rules >= Rules2
 	j.needsSuccess = rec.MaxLatency > 0 && (rec.Max4xx == nil || *rec.Max4xx < 1)
-	for signal := aboveMedian; signal < signals; signal++ {
+	for signal := aboveMedian; signal <= aboveP95; signal++ {
 		l := &j.limits[signal]
 		l.margin, l.least = 1, percentiles[signal].above
 		if rec.MaxLatency > 0 {
@@ -189,7 +197,7 @@ func (j *Judge) record(rec *Record, counts RouteCounts, backlog bool, now time.T
 }
 
 // maxUsual caps the rates that stand in for a baseline. They may be those of an outage, or of an earlier canary.
-var maxUsual = [...]float64{failures: 0.1, rejections: 0.5, aboveMedian: 0.5, aboveP95: 0.05}
+var maxUsual = [...]float64{failures: 0.1, rejections: 0.5, aboveMedian: 0.5, aboveP95: 0.05, redirects: 1}
 
 func (j *Judge) route(route Route) *judgedRoute {
 	if r := j.byRoute[route]; r != nil {
@@ -200,9 +208,10 @@ func (j *Judge) route(route Route) *judgedRoute {
 	}
 	r, earlier := new(judgedRoute), j.earlier[route.direct()]
 	j.byRoute[route], j.routes = r, append(j.routes, r)
-	for signal, failed := range [signals]uint64{earlier.Failures, earlier.Rejected} {
+	bad := [signals]uint64{failures: earlier.Failures, rejections: earlier.Rejected, redirects: earlier.Redirected}
+	for signal, failed := range bad {
 		n := float64(earlier.Requests)
-		if signal == rejections {
+		if signal == rejections || signal == redirects {
 			n -= float64(earlier.Failures)
 		}
 		s, total := sample{n, min(float64(failed), n*maxUsual[signal])}, &j.routes[0].by[signal]
@@ -255,12 +264,15 @@ func (r *judgedRoute) describeLatency(signal int, slow Served) string {
 }
 
 func (r *judgedRoute) describe(signal int) string {
-	if signal >= aboveMedian {
+	if isLatency(signal) {
 		return r.describeLatency(signal, r.Canary.Judged[signal])
 	}
 	verb, tried, live := "have failed", r.Canary.Failures, r.Live.Failures
-	if signal == rejections {
+	switch signal {
+	case rejections:
 		verb, tried, live = "got a 4xx status", r.Canary.Rejected, r.Live.Rejected
+	case redirects:
+		verb, tried, live = redirectedVerb, r.Canary.Redirected, r.Live.Redirected
 	}
 	text := fmt.Sprintf("%d of %d requests %s with the changes", tried, r.Canary.Requests, verb)
 	if r.Live.Requests > 0 {
@@ -281,7 +293,8 @@ func (r *judgedRoute) place() string {
 }
 
 // hold says why a step that is due continues, or returns "". Only a lack of requests holds it without a time limit.
-func (j *Judge) hold(rec *Record, now time.Time) string {
+// awaiting are the changes that have yet to be tried.
+func (j *Judge) hold(rec *Record, awaiting []string, now time.Time) string {
 	more := rec.widens()
 	total, held := j.routes[0].Canary, now.Sub(j.heldSince)
 	total.Requests = min(total.Requests, j.tested) // requests that record has skipped are no evidence for a promotion
@@ -297,12 +310,20 @@ func (j *Judge) hold(rec *Record, now time.Time) string {
 			"waiting for requests that exercise the changes: %d of %d so far", total.Requests, rec.Schedule.MinRequests,
 		)
 	}
+	// There is no need to wait if the calls so far have gone wrong.
+	if !more && len(awaiting) > 0 && j.hanging(rec, true) == nil && j.doubt(beyondChance) == "" {
+		j.heldSince = now
+		return "waiting for a successful request that uses " + strings.Join(awaiting, ", ")
+	}
+
 	extend := held < extraSteps*rec.Schedule.Step || !more && total.Requests+total.Overdue < Enough
 	awaitRecovery := held < extraSteps*rec.Schedule.Step+maxWait
-	if reason := j.find(func(_ *judgedRoute, c *comparison, l limits) bool {
-		return extend && c.elevated(l) || awaitRecovery && c.failing(l)
-	}); reason != "" {
-		return "waiting for more requests, because " + reason
+	for r, signal := range j.comparisons {
+		c, l := &r.by[signal], j.limits[signal]
+		elevated := c.elevated(l) && !j.isOneOfMany(r, signal)
+		if (extend && elevated) || (awaitRecovery && c.failing(l)) {
+			return "waiting for more requests, because " + r.describe(signal)
+		}
 	}
 	if rec.abortsInDoubt() && !more && held < extraSteps*rec.Schedule.Step {
 		if doubt := j.doubt(suspicious); doubt != "" {
@@ -357,7 +378,7 @@ func (j *Judge) Describe(r *Report) {
 	slices.SortStableFunc(r.Routes, func(a, b RouteCounts) int {
 		return cmp.Or(
 			cmp.Compare(added(b), added(a)),
-			cmp.Compare(b.Canary.Rejected, a.Canary.Rejected),
+			cmp.Compare(b.Canary.Rejected+b.Canary.Redirected, a.Canary.Rejected+a.Canary.Redirected),
 			cmp.Compare(b.Canary.Requests, a.Canary.Requests),
 		)
 	})

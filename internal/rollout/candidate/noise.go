@@ -32,10 +32,14 @@ func (j *Judge) unexplained(enough evidence) string {
 		if p[canary].rate() <= max(p[baseline].rate(), l.least)+l.margin {
 			continue
 		}
-		if !enough(p, r == j.routes[0], l) && !neverSucceeds(p, signal) {
+
+		hasEvidence := enough(p, r == j.routes[0], l) && !j.isOneOfMany(r, signal)
+		isBroken := neverSucceeds(p, signal) && !j.isOneOfManyQuiet(r, signal)
+		if !hasEvidence && !isBroken {
 			continue
 		}
-		if signal >= aboveMedian {
+
+		if isLatency(signal) {
 			return r.describeLatency(signal, r.Canary.Slow[signal])
 		}
 		return r.describe(signal)
@@ -47,7 +51,7 @@ func (j *Judge) unexplained(enough evidence) string {
 // step, so it is filled up with what else is known.
 func (j *Judge) plainRates(r *judgedRoute, signal int) pair {
 	fill := func(s sample, rate float64) sample { return s.plus(sample{1, rate}.times(max(0, Enough-s.n))) }
-	if signal >= aboveMedian {
+	if isLatency(signal) {
 		usual := sampleOf(r.Live.Slow[signal])
 		if r == j.routes[0] { // a single route without a baseline may always have been slow
 			usual = fill(usual, usual.rate())
@@ -58,14 +62,18 @@ func (j *Judge) plainRates(r *judgedRoute, signal int) pair {
 	if differ := max(excess(usual, earlier, 0), excess(earlier, usual, 0)) > 2; !differ {
 		usual = usual.plus(earlier)
 	}
-	return pair{fill(usual, max(usual.rate(), j.limits[signal].usual)), r.Canary.sample(signal)}
+	rate := usual.rate()
+	if signal != redirects { // those of one route say nothing about another
+		rate = max(rate, j.limits[signal].usual)
+	}
+	return pair{fill(usual, rate), r.Canary.sample(signal)}
 }
 
 // neverSucceeds reports whether all requests of the canary have gone wrong, where most usually succeed. One failure is
-// enough, but not one 4xx response, which any client can cause.
+// enough, but not one 4xx response or redirect, which any client can cause.
 func neverSucceeds(p pair, signal int) bool {
 	if p[canary].rate() < 1 || p[baseline].rate() >= 0.5 {
 		return false
 	}
-	return signal == failures || signal == rejections && p[canary].n > 1
+	return signal == failures || (!isLatency(signal) && p[canary].n > 1)
 }

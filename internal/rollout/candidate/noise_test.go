@@ -20,17 +20,24 @@ type noisyRollout struct {
 	noise, added mix    // for both groups, and for the canary
 	only         string // the route that gets added, or "" for all
 	brokenOnce   bool   // whether the canary has a further route with one request, which fails
+
+	// route draws the route of a request. Default: one of the five.
+	route func(*rand.Rand) int
 }
 
-func (n noisyRollout) play(random *rand.Rand, rate float64) (state, reason string) {
+func (n noisyRollout) play(random *rand.Rand, rate float64) (state, reason string, seconds int) {
 	r := newRun(1, 5*time.Minute, 0.05, 0.25, 0.9)
 	r.rec.By, r.rec.Max4xx, r.rec.MaxLatency, r.rec.Unattended = ByRequest, new(0.05), 200*time.Millisecond, true
+	r.rec.Rules = Rules2
+	if n.route == nil {
+		n.route = func(random *rand.Rand) int { return min(4, int(random.ExpFloat64()/math.Log(3))) }
+	}
 	if n.brokenOnce {
 		r.send("rare", true, 1, 1, http.StatusBadGateway)
 	}
-	state, _ = r.play(7200, func(int) {
+	state, seconds = r.play(7200, func(int) {
 		for at := random.ExpFloat64(); at < rate; at += random.ExpFloat64() {
-			route := strconv.Itoa(min(4, int(random.ExpFloat64()/math.Log(3))))
+			route := strconv.Itoa(n.route(random))
 			request, m, status := Open{Route: Route{Namespace: "n", Name: route}}, n.noise, http.StatusOK
 			if r.rec.assign(&request, "", random.Float64); request.InCanary && (n.only == "" || n.only == route) {
 				m.failing, m.slow = m.failing+n.added.failing, m.slow+n.added.slow
@@ -46,7 +53,7 @@ func (n noisyRollout) play(random *rand.Rand, rate float64) (state, reason strin
 			r.nodes[0].Served(&request, status, random.Float64() < m.failing)
 		}
 	})
-	return state, r.rec.Aborted
+	return state, r.rec.Aborted, seconds
 }
 
 // TestUnattendedRollouts produces the figures in docs/reference/canary-statistics.md.
@@ -76,7 +83,7 @@ func TestUnattendedRollouts(t *testing.T) {
 			}
 			random, wrong := seedtest.Rand(uint64(200+i), uint64(rate)), 0
 			for range runs {
-				if state, reason := tt.rollout.play(random, float64(rate)); state != tt.want {
+				if state, reason, _ := tt.rollout.play(random, float64(rate)); state != tt.want {
 					wrong++
 					t.Log(state, reason)
 				}
@@ -91,6 +98,58 @@ func TestUnattendedRollouts(t *testing.T) {
 			}
 			if wrong > allowed {
 				t.Errorf("%s, %d/s: too many wrong decisions", tt.name, rate)
+			}
+		}
+	}
+}
+
+// Among 60 routes, chance always gives one more failures than its baseline. That neither aborts a canary, nor holds it
+// for long.
+func TestManyRoutes(t *testing.T) {
+	mark.Bulky(t)
+	runs := mark.Sample(t, 4, 20)
+	t.Parallel()
+
+	const (
+		routes = 60
+		// patience is twice the time of the three steps, in seconds.
+		patience = 2 * 3 * 300
+	)
+	alike := func(random *rand.Rand) int { return random.IntN(routes) }
+	longTail := func(random *rand.Rand) int { return min(routes-1, int(8*random.ExpFloat64())) }
+	noise, harm := mix{failing: 0.007}, mix{failing: 1.0 / 6}
+
+	for i, tt := range []struct {
+		name    string
+		rollout noisyRollout
+		want    string
+	}{
+		{"routes that are alike", noisyRollout{noise: noise, route: alike}, Promoted},
+		{"a long tail", noisyRollout{noise: noise, route: longTail}, Promoted},
+		{"one failure in six", noisyRollout{noise: noise, route: alike, added: harm}, Aborted},
+		{"the same on one route", noisyRollout{noise: noise, route: longTail, added: harm, only: "1"}, Aborted},
+		{"one broken route", noisyRollout{noise: noise, route: alike, added: mix{failing: 1}, only: "1"}, Aborted},
+	} {
+		for _, rate := range []int{1, 5} {
+			random, wrong, slow := seedtest.Rand(uint64(300+i), uint64(rate)), 0, 0
+			for range runs {
+				state, reason, seconds := tt.rollout.play(random, float64(rate))
+				if state != tt.want {
+					wrong++
+					t.Log(state, reason)
+				}
+				if state == Promoted && seconds > patience {
+					slow++
+				}
+			}
+
+			t.Logf("%s, %d/s: of %d, %d were not %s, and %d were slow", tt.name, rate, runs, wrong, tt.want, slow)
+			allowed := 1
+			if !seedtest.Default() {
+				allowed += 2
+			}
+			if wrong > allowed || slow > allowed+runs/4 {
+				t.Errorf("%s, %d/s: too many wrong or slow decisions", tt.name, rate)
 			}
 		}
 	}

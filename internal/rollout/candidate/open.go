@@ -18,6 +18,8 @@ type Open struct {
 	Reaches func() []int
 	// Expected is set if its response meets an [Expectation]. It then counts neither as an error nor for the latency.
 	Expected bool
+	// Redirected is set if an upstream has redirected it, and the canary judges that.
+	Redirected bool
 	// HasCache is set if it has come to a response cache, and CacheHit if that has served it.
 	HasCache, CacheHit bool
 	// Saved is how long the response of a cache hit once took to fetch, or 0.

@@ -28,6 +28,14 @@ const (
 	ByRequest = "request"
 )
 
+// Rules2 is the second version of the rules by which the command deploy is judged. A client asks for it, so that older
+// ones get the verdicts that they know. It adds these rules:
+//
+//   - A rehearsal compares decoded bodies, and counts the requests in its [Coverage].
+//   - A canary judges the redirects of upstreams like rejections.
+//   - A canary allows for the failures that chance brings to some of many routes.
+const Rules2 = 2
+
 // Record is a candidate as it is stored. A namespace has one at a time.
 type Record struct {
 	// ID tells it from those before and after it.
@@ -59,6 +67,10 @@ type Record struct {
 	// Unattended is set by the command deploy. A rehearsal then reports its [Coverage]. A canary is not promoted above
 	// a limit, as with Conclusive, unless chance explains the excess.
 	Unattended bool `json:"unattended,omitempty"`
+	// Rules is 0 or [Rules2].
+	Rules int `json:"rules,omitempty"`
+	// Awaited names changes, as [Change.Name] does, that a canary must have tried on an upstream before its promotion.
+	Awaited []string `json:"awaited,omitempty"`
 	// Expected are the responses that do not count against a canary.
 	Expected []Expectation `json:"expected,omitempty"`
 	// Project is the project of all resources that it changes, or "".
@@ -120,6 +132,10 @@ func (r *Record) KeepLimits(running *Record) {
 	}
 	r.Conclusive = r.Conclusive || running.Conclusive
 	r.Unattended = r.Unattended || running.Unattended
+	r.Rules = max(r.Rules, running.Rules)
+	if r.Awaited == nil {
+		r.Awaited = running.Awaited
+	}
 	if r.Expected == nil {
 		r.Expected = running.Expected
 	}

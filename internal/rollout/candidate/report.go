@@ -54,11 +54,12 @@ type Report struct {
 	Share     float64    `json:"share,omitempty"`
 	MaxErrors float64    `json:"maxErrors,omitempty"`
 	Max4xx    *float64   `json:"max4xx,omitempty"`
-	// By, MaxLatency, Conclusive, Unattended and Project are those of the [Record].
+	// By, MaxLatency, Conclusive, Unattended, Rules and Project are those of the [Record].
 	By         string        `json:"by,omitempty"`
 	MaxLatency time.Duration `json:"maxLatency,omitempty"`
 	Conclusive bool          `json:"conclusive,omitempty"`
 	Unattended bool          `json:"unattended,omitempty"`
+	Rules      int           `json:"rules,omitempty"`
 	Project    string        `json:"project,omitempty"`
 	// Doubts say what a rehearsal has not tested, whatever its verdict, or which limit a canary is not known to keep.
 	// For a rehearsal, it is nil only if the server is too old to tell.
@@ -71,6 +72,8 @@ type Report struct {
 	// Schedule is that of a canary that advances by itself. Waiting says why it does not, although it is due.
 	Schedule *Schedule `json:"schedule,omitempty"`
 	Waiting  string    `json:"waiting,omitempty"`
+	// Awaiting are those of [Record.Awaited] that the canary has not yet tried.
+	Awaiting []string `json:"awaiting,omitempty"`
 	// Index is the transaction that has promoted a canary.
 	Index   uint64   `json:"index,omitempty"`
 	Changes []Change `json:"changes"`
@@ -96,7 +99,7 @@ func NewReport(rec *Record, now time.Time) *Report {
 		ID: rec.ID, Namespace: rec.Namespace, Mode: rec.Mode, State: Running, Reason: rec.Aborted, Author: rec.Author,
 		Began: rec.Began, By: rec.By, MaxLatency: rec.MaxLatency, Conclusive: rec.Conclusive, Project: rec.Project,
 		Share: rec.Share, MaxErrors: rec.MaxErrors, Max4xx: rec.Max4xx, Schedule: rec.Schedule, Changes: rec.Changes,
-		Nodes: []string{}, Missing: []string{}, Counts: Sum(), Unattended: rec.Unattended,
+		Nodes: []string{}, Missing: []string{}, Counts: Sum(), Unattended: rec.Unattended, Rules: rec.Rules,
 	}
 	if !rec.Ends.IsZero() {
 		r.Ends = &rec.Ends
@@ -121,6 +124,7 @@ func (r *Report) Conclude(rec *Record, now time.Time) {
 		if IsInconclusive(r.Reason) {
 			r.Verdict = Inconclusive
 		}
+		r.Awaiting = rec.awaiting(r.Calls)
 		return
 	}
 	untested := r.findUntested(rec.AcceptUntested)

@@ -16,14 +16,17 @@ const (
 	clientBuckets = 64
 )
 
-// The signals that a canary is judged by.
+// The signals that a canary is judged by. Nodes exchange arrays in this order, so a new one must come last.
 const (
 	failures = iota
 	rejections
 	aboveMedian // this and the next are about latency; see percentiles
 	aboveP95
+	redirects
 	signals
 )
+
+func isLatency(signal int) bool { return signal == aboveMedian || signal == aboveP95 }
 
 // Route names a route. The zero value stands for all affected requests.
 type Route struct {
@@ -41,6 +44,8 @@ type Group struct {
 	Served
 	// Rejected are the responses with 4xx.
 	Rejected uint64 `json:"rejected,omitempty"`
+	// Redirected are the redirects of upstreams. They are counted only with [Rules2].
+	Redirected uint64 `json:"redirected,omitempty"`
 	// Unanswered are waiting for their response, and Overdue have done so for [maxWait].
 	Unanswered uint64 `json:"unanswered,omitempty"`
 	Overdue    uint64 `json:"overdue,omitempty"`
@@ -54,6 +59,7 @@ type Group struct {
 func (g *Group) add(o Group) {
 	g.Served.add(o.Served)
 	g.Rejected, g.Unanswered, g.Overdue = g.Rejected+o.Rejected, g.Unanswered+o.Unanswered, g.Overdue+o.Overdue
+	g.Redirected += o.Redirected
 	for i := range g.Judged {
 		g.Judged[i].add(o.Judged[i])
 		g.Slow[i].add(o.Slow[i])
@@ -67,18 +73,24 @@ func (g Group) sample(signal int) sample {
 		return sampleOf(g.Served)
 	case rejections:
 		return sampleOf(Served{g.Requests - g.Failures, g.Rejected})
+	case redirects:
+		return sampleOf(Served{g.Requests - g.Failures, g.Redirected})
 	}
 	return sampleOf(g.Judged[signal])
 }
 
 // since returns the requests that have ended after an earlier count. It fails if a node has lost its counts meanwhile.
 func (g Group) since(earlier Group) (_ Group, ok bool) {
-	ok = g.Rejected >= earlier.Rejected
+	ok = g.Rejected >= earlier.Rejected && g.Redirected >= earlier.Redirected
 	minus := func(a, b Served) Served {
 		ok = ok && a.Failures >= b.Failures && a.Requests-a.Failures >= b.Requests-b.Failures
 		return Served{a.Requests - b.Requests, a.Failures - b.Failures}
 	}
-	d := Group{Served: minus(g.Served, earlier.Served), Rejected: g.Rejected - earlier.Rejected}
+	d := Group{
+		Served:     minus(g.Served, earlier.Served),
+		Rejected:   g.Rejected - earlier.Rejected,
+		Redirected: g.Redirected - earlier.Redirected,
+	}
 	for i := range d.Judged {
 		d.Judged[i] = minus(g.Judged[i], earlier.Judged[i])
 	}
@@ -154,6 +166,7 @@ func (t *Tally) Served(request *Open, status int, failed bool) {
 	seen := [signals]Served{failures: oneRequest(failed)}
 	if !failed { // a failure hides whether the request would have got a 4xx
 		seen[rejections] = oneRequest(rejected)
+		seen[redirects] = oneRequest(request.Redirected && !request.Expected)
 	}
 	all := &t.routes
 	all.mu.Lock()
@@ -213,7 +226,7 @@ func (all *routeTallies) countSlow(request *Open, took time.Duration, route *rou
 	}
 	own := cmp.Or(route, &all.total)
 	usual, uncached := &own.usual, &own.uncached
-	for signal := aboveMedian; signal < signals; signal++ {
+	for signal := aboveMedian; signal <= aboveP95; signal++ {
 		limit := usual.atLeast(signal, all.earlier[request.Route.direct()])
 		if p := percentiles[signal]; usual.n < p.enough { // a warm cache may leave the baseline without any miss
 			limit = max(limit, uncached.at(uncached.n*(1-p.above)))
@@ -242,6 +255,7 @@ func (r *routeTally) count(group, client int, seen [signals]Served, total *route
 	g := r.of(group == canary)
 	g.Served.add(seen[failures])
 	g.Rejected += seen[rejections].Failures
+	g.Redirected += seen[redirects].Failures
 	r.requests[client]++
 	for signal, one := range seen {
 		clients := &r.recent[group][signal]

@@ -59,6 +59,8 @@ type Counts struct {
 	InUse []int `json:"inUse,omitempty"`
 	// Coverage is set for an unattended rehearsal.
 	Coverage *Coverage `json:"coverage,omitempty"`
+	// Calls has the requests for each of [Record.Awaited].
+	Calls map[string]Calls `json:"calls,omitempty"`
 	// Restarted is set if a node has started after the candidate.
 	Restarted bool `json:"restarted,omitempty"`
 }
@@ -95,6 +97,10 @@ type Tally struct {
 	inUse     []int
 	reached   map[int]bool
 	coverage  *Coverage
+	calls     map[string]Calls
+
+	changeRequests map[int]uint64    // see [Coverage.Requests]
+	routeRequests  map[string]uint64 // see [Coverage.Routes]
 
 	changedUpstream, unverified uint64
 }
@@ -107,6 +113,10 @@ func NewTally() *Tally {
 		open:      map[*Open]bool{},
 		exercised: map[int]bool{},
 		reached:   map[int]bool{},
+		calls:     map[string]Calls{},
+
+		changeRequests: map[int]uint64{},
+		routeRequests:  map[string]uint64{},
 	}
 }
 
@@ -216,8 +226,13 @@ func (t *Tally) Counts() Counts {
 	defer t.mu.Unlock()
 	c.Exercised, c.InUse = slices.Collect(maps.Keys(t.exercised)), t.inUse
 	if t.coverage != nil {
-		c.Coverage = t.coverage.plus(&Coverage{Reached: union(c.Exercised, slices.Collect(maps.Keys(t.reached)))})
+		c.Coverage = t.coverage.plus(&Coverage{
+			Reached:  union(c.Exercised, slices.Collect(maps.Keys(t.reached))),
+			Requests: t.changeRequests,
+			Routes:   t.routeRequests,
+		})
 	}
+	c.Calls = maps.Clone(t.calls)
 	c.Decided, c.Changed, c.Undecided = t.decided+t.untouched.Load(), t.changed, maps.Clone(t.undecided)
 	c.ChangedUpstream, c.Unverified = t.changedUpstream, t.unverified
 	for _, f := range t.findings {
@@ -231,7 +246,7 @@ func (t *Tally) Counts() Counts {
 // Sum adds up what several nodes have counted.
 func Sum(all ...Counts) Counts {
 	sum := Counts{Undecided: map[string]uint64{}, Findings: []Finding{}, Routes: sumRoutes(all)}
-	sum.Latency = sumLatencies(all)
+	sum.Latency, sum.Calls = sumLatencies(all), map[string]Calls{}
 	at := map[Difference]int{}
 	for _, c := range all {
 		sum.Requests += c.Requests
@@ -249,6 +264,9 @@ func Sum(all ...Counts) Counts {
 		sum.Exercised = append(sum.Exercised, c.Exercised...)
 		sum.InUse = append(sum.InUse, c.InUse...)
 		sum.Coverage = sum.Coverage.plus(c.Coverage)
+		for name, calls := range c.Calls {
+			sum.Calls[name] = sum.Calls[name].plus(calls)
+		}
 		for why, n := range c.Undecided {
 			sum.Undecided[why] += n
 		}

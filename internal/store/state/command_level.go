@@ -101,6 +101,8 @@ const (
 	LevelForeignRedirects = 18
 	// LevelRepeatCounts adds repeat counts in the regular expressions of caddy steps.
 	LevelRepeatCounts = 18
+	// LevelRules adds "rules" and "awaited" to candidates, and "guard": "never" to steps.
+	LevelRules = 18
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data.
@@ -136,6 +138,9 @@ func levelOfCandidate(data []byte) int {
 	cmd, err := Decode(record.Command)
 	if err != nil || record.Aborted != "" { // an undecodable or aborted candidate is never served
 		return LevelTrials
+	}
+	if record.Rules != 0 || record.Awaited != nil {
+		return max(LevelRules, levelOf(cmd.changes))
 	}
 	if record.Unattended || record.Expected != nil {
 		return max(LevelUnattended, levelOf(cmd.changes))

@@ -128,6 +128,7 @@ function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boole
     return {
       ...options.value(),
       ...(condition && { when: condition }),
+      ...(step.guard === "never" && { guard: step.guard }),
       ...(guard && guard.value() === true && { guard: true }),
       ...(isPublic && isPublic.value() === true && { public: true }),
       ...(origin && origin.value() === true && { origin: true }),
@@ -187,7 +188,7 @@ function policyRow(step: Step, { open, nested }: Record<"open" | "nested", boole
 /** The options of a step on one line. */
 function brief(name: string, step: Step): string {
   const declared = ["guard", "public", "origin", "servesRefused"].filter((flag) => step[flag] === true);
-  const flags = [...declared, step.when && `when ${step.when}`];
+  const flags = [...declared, step.guard === "never" && "no guard", step.when && `when ${step.when}`];
   if (name === "module") return [step.module, ...flags].filter(Boolean).join(" ");
   const options = step[name];
   const texts = isObject(options)

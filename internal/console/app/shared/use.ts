@@ -4,7 +4,7 @@ import type { Resource } from "./registry.ts";
 export type Step = {
   [policy: string]: unknown;
   when?: string;
-  guard?: boolean;
+  guard?: boolean | "never";
   public?: boolean;
   origin?: boolean;
   servesRefused?: boolean;

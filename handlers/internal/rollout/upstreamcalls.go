@@ -1,0 +1,42 @@
+package rollout
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/internal/change/overlay"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
+)
+
+// A rehearsal calls no upstream. This file records what only a canary can show: how upstreams respond to the changes.
+
+// wasRedirected reports whether an upstream has redirected the request, and the canary judges that.
+func (req *Request) wasRedirected(status int, state *request.State) bool {
+	isRedirect := status/100 == 3 && status != http.StatusNotModified
+	return isRedirect && req.candidate.Record.Rules >= candidate.Rules2 && state.CalledService() != ""
+}
+
+// countCalls counts the request for each awaited change that it has tried.
+func (req *Request) countCalls(state *request.State, succeeded bool) {
+	record := req.candidate.Record
+	if !req.open.InCanary || len(record.Awaited) == 0 {
+		return
+	}
+
+	// The request's own view has the services that hooks and steps have chosen, but not that of the route.
+	ofRoute := req.candidate.Overlay.View(overlay.Baseline)
+	if m := req.next.Match; m.Route != nil {
+		noHookRan := func(string) bool { return false }
+		ofRoute.Use(m.Resources(noHookRan, state.CalledService() == m.Names().Service)...)
+	}
+
+	var names []string
+	for _, i := range append(ofRoute.Used(), req.view.Used()...) {
+		name := record.Changes[i].Name()
+		if slices.Contains(record.Awaited, name) && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	req.candidate.Tally.Called(names, succeeded)
+}

@@ -1,0 +1,199 @@
+package rollouts
+
+import (
+	"context"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/cli/display"
+	"github.com/dgate-io/caddy-dgate/internal/cli/session"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
+)
+
+const (
+	// deployShares end at 90%, so that a baseline remains to compare with.
+	deployShares = "5,25,90"
+	// deployMax4xx is by how much the share of 4xx responses may rise, and also that of redirects.
+	deployMax4xx = 0.05
+)
+
+// runCanary follows the rehearsal with a canary, and waits for its end.
+func (d *deployment) runCanary(ctx context.Context) error {
+	for _, c := range d.rehearsal.Changes {
+		if c.Kind == "collection" && c.Action == adminapi.Created {
+			d.say("%s takes no writes during the canary; deploy it first if modules write there", keyOfChange(c))
+		}
+	}
+
+	w, err := d.start(ctx, d.rehearsal.ID, d.canaryQuery())
+	if err != nil {
+		return err
+	}
+	d.say("running a canary in steps of %s", display.Duration(d.step))
+	d.say("%s are served by these changes", candidate.Portion(w.report.Share, d.by))
+
+	waiting, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	w.observe = d.watchTraffic(giveUp)
+	err = w.canary(waiting, d.deadline)
+
+	r := w.report
+	switch {
+	case r.State == candidate.Promoted && w.served == 0:
+		d.sayLive("after a rehearsal and a canary that has served no request")
+		return nil
+	case r.State == candidate.Promoted:
+		d.sayLive("after a rehearsal and a canary")
+		return nil
+	}
+
+	if d.unsettled = r.State == candidate.Running; d.unsettled || ctx.Err() != nil {
+		return err
+	}
+	if r.Waiting != "" { // it was given up while it waited
+		d.reasons = append(d.reasons, d.lackOfRequests(r)...)
+	}
+	d.checkStatuses(r)
+	return session.Exit(exitStopped, d.unaccepted())
+}
+
+func (d *deployment) canaryQuery() url.Values {
+	query := url.Values{
+		"canary": {deployShares}, "canaryBy": {d.by}, "step": {d.step.String()}, "expect": d.expectations(),
+		"max4xx": {candidate.Percent(deployMax4xx)}, "maxLatency": {d.maxLatency.String()},
+	}
+	if len(d.awaited()) == 0 {
+		query.Set("minRequests", "0")
+	}
+	if !d.hasRules2() {
+		return query
+	}
+
+	query.Set("rules", strconv.Itoa(candidate.Rules2))
+	for _, i := range d.reachedAndUnaccepted() {
+		if c := d.rehearsal.Changes[i]; d.needsUpstream(c) {
+			query.Add("await", c.Name())
+		}
+	}
+	return query
+}
+
+// reachedAndUnaccepted returns the positions of the changes that had requests in the rehearsal, unless they are
+// accepted without a test.
+func (d *deployment) reachedAndUnaccepted() []int {
+	return slices.DeleteFunc(slices.Clone(d.rehearsal.Coverage.Reached), func(i int) bool {
+		c := d.rehearsal.Changes[i]
+		return d.isAccepted(d.untested(keyOfChange(c), c.Action))
+	})
+}
+
+// awaited returns the changes that together need [candidate.Enough] requests of the canary. It leaves out a quiet one
+// that would pass if the rehearsal had happened to miss it.
+func (d *deployment) awaited() (changes []candidate.Change) {
+	for _, i := range d.reachedAndUnaccepted() {
+		if !d.isQuietChange(i) || d.needsTest(i) {
+			changes = append(changes, d.rehearsal.Changes[i])
+		}
+	}
+	return changes
+}
+
+// lackOfRequests returns a reason to stop for each change whose requests a canary is waiting for.
+func (d *deployment) lackOfRequests(r *candidate.Report) (reasons []reason) {
+	if r.Canary.Requests < candidate.Enough {
+		for _, c := range d.awaited() {
+			reasons = append(reasons, d.untested(keyOfChange(c), c.Action))
+		}
+	}
+
+	for _, c := range d.rehearsal.Changes {
+		if !slices.Contains(r.Awaiting, c.Name()) {
+			continue
+		}
+
+		untested := d.untested(keyOfChange(c), c.Action)
+		if r.Calls[c.Name()].Requests > 0 {
+			untested.text = keyOfChange(c).String() + " has had only errors or redirects with the change"
+		}
+		reasons = append(reasons, untested)
+	}
+	return reasons
+}
+
+// watchTraffic returns an observer of the canary that reacts once if its traffic is too thin.
+func (d *deployment) watchTraffic(giveUp context.CancelCauseFunc) func(*candidate.Report) {
+	began, noticed := time.Now(), false
+	return func(r *candidate.Report) {
+		if noticed || !d.isTooThin(r, time.Since(began)) {
+			return
+		}
+		noticed = true
+
+		if d.stopIfQuiet {
+			giveUp(errTooQuiet)
+			return
+		}
+		notice := errTooQuiet.Error() + "; still waiting, but you can cancel this job and accept them:"
+		for line := range strings.Lines(notice + listReasons(d.lackOfRequests(r))) {
+			d.say("%s", strings.TrimSuffix(line, "\n"))
+		}
+	}
+}
+
+// isTooThin reports whether a canary that has run for some time is unlikely to get the requests that it waits for.
+func (d *deployment) isTooThin(r *candidate.Report, elapsed time.Duration) bool {
+	if r.Waiting == "" || r.Schedule == nil {
+		return false
+	}
+	if _, widens := r.Schedule.After(r.Share); widens {
+		return false
+	}
+
+	// further predicts the canary's requests until the deadline, from those that were seen in some time.
+	further := func(seen uint64, in time.Duration) float64 {
+		return float64(seen) * r.Share * float64(d.deadline-elapsed) / float64(in)
+	}
+
+	total := float64(r.Canary.Requests) + further(r.Live.Requests+r.Canary.Requests, elapsed)
+	if total < float64(r.Schedule.MinRequests) {
+		return true
+	}
+
+	const likely = 2 // with so many expected requests, there is a chance of 86% for at least one
+	for i, c := range d.rehearsal.Changes {
+		seen := d.rehearsal.Coverage.Requests[i] + r.Calls[c.Name()].Requests
+		if slices.Contains(r.Awaiting, c.Name()) && further(seen, d.rehearse+elapsed) < likely {
+			return true
+		}
+	}
+	return false
+}
+
+// checkStatuses offers to accept the 4xx responses or redirects that have aborted a canary. They may be intended,
+// although the rehearsal could not predict them, as for a guard that calls fetch.
+func (d *deployment) checkStatuses(r *candidate.Report) {
+	// The reason is all that nodes store about an abort.
+	var status, effect string
+	var count func(candidate.Group) uint64
+	switch {
+	case strings.Contains(r.Reason, "got a 4xx status"):
+		status, effect = candidate.AnyRejection, " rejects more requests"
+		count = func(g candidate.Group) uint64 { return g.Rejected }
+	case candidate.IsAboutRedirects(r.Reason):
+		status, effect = candidate.AnyRedirect, " gets more redirects from its upstream"
+		count = func(g candidate.Group) uint64 { return g.Redirected }
+	default:
+		return
+	}
+
+	share := func(g candidate.Group) float64 { return float64(count(g)) / float64(max(g.Requests, 1)) }
+	for _, c := range r.Routes {
+		if key := routeKey(c.Namespace, c.Name); share(c.Canary) > share(c.Live)+deployMax4xx {
+			d.addReason("response:"+d.subject(key)+":"+status, key.String()+effect)
+		}
+	}
+}

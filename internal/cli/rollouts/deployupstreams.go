@@ -1,0 +1,63 @@
+package rollouts
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/internal/adminapi"
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/rollout/candidate"
+)
+
+// upstreamFields are the fields of a service that hold its addresses and credentials.
+var upstreamFields = []string{"urls", "discovery", "instances", "credential", "clientCertificate"}
+
+// needsUpstream reports whether a change gives requests another address or credential, which no rehearsal can test.
+func (d *deployment) needsUpstream(c candidate.Change) bool {
+	key := keyOfChange(c)
+	switch {
+	case c.Kind == "service" && c.Action == adminapi.Changed:
+		return slices.ContainsFunc(effectOn(d.plan, key).Fields, func(f resource.Difference) bool {
+			hasField := func(name string) bool { return strings.HasPrefix(f.Field, name) }
+			return slices.ContainsFunc(upstreamFields, hasField)
+		})
+	case c.Kind == "service" && c.Action == adminapi.Created:
+		return d.takesOverRoute(key)
+	case c.Kind == "secret" && c.Action == adminapi.Changed:
+		return d.isCredential(key)
+	default:
+		return false
+	}
+}
+
+// takesOverRoute reports whether a changed route leads to a service, and is not accepted without a test.
+func (d *deployment) takesOverRoute(service resource.Key) bool {
+	for i, op := range d.plan.Ops {
+		route, ok := op.Put.(*resource.Route)
+		if !ok || d.plan.Effects.Each[i].Action != adminapi.Changed {
+			continue
+		}
+
+		leadsThere := slices.ContainsFunc(route.References(), func(ref resource.Reference) bool {
+			return ref.Target == service
+		})
+		if leadsThere && !d.isAccepted(d.untested(route.Key(), adminapi.Changed)) {
+			return true
+		}
+	}
+	return false
+}
+
+// isCredential reports whether a service in the files presents a secret to its upstream.
+func (d *deployment) isCredential(secret resource.Key) bool {
+	for _, op := range d.plan.Ops {
+		service, ok := op.Put.(*resource.Service)
+		if !ok || service.Namespace != secret.Namespace {
+			continue
+		}
+		if resource.CredentialOf(service).Secret == secret.Name || service.ClientCertificate == secret.Name {
+			return true
+		}
+	}
+	return false
+}

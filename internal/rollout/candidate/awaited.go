@@ -1,0 +1,36 @@
+package candidate
+
+import "slices"
+
+// Calls counts the requests that a canary has sent upstream with one of its awaited changes.
+type Calls struct {
+	Requests  uint64 `json:"requests"`
+	Succeeded uint64 `json:"succeeded"`
+}
+
+func (c Calls) plus(other Calls) Calls {
+	return Calls{c.Requests + other.Requests, c.Succeeded + other.Succeeded}
+}
+
+// suffice reports whether the calls have tested an address or a credential. One success shows that it works. A single
+// error or redirect shows neither that nor the opposite, so it takes enough of those for the [Judge] to decide.
+func (c Calls) suffice() bool { return c.Succeeded > 0 || c.Requests >= finalFailures }
+
+// awaiting returns the awaited changes that lack calls.
+func (r *Record) awaiting(calls map[string]Calls) []string {
+	return slices.DeleteFunc(slices.Clone(r.Awaited), func(name string) bool { return calls[name].suffice() })
+}
+
+// Called counts a request of the canary for each of the named changes.
+func (t *Tally) Called(names []string, succeeded bool) {
+	one := Calls{Requests: 1}
+	if succeeded {
+		one.Succeeded = 1
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, name := range names {
+		t.calls[name] = t.calls[name].plus(one)
+	}
+}

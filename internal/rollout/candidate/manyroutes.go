@@ -1,0 +1,83 @@
+package candidate
+
+import "math"
+
+// With 60 routes and 0.7% errors in both groups, some route nearly always has a failure with the changes and none
+// without. This file tells whether a route is such a one.
+
+// alphaHold is how often chance may make some route extend a step.
+const alphaHold = 0.05
+
+// isOneOfMany reports whether, among so many routes, one with as many bad requests as r is to be expected.
+func (j *Judge) isOneOfMany(r *judgedRoute, signal int) bool {
+	if !j.mayBeChance(r, signal) {
+		return false
+	}
+
+	routes := j.countRoutes(func(other *judgedRoute) bool { return other.Canary.Requests > 0 })
+	return routes*j.chanceOf(r, signal) > alphaHold
+}
+
+// isOneOfManyQuiet is like isOneOfMany for a route without any good request. Only equally quiet routes can look so bad.
+func (j *Judge) isOneOfManyQuiet(r *judgedRoute, signal int) bool {
+	if !j.mayBeChance(r, signal) {
+		return false
+	}
+
+	routes := j.countRoutes(func(other *judgedRoute) bool {
+		return other.Canary.Requests > 0 && other.Canary.Requests <= r.Canary.Requests
+	})
+	return routes*j.chanceOf(r, signal) > alphaNoise
+}
+
+func (j *Judge) mayBeChance(r *judgedRoute, signal int) bool {
+	isTotal := r == j.routes[0]
+	return j.weighsRoutes && !isTotal && !isLatency(signal)
+}
+
+func (j *Judge) countRoutes(wanted func(*judgedRoute) bool) (n float64) {
+	for _, r := range j.routes[1:] {
+		if wanted(r) {
+			n++
+		}
+	}
+	return n
+}
+
+// chanceOf returns the probability that a harmless change gives a route at least as many bad requests as it has.
+func (j *Judge) chanceOf(r *judgedRoute, signal int) float64 {
+	p := j.plainRates(r, signal)
+
+	// The redirects of one route say nothing about those of another.
+	rate := p[baseline].rate()
+	if signal != redirects {
+		rate = max(rate, j.limits[signal].usual)
+	}
+	return binomialTail(p[canary], rate)
+}
+
+// binomialTail returns the probability of at least s.failed failures in s.n requests, if each fails at a rate.
+func binomialTail(s sample, rate float64) float64 {
+	switch {
+	case s.rate() <= rate:
+		return 1 // near enough: such a sample is never remarkable
+	case rate == 0:
+		return 0
+	}
+
+	logFactorial := func(n float64) float64 {
+		log, _ := math.Lgamma(n + 1)
+		return log
+	}
+	logWays := logFactorial(s.n) - logFactorial(s.failed) - logFactorial(s.n-s.failed)
+	term := math.Exp(logWays + s.failed*math.Log(rate) + (s.n-s.failed)*math.Log1p(-rate))
+
+	// Above the mean, each term is smaller than the one before.
+	const precision = 1e-6
+	sum := 0.0
+	for failed := s.failed; failed <= s.n && term > sum*precision; failed++ {
+		sum += term
+		term *= (s.n - failed) / (failed + 1) * rate / (1 - rate)
+	}
+	return sum
+}
