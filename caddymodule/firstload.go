@@ -41,7 +41,8 @@ func (a *App) hasRoutes() bool {
 func (a *App) finishLoad(ctx context.Context) {
 	// If another node has stored the same files, this one has written nothing, and so has not waited for its table.
 	if db := a.node.Store.DB(); db != nil {
-		_ = a.node.Gateway.Live(ctx, db.Applied()) // the gateway reports a table that does not compile
+		// Not db.Applied: a command that changes no resource yields no table, so the wait would never end.
+		_ = a.node.Gateway.Live(ctx, db.Changelog().LatestIndex) // the gateway reports a table that does not compile
 	}
 	if ctx.Err() != nil {
 		return
