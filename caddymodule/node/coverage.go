@@ -16,10 +16,10 @@ func (n *Node) coverage(ctx context.Context, t *gateway.Candidate, inUse []int) 
 	diversions, complete := check.Changes{Gateway: n.Gateway}.Diversions(changes)
 	c := candidate.Coverage{InUse: inUse, Diverts: err != nil || !complete}
 
-	used := n.Gateway.InUse(ctx)
+	// Unused routes count too: the next rehearsal may see their first request.
 	c.Routes = map[string]uint64{}
 	addRoute := func(key resource.Key) {
-		if used[key] && t.Record.Rules >= candidate.Rules2 {
+		if t.Record.Rules >= candidate.Rules2 {
 			c.Routes[key.Namespace+"/"+key.Name] = 0 // the tally adds its requests
 		}
 	}
@@ -30,7 +30,7 @@ func (n *Node) coverage(ctx context.Context, t *gateway.Candidate, inUse []int) 
 		return c
 	}
 
-	recent, shadows := n.trafficBefore(ctx, t.Record), map[resource.Key]bool{}
+	used, recent, shadows := n.Gateway.InUse(ctx), n.trafficBefore(ctx, t.Record), map[resource.Key]bool{}
 	for _, d := range diversions {
 		if !used[d.From] {
 			continue

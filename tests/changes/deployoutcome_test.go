@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -18,6 +19,7 @@ func liveShop(t *testing.T) *shopCopy {
 	s.edit("")
 	s.mustRun("apply -f shop")
 	s.send(1, quietPaths...)
+	s.send(1, "/export")
 	return s
 }
 
@@ -38,6 +40,10 @@ func TestDeployAwaitsRareUpstream(t *testing.T) {
 	for name, tt := range map[string]struct{ edit, rarePath, value string }{
 		"address":    {busyEdit + "$UP/rare → $UP/dead", "/q1", "untested:service/rare"},
 		"credential": {busyEdit + "first-credential → first-cred", "/pay", "untested:secret/pay"},
+		"another service": {
+			busyEdit + "[/export], service: app → [/export], service: catalog", "/export", "quiet:route/export",
+		},
+		"a module's secret": {busyEdit + "client-first → client-second", "/stock", "untested:secret/client"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -114,4 +120,42 @@ func TestDeployOvertakenBySomeoneElse(t *testing.T) {
 			s.WantText("the end of the output", string(rest), "Someone else has ended or overtaken this deployment")
 		})
 	}
+}
+
+// A newer job aborts the canary, and changes a resource that the first job does not know.
+func TestDeployReplacedDuringCanary(t *testing.T) {
+	t.Parallel()
+	s := liveShop(t)
+	s.busy = []string{"/items"}
+	s.edit("10m → 20m")
+
+	var hotfix sync.Once
+	s.quiet = func(mode string) []string {
+		if mode == candidate.Canary {
+			hotfix.Do(func() {
+				s.edit("20m → 10m\nconsumers: [ → consumers: [{name: new},")
+				if out, code := s.cli("deploy -f shop --now"); code != 0 {
+					t.Error(out)
+				}
+			})
+		}
+		return nil
+	}
+
+	out, _ := s.deploy("")
+	s.WantText("the output", out, "Someone else has ended or overtaken this deployment")
+}
+
+func TestDeployNamesUnusedRoutes(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, fixture.Start(t, fixture.WithLimits("cpu 10s")), "shop")
+	s.busy = []string{"/traced/a"}
+	s.edit("")
+	s.mustRun("apply -f shop")
+	s.edit(firstStep + "headers: {response_set: {X-New: a}},")
+
+	out, _ := s.deploy("")
+	s.quiet = func(string) []string { return quietPaths }
+	out, _ = s.deploy(strings.Join(printedAcceptance.FindAllString(out, -1), " "))
+	s.WantText("the second attempt", out, viaCanary)
 }

@@ -47,7 +47,7 @@ services:
   - {name: pay, urls: [$UP/paid], credential: {secret: pay}}
   - {name: b2b, urls: [$UP/b2b], identityHeaders: {X-User: consumer}}
   - {name: stock, urls: [$UP/stock], requestTimeout: 11m}
-  - {name: catalog, urls: [$UP/catalog], requestTimeout: 12m}
+  - {name: catalog, urls: [$REPLICA/catalog], requestTimeout: 12m}
   - {name: rare, urls: [$UP/rare]}
 routes:
   - {name: items, paths: [/items], public: true, service: app}

@@ -218,7 +218,8 @@ func (req *Request) End(sent, status int, state *request.State) {
 		req.open.Expected = req.expected(status, state)
 
 		bad := failed(state.Result, status)
-		req.countCalls(state, !bad && status < http.StatusBadRequest && !req.open.Redirected)
+		succeeded := !bad && status < http.StatusBadRequest && !req.open.Redirected
+		req.countCalls(state, succeeded || req.open.Expected)
 		if backgroundFailed := state.Script.Background(); backgroundFailed != nil && !bad {
 			go func() { req.countServed(status, backgroundFailed()) }() // the hook's timeout ends the wait
 		} else {
@@ -228,6 +229,7 @@ func (req *Request) End(sent, status int, state *request.State) {
 	}
 
 	if req.candidate.Record.Rules >= candidate.Rules2 && req.affected() {
+		// The live route comes first, because findings have its name.
 		tally.Rehearsed(countedRoute(req.live, req.next), req.reaches())
 	}
 

@@ -24,11 +24,11 @@ func (req *Request) countCalls(state *request.State, succeeded bool) {
 		return
 	}
 
-	// The request's own view has the services that hooks and steps have chosen, but not that of the route.
+	// The request's own view has the services that hooks and steps have chosen, but not the route or its service.
 	ofRoute := req.candidate.Overlay.View(overlay.Baseline)
-	if m := req.next.Match; m.Route != nil {
+	if m, called := req.next.Match, state.CalledService(); called != "" {
 		noHookRan := func(string) bool { return false }
-		ofRoute.Use(m.Resources(noHookRan, state.CalledService() == m.Names().Service)...)
+		ofRoute.Use(m.Resources(noHookRan, called == m.Names().Service)...)
 	}
 
 	var names []string

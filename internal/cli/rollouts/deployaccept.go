@@ -45,9 +45,22 @@ func (d *deployment) isAccepted(r reason) bool {
 
 // unaccepted lists the reasons that stop the deployment, or returns "".
 func (d *deployment) unaccepted() string {
-	open := slices.DeleteFunc(slices.Clone(d.reasons), d.isAccepted)
-	if !slices.ContainsFunc(open, func(r reason) bool { return !r.precaution }) {
+	var open []reason
+	for _, r := range d.reasons {
+		if !r.precaution && !d.isAccepted(r) {
+			open = append(open, r)
+		}
+	}
+	if open == nil {
 		return ""
+	}
+
+	for _, r := range d.reasons {
+		// The text about quiet routes also explains the values of other reasons.
+		repeats := r.text != quietText && slices.ContainsFunc(open, func(o reason) bool { return o.value == r.value })
+		if r.precaution && !d.isAccepted(r) && !repeats {
+			open = append(open, r)
+		}
 	}
 	return "stopped; fix each of these, or accept it if you intend it:" + listReasons(open)
 }

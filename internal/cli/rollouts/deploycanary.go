@@ -54,6 +54,11 @@ func (d *deployment) runCanary(ctx context.Context) error {
 	if d.unsettled = r.State == candidate.Running; d.unsettled || ctx.Err() != nil {
 		return err
 	}
+
+	// The server keeps a canary that it has aborted by itself. Only a request removes one, and leaves only its history.
+	d.overtaken = r.Began.IsZero() || r.State == candidate.Broken
+
+	d.dropPrecautionsAfterBadCalls(r)
 	if r.Waiting != "" { // it was given up while it waited
 		d.reasons = append(d.reasons, d.lackOfRequests(r)...)
 	}
@@ -66,7 +71,7 @@ func (d *deployment) canaryQuery() url.Values {
 		"canary": {deployShares}, "canaryBy": {d.by}, "step": {d.step.String()}, "expect": d.expectations(),
 		"max4xx": {candidate.Percent(deployMax4xx)}, "maxLatency": {d.maxLatency.String()},
 	}
-	if len(d.awaited()) == 0 {
+	if len(d.needingEnoughRequests()) == 0 {
 		query.Set("minRequests", "0")
 	}
 	if !d.hasRules2() {
@@ -75,8 +80,8 @@ func (d *deployment) canaryQuery() url.Values {
 
 	query.Set("rules", strconv.Itoa(candidate.Rules2))
 	for _, i := range d.reachedAndUnaccepted() {
-		if c := d.rehearsal.Changes[i]; d.needsUpstream(c) {
-			query.Add("await", c.Name())
+		if d.needsUpstream(i) {
+			query.Add("await", d.rehearsal.Changes[i].Name())
 		}
 	}
 	return query
@@ -91,11 +96,12 @@ func (d *deployment) reachedAndUnaccepted() []int {
 	})
 }
 
-// awaited returns the changes that together need [candidate.Enough] requests of the canary. It leaves out a quiet one
-// that would pass if the rehearsal had happened to miss it.
-func (d *deployment) awaited() (changes []candidate.Change) {
+// needingEnoughRequests returns the changes that together need [candidate.Enough] requests of the canary. It leaves out
+// a quiet one that would pass if the rehearsal had happened to miss it.
+func (d *deployment) needingEnoughRequests() (changes []candidate.Change) {
 	for _, i := range d.reachedAndUnaccepted() {
-		if !d.isQuietChange(i) || d.needsTest(i) {
+		inUse := slices.Contains(d.rehearsal.Coverage.InUse, i)
+		if !d.isQuietChange(i) || (inUse && !d.onlyAdds(i)) {
 			changes = append(changes, d.rehearsal.Changes[i])
 		}
 	}
@@ -105,7 +111,7 @@ func (d *deployment) awaited() (changes []candidate.Change) {
 // lackOfRequests returns a reason to stop for each change whose requests a canary is waiting for.
 func (d *deployment) lackOfRequests(r *candidate.Report) (reasons []reason) {
 	if r.Canary.Requests < candidate.Enough {
-		for _, c := range d.awaited() {
+		for _, c := range d.needingEnoughRequests() {
 			reasons = append(reasons, d.untested(keyOfChange(c), c.Action))
 		}
 	}

@@ -19,7 +19,7 @@ const fewRequests = 6
 const quietText = "each route with a value quiet:route/… has too few requests for a reliable test; " +
 	"that value accepts it untested, and with any new headers and bodies, but with no new status"
 
-// hasRules2 reports whether the server has counted the requests of the rehearsal.
+// hasRules2 reports whether all nodes have [candidate.Rules2], as the report of the rehearsal says.
 func (d *deployment) hasRules2() bool {
 	return d.rehearsal != nil && d.rehearsal.Rules >= candidate.Rules2
 }
@@ -44,43 +44,57 @@ func (d *deployment) isQuietChange(position int) bool {
 
 // addPrecautions adds what could stop the next attempt. It is printed only if something else stops this one.
 func (d *deployment) addPrecautions() {
-	add := func(r reason) {
-		r.precaution = true
-		d.reasons = append(d.reasons, r)
+	add := func(value, text string) {
+		d.reasons = append(d.reasons, reason{text: text, value: value, precaution: true})
 	}
-	addQuiet := func(route resource.Key) { add(reason{text: quietText, value: d.quietValue(route)}) }
 
 	coverage := d.rehearsal.Coverage
 	for i, c := range d.rehearsal.Changes {
-		key := keyOfChange(c)
 		if !d.isQuietChange(i) {
 			continue
 		}
+
+		key := keyOfChange(c)
+		text := key.String() + " has so few requests that the next attempt may not test it"
 		if slices.Contains(coverage.Shadowing, i) {
-			add(d.shadowing(key))
+			add(d.shadowing(key).value, text)
 		}
 
+		hasRequests := slices.Contains(coverage.InUse, i) || slices.Contains(coverage.Reached, i)
 		switch {
-		case !d.needsTest(i):
+		case !hasRequests, d.onlyAdds(i) && !d.needsUpstream(i):
 		case c.Kind == "route" && c.Action != adminapi.Deleted:
-			addQuiet(key)
+			add(d.quietValue(key), quietText)
 		default:
-			add(d.untested(key, c.Action))
+			add(d.untested(key, c.Action).value, text)
 		}
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(coverage.Routes)) {
 		namespace, routeName, _ := strings.Cut(name, "/")
 		route := routeKey(namespace, routeName)
-		if d.isQuietRoute(route) && effectOn(d.plan, route).Action != adminapi.Deleted {
-			addQuiet(route)
+
+		// If another route takes the requests of a deleted one, their responses are listed under the old name.
+		endsRequests := effectOn(d.plan, route).Action == adminapi.Deleted && !coverage.Diverts
+		if d.isQuietRoute(route) && !endsRequests {
+			add(d.quietValue(route), quietText)
 		}
 	}
 }
 
-// needsTest reports whether the change at a position stops a deployment whose rehearsal does not reach it.
-func (d *deployment) needsTest(position int) bool {
-	coverage := d.rehearsal.Coverage
-	inUse := slices.Contains(coverage.InUse, position) || slices.Contains(coverage.Reached, position)
-	return inUse && !onlyAdds(effectOn(d.plan, keyOfChange(d.rehearsal.Changes[position])))
+// dropPrecautionsAfterBadCalls keeps a stop from suggesting to skip the test of a change that has just failed it.
+func (d *deployment) dropPrecautionsAfterBadCalls(canary *candidate.Report) {
+	for _, c := range d.rehearsal.Changes {
+		if calls := canary.Calls[c.Name()]; calls.Requests == 0 || calls.Succeeded > 0 {
+			continue
+		}
+
+		value := d.untested(keyOfChange(c), c.Action).value
+		d.reasons = slices.DeleteFunc(d.reasons, func(r reason) bool { return r.precaution && r.value == value })
+	}
+}
+
+// onlyAdds takes the position of a change in the rehearsal.
+func (d *deployment) onlyAdds(position int) bool {
+	return onlyAdds(effectOn(d.plan, keyOfChange(d.rehearsal.Changes[position])))
 }

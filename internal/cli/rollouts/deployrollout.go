@@ -43,6 +43,7 @@ func (d *deployment) rollOut() error {
 	}
 	r := w.report
 	if r.State != candidate.Over || r.Coverage == nil {
+		d.overtaken = r.State == candidate.Broken
 		return errors.New(strings.TrimSuffix("the rehearsal has no result: "+r.Reason, ": "))
 	}
 

@@ -12,8 +12,10 @@ import (
 // upstreamFields are the fields of a service that hold its addresses and credentials.
 var upstreamFields = []string{"urls", "discovery", "instances", "credential", "clientCertificate"}
 
-// needsUpstream reports whether a change gives requests another address or credential, which no rehearsal can test.
-func (d *deployment) needsUpstream(c candidate.Change) bool {
+// needsUpstream reports whether the change at a position gives requests another address or credential, which no
+// rehearsal can test.
+func (d *deployment) needsUpstream(position int) bool {
+	c := d.rehearsal.Changes[position]
 	key := keyOfChange(c)
 	switch {
 	case c.Kind == "service" && c.Action == adminapi.Changed:
@@ -24,10 +26,20 @@ func (d *deployment) needsUpstream(c candidate.Change) bool {
 	case c.Kind == "service" && c.Action == adminapi.Created:
 		return d.takesOverRoute(key)
 	case c.Kind == "secret" && c.Action == adminapi.Changed:
-		return d.isCredential(key)
+		// A module may send any secret upstream. A busy one is tested anyway, and need not be read for each request.
+		return d.isCredential(key) || d.isQuietChange(position)
+	case c.Kind == "route":
+		return d.movesRequests(key)
 	default:
 		return false
 	}
+}
+
+// movesRequests reports whether the rehearsal has seen a route send requests to another upstream than they have now.
+func (d *deployment) movesRequests(route resource.Key) bool {
+	return slices.ContainsFunc(d.rehearsal.Findings, func(f candidate.Finding) bool {
+		return f.Upstream != "" && f.NewUpstream != "" && routeKey(f.Namespace, f.NewRoute) == route
+	})
 }
 
 // takesOverRoute reports whether a changed route leads to a service, and is not accepted without a test.

@@ -18,7 +18,7 @@ type Coverage struct {
 
 	// Requests says how many requests have reached each change. It needs [Rules2].
 	Requests map[int]uint64 `json:"requests,omitempty"`
-	// Routes has the routes in use that the changes affect, as NAMESPACE/NAME, with their affected requests. It needs
+	// Routes has the routes that the changes affect, as NAMESPACE/NAME, with their affected requests. It needs
 	// [Rules2].
 	Routes map[string]uint64 `json:"routes,omitempty"`
 }
