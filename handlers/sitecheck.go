@@ -156,7 +156,12 @@ func (c *siteCheck) hiddenDirectives() []siteFinding {
 			if hidden.Role == site.Proxy {
 				f.rule = lint.HiddenProxy
 			}
-			f.message = fmt.Sprintf("on the site %s, dgate runs before %s, %s", s.Name, hidden.Name(), effectAndFix(hidden))
+			f.message = fmt.Sprintf(
+				"on the site %s, dgate runs before %s, %s",
+				s.Name,
+				hidden.Name(),
+				effectAndFix(hidden),
+			)
 
 			for _, host := range hidden.Hosts {
 				f.namespaces = append(f.namespaces, c.namespacesOf(hidden.Gateway.(*Gateway), host)...)

@@ -32,7 +32,9 @@ func (c *siteCheck) rulesOfOtherProxies() []siteFinding {
 				message: fmt.Sprintf(
 					"on the site %s, the reverse_proxy to service %s has %s, but dgate serves a public route without it: "+
 						"give dgate the same rule. If the route is meant to be open, exclude its paths from that proxy",
-					s.Name, route.Resource.Service, rule,
+					s.Name,
+					route.Resource.Service,
+					rule,
 				),
 				namespaces: []string{namespace},
 				route:      route.Resource.Name,

@@ -42,7 +42,10 @@ func (c *siteCheck) unequalSites() []siteFinding {
 
 			if message := all.compare(route); message != "" {
 				found = append(found, siteFinding{
-					rule: lint.SharedBySites, message: message, namespaces: []string{namespace}, route: route.Resource.Name,
+					rule:       lint.SharedBySites,
+					message:    message,
+					namespaces: []string{namespace},
+					route:      route.Resource.Name,
 				})
 			}
 		})

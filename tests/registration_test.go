@@ -34,7 +34,12 @@ func TestModulesCanBeScanned(t *testing.T) {
 		slices.Sort(found.declared)
 		slices.Sort(found.registered)
 		if !slices.Equal(found.declared, found.registered) {
-			t.Errorf("%s: the package declares the modules %q, and registers %q", strings.Fields(line)[0], found.declared, found.registered)
+			t.Errorf(
+				"%s: the package declares the modules %q, and registers %q",
+				strings.Fields(line)[0],
+				found.declared,
+				found.registered,
+			)
 		}
 		modules += len(found.declared)
 	}

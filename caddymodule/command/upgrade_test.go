@@ -114,7 +114,12 @@ func TestChangesSince060(t *testing.T) {
 		"fallback, host of the namespace": {namespace: preserves, route: step, code: fallback, want: resendWarning},
 		"fallback, host of the route":     {route: step + preserves, code: fallback, want: resendWarning},
 		"fallback, host of the standby":   {standby: preserves, route: step, code: fallback, want: resendWarning},
-		"fallback with a prefix":          {route: step + prefixed, otherRoute: "service: s", code: fallback, want: resendWarning},
+		"fallback with a prefix": {
+			route:      step + prefixed,
+			otherRoute: "service: s",
+			code:       fallback,
+			want:       resendWarning,
+		},
 		"fallback, own host":              {route: step, code: fallback},
 		"fallback, own host of the route": {namespace: preserves, route: step + "preserveHost: false", code: fallback},
 		"request in a variable": {
@@ -142,10 +147,15 @@ func TestChangesSince060(t *testing.T) {
 			code:  `errorHandler = (ctx) => service("standby").fetch(ctx.request().path, ctx.request())`,
 		},
 
-		"URL of an instance":          {service: "instances: pods", route: step, code: chooser, want: instanceWarning},
-		"URL of a discovered address": {service: "discovery: dns", route: "modules: [m]", code: chooser, want: instanceWarning},
-		"URL of a plain service":      {route: step, code: chooser},
-		"instances without the hook":  {service: "instances: pods", route: step, code: fallback},
+		"URL of an instance": {service: "instances: pods", route: step, code: chooser, want: instanceWarning},
+		"URL of a discovered address": {
+			service: "discovery: dns",
+			route:   "modules: [m]",
+			code:    chooser,
+			want:    instanceWarning,
+		},
+		"URL of a plain service":     {route: step, code: chooser},
+		"instances without the hook": {service: "instances: pods", route: step, code: fallback},
 	}
 
 	for name, tt := range tests {
@@ -155,8 +165,14 @@ namespaces: [{name: default, %s}]
 services: [{name: s, urls: [http://s.test], %s}, {name: standby, urls: [http://standby.test], %s}]
 routes: [{name: a, paths: [/a/*], service: s, %s}, {name: b, paths: [/b], %s}]
 `, tt.namespace, tt.service, tt.standby, tt.route, tt.otherRoute))
-			objs = append(objs,
-				&resource.Module{Name: "importer", Namespace: "default", Payload: []byte(`export * from "m"`), Imports: []string{"m"}},
+			objs = append(
+				objs,
+				&resource.Module{
+					Name:      "importer",
+					Namespace: "default",
+					Payload:   []byte(`export * from "m"`),
+					Imports:   []string{"m"},
+				},
 				&resource.Module{Name: "chooser", Namespace: "default", Payload: []byte("export const " + chooser)},
 			)
 

@@ -36,7 +36,10 @@ func (n *Node) loadLimits() (keep func(context.Context), _ error) {
 		return keep, nil
 	}
 	if len(n.Store.Others()) == 0 {
-		return nil, fmt.Errorf("read the counts of quotas and usage: %w; give the file to the user that runs Caddy", err)
+		return nil, fmt.Errorf(
+			"read the counts of quotas and usage: %w; give the file to the user that runs Caddy",
+			err,
+		)
 	}
 
 	n.logger().Error(

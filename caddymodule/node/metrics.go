@@ -120,7 +120,10 @@ func newMetrics(n *Node) *metrics {
 	m.evictions = d.add(
 		"rate_limit_evictions_total", "Rate limit counters that lost their counts because their pool was full.", "pool",
 	)
-	m.usageSaved = d.add("usage_save_ok", "1 unless the last attempt to save the counts of quotas and usage has failed.")
+	m.usageSaved = d.add(
+		"usage_save_ok",
+		"1 unless the last attempt to save the counts of quotas and usage has failed.",
+	)
 	m.store, m.canaries = newStoreMetrics(d), newCanaryMetrics(d)
 	m.backups = newBackupMetrics(d)
 	m.registry.MustRegister(m)

@@ -27,7 +27,8 @@ func liveShop(t *testing.T) *shopCopy {
 func (s *shopCopy) deployWithShortDeadline(flags string) (output string, code int) {
 	for deadline := 12 * time.Second; ; deadline *= 2 {
 		output, code = s.deploy(fmt.Sprint("--deadline ", deadline, " ", flags))
-		if code != 2 || strings.Contains(output, "too few requests to pass before the deadline") || deadline > time.Minute {
+		if code != 2 || strings.Contains(output, "too few requests to pass before the deadline") ||
+			deadline > time.Minute {
 			return output, code
 		}
 	}

@@ -45,7 +45,10 @@ func TestModuleHeadersAreRedacted(t *testing.T) {
 				g.Route("r", tt.service, tt.code, nil)
 
 				header := http.Header{"X-Client": {"visible"}, "X-Shop-Token": {"of-the-client"}}
-				_, _ = harness.Do(t.Context(), harness.Request{URL: g.Site + "/r?abort", Header: header}) // some are aborted
+				_, _ = harness.Do(
+					t.Context(),
+					harness.Request{URL: g.Site + "/r?abort", Header: header},
+				) // some are aborted
 
 				entry := awaitEntry(g, tt.entry)
 				if shown := strings.Contains(entry, "hush"); shown != logCredentials {

@@ -64,14 +64,19 @@ var placesOfCode = map[string]placeOfCode{
 	"fetchUpstream":    {code: `export const fetchUpstream = callAll`},
 	"responseModifier": {code: `export const responseModifier = callAll`},
 	"requestHandler":   {code: `export const requestHandler = async () => { await callAll(); return new Response() }`},
-	"errorHandler":     {code: `export const errorHandler = callAll`, route: fields{"service": "down", "use": []fields{{"module": "m"}}}},
+	"errorHandler": {
+		code:  `export const errorHandler = callAll`,
+		route: fields{"service": "down", "use": []fields{{"module": "m"}}},
+	},
 	"authenticate": {
 		code:  `export const authenticate = async () => { await callAll(); return { sub: "ada" } }`,
 		route: fields{"use": []fields{{"authenticate": fields{"module": "m"}}}},
 	},
-	"modules":          {code: `export const requestModifier = callAll`, route: fields{"modules": []string{"m"}}},
-	"waitUntil":        {code: `export const requestModifier = (ctx) => { ctx.waitUntil(callAll()) }`},
-	"timer":            {code: `export const requestModifier = () => new Promise((done) => setTimeout(() => callAll().then(done)))`},
+	"modules":   {code: `export const requestModifier = callAll`, route: fields{"modules": []string{"m"}}},
+	"waitUntil": {code: `export const requestModifier = (ctx) => { ctx.waitUntil(callAll()) }`},
+	"timer": {
+		code: `export const requestModifier = () => new Promise((done) => setTimeout(() => callAll().then(done)))`,
+	},
 	"Worker":           {code: `export default { async fetch() { await callAll(); return new Response() } }`},
 	"scheduled":        {code: `export const scheduled = callAll`, schedule: true},
 	"scheduled Worker": {code: `export default { scheduled: callAll }`, schedule: true},
@@ -86,7 +91,11 @@ func TestServiceCallsInEveryPlace(t *testing.T) {
 			g, results := startWithServices(t, level)
 			expect := func(place string) {
 				t.Helper()
-				want := map[string]map[string]string{"plain": resultsOfCalls, "checked": resultsOfCalls, "flushing": resultsOfCalls}
+				want := map[string]map[string]string{
+					"plain":    resultsOfCalls,
+					"checked":  resultsOfCalls,
+					"flushing": resultsOfCalls,
+				}
 				var got map[string]map[string]string
 				g.Eventually(func() error {
 					select {

@@ -154,10 +154,13 @@ func TestListOfDifferences(t *testing.T) {
 		"action for another release": {entry + "action Remove c.", "docs/upgrading.md must say: Remove c."},
 		"no action":                  {entry, `line 4: the entry must go on with a line "action"`},
 		"no action before an entry":  {entry + "test TestB", `line 4: the entry must go on with a line "action"`},
-		"no reason":                  {"release 1.0.0\ntest TestA\naction nothing", `line 3: the entry must go on with a line "because"`},
-		"earlier release":            {"release 0.9.0", "starts a new list"},
-		"no pattern for lines":       {"release 1.0.0\ncase a\nbecause why", "line 2: want"},
-		"invalid pattern":            {"release 1.0.0\ncase a (\nbecause why", "line 2: error parsing regexp"},
+		"no reason": {
+			"release 1.0.0\ntest TestA\naction nothing",
+			`line 3: the entry must go on with a line "because"`,
+		},
+		"earlier release":      {"release 0.9.0", "starts a new list"},
+		"no pattern for lines": {"release 1.0.0\ncase a\nbecause why", "line 2: want"},
+		"invalid pattern":      {"release 1.0.0\ncase a (\nbecause why", "line 2: error parsing regexp"},
 	}
 
 	for name, tt := range tests {

@@ -12,23 +12,41 @@ type knownBreak struct{ name, line string }
 // knownBreaks lists, for some releases, what has changed since the release before.
 var knownBreaks = map[string]map[string]knownBreak{
 	"0.6.0": {
-		"a hook's header drops a restriction": {"hooks/defaults/use/alone/restricted", "-client Cache-Control: private"},
-		"no error page after a refusal":       {"hooks/error-page/use/key/guest", `-client body: "page`},
-		"--safe-defaults means more":          {"hooks/none/safe/probe/guest", "+client status: 403"},
-		"users share no public response":      {"hooks/none/use/jwt-cache/public-for-bob", "+upstream GET"},
-		"a DELETE fails at an idle close":     {"hooks/none/use/alone/dropped-delete", "+client status: 502"},
-		"a redirect leaves the prefix":        {"hooks/none/use/prefix/redirect-to-route", "+client Location:"},
-		"X-Forwarded-Proto is replaced":       {"hooks/own-proto/use/alone/forwarded", "-call 1 X-Forwarded-Proto: https"},
-		"fetch stops at a redirect":           {"hooks/fetch-read/use/alone/redirect", "-upstream GET /moved"},
-		"a hook deletes its own cookie":       {"hooks/own-cookie/modules/alone/headers", "-client Set-Cookie: own=1"},
-		"a customer gets two quotas":          {"hooks/none/use/quota/token", "-client status: 429"},
+		"a hook's header drops a restriction": {
+			"hooks/defaults/use/alone/restricted",
+			"-client Cache-Control: private",
+		},
+		"no error page after a refusal":   {"hooks/error-page/use/key/guest", `-client body: "page`},
+		"--safe-defaults means more":      {"hooks/none/safe/probe/guest", "+client status: 403"},
+		"users share no public response":  {"hooks/none/use/jwt-cache/public-for-bob", "+upstream GET"},
+		"a DELETE fails at an idle close": {"hooks/none/use/alone/dropped-delete", "+client status: 502"},
+		"a redirect leaves the prefix":    {"hooks/none/use/prefix/redirect-to-route", "+client Location:"},
+		"X-Forwarded-Proto is replaced": {
+			"hooks/own-proto/use/alone/forwarded",
+			"-call 1 X-Forwarded-Proto: https",
+		},
+		"fetch stops at a redirect":     {"hooks/fetch-read/use/alone/redirect", "-upstream GET /moved"},
+		"a hook deletes its own cookie": {"hooks/own-cookie/modules/alone/headers", "-client Set-Cookie: own=1"},
+		"a customer gets two quotas":    {"hooks/none/use/quota/token", "-client status: 429"},
 	},
 	"0.7.0": {
-		"a redirect to another application gets the prefix": {"hooks/none/use/prefix/redirect-deeper", "+client Location:"},
-		"plans hide variables":                              {"cli/diff-variables-values/text", "-stdout     use[1].ip.allow: 192.0.2.0/24"},
-		"plans hide variables in JSON":                      {"cli/diff-variables-values/json", "-stdout json .results["},
-		"audit changes its verdict":                         {"cli/audit/text", "+stdout conditional"},
-		"a step's workspace is dropped":                     {"hooks/none/use/provider/same-header", "-call 1 Anthropic-Workspace-Id: team"},
+		"a redirect to another application gets the prefix": {
+			"hooks/none/use/prefix/redirect-deeper",
+			"+client Location:",
+		},
+		"plans hide variables": {
+			"cli/diff-variables-values/text",
+			"-stdout     use[1].ip.allow: 192.0.2.0/24",
+		},
+		"plans hide variables in JSON": {
+			"cli/diff-variables-values/json",
+			"-stdout json .results[",
+		},
+		"audit changes its verdict": {"cli/audit/text", "+stdout conditional"},
+		"a step's workspace is dropped": {
+			"hooks/none/use/provider/same-header",
+			"-call 1 Anthropic-Workspace-Id: team",
+		},
 	},
 }
 

@@ -204,12 +204,15 @@ func TestOnlyAdditionsToOutputAreIgnored(t *testing.T) {
 		command, before, after string
 		same                   bool
 	}{
-		"new field":          {before: `[{"a": 1}]`, after: `[{"a": 1, "b": {"c": 2}}]`, same: true},
-		"lost field":         {before: `[{"a": 1, "b": 2}]`, after: `[{"a": 1}]`},
-		"other value":        {before: `{"a": 1}`, after: `{"a": "1"}`},
-		"field in more rows": {before: `[{"a": 1, "b": true}, {"a": 2}]`, after: `[{"a": 1, "b": true}, {"a": 2, "b": true}]`},
-		"another row":        {before: `[{"a": 1}]`, after: `[{"a": 1}, {"a": 2}]`},
-		"first row":          {before: `{"rows": []}`, after: `{"rows": [{"a": 1}]}`},
+		"new field":   {before: `[{"a": 1}]`, after: `[{"a": 1, "b": {"c": 2}}]`, same: true},
+		"lost field":  {before: `[{"a": 1, "b": 2}]`, after: `[{"a": 1}]`},
+		"other value": {before: `{"a": 1}`, after: `{"a": "1"}`},
+		"field in more rows": {
+			before: `[{"a": 1, "b": true}, {"a": 2}]`,
+			after:  `[{"a": 1, "b": true}, {"a": 2, "b": true}]`,
+		},
+		"another row": {before: `[{"a": 1}]`, after: `[{"a": 1}, {"a": 2}]`},
+		"first row":   {before: `{"rows": []}`, after: `{"rows": [{"a": 1}]}`},
 
 		"new caveat":       {before: `{"caveat": "a"}`, after: `{"caveat": "b; a"}`, same: true},
 		"reworded caveat":  {before: `{"caveat": "a"}`, after: `{"caveat": "b"}`},
@@ -217,13 +220,19 @@ func TestOnlyAdditionsToOutputAreIgnored(t *testing.T) {
 		"new note in JSON": {before: `{"notes": ["a"]}`, after: `{"notes": ["b", "a"]}`, same: true},
 		"other period":     {before: "2027-01-01T00:00:00Z", after: "2027-02-01T00:00:00Z"},
 		"other time and index": {
-			before: `{"index": 7, "at": "2027-01-01T10:20:30.4Z"}`, after: `{"index": 8, "at": "2027-01-01T10:21:00Z"}`, same: true,
+			before: `{"index": 7, "at": "2027-01-01T10:20:30.4Z"}`,
+			after:  `{"index": 8, "at": "2027-01-01T10:21:00Z"}`,
+			same:   true,
 		},
 		"lost note": {before: "table\nnote: a\n", after: "table\n"},
 
-		"new rule":               {before: warning + "end\n", after: newWarning + warning + "end\n", same: true},
-		"line after a new rule":  {before: "", after: newWarning + "end\n"},
-		"new rule in JSON":       {before: `[{"rule": "old-rule"}]`, after: `[{"rule": "new-rule"}, {"rule": "old-rule"}]`, same: true},
+		"new rule":              {before: warning + "end\n", after: newWarning + warning + "end\n", same: true},
+		"line after a new rule": {before: "", after: newWarning + "end\n"},
+		"new rule in JSON": {
+			before: `[{"rule": "old-rule"}]`,
+			after:  `[{"rule": "new-rule"}, {"rule": "old-rule"}]`,
+			same:   true,
+		},
 		"only new rules in JSON": {before: `[]`, after: `[{"rule": "new-rule"}]`, same: true},
 		"old rule once more":     {before: warning, after: warning + warning},
 		"reworded warning":       {before: warning, after: strings.Replace(warning, "has no", "lacks a", 1)},

@@ -52,7 +52,12 @@ func readTexts(t *testing.T, source string) *sourceTexts {
 				return err
 			}
 
-			file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(source, path), nil, parser.SkipObjectResolution)
+			file, err := parser.ParseFile(
+				token.NewFileSet(),
+				filepath.Join(source, path),
+				nil,
+				parser.SkipObjectResolution,
+			)
 			if err == nil {
 				ast.Inspect(file, texts.visit)
 			}

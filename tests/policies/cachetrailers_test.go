@@ -18,7 +18,12 @@ func TestCachePassesAnnouncedTrailers(t *testing.T) {
 
 	for _, service := range []string{"fast", "flushing"} {
 		g.Route(service, service, "", fields{"use": []fields{{"cache": fields{"ttl": "1m"}}}})
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, g.Site+"/"+service+"?trailer=sum", http.NoBody)
+		req, err := http.NewRequestWithContext(
+			t.Context(),
+			http.MethodGet,
+			g.Site+"/"+service+"?trailer=sum",
+			http.NoBody,
+		)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -23,9 +23,12 @@ type firewall struct{}
 func init() {
 	caddy.RegisterModule(firewall{})
 	for _, directive := range []string{"early_firewall", "late_firewall"} {
-		httpcaddyfile.RegisterHandlerDirective(directive, func(httpcaddyfile.Helper) (caddyhttp.MiddlewareHandler, error) {
-			return firewall{}, nil
-		})
+		httpcaddyfile.RegisterHandlerDirective(
+			directive,
+			func(httpcaddyfile.Helper) (caddyhttp.MiddlewareHandler, error) {
+				return firewall{}, nil
+			},
+		)
 	}
 }
 
@@ -52,13 +55,22 @@ type openSites struct {
 func startOpenSites(t *testing.T, globalOptions string, sites map[string]string, resources string) *openSites {
 	t.Helper()
 	app, other := harness.NewUpstream(t, "app", harness.HTTP), harness.NewUpstream(t, "other", harness.HTTP)
-	addresses := strings.NewReplacer("PORT_OF_APP", app.URL[len("http://127.0.0.1"):], "APP", app.URL, "OTHER", other.URL)
+	addresses := strings.NewReplacer(
+		"PORT_OF_APP",
+		app.URL[len("http://127.0.0.1"):],
+		"APP",
+		app.URL,
+		"OTHER",
+		other.URL,
+	)
 
 	text := `{ admin {$ADMIN_ADDR}; default_bind 127.0.0.1; servers { trusted_proxies static 127.0.0.1 }
 		dgate { storage memory; resources resources.yaml };` + globalOptions + ` };`
 	for name, site := range sites {
 		text += fmt.Sprintf(
-			"http://%s:{$SITE_PORT} { @office client_ip 10.0.0.0/8; @outside not client_ip 10.0.0.0/8; %s };", name, site,
+			"http://%s:{$SITE_PORT} { @office client_ip 10.0.0.0/8; @outside not client_ip 10.0.0.0/8; %s };",
+			name,
+			site,
 		)
 	}
 	c := harness.New(t, strings.NewReplacer(";", "\n", "{ ", "{\n", " }", "\n}").Replace(addresses.Replace(text)))
@@ -119,8 +131,16 @@ func TestRulesAfterDGate(t *testing.T) {
 		"later-login":   {"route { dgate;" + login + " }", "GET /a", true},
 		"falls-through": {"handle { " + fallThru + " }; error @outside 403; reverse_proxy OTHER", "GET /a", true},
 
-		"copied":        {"error @outside 403; handle /api/* { error @outside 403; dgate }; reverse_proxy OTHER", "GET /api/a", false},
-		"copied-login":  {"handle /api/* { " + login + " dgate }; route { " + login + " reverse_proxy OTHER }", "GET /api/a", false},
+		"copied": {
+			"error @outside 403; handle /api/* { error @outside 403; dgate }; reverse_proxy OTHER",
+			"GET /api/a",
+			false,
+		},
+		"copied-login": {
+			"handle /api/* { " + login + " dgate }; route { " + login + " reverse_proxy OTHER }",
+			"GET /api/a",
+			false,
+		},
 		"in-place":      {"dgate /api/*; error @outside 403;", "GET /api/a", false},
 		"earlier-login": {api + login, "GET /api/a", false},
 		"inside":        {"handle /api/* { dgate; error @outside 403 }", "GET /api/a", false},
@@ -264,14 +284,29 @@ func TestUnguardedProxies(t *testing.T) {
 		request string
 		open    bool
 	}{
-		"block within the route": {one("dgate; handle /api/* { reverse_proxy APP }"), "paths: [/*]", "GET /api/a", true},
+		"block within the route": {
+			one("dgate; handle /api/* { reverse_proxy APP }"),
+			"paths: [/*]",
+			"GET /api/a",
+			true,
+		},
 		"block by header": {
 			one("@ws header X-Upgrade 1; handle @ws { reverse_proxy APP }; handle { dgate }"), api,
 			"GET /api/a X-Upgrade=1", true,
 		},
-		"block with not":             {one("@app not path /static/*; handle @app { reverse_proxy APP }; dgate"), api, "GET /api/a", true},
-		"block by address":           {one("handle @outside { reverse_proxy APP }; dgate"), api, "GET /api/a", true},
-		"dgate in one block":         {one("handle /v2/* { dgate };" + rest), "paths: [/v2/*, /api/*]", "GET /api/a", true},
+		"block with not": {
+			one("@app not path /static/*; handle @app { reverse_proxy APP }; dgate"),
+			api,
+			"GET /api/a",
+			true,
+		},
+		"block by address": {one("handle @outside { reverse_proxy APP }; dgate"), api, "GET /api/a", true},
+		"dgate in one block": {
+			one("handle /v2/* { dgate };" + rest),
+			"paths: [/v2/*, /api/*]",
+			"GET /api/a",
+			true,
+		},
 		"other spelling":             {one("dgate /v2/*; reverse_proxy localhostPORT_OF_APP"), api, "GET /api/a", true},
 		"stripped, then fallthrough": {one("handle_path /api/* { " + fallThru + " }"), api, "GET /api/a", true},
 		"second prefix": {
@@ -279,9 +314,15 @@ func TestUnguardedProxies(t *testing.T) {
 		},
 		"route strips its path": {one("handle /api/* { dgate };" + rest), api + ", stripPath: true", "GET /a", true},
 		"route of another host": {one(fallThru), api + ", hosts: [shop]", "GET /api/a", true},
-		"second site":           {map[string]string{"shop": "dgate", "site": "reverse_proxy APP"}, api, "GET /api/a", true},
+		"second site": {
+			map[string]string{"shop": "dgate", "site": "reverse_proxy APP"},
+			api,
+			"GET /api/a",
+			true,
+		},
 		"site that rejects only crawlers": {
-			map[string]string{"shop": "dgate", "site": "@bot header User-Agent bot; abort @bot; reverse_proxy APP"}, api,
+			map[string]string{"shop": "dgate", "site": "@bot header User-Agent bot; abort @bot; reverse_proxy APP"},
+			api,
 			"GET /api/a", true,
 		},
 
@@ -296,7 +337,13 @@ func TestUnguardedProxies(t *testing.T) {
 		"other paths":       {one("handle /static/* { reverse_proxy APP }; dgate"), api, "GET /api/a", false},
 		"other application": {one("dgate /v2/*; reverse_proxy OTHER"), api, "GET /api/a", false},
 		"site with its own rule": {
-			map[string]string{"shop": "dgate", "site": "error @outside 403; reverse_proxy APP"}, api, "GET /api/a", false,
+			map[string]string{
+				"shop": "dgate",
+				"site": "error @outside 403; reverse_proxy APP",
+			},
+			api,
+			"GET /api/a",
+			false,
 		},
 	}
 
@@ -356,10 +403,20 @@ func TestRoutesSharedBySites(t *testing.T) {
 		staff, shop, route, more string
 		reported                 bool
 	}{
-		"login":        {staff: login, shop: "dgate", route: public, reported: true},
-		"address rule": {staff: "error @outside 403; dgate", shop: "handle /pay* { dgate }", route: public, reported: true},
-		"matcher":      {staff: "dgate @office", shop: "dgate", route: public, reported: true},
-		"crawlers":     {staff: login, shop: "@bot header User-Agent bot; abort @bot; dgate", route: public, reported: true},
+		"login": {staff: login, shop: "dgate", route: public, reported: true},
+		"address rule": {
+			staff:    "error @outside 403; dgate",
+			shop:     "handle /pay* { dgate }",
+			route:    public,
+			reported: true,
+		},
+		"matcher": {staff: "dgate @office", shop: "dgate", route: public, reported: true},
+		"crawlers": {
+			staff:    login,
+			shop:     "@bot header User-Agent bot; abort @bot; dgate",
+			route:    public,
+			reported: true,
+		},
 
 		"same rule for a part": {staff: partly, shop: partly, route: public},
 		"hosts":                {staff: login, shop: "dgate", route: public + ", hosts: [staff]"},

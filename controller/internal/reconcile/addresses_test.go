@@ -60,15 +60,27 @@ func TestAddressesOfIngress(t *testing.T) {
 			exposure:   nodePort,
 			want:       addresses{{IP: "192.0.2.1"}, {IP: "2001:db8::1"}, {Hostname: "edge.example.com"}},
 		},
-		"stated for a load balancer": {annotation: "192.0.2.1", exposure: loadBalancer, want: addresses{{IP: "192.0.2.1"}}},
-		"with a port":                {annotation: "a.test, 192.0.2.1:80", exposure: nodePort, want: previous, warns: true},
-		"mistyped":                   {annotation: "192.0.2.300", exposure: loadBalancer, want: previous, warns: true},
+		"stated for a load balancer": {
+			annotation: "192.0.2.1",
+			exposure:   loadBalancer,
+			want:       addresses{{IP: "192.0.2.1"}},
+		},
+		"with a port": {
+			annotation: "a.test, 192.0.2.1:80",
+			exposure:   nodePort,
+			want:       previous,
+			warns:      true,
+		},
+		"mistyped": {annotation: "192.0.2.300", exposure: loadBalancer, want: previous, warns: true},
 	}
 
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			manifests := render.Manifests{Namespace: "edge", Objects: object.Map{}}
-			if err := manifests.Read(name, strings.NewReader(fmt.Sprintf(classWithAddresses, tt.annotation))); err != nil {
+			if err := manifests.Read(
+				name,
+				strings.NewReader(fmt.Sprintf(classWithAddresses, tt.annotation)),
+			); err != nil {
 				t.Fatal(err)
 			}
 			result := translate.Translate(translate.Input{

@@ -29,7 +29,9 @@ func (t *translation) stateAddresses(ingress *networkingv1.Ingress, class *netwo
 			status.KeepsAddresses = true
 			status.warn(
 				"the annotation %s of IngressClass %s has %q: list IP addresses or lower-case host names, without a port",
-				addressesAnnotation, class.Name, address,
+				addressesAnnotation,
+				class.Name,
+				address,
 			)
 			return
 		}

@@ -113,7 +113,13 @@ func (w *walk) handlers(t tree, blocks []block, reached bool) (passes bool) {
 			continue
 		}
 
-		stop := Stop{Handler: handler, Role: t.roleOf(handler), Path: w.request.URL.Path, Reached: reached, blocks: blocks}
+		stop := Stop{
+			Handler: handler,
+			Role:    t.roleOf(handler),
+			Path:    w.request.URL.Path,
+			Reached: reached,
+			blocks:  blocks,
+		}
 		if stop.Role == Gateway && w.sample.WithoutGateway {
 			w.gateways++
 			continue

@@ -210,7 +210,10 @@ func (d *deployment) outcomeOfFailure() string {
 	case d.unsettled:
 		return fmt.Sprintf("These files may or may not be live; %s history shows what happened.", d.Name)
 	case d.overtaken || d.isOutdated():
-		return fmt.Sprintf("Someone else has ended or overtaken this deployment; %s history shows what is live.", d.Name)
+		return fmt.Sprintf(
+			"Someone else has ended or overtaken this deployment; %s history shows what is live.",
+			d.Name,
+		)
 	default:
 		return "Nothing was deployed, so the previous configuration is still live."
 	}

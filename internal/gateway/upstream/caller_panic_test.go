@@ -20,7 +20,8 @@ func TestPanicOfCallLogsItsStack(t *testing.T) {
 	if err := <-a.failed; !strings.Contains(err.Error(), "panic: broken") {
 		t.Errorf("got the error %v", err)
 	}
-	if all := logs.All(); len(all) != 1 || !strings.Contains(fmt.Sprint(all[0].ContextMap()["stack"]), "brokenForwarder") {
+	if all := logs.All(); len(all) != 1 ||
+		!strings.Contains(fmt.Sprint(all[0].ContextMap()["stack"]), "brokenForwarder") {
 		t.Errorf("got the log entries %+v, want one with the stack", all)
 	}
 }

@@ -16,32 +16,38 @@ var UnreachableDirective = define("unreachable-directive",
 // The log at startup and audit report these rules.
 var (
 	RuleAfterDGate = define("rule-after-dgate",
-		"A site's login, plugin, `abort`, `respond` or `error` runs after `dgate`, so the requests that `dgate` takes "+
-			"skip it. That happens if `dgate` is in a `handle` or `route` block and the rule is outside, or if an `order` "+
-			"line puts a plugin `before reverse_proxy`. It also happens if a public route takes requests from a "+
-			"`reverse_proxy` to the same service, whose block or matcher has a rule.",
-		"Change the `order` line to `before dgate`, or copy the rule into the block of `dgate`. If the rule is meant only "+
-			"for other requests, give it a `handle` block whose matcher excludes those of `dgate`.")
+		"A site's login, plugin, `abort`, `respond` or `error` runs after `dgate`, so the requests that `dgate` "+
+			"takes skip it. That happens if `dgate` is in a `handle` or `route` block and the rule is outside, or if "+
+			"an `order` line puts a plugin `before reverse_proxy`. It also happens if a public route takes requests "+
+			"from a `reverse_proxy` to the same service, whose block or matcher has a rule.",
+		"Change the `order` line to `before dgate`, or copy the rule into the block of `dgate`. If the rule is "+
+			"meant only for other requests, give it a `handle` block whose matcher excludes those of `dgate`.")
+
 	HiddenProxy = define("hidden-proxy",
-		"`dgate` runs before all `reverse_proxy` lines of its block, whatever their paths, and takes every request of "+
-			"one of them.",
-		"Exclude that proxy's requests from the matcher of `dgate`, as with `not path /live/*`. Remove a proxy that is no "+
-			"longer needed.")
+		"`dgate` runs before all `reverse_proxy` lines of its block, whatever their paths, and takes every request "+
+			"of one of them.",
+		"Exclude that proxy's requests from the matcher of `dgate`, as with `not path /live/*`. Remove a proxy that "+
+			"is no longer needed.")
+
 	UnguardedProxy = define("unguarded-proxy",
-		"A site's own `reverse_proxy` has the address of a guarded route's service, and can get requests for that route's "+
-			"paths. They reach the service without its guards. If the route changes the path, any request counts.",
-		"Let `dgate` take those requests. If they are meant to be open, add a public route for their paths and all methods. "+
-			"With `fallthrough`, the route must match the path after `handle_path` and `rewrite`, and all hosts of the site.")
+		"A site's own `reverse_proxy` has the address of a guarded route's service, and can get requests for that "+
+			"route's paths. They reach the service without its guards. If the route changes the path, any request "+
+			"counts.",
+		"Let `dgate` take those requests. If they are meant to be open, add a public route for their paths and all "+
+			"methods. With `fallthrough`, the route must match the path after `handle_path` and `rewrite`, and all "+
+			"hosts of the site.")
+
 	SharedBySites = define("shared-by-sites",
-		"Two sites serve the same namespace, and only one has a login, a plugin or an address rule before `dgate`. A public "+
-			"route without `hosts` is open on the other. So is one with `hosts`, if the other site has another port and "+
-			"accepts any host.",
-		"Give the route `hosts`, or each site its own `namespace`. If the route is meant for both sites, list both hosts.")
+		"Two sites serve the same namespace, and only one has a login, a plugin or an address rule before `dgate`. "+
+			"A public route without `hosts` is open on the other. So is one with `hosts`, if the other site has "+
+			"another port and accepts any host.",
+		"Give the route `hosts`, or each site its own `namespace`. If the route is meant for both sites, list both "+
+			"hosts.")
 )
 
 // UnusedEncryptionKey is logged at startup.
 var UnusedEncryptionKey = define("unused-encryption-key",
-	"The variable `DGATE_ENCRYPTION_KEY` is set, but no option reads it. Secrets are encrypted with another key, so the "+
-		"variable cannot decrypt those of a backup.",
+	"The variable `DGATE_ENCRYPTION_KEY` is set, but no option reads it. Secrets are encrypted with another key, so "+
+		"the variable cannot decrypt those of a backup.",
 	"Add `encryption_key {env.DGATE_ENCRYPTION_KEY}` to the global option `dgate`, as in "+
 		"[Rotate the encryption key](../secrets.md#rotate-the-encryption-key). Then make a new backup.")
