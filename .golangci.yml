@@ -4,7 +4,7 @@
 version: "2"
 
 run:
-  timeout: 20m
+  timeout: 40m # with an empty cache, it shares two cores with the tests
   build-tags: [deploy]
 
 linters:

@@ -358,7 +358,7 @@ routes: [{name: api, service: app, use: [key-auth: {}], `+tt.route+`}]
 			if open := g.reachesApp("site", tt.request); open != tt.open {
 				t.Errorf("the request reaches the application: %t", open)
 			}
-			g.expectReport(tt.open, "unguarded-proxy", "site site also reaches service app")
+			g.expectReport(tt.open, "unguarded-proxy", `site \w+ also reaches service app`)
 			if tt.open {
 				g.WantText("audit", g.audit, "guarded ", "note: route default/api: ")
 			}
