@@ -81,12 +81,12 @@ func TestCheckBackup(t *testing.T) {
 }
 
 func TestCheckReleasedBackups(t *testing.T) {
-	for format := 1; format <= 6; format++ {
+	for format := 1; format <= 7; format++ {
 		backup, err := os.ReadFile(fmt.Sprintf("../../tests/testdata/formats/%d/backup", format))
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, changed := checkInput(t, backup), format < 6
+		got, changed := checkInput(t, backup), format < 7
 		if strings.Contains(got, "error: ") || strings.Contains(got, "from an earlier release") != changed {
 			t.Errorf("format %d: %s", format, got)
 		}
