@@ -1,6 +1,6 @@
 package lint
 
-const neverAdvice = "If the warning names a module that rejects nobody, such as one for request IDs, " +
+const neverAdvice = "If the warning names a module that rejects no request, such as one for request IDs, " +
 	"give its step `guard: never`."
 
 // These rules are about requests that pass with fewer guards, or that denyByDefault closes. Finding them takes the
