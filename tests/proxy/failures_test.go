@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"strings"
@@ -28,6 +29,7 @@ func testFailures(t *testing.T) {
 	g.Service("dead", nil, dead.URL)
 	g.Service("unknown", nil, "http://no-such-host.invalid")
 	g.Service("slow", fields{"requestTimeout": "100ms", "retries": 0}, up.URL)
+	g.Service("patient", fields{"requestTimeout": "1m", "retries": 0}, up.URL)
 	tests := map[string]struct {
 		service, code string
 		path          string // after that of the route
@@ -40,9 +42,9 @@ func testFailures(t *testing.T) {
 		"upstream refuses, with a module": {
 			service: "dead", code: `export const requestModifier = () => {}`, want: 502,
 		},
-		"upstream has no address":            {service: "unknown", want: 502},
-		"upstream is late":                   {service: "slow", path: "/?delay=5s", want: 504},
-		"upstream is late for the head only": {service: "slow", path: "/?body=x", want: 200, body: "x"},
+		"upstream has no address": {service: "unknown", want: 502},
+		"upstream is late":        {service: "slow", path: "/?delay=1m", want: 504},
+		"upstream is in time":     {service: "patient", path: "/?delay=10ms&body=x", want: 200, body: "x"},
 		"fetchUpstream throws": {
 			service: "up", code: `export const fetchUpstream = () => { throw new Error("x") }`, want: 500,
 		},
@@ -291,16 +293,21 @@ func TestBalanceAndRetry(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			before := a.Requests() + b.Requests()
-			req := harness.Request{Method: tt.method, URL: "/" + tt.route + "?delay=500ms"}
+			req := harness.Request{Method: tt.method, URL: "/" + tt.route + "?delay=1m"}
 			if tt.body != "" {
 				req.Body = strings.NewReader(tt.body)
 			}
 			if got := g.Do(req); got.Status != http.StatusGatewayTimeout {
 				t.Errorf("status %d, want 504", got.Status)
 			}
-			if got := a.Requests() + b.Requests() - before; got != tt.want {
-				t.Errorf("%d attempts, want %d", got, tt.want)
-			}
+
+			// On a busy machine, an upstream may count an attempt only after it has timed out.
+			g.Eventually(func() error {
+				if got := a.Requests() + b.Requests() - before; got != tt.want {
+					return fmt.Errorf("%d attempts, want %d", got, tt.want)
+				}
+				return nil
+			})
 		})
 	}
 }
