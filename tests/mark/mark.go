@@ -32,7 +32,8 @@ func IsRacing(t testing.TB) bool {
 	return ok
 }
 
-// Bulky marks a test that would take 5 seconds or more with the race detector, and so gets it only nightly.
+// Bulky marks a test that would take 5 seconds or more with the race detector, and so gets it only in the step
+// allrace.
 func Bulky(t *testing.T) {
 	t.Helper()
 	skipIfAsked(t, "Bulky")
