@@ -70,6 +70,17 @@ func (s *State) Reserve(ctx context.Context, tokens int, cost float64) (release 
 	}
 }
 
+// ChargeCost is [State.Charge] for a cost in millionths, which it also records for the access log.
+func (s *State) ChargeCost(ctx context.Context, cost float64) {
+	extra := s.Extra()
+	if extra.Cost == nil {
+		extra.Cost = new(float64)
+	}
+	*extra.Cost += cost
+
+	s.Charge(ctx, ratelimit.Cost, cost)
+}
+
 // Charge adds tokens, or a cost in millionths, to the budgets of the current attempt that count them, and to their
 // totals.
 func (s *State) Charge(ctx context.Context, count string, amount float64) {

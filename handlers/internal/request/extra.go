@@ -2,6 +2,7 @@ package request
 
 import (
 	"context"
+	"math"
 	"net/http"
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
+	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
@@ -17,6 +19,8 @@ type Extra struct {
 	// Budgets are the counters to which Usage is charged.
 	Budgets []Budget
 	Usage   *tail.Usage
+	// Cost is the sum of all charges, in millionths. It is nil unless a model with a price has been used.
+	Cost *float64
 	// Priced reports whether all models of a request have a price. It is nil unless llm is serving a call.
 	Priced func(*http.Request) bool
 	// Billed lists the request quotas to whose totals an attempt has added.
@@ -82,7 +86,9 @@ func (e *Extra) usage() *tail.Usage {
 	return e.Usage
 }
 
-func logUsage(enc zapcore.ObjectEncoder, u *tail.Usage) {
+// logUsage adds the tokens and the cost of a request to the access log. e may be nil.
+func (e *Extra) logUsage(enc zapcore.ObjectEncoder) {
+	u := e.usage()
 	if u == nil {
 		return
 	}
@@ -92,6 +98,10 @@ func logUsage(enc zapcore.ObjectEncoder, u *tail.Usage) {
 	enc.AddInt("output_tokens", u.Output)
 	if u.CacheWrite > 0 {
 		enc.AddInt("cache_write_tokens", u.CacheWrite)
+	}
+	if e.Cost != nil {
+		// Fractions stay, so that the entries add up. Only the noise of binary arithmetic is rounded away.
+		enc.AddFloat64("cost", math.Round(*e.Cost*ratelimit.Million)/ratelimit.Million)
 	}
 	if u.Estimated {
 		enc.AddBool("estimated", true)

@@ -202,7 +202,7 @@ func (s *State) MarshalLogObject(enc zapcore.ObjectEncoder) error {
 	for f := range s.allFields {
 		enc.AddString(f.name, f.value)
 	}
-	logUsage(enc, s.PeekExtra().usage())
+	s.PeekExtra().logUsage(enc)
 	if s.Reason != "" { // not a placeholder: it can say more than a client may know
 		enc.AddString("reason", s.Reason)
 	}

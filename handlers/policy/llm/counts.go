@@ -32,6 +32,11 @@ type counts struct {
 	iterations []iteration
 	stored     stored
 
+	// Only the cost depends on tier and images, so they are read only if hasPrices is set.
+	hasPrices bool
+	tier      tier
+	images    tally // of the tool image_generation
+
 	final    bool // whether the tally covers all text so far
 	noInput  bool // whether the response says that there was none
 	failed   bool // whether the response has reported an error before any text
@@ -51,6 +56,10 @@ func (c *counts) read(doc gjson.Result) {
 		if name := first(doc, "model", "response.model", "message.model").Str; validModel(name) {
 			c.model = strings.Clone(name)
 		}
+	}
+	if c.hasPrices {
+		c.tier.read(doc)
+		c.readImageTool(doc)
 	}
 	for _, api := range readers {
 		if first(doc, api.marks...).Type != gjson.Null {

@@ -19,7 +19,6 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/event"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	services "github.com/dgate-io/caddy-dgate/internal/gateway/upstream"
-	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource/llmapi"
 	"github.com/dgate-io/caddy-dgate/internal/rollout/rehearsal"
 )
@@ -36,11 +35,12 @@ type exchange struct {
 	client   *meter
 	provider upstream
 
-	entry   Entry  // of the last attempt
-	model   string // that this attempt has sent
-	sent    bool   // whether that attempt has reached the proxy
-	final   bool   // whether only skipped entries are left, so that any response is better than moving on
-	release func() // ends its reservation; may be nil
+	entry      Entry  // of the last attempt
+	model      string // that this attempt has sent
+	imageModel string // that it has named for the tool image_generation, or ""
+	sent       bool   // whether that attempt has reached the proxy
+	final      bool   // whether only skipped entries are left, so that any response is better than moving on
+	release    func() // ends its reservation; may be nil
 }
 
 // serve tries the entries of a call, skipped ones last, and charges it.
@@ -50,6 +50,7 @@ func (l *LLM) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handl
 	if extra.RouteService != nil {
 		x.service = extra.RouteService.Name
 	}
+	c.hasPrices = len(l.pricedEntries) > 0
 	entries, err := l.entries(c, x.service)
 	if err != nil {
 		return err
@@ -118,6 +119,10 @@ func (x *exchange) try(
 	if body, err = x.call.setStreamOptions(body, *cmp.Or(entry.StreamOptions, x.StreamOptions, new(true))); err != nil {
 		return false, err
 	}
+	x.imageModel = ""
+	if x.call.hasPrices && len(x.call.mentions) > 1 { // the first is the request's own model
+		x.imageModel = imageToolModel(body)
+	}
 	x.call.prepare(out, body)
 	defer x.chargeTimeout(out, x.state.Fault)
 	return policy.TryService(x.client, out, next, attempt)
@@ -146,7 +151,7 @@ func (x *exchange) chargeTimeout(r *http.Request, earlier *services.Fault) {
 	if timedOut := fault != earlier && fault != nil && fault.Overdue; timedOut && x.call.kind != llmapi.Counts {
 		x.sent = false // so that it is not charged again if the client has left too
 		input := policy.Usage{Model: cmp.Or(x.model, defaultModel), Input: x.call.estimate, Estimated: true}
-		x.charge(r, usage{Usage: input})
+		x.charge(r, usage{Usage: input}, x.priceOf(x.model).tierFactor(x.call.tier, tier{}))
 	}
 }
 
@@ -162,7 +167,9 @@ func (x *exchange) reserve(w http.ResponseWriter, r *http.Request, next caddyhtt
 	x.unreserve()
 	tokens := x.call.reservation
 	most := usage{Usage: policy.Usage{Input: min(x.call.estimate, tokens), Output: tokens - x.call.estimate}}
-	if x.release, err = x.state.Reserve(r.Context(), tokens, x.priceOf(x.model).cost(most)); err != nil {
+	price := x.priceOf(x.model)
+	cost := price.cost(most) * price.tierFactor(x.call.tier, tier{})
+	if x.release, err = x.state.Reserve(r.Context(), tokens, cost); err != nil {
 		return err
 	}
 	return next.ServeHTTP(w, r)
@@ -180,20 +187,34 @@ func (x *exchange) observe(_ gateway.Copier, r *http.Request) (done func()) {
 	if x.final {
 		x.state.Extra().RetryOn = nil
 	}
-	x.sent, x.model = true, x.modelOf(r)
+
+	body := replacedBody(r)
+	x.sent = true
+	x.model = x.modelIn(body)
+	if x.call.hasPrices && body != nil {
+		x.imageModel = imageToolModel(body)
+	}
 	return func() {}
 }
 
-// modelOf returns the model in the body of an outgoing request, or else that of the entry.
-func (x *exchange) modelOf(r *http.Request) string {
-	if r.GetBody != nil {
-		body, err := r.GetBody()
-		if _, own := body.(*bodyReader); err == nil && !own {
-			data, _ := io.ReadAll(body) // it is in memory
-			if name := gjson.GetBytes(data, "model").Str; validModel(name) {
-				return name
-			}
-		}
+// replacedBody returns the body of an outgoing request if a step or hook has replaced it, or else nil.
+func replacedBody(r *http.Request) []byte {
+	if r.GetBody == nil {
+		return nil
+	}
+
+	body, err := r.GetBody()
+	if _, own := body.(*bodyReader); err != nil || own {
+		return nil
+	}
+	data, _ := io.ReadAll(body) // it is in memory
+	return data
+}
+
+// modelIn returns the model in a request body, or else that of the entry. body may be nil.
+func (x *exchange) modelIn(body []byte) string {
+	if name := gjson.GetBytes(body, "model").Str; validModel(name) {
+		return name
 	}
 	return x.entry.Model
 }
@@ -216,9 +237,19 @@ func (x *exchange) report(r *http.Request) {
 	case x.Models == nil: // the client has left before any provider has confirmed the name
 		x.model = policy.OtherLabel
 	}
-	all[0].Model = cmp.Or(x.model, counts.model, defaultModel)
-	x.charge(r, all...)
-	x.state.Extra().Usage.Model = all[0].Model // and not that of an earlier attempt
+
+	// The tier is that of the request's own model. Tools run other models, at their ordinary prices.
+	own, tools := all[0], all[1:]
+	own.Model = cmp.Or(x.model, counts.model, defaultModel)
+	x.charge(r, own, x.priceOf(own.Model).tierFactor(x.call.tier, counts.tier))
+	for _, u := range tools {
+		x.charge(r, u, 1)
+	}
+	if counts.images != (tally{}) {
+		x.state.ChargeCost(r.Context(), x.imageCost(counts.images))
+	}
+
+	x.state.Extra().Usage.Model = own.Model // and not that of an earlier attempt
 }
 
 // abandoned reports whether the client has left without a response after its request was sent to a provider, which may
@@ -228,21 +259,21 @@ func (x *exchange) abandoned(r *http.Request) bool {
 	return leftEarly && x.sent && policy.Proxied(r)
 }
 
-// charge adds tokens to the budgets of the current attempt, the totals, the access log and the metrics.
-func (x *exchange) charge(r *http.Request, all ...usage) {
-	for _, u := range all {
-		x.env.ReportUsage(r, u.Usage)
-		if p := x.priceOf(u.Model); p != nil {
-			x.state.Charge(r.Context(), ratelimit.Cost, p.cost(u))
-		}
-		policy.Add(r, inputTokens, u.Model, u.Input)
-		policy.Add(r, cachedTokens, u.Model, u.Cached)
-		policy.Add(r, outputTokens, u.Model, u.Output)
-		if user := policy.User(r); user != "" {
-			policy.Add(r, consumerTokens, user, u.Input+u.Output)
-		}
-		if u.Estimated {
-			policy.Count(r, estimates, u.Model)
-		}
+// charge adds the tokens of one model to the budgets of the current attempt, the totals, the access log and the
+// metrics. tierFactor multiplies their cost.
+func (x *exchange) charge(r *http.Request, u usage, tierFactor float64) {
+	x.env.ReportUsage(r, u.Usage)
+	if p := x.priceOf(u.Model); p != nil {
+		x.state.ChargeCost(r.Context(), p.cost(u)*tierFactor)
+	}
+
+	policy.Add(r, inputTokens, u.Model, u.Input)
+	policy.Add(r, cachedTokens, u.Model, u.Cached)
+	policy.Add(r, outputTokens, u.Model, u.Output)
+	if user := policy.User(r); user != "" {
+		policy.Add(r, consumerTokens, user, u.Input+u.Output)
+	}
+	if u.Estimated {
+		policy.Count(r, estimates, u.Model)
 	}
 }

@@ -22,7 +22,7 @@ type LLM struct {
 	// The models that clients can name; others get 404. Each has a list of entries such as
 	// `{"service": "local", "model": "qwen3"}`, which are tried in order. `service` defaults to the route's, and
 	// `model` to the client's. For limits with `count: cost`, an entry needs a `price` per million tokens, such as
-	// `{"input": 0.25, "cached": 0.03, "output": 2}`. Default: any model, unchanged.
+	// `{"input": 0.25, "cached": 0.03, "output": 2, "tiers": {"priority": 2}}`. Default: any model, unchanged.
 	Models map[string][]Entry `json:"models,omitempty"`
 
 	// The largest request body. Default: 32 MiB.

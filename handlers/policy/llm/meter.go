@@ -29,7 +29,7 @@ type meter struct {
 }
 
 func newMeter(w http.ResponseWriter, c *call, proxied func() bool) *meter {
-	m := &meter{call: c, proxied: proxied}
+	m := &meter{call: c, proxied: proxied, counts: counts{hasPrices: c.hasPrices}}
 	m.ResponseWriter, m.Hook, m.Body = w, m, (*meteredBody)(m)
 	return m
 }

@@ -70,7 +70,7 @@ func isFunction(value gjson.Result) bool {
 }
 
 // entries returns the entries that can serve a call: those of its model whose service has
-// all models that the call mentions.
+// all models that the call mentions, and whose price allows its tier.
 func (l *LLM) entries(c *call, routeService string) (all []Entry, _ error) {
 	if l.Models == nil {
 		return []Entry{{Model: c.model}}, nil
@@ -100,7 +100,7 @@ func (l *LLM) entries(c *call, routeService string) (all []Entry, _ error) {
 			"The models of this request belong to different providers. Use models of the same provider as %q.", c.model,
 		)
 	}
-	return all, nil
+	return l.withTier(c, all)
 }
 
 // resolve returns what the service of an entry calls a model, or "" if it does not serve it.

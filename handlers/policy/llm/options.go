@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/caddyserver/caddy/v2"
+	"github.com/tidwall/gjson"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
@@ -28,7 +29,7 @@ type Entry struct {
 	StreamOptions *bool           `json:"stream_options,omitempty"`
 	Price         json.RawMessage `json:"price,omitempty"`
 
-	price   price
+	price   *price // nil without Price
 	unknown string // the name of another member
 }
 
@@ -103,17 +104,27 @@ func (l *LLM) Provision(ctx caddy.Context) error {
 
 // AdjustTraits implements [policy.TraitsAdjuster].
 func (l *LLM) AdjustTraits(t *policy.Traits) {
-	recent := l.StreamOptions != nil || l.AllowStored != nil
-	for _, entries := range l.Models {
-		if slices.ContainsFunc(entries, func(e Entry) bool { return e.Price != nil }) {
-			t.Level = state.LevelDeclared
-			return
-		}
-		recent = recent || slices.ContainsFunc(entries, func(e Entry) bool { return e.StreamOptions != nil })
-	}
-	if recent {
+	if l.StreamOptions != nil || l.AllowStored != nil {
 		t.Level = state.LevelDeny
 	}
+	for _, entries := range l.Models {
+		for _, e := range entries {
+			t.Level = max(t.Level, e.level())
+		}
+	}
+}
+
+// level returns the feature level that the members of an entry need, or 0.
+func (e Entry) level() int {
+	switch {
+	case gjson.GetBytes(e.Price, "tiers").Exists():
+		return state.LevelTiers
+	case e.Price != nil:
+		return state.LevelDeclared
+	case e.StreamOptions != nil:
+		return state.LevelDeny
+	}
+	return 0
 }
 
 // Lint implements [policy.Linter].

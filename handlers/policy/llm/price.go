@@ -12,9 +12,14 @@ import (
 	"github.com/dgate-io/caddy-dgate/handlers/policy"
 )
 
-// price has the cost of a million tokens of each kind, which is also that of one token in millionths. It is nil for a
-// model without a price.
-type price map[string]float64
+// price is what a model costs.
+type price struct {
+	// perMillion has the cost of a million tokens of each kind, which is also that of one token in millionths.
+	perMillion map[string]float64
+
+	// tiers has the factors of the service tiers. It is nil if the price declares none, which allows any.
+	tiers map[string]float64
+}
 
 // The kinds of tokens.
 const (
@@ -28,13 +33,14 @@ const (
 const maxPrice = 1_000_000
 
 // parsePrice validates the option at field, and fills in its defaults.
-func parsePrice(field string, data json.RawMessage) (price, error) {
+func parsePrice(field string, data json.RawMessage) (*price, error) {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(data, &members) != nil || members[inputPrice] == nil || members[outputPrice] == nil {
 		return nil, policy.OptionError(field,
 			"must have input and output per million tokens, such as { input: 0.25, output: 2 }; either can be 0")
 	}
-	p := price{}
+
+	p := &price{perMillion: map[string]float64{}}
 	for _, kind := range []struct{ name, fallback string }{
 		{inputPrice, ""},
 		{outputPrice, ""},
@@ -43,49 +49,74 @@ func parsePrice(field string, data json.RawMessage) (price, error) {
 		{hourWritePrice, cacheWritePrice},
 	} {
 		value := members[kind.name]
-		n, err := strconv.ParseFloat(strings.Trim(string(value), `"`), 64) // a variable yields a string
+		n, valid := parseAmount(value, maxPrice)
 		switch {
 		case value == nil:
-			p[kind.name] = p[kind.fallback]
-		case err == nil && n >= 0 && n <= maxPrice:
-			p[kind.name] = n
+			p.perMillion[kind.name] = p.perMillion[kind.fallback]
+		case valid:
+			p.perMillion[kind.name] = n
 		default:
 			return nil, policy.OptionError(field+"."+kind.name, "must be a number from 0 to %d", maxPrice)
 		}
 		delete(members, kind.name)
 	}
+
+	if value := members["tiers"]; value != nil {
+		tiers, err := parseTiers(field+".tiers", value)
+		if err != nil {
+			return nil, err
+		}
+		p.tiers = tiers
+		delete(members, "tiers")
+	}
+
 	if len(members) > 0 {
 		return nil, policy.OptionError(field,
-			"has the unknown member %.50q: a price has input, output, cached, cache_write and cache_write_1h",
+			"has the unknown member %.50q: a price has input, output, cached, cache_write, cache_write_1h and tiers",
 			slices.Sorted(maps.Keys(members))[0])
 	}
 	return p, nil
 }
 
-// cost returns the cost of some tokens in millionths.
-func (p price) cost(u usage) float64 {
-	of := func(kind string, tokens int) float64 { return p[kind] * float64(max(tokens, 0)) }
+// parseAmount reads a number from 0 to most. It may be in quotes, because a variable yields a string.
+func parseAmount(value json.RawMessage, most float64) (n float64, valid bool) {
+	n, err := strconv.ParseFloat(strings.Trim(string(value), `"`), 64)
+	return n, err == nil && n >= 0 && n <= most
+}
+
+// cost returns the cost of some tokens in millionths. It is 0 for a nil price.
+func (p *price) cost(u usage) float64 {
+	if p == nil {
+		return 0
+	}
+
+	of := func(kind string, tokens int) float64 { return p.perMillion[kind] * float64(max(tokens, 0)) }
 	return of(inputPrice, u.Input-u.Cached-u.CacheWrite) + of(cachedPrice, u.Cached) + of(outputPrice, u.Output) +
 		of(cacheWritePrice, u.CacheWrite-u.hourWrite) + of(hourWritePrice, u.hourWrite)
 }
 
-// priceOf returns the price of a model, by the name that the provider of the current attempt has for it. A tool or a
-// hook can name the model of another entry.
-func (x *exchange) priceOf(model string) price {
+// priceOf returns the price of a model, or nil. model is the name that the provider of the current attempt has for it.
+// A tool or a hook can name the model of another entry.
+func (x *exchange) priceOf(model string) *price {
 	if model == x.entry.Model {
 		return x.entry.price
 	}
 	for _, e := range x.pricedEntries {
-		if e.Model == model && cmp.Or(e.Service, x.service) == cmp.Or(x.entry.Service, x.service) {
+		if e.Model == model && x.usesServiceOf(e) {
 			return e.price
 		}
 	}
 	return nil
 }
 
+// usesServiceOf reports whether the current attempt goes to the service of an entry.
+func (x *exchange) usesServiceOf(e Entry) bool {
+	return cmp.Or(e.Service, x.service) == cmp.Or(x.entry.Service, x.service)
+}
+
 // priced reports whether all models of an outgoing request have a price. If so, its model is the one to charge.
 func (x *exchange) priced(r *http.Request) bool {
-	model := x.modelOf(r)
+	model := x.modelIn(replacedBody(r))
 	unpriced := func(name string) bool { return x.priceOf(name) == nil }
 	if r.GetBody == nil || unpriced(model) || slices.ContainsFunc(x.call.toolModels, unpriced) {
 		return false

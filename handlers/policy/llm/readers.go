@@ -31,6 +31,7 @@ var readers = []struct {
 var reportMembers = []string{
 	`"usage"`, `"error"`, `"x_groq"`, `"meta"`, `"usageMetadata"`, `"prompt_eval_count"`, `"eval_count"`,
 	`"id"`, `"object"`, `"conversation"`, `"container"`, `"output"`, `"store"`, `"model"`,
+	`"service_tier"`, `"tool_usage"`,
 }
 
 // first returns the first of some members that is not null.

@@ -37,6 +37,8 @@ type call struct {
 	lacksUsage   bool // whether the stream has usage only if the gateway asks for it
 	estimate     int  // of the input tokens
 	reservation  int  // the tokens that it may use
+	hasPrices    bool // whether an entry of the step has a price
+	tier         tier // that the client asks for; read only if a price declares tiers
 
 	// Of the current attempt.
 	hideUsage  bool     // whether the stream has a usage chunk that the client did not ask for

@@ -40,6 +40,7 @@ var checks = []func(*checker){
 	(*checker).detourWarnings,
 	(*checker).lateGuardWarnings,
 	(*checker).llmWarnings,
+	(*checker).unpricedCallWarnings,
 	(*checker).exposureWarnings, // skips a change that has errors
 	(*checker).identityWarnings,
 	(*checker).loginPathWarnings,

@@ -8,8 +8,12 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
+	"github.com/dgate-io/caddy-dgate/internal/gateway/script"
+	"github.com/dgate-io/caddy-dgate/internal/hook"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
 )
 
 // unpriced returns an error if a route would send a model without a price through a cost budget, and the changed
@@ -85,8 +89,53 @@ func unpricedEntries(llm resource.Step) iter.Seq2[string, string] {
 // limitsCost reports whether some steps have a cost budget for all requests that meet a condition.
 func limitsCost(steps []resource.Step, when string) bool {
 	return slices.ContainsFunc(steps, func(s resource.Step) bool {
-		var options struct{ Count string }
-		applies := s.Policy == "rate-limit" && (s.When == "" || s.When == when)
-		return applies && json.Unmarshal(s.Options, &options) == nil && options.Count == ratelimit.Cost
+		applies := s.When == "" || s.When == when
+		return applies && isCostBudget(s)
 	})
+}
+
+func isCostBudget(s resource.Step) bool {
+	var options struct{ Count string }
+	return s.Policy == "rate-limit" && json.Unmarshal(s.Options, &options) == nil && options.Count == ratelimit.Cost
+}
+
+// unpricedCallWarnings reports the routes on which a module can call a model past a cost budget.
+func (c *checker) unpricedCallWarnings() {
+	c.warnOfRoutes(func(_ *draft, p *router.Route) (lint.Finding, bool) {
+		module := ownCallerAfterLLM(p, c.exposure.programs.after)
+		if module == "" || !slices.ContainsFunc(p.Steps, isCostBudget) {
+			return lint.Finding{}, false
+		}
+
+		key := p.Resource.Key()
+		return lint.UnpricedCalls.At(key, "use",
+			"route %s: module %s sends its own requests after llm, so the cost budget misses a second call or "+
+				"another model: change the request in a requestModifier instead",
+			key.Name, module), true
+	})
+}
+
+// ownCallerAfterLLM returns the first module after llm that responds in place of the service, or "".
+func ownCallerAfterLLM(p *router.Route, program programOf) string {
+	llm := slices.IndexFunc(p.Steps, func(step resource.Step) bool { return step.Policy == "llm" })
+	if llm < 0 {
+		return ""
+	}
+
+	for _, step := range p.Steps[llm+1:] {
+		if step.Module != "" && has(program(p, step.Module), hook.RequestHandler) {
+			return step.Module
+		}
+	}
+
+	// On a route with a service, the last module's requestHandler is called only if it is a Worker.
+	last := p.Resource.Last().Module
+	if last == "" {
+		return ""
+	}
+	prog := program(p, last)
+	if has(prog, hook.RequestHandler) && (p.Resource.Service == "" || script.RunsInFront(prog)) {
+		return last
+	}
+	return ""
 }

@@ -103,6 +103,12 @@ const (
 	LevelRepeatCounts = 18
 	// LevelRules adds "rules" and "awaited" to candidates, and "guard": "never" to steps.
 	LevelRules = 18
+	// LevelTiers adds "tiers" to the prices of the llm policy.
+	LevelTiers = 18
+	// LevelGatewayErrors adds the rate limit option "skip_gateway_errors".
+	LevelGatewayErrors = 18
+	// LevelConcurrency adds the concurrency policy.
+	LevelConcurrency = 18
 )
 
 // levelOfData returns the feature level that a resource needs, given its stored data.

@@ -1,0 +1,61 @@
+package llm
+
+import (
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
+)
+
+// The tool image_generation of the Responses API runs a second model. A response reports its tokens beside usage, and
+// does not name that model.
+
+// imageToolModel returns the model that a request body names for the tool. It is "" if there is none, or if the
+// provider could read the body in another way.
+func imageToolModel(body []byte) string {
+	top, err := members(gjson.ParseBytes(body), "tools")
+	if err != nil {
+		return ""
+	}
+
+	var models []string
+	for _, tool := range top[0].Array() {
+		values, err := members(tool, "type", "model")
+		if err != nil {
+			return ""
+		}
+		if values[0].Str == "image_generation" {
+			models = append(models, values[1].Str)
+		}
+	}
+
+	if len(models) != 1 {
+		return ""
+	}
+	return strings.Clone(models[0])
+}
+
+// readImageTool takes the tool's tokens from a response or an event.
+func (c *counts) readImageTool(doc gjson.Result) {
+	u := first(doc, "tool_usage.image_gen", "response.tool_usage.image_gen")
+	c.images.input = max(c.images.input, highest(u, "input_tokens"))
+	c.images.output = max(c.images.output, highest(u, "output_tokens"), highest(u, "total_tokens")-c.images.input)
+}
+
+// imageCost returns the cost of the tool's tokens in millionths. If its model is unknown, that is the highest cost
+// among the models of the service.
+func (x *exchange) imageCost(images tally) float64 {
+	u := usage{Usage: policy.Usage{Input: images.input, Output: images.output}}
+	if p := x.priceOf(x.imageModel); p != nil {
+		return p.cost(u)
+	}
+
+	dearest := 0.0
+	for _, e := range x.pricedEntries {
+		if x.usesServiceOf(e) {
+			dearest = max(dearest, e.price.cost(u))
+		}
+	}
+	return dearest
+}

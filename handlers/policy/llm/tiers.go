@@ -1,0 +1,131 @@
+package llm
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
+)
+
+// tier is the class of service at which a provider processes a request. A member is "" if it is not named.
+type tier struct {
+	service string // service_tier
+	speed   string // Anthropic's fast mode
+}
+
+// defaultTiers are the providers' names for their ordinary service, which a client can always ask for.
+var defaultTiers = []string{"", "auto", "default", "standard", "standard_only", "on_demand"}
+
+const maxTierFactor = 1000
+
+// parseTiers validates the option at field.
+func parseTiers(field string, data json.RawMessage) (map[string]float64, error) {
+	var members map[string]json.RawMessage
+	if json.Unmarshal(data, &members) != nil || members == nil {
+		return nil, policy.OptionError(field, "must have a factor for each tier, such as { priority: 2, flex: 0.5 }")
+	}
+
+	tiers := make(map[string]float64, len(members))
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		if slices.Contains(defaultTiers, name) {
+			return nil, policy.OptionError(
+				field, "lists %q, which is the default tier: remove it, because input and output are its price", name,
+			)
+		}
+
+		factor, valid := parseAmount(members[name], maxTierFactor)
+		if !valid {
+			return nil, policy.OptionError(field+"."+name, "must be a number from 0 to %d", maxTierFactor)
+		}
+		tiers[name] = factor
+	}
+	return tiers, nil
+}
+
+// requestedTier returns the tier that a request body asks for.
+func requestedTier(body []byte) (tier, error) {
+	values, err := members(gjson.ParseBytes(body), "service_tier", "speed")
+	if err != nil {
+		return tier{}, err
+	}
+
+	// Str is empty for a number, such as the speed of generated speech. A clone does not keep the prompt in memory.
+	return tier{service: strings.Clone(values[0].Str), speed: strings.Clone(values[1].Str)}, nil
+}
+
+// read takes the tier from a response or an event, if that names one.
+func (t *tier) read(doc gjson.Result) {
+	service := first(doc, "service_tier", "response.service_tier", "usage.service_tier", "message.usage.service_tier")
+	speed := first(doc, "usage.speed", "message.usage.speed")
+
+	// The first events of the Responses API repeat the request's auto, before the provider has chosen.
+	if service.Str != "auto" {
+		t.service = cmp.Or(strings.Clone(service.Str), t.service)
+	}
+	t.speed = cmp.Or(strings.Clone(speed.Str), t.speed)
+}
+
+// unlistedTier returns the member of a requested tier that the price does not allow, or "". p may be nil.
+func (p *price) unlistedTier(requested tier) string {
+	if p == nil || p.tiers == nil {
+		return ""
+	}
+
+	for _, name := range []string{requested.service, requested.speed} {
+		if _, listed := p.tiers[name]; !listed && !slices.Contains(defaultTiers, name) {
+			return name
+		}
+	}
+	return ""
+}
+
+// tierFactor returns the factor for a request and its response. p may be nil.
+func (p *price) tierFactor(requested, served tier) float64 {
+	if p == nil || p.tiers == nil {
+		return 1
+	}
+	return p.factorOf(requested.service, served.service) * p.factorOf(requested.speed, served.speed)
+}
+
+// factorOf is tierFactor for one member of a tier.
+func (p *price) factorOf(requested, served string) float64 {
+	if factor, listed := p.tiers[served]; listed {
+		return factor
+	}
+	if served != "" && slices.Contains(defaultTiers, served) {
+		return 1
+	}
+
+	// The response names no tier, or has another name for it. A provider may have ignored the request's, so a client
+	// gets no discount on its word alone.
+	return max(p.tiers[requested], 1)
+}
+
+// withTier reads the tier of a call, and returns the entries that allow it.
+func (l *LLM) withTier(c *call, entries []Entry) ([]Entry, error) {
+	if !slices.ContainsFunc(entries, Entry.hasTiers) {
+		return entries, nil
+	}
+
+	var err error
+	c.tier, err = requestedTier(*c.original.Load())
+	if err != nil {
+		return nil, err
+	}
+
+	refused := entries[0].price.unlistedTier(c.tier)
+	entries = slices.DeleteFunc(entries, func(e Entry) bool { return e.price.unlistedTier(c.tier) != "" })
+	if len(entries) == 0 {
+		return nil, invalid(
+			"The tier %.50q is not available for the model %q. Remove service_tier or speed.", refused, c.model,
+		)
+	}
+	return entries, nil
+}
+
+func (e Entry) hasTiers() bool { return e.price != nil && e.price.tiers != nil }

@@ -1,0 +1,144 @@
+package policies
+
+import (
+	"fmt"
+	"math"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/dgate-io/caddy-dgate/tests/fixture"
+	"github.com/dgate-io/caddy-dgate/tests/harness"
+)
+
+// loggedCosts waits until the access log has n costs, and returns them.
+func loggedCosts(g *fixture.Gateway, n int) (costs []float64) {
+	g.T.Helper()
+	g.Eventually(func() error {
+		costs = nil
+		for line := range strings.Lines(g.Log()) {
+			if cost := gjson.Get(line, "dgate.cost"); cost.Exists() {
+				costs = append(costs, cost.Num)
+			}
+		}
+		if len(costs) != n {
+			return fmt.Errorf("the log has the costs %v, want %d", costs, n)
+		}
+		return nil
+	})
+	return costs
+}
+
+// Each request's cost is logged, by its tier and with its pictures, and the costs add up to the report.
+func TestCostOfTiersAndPictures(t *testing.T) {
+	t.Parallel()
+	g, post := startScriptedLLM(t)
+	tiers := fields{"priority": 2, "fast": "6", "flex": 0.5}
+	g.Put("route", "llm", fixture.LLMRoute(costBudget(50), fixture.Budget(1e9), fixture.With("llm", fields{
+		"models": fields{
+			"m":       []fields{{"price": fields{"input": 0.1, "output": 1, "tiers": tiers}}},
+			"painter": []fields{{"model": "p", "price": fields{"input": 10, "output": 100}}},
+			"dearest": []fields{{"price": flatPrice(1000)}, {"service": "spare", "price": flatPrice(9000)}},
+		},
+	})))
+
+	const (
+		usage    = `"usage":{"input_tokens":3,"input_tokens_details":{},"output_tokens":10}` // costs 10.3
+		pictures = `"tool_usage":{"image_gen":{"input_tokens":1,"output_tokens":2}},` + usage
+		nothing  = `"a":1`
+	)
+	event := func(response string) string { return `data: {"response":{` + response + "}}\n\n" }
+	tests := []struct {
+		name, members, reply string
+		want                 float64
+	}{
+		{"no tier", nothing, `{` + usage + `}`, 10.3},
+		{"priority", `"service_tier":"priority"`, `{"service_tier":"priority",` + usage + `}`, 20.6},
+		{"a lower tier is served", `"service_tier":"priority"`, `{"service_tier":"default",` + usage + `}`, 10.3},
+		{"the project's tier", `"service_tier":"auto"`, `{"service_tier":"priority",` + usage + `}`, 20.6},
+		{"the response names none", `"service_tier":"priority"`, `{` + usage + `}`, 20.6},
+		{"a discount", `"service_tier":"flex"`, `{"service_tier":"flex",` + usage + `}`, 5.15},
+		{"an unconfirmed discount", `"service_tier":"flex"`, `{` + usage + `}`, 10.3},
+		{
+			"a stream", nothing,
+			event(`"service_tier":"auto"`) + event(`"service_tier":"priority",`+usage), 20.6,
+		},
+		{
+			"fast mode", `"speed":"fast","service_tier":"standard_only"`,
+			`data: {"message":{"usage":{"input_tokens":3,"service_tier":"standard","speed":"fast"}}}` + "\n\n" +
+				`data: {"usage":{"output_tokens":10}}` + "\n\n",
+			61.8,
+		},
+		{"the speed of speech", `"speed":1.5`, `{` + usage + `}`, 10.3},
+		{"a picture", `"tools":[{"type":"image_generation","model":"painter"}]`, `{` + pictures + `}`, 220.3},
+		{"a streamed picture", `"tools":[{"type":"image_generation","model":"painter"}]`, event(pictures), 220.3},
+		{"a picture without a model", `"tools":[{"type":"image_generation"}]`, `{` + pictures + `}`, 3010.3},
+		{
+			"another tool's model", `"tools":[{"type":"image_generation"},{"model":"painter"}]`,
+			`{` + pictures + `}`, 3010.3,
+		},
+	}
+
+	sum := 0.0
+	for i, tt := range tests {
+		g.WantText(tt.name, post("ada", "/v1/responses", tt.members, tt.reply), " 200 ")
+		if got := loggedCosts(g.Gateway, i+1)[i]; got != tt.want {
+			t.Errorf("%s: the log has the cost %v, want %v", tt.name, got, tt.want)
+		}
+		sum += tt.want
+	}
+
+	// Pictures add to the cost only.
+	cost := fmt.Sprintf(",cost,50.000000,0.%06d,", int(math.Ceil(sum)))
+	awaitBill(g.Gateway, cost, fmt.Sprintf(",tokens,1000000000,%d,", 13*len(tests)))
+
+	for members, want := range map[string]string{
+		`"service_tier":"scale"`:                          `The tier \"scale\" is not available`,
+		`"speed":"ultrafast"`:                             `The tier \"ultrafast\" is not available`,
+		`"service_tier":"default","service_tier":"scale"`: "has service_tier twice",
+	} {
+		g.WantText(members, post("ada", "/v1/responses", members, "{}"), " 400 ", want)
+	}
+
+	// Without declared tiers, any is served at the one price.
+	g.Put("route", "llm", fixture.LLMRoute(costBudget(50), fixture.With("llm", fields{
+		"models": fields{"m": []fields{{"price": flatPrice(1)}}},
+	})))
+	reply := `{"service_tier":"scale",` + usage + `}`
+	g.WantText("no tiers", post("ada", "/v1/responses", `"service_tier":"scale"`, reply), " 200 ")
+	if got := loggedCosts(g.Gateway, len(tests)+1)[len(tests)]; got != 13 {
+		t.Errorf("without tiers, the log has the cost %v, want 13", got)
+	}
+}
+
+func TestWarningAboutUnpricedCalls(t *testing.T) {
+	t.Parallel()
+	g := fixture.StartLLM(t)
+	g.Module("worker", `export default { fetch: (request) => fetch(request) };`)
+	g.Module("handler", `export const requestHandler = () => new Response("{}");`)
+	g.Module("hook", `export const requestModifier = () => {};`)
+	llm := `{"llm":{"models":{"m":[{"price":{"input":1,"output":1}}]}}}`
+	budget := func(count string) string {
+		return `{"rate-limit":{"name":"b","limit":5,"window":"month","count":"` + count + `"}}`
+	}
+
+	for _, tt := range []struct {
+		steps string
+		warns bool
+	}{
+		{budget("cost") + "," + llm + `,{"module":"worker","origin":true}`, true},
+		{budget("cost") + "," + llm + `,{"module":"handler"}`, true},
+		{budget("cost") + "," + llm + `,{"module":"hook"}`, false},
+		{budget("tokens") + "," + llm + `,{"module":"worker","origin":true}`, false},
+	} {
+		route := `{"paths":["/v1/responses"],"service":"main","use":[{"key-auth":{}},` + tt.steps + `]}`
+		got := g.Do(harness.Request{
+			Method: http.MethodPut, URL: g.Admin + "/dgate/api/v1/route/default/llm", Body: strings.NewReader(route),
+		})
+		if got.Status >= 300 || strings.Contains(got.Body, "unpriced-calls") != tt.warns {
+			t.Errorf("%s: %s", tt.steps, got)
+		}
+	}
+}
