@@ -41,6 +41,7 @@ func init() {
 		models,
 		mirror.Spec(),
 		ratelimit.Spec(),
+		ratelimit.ConcurrencySpec(),
 		redirect.Spec(),
 		validate.Spec(),
 	}

@@ -163,7 +163,7 @@ func Register(spec Spec) {
 }
 
 // laterNames are those of the built-in policies that were added after plugins could take a name.
-var laterNames = []string{policyinfo.Authenticate, "headers", "redirect"}
+var laterNames = []string{policyinfo.Authenticate, "concurrency", "headers", "redirect"}
 
 // yields reports whether s is a built-in policy that leaves its name to a plugin, whichever is registered first.
 func (s Spec) yields() bool { return slices.Contains(laterNames, s.Name) && s.Traits.Level > 0 }

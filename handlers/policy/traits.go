@@ -38,11 +38,15 @@ type Traits struct {
 	Level int
 }
 
+// requestWrapper is a built-in policy that holds something until the request ends, so it must run around the real one.
+type requestWrapper interface{ WrapsRequest() }
+
 // classify derives what the gateway needs to know about a step.
 func (t Traits) classify(handler Handler) policyinfo.Traits {
 	_, caches := handler.(Cacher)
 	limit, counts := handler.(interface{ SharesCounters() bool })
 	judges := t.Phase >= PhaseAccess && t.Phase <= PhaseLimit && !t.NeedsUsage // by the client alone
+	_, wraps := handler.(requestWrapper)
 	var removed []string
 	if remover, ok := handler.(interface{ RemovedHeaders() []string }); ok {
 		removed = remover.RemovedHeaders()
@@ -59,7 +63,7 @@ func (t Traits) classify(handler Handler) policyinfo.Traits {
 		NeverRejects: t.Guard == NoGuard && !t.Rejects && (t.Phase < PhaseAccess || t.Phase > PhaseValidation),
 		NeverServes:  declares && !server.MayServe(),
 		Serves:       responds && responder.Serves(),
-		Portable:     t.Guard != UnknownGuard && t.KeepsRequest && judges,
+		Portable:     t.Guard != UnknownGuard && t.KeepsRequest && judges && !wraps,
 		OwnCounters:  counts && !limit.SharesCounters(),
 		Delivers:     caches || t.Phase == PhaseDelivery && t.Guard == NoGuard,
 		Opaque:       t.Guard == UnknownGuard && t.Rehearsal != Run,

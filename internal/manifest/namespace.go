@@ -108,7 +108,7 @@ func (f Files) CheckGuards(destination func() (*resource.Namespace, error)) erro
 const withCondition = " with a condition"
 
 // neverGuards are the policies that admit any client. Their traits say so too, but dgate-cli does not link those.
-var neverGuards = []string{"cache", "cors", "headers", "llm", "mirror", "rate-limit", "validate"}
+var neverGuards = []string{"cache", "concurrency", "cors", "headers", "llm", "mirror", "rate-limit", "validate"}
 
 // restrictsAccess reports whether obj is a route that is not public, or has a guard among its steps. A public route can
 // have one too, as for some of its paths.

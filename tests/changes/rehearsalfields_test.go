@@ -18,6 +18,8 @@ var harmlessFields = map[string]string{
 	"route.namespace":   "another value is another route, which other hosts reach",
 	"service.namespace": "another value is another service",
 	"service.name":      "another value is another service; see route.service",
+
+	"rate-limit.skip_gateway_errors": "it changes only what is counted after a failure, and a rehearsal has none",
 }
 
 // fieldEdit sets a field to a value. base has the other fields, and may have an earlier value at its end.
@@ -192,6 +194,10 @@ var fieldEdits = map[string]fieldEdit{
 	"rate-limit.plans":    {aLimit, "{gold: 2000}", withKey, fixture.SeenByClient},
 	"rate-limit.name":     {aLimit, "a", "", fixture.SeenByClient},
 	"rate-limit.count":    {aLimit, "tokens", withJSON, fixture.SeenByClient},
+
+	"concurrency.limit": {"limit: 5", "6", "", fixture.SeenUpstream},
+	"concurrency.by":    {"limit: 5", "all", "", fixture.SeenUpstream},
+	"concurrency.plans": {"limit: 5", "{gold: 6}", "", fixture.SeenUpstream},
 
 	"redirect.scheme": {"host: a.test", "https", "", fixture.SeenByClient},
 	"redirect.host":   {"host: a.test", "b.test", "", fixture.SeenByClient},

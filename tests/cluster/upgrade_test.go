@@ -265,6 +265,19 @@ var leveledFeatures = []feature{
 		`{"paths": ["/app/*"], "service": "plain", "stripPath": true, "forwardPrefix": true, "foreignRedirects": true}`,
 		`"foreignRedirects":true`,
 	},
+	{state.LevelConcurrency, "/api/v1/namespace/narrow", `{"use": [{"concurrency": {"limit": 1}}]}`, `"concurrency"`},
+	{
+		state.LevelTiers,
+		"/api/v1/namespace/tiered",
+		`{"use": [{"llm": {"models": {"a": [{"price": {"input": 1, "output": 2, "tiers": {"flex": 0.5}}}]}}}]}`,
+		`"tiers":`,
+	},
+	{
+		state.LevelGatewayErrors,
+		"/api/v1/namespace/fair",
+		`{"use": [{"rate-limit": {"limit": 5, "window": "month", "skip_gateway_errors": true}}]}`,
+		`"skip_gateway_errors":true`,
+	},
 	{
 		state.LevelRepeatCounts,
 		"/api/v1/namespace/repeating",

@@ -181,6 +181,9 @@ var stepGenerators = map[string]func(generator, *rapid.T) step{
 			options: pick(t, "options", object{"ttl": "1h"}, object{"ttl": "1h"}, object{}), undecided: skipStep,
 		}
 	},
+	"concurrency": func(generator, *rapid.T) step {
+		return step{options: object{"limit": 1000}, undecided: skipStep}
+	},
 	"headers": func(generator, *rapid.T) step {
 		return step{options: object{"response_set": object{"X-Frame-Options": "DENY"}}}
 	},

@@ -112,6 +112,12 @@ var crossedPolicies = map[string]crossed{
 		changed: `RateLimit: "5/3600s";r=`,
 		found:   "route rate-limit, differs in response header Ratelimit, response header Ratelimit-Policy",
 	},
+	"concurrency": {
+		use: `[{"concurrency": {"limit": 100}}]`, site: `dgate_concurrency { limit 100; plan gold 200 }`,
+		logged: `"upstream":"[^"]+"}`, metric: `dgate_requests_total{code="200",namespace="default",`,
+		other: `[{"concurrency": {"limit": 50}}]`, changed: "200",
+		found: "route concurrency, differs in the policy concurrency",
+	},
 	"validate": {
 		use:     `[{"validate": {"headers": {"required": ["x-a"]}, "body": {"type": "object", "nullable": true}, "openapi": true, "content": {"image/*": true}}}]`,
 		site:    "dgate_validate { openapi; content image/*; headers `{\"required\": [\"x-a\"]}`; body `{\"type\": \"object\"}` }",

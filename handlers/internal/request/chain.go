@@ -3,6 +3,7 @@ package request
 import (
 	"net/http"
 
+	"github.com/dgate-io/caddy-dgate/internal/event/tail"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/gateway/router"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
@@ -69,14 +70,32 @@ func (s *State) Throttled(w http.ResponseWriter, err error) bool {
 	case err != nil:
 		return StatusOf(err) == http.StatusTooManyRequests
 	}
+	return sentStatus(w) == http.StatusTooManyRequests
+}
+
+// FailedByGateway reports whether the request has got 502, 503 or 504 from the gateway, and not from its upstream. w
+// and err are those of the handler that has returned.
+func (s *State) FailedByGateway(w http.ResponseWriter, err error) bool {
+	var status int
+	switch {
+	case err != nil:
+		status = StatusOf(err)
+	case s.Fault != nil && s.Fault.Err != nil && s.Outcome != tail.Success:
+		status = sentStatus(w) // the upstream has not responded, and an errorHandler has
+	}
+	return status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout
+}
+
+// sentStatus returns the status that the dgate handler has sent. It is 0 before that, and for other handlers.
+func sentStatus(w http.ResponseWriter) int {
 	for {
 		switch wrapper := w.(type) {
 		case *Writer:
-			return wrapper.Status == http.StatusTooManyRequests
+			return wrapper.Status
 		case interface{ Unwrap() http.ResponseWriter }:
 			w = wrapper.Unwrap()
 		default:
-			return false
+			return 0
 		}
 	}
 }

@@ -57,7 +57,10 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 			l.level = state.LevelAccess
 		}
 	}
-	var given struct{ Name, Timezone, Count json.RawMessage } // an older node rejects them even if they are empty
+	var given struct { // an older node rejects them even if they are empty
+		Name, Timezone, Count json.RawMessage
+		SkipGatewayErrors     json.RawMessage `json:"skip_gateway_errors"`
+	}
 	if json.Unmarshal(data, &given) == nil && (given.Name != nil || given.Timezone != nil || l.Period != "") {
 		l.level = state.LevelQuotas
 	}
@@ -66,6 +69,9 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 	}
 	if l.Count == ratelimit.Cost {
 		l.level = state.LevelDeclared
+	}
+	if given.SkipGatewayErrors != nil {
+		l.level = state.LevelGatewayErrors
 	}
 	return nil
 }
@@ -80,6 +86,7 @@ func (l *RateLimit) UnmarshalJSON(data []byte) error {
 //	    by       <text>
 //	    burst    <number>
 //	    plan     <name> <limit>
+//	    skip_gateway_errors
 //	}
 func (l *RateLimit) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	return options.Block(d, map[string]func() error{
@@ -95,23 +102,30 @@ func (l *RateLimit) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 			}
 			return options.Duration(d, &l.Window)()
 		},
-		"plan": func() error {
-			var plan string
-			if !d.Args(&plan) {
-				return d.ArgErr()
-			}
-			if _, ok := l.Plans[plan]; ok {
-				return d.Errf("duplicate limit for plan %s", plan)
-			}
-			var limit int
-			if err := options.Int(d, &limit)(); err != nil {
-				return err
-			}
-			if l.Plans == nil {
-				l.Plans = map[string]int{}
-			}
-			l.Plans[plan] = limit
-			return nil
-		},
+		"plan": planOption(d, &l.Plans), "skip_gateway_errors": options.Flag(&l.SkipGatewayErrors),
 	}, "plan")
+}
+
+// planOption returns the parser of the subdirective plan, which adds to plans.
+func planOption(d *caddyfile.Dispenser, plans *map[string]int) func() error {
+	return func() error {
+		var plan string
+		if !d.Args(&plan) {
+			return d.ArgErr()
+		}
+		if _, ok := (*plans)[plan]; ok {
+			return d.Errf("duplicate limit for plan %s", plan)
+		}
+
+		var limit int
+		if err := options.Int(d, &limit)(); err != nil {
+			return err
+		}
+
+		if *plans == nil {
+			*plans = map[string]int{}
+		}
+		(*plans)[plan] = limit
+		return nil
+	}
 }

@@ -2,17 +2,9 @@ package ratelimit
 
 import (
 	"cmp"
-	"net/http"
-	"net/netip"
-	"slices"
 	"strconv"
-	"strings"
-
-	"github.com/caddyserver/caddy/v2"
 
 	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
-	"github.com/dgate-io/caddy-dgate/handlers/policy"
-	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
 	"github.com/dgate-io/caddy-dgate/internal/gateway"
 	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
 	"github.com/dgate-io/caddy-dgate/internal/resource"
@@ -30,68 +22,18 @@ func placeOf(chain *gateway.Chain, index int) place {
 	return place{chain.Users[index], chain.Steps[index].When, chain.IDs[index]}
 }
 
+// currentPlace returns the place of the step that is running.
+func currentPlace(state *request.State) place {
+	if state.Chain == nil || state.Chain.Source.Users == nil {
+		return place{step: state.Step}
+	}
+	return placeOf(state.Chain.Source, int(state.Index))
+}
+
 func (p place) namespace() string { return cmp.Or(p.owner.Namespace, p.owner.Name) }
 
-// client is whose requests count together.
-type client struct {
-	kind, id string
-	user     identity.Key // if it is set, kind and id name only the counter of releases up to 0.5.0
-}
-
-// The kinds of clients.
-const (
-	byValue   = "this client"
-	byUser    = "this user"
-	byAddress = "this address"
-)
-
-const defaultBy = "{http.auth.user.id}"
-
-var addressPlaceholders = []string{"http.vars.client_ip", "http.request.remote.host"}
-
-func (l *RateLimit) client(r *http.Request, repl *caddy.Replacer) client {
-	if l.countsUsers() {
-		if who := request.IdentityOf(r); who.Subject != "" {
-			return client{byUser, who.FormerClient(), who.Key()}
-		}
-	} else if text := l.expand(r, repl); text != "" {
-		if l.By == defaultBy {
-			return client{byValue, text, request.IdentityOf(r).Key()}
-		}
-		return client{kind: byValue, id: text}
-	}
-	address, _, _ := strings.Cut(policy.ClientIP(r), "%")
-	address = unmap(address)
-	if addr, err := netip.ParseAddr(address); err == nil && addr.Is6() {
-		network, _ := addr.Prefix(64) // the least that one client has
-		address = network.String()
-	}
-	return client{kind: byAddress, id: address}
-}
-
 // countsUsers reports whether by has its default. Named limits share counters with those that write it out.
-func (l *RateLimit) countsUsers() bool { return l.By == "" || l.Name != "" && l.By == defaultBy }
-
-// expand returns the value of by.
-func (l *RateLimit) expand(r *http.Request, repl *caddy.Replacer) string {
-	text, _ := repl.ReplaceFunc(l.By, func(placeholder string, value any) (any, error) { // only the function could fail
-		if slices.Contains(addressPlaceholders, placeholder) {
-			return unmap(caddy.ToString(value)), nil
-		}
-		return value, nil
-	})
-	return text
-}
-
-// unmap converts an IPv4-mapped IPv6 address to IPv4.
-func unmap(address string) string {
-	if strings.Contains(address, ":") {
-		if addr, err := netip.ParseAddr(address); err == nil && addr.Is4In6() {
-			return addr.Unmap().String()
-		}
-	}
-	return address
-}
+func (l *RateLimit) countsUsers() bool { return l.By == "" || (l.Name != "" && l.By == defaultBy) }
 
 // SharesCounters reports whether equal limits of other resources count together with this one.
 func (l *RateLimit) SharesCounters() bool { return l.Name != "" }

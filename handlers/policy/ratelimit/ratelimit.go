@@ -1,4 +1,7 @@
-// Package ratelimit implements the policy rate-limit.
+// Package ratelimit implements the policies that limit what a client may use: rate-limit and concurrency.
+//
+// Both tell clients apart as in client.go. concurrency.go has all else of that policy. Of rate-limit, ratelimit.go has
+// the options, serve.go counts requests, budget.go tokens and cost, and totals.go what is billed.
 package ratelimit
 
 import (
@@ -20,7 +23,10 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
 )
 
-func init() { caddy.RegisterModule(new(RateLimit)) }
+func init() {
+	caddy.RegisterModule(new(RateLimit))
+	caddy.RegisterModule(new(Concurrency))
+}
 
 // RateLimit limits each client's requests in a sliding window or a calendar period. Excess requests get 429. The
 // `RateLimit-Policy`, `RateLimit` and `Retry-After` headers report the quota and when it resets.
@@ -56,6 +62,10 @@ type RateLimit struct {
 	// What to count: `requests`, the `tokens` that the policy llm reports, or their `cost` at the prices in its
 	// `models`. Default: requests.
 	Count string `json:"count,omitempty"`
+
+	// Leaves out of a calendar quota the requests that the gateway itself fails with 502, 503 or 504, as when the
+	// upstream is down. An upstream's own error responses count. Default: they all count.
+	SkipGatewayErrors bool `json:"skip_gateway_errors,omitempty"`
 
 	// From decoding.
 	level     int
@@ -117,6 +127,11 @@ func (l *RateLimit) prepare() (err error) {
 	}
 	if err := cmp.Or(l.checkCount(), l.prepareWindow()); err != nil {
 		return err
+	}
+	if l.SkipGatewayErrors && (l.Period == "" || l.isBudget()) {
+		return policy.OptionError(
+			"skip_gateway_errors", "is only for a quota of requests with the window day, week or month: remove it",
+		)
 	}
 	if err := l.prepareKey(); err != nil {
 		return err

@@ -41,11 +41,11 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 		)
 	}
 
-	earlier, throttled := state.Counted, false
+	earlier, refunded := state.Counted, false
 	if entry := l.entry(r, at, rule); entry != nil && !earlier.Has(key) {
 		defer l.env.Limiter.ExpectBill(r)()
 		defer func() { // also if the response breaks off
-			if !throttled {
+			if !refunded {
 				l.bill(state, key, entry)
 			}
 		}()
@@ -53,7 +53,9 @@ func (l *RateLimit) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	state.Counted = &request.Counted{Key: key, Earlier: earlier}
 	err := next.ServeHTTP(w, r)
 	state.Counted = earlier
-	if throttled = state.Throttled(w, err); throttled {
+
+	refunded = state.Throttled(w, err) || (l.SkipGatewayErrors && state.FailedByGateway(w, err))
+	if refunded {
 		rehearsal.Refund(ctx, l.env.Limiter, d.Receipt)
 		if items := header["Ratelimit"]; item < len(items) && items[item] == remaining {
 			d.Left++
@@ -134,13 +136,10 @@ func (l *RateLimit) burstWait(r *http.Request, shared *ratelimit.Claim, at place
 func (l *RateLimit) read(r *http.Request) (at place, who client, rule limitRule) {
 	repl := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
 	if !l.env.Site {
-		state := request.StateOf(r)
-		if at.step = state.Step; state.Chain != nil && state.Chain.Source.Users != nil {
-			at = placeOf(state.Chain.Source, int(state.Index))
-		}
+		at = currentPlace(request.StateOf(r))
 	}
 	plan, _ := repl.GetString("http.auth.user.plan")
-	return at, l.client(r, repl), l.ruleOf(plan)
+	return at, clientOf(r, repl, l.By, l.countsUsers()), l.ruleOf(plan)
 }
 
 func (l *RateLimit) ruleOf(plan string) limitRule {

@@ -18,7 +18,7 @@ var BackupWithoutUsage = define("backup-without-usage",
 
 var (
 	constantLimitKey = define("constant-limit-key",
-		"`by` of a rate limit has no placeholder, so one client can use up the limit of all.",
+		"`by` of `rate-limit` or `concurrency` has no placeholder, so one client can use up the limit of all.",
 		"Write a placeholder with its braces, such as `{client_ip}`. If one limit for all is meant, write `all`.")
 	unstableLimitKey = define("unstable-limit-key",
 		"`by` of a rate limit changes although the client stays the same, so the client starts again at zero.",
@@ -38,13 +38,14 @@ var barePlaceholder = regexp.MustCompile(`^(client_ip$|(http|header|query|cookie
 // ephemeral lists the placeholders that change with each request or connection.
 var ephemeral = []string{"http.request.remote", "http.request.remote.port", "http.request.uuid"}
 
-// RateLimit has the options of the policy rate-limit.
+// RateLimit has the options of the policy rate-limit or concurrency.
 type RateLimit struct {
 	By       string
 	Unset    []string // as in [Condition]
 	Plans    []string
 	Calendar bool // the window is a calendar period
 	Named    bool
+	Nameless bool // the policy has no option name
 	Place    Place
 }
 
@@ -69,14 +70,18 @@ func (l RateLimit) Findings() (f Findings) {
 	}
 	by := policyinfo.ReadsOf(l.By)
 	const unset = "ignores %s in by, because no request sets it: check its spelling"
+	sharing := ", with a name to share the counters"
+	if l.Nameless {
+		sharing = ""
+	}
 	for _, name := range by.Params {
 		f.addIf(l.Place.Site, unknownPlaceholder, "by", unset, "{path."+name+"}")
 		f.addIf(
 			!l.Place.Site && l.Place.Routed == nil,
 			missingParameter,
 			"by", // see Route for the steps of a route
-			"ignores {path.%s} in by on routes without the parameter {%[1]s}: put it on the routes, with a name to share the counters",
-			name,
+			"ignores {path.%s} in by on routes without the parameter {%[1]s}: put it on the routes%s",
+			name, sharing,
 		)
 	}
 	for _, name := range l.Unset { // a site can define placeholders that do not begin with http.

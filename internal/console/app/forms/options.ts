@@ -15,6 +15,7 @@ const hints: Record<string, [string, string]> = {
   "oidc.claims": ["Claim", "Text or JSON"],
   "oidc.headers": ["Header", "Claim"],
   "rate-limit.plans": ["Plan", "Limit"],
+  "concurrency.plans": ["Plan", "Limit"],
   "validate.content": ["Media type", "Schema, body or true"],
   "validate.styles": ["Field", '{"explode": false}'],
 };

@@ -26,6 +26,7 @@ const policies = new Map([
   ["authenticate", "custom-logins.md"],
   ["cache", "policies.md#cache"],
   ["caddy", "policies.md#caddy"],
+  ["concurrency", "rate-limits.md#limit-requests-in-flight"],
   ["cors", "policies.md#cors"],
   ["headers", "reference/steps.md#headers"],
   ["ip", "policies.md#ip"],

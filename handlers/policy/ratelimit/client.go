@@ -1,0 +1,77 @@
+package ratelimit
+
+import (
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/caddyserver/caddy/v2"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/auth/identity"
+)
+
+// A client is part of the keys that are saved and sent to other nodes: its kind and ID must not change.
+
+// client is whose requests count together.
+type client struct {
+	kind, id string
+	user     identity.Key // if it is set, kind and id name only the counter of releases up to 0.5.0
+}
+
+// The kinds of clients.
+const (
+	byValue   = "this client"
+	byUser    = "this user"
+	byAddress = "this address"
+)
+
+const defaultBy = "{http.auth.user.id}"
+
+var addressPlaceholders = []string{"http.vars.client_ip", "http.request.remote.host"}
+
+// clientOf returns the client of a request: its user if countsUsers is set, and otherwise the value of the option by.
+// Without one, it is the client's address.
+func clientOf(r *http.Request, repl *caddy.Replacer, by string, countsUsers bool) client {
+	if countsUsers {
+		if who := request.IdentityOf(r); who.Subject != "" {
+			return client{byUser, who.FormerClient(), who.Key()}
+		}
+	} else if text := expand(repl, by); text != "" {
+		if by == defaultBy {
+			return client{byValue, text, request.IdentityOf(r).Key()}
+		}
+		return client{kind: byValue, id: text}
+	}
+
+	address, _, _ := strings.Cut(policy.ClientIP(r), "%")
+	address = unmap(address)
+	if addr, err := netip.ParseAddr(address); err == nil && addr.Is6() {
+		network, _ := addr.Prefix(64) // the least that one client has
+		address = network.String()
+	}
+	return client{kind: byAddress, id: address}
+}
+
+// expand returns the value of by.
+func expand(repl *caddy.Replacer, by string) string {
+	text, _ := repl.ReplaceFunc(by, func(placeholder string, value any) (any, error) { // only the function could fail
+		if slices.Contains(addressPlaceholders, placeholder) {
+			return unmap(caddy.ToString(value)), nil
+		}
+		return value, nil
+	})
+	return text
+}
+
+// unmap converts an IPv4-mapped IPv6 address to IPv4.
+func unmap(address string) string {
+	if strings.Contains(address, ":") {
+		if addr, err := netip.ParseAddr(address); err == nil && addr.Is4In6() {
+			return addr.Unmap().String()
+		}
+	}
+	return address
+}

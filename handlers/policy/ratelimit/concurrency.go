@@ -1,0 +1,233 @@
+package ratelimit
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/dgate-io/caddy-dgate/handlers/internal/options"
+	"github.com/dgate-io/caddy-dgate/handlers/internal/request"
+	"github.com/dgate-io/caddy-dgate/handlers/policy"
+	"github.com/dgate-io/caddy-dgate/internal/ratelimit"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+	"github.com/dgate-io/caddy-dgate/internal/resource/policyinfo"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
+)
+
+// Concurrency limits the requests that each client has in flight on a node. Excess requests get 429. A stream or a
+// WebSocket counts until it ends.
+type Concurrency struct {
+	// Number of requests that a client may have in flight on each node. Required.
+	Limit int `json:"limit,omitempty"`
+
+	// What tells clients apart: a string with placeholders, such as `{header.X-Tenant}` or `{path.id}`, or `all` for
+	// one shared count. If it expands to nothing, that is the client IP address. Default: `{http.auth.user.id}`, the
+	// user or consumer.
+	By string `json:"by,omitempty"`
+
+	// Limits by plan name, as in `{http.auth.user.plan}`.
+	Plans map[string]int `json:"plans,omitempty"`
+
+	env   *policy.Env
+	id    string // the options that identify counts
+	slots *slots
+}
+
+// ConcurrencySpec describes the policy concurrency.
+func ConcurrencySpec() policy.Spec {
+	return policy.Spec{
+		Name: "concurrency", Example: "concurrency: { limit: 5, plans: { gold: 50 } }",
+		New: func(env *policy.Env) policy.Handler { return &Concurrency{env: env} },
+		Traits: policy.Traits{
+			Phase: policy.PhaseLimit, Guard: policy.NoGuard, KeepsRequest: true, CacheSafe: true,
+			Rehearsal: policy.Skip, Level: state.LevelConcurrency,
+		},
+	}
+}
+
+// CaddyModule implements [caddy.Module].
+func (*Concurrency) CaddyModule() caddy.ModuleInfo {
+	return caddy.ModuleInfo{ID: "http.handlers.dgate_concurrency", New: func() caddy.Module { return new(Concurrency) }}
+}
+
+// UnmarshalCaddyfile sets up the handler from Caddyfile tokens. Syntax:
+//
+//	dgate_concurrency [<matcher>] {
+//	    limit <number>
+//	    by    <text>
+//	    plan  <name> <limit>
+//	}
+func (c *Concurrency) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
+	return options.Block(d, map[string]func() error{
+		"limit": options.Int(d, &c.Limit),
+		"by":    options.String(d, &c.By),
+		"plan":  planOption(d, &c.Plans),
+	}, "plan")
+}
+
+// Provision implements [caddy.Provisioner].
+func (c *Concurrency) Provision(ctx caddy.Context) error {
+	c.env.LogWarnings(ctx, c)
+	c.env = cmp.Or(c.env, policy.SiteEnv())
+
+	if c.Limit < 1 {
+		return errors.New("limit is required, and must be at least 1")
+	}
+	for _, plan := range slices.Sorted(maps.Keys(c.Plans)) {
+		if c.Plans[plan] < 1 {
+			return policy.OptionError("plans."+plan, "must be at least 1, not %d", c.Plans[plan])
+		}
+	}
+
+	c.By = options.ExpandShorthands(c.By)
+	if err := options.CheckPlaceholders(c.By); err != nil && !c.env.Site {
+		return fmt.Errorf("by: %w", err)
+	}
+
+	// A step is known by its resource, so its counts survive a new limit. A directive has only its options.
+	c.id = c.By
+	if c.env.Site {
+		c.id = fmt.Sprintf("%d %v %s", c.Limit, c.Plans, c.By)
+	}
+
+	c.slots = policy.Shared(c.env, slotsKey{}, newSlots)
+	return nil
+}
+
+// AdjustTraits implements [policy.TraitsAdjuster].
+func (c *Concurrency) AdjustTraits(t *policy.Traits) {
+	t.NeedsIdentity = len(c.Plans) > 0 || strings.Contains(c.By, "{http.auth.user.")
+}
+
+// SharesCounters reports false, because equal steps of different resources count separately.
+func (*Concurrency) SharesCounters() bool { return false }
+
+// WrapsRequest tells the gateway that the step cannot judge a copy of a request in advance.
+func (*Concurrency) WrapsRequest() {}
+
+// Findings returns the warnings about the options.
+func (c *Concurrency) Findings(where policy.LintContext) lint.Findings {
+	return lint.RateLimit{
+		By:       c.By,
+		Unset:    options.UnsetPlaceholders(policyinfo.ReadsOf(c.By)),
+		Plans:    slices.Sorted(maps.Keys(c.Plans)),
+		Nameless: true,
+		Place:    lint.Place{Site: c.env == nil || c.env.Site, Routed: where.Routed},
+	}.Findings()
+}
+
+// ServeHTTP implements [caddyhttp.MiddlewareHandler].
+func (c *Concurrency) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	state := request.StateOf(r)
+	repl := r.Context().Value(caddy.ReplacerCtxKey).(*caddy.Replacer)
+	who := clientOf(r, repl, c.By, c.By == "")
+	key := c.key(state, who)
+	limit := c.limitOf(repl)
+
+	// If an earlier step has the same count, the request keeps its one slot.
+	if state.Counted.Has(key) {
+		if c.slots.count(key) > limit {
+			return tooManyInFlight(who, limit)
+		}
+		return next.ServeHTTP(w, r)
+	}
+
+	if !c.slots.take(key, limit) {
+		return tooManyInFlight(who, limit)
+	}
+	defer c.slots.release(key) // also if a response breaks off, which is a panic
+
+	earlier := state.Counted
+	state.Counted = &request.Counted{Key: key, Earlier: earlier}
+	err := next.ServeHTTP(w, r)
+	state.Counted = earlier
+	return err
+}
+
+// key identifies the count of a client at the running step. It never leaves the process, so it needs no SHA-256 as
+// in [ratelimit.NewKey], which would take a third of the step's time.
+func (c *Concurrency) key(state *request.State, who client) (key ratelimit.Key) {
+	count := struct {
+		at  place
+		id  string
+		who client
+	}{id: c.id, who: who}
+	if !c.env.Site {
+		count.at = currentPlace(state)
+		count.at.step = "" // it changes with the step's position and options
+	}
+
+	binary.LittleEndian.PutUint64(key[:], maphash.Comparable(c.slots.seed, count))
+	return key
+}
+
+func (c *Concurrency) limitOf(repl *caddy.Replacer) int {
+	if len(c.Plans) == 0 {
+		return c.Limit
+	}
+
+	plan, _ := repl.GetString("http.auth.user.plan")
+	if limit, listed := c.Plans[plan]; listed && plan != "" {
+		return limit
+	}
+	return c.Limit
+}
+
+func tooManyInFlight(who client, limit int) error {
+	return policy.Reject(
+		http.StatusTooManyRequests, "%s has reached the limit of %d requests in flight", who.kind, limit,
+	)
+}
+
+// slotsKey is the key of the node's slots for [policy.Shared], which keeps them across changes and reloads.
+type slotsKey struct{}
+
+// slots counts the requests in flight. A client without any has no entry.
+type slots struct {
+	seed maphash.Seed // of the keys
+
+	mu    sync.Mutex
+	taken map[ratelimit.Key]int
+}
+
+func newSlots() *slots { return &slots{seed: maphash.MakeSeed(), taken: map[ratelimit.Key]int{}} }
+
+// take counts a request, unless there are limit already.
+func (s *slots) take(key ratelimit.Key, limit int) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.taken[key] >= limit {
+		return false
+	}
+	s.taken[key]++
+	return true
+}
+
+func (s *slots) release(key ratelimit.Key) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.taken[key] > 1 {
+		s.taken[key]--
+	} else {
+		delete(s.taken, key)
+	}
+}
+
+func (s *slots) count(key ratelimit.Key) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.taken[key]
+}
