@@ -29,7 +29,8 @@ func abridge(names []string) string {
 
 // Revived compares a backup with the store. It returns a warning for each key, token and secret that a restore would
 // bring back after it was deleted, replaced or restricted, and one for a backup that is empty or lacks usage. It also
-// names the lists of instances that would change; keepInstances is [state.Command.KeepInstances].
+// names the consumers whose suspension would end, and the lists of instances that would change; keepInstances is
+// [state.Command.KeepInstances].
 func Revived(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.Findings, err error) {
 	type revival struct {
 		key    resource.Key
@@ -37,16 +38,20 @@ func Revived(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.
 	}
 	var found []revival
 	lists := map[resource.Key][]byte{}
+	consumers := map[resource.Key]bool{} // whether each is suspended in the backup
 	empty, billed := true, false
 	wanted := func(kind string) bool {
 		_, public := resource.ByName(kind)
 		empty = empty && (!public || kind == "namespace") // every cluster starts with a namespace
 		return credential(resource.Key{Kind: kind}) ||
-			slices.Contains([]string{"namespace", "service", "route", state.Instances}, kind)
+			slices.Contains([]string{"namespace", "service", "route", "consumer", state.Instances}, kind)
 	}
 	header, err := state.ScanBackup(backup, wanted, func(was state.Record) error {
 		if was.Key.Kind == state.Instances {
 			lists[was.Key] = bytes.Clone(was.Data)
+		}
+		if was.Key.Kind == "consumer" {
+			consumers[was.Key] = gjson.GetBytes(was.Data, "suspended").Bool()
 		}
 		if !credential(was.Key) {
 			billed = billed || slices.ContainsFunc(gjson.GetBytes(was.Data, "use").Array(), bills)
@@ -91,8 +96,38 @@ func Revived(db *state.DB, backup io.Reader, keepInstances bool) (warnings lint.
 			abridge(unknown),
 		)
 	}
+
+	lifted, err := liftedSuspensions(db, consumers)
+	if err != nil {
+		return nil, err
+	}
 	rewound, err := rewoundInstances(db, lists, keepInstances)
-	return append(warnings, rewound...), err
+	return slices.Concat(warnings, lifted, rewound), err
+}
+
+// liftedSuspensions names the consumers that are suspended now, but would not be after a restore. inBackup has the
+// backup's consumers, and whether each is suspended.
+func liftedSuspensions(db *state.DB, inBackup map[resource.Key]bool) (warnings lint.Findings, _ error) {
+	err := db.View(func(r *state.Reader) error {
+		for rec, err := range r.List("consumer", "") {
+			if err != nil {
+				return err
+			}
+
+			staysSuspended, stays := inBackup[rec.Key]
+			if staysSuspended || !gjson.GetBytes(rec.Data, "suspended").Bool() {
+				continue
+			}
+
+			format := "the restore lifts the suspension of %s"
+			if !stays {
+				format = "the restore deletes %s with its suspension, so it can sign up again"
+			}
+			warnings = append(warnings, lint.LiftedSuspension.At(rec.Key, "suspended", format, rec.Key))
+		}
+		return nil
+	})
+	return warnings, err
 }
 
 // bills reports whether a stored step can add to the usage report.

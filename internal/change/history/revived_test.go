@@ -82,3 +82,27 @@ func TestRevived(t *testing.T) {
 		t.Errorf("a truncated backup: %v", err)
 	}
 }
+
+func TestRestoreNamesLiftedSuspensions(t *testing.T) {
+	t.Parallel()
+	consumer := func(name string, suspended bool) change.Change {
+		return put(&resource.Consumer{Name: name, Namespace: "default", Suspended: suspended})
+	}
+	w := newWorld(t)
+	w.must("", consumer("active", false), consumer("always", true), consumer("paid", true), consumer("unpaid", false))
+	var backup bytes.Buffer
+	if _, err := w.db().Backup(&backup, time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	w.must("", consumer("paid", false), consumer("unpaid", true), consumer("new", false), consumer("spammer", true))
+
+	got, err := history.Revived(w.db(), &backup, false)
+
+	want := []string{
+		"the restore deletes consumer default/spammer with its suspension, so it can sign up again",
+		"the restore lifts the suspension of consumer default/unpaid",
+	}
+	if diff := cmp.Diff(want, got.Messages()); diff != "" || err != nil {
+		t.Errorf("error %v; warnings (-want +got):\n%s", err, diff)
+	}
+}

@@ -26,6 +26,14 @@ var (
 			"perhaps because it had leaked. Or a file, or a PUT that omits `suspended`, lifts a suspension.",
 		"Make the same change in the files, or state `suspended` in the PUT. "+
 			"If the credential is already back, revoke it again.")
+	LiftedSuspension = define("lifted-suspension",
+		"A consumer is suspended now, but not in the backup. After the restore, its keys work again. If the backup "+
+			"lacks the consumer, it can sign up again.",
+		"Suspend it again after the restore.")
+	AdoptedConsumer = define("adopted-consumer",
+		"Files take over a consumer that no project owns, and change its plan or tags. Keys that the files do not "+
+			"list get those too. A customer may have chosen the same name.",
+		"Give your consumer another name. If it is meant, adopt it unchanged first, or accept the warning once.")
 )
 
 var alreadyExpired = define("already-expired",

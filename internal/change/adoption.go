@@ -1,0 +1,78 @@
+package change
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dgate-io/caddy-dgate/internal/resource"
+	"github.com/dgate-io/caddy-dgate/internal/resource/lint"
+	"github.com/dgate-io/caddy-dgate/internal/store/state"
+)
+
+// adoptionWarnings reports the consumers that a project's files take over, if that gives another plan or other tags to
+// keys which the files do not list. Where customers choose their names, those may be a stranger's.
+func (a *attempt) adoptionWarnings(ctx context.Context) (warnings lint.Findings, _ error) {
+	if !a.problems.none() || !state.OriginOf(ctx).Deploys() {
+		return nil, nil
+	}
+
+	listedKeys := map[resource.Key]bool{}
+	for _, c := range a.changes {
+		if c.Target().Kind == "key" {
+			listedKeys[c.Target()] = true
+		}
+	}
+
+	for _, c := range a.changes {
+		next, isConsumer := c.Object.(*resource.Consumer)
+		if !isConsumer || next.Project == "" {
+			continue
+		}
+
+		stored, _, err := state.Load[*resource.Consumer](a.db, next.Key())
+		if err != nil {
+			return nil, err
+		}
+		if stored == nil || stored.Project != "" || sameAccess(stored, next) {
+			continue
+		}
+
+		key, found, err := unlistedKey(a.db, next.Key(), listedKeys)
+		if err != nil {
+			return nil, err
+		}
+		if found {
+			warnings = append(warnings, lint.AdoptedConsumer.At(next.Key(), "",
+				"the files take over %s and change its plan or tags, also for key %s, which they do not list: "+
+					"if that is a customer's, give your consumer another name",
+				next.Key(), key.Name))
+		}
+	}
+	return warnings.Few(), nil
+}
+
+// sameAccess reports whether policies treat two consumers alike.
+func sameAccess(a, b *resource.Consumer) bool {
+	sameTags := slices.Equal(slices.Sorted(slices.Values(a.Tags)), slices.Sorted(slices.Values(b.Tags)))
+	return a.Plan == b.Plan && sameTags
+}
+
+// unlistedKey returns the first key of a consumer that is not listed.
+func unlistedKey(
+	db *state.DB, consumer resource.Key, listed map[resource.Key]bool,
+) (key resource.Key, found bool, _ error) {
+	err := db.View(func(r *state.Reader) error {
+		for referrer, err := range r.Referrers(consumer) {
+			if err != nil {
+				return err
+			}
+			if referrer.Kind == "key" && !listed[referrer] {
+				key = referrer
+				found = true
+				return nil
+			}
+		}
+		return nil
+	})
+	return key, found, err
+}
