@@ -67,6 +67,9 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 		return err
 	}
 	written, err := client.Put(ctx, in.key(), in.body(), adminclient.Condition{Absent: true})
+	if s.keptExisting(in, err) {
+		return nil // nothing is printed, because the value of the existing one is unknown
+	}
 	if err != nil {
 		return err
 	}

@@ -14,22 +14,23 @@ import (
 	"github.com/dgate-io/caddy-dgate/internal/resource"
 )
 
-func (s *commands) createFlags(cmd *cobra.Command, kind *resource.Kind) {
+func (s *commands) createFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVarP(&s.yes, "yes", "y", false, "on a terminal, replace an existing one without asking")
-	if kind.Name == "namespace" {
-		cmd.Flags().BoolVar(
-			&s.safeDefaults, "safe-defaults", false,
-			"set denyByDefault, strictGuards, strictPaths, preserveHost and errors=json; key=value overrides them",
-		)
-	}
+	cmd.Flags().BoolVar(&s.ifAbsent, "if-absent", false, "leave an existing one as it is, and succeed")
+}
+
+func (s *commands) safeDefaultsFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(
+		&s.safeDefaults, "safe-defaults", false,
+		"set denyByDefault, strictGuards, strictPaths, preserveHost and errors=json; key=value overrides them",
+	)
 }
 
 func runCreate(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
-	if s.safeDefaults {
-		if err := in.addSafeDefaults(); err != nil {
-			return err
-		}
+	if s.ifAbsent {
+		return createIfAbsent(ctx, s, client, in)
 	}
+
 	before, _ := client.Untraced().Get(ctx, in.key()) // if it cannot be read, there is nothing to tell
 	// A script inherits the standard input of its terminal, so there is no prompt with redirected output either.
 	interactive := s.Terminal && session.IsTerminal(s.Stdin) && session.IsTerminal(s.Stderr)
@@ -57,6 +58,33 @@ func runCreate(ctx context.Context, s *commands, client *adminclient.Client, in 
 		)
 	}
 	return s.Print(in.kind, in.echo(s.Terminal))
+}
+
+// createIfAbsent creates a resource, or prints the one that exists. The server decides, so there is no race.
+func createIfAbsent(ctx context.Context, s *commands, client *adminclient.Client, in *input) error {
+	written, err := in.put(ctx, client, in.body(), nil, adminclient.Condition{Absent: true})
+	if s.keptExisting(in, err) {
+		stored, err := client.Get(ctx, in.key())
+		if err != nil {
+			return err
+		}
+		return s.Print(in.kind, withoutFiles(in.kind, stored))
+	}
+	if err != nil {
+		return in.withHint(err)
+	}
+
+	s.Warn(written.Warnings...)
+	return s.Print(in.kind, in.echo(s.Terminal))
+}
+
+// keptExisting reports whether a write has failed only as --if-absent intends, and tells the user. err may be nil.
+func (s *commands) keptExisting(in *input, err error) bool {
+	if !s.ifAbsent || err == nil || resource.CodeOf(err) != resource.PreconditionFailed {
+		return false
+	}
+	fmt.Fprintf(s.Stderr, "%s already exists, and was not changed\n", display.Line(in.key().String()))
+	return true
 }
 
 // addSafeDefaults sets the fields of a namespace that were not given.

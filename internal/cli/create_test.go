@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -23,5 +24,46 @@ func TestSafeDefaultsAreFrozen(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("settings (-want +got):\n%s", diff)
+	}
+}
+
+func TestSetSafeDefaultsKeepsOtherFields(t *testing.T) {
+	sh := newShell(t, nil)
+	sh.must(t, "namespace create shop tags=eu", "namespace set shop --safe-defaults --dry-run")
+	if got := sh.run(t, "namespace get shop").Stdout; strings.Contains(got, "denyByDefault") {
+		t.Errorf("a dry run has stored %s", got)
+	}
+
+	sh.must(t, "namespace set shop --safe-defaults strictPaths=false")
+
+	got := sh.run(t, "namespace get shop").Stdout
+	if !strings.Contains(got, "denyByDefault") || !strings.Contains(got, `"eu"`) ||
+		strings.Contains(got, "strictPaths") {
+		t.Errorf("the namespace is %s", got)
+	}
+}
+
+func TestCreateIfAbsent(t *testing.T) {
+	sh := newShell(t, nil)
+	sh.must(t, "consumer create ada plan=free --if-absent", "consumer set ada plan=gold suspended=true")
+
+	again := sh.run(t, "consumer create ada plan=free --if-absent")
+	if again.Code != 0 || !strings.Contains(again.Stderr, "already exists") || !strings.Contains(again.Stdout, "gold") {
+		t.Errorf("an existing consumer: %+v", again)
+	}
+	if got := sh.run(t, "consumer get ada").Stdout; !strings.Contains(got, "suspended") {
+		t.Errorf("the consumer is %s", got)
+	}
+
+	const createKey = "key create ada-1 consumer=ada --if-absent -o value"
+	if first := sh.run(t, createKey); first.Code != 0 || first.Stdout == "" {
+		t.Errorf("a new key: %+v", first)
+	}
+	if second := sh.run(t, createKey); second.Code != 0 || second.Stdout != "" {
+		t.Errorf("an existing key: %+v", second)
+	}
+
+	if invalid := sh.run(t, "key create bob-1 consumer=bob --if-absent"); invalid.Code == 0 {
+		t.Errorf("a key of no consumer: %+v", invalid)
 	}
 }

@@ -148,6 +148,11 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 				return err
 			}
 			defer client.Close()
+			if s.safeDefaults {
+				if err := in.addSafeDefaults(); err != nil {
+					return err
+				}
+			}
 			if dryRun {
 				return s.dryRun(cmd.Context(), cmd, client, in)
 			}
@@ -165,7 +170,10 @@ func (s *commands) verbCommand(kind *resource.Kind, v verb) *cobra.Command {
 		s.StrictFlag(cmd)
 	}
 	if v.name == "create" {
-		s.createFlags(cmd, kind)
+		s.createFlags(cmd)
+	}
+	if kind.Name == "namespace" && (v.name == "create" || v.name == "set") {
+		s.safeDefaultsFlag(cmd)
 	}
 	if dryRuns[v.name] != nil {
 		cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the changes without applying them")

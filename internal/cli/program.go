@@ -103,7 +103,8 @@ func (p Program) Run(ctx context.Context, args []string, stdin io.Reader, stdout
 type commands struct {
 	*session.Session
 
-	yes, safeDefaults bool // flags of create
+	yes, ifAbsent bool // flags of create
+	safeDefaults  bool // a flag of namespace create and set
 
 	// Flags of documents.
 	limit, offset int
