@@ -1,16 +1,24 @@
 import { randomBytes, sha256 } from "dgate/crypto";
+import { take } from "dgate/limit";
 import type { Account, Quota } from "./account";
 import { type Consumer, create, find, get, remove, type StoredKey } from "./admin";
+import { labelOf, maxLabelLength, tagsOf } from "./label";
 
 const firstPlan = "free";
 const maxKeys = 5;
 
-/** The admin API's limit. A key's label is stored in a tag, URL-encoded because tags are ASCII without spaces. */
-const maxTagLength = 128;
+/** Each change takes a place in the gateway's history. Revoking needs no limit, because it needs a key. */
+const maxNewKeysPerDay = 20;
+
+/** What support knows about a customer. Anyone can choose a user name that looks like another's address. */
+interface Profile {
+  email?: string;
+  username?: string;
+}
 
 export const requestHandler: DGate.RequestHandler = async (ctx) => {
   const request = ctx.request();
-  const { iss, sub, email, preferred_username } = ctx.claims ?? {};
+  const { iss, sub, email, email_verified, preferred_username } = ctx.claims ?? {};
   if (!iss || !sub) return refuse(401, "Please log in.");
 
   // Browsers also send the session cookie with requests from sibling domains.
@@ -22,7 +30,12 @@ export const requestHandler: DGate.RequestHandler = async (ctx) => {
   // Only the login selects the consumer. It is hashed because a subject such as "auth0|123" is not a valid name.
   const name = `c-${sha256(JSON.stringify([iss, sub]), "hex").slice(0, 32)}`;
   const person = String(email ?? preferred_username ?? sub);
-  const customer = () => signUp(ctx.namespace()!.name, name, person);
+  const verified = String(email_verified) === "true"; // some providers send a string
+  const profile = verified
+    ? { email: text(email), username: text(preferred_username) }
+    : { username: text(preferred_username ?? email) };
+  const customer = () => signUp(ctx.namespace()!.name, name, profile);
+
   try {
     switch (`${request.method} ${request.path}`) {
       case "GET /account/login":
@@ -47,12 +60,14 @@ const reply = (status: number, body: object) =>
 
 const refuse = (status: number, problem: string) => reply(status, { problem });
 
+const text = (claim: unknown) => (typeof claim === "string" ? claim : undefined);
+
 /** Returns the consumer, and creates it on the first visit. */
-async function signUp(namespace: string, name: string, person: string): Promise<Consumer> {
+async function signUp(namespace: string, name: string, profile: Profile): Promise<Consumer> {
   const path = `api/v1/consumer/${namespace}/${name}`;
   const known = await find<Consumer>(path);
   if (known) return known;
-  await create(path, { plan: firstPlan, data: { person } });
+  await create(path, { plan: firstPlan, data: profile });
   return get<Consumer>(path);
 }
 
@@ -77,7 +92,7 @@ async function account(consumer: Consumer, person: string): Promise<Account> {
     keys: keys.map((key) => ({
       name: key.name,
       version: key.version,
-      label: new URLSearchParams(key.tags?.join("&")).get("label") ?? key.name,
+      label: labelOf(key.tags) || key.name,
       createdAt: key.createdAt,
       expiresAt: key.expiresAt,
       lastUsed: uses.keys.find((use) => use.name === key.name)?.lastUsed,
@@ -92,15 +107,18 @@ async function issue(consumer: Consumer, body: { label?: unknown } | null): Prom
   if (consumer.suspended) return refuse(403, "Your account is suspended.");
   const label = typeof body?.label === "string" ? body.label.trim() : "";
   if (!label) return refuse(400, "A key needs a name.");
-  const tag = new URLSearchParams({ label }).toString();
-  if (tag.length > maxTagLength) return refuse(400, "Please choose a shorter name.");
+  if ([...label].length > maxLabelLength) return refuse(400, "Please choose a shorter name.");
 
   // A customer has only maxKeys possible key names, so the limit also holds for concurrent requests on several nodes.
   const taken = (await keysOf(consumer)).map((key) => key.name);
   const names = Array.from({ length: maxKeys }, (_, i) => `${consumer.name}-${i + 1}`);
   const free = taken.length < maxKeys ? names.filter((name) => !taken.includes(name)) : [];
+  if (free.length > 0 && !take(`new keys of ${consumer.name}`, maxNewKeysPerDay, "24h").allowed) {
+    return refuse(429, `You can create ${maxNewKeysPerDay} keys a day. Please try again tomorrow.`);
+  }
+
   const value = `key_${sha256(randomBytes(32), "base64rawurl")}`;
-  const key = { consumer: consumer.name, hash: sha256(value, "hex"), tags: [tag] };
+  const key = { consumer: consumer.name, hash: sha256(value, "hex"), tags: tagsOf(label) };
   for (const name of free) {
     if (await create(`api/v1/key/${consumer.namespace}/${name}`, key)) return reply(201, { value });
   }

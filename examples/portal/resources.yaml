@@ -20,6 +20,8 @@ services:
     identityHeaders:
       X-Consumer: consumer
 modules:
+  - name: login
+    payloadFile: login.ts
   - name: portal
     payloadFile: portal.ts
 routes:
@@ -27,6 +29,7 @@ routes:
     paths: [/account, /account/*, /oauth2/*]
     methods: [GET, POST, DELETE]
     use:
+      - module: login
       - oidc:
           issuer: "{env.OIDC_ISSUER}"
           client_id: "{env.OIDC_CLIENT_ID}"
@@ -45,6 +48,7 @@ routes:
           name: monthly
           window: month
           limit: 1000
+          skip_gateway_errors: true
           plans:
             pro: 100000
       # The API shares the portal's origin. It must neither get the

@@ -27,7 +27,7 @@ func startPortal(t *testing.T, id *openid.Provider) *harness.Caddy {
 		"localhost:2019", strings.TrimPrefix(c.Admin, "http://"), "http://localhost:8080", c.Site,
 		"localhost:8081", ports.Free(t), "localhost:8082", ports.Free(t), "\troot ", "\troot * "+example+"/",
 	)
-	for _, name := range []string{"Caddyfile", "resources.yaml", "portal.ts", "admin.ts"} {
+	for _, name := range []string{"Caddyfile", "resources.yaml", "portal.ts", "admin.ts", "label.ts", "login.ts"} {
 		data, err := os.ReadFile(filepath.Join(example, name))
 		if err != nil {
 			t.Fatal(err)
@@ -111,7 +111,7 @@ func TestPortal(t *testing.T) {
 	p.open(harness.NewUpstream(t, "other", harness.HTTP).URL)
 	p.fetch(c.Site+"/account/keys", `{method: "POST", mode: "no-cors", credentials: "include", body: '{"label":"a"}'}`)
 	p.open(c.Site)
-	long := `{"label": "` + strings.Repeat("鍵", 40) + `"}`
+	long := `{"label": "` + strings.Repeat("鍵", 41) + `"}`
 	for _, body := range []string{"", "{", "null", `{"label": 1}`, `{"label": " "}`, long} {
 		want(t, p.post(body), "400 ")
 	}
@@ -163,4 +163,53 @@ func TestPortal(t *testing.T) {
 	want(t, p.callAPI(key), "200 ")
 	p.open(c.Site + "/portal/reference.html")
 	p.await(`document.querySelector("rapi-doc").shadowRoot.textContent.includes("Get the current weather")`)
+}
+
+func TestPortalAccounts(t *testing.T) {
+	t.Parallel()
+	p := portal{page{newBrowser(t)}, openid.New(t)}
+	p.id.Ask = true
+	c := startPortal(t, p.id)
+	p.addScript(stepsScript)
+
+	// A canceled login leads back to the portal, where the next one works.
+	p.open(c.Site)
+	p.see("#welcome:not([hidden])", "Log in")
+	p.click("#login")
+	p.see("#cancel", "Cancel")
+	p.click("#cancel")
+	p.see("#canceled:not([hidden])", "canceled")
+	p.id.Ask = false
+
+	// Only a verified address is stored as one.
+	unverified := p.logIn("mallory")
+	want(t, get(t, c, "consumer/default/"+unverified), `"data":{"username":"ada@example.com"}`)
+	p.open(c.Site + "/oauth2/logout")
+	p.id.Claims = map[string]any{
+		"sub": "ada", "email": "ada@example.com", "email_verified": true, "preferred_username": "ada",
+	}
+	p.open(c.Site + "/account/login")
+	p.see("#person", "ada@example.com")
+	ada := p.run(`document.querySelector("#consumer").textContent`)
+	want(t, get(t, c, "consumer/default/"+ada), `"email":"ada@example.com"`, `"username":"ada"`)
+
+	// A label can have 40 characters of 4 bytes, and one in a single long tag is still read.
+	p.createKey(strings.Repeat("𠮷", 40))
+	put(t, c, "key/default/older", fmt.Sprintf(
+		`{"consumer": %q, "value": "a-key-of-an-older-portal", "tags": ["label=More+than+ten+characters"]}`, ada,
+	))
+	want(t, p.fetch("/account", "{}"), `"label":"More than ten characters"`)
+
+	// The twenty-first key of a day is refused, but revoking still works.
+	statuses := p.run(`(async () => {
+		const statuses = [];
+		for (let i = 0; i < 20; i++) {
+			const created = await fetch("/account/keys", {method: "POST", body: '{"label": "a"}'});
+			const [{name, version}] = (await (await fetch("/account")).json()).keys;
+			const revoked = await fetch("/account/keys?" + new URLSearchParams({name, version}), {method: "DELETE"});
+			statuses.push(created.status + "/" + revoked.status);
+		}
+		return statuses.join(" ");
+	})()`)
+	want(t, statuses, strings.Repeat("201/200 ", 19)+"429/200")
 }

@@ -32,7 +32,7 @@ const (
 // Provider is a server that runs until the test ends. Set the fields while nobody uses it.
 type Provider struct {
 	*httptest.Server
-	// Ask shows a page with the link #ada. Without it ada is logged in at once.
+	// Ask shows a page with the links #ada and #cancel. Without it ada is logged in at once.
 	Ask bool
 	// Expired has all access tokens expire before they arrive.
 	Expired bool
@@ -141,6 +141,10 @@ func (p *Provider) login(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", "text/html")
 	fmt.Fprintf(w, `<!doctype html><title>Log in</title><a id="ada" href="%s">I am ada</a>`, html.EscapeString(back))
+
+	canceled := asked.Get("redirect_uri") + "?" +
+		url.Values{"error": {"access_denied"}, "state": {asked.Get("state")}, "iss": {p.URL}}.Encode()
+	fmt.Fprintf(w, ` <a id="cancel" href="%s">Cancel</a>`, html.EscapeString(canceled))
 }
 
 func (p *Provider) token(w http.ResponseWriter, r *http.Request) {

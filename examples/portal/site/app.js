@@ -123,4 +123,5 @@ $("copy").onclick = async () => {
 
 created.onclose = () => $("value").replaceChildren();
 $("retry").onclick = refresh;
+$("canceled").hidden = new URLSearchParams(location.search).get("login") !== "failed"; // see login.ts
 void refresh();
