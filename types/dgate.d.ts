@@ -306,6 +306,15 @@ declare namespace DGate {
 		};
 		/** Runs Caddyfile directives, one per line. Their placeholders can read only the request. The global option `directives` enables more than the default set. Sites use the directives directly. */
 		"caddy": string;
+		/** Limits the requests that each client has in flight on a node. Excess requests get 429. A stream or a WebSocket counts until it ends. */
+		"concurrency": {
+			/** Number of requests that a client may have in flight on each node. */
+			limit: number;
+			/** What tells clients apart: a string with placeholders, such as `{header.X-Tenant}` or `{path.id}`, or `all` for one shared count. If it expands to nothing, that is the client IP address. Default: `{http.auth.user.id}`, the user or consumer. */
+			by?: string;
+			/** Limits by plan name, as in `{http.auth.user.plan}`. */
+			plans?: Record<string, number>;
+		};
 		/** Enables cross-origin resource sharing. It responds to preflight requests and sets CORS headers on all responses, including errors, replacing the upstream's. Put it before authentication. */
 		"cors": {
 			/** Allowed origins: https://example.com, https://*.example.com for all subdomains, or * for any. */
@@ -393,7 +402,7 @@ declare namespace DGate {
 		};
 		/** Counts the tokens of requests to OpenAI's Chat Completions, Responses and embeddings APIs, Anthropic's Messages API, and compatible servers. The counts go to limits with `count: tokens`, the access log, metrics and tail. The route's rejections get the provider's error format. */
 		"llm": {
-			/** The models that clients can name; others get 404. Each has a list of entries such as `{"service": "local", "model": "qwen3"}`, which are tried in order. `service` defaults to the route's, and `model` to the client's. For limits with `count: cost`, an entry needs a `price` per million tokens, such as `{"input": 0.25, "cached": 0.03, "output": 2}`. Default: any model, unchanged. */
+			/** The models that clients can name; others get 404. Each has a list of entries such as `{"service": "local", "model": "qwen3"}`, which are tried in order. `service` defaults to the route's, and `model` to the client's. For limits with `count: cost`, an entry needs a `price` per million tokens, such as `{"input": 0.25, "cached": 0.03, "output": 2, "tiers": {"priority": 2}}`. Default: any model, unchanged. */
 			models?: { [name: string]: Record<string, any>[] };
 			/** The largest request body. Default: 32 MiB. */
 			max_body?: string | number;
@@ -468,6 +477,8 @@ declare namespace DGate {
 			name?: string;
 			/** What to count: `requests`, the `tokens` that the policy llm reports, or their `cost` at the prices in its `models`. Default: requests. */
 			count?: string;
+			/** Leaves out of a calendar quota the requests that the gateway itself fails with 502, 503 or 504, as when the upstream is down. An upstream's own error responses count. Default: they all count. */
+			skip_gateway_errors?: boolean;
 		};
 		/** Responds with a redirect to the request's URL, with some parts replaced. The query is kept. Values are literal: placeholders are not expanded. */
 		"redirect": {
