@@ -1386,6 +1386,8 @@ declare module "dgate/crypto" {
 	export function hexEncode(data: Data): string;
 	/** Compares two values in constant time. */
 	export function timingSafeEqual(a: Data, b: Data): boolean;
+	/** Checks a password against a hash of `htpasswd`: `$apr1$`, or bcrypt with a cost up to 14. Throws for any other. */
+	export function verifyPassword(password: Data, hash: string): Promise<boolean>;
 }
 
 // ---- internal/js/host/dgate

@@ -88,6 +88,19 @@ func TestCryptoDigests(t *testing.T) {
 			Code: `return [c.timingSafeEqual("ab", new Uint8Array([97, 98])), c.timingSafeEqual("a", "b"), c.timingSafeEqual("a", "ab"), c.timingSafeEqual("", "")]`,
 			Want: `[true,false,false,true]`,
 		},
+		"verifyPassword": {
+			Code: `const apr1 = "$apr1$abcdefgh$Dq6kvwZhPc/N6vmdXvkvs0"; // by openssl passwd -apr1
+				const bcrypt = "$2y$05$KDl7RM6nqW1fsXlmh2./seCjIixE8yaRscJEGAAxj1ODgonU/YHee";
+				return Promise.all([
+					c.verifyPassword("pässw:ord", apr1), c.verifyPassword("password", apr1),
+					c.verifyPassword("hunter2", bcrypt), c.verifyPassword("", bcrypt), c.verifyPassword("", "$apr1$"),
+				])`,
+			Want: `[true,false,true,false,false]`,
+		},
+		"verifyPassword of another hash": {
+			Code: `c.verifyPassword("a", "a")`,
+			Err:  `TypeError: verifyPassword: the hash must be $apr1$, or bcrypt with a cost of at most 14`,
+		},
 		"of a number": {
 			Code: `c.md5(5)`,
 			Err:  `TypeError: md5 failed: invalid type number, expected a string, an ArrayBuffer or a typed array`,

@@ -30,6 +30,7 @@ func Module() js.Module {
 		native.Function("randomUUID", 0, randomUUID),
 		native.Function("hexEncode", 1, hexEncode),
 		native.Function("timingSafeEqual", 2, timingSafeEqual),
+		native.Function("verifyPassword", 2, verifyPassword),
 	}
 	for _, a := range algorithms {
 		exports = append(exports, native.Function(a.export, 2, func(vm *js.VM, call goja.FunctionCall) goja.Value {
