@@ -114,10 +114,13 @@ func TestNginxRefusesByName(t *testing.T) {
 	f := startNginx(t)
 	f.annotate(refOf("IngressClass", "dgate"), "dgate.io/ignore-annotations", "nginx.ingress.kubernetes.io")
 	for name, value := range map[string]string{
-		"configuration-snippet": "deny all;", "auth-type": "basic", "auth-tls-secret": "a/b", "canary": "true",
+		"configuration-snippet": "deny all;", "auth-type": "digest", "auth-tls-secret": "a/b", "canary": "true",
 		"ssl-passthrough": "true", "auth-url": "http://login.test", "backend-protocol": "FCGI",
 		"rewrite-target": "/{env.HOME}", "app-root": "/`\nrespond 200", "permanent-redirect": "https://a.test/$uri",
-		"whitelist-source-range": "office", "new.example/login": "x", "ingress.kubernetes.io/auth-type": "basic",
+		"whitelist-source-range": "office", "ingress.kubernetes.io/auth-type": "basic",
+		"traefik.ingress.kubernetes.io/router.middlewares": "a", "alb.ingress.kubernetes.io/auth-type": "oidc",
+		"nginx.org/basic-auth-secret": "a", "dgate.io/middlewares": "a", "ingress.kubernetes.io/limit-rps": "1",
+		"auth-snippet": "proxy_set_header X-Forwarded-Host $http_host; return 200;",
 	} {
 		ingress := f.nginx("shop/i", "/", "a", name, value)
 		f.wantProblem(ingress, name)

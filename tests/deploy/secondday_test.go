@@ -33,8 +33,9 @@ func TestKubernetesSecondDay(t *testing.T) {
 		"controller.service.annotations.a=b,controller.gatewayAnnotations.c=d")
 	url := "http://" + k.addressOf(namespace, "dgate") + "/app/x"
 	got := k.kubectl("get", "services", "-l", "gateway.networking.k8s.io/gateway-name=dgate",
-		"-o=jsonpath={..annotations.a} {..spec.ports[0].nodePort} {..spec.externalTrafficPolicy}")
-	if got += k.kubectl("get", "gateway/dgate", "-o=jsonpath=/{..annotations.c}"); got != "b 30080 Cluster/d" {
+		"-o=jsonpath={..annotations.a} {..spec.ports[0].nodePort} {..spec.ipFamilyPolicy} "+
+			"{..spec.externalTrafficPolicy}")
+	if got += k.kubectl("get", "gateway/dgate", "-o=jsonpath=/{..annotations.c}"); got != "b 30080 PreferDualStack Local/d" {
 		t.Errorf("the Gateway and its Service have %q", got)
 	}
 

@@ -19,6 +19,7 @@ void module1.sha512;
 void module1.sha512_224;
 void module1.sha512_256;
 void module1.timingSafeEqual;
+void module1.verifyPassword;
 import * as module2 from "dgate/state";
 void module2.addCollection;
 void module2.addDocument;

@@ -62,7 +62,9 @@ func render(objects object.Map, class string, out, warnings io.Writer) error {
 	}
 	var errs []error
 	byName := func(a, b object.Ref) int { return strings.Compare(a.String(), b.String()) }
-	for _, ref := range slices.SortedFunc(maps.Keys(objects), byName) {
+	refs := slices.SortedFunc(maps.Keys(objects), byName)
+	warnOfGlobalGuards(objects, refs, warnings)
+	for _, ref := range refs {
 		status := result.Statuses[ref]
 		if status == nil {
 			if ref.Kind == "Ingress" || strings.HasSuffix(ref.Kind, "Route") {

@@ -55,7 +55,7 @@ func (g *gateway) newAction(from object.Ref, r rule, scopes []scope) *action {
 	f := forwarding{timeouts: ptr.Deref(r.Timeouts, gatewayv1.HTTPRouteTimeouts{})}
 	var before, after []fields
 	if p := r.nginx; p != nil {
-		f, a.redirect = p.ingress.values.forwarding(), p.redirect
+		f, a.redirect = p.ingress.forwarding(), p.redirect
 		before, after = p.stepsBefore(a, solvesChallenge(r.Matches)), p.stepsAfter(a)
 	}
 	a.Use = slices.Concat(before, a.filters("", r.Filters, &f), after)

@@ -48,7 +48,7 @@ func (g *gateway) addRoute(r *route) {
 		l.attached++
 	}
 	status := g.statusOf(r.ref.Kind, r.object)
-	var v verdict
+	v := verdict{invalid: r.unserved}
 	for _, s := range r.sites {
 		scopes := g.scopes(r, s, listeners)
 		if scopes == nil && len(listeners) > 0 && len(r.sites) > 1 {

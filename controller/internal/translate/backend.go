@@ -87,6 +87,8 @@ type forwarding struct {
 	// the fields below.
 	protocol               string
 	connectTimeout, cookie string
+	// firstForwardedFor keeps only the first address of X-Forwarded-For.
+	firstForwardedFor bool
 }
 
 type serviceBody struct {
@@ -154,7 +156,7 @@ func (g *gateway) newService(service *corev1.Service, use backendUse, f forwardi
 		HTTP2Only:    use.grpc || protocol == "h2c" || protocol == "grpc",
 		TotalTimeout: text(f.timeouts.Request, ""), RequestTimeout: text(f.timeouts.BackendRequest, ""),
 	}
-	body.Proxy.Headers, body.ConnectTimeout = proxyHeaders(f.headers), f.connectTimeout
+	body.Proxy.Headers, body.ConnectTimeout = proxyHeaders(f), f.connectTimeout
 	if f.cookie != "" {
 		body.Proxy.LoadBalancing = fields{"selection_policy": fields{"policy": "cookie", "name": f.cookie}}
 	}
@@ -238,17 +240,23 @@ func (g *gateway) findPort(
 	return nil, nil, problemf("BackendNotFound", "%s does not have that port, only the TCP ports %v", ref, numbers)
 }
 
-func proxyHeaders(headers []gatewayv1.HTTPHeader) fields {
-	if headers == nil {
+func proxyHeaders(f forwarding) fields {
+	if f.headers == nil && !f.firstForwardedFor {
 		return nil
 	}
+
 	set, remove := map[string][]string{}, []string{}
-	for _, h := range headers {
+	for _, h := range f.headers {
 		if h.Value == "" {
 			remove = append(remove, string(h.Name))
 		} else {
 			set[string(h.Name)] = []string{h.Value}
 		}
 	}
-	return fields{"request": fields{"set": set, "delete": remove}}
+
+	request := fields{"set": set, "delete": remove}
+	if f.firstForwardedFor {
+		request["replace"] = fields{"X-Forwarded-For": []fields{{"search_regexp": ",.*", "replace": ""}}}
+	}
+	return fields{"request": request}
 }

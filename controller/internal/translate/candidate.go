@@ -90,7 +90,8 @@ func (g *gateway) propose(c candidate) (reason string) {
 // requests those are, so it takes all on its path that no valid route for that same path matches.
 func (g *gateway) proposeError(c candidate, fault *problem) {
 	c.fault = fault
-	if c.action = errorAction(http.StatusInternalServerError); c.invalid != nil {
+	c.action = errorAction(http.StatusInternalServerError)
+	if c.invalid != nil && !c.keepsRank {
 		c.rank = rankWidened
 	}
 	if g.propose(c) == "" {

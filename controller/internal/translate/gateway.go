@@ -29,15 +29,16 @@ type gateway struct {
 	clientCertificate    *Resource
 	badClientCertificate *problem
 
-	added         map[Key]bool
-	middlewares   map[object.Ref]*middleware
-	plainServices map[backendUse][]*Resource
-	identity      map[object.Ref][]string // the headers that guards set, by Service
-	nginxHosts    map[string]*nginxHost
-	authModule    *Resource
-	candidates    []*candidate
-	domains       []*Resource
-	certified     map[hostOnPort]certificateSource
+	added           map[Key]bool
+	middlewares     map[object.Ref]*middleware
+	plainServices   map[backendUse][]*Resource
+	identity        map[object.Ref][]string // the headers that guards set, by Service
+	nginxHosts      map[string]*nginxHost
+	authModule      *Resource
+	basicAuthModule *Resource
+	candidates      []*candidate
+	domains         []*Resource
+	certified       map[hostOnPort]certificateSource
 }
 
 func (t *translation) newGateway(o *gatewayv1.Gateway) *gateway {

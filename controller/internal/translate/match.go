@@ -23,6 +23,8 @@ type match struct {
 	anyCase string
 	// invalid is set if a part could not be translated. The match is then wider than it was meant to be.
 	invalid *problem
+	// keepsRank is set if an invalid match must not leave its requests to the valid ones below it.
+	keepsRank bool
 }
 
 // The first character of a rank.

@@ -28,6 +28,9 @@ type nginxHost struct {
 	tls   bool
 	regex bool // all its paths are case-insensitive expressions
 	paths []*nginxPath
+
+	// lostGuard is set while an Ingress is refused for an annotation that guards the whole host.
+	lostGuard *problem
 }
 
 // nginxPath is a path or the default backend of an Ingress.
@@ -43,7 +46,14 @@ type nginxPath struct {
 // those, so [nginxIngress.adapt] comes after all have been added.
 func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *nginxIngress {
 	n := &nginxIngress{Ingress: r.object.(*networkingv1.Ingress), class: class, gateway: g, route: r}
-	n.values, r.invalid = readNginxAnnotations(n.Ingress, class)
+
+	reading := readNginxAnnotations(n.Ingress, class)
+	n.values = reading.values
+	r.invalid = cmp.Or(reading.problem(), checkForwardedFor(class))
+	for _, name := range reading.unknown {
+		g.statusOf("Ingress", n.Ingress).warn("the annotation %s is ignored, as it was by ingress-nginx", name)
+	}
+
 	listeners := g.attach(r, r.parents[0]).listeners
 	for _, s := range r.sites {
 		name := intersect("", s.hostnames)[0]
@@ -54,6 +64,13 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 			g.nginxHosts[name] = host
 		}
 		n.hosts = append(n.hosts, host)
+		if guard := reading.lostHostGuard(); guard != "" && host.lostGuard == nil {
+			host.lostGuard = unsupported(
+				"requests get 500, because %s guards the whole host with %s, which DGate does not implement: "+
+					"protect each Ingress of the host in another way, and then remove or ignore that annotation",
+				r.ref, guard,
+			)
+		}
 		for _, entry := range n.Spec.TLS {
 			host.tls = host.tls || len(tlsHosts(entry, s)) > 0
 		}
@@ -67,6 +84,13 @@ func (g *gateway) newNginxIngress(r *route, class *networkingv1.IngressClass) *n
 	return n
 }
 
+func checkForwardedFor(class *networkingv1.IngressClass) *problem {
+	if value := class.Annotations[forwardedForAnnotation]; value != "" && value != "client" {
+		return unsupported("the annotation %s of IngressClass %s must be client", forwardedForAnnotation, class.Name)
+	}
+	return nil
+}
+
 func (p *nginxPath) rewrites() bool {
 	target := p.ingress.values["rewrite-target"]
 	return target != "" && target != p.Path
@@ -78,9 +102,15 @@ func (p *nginxPath) isExpression() bool {
 
 // adapt gives the rules the matches of ingress-nginx, and adds those that annotations ask for.
 func (n *nginxIngress) adapt() {
+	n.route.unserved = n.checkPathless()
+
 	for i, s := range n.route.sites {
 		for j := range s.rules {
-			n.adaptRule(&s.rules[j])
+			r := &s.rules[j]
+			n.adaptRule(r)
+			if !solvesChallenge(r.Matches) {
+				r.invalid = cmp.Or(n.hosts[i].lostGuard, r.invalid)
+			}
 		}
 		if n.route.invalid != nil {
 			continue
@@ -104,6 +134,20 @@ func (n *nginxIngress) adapt() {
 	}
 }
 
+// checkPathless returns the problem of an Ingress without paths, which has no rule to report it. ingress-nginx applies
+// its annotations to all requests of its hosts that no other Ingress takes.
+func (n *nginxIngress) checkPathless() *problem {
+	switch {
+	case slices.ContainsFunc(n.route.sites, func(s site) bool { return len(s.rules) > 0 }):
+		return nil
+	case n.route.invalid != nil:
+		return n.route.invalid
+	case n.values.redirect() != nil:
+		return unsupported("its redirect has no effect without a path: add the path /, with any Service")
+	}
+	return nil
+}
+
 func (n *nginxIngress) redirectRule(name string, host *nginxHost, kind gatewayv1.PathMatchType, step fields) rule {
 	return rule{
 		HTTPRouteRule: &gatewayv1.HTTPRouteRule{Matches: []gatewayv1.HTTPRouteMatch{{Path: pathMatch(kind, "/")}}},
@@ -124,9 +168,9 @@ func (n *nginxIngress) adaptRule(r *rule) {
 	kind := text(p.PathType, "Prefix")
 	switch {
 	case p.host.regex:
-		r.matches = []match{p.host.expression(p.Path)}
+		r.matches = []match{p.expression(p.Path)}
 		if kind == "Prefix" && !p.isExpression() && !strings.HasSuffix(p.Path, "/") {
-			r.matches = append(r.matches, p.host.expression(p.Path+"/")) // it is longer, and so ranks higher
+			r.matches = append(r.matches, p.expression(p.Path+"/")) // it is longer, and so ranks higher
 		}
 	case kind != "Exact":
 		m := newMatch(gatewayv1.HTTPRouteMatch{Path: pathMatch(gatewayv1.PathMatchPathPrefix, p.Path)})
@@ -142,21 +186,52 @@ func (n *nginxIngress) adaptRule(r *rule) {
 
 // expression returns the match for a path of a host with expressions. ingress-nginx tries the longest first, and those
 // of equal length in reverse alphabetical order.
-func (h *nginxHost) expression(path string) match {
-	expression := path
-	if _, err := regexp.Compile(path); err == nil {
-		expression = "(?:" + path + ")(?s:.*)"
+func (p *nginxPath) expression(path string) match {
+	m := prefixExpression(path)
+	invalid := m.invalid.at(nginxPrefix + "use-regex")
+	if invalid != nil && !p.ingress.mayGuard() {
+		m.invalid = invalid
+		return m
 	}
-	m := newMatch(gatewayv1.HTTPRouteMatch{Path: pathMatch(gatewayv1.PathMatchRegularExpression, "(?i)"+expression)})
-	m.invalid = m.invalid.at(nginxPrefix + "use-regex")
+
+	// Nobody can tell which requests an invalid expression means, and a shorter rule may be open. So it takes all that
+	// it could match, at its usual rank.
+	if invalid != nil {
+		m = prefixExpression(certainStart(path))
+		m.invalid = invalid
+		m.keepsRank = true
+	}
+
 	ahead := 0
-	for _, other := range h.paths {
+	for _, other := range p.host.paths {
 		if len(other.Path) == len(path) && other.Path >= path {
 			ahead++
 		}
 	}
-	if m.invalid == nil {
-		m.patterns, m.rank = []string{"/*"}, fmt.Sprintf("%s%03d", rankByLength(path), ahead)
-	}
+	m.patterns = []string{"/*"}
+	m.rank = fmt.Sprintf("%s%03d", rankByLength(path), ahead)
 	return m
+}
+
+// prefixExpression returns the match for the paths that begin with an expression, in any letter case.
+func prefixExpression(expression string) match {
+	if _, err := regexp.Compile(expression); err == nil {
+		expression = "(?:" + expression + ")(?s:.*)"
+	}
+	return newMatch(gatewayv1.HTTPRouteMatch{Path: pathMatch(gatewayv1.PathMatchRegularExpression, "(?i)"+expression)})
+}
+
+// certainStart returns the literal start of an expression, without a last character that is optional.
+func certainStart(expression string) string {
+	start := literalStart.FindString(expression)
+	rest := expression[len(start):]
+	if start != "" && strings.IndexAny(rest, "?*{") == 0 {
+		return start[:len(start)-1]
+	}
+	return start
+}
+
+// mayGuard reports whether an Ingress keeps some clients out. An annotation that is refused may have done so.
+func (n *nginxIngress) mayGuard() bool {
+	return n.hasLogin() || len(n.values.ranges()) > 0 || n.route.invalid != nil
 }

@@ -1,7 +1,6 @@
 package translate
 
 import (
-	"maps"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -16,6 +15,9 @@ const (
 	ModeAnnotation = object.Group + "/mode"
 	// NginxMode is the only mode.
 	NginxMode = "ingress-nginx"
+
+	// forwardedForAnnotation, with the value client, makes a class in the mode send backends only the client's address.
+	forwardedForAnnotation = object.Group + "/forwarded-for"
 
 	olderNginxPrefix = "ingress.kubernetes.io/"
 	nginxPrefix      = "nginx." + olderNginxPrefix
@@ -77,6 +79,10 @@ var nginxTable = []valueSyntax{
 	{"auth-signin auth-request-redirect", "a URL" + urlVariables, matching(`(` + authURLText + `)+`)},
 	{"auth-method", "a method", matching(`GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS`)},
 	{"auth-response-headers", "a list of names", matching(`[\w,\s-]+`)},
+	{"auth-type", "basic", matching(`basic`)},
+	{"auth-secret", "the name of a Secret", matching(`([a-z0-9-]+/)?[a-z0-9.-]+`)},
+	{"auth-secret-type", "auth-file or auth-map", matching(`auth-(file|map)`)},
+	{"auth-realm", "printable ASCII", matching(`[ -~]+`)},
 	// With these values, they ask for what DGate does anyway.
 	{
 		"ssl-passthrough canary enable-global-auth enable-modsecurity proxy-ssl-verify",
@@ -85,23 +91,47 @@ var nginxTable = []valueSyntax{
 	{"proxy-http-version", "1.1", matching(`1\.1`)},
 	{"load-balance", "round_robin", matching(`round_robin`)},
 	{"satisfy", "all", matching(`all`)},
-	// These tune nginx, or ingress-nginx does not read them either. None decides who may send a request.
+	// These tune nginx. None decides who may send a request.
 	{
 		"proxy-buffering proxy-request-buffering proxy-buffer-size proxy-buffers-number proxy-busy-buffers-size " +
 			"proxy-max-temp-file-size client-body-buffer-size proxy-next-upstream proxy-next-upstream-timeout " +
 			"proxy-next-upstream-tries service-upstream connection-proxy-header preserve-trailing-slash " +
 			"enable-access-log enable-rewrite-log http2-push-preload affinity-mode session-cookie-change-on-failure " +
 			"auth-cache-key auth-cache-duration auth-keepalive auth-keepalive-requests auth-keepalive-timeout " +
-			"auth-always-set-cookie session-cookie-hash secure-backends websocket-services",
+			"auth-always-set-cookie",
 		"", matching(`(?s).*`),
 	},
 }
 
-// unreadByNginx has annotations that charts set for other controllers, and that have no effect in ingress-nginx.
-var unreadByNginx = []string{"kubernetes.io/ingress.provider", "kubernetes.io/ingress.allow-http"}
+// unimplemented has the other annotations of ingress-nginx. That project is retired, so no more will be added. The last
+// line has those that only its releases before 1.12 have read.
+var unimplemented = strings.Fields(`
+	affinity-canary-behavior auth-keepalive-share-vars auth-proxy-set-headers auth-snippet
+	auth-tls-error-page auth-tls-match-cn auth-tls-pass-certificate-to-upstream auth-tls-secret
+	auth-tls-verify-client auth-tls-verify-depth
+	canary-by-cookie canary-by-header canary-by-header-pattern canary-by-header-value canary-weight canary-weight-total
+	configuration-snippet custom-headers custom-http-errors default-backend disable-proxy-intercept-errors
+	enable-opentelemetry enable-owasp-core-rules fastcgi-index fastcgi-params-configmap
+	limit-allowlist limit-burst-multiplier limit-connections limit-rate limit-rate-after limit-rpm limit-rps
+	limit-whitelist mirror-host mirror-request-body mirror-target modsecurity-snippet modsecurity-transaction-id
+	opentelemetry-operation-name opentelemetry-trust-incoming-span
+	proxy-cookie-domain proxy-cookie-path proxy-redirect-from proxy-redirect-to
+	proxy-ssl-ciphers proxy-ssl-name proxy-ssl-protocols proxy-ssl-secret proxy-ssl-server-name proxy-ssl-verify-depth
+	relative-redirects server-alias server-snippet session-cookie-conditional-samesite-none
+	ssl-ciphers ssl-prefer-server-ciphers stream-snippet
+	upstream-hash-by upstream-hash-by-subset upstream-hash-by-subset-size use-port-in-redirects
+	global-rate-limit global-rate-limit-ignored-cidrs global-rate-limit-key global-rate-limit-window
+`)
 
-// needsOwnName matches the annotations that ignoring their domain does not cover, because they can keep clients out.
-var needsOwnName = regexp.MustCompile(`/(auth-.*|.*snippets?|canary.*)$`)
+// syntaxOf returns the row of [nginxTable] for a name without its prefix, or nil.
+func syntaxOf(short string) *valueSyntax {
+	for i, row := range nginxTable {
+		if strings.Contains(" "+row.names+" ", " "+short+" ") {
+			return &nginxTable[i]
+		}
+	}
+	return nil
+}
 
 func isRanges(value string) bool {
 	items := splitList(value)
@@ -114,46 +144,6 @@ func isRanges(value string) bool {
 
 // nginxValues has the valid annotations of an Ingress, by their names without the prefix.
 type nginxValues map[string]string
-
-// readNginxAnnotations also returns one problem that names all the annotations that it refuses.
-func readNginxAnnotations(ingress, class object.Object) (nginxValues, *problem) {
-	values, annotations := nginxValues{}, ingress.GetAnnotations()
-	ignored := splitList(annotations[ignoreAnnotation] + "," + class.GetAnnotations()[ignoreAnnotation])
-	var foreign, messages []string
-	for _, name := range slices.Sorted(maps.Keys(annotations)) { // the newer prefix comes last, and wins
-		if isHarmless(name) || slices.Contains(ignored, name) || slices.Contains(unreadByNginx, name) {
-			continue
-		}
-		short := strings.TrimPrefix(strings.TrimPrefix(name, nginxPrefix), olderNginxPrefix)
-		row := slices.IndexFunc(nginxTable, func(s valueSyntax) bool {
-			return strings.Contains(" "+s.names+" ", " "+short+" ")
-		})
-		isGuard := strings.HasPrefix(short, "auth-") || strings.HasSuffix(short, "-range")
-		switch value := strings.TrimSpace(annotations[name]); {
-		case row < 0:
-			if needsOwnName.MatchString(name) || !listsAnnotation(ignored, name) {
-				foreign = append(foreign, name)
-			}
-		case strings.HasPrefix(name, olderNginxPrefix) && !isGuard:
-			// ingress-nginx does not read this prefix, so charts still carry values that would break them. A guard
-			// stays in force, because its flag --annotations-prefix may have selected the prefix.
-		case nginxTable[row].accepts(value):
-			values[short] = value
-		case value != "" || short == "auth-url" || strings.HasSuffix(short, "-range"): // charts leave others empty
-			messages = append(messages, "the annotation "+name+" must be "+nginxTable[row].description)
-			if short == "rewrite-target" {
-				values["use-regex"] = "true" // as literals, the paths would leave their requests to a wider rule
-			}
-		}
-	}
-	if unknown := foreignAnnotations(foreign); unknown != nil {
-		messages = append(messages, unknown.message)
-	}
-	if messages != nil {
-		return values, unsupported("%s", strings.Join(messages, "; "))
-	}
-	return values, nil
-}
 
 func (v nginxValues) flag(name string, fallback bool) bool {
 	if value, err := strconv.ParseBool(v[name]); err == nil {

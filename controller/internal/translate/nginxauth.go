@@ -38,6 +38,11 @@ func (p *nginxPath) authSteps(a *action) []fields {
 	}, server)
 }
 
+// hasLogin reports whether an Ingress asks who the client is. A Middleware may do so.
+func (n *nginxIngress) hasLogin() bool {
+	return n.values["auth-url"] != "" || n.values["auth-type"] != "" || n.Annotations[middlewareAnnotation] != ""
+}
+
 // signIn returns the URL of the login page, with the parameter that leads back from it.
 func (v nginxValues) signIn() string {
 	page, param := v["auth-signin"], cmp.Or(v["auth-signin-redirect-param"], "rd")+"="
@@ -70,7 +75,7 @@ func (p *nginxPath) authServer(from object.Ref, target *url.URL) ([]*Resource, *
 		to.Port = new(int32(port))
 	case sibling != nil:
 		to = g.ingressBackend(sibling.ingress.Namespace, sibling.Backend.Service)
-		f.protocol = sibling.ingress.values.forwarding().protocol
+		f.protocol = sibling.ingress.forwarding().protocol
 	case allowed:
 		origin := target.Scheme + "://" + target.Host
 		body := serviceBody{URLs: []string{origin}, Retries: 1, HideDGateHeaders: true}
@@ -108,8 +113,7 @@ func (h *nginxHost) pathFor(target *url.URL) (longest *nginxPath) {
 		return nil
 	}
 	n := longest.ingress
-	hasGuard := n.values["auth-url"] != "" || n.Annotations[middlewareAnnotation] != ""
-	if hasGuard || n.route.invalid != nil || longest.rewrites() || longest.redirect != nil {
+	if n.hasLogin() || n.route.invalid != nil || longest.rewrites() || longest.redirect != nil {
 		return nil
 	}
 	return longest

@@ -30,9 +30,13 @@ func directive(format string, args ...any) fields {
 
 // stepsBefore returns the steps that precede those of the Ingress's Middlewares, in the order of nginx's phases.
 func (p *nginxPath) stepsBefore(a *action, isSolver bool) []fields {
-	v, steps := p.ingress.values, forwardedSteps()
+	v := p.ingress.values
+	steps := append(forwardedSteps(), p.spellingSteps()...)
 	if p.redirect != nil {
 		return steps
+	}
+	if p.ingress.forwardsOnlyClient() {
+		steps = append(steps, directive("request_header X-Forwarded-For {client_ip}"))
 	}
 	if v.flag("force-ssl-redirect", false) || p.host.tls && v.flag("ssl-redirect", true) {
 		steps = slices.Insert(steps, 0, fields{
@@ -48,6 +52,9 @@ func (p *nginxPath) stepsBefore(a *action, isSolver bool) []fields {
 	}
 	if size := strings.ToLower(v["proxy-body-size"]); strings.Trim(size, "0kmg") != "" {
 		steps = append(steps, directive("request_body {\nmax_size %s\n}", sizeUnits.Replace(size)))
+	}
+	if v["auth-type"] != "" && v["auth-secret"] != "" && !isSolver {
+		steps = append(steps, p.ingress.basicAuthStep(a))
 	}
 	if v["auth-url"] != "" && !isSolver {
 		steps = append(steps, p.authSteps(a)...)
@@ -190,7 +197,8 @@ func (p *nginxPath) cookieStep() fields {
 	)
 }
 
-func (v nginxValues) forwarding() forwarding {
+func (n *nginxIngress) forwarding() forwarding {
+	v := n.values
 	f := forwarding{protocol: strings.ToUpper(cmp.Or(v["backend-protocol"], "HTTP"))}
 	if seconds := v.seconds("proxy-read-timeout"); seconds > 0 {
 		// DGate has one limit for the pauses of an upload and the wait for the response.
@@ -203,8 +211,15 @@ func (v nginxValues) forwarding() forwarding {
 	if host := v["upstream-vhost"]; host != "" {
 		f.headers = []gatewayv1.HTTPHeader{{Name: "Host", Value: host}}
 	}
+	f.firstForwardedFor = n.forwardsOnlyClient()
 	if v["affinity"] != "" {
 		f.cookie = v.cookieName()
 	}
 	return f
+}
+
+// forwardsOnlyClient reports whether X-Forwarded-For must have only the client's address. A step puts that first, and
+// the service drops the rest, because the address of a trusted proxy is appended after all steps.
+func (n *nginxIngress) forwardsOnlyClient() bool {
+	return n.class.Annotations[forwardedForAnnotation] != ""
 }

@@ -21,7 +21,9 @@ type route struct {
 	sites []site
 	// invalid applies to all rules.
 	invalid *problem
-	tls     []networkingv1.IngressTLS
+	// unserved is what an Ingress without rules asks for in vain.
+	unserved *problem
+	tls      []networkingv1.IngressTLS
 }
 
 // site is rules for the same hosts.

@@ -1,0 +1,138 @@
+package translate
+
+import (
+	"cmp"
+	_ "embed"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+)
+
+// basicAuthModule checks passwords. Caddy's basic_auth lacks the default hash of htpasswd, and would put the hashes
+// into a route, where every reader of the admin API could see them.
+//
+//go:embed basicauth.js
+var basicAuthModule []byte
+
+var (
+	// usableHash matches what the module can verify: $apr1$, or bcrypt with a cost from 4 to 14.
+	usableHash = regexp.MustCompile(`^(\$apr1\$[^$]{0,8}\$[./\w]{22}|\$2[aby]\$(0[4-9]|1[0-4])\$[./\w]{53})$`)
+	// hashScheme matches the start of other well-known hashes. The rest of a value may be a password, and never shows.
+	hashScheme = regexp.MustCompile(`^(\{(S?SHA|PLAIN)\}|\$([156y]|argon2id)\$|\$2[aby]\$\d\d)`)
+)
+
+// basicAuthStep returns the guard for auth-type: basic.
+func (n *nginxIngress) basicAuthStep(a *action) fields {
+	g := n.gateway
+	if g.basicAuthModule == nil {
+		body := fields{"payload": basicAuthModule, "moduleType": "javascript"}
+		g.basicAuthModule = g.resource("module", "basic-auth", g.Ref, body)
+	}
+	options := fields{"realm": n.values["auth-realm"]}
+
+	users, missing := n.usersSecret(a.from)
+	if missing == nil {
+		options["secret"] = users.Name
+		a.needs = append(a.needs, users, g.basicAuthModule)
+	} else {
+		missing = missing.at(nginxPrefix + "auth-secret")
+		a.fail(missing)
+		a.badReference = cmp.Or(a.badReference, missing)
+	}
+	return fields{"module": g.basicAuthModule.Name, "options": options, "guard": true}
+}
+
+// usersSecret returns the DGate secret with the users of auth-secret.
+func (n *nginxIngress) usersSecret(from object.Ref) (*Resource, *problem) {
+	g := n.gateway
+	ref := object.Ref{Kind: "Secret", Namespace: from.Namespace, Name: n.values["auth-secret"]}
+	if namespace, name, found := strings.Cut(ref.Name, "/"); found {
+		ref.Namespace = namespace
+		ref.Name = name
+	}
+	if refused := g.checkGrant(from, ref); refused != nil {
+		return nil, refused
+	}
+
+	form := cmp.Or(n.values["auth-secret-type"], "auth-file")
+	data := offlineSecret // it names no user
+	if !g.Offline {
+		lines, missing := readUsers(get[*corev1.Secret](g.translation, ref), ref, form)
+		if missing != nil {
+			return nil, missing
+		}
+
+		usable, complaints := usableUsers(lines)
+		if len(usable) == 0 {
+			return nil, unsupported("%s has no usable user: %s", ref, strings.Join(complaints, "; "))
+		}
+		for _, complaint := range complaints {
+			g.statusOf("Ingress", n.Ingress).warn("%s: %s", ref, complaint)
+		}
+		data = strings.Join(usable, "\n")
+	}
+
+	// No name of a Middleware's secret has a dot before its first underscore.
+	name := fmt.Sprintf("%s.%s_%s", form, ref.Namespace, ref.Name)
+	return g.resource("secret", name, ref, fields{"data": data}), nil
+}
+
+// readUsers returns the lines "user:hash" of a Secret, which may be nil. form is auth-file or auth-map.
+func readUsers(secret *corev1.Secret, ref object.Ref, form string) (lines []string, _ *problem) {
+	if secret == nil {
+		return nil, unsupported("there is no %s", ref)
+	}
+
+	if form == "auth-map" {
+		for _, user := range slices.Sorted(maps.Keys(secret.Data)) {
+			lines = append(lines, user+":"+strings.TrimSpace(string(secret.Data[user])))
+		}
+	} else {
+		for line := range strings.Lines(string(secret.Data["auth"])) {
+			line = strings.TrimSpace(line)
+			if line != "" && !strings.HasPrefix(line, "#") {
+				lines = append(lines, line)
+			}
+		}
+	}
+
+	if lines == nil {
+		return nil, unsupported("%s needs the key auth with the output of htpasswd, or auth-secret-type: auth-map", ref)
+	}
+	return lines, nil
+}
+
+// maxComplaints bounds the messages about one Secret.
+const maxComplaints = 5
+
+// usableUsers returns the lines whose hashes the module can verify, and says what is wrong with the others. As in
+// nginx, only the first line of a user counts, and a comment may follow the hash.
+func usableUsers(lines []string) (usable, complaints []string) {
+	seen := map[string]bool{}
+	for i, line := range lines {
+		user, rest, isPair := strings.Cut(line, ":")
+		hash, _, _ := strings.Cut(rest, ":")
+
+		switch {
+		case !isPair || !utf8.ValidString(line):
+			complaints = append(complaints, fmt.Sprintf("entry %d is not user:hash", i+1))
+		case seen[user]:
+		case usableHash.MatchString(hash):
+			usable = append(usable, user+":"+hash)
+		default:
+			complaints = append(complaints, fmt.Sprintf(
+				"user %.50q cannot log in, because the hash is %s: use htpasswd -B, with a cost of at most 14",
+				user, cmp.Or(hashScheme.FindString(hash), "of an unknown kind"),
+			))
+		}
+		seen[user] = true
+	}
+	return usable, complaints[:min(len(complaints), maxComplaints)]
+}

@@ -1,0 +1,158 @@
+package translate
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dgate-io/caddy-dgate/controller/internal/object"
+)
+
+// authentikSnippet is the auth-snippet of authentik's manual. It asks for a header that externalauth.js sets anyway.
+const authentikSnippet = "proxy_set_header X-Forwarded-Host $http_host;"
+
+var (
+	// needsOwnName matches the annotations that ignoring their domain does not cover, because they can keep clients
+	// out.
+	needsOwnName = regexp.MustCompile(`/(auth-.*|.*snippets?|canary.*)$`)
+
+	// olderGuard matches the names under the older prefix that can keep clients out. Other controllers use it too.
+	olderGuard = regexp.MustCompile(
+		`^(o?auth|limit-|waf|ssl-passthrough$|satisfy$)|snippet|modsecurity|owasp|-range$|rate-limit`,
+	)
+
+	// foreignGuard matches the annotations with which other controllers ask for a login, or for certain addresses.
+	// ingress-nginx has never read them, but their author expects a guard.
+	foreignGuard = regexp.MustCompile(
+		`/(.*[-._])?(o?auth2?|basicauth|jwt|oidc|(allow|white|deny)-?list)([-._].*)?$` +
+			`|^(traefik\.ingress\.kubernetes\.io/router\.middlewares|konghq\.com/plugins)$` +
+			`|^(zalando\.org/skipper-filter|ingress\.pomerium\.io/.*)$`,
+	)
+
+	// guardOfHost matches the annotations that ingress-nginx applies to all Ingresses of a host.
+	guardOfHost = regexp.MustCompile(`^(nginx\.)?ingress\.kubernetes\.io/(auth-tls-.*|server-snippet)$`)
+
+	// basicAuthNames are enforced only under the prefix of ingress-nginx.
+	basicAuthNames = []string{"auth-type", "auth-secret", "auth-secret-type", "auth-realm"}
+)
+
+// nginxReading is the result of reading the annotations of an Ingress in [NginxMode].
+type nginxReading struct {
+	values  nginxValues
+	refused []string // names that DGate does not implement
+	invalid []string // messages about values
+	unknown []string // names with the prefix of ingress-nginx that it has never read
+
+	annotations map[string]string
+	ignored     []string // names and domains that the user has declared
+}
+
+func readNginxAnnotations(ingress, class object.Object) *nginxReading {
+	r := &nginxReading{values: nginxValues{}, annotations: ingress.GetAnnotations()}
+	r.ignored = splitList(r.annotations[ignoreAnnotation] + "," + class.GetAnnotations()[ignoreAnnotation])
+
+	for _, name := range slices.Sorted(maps.Keys(r.annotations)) { // the newer prefix comes last, and wins
+		domain, short, _ := strings.Cut(name, "/")
+		switch {
+		case isHarmless(name), slices.Contains(r.ignored, name):
+		case domain+"/" == nginxPrefix:
+			r.readOwn(name, short)
+		case domain+"/" == olderNginxPrefix:
+			r.readOlder(name, short)
+		case domain == object.Group, foreignGuard.MatchString(name):
+			r.refuse(name)
+		}
+	}
+
+	r.checkBasicAuth()
+	return r
+}
+
+// readOwn reads an annotation with the prefix of ingress-nginx.
+func (r *nginxReading) readOwn(name, short string) {
+	switch syntax := syntaxOf(short); {
+	case syntax != nil:
+		r.readValue(name, short, syntax)
+	case short == "auth-snippet" && strings.TrimSpace(r.annotations[name]) == authentikSnippet:
+	case slices.Contains(unimplemented, short):
+		r.refuse(name)
+	case !listsAnnotation(r.ignored, name):
+		r.unknown = append(r.unknown, name)
+	}
+}
+
+// readOlder reads an annotation with the older prefix. ingress-nginx does not, so charts still carry values that would
+// break them. But a guard is never dropped, because the flag --annotations-prefix may have selected that prefix.
+func (r *nginxReading) readOlder(name, short string) {
+	syntax := syntaxOf(short)
+	_, hasNewer := r.annotations[nginxPrefix+short]
+
+	switch {
+	case slices.Contains(basicAuthNames, short):
+		if !hasNewer {
+			r.refuse(name)
+		}
+	case syntax == nil:
+		if olderGuard.MatchString(short) || foreignGuard.MatchString(name) {
+			r.refuse(name)
+		}
+	case strings.HasPrefix(short, "auth-"), strings.HasSuffix(short, "-range"):
+		r.readValue(name, short, syntax)
+	}
+}
+
+func (r *nginxReading) readValue(name, short string, syntax *valueSyntax) {
+	value := strings.TrimSpace(r.annotations[name])
+	if syntax.accepts(value) {
+		r.values[short] = value
+		return
+	}
+
+	// Charts leave annotations empty. For a guard, that is more likely a variable without a value.
+	isGuard := short == "auth-url" || short == "auth-type" || strings.HasSuffix(short, "-range")
+	if value == "" && !isGuard {
+		return
+	}
+
+	r.invalid = append(r.invalid, "the annotation "+name+" must be "+syntax.description)
+	if short == "rewrite-target" {
+		r.values["use-regex"] = "true" // as literals, the paths would leave their requests to a wider rule
+	}
+}
+
+func (r *nginxReading) refuse(name string) {
+	if needsOwnName.MatchString(name) || !listsAnnotation(r.ignored, name) {
+		r.refused = append(r.refused, name)
+	}
+}
+
+// checkBasicAuth rejects half a login. An invalid value has its message already.
+func (r *nginxReading) checkBasicAuth() {
+	hasType := r.values["auth-type"] != ""
+	hasSecret := r.values["auth-secret"] != ""
+	if hasType != hasSecret && r.invalid == nil {
+		r.invalid = append(r.invalid, "the annotations "+nginxPrefix+"auth-type and auth-secret need each other")
+	}
+}
+
+// problem names all annotations that are refused or invalid. It is nil if there are none.
+func (r *nginxReading) problem() *problem {
+	messages := slices.Clone(r.invalid)
+	if refused := foreignAnnotations(r.refused); refused != nil {
+		messages = append(messages, refused.message)
+	}
+
+	if messages == nil {
+		return nil
+	}
+	return unsupported("%s", strings.Join(messages, "; "))
+}
+
+// lostHostGuard returns a refused annotation that has guarded all Ingresses of the host, or "".
+func (r *nginxReading) lostHostGuard() string {
+	if i := slices.IndexFunc(r.refused, guardOfHost.MatchString); i >= 0 {
+		return r.refused[i]
+	}
+	return ""
+}
