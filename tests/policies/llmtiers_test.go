@@ -38,7 +38,10 @@ func TestCostOfTiersAndPictures(t *testing.T) {
 	tiers := fields{"priority": 2, "fast": "6", "flex": 0.5}
 	g.Put("route", "llm", fixture.LLMRoute(costBudget(50), fixture.Budget(1e9), fixture.With("llm", fields{
 		"models": fields{
-			"m":       []fields{{"price": fields{"input": 0.1, "output": 1, "tiers": tiers}}},
+			"m": []fields{
+				{"price": fields{"input": 0.1, "output": 1, "tiers": tiers}},
+				{"service": "spare", "price": flatPrice(1)}, // a fallback, which must not serve the other tiers
+			},
 			"painter": []fields{{"model": "p", "price": fields{"input": 10, "output": 100}}},
 			"dearest": []fields{{"price": flatPrice(1000)}, {"service": "spare", "price": flatPrice(9000)}},
 		},
@@ -110,6 +113,28 @@ func TestCostOfTiersAndPictures(t *testing.T) {
 	g.WantText("no tiers", post("ada", "/v1/responses", `"service_tier":"scale"`, reply), " 200 ")
 	if got := loggedCosts(g.Gateway, len(tests)+1)[len(tests)]; got != 13 {
 		t.Errorf("without tiers, the log has the cost %v, want 13", got)
+	}
+}
+
+// A client that leaves with its picture never gets the last event, which alone has the tool's tokens.
+func TestCostOfPictureInUnfinishedStream(t *testing.T) {
+	t.Parallel()
+	g, post := startScriptedLLM(t)
+	g.Put("route", "llm", fixture.LLMRoute(costBudget(50), fixture.With("llm", fields{
+		"models": fields{
+			"m":       []fields{{"price": flatPrice(0)}},
+			"painter": []fields{{"price": fields{"input": 10, "output": 30}}},
+		},
+	})))
+
+	const (
+		tools   = `"tools":[{"type":"image_generation","model":"painter"}]`
+		picture = `data: {"type":"response.output_item.added","item":{"type":"image_generation_call"}}` + "\n\n"
+	)
+	g.WantText("the stream", post("ada", "/v1/responses", tools, picture+picture), " 200 ")
+
+	if got, want := loggedCosts(g.Gateway, 1)[0], 2*6000*30.0; got != want {
+		t.Errorf("the log has the cost %v, want %v", got, want)
 	}
 }
 

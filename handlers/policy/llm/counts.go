@@ -32,10 +32,11 @@ type counts struct {
 	iterations []iteration
 	stored     stored
 
-	// Only the cost depends on tier and images, so they are read only if hasPrices is set.
-	hasPrices bool
-	tier      tier
-	images    tally // of the tool image_generation
+	// Only the cost depends on the fields after hasPrices, so they are read only if it is set.
+	hasPrices     bool
+	tier          tier
+	images        tally // the tokens that the response reports for the tool image_generation
+	startedImages int   // how many pictures a stream has announced
 
 	final    bool // whether the tally covers all text so far
 	noInput  bool // whether the response says that there was none

@@ -245,8 +245,8 @@ func (x *exchange) report(r *http.Request) {
 	for _, u := range tools {
 		x.charge(r, u, 1)
 	}
-	if counts.images != (tally{}) {
-		x.state.ChargeCost(r.Context(), x.imageCost(counts.images))
+	if images := counts.imageTokens(); images != (tally{}) {
+		x.state.ChargeCost(r.Context(), x.imageCost(images))
 	}
 
 	x.state.Extra().Usage.Model = own.Model // and not that of an earlier attempt

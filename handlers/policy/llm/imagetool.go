@@ -11,6 +11,10 @@ import (
 // The tool image_generation of the Responses API runs a second model. A response reports its tokens beside usage, and
 // does not name that model.
 
+// tokensPerImage is the estimate for a picture whose tokens were not reported. It is that of a large one in high
+// quality.
+const tokensPerImage = 6000
+
 // imageToolModel returns the model that a request body names for the tool. It is "" if there is none, or if the
 // provider could read the body in another way.
 func imageToolModel(body []byte) string {
@@ -41,6 +45,19 @@ func (c *counts) readImageTool(doc gjson.Result) {
 	u := first(doc, "tool_usage.image_gen", "response.tool_usage.image_gen")
 	c.images.input = max(c.images.input, highest(u, "input_tokens"))
 	c.images.output = max(c.images.output, highest(u, "output_tokens"), highest(u, "total_tokens")-c.images.input)
+
+	if doc.Get("type").Str == "response.output_item.added" && doc.Get("item.type").Str == "image_generation_call" {
+		c.startedImages++
+	}
+}
+
+// imageTokens returns the tool's tokens. A stream reports them only in its last event, so they are estimated if the
+// client has left before that, perhaps with the picture.
+func (c *counts) imageTokens() tally {
+	if c.final || c.images != (tally{}) {
+		return c.images
+	}
+	return tally{output: c.startedImages * tokensPerImage}
 }
 
 // imageCost returns the cost of the tool's tokens in millionths. If its model is unknown, that is the highest cost

@@ -70,9 +70,9 @@ func (t *tier) read(doc gjson.Result) {
 	t.speed = cmp.Or(strings.Clone(speed.Str), t.speed)
 }
 
-// unlistedTier returns the member of a requested tier that the price does not allow, or "". p may be nil.
+// unlistedTier returns the member of a requested tier that the price does not list, or "". p may be nil.
 func (p *price) unlistedTier(requested tier) string {
-	if p == nil || p.tiers == nil {
+	if p == nil {
 		return ""
 	}
 
@@ -106,7 +106,8 @@ func (p *price) factorOf(requested, served string) float64 {
 	return max(p.tiers[requested], 1)
 }
 
-// withTier reads the tier of a call, and returns the entries that allow it.
+// withTier reads the tier of a call, and returns the entries that allow it. Once one entry of a name declares tiers, a
+// price without any allows only the default. Otherwise a client could get a dearer tier from a fallback.
 func (l *LLM) withTier(c *call, entries []Entry) ([]Entry, error) {
 	if !slices.ContainsFunc(entries, Entry.hasTiers) {
 		return entries, nil
