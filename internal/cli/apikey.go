@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"os"
 	"os/signal"
@@ -68,7 +69,10 @@ func runCreateKey(ctx context.Context, s *commands, client *adminclient.Client, 
 	}
 	written, err := client.Put(ctx, in.key(), in.body(), adminclient.Condition{Absent: true})
 	if s.keptExisting(in, err) {
-		return nil // nothing is printed, because the value of the existing one is unknown
+		if s.Flags.Output == session.FormatValue { // a script would go on with an empty credential
+			return errors.New("-o value has nothing to print, because the value of an existing one is not stored")
+		}
+		return nil
 	}
 	if err != nil {
 		return err

@@ -55,12 +55,19 @@ func TestCreateIfAbsent(t *testing.T) {
 		t.Errorf("the consumer is %s", got)
 	}
 
-	const createKey = "key create ada-1 consumer=ada --if-absent -o value"
-	if first := sh.run(t, createKey); first.Code != 0 || first.Stdout == "" {
+	const createKey = "key create ada-1 consumer=ada --if-absent"
+	if first := sh.run(t, createKey+" -o value"); first.Code != 0 || first.Stdout == "" {
 		t.Errorf("a new key: %+v", first)
 	}
 	if second := sh.run(t, createKey); second.Code != 0 || second.Stdout != "" {
 		t.Errorf("an existing key: %+v", second)
+	}
+	if value := sh.run(
+		t,
+		createKey+" -o value",
+	); value.Code == 0 ||
+		!strings.Contains(value.Stderr, "nothing to print") {
+		t.Errorf("the value of an existing key: %+v", value)
 	}
 
 	if invalid := sh.run(t, "key create bob-1 consumer=bob --if-absent"); invalid.Code == 0 {
