@@ -1,5 +1,9 @@
-/** Sends a visitor whose login was canceled or refused back to the portal, which says so. */
-export const errorHandler: DGate.ErrorHandler = (ctx) => {
-  if (ctx.request().path !== "/oauth2/callback") return;
+/**
+ * Sends a visitor whose login was canceled or refused back to the portal, which says so. An outage of the provider
+ * stays an error, so that alerts see it.
+ */
+export const errorHandler: DGate.ErrorHandler = (ctx, error) => {
+  const status = error.status || 500;
+  if (status >= 500 || ctx.request().path !== "/oauth2/callback") return;
   return new Response(null, { status: 303, headers: { Location: "/portal/?login=failed" } });
 };
