@@ -104,9 +104,17 @@ func TestNginxGuardOfHost(t *testing.T) {
 		f.want("/.well-known/acme-challenge/t", "shop/b")
 	}
 
-	f.nginx("shop/main", "/", "a", "configuration-snippet", "x")
-	f.wantProblem(dav, "")
-	f.want("/dav", "web/site")
+	// These refuse their own Ingress, but have never guarded another.
+	for name, value := range map[string]string{
+		"configuration-snippet":                 "x",
+		"server-snippet":                        "",
+		"auth-tls-verify-client":                "off",
+		"auth-tls-pass-certificate-to-upstream": "true",
+	} {
+		f.nginx("shop/main", "/", "a", name, value)
+		f.wantProblem(dav, "")
+		f.want("/dav", "web/site")
+	}
 }
 
 func TestNginxOtherSpellings(t *testing.T) {
@@ -208,12 +216,23 @@ func TestInventoryOfIngressWithoutPaths(t *testing.T) {
 	}
 }
 
+func TestInventoryOfHostWithoutPaths(t *testing.T) {
+	rules := "rules: [" + ingressRule("new.test", "Prefix", "/", "site") + "{host: shop.test}]"
+	ingress := pathlessIngress(`permanent-redirect: "https://new.test"`)
+
+	got, err := inventory(strings.Replace(ingress, "rules: [{host: shop.test}]", rules, 1))
+	if err != nil || !strings.Contains(got, "no effect on [shop.test] without a path") {
+		t.Errorf("got %q and %v", got, err)
+	}
+}
+
 func TestInventoryNamesGlobalGuards(t *testing.T) {
 	settings := func(data string) string { return manifest(refOf("ConfigMap", "nginx/any"), "data: {"+data+"}") }
 	for manifests, want := range map[string]string{
 		settings(`use-gzip: "true", enable-modsecurity: "false"`): "",
 		settings(`global-auth-url: "http://login.test"`):          "ConfigMap nginx/any: global-auth-url applies",
 		settings(`whitelist-source-range: 10.0.0.0/8`):            "whitelist-source-range applies",
+		settings(`plugins: crowdsec`):                             "plugins applies",
 		pathlessIngress(`enable-global-auth: "false"`):            "look for global-auth-url",
 	} {
 		got, err := inventory(manifests)

@@ -16,7 +16,7 @@ import (
 var globalGuards = []string{
 	"global-auth-url", "whitelist-source-range", "allowlist-source-range", "denylist-source-range",
 	"block-cidrs", "block-user-agents", "block-referers", "enable-modsecurity", "enable-owasp-modsecurity-crs",
-	"http-snippet", "server-snippet", "location-snippet",
+	"http-snippet", "server-snippet", "location-snippet", "plugins",
 }
 
 const globalAuthAnnotation = "nginx.ingress.kubernetes.io/enable-global-auth"

@@ -137,15 +137,33 @@ func (n *nginxIngress) adapt() {
 // checkPathless returns the problem of an Ingress without paths, which has no rule to report it. ingress-nginx applies
 // its annotations to all requests of its hosts that no other Ingress takes.
 func (n *nginxIngress) checkPathless() *problem {
-	switch {
-	case slices.ContainsFunc(n.route.sites, func(s site) bool { return len(s.rules) > 0 }):
+	hasPaths := func(s site) bool { return len(s.rules) > 0 }
+	if slices.ContainsFunc(n.route.sites, hasPaths) {
+		n.warnOfPathlessHosts()
 		return nil
-	case n.route.invalid != nil:
+	}
+
+	if n.route.invalid != nil {
 		return n.route.invalid
-	case n.values.redirect() != nil:
+	}
+	if n.values.redirect() != nil {
 		return unsupported("its redirect has no effect without a path: add the path /, with any Service")
 	}
 	return nil
+}
+
+// warnOfPathlessHosts names the hosts that lose the redirect of an Ingress whose other hosts get it.
+func (n *nginxIngress) warnOfPathlessHosts() {
+	if n.values.redirect() == nil {
+		return
+	}
+
+	for _, s := range n.route.sites {
+		if len(s.rules) == 0 {
+			status := n.gateway.statusOf("Ingress", n.Ingress)
+			status.warn("its redirect has no effect on %s without a path: add the path /", s.hostnames)
+		}
+	}
 }
 
 func (n *nginxIngress) redirectRule(name string, host *nginxHost, kind gatewayv1.PathMatchType, step fields) rule {

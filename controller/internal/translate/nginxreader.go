@@ -30,8 +30,11 @@ var (
 			`|^(zalando\.org/skipper-filter|ingress\.pomerium\.io/.*)$`,
 	)
 
-	// guardOfHost matches the annotations that ingress-nginx applies to all Ingresses of a host.
-	guardOfHost = regexp.MustCompile(`^(nginx\.)?ingress\.kubernetes\.io/(auth-tls-.*|server-snippet)$`)
+	// guardOfHost matches the annotations with which ingress-nginx guards all Ingresses of a host. The other auth-tls
+	// annotations only adjust that guard, and do nothing alone.
+	guardOfHost = regexp.MustCompile(
+		`^(nginx\.)?ingress\.kubernetes\.io/(auth-tls-secret|auth-tls-verify-client|server-snippet)$`,
+	)
 
 	// basicAuthNames are enforced only under the prefix of ingress-nginx.
 	basicAuthNames = []string{"auth-type", "auth-secret", "auth-secret-type", "auth-realm"}
@@ -151,8 +154,11 @@ func (r *nginxReading) problem() *problem {
 
 // lostHostGuard returns a refused annotation that has guarded all Ingresses of the host, or "".
 func (r *nginxReading) lostHostGuard() string {
-	if i := slices.IndexFunc(r.refused, guardOfHost.MatchString); i >= 0 {
-		return r.refused[i]
+	for _, name := range r.refused {
+		value := strings.TrimSpace(r.annotations[name])
+		if guardOfHost.MatchString(name) && value != "" && value != "off" {
+			return name
+		}
 	}
 	return ""
 }
