@@ -56,7 +56,7 @@ var parameters = map[string]struct{ typ, help string }{
 	"ignore":         {"string", "A rule to accept, as RULE or RULE:KIND/NAMESPACE/NAME. May be repeated."},
 	"maxLatency":     {"string", "Duration that a canary may add to the median and the 95th percentile."},
 	"maxUndecided":   {"string", "Percentage of requests that a rehearsal may leave undecided."},
-	"minRequests":    {"integer", "Number of requests that each step of a canary needs."},
+	"minRequests":    {"integer", "Number of requests that each stage of a canary needs."},
 	"module":         {"string", "Only this module."},
 	"name":           {"string", "Only resources with this name."},
 	"namespace":      {"string", "Name of the namespace. Most lists take * for all."},
@@ -71,7 +71,7 @@ var parameters = map[string]struct{ typ, help string }{
 	"since":          {"string", "Start: a duration before now, such as 1h, or an RFC 3339 time."},
 	"sort":           {"string", "failures (default) or requests."},
 	"status":         {"string", "A status such as 429, or a class such as 5xx."},
-	"step":           {"string", "Duration of each step, such as 5m."},
+	"step":           {"string", "Duration of each stage of a canary, or of each point of a time series, such as 5m."},
 	"strict": {
 		"string",
 		"all rejects a change that has any warning, and true one that has a warning of 0.4.0.",

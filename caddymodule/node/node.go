@@ -146,6 +146,7 @@ func newNode(key Key, limiter *ratelimit.Limiter) *Node {
 		Recorder: n.Gateway.Traffic,
 		Cluster:  others{n.Store, statsSubject},
 		Node:     &alerts{node: n, scans: map[string]quotaScan{}},
+		InFlight: n.inFlight,
 	}
 	n.Gateway.NewReplayGateway = func() *gateway.Gateway {
 		return n.newGateway(n.replayDeps(cache), js.Options{Replays: true})

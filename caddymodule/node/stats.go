@@ -82,6 +82,15 @@ type alerts struct {
 	scans map[string]quotaScan // cached scans, by namespace
 }
 
+// inFlight is for [traffic.Reporter.InFlight].
+func (n *Node) inFlight(yield func(traffic.InFlight) bool) {
+	for name, stats := range n.Gateway.Routes() {
+		if !yield(traffic.InFlight{Namespace: name.Namespace, Route: name.Route, Requests: stats.InFlight.Load()}) {
+			return
+		}
+	}
+}
+
 // UnhealthyUpstreams implements [traffic.Node].
 func (a *alerts) UnhealthyUpstreams(selected func(string) bool) iter.Seq[traffic.Upstream] {
 	return a.node.Gateway.UnhealthyUpstreams(selected)

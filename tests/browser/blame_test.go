@@ -55,7 +55,7 @@ func TestOverviewBlame(t *testing.T) {
 		"keyed": "key default/globex", "signed": "secret default/signing", "checkout": "module default/prices",
 	} {
 		p.press(".ranking.routes button", route)
-		p.see(".inspector .began", "No healthy step of "+route)
+		p.see(".inspector .began", "not known when "+route+" was last healthy")
 		p.see(".inspector .changes", "changed "+change)
 	}
 	p.press(".ranking.routes button", "checkout")

@@ -229,7 +229,7 @@ func TestFirstSuspect(t *testing.T) {
 			}
 			p.see(first, s.bad)
 			p.see(".inspector .instances", s.good)
-			p.see(".inspector .began", "last healthy step")
+			p.see(".inspector .began", "was still healthy")
 			p.await(`!document.querySelector(".began ~ .changes")?.textContent.includes("created service")`)
 		})
 	}

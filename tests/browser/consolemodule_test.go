@@ -172,3 +172,19 @@ func consoleModuleBundle(t *testing.T, c *harness.Caddy, p page) {
 	p.press(".trial button", "Run")
 	p.see(".answer-body", "patched")
 }
+
+// A hook that expects the real upstream's response may fail in a trial, so the result says what has responded.
+func TestRunNamesStandIn(t *testing.T) {
+	t.Parallel()
+	b := newBrowser(t)
+	c := harness.Start(t, consoleFile)
+	put(t, c, "service/default/app", `{"urls": ["`+harness.NewUpstream(t, "up", harness.HTTP).URL+`"]}`)
+	put(t, c, "module/default/tag", moduleOf(`export const responseModifier = () => {};`))
+	put(t, c, "route/default/orders", `{"paths": ["/orders"], "service": "app", "use": [{"module": "tag"}]}`)
+
+	p := openConsole(t, b, c.Site)
+	p.show("#/module/default/tag")
+	p.await(`document.querySelector(".trial [aria-label=URL]")?.value === "/orders"`)
+	p.press(".trial button", "Run")
+	p.see(".answer .stand-in", "in place of the upstream")
+}

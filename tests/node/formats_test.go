@@ -90,7 +90,7 @@ func (s *stored) answers() map[string]any {
 }
 
 // TestFormats opens the data directories and backups that releases have written. To add those of a new
-// release, see "Releases" in CONTRIBUTING.md.
+// release, see "Releases" in .ci/README.md.
 func TestFormats(t *testing.T) {
 	sources := mark.Sample(t, []string{"data directory"}, []string{"data directory", "snapshot and log", "backup"})
 	t.Parallel()

@@ -7,6 +7,7 @@ import (
 	"encoding/gob"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"slices"
 	"sync"
 	"time"
@@ -35,6 +36,8 @@ type Reporter struct {
 	Recorder *Recorder
 	Cluster  Cluster
 	Node     Node
+	// InFlight yields the routes of this node. It may be nil.
+	InFlight iter.Seq[InFlight]
 }
 
 // topic is the subject of a request to a node.
@@ -62,6 +65,7 @@ type nodeRequest struct {
 // responseOf has the field of its topic. It is sent as a gob, whose size does not depend on what JSON would escape.
 type responseOf[C any] struct {
 	Timeline     timelineOf[C]
+	InFlight     []InFlight // with Timeline
 	Ranking      rankingOf[C]
 	KeysUsed     []int64 // in Unix seconds, or 0, for each of Query.KeyIDs
 	Consumers    Consumers
@@ -101,6 +105,7 @@ func (r *Reporter) local(t topic, q *Query) *nodeResponse {
 	switch t {
 	case topicTimeline:
 		res.Timeline = r.Recorder.timeline(q, time.Now())
+		res.InFlight = r.inFlight(q)
 	case topicConsumers:
 		res.Consumers = r.Recorder.consumers.busiest(q)
 	case topicKeys:
@@ -208,6 +213,8 @@ type Series struct {
 	Total  Total         `json:"total"`
 	// Bounds are those of the histogram.
 	Bounds []time.Duration `json:"bounds"`
+	// InFlight lists the routes with requests in flight now, whatever the range. A service's series has none.
+	InFlight []InFlight `json:"inFlight,omitempty"`
 }
 
 // Point is one step of a series.
@@ -241,6 +248,7 @@ func (r *Reporter) Series(ctx context.Context, q Query) Series {
 	out := Series{
 		Range: Range{unix(t.Start), unix(t.Start + t.Step*int64(len(t.Points))), p.missing},
 		Step:  time.Duration(t.Step) * time.Second, Points: make([]Point, len(t.Points)), Bounds: Bounds[:],
+		InFlight: mergeInFlight(nodes),
 	}
 	var total Counts
 	for i := range t.Points {

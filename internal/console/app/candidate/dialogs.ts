@@ -63,9 +63,9 @@ export function askForCanary(start: (query: string) => Promise<unknown>, from?: 
   const fields = h(
     "div",
     { class: "canary-fields" },
-    field("canary", "Steps, in % of traffic", shares.map(points).join(", "), "In ascending order. The change is promoted after the last one."),
+    field("canary", "Stages, in % of traffic", shares.map(points).join(", "), "In ascending order. The change is promoted after the last one."),
     labeled(by, "Assign by", "By address, each client stays on one version. That needs many clients."),
-    field("step", "Duration of each step", step ?? "", "Empty: stay at one share until you promote."),
+    field("step", "Duration of each stage", step ?? "", "Empty: stay at one share until you promote."),
     field("minRequests", "Minimum requests", running?.schedule?.minRequests ?? 20, "Before the automatic promotion."),
     field("maxErrors", "Allowed rise of server errors", running ? points(running.maxErrors ?? 0) : 1, "In percentage points. More aborts the canary."),
     field("max4xx", "Allowed rise of 4xx", running?.max4xx === undefined ? "" : points(running.max4xx), "Empty: no limit, as for a new guard."),

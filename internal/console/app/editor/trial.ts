@@ -162,6 +162,13 @@ export class Trial {
       a.broken && h("p", { class: "bad" }, "The response was aborted: a hook failed after it had started."),
       a.ownRoute &&
         h("p", { class: "muted" }, "No route uses this module, so the test used a temporary one."),
+      a.sent.length > 0 &&
+        h(
+          "p",
+          { class: "muted stand-in" },
+          "A stand-in has responded in place of the upstream. It echoes the request, unless you set a mock response " +
+            "under “Headers, body, upstreams”.",
+        ),
       h(
         "pre",
         { class: "answer-body", tabindex: 0 },

@@ -44,8 +44,8 @@ function describe({ suspect, slow }: Finding, { healthy, began }: Onset): string
   const name = suspect.route ?? suspect.service ?? "the traffic",
     first = `its first ${slow ? "slow requests" : "failure"} (by ${clock(new Date(began))})`;
   return healthy === undefined
-    ? `No healthy step of ${name} is known. These came last before ${first}.`
-    : `Between the last healthy step of ${name} (${clock(new Date(healthy))}) and ${first}.`;
+    ? `It is not known when ${name} was last healthy. These came last before ${first}.`
+    : `Between ${clock(new Date(healthy))}, when ${name} was still healthy, and ${first}.`;
 }
 
 /**

@@ -62,7 +62,7 @@ function label({ suspect: { status = 0 }, events, slow }: Finding): string {
 function trend(f: Finding): string {
   if (!rise(f)) return "no rise";
   if (f.slow) return "slower";
-  return f.expected ? `up from about ${amount(f.expected)}` : "new";
+  return f.expected ? `usually about ${amount(Math.max(1, Math.round(f.expected)))}` : "new";
 }
 
 /** A button that summarizes a finding: what failed, why, for whom and when. `compared` is false without earlier traffic. */

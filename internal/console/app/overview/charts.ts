@@ -1,7 +1,7 @@
 import { fill, h } from "../shared/dom.ts";
-import { amount, duration, percent, took } from "../shared/format.ts";
+import { amount, clock, duration, percent, took } from "../shared/format.ts";
 import type { Marker } from "../shared/markers.ts";
-import { type Counts, errors, type TimeSeries } from "../shared/metrics.ts";
+import { errors, type TimeSeries } from "../shared/metrics.ts";
 import { type ChartOptions, type Measure, TimeChart } from "../shared/timechart.ts";
 import type { Period } from "../shared/filter.ts";
 import { shiftOf, stepsOf } from "./shift.ts";
@@ -54,10 +54,9 @@ export class Charts {
     for (const [i, chart] of this.charts.entries()) chart.draw(series, markers, i < 2 ? unit : "");
     const { total } = series,
       share = (n: number) => (n ? percent(n, total.requests) : "");
-    const seconds = (Date.parse(series.to) - Date.parse(series.from)) / 1000;
     fill(
       this.totals,
-      figure(this.noun, amount(total.requests), rate(total, seconds)),
+      figure(this.noun, amount(total.requests), rate(series)),
       figure("Errors (4xx, 5xx)", amount(errors(total)), share(errors(total)), failing || shiftOf(stepsOf(series))?.displaces ? "bad" : ""),
       figure(
         "Server errors (5xx)",
@@ -83,10 +82,20 @@ export class Charts {
   }
 }
 
-function rate({ requests }: Counts, seconds: number): string {
+/**
+ * The average rate of the whole intervals since the first request. The gateway may have started during the interval of
+ * that request, and the last one has not ended.
+ */
+function rate({ points, step }: TimeSeries): string {
+  const first = points.findIndex((point) => point.requests > 0);
+  const whole = points.slice(first + 1, -1);
+  const requests = whole.reduce((sum, point) => sum + point.requests, 0);
   if (!requests) return "";
-  if (requests >= seconds) return `${amount(requests / seconds)} per second`;
-  return requests * 60 >= seconds ? `${amount((requests * 60) / seconds)} per minute` : "";
+
+  const perSecond = requests / ((whole.length * step) / 1e9);
+  const since = first > 0 ? ` since ${clock(whole[0]!.time)}` : "";
+  if (perSecond >= 1) return `${amount(perSecond)} per second${since}`;
+  return perSecond * 60 >= 1 ? `${amount(perSecond * 60)} per minute${since}` : "";
 }
 
 function figure(name: string, value: string, detail: string, tone = ""): HTMLElement {

@@ -12,6 +12,7 @@ import { watchlists } from "./attention.ts";
 import { changeList, ChangeLog, isEvent } from "./changes.ts";
 import { Charts } from "./charts.ts";
 import { problems } from "./events.ts";
+import { inFlightList } from "./inflight.ts";
 import { Inspector } from "./inspector.ts";
 import { type Outage, outageList, outages } from "./outages.ts";
 import { ranking, rankingSize } from "./ranking.ts";
@@ -36,6 +37,7 @@ export class Dashboard {
   private readonly changes = h("div", { class: "tile-body" });
   private readonly tasks = h("div", { class: "tile-body", tabindex: 0 }, h("p", { class: "muted" }, "Loading …"));
   private readonly outages = h("div", { class: "tile-body" }, h("p", { class: "muted" }, "Loading …"));
+  private readonly inFlight = h("div", { class: "tile-body" }, h("p", { class: "muted" }, "Loading …"));
   private readonly watchlists = watchlists();
   private readonly routes = ranking("route", (term) => this.inspect(term));
   private readonly services = ranking("service", (term) => this.inspect(term));
@@ -86,6 +88,9 @@ export class Dashboard {
       this.changes,
     );
     const routes = h("section", { class: "card tile outages" }, h("header", {}, h("h2", {}, "Routes")), this.outages);
+    const inFlight =
+      !this.subject.service &&
+      h("section", { class: "card tile in-flight" }, h("header", {}, h("h2", {}, "In flight now")), this.inFlight);
     const tasks = h("section", { class: "card tile tasks" }, h("header", {}, h("h2", {}, "Background tasks")), this.tasks);
     this.element = h(
       "div",
@@ -109,7 +114,7 @@ export class Dashboard {
         "div",
         { class: "board" },
         this.charts.totals,
-        h("div", { class: "watchlists" }, routes, ...this.watchlists.map((w) => w.element), tasks, changes),
+        h("div", { class: "watchlists" }, routes, inFlight, ...this.watchlists.map((w) => w.element), tasks, changes),
         this.charts.element,
         !name && h("div", { class: "rankings" }, this.routes.element, this.services.element),
       ),
@@ -181,6 +186,7 @@ export class Dashboard {
   private async loadCharts(query: Query, failing: Promise<Outage[]>, signal: AbortSignal): Promise<string[]> {
     const series = await stats<TimeSeries>("", { ...query, ...this.subject }, signal);
     this.shown = { from: Date.parse(series.from), to: Date.parse(series.to) };
+    refill(this.inFlight, ...inFlightList(series));
     try {
       await this.log.load(this.shown, signal);
       refill(this.tasks, ...problems(this.log.events));

@@ -12,6 +12,7 @@ import { healthCard } from "./health.ts";
 import { keyUseCard } from "./keyuse.ts";
 import { keysCard } from "./keys.ts";
 import { pipelineCard } from "./pipeline.ts";
+import { requestsCard } from "./requests.ts";
 import { runsCard } from "./runs.ts";
 import { usageCard } from "./usage.ts";
 import { usersCard } from "./users.ts";
@@ -28,7 +29,13 @@ export function relations(kind: Kind, resource: Resource): Card[] {
         healthCard(namespace, service, link(["service", namespace, service], `Service ${service}`)),
       );
       const pipelines = sharesOf(resource).map((share) => pipelineCard(resource, share));
-      return [accessCard(resource), ...pipelines, ...upstreams, busiestCard({ namespace, route: name })];
+      return [
+        requestsCard(namespace, name),
+        accessCard(resource),
+        ...pipelines,
+        ...upstreams,
+        busiestCard({ namespace, route: name }),
+      ];
     }
     case "service":
       return [

@@ -27,6 +27,8 @@ export interface TimeSeries extends Merged {
   step: number;
   points: (Counts & { time: string })[];
   total: Counts;
+  /** The routes with requests in flight now, the busiest first. It is missing if there are none. */
+  inFlight?: { namespace: string; route: string; requests: number }[];
 }
 
 /** The counts of a route or a service, or with an address, of one upstream of that service. */

@@ -75,7 +75,7 @@ function next(status: Status): HTMLElement {
   return h(
     "section",
     { class: "next card" },
-    h("h2", {}, "Next steps"),
+    h("h2", {}, "What to do"),
     status.next.length
       ? h("ol", {}, ...status.next.map((text) => h("li", {}, text)))
       : h("p", {}, "None: the cluster is healthy."),
