@@ -30,6 +30,12 @@ const declarations = "dgate.d.ts"
 // the .env file.
 const ignored = hidden + "/\nnode_modules/\n.env\n"
 
+// howToDeploy tells the two ways to deploy apart, because a project must not mix them.
+const howToDeploy = `
+note: this project's Caddyfile loads resources.yaml at each start and reload.
+To deploy with dgate-cli apply instead, as the guides do, remove its option resources.
+`
+
 // initCommand returns `caddy dgate init`, which creates a runnable example project.
 func initCommand() *cobra.Command {
 	return &cobra.Command{
@@ -61,6 +67,7 @@ func initCommand() *cobra.Command {
 			_, err = fmt.Fprintf(
 				cmd.OutOrStdout(), "%s has %s\n%s\nnext:\n%s", args[0], strings.Join(names, ", "), note, next(args[0]),
 			)
+			fmt.Fprint(cmd.ErrOrStderr(), howToDeploy)
 			return err
 		},
 	}

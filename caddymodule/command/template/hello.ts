@@ -1,5 +1,5 @@
 // Handles requests to the hello route in resources.yaml.
 export const requestHandler: DGate.RequestHandler = (ctx) => {
   const name = ctx.pathParam("name");
-  ctx.response().json({ message: `hello ${name}` });
+  return Response.json({ message: `hello ${name}` });
 };

@@ -51,7 +51,7 @@ func (s *commands) clusterCall(cmd *cobra.Command, name string, request any) err
 
 func (s *commands) statusCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "status", Short: "Show node and cluster health, with suggested next steps",
+		Use: "status", Short: "Show node and cluster health, and what to do about problems",
 		Example: "  " + s.Name + " status -o table",
 		Args:    cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -64,7 +64,7 @@ func (s *commands) readyCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:               "ready",
 		Short:             "Fail unless the node accepts writes and passes its self-check",
-		Long:              "Request /dgate/readyz and /dgate/readyz/startup, and print nothing if both pass.\nUse it between the steps of a rolling restart, and as a container's health check.",
+		Long:              "Request /dgate/readyz and /dgate/readyz/startup, and print nothing if both pass.\nUse it after each node of a rolling restart, and as a container's health check.",
 		Example:           "  " + s.Name + " cluster ready",
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -46,6 +47,9 @@ The output formats are table, json and csv.`,
 			case session.FormatJSON:
 			case session.FormatTable:
 				show = printUsageTable
+				if s.Terminal {
+					show = printNarrowUsageTable
+				}
 			case "csv":
 				query.Set("format", "csv")
 				s.Flags.Output, show = session.FormatJSON, nil // connected accepts only the common formats
@@ -128,14 +132,50 @@ func printUsageTable(w io.Writer, body io.Reader) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, strings.ToUpper(strings.Join(adminapi.UsageColumns, "\t")))
 	err := eachRow(body, func(i int, row ratelimit.PeriodUsage) error {
-		cells := adminapi.UsageCells(&row)
-		for n, text := range cells {
-			cells[n] = cmp.Or(display.Line(strings.TrimSuffix(text, "T00:00:00Z")), "-")
-		}
-		if fmt.Fprintln(table, strings.Join(cells, "\t")); (i+1)%1000 == 0 {
+		fmt.Fprintln(table, strings.Join(tableCells(&row), "\t"))
+		if (i+1)%1000 == 0 {
 			return table.Flush()
 		}
 		return nil
 	})
 	return cmp.Or(err, table.Flush())
+}
+
+// printNarrowUsageTable leaves out the columns that are empty in all rows. Scripts rely on those, so it is only for a
+// terminal.
+func printNarrowUsageTable(w io.Writer, body io.Reader) error {
+	var rows [][]string
+	err := eachRow(body, func(_ int, row ratelimit.PeriodUsage) error {
+		rows = append(rows, tableCells(&row))
+		return nil
+	})
+
+	lines := make([][]string, 1+len(rows))
+	for column, name := range adminapi.UsageColumns {
+		isUsed := slices.ContainsFunc(rows, func(cells []string) bool { return cells[column] != emptyCell })
+		if !isUsed && len(rows) > 0 {
+			continue
+		}
+
+		lines[0] = append(lines[0], strings.ToUpper(name))
+		for i, cells := range rows {
+			lines[1+i] = append(lines[1+i], cells[column])
+		}
+	}
+
+	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	for _, cells := range lines {
+		fmt.Fprintln(table, strings.Join(cells, "\t"))
+	}
+	return cmp.Or(err, table.Flush())
+}
+
+const emptyCell = "-"
+
+func tableCells(row *ratelimit.PeriodUsage) []string {
+	cells := adminapi.UsageCells(row)
+	for n, text := range cells {
+		cells[n] = cmp.Or(display.Line(strings.TrimSuffix(text, "T00:00:00Z")), emptyCell)
+	}
+	return cells
 }

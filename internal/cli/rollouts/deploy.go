@@ -91,7 +91,7 @@ func (s *commands) deployCommand() *cobra.Command {
 		"`values` that a stopped deployment has printed, separated by white space; may be repeated",
 	)
 	flags.Var((*duration.Flag)(&d.rehearse), "rehearse", "`duration` of the rehearsal")
-	flags.Var((*duration.Flag)(&d.step), "step", "`duration` of each of the canary's three steps")
+	flags.Var((*duration.Flag)(&d.step), "step", "`duration` of each of the canary's three stages")
 	flags.Var(
 		(*duration.Flag)(&d.deadline), "deadline", "longest `duration` of the canary, and of waiting for another one",
 	)

@@ -53,7 +53,11 @@ func (t *trial) register(s *commands, cmd *cobra.Command) {
 		"apply the changes to this `share` of traffic, such as 5%, or with --step to 5%,25%,100% in turn",
 	)
 	flags.Var(
-		(*duration.Flag)(&t.step), "step", "`duration` of each canary step; the canary is promoted after the last one",
+		(*duration.Flag)(
+			&t.step,
+		),
+		"step",
+		"`duration` of each stage of the canary, which is promoted after the last one",
 	)
 	flags.StringVar(
 		&t.minRequests, "min-requests", "",

@@ -53,7 +53,7 @@ func (v *ignoreValue) Set(entry string) error {
 func (s *Session) StrictFlag(cmd *cobra.Command) {
 	FindingFlags(
 		cmd, &s.Flags.Findings,
-		"with --strict=all, fail on any warning before anything is stored; alone, only on the rules of 0.4.0",
+		"use --strict=all to fail on any warning before anything is stored; plain --strict misses the newer ones",
 	)
 }
 
