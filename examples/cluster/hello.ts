@@ -1,3 +1,2 @@
-export const requestHandler: DGate.RequestHandler = (ctx) => {
-  ctx.response().send(`hello ${ctx.pathParam("name")}\n`);
-};
+export const requestHandler: DGate.RequestHandler = (ctx) =>
+  new Response(`hello ${ctx.pathParam("name")}\n`);

@@ -10,7 +10,7 @@ export const requestModifier: DGate.RequestModifier = (ctx) => {
 export const responseModifier: DGate.ResponseModifier = async (ctx, upstream) => {
   upstream.headers.set("X-Powered-By", "a script");
   if (ctx.request().path.startsWith("/members/") && upstream.statusCode === 200) {
-    const page = new TextDecoder().decode(await upstream.readBody());
+    const page = await upstream.text();
     upstream.writeBody(page.replace("{{user}}", user(ctx)));
   }
 };

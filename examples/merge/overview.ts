@@ -11,10 +11,10 @@ export const requestHandler: DGate.RequestHandler = async (ctx) => {
     get(`http://localhost:8081/users/${user}`),
     get(`http://localhost:8082/orders?user=${user}`),
   ]);
-  ctx.response().json({ ...profile, orders: orders.length });
+  return Response.json({ ...profile, orders: orders.length });
 };
 
 export const errorHandler: DGate.ErrorHandler = (ctx, error) => {
   console.error(error);
-  ctx.response().status(502).json({ error: "a part of the response is missing" });
+  return Response.json({ error: "a part of the response is missing" }, { status: 502 });
 };

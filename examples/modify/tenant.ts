@@ -8,7 +8,7 @@ export const requestModifier: DGate.RequestModifier = (ctx) => {
 
 // After the upstream: removes the internal field from the response.
 export const responseModifier: DGate.ResponseModifier = async (ctx, upstream) => {
-  const { internal, ...rest } = await upstream.readJson();
+  const { internal, ...rest } = await upstream.json();
   upstream.headers.set("X-Served-For", ctx.pathParam("tenant"));
   upstream.writeJson(rest);
 };

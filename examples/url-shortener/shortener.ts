@@ -3,7 +3,6 @@ import { addDocument, getDocument } from "dgate/state";
 
 export const requestHandler: DGate.RequestHandler = async (ctx) => {
   const request = ctx.request();
-  const response = ctx.response();
 
   if (request.method === "POST") {
     const url = request.query.get("url") ?? "";
@@ -11,14 +10,14 @@ export const requestHandler: DGate.RequestHandler = async (ctx) => {
     try {
       await addDocument({ collection: "links", id, data: { url } });
     } catch (error: any) {
-      return response.status(400).json({ error: error.message });
+      return Response.json({ error: error.message }, { status: 400 });
     }
-    return response.status(201).json({ id });
+    return Response.json({ id }, { status: 201 });
   }
 
   const link = await getDocument(ctx.pathParam("id"), "links");
   if (!link) {
-    return response.status(404).json({ error: "no such link" });
+    return Response.json({ error: "no such link" }, { status: 404 });
   }
-  response.redirect(link.data.url);
+  return Response.redirect(link.data.url, 307);
 };

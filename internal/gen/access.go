@@ -16,9 +16,9 @@ import (
 
 const accessHead = "| token | requests |\n| --- | --- |\n"
 
-// access is the page about tokens with its table made anew.
+// access is the reference of the admin API, with its table made anew.
 func access() ([]byte, error) {
-	page, err := os.ReadFile("docs/access.md")
+	page, err := os.ReadFile("docs/reference/admin.md")
 	if err != nil {
 		return nil, err
 	}

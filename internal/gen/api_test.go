@@ -7,7 +7,7 @@ import (
 )
 
 // TestNothingReleasedIsGone compares what is offered with what the last release had, which is in
-// testdata/released.txt. See "Releases" in CONTRIBUTING.md.
+// testdata/released.txt. See "Releases" in .ci/README.md.
 func TestNothingReleasedIsGone(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs go list")

@@ -11,7 +11,7 @@
 //   - docs/reference/policies.md and internal/resource/policyinfo/policies.json, the policies and their options, from
 //     the registry in the package handlers and the comments of its structs
 //   - docs/reference/findings.md, the rules of warnings, from the package lint
-//   - the table of docs/access.md, from what each endpoint of the admin API needs
+//   - the table of roles in docs/reference/admin.md, from what each endpoint of the admin API needs
 //   - docs/reference/api.txt, every name that others can rely on
 //
 // It must be run at the root of the repository.
@@ -38,7 +38,7 @@ var files = map[string]func() ([]byte, error){
 	"docs/reference/policies.md":                 policyPage,
 	"docs/reference/findings.md":                 findingsPage,
 	"docs/reference/api.txt":                     api,
-	"docs/access.md":                             access,
+	"docs/reference/admin.md":                    access,
 	"internal/resource/policyinfo/policies.json": policyList,
 }
 

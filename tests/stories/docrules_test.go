@@ -47,6 +47,21 @@ func TestManualShowsNoScaffolding(t *testing.T) {
 	}
 }
 
+// A project must not mix apply with the Caddyfile's option resources, so the guides teach one way.
+func TestGuidesTeachApply(t *testing.T) {
+	aboutTheOption := []string{"caddyfile.md", "install.md", "resource-files.md", "your-caddy.md"}
+	for page, text := range manualPages(t) {
+		if slices.Contains(aboutTheOption, filepath.Base(page)) {
+			continue
+		}
+		for _, b := range codeBlocks(text) {
+			if b.language == "caddyfile" && loadsResources.MatchString(b.text) {
+				t.Errorf("%s loads resources in its Caddyfile: use dgate-cli apply", page)
+			}
+		}
+	}
+}
+
 // Readers copy examples, so a page that sets up a gateway must set up a safe one.
 func TestManualUsesTheSafeDefaults(t *testing.T) {
 	var want map[string]any
@@ -56,7 +71,7 @@ func TestManualUsesTheSafeDefaults(t *testing.T) {
 	}
 	delete(want, "name")
 	setsUp := regexp.MustCompile(`(?m)^project: |^\$ .*dgate-cli (apply|import|(route|service) create) `)
-	creates := regexp.MustCompile(`(?m)^\$ .* namespace create .*`)
+	creates := regexp.MustCompile(`(?m)^\$ .* namespace (create .*|set .* --safe-defaults)`)
 	for page, text := range manualPages(t) {
 		commands, namespaces := creates.FindAllString(text, -1), listedNamespaces(t, page, text, want)
 		hasEdition := strings.Contains(text, "\nedition: 2027") ||

@@ -1,6 +1,7 @@
 package stories
 
 import (
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -65,8 +66,13 @@ func TestPages(t *testing.T) {
 // runPage saves the files of a page and runs its commands.
 func runPage(t *testing.T, text string) {
 	dir := t.TempDir()
+	files := pageFiles(t, text)
+	if !loadsResources.MatchString(files["Caddyfile"]) {
+		text = saveAsRead(text, files)
+	}
+
 	write(t, filepath.Join(dir, "README.md"), text)
-	for name, content := range pageFiles(t, text) {
+	for name, content := range files {
 		file := filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 			t.Fatal(err)
@@ -74,6 +80,34 @@ func runPage(t *testing.T, text string) {
 		write(t, file, content)
 	}
 	runExample(t, dir)
+}
+
+var (
+	loadsResources = regexp.MustCompile(`(?m)^\s*resources `)
+	resourceFile   = regexp.MustCompile(`^yaml (resources[\w-]*\.yaml)$`)
+)
+
+// saveAsRead makes a page's commands see the files resources*.yaml as a reader has saved them by then. It returns the
+// page with a command in place of each of their blocks, and adds the versions that those copy to files. The whole files
+// stay for the checks that precede the commands.
+func saveAsRead(text string, files map[string]string) string {
+	saved := map[string]string{}
+	versions := 0
+	text = fence.ReplaceAllStringFunc(text, func(block string) string {
+		parts := fence.FindStringSubmatch(block)
+		file := resourceFile.FindStringSubmatch(parts[1])
+		if file == nil {
+			return block
+		}
+
+		name := file[1]
+		saved[name] += parts[2]
+		versions++
+		version := fmt.Sprint(".versions/", versions)
+		files[version] = saved[name]
+		return "```console\n$ cp " + version + " " + name + "\n```"
+	})
+	return "```console\n$ rm -f resources*.yaml\n```\n" + text
 }
 
 // pageFiles returns the files that a reader saves: those of the page, and the shared Caddyfile if it links to that.

@@ -31,8 +31,9 @@ var (
 			"lacks the consumer, it can sign up again.",
 		"Suspend it again after the restore.")
 	AdoptedConsumer = define("adopted-consumer",
-		"Files take over a consumer that no project owns, and change its plan or tags. Keys that the files do not "+
-			"list get those too. A customer may have chosen the same name.",
+		"A project's files take over a consumer that no project owns, and change its plan or tags. Keys that the "+
+			"files do not list get those too. A customer may have chosen the same name. Files without `project` get "+
+			"no such warning.",
 		"Give your consumer another name. If it is meant, adopt it unchanged first, or accept the warning once.")
 )
 
