@@ -53,7 +53,7 @@ var parameters = map[string]struct{ typ, help string }{
 	"limit":          {"integer", "Maximum number of results."},
 	"max4xx":         {"string", "Percentage points by which a canary may raise the rate of 4xx responses."},
 	"maxErrors":      {"string", "Percentage points by which a canary may raise the error rate."},
-	"ignore":         {"string", "A rule to accept, as RULE or RULE:KIND/NAMESPACE/NAME. May be repeated."},
+	"ignore":         {"string", "A warning to accept, as WARNING or WARNING:KIND/NAMESPACE/NAME. May be repeated."},
 	"maxLatency":     {"string", "Duration that a canary may add to the median and the 95th percentile."},
 	"maxUndecided":   {"string", "Percentage of requests that a rehearsal may leave undecided."},
 	"minRequests":    {"integer", "Number of requests that each stage of a canary needs."},

@@ -44,8 +44,8 @@ would reject, warn about or handle differently. It needs no encryption key, and
 does not check secret values or documents.
 
 Exits with 0 if everything is valid, 1 if there are errors, and 2 if there are
-only warnings. Warnings of rules that are newer than 0.4.0 count only with
---strict=all. -o json lists all with their rules and locations.`,
+only warnings. Warnings that are newer than 0.4.0 count only with --strict=all.
+-o json lists all with their names and locations.`,
 		Example: "  caddy dgate check\n  caddy dgate check -f gateway.yaml\n  caddy dgate check -f dgate.backup",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if names = append(names, args...); len(names) == 0 {
@@ -80,7 +80,7 @@ only warnings. Warnings of rules that are newer than 0.4.0 count only with
 		"`fields` of the namespace of -n, if no file lists it: 'denyByDefault: true', or the output of namespace get",
 	)
 	session.FindingFlags(
-		cmd, &options, "with --strict=all, exit with 2 on any warning; otherwise, only on the rules of 0.4.0",
+		cmd, &options, "use --strict=all to exit with 2 on any warning; the default misses the newer ones",
 	)
 	cmd.Flags().Bool("follow", false, "")
 	_ = cmd.Flags().MarkHidden("follow") // shadows the global --follow, so that -f can mean --file

@@ -1,5 +1,6 @@
 # Add services and routes here or in other files of this directory, then run: systemctl reload dgate
-# To use dgate-cli apply instead, delete this file, and pass --adopt the first time.
+# To use dgate-cli apply instead, keep your files elsewhere.
+# If they list this namespace, delete this file, and pass --adopt the first time.
 project: dgate-package # what you remove from these files is removed from the gateway
 namespaces:
   - name: default

@@ -17,7 +17,7 @@ func FindingFlags(cmd *cobra.Command, options *lint.Options, strictUsage string)
 	cmd.Flags().VarPF((*strictValue)(&options.Strictness), "strict", "", strictUsage).NoOptDefVal = "true"
 	cmd.Flags().Var(
 		(*ignoreValue)(&options.Ignore), "ignore",
-		"accept the warnings of a `rule`, or with rule:route/orders those about one resource; may be repeated",
+		"accept the warnings with this `name`, or with name:route/orders those about one resource; may be repeated",
 	)
 }
 

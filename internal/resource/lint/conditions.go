@@ -12,7 +12,7 @@ var (
 	unknownPlaceholder = define("unknown-placeholder",
 		"No request sets a placeholder, so it is always empty. A guard that depends on it never runs, and a limit "+
 			"counts all clients together.",
-		"Correct its spelling. If a plugin sets it, ignore this rule.")
+		"Correct its spelling. If a plugin sets it, ignore this warning.")
 	deadComparison = define("dead-comparison",
 		"No ordinary request satisfies a part of a condition, such as `path('admin/*')`. A guard that depends on it "+
 			"never runs.",
@@ -20,7 +20,7 @@ var (
 			"host from `{host}`.")
 	conditionTooEarly = define("condition-too-early",
 		"A condition reads the user or the route before they are known, so it finds them empty.",
-		"Put the condition on a step that comes after authentication. If the site authenticates, ignore this rule.")
+		"Put the condition on a step that comes after authentication. If the site authenticates, ignore this warning.")
 	encodedInput = define("encoded-input",
 		"The condition of a guard reads the URI, the query or the `Cookie` header as the client spelled it. Another "+
 			"spelling of the same request skips the guard.",

@@ -17,7 +17,7 @@ var (
 	)
 	MissingSecret = define("missing-secret",
 		"A policy or service names a secret that does not exist, so its requests get 503.",
-		"Create the secret. If it is stored separately from the files, ignore this rule in `check`.")
+		"Create the secret. If it is stored separately from the files, ignore this warning in `check`.")
 	UnusableSecret = define("unusable-secret",
 		"A secret does not have the form that its policy or service needs, so their requests fail.",
 		"Store a value as the message describes.")

@@ -10,6 +10,6 @@ var (
 	OverwrittenEdit = define("overwritten-edit",
 		"The files of a project undo what a command, the console or an API request has done to a member, perhaps in "+
 			"an emergency.",
-		"Read that change with `dgate-cli history show`. Copy it into the files, or ignore this rule for the "+
+		"Read that change with `dgate-cli history show`. Copy it into the files, or ignore this warning for the "+
 			"resource once.")
 )

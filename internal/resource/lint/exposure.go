@@ -14,7 +14,7 @@ var (
 	GuardWeakened = define("guard-weakened",
 		"A guard stays, but may admit more clients, because its options, its condition or the steps before it have "+
 			"changed. The same goes for a route's condition on the client.",
-		"Review the change. If it is intended, ignore this rule for that route, in this one deployment. "+neverAdvice)
+		"Review the change. If it is intended, ignore this warning for that route, in this one deployment. "+neverAdvice)
 	OpaqueCondition = define("opaque-condition",
 		"A condition reads a placeholder such as `{vars.x}`, which may stand for anything. So a change to a route's "+
 			"condition, or to what a guard's condition could depend on, may admit more clients.",
@@ -33,7 +33,7 @@ var (
 	AvoidableGuard = define("avoidable-guard",
 		"The guards of a route's service do not run if `fetchUpstream` chooses another service, which may lack them.",
 		"Move the guard to the route or the namespace. If each service has its own guards on purpose, ignore this "+
-			"rule for the route.")
+			"warning for the route.")
 	DenyTurnedOff = define("deny-turned-off",
 		"Without `denyByDefault`, routes that have no guard are served even if they are not public.",
 		"Keep the option, and set `public: true` on the routes that need no guard.")

@@ -3,7 +3,7 @@ package lint
 import "strings"
 
 const droppedFix = "Use a name with hyphens, or list the header in `expected_underscore_headers` or " +
-	"`expected_dot_headers` of Caddy's global option `servers`. DGate cannot see that option, so then ignore this rule."
+	"`expected_dot_headers` of Caddy's global option `servers`. DGate cannot see that option, so then ignore this warning."
 
 // DroppedHeaderOption is older than droppedHeader, and fails --strict. That is why there are two rules.
 var DroppedHeaderOption = define("dropped-header-option",

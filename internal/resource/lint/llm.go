@@ -32,7 +32,7 @@ var UnpricedCalls = define("unpriced-calls",
 	"A Worker or `requestHandler` runs after `llm` under a cost budget. The gateway does not see what it sends, and "+
 		"charges the `usage` of its response at the price of the client's model. Another model or a second call is "+
 		"charged wrongly, or not at all.",
-	"Change the request in a `requestModifier`, which is charged correctly. Ignore this rule if the module only "+
+	"Change the request in a `requestModifier`, which is charged correctly. Ignore this warning if the module only "+
 		"forwards the client's request, once.")
 
 // LLMModels returns the advice about the names in the option models of the policy llm.

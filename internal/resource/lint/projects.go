@@ -5,7 +5,7 @@ var (
 	MixedEditions = define("mixed-editions",
 		"Only some files of a project have the line `edition`. The others keep the older defaults, so a service or "+
 			"module changes its behavior when you move it between them.",
-		"Add the [edition](../resource-files.md#the-edition) to each file, and review the plan. Ignore this rule "+
+		"Add the [edition](../resource-files.md#the-edition) to each file, and review the plan. Ignore this warning "+
 			"for files that an import generates.")
 	StillInEffect = define("still-in-effect",
 		"A resource was removed from its files, but not from the gateway. A removed key or route keeps working.",
@@ -22,15 +22,15 @@ var (
 		"Declare a [project](../resource-files.md#projects), which deletes only its own resources.")
 	NamespaceVacated = define("namespace-vacated",
 		"`--prune` deletes all that a project has in a namespace. The files may be those of another environment.",
-		"Give each environment its own `-n` or project name. Ignore this rule if the project is moving.")
+		"Give each environment its own `-n` or project name. Ignore this warning if the project is moving.")
 	SkippedFile = define("skipped-file",
 		"A resource file is not read, because it is in a subdirectory or a pattern misses its extension. "+
 			"Pruning deletes the resources that were moved there.",
-		"Move or rename the file, or name it too. If it is not meant to be applied, ignore this rule, or begin the "+
+		"Move or rename the file, or name it too. If it is not meant to be applied, ignore this warning, or begin the "+
 			"name of its directory with a dot.")
 	LeftInProject = define("left-in-project",
 		"Files take over some members of a project, but do not list the others. After a rename, nothing prunes those.",
-		"List the resource until the project is renamed, or delete it. Ignore this rule if both projects stay in use.")
+		"List the resource until the project is renamed, or delete it. Ignore this warning if both projects stay in use.")
 	AdoptionMovesRoute = define("adoption-moves-route",
 		"Files take over another project's route and change its paths. Two unrelated routes may just share a name.",
 		"Rename your route, and omit `--adopt`.")

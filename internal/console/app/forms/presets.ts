@@ -9,7 +9,7 @@ export const requestModifier: DGate.RequestModifier = (ctx) => {
 
 // Responds instead of the route's service. Delete it to proxy.
 export const requestHandler: DGate.RequestHandler = (ctx) => {
-  ctx.response().json({ greeting: ctx.request().headers.get("X-Greeting") });
+  return Response.json({ greeting: ctx.request().headers.get("X-Greeting") });
 };
 `;
 

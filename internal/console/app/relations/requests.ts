@@ -25,7 +25,7 @@ function render(series: TimeSeries): Child[] {
       ["Latency (p95)", p95 !== undefined && took(p95)],
       ["In flight now", amount(totalInFlight(series))],
     ]),
-    note("The requests that have ended in the last 15 minutes."),
+    note("The other figures cover the requests that have ended in the last 15 minutes."),
     series.missing.length > 0 && h("p", { class: "warn" }, `No response from ${series.missing.join(", ")}.`),
   ];
 }
