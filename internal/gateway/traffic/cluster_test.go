@@ -31,7 +31,7 @@ func newCluster(ids ...string) map[string]*member {
 	all := map[string]*member{}
 	for _, id := range ids {
 		m := &member{id: id, all: all}
-		m.Reporter, all[id] = &Reporter{NewRecorder(), m, m}, m
+		m.Reporter, all[id] = &Reporter{Recorder: NewRecorder(), Cluster: m, Node: m}, m
 	}
 	return all
 }
